@@ -53,7 +53,7 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	if stale {
 		// An attribute-only invalidation takes no lock and cannot block; with the old size
 		// the kernel would cut what is read.
-		m.server.InodeNotify(uint64(a.Ino), -1, 0)
+		m.kernel.DropAttr(a.Ino)
 	}
 	if keep || m.handOver(r, h, a) {
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
@@ -81,11 +81,11 @@ func (m *Mount) handOver(r *request, h *client.Handle, a *fs.Attr) bool {
 	if n, err := h.ReadAt(r.ctx, buf[:a.Size], 0); err != nil || int64(n) < a.Size {
 		return false // whoever reads will meet it
 	}
-	if m.server.InodeNotifyStoreCache(uint64(a.Ino), 0, buf[:a.Size]) != gofuse.OK {
+	if m.kernel.StorePages(a.Ino, buf[:a.Size]) != nil {
 		return false
 	}
 	if now, err := m.c.GetAttr(r.ctx, a.Ino); err != nil || now.DataVersion != a.DataVersion || now.Size != a.Size {
-		m.server.InodeNotify(uint64(a.Ino), -1, 0) // it may take the old size for the new one
+		m.kernel.DropAttr(a.Ino) // it may take the old size for the new one
 		return false
 	}
 	m.told.has(a)
@@ -214,6 +214,9 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 		return badHandle
 	}
 	m.unlock(o.file.Ino(), owner{id: in.LockOwner})
+	if o.file.FlushWaits() {
+		m.kernel.MayWait()
+	}
 	err := o.file.Flush(r.ctx)
 	o.rest.Store(err == nil)
 	return m.status("flush", in.NodeId, err)
@@ -242,6 +245,7 @@ func (m *Mount) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	if h == nil {
 		return badHandle
 	}
+	m.kernel.MayWait()
 	return m.status("fsync", in.NodeId, h.Fsync(r.ctx))
 }
 

@@ -88,18 +88,18 @@ func (m *Mount) invalidate(c fs.Change) (believed bool) {
 	}
 	if c.Parent != 0 {
 		if believed = m.beliefs.drop(c.Parent, c.Name); believed || m.beliefs.briefly() {
-			m.server.EntryNotify(uint64(c.Parent), c.Name)
+			m.kernel.DropName(c.Parent, c.Name)
 		}
 		if m.nodes.known(c.Parent) {
-			m.server.InodeNotify(uint64(c.Parent), -1, 0)
+			m.kernel.DropAttr(c.Parent)
 		}
 	}
 	if c.Ino != 0 && m.nodes.known(c.Ino) {
 		believed = true
 		if m.direct || !c.Data { // with new attributes the kernel drops the pages by itself
-			m.server.InodeNotify(uint64(c.Ino), -1, 0)
+			m.kernel.DropAttr(c.Ino)
 		} else {
-			m.server.InodeNotify(uint64(c.Ino), 0, 0)
+			m.kernel.DropPages(c.Ino)
 		}
 	}
 	return believed
@@ -108,9 +108,9 @@ func (m *Mount) invalidate(c fs.Change) (believed bool) {
 // doubt takes back all that the kernel believes for long.
 func (m *Mount) doubt() {
 	for _, k := range m.beliefs.take() {
-		m.server.EntryNotify(uint64(k.dir), k.name)
+		m.kernel.DropName(k.dir, k.name)
 	}
-	m.nodes.each(func(ino fs.Ino) { m.server.InodeNotify(uint64(ino), -1, 0) })
+	m.nodes.each(func(ino fs.Ino) { m.kernel.DropAttr(ino) })
 }
 
 // again is when the kernel is told once more: it may have been given an older answer at the moment when it was told first.
@@ -122,7 +122,7 @@ func (m *Mount) Recalled(list []fs.Change) {
 	tell := func() {
 		for _, c := range list {
 			if c.Ino != 0 {
-				m.server.InodeNotify(uint64(c.Ino), -1, 0)
+				m.kernel.DropAttr(c.Ino)
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func (m *Mount) takeBack(back []nameIn, until time.Time) {
 	go func() {
 		defer close(done)
 		for _, k := range back {
-			m.server.EntryNotify(uint64(k.dir), k.name)
+			m.kernel.DropName(k.dir, k.name)
 		}
 	}()
 	late := time.NewTimer(time.Until(until))

@@ -44,11 +44,26 @@ func (m *Mount) SetLk(_ <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	return m.lock(r.ctx, in, lockOf(in))
 }
 
-// SetLkw implements gofuse.RawFileSystem: it waits, until a signal interrupts the caller.
+// lockFreeWithin is how long it takes to get a lock that is free. Those cost no goroutine that waits for a signal.
+const lockFreeWithin = 10 * time.Millisecond
+
+// SetLkw implements gofuse.RawFileSystem: it waits, until a signal interrupts the caller or the mount is gone.
 func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	l := lockOf(in)
 	l.Wait = true
-	return m.lock(interruptible{cancel}, in, l)
+	m.kernel.MayWait()
+	ctx, giveUp := context.WithCancel(context.Background())
+	defer giveUp()
+	watch := time.AfterFunc(lockFreeWithin, func() {
+		select {
+		case <-cancel:
+		case <-m.kernel.Gone():
+		case <-ctx.Done():
+		}
+		giveUp()
+	})
+	defer watch.Stop()
+	return m.lock(ctx, in, l)
 }
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
@@ -119,19 +134,4 @@ func (t *lockTable) through(ino fs.Ino, fh uint64) []owner {
 		}
 	}
 	return owners
-}
-
-// interruptible is a context that ends when the kernel interrupts the request.
-type interruptible struct{ cancel <-chan struct{} }
-
-func (interruptible) Deadline() (time.Time, bool) { return time.Time{}, false }
-func (interruptible) Value(any) any               { return nil }
-func (c interruptible) Done() <-chan struct{}     { return c.cancel }
-func (c interruptible) Err() error {
-	select {
-	case <-c.cancel:
-		return context.Canceled
-	default:
-		return nil
-	}
 }

@@ -14,13 +14,11 @@
 package mount
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -32,6 +30,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/device"
 )
 
 // Options configure a mount. Client and Dir are required.
@@ -71,7 +70,7 @@ type Mount struct {
 	o      Options
 	c      *client.Client
 	log    *slog.Logger
-	server *gofuse.Server
+	kernel *device.Conn
 
 	direct bool // handles may have FOPEN_DIRECT_IO; else everything goes through the page cache
 
@@ -111,7 +110,7 @@ func New(o Options) (*Mount, error) {
 	m.life, m.expire = context.WithCancel(context.Background())
 	m.handles.init()
 	m.changes.init()
-	server, err := gofuse.NewServer(m, o.Dir, &gofuse.MountOptions{
+	kernel, err := device.Open(m, o.Dir, &gofuse.MountOptions{
 		AllowOther:           o.AllowOther || root,
 		Options:              options(root),
 		DirectMountFlags:     o.flags(),
@@ -127,11 +126,10 @@ func New(o Options) (*Mount, error) {
 		// written to it have arrived here, and would read the old ones again.
 		ExplicitDataCacheControl: !m.direct,
 		DirectMountStrict:        root, // fusermount could do no more, and would hide what the kernel says
-		DisableSplice:            true, // a pipe holds no whole request, and our data is in memory anyway
 		Debug:                    o.Debug,
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_ASYNC_DIO |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND | gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
-	})
+	}, o.Log)
 	if root && (errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)) {
 		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir,
 			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined")
@@ -139,12 +137,13 @@ func New(o Options) (*Mount, error) {
 	if err != nil {
 		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "%w; is FUSE there (modprobe fuse), and may this user mount (package fuse3)?", err)
 	}
+	m.kernel, m.direct = kernel, m.direct && kernel.Offers(gofuse.CAP_DIRECT_IO_ALLOW_MMAP)
 	go func() {
-		server.Serve()
+		kernel.Serve()
 		close(m.done)
 	}()
-	if err := server.WaitMount(); err != nil {
-		_ = server.Unmount()
+	if err := kernel.Ready(); err != nil {
+		_ = device.Unmount(o.Dir, true)
 		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the kernel does not answer: %w", err)
 	}
 	if err := raiseReadAhead(o.Dir); err != nil {
@@ -152,12 +151,6 @@ func New(o Options) (*Mount, error) {
 	}
 	go m.invalidator()
 	return m, nil
-}
-
-// Init implements gofuse.RawFileSystem: the kernel has said what it can do, and asks for nothing yet.
-func (m *Mount) Init(server *gofuse.Server) {
-	m.server = server
-	m.direct = m.direct && server.KernelSettings().Flags64()&gofuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
 }
 
 // mapsDirect tells whether the kernel is new enough to map files shared whose handles have FOPEN_DIRECT_IO. What
@@ -230,13 +223,9 @@ func (m *Mount) unmount(ctx context.Context) error {
 		return nil
 	default:
 	}
-	err := unix.Unmount(m.o.Dir, 0)
-	if errors.Is(err, unix.EPERM) { // not root: fusermount does it
-		err = m.server.Unmount()
-	}
-	if err != nil {
+	if device.Unmount(m.o.Dir, false) != nil {
 		m.log.Warn("files are open in the mount: it is detached", "dir", m.o.Dir)
-		if err := unix.Unmount(m.o.Dir, unix.MNT_DETACH); err != nil {
+		if err := device.Unmount(m.o.Dir, true); err != nil {
 			return fs.Errorf("unmount", fs.KindOther, m.o.Dir, "%w; try `fusermount3 -uz %s`", err, m.o.Dir)
 		}
 	}
@@ -319,7 +308,7 @@ func Detach(dir string) error {
 		if !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNABORTED) {
 			return nil
 		}
-		if err := unmountDead(abs); err != nil {
+		if err := device.Unmount(abs, true); err != nil {
 			return fs.Errorf("mount", fs.KindOther, dir, "a dead mount is there and cannot be detached: %w; try `fusermount3 -uz %s`", err, dir)
 		}
 	}
@@ -337,18 +326,6 @@ func Abort(dir string) error {
 	// That it is busy it says after it has ended it.
 	if err := unix.Unmount(abs, unix.MNT_FORCE); err != nil && !errors.Is(err, unix.EBUSY) {
 		return fs.Errorf("mount", fs.KindOther, dir, "the mount of a killed process cannot be ended: %w; try `sudo umount -f %s`", err, dir)
-	}
-	return nil
-}
-
-// unmountDead takes a dead mount away: where only root may, by the program that lets users do that with their own.
-func unmountDead(abs string) error {
-	err := unix.Unmount(abs, unix.MNT_DETACH)
-	if err == nil || !errors.Is(err, unix.EPERM) {
-		return err
-	}
-	if out, err := exec.Command("fusermount3", "-uz", "--", abs).CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, bytes.TrimSpace(out))
 	}
 	return nil
 }

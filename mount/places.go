@@ -75,7 +75,7 @@ func (m *Mount) found(dir fs.Ino, k nameIn) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		m.server.EntryNotify(uint64(old.dir), old.name)
+		m.kernel.DropName(old.dir, old.name)
 	}()
 	select {
 	case <-done:

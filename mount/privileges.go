@@ -29,7 +29,7 @@ func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) er
 		}
 	}
 	if _, err = m.c.SetAttr(ctx, cred(h), op); err == nil {
-		m.server.InodeNotify(uint64(ino), -1, 0) // of attributes only: it takes no lock and cannot block
+		m.kernel.DropAttr(ino) // of attributes only: it takes no lock and cannot block
 	}
 	return err
 }

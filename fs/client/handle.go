@@ -115,6 +115,9 @@ func (h *Handle) Flush(ctx context.Context) error {
 	return f.commit(ctx, flushOptions{wait: fs.Committed, close: true})
 }
 
+// FlushWaits tells whether Flush is likely to wait for a disk.
+func (h *Handle) FlushWaits() bool { return h.flags&Write != 0 && !h.f.c.o.Relaxed }
+
 // Fsync makes the file durable as it is now.
 func (h *Handle) Fsync(ctx context.Context) error {
 	return h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})

@@ -90,7 +90,7 @@ func (s *spawner) loop() {
 }
 
 // closeAtExec marks every descriptor of this process to be closed in those that it starts, but for what they are given: also
-// those that it got from a shell, and those that a library opened without the mark, such as /dev/fuse.
+// those that it got from a shell, and those that a library opened without the mark.
 func closeAtExec() {
 	const first = 3
 	_ = unix.CloseRange(first, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC) // since Linux 5.11; before, TestDescriptors would fail

@@ -1,0 +1,91 @@
+package device
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// attach mounts a new connection at dir and returns its descriptor, which no child inherits.
+func attach(dir string, o *gofuse.MountOptions) (fd int, err error) {
+	words := append([]string{fmt.Sprint("max_read=", o.MaxWrite)}, o.Options...)
+	if o.AllowOther {
+		words = append(words, "allow_other")
+	}
+	options := strings.Join(words, ",")
+	if !o.DirectMountStrict {
+		return attachByHelper(dir, fmt.Sprintf("%s,fsname=%s,subtype=%s", options, o.FsName, o.Name))
+	}
+	if fd, err = unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0); err != nil {
+		return -1, err
+	}
+	options += fmt.Sprintf(",fd=%d,rootmode=%o,user_id=%d,group_id=%d", fd, unix.S_IFDIR, os.Geteuid(), os.Getegid())
+	if err := unix.Mount(o.FsName, dir, "fuse."+o.Name, o.DirectMountFlags, options); err != nil {
+		return -1, errors.Join(err, unix.Close(fd))
+	}
+	return fd, nil
+}
+
+// attachByHelper has fusermount do it, which hands the descriptor over on the socket that _FUSE_COMMFD names.
+func attachByHelper(dir, options string) (int, error) {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(pair[0])
+	theirs := os.NewFile(uintptr(pair[1]), "socket")
+	defer theirs.Close()
+	cmd := helper("-o", options, "--", dir)
+	cmd.Env, cmd.ExtraFiles = []string{"_FUSE_COMMFD=3"}, []*os.File{theirs}
+	if err := run(cmd); err != nil {
+		return -1, err
+	}
+	control := make([]byte, unix.CmsgSpace(4))
+	_, n, _, _, err := unix.Recvmsg(pair[0], make([]byte, 1), control, unix.MSG_CMSG_CLOEXEC|unix.MSG_DONTWAIT)
+	if err != nil {
+		return -1, fmt.Errorf("%s has handed over no connection: %w", cmd.Path, err)
+	}
+	if messages, _ := unix.ParseSocketControlMessage(control[:n]); len(messages) == 1 {
+		if fds, _ := unix.ParseUnixRights(&messages[0]); len(fds) == 1 {
+			return fds[0], nil
+		}
+	}
+	return -1, fmt.Errorf("%s has handed over no connection", cmd.Path)
+}
+
+// Unmount takes the mount at dir away: where only root may, by the program that lets users do that with their own. With lazy also one that is
+// in use: it is gone from the tree at once, and ends with its last user.
+func Unmount(dir string, lazy bool) error {
+	flags, flag := 0, "-u"
+	if lazy {
+		flags, flag = unix.MNT_DETACH, "-uz"
+	}
+	if err := unix.Unmount(dir, flags); !errors.Is(err, unix.EPERM) {
+		return err
+	}
+	return run(helper(flag, "--", dir))
+}
+
+// helper is a call of fusermount. What mount(8) starts has no PATH.
+func helper(args ...string) *exec.Cmd {
+	for _, name := range []string{"fusermount3", "/bin/fusermount3", "fusermount", "/bin/fusermount"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return exec.Command(path, args...)
+		}
+	}
+	return exec.Command("fusermount3", args...) // which says that it is missing
+}
+
+func run(cmd *exec.Cmd) error {
+	out, err := cmd.CombinedOutput()
+	if err != nil && len(out) > 0 {
+		return fmt.Errorf("%s (%w)", bytes.TrimSpace(out), err)
+	}
+	return err
+}

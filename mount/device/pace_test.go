@@ -1,0 +1,73 @@
+package device
+
+import (
+	"testing"
+	"time"
+)
+
+func TestQuick(t *testing.T) {
+	const opLookup = 1
+	for _, c := range []struct {
+		what  string
+		op    uint32
+		every int // one of so many
+		takes time.Duration
+		quick bool
+	}{
+		{"all in memory", opLookup, 1, 10 * time.Microsecond, true},
+		{"a busy machine", opLookup, 20, 3 * time.Millisecond, true},
+		{"the leader is elsewhere", opLookup, 2, 200 * time.Microsecond, false},
+		{"a few from a slow disk", opLookup, 10, 10 * time.Millisecond, false},
+		{"a few reads from a quick disk", opRead, 10, 200 * time.Microsecond, false},
+	} {
+		var p paces
+		for i := range 1000 {
+			if i%c.every == 0 {
+				p.took(c.op, c.takes)
+			} else {
+				p.took(c.op, time.Microsecond)
+			}
+			if i > 100 && p.quick(c.op) != c.quick || !p.quick(opIoctl) {
+				t.Fatalf("%s: after %d requests quick is %v, of another kind %v", c.what, i, p.quick(c.op), p.quick(opIoctl))
+			}
+		}
+		for range topScore {
+			p.took(c.op, time.Microsecond)
+		}
+		if !p.quick(c.op) {
+			t.Errorf("%s: it is not forgotten", c.what)
+		}
+	}
+}
+
+func TestQueueGetsMoreServers(t *testing.T) {
+	for cpus, want := range map[int]bool{2: true, 16: false} {
+		p := paces{cpus: cpus}
+		for range 100 {
+			p.found(true)
+		}
+		if p.quick(opRead) != want {
+			t.Errorf("%d processors: one server keeps a queue to itself: %v", cpus, !want)
+		}
+		if p.found(false); !p.quick(opRead) {
+			t.Errorf("%d processors: others are woken without a queue", cpus)
+		}
+	}
+}
+
+// TestLingers: processor time is spent only where it pays.
+func TestLingers(t *testing.T) {
+	of1000 := func(p *paces, comes bool) (n int) {
+		for range 1000 {
+			if p.lingers() {
+				p.lingered(comes)
+				n++
+			}
+		}
+		return n
+	}
+	p := &paces{cpus: 2}
+	if vain, pays, alone := of1000(p, false), of1000(p, true), of1000(&paces{cpus: 1}, true); vain > 25 || pays < 900 || alone > 0 {
+		t.Errorf("of 1000 times it lingers %d in vain, then %d when it pays, and %d on the only processor", vain, pays, alone)
+	}
+}
