@@ -55,7 +55,7 @@ func (b *bound) Sync(ctx context.Context) error {
 	}
 	e, lost := b.s().last, b.s().lost
 	if p.leading && e != nil {
-		p.hurry(e, true)
+		p.hurry(e, needDurable)
 	}
 	if lost != nil {
 		b.s().lost, b.s().last = nil, nil // told now, and once

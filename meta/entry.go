@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -39,7 +40,13 @@ type entry struct {
 	data   []byte // as entryTxs until it is sent off
 	size   int    // bytes of the Txs in data
 	txs    []accepted
-	urgent bool // somebody waits for it
+
+	// Guarded by Node.prop for good.
+	made, sent time.Time
+	waiters    int  // for it to be durable
+	urgent     bool // somebody waits for it, or one behind it, to be applied
+	woke       bool // a function
+	news       bool // others than a lone mount that made it are to hear of it at once
 
 	// done is closed when the entry is applied, or lost with err, which is set before.
 	done chan struct{}
@@ -61,7 +68,7 @@ type accepted struct {
 }
 
 func newEntry(term, number uint64) *entry {
-	e := &entry{term: term, number: number, done: make(chan struct{}), durable: make(chan struct{})}
+	e := &entry{term: term, number: number, made: time.Now(), done: make(chan struct{}), durable: make(chan struct{})}
 	e.data = append(e.data, entryTxs)
 	e.data = fs.AppendUint(e.data, term)
 	e.data = fs.AppendUint(e.data, number)
@@ -72,9 +79,9 @@ func newEntry(term, number uint64) *entry {
 func (e *entry) forOthers() {
 	all := kv.NewOverlay(nil)
 	for i := range e.txs {
-		e.txs[i].delta.Flush(all)
+		all.Adopt(e.txs[i].delta)
 	}
-	b := make([]byte, 0, 2*len(e.data))
+	b := make([]byte, 0, all.Size())
 	b = append(b, entryChanges)
 	b = fs.AppendUint(b, e.term)
 	b = fs.AppendUint(b, e.number)

@@ -42,13 +42,13 @@ func newPending() *pending {
 func (p *pending) add(delta *kv.Overlay, g gen, session fs.SessionID) {
 	delta.Changes(func(k, v []byte, deleted bool) bool {
 		n := pendingValue{val: v, dead: deleted, gen: g, session: session}
-		if _, old, ok := p.keys.Get(k); ok {
-			n.other = old.other
-			if old.session != session {
-				n.other = old.gen
-			}
+		_, old, ok := p.keys.ReplaceOrInsert(k, n)
+		if n.other = old.other; ok && old.session != session {
+			n.other = old.gen
 		}
-		p.keys.ReplaceOrInsert(k, n)
+		if n.other > p.applied { // rare, and else of no account
+			p.keys.ReplaceOrInsert(k, n)
+		}
 		return true
 	})
 }

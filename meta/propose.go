@@ -3,6 +3,8 @@ package meta
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,17 +13,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-const (
-	// maxInFlight is how many entries are on their way through the log of several voters: one being
-	// replicated while the one before it is being applied.
-	maxInFlight = 2
-	// maxStored is how many entries a lone voter may have on disk and not applied.
-	maxStored = 32
-	// maxEntry closes an entry for more Txs, in bytes of its encoding.
-	maxEntry = 512 << 10
-	// linger is how long Txs that nobody waits for may gather in an entry.
-	linger = 2 * time.Millisecond
-)
+// maxEntry closes an entry for more Txs, in bytes of its encoding.
+const maxEntry = 512 << 10
 
 // proposer validates Txs on the leader, in the order they come, and packs them into entries of
 // the log. The proposer's lock comes before Node.mu.
@@ -39,9 +32,12 @@ type proposer struct {
 	inFlight []*entry // in the log, oldest first
 	bytes    int      // of both
 	room     chan struct{}
-	timer    *time.Timer // sends off an entry that lingers
+	untold   []*entry // of inFlight: on the disk of a lone voter, and raft has not heard of them
 
-	lingering uint64 // number of the entry that timer is set for; 0: it is not
+	gathering gathering
+	lastSize  int         // of the entry that was sent last: the next is likely to be as large
+	timer     *time.Timer // for what is due later
+	due       time.Time   // that timer is set for; zero: it is not
 
 	moments moments
 
@@ -55,7 +51,7 @@ func (p *proposer) init(n *Node) {
 	p.machine = state.NewMachine()
 	p.moments.reset()
 	p.room = make(chan struct{})
-	p.timer = time.AfterFunc(time.Hour, p.lingered)
+	p.timer = time.AfterFunc(time.Hour, p.ring)
 	p.timer.Stop()
 }
 
@@ -180,7 +176,7 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (promise, er
 		}
 		// A refusal may rest on what another session was only promised.
 		e := p.entryOf(v.foreign)
-		p.hurry(e, true)
+		p.hurry(e, needApplied)
 		return promise{entry: e, wait: true}, err
 	}
 	if assigned {
@@ -188,15 +184,28 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (promise, er
 	}
 	if v.delta.Len() == 0 { // a retry of what is in line or applied, or nothing to do
 		pr := promise{result: v.result, entry: p.entryOf(p.gen)}
-		p.hurry(pr.entry, urgent)
+		p.hurry(pr.entry, pr.need(s, urgent))
 		return pr, nil
 	}
 	e := p.enqueue(logged, v.delta, v.effects)
 	eff := &v.effects
 	pr := promise{result: v.result, entry: e, wait: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
 	p.n.sessions.note(s, e)
-	p.hurry(e, urgent || pr.wait || eff.Queued > 0)
+	e.news = e.news || eff.Queued > 0 || s == nil || !strings.HasPrefix(s.name, fs.MountSession) || p.n.keepers.count.Load() > 0
+	e.woke = e.woke || eff.Queued > 0
+	p.hurry(e, pr.need(s, urgent))
 	return pr, nil
+}
+
+// need is what the caller is going to wait for.
+func (pr *promise) need(s *session, urgent bool) need {
+	switch {
+	case pr.wait || urgent && (pr.apply || s == nil):
+		return needApplied
+	case urgent:
+		return needDurable
+	}
+	return needNothing
 }
 
 // verdict is what a Tx would do.
@@ -227,6 +236,7 @@ func (p *proposer) enqueue(tx *fs.Tx, delta *kv.Overlay, effects state.Effects) 
 	if e == nil || len(e.data) >= maxEntry {
 		p.number++
 		e = newEntry(p.term, p.number)
+		e.data = slices.Grow(e.data, p.lastSize)
 		p.queue = append(p.queue, e)
 	}
 	p.gen++
@@ -258,108 +268,6 @@ func (p *proposer) entryOf(g gen) *entry {
 	return nil
 }
 
-// hurry marks an entry as waited for, if it is, and sends off what can be sent. p is locked.
-func (p *proposer) hurry(e *entry, urgent bool) {
-	if urgent && e != nil {
-		e.urgent = true
-	}
-	p.dispatch(false)
-}
-
-// clear tells whether another entry may go into the log. A lone voter's log takes one at a time, so that
-// all that comes while it writes is in the next one; it applies them behind that. p is locked.
-func (p *proposer) clear() bool {
-	if !p.n.log.lone() {
-		return len(p.inFlight) < maxInFlight
-	}
-	n := len(p.inFlight)
-	return (n == 0 || p.inFlight[n-1].stored && n < maxStored) && !p.n.log.held()
-}
-
-// store writes an entry to the log of a lone voter. Then it is committed: who waits is told, and raft, which has it applied, hears of it
-// afterwards. So a lone writer's commit crosses no other goroutine. What comes while it writes is for the next one: that one goes on for
-// as long as there is something.
-func (p *proposer) store(e *entry, goOn bool) {
-	for e != nil {
-		err := p.n.log.store(e.term, e.data)
-		if err == nil {
-			e.settle(nil)
-		}
-		p.n.log.append(e.data) // nothing else goes into the log before this one counts as stored
-		p.Lock()
-		if p.leading && e.term == p.term {
-			e.stored = err == nil
-			p.writes = goOn
-			p.dispatch(false)
-		}
-		e = p.written()
-		p.Unlock()
-	}
-}
-
-// settled waits until nobody writes to the log of a lone voter.
-func (p *proposer) settled() {
-	for busy := true; busy; {
-		p.Lock()
-		n := len(p.inFlight)
-		busy = n > 0 && !p.inFlight[n-1].stored
-		p.Unlock()
-		if busy {
-			time.Sleep(100 * time.Microsecond)
-		}
-	}
-}
-
-// kick sends off what had to wait for the log.
-func (p *proposer) kick() {
-	p.Lock()
-	defer p.Unlock()
-	p.dispatch(false)
-}
-
-// dispatch sends entries into the log while there is room. An entry that nobody waits for
-// lingers, unless it is full or its time has come. p is locked.
-func (p *proposer) dispatch(due bool) {
-	for len(p.queue) > 0 && p.clear() {
-		e := p.queue[0]
-		if !e.urgent && !due && len(e.data) < maxEntry {
-			if p.lingering == 0 {
-				p.lingering = e.number
-				p.timer.Reset(linger)
-			}
-			return
-		}
-		p.queue = p.queue[1:]
-		p.inFlight = append(p.inFlight, e)
-		p.n.stats.entries.Add(1)
-		due = false
-		switch {
-		case !p.n.log.lone():
-			if !p.n.o.sendTxs {
-				e.forOthers()
-			}
-			p.n.log.append(e.data)
-		case p.writes:
-			p.write = e
-		default:
-			go p.store(e, true)
-		}
-	}
-}
-
-// lingered runs when an entry's time has come.
-func (p *proposer) lingered() {
-	p.Lock()
-	due := p.lingering
-	p.lingering, p.writes = 0, true
-	if p.leading && len(p.queue) > 0 {
-		p.dispatch(p.queue[0].number == due) // that one may have gone with others since
-	}
-	e := p.written()
-	p.Unlock()
-	p.store(e, true)
-}
-
 // own returns the entry with this number of this term, if this node validated it itself, which it
 // expects behind the first landing entries in flight, which land with it.
 func (p *proposer) own(term, number uint64, landing int) *entry {
@@ -382,7 +290,10 @@ func (p *proposer) landed(e *entry) {
 	p.bytes -= e.size
 	close(p.room)
 	p.room = make(chan struct{})
-	p.dispatch(false)
+	if !e.stored {
+		p.committed(e)
+	}
+	p.dispatch()
 	p.Unlock()
 	e.finish(nil)
 }
@@ -395,7 +306,7 @@ func (p *proposer) flush() (*entry, error) {
 		return nil, p.n.notLeading()
 	}
 	e := p.entryOf(p.gen)
-	p.hurry(e, true)
+	p.hurry(e, needApplied)
 	return e, nil
 }
 
@@ -425,6 +336,7 @@ func (p *proposer) begin(term uint64, opening *fs.Tx) error {
 func (p *proposer) end(cause error) {
 	p.Lock()
 	p.leading = false
+	p.tell()
 	lost := append(p.inFlight, p.queue...)
 	if len(lost) > 0 {
 		p.n.losses.Add(1) // before a Sync can tell
@@ -437,6 +349,7 @@ func (p *proposer) end(cause error) {
 	close(p.room)
 	p.room = make(chan struct{})
 	p.timer.Stop()
+	p.due = time.Time{}
 	p.n.mu.Lock()
 	p.n.mu.pending.reset(false)
 	p.n.mu.Unlock()

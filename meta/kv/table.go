@@ -11,6 +11,9 @@ type entry struct {
 // maxRun bounds the entries that an insertion shifts.
 const maxRun = 64
 
+// firstRun is room for the keys of most Txs.
+const firstRun = 5
+
 // table is an ordered map in two levels: runs of up to maxRun entries in order, none of
 // them empty. A lookup is two binary searches; few keys are one small slice, which
 // is what most overlays have; a million keys insert in well under a microsecond.
@@ -97,6 +100,9 @@ func (t *table) find(key []byte) *entry {
 func (t *table) insert(e entry) *entry {
 	t.n++
 	if len(t.runs) == 0 {
+		if t.spare == nil {
+			t.spare = make([]entry, 0, firstRun)
+		}
 		t.runs = append(t.runs, append(t.spare, e))
 		t.spare = nil
 		return &t.runs[0][0]
