@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -142,6 +143,8 @@ type links struct {
 	durable func() uint64 // the last entry that is safe on this node
 	gap     time.Duration // a silence that counts as one, see follower.since
 
+	raft atomic.Pointer[raft.Raft] // that uses this; nil: it is being started
+
 	mu        sync.Mutex
 	addresses map[raft.ServerID]raft.ServerAddress // that are known better than from raft's configuration
 	followers map[raft.ServerID]*follower
@@ -267,7 +270,15 @@ func (l *links) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, l.durable), nil
+	return newPipeline(p, l.durable, l.committed), nil
+}
+
+// committed is the last entry that a majority has, as far as raft has heard.
+func (l *links) committed() uint64 {
+	if r := l.raft.Load(); r != nil {
+		return r.CommitIndex()
+	}
+	return 0
 }
 
 // maxPool is how many connections to a member raft keeps for later.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -11,14 +12,23 @@ import (
 // heartbeats and nobody misses it, and this node does not end when it is told to. So the answers are taken here, whether or not somebody reads them.
 type pipeline struct {
 	raft.AppendPipeline
-	durable func() uint64 // see links
-	answers chan raft.AppendFuture
-	once    sync.Once
-	closed  chan struct{}
+	durable, committed func() uint64 // see links
+	thrift             thrift
+	answers            chan raft.AppendFuture
+	once               sync.Once
+	closed             chan struct{}
+
+	// What the member was last told to be committed; for the goroutine that sends.
+	told   uint64
+	toldAt time.Time
 }
 
-func newPipeline(p raft.AppendPipeline, durable func() uint64) *pipeline {
-	l := &pipeline{AppendPipeline: p, durable: durable, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+// tellMembersEvery is how often a member that gets entry after entry hears which are committed. Nobody reads its store, and to apply many
+// at once costs a fraction.
+const tellMembersEvery = 20 * time.Millisecond
+
+func newPipeline(p raft.AppendPipeline, durable, committed func() uint64) *pipeline {
+	l := &pipeline{AppendPipeline: p, durable: durable, committed: committed, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go l.pass()
 	return l
 }
@@ -34,6 +44,9 @@ func (l *pipeline) pass() {
 		}
 		select {
 		case f := <-l.AppendPipeline.Consumer():
+			if sent := f.Request().Entries; len(sent) > 0 {
+				l.thrift.answered(sent[0].Index > l.committed())
+			}
 			waiting = append(waiting, f)
 		case to <- next:
 			waiting = waiting[1:]
@@ -45,8 +58,18 @@ func (l *pipeline) pass() {
 
 // AppendEntries implements raft.AppendPipeline.
 func (l *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	q.LeaderCommitIndex = min(q.LeaderCommitIndex, l.durable())
-	return l.AppendPipeline.AppendEntries(q, a)
+	now := time.Now()
+	if len(q.Entries) == 0 || q.LeaderCommitIndex >= l.told+mostUntold || now.Sub(l.toldAt) > tellMembersEvery {
+		l.told, l.toldAt = min(q.LeaderCommitIndex, l.durable()), now
+	}
+	q.LeaderCommitIndex = l.told
+	catchesUp := len(q.Entries) == maxAppend
+	pause := len(q.Entries) > 0 && !catchesUp && l.thrift.pauses(now)
+	f, err := l.AppendPipeline.AppendEntries(q, a)
+	if err == nil && pause { // raft puts the next request together after this
+		time.Sleep(thriftPause)
+	}
+	return f, err
 }
 
 // Consumer implements raft.AppendPipeline.

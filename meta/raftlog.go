@@ -180,6 +180,9 @@ func (l *raftLog) closeStores() error {
 	return errors.Join(err, closeFolder(l.files))
 }
 
+// maxAppend is how many entries raft sends a member at once, and how many may wait for it to take them.
+const maxAppend = 64
+
 // config is how raft is to be.
 func (l *raftLog) config(o *Options) *raft.Config {
 	conf := raft.DefaultConfig()
@@ -187,8 +190,8 @@ func (l *raftLog) config(o *Options) *raft.Config {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = o.Election+time.Millisecond, o.Election+time.Millisecond
 	conf.LeaderLeaseTimeout = o.Election
 	conf.CommitTimeout = o.Election / 4 // members that do not lead need not know at once what is committed
-	conf.MaxAppendEntries = 64
-	conf.BatchApplyCh = true // append never waits: there are never more than maxInFlight
+	conf.MaxAppendEntries = maxAppend
+	conf.BatchApplyCh = true // append never waits: there are never more than maxStored
 	conf.NoSnapshotRestoreOnStart = true
 	conf.SnapshotThreshold = 8192
 	conf.TrailingLogs = o.Retention
@@ -254,6 +257,7 @@ func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs careful, known b
 	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.bolt, l}, l.snaps, l.links); err != nil {
 		return err
 	}
+	l.links.raft.Store(l.raft)
 	if !l.company.onlyVoter(l.raft.GetConfiguration().Configuration()) {
 		return nil
 	}

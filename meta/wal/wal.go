@@ -55,7 +55,7 @@ type Log struct {
 
 // The entries that were stored last are kept in memory: a moment later raft reads them, to send them to each member, and to apply them.
 const (
-	lastKept = 16
+	lastKept = 32
 	keepSize = 64 << 10 // bytes
 )
 
