@@ -193,8 +193,8 @@ func (s *segment) prepare(n, step int64) error {
 	return nil
 }
 
-// zeros takes no memory: nobody ever writes to it.
-var zeros [1 << 20]byte
+// zeros are few: the kernel caches a file in pieces as large as it was written in, and goes through a whole piece at each later write and sync.
+var zeros [32 << 10]byte
 
 // spareNumber is the greatest number in a spare's name or header. It must not come again: with it the
 // old header would be good before the new one is written. (Header and name differ when a crash
