@@ -178,7 +178,7 @@ func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, 
 	}
 	var list []fs.Extent
 	if n.Extents > 0 && off < n.ExtEnd {
-		err = walkExtents(r, ino, off, end, func(e fs.Extent) bool {
+		err = walkExtents(r, ino, off, min(end, n.ExtEnd), func(e fs.Extent) bool {
 			if e.Inline != nil {
 				e.Inline = append([]byte{}, e.Inline...)
 			}
