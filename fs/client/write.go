@@ -186,7 +186,10 @@ func (f *file) commit(ctx context.Context, o flushOptions) error {
 	// A caller that is killed while the cluster is away must not leave it open whether the Tx was applied: what is appended would be
 	// there twice after the next one.
 	done := make(chan error, 1)
-	go func() { done <- f.commitNow(context.WithoutCancel(ctx), o) }()
+	go func() {
+		fs.GrowStack()
+		done <- f.commitNow(context.WithoutCancel(ctx), o)
+	}()
 	select {
 	case err := <-done:
 		return err

@@ -162,6 +162,7 @@ func (c *serverConn) loop() {
 }
 
 func (c *serverConn) loopInBackground() {
+	fs.GrowStack()
 	c.loop()
 	c.mu.Lock()
 	c.loops--
