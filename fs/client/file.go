@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"math"
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
@@ -40,14 +39,12 @@ type file struct {
 
 		touched bool // it was created or truncated since, which announces it at the last close
 
-		// The committed state as last seen: attr, and the extents that meet [from, to).
-		// Invalid after a change, when gen is one more.
-		valid    bool
-		gen      uint64
-		attr     fs.Attr
-		extents  []fs.Extent // immutable
-		from, to int64
-		window   int64 // of the last look-up, bytes
+		// The committed state as last seen. Invalid after a change, when gen is one more.
+		valid   bool
+		gen     uint64
+		attr    fs.Attr
+		windows windows
+		newest  fs.Version // that was heard of in this gen
 	}
 }
 
@@ -59,8 +56,26 @@ func (f *file) invalidate() {
 }
 
 func (f *file) invalidateLocked() {
-	f.mu.valid = false
+	f.mu.valid, f.mu.newest = false, 0
+	f.mu.windows.clear()
 	f.mu.gen++
+}
+
+// heardLocked forgets the committed state if it is older than a version that there is.
+func (f *file) heardLocked(v fs.Version) {
+	f.mu.newest = max(f.mu.newest, v)
+	if f.mu.attr.Version < v {
+		f.mu.valid = false
+		f.mu.windows.clear()
+	}
+}
+
+// seenLocked keeps committed attributes and the extents that meet [from, to), unless they have been overtaken.
+func (f *file) seenLocked(a *fs.Attr, from, to int64, extents []fs.Extent) {
+	if f.heardLocked(a.Version); a.Version == f.mu.newest {
+		f.mu.attr, f.mu.valid = *a, true
+		f.mu.windows.add(from, to, extents)
+	}
 }
 
 // dirtySince tells whether there are uncommitted writes from before t, ns.
@@ -86,6 +101,7 @@ func (f *file) overlay(a *fs.Attr, gen uint64) bool {
 	if f.mu.gen != gen {
 		return false
 	}
+	f.heardLocked(a.Version)
 	f.overlayLocked(a)
 	return true
 }
@@ -140,32 +156,16 @@ type look struct {
 	gen     uint64
 }
 
-// The extents looked up at once, bytes: few at random, many for a reader that goes on
-// where it stopped.
-const (
-	minWindow = 256 << 10
-	maxWindow = 64 << 20
-)
-
 // committed returns the attributes and the extents that meet [off, end), from what was
 // last seen if that is still valid.
 func (f *file) committed(ctx context.Context, off, end int64) (look, error) {
 	f.mu.Lock()
-	if f.mu.valid && f.mu.from <= off && end <= f.mu.to {
+	if extents, ok := f.mu.windows.find(off, end); ok {
 		defer f.mu.Unlock()
-		return look{f.mu.attr, f.mu.extents, f.mu.gen}, nil
+		return look{f.mu.attr, extents, f.mu.gen}, nil
 	}
 	gen := f.mu.gen
-	if off == f.mu.to && off > 0 {
-		f.mu.window = min(f.mu.window*2, maxWindow)
-	} else {
-		f.mu.window = minWindow
-	}
-	from := off
-	to := from + max(end-off, f.mu.window)
-	if to < from {
-		to = math.MaxInt64
-	}
+	from, to := f.mu.windows.around(off, end)
 	f.mu.Unlock()
 	var (
 		attr    fs.Attr
@@ -185,7 +185,7 @@ func (f *file) committed(ctx context.Context, off, end int64) (look, error) {
 	}
 	f.mu.Lock()
 	if f.mu.gen == gen {
-		f.mu.attr, f.mu.extents, f.mu.from, f.mu.to, f.mu.valid = attr, extents, from, to, true
+		f.seenLocked(&attr, from, to, extents)
 	}
 	f.mu.Unlock()
 	return look{attr, extents, gen}, nil

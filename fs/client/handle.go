@@ -76,7 +76,7 @@ func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name str
 	f.mu.Lock()
 	f.mu.touched, f.mu.fresh = true, flags&Write != 0
 	if !f.mu.valid {
-		f.mu.attr, f.mu.extents, f.mu.from, f.mu.to, f.mu.valid = attr, nil, 0, fs.MaxSize, true
+		f.seenLocked(&attr, 0, fs.MaxSize, nil)
 	}
 	f.mu.Unlock()
 	c.writers(f, flags, 1)

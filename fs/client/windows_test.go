@@ -1,0 +1,66 @@
+package client
+
+import (
+	"slices"
+	"sort"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// TestWindows: whatever is read, what is found has all extents of it; few reads are look-ups, and what is kept has a bound.
+func TestWindows(t *testing.T) {
+	r := testkit.Rand(t)
+	for _, c := range []struct {
+		what            string
+		extents         int
+		longest         int64
+		inOrder         bool
+		reads, mostAsks int
+	}{
+		{"large extents at random", 100, fs.MaxStripe, false, 5000, 1000},
+		{"small ones", 3000, 16 << 10, false, 5000, 600},
+		{"more than fit", 100_000, 16 << 10, false, 5000, 5000},
+		{"from the beginning on", 100_000, 16 << 10, true, 5000, 10},
+	} {
+		var all []fs.Extent
+		size := int64(0)
+		for range c.extents {
+			e := fs.Extent{Off: size + r.Int64N(2)*r.Int64N(c.longest), Len: 1 + r.Int64N(c.longest)}
+			all, size = append(all, e), e.End()
+		}
+		meet := func(list []fs.Extent, from, to int64) []fs.Extent {
+			list = list[sort.Search(len(list), func(i int) bool { return list[i].End() > from }):]
+			return list[:sort.Search(len(list), func(i int) bool { return list[i].Off >= to })]
+		}
+		var w windows
+		var off, end int64
+		asks := 0
+		for range c.reads {
+			if off = end; !c.inOrder {
+				off = r.Int64N(size)
+			}
+			end = off + 1 + r.Int64N(8<<10)
+			if _, ok := w.find(off, end); !ok {
+				from, to := w.around(off, end)
+				w.add(from, to, meet(all, from, to))
+				asks++
+			}
+			got, ok := w.find(off, end)
+			if !ok || !slices.EqualFunc(meet(got, off, end), meet(all, off, end), func(a, b fs.Extent) bool { return a.Off == b.Off }) {
+				t.Fatalf("%s: [%d, %d) is known: %v, as %v", c.what, off, end, ok, meet(got, off, end))
+			}
+		}
+		kept := 0
+		for _, x := range w.list {
+			kept += len(x.extents)
+		}
+		if asks > c.mostAsks || kept > windowMemory/48 {
+			t.Errorf("%s: %d look-ups for %d reads, %d extents are kept", c.what, asks, c.reads, kept)
+		}
+	}
+	if from, to := new(windows).around(fs.MaxSize-2, fs.MaxSize-1); from > fs.MaxSize-2 || to != fs.MaxSize {
+		t.Errorf("at the end of the largest file it asks for [%d, %d)", from, to)
+	}
+}
