@@ -37,7 +37,8 @@ func openFlags(flags uint32) client.OpenFlags {
 // reader's pages are kept if the content is still the same. Who reads a file that is being written gets no
 // pages: the kernel takes the size after it took the page, and shows the zeros behind the old end.
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
-	out.Fh = m.handles.add(&open{file: h})
+	o := &open{file: h}
+	out.Fh = m.handles.add(o)
 	m.handles.handedOver(r.ctx, a.Ino)
 	writes := h.Flags()&client.Write != 0
 	if !m.direct && m.handles.writers(a.Ino) > 0 {
@@ -47,6 +48,7 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	}
 	if m.direct && (writes || flags&unix.O_DIRECT != 0 || m.handles.written(a.Ino)) {
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO | gofuse.FOPEN_PARALLEL_DIRECT_WRITES
+		o.direct.Store(true)
 		return
 	}
 	stale, keep := m.told.open(a)
@@ -156,9 +158,15 @@ func (m *Mount) Tmpfile(_ <-chan struct{}, in *gofuse.CreateIn, out *gofuse.Crea
 func (m *Mount) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
 	r := m.begin("read", &in.InHeader)
 	defer r.end()
-	h := m.handles.file(in.Fh)
-	if h == nil {
+	o := m.handles.get(in.Fh)
+	if o == nil || o.file == nil {
 		return nil, badHandle
+	}
+	h := o.file
+	if o.direct.Load() && m.shared() { // the kernel asks for attributes only before it reads pages; newer ones tell the client of what others wrote
+		if _, err := m.c.GetAttr(r.ctx, h.Ino()); err != nil {
+			return nil, m.status("read", in.NodeId, err)
+		}
 	}
 	n, err := h.ReadAt(r.ctx, buf[:min(len(buf), int(in.Size))], int64(in.Offset))
 	if err != nil {

@@ -13,9 +13,10 @@ import (
 
 // open is what the kernel's file handle number stands for.
 type open struct {
-	file *client.Handle // or
-	dir  *client.Dir
-	rest atomic.Bool // a writer's descriptor was closed, and nothing was written since
+	file   *client.Handle // or
+	dir    *client.Dir
+	rest   atomic.Bool // a writer's descriptor was closed, and nothing was written since
+	direct atomic.Bool // it has FOPEN_DIRECT_IO
 }
 
 func (o *open) writes() bool { return o.file != nil && o.file.Flags()&client.Write != 0 }
@@ -29,11 +30,12 @@ type handles struct {
 	writing map[fs.Ino][]*open
 	reading map[fs.Ino]int           // handles that cannot write
 	handing map[fs.Ino]chan struct{} // files whose content the kernel is being given; closed when that has ended
+	changes map[fs.Ino]uint64        // open files that other mounts changed since their pages were dropped for a lock; the number is new each time
 }
 
 func (h *handles) init() {
 	h.m, h.writing, h.reading = make(map[uint64]*open), make(map[fs.Ino][]*open), make(map[fs.Ino]int)
-	h.handing = make(map[fs.Ino]chan struct{})
+	h.handing, h.changes = make(map[fs.Ino]chan struct{}), make(map[fs.Ino]uint64)
 }
 
 func (h *handles) add(o *open) uint64 {
@@ -80,6 +82,35 @@ func (h *handles) handedOver(ctx context.Context, ino fs.Ino) {
 	case <-ctx.Done():
 	}
 }
+
+// changed notes which open files other mounts have changed.
+func (h *handles) changed(list []fs.Change) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, c := range list {
+		if h.openLocked(c.Ino) {
+			h.changes[c.Ino] = h.next.Add(1)
+		}
+	}
+}
+
+// renew drops the pages of such a file. Whoever comes before that is done does it, too.
+func (h *handles) renew(ino fs.Ino, drop func(fs.Ino)) {
+	h.mu.RLock()
+	seen := h.changes[ino]
+	h.mu.RUnlock()
+	if seen == 0 {
+		return
+	}
+	drop(ino)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.changes[ino] == seen {
+		delete(h.changes, ino)
+	}
+}
+
+func (h *handles) openLocked(ino fs.Ino) bool { return h.reading[ino] > 0 || len(h.writing[ino]) > 0 }
 
 // written tells whether somebody is writing the file.
 func (h *handles) written(ino fs.Ino) bool {
@@ -128,6 +159,9 @@ func (h *handles) remove(fh uint64) *open {
 		} else {
 			delete(h.writing, ino)
 		}
+	}
+	if !h.openLocked(ino) {
+		delete(h.changes, ino)
 	}
 	return o
 }

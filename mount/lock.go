@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -70,7 +71,31 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	if l.Type != fs.Unlock { // noted first, so that a close that comes meanwhile lets go of it
 		m.locks.note(l.Ino, owner{l.Owner, l.Flock}, in.Fh)
 	}
-	return m.status("setlk", in.NodeId, m.c.Meta().Lock(ctx, l))
+	return m.status("setlk", in.NodeId, m.setLock(ctx, l))
+}
+
+// setLock takes or lets go of a lock. Beside other mounts the file's content goes with it, as programs know it from one machine and from NFS: who gets a
+// lock reads what was written under the one before.
+func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
+	if !m.shared() {
+		return m.c.Meta().Lock(ctx, l)
+	}
+	var unpublished error
+	if l.Type != fs.LockWrite { // one for reading may take the place of one for writing
+		unpublished = m.c.Publish(ctx, l.Ino)
+	}
+	if l.Type == fs.Unlock { // in any case: full disks are not to keep others waiting
+		return cmp.Or(m.c.Meta().Lock(ctx, l), unpublished)
+	}
+	if unpublished != nil {
+		return unpublished
+	}
+	if err := m.c.Meta().Lock(ctx, l); err != nil {
+		return err
+	}
+	_, _ = m.c.GetAttr(ctx, l.Ino) // so that the next change is recalled, too. The lock is held, and a read will meet the error
+	m.handles.renew(l.Ino, m.kernel.DropPages)
+	return nil
 }
 
 // unlock lets go of all that an owner has locked of a file: the kernel leaves that to
@@ -80,8 +105,8 @@ func (m *Mount) unlock(ino fs.Ino, w owner) {
 		return
 	}
 	l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
-	if err := m.c.Meta().Lock(m.life, l); err != nil {
-		m.log.Error("a lock could not be released at close", "ino", ino, "err", err)
+	if err := m.setLock(m.life, l); err != nil {
+		m.log.Error("at a close a lock could not be released, or what was written under it not be stored", "ino", ino, "err", err)
 	}
 }
 

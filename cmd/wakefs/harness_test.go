@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 // beside the others. The nodes of all others are the built program, if there is one.
 var raced = []string{
 	"TestJourney", "TestKillWhileWriting", "TestDirectivesSurviveKill", "TestRunOver", "TestPublish", "TestLogsFollow", "TestOutboundJourney", "TestDiskVanishes", "TestRot",
-	"TestMountsAgree", "TestMountsAppend", "TestMountOutlastsNode", "TestMountWithToken", "TestNodesJoin", "TestLeaderLost",
+	"TestMountsAgree", "TestMountsAppend", "TestMountsShareOpenFiles", "TestMountOutlastsNode", "TestMountWithToken", "TestNodesJoin", "TestLeaderLost",
 }
 
 // patience is how long anything may take on a busy machine with the race detector.

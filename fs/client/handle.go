@@ -123,6 +123,15 @@ func (h *Handle) Fsync(ctx context.Context) error {
 	return h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})
 }
 
+// Publish commits what was written to a file here, if anything was: other sessions see it at the return.
+func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
+	f := c.peek(ino)
+	if f == nil || !f.unsettled() {
+		return nil
+	}
+	return f.commit(ctx, flushOptions{wait: fs.Accepted})
+}
+
 // Release ends the handle. What mmap left is committed here; an error of that has nobody
 // else to tell and is returned for the log. The file is announced as complete if
 // nothing else did.

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// openOnBoth makes a file of zeros and opens it on each mount, until the test ends.
+func openOnBoth(t *testing.T, name string, size int, mounts ...*testNode) (files []*os.File) {
+	t.Helper()
+	if err := os.WriteFile(mounts[0].path(name), make([]byte, size), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range mounts {
+		f, err := os.OpenFile(m.path(name), os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Close() })
+		files = append(files, f)
+	}
+	return files
+}
+
+// countUp adds one to the number at off, and returns it.
+func countUp(f *os.File, off int64) (uint64, error) {
+	var b [8]byte
+	if _, err := f.ReadAt(b[:], off); err != nil {
+		return 0, err
+	}
+	n := binary.LittleEndian.Uint64(b[:]) + 1
+	_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, n), off)
+	return n, err
+}
+
+// TestMountsShareOpenFiles: programs on two mounts keep a file open and take turns with it. None misses what the other has written.
+func TestMountsShareOpenFiles(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	m := n.mount()
+	const rounds = 50
+	fcntl := func(typ int16) func(*os.File) error {
+		return func(f *os.File) error { return unix.FcntlFlock(f.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: typ}) }
+	}
+	flock := func(how int) func(*os.File) error {
+		return func(f *os.File) error { return unix.Flock(int(f.Fd()), how) }
+	}
+	closeDup := func(f *os.File) error { // which ends the locks of the process
+		fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+		return errors.Join(err, unix.Close(fd))
+	}
+	for way, c := range map[string]struct{ lock, unlock func(*os.File) error }{
+		"fcntl": {fcntl(unix.F_WRLCK), fcntl(unix.F_UNLCK)},
+		"flock": {flock(unix.LOCK_EX), flock(unix.LOCK_UN)},
+		"close": {fcntl(unix.F_WRLCK), closeDup},
+	} {
+		t.Run(way, func(t *testing.T) {
+			const off = 1 << 20
+			var wg sync.WaitGroup
+			var counted sync.Map
+			for _, f := range openOnBoth(t, way, 2*off, n, m) {
+				wg.Go(func() {
+					for range rounds {
+						locked := c.lock(f)
+						for locked == unix.EINTR {
+							locked = c.lock(f)
+						}
+						count, err := countUp(f, off)
+						if _, twice := counted.LoadOrStore(count, true); twice {
+							err = fmt.Errorf("%d was counted twice", count)
+						}
+						if err := errors.Join(locked, err, c.unlock(f)); err != nil {
+							t.Error(err)
+							return
+						}
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
+	t.Run("fsync", func(t *testing.T) {
+		files := openOnBoth(t, "fsync", 8, n, m)
+		page, err := unix.Mmap(int(files[1].Fd()), 0, 8, unix.PROT_READ, unix.MAP_SHARED)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Munmap(page)
+		for range rounds {
+			var b [8]byte
+			want, err := countUp(files[0], 0)
+			err = errors.Join(err, files[0].Sync(), flock(unix.LOCK_SH|unix.LOCK_NB)(files[1]))
+			_, unread := files[1].ReadAt(b[:], 0)
+			read, mapped := binary.LittleEndian.Uint64(b[:]), binary.LittleEndian.Uint64(page)
+			if err = errors.Join(err, unread, flock(unix.LOCK_UN)(files[1])); err != nil || read != want || mapped != want {
+				t.Fatalf("%d is synced; the other mount reads %d, its mapping has %d: %v", want, read, mapped, err)
+			}
+		}
+	})
+}
