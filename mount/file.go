@@ -221,7 +221,7 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	if o == nil || o.file == nil {
 		return badHandle
 	}
-	m.unlock(o.file.Ino(), owner{id: in.LockOwner})
+	m.unlock(r.ctx, o.file.Ino(), owner{id: in.LockOwner})
 	if o.file.FlushWaits() {
 		m.kernel.MayWait()
 	}
@@ -238,7 +238,7 @@ func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 		return
 	}
 	for _, w := range m.locks.through(o.file.Ino(), in.Fh) {
-		m.unlock(o.file.Ino(), w)
+		m.unlock(m.life, o.file.Ino(), w)
 	}
 	if err := o.file.Release(m.life); err != nil {
 		m.log.Error("what was not stored yet when the last user of a file let go is lost", "ino", in.NodeId, "err", err)

@@ -68,8 +68,12 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 }
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
+	w := owner{l.Owner, l.Flock}
+	if err := m.locks.left(ctx, l.Ino, w); err != nil { // a new process may have the number of one that has ended
+		return m.status("setlk", in.NodeId, err)
+	}
 	if l.Type != fs.Unlock { // noted first, so that a close that comes meanwhile lets go of it
-		m.locks.note(l.Ino, owner{l.Owner, l.Flock}, in.Fh)
+		m.locks.note(l.Ino, w, in.Fh)
 	}
 	return m.status("setlk", in.NodeId, m.setLock(ctx, l))
 }
@@ -98,16 +102,26 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	return nil
 }
 
-// unlock lets go of all that an owner has locked of a file: the kernel leaves that to
-// us when a descriptor is closed.
-func (m *Mount) unlock(ino fs.Ino, w owner) {
-	if !m.locks.forget(ino, w) {
+// unlock lets go of all that an owner has locked of a file: the kernel leaves that to us when a descriptor is closed. If ctx ends while the cluster
+// is away, it is done when that is back.
+func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
+	done, ok := m.locks.forget(ino, w)
+	if !ok {
 		return
 	}
-	l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
-	if err := m.setLock(m.life, l); err != nil {
-		m.log.Error("at a close a lock could not be released, or what was written under it not be stored", "ino", ino, "err", err)
+	letGo := func() {
+		defer done()
+		l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
+		if err := m.setLock(m.life, l); err != nil {
+			m.log.Error("at a close a lock could not be released, or what was written under it not be stored", "ino", ino, "err", err)
+		}
 	}
+	if !m.remote() {
+		letGo()
+		return
+	}
+	go letGo()
+	_ = m.locks.left(ctx, ino, w) // nobody waits any more
 }
 
 // owner is an owner of locks.
@@ -118,15 +132,21 @@ type owner struct {
 
 // lockTable remembers who may hold locks, and through which handle the last one was taken.
 type lockTable struct {
-	mu sync.Mutex
-	m  map[fs.Ino]map[owner]uint64
+	mu      sync.Mutex
+	m       map[fs.Ino]map[owner]uint64
+	leaving map[ownerOf]chan struct{} // closed when their locks are released
+}
+
+type ownerOf struct {
+	ino fs.Ino
+	owner
 }
 
 func (t *lockTable) note(ino fs.Ino, w owner, fh uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.m == nil {
-		t.m = make(map[fs.Ino]map[owner]uint64)
+		t.m, t.leaving = make(map[fs.Ino]map[owner]uint64), make(map[ownerOf]chan struct{})
 	}
 	if t.m[ino] == nil {
 		t.m[ino] = make(map[owner]uint64)
@@ -134,18 +154,43 @@ func (t *lockTable) note(ino fs.Ino, w owner, fh uint64) {
 	t.m[ino][w] = fh
 }
 
-// forget removes an owner and tells whether it was there.
-func (t *lockTable) forget(ino fs.Ino, w owner) bool {
+// forget removes an owner and tells whether it was there. Then done is to be called when its locks are released.
+func (t *lockTable) forget(ino fs.Ino, w owner) (done func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.m[ino][w]; !ok {
-		return false
+		return nil, false
 	}
 	delete(t.m[ino], w)
 	if len(t.m[ino]) == 0 {
 		delete(t.m, ino)
 	}
-	return true
+	k, end := ownerOf{ino, w}, make(chan struct{})
+	t.leaving[k] = end
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.leaving[k] == end {
+			delete(t.leaving, k)
+		}
+		close(end)
+	}, true
+}
+
+// left waits for that.
+func (t *lockTable) left(ctx context.Context, ino fs.Ino, w owner) error {
+	t.mu.Lock()
+	end := t.leaving[ownerOf{ino, w}]
+	t.mu.Unlock()
+	if end == nil {
+		return nil
+	}
+	select {
+	case <-end:
+		return nil
+	case <-ctx.Done():
+		return fs.E("lock", fs.KindOf(ctx.Err()), "", ctx.Err())
+	}
 }
 
 // through returns the owners that locked through a handle.

@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -125,10 +126,22 @@ func TestLockTable(t *testing.T) {
 	if got := l.through(1, 100); len(got) != 1 || got[0] != (owner{8, true}) {
 		t.Errorf("through 100: %v", got)
 	}
-	if !l.forget(1, owner{7, false}) || l.forget(1, owner{7, false}) || l.forget(2, owner{7, false}) {
+	forget := func(ino fs.Ino, w owner) bool {
+		done, ok := l.forget(ino, w)
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		if waits := l.left(over, ino, w) != nil; waits != ok {
+			t.Errorf("locks are being released: %v; their owner's next one waits: %v", ok, waits)
+		}
+		if ok {
+			done()
+		}
+		return ok
+	}
+	if !forget(1, owner{7, false}) || forget(1, owner{7, false}) || forget(2, owner{7, false}) {
 		t.Error("an owner is forgotten once")
 	}
-	if !l.forget(1, owner{8, true}) || len(l.m) != 0 {
+	if !forget(1, owner{8, true}) || len(l.m) != 0 || len(l.leaving) != 0 {
 		t.Errorf("the table keeps %v", l.m)
 	}
 }

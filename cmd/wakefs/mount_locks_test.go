@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // openOnBoth makes a file of zeros and opens it on each mount, until the test ends.
@@ -103,4 +106,31 @@ func TestMountsShareOpenFiles(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestLockHolderEndsInOutage: to close a file lets go of its locks, and that is not to keep a program that is killed, or has no more patience. The lock
+// is free when the node is back.
+func TestLockHolderEndsInOutage(t *testing.T) {
+	// Not beside others: each process that they start closes these files, and would wait for the node.
+	n := startNode(t)
+	m := n.mount("--patience", "1s")
+	files := openOnBoth(t, "locked", 8, n, m)
+	lock := func(f *os.File) error {
+		return unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+	}
+	m.eventually("the lock is taken", func() error { return lock(files[1]) })
+	if err := n.cmd.Process.Signal(unix.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	defer n.cmd.Process.Signal(unix.SIGCONT)
+	var closed atomic.Bool
+	go func() {
+		_ = files[1].Close() // it may tell of the outage
+		closed.Store(true)
+	}()
+	testkit.Until(t, "the close returns", closed.Load)
+	if err := n.cmd.Process.Signal(unix.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	n.eventually("the lock is free", func() error { return lock(files[0]) })
 }
