@@ -215,7 +215,7 @@ func TestTableAndJSON(t *testing.T) {
 	var table, text bytes.Buffer
 	must(t, r.table(&table))
 	for _, line := range []string{
-		`sequential write +MiB/s +600 +1,000 +0\.6× +≥ 0\.5× +met`,
+		`sequential write +MiB/s +600 +1,000 +0\.6× +≥ 0\.6× +met`,
 		`start to ready +s +1\.5 +– +≤ 3 +met`,
 		`note: a note`,
 		`FAILED: untar: why`,

@@ -29,6 +29,7 @@ func smallFiles(ctx context.Context, dir string, s *sizes, threads int) ([]sampl
 	}{
 		{"create", createGoals[threads], func(path string, i int) error { return createSmall(path, i, false) }},
 		{"stat", goal{}, statSmall},
+		{"stat again", goal{ratioAtLeast, 0.8}, statSmall},
 		{"read", goal{}, readSmall},
 		{"unlink", goal{}, func(path string, _ int) error { return os.Remove(path) }},
 	}

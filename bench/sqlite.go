@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	walTx    = metric{"SQLite inserts, WAL", perSecond, goal{atLeast, 1000}}
+	walTx    = metric{"SQLite inserts, WAL", perSecond, goal{ratioAtLeast, 0.8}}
 	deleteTx = metric{"SQLite inserts, rollback journal", perSecond, goal{}}
 )
 

@@ -26,7 +26,7 @@ func noise(seed uint64, n int) []byte {
 }
 
 var (
-	seqWrite = metric{"sequential write", mibPerSecond, goal{ratioAtLeast, 0.5}}
+	seqWrite = metric{"sequential write", mibPerSecond, goal{ratioAtLeast, 0.6}} // 0.9 of what 2+1 leaves of one disk
 	seqRead  = metric{"sequential read, cold", mibPerSecond, goal{ratioAtLeast, 0.6}}
 	seqWarm  = metric{"sequential read, warm", mibPerSecond, goal{}}
 )
@@ -96,7 +96,7 @@ func readStream(ctx context.Context, path string, size int64) error {
 
 var (
 	randWrite = metric{"random 4 KiB write + fsync at end", perSecond, goal{}}
-	randRead  = metric{"random 4 KiB read, cold", perSecond, goal{}}
+	randRead  = metric{"random 4 KiB read, cold", perSecond, goal{ratioAtLeast, 0.8}}
 	randWarm  = metric{"random 4 KiB read, warm", perSecond, goal{}}
 )
 

@@ -15,7 +15,7 @@ import (
 	"sync"
 )
 
-var untarTime = metric{"untar of the Go source", seconds, goal{atMost, 15}}
+var untarTime = metric{"untar of the Go source", seconds, goal{atMost, 6}}
 
 // untar unpacks the source of the Go standard library, which the machine has, as tar would: directories, files, times.
 func untar(ctx context.Context, dir string, s *sizes) ([]sample, error) {
