@@ -141,6 +141,7 @@ type links struct {
 	layer   *streamLayer  // beneath Transport; nil: it has its own way
 	lease   *lease        // that answers prolong
 	durable func() uint64 // the last entry that is safe on this node
+	alone   func() bool   // nobody else votes
 	gap     time.Duration // a silence that counts as one, see follower.since
 
 	raft atomic.Pointer[raft.Raft] // that uses this; nil: it is being started
@@ -161,7 +162,7 @@ type follower struct {
 
 // newLinks makes the transport of a node as its options have it. A lone voter needs none.
 func newLinks(o *Options, company *company, durable func() uint64, log hclog.Logger) *links {
-	l := &links{Transport: o.Transport, durable: durable, lease: &company.lease, gap: 4 * o.Election, followers: map[raft.ServerID]*follower{}, began: time.Now()}
+	l := &links{Transport: o.Transport, durable: durable, alone: company.alone.Load, lease: &company.lease, gap: 4 * o.Election, followers: map[raft.ServerID]*follower{}, began: time.Now()}
 	switch {
 	case o.Streams != nil:
 		l.layer = newStreamLayer(o.Streams, o.Name)
@@ -270,12 +271,12 @@ func (l *links) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, l.durable, l.committed), nil
+	return newPipeline(p, l.durable, l.spread), nil
 }
 
-// committed is the last entry that a majority has, as far as raft has heard.
-func (l *links) committed() uint64 {
-	if r := l.raft.Load(); r != nil {
+// spread is the last entry that a majority of several voters has, as far as raft has heard. What a lone voter has committed its copies need at once.
+func (l *links) spread() uint64 {
+	if r := l.raft.Load(); r != nil && !l.alone() {
 		return r.CommitIndex()
 	}
 	return 0

@@ -12,11 +12,11 @@ import (
 // heartbeats and nobody misses it, and this node does not end when it is told to. So the answers are taken here, whether or not somebody reads them.
 type pipeline struct {
 	raft.AppendPipeline
-	durable, committed func() uint64 // see links
-	thrift             thrift
-	answers            chan raft.AppendFuture
-	once               sync.Once
-	closed             chan struct{}
+	durable, spread func() uint64 // see links
+	thrift          thrift
+	answers         chan raft.AppendFuture
+	once            sync.Once
+	closed          chan struct{}
 
 	// What the member was last told to be committed; for the goroutine that sends.
 	told   uint64
@@ -27,8 +27,8 @@ type pipeline struct {
 // at once costs a fraction.
 const tellMembersEvery = 20 * time.Millisecond
 
-func newPipeline(p raft.AppendPipeline, durable, committed func() uint64) *pipeline {
-	l := &pipeline{AppendPipeline: p, durable: durable, committed: committed, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+func newPipeline(p raft.AppendPipeline, durable, spread func() uint64) *pipeline {
+	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go l.pass()
 	return l
 }
@@ -45,7 +45,7 @@ func (l *pipeline) pass() {
 		select {
 		case f := <-l.AppendPipeline.Consumer():
 			if sent := f.Request().Entries; len(sent) > 0 {
-				l.thrift.answered(sent[0].Index > l.committed())
+				l.thrift.answered(sent[0].Index > l.spread())
 			}
 			waiting = append(waiting, f)
 		case to <- next:
