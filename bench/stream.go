@@ -134,6 +134,8 @@ func random(ctx context.Context, dir string, s *sizes) (samples []sample, err er
 	if coldCaches() {
 		readMetric = randRead
 	}
+	// In another order: what was written in a row lies side by side in a stripe, and would be read ahead.
+	rand.New(rand.NewPCG(3, 4)).Shuffle(len(where), func(i, j int) { where[i], where[j] = where[j], where[i] })
 	buf := make([]byte, page)
 	read, err := timed(func() error {
 		for _, p := range where {
