@@ -30,12 +30,11 @@ type handles struct {
 	writing map[fs.Ino][]*open
 	reading map[fs.Ino]int           // handles that cannot write
 	handing map[fs.Ino]chan struct{} // files whose content the kernel is being given; closed when that has ended
-	changes map[fs.Ino]uint64        // open files that other mounts changed since their pages were dropped for a lock; the number is new each time
 }
 
 func (h *handles) init() {
 	h.m, h.writing, h.reading = make(map[uint64]*open), make(map[fs.Ino][]*open), make(map[fs.Ino]int)
-	h.handing, h.changes = make(map[fs.Ino]chan struct{}), make(map[fs.Ino]uint64)
+	h.handing = make(map[fs.Ino]chan struct{})
 }
 
 func (h *handles) add(o *open) uint64 {
@@ -82,35 +81,6 @@ func (h *handles) handedOver(ctx context.Context, ino fs.Ino) {
 	case <-ctx.Done():
 	}
 }
-
-// changed notes which open files other mounts have changed.
-func (h *handles) changed(list []fs.Change) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, c := range list {
-		if h.openLocked(c.Ino) {
-			h.changes[c.Ino] = h.next.Add(1)
-		}
-	}
-}
-
-// renew drops the pages of such a file. Whoever comes before that is done does it, too.
-func (h *handles) renew(ino fs.Ino, drop func(fs.Ino)) {
-	h.mu.RLock()
-	seen := h.changes[ino]
-	h.mu.RUnlock()
-	if seen == 0 {
-		return
-	}
-	drop(ino)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.changes[ino] == seen {
-		delete(h.changes, ino)
-	}
-}
-
-func (h *handles) openLocked(ino fs.Ino) bool { return h.reading[ino] > 0 || len(h.writing[ino]) > 0 }
 
 // written tells whether somebody is writing the file.
 func (h *handles) written(ino fs.Ino) bool {
@@ -159,9 +129,6 @@ func (h *handles) remove(fh uint64) *open {
 		} else {
 			delete(h.writing, ino)
 		}
-	}
-	if !h.openLocked(ino) {
-		delete(h.changes, ino)
 	}
 	return o
 }

@@ -126,7 +126,6 @@ func (m *Mount) Recalled(list []fs.Change) {
 			}
 		}
 	}
-	m.handles.changed(list)
 	tell()
 	time.AfterFunc(again, tell)
 	if back, until := m.lent.changed(list); len(back) > 0 {

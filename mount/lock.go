@@ -97,8 +97,7 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	if err := m.c.Meta().Lock(ctx, l); err != nil {
 		return err
 	}
-	_, _ = m.c.GetAttr(ctx, l.Ino) // so that the next change is recalled, too. The lock is held, and a read will meet the error
-	m.handles.renew(l.Ino, m.kernel.DropPages)
+	m.c.Renew(ctx, l.Ino, m.kernel.DropPages)
 	return nil
 }
 

@@ -134,3 +134,34 @@ func TestLockHolderEndsInOutage(t *testing.T) {
 	}
 	n.eventually("the lock is free", func() error { return lock(files[0]) })
 }
+
+// TestLockRenewsMapping: a leader does not know what mounts had of the one before, so it recalls nothing of that. A lock brings the new content anyway.
+func TestLockRenewsMapping(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	m := n.mount()
+	n.write("mapped", "old")
+	f, err := os.Open(m.path("mapped"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	page, err := unix.Mmap(int(f.Fd()), 0, len("old"), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(page)
+	expect := func(want string) {
+		t.Helper()
+		err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+		got := string(page)
+		if err = errors.Join(err, unix.Flock(int(f.Fd()), unix.LOCK_UN)); err != nil || got != want {
+			t.Fatalf("under a lock the mapping has %q, not %q: %v", got, want, err)
+		}
+	}
+	expect("old")
+	n.kill()
+	n.start()
+	n.write("mapped", "new")
+	expect("new")
+}

@@ -39,6 +39,9 @@ type file struct {
 
 		touched bool // it was created or truncated since, which announces it at the last close
 
+		// What a cache above the client has of the file is no older than this version, see Renew. Own writes go through such a cache.
+		renewed fs.Version
+
 		// The committed state as last seen. Invalid after a change, when gen is one more.
 		valid   bool
 		gen     uint64

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
@@ -32,6 +33,9 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 		c.put(f)
 		return nil, fs.Attr{}, err
 	}
+	f.mu.Lock()
+	f.mu.renewed = cmp.Or(f.mu.renewed, attr.Version)
+	f.mu.Unlock()
 	c.writers(f, flags, 1)
 	return &Handle{f: f, flags: flags}, attr, nil
 }
@@ -74,7 +78,7 @@ func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name str
 	}
 	f := c.get(attr.Ino)
 	f.mu.Lock()
-	f.mu.touched, f.mu.fresh = true, flags&Write != 0
+	f.mu.touched, f.mu.fresh, f.mu.renewed = true, flags&Write != 0, attr.Version
 	if !f.mu.valid {
 		f.seenLocked(&attr, 0, fs.MaxSize, nil)
 	}
@@ -130,6 +134,30 @@ func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 		return nil
 	}
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
+}
+
+// Renew is Publish's counterpart, for who caches the content of an open file: it calls drop if other sessions may have written to it since it was opened or
+// last renewed. It goes by versions, for recalls are lost with a leader. Whoever comes before a drop is done drops, too.
+func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
+	f := c.peek(ino)
+	if f == nil {
+		return
+	}
+	a, err := c.GetAttr(ctx, ino)
+	if err != nil { // a read will meet it
+		f.invalidate()
+		drop(ino)
+		return
+	}
+	f.mu.Lock()
+	stale := a.DataVersion > f.mu.renewed
+	f.mu.Unlock()
+	if stale {
+		drop(ino)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.renewed = max(f.mu.renewed, a.Version)
 }
 
 // Release ends the handle. What mmap left is committed here; an error of that has nobody

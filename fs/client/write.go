@@ -253,8 +253,8 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	err := f.store(ctx, op, bufs, spans)
 	undecided := false
 	var refused error // the attributes that were postponed
+	var attr fs.Attr
 	if err == nil {
-		var attr fs.Attr
 		attr, refused, err = f.proposeCommit(ctx, o.wait, op, &attrs)
 		if fs.KindOf(err) == fs.KindTimeout && ctx.Err() == nil {
 			if applied, sure := f.applied(ctx, op); applied {
@@ -279,6 +279,9 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 		return err
 	}
 	f.mu.unsynced = o.wait != fs.Committed
+	if len(op.Extents) > 0 && attr.Version == f.mu.renewed+1 { // nobody came between
+		f.mu.renewed = attr.Version
+	}
 	f.settledLocked()
 	if f.c.o.Ragged != nil && ragged(op) {
 		f.c.o.Ragged(f.ino)

@@ -1,0 +1,39 @@
+package client_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// TestRenew: a cache is dropped once for what others have written, also between own writes, and for nothing else.
+func TestRenew(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	for i, c := range []struct {
+		writers string // in turn: m for this client, o for another, c for a close here
+		drops   int
+	}{{"", 0}, {"mm", 0}, {"mcm", 0}, {"o", 1}, {"om", 1}, {"mo", 1}, {"mom", 1}, {"moc", 1}} {
+		mine := w.create(fmt.Sprint(i))
+		other, _, err := w.client().Open(ctx, me, mine.Ino(), client.Write)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, who := range c.writers {
+			if h := map[rune]*client.Handle{'m': mine, 'o': other}[who]; h != nil {
+				err = errors.Join(err, h.WriteAt(ctx, []byte{byte(who)}, 0, false), h.Fsync(ctx))
+			} else {
+				err = errors.Join(err, mine.Flush(ctx))
+			}
+		}
+		drops := 0
+		for range 2 {
+			w.c.Renew(ctx, mine.Ino(), func(fs.Ino) { drops++ })
+		}
+		if err != nil || drops != c.drops {
+			t.Errorf("after %q: %d drops, want %d: %v", c.writers, drops, c.drops, err)
+		}
+	}
+}
