@@ -34,6 +34,7 @@ type tail struct {
 	pending  map[int64]struct{} // records that are not indexed yet
 	poisoned bool               // a write or sync failed: nothing more goes here
 	sealed   bool
+	paving   paving
 
 	written atomic.Int64 // off after the last whole write
 
@@ -82,7 +83,10 @@ func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uin
 	h.gen = t.gen
 	h.encode(w.head[:])
 	off := t.off
-	if err := t.h.f.WriteV(w.bufs, off); err != nil {
+	if err = t.paving.ahead(t.h.f, off, need, t.alloc); err == nil {
+		err = t.h.f.WriteV(w.bufs, off)
+	}
+	if err != nil {
 		// Without space nothing is lost: the next record is written over this one's
 		// remains. After any other error the file is not to be trusted.
 		if !errors.Is(err, fs.KindNoSpace) {

@@ -183,6 +183,21 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
+// WriteZeros fills [from, to) of a file.
+func WriteZeros(f io.WriterAt, from, to int64) error {
+	for from < to {
+		n, err := f.WriteAt(zeros[:min(to-from, int64(len(zeros)))], from)
+		if err != nil {
+			return err
+		}
+		from += int64(n)
+	}
+	return nil
+}
+
+// zeros are few: the kernel caches a file in pieces as large as it was written in, and goes through a whole piece at each later write and sync.
+var zeros [32 << 10]byte
+
 // RemoveAll removes a file or a directory with all that is in it. A missing one is no
 // error.
 func RemoveAll(fsys FS, name string) error {

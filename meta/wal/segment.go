@@ -181,20 +181,12 @@ func (s *segment) prepare(n, step int64) error {
 		return nil
 	}
 	to := (s.end + n + step - 1) / step * step
-	from := max(s.prepared, s.end)
-	for from < to {
-		n, err := s.f.WriteAt(zeros[:min(to-from, int64(len(zeros)))], from)
-		if err != nil {
-			return err
-		}
-		from += int64(n)
+	if err := disk.WriteZeros(s.f, max(s.prepared, s.end), to); err != nil {
+		return err
 	}
 	s.prepared = to
 	return nil
 }
-
-// zeros are few: the kernel caches a file in pieces as large as it was written in, and goes through a whole piece at each later write and sync.
-var zeros [32 << 10]byte
 
 // spareNumber is the greatest number in a spare's name or header. It must not come again: with it the
 // old header would be good before the new one is written. (Header and name differ when a crash

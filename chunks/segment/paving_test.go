@@ -1,0 +1,54 @@
+package segment
+
+import (
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// zeroed is a file that knows where zeros were written.
+type zeroed struct {
+	from, to, bytes int64 // the last run of them; all
+}
+
+func (z *zeroed) WriteAt(p []byte, off int64) (int, error) {
+	if off != z.to {
+		z.from = off
+	}
+	z.to, z.bytes = off+int64(len(p)), z.bytes+int64(len(p))
+	return len(p), nil
+}
+
+// TestPaving: zeros touch no record and no space that is not ours, are no more than the small records, and lie under nearly all of a run of those.
+func TestPaving(t *testing.T) {
+	const limit = 64 << 20
+	r := testkit.Rand(t)
+	for _, largePercent := range []int{0, 2, 50, 100} {
+		var p paving
+		var f zeroed
+		var off, small, onZeros int64
+		for {
+			n := 1 + r.Int64N(smallRecord)
+			if r.IntN(100) < largePercent {
+				n += 2 << 20
+			}
+			if off+n > limit {
+				break
+			}
+			if n <= smallRecord {
+				small += n
+			}
+			before := f
+			check(t, p.ahead(&f, off, n, limit))
+			if off += n; off <= before.to {
+				onZeros += n
+			}
+			if f != before && f.from < off || f.to > limit || f.bytes > small {
+				t.Fatalf("%+v, with records up to %d, of which %d bytes are small", f, off, small)
+			}
+		}
+		if largePercent == 0 && onZeros < small*9/10 {
+			t.Errorf("%d of %d bytes were written over zeros", onZeros, small)
+		}
+	}
+}
