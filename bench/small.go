@@ -57,6 +57,15 @@ func createSynced(ctx context.Context, dir string, s *sizes, threads int) ([]sam
 	return []sample{{smallMetric("create+fsync", threads, goal{}), rate(s.syncedFiles, took)}}, nil
 }
 
+// mediumFiles creates and fsyncs files that are too large to go with their metadata, as most scans and thumbnails are.
+func mediumFiles(ctx context.Context, dir string, s *sizes) ([]sample, error) {
+	content := noise(4, 48<<10)
+	took, err := timed(func() error {
+		return parallel(ctx, 1, s.syncedFiles, func(i int) error { return create(fileName(dir, i), content, true) })
+	})
+	return []sample{{metric{"files of 48 KiB: create+fsync, 1 thread", perSecond, goal{}}, rate(s.syncedFiles, took)}}, err
+}
+
 // smallNoise is what all small files have in common; each begins with its own number.
 var smallNoise = noise(3, page)
 
@@ -67,13 +76,15 @@ func smallContent(i int) []byte {
 	return b
 }
 
-func createSmall(path string, i int, sync bool) (err error) {
+func createSmall(path string, i int, sync bool) error { return create(path, smallContent(i), sync) }
+
+func create(path string, content []byte, sync bool) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if _, err := f.Write(smallContent(i)); err != nil || !sync {
+	if _, err := f.Write(content); err != nil || !sync {
 		return err
 	}
 	return f.Sync()

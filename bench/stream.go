@@ -100,7 +100,7 @@ var (
 	randWarm  = metric{"random 4 KiB read, warm", perSecond, goal{}}
 )
 
-// random overwrites pages of a file all over the place, syncs once, and reads them back with cold caches if it may.
+// random overwrites pages of a file all over the place, syncs once, and reads as many with cold caches if it may.
 func random(ctx context.Context, dir string, s *sizes) (samples []sample, err error) {
 	path := filepath.Join(dir, "random")
 	if err := writeStream(ctx, path, s.randomFile); err != nil {
@@ -134,15 +134,26 @@ func random(ctx context.Context, dir string, s *sizes) (samples []sample, err er
 	if coldCaches() {
 		readMetric = randRead
 	}
-	// In another order: what was written in a row lies side by side in a stripe, and would be read ahead.
-	rand.New(rand.NewPCG(3, 4)).Shuffle(len(where), func(i, j int) { where[i], where[j] = where[j], where[i] })
-	buf := make([]byte, page)
+	// Any pages: those that were just written lie side by side in a few stripes, and would be read ahead.
+	written := make(map[int]bool, len(where))
+	for _, p := range where {
+		written[p] = true
+	}
+	where = rand.New(rand.NewPCG(3, 4)).Perm(int(s.randomFile / page))[:len(where)]
+	buf, chunk := make([]byte, page), noise(1, streamChunk)
 	read, err := timed(func() error {
 		for _, p := range where {
-			if _, err := f.ReadAt(buf, int64(p)*page); err != nil {
+			off, want := int64(p)*page, data
+			if _, err := f.ReadAt(buf, off); err != nil {
 				return err
 			}
-			if stamp(data, int64(p)); !bytes.Equal(buf, data) {
+			if written[p] {
+				stamp(data, int64(p))
+			} else {
+				stamp(chunk, off/streamChunk)
+				want = chunk[off%streamChunk:][:page]
+			}
+			if !bytes.Equal(buf, want) {
 				return fmt.Errorf("page %d is not what was written", p)
 			}
 			if err := ctx.Err(); err != nil {

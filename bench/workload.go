@@ -44,10 +44,12 @@ var (
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500, settle: 300 * time.Millisecond}
 )
 
-// workload measures something in an empty directory, whatever filesystem that is on. It may leave what it made.
+// work measures something in an empty directory, whatever filesystem that is on. It may leave what it made.
+type work func(ctx context.Context, dir string, s *sizes) ([]sample, error)
+
 type workload struct {
 	name string
-	run  func(ctx context.Context, dir string, s *sizes) ([]sample, error)
+	run  work
 }
 
 // workloads run on both sides, in this order.
@@ -58,6 +60,7 @@ var workloads = []workload{
 	{"small-8", func(ctx context.Context, dir string, s *sizes) ([]sample, error) { return smallFiles(ctx, dir, s, 8) }},
 	{"fsync-1", func(ctx context.Context, dir string, s *sizes) ([]sample, error) { return createSynced(ctx, dir, s, 1) }},
 	{"fsync-8", func(ctx context.Context, dir string, s *sizes) ([]sample, error) { return createSynced(ctx, dir, s, 8) }},
+	{"medium", mediumFiles},
 	{"untar", untar},
 	{"sqlite-wal", sqliteWAL},
 	{"sqlite-delete", sqliteDelete},

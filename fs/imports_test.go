@@ -40,7 +40,7 @@ var allowed = map[string][]string{
 	"triggers/worker/internal": {"triggers/wake/...", "triggers/script/...", "triggers/worker/..."},
 	"triggers/examples":        {"triggers/wake"},
 	"cmd":                      {"fs/...", "meta/...", "chunks/...", "mount", "triggers/...", "cmd/..."},
-	"bench":                    {"fs/...", "meta/...", "chunks/...", "mount", "triggers/...", "bench/..."},
+	"bench":                    {"fs/...", "meta/...", "chunks/...", "mount", "mount/device", "triggers/...", "bench/..."},
 }
 
 // pure packages import nothing that reaches outside the process.
