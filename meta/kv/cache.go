@@ -48,8 +48,23 @@ func newCache(size int64) *cache {
 	return c
 }
 
-func (c *cache) shard(key []byte) *cacheShard {
-	return &c.shards[maphash.Bytes(c.seed, key)%cacheShards]
+func (c *cache) index(key []byte) uint64 { return maphash.Bytes(c.seed, key) % cacheShards }
+
+func (c *cache) shard(key []byte) *cacheShard { return &c.shards[c.index(key)] }
+
+// filler returns a fill for any keys that are read from now on. It copies them.
+func (c *cache) filler() func(key, val []byte) {
+	var changes [cacheShards]uint64
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		changes[i] = s.changes
+		s.mu.Unlock()
+	}
+	return func(key, val []byte) {
+		i := c.index(key)
+		c.shards[i].fill(key, cached{append([]byte(nil), val...), true}, changes[i])
+	}
 }
 
 // get returns what is known of a key, or else the state that fill wants.

@@ -31,7 +31,8 @@ type Options struct {
 	// OnError is told of errors in the background, as a full disk while flushing. Pebble
 	// tries those again by itself. Nil: nobody is.
 	OnError func(error)
-	// Rising are first bytes of keys most of which are greater than all with the same one before. That such a key is new is known without a look.
+	// Rising are first bytes of keys most of which are greater than all with the same one before. That such a key is new is known without a look,
+	// and for who reads them in order they are read ahead.
 	Rising []byte
 	// Apart are first bytes of keys that make up most of the data. They have tables of their own, in which new keys are mostly behind the old ones: to merge those
 	// costs little, while a table that has some of each kind overlaps all others.
@@ -48,6 +49,7 @@ type Pebble struct {
 	log    *logger
 	values *cache // nil: none
 	ends   map[byte]*end
+	walk   walk // of rising keys
 }
 
 // OpenPebble opens or makes the database in dir. Errors have ErrIO in their chain, also
@@ -151,7 +153,8 @@ func (p *Pebble) end(key []byte) *end {
 
 // Get implements Reader. The value stays valid for good.
 func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
-	if e := p.end(key); e != nil && bytes.Compare(key, *e.key.Load()) > 0 {
+	e := p.end(key)
+	if e != nil && bytes.Compare(key, *e.key.Load()) > 0 {
 		return nil, false, nil
 	}
 	if p.values == nil {
@@ -165,6 +168,9 @@ func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
 	val, ok, err := get(p.db, key)
 	if err == nil {
 		shard.fill(key, cached{val, ok}, changes)
+	}
+	if ok && e != nil && p.walk.missed(key) {
+		p.readRow(key)
 	}
 	return val, ok, err
 }
