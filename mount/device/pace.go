@@ -31,8 +31,8 @@ const (
 	longQueue = 8
 	manyCPUs  = 4
 
-	// lingerFor is how long a server goes on asking for the next request before it sleeps: about what to sleep and be woken costs.
-	lingerFor = 25 * time.Microsecond
+	// lingerFor is how long a server goes on asking for the next request before it sleeps: about what it takes, in a virtual machine, for the program to wake and ask again.
+	lingerFor = 50 * time.Microsecond
 	// mostVain bounds paces.vain: where it never pays, a server lingers once in 2^(mostVain-freeVain) times.
 	mostVain = 10
 	freeVain = 4
