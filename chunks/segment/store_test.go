@@ -111,6 +111,9 @@ func TestCrash(t *testing.T) {
 	for round := range 25 {
 		faulty := disk.NewFaulty(d)
 		o := small
+		if round%2 == 1 {
+			o.SegmentSize = 2 << 20 // with room for paving
+		}
 		if round%3 == 0 {
 			o.FlushBytes = 100 << 10 // flushes and compacts while it works
 		}
