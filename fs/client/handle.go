@@ -127,39 +127,6 @@ func (h *Handle) Fsync(ctx context.Context) error {
 	return h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})
 }
 
-// Publish commits what was written to a file here, if anything was: other sessions see it at the return.
-func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
-	f := c.peek(ino)
-	if f == nil || !f.unsettled() {
-		return nil
-	}
-	return f.commit(ctx, flushOptions{wait: fs.Accepted})
-}
-
-// Renew is Publish's counterpart, for who caches the content of an open file: it calls drop if other sessions may have written to it since it was opened or
-// last renewed. It goes by versions, for recalls are lost with a leader. Whoever comes before a drop is done drops, too.
-func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
-	f := c.peek(ino)
-	if f == nil {
-		return
-	}
-	a, err := c.GetAttr(ctx, ino)
-	if err != nil { // a read will meet it
-		f.invalidate()
-		drop(ino)
-		return
-	}
-	f.mu.Lock()
-	stale := a.DataVersion > f.mu.renewed
-	f.mu.Unlock()
-	if stale {
-		drop(ino)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.mu.renewed = max(f.mu.renewed, a.Version)
-}
-
 // Release ends the handle. What mmap left is committed here; an error of that has nobody
 // else to tell and is returned for the log. The file is announced as complete if
 // nothing else did.

@@ -123,6 +123,7 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 	if op.Set&(fs.SetMtime|fs.SetMtimeNow) != 0 {
 		f.mu.keepTimes = true // the coming commit must not undo it
 	}
+	f.madeLocked(attr.Version)
 	f.invalidateLocked()
 	f.mu.Unlock()
 	return attr, c.Overlay(ctx, &attr)
@@ -147,6 +148,7 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 	f.mu.Lock()
 	f.mu.touched = true
 	f.mu.spans.cut(op.Size, fs.MaxSize) // writes that came between are cut like the rest
+	f.madeLocked(attr.Version)
 	f.invalidateLocked()
 	f.mu.Unlock()
 	return attr, c.Overlay(ctx, &attr)

@@ -13,9 +13,9 @@ import (
 func TestRenew(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	for i, c := range []struct {
-		writers string // in turn: m for this client, o for another, c for a close here
+		writers string // in turn: m for this client, o for another, c and t for a close and a truncation here
 		drops   int
-	}{{"", 0}, {"mm", 0}, {"mcm", 0}, {"o", 1}, {"om", 1}, {"mo", 1}, {"mom", 1}, {"moc", 1}} {
+	}{{"", 0}, {"mm", 0}, {"mcm", 0}, {"mtm", 0}, {"o", 1}, {"ot", 1}, {"om", 1}, {"mo", 1}, {"mom", 1}, {"moc", 1}} {
 		mine := w.create(fmt.Sprint(i))
 		other, _, err := w.client().Open(ctx, me, mine.Ino(), client.Write)
 		if err != nil {
@@ -24,6 +24,9 @@ func TestRenew(t *testing.T) {
 		for _, who := range c.writers {
 			if h := map[rune]*client.Handle{'m': mine, 'o': other}[who]; h != nil {
 				err = errors.Join(err, h.WriteAt(ctx, []byte{byte(who)}, 0, false), h.Fsync(ctx))
+			} else if who == 't' {
+				_, refused := w.c.SetAttr(ctx, me, &fs.SetAttr{Ino: mine.Ino(), Set: fs.SetSize, Size: 2})
+				err = errors.Join(err, refused)
 			} else {
 				err = errors.Join(err, mine.Flush(ctx))
 			}

@@ -279,8 +279,8 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 		return err
 	}
 	f.mu.unsynced = o.wait != fs.Committed
-	if len(op.Extents) > 0 && attr.Version == f.mu.renewed+1 { // nobody came between
-		f.mu.renewed = attr.Version
+	if len(op.Extents) > 0 {
+		f.madeLocked(attr.Version)
 	}
 	f.settledLocked()
 	if f.c.o.Ragged != nil && ragged(op) {

@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Publish commits what was written to a file here, if anything was: other sessions see it at the return.
+func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
+	f := c.peek(ino)
+	if f == nil || !f.unsettled() {
+		return nil
+	}
+	return f.commit(ctx, flushOptions{wait: fs.Accepted})
+}
+
+// Renew is Publish's counterpart, for who caches the content of an open file: it calls drop if other sessions may have written to it since it was opened or
+// last renewed. It goes by versions, for recalls are lost with a leader. Whoever comes before a drop is done drops, too.
+func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
+	f := c.peek(ino)
+	if f == nil {
+		return
+	}
+	a, err := c.GetAttr(ctx, ino)
+	if err != nil { // a read will meet it
+		f.invalidate()
+		drop(ino)
+		return
+	}
+	if f.misses(&a) { // it may be a commit of ours whose answer is on its way
+		_ = c.Publish(ctx, ino) // what fails stays to be committed
+	}
+	if f.misses(&a) {
+		drop(ino)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.renewed = max(f.mu.renewed, a.Version)
+}
+
+// misses tells whether the content has changed in a way that Renew does not know of.
+func (f *file) misses(a *fs.Attr) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return a.DataVersion > f.mu.renewed
+}
+
+// madeLocked notes that a version is of this client's making. If nobody came between, there is nothing to renew.
+func (f *file) madeLocked(v fs.Version) {
+	if v == f.mu.renewed+1 {
+		f.mu.renewed = v
+	}
+}
