@@ -127,6 +127,9 @@ func (m *merge) visit(k, v []byte) bool {
 	return !m.stopped
 }
 
+// Changed reports whether a key was set or deleted in the overlay itself.
+func (o *Overlay) Changed(key []byte) bool { return o.t.find(key) != nil }
+
 // Changes calls fn for the changed keys in order until it returns false. A deleted one has a nil
 // value. What fn gets is valid until Reset; fn must not write to the overlay.
 func (o *Overlay) Changes(fn func(k, v []byte, deleted bool) (more bool)) {

@@ -15,7 +15,7 @@
 //   - events.go, queue.go: events, triggers and their invocations
 //   - service.go: sessions, numbers, chunk servers, placement groups
 //   - read.go, readqueue.go: the read side, over any kv.Reader
-//   - check.go: the invariants, checked over a whole view
+//   - check.go: the invariants, checked over a whole view; repair.go: how they are restored
 //
 // Invariants: a directory entry names an inode that exists, and an inode's Nlink is the number of its names (of
 // a directory: 2 and one for each subdirectory). An inode with Nlink 0 is in the orphan index. An inode's extents do

@@ -16,7 +16,7 @@ const (
 	tagXattr      = 'x' // ino, name → value
 	tagExtent     = 'e' // ino, offset → extent
 	tagStripe     = 's' // stripe → stripe
-	tagDead       = 'D' // stripe → nothing
+	tagDead       = 'D' // stripe → when it died, ns; nothing if an older release wrote it
 	tagMissing    = 'M' // stripe → nothing
 	tagOrphan     = 'o' // ino → nothing
 	tagSession    = 'S' // session → session
@@ -41,6 +41,12 @@ const (
 // AppliedKey is reserved for the node, which keeps the raft index of the last applied
 // entry there. Nothing here reads or writes it.
 var AppliedKey = []byte{'a'}
+
+// LastEntryKey is reserved likewise, for the term and number of that entry.
+var LastEntryKey = []byte{'A'}
+
+// NoteKey is the key under which a PutNote keeps its value.
+func NoteKey(name string) []byte { return keyString(nil, tagNote, name) }
 
 // Incidental tells whether a key is one that nearly every Tx writes beside what it is about: the
 // counters. Nobody relies on them, so nobody waits for them.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // stripe is a stripe's record in a Tx. Live passes through anything while operations
@@ -75,6 +76,9 @@ func (t *txn) settleStripes() {
 			t.c.Stripes++
 		}
 		t.index(tagDead, s.ID, s.wasDead, dead, &t.c.Dead, &t.eff.Dead)
+		if dead && !s.wasDead {
+			t.set(key1(t.key[:0], tagDead, s.ID), fs.AppendInt(t.buf[:0], t.tx.Time))
+		}
 		t.index(tagMissing, s.ID, s.wasMissing, missing, &t.c.Degraded, nil)
 		if missing && s.Missing&^s.was != 0 {
 			t.eff.Missing++
@@ -128,4 +132,29 @@ func (t *txn) missing(op *fs.Missing) error {
 	s.Stripe.Missing = op.Set
 	s.dirty = true
 	return nil
+}
+
+// DeadStripe is a stripe that no extent refers to.
+type DeadStripe struct {
+	fs.Stripe
+	Died int64 // ns; 0: unknown
+}
+
+// DeadStripes returns up to limit dead stripes with IDs greater than after.
+func DeadStripes(r kv.Reader, after fs.StripeID, limit int) (list []DeadStripe, err error) {
+	err = eachNumber(r, tagDead, uint64(after), limit, func(k, v []byte) (err error) {
+		var s DeadStripe
+		if s.Stripe, err = getStripe(r, fs.StripeID(number(k))); err == nil {
+			err = parse(k, v, s.decodeDied)
+		}
+		list = append(list, s)
+		return err
+	})
+	return list, named("dead stripes", "", err)
+}
+
+func (s *DeadStripe) decodeDied(d *fs.Decoder) {
+	if len(d.B) > 0 {
+		s.Died = d.Int()
+	}
 }

@@ -1,0 +1,324 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// Repair takes one step towards a view without the findings. It changes nothing if it can repair
+// none of them. The view may have moved on by Txs since it was inspected, but not by another
+// repair. Inspect again after each step: names and inodes come first, then stripes, then counters,
+// each counted anew. An inode that is in use and has no name gets one in /lost+found. No event is
+// made. After an error the overlay's changes are worth nothing.
+func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error) {
+	t := &m.t
+	t.m, t.v, t.tx = m, v, &fs.Tx{Time: now}
+	defer t.end()
+	if ok, err := load(v, []byte{tagCounters}, t.c.decode); err != nil || !ok {
+		return Effects{}, named("repair", "", err)
+	}
+	t.first = t.c
+	for _, step := range []func(*Findings) error{t.repairTree, t.repairStripes, t.repairCounters} {
+		if err := step(f); err != nil {
+			return Effects{}, named("repair", "", err)
+		}
+		if v.Len() > 0 {
+			break
+		}
+	}
+	err := t.finish(&fs.Result{})
+	return t.eff, named("repair", "", err)
+}
+
+func (t *txn) repairTree(f *Findings) error {
+	inodes := slices.Clone(f.inodes)
+	for _, k := range f.strays {
+		t.v.Delete(k) // numbers are not used again, so its owner is still not there
+	}
+	for _, at := range f.entries {
+		e, ok, err := t.entry(at.dir, at.name)
+		if err != nil {
+			return err
+		}
+		if bad, err := t.badEntry(at, e); err != nil {
+			return err
+		} else if ok && bad {
+			t.v.Delete(keyName(nil, tagEntry, at.dir, at.name))
+			t.entryChanged(at.dir, at.name)
+			inodes = append(inodes, at.dir, e.Ino)
+		}
+	}
+	slices.Sort(inodes)
+	for _, ino := range slices.Compact(inodes) {
+		if err := t.repairInode(ino); unreadable(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// unreadable reports whether an error is the view's. After others, which say that one record is
+// missing or damaged, a repair goes on with the next.
+func unreadable(err error) bool { return errors.Is(err, kv.ErrIO) }
+
+func (t *txn) badEntry(at nameIn, e entry) (bool, error) {
+	dir, err := getInode(t.v, at.dir)
+	if err == fs.KindNotFound || err == nil && !dir.inUse() {
+		return true, nil
+	}
+	fault := ""
+	if err == nil {
+		fault, err = entryFault(t.v, at, e)
+	}
+	if !unreadable(err) {
+		err = nil // an entry of a damaged inode stays
+	}
+	return fault != "", err
+}
+
+// repairInode makes an inode's record agree with the records that belong to it.
+func (t *txn) repairInode(ino fs.Ino) error {
+	stored, err := getInode(t.v, ino)
+	if err != nil {
+		return err
+	}
+	n := &checked{inode: *stored}
+	if err := t.recount(n); err != nil {
+		return err
+	}
+	n.Entries, n.Xattrs, n.HasXattr = n.entries, n.xattrs, n.xattrs > 0
+	n.Extents, n.Used, n.ExtEnd = n.extents, n.used, max(n.ExtEnd, n.end)
+	if n.IsRegular() {
+		n.Size = max(n.Size, n.end)
+	}
+	if n.inUse() {
+		n.Nlink = 2 + n.subdirs
+	}
+	if err := t.setListed(key1(nil, tagOrphan, ino), n.Nlink == 0); err != nil {
+		return err
+	}
+	if n.Nlink == 0 {
+		t.eff.Orphans = append(t.eff.Orphans, ino)
+	}
+	if ino != fs.RootIno {
+		if err := t.repairNames(&n.inode); err != nil {
+			return err
+		}
+	}
+	if string(n.append(nil)) != string(stored.append(nil)) {
+		t.rewrite(&n.inode)
+	}
+	return nil
+}
+
+// rewrite stores a new version of an inode at once, where the next repair sees it.
+func (t *txn) rewrite(n *inode) {
+	n.Version++
+	n.Ctime = t.tx.Time
+	t.v.Set(key1(nil, tagInode, n.Ino), n.append(nil))
+	t.eff.Changes = append(t.eff.Changes, fs.Change{Ino: n.Ino, Data: n.IsRegular()})
+}
+
+// eachOf visits an inode's records of one kind.
+func (t *txn) eachOf(tag byte, ino fs.Ino, fn func(k, v []byte) error) error {
+	lo := key1(nil, tag, ino)
+	return scan(t.v, lo, kv.PrefixEnd(lo), false, func(k, v []byte) (bool, error) { return true, fn(k, v) })
+}
+
+func (t *txn) recount(n *checked) error {
+	return errors.Join(
+		t.eachOf(tagXattr, n.Ino, func(_, _ []byte) error { n.xattrs++; return nil }),
+		t.eachOf(tagEntry, n.Ino, func(k, v []byte) error {
+			var e entry
+			err := parse(k, v, e.decode)
+			if n.entries++; e.Type == fs.ModeDir {
+				n.subdirs++
+			}
+			return err
+		}),
+		t.eachOf(tagExtent, n.Ino, func(k, v []byte) error {
+			var e fs.Extent
+			err := parse(k, v, e.Decode)
+			n.addExtent(&e)
+			return err
+		}),
+	)
+}
+
+// setListed puts a key into an index or takes it out, unless it is as it should be.
+func (t *txn) setListed(key []byte, want bool) error {
+	is, err := exists(t.v, key)
+	switch {
+	case err != nil || is == want:
+	case want:
+		t.v.Set(key, nil)
+	default:
+		t.v.Delete(key)
+	}
+	return err
+}
+
+// repairNames leaves an inode those of its names for which there is an entry, or gives it one.
+func (t *txn) repairNames(n *inode) error {
+	claimed := []nameIn{{n.Parent, n.Name}}
+	err := t.eachOf(tagBack, n.Ino, func(k, _ []byte) error {
+		if at := nameOfBack(k); at != claimed[0] {
+			claimed = append(claimed, at)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	var names []nameIn
+	if n.Nlink > 0 {
+		if names, err = t.trueNames(n, claimed); err != nil {
+			return err
+		}
+		n.Parent, n.Name = names[0].dir, names[0].name
+		if !n.IsDir() {
+			n.Nlink = uint32(len(names))
+		}
+	}
+	linked := map[nameIn]bool{}
+	for _, at := range names {
+		linked[at] = len(names) > 1
+	}
+	for _, at := range claimed {
+		if err := t.setListed(keyBack(nil, n.Ino, at.dir, at.name), linked[at]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trueNames returns the claimed names that lead to an inode, or else a new one in /lost+found.
+func (t *txn) trueNames(n *inode, claimed []nameIn) (names []nameIn, err error) {
+	for _, at := range claimed {
+		if named, err := isNamed(t.v, n, at); err != nil {
+			return nil, err
+		} else if named {
+			names = append(names, at)
+		}
+	}
+	if n.IsDir() && len(names) > 0 {
+		if cycle, err := inCycle(t.v, n, nil); err != nil {
+			return nil, err
+		} else if cycle { // the next step counts the entries of its parent
+			t.v.Delete(keyName(nil, tagEntry, n.Parent, n.Name))
+			t.entryChanged(n.Parent, n.Name)
+			names = nil
+		}
+	}
+	if len(names) > 0 {
+		return names, nil
+	}
+	dir, err := t.lostAndFound(n.Ino)
+	if err != nil {
+		return nil, err
+	}
+	name := fmt.Sprintf("#%d", n.Ino)
+	if n.Name != "" && len(name)+1+len(n.Name) <= fs.MaxName {
+		name += "-" + n.Name
+	}
+	for i := 1; ; i++ {
+		if _, taken, err := t.entry(dir.Ino, name); err != nil {
+			return nil, err
+		} else if !taken {
+			break
+		}
+		name = fmt.Sprintf("#%d.%d", n.Ino, i)
+	}
+	t.adopt(dir, name, n)
+	return []nameIn{{dir.Ino, name}}, nil
+}
+
+// adopt enters an inode into a directory. The inode's own record is the caller's.
+func (t *txn) adopt(dir *inode, name string, n *inode) {
+	t.setEntry(dir, name, n)
+	dir.Entries++
+	if n.IsDir() {
+		dir.Nlink++
+	}
+	dir.Mtime = t.tx.Time
+	t.rewrite(dir)
+}
+
+// lostAndFound returns the directory for an inode without a name, which only root may enter: the
+// directories that guarded the inode are unknown. If /lost+found is anything else, it takes
+// /lost+found.1 and so on.
+func (t *txn) lostAndFound(lost fs.Ino) (*inode, error) {
+	root, err := getInode(t.v, fs.RootIno)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := 1, "lost+found"; ; i, name = i+1, fmt.Sprintf("lost+found.%d", i) {
+		e, taken, err := t.entry(root.Ino, name)
+		if err != nil {
+			return nil, err
+		}
+		if !taken {
+			return t.makeLostAndFound(root, name), nil
+		}
+		dir, err := getInode(t.v, e.Ino)
+		if unreadable(err) {
+			return nil, err
+		}
+		if err == nil && dir.inUse() && dir.Ino != lost && dir.UID == 0 && dir.Mode&0o077 == 0 {
+			return dir, nil
+		}
+	}
+}
+
+func (t *txn) makeLostAndFound(root *inode, name string) *inode {
+	now := t.tx.Time
+	dir := &inode{Name: name, Attr: fs.Attr{
+		Ino: t.c.NextIno, Parent: root.Ino, Mode: fs.ModeDir | 0o700, Nlink: 2, Size: dirSize,
+		Atime: now, Mtime: now, Btime: now, DataVersion: 1,
+	}}
+	t.c.NextIno++
+	t.c.Inodes++
+	t.adopt(root, name, dir)
+	return dir
+}
+
+// repairStripes corrects Live by what it was wrong by: Txs since have changed it as they should.
+func (t *txn) repairStripes(f *Findings) error {
+	for _, x := range f.stripes {
+		s, err := getStripe(t.v, x.id)
+		if unreadable(err) {
+			return err
+		}
+		if err != nil {
+			continue
+		}
+		if x.by != 0 {
+			s.Live += x.by
+			t.v.Set(key1(nil, tagStripe, s.ID), s.Append(nil))
+		}
+		err = errors.Join(
+			t.setListed(key1(nil, tagDead, s.ID), s.Live == 0),
+			t.setListed(key1(nil, tagMissing, s.ID), s.Live > 0 && s.Missing != 0),
+		)
+		if err != nil {
+			return err
+		}
+		if s.Live == 0 {
+			t.eff.Dead++
+		}
+	}
+	return nil
+}
+
+// repairCounters corrects the counters likewise.
+func (t *txn) repairCounters(f *Findings) error {
+	counted, found := f.counted.counts(), f.found.counts()
+	for i, c := range t.c.counts() {
+		*c.n += *found[i].n - *counted[i].n
+	}
+	return nil
+}
