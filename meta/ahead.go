@@ -90,7 +90,7 @@ func (l *raftLog) change(f func() raft.IndexFuture) error {
 		l.n.prop.settled()
 		l.caughtUp()
 	}
-	return f().Error()
+	return l.await(f())
 }
 
 // release lets entries be written again.

@@ -22,14 +22,22 @@ type logged struct {
 // voting, so that the others can do without one of them, and leaves it to them to lead. A newer release that opens the directory goes on
 // where this one stopped.
 func (n *Node) apply(batch []logged) {
-	if n.failure.Load() != nil || n.behind.Load() != nil {
-		return
+	for len(batch) > 0 && n.failure.Load() == nil && n.behind.Load() == nil {
+		batch = n.applyUpToMark(batch)
 	}
+}
+
+// applyUpToMark applies entries up to the first that asks for a digest, and returns the others.
+func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 	changes := n.store.begin()
-	last := n.applied.Load()
+	last, id := n.applied.Load(), n.last
 	var landed []*entry
 	var done []accepted
-	for _, l := range batch {
+	for i, l := range batch {
+		if changes.Changed(digestMarkKey) {
+			rest = batch[i:]
+			break
+		}
 		if l.index <= last {
 			n.stats.skipped.Add(1)
 			continue
@@ -38,12 +46,20 @@ func (n *Node) apply(batch []logged) {
 		d, err := decodeEntry(l.data)
 		if err != nil {
 			n.puzzled(l.index, err)
-			return
+			return nil
 		}
 		if d.term != l.term {
 			n.stats.stale.Add(1)
 			continue
 		}
+		next := entryID{d.term, d.number}
+		if !next.follows(id) {
+			n.stats.stale.Add(1)
+			n.o.Logger.Error("a log entry is skipped because the entry before it is missing",
+				"index", l.index, "term", d.term, "number", d.number)
+			continue
+		}
+		id = next
 		n.stats.applied.Add(1)
 		// The leader validated its own entries of this term one after another on the very state that precedes
 		// them, so what they change is known. Everyone else finds it in them, or executes them.
@@ -60,28 +76,35 @@ func (n *Node) apply(batch []logged) {
 		if d.changes {
 			if err := storeChanges(&d.rest, changes); err != nil {
 				n.puzzled(l.index, err)
-				return
+				return nil
 			}
 			continue // whom it concerns is with the leader
 		}
 		executed, err := n.execute(changes, &d)
 		if err != nil {
 			n.puzzled(l.index, err)
-			return
+			return nil
 		}
 		done = append(done, executed...)
 	}
 	if last == n.applied.Load() {
-		return
+		return nil
 	}
+	marked := changes.Changed(digestMarkKey)
+	putEntryID(changes, last, id)
 	if err := n.commitApplied(changes, last, landed); err != nil {
 		n.fatal(err)
-		return
+		return nil
+	}
+	n.last = id
+	if marked {
+		n.startDigest()
 	}
 	n.announce(done)
 	for _, e := range landed {
 		n.prop.landed(e)
 	}
+	return rest
 }
 
 // puzzled takes note that an entry cannot be applied.
@@ -182,7 +205,7 @@ func (n *Node) announce(txs []accepted) {
 		n.reaper.orphaned(sum.Orphans)
 	}
 	if sum.Dead > 0 {
-		n.reaper.kick()
+		n.collector.kick()
 	}
 	if sum.Map {
 		n.placer.kick()
@@ -206,6 +229,7 @@ func (n *Node) lead(term uint64) error {
 	}
 	n.queue.wake()
 	n.reaper.kick()
+	n.collector.kick()
 	n.placer.lead()
 	return nil
 }

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 )
@@ -95,7 +93,7 @@ func (l *raftLog) tidy(ctx context.Context) {
 
 // snapshotAlone takes a snapshot and removes the others, which hold on to old tables.
 func (l *raftLog) snapshotAlone() error {
-	if err := l.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	if err := l.snapshot(); err != nil {
 		return err
 	}
 	records, err := l.snaps.records()

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -57,7 +56,7 @@ func (c *company) mark() error {
 	if c.shared {
 		return nil
 	}
-	if err := disk.WriteFile(c.disk, "FORMAT", fmt.Appendln(nil, dirFormat)); err != nil {
+	if err := raiseFormat(c.disk); err != nil {
 		return err
 	}
 	if err := disk.WriteFile(c.disk, sharedMark, nil); err != nil {
@@ -74,6 +73,9 @@ func (c *company) storing(index uint64, conf raft.Configuration) error {
 	c.stored = index
 	c.lease.configure(conf)
 	if len(conf.Servers) > 1 {
+		if err := raiseFormat(c.disk); err != nil {
+			return err
+		}
 		c.single.Store(false)
 	}
 	if c.onlyVoter(conf) {
@@ -119,6 +121,11 @@ func (c *company) office(conf raft.Configuration) error {
 	if c.stored == 0 {
 		c.lease.configure(conf)
 		c.counts(conf)
+	}
+	if len(conf.Servers) > 1 {
+		if err := raiseFormat(c.disk); err != nil {
+			return err
+		}
 	}
 	if !c.alone.Load() || !c.shared {
 		return nil

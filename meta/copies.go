@@ -80,8 +80,7 @@ type position struct {
 // checkpointed calls use with a directory of the store's files as they are now. They do not change, and are gone afterwards.
 func (n *Node) checkpointed(use func(dir string, c Copy) error) error {
 	const dir = "export"
-	p, ok := n.store.(*pebbleStore)
-	if !ok {
+	if n.dir == nil {
 		return fs.Errorf("copy metadata", fs.KindUnsupported, "", "this node keeps it in memory")
 	}
 	n.exporting.Lock()
@@ -100,11 +99,8 @@ func (n *Node) checkpointed(use func(dir string, c Copy) error) error {
 	if err := disk.RemoveAll(n.dir.disk, dir); err != nil {
 		return err
 	}
-	n.restoring.Lock()
-	c := Copy{System: system, Applied: n.applied.Load(), Taken: time.Unix(0, n.o.Clock()).UTC(), Inodes: st.Inodes}
-	err = p.Checkpoint(n.dir.sub(dir))
-	n.restoring.Unlock()
-	if err == nil {
+	c := Copy{System: system, Taken: time.Unix(0, n.o.Clock()).UTC(), Inodes: st.Inodes}
+	if c.Applied, err = n.checkpoint(dir); err == nil {
 		err = use(dir, c)
 	}
 	return errors.Join(err, disk.RemoveAll(n.dir.disk, dir))

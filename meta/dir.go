@@ -21,13 +21,14 @@ import (
 //	LOCK        locked while a process uses the directory; holds its pid
 //	NAME        the node's name among the members; where it is missing, it is firstName
 //	shared      is there if others vote too, see company
+//	diverged    is there if the store must be replaced by a raft snapshot, see resync.go
 //	raft.db     term, vote
 //	wal/        the raft log
 //	state/      the state store
 //	snapshots/  raft's snapshots, see snapshot.go
 //
 // Format 1 had no Txs that begin a term; a node that reads only that must not meet them in the log. Format 3 may have entries with changes:
-// a directory becomes one when others vote.
+// a directory becomes one when it has other members, or is repaired.
 const (
 	dirFormat   = 3
 	aloneFormat = 2
@@ -97,6 +98,23 @@ func (d *dataDir) checkFormat() error {
 			"has format %d, this version reads %d; use the version of wakefs that wrote it", v, dirFormat)
 	}
 	return nil
+}
+
+// hasDirFormat reports whether a directory has the newest format.
+func hasDirFormat(d disk.FS) (bool, error) {
+	b, err := disk.ReadFile(d, "FORMAT", 100)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return false, nil
+	}
+	return strings.TrimSpace(string(b)) == strconv.Itoa(dirFormat), err
+}
+
+// raiseFormat records that the log may have entries with changes.
+func raiseFormat(d disk.FS) error {
+	if has, err := hasDirFormat(d); has || err != nil {
+		return err
+	}
+	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, dirFormat))
 }
 
 // name returns the node's name, which a new directory gets.

@@ -66,11 +66,11 @@ func (p *proposer) dispatch() {
 		p.inFlight = append(p.inFlight, e)
 		p.n.stats.entries.Add(1)
 		e.sent, p.lastSize = now, min(e.size, maxEntry)
+		if e.changes || !p.n.log.single() && !p.n.o.sendTxs {
+			e.forOthers()
+		}
 		switch {
 		case !p.n.log.lone():
-			if !p.n.o.sendTxs {
-				e.forOthers()
-			}
 			p.n.log.append(e.data)
 		case p.writes:
 			p.write = e

@@ -23,10 +23,11 @@ import (
 //	    0 if it is deleted, or 1 and its value (length as varint, bytes)
 //
 // An entry whose term is not that of its log position was validated by a leader on state that is
-// not what precedes it: it was queued when the leader lost and regained its office. Every replica skips it.
+// not what precedes it: it was queued when the leader lost and regained its office. Every replica skips it,
+// and also an entry whose number does not follow that of the one before.
 //
 // Members store changes and do not execute: two releases may judge differently, and would drift apart in silence, and what one does not know it could
-// not execute. A lone voter writes Txs: nobody but itself reads them, and they are a quarter as long.
+// not execute. The only member writes Txs: nobody but itself reads them, and they are a quarter as long.
 const (
 	entryTxs     = 1
 	entryChanges = 2
@@ -40,6 +41,8 @@ type entry struct {
 	data   []byte // as entryTxs until it is sent off
 	size   int    // bytes of the Txs in data
 	txs    []accepted
+	// changes says that no Tx expresses some of what it changes, as with a repair.
+	changes bool
 
 	// Guarded by Node.prop for good.
 	made, sent time.Time

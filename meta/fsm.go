@@ -43,12 +43,18 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if failed := cmp.Or(f.l.n.failure.Load(), f.l.n.behind.Load()); failed != nil {
 		return nil, *failed
 	}
+	if f.l.diverged.Load() && !f.l.lone() {
+		return nil, errDiverged
+	}
 	return &checkpoint{f.l.n}, nil
 }
 
 // Restore implements raft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	err := errors.Join(f.l.n.restore(r), r.Close())
+	if err == nil {
+		err = f.l.resynced()
+	}
 	if err != nil {
 		f.l.n.fatal(fmt.Errorf("restoring a snapshot: %w", err)) // the store may be closed
 	}
@@ -67,15 +73,8 @@ func (c *checkpoint) Persist(sink raft.SnapshotSink) error {
 	}
 	c.n.stats.snapshots.Add(1)
 	return k.checkpoint(func(dir string) (uint64, error) {
-		// A restore, which exchanges the store, runs on raft's applying goroutine; hold it off.
-		c.n.restoring.Lock()
-		defer c.n.restoring.Unlock()
-		p, ok := c.n.store.(*pebbleStore)
-		if !ok {
-			return 0, errors.New("the store has no checkpoints")
-		}
-		index := c.n.applied.Load() // what is flushed is this or newer
-		if err := p.Checkpoint(c.n.dir.sub(dir)); err != nil {
+		index, err := c.n.checkpoint(dir)
+		if err != nil {
 			return 0, err
 		}
 		return index, c.n.dir.disk.SyncDir(path.Dir(dir))
@@ -84,6 +83,19 @@ func (c *checkpoint) Persist(sink raft.SnapshotSink) error {
 
 // Release implements raft.FSMSnapshot.
 func (c *checkpoint) Release() {}
+
+// checkpoint links the store's files into a directory. They have at least what was applied up to
+// the index that it returns.
+func (n *Node) checkpoint(dir string) (index uint64, err error) {
+	n.restoring.Lock() // a restore exchanges the store at any time
+	defer n.restoring.Unlock()
+	p, ok := n.store.(*pebbleStore)
+	if !ok {
+		return 0, errors.New("the store has no checkpoints")
+	}
+	index = n.applied.Load()
+	return index, p.Checkpoint(n.dir.sub(dir))
+}
 
 // restore replaces the store by what a snapshot's stream holds.
 func (n *Node) restore(r io.Reader) error {
@@ -96,6 +108,7 @@ func (n *Node) restore(r io.Reader) error {
 	defer n.base.Unlock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.scans.abort()
 	if err := n.store.close(); err != nil {
 		return err
 	}
@@ -107,11 +120,6 @@ func (n *Node) restore(r io.Reader) error {
 		return err
 	}
 	n.store = s
-	applied, err := storedIndex(s) // at least what the stream promised
-	if err != nil {
-		return err
-	}
-	n.applied.Store(applied)
 	n.stats.restored.Add(1)
-	return nil
+	return n.loadPosition() // at least what the stream promised
 }

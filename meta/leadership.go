@@ -2,6 +2,8 @@ package meta
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -9,36 +11,54 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// followOffice begins and ends leading as raft says.
-func (l *raftLog) followOffice() {
+// A node serves a term at most once, and only while raft takes its entries. Each entry is validated
+// on those before it, so none may be missing from the log; but raft refuses entries during a
+// leadership transfer, and goes on in the same term if the transfer fails. Hence:
+//
+//  1. The node stops serving before a transfer begins.
+//  2. If a transfer fails, or raft refuses an entry or the first barrier, the node steps down.
+//  3. One goroutine, followLeadership, starts serving and starts transfers.
+//
+// Node.apply is the second line of defence: it skips an entry whose predecessor is missing.
+
+// followLeadership starts and stops serving as raft says, and carries out transfers.
+func (l *raftLog) followLeadership() {
 	for {
 		select {
 		case leading := <-l.notify:
 			if leading {
 				l.links.lead()
-				l.takeOffice()
+				l.beginTerm()
 			} else {
 				l.n.resign(errNotLeading)
 			}
+		case done := <-l.transfers:
+			done <- l.transfer()
 		case <-l.ctx.Done():
 			return
 		}
 	}
 }
 
-// takeOffice serves once everything before this term is applied. If the term ends meanwhile, raft
-// has said so in notify already.
-func (l *raftLog) takeOffice() {
+// beginTerm starts serving once all entries of earlier terms are applied.
+func (l *raftLog) beginTerm() {
 	term := l.raft.CurrentTerm()
-	if err := l.raft.Barrier(0).Error(); err != nil || l.raft.CurrentTerm() != term {
+	if l.raft.State() != raft.Leader {
+		return // a late notification; the next one says so
+	}
+	err := l.barrier()
+	if err != nil || l.raft.CurrentTerm() != term || l.office.Load() == term {
+		l.n.o.Logger.Info("elected, but cannot serve this term; stepping down", "term", term, "err", err)
+		l.gate.StepDown(term)
 		return
 	}
 	if err := l.company.office(l.raft.GetConfiguration().Configuration()); err != nil {
 		l.n.fatal(err)
 		return
 	}
-	if l.n.behind.Load() != nil { // it cannot serve; somebody else can
-		l.handOver()
+	if l.n.behind.Load() != nil || l.diverged.Load() && !l.lone() {
+		err := l.transfer()
+		l.n.o.Logger.Warn("this node's metadata is unfit to serve; another node must lead", "transfer", err)
 		return
 	}
 	l.office.Store(term)
@@ -49,38 +69,113 @@ func (l *raftLog) takeOffice() {
 	l.n.o.Logger.Info("metadata leader", "node", l.n.o.Name, "term", term)
 }
 
-// handOver has another member lead.
-func (l *raftLog) handOver() {
-	for l.ctx.Err() == nil && l.raft.State() == raft.Leader {
-		if err := l.raft.LeadershipTransfer().Error(); err != nil {
-			l.n.o.Logger.Warn("this node cannot serve the metadata, and nobody else takes over", "err", err)
+// barrier waits until all earlier entries are applied. Raft refuses it as long as a transfer of an
+// earlier term waits for a member that does not answer. It is retried for one election timeout, in
+// which the other voters also get this node's log and so become able to replace it.
+func (l *raftLog) barrier() error {
+	for deadline := time.Now().Add(l.n.o.Election); ; {
+		err := l.await(l.raft.Barrier(0))
+		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) || time.Now().After(deadline) {
+			return err
 		}
-		_ = fs.Sleep(l.ctx, l.n.o.Election)
+		if err := fs.Sleep(l.ctx, l.n.o.Election/10); err != nil {
+			return err
+		}
 	}
 }
 
-// HandOver has another member lead, if this one does and another that votes answers: before a node ends, so that nobody has to find out that it has.
+// await returns the outcome of a future. Raft never resolves one that it has queued when it is
+// shut down.
+func (l *raftLog) await(f raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- f.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-l.halted:
+		return raft.ErrRaftShutdown
+	}
+}
+
+// append implements entryLog. An entry that raft refuses or loses ends the term.
+func (l *raftLog) append(data []byte) {
+	term, f := l.office.Load(), l.raft.Apply(data, 0)
+	go func() {
+		if err := f.Error(); err != nil {
+			l.n.o.Logger.Debug("raft did not commit an entry", "term", term, "err", err)
+			l.gate.StepDown(term)
+		}
+	}()
+}
+
+// transfer stops serving and asks another voter to lead. Whatever it returns, the term is over for
+// this node, unless no other member votes.
+func (l *raftLog) transfer() error {
+	term := l.raft.CurrentTerm()
+	if l.raft.State() != raft.Leader || l.lone() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, l.n.o.Election)
+	defer cancel()
+	if err := l.n.prop.drain(ctx); err != nil {
+		l.n.o.Logger.Debug("sessions will replay their last changes to the next leader", "err", err)
+	}
+	l.n.resign(errNotLeading)
+	err := l.await(l.raft.LeadershipTransfer())
+	if err != nil {
+		l.gate.StepDown(term)
+	}
+	return err
+}
+
+// handOver has followLeadership carry out a transfer, and returns its outcome.
+func (l *raftLog) handOver() error {
+	done := make(chan error, 1)
+	select {
+	case l.transfers <- done:
+		return <-done
+	case <-l.halted:
+		return raft.ErrRaftShutdown
+	}
+}
+
+// hasSuccessor reports whether this node is raft's leader and another voter answers.
+func (l *raftLog) hasSuccessor() bool {
+	fit := func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && string(s.ID) != l.n.o.Name && l.answers(s.ID)
+	}
+	return l.raft.State() == raft.Leader &&
+		slices.ContainsFunc(l.raft.GetConfiguration().Configuration().Servers, fit)
+}
+
+// HandOver transfers the leadership, if this node has it and another voter answers. Calling it
+// before a node stops spares the others an election timeout.
 func (n *Node) HandOver() {
 	l, ok := n.log.(*raftLog)
-	if !ok || !n.leads() {
+	if !ok || !l.hasSuccessor() {
 		return
 	}
-	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter && string(s.ID) != n.o.Name && l.answers(s.ID) {
-			if err := l.raft.LeadershipTransfer().Error(); err != nil {
-				n.o.Logger.Info("the lead was not handed over; the others elect somebody", "err", err)
-			}
-			return
-		}
+	if err := l.handOver(); err != nil {
+		n.o.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
 	}
 }
 
+// verify implements entryLog. VerifyLeader only serves to send heartbeats at once: its own verdict
+// counts non-voters, and responses to requests that were sent before the check began.
 func (l *raftLog) verify(ctx context.Context) error {
-	if err := l.raft.VerifyLeader().Error(); err != nil {
-		return l.n.notLeading()
+	begun, term := time.Now(), l.office.Load()
+	for l.n.leads() && l.office.Load() == term && l.await(l.raft.VerifyLeader()) == nil {
+		wait, cancel := context.WithTimeout(ctx, l.n.o.Election/10)
+		confirmed := l.company.lease.confirm(wait, term, begun)
+		cancel()
+		if confirmed || ctx.Err() != nil {
+			return ctx.Err()
+		}
 	}
-	return ctx.Err()
+	return l.n.notLeading()
 }
+
+func (l *raftLog) single() bool { return l.company.single.Load() }
 
 func (l *raftLog) lone() bool { return l.company.alone.Load() }
 

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,9 @@ type lease struct {
 	voters []raft.ServerID             // of the newest configuration in the log
 	term   uint64                      // that this node has adopted
 	sent   map[raft.ServerID]time.Time // when the last call to a member was begun that it answered in this term; nil: there is no lease
+	// confirmed is the latest time after which a quorum is known to have followed in this term.
+	confirmed time.Time
+	advanced  chan struct{} // closed when confirmed advances; nil: no caller waits
 }
 
 // valid asks both clocks: the one that is never set stands still while the machine sleeps.
@@ -50,6 +54,11 @@ func (l *lease) configure(conf raft.Configuration) {
 			l.voters = append(l.voters, s.ID)
 		}
 	}
+	l.revokeLocked()
+}
+
+func (l *lease) revokeLocked() {
+	l.confirmed = time.Time{}
 	l.until.Store(nil)
 }
 
@@ -58,7 +67,7 @@ func (l *lease) adopt(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.term, l.sent = term, map[raft.ServerID]time.Time{}
-	l.until.Store(nil)
+	l.revokeLocked()
 }
 
 // waive ends the lease for the rest of the term: a member is asked to take over, and then the others vote for it though they know a leader.
@@ -66,14 +75,11 @@ func (l *lease) waive() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sent = nil
-	l.until.Store(nil)
+	l.revokeLocked()
 }
 
 // heard takes note that a member followed this node in a term at some time after a call to it was begun.
 func (l *lease) heard(id raft.ServerID, term uint64, begun time.Time) {
-	if l.length == 0 {
-		return
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if term != l.term || l.sent == nil || !slices.Contains(l.voters, l.self) {
@@ -91,9 +97,41 @@ func (l *lease) heard(id raft.ServerID, term uint64, begun time.Time) {
 		return
 	}
 	slices.SortFunc(others, time.Time.Compare)
-	if t := others[len(others)-need]; !t.IsZero() {
+	t := others[len(others)-need]
+	if !t.After(l.confirmed) {
+		return
+	}
+	l.confirmed = t
+	if l.advanced != nil {
+		close(l.advanced)
+		l.advanced = nil
+	}
+	if l.length > 0 {
 		t = t.Add(l.length)
 		l.until.Store(&t)
+	}
+}
+
+// confirm waits until a quorum of voters has answered requests of a term that were sent at or after
+// a time. It returns false if ctx ends first.
+func (l *lease) confirm(ctx context.Context, term uint64, since time.Time) bool {
+	for {
+		l.mu.Lock()
+		alone := len(l.voters) == 1 && l.voters[0] == l.self
+		ok := l.term == term && (alone || !l.confirmed.Before(since))
+		if l.advanced == nil {
+			l.advanced = make(chan struct{})
+		}
+		advanced := l.advanced
+		l.mu.Unlock()
+		if ok {
+			return true
+		}
+		select {
+		case <-advanced:
+		case <-ctx.Done():
+			return false
+		}
 	}
 }
 

@@ -144,12 +144,16 @@ type links struct {
 	alone   func() bool   // nobody else votes
 	gap     time.Duration // a silence that counts as one, see follower.since
 
+	// emptyMember is called before raft learns that a member has no log, and sends it a snapshot.
+	emptyMember func() error
+
 	raft atomic.Pointer[raft.Raft] // that uses this; nil: it is being started
 
 	mu        sync.Mutex
 	addresses map[raft.ServerID]raft.ServerAddress // that are known better than from raft's configuration
 	followers map[raft.ServerID]*follower
-	began     time.Time // of leading
+	preVotes  map[raft.ServerID]int // requests under way
+	began     time.Time             // of leading
 }
 
 // follower is what the leader knows of another member.
@@ -163,6 +167,7 @@ type follower struct {
 // newLinks makes the transport of a node as its options have it. A lone voter needs none.
 func newLinks(o *Options, company *company, durable func() uint64, log hclog.Logger) *links {
 	l := &links{Transport: o.Transport, durable: durable, alone: company.alone.Load, lease: &company.lease, gap: 4 * o.Election, followers: map[raft.ServerID]*follower{}, began: time.Now()}
+	l.preVotes, l.emptyMember = map[raft.ServerID]int{}, func() error { return nil }
 	switch {
 	case o.Streams != nil:
 		l.layer = newStreamLayer(o.Streams, o.Name)
@@ -261,6 +266,9 @@ func (l *links) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.A
 			}
 			f.last, f.log = now, a.LastLog
 		})
+		if !a.Success && a.LastLog == 0 && a.Term <= q.Term {
+			return l.emptyMember()
+		}
 	}
 	return err
 }
@@ -304,7 +312,22 @@ func (l *links) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.Req
 
 // RequestPreVote implements raft.WithPreVote.
 func (l *links) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+	defer l.countPreVotes(id, -1)
+	if l.countPreVotes(id, 1) > maxPreVotes {
+		return errors.New("the member has not answered the last pre-vote requests yet")
+	}
 	return ask(func() error { return l.Transport.RequestPreVote(id, l.address(id, to), q, a) })
+}
+
+// maxPreVotes bounds the pre-vote requests that wait for one member. Raft begins a round whether or
+// not the earlier ones have ended, so on an overloaded machine they would pile up.
+const maxPreVotes = 4
+
+func (l *links) countPreVotes(id raft.ServerID, by int) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.preVotes[id] += by
+	return l.preVotes[id]
 }
 
 // TimeoutNow implements raft.Transport.

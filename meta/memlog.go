@@ -32,6 +32,7 @@ func (l *memLog) store(uint64, []byte) error   { return nil }
 func (l *memLog) held() bool                   { return false }
 func (l *memLog) verify(context.Context) error { return nil }
 func (l *memLog) lone() bool                   { return true }
+func (l *memLog) single() bool                 { return true }
 func (l *memLog) sure() bool                   { return true }
 func (l *memLog) leader() (Peer, []string)     { return Peer{l.n.o.Name, l.n.o.Addr}, []string{l.n.o.Name} }
 func (l *memLog) position() (term, commit uint64) {

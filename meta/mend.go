@@ -118,10 +118,15 @@ func openStore(dir *dataDir, o *Options) (*pebbleStore, error) {
 	return openPebbleStore(dir, o)
 }
 
-// checkGap refuses a log that begins after what the store has.
+// checkGap refuses a log that begins after what the store has. The store has all of the newest
+// snapshot, whose last entries may be ones that never reach a store, such as configurations.
 func (l *raftLog) checkGap(dir *dataDir) error {
 	first, err := l.wal.FirstIndex()
-	if applied := l.n.applied.Load(); err != nil || first <= applied+1 {
+	if err != nil || first <= l.n.applied.Load()+1 {
+		return err
+	}
+	records, err := l.snaps.records()
+	if err != nil || len(records) > 0 && first <= records[0].Index+1 {
 		return err
 	}
 	return fs.Errorf("open metadata", fs.KindCorrupt, dir.path, "the store is lost, and the log does not reach back to its last snapshot: move the directory away and bring back the newest copy with `wakefs restore`")
@@ -129,6 +134,15 @@ func (l *raftLog) checkGap(dir *dataDir) error {
 
 // termKey is where raft keeps its term in the stable store.
 var termKey = []byte("CurrentTerm")
+
+// storedTerm reads raft's term; 0 if it has stored none.
+func (l *raftLog) storedTerm() (uint64, error) {
+	term, err := l.bolt.GetUint64(termKey)
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return 0, nil
+	}
+	return term, err
+}
 
 // settleWAL completes or undoes an exchange of the log that a crash interrupted.
 func settleWAL(d disk.FS) error {
@@ -226,8 +240,8 @@ func (l *raftLog) coverStore() error {
 	if err != nil || len(records) > 0 && records[0].Index >= applied {
 		return err
 	}
-	term, err := l.bolt.GetUint64(termKey)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	term, err := l.storedTerm()
+	if err != nil {
 		return err
 	}
 	l.n.o.Logger.Warn("the metadata log ends before the store; it begins anew", "log", last, "store", applied)

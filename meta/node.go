@@ -45,16 +45,23 @@ type Node struct {
 	// exporting is held while a checkpoint is copied out. It comes before restoring.
 	exporting sync.Mutex
 
-	prop     proposer
-	sessions sessionTable
-	verifier verifier
-	reaper   reaper
-	placer   placer
+	prop      proposer
+	sessions  sessionTable
+	verifier  verifier
+	reaper    reaper
+	collector collector
+	placer    placer
+	scans     scans
+	digests   digests
+
+	repairing sync.Mutex // held by Check; it comes before all other locks
 
 	// losses counts the ends of leading at which something was lost that had been accepted.
 	losses atomic.Uint64
 	// applied is the raft index of the last entry in the store. It is written by the applying goroutine.
 	applied atomic.Uint64
+	// last is the last entry that was applied; for the applying goroutine.
+	last entryID
 	// firstStripe is the stripe number that was next before this node's term.
 	firstStripe atomic.Uint64
 	full        atomic.Bool           // the disk is nearly full
@@ -81,6 +88,8 @@ type entryLog interface {
 	verify(ctx context.Context) error
 	// lone tells whether what this log has is committed: nobody else votes.
 	lone() bool
+	// single reports whether no other member reads this log.
+	single() bool
 	// sure tells whether verify need not be asked: no other node can lead now.
 	sure() bool
 	// leader tells who leads, if that is known, and names the members.
@@ -100,7 +109,7 @@ type counters struct {
 	applied    atomic.Uint64 // entries executed or taken over from the leader's validation
 	reused     atomic.Uint64 // of these, taken over
 	skipped    atomic.Uint64 // entries that were in the store already
-	stale      atomic.Uint64 // entries of another term than their position's
+	stale      atomic.Uint64 // entries of another term than their position's, or behind a missing one
 	entries    atomic.Uint64 // proposed
 	txs        atomic.Uint64 // accepted
 	snapshots  atomic.Uint64 // taken
@@ -141,6 +150,7 @@ func newNode(o Options, s store) *Node {
 	n.keepers.init(time.Now)
 	n.verifier.n = n
 	n.reaper.init(n)
+	n.collector.init(n)
 	n.placer.init(n)
 	return n
 }
@@ -162,6 +172,7 @@ func (n *Node) format() error {
 func (n *Node) startBackground() {
 	n.every(func() time.Duration { return n.o.SessionTTL / sessionLooks }, n.expireSessions)
 	n.background.Go(n.reaper.run)
+	n.background.Go(n.collector.run)
 	n.background.Go(n.placer.run)
 }
 
@@ -214,6 +225,7 @@ func (n *Node) Close() error {
 		n.failure.CompareAndSwap(nil, &closed)
 		n.base.Lock()
 		n.mu.Lock()
+		n.scans.abort()
 		err = errors.Join(err, n.store.close())
 		n.mu.Unlock()
 		n.base.Unlock()

@@ -38,6 +38,10 @@ type Options struct {
 	// Join starts without a configuration and waits to be added by a leader.
 	Join bool
 
+	// Furthest returns the highest Position among the other nodes that answer, and the address of
+	// that node. A sole voter asks once, when it is opened. Nil: it does not check.
+	Furthest func() (index uint64, addr string)
+
 	// Clock tells the time, ns since the epoch; time.Now.
 	Clock func() int64
 	// Random is where random numbers come from; crypto/rand.
@@ -48,6 +52,9 @@ type Options struct {
 	Copies []disk.FS
 	// Servers finds chunk servers to delete dead shards; nil: dead stripes stay.
 	Servers fs.Servers
+	// KeepDead is how long the shards of a dead stripe stay, space permitting, so that older copies
+	// of the metadata remain usable; 0: they are deleted at once.
+	KeepDead time.Duration
 	// FixedPlacement leaves the placement groups alone: somebody else proposes them.
 	FixedPlacement bool
 

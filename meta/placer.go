@@ -222,7 +222,7 @@ func (p *placer) space(m *fs.ClusterMap) (capacity, free uint64) {
 			continue
 		}
 		hosts[hostOf(s.Domain)] = true
-		size, room = append(size, r.Capacity), append(room, r.Free)
+		size, room = append(size, r.Capacity), append(room, p.n.collector.asFree(r.ServerStatus).Free)
 	}
 	return conscience.Usable(size, len(hosts)), conscience.Usable(room, len(hosts))
 }

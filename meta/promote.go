@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 )
 
 // Promote makes a node the only member there is, for the day on which the majority of the voters is lost for good: of two nodes the one that
@@ -15,22 +15,7 @@ import (
 // taken for committed, whether it was or not. None of the lost ones may ever come back with its old directory: there would be two file systems that say they
 // are the same. Errors: KindUnavailable (it is in use), KindNotFound (there is no metadata in it), KindCorrupt.
 func Promote(o Options) error {
-	const op = "promote metadata"
-	o.Streams, o.Transport, o.Join = nil, nil, false
-	o = o.withDefaults()
-	if !Exists(o.Dir) {
-		return fs.Errorf(op, fs.KindNotFound, o.Dir, "there is no metadata")
-	}
-	dir, err := openDir(o.Dir, nil)
-	if err != nil {
-		return err
-	}
-	n, err := openNode(o, dir, (*raftLog).forsake)
-	if err != nil {
-		return errors.Join(fs.E(op, kindOf(err), o.Dir, err), dir.close())
-	}
-	n.stop()
-	return errors.Join(n.log.(*raftLog).closeStores(), n.store.close(), dir.close())
+	return withClosedDir("promote metadata", o, (*raftLog).forsake)
 }
 
 // forsake brings the store up to the end of the log and leaves a snapshot of it whose configuration has this node alone.
@@ -42,6 +27,9 @@ func (l *raftLog) forsake(o *Options) error {
 		err = *failed
 	} else if behind := l.n.behind.Load(); behind != nil {
 		err = *behind
+	}
+	if err == nil {
+		err = disk.RemoveAll(l.n.dir.disk, divergedMark) // there is no better state any more
 	}
 	return errors.Join(err, l.links.Close())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/raftgate"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/wal"
 )
@@ -35,6 +36,7 @@ type raftLog struct {
 
 	opened  time.Time // this process had no lead before
 	links   *links
+	gate    *raftgate.Gate
 	company *company
 	tail    logTail
 	disk    diskWatch
@@ -42,10 +44,16 @@ type raftLog struct {
 	term   atomic.Uint64 // that raft has adopted in this process
 	office atomic.Uint64 // in which this node served last
 
+	diverged atomic.Bool // the store differs from the leader's, see resync.go
+
 	sinceSnap  atomic.Int64 // bytes of entries applied since the last snapshot was asked for
 	written    int64        // bytes of entries applied; for the applying goroutine
 	snapshotCh chan struct{}
-	notify     chan bool // raft's word on leading
+	notify     chan bool         // raft's word on leading
+	transfers  chan chan<- error // requests of handOver
+	halted     chan struct{}     // closed when raft is shut down
+	stopped    raft.Future       // of that shutdown
+	haltOnce   sync.Once
 	done       sync.WaitGroup
 	ctx        context.Context
 	stop       context.CancelFunc
@@ -105,6 +113,7 @@ func openNode(o Options, dir *dataDir, start func(*raftLog, *Options) error) (_ 
 	n := newNode(o, store)
 	n.dir = dir
 	l := &raftLog{n: n, snaps: snaps, ballast: spare, snapshotCh: make(chan struct{}, 1), notify: make(chan bool, 64), opened: time.Now()}
+	l.transfers, l.halted = make(chan chan<- error), make(chan struct{})
 	l.company = openCompany(dir.disk, o.Name)
 	l.tail.grain = max(o.RetainBytes/tailMarks, 1)
 	l.ctx, l.stop = context.WithCancel(context.Background())
@@ -219,17 +228,25 @@ func (l *raftLog) start(o *Options) error {
 		return err
 	} else if len(records) > 0 {
 		l.company.committed(records[0].ConfigurationIndex, records[0].Configuration)
+		l.snaps.covered.Store(records[0].Index)
+	}
+	if known && !l.company.shared {
+		if err := l.guardSoleVoter(o); err != nil {
+			return err
+		}
+	}
+	if err := l.loadDiverged(); err != nil {
+		return err
 	}
 	l.links = newLinks(o, l.company, l.wal.Durable, conf.Logger)
+	l.links.emptyMember = l.snapshot
+	l.gate = raftgate.New(l.links, &admission{l: l})
 	l.snaps.stalled, l.snaps.received = l.links.hangUp, l.company.committed
-	l.snaps.passed = func(index uint64) bool {
-		last, err := l.wal.LastIndex()
-		return err == nil && last > index && l.n.applied.Load() >= index
-	}
 	if err := l.startRaft(o, conf, logs, known); err != nil {
+		l.gate.Close()
 		return errors.Join(err, l.links.Close())
 	}
-	l.done.Go(l.followOffice)
+	l.done.Go(l.followLeadership)
 	l.done.Go(l.takeSnapshots)
 	l.checkSpace()
 	l.watchSpace()
@@ -254,7 +271,7 @@ func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs careful, known b
 			return err
 		}
 	}
-	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.bolt, l}, l.snaps, l.links); err != nil {
+	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.bolt, l}, l.snaps, gatedLinks{l.links, l.gate}); err != nil {
 		return err
 	}
 	l.links.raft.Store(l.raft)
@@ -273,11 +290,10 @@ func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs careful, known b
 // A snapshot of our own never needs that: it is a checkpoint of the store, flushed before. Its index may
 // be greater than the index in it, by entries that do not reach the store, as configurations do.
 func (l *raftLog) catchUp() error {
-	index, err := storedIndex(l.n.store)
-	if err != nil {
+	if err := l.n.loadPosition(); err != nil {
 		return err
 	}
-	l.n.applied.Store(index)
+	index := l.n.applied.Load()
 	records, err := l.snaps.records()
 	if err != nil || len(records) == 0 || records[0].Applied <= index {
 		return err
@@ -289,29 +305,39 @@ func (l *raftLog) catchUp() error {
 	return errors.Join(l.n.restore(r), r.Close())
 }
 
-func (l *raftLog) append(data []byte) {
-	// The outcome comes through fsm.ApplyBatch, or through notify: an entry that raft refuses or
-	// loses ends the term, or the node is closing.
-	l.raft.Apply(data, 0)
+// shutdown stops raft and releases those who wait for it. Raft has ended when the future has.
+func (l *raftLog) shutdown() raft.Future {
+	l.haltOnce.Do(func() {
+		l.stopped = l.raft.Shutdown()
+		close(l.halted)
+		l.gate.Close()
+	})
+	return l.stopped
 }
 
 // halt stops raft without waiting: it would go on electing this node, which can't serve.
 func (l *raftLog) halt() {
-	l.raft.Shutdown()
+	if l.links.raft.Load() == nil {
+		return // the directory is open without raft
+	}
+	l.shutdown()
 	go l.links.Close() //nolint:errcheck // others notice at once
 }
 
 func (l *raftLog) close() error {
-	if !l.lone() && l.raft.State() == raft.Leader {
-		// Who is asked to take over does so at once; else the others would have to notice first.
-		if err := l.raft.LeadershipTransfer().Error(); err != nil {
-			l.n.o.Logger.Info("the metadata's leader ends without a successor", "err", err)
-		}
-	}
-	err := l.raft.Shutdown().Error()
+	l.n.HandOver()
+	err := l.shutdown().Error()
 	l.stop()
 	l.done.Wait()
 	return errors.Join(err, l.links.Close(), l.closeStores())
+}
+
+// snapshot takes a raft snapshot of all that is applied.
+func (l *raftLog) snapshot() error {
+	if err := l.raft.Snapshot().Error(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	return nil
 }
 
 // takeSnapshots takes one whenever enough log has been written. (Raft takes them by the
@@ -320,7 +346,7 @@ func (l *raftLog) takeSnapshots() {
 	for {
 		select {
 		case <-l.snapshotCh:
-			if err := l.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			if err := l.snapshot(); err != nil && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 				l.n.o.Logger.Warn("metadata snapshot", "err", err)
 			}
 		case <-l.ctx.Done():

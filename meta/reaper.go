@@ -10,16 +10,13 @@ import (
 )
 
 const (
-	reapExtents   = 512 // of an orphan that one Tx deletes
-	reapFiles     = 256 // that one Tx deletes, when they are small
-	deadBatch     = 512 // stripes that are deleted together
-	reaperRetry   = 5 * time.Second
-	deleteTimeout = 10 * time.Second
+	reapExtents = 512 // of an orphan that one Tx deletes
+	reapFiles   = 256 // that one Tx deletes, when they are small
+	reaperRetry = 5 * time.Second
 )
 
-// reaper deletes what nothing refers to any more, on the leader: orphans that nobody holds open, then
-// the shards of stripes that no extent refers to. Both queues are written by the
-// Txs that fill them; nothing scans.
+// reaper deletes orphans that no session holds open, on the leader. Their index is written by the
+// Txs that make them; nothing scans. The collector then deletes their stripes.
 type reaper struct {
 	n       *Node
 	orphans orphanage
@@ -87,11 +84,7 @@ func (r *reaper) run() {
 		if !r.n.leads() {
 			continue
 		}
-		err := r.reapOrphans(ctx)
-		if err == nil {
-			err = r.deleteDead(ctx)
-		}
-		if err != nil && ctx.Err() == nil {
+		if err := r.reapOrphans(ctx); err != nil && ctx.Err() == nil {
 			r.n.o.Logger.Debug("reaper will retry", "err", err)
 			retry.Reset(reaperRetry)
 		}
@@ -135,85 +128,4 @@ func (r *reaper) reap(ctx context.Context, inos []fs.Ino) ([]fs.Ino, error) {
 		}
 	}
 	return left, nil
-}
-
-// deleteDead deletes the shards of dead stripes and then their records. A server that can't be
-// reached keeps only its own stripes waiting.
-func (r *reaper) deleteDead(ctx context.Context) error {
-	if r.n.o.Servers == nil {
-		return nil
-	}
-	var failed error
-	sick := map[fs.ServerID]bool{}
-	for after := fs.StripeID(0); ; {
-		var pgs map[fs.PGID]fs.PG
-		dead, err := readApplied(r.n, func(v kv.Reader) ([]fs.Stripe, error) {
-			list, err := state.PGs(v)
-			if err != nil {
-				return nil, err
-			}
-			pgs = byID(list)
-			return state.Stripes(v, fs.DeadStripes, after, deadBatch)
-		})
-		if err != nil {
-			return guard(r.n, err)
-		}
-		gone := r.deleteShards(ctx, dead, pgs, sick, &failed)
-		if len(gone) > 0 {
-			if _, err := r.n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.Forget{Stripes: gone}}}, fs.Committed); err != nil {
-				return err
-			}
-		}
-		if len(dead) < deadBatch {
-			return failed
-		}
-		after = dead[len(dead)-1].ID
-	}
-}
-
-// deleteShards deletes shards server by server, and returns the stripes of which none is left.
-func (r *reaper) deleteShards(ctx context.Context, dead []fs.Stripe, pgs map[fs.PGID]fs.PG, sick map[fs.ServerID]bool, failed *error) []fs.StripeID {
-	byServer := map[fs.ServerID][]fs.ShardAddr{}
-	for _, s := range dead {
-		for i, m := range pgs[s.PG].Members {
-			byServer[m] = append(byServer[m], fs.ShardAddr{PG: s.PG, Stripe: s.ID, Index: uint8(i)})
-		}
-	}
-	for id, addrs := range byServer {
-		if sick[id] {
-			continue
-		}
-		if err := r.deleteAt(ctx, id, addrs); err != nil {
-			sick[id], *failed = true, err
-		}
-	}
-	var gone []fs.StripeID
-stripes:
-	for _, s := range dead {
-		for _, m := range pgs[s.PG].Members {
-			if sick[m] {
-				continue stripes
-			}
-		}
-		gone = append(gone, s.ID)
-	}
-	return gone
-}
-
-func (r *reaper) deleteAt(ctx context.Context, id fs.ServerID, addrs []fs.ShardAddr) error {
-	store, err := r.n.o.Servers.Server(id)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
-	defer cancel()
-	return store.Delete(ctx, addrs)
-}
-
-func byID(list []fs.PG) map[fs.PGID]fs.PG {
-	out := make(map[fs.PGID]fs.PG, len(list))
-	for _, p := range list {
-		out[p.ID] = p
-	}
-	return out
 }

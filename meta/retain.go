@@ -58,6 +58,20 @@ func (c careful) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
+// GetLog implements raft.LogStore. A leader does not find the first entry, nor entries with Txs,
+// once a snapshot covers them, so raft sends that snapshot instead. The outcome of a Tx depends on
+// the release that executes it, and a log may be from any earlier one.
+func (c careful) GetLog(index uint64, log *raft.Log) error {
+	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.covered.Load() {
+		return err
+	}
+	txs := log.Type == raft.LogCommand && len(log.Data) > 0 && log.Data[0] == entryTxs
+	if r := c.l.links.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
+		return raft.ErrLogNotFound
+	}
+	return nil
+}
+
 // write puts entries into the log, and waits for the disk if it shall.
 func (l *raftLog) write(logs []*raft.Log, wait bool) error {
 	l.disk.begin()

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,11 +32,10 @@ type snapshotStore struct {
 	// stalled is called when a stream that is being received does not go on: raft waits for it without end, and does nothing else.
 	stalled func()
 	stall   time.Duration // that a stream may pause
-	// passed tells whether this node has applied all up to an index, and has more. A stream of that is refused: raft would drop what came behind
-	// it, and end the process when that is committed. It comes late from a leader who has dismissed this node and invited it again.
-	passed func(index uint64) bool
 	// received is told of the configuration that came with a stream, for which there is no entry in the log.
 	received func(index uint64, conf raft.Configuration)
+
+	covered atomic.Uint64 // index of the newest snapshot
 }
 
 // snapshotStall is the usual one: others may wait for this node's vote.
@@ -70,7 +70,7 @@ func newSnapshotStore(d disk.FS, dir string) (*snapshotStore, error) {
 			}
 		}
 	}
-	return &snapshotStore{disk: d, dir: dir, stalled: func() {}, stall: snapshotStall, passed: func(uint64) bool { return false }, received: func(uint64, raft.Configuration) {}}, nil
+	return &snapshotStore{disk: d, dir: dir, stalled: func() {}, stall: snapshotStall, received: func(uint64, raft.Configuration) {}}, nil
 }
 
 // records returns the snapshots, the newest first.
@@ -152,11 +152,14 @@ type storedStream struct {
 	io.Closer
 }
 
+// snapshotID names the snapshot that ends with an entry. IDs sort by index.
+func snapshotID(index, term uint64) string { return fmt.Sprintf("%020d-%020d", index, term) }
+
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
 	confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	r := snapshotRecord{SnapshotMeta: raft.SnapshotMeta{
-		Version: version, ID: fmt.Sprintf("%020d-%020d", index, term), Index: index, Term: term,
+		Version: version, ID: snapshotID(index, term), Index: index, Term: term,
 		Configuration: conf, ConfigurationIndex: confIndex,
 	}}
 	k := &snapshotSink{store: s, r: r, dir: path.Join(s.dir, r.ID+".tmp")}
@@ -213,9 +216,6 @@ func (k *snapshotSink) Write(b []byte) (int, error) {
 	k.watch.Stop()
 	defer k.watch.Reset(k.store.stall)
 	if k.stream == nil {
-		if k.store.passed(k.r.Index) {
-			return 0, fmt.Errorf("the snapshot ends at %d, and this node has more", k.r.Index)
-		}
 		f, err := k.store.disk.OpenFile(path.Join(k.dir, "stream"), disk.ReadWrite|disk.Create|disk.Exclusive)
 		if err != nil {
 			return 0, err
@@ -241,6 +241,7 @@ func (k *snapshotSink) Close() error {
 		k.store.received(k.r.ConfigurationIndex, k.r.Configuration)
 	}
 	k.done = true
+	k.store.covered.Store(max(k.r.Index, k.store.covered.Load()))
 	return k.store.reap()
 }
 

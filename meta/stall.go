@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -90,8 +88,8 @@ func (l *raftLog) watchDisk(context.Context) {
 	case !hangs && l.disk.mute:
 		l.disk.mute = false
 		l.links.silence(false)
-		if l.raft.State() == raft.Leader {
-			l.handOver()
+		if err := l.handOver(); err != nil {
+			l.n.o.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"context"
-	"encoding/binary"
 	"hash/crc32"
 
 	"github.com/wakefs/wakefs/fs"
@@ -95,13 +94,7 @@ func (n *Node) Digest() (applied uint64, sum uint32, err error) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	h := crc32.New(castagnoli)
-	var size [2 * binary.MaxVarintLen64]byte
-	err = n.store.Scan(nil, nil, false, func(k, v []byte) bool {
-		_, _ = h.Write(binary.AppendUvarint(binary.AppendUvarint(size[:0], uint64(len(k))), uint64(len(v)))) // a hash never fails
-		_, _ = h.Write(k)
-		_, _ = h.Write(v)
-		return true
-	})
+	err = hashState(h, n.store)
 	return n.applied.Load(), h.Sum32(), err
 }
 
@@ -134,7 +127,7 @@ func (b *bound) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	m.Status = make([]fs.ServerStatus, len(m.Servers))
 	for i := range m.Servers {
 		m.Scores[i] = b.n.placer.score(m.Servers[i].ID)
-		m.Status[i] = b.n.placer.last(m.Servers[i].ID)
+		m.Status[i] = b.n.collector.asFree(b.n.placer.last(m.Servers[i].ID))
 	}
 	return m, nil
 }

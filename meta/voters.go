@@ -78,11 +78,10 @@ func (e *election) look(context.Context) {
 			return
 		}
 	}
-	others := func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != l.n.o.Name }
-	if !leaves || !slices.ContainsFunc(l.raft.GetConfiguration().Configuration().Servers, others) {
+	if !leaves || !l.hasSuccessor() {
 		return // a copy that is to take over may have to catch up
 	}
-	if err := l.raft.LeadershipTransfer().Error(); err != nil {
+	if err := l.handOver(); err != nil {
 		l.n.o.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
 	}
 }

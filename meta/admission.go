@@ -1,0 +1,141 @@
+package meta
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/meta/internal/raftgate"
+)
+
+// gatedLinks is the transport that raft is given: requests from other members pass the gate.
+type gatedLinks struct {
+	*links
+	gate *raftgate.Gate
+}
+
+// Consumer implements raft.Transport.
+func (g gatedLinks) Consumer() <-chan raft.RPC { return g.gate.Consumer() }
+
+// SetHeartbeatHandler implements raft.Transport.
+func (g gatedLinks) SetHeartbeatHandler(f func(raft.RPC)) { g.gate.SetHeartbeatHandler(f) }
+
+// admission checks a leader's requests before raft acts on them. It implements raftgate.Host.
+type admission struct {
+	l *raftLog
+	// takeEntries is until when a diverged member takes entries although it wants a snapshot.
+	takeEntries time.Time
+}
+
+// Follows implements raftgate.Host.
+func (a *admission) Follows(term uint64) bool {
+	r := a.l.links.raft.Load()
+	return r != nil && r.CurrentTerm() == term && r.State() == raft.Follower
+}
+
+// Admit implements raftgate.Host. Requests of former leaders are left to raft, which refuses them.
+func (a *admission) Admit(rpc raft.RPC) bool {
+	switch q := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		return q.Term < a.l.term.Load() || a.admitEntries(rpc, q)
+	case *raft.InstallSnapshotRequest:
+		return q.Term < a.l.term.Load() || a.admitSnapshot(rpc, q)
+	}
+	return true
+}
+
+func (a *admission) admitEntries(rpc raft.RPC, q *raft.AppendEntriesRequest) bool {
+	l := a.l
+	if q.PrevLogEntry == 0 && len(q.Entries) == 0 {
+		return true // a heartbeat
+	}
+	if err := l.checkHistory(q); err != nil {
+		rpc.Respond(&raft.AppendEntriesResponse{}, err)
+		go l.n.fatal(err)
+		return false
+	}
+	if l.diverged.Load() && q.Term == l.term.Load() && !time.Now().Before(a.takeEntries) {
+		if q.PrevLogEntry > 0 { // claim to have no log, and the leader sends a snapshot
+			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: q.Term}, nil)
+			return false
+		}
+		a.takeEntries = time.Now().Add(time.Minute) // a leader of release 10a41b0 replays its log
+	}
+	// A leader that missed the response to the first entries after a snapshot sends them again.
+	// Raft looks for their predecessor in the log alone, and would refuse them for ever.
+	if q.PrevLogEntry == l.snaps.covered.Load() && l.hasEntry(q.PrevLogEntry, q.PrevLogTerm) {
+		q.PrevLogEntry, q.PrevLogTerm = 0, 0
+	}
+	return true
+}
+
+// admitSnapshot keeps a snapshot from raft if this member has entries beyond it. Raft would drop
+// those although it has acknowledged them, and panic when they are committed.
+func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) bool {
+	l := a.l
+	last, err := l.lastIndex()
+	if err == nil && last <= q.LastLogIndex {
+		return true
+	}
+	has := l.hasEntry(q.LastLogIndex, q.LastLogTerm)
+	if err == nil && !has {
+		if l.snaps.covered.Load() <= q.LastLogIndex {
+			return true // the end of the log is a former leader's
+		}
+		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", q.LastLogIndex)
+	}
+	// The leader may need this member to commit the entries that the next snapshot must have.
+	a.takeEntries = time.Now().Add(l.n.o.Election)
+	go func() {
+		_, unread := io.Copy(io.Discard, rpc.Reader)
+		response := &raft.InstallSnapshotResponse{RPCHeader: raftHeader, Term: q.Term, Success: has}
+		rpc.Respond(response, errors.Join(err, unread))
+	}()
+	return false
+}
+
+var raftHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+
+// lastIndex is the index of the last entry in the log or in a snapshot.
+func (l *raftLog) lastIndex() (uint64, error) {
+	last, err := l.wal.LastIndex()
+	return max(last, l.snaps.covered.Load()), err
+}
+
+// hasEntry reports whether an entry is known to be in the log or to be the last of a snapshot.
+func (l *raftLog) hasEntry(index, term uint64) bool {
+	var e raft.Log
+	if l.wal.GetLog(index, &e) == nil {
+		return e.Term == term
+	}
+	_, err := l.snaps.record(snapshotID(index, term))
+	return err == nil
+}
+
+// checkHistory compares a leader's entries with those that this member has at the same indexes.
+// Raft guarantees that a leader has every committed entry, and that an index and a term identify an
+// entry, but only as long as no member forgets what it has stored.
+func (l *raftLog) checkHistory(q *raft.AppendEntriesRequest) error {
+	last, err := l.wal.LastIndex()
+	for _, theirs := range q.Entries {
+		if err != nil || theirs.Index > last {
+			break
+		}
+		var ours raft.Log
+		if l.wal.GetLog(theirs.Index, &ours) != nil {
+			continue // raft comes upon the same error
+		}
+		forked := theirs.Index <= l.n.applied.Load()
+		if ours.Term == theirs.Term {
+			forked = ours.Type != theirs.Type || !bytes.Equal(ours.Data, theirs.Data)
+		}
+		if forked {
+			return &ForkError{Leader: string(q.Addr), Index: theirs.Index}
+		}
+	}
+	return err
+}

@@ -1,0 +1,104 @@
+package meta
+
+import (
+	"context"
+	"errors"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// CheckResult is what Check found.
+type CheckResult struct {
+	Found    uint64   // violations of the state's invariants
+	Left     uint64   // of them, after the repair
+	Problems []string // the first that were found, in words
+}
+
+// maxRepairSteps bounds one Check. Each step reads the whole state.
+const maxRepairSteps = 32
+
+// Check tests the invariants of the committed state while the node goes on serving, and with repair
+// restores those that it can (see state.Machine.Repair). Errors: KindNotLeader, KindUnavailable.
+func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error) {
+	n.repairing.Lock()
+	defer n.repairing.Unlock()
+	term, err := n.prop.servedTerm()
+	if err == nil {
+		err = n.prop.drain(ctx) // a repair whose caller gave up may be in line
+	}
+	if err != nil {
+		return r, err
+	}
+	for step := 0; ; step++ {
+		f, err := n.inspect(ctx)
+		if err != nil {
+			return r, err
+		}
+		if r.Left = f.Count; step == 0 {
+			r.Found, r.Problems = f.Count, f.Problems
+		}
+		if !repair || f.Count == 0 || step == maxRepairSteps {
+			return r, nil
+		}
+		e, changes, err := n.prop.submitRepair(term, f)
+		if err != nil || e == nil {
+			return r, guard(n, err)
+		}
+		invalidated := n.keepers.recall(0, changes)
+		if err := e.wait(ctx); err != nil {
+			return r, err
+		}
+		invalidated.wait(ctx)
+	}
+}
+
+func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
+	s, err := n.beginScan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f, err := state.Inspect(s)
+	if interrupted := s.interrupted(); interrupted != nil {
+		err = interrupted // which is no fault of the store
+	}
+	return f, guard(n, errors.Join(err, n.endScan(s)))
+}
+
+// servedTerm returns the term in which the proposer accepts Txs.
+func (p *proposer) servedTerm() (uint64, error) {
+	p.Lock()
+	defer p.Unlock()
+	if !p.leading {
+		return 0, p.n.notLeading()
+	}
+	return p.term, nil
+}
+
+// submitRepair puts one step of a repair in line, and returns its entry; nil if nothing could be
+// repaired. The findings must be of the same term: another leader may have repaired them.
+func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
+	n := p.n
+	if n.dir != nil {
+		if err := raiseFormat(n.dir.disk); err != nil {
+			return nil, nil, err
+		}
+	}
+	p.Lock()
+	defer p.Unlock()
+	if !p.leading || p.term != term {
+		return nil, nil, errNotLeading
+	}
+	n.mu.RLock()
+	delta := kv.NewOverlay(&view{p: n.mu.pending, base: n.store})
+	effects, err := p.machine.Repair(delta, f, n.o.Clock())
+	n.mu.RUnlock()
+	if err != nil || delta.Len() == 0 {
+		return nil, nil, err
+	}
+	e := p.enqueue(&fs.Tx{}, delta, effects)
+	e.changes, e.news = true, true
+	p.hurry(e, needApplied)
+	return e, effects.Changes, nil
+}

@@ -1,0 +1,232 @@
+package meta
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+const (
+	deadBatch     = 512 // stripes that are deleted together
+	deleteTimeout = 10 * time.Second
+	// collectEvery is how often retained stripes are weighed against the free space.
+	collectEvery = time.Second
+	// minRetainFree is the free space that a disk has at least before it retains anything: more than
+	// is written between two looks. A disk of over 20 GiB keeps a tenth of its size free instead.
+	minRetainFree = 2 << 30
+)
+
+// collector deletes dead stripes, on the leader: first their shards, then their records.
+//
+// A copy of the metadata may still refer to a dead stripe, even for a file that no user has
+// touched: compaction and packing move bytes to new stripes. So dead stripes are retained for
+// Options.KeepDead. They count as free space, and give way when a disk gets short of it.
+type collector struct {
+	n    *Node
+	work chan struct{} // stripes have died
+	// retained is the bytes of dead shards that stay on each server, as of the last pass.
+	retained atomic.Pointer[map[fs.ServerID]int64]
+}
+
+func (c *collector) init(n *Node) {
+	c.n, c.work = n, make(chan struct{}, 1)
+	c.retained.Store(&map[fs.ServerID]int64{})
+}
+
+func (c *collector) kick() {
+	select {
+	case c.work <- struct{}{}:
+	default:
+	}
+}
+
+// asFree returns a server's status with the shards that it retains counted as free space.
+func (c *collector) asFree(s fs.ServerStatus) fs.ServerStatus {
+	bytes := min(uint64((*c.retained.Load())[s.ID]), s.LiveBytes)
+	s.Free, s.LiveBytes = min(s.Free+bytes, max(s.Capacity, s.Free)), s.LiveBytes-bytes
+	return s
+}
+
+// excess is how many retained bytes each server must give up. A server retains at most as much as
+// it has free beyond its reserve.
+func (c *collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64 {
+	excess := map[fs.ServerID]int64{}
+	for id, bytes := range retained {
+		s := c.n.placer.last(id)
+		spare := int64(s.Free) - int64(max(s.Capacity/10, minRetainFree))
+		if over := (bytes - spare + 1) / 2; s.Failed == "" && over > 0 {
+			excess[id] = over
+		}
+	}
+	return excess
+}
+
+// run works until the node closes. A pass reads all dead stripes, so while some are retained the
+// passes take at most a tenth of the time, unless space is short.
+func (c *collector) run() {
+	if c.n.o.Servers == nil {
+		return
+	}
+	ctx := c.n.ctx
+	var due, rested time.Time // zero due: nothing is to be done
+	for {
+		var look <-chan time.Time
+		if !due.IsZero() {
+			look = time.After(collectEvery)
+		}
+		select {
+		case <-c.work:
+			due = time.Now()
+		case <-look:
+		case <-ctx.Done():
+			return
+		}
+		if !c.n.leads() {
+			due = time.Time{}
+			continue
+		}
+		began := time.Now()
+		waits := due.IsZero() || began.Before(due) || began.Before(rested)
+		if waits && len(c.excess(*c.retained.Load())) == 0 {
+			continue
+		}
+		scanned, err := c.collect(ctx)
+		due, rested = time.Time{}, time.Time{}
+		if len(*c.retained.Load()) > 0 {
+			due, rested = time.Now().Add(c.n.o.KeepDead/32), time.Now().Add(9*scanned)
+		}
+		if err != nil && ctx.Err() == nil {
+			c.n.o.Logger.Debug("deleting dead stripes failed, and will be retried", "err", err)
+			due = time.Now().Add(reaperRetry)
+		}
+	}
+}
+
+// collect deletes the stripes whose time is over, and then as many others as space demands, those
+// that were written first. It returns how long it took to read the dead stripes.
+func (c *collector) collect(ctx context.Context) (scanned time.Duration, err error) {
+	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
+	now := c.n.o.Clock()
+	err = p.sweep(ctx, func(s *state.DeadStripe, _ *fs.PG) bool {
+		return time.Duration(now-s.Died).Abs() >= c.n.o.KeepDead // a writer's clock may be ahead
+	})
+	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
+		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
+			for _, id := range pg.Members {
+				evict = evict || excess[id] > 0
+			}
+			for _, id := range pg.Members {
+				if evict {
+					excess[id] -= shardBytes(s, pg)
+				}
+			}
+			return evict
+		})
+	}
+	if err == nil {
+		err = p.failed
+	}
+	return p.scanned, err
+}
+
+func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
+	k := max(int64(pg.Scheme.K), 1)
+	return (int64(s.Len) + k - 1) / k
+}
+
+// pass is one round of the collector. A server that fails keeps only its own stripes waiting.
+type pass struct {
+	c           *collector
+	unreachable map[fs.ServerID]bool
+	failed      error // of the last of them
+	scanned     time.Duration
+}
+
+// sweep deletes the dead stripes that doomed picks, and records what the others take.
+func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG) bool) error {
+	n, retained := p.c.n, map[fs.ServerID]int64{}
+	for after := fs.StripeID(0); ; {
+		began := time.Now()
+		var pgs map[fs.PGID]fs.PG
+		dead, err := readApplied(n, func(v kv.Reader) ([]state.DeadStripe, error) {
+			list, err := state.PGs(v)
+			if err != nil {
+				return nil, err
+			}
+			pgs = byID(list)
+			return state.DeadStripes(v, after, deadBatch)
+		})
+		if err != nil {
+			return guard(n, err)
+		}
+		p.scanned += time.Since(began)
+		var picked []fs.Stripe
+		for i := range dead {
+			s, pg := &dead[i], pgs[dead[i].PG]
+			if after = s.ID; doomed(s, &pg) {
+				picked = append(picked, s.Stripe)
+				continue
+			}
+			for _, id := range pg.Members {
+				retained[id] += shardBytes(s, &pg)
+			}
+		}
+		if gone := p.deleteShards(ctx, picked, pgs); len(gone) > 0 {
+			forget := &fs.Tx{Ops: []fs.Op{&fs.Forget{Stripes: gone}}}
+			if _, err := n.propose(ctx, nil, forget, fs.Committed); err != nil {
+				return err
+			}
+		}
+		if len(dead) < deadBatch {
+			p.c.retained.Store(&retained)
+			return nil
+		}
+	}
+}
+
+// deleteShards deletes shards server by server, and returns the stripes of which none is left.
+func (p *pass) deleteShards(ctx context.Context, dead []fs.Stripe, pgs map[fs.PGID]fs.PG) (gone []fs.StripeID) {
+	byServer := map[fs.ServerID][]fs.ShardAddr{}
+	for _, s := range dead {
+		for i, id := range pgs[s.PG].Members {
+			byServer[id] = append(byServer[id], fs.ShardAddr{PG: s.PG, Stripe: s.ID, Index: uint8(i)})
+		}
+	}
+	for id, addrs := range byServer {
+		if p.unreachable[id] {
+			continue
+		}
+		if err := p.c.deleteAt(ctx, id, addrs); err != nil {
+			p.unreachable[id], p.failed = true, err
+		}
+	}
+	for _, s := range dead {
+		if !slices.ContainsFunc(pgs[s.PG].Members, func(id fs.ServerID) bool { return p.unreachable[id] }) {
+			gone = append(gone, s.ID)
+		}
+	}
+	return gone
+}
+
+func (c *collector) deleteAt(ctx context.Context, id fs.ServerID, addrs []fs.ShardAddr) error {
+	store, err := c.n.o.Servers.Server(id)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
+	defer cancel()
+	return store.Delete(ctx, addrs)
+}
+
+func byID(list []fs.PG) map[fs.PGID]fs.PG {
+	out := make(map[fs.PGID]fs.PG, len(list))
+	for _, p := range list {
+		out[p.ID] = p
+	}
+	return out
+}

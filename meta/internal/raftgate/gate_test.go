@@ -1,0 +1,71 @@
+package raftgate
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+)
+
+// member plays the transport and the host of a Gate.
+type member struct {
+	raft.Transport
+	requests  chan raft.RPC
+	heartbeat func(raft.RPC)
+	follows   atomic.Uint64
+}
+
+func (m *member) Consumer() <-chan raft.RPC            { return m.requests }
+func (m *member) SetHeartbeatHandler(f func(raft.RPC)) { m.heartbeat = f }
+func (m *member) Admit(raft.RPC) bool                  { return true }
+func (m *member) Follows(term uint64) bool             { return m.follows.Load() == term }
+
+func request(term uint64, entries int) (raft.RPC, chan raft.RPCResponse) {
+	response := make(chan raft.RPCResponse, 1)
+	q := &raft.AppendEntriesRequest{Term: term, Entries: make([]*raft.Log, entries)}
+	return raft.RPC{Command: q, RespChan: response}, response
+}
+
+func TestHeartbeatBypassesMainLoopOnlyIfHarmless(t *testing.T) {
+	for _, c := range []struct {
+		name                   string
+		writing, follows, beat uint64 // terms; writing 0: the main loop is idle
+		bypasses               bool
+	}{
+		{"main loop idle", 0, 5, 5, false},
+		{"same leader", 5, 5, 5, true},
+		{"former leader", 5, 5, 4, true},
+		{"new leader", 5, 5, 6, false},
+		{"term not adopted yet", 6, 5, 6, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := &member{requests: make(chan raft.RPC)}
+				m.follows.Store(c.follows)
+				g := New(m, m)
+				defer g.Close()
+				g.SetHeartbeatHandler(func(rpc raft.RPC) { rpc.Respond(nil, nil) })
+
+				write, written := request(c.writing, 1)
+				if c.writing > 0 {
+					m.requests <- write
+					write = <-g.Consumer()
+				}
+				beat, answered := request(c.beat, 0)
+				go m.heartbeat(beat)
+				synctest.Wait()
+				if bypassed := len(answered) == 1; bypassed != c.bypasses {
+					t.Errorf("answered beside the main loop: %v, want %v", bypassed, c.bypasses)
+				}
+				if c.writing > 0 {
+					write.Respond(nil, nil)
+					<-written
+				}
+				if len(answered) == 0 && (<-g.Consumer()).Command != beat.Command {
+					t.Error("the main loop did not get the heartbeat")
+				}
+			})
+		})
+	}
+}
