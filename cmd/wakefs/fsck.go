@@ -19,10 +19,11 @@ func newFsck() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "fsck",
-		Short: "Check the metadata against the shards on the disks",
-		Long: `Check the metadata against the shards on the disks: that every extent has its stripe,
-and every stripe all its shards, each of which is read and compared with its checksums.
-The node goes on serving meanwhile. Exit code 4: damage was found and not all repaired.`,
+		Short: "Check the metadata, and the shards on the disks",
+		Long: `Check that the metadata is consistent and the same on all nodes, that every extent has its
+stripe, and every stripe all its shards, each of which is read and compared with its checksums.
+A node whose metadata differs gets the leader's. The file system goes on serving meanwhile.
+Exit code 4: damage was found and not all repaired.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			last, err := runFsck(cmd.Context(), q, asJSON)
@@ -42,7 +43,7 @@ The node goes on serving meanwhile. Exit code 4: damage was found and not all re
 		},
 	}
 	cmd.Flags().BoolVar(&q.Quick, "quick", false, "look whether shards are there, do not read them")
-	cmd.Flags().BoolVar(&q.Repair, "repair", false, "rebuild damaged shards from the others")
+	cmd.Flags().BoolVar(&q.Repair, "repair", false, "rebuild damaged shards, repair the metadata, and put files without a name into /lost+found")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -76,6 +77,13 @@ func runFsck(ctx context.Context, q admin.CheckRequest, quiet bool) (admin.Check
 
 func printCheck(out io.Writer, r *admin.CheckReport) {
 	fmt.Fprintf(out, "%d inodes, %d stripes, %d shards checked\n", r.Inodes, r.Stripes, r.Shards)
+	m := &r.Metadata
+	if len(m.Equal) > 1 {
+		fmt.Fprintf(out, "the metadata is the same on %d nodes\n", len(m.Equal))
+	}
+	for _, name := range m.Unchecked {
+		fmt.Fprintf(out, "the metadata on %s was not checked: the node is away, behind, or of an older release\n", readable(name))
+	}
 	for _, p := range r.Problems {
 		fmt.Fprintln(out, "  "+p)
 	}
@@ -85,8 +93,14 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 	for _, f := range r.Files {
 		fmt.Fprintln(out, "  "+readable(f))
 	}
+	faults := m.Violations + uint64(len(m.Different))
+	if faults > 0 {
+		fmt.Fprintf(out, "%d faults in the metadata, %d repaired; it differs on %d nodes\n", m.Violations, m.Repaired, len(m.Different))
+	}
 	if r.Missing+r.Corrupt+r.Lost+r.Dangling == 0 {
-		fmt.Fprintln(out, "clean")
+		if faults == 0 {
+			fmt.Fprintln(out, "clean")
+		}
 		return
 	}
 	fmt.Fprintf(out, "%d shards missing, %d corrupt; %d stripes lost, %d extents without a stripe; %d shards repaired\n",

@@ -51,7 +51,19 @@ func (n *Node) fsck(ctx context.Context, req []byte, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	r := &checked{admin.CheckReport{Phase: "inodes", Of: st.Inodes}, make(map[fs.StripeID]bool)}
+	r := &checked{admin.CheckReport{Phase: "metadata", Of: 1}, make(map[fs.StripeID]bool)}
+	if err := writeLine(w, &r.CheckReport); err != nil {
+		return err
+	}
+	v, err := n.verify(ctx, q)
+	if err != nil {
+		return err
+	}
+	r.Metadata = v.MetadataCheck
+	for _, p := range v.Problems {
+		r.problem("%s", p)
+	}
+	r.Phase, r.Of = "inodes", st.Inodes
 	if err := n.fsckInodes(ctx, w, r); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (n *Node) openIdentity(ctx, background context.Context) (err error) {
 	n.sessionKey = n.trust.SessionKey()
 	n.identity = n.trust.Identity()
 	n.connect(wire.ClientOptions{Dial: n.identity.Dial, Ping: distantPing, MaxBackoff: distantBackoff})
-	return nil
+	return n.checkClone(ctx)
 }
 
 // connect makes the ways to the others.

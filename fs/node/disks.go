@@ -68,7 +68,7 @@ func (n *Node) findDisks() (err error) {
 	return err
 }
 
-func (n *Node) openMeta(context.Context, context.Context) error {
+func (n *Node) openMeta(ctx, background context.Context) error {
 	var copies []disk.FS
 	for i := range n.slots {
 		if n.slots[i].id.Blank() {
@@ -83,17 +83,19 @@ func (n *Node) openMeta(context.Context, context.Context) error {
 	}
 	o := meta.Options{
 		Dir: metaDir(n.cfg.Data), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock, Copies: copies,
-		Streams: n.raft, Peers: n.peers, Join: n.joined(),
+		Streams: n.raft, Peers: n.peers, Join: n.joined(), KeepDead: keepDead,
+		Furthest: func() (uint64, string) { return n.furthestPeer(ctx) },
 	}
 	if n.joined() {
 		o.Name = n.layout.Node
 	}
 	m, err := meta.Open(o)
 	if err != nil {
-		return err
+		return n.explainRollback(err)
 	}
 	n.meta = m
 	n.onClose(func(context.Context) error { return m.Close() })
+	n.run(func() { n.watchForFork(background) })
 	return nil
 }
 
@@ -351,15 +353,18 @@ const reportEvery = time.Second
 
 // report tells the metadata how the disks feel and learns the cluster as it is.
 func (n *Node) report(ctx context.Context) error {
-	m, err := n.session.ReportStatus(ctx, n.disks.status(ctx))
+	disks := n.disks.status(ctx)
+	m, err := n.session.ReportStatus(ctx, disks)
 	if err != nil {
 		return err
 	}
+	n.disks.noteRetained(disks, m.Status)
 	n.stripes.Learn(m)
 	n.stripes.Patient.Store(n.servers.learn(m.Servers))
 	if err := n.trust.Learn(ctx); err != nil {
 		return err
 	}
+	n.checkDisplaced()
 	n.learnPeers(&m)
 	st, err := n.meta.Status()
 	if err != nil {

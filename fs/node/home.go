@@ -172,6 +172,9 @@ func (n *Node) openHome(ctx, background context.Context) error {
 	if err := n.trust.Use(ctx, n.session); err != nil || n.listener == nil {
 		return err
 	}
+	if err := n.checkClone(ctx); err != nil { // the list of nodes is up to date only now
+		return err
+	}
 	err = n.trust.Enroll(ctx, hostName(), n.addr, n.meta.Name())
 	if fs.KindOf(err) == fs.KindNoSpace && !n.home.Others() {
 		n.log.Warn("the disk of the metadata is full: no other node can join", "err", err)

@@ -73,6 +73,7 @@ type Node struct {
 	metricsAddr string // where they are served; empty: nowhere
 	stopMetrics func() error
 	health      health
+	scrub       scrubResults
 	partBy      atomic.Pointer[time.Time] // see partUntil; nil: the node does not end
 
 	// What runs functions, see functions.go.
@@ -111,7 +112,7 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (n *Node, err error
 		first bool // only of the node that began the file system
 	}{
 		{open: n.openData}, {open: n.vacant}, {open: n.openMetrics}, {open: n.openIdentity}, {open: n.openMeta}, {open: n.openWire}, {open: n.openHome}, {open: n.openDisks}, {open: n.openCopies},
-		{open: n.openClient}, {open: n.openFunctions}, {open: n.openMount}, {open: n.makeFolders, first: true},
+		{open: n.openClient}, {open: n.openScrub}, {open: n.openFunctions}, {open: n.openMount}, {open: n.makeFolders, first: true},
 	} {
 		if step.first && n.joined() {
 			continue

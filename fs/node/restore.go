@@ -100,7 +100,7 @@ func Restore(cfg *Config, lost int, file string, in io.Reader, out io.Writer) er
 	if len(others) == 0 {
 		own = ""
 	}
-	if err := tellRestored(cfg.Data, own, c, slots, out); err != nil || own == "" {
+	if err := tellRestored(cfg.Data, own, c, servers, givenUp, slots, out); err != nil || own == "" {
 		return err
 	}
 	fmt.Fprintf(out, `other nodes had disks of this file system, and files need them: %s
@@ -248,7 +248,7 @@ func restoreNewest(to string, slots []slot, out io.Writer) (c meta.Copy, err err
 func stamp(t time.Time) string { return t.Local().Format(time.DateTime) }
 
 // tellRestored says what there is again, and what nobody can know.
-func tellRestored(data, listen string, c meta.Copy, slots []slot, out io.Writer) error {
+func tellRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []slot, out io.Writer) error {
 	fmt.Fprintf(out, "the metadata of file system %s is back as it was on %s: %s files and directories\n", c.System, stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
 	later, err := writtenSince(c.Taken, slots)
 	if err != nil {
@@ -261,7 +261,10 @@ func tellRestored(data, listen string, c meta.Copy, slots []slot, out io.Writer)
 	} else {
 		fmt.Fprintln(out, "  no data was written to the disks later; small files may have been, which are in the metadata alone")
 	}
-	fmt.Fprintln(out, "  a file that was deleted later is listed again, and reading it may fail: `wakefs fsck` names those")
+	fmt.Fprintln(out, "  a file that was deleted later is listed again")
+	if err := listUnrestorable(metaDir(data), servers, givenUp, slots, out); err != nil {
+		return err
+	}
 	if _, err := os.Stat(filepath.Join(data, "trust.json")); errors.Is(err, iofs.ErrNotExist) {
 		fmt.Fprintln(out, "secrets of functions are in no copy: set them again with `wakefs secret set`")
 	}

@@ -66,6 +66,10 @@ func (n *Node) serveAdmin() {
 		wire.Admission:     answer(func(ctx context.Context, q trust.Request) (trust.Answer, error) { return n.trust.Admit(ctx, q) }),
 		"status":           answer(func(ctx context.Context, _ struct{}) (admin.Status, error) { return n.Status(ctx) }),
 		healthCall:         answer(func(ctx context.Context, _ struct{}) (admin.Health, error) { return n.health.check(ctx), nil }),
+		positionCall:       answer(n.position),
+		verifyCall:         answer(n.verifyAsLeader),
+		digestCall:         answer(n.meta.DigestAt),
+		resyncCall:         answer(func(context.Context, struct{}) (struct{}, error) { return struct{}{}, n.meta.Resync() }),
 		runFunction:        n.runForOthers,
 		"token.new":        answer(n.tokenNew),
 		"token.list":       answer(func(ctx context.Context, _ struct{}) ([]trust.Member, error) { return n.trust.List(ctx) }),
@@ -91,7 +95,7 @@ func (n *Node) serveAdmin() {
 		"secret.remove":    n.where("secret.remove", answer(n.secretRemove)),
 	} {
 		n.wire.Handle(name, func(ctx context.Context, req []byte) ([]byte, error) {
-			if !n.ready.Load() && name != healthCall {
+			if !n.ready.Load() && name != healthCall && name != positionCall {
 				return nil, errStarting
 			}
 			return f(ctx, req)

@@ -21,6 +21,8 @@ type localServers struct {
 	m     map[fs.ServerID]fs.ShardStore
 	paths map[fs.ServerID]string
 	on    map[fs.ServerID]string // the file system that the disk is on, once it was seen
+	// retained is the bytes of dead shards that each server keeps for older copies of the metadata.
+	retained map[fs.ServerID]uint64
 
 	cpu cpuMeter
 }
@@ -139,6 +141,34 @@ func (l *localServers) status(ctx context.Context) []fs.ServerStatus {
 		out = append(out, st)
 	}
 	return out
+}
+
+// noteRetained learns how much each server retains: the leader's status of a server is the one that
+// was reported, less that.
+func (l *localServers) noteRetained(reported, leaders []fs.ServerStatus) {
+	retained := map[fs.ServerID]uint64{}
+	for _, own := range reported {
+		i := slices.IndexFunc(leaders, func(s fs.ServerStatus) bool { return s.ID == own.ID })
+		if i >= 0 && leaders[i].Failed == "" && leaders[i].LiveBytes < own.LiveBytes {
+			retained[own.ID] = own.LiveBytes - leaders[i].LiveBytes
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.retained = retained
+}
+
+// usage is status as users see it: what a server retains counts as free.
+func (l *localServers) usage(ctx context.Context) []fs.ServerStatus {
+	list := l.status(ctx)
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for i := range list {
+		s := &list[i]
+		bytes := min(l.retained[s.ID], s.LiveBytes)
+		s.Free, s.LiveBytes = min(s.Free+bytes, max(s.Capacity, s.Free)), s.LiveBytes-bytes
+	}
+	return list
 }
 
 func (l *localServers) cpuIdle() float64 { return l.cpu.idle() }

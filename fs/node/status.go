@@ -68,7 +68,7 @@ func (n *Node) Status(ctx context.Context) (admin.Status, error) {
 			scores[s.ID] = cluster.Scores[i]
 		}
 	}
-	for _, d := range n.disks.status(ctx) {
+	for _, d := range n.disks.usage(ctx) {
 		st.Used += d.LiveBytes
 		st.Disks = append(st.Disks, admin.Disk{
 			ID: uint32(d.ID), Path: n.disks.path(d.ID), Score: scores[d.ID], Capacity: d.Capacity, Free: d.Free,

@@ -191,7 +191,7 @@ type SecretRequest struct {
 // CheckRequest asks the stream "fsck", whose answer is a CheckReport a line; the last has Done.
 type CheckRequest struct {
 	Quick  bool `json:"quick,omitempty"`  // whether shards are there, not whether they are sound
-	Repair bool `json:"repair,omitempty"` // make damaged stripes whole
+	Repair bool `json:"repair,omitempty"` // make damaged stripes and metadata whole
 }
 
 // CheckReport is how far a check is and what it found.
@@ -210,7 +210,23 @@ type CheckReport struct {
 	Repaired uint64       `json:"repaired"` // shards that are whole again
 	Problems List[string] `json:"problems"` // the first of them, in words
 	Files    List[string] `json:"files"`    // paths of files of which something is lost: the first hundred
+
+	Metadata MetadataCheck `json:"metadata"`
 }
+
+// MetadataCheck is what a check of the metadata itself found.
+type MetadataCheck struct {
+	Violations uint64 `json:"violations"` // of the metadata's invariants, such as a file without a name
+	Repaired   uint64 `json:"repaired"`   // of them
+	// The nodes that have the metadata, by name: those that agree at one log index, those that differ
+	// from them, and those that could not be compared.
+	Equal     List[string] `json:"equal"`
+	Different List[string] `json:"different"`
+	Unchecked List[string] `json:"unchecked"`
+}
+
+// Damaged reports whether the metadata has damage that is not known to be repaired.
+func (m *MetadataCheck) Damaged() bool { return m.Violations > m.Repaired || len(m.Different) > 0 }
 
 // WaitRequest asks "trigger.wait" to answer when nothing is left to do.
 type WaitRequest struct {
@@ -252,7 +268,7 @@ type WatchAnswer struct {
 
 // Damaged tells whether something is wrong that the check did not repair.
 func (r *CheckReport) Damaged() bool {
-	return r.Missing+r.Corrupt+r.Lost+r.Dangling > r.Repaired || r.Lost+r.Dangling > 0
+	return r.Missing+r.Corrupt+r.Lost+r.Dangling > r.Repaired || r.Lost+r.Dangling > 0 || r.Metadata.Damaged()
 }
 
 // Trial is what the script did.

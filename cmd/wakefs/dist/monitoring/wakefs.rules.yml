@@ -106,6 +106,20 @@ groups:
           summary: Changes wait for the mount {{ $labels.mount }}
           description: Its line is slow, or its machine is busy, and what it shows is changed by others. `wakefs status` says for how long they wait.
           runbook: docs/OPERATING.md#what-fails
+      - alert: WakefsMetadataDamaged
+        expr: wakefs_metadata_violations > 0
+        labels: {severity: page}
+        annotations:
+          summary: The metadata is inconsistent in {{ $value }} places
+          description: Files may have lost their names. `wakefs fsck` lists the faults, and `wakefs fsck --repair` repairs them.
+          runbook: docs/BACKUP.md#checking-the-metadata
+      - alert: WakefsMetadataDiffered
+        expr: increase(wakefs_metadata_differences_total[1d]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: A node's metadata differed from that of the others
+          description: The log of {{ $labels.instance }} names the node. Run `wakefs fsck` to see that it was replaced, and check that machine's memory and disk.
+          runbook: docs/BACKUP.md#checking-the-metadata
       - alert: WakefsNotRepaired
         expr: max(wakefs_degraded_stripes) > 0
         for: 6h
