@@ -50,6 +50,12 @@ var raced = []string{
 // patience is how long anything may take on a busy machine with the race detector.
 const patience = testkit.Patience
 
+// freeAddr returns a loopback address that stays reserved for the test until it ends.
+func freeAddr(t *testing.T) string {
+	t.Helper()
+	return testkit.Addr(t)
+}
+
 // testNode is a running node.
 type testNode struct {
 	t       *testing.T

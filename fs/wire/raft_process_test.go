@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,12 +68,7 @@ type team struct {
 func startTeam(t *testing.T) *team {
 	m := &team{t: t, dir: t.TempDir(), procs: make([]*exec.Cmd, 3)}
 	for range m.procs {
-		l, err := net.Listen("tcp", "127.0.0.1:0") // a port that nobody has
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		m.addrs = append(m.addrs, l.Addr().String())
+		m.addrs = append(m.addrs, testkit.Addr(t))
 	}
 	t.Cleanup(func() {
 		for _, p := range m.procs {

@@ -1,0 +1,47 @@
+package testkit
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+// simulatedEnv names the test that a process was started for by Simulate.
+const simulatedEnv = "WAKEFS_TEST_SIMULATED"
+
+// Simulate runs f under testing/synctest, where the clock advances only while all goroutines
+// wait. Timeouts, leases and elections then do not depend on the speed of the machine.
+//
+// f runs in a process of its own, because package wire pools channels and a channel must not
+// cross the border of a synctest bubble. A test calls Simulate once, and does nothing else but
+// call t.Parallel.
+//
+// The clock also stands still while a goroutine waits for a mutex. If the holder of that mutex
+// waits for a timer, the test hangs, and fails after Patience with the stacks of all goroutines.
+func Simulate(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	if os.Getenv(simulatedEnv) == t.Name() {
+		synctest.Test(t, f)
+		return
+	}
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	args := []string{"-test.v", "-test.run=" + pattern, "-test.timeout=" + Patience.String()}
+	if dir := flag.Lookup("test.gocoverdir").Value.String(); dir != "" {
+		args = append(args, "-test.gocoverdir="+dir)
+	}
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", args...)
+	cmd.Env = append(os.Environ(), simulatedEnv+"="+t.Name())
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Fatalf("the simulation failed: %v", err)
+	}
+	if !bytes.Contains(out, []byte("--- PASS: "+t.Name()+" ")) {
+		t.Fatal("the simulation was skipped")
+	}
+}
