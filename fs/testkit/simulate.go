@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // simulatedEnv names the test that a process was started for by Simulate.
@@ -26,7 +27,12 @@ const simulatedEnv = "WAKEFS_TEST_SIMULATED"
 func Simulate(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if os.Getenv(simulatedEnv) == t.Name() {
-		synctest.Test(t, f)
+		synctest.Test(t, func(t *testing.T) {
+			// The clock stops when the test ends. Goroutines that still wait for a timeout must
+			// end before that, or synctest reports them as leaked.
+			t.Cleanup(func() { time.Sleep(Patience) })
+			f(t)
+		})
 		return
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"

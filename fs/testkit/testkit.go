@@ -1,4 +1,5 @@
-// Package testkit is what the tests of many packages need.
+// Package testkit is what the tests of many packages need: seeds, waiting for a condition, reserved
+// ports and simulated time.
 package testkit
 
 import (
