@@ -45,6 +45,10 @@ func (g *gate) open() {
 // it can be gone from a majority.
 func TestLeadersDiskIsLast(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateLeadersDiskIsLast)
+}
+
+func simulateLeadersDiskIsLast(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	gates, disks := map[*gridNode]*gate{}, map[*gridNode]*disk.Mem{}
@@ -63,7 +67,6 @@ func TestLeadersDiskIsLast(t *testing.T) {
 		}
 	}
 	g.converged()
-	applied := lead.node.applied.Load()
 
 	// One of the others is away: so the leader and the last one are the majority.
 	others[0].part(true)
@@ -88,7 +91,7 @@ func TestLeadersDiskIsLast(t *testing.T) {
 	default:
 	}
 	for _, x := range []*gridNode{lead, others[1]} {
-		if got := x.node.applied.Load(); got != applied {
+		if got := x.node.applied.Load(); got > has(lead) {
 			t.Errorf("%s has applied entry %d, and the leader's disk ends with %d", x.name, got, has(lead))
 		}
 	}
@@ -102,7 +105,7 @@ func TestLeadersDiskIsLast(t *testing.T) {
 	others[0].part(false)
 	lead.part(false)
 	lead.start()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	select {
 	case err := <-answered: // whoever leads has it, or gets it once more

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,7 +123,7 @@ func (c *cluster) leader() *Node {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	c.t.Fatal("no leader after a minute")
+	c.t.Fatal("no leader after three minutes")
 	return nil
 }
 
@@ -155,9 +157,12 @@ func (c *cluster) converge() {
 	}
 }
 
-// storeSum is a checksum of all keys and values, the applied index included.
+// storeSum is a checksum of all keys and values, the applied index included. A leader answers
+// before it applies, so it first applies what it has answered: otherwise stores that all lack the
+// last transaction would count as converged.
 func storeSum(t testing.TB, n *Node) uint32 {
 	t.Helper()
+	_ = n.prop.drain(t.Context()) // fails on a node that does not lead
 	_, sum, err := n.Digest()
 	if err != nil {
 		t.Fatal(err)
@@ -279,8 +284,9 @@ func TestLinearizable(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var history []porcupine.Operation
+	var completed atomic.Int64
 	start := time.Now()
-	running, stop := context.WithTimeout(ctx, 3500*time.Millisecond)
+	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
 	for id := range clients {
@@ -288,6 +294,7 @@ func TestLinearizable(t *testing.T) {
 		rng := rand.New(rand.NewPCG(rng.Uint64(), uint64(id)))
 		wg.Go(func() {
 			for n := int64(1); running.Err() == nil; n++ {
+				think(rng)
 				in := registerInput{register: rng.IntN(registers), write: rng.IntN(2) == 0, value: n*clients + int64(id)}
 				op := porcupine.Operation{ClientId: id, Input: in, Call: time.Since(start).Nanoseconds(), Output: int64(0)}
 				var err error
@@ -309,40 +316,68 @@ func TestLinearizable(t *testing.T) {
 				mu.Lock()
 				history = append(history, op)
 				mu.Unlock()
+				completed.Add(1)
 			}
 		})
 	}
-	c.torment(running, rng)
+	c.torment(rng, 8, &completed)
+	stop()
 	wg.Wait()
-	t.Logf("%d operations", len(history))
-	if got := porcupine.CheckOperationsTimeout(registerModel, history, 3*time.Minute); got != porcupine.Ok {
-		t.Errorf("the history of %d operations is %v", len(history), got)
-	}
+	checkHistory(t, history)
 	c.converge()
 }
 
-// torment cuts off and restarts one node after the other.
-func (c *cluster) torment(ctx context.Context, rng *rand.Rand) {
-	pause := func(d time.Duration) {
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
+// think pauses between two operations of a client, so that clients do not saturate the processor.
+func think(rng *rand.Rand) { time.Sleep(time.Duration(rng.IntN(4000)) * time.Microsecond) }
+
+// progress waits until the clients have completed 50 more operations. With it between two faults,
+// a slow machine takes longer but checks no less.
+func progress(t *testing.T, completed *atomic.Int64) {
+	t.Helper()
+	want := completed.Load() + 50
+	until(t, "the clients make progress", func() bool { return completed.Load() >= want || t.Failed() })
+}
+
+// checkHistory checks that a history is linearizable, and that reads in it saw writes.
+func checkHistory(t *testing.T, history []porcupine.Operation) {
+	t.Helper()
+	seen := make(map[int64]bool)
+	for _, op := range history {
+		if !op.Input.(registerInput).write {
+			seen[op.Output.(int64)] = true
 		}
 	}
-	for ctx.Err() == nil {
+	t.Logf("%d operations; reads saw %d values", len(history), len(seen))
+	if len(seen) < 20 {
+		t.Errorf("reads saw only %d values, too few to check", len(seen))
+	}
+	if got := porcupine.CheckOperationsTimeout(registerModel, history, testkit.Patience); got != porcupine.Ok {
+		t.Errorf("the history of %d operations is %v", len(history), got)
+	}
+}
+
+// torment isolates or restarts a node so many times, while clients count their operations in
+// completed. Every other fault hits the leader.
+func (c *cluster) torment(rng *rand.Rand, faults int, completed *atomic.Int64) {
+	for fault := range faults {
+		progress(c.t, completed)
 		i := rng.IntN(len(c.peers))
-		pause(time.Duration(rng.IntN(300)) * time.Millisecond)
+		if fault%2 == 0 {
+			name := c.leader().o.Name
+			i = slices.IndexFunc(c.peers, func(p Peer) bool { return p.Name == name })
+		}
 		switch rng.IntN(3) {
 		case 0:
 			c.stop(i)
-			pause(time.Duration(rng.IntN(400)) * time.Millisecond)
+			time.Sleep(time.Duration(rng.IntN(400)) * time.Millisecond)
 			c.start(i)
 		default:
 			c.isolate(i, true)
-			pause(time.Duration(100+rng.IntN(500)) * time.Millisecond)
+			time.Sleep(time.Duration(100+rng.IntN(500)) * time.Millisecond)
 			c.isolate(i, false)
 		}
 	}
+	progress(c.t, completed)
 }
 
 // TestOnceAcrossLeaders creates files, each exactly once however often it is proposed, while leaders change.
@@ -352,7 +387,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true }) // converge compares what executing them comes to
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	running, stop := context.WithTimeout(ctx, 2*time.Second)
+	running, stop := context.WithCancel(ctx)
 	defer stop()
 	k := c.client("w")
 	res, err := k.propose(ctx, &fs.Alloc{Inos: 1 << 16, Stripes: 1})
@@ -360,11 +395,13 @@ func TestOnceAcrossLeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := res.Ops[0].ID
-	made := 0
+	var completed atomic.Int64
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for ; running.Err() == nil; made++ {
+		for ; running.Err() == nil; completed.Add(1) {
+			made := completed.Load()
+			time.Sleep(time.Millisecond)
 			op := &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(made), Ino: fs.Ino(first + uint64(made)), Mode: fs.ModeRegular | 0o644}
 			if _, err := k.propose(ctx, op); err != nil {
 				t.Errorf("file %d: %v", made, err) // KindExists: it was applied twice
@@ -372,14 +409,16 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			}
 		}
 	}()
-	c.torment(running, rng)
+	c.torment(rng, 4, &completed)
+	stop()
 	<-done
+	made := int(completed.Load())
 	t.Logf("%d files", made)
-	m, err := c.leader().Attach(ctx, k.id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := m.ReadDir(ctx, fs.RootIno, "", 1<<20)
+	var list []fs.Dirent
+	err = k.do(ctx, func(ctx context.Context, m fs.Meta) (err error) {
+		list, err = m.ReadDir(ctx, fs.RootIno, "", 1<<20)
+		return err
+	})
 	if err != nil || len(list) != made {
 		t.Errorf("%d files of %d, %v", len(list), made, err)
 	}
@@ -398,11 +437,14 @@ func TestSnapshotInstall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 2 { // the second is not the newest store's only link
+	for i := range 2 { // the second is not the newest store's only link
+		if err := lead.prop.drain(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 		if err := lead.log.(*raftLog).raft.Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprint("after", lead.applied.Load())), fs.Committed); err != nil {
+		if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprint("after", i)), fs.Committed); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -455,6 +497,10 @@ func TestSnapshotInstall(t *testing.T) {
 // TestFollowerRefuses asks the wrong node.
 func TestFollowerRefuses(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateFollowerRefuses)
+}
+
+func simulateFollowerRefuses(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	m := openSession(t, lead, "a")
@@ -477,6 +523,10 @@ func TestFollowerRefuses(t *testing.T) {
 // proposed again to the new leader they are applied.
 func TestLostAccepted(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateLostAccepted)
+}
+
+func simulateLostAccepted(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	m := openSession(t, lead, "a")
@@ -492,7 +542,7 @@ func TestLostAccepted(t *testing.T) {
 	}
 	tx := createTx(t, m, fs.RootIno, "lost")
 	if _, err := m.Propose(t.Context(), tx, fs.Accepted); err != nil {
-		t.Skipf("the leader found out before the Tx was accepted: %v", err)
+		t.Fatalf("the leader has just been cut off and refuses a Tx: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

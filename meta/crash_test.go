@@ -63,10 +63,17 @@ func TestKill(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	want := map[string]bool{}
+	var lastTerm uint64
 	for life := range 3 {
 		session, try := killAfter(t, dir, 150+100*life, want)
 		n := openTest(t, dir, func(o *Options) { o.SnapshotBytes = 64 << 10 })
 		retryAfterKill(t, n, session, try, want)
+		// The victim and this node have each won an election, in a term that bbolt kept.
+		term, _ := n.log.position()
+		if term < lastTerm+2 {
+			t.Errorf("life %d: term %d, and %d before the victim's", life, term, lastTerm)
+		}
+		lastTerm = term
 		m := openSession(t, n, "check")
 		list, err := m.ReadDir(t.Context(), fs.RootIno, "", 1<<20)
 		if err != nil {

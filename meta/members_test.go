@@ -228,6 +228,10 @@ func names(t *testing.T, s fs.Meta) []string {
 // TestGrow has a node of the first release become three while it serves a client, which then loses its leader in every way.
 func TestGrow(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateGrow)
+}
+
+func simulateGrow(t *testing.T) {
 	g := newGrid(t)
 	first := g.add("a-new-name", false)
 	n := openTest(t, first.dir, nil) // alone, as ever
@@ -250,9 +254,8 @@ func TestGrow(t *testing.T) {
 	create("one", fs.Committed)
 
 	second.start()
-	until(t, "a copy on the second node", func() bool {
-		return len(first.node.Members()) == 2 && second.node.applied.Load() >= first.node.applied.Load()
-	})
+	until(t, "a copy on the second node", func() bool { return len(first.node.Members()) == 2 })
+	g.converged()
 	time.Sleep(500 * time.Millisecond) // more than Stable
 	if m := g.leader(1); m != first {
 		t.Errorf("%s leads alone", m.name)
@@ -356,6 +359,10 @@ func unpack(t *testing.T, archive, dir string) {
 // TestFirstRelease gives company to a node of the first release, as it was left when it was killed: with its whole log still to be executed.
 func TestFirstRelease(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateFirstRelease)
+}
+
+func simulateFirstRelease(t *testing.T) {
 	g := newGrid(t)
 	first, second, third := g.add("a-new-name", false), g.add("n2", true), g.add("n3", true)
 	unpack(t, "testdata/release-7327b49.tar.gz", first.dir)
@@ -384,6 +391,10 @@ func TestFirstRelease(t *testing.T) {
 // TestSetUpAnew has a voter lose its disk and come back at the same address: as somebody else, for it has forgotten what it promised.
 func TestSetUpAnew(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateSetUpAnew)
+}
+
+func simulateSetUpAnew(t *testing.T) {
 	g := newGrid(t)
 	first, second, third := g.add("n1", false), g.add("n2", true), g.add("n3", true)
 	first.start()
@@ -414,6 +425,10 @@ func TestSetUpAnew(t *testing.T) {
 // TestPuzzledMember has a member that does not understand an entry, as of an older release: it votes on, and does not lead.
 func TestPuzzledMember(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulatePuzzledMember)
+}
+
+func simulatePuzzledMember(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -428,7 +443,7 @@ func TestPuzzledMember(t *testing.T) {
 	other.stop()
 	mustCreate(t, s, "with the vote of the old one", fs.Committed)
 	other.start()
-	until(t, "the other one is back", func() bool { return other.node.applied.Load() >= lead.node.applied.Load() })
+	until(t, "the other one is back", func() bool { return storeSum(t, lead.node) == storeSum(t, other.node) })
 	lead.stop()
 	mustCreate(t, s, "led by the other one", fs.Committed)
 	if old.node.leads() {
@@ -470,8 +485,9 @@ func TestLinearizableMounts(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var history []porcupine.Operation
+	var completed atomic.Int64
 	start := time.Now()
-	running, stop := context.WithTimeout(t.Context(), 8*time.Second)
+	running, stop := context.WithCancel(t.Context())
 	defer stop()
 	var wg sync.WaitGroup
 	for id := range clients {
@@ -479,6 +495,7 @@ func TestLinearizableMounts(t *testing.T) {
 		rng := rand.New(rand.NewPCG(rng.Uint64(), uint64(id)))
 		wg.Go(func() {
 			for n := int64(1); running.Err() == nil; n++ {
+				think(rng)
 				in := registerInput{register: rng.IntN(registers), write: rng.IntN(2) == 0, value: n*clients + int64(id)}
 				op := porcupine.Operation{ClientId: id, Input: in, Call: time.Since(start).Nanoseconds(), Output: int64(0)}
 				if in.write {
@@ -503,11 +520,16 @@ func TestLinearizableMounts(t *testing.T) {
 				mu.Lock()
 				history = append(history, op)
 				mu.Unlock()
+				completed.Add(1)
 			}
 		})
 	}
-	for running.Err() == nil {
+	for fault := range 6 {
+		progress(t, &completed)
 		x := nodes[rng.IntN(len(nodes))]
+		if fault%2 == 0 {
+			x = g.leader(3)
+		}
 		switch pause := time.Duration(rng.IntN(2500)) * time.Millisecond; rng.IntN(4) {
 		case 0:
 			x.stop()
@@ -522,13 +544,11 @@ func TestLinearizableMounts(t *testing.T) {
 			time.Sleep(pause)
 			x.part(false)
 		}
-		time.Sleep(time.Duration(rng.IntN(500)) * time.Millisecond)
 	}
+	progress(t, &completed)
+	stop()
 	wg.Wait()
-	t.Logf("%d operations", len(history))
-	if got := porcupine.CheckOperationsTimeout(registerModel, history, 3*time.Minute); got != porcupine.Ok {
-		t.Errorf("the history of %d operations is %v", len(history), got)
-	}
+	checkHistory(t, history)
 	g.leader(3)
 	g.converged()
 }
@@ -570,6 +590,10 @@ func BenchmarkMembers(b *testing.B) {
 // TestPromote loses the only voter of two nodes for good.
 func TestPromote(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulatePromote)
+}
+
+func simulatePromote(t *testing.T) {
 	g := newGrid(t)
 	first, second := g.add("n1", false), g.add("n2", true)
 	first.start()
@@ -578,7 +602,7 @@ func TestPromote(t *testing.T) {
 	for i := range 50 {
 		mustCreate(t, s, fmt.Sprint(i), fs.Committed)
 	}
-	until(t, "the copy has all", func() bool { return second.node.applied.Load() == first.node.applied.Load() })
+	g.converged()
 	if err := Promote(Options{Dir: second.dir}); fs.KindOf(err) != fs.KindUnavailable {
 		t.Errorf("promoting a node that runs: %v", err)
 	}
@@ -607,6 +631,10 @@ func TestPromote(t *testing.T) {
 // TestUnreachableCandidate: a node that is said to be there and does not answer gets no vote, and is not invited again and again.
 func TestUnreachableCandidate(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateUnreachableCandidate)
+}
+
+func simulateUnreachableCandidate(t *testing.T) {
 	g := newGrid(t)
 	first, second, third := g.add("n1", false), g.add("n2", true), g.add("n3", true)
 	first.start()
@@ -658,6 +686,10 @@ func BenchmarkMembersLookup(b *testing.B) {
 // TestListNotKnown: a leader who is told of nobody dismisses nobody.
 func TestListNotKnown(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateListNotKnown)
+}
+
+func simulateListNotKnown(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -681,6 +713,10 @@ func TestListNotKnown(t *testing.T) {
 // TestMoved has all nodes come back at other addresses at once: nobody is where raft's configuration says.
 func TestMoved(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateMoved)
+}
+
+func simulateMoved(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -713,6 +749,10 @@ func TestMoved(t *testing.T) {
 // TestDiskHangs: a leader whose disk hangs does not hold up the others.
 func TestDiskHangs(t *testing.T) {
 	t.Parallel()
+	testkit.Simulate(t, simulateDiskHangs)
+}
+
+func simulateDiskHangs(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	var hangs [3]atomic.Pointer[chan struct{}]

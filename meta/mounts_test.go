@@ -2,25 +2,24 @@ package meta
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
 // TestMountsThatSlowOthers: that a change waited for a mount is told for a minute or two, and the sum for good.
-func TestMountsThatSlowOthers(t *testing.T) {
+func TestMountsThatSlowOthers(t *testing.T) { synctest.Test(t, simulateMountsThatSlowOthers) }
+
+func simulateMountsThatSlowOthers(t *testing.T) {
 	const slow, other = fs.SessionID(1), fs.SessionID(2)
-	now := time.Now()
 	k := &keepers{}
-	k.init(func() time.Time { return now })
+	k.init(time.Now)
 	k.begin(slow)
 	k.note(slow, k.position(), []uint64{k.inode(7)})
 	r := k.recall(other, []fs.Change{{Ino: 7}})
 	go func() {
-		time.Sleep(20 * time.Millisecond)
-		k.mu.Lock()
-		now = now.Add(300 * time.Millisecond)
-		k.mu.Unlock()
+		time.Sleep(300 * time.Millisecond)
 		_, _, _ = k.read(t.Context(), slow, r.asked[0].upTo) // it has forgotten it, and is told nothing more until the test ends
 	}()
 	r.wait(t.Context())
@@ -30,7 +29,7 @@ func TestMountsThatSlowOthers(t *testing.T) {
 	if worst, all := k.waited(other); worst != 0 || all != 0 {
 		t.Errorf("a change waited for who made it: %v, %v", worst, all)
 	}
-	now = now.Add(2 * time.Minute)
+	time.Sleep(2 * time.Minute)
 	if worst, all := k.waited(slow); worst != 0 || all != 300*time.Millisecond {
 		t.Errorf("two minutes later: %v, %v in all", worst, all)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -73,7 +74,7 @@ func TestStoreEnds(t *testing.T) {
 		if !errors.Is(err, kv.ErrIO) {
 			t.Errorf("what was not written is not told of: %v", err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(testkit.Patience):
 		t.Fatal("it waits for the directory to come back")
 	}
 }
