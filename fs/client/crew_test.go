@@ -2,15 +2,19 @@ package client
 
 import (
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
 // TestCrew: many small stripes at a time, large ones or beside the mount's users one, and an error is heard of.
-func TestCrew(t *testing.T) {
+func TestCrew(t *testing.T) { synctest.Test(t, simulateCrew) }
+
+func simulateCrew(t *testing.T) {
 	for name, c := range map[string]struct {
 		bytes uint32
 		busy  bool
@@ -19,12 +23,14 @@ func TestCrew(t *testing.T) {
 		"small": {100, false, crewSize}, "half of a large one": {fs.MaxStripe / 2, false, 2}, "large": {fs.MaxStripe, false, 1}, "small, in use": {100, true, 1},
 	} {
 		w := newCrew(func() bool { return c.busy })
-		var now, most, done atomic.Int32
+		var now, done atomic.Int32
+		var mu sync.Mutex
+		var most int32
 		for range 3 * crewSize {
 			if err := w.work(t.Context(), c.bytes, func() error {
-				if n := now.Add(1); n > most.Load() {
-					most.Store(n)
-				}
+				mu.Lock()
+				most = max(most, now.Add(1))
+				mu.Unlock()
 				time.Sleep(time.Millisecond)
 				now.Add(-1)
 				done.Add(1)
@@ -33,8 +39,8 @@ func TestCrew(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := w.wait(); err != nil || done.Load() != 3*crewSize || most.Load() > c.most || c.most == 1 && most.Load() != 1 {
-			t.Errorf("%s: %d done, up to %d at a time, want %d; %v", name, done.Load(), most.Load(), c.most, err)
+		if err := w.wait(); err != nil || done.Load() != 3*crewSize || most != c.most {
+			t.Errorf("%s: %d done, up to %d at a time, want %d; %v", name, done.Load(), most, c.most, err)
 		}
 		failed := errors.New("failed")
 		if err := w.work(t.Context(), c.bytes, func() error { return failed }); err != nil && err != failed {

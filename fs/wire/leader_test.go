@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // loyal says whom it follows before it looks for a session, as a node does.
@@ -38,6 +39,11 @@ func twoNodes(t *testing.T) (m *Memory, leader, follower *fakeService) {
 
 // TestSlowLeader: who is silent for long is not left as long as the others follow him.
 func TestSlowLeader(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateSlowLeader)
+}
+
+func simulateSlowLeader(t *testing.T) {
 	m, leader, _ := twoNodes(t)
 	c := NewMetaClient(ClientOptions{Dial: m.DialFrom("client")}, "b", "a")
 	defer c.Close()
@@ -71,6 +77,11 @@ func TestSlowLeader(t *testing.T) {
 
 // TestFrozenLeader: calls go on with another node soon after that leads, though the client learned of it only now.
 func TestFrozenLeader(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateFrozenLeader)
+}
+
+func simulateFrozenLeader(t *testing.T) {
 	m, leader, follower := twoNodes(t)
 	c := NewMetaClient(ClientOptions{Dial: m.DialFrom("client")}, "a")
 	defer c.Close()

@@ -40,4 +40,12 @@ func TestTwoLooks(t *testing.T) {
 	c.look()
 	close(s.free)
 	<-done
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil {
+		t.Errorf("the idle connection was closed: %v", c.err)
+	}
+	if c.timer != nil {
+		t.Error("the first look armed the timer again, though no call is left")
+	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // rolePeer is a connection whose other side has a role.
@@ -127,6 +129,11 @@ func TestRaftRole(t *testing.T) {
 
 // TestRaftPatience: who is cut off holds nobody for long, and who is slow gets his time.
 func TestRaftPatience(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateRaftPatience)
+}
+
+func simulateRaftPatience(t *testing.T) {
 	m := NewMemory()
 	l, err := m.Listen("b")
 	if err != nil {

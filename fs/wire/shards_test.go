@@ -152,6 +152,11 @@ func TestCancelReachesServer(t *testing.T) {
 
 // TestUnavailable: whatever is wrong with the way to a server is KindUnavailable, and it works again afterwards.
 func TestUnavailable(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateUnavailable)
+}
+
+func simulateUnavailable(t *testing.T) {
 	ctx := testContext(t)
 	m := NewMemory()
 	o := quick(m.DialFrom("client"))

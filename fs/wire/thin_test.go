@@ -1,3 +1,5 @@
+//go:build stress
+
 package wire
 
 import (
@@ -61,6 +63,9 @@ func thinLine(t *testing.T, to string, rate int) string {
 
 // TestThinLine: a shard that takes long on a slow connection arrives, in both directions, though the peer says nothing meanwhile for longer than it
 // may be silent, and the whole takes longer than a peer may stall.
+//
+// It needs the kernel's TCP counters, hence real time, and fails if the relay is kept from running
+// for 400 ms.
 func TestThinLine(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // lateKnown is a connection to somebody whom a node that has just started does not know yet.
@@ -29,7 +30,7 @@ func (c *lateKnown) Role() Role {
 func TestKnownLate(t *testing.T) {
 	const patience = 200 * time.Millisecond
 	for _, known := range []bool{true, false} {
-		t.Run(fmt.Sprint(known), func(t *testing.T) {
+		run := func(t *testing.T) {
 			s := NewServer(ServerOptions{Stall: patience})
 			s.ServeShards(oneServer{1, newFakeStore()})
 			ours, theirs := net.Pipe()
@@ -61,6 +62,7 @@ func TestKnownLate(t *testing.T) {
 			if got := ask(); got != want {
 				t.Errorf("the answer is %v, want %v", got, want)
 			}
-		})
+		}
+		t.Run(fmt.Sprint(known), func(t *testing.T) { testkit.Simulate(t, run) })
 	}
 }
