@@ -176,7 +176,7 @@ func (x *resident) start(ctx context.Context) (err error) {
 		return err
 	}
 	n.sessionKey, n.identity = n.trust.SessionKey(), n.trust.Identity()
-	n.connect(wire.ClientOptions{Dial: l.dialer(x), Ping: 300 * time.Millisecond, MaxBackoff: 50 * time.Millisecond})
+	n.connect(wire.ClientOptions{Dial: l.dialer(x), Ping: scaled(300 * time.Millisecond), MaxBackoff: 50 * time.Millisecond})
 	o := meta.Options{
 		Disk: disk.Sub(l.data, "meta"), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock, Streams: n.raft, Peers: n.peers,
 		Reserve: 1 << 20, Cache: 1 << 20, BlockCache: 1 << 20,

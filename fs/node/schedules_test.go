@@ -23,6 +23,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -30,8 +31,16 @@ import (
 // TestSchedules runs whole clusters in this process, each by a seed, which decides how many nodes there are, what is asked of them and what is done to
 // them: they are parted, cut off, frozen, lose their power and come back, their disks are slow or fail, their clocks jump. Nothing that was acknowledged
 // may be lost, readers see what is newest, and a function has handled each file once. WAKEFS_SCHEDULES says how many, from WAKEFS_SEED on.
+//
+// A seed fixes the faults, their order and their length, and each user's stream of random numbers.
+// It does not fix how goroutines interleave: frozen and slow disks hold mutexes, which would stop
+// the clock of testing/synctest. A slow machine takes longer, but meets the same faults and
+// completes the same minimum of operations.
 func TestSchedules(t *testing.T) {
 	first, count := uint64(1), uint64(20)
+	if testkit.Race {
+		count = 4 // `make test` runs all 20 without the race detector
+	}
 	for name, v := range map[string]*uint64{"WAKEFS_SEED": &first, "WAKEFS_SCHEDULES": &count} {
 		if s := os.Getenv(name); s != "" {
 			var err error
@@ -52,20 +61,17 @@ func TestSchedules(t *testing.T) {
 // schedule is one cluster with all that happens to it.
 type schedule struct {
 	*company
-	t      *testing.T
-	rng    *rand.Rand // of the test's goroutine
-	begun  time.Time
-	users  sync.WaitGroup
-	undone sync.WaitGroup // what takes harms back
+	t     *testing.T
+	rng   *rand.Rand // of the test's goroutine
+	begun time.Time
+	users sync.WaitGroup
 
-	mu       sync.Mutex
-	harmed   map[*resident]bool
-	story    []string // what was done, for a failure
-	files    []string // of /in, that were acknowledged
-	lines    map[string]bool
-	names    map[string]content // of /own: what each is, as far as that is known
-	history  []porcupine.Operation
-	complain int
+	mu      sync.Mutex
+	story   []string // what was done, for a failure
+	files   []string // of /in, that were acknowledged
+	lines   map[string]bool
+	names   map[string]content // of /own: what each is, as far as that is known
+	history []porcupine.Operation
 }
 
 // content is what a name has after an operation whose outcome may be unknown: one of these; empty is no file.
@@ -77,13 +83,22 @@ const (
 	harmFor   = 3 * time.Second
 )
 
+// scaled stretches a duration under the race detector, where nodes need several times the
+// processor. Timeouts, faults and the users' pauses stretch alike, so their ratios stay the same.
+func scaled(d time.Duration) time.Duration {
+	if testkit.Race {
+		return 4 * d
+	}
+	return d
+}
+
 func newSchedule(t *testing.T, seed uint64) *schedule {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	s := &schedule{t: t, rng: rng, begun: time.Now(), lines: make(map[string]bool), names: make(map[string]content), harmed: make(map[*resident]bool)}
+	s := &schedule{t: t, rng: rng, begun: time.Now(), lines: make(map[string]bool), names: make(map[string]content)}
 	s.company = newCompany(t, 3+rng.IntN(3))
-	pick := func(of ...time.Duration) time.Duration { return of[rng.IntN(len(of))] }
+	pick := func(of ...time.Duration) time.Duration { return scaled(of[rng.IntN(len(of))]) }
 	o := meta.Options{
-		Election: pick(250, 500) * time.Millisecond, Stable: 100 * time.Millisecond, Away: pick(1, 60) * time.Second,
+		Election: pick(250, 500) * time.Millisecond, Stable: scaled(100 * time.Millisecond), Away: pick(1, 60) * time.Second,
 		SessionTTL: pick(5, 30) * time.Second, ServerTTL: pick(2, 5) * time.Second, ServerAway: pick(2, 600) * time.Second,
 		SnapshotBytes: 64 << 10 << rng.IntN(6), RetainBytes: 16 << 10 << rng.IntN(8), Retention: uint64(1 + rng.IntN(64)),
 	}
@@ -131,6 +146,7 @@ func (s *schedule) run() {
 		}
 	}()
 	defer s.close()
+	defer s.sayRaftState()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	if err := s.found(ctx); err != nil {
@@ -185,15 +201,16 @@ func (s *schedule) run() {
 		u := &user{s: s, id: i, home: i % len(s.nodes), rng: rand.New(rand.NewPCG(s.rng.Uint64(), uint64(i)))}
 		s.users.Go(func() { u.run(ended) })
 	}
-	for end := time.Now().Add(harmFor); time.Now().Before(end); s.pause(600 * time.Millisecond) {
-		s.harm()
-	}
-	s.undone.Wait()
-	close(ended)
+	endUsers := sync.OnceFunc(func() { close(ended) })
+	defer endUsers()
+	s.awaitWork()
+	s.harmAll()
 	if t.Failed() {
 		return
 	}
 	s.say("all is well")
+	s.awaitWork()
+	endUsers()
 	rested := make(chan struct{})
 	go func() { s.users.Wait(); close(rested) }()
 	select {
@@ -203,8 +220,36 @@ func (s *schedule) run() {
 	}
 	s.say("nobody asks any more")
 	s.check(ctx)
-	s.say("%d files, %d lines, %d operations of registers, %d complaints", len(s.files), len(s.lines), len(s.history), s.complain)
+	s.say("%d files, %d lines, %d operations of registers", len(s.files), len(s.lines), len(s.history))
 	t.Log(s.story[len(s.story)-1])
+}
+
+// sayRaftState notes each node's view after a failure. A high term means that no leader lasted.
+func (s *schedule) sayRaftState() {
+	for _, x := range s.nodes {
+		if l := x.life.Load(); l != nil && s.t.Failed() {
+			st, err := l.meta.Status()
+			s.say("%s ends in term %d, led by %q, has applied %d of %d; %v",
+				x.addr, st.Term, st.Leader, st.Applied, st.Commit, err)
+		}
+	}
+}
+
+// awaitWork waits until the users have added files and operations on registers, so that no check
+// passes for lack of anything to check.
+func (s *schedule) awaitWork() {
+	count := func() (files, ops int) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return len(s.files), len(s.history)
+	}
+	files, ops := count()
+	s.until("the users make progress", func() error {
+		if f, o := count(); (f < files+5 || o < ops+10) && !s.t.Failed() {
+			return fmt.Errorf("%d new files, %d new operations on registers", f-files, o-ops)
+		}
+		return nil
+	})
 }
 
 func (s *schedule) until(what string, f func() error) {
@@ -224,25 +269,51 @@ func (s *schedule) upTo(most time.Duration) time.Duration {
 	return time.Duration(s.rng.Int64N(int64(most)))
 }
 
-func (s *schedule) pause(most time.Duration) { time.Sleep(s.upTo(most)) }
-
-// harm does something to a node that is well, which is taken back after a while: there may be several at a time.
-func (s *schedule) harm() {
-	x := s.nodes[s.rng.IntN(len(s.nodes))]
-	l := x.life.Load()
-	s.mu.Lock()
-	harmed := s.harmed[x]
-	s.harmed[x] = true
-	s.mu.Unlock()
-	if harmed {
-		return
+// harmAll injects the faults of the schedule and returns when all are undone. Several nodes may
+// have one at a time. Decisions go by the planned time, never by the clock.
+func (s *schedule) harmAll() {
+	type fault struct {
+		until  time.Duration // as planned
+		undone chan struct{}
 	}
+	last := make(map[*resident]fault)
+	defer func() {
+		for _, f := range last {
+			<-f.undone
+		}
+	}()
+	for at := time.Duration(0); at < harmFor; {
+		x := s.nodes[s.rng.IntN(len(s.nodes))]
+		if before, ok := last[x]; at >= before.until {
+			if ok {
+				<-before.undone // a restart may take longer than planned
+			}
+			if s.t.Failed() {
+				return
+			}
+			length, undo := s.upTo(2*time.Second), s.harm(x)
+			f := fault{at + length, make(chan struct{})}
+			last[x] = f
+			time.AfterFunc(scaled(length), func() {
+				defer close(f.undone)
+				undo()
+				s.say("%s is well again", x.addr)
+			})
+		}
+		pause := s.upTo(600 * time.Millisecond)
+		time.Sleep(scaled(pause))
+		at += pause
+	}
+}
+
+// harm injects a fault into a healthy node.
+func (s *schedule) harm(x *resident) (undo func()) {
+	l := x.life.Load()
 	name := x.addr
-	var undo func()
 	switch s.rng.IntN(8) {
 	case 0, 1:
 		s.say("%s loses its power", name)
-		x.kill(s.rng)
+		x.kill(rand.New(rand.NewPCG(s.rng.Uint64(), 0))) // what it draws depends on what was unsynced
 		undo = func() { s.restart(x) }
 	case 2:
 		o := s.nodes[s.rng.IntN(len(s.nodes))]
@@ -268,7 +339,7 @@ func (s *schedule) harm() {
 		}
 	case 5:
 		d := []*disk.Faulty{l.data, l.disk}[s.rng.IntN(2)]
-		each := time.Duration(1+s.rng.IntN(200)) * time.Millisecond
+		each := scaled(time.Duration(1+s.rng.IntN(200)) * time.Millisecond)
 		s.say("a disk of %s takes %v for each sync (its own data: %v)", name, each, d == l.data)
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		undo = d.Heal
@@ -286,15 +357,7 @@ func (s *schedule) harm() {
 		x.skew.Add(int64(step))
 		undo = func() {} // it stays so
 	}
-	after := s.upTo(2 * time.Second)
-	s.undone.Go(func() {
-		time.Sleep(after)
-		undo()
-		s.say("%s is well again", name)
-		s.mu.Lock()
-		delete(s.harmed, x)
-		s.mu.Unlock()
-	})
+	return undo
 }
 
 func (s *schedule) cutOff(x *resident, on bool) {
@@ -329,7 +392,7 @@ func (u *user) run(ended <-chan struct{}) {
 			return
 		default:
 		}
-		time.Sleep(time.Duration(u.rng.IntN(30)) * time.Millisecond)
+		time.Sleep(scaled(time.Duration(u.rng.IntN(30)) * time.Millisecond))
 		at := u.home
 		if u.rng.IntN(8) == 0 {
 			at = u.rng.IntN(len(u.s.nodes))
