@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -91,6 +92,9 @@ import "github.com/wakefs/wakefs/triggers/wake"
 	pool := newPool(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
+			if testkit.Race && strings.HasSuffix(tt.name, "zip bomb") {
+				t.Skip("compression is too slow under the race detector; `make test` runs this without it")
+			}
 			prog := compile(t, imports+tt.body)
 			budget := tight
 			if tt.change != nil {
