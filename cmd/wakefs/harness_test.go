@@ -25,8 +25,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// The journeys run wakefs as a user does: as a process of its own, through a real mount. The
-// process is this test binary, so that the race detector watches the node too. The longest are parallel, so that they wait beside each other.
+// The end-to-end tests run wakefs as a user does: as a process of its own, through a real mount.
+// That process is the program in WAKEFS_BIN or WAKEFS_RACE_BIN. Where the variable is empty it is
+// this test binary, which acts as wakefs when beWakefs is set.
 const beWakefs = "WAKEFS_TEST_AS_WAKEFS"
 
 func TestMain(m *testing.M) {
@@ -40,8 +41,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// raced are the tests whose nodes run under the race detector, which takes several times the processor: between them they have every part of a node work
-// beside the others. The nodes of all others are the built program, if there is one.
+// raced are the tests whose nodes are WAKEFS_RACE_BIN, a build with the race detector, which needs
+// several times the processor. Together they run every part of a node concurrently.
 var raced = []string{
 	"TestJourney", "TestKillWhileWriting", "TestDirectivesSurviveKill", "TestRunOver", "TestPublish", "TestLogsFollow", "TestOutboundJourney", "TestDiskVanishes", "TestRot",
 	"TestMountsAgree", "TestMountsAppend", "TestMountsShareOpenFiles", "TestMountOutlastsNode", "TestMountWithToken", "TestNodesJoin", "TestLeaderLost",
@@ -66,6 +67,7 @@ type testNode struct {
 	at      string // it is a mount of the file system of the node there, not a node
 	service bool   // it has no terminal
 	bin     string // empty: this test binary
+	net     *netns // nil: the network of the test
 	cmd     *exec.Cmd
 	log     *logBuffer
 	ended   chan error
@@ -89,8 +91,9 @@ func newNode(t *testing.T, flags ...string) *testNode {
 		t.Fatal(err)
 	}
 	n := &testNode{t: t, dir: dir, mnt: filepath.Join(dir, "mnt"), data: filepath.Join(dir, "data"), flags: flags}
-	if test, _, _ := strings.Cut(t.Name(), "/"); !slices.Contains(raced, test) {
-		n.bin = os.Getenv("WAKEFS_BIN")
+	n.bin = os.Getenv("WAKEFS_BIN")
+	if test, _, _ := strings.Cut(t.Name(), "/"); slices.Contains(raced, test) {
+		n.bin = os.Getenv("WAKEFS_RACE_BIN")
 	}
 	if err := os.Mkdir(n.mnt, 0o755); err != nil {
 		t.Fatal(err)
@@ -114,7 +117,26 @@ func newNode(t *testing.T, flags ...string) *testNode {
 	return n
 }
 
+// start starts the node and waits for "ready".
 func (n *testNode) start() {
+	n.t.Helper()
+	n.launch()
+	n.awaitReady()
+}
+
+// startAll starts nodes that wait for each other, such as the voters of a cluster.
+func startAll(nodes ...*testNode) {
+	nodes[0].t.Helper()
+	for _, n := range nodes {
+		n.launch()
+	}
+	for _, n := range nodes {
+		n.awaitReady()
+	}
+}
+
+// launch starts the process and does not wait for it.
+func (n *testNode) launch() {
 	n.t.Helper()
 	args := []string{"up", "--data", n.data, "--mount", n.mnt}
 	if n.at != "" {
@@ -129,11 +151,16 @@ func (n *testNode) start() {
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: n.service}
 	n.log = &logBuffer{}
 	n.cmd.Stdout, n.cmd.Stderr = n.log, n.log
-	if err := n.cmd.Start(); err != nil {
+	if err := n.net.do(n.cmd.Start); err != nil {
+		n.cmd = nil
 		n.t.Fatal(err)
 	}
 	n.ended = make(chan error, 1)
 	go func(cmd *exec.Cmd, ended chan error) { ended <- cmd.Wait() }(n.cmd, n.ended)
+}
+
+func (n *testNode) awaitReady() {
+	n.t.Helper()
 	n.eventually("the node is ready", func() error {
 		select {
 		case err := <-n.ended:

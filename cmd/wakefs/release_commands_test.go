@@ -100,11 +100,13 @@ func commandList(cmd *cobra.Command) []string {
 
 // printed are the commands whose JSON is compared. NAME is a function.
 var printed = []string{
-	"fsck", "secret list", "status", "token list", "trigger dead", "trigger history NAME", "trigger list", "trigger logs", "trigger show NAME", "trigger waiting NAME", "version",
+	"fsck", "node list", "secret list", "status", "status --ready", "token list", "trigger dead",
+	"trigger history NAME", "trigger list", "trigger logs", "trigger show NAME",
+	"trigger waiting NAME", "trigger why /in/x", "version",
 }
 
 // compareKeys asks the node for everything that is printed as JSON, and looks for the keys of each release. It needs a function that was
-// called and printed something, has a dead letter, and has an event waiting.
+// called and printed something, has a dead letter for /in/x, and has an event waiting.
 func (n *testNode) compareKeys(function string) {
 	n.t.Helper()
 	var now []string

@@ -35,7 +35,8 @@ type released struct {
 	}
 }
 
-// TestReleased opens the data directories that each release stored, one stopped and one killed, with all that is in them.
+// TestReleased opens the data directories that each release stored, with all that is in them: a
+// node that was stopped, one that was killed, and three nodes that were killed at once.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -48,21 +49,48 @@ func TestReleased(t *testing.T) {
 	for _, archive := range saved {
 		name := strings.TrimSuffix(archive, ".tar.zst")
 		t.Run(strings.TrimPrefix(name, "testdata/released/"), func(t *testing.T) {
-			n := newNode(t)
-			unpack(t, archive, n.dir)
+			t.Parallel()
+			nodes := releasedNodes(t, archive)
 			var want released
 			exact(t, unzstd(t, name+".json.zst"), &want)
 			for range 2 { // as it was, and as this version left it
-				n.start()
-				want.compareFiles(t, n)
-				want.compareTriggers(t, n)
-				if out, _, code := n.run("fsck"); code != 0 {
-					t.Errorf("fsck: exit %d\n%s", code, out)
+				startAll(nodes...)
+				for _, n := range nodes {
+					want.compareFiles(t, n)
+					want.compareTriggers(t, n)
 				}
-				n.stop()
+				if out, stderr, code := nodes[0].run("fsck"); code != 0 {
+					t.Errorf("fsck: exit %d\n%s%s", code, out, stderr)
+				}
+				for _, n := range nodes {
+					n.stop()
+				}
 			}
 		})
 	}
+}
+
+// releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster has its
+// addresses in its metadata, so it gets a network namespace where they are free.
+func releasedNodes(t *testing.T, archive string) []*testNode {
+	t.Helper()
+	if filepath.Base(archive) != "cluster.tar.zst" {
+		n := newNode(t)
+		unpack(t, archive, n.dir)
+		return []*testNode{n}
+	}
+	dir, ns := t.TempDir(), newNetns(t)
+	unpack(t, archive, dir)
+	var nodes []*testNode
+	for i, data := range []string{"data", "data2", "data3"} {
+		n := newNode(t, "--disks", "1", "--listen", fmt.Sprintf("127.0.0.%d:7431", i+1))
+		n.net = ns
+		if err := os.Rename(filepath.Join(dir, data), n.data); err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
 }
 
 // exact decodes JSON whose numbers have more digits than a float64.
@@ -135,7 +163,7 @@ func unescape(t *testing.T, name string) string {
 // compareFiles compares every file, and looks for more.
 func (r *released) compareFiles(t *testing.T, n *testNode) {
 	t.Helper()
-	known := map[string]bool{}
+	known := map[string]bool{".": true}
 	for _, name := range r.Later {
 		known[unescape(t, name)] = true
 	}
