@@ -24,11 +24,20 @@ func (n *testNode) join(at string, flags ...string) *testNode {
 	return m
 }
 
-// nodes is what a node knows of all, by the address where they listen.
+// nodes is what a node knows of all, by the address where they listen. Only a leader answers that,
+// so it waits out an election.
 func (n *testNode) nodes() map[string]admin.Node {
 	n.t.Helper()
 	var list []admin.Node
-	if err := json.Unmarshal([]byte(n.ok("node", "list", "--json")), &list); err != nil {
+	var out string
+	n.eventually("a leader lists the nodes", func() error {
+		stdout, stderr, code := n.run("node", "list", "--json")
+		if out = stdout; code != exitOK {
+			return fmt.Errorf("exit %d: %s", code, stderr)
+		}
+		return nil
+	})
+	if err := json.Unmarshal([]byte(out), &list); err != nil {
 		n.t.Fatal(err)
 	}
 	by := make(map[string]admin.Node)
@@ -96,6 +105,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 	b := a.join(at)
 	c := a.join(at)
 	a.spread(3)
+	a.allVote() // the votes do not change while nodes are lost below
 	put(b, "b")
 	c.write("in/1", "x")
 	c.eventually("a function ran for a file of another node", func() error {
@@ -210,12 +220,13 @@ func TestFarNode(t *testing.T) {
 	b.stop()
 }
 
-// TestLeaderLost: the node that began it all is killed. The others go on with files and functions, and it comes back to them.
+// TestLeaderLost: the leader is killed. The others go on with files and functions, and it comes back to them.
 func TestLeaderLost(t *testing.T) {
 	t.Parallel()
-	at := freeAddr(t)
-	nodes := company(t, at)
-	a, b, c := nodes[0], nodes[1], nodes[2]
+	nodes := company(t, freeAddr(t))
+	a := nodes[0].leader(nodes[:]...)
+	others := without(nodes[:], a)
+	at, b, c := a.listen(), others[0], others[1]
 	a.write("triggers/echo.go", `package main
 
 import (
@@ -239,8 +250,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 	}
 	a.eventually("the function is live", func() error {
-		if out := b.ok("trigger", "list"); !strings.Contains(out, " live ") {
-			return errors.New(out)
+		if out, stderr, _ := b.run("trigger", "list"); !strings.Contains(out, " live ") {
+			return errors.New(out + stderr)
 		}
 		return nil
 	})

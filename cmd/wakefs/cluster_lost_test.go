@@ -46,6 +46,7 @@ func trio(t *testing.T, at string) (nodes []*testNode, files []string) {
 		n.start()
 	}
 	nodes[0].spread(3)
+	nodes[0].allVote()
 	for i, n := range nodes {
 		name := strings.Repeat("f", i+1)
 		n.write(name, block(name))
@@ -198,12 +199,6 @@ func TestRecoveredAlone(t *testing.T) {
 	at := freeAddr(t)
 	nodes, files := trio(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
-	a.eventually("three vote", func() error {
-		if out := a.ok("node", "list"); strings.Count(out, "votes")+strings.Count(out, "leads") != 3 {
-			return errors.New(out)
-		}
-		return nil
-	})
 	c.kill()
 	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed || !strings.Contains(stderr, "runs, and is of this file system") {
 		t.Errorf("recover beside nodes that are well: exit %d, %s", code, stderr)
@@ -215,10 +210,7 @@ func TestRecoveredAlone(t *testing.T) {
 	for _, n := range []*testNode{a, b} { // nobody tells them yet
 		n.flags = n.flags[:4]
 	}
-	started := make(chan bool)
-	go func() { b.start(); close(started) }()
-	a.start()
-	<-started
+	startAll(a, b)
 	c.start()
 	for _, n := range []*testNode{a, b} {
 		if err := <-n.ended; err == nil || !strings.Contains(n.log.String(), "goes on without the metadata") {

@@ -2,10 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -27,7 +27,9 @@ func (d *slowDisk) WrapChild(_ context.Context, child gofuse.InodeEmbedder) gofu
 }
 
 func (d *slowDisk) Fsync(ctx context.Context, f gofuse.FileHandle, flags uint32) syscall.Errno {
-	time.Sleep(time.Duration(d.delay.Load()))
+	for began := time.Now(); time.Since(began) < time.Duration(d.delay.Load()); {
+		time.Sleep(10 * time.Millisecond)
+	}
 	if s, ok := f.(gofuse.FileFsyncer); ok {
 		return s.Fsync(ctx, flags)
 	}
@@ -62,8 +64,9 @@ func mountSlowDisk(t *testing.T, dir string) (string, *atomic.Int64) {
 	return at, delay
 }
 
-// TestSlowDisk: of three disks one takes a second for each write from one moment on. Files soon go past it.
-func TestSlowDisk(t *testing.T) {
+// slowDiskNode starts a node with three disks, and returns the delay of the third.
+func slowDiskNode(t *testing.T) (*testNode, *atomic.Int64) {
+	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a slow disk")
 	}
@@ -77,28 +80,39 @@ func TestSlowDisk(t *testing.T) {
 	}
 	n.flags = append(n.flags, "--disk", slow)
 	n.start()
-	content := string(make([]byte, 200_000)) // too much for the metadata
-	write := func(name string) time.Duration {
-		began := time.Now()
-		n.write(name, content)
-		return time.Since(began)
-	}
-	before := write("before")
-	delay.Store(int64(time.Second))
-	began := time.Now()
-	worst := time.Duration(0)
-	for i := 0; time.Since(began) < 2*time.Second; i++ {
-		worst = max(worst, write(fmt.Sprint("first", i)))
-	}
-	var after []time.Duration
-	for i := range 41 {
-		after = append(after, write(fmt.Sprint("after", i)))
-	}
-	slices.Sort(after)
-	t.Logf("a file took %v before; at most %v in the first two seconds; then %v at the median, %v at most", before, worst, after[20], after[40])
-	if after[20] > 500*time.Millisecond {
-		t.Errorf("half of the files wait for the slow disk")
+	return n, delay
+}
+
+// TestSlowDisk: one of three disks stops completing its syncs, and files are still written.
+// TestSlowDiskLatency has how long they take.
+func TestSlowDisk(t *testing.T) {
+	n, delay := slowDiskNode(t)
+	content := make([]byte, 200_000) // too much for the metadata
+	n.write("before", string(content))
+	delay.Store(int64(time.Hour))
+	defer delay.Store(0)
+	const files = 20
+	written := make(chan error, 1)
+	go func() {
+		var err error
+		for i := range files {
+			err = errors.Join(err, os.WriteFile(n.path(fmt.Sprint(i)), content, 0o644))
+		}
+		written <- err
+	}()
+	select {
+	case err := <-written:
+		if err != nil {
+			t.Fatal(err)
+		}
+	case <-time.After(patience):
+		t.Fatal("the files wait for the slow disk")
 	}
 	delay.Store(0)
+	n.stop()
+	n.start() // so that nothing is read from a cache
+	for i := range files {
+		n.expect(fmt.Sprint(i), string(content))
+	}
 	n.stop()
 }

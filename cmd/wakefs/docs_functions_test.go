@@ -287,7 +287,8 @@ func TestFunctionsDocGoTest(t *testing.T) {
 		}
 		cmd := exec.Command(goTool, "test", "-mod=mod", ".")
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GOFLAGS=", "GOPROXY=off", "GOWORK=off", "CGO_ENABLED=0")
+		// With -trimpath, as in the Makefile, the standard library is not compiled again.
+		cmd.Env = append(os.Environ(), "GOFLAGS=-trimpath", "GOPROXY=off", "GOWORK=off", "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", file, err, out)
 		}

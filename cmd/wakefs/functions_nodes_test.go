@@ -2,12 +2,11 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,6 +33,39 @@ func (n *testNode) calls(function string) (list []admin.Entry) {
 	return list
 }
 
+// allVote waits until every node is a voter.
+func (n *testNode) allVote() {
+	n.t.Helper()
+	n.eventually("all nodes vote", func() error {
+		for _, o := range n.nodes() {
+			if o.Metadata != admin.MetaLeads && o.Metadata != admin.MetaVotes {
+				return fmt.Errorf("%+v", o)
+			}
+		}
+		return nil
+	})
+}
+
+// leader waits until n reports one of the given nodes as the leader, and returns it.
+func (n *testNode) leader(among ...*testNode) (leader *testNode) {
+	n.t.Helper()
+	n.eventually("one of the nodes leads", func() error {
+		list := n.nodes()
+		for _, leader = range among {
+			if list[leader.listen()].Metadata == admin.MetaLeads {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v", list)
+	})
+	return leader
+}
+
+// without returns all nodes but one.
+func without(nodes []*testNode, one *testNode) []*testNode {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool { return n == one })
+}
+
 // company starts three nodes of one file system, the first at an address, which all have a part in the metadata and take calls.
 func company(t *testing.T, at string, flags ...string) [3]*testNode {
 	t.Helper()
@@ -41,21 +73,17 @@ func company(t *testing.T, at string, flags ...string) [3]*testNode {
 	b := a.join(at, flags...)
 	c := a.join(at, flags...)
 	a.spread(3)
-	a.eventually("all three vote", func() error {
-		for _, o := range a.nodes() {
-			if o.Metadata != admin.MetaLeads && o.Metadata != admin.MetaVotes {
-				return fmt.Errorf("%+v", o)
-			}
-		}
-		return nil
-	})
+	a.allVote()
 	return [3]*testNode{a, b, c}
 }
 
-// TestFunctionsOnAllNodes: files that are written on three nodes make one call each, wherever it runs; what has an order or runs alone does so in the whole cluster.
-func TestFunctionsOnAllNodes(t *testing.T) {
-	t.Parallel()
-	nodes := company(t, freeAddr(t))
+const filesOnAllNodes = 300
+
+// callOnAllNodes writes files on three nodes for the functions mark and line, waits for all calls,
+// and checks that mark had its effect once for each file. It returns the raft term before the first.
+func callOnAllNodes(t *testing.T) (nodes [3]*testNode, term uint64) {
+	t.Helper()
+	nodes = company(t, freeAddr(t))
 	a := nodes[0]
 	for _, dir := range []string{"in", "out"} {
 		if err := os.Mkdir(a.path(dir), 0o777); err != nil {
@@ -104,8 +132,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `)
 	a.ok("trigger", "disable", "mark") // so that there is more to do at once than one node can
-	term := a.status().Term
-	const files = 300
+	term = a.status().Term
+	const files = filesOnAllNodes
 	written := make(chan error)
 	for i, n := range nodes {
 		go func() {
@@ -129,80 +157,41 @@ func Handle(c *wake.Context, e wake.Event) error {
 			t.Errorf("file %d was marked %q, %v", i, got, err)
 		}
 	}
-	if now := a.status().Term; now != term {
-		t.Logf("another node took the lead meanwhile (term %d, then %d): what it found running it called once more, and the log of that is not whole", term, now)
-		return
+	return nodes, term
+}
+
+// TestFunctionsOnAllNodes: files that are written on three nodes make one call each, wherever it
+// runs, and a function with an order sees each writer's files in that order. This holds across
+// elections; TestCallLogOnAllNodes checks what holds only under one leader.
+func TestFunctionsOnAllNodes(t *testing.T) {
+	t.Parallel()
+	nodes, _ := callOnAllNodes(t)
+	line, err := os.ReadFile(nodes[1].path("line"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, n := range nodes { // each tells the same
+	next := []int{0, 1, 2} // of each writer
+	names := strings.Fields(string(line))
+	for _, name := range names {
+		k, err := strconv.Atoi(name)
+		if err != nil || k != next[k%len(nodes)] {
+			t.Fatalf("%s is out of order, or there twice, in %v", name, names)
+		}
+		next[k%len(nodes)] += len(nodes)
+	}
+	if len(names) != filesOnAllNodes {
+		t.Errorf("the ordered function saw %d files of %d", len(names), filesOnAllNodes)
+	}
+	for _, n := range nodes {
+		n.leader(nodes[:]...)
 		on := make(map[string]int)
-		seen := make(map[string]bool)
 		for _, e := range n.calls("mark") {
-			if e.Result != "done" || seen[e.Path] || !strings.HasPrefix(e.Output, "marked ") {
-				t.Errorf("a call of %s: %+v", e.Path, e)
-			}
-			seen[e.Path] = true
 			on[e.NodeID]++
 		}
-		if len(seen) != files {
-			t.Errorf("the log has %d calls", len(seen))
-		}
 		if len(on) != len(nodes) || on[""] != 0 {
-			t.Errorf("they ran on %v", on)
+			t.Errorf("the calls ran on %v", on)
 		}
-		t.Logf("calls on each node: %v", on)
 	}
-	var want bytes.Buffer
-	var last admin.Entry
-	for i, e := range a.calls("line") {
-		if i > 0 && (e.Invocation < last.Invocation || e.Time.Before(last.Time.Add(last.Wall))) {
-			t.Errorf("call %d at %v for event %d is not after that at %v for %d, which took %v", i, e.Time, e.Invocation, last.Time, last.Invocation, last.Wall)
-		}
-		last = e
-		fmt.Fprintln(&want, e.Path[len("/in/"):])
-	}
-	if got, err := os.ReadFile(nodes[1].path("line")); err != nil || !bytes.Equal(got, want.Bytes()) || bytes.Count(got, []byte("\n")) != files {
-		t.Errorf("what runs alone and in order wrote %d lines, %v, other than the log has them", bytes.Count(got, []byte("\n")), err)
-	}
-
-	// Another node leads, which has not called any of them.
-	leads := func(n *testNode) *testNode {
-		out, _, _ := n.run("node", "list", "--json") // which fails while nobody leads
-		var list []admin.Node
-		_ = json.Unmarshal([]byte(out), &list)
-		for _, x := range nodes {
-			if slices.ContainsFunc(list, func(o admin.Node) bool { return o.Addr == x.listen() && o.Metadata == admin.MetaLeads }) {
-				return x
-			}
-		}
-		return nil
-	}
-	var first *testNode
-	a.eventually("a node leads", func() error {
-		if first = leads(a); first == nil {
-			return errors.New("none")
-		}
-		return nil
-	})
-	other := nodes[slices.IndexFunc(nodes[:], func(n *testNode) bool { return n != first })]
-	if err := first.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	other.eventually("another node leads", func() error {
-		if now := leads(other); now == nil || now == first {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	if err := first.cmd.Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
-	other.eventually("the log still has all calls", func() error {
-		if got := len(other.calls("mark")); got != files {
-			return fmt.Errorf("%d", got)
-		}
-		return nil
-	})
-	other.stop() // the rest have a majority without it
 }
 
 // listen is the address where a node listens that was started with one.

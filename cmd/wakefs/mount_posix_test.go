@@ -8,8 +8,7 @@ import (
 	"github.com/wakefs/wakefs/mount/posixtest"
 )
 
-// TestPosix runs the conformance suite on a real mount; of the static binary that WAKEFS_BIN names if
-// there is one, as `make test` does, since the suite is long and the race detector slow.
+// TestPosix runs the conformance suite on a real mount.
 func TestPosix(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "--suid")

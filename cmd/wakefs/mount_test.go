@@ -239,7 +239,8 @@ func TestMountOutlastsNode(t *testing.T) {
 		}
 		return err
 	})
-	if err := waiting.Process.Signal(syscall.SIGINT); err != nil {
+	// Not SIGINT: a test that a script runs in the background inherits that it is ignored.
+	if err := waiting.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	if err := waiting.Wait(); err == nil || ctx.Err() != nil {

@@ -10,15 +10,26 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// mountsOf is what a node says of the mount of another one; nil: nothing.
+// mountOf is what n reports of another node's mount, or nil. A status has no mounts at all when the
+// leader does not answer at once, so it waits for one that has n's own.
 func (n *testNode) mountOf(other *testNode) *admin.Mount {
 	n.t.Helper()
-	for _, m := range n.status().Mounts {
-		if strings.HasSuffix(m.Name, ":"+other.mnt) {
-			return &m
+	var mounts []admin.Mount
+	find := func(of *testNode) *admin.Mount {
+		for _, m := range mounts {
+			if strings.HasSuffix(m.Name, ":"+of.mnt) {
+				return &m
+			}
 		}
+		return nil
 	}
-	return nil
+	n.eventually("the status lists the mounts", func() error {
+		if mounts = n.status().Mounts; find(n) == nil {
+			return fmt.Errorf("%+v", mounts)
+		}
+		return nil
+	})
+	return find(other)
 }
 
 // TestMountsAreSeen: every node tells which machine's mount does not answer, and says so to people.
@@ -62,30 +73,18 @@ func TestMountsAreSeen(t *testing.T) {
 // TestLeaderStops: the node that leads hands that over when it is told to end, and says that its mount has ended too. So nobody waits for what is not there.
 func TestLeaderStops(t *testing.T) {
 	t.Parallel()
-	at := freeAddr(t)
-	nodes := company(t, at)
-	leads := func(n *testNode) string {
-		for at, o := range n.nodes() {
-			if o.Metadata == admin.MetaLeads {
-				return at
-			}
-		}
-		return ""
-	}
-	leader, other := nodes[0], nodes[1]
-	if leads(nodes[0]) != at {
-		t.Skip("another one has taken over the lead")
+	nodes := company(t, freeAddr(t))
+	leader := nodes[0].leader(nodes[:]...)
+	others := without(nodes[:], leader)
+	other := others[0]
+	if other.mountOf(leader) == nil {
+		t.Fatal("the others do not know the leader's mount")
 	}
 	leader.stop()
-	other.eventually("another one leads", func() error {
-		if now := other.status().Leader; now == "" {
-			return fmt.Errorf("none does")
-		}
-		return nil
-	})
+	other.leader(others...)
 	if row := other.mountOf(leader); row != nil {
 		t.Errorf("the others still wait for its mount: %+v", row)
 	}
-	nodes[2].stop()
+	others[1].stop()
 	other.stop()
 }

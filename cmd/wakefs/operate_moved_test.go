@@ -15,13 +15,9 @@ func TestAllMoved(t *testing.T) {
 		n.kill()
 	}
 	at := freeAddr(t)
-	ready := make(chan bool, len(nodes))
 	start := func(n *testNode, flags ...string) {
 		n.flags = append([]string{"--disks", "1"}, flags...)
-		go func() {
-			defer func() { ready <- true }() // start may end this goroutine
-			n.start()
-		}()
+		n.launch()
 	}
 	start(nodes[2], "--listen", at)
 	nodes[2].eventually("it says what it waits for", func() error {
@@ -33,8 +29,8 @@ func TestAllMoved(t *testing.T) {
 	for _, n := range nodes[:2] { // also the one that began the file system
 		start(n, "--listen", freeAddr(t), "--join", at)
 	}
-	for range nodes {
-		<-ready
+	for _, n := range nodes {
+		n.awaitReady()
 	}
 	for _, n := range nodes {
 		n.expect("f", "x")
