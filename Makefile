@@ -3,6 +3,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 GO ?= go
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
 RUN_DIR ?= .wakefs
 MNT ?= mnt
 ARCHS ?= amd64 arm64
@@ -12,17 +13,30 @@ ARCHS ?= amd64 arm64
 export GOFLAGS += -tags=pebblegozstd -trimpath
 export CGO_ENABLED = 0
 export GOROOT := $(shell $(GO) env GOROOT)
-RACE := CGO_ENABLED=1 $(GO) test -race
 # .ci/races: what is no race of ours; the processes of tests do not wait a second at their end.
 export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/races'
-# Packages without goroutines: the race detector sees nothing there, and takes ten times as long.
-ALONE := meta/state|chunks/conscience
-# The race detector takes several times the memory and CPU; two packages at a time is what two cores carry.
 TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4
+# Each pass of the tests keeps its events in bin/results, for the summary and for
+# `gotestsum tool slowest`.
+TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
+PROGRAMS := WAKEFS_BIN=$(CURDIR)/bin/wakefs WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
+# Packages are tested with the race detector unless they are named here.
+E2E := ./cmd/wakefs
+# Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
+PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./triggers/conformance/random \
+  ./triggers/examples/... ./triggers/wake/...
+# With and without: they count allocations or memory, test the sandbox as it is released, or run
+# fewer cases under the detector (see testkit.Race).
+BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/node ./fs/wire ./triggers/conformance \
+  ./triggers/worker
+# The last -tags wins, so this repeats the one above.
+STRESS := -tags=pebblegozstd,stress
+STRESS_FILES = $(shell grep -rlx --include='*_test.go' '//go:build stress' .)
+.NOTPARALLEL:
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/wakefs, one static binary
@@ -48,20 +62,43 @@ run: build ## run a node with the sample functions; the file system is ./mnt, ^C
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples
 
 .PHONY: test
-test: deps lint build ## everything that must pass: lint, all tests with the race detector, then without it the sandbox, what counts allocations, and the POSIX suite
-	WAKEFS_BIN=$(CURDIR)/bin/wakefs $(RACE) $(TEST_FLAGS) -skip '^TestPosix|^TestLocalDisk' $$($(GO) list ./... | grep -vE '/($(ALONE))$$')
-	WAKEFS_BIN=$(CURDIR)/bin/wakefs $(GO) test $(TEST_FLAGS) -run 'Alloc|Budget|Rest$$|Escape|Layers|^TestPosix|^TestLocalDisk' ./chunks/... ./fs/... ./triggers/worker ./cmd/wakefs ./mount/posixtest
-	$(GO) test $(TEST_FLAGS) ./triggers/conformance $(patsubst %,./%,$(subst |, ,$(ALONE)))
+test: deps lint build ## everything that must pass: lint, test-race, test-plain, test-e2e; ends with all that failed
+	@rm -rf bin/results
+	@$(MAKE) --no-print-directory -k -o deps -o build test-race test-plain test-e2e || { \
+	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
+	    printf '\nFailures of make %s\n' $$(basename $$f .json); \
+	    $(GOTESTSUM) --format none --hide-summary skipped --raw-command -- cat $$f; \
+	  done; exit 1; }
+
+.PHONY: test-race
+test-race: deps build ## the packages with goroutines, under the race detector
+	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) \
+	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(PLAIN))")
+
+.PHONY: test-plain
+test-plain: deps build ## the packages that need a run without the race detector
+	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(BOTH) $(PLAIN)
+
+.PHONY: test-e2e
+test-e2e: deps build ## the end-to-end tests: processes and real mounts
+	CGO_ENABLED=1 $(GO) build -race -o bin/wakefs-race ./cmd/wakefs
+	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(E2E)
+
+.PHONY: stress
+stress: deps build ## the tests with the build tag stress, one at a time; needs an idle machine
+	$(PROGRAMS) $(TEST) -- $(STRESS) -count=1 -timeout 20m -p 1 -parallel 1 \
+	  -run "^($$(sed -n 's/^func \(Test\w*\)(.*/\1/p' $(STRESS_FILES) | paste -sd '|'))$$" \
+	  $(sort $(dir $(STRESS_FILES)))
 
 .PHONY: race
 race: ## all tests with the race detector
-	$(RACE) $(TEST_FLAGS) ./...
+	CGO_ENABLED=1 $(GO) test -race $(TEST_FLAGS) ./...
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck
+lint: ## gofmt, go vet, staticcheck; also of the stress tests
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
-	$(GO) vet ./...
-	$(GO) run $(STATICCHECK) ./...
+	$(GO) vet $(STRESS) ./...
+	$(GO) run $(STATICCHECK) $(STRESS) ./...
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for 20 s
