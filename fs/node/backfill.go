@@ -254,10 +254,15 @@ func (b *backfill) report(ctx context.Context) error {
 // flush queues what was gathered and reports.
 func (b *backfill) flush(ctx context.Context) error {
 	if len(b.ops) > 0 {
-		if _, err := b.n.session.Propose(ctx, &fs.Tx{Time: b.n.clock(), Ops: b.ops}, fs.Committed); err != nil {
+		res, err := b.n.session.Propose(ctx, &fs.Tx{Time: b.n.clock(), Ops: b.ops}, fs.Committed)
+		if err != nil {
 			return err
 		}
-		b.r.Queued += uint64(len(b.ops))
+		for i := range res.Ops {
+			if res.Ops[i].ID != 0 { // else the function's owner may not know of the file
+				b.r.Queued++
+			}
+		}
 		b.ops = nil
 	}
 	b.r.Last, b.said = b.at, b.r.Scanned

@@ -17,6 +17,7 @@ type matcher struct {
 // waiter is one live trigger.
 type waiter struct {
 	name   string
+	owner  fs.Cred
 	on     []pattern
 	settle int64 // ns
 	live   int64 // ns, since when its version is
@@ -54,14 +55,24 @@ func (m *matcher) follow(r kv.Reader, epoch uint64, off bool) error {
 	return nil
 }
 
+func waiterOf(tr *fs.Trigger) waiter {
+	w := waiter{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed}
+	for _, on := range tr.On {
+		w.on = append(w.on, pattern{types: on.Events, globs: globs(on.Globs), not: globs(on.Not)})
+	}
+	return w
+}
+
 func (m *matcher) add(tr *fs.Trigger) {
-	w := waiter{name: tr.Name, settle: tr.Settle, live: tr.Deployed}
+	w := waiterOf(tr)
 	for _, on := range tr.On {
 		m.types |= on.Events
 		if on.Events&fs.EventUncovered != 0 {
 			m.types |= fs.EventFolder
 		}
-		w.on = append(w.on, pattern{types: on.Events, globs: globs(on.Globs), not: globs(on.Not)})
+		if w.private() && on.Events&(fs.EventCreate|fs.EventRemove) != 0 {
+			m.types |= fs.EventRename // which may look like one of these to its owner
+		}
 	}
 	m.list = append(m.list, w)
 }
@@ -86,6 +97,10 @@ type event struct {
 	replaced      bool      // a removed name stands for something else now
 	moved         *fs.Event // that it is a part of: a folder's
 	after         string    // of a folder: see fs.Event
+
+	// For triggers that are not root's, see visible.go:
+	folders, oldFolders []*inode // on path and oldPath, the root first
+	before              *fs.Attr // of a folder that has not moved, but may have been opened
 }
 
 // wants tells whether any trigger waits for the types. Without one no path is worked out.
@@ -99,6 +114,11 @@ const maxAnnounced = 1000
 
 // announceNames makes an event of an inode under each of its paths: who waits for one of them does not know of the others.
 func (t *txn) announceNames(typ fs.EventType, n *inode) error {
+	if n.IsDir() && typ == fs.EventAttrib {
+		if err := t.announceOpened(n); err != nil {
+			return err
+		}
+	}
 	if n.IsDir() || n.Nlink < 2 || !t.wants(typ) {
 		return t.announce(typ, n)
 	}
@@ -119,7 +139,9 @@ func (t *txn) announceNames(typ fs.EventType, n *inode) error {
 		if err != nil {
 			return err
 		}
-		t.happened(event{typ: typ, n: n, path: below(p, at.name)})
+		if err := t.happened(event{typ: typ, n: n, path: below(p, at.name)}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -130,23 +152,25 @@ func (t *txn) announceFrom(typ fs.EventType, n *inode, before string) error {
 		return nil
 	}
 	p, err := t.path(n)
-	if err == nil && p != "" {
-		t.happened(event{typ: typ, n: n, path: p, oldPath: before})
+	if err != nil || p == "" {
+		return err
 	}
-	return err
+	return t.happened(event{typ: typ, n: n, path: p, oldPath: before})
 }
 
 // happened notes an event once. What happens to scripts wakes nothing: a deployment is no event.
-func (t *txn) happened(e event) {
+func (t *txn) happened(e event) error {
 	if strings.HasPrefix(e.path, fs.ScriptDir+"/") {
-		return
+		return nil
 	}
 	for i := len(t.events) - 1; i >= 0 && t.events[i].n == e.n; i-- {
-		if t.events[i] == e {
-			return
+		o := &t.events[i]
+		if o.typ == e.typ && o.path == e.path && o.oldPath == e.oldPath && o.replaced == e.replaced {
+			return nil
 		}
 	}
 	t.events = append(t.events, e)
+	return t.locate(&t.events[len(t.events)-1])
 }
 
 // announceClosed says that a file is complete, unless it was said of this content before.
@@ -185,10 +209,10 @@ func (t *txn) announceRemoved(dir *inode, name string, n *inode, replaced bool) 
 		return nil
 	}
 	p, err := t.path(dir)
-	if err == nil {
-		t.happened(event{typ: fs.EventRemove, n: n, path: below(p, name), replaced: replaced})
+	if err != nil {
+		return err
 	}
-	return err
+	return t.happened(event{typ: fs.EventRemove, n: n, path: below(p, name), replaced: replaced})
 }
 
 // pathBelow is the path of a name that is about to move, if anybody wants to know.
@@ -217,6 +241,9 @@ func (t *txn) announceMoved(n *inode, before string) error {
 func (w *waiter) wakes(e *event) bool {
 	types := e.typ
 	switch {
+	case e.before != nil, e.moved != nil && e.oldPath == "": // in a folder that has come into sight
+		return e.typ == fs.EventFolder && w.near(fs.EventArrive, e.path) ||
+			e.typ == fs.EventArrive && w.matches(fs.EventArrive, e.path)
 	case e.typ == fs.EventFolder:
 		return w.folder(e.path, e.oldPath) || w.uncovers(fs.EventUncovered, e)
 	case e.replaced && !w.matches(fs.EventRename, e.path) && !w.matches(fs.EventArrive, e.path):
@@ -232,18 +259,22 @@ func (w *waiter) wakes(e *event) bool {
 // queueEvents makes an invocation for each event and each trigger that it wakes.
 func (t *txn) queueEvents() error {
 	for i := range t.events {
-		e := &t.events[i]
 		for j := range t.m.triggers.list {
-			w := &t.m.triggers.list[j]
-			if !w.wakes(e) {
-				continue
-			}
-			if err := t.enqueue(w, e); err != nil {
+			if err := t.offer(&t.m.triggers.list[j], &t.events[i]); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// offer queues what a trigger may know of a located event, if it waits for that.
+func (t *txn) offer(w *waiter, e *event) error {
+	e, err := t.seenBy(w, e)
+	if err != nil || e == nil || !w.wakes(e) {
+		return err
+	}
+	return t.enqueue(w, e)
 }
 
 // enqueue stores an invocation: waiting, or dead at once if too many triggers led to it.

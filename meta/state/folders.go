@@ -104,12 +104,18 @@ func (t *txn) unfoldFor(w *waiter, of *fs.Event, limit int) error {
 		if n.Btime > of.Time { // it was made there
 			continue
 		}
-		e := event{moved: of, n: n, path: below(now, list[i].Name), oldPath: below(of.OldPath, list[i].Name)}
+		e := event{moved: of, n: n, path: below(now, list[i].Name)}
+		if of.OldPath != "" { // else the folder has come into the trigger's sight
+			e.oldPath = below(of.OldPath, list[i].Name)
+		}
+		if err := t.locate(&e); err != nil {
+			return err
+		}
 		for _, e.typ = range [...]fs.EventType{fs.EventRename, fs.EventArrive, fs.EventFolder} {
-			if e.typ == fs.EventArrive && !n.IsRegular() || e.typ == fs.EventFolder && !n.IsDir() || !w.wakes(&e) {
+			if e.typ == fs.EventArrive && !n.IsRegular() || e.typ == fs.EventFolder && !n.IsDir() {
 				continue
 			}
-			if err := t.enqueue(w, &e); err != nil {
+			if err := t.offer(w, &e); err != nil {
 				return err
 			}
 		}

@@ -473,6 +473,9 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	if tr == nil || s == nil || tr.Version == "" {
 		return fs.E("", fs.KindNotFound, "trigger "+op.Trigger, nil)
 	}
+	if ok, err := t.mayKnow(tr, op.Event.Path); !ok {
+		return err // nothing is queued, and the result has no ID
+	}
 	if op.Due != 0 {
 		if op.Due <= s.Due {
 			return fs.Errorf("", fs.KindConflict, "trigger "+op.Trigger, "its schedule was followed further than this")
