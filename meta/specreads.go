@@ -2,9 +2,10 @@ package meta
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
@@ -81,21 +82,30 @@ func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 
 // ReadDir implements fs.Namespace.
 func (s *speculation) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(r kv.Reader) ([]fs.Dirent, error) { return state.ReadDir(r, dir, after, limit) })
+	return s.list(ctx, dir, func(w *witness) ([]fs.Dirent, error) {
+		err := w.may(dir, state.MayExec)
+		if fs.KindOf(err) == fs.KindAccess { // stat(2) of the entries would fail: names and types only
+			return state.Names(w.view, dir, after, limit)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return state.ReadDir(w.view, dir, after, limit)
+	})
 }
 
 // Names implements fs.Namespace.
 func (s *speculation) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(r kv.Reader) ([]fs.Dirent, error) { return state.Names(r, dir, after, limit) })
+	return s.list(ctx, dir, func(w *witness) ([]fs.Dirent, error) { return state.Names(w.view, dir, after, limit) })
 }
 
-func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(kv.Reader) ([]fs.Dirent, error)) ([]fs.Dirent, error) {
+func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*witness) ([]fs.Dirent, error)) ([]fs.Dirent, error) {
 	return spec(ctx, s, func(w *witness) ([]fs.Dirent, error) {
 		if err := w.may(dir, state.MayRead); err != nil {
 			return nil, err
 		}
 		w.version(dir)
-		return read(w.view)
+		return read(w)
 	})
 }
 
@@ -111,15 +121,24 @@ func (s *speculation) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]
 			return nil, err
 		}
 		w.version(ino)
+		if w.hides(name) {
+			return nil, fs.E("getxattr", fs.KindNoAttr, name, nil)
+		}
 		return state.GetXattr(w.view, ino, name)
 	})
+}
+
+// hides reports whether an extended attribute is for root alone, and the caller is not root.
+func (w *witness) hides(xattr string) bool {
+	return w.cred.UID != 0 && strings.HasPrefix(xattr, "trusted.")
 }
 
 // ListXattr implements fs.Namespace.
 func (s *speculation) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
 	return spec(ctx, s, func(w *witness) ([]string, error) {
 		w.version(ino)
-		return state.ListXattr(w.view, ino)
+		names, err := state.ListXattr(w.view, ino)
+		return slices.DeleteFunc(names, w.hides), err
 	})
 }
 
