@@ -22,6 +22,8 @@ type host struct {
 	spec fs.Speculation
 	c    *client.Client
 	cred fs.Cred
+	// paths resolves every path of the function; the client's own methods follow any link.
+	paths resolver
 	// unread is set when the content of a file could not be read.
 	unread bool
 }
@@ -29,10 +31,8 @@ type host struct {
 // newHost opens a private view for an invocation of t.
 func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger, chain []string) *host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
-	return &host{
-		ctx: ctx, spec: spec, cred: t.Owner,
-		c: client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock}),
-	}
+	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock})
+	return &host{ctx: ctx, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
 }
 
 // abandon deletes the shards of stripes that the invocation stored and that will never be
@@ -120,7 +120,7 @@ func toAttr(name string, a *fs.Attr) wake.Attr {
 
 // Stat implements wake.Host.
 func (h *host) Stat(name string, follow bool) (wake.Attr, error) {
-	a, err := h.c.Resolve(h.ctx, name, follow)
+	a, err := h.paths.resolve(h.ctx, name, follow)
 	if err != nil {
 		return wake.Attr{}, toScript(err)
 	}
@@ -133,7 +133,7 @@ func (h *host) Stat(name string, follow bool) (wake.Attr, error) {
 
 // ReadDir implements wake.Host.
 func (h *host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
-	dir, err := h.c.Resolve(h.ctx, name, true)
+	dir, err := h.paths.resolve(h.ctx, name, true)
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -174,7 +174,7 @@ func (h *host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.H
 }
 
 func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mode uint32) (*client.Handle, fs.Attr, error) {
-	a, err := h.c.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolve(h.ctx, name, true)
 	switch {
 	case err == nil && flag&wake.OpenCreate != 0 && flag&wake.OpenExcl != 0:
 		return nil, a, fs.E("open", fs.KindExists, name, nil)
@@ -185,7 +185,7 @@ func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	case fs.KindOf(err) != fs.KindNotFound || flag&wake.OpenCreate == 0:
 		return nil, a, err
 	}
-	dir, base, err := h.c.Parent(h.ctx, name)
+	dir, base, err := h.paths.parent(h.ctx, name)
 	if err != nil {
 		return nil, a, err
 	}
@@ -212,7 +212,7 @@ func (h *host) atNew(name string, do func(dir fs.Ino, base string) error) error 
 
 // at calls do with the directory and the last element of a path.
 func (h *host) at(name string, do func(dir fs.Ino, base string) error) error {
-	dir, base, err := h.c.Parent(h.ctx, name)
+	dir, base, err := h.paths.parent(h.ctx, name)
 	if err != nil {
 		return toScript(err)
 	}
@@ -241,7 +241,7 @@ func (h *host) Remove(name string) error {
 // Rename implements wake.Host.
 func (h *host) Rename(oldName, newName string) error {
 	return h.at(oldName, func(from fs.Ino, base string) error {
-		to, newBase, err := h.c.Parent(h.ctx, newName)
+		to, newBase, err := h.paths.parent(h.ctx, newName)
 		if err == nil {
 			_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
 		}
@@ -259,7 +259,7 @@ func (h *host) Symlink(target, name string) error {
 
 // Readlink implements wake.Host.
 func (h *host) Readlink(name string) (string, error) {
-	a, err := h.c.Resolve(h.ctx, name, false)
+	a, err := h.paths.resolve(h.ctx, name, false)
 	if err != nil {
 		return "", toScript(err)
 	}
@@ -269,7 +269,7 @@ func (h *host) Readlink(name string) (string, error) {
 
 // Link implements wake.Host.
 func (h *host) Link(oldName, newName string) error {
-	a, err := h.c.Resolve(h.ctx, oldName, false)
+	a, err := h.paths.resolve(h.ctx, oldName, false)
 	if err != nil {
 		return toScript(err)
 	}
@@ -281,7 +281,7 @@ func (h *host) Link(oldName, newName string) error {
 
 // SetAttr implements wake.Host.
 func (h *host) SetAttr(name string, ch wake.Change) error {
-	a, err := h.c.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolve(h.ctx, name, true)
 	if err != nil {
 		return toScript(err)
 	}
@@ -310,7 +310,7 @@ func (h *host) SetAttr(name string, ch wake.Change) error {
 
 // GetXattr implements wake.Host.
 func (h *host) GetXattr(name, attr string) ([]byte, error) {
-	a, err := h.c.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolve(h.ctx, name, true)
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -336,7 +336,7 @@ func (h *host) RemoveXattr(name, attr string) error {
 }
 
 func (h *host) setXattr(name string, op *fs.SetXattr) error {
-	a, err := h.c.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolve(h.ctx, name, true)
 	if err != nil {
 		return toScript(err)
 	}
@@ -353,7 +353,7 @@ func (h *host) setXattr(name string, op *fs.SetXattr) error {
 
 // ListXattr implements wake.Host.
 func (h *host) ListXattr(name string) ([]string, error) {
-	a, err := h.c.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolve(h.ctx, name, true)
 	if err != nil {
 		return nil, toScript(err)
 	}

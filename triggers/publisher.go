@@ -178,6 +178,9 @@ func (p *Publisher) follow(ctx context.Context, name string) error {
 
 func (p *Publisher) publish(ctx context.Context, name string, src []byte) error {
 	to := Dir + "/" + name
+	if err := p.clear(ctx, to); err != nil {
+		return err
+	}
 	if a, err := p.c.Resolve(ctx, to, false); err == nil {
 		p.c.Changed(fs.Change{Ino: a.Ino, Data: true})
 		if old, err := p.c.ReadFile(ctx, a.Ino, script.MaxSource); err == nil && bytes.Equal(old, src) {
@@ -196,6 +199,22 @@ func (p *Publisher) publish(ctx context.Context, name string, src []byte) error 
 	}
 	p.log.Info("script published", "from", p.host, "script", to)
 	return p.c.SetXattr(ctx, &p.owner, &fs.SetXattr{Ino: a.Ino, Name: PublishedAttr, Value: []byte(p.host)})
+}
+
+// clear makes sure that writing a script changes no other file: other users may be able to put
+// links into Dir. It removes a link at the script's name, and fails for one above it that a
+// function of the same owner would not follow.
+func (p *Publisher) clear(ctx context.Context, name string) error {
+	paths := resolver{c: p.c, uid: p.owner.UID}
+	dir, base, err := paths.parent(ctx, name)
+	if err != nil {
+		return ignoreGone(err)
+	}
+	a, err := p.c.Lookup(ctx, dir.Ino, base)
+	if err == nil && !a.IsDir() && (!a.IsRegular() || a.Nlink > 1) {
+		_, err = p.c.Unlink(ctx, &p.owner, dir.Ino, base, false)
+	}
+	return ignoreGone(err)
 }
 
 // withdraw removes scripts that were published from the host folder and are gone there.

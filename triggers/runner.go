@@ -83,6 +83,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	e.note(&out)
 	e.noteHTTP(h.calls, v)
 	if err == nil && out.Failed() {
+		if h.paths.refused != nil { // the function was told no more than "permission denied"
+			out.Reason += "\n" + v.hide(h.paths.refused.Error())
+		}
 		err = &functionError{out.Reason}
 		if view, ok := h.spec.(*touchy); ok && view.lost {
 			err = &elsewhereError{err: fmt.Errorf("the metadata did not answer: %w", err)}

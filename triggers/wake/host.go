@@ -56,6 +56,8 @@ const (
 //
 // Paths are absolute and clean. Names and symlink targets are byte strings, not necessarily UTF-8. Symbolic links in
 // the leading directories are followed; in the last element, only by Open and by Stat with follow.
+// A link that belongs neither to root, nor to the function's owner, nor to the owner of its target
+// is not followed: that is fs.ErrPermission.
 //
 // Errors satisfy errors.Is with one of the errors of io/fs or of this package; every other error counts as an
 // input/output error. A Host does no accounting and has no notion of a budget. Its methods are called by one goroutine

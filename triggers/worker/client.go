@@ -129,6 +129,22 @@ func (h *client) ReadDir(path, after string, limit int) (page []wake.Attr, err e
 	return page, err
 }
 
+func (h *client) Guards(source, result string) (guards []wake.Attr, err error) {
+	if err := h.checked(source, result); err != nil {
+		return nil, err
+	}
+	err = h.call(opGuards,
+		func(c *conn) { c.putString(source); c.putString(result) },
+		func(d *decoder) {
+			if len(d.b) > 0 {
+				for range d.count() {
+					guards = append(guards, d.attr())
+				}
+			}
+		})
+	return guards, err
+}
+
 func (h *client) Readlink(path string) (target string, err error) {
 	if err := h.checked(path); err != nil {
 		return "", err

@@ -37,6 +37,7 @@ const (
 	opHTTP
 	opReadBody
 	opSecret
+	opGuards
 )
 
 // maxPage bounds how many directory entries one call lists; they must fit a frame.

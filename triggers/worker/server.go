@@ -81,7 +81,7 @@ func (s *server) dispatch(o op, d *decoder) error {
 		return s.onOpen(o, d)
 	case opGetXattr, opSetXattr, opListXattr, opRemoveXattr:
 		return s.onXattr(o, d)
-	case opStat, opReadDir, opReadlink:
+	case opStat, opReadDir, opReadlink, opGuards:
 		return s.onLook(o, d)
 	case opMkdir, opRemove, opRename, opSymlink, opLink, opSetAttr:
 		return s.onChange(o, d)
@@ -122,6 +122,19 @@ func (s *server) onLook(o op, d *decoder) error {
 			return err
 		}
 		s.c.putAttr(&a)
+	case opGuards:
+		result := s.path(d)
+		if err := d.end(); err != nil {
+			return err
+		}
+		guards, err := s.guards(p, result)
+		if err != nil {
+			return err
+		}
+		s.c.putUint(uint64(len(guards)))
+		for i := range guards {
+			s.c.putAttr(&guards[i])
+		}
 	case opReadDir:
 		after, limit := d.string(), d.uint()
 		if limit < 1 || limit > maxPage {
@@ -149,6 +162,22 @@ func (s *server) onLook(o op, d *decoder) error {
 		s.c.putString(target)
 	}
 	return nil
+}
+
+// guards asks the Host what restricts access to a source. One that cannot tell has only the file.
+func (s *server) guards(source, result string) ([]wake.Attr, error) {
+	h, ok := s.host.(interface {
+		Guards(source, result string) ([]wake.Attr, error)
+	})
+	if !ok {
+		a, err := s.host.Stat(source, true)
+		return []wake.Attr{a}, err
+	}
+	guards, err := h.Guards(source, result)
+	if len(guards) > maxPage {
+		return nil, wake.ErrNameTooLong
+	}
+	return guards, err
 }
 
 func (s *server) onChange(o op, d *decoder) error {

@@ -68,17 +68,21 @@ func update(c *wake.Context, file, sum string) error {
 		out.WriteString(sums[n] + "  " + n + "\n")
 	}
 	if sum == "" {
-		return c.WriteFile(dir+manifest, []byte(out.String()))
+		return c.WriteFileFrom(dir+manifest, []byte(out.String()), dir+manifest)
 	}
 	return c.WriteFileFrom(dir+manifest, []byte(out.String()), dir+manifest, file)
 }
 
 func load(c *wake.Context, file string) (map[string]string, error) {
 	sums := map[string]string{}
-	data, err := c.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return sums, nil
+	info, err := c.Lstat(file)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Type() == fs.ModeSymlink {
+		return sums, nil // a link is no manifest; the new one replaces it
 	}
+	if err != nil {
+		return nil, err
+	}
+	data, err := c.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,8 @@ const (
 )
 
 // Host is a wake.Host over files in memory. It does what the file system of a cluster does for a function of root: no permission is checked.
+// All files belong to user 1000 at first, whose symbolic links count as the function's own; see
+// [Host.Lchown] for those of other users.
 // It may be used by several goroutines.
 type Host struct {
 	// Serve answers HTTP requests; nil refuses them. Secrets are those that there are. Set both before the handler runs.
@@ -110,7 +112,7 @@ func (h *Host) newNode(mode fs.FileMode) *node {
 	h.lastIno++
 	now := h.now()
 	n := &node{attr: wake.Attr{
-		Mode: mode, Ino: h.lastIno, UID: 1000, GID: 1000,
+		Mode: mode, Ino: h.lastIno, UID: owner, GID: owner,
 		ModTime: now, AccessTime: now, ChangeTime: now,
 	}}
 	if mode.IsDir() {
@@ -158,52 +160,6 @@ func (n *node) info(name string) wake.Attr {
 		}
 	}
 	return a
-}
-
-// walk resolves name to its directory, last element and node (nil if missing), following a last symbolic link if
-// follow is set. The directory of the root is nil.
-func (h *Host) walk(name string, follow bool) (dir *node, last string, n *node, err error) {
-	links := 0
-	todo := strings.Split(strings.Trim(name, "/"), "/")
-	stack := []*node{h.root}
-	for i := 0; i < len(todo); i++ {
-		part := todo[i]
-		at := stack[len(stack)-1]
-		switch {
-		case part == "" || part == ".":
-			continue
-		case !at.attr.Mode.IsDir():
-			return nil, "", nil, wake.ErrNotDir
-		case len(part) > maxName:
-			return nil, "", nil, wake.ErrNameTooLong
-		case part == "..":
-			stack = stack[:max(1, len(stack)-1)]
-			dir, last = nil, ""
-			continue
-		}
-		child := at.children[part]
-		isLast := i == len(todo)-1
-		if child == nil {
-			if isLast {
-				return at, part, nil, nil
-			}
-			return nil, "", nil, fs.ErrNotExist
-		}
-		if child.attr.Mode&fs.ModeSymlink != 0 && (!isLast || follow) {
-			if links++; links > maxLinks {
-				return nil, "", nil, wake.ErrLoop
-			}
-			if strings.HasPrefix(child.target, "/") {
-				stack = stack[:1]
-			}
-			todo = append(strings.Split(strings.Trim(child.target, "/"), "/"), todo[i+1:]...)
-			i = -1
-			continue
-		}
-		dir, last = at, part
-		stack = append(stack, child)
-	}
-	return dir, last, stack[len(stack)-1], nil
 }
 
 // find is walk for what must exist.

@@ -1,0 +1,147 @@
+package triggers
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// maxLinks bounds the symbolic links followed for one path, as Linux does.
+const maxLinks = 40
+
+// A resolver resolves paths for code that acts as one user in folders that other users can write.
+// It follows a symbolic link only if the link belongs to root, to that user, or to the owner of its
+// target, so no user can direct it to somebody else's files. If the target is missing, the last
+// folder on the way to it counts as the target.
+type resolver struct {
+	c   *client.Client
+	uid uint32
+	// refused says which link was last not followed, and why; nil if all were.
+	refused error
+}
+
+// A trail is the inodes from the root to a file, without symbolic links.
+type trail []fs.Attr
+
+func (t trail) end() fs.Attr { return t[len(t)-1] }
+
+// resolve is client.Client.Resolve with the rule for links. KindAccess for a link that breaks it.
+func (r *resolver) resolve(ctx context.Context, path string, follow bool) (fs.Attr, error) {
+	t, err := r.trail(ctx, path, follow)
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	return t.end(), nil
+}
+
+// parent is client.Client.Parent with the rule for links.
+func (r *resolver) parent(ctx context.Context, path string) (dir fs.Attr, base string, err error) {
+	path = strings.TrimRight(path, "/")
+	i := strings.LastIndexByte(path, '/')
+	if i < 0 {
+		return dir, "", fs.E("resolve", fs.KindInvalid, path, nil)
+	}
+	dir, err = r.resolve(ctx, path[:i+1], true)
+	if err == nil && !dir.IsDir() {
+		err = fs.E("resolve", fs.KindNotDir, path[:i], nil)
+	}
+	return dir, path[i+1:], err
+}
+
+// trail resolves an absolute path. With KindNotFound the trail ends at the last folder that exists.
+func (r *resolver) trail(ctx context.Context, path string, follow bool) (trail, error) {
+	if !strings.HasPrefix(path, "/") {
+		return nil, fs.Errorf("resolve", fs.KindInvalid, path, "the path is not absolute")
+	}
+	root, err := r.c.GetAttr(ctx, fs.RootIno)
+	if err != nil {
+		return nil, err
+	}
+	w := walk{resolver: r, path: path, at: append(make(trail, 0, 8), root)}
+	err = w.along(ctx, path, follow)
+	return w.at, err
+}
+
+// walk is the state of one path's resolution.
+type walk struct {
+	*resolver
+	path  string // for errors
+	at    trail
+	links int
+}
+
+// along moves the walk along a path that starts at the end of its trail.
+func (w *walk) along(ctx context.Context, rest string, follow bool) error {
+	for rest != "" {
+		var name string
+		if name, rest, _ = strings.Cut(rest, "/"); name == "" || name == "." {
+			continue
+		}
+		dir := w.at.end()
+		if !dir.IsDir() {
+			return fs.E("resolve", fs.KindNotDir, w.path, nil)
+		}
+		if name == ".." {
+			w.at = w.at[:max(1, len(w.at)-1)]
+			continue
+		}
+		next, err := w.c.Lookup(ctx, dir.Ino, name)
+		if err != nil {
+			return fs.E("resolve", fs.KindOf(err), w.path, nil)
+		}
+		if next.Mode&fs.ModeType != fs.ModeSymlink || !follow && strings.Trim(rest, "/") == "" {
+			w.at = append(w.at, next)
+		} else if err := w.through(ctx, name, &next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// through moves the walk to the target of a symbolic link.
+func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
+	if w.links++; w.links > maxLinks {
+		return fs.E("resolve", fs.KindLoop, w.path, nil)
+	}
+	target, err := w.c.Meta().Readlink(ctx, link.Ino)
+	if err != nil {
+		return err
+	}
+	foreign := link.UID != 0 && link.UID != w.uid
+	if foreign && backtracks(target) {
+		return w.refuse(name, link, `its target has ".." after a name`)
+	}
+	if strings.HasPrefix(target, "/") {
+		w.at = w.at[:1]
+	}
+	err = w.along(ctx, target, true)
+	// These errors would tell the link's owner what exists in other users' folders.
+	telling := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
+	if foreign && w.at.end().UID != link.UID && (err == nil || slices.Contains(telling, fs.KindOf(err))) {
+		return w.refuse(name, link, "its target does not")
+	}
+	return err
+}
+
+func (w *walk) refuse(name string, link *fs.Attr, why string) error {
+	w.refused = fs.Errorf("resolve", fs.KindAccess, w.path,
+		"the symbolic link %q is not followed: it belongs to user %d, and %s; "+
+			"remove it, or give it to the owner of the script (chown -h)", name, link.UID, why)
+	return w.refused
+}
+
+// backtracks reports whether a link's target enters a folder and leaves it again. Following it
+// would reveal whether that folder exists, wherever the link ends.
+func backtracks(target string) bool {
+	entered := false
+	for name := range strings.SplitSeq(target, "/") {
+		if name == ".." && entered {
+			return true
+		}
+		entered = entered || name != "" && name != "." && name != ".."
+	}
+	return false
+}

@@ -1,0 +1,139 @@
+package waketest
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// owner is the user and group of new files, and so of the symbolic links that a function makes.
+const owner = 1000
+
+// walk resolves name to its directory, last element and node (nil if missing), following a last
+// symbolic link if follow is set. The directory of the root is nil.
+func (h *Host) walk(name string, follow bool) (dir *node, last string, n *node, err error) {
+	w := walker{trail: []*node{h.root}}
+	err = w.along(name, follow)
+	switch {
+	case err == nil && w.last == "":
+		return nil, "", w.end(), nil
+	case err == nil:
+		return w.trail[len(w.trail)-2], w.last, w.end(), nil
+	case errors.Is(err, fs.ErrNotExist) && w.last != "":
+		return w.end(), w.last, nil, nil
+	}
+	return nil, "", nil, err
+}
+
+// walker is the state of one path's resolution.
+type walker struct {
+	trail []*node // from the root, without symbolic links that were followed
+	last  string  // the name of the trail's end, or of a last element that is missing there
+	links int
+}
+
+func (w *walker) end() *node { return w.trail[len(w.trail)-1] }
+
+// along moves the walker along a path that starts at the end of its trail.
+func (w *walker) along(rest string, follow bool) error {
+	for rest != "" {
+		var name string
+		name, rest, _ = strings.Cut(rest, "/")
+		switch {
+		case name == "" || name == ".":
+			continue
+		case !w.end().attr.Mode.IsDir():
+			return wake.ErrNotDir
+		case len(name) > maxName:
+			return wake.ErrNameTooLong
+		case name == "..":
+			w.trail, w.last = w.trail[:max(1, len(w.trail)-1)], ""
+			continue
+		}
+		var err error
+		child, isLast := w.end().children[name], strings.Trim(rest, "/") == ""
+		switch w.last = name; {
+		case child == nil:
+			err = fs.ErrNotExist
+		case child.attr.Mode&fs.ModeSymlink != 0 && (!isLast || follow):
+			err = w.through(child)
+		default:
+			w.trail = append(w.trail, child)
+		}
+		if err != nil {
+			if !isLast {
+				w.last = ""
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// through moves the walker to the target of a symbolic link, if a node would.
+func (w *walker) through(link *node) error {
+	if w.links++; w.links > maxLinks {
+		return wake.ErrLoop
+	}
+	foreign := link.attr.UID != 0 && link.attr.UID != owner
+	if foreign && backtracks(link.target) {
+		return fs.ErrPermission
+	}
+	if w.last = ""; strings.HasPrefix(link.target, "/") {
+		w.trail = w.trail[:1]
+	}
+	err := w.along(link.target, true)
+	if foreign && w.end().attr.UID != link.attr.UID {
+		return fs.ErrPermission
+	}
+	return err
+}
+
+// backtracks reports whether a link's target enters a folder and leaves it again.
+func backtracks(target string) bool {
+	entered := false
+	for name := range strings.SplitSeq(target, "/") {
+		if name == ".." && entered {
+			return true
+		}
+		entered = entered || name != "" && name != "." && name != ".."
+	}
+	return false
+}
+
+// Lchown sets the owner and group of a file without following a symbolic link there. With it a
+// test makes another user's link, which a function follows only to that user's files.
+func (h *Host) Lchown(name string, uid, gid uint32) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n, err := h.find(name, false)
+	if err == nil {
+		n.attr.UID, n.attr.GID = uid, gid
+		h.changed(n)
+	}
+	return err
+}
+
+// Guards returns the attributes of source, followed by those of its folders that result is not in.
+// [wake.Context.WriteFileFrom] and its relatives derive a result's permissions from them.
+func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	from, to := walker{trail: []*node{h.root}}, walker{trail: []*node{h.root}}
+	if err := from.along(source, true); err != nil {
+		return nil, err
+	}
+	if err := to.along(path.Dir(result), true); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		to.trail = nil // no folder counts as shared; writing the result reports the error
+	}
+	guards := []wake.Attr{from.end().info("")}
+	for i, folder := range from.trail[:len(from.trail)-1] {
+		if i >= len(to.trail) || to.trail[i] != folder {
+			guards = append(guards, folder.info(""))
+		}
+	}
+	return guards, nil
+}
