@@ -152,6 +152,13 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			continue
 		}
 		was := byName[name]
+		if was != nil && isWatch(was) { // the script would get the watch's events
+			err := fmt.Errorf("%s is the name of a watch: give the script another name", name)
+			if err := d.markAll(ctx, f, err); err != nil {
+				return false, err
+			}
+			continue
+		}
 		if was == nil {
 			was = d.renamed(registered, f)
 		}
@@ -244,6 +251,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 	}
 	var prog *script.Program
 	main := &f[0].attr
+	owner := fs.Cred{UID: main.UID, GID: main.GID}
 	files, refused, err := d.read(ctx, name, f)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
@@ -257,7 +265,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 	var t fs.Trigger
 	if refused == nil {
 		t = triggerOf(prog.Spec)
-		t.Source, t.Owner, t.Deployed, t.Size = main.Ino, fs.Cred{UID: main.UID, GID: main.GID}, d.clock(), int64(len(script.Pack(name, files)))
+		t.Source, t.Owner, t.Deployed, t.Size = main.Ino, owner, d.clock(), int64(len(script.Pack(name, files)))
 		t.Disabled = disabled
 		var same bool
 		if same, refused, err = d.isLive(ctx, old, &t, f.mtime()); err != nil {
@@ -281,14 +289,20 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 		if old != nil && old.Refused == refused.Error() {
 			return false, false, nil
 		}
-		d.tell(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: refused.Error()})
+		d.tell(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &owner})
 		err := d.propose(ctx, &fs.SetTrigger{Name: name, Source: main.Ino, Disabled: disabled, Refused: refused.Error()})
 		return true, false, err
 	}
 	fresh := old == nil || old.Version == "" // else the version before was there for what arrived meanwhile
-	if fresh {
+	inherits := owner.UID != 0 && (fresh || old.Owner.UID != owner.UID)
+	if fresh || inherits {
 		d.runs.hold(name, true)
 		defer d.runs.hold(name, false)
+	}
+	if inherits { // once now, in case the node ends right after the registration
+		if err := d.dropHidden(ctx, &t); err != nil {
+			return false, false, err
+		}
 	}
 	ops := []fs.Op{&fs.PutTrigger{Trigger: t, Source: script.Pack(name, files)}}
 	if from != nil && from.Version != "" { // from here on events are for the new name alone; those that wait follow when the old one is removed
@@ -299,10 +313,15 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 	if err := d.propose(ctx, ops...); err != nil {
 		return false, false, err
 	}
+	if inherits && !fresh { // and once for what was queued meanwhile
+		if err := d.dropHidden(ctx, &t); err != nil {
+			return true, false, err
+		}
+	}
 	if len(ops) > 1 {
 		from.On, from.Every = nil, "" // as it is registered now
 	}
-	d.tell(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: "deployed"})
+	d.tell(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: "deployed", owner: &owner})
 	if fresh && len(ops) == 1 {
 		err = d.catchUp(ctx, prog.Spec, f.mtime())
 	}

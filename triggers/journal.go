@@ -58,43 +58,40 @@ func (j *Journal) Run(ctx context.Context) error {
 // write appends the entries from number at on to the files of their functions, and returns the number to go on from.
 func (j *Journal) write(ctx context.Context, at uint64) (uint64, error) {
 	entries, next := j.from.Since(at, func(*Entry) bool { return true })
-	texts := make(map[string][]byte)
+	var parts []*logPart
+	newest := make(map[string]*logPart) // by function
+	missed := next - at - uint64(len(entries))
 	for i := range entries {
 		e := &entries[i]
-		texts[e.Trigger] = e.AppendFiles(e.AppendText(texts[e.Trigger]))
-	}
-	if len(texts) == 0 {
-		return next, nil
-	}
-	if missed := next - at - uint64(len(entries)); missed > 0 {
-		for name, text := range texts {
-			texts[name] = append(fmt.Appendf(nil, "… up to %d entries came too fast to be kept here; the node's own log has them\n", missed), text...)
+		p := newest[e.Trigger]
+		if p == nil || e.owner != nil && (p.owner == nil || p.owner.UID != e.owner.UID) {
+			p = &logPart{function: e.Trigger, owner: e.owner}
+			if missed > 0 {
+				p.text = fmt.Appendf(nil, "… up to %d entries came too fast to be kept here; the node's own log has them\n", missed)
+			}
+			parts, newest[e.Trigger] = append(parts, p), p
 		}
+		p.text = e.AppendFiles(e.AppendText(p.text))
 	}
-	owners, err := j.owners(ctx)
-	if err != nil {
-		return next, err
-	}
-	for name, text := range texts {
-		if more := j.append(ctx, name, text, owners[name]); err == nil {
+	var err error
+	for _, p := range parts {
+		if more := j.append(ctx, p.function, p.text, p.owner); err == nil {
 			err = more
 		}
 	}
 	return next, err
 }
 
-// owners returns in whose name functions run. A function that is gone is root's.
-func (j *Journal) owners(ctx context.Context) (map[string]fs.Cred, error) {
-	list, err := j.c.Meta().Triggers(ctx)
-	owners := make(map[string]fs.Cred, len(list))
-	for i := range list {
-		owners[list[i].Name] = list[i].Owner
-	}
-	return owners, err
+// A logPart is consecutive entries of one function while it had one owner.
+type logPart struct {
+	function string
+	owner    *fs.Cred // nil: whoever has the log
+	text     []byte
 }
 
-// append adds to a function's newest file. A larger text than a file is cut.
-func (j *Journal) append(ctx context.Context, name string, text []byte, owner fs.Cred) error {
+// append adds to a function's newest file. A larger text than a file is cut. A file of another
+// owner is rotated first, so that each owner of a name reads only their own entries.
+func (j *Journal) append(ctx context.Context, name string, text []byte, owner *fs.Cred) error {
 	dir, err := j.c.Resolve(ctx, Dir, true)
 	for _, sub := range []string{path.Base(LogDir), name} {
 		if err == nil {
@@ -108,7 +105,13 @@ func (j *Journal) append(ctx context.Context, name string, text []byte, owner fs
 	if err == nil && !a.IsRegular() {
 		err = fs.Errorf("log", fs.KindExists, path.Join(LogDir, name, LogFile), "it is no file: remove it, and the log of the function can be written")
 	}
-	if err == nil && a.Size+int64(len(text)) > journalFile {
+	if owner == nil {
+		owner = &fs.Cred{}
+		if err == nil {
+			owner.UID, owner.GID = a.UID, a.GID
+		}
+	}
+	if err == nil && (a.UID != owner.UID || a.Size+int64(len(text)) > journalFile) {
 		if err = j.rotate(ctx, dir.Ino); err == nil {
 			err = fs.KindNotFound
 		}
@@ -116,9 +119,9 @@ func (j *Journal) append(ctx context.Context, name string, text []byte, owner fs
 	var h *client.Handle
 	switch {
 	case err == nil:
-		h, a, err = j.c.Open(ctx, &owner, a.Ino, client.Write)
+		h, a, err = j.c.Open(ctx, owner, a.Ino, client.Write)
 	case fs.KindOf(err) == fs.KindNotFound:
-		h, a, err = j.c.Create(ctx, &owner, dir.Ino, LogFile, fs.ModeRegular|0o640, 0, client.Write)
+		h, a, err = j.c.Create(ctx, owner, dir.Ino, LogFile, fs.ModeRegular|0o640, 0, client.Write)
 	}
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"gopkg.in/natefinch/lumberjack.v2"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // Entry is what is kept of one attempt of an invocation, or of a deployment.
@@ -43,6 +45,10 @@ type Entry struct {
 	TakenOver int    `json:"taken_over,omitempty"`      // nodes that were lost, or could not run it, before that
 	ReadNear  int64  `json:"read_near_bytes,omitempty"` // bytes from that node's own disks,
 	ReadFar   int64  `json:"read_far_bytes,omitempty"`  // and from others'
+
+	// owner is whose function or script the entry is about, and so who may read it in the file
+	// system; nil if it tells nothing private.
+	owner *fs.Cred
 }
 
 // Log keeps the newest entries in memory and all of them, as lines of JSON, in a file that

@@ -189,6 +189,7 @@ func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
 		Trigger: inv.Trigger, Version: t.Version, Invocation: uint64(inv.ID), Attempt: inv.Attempt + 1,
 		Event: inv.Event.Type.String(), Path: inv.Event.Path, Chain: chainOf(call),
 		Time: time.Unix(0, started), Latency: latency(call, started),
+		owner: &fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID},
 	}
 	if len(call) > 1 {
 		for i := range call {

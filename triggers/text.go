@@ -7,9 +7,12 @@ import (
 )
 
 // AppendText appends an entry as people read it: a line for what happened, and indented below it the error and what the
-// function printed.
-func (e *Entry) AppendText(b []byte) []byte {
-	b = fmt.Appendf(b, "%s  %s  %s", e.Time.Format("2006-01-02 15:04:05.000"), e.Trigger, e.Result)
+// function printed. The text is safe for a terminal, see AppendPrintable.
+func (e *Entry) AppendText(b []byte) []byte { return AppendPrintable(b, e.text()) }
+
+func (e *Entry) text() []byte {
+	name := strings.ReplaceAll(e.Trigger, "\n", `\n`) // it would begin another entry
+	b := fmt.Appendf(nil, "%s  %s  %s", e.Time.Format("2006-01-02 15:04:05.000"), name, e.Result)
 	if e.Invocation != 0 {
 		b = fmt.Appendf(b, "  #%d", e.Invocation)
 		if e.Attempt > 1 {

@@ -27,7 +27,7 @@ func NewWatches(ctx context.Context, meta fs.Meta, writing func(fs.Ino) bool, cl
 	w := &Watches{meta: meta, writing: writing, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
-		if IsWatch(t.Name) && t.Idle {
+		if isWatch(&t) && t.Idle {
 			err = errors.Join(err, w.forget(ctx, t.Name))
 		}
 	}
@@ -43,6 +43,9 @@ const (
 
 // IsWatch tells whether a registration is no function but somebody's watch.
 func IsWatch(trigger string) bool { return strings.HasPrefix(trigger, watchPrefix) }
+
+// isWatch is IsWatch for a registration at hand, which may also be of a script with such a name.
+func isWatch(t *fs.Trigger) bool { return IsWatch(t.Name) && t.Source == 0 }
 
 // WatchRequest asks for the next events of a watch, which begins with the first request.
 type WatchRequest struct {
@@ -94,7 +97,7 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	}
 	w.asked(name, q.Keep)
 	defer w.asked(name, q.Keep)
-	if err := w.done(ctx, q.Done); err != nil || q.Busy {
+	if err := w.done(ctx, name, q.Done); err != nil || q.Busy {
 		return []WatchEvent{}, err
 	}
 	soon, cancel := context.WithTimeout(ctx, watchPoll)
@@ -110,7 +113,7 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 		events, again := w.ready(list)
 		folder := slices.ContainsFunc(list, func(inv fs.Invocation) bool { return inv.Event.Type == fs.EventFolder })
 		if len(events) > 0 || q.NoWait && !folder {
-			return events, w.done(ctx, again)
+			return events, w.drop(ctx, again)
 		}
 		_ = fs.Sleep(soon, watchPause) // what is there cannot be told yet
 	}
@@ -119,7 +122,23 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 // watchPause is how often files are looked at that are being written.
 const watchPause = 10 * time.Millisecond
 
-func (w *Watches) done(ctx context.Context, ids []fs.InvocationID) error {
+// done drops the events that a caller has handled. IDs that are not of its watch are ignored: the
+// caller may be a mount, which has no say about functions.
+func (w *Watches) done(ctx context.Context, name string, ids []fs.InvocationID) error {
+	var own []fs.InvocationID
+	for _, id := range ids {
+		inv, err := w.meta.Invocation(ctx, id)
+		if err = ignoreGone(err); err != nil {
+			return err
+		}
+		if inv.Trigger == name {
+			own = append(own, id)
+		}
+	}
+	return w.drop(ctx, own)
+}
+
+func (w *Watches) drop(ctx context.Context, ids []fs.InvocationID) error {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -167,7 +186,7 @@ func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error
 	for i := range list {
 		if t := &list[i]; t.Name == name {
 			if t.Source != 0 {
-				return fs.Errorf("watch", fs.KindExists, name, "a function has this name: take another")
+				return errFunctionsName(name)
 			}
 			if len(t.On) == 1 && t.On[0].Events == match.Events && slices.Equal(t.On[0].Globs, match.Globs) && slices.Equal(t.On[0].Not, match.Not) {
 				return nil
@@ -180,6 +199,10 @@ func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error
 	}}}
 	_, err = w.meta.Propose(ctx, tx, fs.Committed)
 	return err
+}
+
+func errFunctionsName(name string) error {
+	return fs.Errorf("watch", fs.KindExists, name, "a function has this name: take another")
 }
 
 // asked puts off the end of a watch that is not kept.
@@ -207,9 +230,16 @@ func (w *Watches) forget(ctx context.Context, name string) error {
 		delete(w.idle, name)
 	}
 	w.mu.Unlock()
+	list, err := w.meta.Triggers(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name && !isWatch(&t) }) {
+		return errFunctionsName(name)
+	}
 	if _, err := DropWaiting(ctx, w.meta, name, w.clock); err != nil {
 		return ignoreGone(err)
 	}
-	_, err := w.meta.Propose(ctx, &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.DropTrigger{Name: name}}}, fs.Committed)
+	_, err = w.meta.Propose(ctx, &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.DropTrigger{Name: name}}}, fs.Committed)
 	return ignoreGone(err)
 }

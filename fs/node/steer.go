@@ -22,7 +22,7 @@ import (
 // functions are the registrations but those of watches.
 func (n *Node) functions(ctx context.Context) ([]fs.Trigger, error) {
 	list, err := n.session.Triggers(ctx)
-	return slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) }), err
+	return slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) && t.Source == 0 }), err
 }
 
 // justSaved is how long a list of functions waits at most for scripts that were saved a moment ago.

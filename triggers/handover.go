@@ -1,0 +1,70 @@
+package triggers
+
+import (
+	"context"
+	"errors"
+	iofs "io/fs"
+	"path"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// dropHidden drops the waiting events and dead letters of a function's name that its new owner may
+// not know of. They were queued for an earlier owner of the name.
+func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
+	m := d.c.Meta()
+	waiting := func(ctx context.Context, name string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
+		return m.Waiting(ctx, name, after, limit, false)
+	}
+	for _, read := range []func(context.Context, string, fs.InvocationID, int) ([]fs.Invocation, error){
+		waiting, m.DeadLetters,
+	} {
+		for after := fs.InvocationID(0); ; {
+			page, err := read(ctx, t.Name, after, dropAtOnce)
+			if err = ignoreGone(err); err != nil {
+				return err
+			}
+			if len(page) == 0 {
+				break
+			}
+			after = page[len(page)-1].ID
+			hidden, err := d.hidden(ctx, t, page)
+			if err == nil && len(hidden) > 0 {
+				err = d.propose(ctx, &fs.Requeue{IDs: hidden, Drop: true})
+				d.runs.Forget(t.Name)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// hidden returns the invocations with a path in a folder that t's owner cannot list and enter.
+func (d *Deployer) hidden(ctx context.Context, t *fs.Trigger, list []fs.Invocation) (ids []fs.InvocationID, err error) {
+	h := newHost(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil)
+	defer h.forget()
+	for i := range list {
+		for _, p := range []string{list[i].Event.Path, list[i].Event.OldPath} {
+			if p == "" {
+				continue
+			}
+			_, err := h.ReadDir(path.Dir(p), "", 1)
+			if err == nil {
+				if _, err = h.Stat(p, false); errors.Is(err, iofs.ErrNotExist) {
+					err = nil
+				}
+			}
+			if errors.Is(err, wake.ErrIO) {
+				return nil, err
+			}
+			if err != nil {
+				ids = append(ids, list[i].ID)
+				break
+			}
+		}
+	}
+	return ids, nil
+}

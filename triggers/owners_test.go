@@ -1,0 +1,176 @@
+package triggers
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+const quietScript = `//wake:on arrive /**
+package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+func Handle(c *wake.Context, e wake.Event) error { return nil }
+`
+
+var discard = slog.New(slog.DiscardHandler)
+
+// save saves a script as a user's and lets the deployer look at it.
+func (c *cluster) save(d *Deployer, name string, uid uint32) {
+	c.t.Helper()
+	c.asRoot(func(w world, _ *host) {
+		file := Dir + "/" + name + ".go"
+		must(c.t, errors.Join(w.WriteFile(file, []byte(quietScript)), w.Chown(file, uid, uid)))
+	})
+	_, err := d.scan(c.t.Context(), true)
+	must(c.t, err)
+}
+
+// idleDeployer returns a Deployer that only save makes look.
+func (c *cluster) idleDeployer() *Deployer {
+	return NewDeployer(c.files, c.d.o.Pool, c.d, c.out, c.clock, discard)
+}
+
+func (c *cluster) waitingFor(name string) (paths []string, ids []fs.InvocationID) {
+	c.t.Helper()
+	list, err := c.meta.Waiting(c.t.Context(), name, 0, 100, false)
+	must(c.t, err)
+	for _, inv := range list {
+		paths, ids = append(paths, inv.Event.Path), append(ids, inv.ID)
+	}
+	return paths, ids
+}
+
+func TestEachOwnerReadsOwnLog(t *testing.T) {
+	// The entries of both owners may be written at once, or one by one.
+	for _, together := range []bool{true, false} {
+		c := newCluster(t)
+		c.asRoot(func(w world, _ *host) { must(t, w.MkdirAll(Dir)) })
+		j, at := NewJournal(c.files, fs.Cred{}, c.out, discard), uint64(0)
+		for i, uid := range []uint32{ada, 0, bob} {
+			f := &fs.Trigger{Name: "f", Owner: fs.Cred{UID: uid, GID: uid}}
+			e := entryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.clock())
+			e.Output = fmt.Sprintf("printed by %d.", uid)
+			must(t, errors.Join(c.out.Add(e), c.out.Add(Entry{Trigger: "f", Result: "removed"})))
+			if !together || i == 2 {
+				var err error
+				at, err = j.write(t.Context(), at)
+				must(t, err)
+			}
+		}
+		for _, uid := range []uint32{ada, bob} {
+			w, _ := c.worldOf(fs.Cred{UID: uid, GID: uid})
+			files, err := w.Glob(LogDir + "/f/*")
+			must(t, err)
+			read := ""
+			for _, name := range files {
+				text, err := w.ReadFile(name)
+				if !errors.Is(err, iofs.ErrPermission) {
+					must(t, err)
+				}
+				read += string(text)
+			}
+			if strings.Count(read, "printed by") != 1 || !strings.Contains(read, fmt.Sprintf("by %d.", uid)) {
+				t.Errorf("together: %v; user %d reads:\n%s", together, uid, read)
+			}
+		}
+	}
+}
+
+func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
+	c := newCluster(t)
+	d := c.idleDeployer()
+	c.save(d, "f", 0)
+	c.asRoot(func(w world, _ *host) { w.homes() })
+	if paths, _ := c.waitingFor("f"); len(paths) != 2 {
+		t.Fatalf("for root wait %q", paths)
+	}
+	c.save(d, "f", ada)
+	if paths, _ := c.waitingFor("f"); !slices.Equal(paths, []string{"/ada/own"}) {
+		t.Errorf("for the next owner wait %q", paths)
+	}
+}
+
+func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
+	c := newCluster(t)
+	d := c.idleDeployer()
+	c.save(d, "f", 0)
+	c.save(d, "watch:script", 0)
+	watches, err := NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+	must(t, err)
+	ask := func(name string, done []fs.InvocationID) {
+		t.Helper()
+		_, err := watches.Next(t.Context(), WatchRequest{
+			Name: name, Keep: true, Events: "arrive", Globs: []string{"/**"}, NoWait: true, Done: done,
+		})
+		must(t, err)
+	}
+	ask("mine", nil)
+	ask("other", nil)
+	c.write("/file", "x")
+	_, all := c.waitingFor("")
+	ask("mine", append(all, 1<<40))
+	if _, err := watches.Next(t.Context(), WatchRequest{Name: "script", Forget: true}); fs.KindOf(err) != fs.KindExists {
+		t.Errorf("forgetting a function: %v", err)
+	}
+	for name, want := range map[string]int{"watch:mine": 0, "watch:other": 1, "watch:script": 1, "f": 1} {
+		if paths, _ := c.waitingFor(name); len(paths) != want {
+			t.Errorf("for %s wait %q", name, paths)
+		}
+	}
+
+	c.save(d, "watch:other", ada)
+	ask("other", nil) // fails if the script has taken its place
+}
+
+func TestPublisherWritesThroughNoLink(t *testing.T) {
+	c := newCluster(t)
+	c.asRoot(func(w world, _ *host) {
+		w.homes()
+		w.symlink("/private/key", Dir+"/soft.go", ada)
+		w.symlink("/private", Dir+"/folder", ada)
+		must(t, w.Link("/private/key", Dir+"/hard.go"))
+	})
+	p, err := NewPublisher(c.files, t.TempDir(), fs.Cred{}, discard)
+	must(t, err)
+	must(t, p.publish(t.Context(), "soft.go", []byte(quietScript)))
+	must(t, p.publish(t.Context(), "hard.go", []byte(quietScript)))
+	if err := p.publish(t.Context(), "folder/key", []byte(quietScript)); fs.KindOf(err) != fs.KindAccess {
+		t.Errorf("publishing into a linked folder: %v", err)
+	}
+	if w, _ := c.worldOf(fs.Cred{}); w.describe("/private/key") != "0:0 600 /private/key" {
+		t.Errorf("root's file is %s", w.describe("/private/key"))
+	}
+}
+
+func TestPrintable(t *testing.T) {
+	for text, want := range map[string]string{
+		"Größe\t日本\r\n\uFFFD\n": "Größe\t日本\r\n\uFFFD\n",
+		"\x1b[2J\a\b\rx\r":      `\x1b[2J\x07\x08\x0dx\x0d`,
+		"\x9b2J\u009b2J\x7f":    `\x9b2J\u009b2J\u007f`,
+		"a\u202etxt.exe":        `a\u202etxt.exe`,
+	} {
+		if got := string(AppendPrintable(nil, []byte(text))); got != want {
+			t.Errorf("%q becomes %q, want %q", text, got, want)
+		}
+		encoded, err := json.Marshal(text)
+		must(t, err)
+		var plain, escaped string
+		must(t, errors.Join(json.Unmarshal(encoded, &plain), json.Unmarshal(AppendPrintable(nil, encoded), &escaped)))
+		if plain != escaped {
+			t.Errorf("as JSON %q becomes %q", plain, escaped)
+		}
+	}
+	e := Entry{Trigger: "a\x1b\nb", Invocation: 1, Path: "\x1b", Node: "\x1b", Error: "\x1b", Output: "\x1b"}
+	if text := string(e.AppendText(nil)); strings.Contains(text, "\x1b") || strings.Count(text, "\n") != 3 {
+		t.Errorf("an entry is %q", text)
+	}
+}
