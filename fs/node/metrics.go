@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	iofs "io/fs"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -104,23 +106,30 @@ func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 const collectTimeout = 5 * time.Second
 
 // Collect implements prometheus.Collector.
-func (m *metrics) Collect(out chan<- prometheus.Metric) {
+func (m *metrics) Collect(series chan<- prometheus.Metric) {
+	defer func() { // nothing else recovers this goroutine, and a scrape must not end the node
+		if p := recover(); p != nil {
+			m.n.log.Error("collecting metrics panicked; please report this", "panic", p, "stack", string(debug.Stack()))
+			series <- prometheus.NewInvalidMetric(collectProblem, fmt.Errorf("panic: %v", p))
+		}
+	}()
+	out := newScrape(series)
 	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 	defer cancel()
 	if m.n.ready.Load() {
-		out <- prometheus.MustNewConstMetric(nodeStopped, prometheus.GaugeValue, oneIf(m.n.health.metadataStopped() != nil))
+		out.gauge(nodeStopped, oneIf(m.n.health.metadataStopped() != nil))
 	}
 	if !m.n.health.check(ctx).Ready { // who could be asked does not answer, or there is nobody yet
-		out <- prometheus.MustNewConstMetric(nodeReady, prometheus.GaugeValue, 0)
+		out.gauge(nodeReady, 0)
 		return
 	}
-	out <- prometheus.MustNewConstMetric(nodeReady, prometheus.GaugeValue, 1)
+	out.gauge(nodeReady, 1)
 	if err := errors.Join(m.collectTriggers(ctx, out), m.collectNode(ctx, out)); err != nil {
-		out <- prometheus.NewInvalidMetric(collectProblem, err)
+		series <- prometheus.NewInvalidMetric(collectProblem, err)
 	}
 }
 
-func (m *metrics) collectTriggers(ctx context.Context, out chan<- prometheus.Metric) error {
+func (m *metrics) collectTriggers(ctx context.Context, out *scrape) error {
 	if !m.n.running() {
 		return nil // functions run elsewhere
 	}
@@ -134,74 +143,63 @@ func (m *metrics) collectTriggers(ctx context.Context, out chan<- prometheus.Met
 	return nil
 }
 
-func (m *metrics) collectTrigger(t *fs.Trigger, out chan<- prometheus.Metric) {
+func (m *metrics) collectTrigger(t *fs.Trigger, out *scrape) {
 	row := m.n.rowOf(t)
-	counter := func(d *prometheus.Desc, v float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, append([]string{t.Name}, labels...)...)
-	}
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, append([]string{t.Name}, labels...)...)
-	}
-	gauge(triggerInfo, 1, row.State, row.Version)
-	counter(triggerQueued, float64(row.Queued))
-	counter(triggerDone, float64(row.Done))
-	counter(triggerFailed, float64(row.Failed))
-	gauge(triggerDead, float64(row.Dead))
-	gauge(triggerBacklog, float64(row.Backlog))
+	out.gauge(triggerInfo, 1, t.Name, row.State, row.Version)
+	out.counter(triggerQueued, float64(row.Queued), t.Name)
+	out.counter(triggerDone, float64(row.Done), t.Name)
+	out.counter(triggerFailed, float64(row.Failed), t.Name)
+	out.gauge(triggerDead, float64(row.Dead), t.Name)
+	out.gauge(triggerBacklog, float64(row.Backlog), t.Name)
 	p := row.Pace
 	if p == nil {
 		return
 	}
 	calls := uint64(0)
 	for result, n := range p.Used.Calls {
-		counter(triggerCalls, float64(n), result)
+		out.counter(triggerCalls, float64(n), t.Name, result)
 		calls += n
 	}
-	counter(triggerCPU, p.Used.CPU.Seconds())
-	counter(triggerRead, float64(p.Used.Read))
-	counter(triggerWritten, float64(p.Used.Written))
-	counter(triggerOps, float64(p.Used.Ops))
-	counter(triggerConflicts, float64(p.Used.Conflicts))
-	out <- prometheus.MustNewConstSummary(triggerWall, calls, p.Used.Wall.Seconds(),
-		map[float64]float64{0.5: p.P50.Seconds(), 0.99: p.P99.Seconds()}, t.Name)
-	out <- prometheus.MustNewConstSummary(triggerWake, p.Used.Woken, p.Used.Wake.Seconds(),
-		map[float64]float64{0.5: p.Wake50.Seconds(), 0.99: p.Wake99.Seconds()}, t.Name)
+	out.counter(triggerCPU, p.Used.CPU.Seconds(), t.Name)
+	out.counter(triggerRead, float64(p.Used.Read), t.Name)
+	out.counter(triggerWritten, float64(p.Used.Written), t.Name)
+	out.counter(triggerOps, float64(p.Used.Ops), t.Name)
+	out.counter(triggerConflicts, float64(p.Used.Conflicts), t.Name)
+	out.summary(triggerWall, calls, p.Used.Wall.Seconds(), p.P50.Seconds(), p.P99.Seconds(), t.Name)
+	out.summary(triggerWake, p.Used.Woken, p.Used.Wake.Seconds(), p.Wake50.Seconds(), p.Wake99.Seconds(), t.Name)
 }
 
-func (m *metrics) collectNode(ctx context.Context, out chan<- prometheus.Metric) error {
+func (m *metrics) collectNode(ctx context.Context, out *scrape) error {
 	st, err := m.n.Status(ctx)
 	if err != nil {
 		return err
 	}
-	put := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, kind, v, labels...)
-	}
-	put(nodeRunning, prometheus.GaugeValue, float64(st.Running))
-	put(nodeInodes, prometheus.GaugeValue, float64(st.Inodes))
-	put(nodeUsed, prometheus.GaugeValue, float64(st.Used))
-	put(nodeFree, prometheus.GaugeValue, float64(st.Free))
-	put(nodeData, prometheus.GaugeValue, float64(st.Data.Free))
-	put(nodeDeleted, prometheus.GaugeValue, oneIf(m.n.dataDeleted()))
-	put(nodeCopyAge, prometheus.GaugeValue, m.n.copyAge().Seconds())
-	put(nodeFlush, prometheus.GaugeValue, st.Data.Flush)
-	put(nodeWritable, prometheus.GaugeValue, oneIf(st.Writable()))
-	put(nodeUnreadable, prometheus.GaugeValue, float64(st.Unreadable))
-	put(nodeLost, prometheus.GaugeValue, float64(st.Lost))
-	put(nodeDegraded, prometheus.GaugeValue, float64(st.Degraded))
-	put(nodeRepaired, prometheus.CounterValue, float64(st.Repaired))
+	out.gauge(nodeRunning, float64(st.Running))
+	out.gauge(nodeInodes, float64(st.Inodes))
+	out.gauge(nodeUsed, float64(st.Used))
+	out.gauge(nodeFree, float64(st.Free))
+	out.gauge(nodeData, float64(st.Data.Free))
+	out.gauge(nodeDeleted, oneIf(m.n.dataDeleted()))
+	out.gauge(nodeCopyAge, m.n.copyAge().Seconds())
+	out.gauge(nodeFlush, st.Data.Flush)
+	out.gauge(nodeWritable, oneIf(st.Writable()))
+	out.gauge(nodeUnreadable, float64(st.Unreadable))
+	out.gauge(nodeLost, float64(st.Lost))
+	out.gauge(nodeDegraded, float64(st.Degraded))
+	out.counter(nodeRepaired, float64(st.Repaired))
 	for _, o := range st.Mounts {
 		if m.n.running() { // else another node tells
-			put(mountSilent, prometheus.GaugeValue, o.Silent, o.Name)
-			put(mountWaited, prometheus.CounterValue, o.Waited, o.Name)
+			out.gauge(mountSilent, o.Silent, o.Name)
+			out.counter(mountWaited, o.Waited, o.Name)
 		}
 	}
 	for _, d := range st.Disks {
-		d.Path = strings.ToValidUTF8(d.Path, "\uFFFD") // which labels have to be
-		put(diskScore, prometheus.GaugeValue, d.Score, d.Path)
-		put(diskFree, prometheus.GaugeValue, float64(d.Free), d.Path)
-		put(diskFailed, prometheus.GaugeValue, oneIf(d.Failed != ""), d.Path)
+		d.Path = strings.ToValidUTF8(d.Path, "\uFFFD") // as the label has been released
+		out.gauge(diskScore, d.Score, d.Path)
+		out.gauge(diskFree, float64(d.Free), d.Path)
+		out.gauge(diskFailed, oneIf(d.Failed != ""), d.Path)
 		if d.Failed == "" {
-			put(diskLatency, prometheus.GaugeValue, d.Latency, d.Path)
+			out.gauge(diskLatency, d.Latency, d.Path)
 		}
 	}
 	return nil
