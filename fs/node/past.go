@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	iofs "io/fs"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -20,9 +25,20 @@ import (
 var ErrRemoved = errors.New("this node was taken out of the file system (wakefs node remove): its data directory and disks may be deleted")
 
 // PastError says that the file system has gone on without a node's metadata.
-type PastError struct{ data, at string }
+type PastError struct {
+	data, at   string
+	unverified bool // see trust.Successor
+}
 
 func (e *PastError) Error() string {
+	if e.unverified {
+		return e.claim() + "\n  that node has other keys than this one, so its claim cannot be verified: " +
+			"if nobody has run `wakefs restore`, find out what listens at " + e.at
+	}
+	return e.claim()
+}
+
+func (e *PastError) claim() string {
 	return fmt.Sprintf("the file system goes on without the metadata in %s: the node at %s has other metadata of it (wakefs restore, wakefs recover)\n"+
 		"  to bring this node back with what is on its disks, run `wakefs token --role node` there, and start it once with --join %[2]s --token TOKEN\n"+
 		"  if this is the metadata to keep, stop the node there, and start this one again", e.data, e.at)
@@ -35,7 +51,7 @@ func Gone(err error) error {
 	case errors.As(err, &past):
 		return err // it may also say what is wrong with the token
 	case errors.Is(err, ErrRemoved):
-		return ErrRemoved
+		return err // it may also say that the keys could not be deleted
 	}
 	return nil
 }
@@ -52,30 +68,108 @@ func (n *Node) Why() error {
 // leave ends this node's part in the file system. The first reason counts.
 func (n *Node) leave(why error) {
 	n.leaving.Do(func() {
-		n.why = why
+		if n.why = why; errors.Is(why, ErrRemoved) {
+			n.why = n.wipeKeys()
+		}
 		close(n.removed)
 	})
 }
 
+// wipeKeys deletes the keys of a node that was removed, also those that setAside has kept. It
+// returns ErrRemoved, together with what could not be deleted.
+func (n *Node) wipeKeys() error {
+	err := n.trust.Wipe()
+	names := []string{"session.key"}
+	list, lerr := n.dir.ReadDir(".")
+	for _, e := range list {
+		if strings.HasPrefix(e.Name, givenUpPrefix) {
+			names = append(names, e.Name+"/trust.json")
+		}
+	}
+	for _, name := range names {
+		rerr := n.dir.Remove(name)
+		if rerr == nil {
+			rerr = n.dir.SyncDir(path.Dir(name))
+		}
+		if fs.KindOf(rerr) != fs.KindNotFound && !errors.Is(rerr, iofs.ErrNotExist) {
+			err = errors.Join(err, rerr)
+		}
+	}
+	if err = errors.Join(err, lerr); err != nil {
+		return fmt.Errorf("%w\n  the keys of the file system could not be deleted, so delete %s now: %w",
+			ErrRemoved, n.cfg.Data, err)
+	}
+	return ErrRemoved
+}
+
+// givenUpPrefix begins the names of the folders that setAside makes.
+const givenUpPrefix = "given-up-"
+
 // checkPast refuses to start with metadata that was given up.
 func (n *Node) checkPast(ctx context.Context) error {
 	if at := trust.Runs(ctx, n.layout.System, n.layout.Others); at != "" { // with newer metadata than the copy, which it began with meanwhile
-		return &PastError{n.cfg.Data, at}
+		return &PastError{data: n.cfg.Data, at: at}
 	}
+	past, err := n.successor(ctx, n.trust, n.knownAddresses(n.trust))
+	if past != nil {
+		return past
+	}
+	return err
+}
+
+// knownAddresses returns the addresses at which the other nodes were last known.
+func (n *Node) knownAddresses(a *trust.Authority) []string {
 	addrs := slices.Clone(n.layout.Home)
-	for _, o := range n.trust.Nodes() {
+	for _, o := range a.Nodes() {
 		if o.ID != n.layout.Node && o.Addr != "" && !slices.Contains(addrs, o.Addr) {
 			addrs = append(addrs, o.Addr)
 		}
 	}
-	if len(addrs) == 0 {
-		return nil
+	return addrs
+}
+
+// successor looks among addrs for a node that has gone on without this one's metadata; nil: there is
+// none. An unverified claim does not count while a verified peer serves this node's metadata. Without
+// such a peer it does: to ignore a node that was restored would make two file systems of one.
+func (n *Node) successor(ctx context.Context, a *trust.Authority, addrs []string) (*PastError, error) {
+	at, verified, err := trust.Successor(ctx, n.dir, n.layout.System, addrs)
+	if err != nil || at == "" {
+		return nil, err
 	}
-	at, err := trust.Past(ctx, n.dir, n.layout.System, addrs)
-	if err == nil && at != "" {
-		err = &PastError{n.cfg.Data, at}
+	if !verified {
+		if peer := servingPeer(ctx, a.Identity(), n.knownAddresses(a)); peer != "" {
+			n.log.Warn("a node with other keys claims this file system; it is ignored, since a known node serves it",
+				"claimant", at, "known", peer)
+			return nil, nil
+		}
 	}
-	return err
+	return &PastError{data: n.cfg.Data, at: at, unverified: !verified}, nil
+}
+
+// peerHealthWait is how long peers may take to say whether they serve.
+const peerHealthWait = 10 * time.Second
+
+// servingPeer returns the address of a ready node of id's authority and era; empty: there is none.
+func servingPeer(ctx context.Context, id *trust.Identity, addrs []string) string {
+	ctx, cancel := context.WithTimeout(ctx, peerHealthWait)
+	defer cancel()
+	found := make(chan string, len(addrs))
+	for _, addr := range addrs {
+		go func() {
+			peer := wire.NewAdmin(wire.ClientOptions{Dial: id.Dial}, addr)
+			defer peer.Close()
+			if h, err := admin.Call[admin.Health](ctx, peer, healthCall, nil); err != nil || !h.Ready {
+				addr = "" // whatever the reason, it vouches for nothing
+			}
+			found <- addr
+		}()
+	}
+	for range addrs {
+		if addr := <-found; addr != "" {
+			return addr
+		}
+	}
+	return ""
 }
 
 // watchPast ends the node when it meets one that has gone on without it.
@@ -83,7 +177,7 @@ func (n *Node) watchPast(background context.Context) {
 	n.run(func() {
 		select {
 		case at := <-n.trust.Past():
-			n.leave(&PastError{n.cfg.Data, at})
+			n.leave(&PastError{data: n.cfg.Data, at: at})
 		case <-background.Done():
 		}
 	})
@@ -92,27 +186,30 @@ func (n *Node) watchPast(background context.Context) {
 // join makes a new node one of the file system that the node at --join is of, and also one whose metadata was given up there. One that has joined only
 // learns another address of it.
 func (n *Node) join(ctx context.Context) error {
-	old, past := meta.Exists(metaDir(n.cfg.Data)), ""
-	if old || n.joined() {
-		var err error
-		if past, err = trust.Past(ctx, n.dir, n.layout.System, []string{n.cfg.Join}); err != nil {
+	old, lost := meta.Exists(metaDir(n.cfg.Data)), n.checkLost()
+	if (old || n.joined()) && !errors.Is(lost, ErrRemoved) {
+		a, err := trust.Open(n.dir, n.layout.Node, nil, time.Now)
+		if err != nil {
 			return err
 		}
-		if past != "" && n.cfg.Token == "" {
-			return &PastError{n.cfg.Data, past}
+		past, err := n.successor(ctx, a, []string{n.cfg.Join})
+		if err != nil {
+			return err
+		}
+		if past != nil {
+			lost = past
 		}
 	}
-	lost := n.checkLost()
 	if lost != nil && n.cfg.Token == "" {
 		return lost
 	}
-	if past == "" && old && !n.joined() && n.layout.System != "" && trust.SystemAt(ctx, n.cfg.Join) == n.layout.System {
+	if lost == nil && old && !n.joined() && n.layout.System != "" && trust.SystemAt(ctx, n.cfg.Join) == n.layout.System {
 		return nil // it began the file system, and looks for the others, see findMoved
 	}
-	if past == "" && old && !n.joined() {
+	if lost == nil && old && !n.joined() {
 		return fmt.Errorf("%s has a file system of its own, so this node cannot join another: give an empty --data", n.cfg.Data)
 	}
-	if past != "" || lost != nil || !n.joined() {
+	if lost != nil || !n.joined() {
 		if err := n.cfg.checkToken(); err != nil {
 			return err
 		}
@@ -121,11 +218,7 @@ func (n *Node) join(ctx context.Context) error {
 		}
 		id, err := trust.JoinNode(ctx, n.dir, n.cfg.Join, n.cfg.Token, hostName(), n.setAside)
 		if err != nil {
-			err = fmt.Errorf("joining the node at %s: %w", n.cfg.Join, err)
-			if past != "" {
-				lost = &PastError{n.cfg.Data, past}
-			}
-			return errors.Join(lost, err)
+			return errors.Join(lost, fmt.Errorf("joining the node at %s: %w", n.cfg.Join, err))
 		}
 		n.layout.Node, n.layout.GivenUp, n.layout.Fresh = id, nil, true
 		if slices.ContainsFunc(n.slots, func(s slot) bool { return !s.id.Blank() && !s.wipe }) {
@@ -137,8 +230,13 @@ func (n *Node) join(ctx context.Context) error {
 }
 
 // checkLost refuses to go on if the metadata is gone of a node that has others. It had voted, and must not do so again under the same name: it has forgotten for
-// whom, and what was committed with its help.
+// whom, and what was committed with its help. Nor does a node go on that was removed.
 func (n *Node) checkLost() error {
+	if wiped, err := trust.Wiped(n.dir); err != nil {
+		return fmt.Errorf("reading trust.json in %s: %w", n.cfg.Data, err)
+	} else if wiped {
+		return ErrRemoved
+	}
 	if !n.joined() || n.layout.Fresh || len(n.layout.UUIDs) == 0 || meta.Exists(metaDir(n.cfg.Data)) {
 		return nil
 	}
@@ -168,7 +266,7 @@ func (n *Node) setAside() error {
 	if !meta.Exists(metaDir(n.cfg.Data)) {
 		return nil
 	}
-	to := "given-up-" + time.Unix(0, n.clock()).UTC().Format("20060102-150405")
+	to := givenUpPrefix + time.Unix(0, n.clock()).UTC().Format("20060102-150405")
 	if err := n.dir.MkdirAll(to); err != nil {
 		return err
 	}

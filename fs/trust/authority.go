@@ -16,7 +16,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/json"
 	"math/big"
 	"sync"
 	"sync/atomic"
@@ -42,6 +41,9 @@ type state struct {
 
 	// Members is who was let in before the metadata had that list.
 	Members []*Member `json:"members,omitempty"`
+
+	// Removed marks a file without keys, see Wipe.
+	Removed bool `json:"removed,omitempty"`
 }
 
 const (
@@ -62,7 +64,9 @@ type Authority struct {
 	own atomic.Pointer[tls.Certificate] // what this node shows, to whom it calls and who calls it
 
 	list roster
-	save sync.Mutex // held while the file is written; guards Known
+
+	save  sync.Mutex // held while the file is written; guards Known and wiped
+	wiped bool
 
 	past chan string // see Past; 1 deep
 }
@@ -92,6 +96,9 @@ func Open(dir disk.FS, node string, sessions []byte, now func() time.Time) (*Aut
 func (a *Authority) load() error {
 	if a.Version != stateVersion {
 		return fs.Errorf("", fs.KindOther, "", "version %d is not known here: run the wakefs that made it", a.Version)
+	}
+	if a.Removed {
+		return ErrWiped
 	}
 	var err error
 	if a.ca, err = x509.ParseCertificate(a.Cert); err != nil {
@@ -176,7 +183,7 @@ func (a *Authority) write() error {
 }
 
 func (a *Authority) writeLocked() error {
-	b, err := json.MarshalIndent(&a.state, "", "  ")
+	b, err := a.storedLocked()
 	if err != nil {
 		return err
 	}

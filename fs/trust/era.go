@@ -37,6 +37,9 @@ func Renew(dir disk.FS) error {
 	if s == nil || err != nil {
 		return err
 	}
+	if s.Removed { // it goes on with a new authority, as after the loss of its data directory
+		return errors.Join(dir.Remove(file), dir.SyncDir("."))
+	}
 	s.Era = era(fmt.Sprintf("%d-%s", s.Era.number()+1, NewID()))
 	b, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
@@ -140,19 +143,37 @@ func lookAt(ctx context.Context, addrs []string, meant func(*shown) bool) string
 	return ""
 }
 
-// Past returns the address of a node, among some, that has gone on without the metadata of the node whose data directory is dir; empty: none is known.
+// Past is Successor without saying whether the claim is verified.
 func Past(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) (string, error) {
+	addr, _, err := Successor(ctx, dir, system, addrs)
+	return addr, err
+}
+
+// Successor returns the address of a node, among addrs, that claims to have gone on without the
+// metadata of the node whose data directory is dir; empty if none does.
+//
+// The claim is verified if that node has proved a later era with a certificate of this node's
+// authority. A node that was restored without its trust.json has a new authority and can only name
+// the file system. So can anybody who has connected to a node, since its certificate has that name.
+func Successor(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) (addr string, verified bool, err error) {
 	s, err := readState(dir)
 	if s == nil || err != nil {
-		return "", err
+		return "", false, err
 	}
-	own := sha256.Sum256(s.Cert)
-	return lookAt(ctx, addrs, func(o *shown) bool {
-		if o.authority != own { // it is lost with a data directory, and a copy of the metadata begins another
-			return o.system != "" && o.system == system
-		}
-		return o.era != s.Era && o.era.number() >= s.Era.number() && (&Identity{authority: own}).trusts(o.chain) == nil
-	}), nil
+	own := &Identity{authority: sha256.Sum256(s.Cert)}
+	claims := make(chan string, 1)
+	go func() {
+		claims <- lookAt(ctx, addrs, func(o *shown) bool {
+			return o.authority != own.authority && o.system != "" && o.system == system
+		})
+	}()
+	addr = lookAt(ctx, addrs, func(o *shown) bool {
+		return o.era != s.Era && o.era.number() >= s.Era.number() && own.trusts(o.chain) == nil
+	})
+	if claim := <-claims; addr == "" {
+		return claim, false, nil
+	}
+	return addr, true, nil
 }
 
 // SystemAt returns the file system of the node at an address, as that says; empty: it does not answer, or is of an earlier release.

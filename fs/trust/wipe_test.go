@@ -1,0 +1,63 @@
+package trust
+
+import (
+	"encoding/base64"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/disk"
+)
+
+func TestWipe(t *testing.T) {
+	n := startNode(t, t.TempDir(), false)
+	if err := errors.Join(n.write(), n.Wipe(), n.write()); err != nil {
+		t.Fatal(err)
+	}
+	stored, err := disk.ReadFile(n.dir, file, maxState)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range [][]byte{n.Key, n.Sessions} {
+		if strings.Contains(string(stored), `"`+base64.StdEncoding.EncodeToString(key)+`"`) {
+			t.Errorf("a key is still there:\n%s", stored)
+		}
+	}
+	if _, err := Open(n.dir, n.node, nil, time.Now); !errors.Is(err, ErrWiped) {
+		t.Errorf("the next start: %v", err)
+	}
+	if err := Renew(n.dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(n.dir, n.node, nil, time.Now); err != nil {
+		t.Errorf("a start after recover: %v", err)
+	}
+}
+
+func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
+	const system = "system"
+	old, stranger := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), false)
+	if err := errors.Join(old.write(), stranger.Show(system)); err != nil {
+		t.Fatal(err)
+	}
+	at, verified, err := Successor(t.Context(), old.dir, system, []string{stranger.addr})
+	if at != stranger.addr || verified || err != nil {
+		t.Errorf("another authority: %q, verified: %v, %v", at, verified, err)
+	}
+
+	dir := t.TempDir()
+	data, err := disk.OpenReal(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored, err := disk.ReadFile(old.dir, file, maxState)
+	if err := errors.Join(err, disk.WriteFile(data, file, stored), Renew(data), data.Close()); err != nil {
+		t.Fatal(err)
+	}
+	next := startNode(t, dir, false)
+	at, verified, err = Successor(t.Context(), old.dir, system, []string{stranger.addr, next.addr})
+	if at != next.addr || !verified || err != nil {
+		t.Errorf("a later era: %q, verified: %v, %v", at, verified, err)
+	}
+}
