@@ -64,7 +64,7 @@ func run(ctx context.Context, args []string) int {
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintln(os.Stderr, "wakefs: "+err.Error())
+	fmt.Fprintln(printable(os.Stderr), "wakefs: "+err.Error())
 	var coded *exitError
 	switch {
 	case errors.As(err, &coded):
@@ -136,7 +136,16 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 		panic(err) // there is no such flag
 	}
 	dataFlag = root.PersistentFlags().Lookup("data")
-	root.AddCommand(newUp(), newMount(), newUmount(), newStatus(), newTrigger(), newWatch(), newSecret(), newToken(), newNodes(), newExplain(), newCp(), newFsck(), newBackup(), newRestore(), newRecover(), newVersion(), newMan())
+	// These write data, or control the terminal themselves; all others print text.
+	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), newMan())
+	for _, cmd := range []*cobra.Command{
+		newUmount(), newTrigger(), newSecret(), newToken(), newNodes(), newExplain(), newFsck(),
+		newRestore(), newRecover(), newVersion(),
+	} {
+		cmd.SetOut(printableWriter(root.OutOrStdout))
+		cmd.SetErr(printableWriter(root.ErrOrStderr))
+		root.AddCommand(cmd)
+	}
 	completeArgs(root)
 	return root
 }

@@ -9,9 +9,24 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // What commands have in common when they print.
+
+// A printableWriter keeps the names and output of users from controlling the terminal, see
+// triggers.AppendPrintable. It writes to the writer that the function returns at that time.
+type printableWriter func() io.Writer
+
+func printable(w io.Writer) io.Writer { return printableWriter(func() io.Writer { return w }) }
+
+func (to printableWriter) Write(p []byte) (int, error) {
+	if _, err := to().Write(triggers.AppendPrintable(nil, p)); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
 
 // newList makes the command that prints what the node answers to method, as table writes it or as JSON.
 func newList[T any](method, short string, table func(io.Writer, []T) error) *cobra.Command {
@@ -34,7 +49,7 @@ func newList[T any](method, short string, table func(io.Writer, []T) error) *cob
 }
 
 func printJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
+	e := json.NewEncoder(printable(w))
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }

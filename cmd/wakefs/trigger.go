@@ -46,7 +46,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		if p := r.Pace; p != nil {
 			rate, p50, p99 = fmt.Sprintf("%.3g/s", p.Rate), p.P50.String(), p.P99.String()
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\n", r.Name, stateOf(&r), short(r.Version), r.Done, r.Failed, r.Dead, r.Backlog,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\n", readable(r.Name), stateOf(&r), short(r.Version), r.Done, r.Failed, r.Dead, r.Backlog,
 			rate, p50, p99, strings.Join(r.On, "; "))
 	}
 	if err := w.Flush(); err != nil {
@@ -54,10 +54,10 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	}
 	for _, r := range rows {
 		if r.Refused != "" {
-			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n", r.Name, strings.ReplaceAll(r.Refused, "\n", "\n  "))
+			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n", readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
 		}
 		if advice := rootedRules(r.On); advice != "" {
-			fmt.Fprintf(out, "\n%s: %s\n", r.Name, advice)
+			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
 		}
 	}
 	return nil
@@ -116,7 +116,7 @@ func newTriggerShow() *cobra.Command {
 
 func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "%s\t%s\n", d.Name, stateOf(&d.Function))
+	fmt.Fprintf(w, "%s\t%s\n", readable(d.Name), stateOf(&d.Function))
 	fmt.Fprintf(w, "on\t%s\n", strings.Join(d.On, "; "))
 	if len(d.When) > 0 {
 		fmt.Fprintf(w, "when\t%s\n", strings.Join(d.When, ", "))
@@ -323,7 +323,7 @@ func newTriggerDead() *cobra.Command {
 			}
 			for i := range list {
 				inv := &list[i]
-				fmt.Fprintf(out, "#%d  %s  %s %q  %d attempts\n    %s\n", inv.ID, inv.Trigger, inv.Event.Type, inv.Event.Path, inv.Attempt,
+				fmt.Fprintf(out, "#%d  %s  %s %q  %d attempts\n    %s\n", inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, inv.Attempt,
 					strings.ReplaceAll(inv.Error, "\n", "\n    "))
 			}
 			functions, err := call[[]admin.Function](cmd.Context(), "trigger.list", nil)

@@ -37,7 +37,7 @@ func newTriggerWaiting() *cobra.Command {
 			}
 			for i := range list.Invocations {
 				inv := &list.Invocations[i]
-				fmt.Fprintf(out, "#%d  %s  %s", inv.ID, inv.Trigger, inv.Event.Type)
+				fmt.Fprintf(out, "#%d  %s  %s", inv.ID, readable(inv.Trigger), inv.Event.Type)
 				if inv.Event.Path != "" {
 					fmt.Fprintf(out, " %q", inv.Event.Path)
 				}

@@ -41,7 +41,7 @@ system, as in a rule, or where this machine sees it.`,
 			}
 			out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 			for _, f := range i.answer() {
-				fmt.Fprintf(out, "%s\t%s\t%s\n", f.Trigger, f.State, strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
+				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.State, strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
 			}
 			if len(i.answer()) == 0 {
 				fmt.Fprintf(out, "No function has a rule for %s; `wakefs trigger list` shows them.\n", readable(i.path))

@@ -177,7 +177,7 @@ func (w *watcher) outlasts(ctx context.Context, err error) bool {
 		return false
 	}
 	if !w.away {
-		fmt.Fprintln(w.errs, "wakefs: "+err.Error()+" The watch goes on when it is back.")
+		fmt.Fprintln(printable(w.errs), "wakefs: "+err.Error()+" The watch goes on when it is back.")
 	}
 	w.away = true
 	return fs.Sleep(ctx, nodeBack) == nil
@@ -200,7 +200,7 @@ func (w *watcher) tell(ctx context.Context, e *triggers.WatchEvent, mount string
 	case w.command != "":
 		return w.exec(ctx, e, mount)
 	case w.json:
-		return json.NewEncoder(w.out).Encode(e)
+		return json.NewEncoder(printable(w.out)).Encode(e)
 	case e.OldPath != "" && e.Type == fs.EventRename.String():
 		_, err := fmt.Fprintf(w.out, "%s %s → %s\n", e.Type, readable(e.OldPath), readable(e.Path))
 		return err
