@@ -146,6 +146,8 @@ type links struct {
 
 	// emptyMember is called before raft learns that a member has no log, and sends it a snapshot.
 	emptyMember func() error
+	// laterTerm is called when a member responds to a sole voter with a later term than the voter's.
+	laterTerm func(term uint64)
 
 	raft atomic.Pointer[raft.Raft] // that uses this; nil: it is being started
 
@@ -168,6 +170,7 @@ type follower struct {
 func newLinks(o *Options, company *company, durable func() uint64, log hclog.Logger) *links {
 	l := &links{Transport: o.Transport, durable: durable, alone: company.alone.Load, lease: &company.lease, gap: 4 * o.Election, followers: map[raft.ServerID]*follower{}, began: time.Now()}
 	l.preVotes, l.emptyMember = map[raft.ServerID]int{}, func() error { return nil }
+	l.laterTerm = func(uint64) {}
 	switch {
 	case o.Streams != nil:
 		l.layer = newStreamLayer(o.Streams, o.Name)
@@ -266,7 +269,12 @@ func (l *links) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.A
 			}
 			f.last, f.log = now, a.LastLog
 		})
-		if !a.Success && a.LastLog == 0 && a.Term <= q.Term {
+		switch {
+		case a.Term > q.Term && l.alone():
+			// Raft steps down without adopting the term. A sole voter asks for no votes, so it
+			// would never learn it, and be elected and deposed once for each term in between.
+			l.laterTerm(a.Term)
+		case a.Term <= q.Term && !a.Success && a.LastLog == 0:
 			return l.emptyMember()
 		}
 	}

@@ -239,8 +239,8 @@ func (l *raftLog) start(o *Options) error {
 		return err
 	}
 	l.links = newLinks(o, l.company, l.wal.Durable, conf.Logger)
-	l.links.emptyMember = l.snapshot
 	l.gate = raftgate.New(l.links, &admission{l: l})
+	l.links.emptyMember, l.links.laterTerm = l.snapshot, l.gate.StepDown
 	l.snaps.stalled, l.snaps.received = l.links.hangUp, l.company.committed
 	if err := l.startRaft(o, conf, logs, known); err != nil {
 		l.gate.Close()

@@ -61,9 +61,9 @@ func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.fastPath = handle
 }
 
-// StepDown makes the leader of a term a follower, and returns when it is one or the Gate is closed.
+// StepDown makes the member a follower in a term, and returns when it is one or the Gate is closed.
 // It does nothing to a member that has gone on to a later term. Raft has no call for this, but it
-// follows the sender of any heartbeat of its current term; this one has no sender.
+// follows the sender of any heartbeat of its own or a later term; this one has no sender.
 func (g *Gate) StepDown(term uint64) {
 	done := make(chan raft.RPCResponse, 1)
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}

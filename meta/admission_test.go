@@ -1,0 +1,119 @@
+package meta
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/wal"
+)
+
+// memLogOf is a raft log with entries of term 2 from first to last, behind a snapshot up to covered.
+func memLogOf(t *testing.T, covered, first, last uint64) *raftLog {
+	t.Helper()
+	snaps, err := newSnapshotStore(disk.NewMem(), "snapshots")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if covered > 0 {
+		sink, err := snaps.Create(raft.SnapshotVersionMax, covered, 2, raft.Configuration{}, 1, nil)
+		if err != nil || sink.Close() != nil {
+			t.Fatal(err)
+		}
+	}
+	log, err := wal.Open(disk.NewMem(), wal.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { log.Close() })
+	for i := max(first, 1); i <= last; i++ {
+		if err := log.Write([]*raft.Log{{Index: i, Term: 2}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &raftLog{n: newNode(Options{}.withDefaults(), newMemStore()), wal: log, snaps: snaps}
+}
+
+// TestSnapshotNeverDropsAcknowledgedEntries: a snapshot may come late, from a leader that gave up.
+func TestSnapshotNeverDropsAcknowledgedEntries(t *testing.T) {
+	for _, c := range []struct {
+		name                 string
+		covered, first, last uint64 // this node's snapshot and log
+		index, term          uint64 // the leader's snapshot
+		want                 string
+	}{
+		{"a new member", 0, 0, 0, 10, 2, "installed"},
+		{"the log ends before", 3, 4, 9, 10, 2, "installed"},
+		{"the log ends with it", 3, 4, 10, 10, 2, "installed"},
+		{"the log goes on", 3, 4, 11, 10, 2, "acknowledged"},
+		{"the log goes on as a former leader had it", 3, 4, 11, 10, 3, "installed"},
+		{"the same once more", 10, 0, 0, 10, 2, "installed"},
+		{"the same once more, after entries", 10, 11, 12, 10, 2, "acknowledged"},
+		{"an older one", 11, 0, 0, 10, 2, "refused"},
+	} {
+		a := &admission{l: memLogOf(t, c.covered, c.first, c.last)}
+		response := make(chan raft.RPCResponse, 1)
+		q := &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: c.index, LastLogTerm: c.term}
+		got := "installed"
+		if !a.Admit(raft.RPC{Command: q, Reader: strings.NewReader("state"), RespChan: response}) {
+			got = "refused"
+			if r := <-response; r.Error == nil && r.Response.(*raft.InstallSnapshotResponse).Success {
+				got = "acknowledged"
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: the snapshot is %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+// TestLogMayBeginAfterSnapshot: the last entries of a snapshot may be ones that reach no store.
+func TestLogMayBeginAfterSnapshot(t *testing.T) {
+	for first, gap := range map[uint64]bool{9: false, 11: false, 12: true} {
+		l := memLogOf(t, 10, first, 20)
+		l.n.applied.Store(8)
+		if err := l.checkGap(&dataDir{}); (err != nil) != gap {
+			t.Errorf("a log from %d on: %v", first, err)
+		}
+	}
+}
+
+// TestNewMemberStartsFromSnapshot also sends it the first entry twice, as a leader does that has
+// missed the response.
+func TestNewMemberStartsFromSnapshot(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 2)
+		member := g.nodes[1]
+		_, s := g.client()
+		mustCreate(t, s, "f", fs.Committed)
+		g.converged()
+		if n := member.node.stats.restored.Load(); n == 0 {
+			t.Fatal("the new member has replayed the log")
+		}
+
+		leader, snapshot := lead.raftLog(), member.raftLog().snaps.covered.Load()
+		var last, next raft.Log
+		if err := errors.Join(leader.wal.GetLog(snapshot, &last), leader.wal.GetLog(snapshot+1, &next)); err != nil {
+			t.Fatal(err)
+		}
+		if next.Data[0] != entryChanges {
+			t.Error("the new member is sent Txs to execute")
+		}
+		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {
+			var a raft.AppendEntriesResponse
+			err := leader.links.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr)},
+				Term:      leader.raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
+			}, &a)
+			if err != nil || a.Success != want {
+				t.Errorf("an entry after one of term %d is taken: %v, %v", term, a.Success, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,79 @@
+package meta
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// TestDeadStripesAreRetained: they stay for KeepDead, count as free, and give way to real data.
+func TestDeadStripesAreRetained(t *testing.T) {
+	const files, size, capacity = 100, 1 << 20, 100 << 30
+	for _, c := range []struct {
+		name string
+		free uint64
+		wait time.Duration
+		left int
+	}{
+		{"room enough", 50 << 30, 170 * time.Minute, files},
+		{"their time is over", 50 << 30, 190 * time.Minute, 0},
+		{"little room", capacity/10 + 20*size, 5 * time.Second, 60},
+		{"no room", 1 << 30, 5 * time.Second, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				servers := &fakeServers{deleted: map[fs.ServerID][]fs.ShardAddr{}}
+				n := memory(t, Options{Servers: servers, FixedPlacement: true, KeepDead: 3 * time.Hour})
+				m := openSession(t, n, "a")
+				propose := func(ops ...fs.Op) {
+					t.Helper()
+					if _, err := m.Propose(t.Context(), &fs.Tx{Ops: ops}, fs.Committed); err != nil {
+						t.Fatal(err)
+					}
+				}
+				// run lets time pass while a disk reports that has so much free with all shards on it.
+				run := func(d time.Duration, free uint64) (shown fs.ServerStatus) {
+					for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+						synctest.Wait()
+						deleted := uint64(servers.count(1)) * size
+						st := fs.ServerStatus{ID: 1, Capacity: capacity, Free: free + deleted, LiveBytes: files*size - deleted}
+						cluster, err := m.ReportStatus(t.Context(), []fs.ServerStatus{st})
+						if err != nil {
+							t.Fatal(err)
+						}
+						shown = cluster.Status[0]
+					}
+					return shown
+				}
+				propose(&fs.PutServer{Info: fs.ServerInfo{UUID: "disk"}},
+					&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1}, Members: []fs.ServerID{1}, Writable: true, Weight: 1}})
+				run(time.Second, 50<<30)
+				for i := range files {
+					ino, stripe, err := m.Alloc(t.Context())
+					if err != nil {
+						t.Fatal(err)
+					}
+					propose(&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644},
+						&fs.Commit{Ino: ino, MinSize: size, Extents: []fs.Extent{{Len: size, PG: 1, Stripe: stripe, StripeLen: size}},
+							Stripes: []fs.Stripe{{ID: stripe, PG: 1, Len: size}}})
+					propose(&fs.Punch{Ino: ino, Len: size})
+				}
+				run(5*time.Second, 50<<30)
+
+				shown := run(c.wait, c.free)
+				if left := files - servers.count(1); left != c.left {
+					t.Errorf("%d stripes are left, want %d", left, c.left)
+				}
+				if want := c.free + files*size; shown.Free != want || shown.LiveBytes != 0 {
+					t.Errorf("the disk shows %d bytes free and %d stored, want %d and 0", shown.Free, shown.LiveBytes, want)
+				}
+				if df, err := m.StatFS(t.Context()); err != nil || df.Free != shown.Free {
+					t.Errorf("df shows %d bytes free (%v), want %d", df.Free, err, shown.Free)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,171 @@
+package meta
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// steadyGrid starts nodes that keep their places however long they are away, and waits until all
+// are members.
+func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
+	t.Helper()
+	g = newGrid(t)
+	for i := range nodes {
+		x := g.add(fmt.Sprint("n", i+1), i > 0)
+		x.adjust = func(o *Options) { o.Away = time.Hour }
+		x.start()
+	}
+	voters := min(nodes, 3)
+	if nodes == 2 {
+		voters = 1
+	}
+	until(t, "all nodes to be members", func() bool {
+		lead = g.leader(voters)
+		return len(lead.node.Members()) == nodes
+	})
+	g.converged()
+	return g, lead
+}
+
+func (x *gridNode) raftLog() *raftLog { return x.node.log.(*raftLog) }
+
+// otherVoters lists the voters but a leader, in the order in which raft picks a successor.
+func (g *grid) otherVoters(lead *gridNode) (others []*gridNode) {
+	for _, s := range lead.raftLog().raft.GetConfiguration().Configuration().Servers {
+		i := slices.IndexFunc(g.nodes, func(x *gridNode) bool { return x.name == string(s.ID) })
+		if s.Suffrage == raft.Voter && g.nodes[i] != lead {
+			others = append(others, g.nodes[i])
+		}
+	}
+	return others
+}
+
+// checkStores checks the invariants on all nodes that are up, once they agree.
+func (g *grid) checkStores() {
+	g.t.Helper()
+	g.converged()
+	for _, x := range g.up() {
+		x.node.base.RLock()
+		problems, err := state.Check(x.node.store)
+		x.node.base.RUnlock()
+		if err != nil || len(problems) > 0 {
+			g.t.Errorf("the store of %s: %q, %v", x.name, problems, err)
+		}
+	}
+}
+
+// TestRefusedEntryLeavesNoHole makes a directory while raft refuses entries, and a file in it after
+// the transfer has timed out.
+func TestRefusedEntryLeavesNoHole(t *testing.T) {
+	t.Parallel()
+	for name, transfer := range map[string]func(*gridNode){
+		"HandOver":        func(x *gridNode) { go x.node.HandOver() },
+		"behind its back": func(x *gridNode) { x.raftLog().raft.LeadershipTransfer() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Simulate(t, func(t *testing.T) {
+				g, lead := steadyGrid(t, 3)
+				_, s := g.client()
+				dir, file := createTx(t, s, fs.RootIno, "dir"), createTx(t, s, 0, "file")
+				mkdir := dir.Ops[0].(*fs.Create)
+				mkdir.Mode, file.Ops[0].(*fs.Create).Parent = fs.ModeDir|0o755, mkdir.Ino
+				g.converged()
+				time.Sleep(time.Second) // raft picks the first of equally far voters
+
+				g.otherVoters(lead)[0].cutOff(true)
+				transfer(lead)
+				time.Sleep(100 * time.Millisecond)
+				if _, err := s.Propose(t.Context(), dir, fs.Accepted); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(4 * time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if _, err := s.Propose(ctx, file, fs.Committed); err != nil {
+					t.Fatal(err)
+				}
+				if got := names(t, s); !slices.Equal(got, []string{"dir"}) {
+					t.Errorf("the root has %q", got)
+				}
+				g.checkStores()
+			})
+		})
+	}
+}
+
+// TestElectedWhileTransferHangs: raft refuses the first barrier of a term as long as a transfer of
+// an earlier term waits. Whoever is elected, some node must come to serve.
+func TestElectedWhileTransferHangs(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 3)
+		for range 10 { // each round has the former leader elected by a chance of a half
+			time.Sleep(5 * time.Second)
+			lead = g.leader(3)
+			others, r := g.otherVoters(lead), lead.raftLog().raft
+			others[0].part(true)
+			r.LeadershipTransfer()
+			time.Sleep(20 * time.Millisecond)
+			g.net.Partition(lead.addr, others[1].addr, true)
+			until(t, "the end of the term", func() bool { return r.State() != raft.Leader })
+			g.net.Partition(lead.addr, others[1].addr, false)
+			g.leader(3)
+			others[0].part(false)
+		}
+	})
+}
+
+func TestNonVoterConfirmsNoLeadership(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 4)
+		for _, x := range g.otherVoters(lead) {
+			g.net.Partition(lead.addr, x.addr, true)
+		}
+		time.Sleep(2 * lead.raftLog().company.lease.length)
+		if err := lead.node.verifier.check(t.Context()); err == nil {
+			t.Error("no other voter has answered, and the leader serves a read")
+		}
+	})
+}
+
+// TestApplySkipsEntriesBehindHole also reopens the store between any two entries.
+func TestApplySkipsEntriesBehindHole(t *testing.T) {
+	n := newNode(Options{}.withDefaults(), newMemStore())
+	for i, c := range []struct {
+		term, number uint64
+		applied      bool
+	}{
+		{2, 7, true}, // the store is of an older release, and does not know the entry before
+		{2, 8, true},
+		{2, 10, false},
+		{2, 11, false},
+		{3, 2, false},
+		{4, 1, true},
+		{4, 2, true},
+		{4, 1, true}, // older releases may serve a term twice
+	} {
+		key := []byte{'n', byte(i)}
+		e := newEntry(c.term, c.number)
+		e.txs = []accepted{{delta: newMemStore().begin()}}
+		e.txs[0].delta.Set(key, []byte("x"))
+		e.forOthers()
+		n.apply([]logged{{uint64(i + 1), c.term, e.data}})
+		if _, applied, _ := n.store.Get(key); applied != c.applied {
+			t.Errorf("entry %d of term %d is applied: %v", c.number, c.term, applied)
+		}
+		n.last = entryID{}
+		if err := n.loadPosition(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
