@@ -134,9 +134,13 @@ func (c *collector) collect(ctx context.Context) (scanned time.Duration, err err
 	return p.scanned, err
 }
 
+// shardBytes is what a shard of a stripe takes on its disk: the data, a header, and a checksum for
+// each block (chunks/segment/FORMAT.md).
 func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
+	const header, block, checksum = 64, 16 << 10, 4
 	k := max(int64(pg.Scheme.K), 1)
-	return (int64(s.Len) + k - 1) / k
+	data := (int64(s.Len) + k - 1) / k
+	return header + data + (data+block-1)/block*checksum
 }
 
 // pass is one round of the collector. A server that fails keeps only its own stripes waiting.

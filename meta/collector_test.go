@@ -12,6 +12,7 @@ import (
 // TestDeadStripesAreRetained: they stay for KeepDead, count as free, and give way to real data.
 func TestDeadStripesAreRetained(t *testing.T) {
 	const files, size, capacity = 100, 1 << 20, 100 << 30
+	const stored = size + 64 + 4*size/(16<<10) // with header and checksums
 	for _, c := range []struct {
 		name string
 		free uint64
@@ -20,7 +21,7 @@ func TestDeadStripesAreRetained(t *testing.T) {
 	}{
 		{"room enough", 50 << 30, 170 * time.Minute, files},
 		{"their time is over", 50 << 30, 190 * time.Minute, 0},
-		{"little room", capacity/10 + 20*size, 5 * time.Second, 60},
+		{"little room", capacity/10 + 20*stored, 5 * time.Second, 60},
 		{"no room", 1 << 30, 5 * time.Second, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -38,8 +39,8 @@ func TestDeadStripesAreRetained(t *testing.T) {
 				run := func(d time.Duration, free uint64) (shown fs.ServerStatus) {
 					for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 						synctest.Wait()
-						deleted := uint64(servers.count(1)) * size
-						st := fs.ServerStatus{ID: 1, Capacity: capacity, Free: free + deleted, LiveBytes: files*size - deleted}
+						deleted := uint64(servers.count(1)) * stored
+						st := fs.ServerStatus{ID: 1, Capacity: capacity, Free: free + deleted, LiveBytes: files*stored - deleted}
 						cluster, err := m.ReportStatus(t.Context(), []fs.ServerStatus{st})
 						if err != nil {
 							t.Fatal(err)
@@ -67,7 +68,7 @@ func TestDeadStripesAreRetained(t *testing.T) {
 				if left := files - servers.count(1); left != c.left {
 					t.Errorf("%d stripes are left, want %d", left, c.left)
 				}
-				if want := c.free + files*size; shown.Free != want || shown.LiveBytes != 0 {
+				if want := c.free + files*stored; shown.Free != want || shown.LiveBytes != 0 {
 					t.Errorf("the disk shows %d bytes free and %d stored, want %d and 0", shown.Free, shown.LiveBytes, want)
 				}
 				if df, err := m.StatFS(t.Context()); err != nil || df.Free != shown.Free {

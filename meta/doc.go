@@ -7,12 +7,14 @@
 //   - propose.go, entry.go: the way in. The leader validates each Tx on everything accepted before it and packs
 //     Txs into entries of the log; a caller waits for acceptance or for the commit
 //   - raftlog.go, apply.go: the way of an entry through raft into the store; snapshot.go, stream.go: snapshots
+//   - leadership.go: when a node serves; admission.go: what it checks of a leader's requests
+//   - check.go, digest.go, resync.go, rollback.go: finding and repairing damaged or diverged members
 //   - choose.go, voters.go: who is a member, and who votes. links.go: how members reach each other; company.go: whether
 //     there are others; retain.go: the log that they need
 //   - pending.go, read.go, verify.go: what a read sees
 //   - session.go, bound.go, alloc.go: the service as one session sees it; speculate.go: as a function does
 //   - locks.go, changes.go, orphans.go: what the leader keeps in memory for sessions
-//   - reaper.go: deletion; placer.go, plan.go: placement groups
+//   - reaper.go, collector.go: deletion; placer.go, plan.go: placement groups
 //
 // A node is alone or one of several, and becomes the other while it runs: nothing is opened again, for sessions and what was accepted
 // would end with it. So whoever may ever get company is opened with Options.Streams, and what a lone voter does better is decided anew for each
