@@ -19,9 +19,13 @@ func TestMembersChangeWhileWriting(t *testing.T) {
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	var made [4]int
+	var writing sync.WaitGroup // until each writer has made a file
 	for w := range made {
 		m := openSession(t, n, fmt.Sprint("writer ", w))
+		writing.Add(1)
 		wg.Go(func() {
+			begun := sync.OnceFunc(writing.Done)
+			defer begun()
 			for wait := fs.Committed; ; wait = fs.Committed - wait {
 				select {
 				case <-stop:
@@ -36,9 +40,11 @@ func TestMembersChangeWhileWriting(t *testing.T) {
 					return
 				}
 				made[w]++
+				begun()
 			}
 		})
 	}
+	writing.Wait()
 	for range 20 {
 		for _, f := range []func() raft.IndexFuture{
 			func() raft.IndexFuture { return l.raft.AddNonvoter("copy", "nowhere", 0, 0) },

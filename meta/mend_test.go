@@ -2,7 +2,6 @@ package meta
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // rotFile flips a bit of a file.
@@ -46,9 +46,7 @@ func TestLogRot(t *testing.T) {
 	if err != nil || len(logs) != 1 {
 		t.Fatal(logs, err)
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testkit.Rand(t)
 	for i := range 12 {
 		c := fmt.Sprint(dir, "/", i)
 		copyTree(t, dir+"/a", c)
@@ -120,9 +118,7 @@ func TestStoreRot(t *testing.T) {
 	if err != nil || len(manifests) == 0 {
 		t.Fatal(manifests, err)
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testkit.Rand(t)
 	for i := range 16 {
 		c := fmt.Sprint(dir, "/", i)
 		copyTree(t, dir+"/killed", c)

@@ -74,9 +74,7 @@ func TestNodesJoin(t *testing.T) {
 	at := freeAddr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	data := make([]byte, 9<<20)
-	for i := range data {
-		data[i] = byte(rand.Uint32())
-	}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
 	put := func(n *testNode, name string) {
 		t.Helper()
 		if err := os.WriteFile(n.path(name), data, 0o644); err != nil {

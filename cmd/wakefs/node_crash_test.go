@@ -39,7 +39,7 @@ func TestKillWhileWriting(t *testing.T) {
 	for range 3 {
 		var mu sync.Mutex
 		var wg sync.WaitGroup
-		stop := make(chan struct{})
+		stop, before := make(chan struct{}), len(closed)
 		for w := range 4 {
 			dir := fmt.Sprintf("w%d", w)
 			if err := os.MkdirAll(n.path(dir), 0o755); err != nil {
@@ -66,14 +66,16 @@ func TestKillWhileWriting(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(time.Duration(300+rng.IntN(700)) * time.Millisecond) // writing, until the power goes
+		testkit.Until(t, "files are written", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return len(closed) >= before+10
+		})
+		time.Sleep(time.Duration(rng.IntN(700)) * time.Millisecond) // writing, until the power goes
 		n.kill()
 		close(stop)
 		wg.Wait()
 		n.start()
-		if len(closed) == 0 {
-			t.Fatal("nothing was written")
-		}
 		for name, i := range closed {
 			b, err := os.ReadFile(n.path(name))
 			if err != nil || string(b) != string(content(i)) {
@@ -129,13 +131,24 @@ func TestSQLite(t *testing.T) {
 	if err := os.Mkdir(acks, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	acked := func() (bytes int64) {
+		files, _ := os.ReadDir(acks)
+		for _, f := range files {
+			if info, err := f.Info(); err == nil {
+				bytes += info.Size()
+			}
+		}
+		return bytes
+	}
 	for range 2 {
+		before := acked()
 		ctx, cancel := context.WithCancel(t.Context())
 		load, err := sqliteload.Start(ctx, sqliteload.Options{DB: db, AckDir: acks, Processes: 8})
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(3 * time.Second) // inserting, until the power goes
+		testkit.Until(t, "rows are acknowledged", func() bool { return acked() > before })
+		time.Sleep(2 * time.Second) // inserting, until the power goes
 		n.kill()
 		cancel()
 		_ = load.Stop() // the writers end with the errors of a dead mount

@@ -125,6 +125,11 @@ func TestConcurrentCalls(t *testing.T) {
 
 // TestCancelReachesServer: the handler's context ends with the caller's, by cancellation and by deadline.
 func TestCancelReachesServer(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateCancelReachesServer)
+}
+
+func simulateCancelReachesServer(t *testing.T) {
 	fake := newFakeStore()
 	fake.gate = make(chan struct{})
 	_, st := memoryShards(t, fake)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"sort"
 	"sync"
@@ -383,12 +384,10 @@ func TestOldDataStays(t *testing.T) {
 	merged := func(apart []byte) (bytes uint64) {
 		p := openMem(t, Options{MemTable: 256 << 10, Apart: apart})
 		defer p.Close()
-		r := testkit.Rand(t)
+		noise := rand.NewChaCha8([32]byte{})
 		value := make([]byte, 4<<10)
 		for i := range 4000 {
-			for k := range value {
-				value[k] = byte(r.Uint32())
-			}
+			_, _ = noise.Read(value) // never fails
 			b := p.NewBatch()
 			b.Set(fmt.Appendf(nil, "e%08d", i), value)
 			b.Set([]byte("a"), value[:100])
