@@ -218,7 +218,8 @@ func TestFarNode(t *testing.T) {
 	b.stop()
 }
 
-// TestLeaderLost: the leader is killed. The others go on with files and functions, and it comes back to them.
+// TestLeaderLost: the leader is killed. The others go on with files and functions, and it comes
+// back to them.
 func TestLeaderLost(t *testing.T) {
 	t.Parallel()
 	nodes := company(t, freeAddr(t))

@@ -80,7 +80,8 @@ func company(t *testing.T, at string, flags ...string) [3]*testNode {
 const filesOnAllNodes = 300
 
 // callOnAllNodes writes files on three nodes for the functions mark and line, waits for all calls,
-// and checks that mark had its effect once for each file. It returns the raft term before the first.
+// and checks that mark had its effect once for each file. It returns the raft term from before
+// the calls.
 func callOnAllNodes(t *testing.T) (nodes [3]*testNode, term uint64) {
 	t.Helper()
 	nodes = company(t, freeAddr(t))

@@ -35,7 +35,7 @@ func newNetns(t *testing.T) *netns {
 	return ns
 }
 
-// do calls f in the namespace, where a process that f starts stays. A nil netns is that of the test.
+// do calls f in the namespace, where a process that f starts stays. A nil netns is the test's.
 func (ns *netns) do(f func() error) error {
 	if ns == nil {
 		return f()

@@ -18,7 +18,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// TestIdleJourney: while something else keeps the machine busy, work for idle times waits and other work does not.
+// TestIdleJourney: while something else keeps the machine busy, work for idle times waits and other
+// work does not.
 func TestIdleJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("lazy", scriptOf("//wake:on arrive /in/*\n//wake:idle", one, "	return nil"))

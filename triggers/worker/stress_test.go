@@ -13,7 +13,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestStarved: a call that others keep from running for longer than its wall budget is not to blame.
+// TestStarved: a call that others keep from running for longer than its wall budget is not to
+// blame.
 func TestStarved(t *testing.T) {
 	p := NewPool(Options{})
 	t.Cleanup(func() { p.Close() })
