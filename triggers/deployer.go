@@ -267,6 +267,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 		t = triggerOf(prog.Spec)
 		t.Source, t.Owner, t.Deployed, t.Size = main.Ino, owner, d.clock(), int64(len(script.Pack(name, files)))
 		t.Disabled = disabled
+		restrict(&t)
 		var same bool
 		if same, refused, err = d.isLive(ctx, old, &t, f.mtime()); err != nil {
 			return false, false, err

@@ -99,6 +99,37 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 	}
 }
 
+func TestUsersFunctionIsRestricted(t *testing.T) {
+	c := newCluster(t)
+	d := c.idleDeployer()
+	c.asRoot(func(w world, _ *host) { w.homes() })
+	check := func(when string) {
+		t.Helper()
+		c.write("/private/key", when)
+		c.write("/ada/own", when)
+		paths, ids := c.waitingFor("f")
+		if !slices.Equal(slices.Compact(paths), []string{"/ada/own"}) {
+			t.Errorf("%s: %q wait", when, paths)
+		}
+		c.do(&fs.Requeue{IDs: ids, Drop: true})
+	}
+	c.save(d, "f", ada)
+	check("saved")
+
+	list, err := c.meta.Triggers(t.Context())
+	must(t, err)
+	f, err := Rollback(&list[0], list[0].Version, []byte(quietScript), c.clock())
+	must(t, err)
+	c.do(&fs.PutTrigger{Trigger: f})
+	check("rolled back")
+
+	f.On[0].Events &^= fs.EventRestricted
+	c.do(&fs.PutTrigger{Trigger: f})
+	_, err = d.scan(t.Context(), true)
+	must(t, err)
+	check("registered by an earlier release")
+}
+
 func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()

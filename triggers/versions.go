@@ -17,6 +17,7 @@ func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger,
 	next := triggerOf(prog.Spec)
 	next.Version, next.Source, next.Owner, next.Disabled = version, t.Source, t.Owner, t.Disabled
 	next.Deployed, next.Size = now, int64(len(src))
+	restrict(&next)
 	return next, nil
 }
 

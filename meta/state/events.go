@@ -17,10 +17,12 @@ type matcher struct {
 // waiter is one live trigger.
 type waiter struct {
 	name   string
-	owner  fs.Cred
 	on     []pattern
 	settle int64 // ns
 	live   int64 // ns, since when its version is
+
+	owner      fs.Cred
+	restricted bool // to what owner can see
 }
 
 type pattern struct {
@@ -59,6 +61,7 @@ func waiterOf(tr *fs.Trigger) waiter {
 	w := waiter{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed}
 	for _, on := range tr.On {
 		w.on = append(w.on, pattern{types: on.Events, globs: globs(on.Globs), not: globs(on.Not)})
+		w.restricted = w.restricted || on.Events&fs.EventRestricted != 0
 	}
 	return w
 }
@@ -70,7 +73,7 @@ func (m *matcher) add(tr *fs.Trigger) {
 		if on.Events&fs.EventUncovered != 0 {
 			m.types |= fs.EventFolder
 		}
-		if w.private() && on.Events&(fs.EventCreate|fs.EventRemove) != 0 {
+		if w.restricted && on.Events&(fs.EventCreate|fs.EventRemove) != 0 {
 			m.types |= fs.EventRename // which may look like one of these to its owner
 		}
 	}
@@ -98,7 +101,7 @@ type event struct {
 	moved         *fs.Event // that it is a part of: a folder's
 	after         string    // of a folder: see fs.Event
 
-	// For triggers that are not root's, see visible.go:
+	// For restricted triggers, see visible.go:
 	folders, oldFolders []*inode // on path and oldPath, the root first
 	before              *fs.Attr // of a folder that has not moved, but may have been opened
 }

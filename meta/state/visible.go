@@ -7,14 +7,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A trigger that does not belong to root gets an event only if its owner could have found the file:
-// the owner may search every folder on the path, and may either list it or has written the next
-// name into a glob. To such a trigger, a file that moves out of sight is removed, one that moves
-// into sight is created, and the files of a folder arrive when the folder is opened to its owner.
-// The last is needed because cp -a and tar keep a folder closed while they fill it.
-
-// private reports whether the trigger's owner is subject to permissions.
-func (w *waiter) private() bool { return w.owner.UID != 0 }
+// A restricted trigger (fs.EventRestricted) gets an event only if its owner could have found the
+// file: the owner may search every folder on the path, and may either list it or has written the
+// next name into a glob. To such a trigger, a file that moves out of sight is removed, one that
+// moves into sight is created, and the files of a folder arrive when the folder is opened to its
+// owner. The last is needed because cp -a and tar keep a folder closed while they fill it.
 
 // near reports whether a rule for all of the types may match the path or something below it.
 func (w *waiter) near(types fs.EventType, path string) bool {
@@ -30,12 +27,12 @@ func (w *waiter) spells(path string) bool {
 	})
 }
 
-// locate records the folders of an event's paths, if a private trigger may wait for it. It is
+// locate records the folders of an event's paths, if a restricted trigger may wait for it. It is
 // called when the event happens: the Tx may go on to move or remove them.
 func (t *txn) locate(e *event) (err error) {
 	for i := range t.m.triggers.list {
 		w := &t.m.triggers.list[i]
-		if !w.private() || !w.near(0, e.path) && !w.near(0, e.oldPath) {
+		if !w.restricted || !w.near(0, e.path) && !w.near(0, e.oldPath) {
 			continue
 		}
 		if e.folders, err = t.foldersOf(e.path); err == nil && e.moved == nil {
@@ -101,7 +98,7 @@ func (t *txn) seenBy(w *waiter, e *event) (*event, error) {
 	if e.before != nil {
 		return t.openedFor(w, e)
 	}
-	if !w.private() {
+	if !w.restricted {
 		return e, nil
 	}
 	here, err := t.sees(w, e.path, e.folders)
@@ -129,7 +126,7 @@ func (t *txn) seenBy(w *waiter, e *event) (*event, error) {
 
 // announceOpened notes that the permissions of a folder may have changed.
 func (t *txn) announceOpened(dir *inode) error {
-	if !slices.ContainsFunc(t.m.triggers.list, func(w waiter) bool { return w.private() }) {
+	if !slices.ContainsFunc(t.m.triggers.list, func(w waiter) bool { return w.restricted }) {
 		return nil
 	}
 	stored, err := getInode(t.v, dir.Ino) // inodes are written when the Tx ends
@@ -166,7 +163,7 @@ func (t *txn) openedFor(w *waiter, e *event) (*event, error) {
 // mayKnow reports whether a trigger may be given an event of a file that has the path now.
 func (t *txn) mayKnow(tr *fs.Trigger, path string) (bool, error) {
 	w := waiterOf(tr)
-	if !w.private() || path == "" {
+	if !w.restricted || path == "" {
 		return true, nil
 	}
 	folders, err := t.foldersOf(path)

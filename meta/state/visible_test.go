@@ -19,7 +19,8 @@ func newSpy(t *testing.T, types fs.EventType, globs ...string) *spy {
 	s.open, s.closed = s.folder(1, "open", 0o755), s.folder(1, "closed", 0o700)
 	s.unlisted, s.listed = s.folder(1, "unlisted", 0o711), s.folder(1, "listed", 0o744)
 	s.do(&fs.PutTrigger{Source: []byte("package main"), Trigger: fs.Trigger{
-		Name: "spy", Version: "v1", Owner: fs.Cred{UID: 7, GID: 7}, On: []fs.Match{{Events: types, Globs: globs}},
+		Name: "spy", Version: "v1", Owner: fs.Cred{UID: 7, GID: 7},
+		On: []fs.Match{{Events: types | fs.EventRestricted, Globs: globs}},
 	}})
 	return s
 }
@@ -149,4 +150,17 @@ func TestFilesArriveWhenFolderOpens(t *testing.T) {
 	s.learns("it stays open")
 	s.do(&fs.SetAttr{Ino: private, Set: fs.SetUID, UID: 7})
 	s.learns("a folder is given to the user", "arrive /open/outer/private/a.csv")
+}
+
+// TestEarlierRegistrationIsNotRestricted: the log of an earlier release acknowledges invocations by
+// their IDs, so its replay has to queue the same ones.
+func TestEarlierRegistrationIsNotRestricted(t *testing.T) {
+	s := newSpy(t, fs.EventCreate, "/**")
+	s.do(&fs.PutTrigger{Trigger: fs.Trigger{
+		Name: "spy", Version: "v1", Owner: fs.Cred{UID: 7, GID: 7},
+		On: []fs.Match{{Events: fs.EventCreate | fs.EventArrive, Globs: []string{"/**"}}},
+	}})
+	s.file(s.closed, "f")
+	s.chmod(s.closed, 0o755)
+	s.learns("a folder that was closed", "create /closed/f")
 }
