@@ -1,6 +1,7 @@
 // Old files go: a folder with a file .expire that holds a number of days keeps nothing below it that has neither been written nor
 // brought there for so long, whatever date it was copied with. Another .expire further down counts for what is below that. It looks every night, and in a folder when its
-// .expire is saved.
+// .expire is saved. A user's .expire removes only what is in that user's folders, what belongs to
+// that user, and what is in shared folders without the sticky bit.
 //
 //wake:every "0 3 * * *"
 //wake:on arrive /**/.expire
@@ -39,6 +40,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it has gone meanwhile
 		}
+		if errors.Is(err, fs.ErrPermission) { // such as a user's link; the other rules still count
+			c.Logf("%v; nothing is removed", err)
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -47,7 +52,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 			c.Logf("%s: %q is not a number of days; nothing is removed", file, text)
 			continue
 		}
-		if err := clean(c, path.Dir(file), days); err != nil {
+		author, err := c.Lstat(file)
+		if err != nil {
+			return err
+		}
+		if err := clean(c, path.Dir(file), days, author); err != nil {
 			return err
 		}
 	}
@@ -55,14 +64,20 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 
 // clean removes what is older than some days below a folder.
-func clean(c *wake.Context, folder string, days int) error {
+func clean(c *wake.Context, folder string, days int, author wake.FileInfo) error {
 	oldest := c.Now().AddDate(0, 0, -days)
 	removed, bytes := 0, int64(0)
+	folders := map[string]wake.FileInfo{}
 	err := c.Walk(folder, func(name string, info wake.FileInfo) error {
+		if info.IsDir() {
+			folders[name] = info
+		}
 		switch {
 		case info.IsDir() && name != folder && c.Exists(path.Join(name, rule)):
 			return fs.SkipDir
 		case !info.Mode().IsRegular() || info.Name() == rule || !info.ChangeTime().Before(oldest):
+			return nil
+		case !mayRemove(author, folders[path.Dir(name)], info):
 			return nil
 		}
 		removed++
@@ -74,4 +89,12 @@ func clean(c *wake.Context, folder string, days int) error {
 	}
 	c.Logf("%s: removed %d files of %d bytes, not changed since %s", folder, removed, bytes, oldest.UTC().Format("2006-01-02"))
 	return nil
+}
+
+// mayRemove reports whether the owner of a rule has a say about a file in a folder. A function
+// cannot tell who is in a group, so a folder that its group may write counts as shared.
+func mayRemove(rule, folder, file wake.FileInfo) bool {
+	uid := rule.UID()
+	shared := folder.Mode()&0o022 != 0 && folder.Mode()&fs.ModeSticky == 0
+	return uid == 0 || uid == folder.UID() || uid == file.UID() || shared
 }

@@ -1,6 +1,8 @@
 package expire
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -49,6 +51,22 @@ func TestHandle(t *testing.T) {
 	handle(w.Arrive("/tmp/keep/.expire"), "/elsewhere/old /tmp/.expire /tmp/keep/.expire /tmp/keep/old /tmp/new")
 	handle(w.Arrive("/tmp/.expire"), "/elsewhere/old /tmp/.expire /tmp/keep/.expire /tmp/keep/old")
 	handle(w.Arrive("/gone/.expire"), "/elsewhere/old /tmp/.expire /tmp/keep/.expire /tmp/keep/old")
+}
+
+func TestRuleOfAnotherUser(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/tmp/.expire": "1", "/tmp/hers": "", "/tmp/his": "", "/tmp/his-folder/f": ""})
+	err := errors.Join(w.Chmod("/tmp", 0o777|fs.ModeSticky), w.Chown("/tmp/.expire", 7, 7), w.Chown("/tmp/hers", 7, 7),
+		w.Symlink("/tmp/his", "/a/.expire"), w.Host.Lchown("/a/.expire", 7, 7))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range w.Files() {
+		age(t, w, name, 9)
+	}
+	err = Handle(w.Context, night)
+	if got := slices.Sorted(maps.Keys(w.Files())); err != nil || strings.Join(got, " ") != "/tmp/.expire /tmp/his /tmp/his-folder/f" {
+		t.Errorf("left: %q, %v", got, err)
+	}
 }
 
 func TestNoNumber(t *testing.T) {
