@@ -19,9 +19,9 @@ const (
 
 	// EventUncovered is for a Match alone: files arrive too if their folder moved from where Not left them out to where it does not.
 	EventUncovered
-	// EventRestricted is for a Match alone: the trigger gets only events of files that its owner can
-	// find. Being part of the registration, the rule does not change what an earlier release's log
-	// does when it is replayed.
+	// EventRestricted is for a Match alone: the trigger gets only events of files that its owner
+	// can find. Being part of the registration, the rule does not change what an earlier release's
+	// log does when it is replayed.
 	EventRestricted
 )
 

@@ -22,8 +22,8 @@ import (
 )
 
 // TestRightsAsOnLocalDisk checks that a user learns and changes no more than on a local disk. Each
-// round builds the same random tree on a mount and on a local disk, with files, folders and links of
-// root, the user and another user. Then:
+// round builds the same random tree on a mount and on a local disk, with files, folders and links
+// of root, the user and another user. Then:
 //
 //  1. the user makes random calls on both, with the same outcomes;
 //  2. a function of the user makes random calls, and the disk allows each that has succeeded;

@@ -128,9 +128,10 @@ func (n *Node) knownAddresses(a *trust.Authority) []string {
 	return addrs
 }
 
-// successor looks among addrs for a node that has gone on without this one's metadata; nil: there is
-// none. An unverified claim does not count while a verified peer serves this node's metadata. Without
-// such a peer it does: to ignore a node that was restored would make two file systems of one.
+// successor looks among addrs for a node that has gone on without this one's metadata; nil: there
+// is none. An unverified claim does not count while a verified peer serves this node's metadata.
+// Without such a peer it does: to ignore a node that was restored would make two file systems of
+// one.
 func (n *Node) successor(ctx context.Context, a *trust.Authority, addrs []string) (*PastError, error) {
 	at, verified, err := trust.Successor(ctx, n.dir, n.layout.System, addrs)
 	if err != nil || at == "" {

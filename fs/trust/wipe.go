@@ -11,9 +11,9 @@ import (
 var ErrWiped = errors.New("the keys were deleted when this node was taken out of the file system")
 
 // Wipe deletes the keys from the data directory of a node that was removed: with them the machine
-// could act as any other node, and read secrets. The file stays without them, so that the next start
-// does not make a new authority for the old metadata. The Authority keeps its keys in memory and
-// never writes them again.
+// could act as any other node, and read secrets. The file stays without them, so that the next
+// start does not make a new authority for the old metadata. The Authority keeps its keys in memory
+// and never writes them again.
 func (a *Authority) Wipe() error {
 	a.save.Lock()
 	defer a.save.Unlock()
