@@ -21,6 +21,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/transfer"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // inside marks paths in the file system.
@@ -185,12 +186,14 @@ func (c *copying) aim(src, dst string, only bool) aim {
 
 func (c *copying) tell(path string, err error) {
 	if c.failed.Add(1) <= 100 {
-		fmt.Fprintf(c.errs, "\r%s: %v\n", path, err)
+		c.warn(fmt.Sprintf("%s: %v", path, err))
 	}
 }
 
 // warn says what is no failure.
-func (c *copying) warn(text string) { fmt.Fprintf(c.errs, "\r%s\n", text) }
+func (c *copying) warn(text string) {
+	fmt.Fprintf(c.errs, "\r%s\n", triggers.AppendPrintable(nil, []byte(text)))
+}
 
 // put copies local trees into the file system.
 func (c *copying) put(ctx context.Context, sources []string, dst string) error {

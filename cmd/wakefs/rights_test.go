@@ -128,6 +128,22 @@ func TestRemovedNodeWipesItsKeys(t *testing.T) {
 	}
 }
 
+func TestNodeRemovedWhileStoppedWipesItsKeys(t *testing.T) {
+	t.Parallel()
+	at := freeAddr(t)
+	a := startNode(t, "--disks", "1", "--listen", at)
+	b := a.join(at)
+	a.ok("node", "drain", b.flags[3])
+	b.stop()
+	a.ok("node", "remove", b.flags[3])
+	if _, stderr, code := b.run(append([]string{"up"}, b.flags...)...); code != exitRemoved {
+		t.Errorf("exit %d, %s", code, stderr)
+	}
+	if text, err := os.ReadFile(b.data + "/trust.json"); err != nil || !strings.Contains(string(text), `"key": null`) {
+		t.Errorf("trust.json has a key; %v", err)
+	}
+}
+
 // claimant listens with a certificate of an authority of its own that names a file system.
 func claimant(t *testing.T, system fs.SystemID) (addr string) {
 	t.Helper()

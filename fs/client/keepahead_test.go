@@ -16,6 +16,11 @@ const farAway = 40 * time.Millisecond
 
 // TestFewQuestionsFarAway: over a slow connection, programs that use many files of a directory do not wait for an answer for each.
 func TestFewQuestionsFarAway(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateFewQuestionsFarAway)
+}
+
+func simulateFewQuestionsFarAway(t *testing.T) {
 	w := newWorld(t)
 	ctx := t.Context()
 	mine, meta := w.distantKeeper("a", farAway)

@@ -247,7 +247,7 @@ func (n *Node) openSessionOf(ctx context.Context, p *process, name string) (s fs
 			break
 		}
 		if n.home.Others() && fs.KindOf(err) == fs.KindPermission { // they know who this is, and shut it out
-			return nil, ErrRemoved
+			return nil, n.wipeKeys()
 		}
 		if !n.home.Others() || fs.KindOf(err) != fs.KindUnavailable && fs.KindOf(err) != fs.KindNotLeader {
 			return nil, err
