@@ -39,10 +39,12 @@ type keeper struct {
 	until time.Time           // its lease: when it stops to use what it keeps, unless it asks before
 	waits waits               // of changes, for it
 
-	queue   []fs.Change   // not told yet
+	askedBy map[fs.SessionID]uint64 // the position that a session's changes wait for, until done reaches it
+
+	queue   []fs.Change   // changes from position done on; a response may be lost, so they stay
 	next    uint64        // position behind queue
 	done    uint64        // all before it is forgotten there
-	news    chan struct{} // has a token when there is something in queue
+	news    chan struct{} // closed when next grows; nil: no poll waits
 	settled chan struct{} // closed when done grows
 	over    chan struct{} // closed when it is not a keeper here any more
 }
@@ -128,11 +130,14 @@ func (k *keepers) begin(id fs.SessionID) uint64 {
 	delete(k.missing, id)
 	s := k.by[id]
 	if s == nil {
-		s = &keeper{id: id, next: 1, news: make(chan struct{}, 1), settled: make(chan struct{}), over: make(chan struct{})}
+		s = &keeper{id: id, askedBy: map[fs.SessionID]uint64{}, settled: make(chan struct{}), over: make(chan struct{})}
 		k.by[id] = s
 		k.countLocked()
 	}
 	s.held, s.told, s.all, s.queue = map[uint64]struct{}{}, map[uint64]uint64{}, false, nil
+	// The request may be a late one from a dead connection. A new position makes the live poll begin
+	// anew too, since nothing that it has cached is tracked any more.
+	s.advance()
 	k.doneLocked(s, s.next)
 	return s.next
 }
@@ -141,38 +146,43 @@ func (k *keepers) doneLocked(s *keeper, done uint64) {
 	if done > s.done {
 		s.done = done
 		maps.DeleteFunc(s.told, func(_, at uint64) bool { return at <= done })
+		maps.DeleteFunc(s.askedBy, func(_ fs.SessionID, at uint64) bool { return at <= done })
 		close(s.settled)
 		s.settled = make(chan struct{})
 	}
 }
 
-// read implements fs.Meta.Recalls.
+// read implements fs.Meta.Recalls. After a reconnect the poll of the dead connection may still be
+// waiting beside the live one, so a response consumes nothing: only the next done does.
 func (k *keepers) read(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Change, uint64, error) {
 	if done == 0 {
 		return nil, k.begin(id), nil
 	}
 	k.mu.Lock()
-	s := k.by[id]
-	if s == nil || done > s.next || done < s.next-uint64(len(s.queue)) {
-		k.mu.Unlock()
-		return []fs.Change{{}}, 0, nil // it has to begin anew
-	}
-	k.doneLocked(s, done)
-	for len(s.queue) == 0 {
+	defer k.mu.Unlock()
+	for s := k.by[id]; s != nil && s == k.by[id] && s.done <= done && done <= s.next; {
+		s.queue = s.queue[done-s.done:]
+		k.doneLocked(s, done)
+		if len(s.queue) > 0 {
+			return slices.Clone(s.queue), s.next, nil
+		}
+		if s.news == nil {
+			s.news = make(chan struct{})
+		}
+		news := s.news
+		s.queue = nil
 		k.mu.Unlock()
 		select {
-		case <-s.news:
+		case <-news:
 		case <-s.over:
-			return []fs.Change{{}}, 0, nil // it has to begin anew, wherever
 		case <-ctx.Done():
-			return nil, done, fs.E("recalls", fs.KindOf(ctx.Err()), "", ctx.Err())
 		}
 		k.mu.Lock()
+		if err := ctx.Err(); err != nil {
+			return nil, done, fs.E("recalls", fs.KindOf(err), "", err)
+		}
 	}
-	defer k.mu.Unlock()
-	out := s.queue
-	s.queue = nil
-	return out, s.next, nil
+	return []fs.Change{{}}, 0, nil // it has to begin anew
 }
 
 // lease lets a session use what it keeps for a while, once it has forgotten all that it is told before a position. 0: it keeps nothing here.
@@ -310,13 +320,23 @@ type asked struct {
 
 // recall asks all who may have kept what a session has changed to forget it. The change is visible to readers already.
 func (k *keepers) recall(own fs.SessionID, changes []fs.Change) (r recalled) {
-	if len(changes) == 0 || k.count.Load() == 0 {
+	if k.count.Load() == 0 {
 		return r
 	}
 	now := k.now()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r.k, r.until = k, now
+	if len(changes) == 0 {
+		// It may be a Tx that is sent again after a reconnect. That changes nothing, but must not be
+		// acknowledged before the invalidations of its first attempt are.
+		for _, s := range k.by {
+			if at, ok := s.askedBy[own]; ok && now.Before(s.until) {
+				r.ask(s, at)
+			}
+		}
+		return r
+	}
 	if len(k.missing) > 0 {
 		if r.grace = now.Before(k.until); r.grace {
 			r.until = k.until
@@ -343,6 +363,7 @@ func (k *keepers) recall(own fs.SessionID, changes []fs.Change) (r recalled) {
 			}
 			if at := s.told[key]; at > s.done && now.Before(s.until) {
 				r.ask(s, at)
+				s.askedBy[own] = max(s.askedBy[own], at)
 			}
 		}
 	}
@@ -352,10 +373,15 @@ func (k *keepers) recall(own fs.SessionID, changes []fs.Change) (r recalled) {
 // tell puts a change in line for a session.
 func (s *keeper) tell(c fs.Change) {
 	s.queue = append(s.queue, c)
+	s.advance()
+}
+
+// advance moves to the next position and wakes the polls.
+func (s *keeper) advance() {
 	s.next++
-	select {
-	case s.news <- struct{}{}:
-	default:
+	if s.news != nil {
+		close(s.news)
+		s.news = nil
 	}
 }
 

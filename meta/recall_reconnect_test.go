@@ -1,0 +1,93 @@
+package meta
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+const (
+	cachingSession = fs.SessionID(1)
+	writingSession = fs.SessionID(2)
+)
+
+// cachingMount returns a table in which cachingSession has cached some inodes, and its position.
+func cachingMount(inodes ...fs.Ino) (*keepers, uint64) {
+	k := &keepers{}
+	k.init(time.Now)
+	at := k.begin(cachingSession)
+	for _, ino := range inodes {
+		k.hold(cachingSession, []uint64{k.inode(ino)})
+	}
+	return k, at
+}
+
+// pollRecalls starts a poll and returns when it waits or has ended.
+func pollRecalls(t *testing.T, k *keepers, at uint64) <-chan []fs.Change {
+	got := make(chan []fs.Change, 1)
+	go func() {
+		if changes, _, err := k.read(t.Context(), cachingSession, at); err == nil {
+			got <- changes
+		}
+	}()
+	synctest.Wait()
+	return got
+}
+
+func wantRecalls(t *testing.T, got <-chan []fs.Change, want []fs.Change) {
+	t.Helper()
+	synctest.Wait()
+	select {
+	case changes := <-got:
+		if !slices.Equal(changes, want) {
+			t.Errorf("the poll returned %v, want %v", changes, want)
+		}
+	default:
+		t.Errorf("the poll still waits, want %v", want)
+	}
+}
+
+func TestPollOfDeadConnectionTakesNoInvalidation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, at := cachingMount(7)
+		pollRecalls(t, k, at) // its response is lost
+		live := pollRecalls(t, k, at)
+		k.recall(writingSession, []fs.Change{{Ino: 7}})
+		wantRecalls(t, live, []fs.Change{{Ino: 7}})
+	})
+}
+
+func TestLateRestartOfDeadConnectionRestartsLivePoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, at := cachingMount(7)
+		live := pollRecalls(t, k, at)
+		k.begin(cachingSession)
+		wantRecalls(t, live, []fs.Change{{}})
+	})
+}
+
+func TestResentTxWaitsForInvalidations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, at := cachingMount(7)
+		k.recall(writingSession, []fs.Change{{Ino: 7}})
+		resent, acknowledged := k.recall(writingSession, nil), make(chan struct{})
+		go func() {
+			resent.wait(t.Context())
+			close(acknowledged)
+		}()
+		synctest.Wait()
+		select {
+		case <-acknowledged:
+			t.Fatal("acknowledged while another mount still has the old attributes")
+		default:
+		}
+		began := time.Now()
+		pollRecalls(t, k, at+1)
+		if <-acknowledged; time.Since(began) > 0 {
+			t.Errorf("acknowledged %v after the invalidation was confirmed", time.Since(began))
+		}
+	})
+}
