@@ -151,3 +151,8 @@ func (s *ServerInfo) Decode(d *Decoder) {
 	*s = ServerInfo{ID: ServerID(r.Uint32()), UUID: r.String(), Addr: r.String(), Domain: r.String(), Lost: r.Bool(), Draining: r.Bool()}
 	d.join(&r)
 }
+
+// Stride is how many bytes at off a walk over a file asks the extents of, after it has crossed hole
+// bytes without one. It is 64 MiB at least and grows with the hole, so that the largest file takes
+// some 400 requests; it grows slowly because all extents of the last step come in one response.
+func Stride(off, hole int64) int64 { return min(max(64<<20, hole/16), MaxSize-off) }

@@ -68,8 +68,12 @@ func (h *Handle) Seek(ctx context.Context, off int64, hole bool) (int64, error) 
 	if off < 0 || off >= size {
 		return 0, fs.E("lseek", fs.KindNotFound, "", nil)
 	}
-	for off < size {
-		end := min(off+maxWindow, size)
+	for start := off; off < size; {
+		crossed := off - start // of a hole, unless that is what is looked for
+		if hole {
+			crossed = 0
+		}
+		end := min(off+fs.Stride(off, crossed), size)
 		l, err := f.committed(ctx, off, end)
 		if err != nil {
 			return 0, err

@@ -40,12 +40,15 @@ func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error {
 
 // rewriteRuns rewrites a file's runs of extents that belong to it, as far as they are worth it.
 func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(context.Context, *fs.Extent) bool, worth func(run []fs.Extent) bool) error {
-	for off := int64(0); ; {
-		attr, extents, err := j.c.meta.Extents(ctx, ino, off, maxWindow)
+	for off, hole := int64(0), int64(0); ; {
+		step := fs.Stride(off, hole)
+		attr, extents, err := j.c.meta.Extents(ctx, ino, off, step)
 		if err != nil {
 			return err
 		}
-		end := off + maxWindow
+		if hole += step; len(extents) > 0 {
+			hole = 0
+		}
 		for len(extents) > 0 {
 			run, rest := cut(ctx, extents, belongs)
 			if len(run) > 0 && worth(run) {
@@ -55,10 +58,9 @@ func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(cont
 			}
 			extents = rest
 		}
-		if end >= attr.Size {
+		if off += step; off >= attr.Size {
 			return nil
 		}
-		off = end
 	}
 }
 

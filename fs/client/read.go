@@ -24,6 +24,9 @@ func (c *Client) ReadCommitted(ctx context.Context, ino fs.Ino, dst []byte) (int
 // read reads from off into dst and returns how many bytes there are; fewer than asked
 // only at the end of the file.
 func (f *file) read(ctx context.Context, dst []byte, off int64) (int, error) {
+	if off > fs.MaxSize-int64(len(dst)) { // the end of the range would overflow
+		dst = dst[:fs.MaxSize-off]
+	}
 	if len(dst) == 0 {
 		return 0, nil
 	}

@@ -283,14 +283,14 @@ func (p *put) write(in *os.File, h *client.Handle, size int64, sparse bool) (n i
 				off = next
 			}
 		}
-		k, err := in.ReadAt(buf, off)
+		k, err := in.ReadAt(buf[:min(int64(len(buf)), fs.MaxSize-off)], off) // pread refuses a range beyond that
 		if k > 0 {
 			if err := h.WriteAt(p.ctx, buf[:k], off, false); err != nil {
 				return n, err
 			}
 			n, off = n+int64(k), off+int64(k)
 		}
-		if err == io.EOF {
+		if err == io.EOF || off == fs.MaxSize {
 			return n, nil
 		}
 		if err != nil {
