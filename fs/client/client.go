@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -57,6 +58,9 @@ type Client struct {
 	stripes *Stripes
 	uploads chan struct{} // a place for each stripe that is being stored in the background
 	listed  listings
+	memory  *memory // the budget of its write buffers
+
+	openWriters atomic.Int64 // sum of the files' mu.writers
 
 	mu struct {
 		sync.Mutex
@@ -80,6 +84,10 @@ func New(o Options) *Client {
 		o.InlineMax = 16 << 10
 	}
 	c := &Client{o: o, meta: o.Meta, stripes: o.Stripes, uploads: make(chan struct{}, maxUploads)}
+	c.listed.init()
+	if o.Stripes != nil {
+		c.memory = o.Stripes.budgetFor(o.Meta)
+	}
 	if o.Shared != nil {
 		c.kept = newKeeping(c, o.Meta)
 		c.meta = c.kept

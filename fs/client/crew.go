@@ -29,7 +29,7 @@ func (w *crew) work(ctx context.Context, bytes uint32, f func() error) error {
 	if w.busy() {
 		share = fs.MaxStripe
 	}
-	if err := w.room.take(ctx, share, func(context.Context) error { return nil }); err != nil {
+	if err := w.room.take(ctx, share, func(context.Context) (bool, error) { return false, nil }); err != nil {
 		return err
 	}
 	w.wg.Go(func() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -21,11 +22,12 @@ type Dir struct {
 
 	mu struct {
 		sync.Mutex
-		places  []Place    // in the order of positions, as they were at the last beginning
-		read    bool       // places is complete
-		version fs.Version // of the directory before places was read
-		looked  bool       // in the present Read, so this is known:
-		current bool       // nothing has changed in it until then
+		shared  *sharedListing // nil: nothing was read yet
+		last    Position       // of the last entry at the beginning: a newer listing must not prolong the walk
+		version fs.Version     // of the directory when it was opened, later that of the listing in use
+		entries int            // in that listing
+		looked  bool           // in the present Read, so this is known:
+		current bool           // nothing has changed in it until then
 	}
 }
 
@@ -83,23 +85,21 @@ func (d *Dir) Ino() fs.Ino { return d.ino }
 func (d *Dir) Read(ctx context.Context, after Position, yield func(*Place) bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if after == 0 || !d.mu.read && !d.goOnLocked() {
-		if err := d.loadLocked(ctx); err != nil {
+	if after == 0 || d.mu.shared == nil {
+		if err := d.beginLocked(ctx, after != 0); err != nil {
 			return err
 		}
-		if after != 0 {
-			d.c.listed.add(d.ino, listing{d.mu.places, d.mu.version})
-		}
 	}
-	d.mu.looked = false
-	i, _ := slices.BinarySearchFunc(d.mu.places, after+1, func(p Place, at Position) int { return cmp.Compare(p.At, at) })
-	for ; i < len(d.mu.places) && yield(&d.mu.places[i]); i++ {
+	l := d.mu.shared.newest.Load()
+	d.mu.looked, d.mu.version, d.mu.entries = false, l.version, len(l.places)
+	i, _ := slices.BinarySearchFunc(l.places, after+1, func(p Place, at Position) int { return cmp.Compare(p.At, at) })
+	for ; i < len(l.places) && l.places[i].At <= d.mu.last && yield(&l.places[i]); i++ {
 	}
 	return nil
 }
 
 // Len is how many entries there were when the directory was read. It is for yield, as Look is.
-func (d *Dir) Len() int { return len(d.mu.places) }
+func (d *Dir) Len() int { return d.mu.entries }
 
 // Look returns the attributes of the entry that Read is telling of, as they are now: it is for yield. KindNotFound
 // if the entry is gone, or its name is another inode's.
@@ -121,47 +121,68 @@ func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
 	return a, err
 }
 
-// goOnLocked takes what another handle has read a moment ago to go on with a listing, if one has.
-func (d *Dir) goOnLocked() bool {
-	l, ok := d.c.listed.get(d.ino)
-	if ok {
-		d.mu.places, d.mu.version, d.mu.read = l.places, l.version, true
+// beginLocked gives the handle a listing: the shared one if that is current, else a new one. A handle
+// that continues another's walk accepts one that is up to listedFor old.
+func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
+	began, s := time.Now(), d.c.listed.get(d.ino)
+	if s == nil || !continues || began.Sub(s.newest.Load().began) > listedFor {
+		if s != nil || d.mu.shared != nil { // else the version from the open will do
+			dir, err := d.c.meta.GetAttr(ctx, d.ino)
+			if err != nil {
+				return err
+			}
+			d.mu.version = dir.Version
+		}
+		// Beside other mounts the load also prefetches the attributes of entries that have changed.
+		if s == nil || s.newest.Load().version != d.mu.version || d.c.Keeps() {
+			places, err := d.load(ctx)
+			if err != nil {
+				return err
+			}
+			s = d.c.listed.share(d.ino, &listing{places, d.mu.version, began})
+		}
 	}
-	return ok
+	if continues {
+		d.c.listed.pin(s)
+	}
+	d.mu.shared, d.mu.last = s, 0
+	if places := s.newest.Load().places; len(places) > 0 {
+		d.mu.last = places[len(places)-1].At
+	}
+	return nil
 }
 
-func (d *Dir) loadLocked(ctx context.Context) error {
-	d.mu.places = nil
-	if d.mu.read { // else version is that of when it was opened
-		d.mu.read = false
-		dir, err := d.c.meta.GetAttr(ctx, d.ino)
-		if err != nil {
-			return err
-		}
-		d.mu.version = dir.Version
-	}
+// load reads all entries.
+func (d *Dir) load(ctx context.Context) (places []Place, err error) {
 	most := dirPage
 	if d.c.Keeps() {
 		most = keptPage
 	}
-	for after, more := "", true; more; {
+	for after, pages := "", 0; ; pages++ {
+		if pages == 1 {
+			if err := d.c.listed.acquire(ctx); err != nil {
+				return nil, err
+			}
+			defer d.c.listed.release()
+		}
 		page, err := d.c.meta.Names(ctx, d.ino, after, most)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		d.mu.places = slices.Grow(d.mu.places, len(page))
+		places = slices.Grow(places, len(page))
 		for i := range page {
 			e := &page[i]
-			d.mu.places = append(d.mu.places, Place{At: position(e.Attr.Ino, e.Name), Name: e.Name, Ino: e.Attr.Ino, Type: e.Attr.Mode})
+			places = append(places, Place{At: position(e.Attr.Ino, e.Name), Name: e.Name, Ino: e.Attr.Ino, Type: e.Attr.Mode})
 			after = e.Name
 		}
-		more = len(page) == most
-		most = keptPage // or who fills the directory might stay ahead of this for as long as it takes
+		if len(page) < most {
+			break
+		}
+		most = keptPage // or a program that fills the directory might stay ahead for ever
 	}
-	slices.SortFunc(d.mu.places, func(a, b Place) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Name, b.Name)) })
-	for i := 1; i < len(d.mu.places); i++ { // of a great many names of one inode some hash alike
-		d.mu.places[i].At = max(d.mu.places[i].At, d.mu.places[i-1].At+1)
+	slices.SortFunc(places, func(a, b Place) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Name, b.Name)) })
+	for i := 1; i < len(places); i++ { // of a great many names of one inode some hash alike
+		places[i].At = max(places[i].At, places[i-1].At+1)
 	}
-	d.mu.read = true
-	return nil
+	return places, nil
 }

@@ -21,7 +21,9 @@ type fillingMeta struct {
 
 func (m *fillingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	m.asked++
-	return m.Meta.GetAttr(ctx, ino)
+	a, err := m.Meta.GetAttr(ctx, ino)
+	a.Version += fs.Version(m.files)
+	return a, err
 }
 
 func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int) ([]fs.Dirent, error) {
@@ -111,5 +113,38 @@ func TestDirectoryInPieces(t *testing.T) {
 	seen = 0
 	if err := d.Read(t.Context(), 0, func(*client.Place) bool { seen++; return true }); err != nil || seen != files+1 {
 		t.Errorf("who begins anew sees %d files, want %d; %v", seen, files+1, err)
+	}
+}
+
+// TestHandlesShareListing: handles of one directory hold one listing between them, also if it changes
+// between the opens, and each still gets the entries that were there when it began.
+func TestHandlesShareListing(t *testing.T) {
+	w := newWorld(t)
+	const files, handles = 1000, 20
+	growing := &fillingMeta{Meta: w.meta, files: files}
+	c := client.New(client.Options{Meta: growing, Stripes: w.stripes})
+	var dirs []*client.Dir
+	var first client.Position
+	for range handles {
+		d, err := c.OpenDir(t.Context(), fs.RootIno)
+		if err == nil {
+			err = d.Read(t.Context(), 0, func(p *client.Place) bool { first = p.At; return false })
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		dirs = append(dirs, d)
+		growing.files++
+	}
+	inMemory := map[*client.Place]bool{}
+	for i, d := range dirs {
+		seen := 1
+		err := d.Read(t.Context(), first, func(p *client.Place) bool { seen++; inMemory[p] = true; return true })
+		if err != nil || seen != files+i {
+			t.Errorf("handle %d got %d entries, want %d; %v", i, seen, files+i, err)
+		}
+	}
+	if len(inMemory) > growing.files {
+		t.Errorf("%d handles hold %d entries of a directory of %d", handles, len(inMemory), growing.files)
 	}
 }

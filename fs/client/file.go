@@ -14,7 +14,8 @@ type file struct {
 	refs    int // guarded by Client.mu
 	writers int // handles that may write; guarded by Client.mu
 
-	flush sync.Mutex // held for a whole commit: one at a time, in order
+	flush    sync.Mutex // held for a whole commit: one at a time, in order
+	renewing sync.Mutex // held while Renew drops a cache; comes before flush
 
 	mu struct {
 		sync.Mutex
@@ -32,6 +33,7 @@ type file struct {
 
 		undecided bool // a commit failed that may be applied yet: its stripes are not ours to delete
 
+		writers   int  // handles that may write and whose Release has not begun
 		wrote     bool // bytes were written since the file was last announced as complete
 		held      bool // the metadata announces it if this session ends
 		fresh     bool // it was created here and nothing of it was committed: attributes may be postponed

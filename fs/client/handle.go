@@ -36,7 +36,7 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 	f.mu.Lock()
 	f.mu.renewed = cmp.Or(f.mu.renewed, attr.Version)
 	f.mu.Unlock()
-	c.writers(f, flags, 1)
+	f.opened(flags)
 	return &Handle{f: f, flags: flags}, attr, nil
 }
 
@@ -83,7 +83,7 @@ func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name str
 		f.seenLocked(&attr, 0, fs.MaxSize, nil)
 	}
 	f.mu.Unlock()
-	c.writers(f, flags, 1)
+	f.opened(flags)
 	return &Handle{f: f, flags: flags}, attr, nil
 }
 
@@ -134,8 +134,13 @@ func (h *Handle) Release(ctx context.Context) error {
 	f, c := h.f, h.f.c
 	var err error
 	if h.flags&Write != 0 {
-		err = f.commit(ctx, flushOptions{wait: fs.Accepted, close: true, released: c.writers(f, h.flags, 0) == 1})
-		if c.writers(f, h.flags, -1) == 0 && c.o.Released != nil {
+		f.mu.Lock()
+		f.mu.writers--
+		last := f.mu.writers == 0
+		f.mu.Unlock()
+		c.openWriters.Add(-1)
+		err = f.commit(ctx, flushOptions{wait: fs.Accepted, close: true, released: last})
+		if c.writers(f, -1) == 0 && c.o.Released != nil {
 			c.o.Released(f.ino)
 		}
 	}
@@ -151,11 +156,20 @@ func (h *Handle) Release(ctx context.Context) error {
 	return err
 }
 
-// writers counts a handle that may write in or out, and returns how many the file has.
-func (c *Client) writers(f *file, flags OpenFlags, more int) int {
+// opened counts a new handle.
+func (f *file) opened(flags OpenFlags) {
 	if flags&Write == 0 {
-		return 0
+		return
 	}
+	f.c.writers(f, 1)
+	f.c.openWriters.Add(1)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.writers++
+}
+
+// writers counts a handle that may write in or out, and returns how many the file has.
+func (c *Client) writers(f *file, more int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f.writers += more

@@ -1,55 +1,116 @@
 package client
 
 import (
+	"context"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
-// listings are large directories whose listing somebody went on with through a new handle. An NFS server does so for each piece that a client wants, and
-// would have all of the directory read each time.
+// listings holds one listing of each large directory that is being read, for all its handles.
+// Positions do not depend on a listing, so a handle can go on in a newer one, and memory does not
+// grow with the number of handles.
 type listings struct {
-	mu      sync.Mutex
-	m       map[fs.Ino]listing
-	entries int // in all of them
+	loading chan struct{} // a slot for each listing of several pages that is being read
+
+	mu     sync.Mutex
+	m      map[fs.Ino]weak.Pointer[sharedListing]
+	pinned int // entries in listings that are kept without a handle
 }
 
+// sharedListing is the newest listing of a directory. It lives as long as a handle refers to it.
+type sharedListing struct {
+	newest atomic.Pointer[listing]
+	pinned bool // guarded by listings.mu
+}
+
+// listing is a directory's entries in the order of their positions. It is immutable.
 type listing struct {
-	places  []Place // nobody changes them
-	version fs.Version
+	places  []Place
+	version fs.Version // of the directory before they were read
+	began   time.Time  // when reading them began
 }
 
 const (
-	// listedFor is for how long who goes on with a listing may not see what has changed since.
+	// maxUnshared is the most entries that a handle keeps for itself.
+	maxUnshared = 64
+	// maxLoading bounds the listings of several pages that are read at a time.
+	maxLoading = 4
+	// listedFor is how long a new handle that continues a listing may miss later changes.
 	listedFor = 10 * time.Second
-	// mostListed bounds the entries that are remembered: some 70 MB.
+	// mostListed bounds the entries that are kept without a handle: some 70 MB.
 	mostListed = 1 << 20
 )
 
-// add remembers a directory for a moment, if that is worth it.
-func (l *listings) add(dir fs.Ino, n listing) {
+func (l *listings) init() {
+	l.loading, l.m = make(chan struct{}, maxLoading), make(map[fs.Ino]weak.Pointer[sharedListing])
+}
+
+// get returns a directory's shared listing, or nil.
+func (l *listings) get(dir fs.Ino) *sharedListing {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, ok := l.m[dir]; ok || len(n.places) <= dirPage || l.entries+len(n.places) > mostListed {
+	return l.m[dir].Value()
+}
+
+// share makes n the directory's listing, unless there is a newer one.
+func (l *listings) share(dir fs.Ino, n *listing) *sharedListing {
+	if len(n.places) <= maxUnshared {
+		s := &sharedListing{}
+		s.newest.Store(n)
+		return s
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.m[dir].Value()
+	if s == nil {
+		s = &sharedListing{}
+		l.m[dir] = weak.Make(s)
+		runtime.AddCleanup(s, l.collected, dir)
+	}
+	if old := s.newest.Load(); old == nil || !n.began.Before(old.began) {
+		s.newest.Store(n)
+	}
+	return s
+}
+
+func (l *listings) collected(dir fs.Ino) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.m[dir].Value() == nil {
+		delete(l.m, dir)
+	}
+}
+
+// pin keeps a large listing for listedFor without a handle. An NFS server opens a directory anew
+// for each piece that its client wants, and would have all of it read each time.
+func (l *listings) pin(s *sharedListing) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := len(s.newest.Load().places)
+	if s.pinned || n <= dirPage || l.pinned+n > mostListed {
 		return
 	}
-	if l.m == nil {
-		l.m = make(map[fs.Ino]listing)
-	}
-	l.m[dir] = n
-	l.entries += len(n.places)
+	s.pinned, l.pinned = true, l.pinned+n
 	time.AfterFunc(listedFor, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		delete(l.m, dir)
-		l.entries -= len(n.places)
+		s.pinned, l.pinned = false, l.pinned-n
 	})
 }
 
-func (l *listings) get(dir fs.Ino) (listing, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n, ok := l.m[dir]
-	return n, ok
+// acquire waits for one of the maxLoading slots.
+func (l *listings) acquire(ctx context.Context) error {
+	select {
+	case l.loading <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fs.E("readdir", fs.KindOf(ctx.Err()), "", ctx.Err())
+	}
 }
+
+func (l *listings) release() { <-l.loading }

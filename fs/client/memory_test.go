@@ -2,9 +2,12 @@ package client_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -95,4 +98,48 @@ func TestBuffersOfBrokenDisks(t *testing.T) {
 	if err == nil {
 		t.Error("more was written than there is memory, and no disk")
 	}
+}
+
+// TestFunctionsLeaveBuffersToMount: functions that hold many written files open, and then do nothing,
+// do not keep the mount from writing.
+func TestFunctionsLeaveBuffersToMount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		w.stripes.LimitBuffers(2 * client.MinBuffers)
+		for run := range 3 {
+			c := client.New(client.Options{Meta: w.meta.Speculate(fs.SpeculateOptions{}), Stripes: w.stripes, Clock: w.clock.Load})
+			for i := range 8 {
+				h, _, err := c.Create(ctx, me, fs.RootIno, fmt.Sprint(run, "-", i), 0o644, 0, client.Write)
+				if err == nil {
+					err = h.WriteAt(ctx, make([]byte, 1<<20), 0, false)
+				}
+				if err != nil {
+					t.Fatalf("function %d, file %d: %v", run, i, err)
+				}
+			}
+		}
+		if err := w.c.WriteFile(ctx, me, "/f", make([]byte, 9<<20), 0o644); err != nil {
+			t.Errorf("the mount's write: %v", err)
+		}
+	})
+}
+
+// TestManyOpenFilesDoNotWait: with more open files than full buffers fit, a write commits another
+// file at once instead of waiting for memory that nobody is about to free.
+func TestManyOpenFilesDoNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.stripes.LimitBuffers(client.MinBuffers)
+		began := time.Now()
+		for i := range 16 {
+			if err := w.create(fmt.Sprint(i)).WriteAt(t.Context(), make([]byte, 1<<20), 0, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if waited := time.Since(began); waited >= 100*time.Millisecond {
+			t.Errorf("16 writes waited for %v", waited)
+		}
+	})
 }

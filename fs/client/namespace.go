@@ -53,30 +53,10 @@ func (c *Client) Make(ctx context.Context, cred *fs.Cred, op *fs.Create) (fs.Att
 	return c.one(ctx, cred, op)
 }
 
-// Link gives an inode one more name. Errors as fs.Link's.
-func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name string) (fs.Attr, error) {
-	attr, err := c.one(ctx, cred, &fs.Link{Ino: ino, Parent: dir, Name: name})
-	if err == nil {
-		c.invalidate(ino)
-		err = c.Overlay(ctx, &attr)
-	}
-	return attr, err
-}
-
 // Unlink removes a name, of a directory with dir. It returns the attributes of the inode
 // as it is left. Errors as fs.Unlink's.
 func (c *Client) Unlink(ctx context.Context, cred *fs.Cred, parent fs.Ino, name string, dir bool) (fs.Attr, error) {
 	attr, err := c.one(ctx, cred, &fs.Unlink{Parent: parent, Name: name, Dir: dir})
-	if err == nil {
-		c.invalidate(attr.Ino)
-	}
-	return attr, err
-}
-
-// Rename moves a name. It returns the attributes of an inode that was replaced, as it is
-// left, or none (Ino 0). Errors as fs.Rename's.
-func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.Attr, error) {
-	attr, err := c.one(ctx, cred, op)
 	if err == nil {
 		c.invalidate(attr.Ino)
 	}

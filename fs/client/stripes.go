@@ -24,7 +24,9 @@ type Stripes struct {
 	// Patient is set while disks of other machines are needed: who reads or writes waits while they are away.
 	Patient atomic.Bool
 
-	memory memory // of all that is written and not stored
+	memory      memory // of all that is written and not stored
+	functions   memory // the part of memory that all functions together may take
+	perFunction int64  // and one run of a function, bytes
 
 	mu struct {
 		sync.Mutex
@@ -41,7 +43,8 @@ type Stripes struct {
 
 // NewStripes returns Stripes over the cluster that m tells of.
 func NewStripes(m fs.Maintenance, servers fs.Servers, seed uint64) *Stripes {
-	s := &Stripes{maintenance: m, servers: servers, memory: memory{free: DefaultBuffers}}
+	s := &Stripes{maintenance: m, servers: servers}
+	s.LimitBuffers(DefaultBuffers)
 	s.mu.load = make(map[fs.PGID]int64)
 	s.mu.shunned = make(shunned)
 	s.mu.undone = make(map[fs.ShardAddr]chan struct{})
@@ -50,7 +53,11 @@ func NewStripes(m fs.Maintenance, servers fs.Servers, seed uint64) *Stripes {
 }
 
 // LimitBuffers bounds what written data takes in memory before it is on disks, in bytes from MinBuffers on. It is called before use.
-func (s *Stripes) LimitBuffers(bytes int64) { s.memory.free = bytes }
+func (s *Stripes) LimitBuffers(bytes int64) {
+	s.memory.free = bytes
+	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.memory
+	s.perFunction = max(bytes/4, maxWriteMemory)
+}
 
 // Refresh fetches the cluster map.
 func (s *Stripes) Refresh(ctx context.Context) error {

@@ -49,7 +49,7 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 // roomLock returns where p goes, with mu locked and memory taken for it. While there is none, what is full of this file is committed,
 // or others are waited for.
 func (f *file) roomLock(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
-	m := &f.c.stripes.memory
+	m := f.c.memory
 	have := int64(0) // taken for this write
 	for {
 		if atEnd {
@@ -292,7 +292,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	f.mu.bufs = append([]*buffer(nil), f.mu.bufs[len(bufs):]...)
 	f.mu.spans.drop(func(b *buffer) bool { return contains(bufs, b) })
 	for _, b := range bufs {
-		b.release(&f.c.stripes.memory)
+		b.release(f.c.memory)
 	}
 	if op.Held {
 		f.mu.held = hold
@@ -430,6 +430,6 @@ func (f *file) discard(ctx context.Context) {
 				_ = f.c.stripes.Delete(ctx, b.stripe) // the sweep finds what stays
 			}
 		}
-		b.release(&f.c.stripes.memory)
+		b.release(f.c.memory)
 	}
 }

@@ -49,14 +49,36 @@ func (t *txn) commit(op *fs.Commit, r *fs.OpResult) error {
 	t.commitAttr(op, n, wrote)
 	r.Attr = n.Attr
 	if op.Held {
-		if t.key = keyHeld(t.key[:0], t.tx.Session, n.Ino); op.Close {
-			t.v.Delete(t.key)
-		} else {
-			t.v.Set(t.key, nil)
-		}
+		return t.hold(n, op.Close)
 	}
 	if op.Close {
 		return t.announceClosed(n)
+	}
+	return nil
+}
+
+// hold makes the end of the Tx's session announce a file, or with done announces it now instead.
+func (t *txn) hold(n *inode, done bool) error {
+	key := keyHeld(nil, t.tx.Session, n.Ino)
+	value, held, err := t.v.Get(key)
+	if err != nil {
+		return storage(err)
+	}
+	if !done {
+		if !held {
+			t.v.Set(key, nil)
+		}
+		return nil
+	}
+	before, first := string(value), len(t.events) // see deferArrival
+	t.v.Delete(key)
+	if err := t.announceClosed(n); err != nil {
+		return err
+	}
+	for i := first; i < len(t.events); i++ {
+		if e := &t.events[i]; e.typ == fs.EventArrive && n.Nlink == 1 && e.path != before {
+			e.oldPath = before
+		}
 	}
 	return nil
 }

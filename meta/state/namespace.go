@@ -177,6 +177,11 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	if err := t.announce(fs.EventCreate, n); err != nil {
 		return err
 	}
+	if written, err := t.beingWritten(op, n); err != nil {
+		return err
+	} else if written {
+		return t.deferArrival(n, "")
+	}
 	return t.arrive(n, "")
 }
 

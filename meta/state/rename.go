@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -30,7 +32,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 		return err
 	}
 	if op.Exchange {
-		return t.exchange(&m, before)
+		return t.exchange(op, &m, before)
 	}
 	if m.old != nil {
 		if err := t.announceRemoved(m.to, m.newName, m.old, true); err != nil {
@@ -47,7 +49,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	m.to.Entries++
 	t.place(m.n, m.from, m.name, m.to, m.newName)
 	t.edited(&m)
-	if err := t.announceMoved(m.n, before); err != nil || op.Whiteout == 0 {
+	if err := t.announceRenamed(op, m.n, before); err != nil || op.Whiteout == 0 {
 		return err
 	}
 	var whiteout fs.OpResult
@@ -166,7 +168,7 @@ func (t *txn) inside(dir, top *inode) (bool, error) {
 }
 
 // exchange swaps what two names stand for.
-func (t *txn) exchange(m *move, before string) error {
+func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
 	oldBefore, err := t.pathBelow(m.to, m.newName)
 	if err != nil {
 		return err
@@ -174,10 +176,10 @@ func (t *txn) exchange(m *move, before string) error {
 	t.place(m.n, m.from, m.name, m.to, m.newName)
 	t.place(m.old, m.to, m.newName, m.from, m.name)
 	t.edited(m)
-	if err := t.announceMoved(m.n, before); err != nil {
+	if err := t.announceRenamed(op, m.n, before); err != nil {
 		return err
 	}
-	return t.announceMoved(m.old, oldBefore)
+	return t.announceRenamed(op, m.old, oldBefore)
 }
 
 // place makes the new name stand for the inode, which loses the other. Entries are the caller's.
@@ -198,4 +200,59 @@ func (t *txn) edited(m *move) {
 	if m.to != m.from {
 		t.edit(m.to)
 	}
+}
+
+// announceRenamed is announceMoved, except that a file which is still being written does not arrive.
+func (t *txn) announceRenamed(op fs.Op, n *inode, before string) error {
+	written, err := t.beingWritten(op, n)
+	if err != nil {
+		return err
+	}
+	if !written {
+		return t.announceMoved(n, before)
+	}
+	if err := t.announceFrom(fs.EventRename, n, before); err != nil {
+		return err
+	}
+	return t.deferArrival(n, before)
+}
+
+// beingWritten reports whether op directly follows a Commit that holds the file: that is how a
+// client says that it has the file open for writing. An exchange follows two at most.
+func (t *txn) beingWritten(op fs.Op, n *inode) (bool, error) {
+	if len(t.tx.Ops) == 1 {
+		return false, nil
+	}
+	// The key first, so that a Tx of many renames is not searched for each.
+	if _, held, err := t.v.Get(keyHeld(nil, t.tx.Session, n.Ino)); err != nil {
+		return false, storage(err)
+	} else if !held {
+		return false, nil
+	}
+	for i := slices.Index(t.tx.Ops, op) - 1; i >= 0; i-- {
+		c, ok := t.tx.Ops[i].(*fs.Commit)
+		if !ok || !c.Held || c.Close {
+			break
+		}
+		if c.Ino == n.Ino {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// deferArrival makes a held file arrive at its next close or at the end of the session, even if its
+// content stays the same. The hold records the path that it had first.
+func (t *txn) deferArrival(n *inode, before string) error {
+	n.Arrived = 0
+	n.touch()
+	key := keyHeld(nil, t.tx.Session, n.Ino)
+	first, _, err := t.v.Get(key)
+	if err != nil {
+		return storage(err)
+	}
+	if len(first) == 0 {
+		t.v.Set(key, []byte(before))
+	}
+	return nil
 }

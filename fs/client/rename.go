@@ -1,0 +1,97 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// A file that gets a new name while it is open for writing arrives when its writer is done, not at
+// the rename or link. The Tx says so with a Commit with Held right before the operation; a leader of
+// an earlier release accepts that too, and announces the file both times.
+
+// Link gives an inode one more name. Errors as fs.Link's.
+func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name string) (fs.Attr, error) {
+	attr, err := c.name(ctx, cred, &fs.Link{Ino: ino, Parent: dir, Name: name}, ino)
+	if err == nil {
+		c.invalidate(ino)
+		err = c.Overlay(ctx, &attr)
+	}
+	return attr, err
+}
+
+// Rename moves a name. It returns the attributes of an inode that was replaced, as it is
+// left, or none (Ino 0). Errors as fs.Rename's.
+func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.Attr, error) {
+	moved, err := c.movedBy(ctx, op)
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	attr, err := c.name(ctx, cred, op, moved...)
+	if err == nil {
+		c.invalidate(attr.Ino)
+	}
+	return attr, err
+}
+
+// movedBy returns the inodes that a rename moves, in order, if any file is open for writing.
+func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err error) {
+	if c.openWriters.Load() == 0 {
+		return nil, nil
+	}
+	names := []nameIn{{op.Parent, op.Name}}
+	if op.Exchange {
+		names = append(names, nameIn{op.NewParent, op.NewName})
+	}
+	for _, n := range names {
+		a, err := c.meta.Lookup(ctx, n.dir, n.name)
+		if err == nil {
+			list = append(list, a.Ino)
+		} else if fs.Undecided(err) { // of other errors the rename decides which comes first
+			return nil, err
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list), nil
+}
+
+// name applies an operation that gives some inodes, in ascending order, a new name. What was written
+// to them is committed first, so that the name never stands for less than the program has written.
+func (c *Client) name(ctx context.Context, cred *fs.Cred, op fs.Op, inodes ...fs.Ino) (fs.Attr, error) {
+	var held []*file
+	var ops []fs.Op
+	for _, ino := range inodes {
+		f := c.peek(ino)
+		if f == nil || !f.hasWriter() {
+			continue
+		}
+		if err := c.Publish(ctx, ino); err != nil {
+			return fs.Attr{}, err
+		}
+		f.flush.Lock() // the last writer's commit, which ends the hold, comes before or after the Tx
+		defer f.flush.Unlock()
+		if f.hasWriter() {
+			held, ops = append(held, f), append(ops, &fs.Commit{Ino: ino, KeepTimes: true, Held: true})
+		}
+	}
+	res, err := c.propose(ctx, cred, fs.Accepted, append(ops, op)...)
+	if err == nil || fs.Undecided(err) {
+		for _, f := range held {
+			f.mu.Lock()
+			f.mu.held, f.mu.touched = true, true
+			f.mu.Unlock()
+		}
+	}
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	return res.Ops[len(ops)].Attr, nil
+}
+
+// hasWriter reports whether the last writer's Release is still to come.
+func (f *file) hasWriter() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.writers > 0
+}
