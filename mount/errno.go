@@ -51,3 +51,12 @@ func (m *Mount) status(op string, ino uint64, err error) gofuse.Status {
 	m.log.Error("request failed with EIO", "op", op, "ino", ino, "err", err)
 	return gofuse.EIO
 }
+
+// staleStatus is status for a request that follows a path walk. If the inode is gone, its name may
+// stand for another by now, or be free to create: ESTALE makes the kernel walk the path again.
+func (m *Mount) staleStatus(op string, ino uint64, err error) gofuse.Status {
+	if fs.KindOf(err) == fs.KindNotFound {
+		return gofuse.Status(syscall.ESTALE)
+	}
+	return m.status(op, ino, err)
+}

@@ -52,11 +52,10 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 		return
 	}
 	stale, keep := m.told.open(a)
-	if stale {
-		// An attribute-only invalidation takes no lock and cannot block; with the old size
-		// the kernel would cut what is read.
-		m.kernel.DropAttr(a.Ino)
+	if stale { // with the old size the kernel would cut what is read
+		m.dropAttr(a.Ino)
 	}
+	m.hasPages(a)
 	if keep || m.handOver(r, h, a) {
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 	}
@@ -87,7 +86,7 @@ func (m *Mount) handOver(r *request, h *client.Handle, a *fs.Attr) bool {
 		return false
 	}
 	if now, err := m.c.GetAttr(r.ctx, a.Ino); err != nil || now.DataVersion != a.DataVersion || now.Size != a.Size {
-		m.kernel.DropAttr(a.Ino) // it may take the old size for the new one
+		m.dropAttr(a.Ino) // it may take the old size for the new one
 		return false
 	}
 	m.told.has(a)
@@ -113,31 +112,12 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 	}
 	h, a, err := m.c.Open(r.ctx, cred(&in.InHeader), fs.Ino(in.NodeId), openFlags(in.Flags))
 	if err != nil {
-		return m.status("open", in.NodeId, err)
+		return m.staleStatus("open", in.NodeId, err)
 	}
 	if in.Flags&unix.O_TRUNC != 0 {
 		m.told.emptied(a.Ino)
 	}
 	m.opened(&r, h, &a, in.Flags, out)
-	return gofuse.OK
-}
-
-// Create implements gofuse.RawFileSystem.
-func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut) gofuse.Status {
-	r := m.begin("create", &in.InHeader)
-	defer r.end()
-	h, a, err := m.c.Create(r.ctx, cred(&in.InHeader), fs.Ino(in.NodeId), name, in.Mode, in.Umask, openFlags(in.Flags))
-	if fs.KindOf(err) == fs.KindExists && in.Flags&unix.O_EXCL == 0 {
-		// Somebody else made it since the kernel looked: without O_EXCL that is an open.
-		if a, err = m.lookup(r.ctx, fs.Ino(in.NodeId), name); err == nil {
-			h, a, err = m.c.Open(r.ctx, cred(&in.InHeader), a.Ino, openFlags(in.Flags))
-		}
-	}
-	if err != nil {
-		return m.status("create", in.NodeId, err)
-	}
-	m.entry(&r, fs.Ino(in.NodeId), name, &a, &out.EntryOut)
-	m.created(&r, h, &a, in.Flags, out)
 	return gofuse.OK
 }
 
@@ -149,7 +129,7 @@ func (m *Mount) Tmpfile(_ <-chan struct{}, in *gofuse.CreateIn, out *gofuse.Crea
 	if err != nil {
 		return m.status("tmpfile", in.NodeId, err)
 	}
-	m.entry(&r, fs.Ino(in.NodeId), "", &a, &out.EntryOut)
+	m.entry(&r, fs.Ino(in.NodeId), "", &a, 0, &out.EntryOut)
 	m.created(&r, h, &a, in.Flags, out)
 	return gofuse.OK
 }

@@ -96,6 +96,13 @@ func (h *handles) writers(ino fs.Ino) int {
 	return len(h.writing[ino])
 }
 
+// readers is how many handles can only read the file.
+func (h *handles) readers(ino fs.Ino) int {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.reading[ino]
+}
+
 // get returns a handle, or nil if the kernel made the number up.
 func (h *handles) get(fh uint64) *open {
 	h.mu.RLock()
@@ -150,13 +157,13 @@ type told struct {
 }
 
 // attr notes that the kernel is being told these attributes. Known tells whether it may have had others of the inode.
-func (t *told) attr(a *fs.Attr, known func(fs.Ino) bool) {
+func (t *told) attr(a *fs.Attr, known bool) {
 	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ino != a.Ino {
 		p.ino, p.data, p.version, p.size, p.before = a.Ino, 0, a.Version, a.Size, -1
-		if known(a.Ino) {
+		if known {
 			p.size = 0
 		}
 		return

@@ -80,27 +80,27 @@ func (m *Mount) invalidator() {
 	}
 }
 
-// invalidate tells whether the kernel might have believed the old for long.
+// invalidate reports whether the kernel may have cached a name for long.
 func (m *Mount) invalidate(c fs.Change) (believed bool) {
 	if c == (fs.Change{}) {
 		m.doubt()
 		return true
 	}
+	recalled := m.shared() && m.c.Keeps() // then Recalled has revoked the attributes
 	if c.Parent != 0 {
 		if believed = m.beliefs.drop(c.Parent, c.Name); believed || m.beliefs.briefly() {
 			m.kernel.DropName(c.Parent, c.Name)
 		}
-		if m.nodes.known(c.Parent) {
-			m.kernel.DropAttr(c.Parent)
+		if !recalled {
+			m.dropAttr(c.Parent)
 		}
 	}
-	if c.Ino != 0 && m.nodes.known(c.Ino) {
-		believed = true
-		if m.direct || !c.Data { // with new attributes the kernel drops the pages by itself
-			m.kernel.DropAttr(c.Ino)
-		} else {
-			m.kernel.DropPages(c.Ino)
-		}
+	switch {
+	case c.Ino == 0:
+	case c.Data && !m.direct && m.nodes.known(c.Ino): // such a kernel drops no pages by itself
+		m.dropPages(c.Ino)
+	case !recalled:
+		m.dropAttr(c.Ino)
 	}
 	return believed
 }
@@ -110,25 +110,27 @@ func (m *Mount) doubt() {
 	for _, k := range m.beliefs.take() {
 		m.kernel.DropName(k.dir, k.name)
 	}
-	m.nodes.each(func(ino fs.Ino) { m.kernel.DropAttr(ino) })
+	m.nodes.each(m.dropAttr)
 }
 
-// again is when the kernel is told once more: it may have been given an older answer at the moment when it was told first.
+// again is when a name is invalidated once more: an older reply may have been in flight.
 const again = 3 * time.Millisecond
 
-// Recalled tells the kernel that attributes have changed, and returns when it has forgotten the names that have. It does not wait for requests for longer than
-// the kernel believes names.
+// Recalled revokes the attributes and names that another session has changed, and returns when the
+// kernel no longer uses them. It does not wait for requests for longer than the kernel caches names.
 func (m *Mount) Recalled(list []fs.Change) {
-	tell := func() {
-		for _, c := range list {
-			if c.Ino != 0 {
-				m.kernel.DropAttr(c.Ino)
-			}
+	for _, c := range list {
+		if c.Ino != 0 {
+			m.nodes.announce(c.Ino)
 		}
 	}
-	tell()
-	time.AfterFunc(again, tell)
-	if back, until := m.lent.changed(list); len(back) > 0 {
+	back, until := m.lent.changed(list)
+	for _, c := range list {
+		if c.Ino != 0 {
+			m.revoke(c.Ino)
+		}
+	}
+	if len(back) > 0 {
 		m.takeBack(back, until)
 	}
 }

@@ -75,6 +75,9 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	if l.Type != fs.Unlock { // noted first, so that a close that comes meanwhile lets go of it
 		m.locks.note(l.Ino, w, in.Fh)
 	}
+	if err := m.guardWAL(ctx, l); err != nil {
+		return m.status("setlk", in.NodeId, err)
+	}
 	return m.status("setlk", in.NodeId, m.setLock(ctx, l))
 }
 
@@ -97,7 +100,7 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	if err := m.c.Meta().Lock(ctx, l); err != nil {
 		return err
 	}
-	m.c.Renew(ctx, l.Ino, m.kernel.DropPages)
+	m.c.Renew(ctx, l.Ino, m.dropPages)
 	return nil
 }
 

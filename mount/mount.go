@@ -10,7 +10,8 @@
 // cache is for all. What other sessions change is invalidated by a goroutine of its own,
 // never by a request's handler: an invalidation waits for the kernel's locks, which requests hold.
 //
-// Lock order: none of the package's mutexes is held during a call of the client or the kernel.
+// Lock order: a nodeShard comes before handles.mu and replies.mu. No mutex is held during a call of
+// the client, or one of the kernel that can wait for a request.
 package mount
 
 import (
@@ -75,12 +76,14 @@ type Mount struct {
 	direct bool // handles may have FOPEN_DIRECT_IO; else everything goes through the page cache
 
 	nodes   nodes
+	replies replies
 	handles handles
 	told    told
 	beliefs beliefs
 	lent    lent
 	places  places
 	locks   lockTable
+	wal     walGuard
 	changes changeQueue
 
 	life    context.Context // of all that is done for the kernel; of a distant mount it ends when nobody is to wait any more
@@ -110,6 +113,7 @@ func New(o Options) (*Mount, error) {
 	m.life, m.expire = context.WithCancel(context.Background())
 	m.handles.init()
 	m.changes.init()
+	m.wal.init()
 	kernel, err := device.Open(m, o.Dir, &gofuse.MountOptions{
 		AllowOther:           o.AllowOther || root,
 		Options:              options(root),
@@ -138,6 +142,7 @@ func New(o Options) (*Mount, error) {
 		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "%w; is FUSE there (modprobe fuse), and may this user mount (package fuse3)?", err)
 	}
 	m.kernel, m.direct = kernel, m.direct && kernel.Offers(gofuse.CAP_DIRECT_IO_ALLOW_MMAP)
+	kernel.OnAnswer(m.replies.written)
 	go func() {
 		kernel.Serve()
 		close(m.done)

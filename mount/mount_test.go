@@ -58,7 +58,7 @@ func TestAtLeast(t *testing.T) {
 func TestTold(t *testing.T) {
 	m := &told{}
 	a := fs.Attr{Ino: 5, Version: 10, DataVersion: 8}
-	stranger := func(fs.Ino) bool { return false }
+	const stranger = false
 	m.attr(&a, stranger)
 	if stale, keep := m.open(&a); stale || keep {
 		t.Errorf("first open: stale %v, keep %v", stale, keep)
@@ -90,7 +90,7 @@ func TestTold(t *testing.T) {
 func TestAppends(t *testing.T) {
 	m := &told{}
 	known := false
-	size := func(n int64) { m.attr(&fs.Attr{Ino: 5, Size: n}, func(fs.Ino) bool { return known }) }
+	size := func(n int64) { m.attr(&fs.Attr{Ino: 5, Size: n}, known) }
 	check := func(when string, want bool, offsets ...int64) {
 		t.Helper()
 		for _, off := range offsets {
@@ -112,7 +112,7 @@ func TestAppends(t *testing.T) {
 	check("after a write in the middle", false, 0, 14)
 	m.emptied(5)
 	check("emptied", true, 0, 1)
-	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.places)), Size: 1}, func(fs.Ino) bool { return false }) // takes the place
+	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.places)), Size: 1}, false) // takes the place
 	known = true
 	size(50)
 	check("forgotten, though the kernel knows it", true, 0, 14, 50)

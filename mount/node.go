@@ -12,8 +12,7 @@ import (
 
 func cred(h *gofuse.InHeader) *fs.Cred { return &fs.Cred{UID: h.Uid, GID: h.Gid} }
 
-func (m *Mount) fill(a *fs.Attr, out *gofuse.Attr) {
-	m.told.attr(a, m.nodes.known)
+func fill(a *fs.Attr, out *gofuse.Attr) {
 	*out = gofuse.Attr{
 		Ino: uint64(a.Ino), Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512,
 		Mode: a.Mode, Nlink: a.Nlink, Owner: gofuse.Owner{Uid: a.UID, Gid: a.GID}, Rdev: a.Rdev, Blksize: 4096,
@@ -52,12 +51,11 @@ func join(sec uint64, nsec uint32) int64 {
 }
 
 // entry answers with what a name in a directory stands for.
-func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, out *gofuse.EntryOut) {
+func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind replyKind, out *gofuse.EntryOut) {
 	out.NodeId = uint64(a.Ino)
+	out.SetAttrTimeout(m.grant(r, a, kind|namesInode))
 	out.SetEntryTimeout(m.believeName(r, dir, name, a))
-	out.SetAttrTimeout(m.believeAttr(r, a))
-	m.fill(a, &out.Attr)
-	m.nodes.add(a.Ino)
+	fill(a, &out.Attr)
 }
 
 // Lookup implements gofuse.RawFileSystem.
@@ -77,7 +75,7 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 	if a.IsDir() && name != "." && name != ".." {
 		m.found(a.Ino, nameIn{fs.Ino(h.NodeId), name})
 	}
-	m.entry(&r, fs.Ino(h.NodeId), name, &a, out)
+	m.entry(&r, fs.Ino(h.NodeId), name, &a, 0, out)
 	return gofuse.OK
 }
 
@@ -103,10 +101,14 @@ func (m *Mount) GetAttr(_ <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.Att
 	defer r.end()
 	a, err := m.c.GetAttr(r.ctx, fs.Ino(in.NodeId))
 	if err != nil {
-		return m.status("getattr", in.NodeId, err)
+		return m.staleStatus("getattr", in.NodeId, err)
 	}
-	out.SetTimeout(m.believeAttr(&r, &a))
-	m.fill(&a, &out.Attr)
+	var kind replyKind
+	if in.Flags()&gofuse.FUSE_GETATTR_FH != 0 {
+		kind = beforeRead
+	}
+	out.SetTimeout(m.grant(&r, &a, kind))
+	fill(&a, &out.Attr)
 	return gofuse.OK
 }
 
@@ -152,8 +154,8 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
-	out.SetTimeout(m.believeAttr(&r, &a))
-	m.fill(&a, &out.Attr)
+	out.SetTimeout(m.grant(&r, &a, alwaysApplied))
+	fill(&a, &out.Attr)
 	return gofuse.OK
 }
 
@@ -166,7 +168,7 @@ func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.
 	if a.IsDir() {
 		m.places.learn(a.Ino, nameIn{op.Parent, op.Name})
 	}
-	m.entry(r, op.Parent, op.Name, &a, out)
+	m.entry(r, op.Parent, op.Name, &a, 0, out)
 	return gofuse.OK
 }
 
@@ -207,7 +209,7 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 	if err != nil {
 		return m.status("link", in.Oldnodeid, err)
 	}
-	m.entry(&r, fs.Ino(in.NodeId), name, &a, out)
+	m.entry(&r, fs.Ino(in.NodeId), name, &a, alwaysApplied, out)
 	return gofuse.OK
 }
 
@@ -280,8 +282,7 @@ func (m *Mount) Statx(_ <-chan struct{}, in *gofuse.StatxIn, out *gofuse.StatxOu
 	if err != nil {
 		return m.status("statx", in.NodeId, err)
 	}
-	out.SetTimeout(m.believeAttr(&r, &a))
-	m.told.attr(&a, m.nodes.known)
+	out.SetTimeout(m.grant(&r, &a, 0))
 	out.Statx = gofuse.Statx{
 		Mask: unix.STATX_BASIC_STATS | unix.STATX_BTIME, Blksize: 4096, Nlink: a.Nlink, Uid: a.UID, Gid: a.GID,
 		Mode: uint16(a.Mode), Ino: uint64(a.Ino), Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512,

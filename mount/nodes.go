@@ -4,47 +4,76 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
-// nodes counts how often the kernel was told of each inode and has not forgotten it. Until that is 0 it may come back
-// to the inode without a name: through an open directory, an O_PATH descriptor, a working directory.
-type nodes [64]struct {
-	mu    sync.Mutex
-	count map[fs.Ino]uint32
+// nodes are the inodes that the kernel knows. Until it has forgotten one it may come back to it
+// without a name: through an open directory, an O_PATH descriptor, a working directory.
+type nodes struct {
+	shards [64]nodeShard
+	// revocations counts the calls of announce. A request notes it before it reads attributes.
+	revocations atomic.Uint64
 }
 
-// add counts an answer that names the inode.
-func (n *nodes) add(ino fs.Ino) {
-	p := &n[uint64(ino)%uint64(len(n))]
+type nodeShard struct {
+	mu sync.Mutex
+	m  map[fs.Ino]node
+	// revokedAt is nodes.revocations at the last revocation, by a hash of the inode number. It
+	// covers inodes that the kernel does not know yet.
+	revokedAt [64]uint64
+}
+
+// node is one inode in the kernel.
+type node struct {
+	lookups uint32 // replies that named it and that the kernel has not forgotten
+	cached  cachedAttr
+}
+
+// lock returns the shard of an inode, locked.
+func (n *nodes) lock(ino fs.Ino) *nodeShard {
+	p := &n.shards[uint64(ino)%uint64(len(n.shards))]
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.count == nil {
-		p.count = make(map[fs.Ino]uint32)
+	if p.m == nil {
+		p.m = make(map[fs.Ino]node)
 	}
-	p.count[ino]++
+	return p
 }
 
-// forget takes back as many answers, and tells whether that were all.
-func (n *nodes) forget(ino fs.Ino, answers uint64) bool {
-	p := &n[uint64(ino)%uint64(len(n))]
-	p.mu.Lock()
+func (p *nodeShard) revokedLocked(ino fs.Ino) *uint64 {
+	return &p.revokedAt[uint64(ino)>>6%uint64(len(p.revokedAt))]
+}
+
+// update changes what is recorded of an inode's cached attributes, if the kernel knows the inode.
+func (n *nodes) update(ino fs.Ino, change func(*cachedAttr)) {
+	p := n.lock(ino)
 	defer p.mu.Unlock()
-	if have := uint64(p.count[ino]); have > answers {
-		p.count[ino] = uint32(have - answers)
+	if v, ok := p.m[ino]; ok {
+		change(&v.cached)
+		p.m[ino] = v
+	}
+}
+
+// forget subtracts replies that the kernel has forgotten, and reports whether none is left.
+func (n *nodes) forget(ino fs.Ino, replies uint64) bool {
+	p := n.lock(ino)
+	defer p.mu.Unlock()
+	if v := p.m[ino]; uint64(v.lookups) > replies {
+		v.lookups -= uint32(replies)
+		p.m[ino] = v
 		return false
 	}
-	delete(p.count, ino)
+	delete(p.m, ino)
 	return true
 }
 
-// each calls f for every inode that the kernel knows.
+// each calls f for every inode that the kernel was told of.
 func (n *nodes) each(f func(fs.Ino)) {
-	for i := range n {
-		p := &n[i]
+	for i := range n.shards {
+		p := &n.shards[i]
 		p.mu.Lock()
-		list := slices.Collect(maps.Keys(p.count))
+		list := slices.Collect(maps.Keys(p.m))
 		p.mu.Unlock()
 		for _, ino := range list {
 			f(ino)
@@ -52,15 +81,11 @@ func (n *nodes) each(f func(fs.Ino)) {
 	}
 }
 
-// known tells whether the kernel has an inode. It always has the root, without having been told of it.
+// known reports whether the kernel has an inode. It always has the root.
 func (n *nodes) known(ino fs.Ino) bool {
-	if ino == fs.RootIno {
-		return true
-	}
-	p := &n[uint64(ino)%uint64(len(n))]
-	p.mu.Lock()
+	p := n.lock(ino)
 	defer p.mu.Unlock()
-	return p.count[ino] > 0
+	return ino == fs.RootIno || p.m[ino].lookups > 0
 }
 
 // Holds tells whether the kernel may still come back to an inode, with or without a name.

@@ -2,11 +2,7 @@ package mount
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -29,7 +25,7 @@ func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) er
 		}
 	}
 	if _, err = m.c.SetAttr(ctx, cred(h), op); err == nil {
-		m.kernel.DropAttr(ino) // of attributes only: it takes no lock and cannot block
+		m.dropAttr(ino)
 	}
 	return err
 }
@@ -45,17 +41,5 @@ func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) 
 // member tells whether the caller belongs to a group. A request has the first of its groups only; the others are
 // the process's, which waits for the answer.
 func member(h *gofuse.InHeader, gid uint32) bool {
-	if h.Gid == gid {
-		return true
-	}
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.Pid))
-	if err != nil {
-		return false // of another container: a stranger
-	}
-	for line := range strings.Lines(string(b)) {
-		if groups, ok := strings.CutPrefix(line, "Groups:"); ok {
-			return slices.Contains(strings.Fields(groups), strconv.FormatUint(uint64(gid), 10))
-		}
-	}
-	return false
+	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
 }

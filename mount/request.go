@@ -27,11 +27,17 @@ type request struct {
 	lent  uint64    // of lent, when it began
 	keep  time.Time // until when the kernel may believe the answer, if other mounts are about
 	wait  *patience // of a distant mount; else nil
+
+	thread      uint32 // the caller
+	unique      uint64 // the request's ID
+	revocations uint64 // of nodes, when it began
 }
 
 // begin is called first by whatever serves a request, and end, deferred, last.
 func (m *Mount) begin(op string, h *gofuse.InHeader) request {
 	r := request{ctx: m.life, m: m, op: op, news: m.beliefs.news.Load()}
+	r.thread, r.unique, r.revocations = h.Pid, h.Unique, m.nodes.revocations.Load()
+	m.replies.began(h.Pid)
 	if m.o.Observe != nil {
 		r.start = time.Now()
 	}
@@ -87,13 +93,18 @@ func (p *patience) end() {
 	p.cancel()
 }
 
+func threadStatus(thread uint32) (string, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread))
+	return string(b), err
+}
+
 // killed tells whether a thread is about to end, or on its way out, by SIGKILL, which any other signal that ends a program brings along.
 func killed(thread uint32) bool {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread))
+	status, err := threadStatus(thread)
 	if err != nil {
 		return os.IsNotExist(err) && thread != 0 // 0: of another container
 	}
-	for line := range strings.Lines(string(b)) {
+	for line := range strings.Lines(status) {
 		name, mask, _ := strings.Cut(line, ":")
 		if name != "SigPnd" && name != "ShdPnd" {
 			continue
@@ -103,7 +114,7 @@ func killed(thread uint32) bool {
 		}
 	}
 	// Once it closes its files the signal is no longer pending.
-	b, err = os.ReadFile(fmt.Sprintf("/proc/%d/stat", thread))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", thread))
 	_, rest, _ := strings.Cut(string(b), ") ")
 	fields := strings.Fields(rest)
 	if err != nil || len(fields) < 7 {

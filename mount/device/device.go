@@ -29,6 +29,7 @@ type Conn struct {
 	protocol *gofuse.ProtocolServer
 	offered  uint64
 	log      *slog.Logger
+	answered func(thread uint32, unique uint64) // may be nil
 
 	post    post
 	paces   paces
@@ -78,6 +79,10 @@ func (c *Conn) greet() error {
 
 // Offers tells whether the kernel has a capability, one of gofuse.CAP_….
 func (c *Conn) Offers(capability uint64) bool { return c.offered&capability != 0 }
+
+// OnAnswer sets a function that is called, with the calling thread and the request's ID, after each
+// answer was written. It must be set before Serve, and must not block.
+func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.answered = f }
 
 // Serve answers requests, and returns when the connection has ended and all handlers have returned.
 func (c *Conn) Serve() {

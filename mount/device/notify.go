@@ -12,8 +12,11 @@ import (
 // To have the kernel drop something cannot fail but when it has nothing of it, or the mount is gone.
 
 // DropAttr has the kernel forget an inode's attributes. It waits for nothing, so a handler may call it.
-func (c *Conn) DropAttr(ino fs.Ino) {
-	_ = notify(c, gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino), Off: -1}, nil)
+func (c *Conn) DropAttr(ino fs.Ino) { _ = c.InvalidateAttr(ino) }
+
+// InvalidateAttr is DropAttr with the kernel's answer: ENOENT if it does not have the inode.
+func (c *Conn) InvalidateAttr(ino fs.Ino) error {
+	return notify(c, gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino), Off: -1}, nil)
 }
 
 // DropPages has the kernel forget an inode's attributes and content. It waits for requests that read it.

@@ -132,6 +132,9 @@ func (s *server) answer() {
 		if _, err := unix.Write(s.fd, s.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
 			s.log.Error("the kernel has refused an answer", "opcode", as[gofuse.InHeader](s.in[0]).Opcode, "err", err)
 		}
+		if h := as[gofuse.InHeader](s.in[0]); s.answered != nil {
+			s.answered(h.Pid, h.Unique)
+		}
 	}
 	for _, buf := range [...]*[]byte{s.largeIn, s.largeOut} {
 		if buf != nil {

@@ -1,0 +1,198 @@
+package mount
+
+import (
+	"errors"
+	"hash/maphash"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file keeps the kernel's attribute cache coherent.
+//
+// The kernel discards a reply's attributes if the inode was invalidated, or updated by another
+// reply, after the request was sent (fuse_change_attributes in fs/fuse/inode.c). It does not ask
+// again: the permission check, read or lseek goes on with the mode and size that it had before.
+// The mount sees neither when a request is sent nor when its reply is applied. So an invalidation
+// is safe only while the kernel has the values from just before the change, and these rules see to
+// that:
+//
+//  1. Only a lease, a reply with a TTL, is invalidated, and only once.
+//  2. A reply with a new size, mode or owner gets no lease if an invalidation may have crossed it.
+//  3. A revocation waits until the kernel has applied such replies. That also keeps a late old
+//     reply from displacing a newer one.
+//  4. Attributes that were read before a revocation are read again before they are sent.
+
+const (
+	// crossFor is how long after an invalidation a request may still be one that was sent before it.
+	crossFor = fs.KeepFor
+	// maxRereads bounds rule 4 for an inode that changes all the time; then the reply has no lease.
+	maxRereads = 3
+)
+
+// cachedAttr is what the kernel has of one inode. The lock of its nodeShard guards it.
+type cachedAttr struct {
+	sure    bool          // the kernel has checked, or will when the replies in flight are applied
+	checked uint64        // hash of the size, mode and owner in the last reply
+	lease   time.Duration // uptime at which the lease ends; 0: none since the last invalidation
+	crossed time.Duration // uptime until which an invalidation may have crossed a request
+
+	stamp uint64     // hash of the size and mtime in the last reply: a change drops the pages
+	data  fs.Version // cached pages are no older than this
+}
+
+var (
+	processStart = time.Now()
+	hashSeed     = maphash.MakeSeed()
+)
+
+// uptime is a monotonic clock that takes 8 bytes for each inode instead of 24.
+func uptime() time.Duration { return time.Since(processStart) }
+
+func checkedOf(a *fs.Attr) uint64 {
+	return maphash.Comparable(hashSeed, [4]int64{a.Size, int64(a.Mode), int64(a.UID), int64(a.GID)})
+}
+
+func stampOf(a *fs.Attr) uint64 { return maphash.Comparable(hashSeed, [2]int64{a.Size, a.Mtime}) }
+
+// reply records that the kernel is sent attributes. It returns the TTL that they may have, at most
+// ttl, and whether a revocation has to wait for them.
+func (c *cachedAttr) reply(a *fs.Attr, ttl, now time.Duration) (_ time.Duration, await bool) {
+	if checked := checkedOf(a); !c.sure || c.checked != checked {
+		c.checked, c.sure, await = checked, now >= c.crossed, true
+	}
+	if !c.sure {
+		return 0, await
+	}
+	if ttl > 0 {
+		c.lease = max(c.lease, now+ttl+answerTakes)
+	}
+	return ttl, await
+}
+
+// invalidated records an invalidation, which may have discarded replies that were in flight.
+func (c *cachedAttr) invalidated(now time.Duration, inFlight bool) {
+	c.lease, c.crossed, c.sure = 0, now+crossFor, c.sure && !inFlight
+}
+
+// keepsOldPages reports whether the content has changed although size and mtime have not, so that
+// the kernel keeps its pages.
+func (c *cachedAttr) keepsOldPages(a *fs.Attr) bool {
+	if stamp := stampOf(a); stamp != c.stamp {
+		c.stamp, c.data = stamp, a.DataVersion
+	}
+	return a.DataVersion > c.data
+}
+
+// replyKind says what the kernel does with a reply.
+type replyKind uint8
+
+const (
+	// namesInode: it counts the reply until FORGET.
+	namesInode replyKind = 1 << iota
+	// alwaysApplied: it applies the reply even after an invalidation (SETATTR, LINK, CREATE).
+	alwaysApplied
+	// beforeRead: it may read cached pages next (GETATTR with a handle).
+	beforeRead
+)
+
+// grant records that a request is answered with attributes and returns their TTL. It replaces them
+// if they were revoked since the request began.
+func (m *Mount) grant(r *request, a *fs.Attr, kind replyKind) time.Duration {
+	since, current := r.revocations, true
+	p := m.nodes.lock(a.Ino)
+	for reads := 0; current && *p.revokedLocked(a.Ino) > since; reads++ {
+		p.mu.Unlock()
+		since = m.nodes.revocations.Load()
+		fresh, err := m.c.GetAttr(r.ctx, a.Ino)
+		if err == nil { // else the first answer is still one from during the request
+			*a = fresh
+		}
+		current = err == nil && reads < maxRereads
+		p = m.nodes.lock(a.Ino)
+	}
+	v, known := p.m[a.Ino]
+	ttl := m.believeAttr(r, a)
+	oldPages := v.cached.keepsOldPages(a) && m.direct && m.handles.readers(a.Ino) > 0
+	if !current || oldPages { // without a lease the next read asks, and has them dropped
+		ttl = 0
+	}
+	ttl, await := v.cached.reply(a, ttl, uptime())
+	if known && (await || kind&alwaysApplied != 0) {
+		m.replies.add(r.thread, r.unique, a.Ino)
+	}
+	if kind&namesInode != 0 {
+		v.lookups++
+	}
+	p.m[a.Ino] = v
+	p.mu.Unlock()
+	m.told.attr(a, known)
+	if oldPages && kind&beforeRead != 0 { // it crosses this reply, whose size the kernel has already
+		m.kernel.MayWait()
+		m.dropPages(a.Ino)
+		m.hasPages(a)
+	}
+	return ttl
+}
+
+// hasPages records that the kernel has no pages of a file that are older than a.
+func (m *Mount) hasPages(a *fs.Attr) {
+	m.nodes.update(a.Ino, func(c *cachedAttr) { c.data = max(c.data, a.DataVersion) })
+}
+
+// announce makes requests that have read an inode's attributes read them again, and reports
+// whether the kernel has a lease on them.
+func (n *nodes) announce(ino fs.Ino) (leased bool) {
+	p := n.lock(ino)
+	defer p.mu.Unlock()
+	*p.revokedLocked(ino) = n.revocations.Add(1)
+	return p.m[ino].cached.lease > uptime()
+}
+
+// dropAttr ends the kernel's lease on an inode's attributes, if it has one. It waits for no lock of
+// the kernel, so a handler may call it.
+func (m *Mount) dropAttr(ino fs.Ino) {
+	if m.nodes.announce(ino) {
+		m.revoke(ino)
+	}
+}
+
+// revoke returns when no system call that begins afterwards can use attributes that were sent
+// before announce. It invalidates an expired lease too, for the ACL that was cached under it.
+func (m *Mount) revoke(ino fs.Ino) {
+	m.replies.await(ino)
+	for end := uptime() + applyWithin; !m.tryRevoke(ino) && uptime() < end; {
+		time.Sleep(pollEvery)
+	}
+}
+
+// tryRevoke fails if the kernel does not have the inode: either the reply that brings it is still
+// in flight, or its FORGET is.
+func (m *Mount) tryRevoke(ino fs.Ino) bool {
+	p := m.nodes.lock(ino)
+	defer p.mu.Unlock()
+	v := p.m[ino]
+	if v.cached.lease == 0 {
+		return true
+	}
+	inFlight := len(m.replies.about(ino)) > 0
+	if errors.Is(m.kernel.InvalidateAttr(ino), unix.ENOENT) { // any other error: it is unmounted
+		return false
+	}
+	v.cached.invalidated(uptime(), inFlight)
+	p.m[ino] = v
+	return true
+}
+
+// dropPages has the kernel drop a file's pages, and with them its attributes. It waits for requests
+// that read the file.
+func (m *Mount) dropPages(ino fs.Ino) {
+	m.nodes.announce(ino)
+	m.revoke(ino)
+	crossing := func(c *cachedAttr) { c.crossed, c.sure = uptime()+crossFor, false }
+	m.nodes.update(ino, crossing)
+	m.kernel.DropPages(ino)
+	m.nodes.update(ino, crossing)
+}

@@ -1,0 +1,130 @@
+package mount
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// Create implements gofuse.RawFileSystem.
+func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut) gofuse.Status {
+	r := m.begin("create", &in.InHeader)
+	defer r.end()
+	h, a, err := m.createOrOpen(&r, in, name)
+	if err != nil {
+		return m.status("create", in.NodeId, err)
+	}
+	m.entry(&r, fs.Ino(in.NodeId), name, &a, alwaysApplied, &out.EntryOut)
+	m.created(&r, h, &a, in.Flags, out)
+	return gofuse.OK
+}
+
+// createOrOpen creates a file or, without O_EXCL, opens the one that another mount or a function
+// has created since the kernel looked the name up.
+func (m *Mount) createOrOpen(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
+	for {
+		h, a, err := m.c.Create(r.ctx, cred(&in.InHeader), fs.Ino(in.NodeId), name, in.Mode, in.Umask, openFlags(in.Flags))
+		if fs.KindOf(err) != fs.KindExists || in.Flags&unix.O_EXCL != 0 {
+			return h, a, err
+		}
+		if h, a, err = m.openExisting(r, in, name); fs.KindOf(err) != fs.KindNotFound {
+			return h, a, err
+		}
+	}
+}
+
+// openExisting opens the file that a CREATE has found. The kernel takes it for a new one and checks
+// no permission (do_open in fs/namei.c), so that is done here.
+func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
+	dir, err := m.c.GetAttr(r.ctx, fs.Ino(in.NodeId))
+	if err != nil {
+		return nil, fs.Attr{}, err
+	}
+	a, err := m.c.Lookup(r.ctx, dir.Ino, name)
+	if err != nil {
+		return nil, a, err
+	}
+	if err := mayOpen(callerOf(&in.InHeader), &dir, &a, in.Flags); err != nil {
+		return nil, a, err
+	}
+	if in.Flags&unix.O_TRUNC != 0 {
+		if err := m.killPrivOf(r.ctx, &in.InHeader, a.Ino); err != nil {
+			return nil, a, err
+		}
+	}
+	return m.c.Open(r.ctx, cred(&in.InHeader), a.Ino, openFlags(in.Flags))
+}
+
+// caller is the process behind a request.
+type caller struct {
+	uid     uint32
+	groups  []uint32
+	caps    uint64 // effective capabilities
+	unknown bool   // /proc does not show it: it may have more groups, and capabilities
+}
+
+func callerOf(h *gofuse.InHeader) caller {
+	c := caller{uid: h.Uid, groups: []uint32{h.Gid}, unknown: true}
+	status, err := threadStatus(h.Pid)
+	if err != nil {
+		return c
+	}
+	for line := range strings.Lines(status) {
+		switch key, value, _ := strings.Cut(line, ":"); key {
+		case "Groups":
+			for _, field := range strings.Fields(value) {
+				gid, err := strconv.ParseUint(field, 10, 32)
+				if err != nil {
+					return c
+				}
+				c.groups = append(c.groups, uint32(gid))
+			}
+		case "CapEff":
+			c.caps, err = strconv.ParseUint(strings.TrimSpace(value), 16, 64)
+			c.unknown = err != nil
+		}
+	}
+	return c
+}
+
+// mayOpen decides an open(O_CREAT) of an existing file where the mode bits settle it. For all else,
+// such as ACLs, symbolic links and fs.protected_regular, it returns KindStale: the kernel then walks
+// the path again and opens the file in the ordinary way. It does so only once, which is why not
+// every case is left to it.
+func mayOpen(c caller, dir, a *fs.Attr, flags uint32) error {
+	askKernel := fs.E("open", fs.KindStale, "", nil)
+	if a.IsDir() {
+		return fs.E("open", fs.KindIsDir, "", nil)
+	}
+	owner := c.uid == a.UID
+	if !a.IsRegular() || !owner && (a.HasXattr || c.unknown) {
+		return askKernel
+	}
+	var want uint32
+	if flags&unix.O_ACCMODE != unix.O_WRONLY {
+		want |= unix.R_OK
+	}
+	if flags&unix.O_ACCMODE != unix.O_RDONLY || flags&unix.O_TRUNC != 0 {
+		want |= unix.W_OK
+	}
+	have := a.Mode
+	if owner {
+		have >>= 6
+	} else if slices.Contains(c.groups, a.GID) {
+		have >>= 3
+	}
+	allowed := want&^have == 0 || c.uid == 0 && c.caps&(1<<unix.CAP_DAC_OVERRIDE) != 0
+	switch {
+	case !allowed && c.caps&(1<<unix.CAP_DAC_OVERRIDE|1<<unix.CAP_DAC_READ_SEARCH) == 0 && !c.unknown:
+		return fs.E("open", fs.KindAccess, "", nil)
+	case !allowed, dir.Mode&fs.ModeSticky != 0 && !owner && a.UID != dir.UID:
+		return askKernel
+	}
+	return nil
+}

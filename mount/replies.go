@@ -1,0 +1,153 @@
+package mount
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+const (
+	// applyWithin is when a reply counts as applied without any sign of it. It is shorter than the
+	// lease, after which the leader stops waiting for this mount.
+	applyWithin = fs.KeepFor * 3 / 4
+	// applyTakes is more processor time than a thread needs to apply a reply.
+	applyTakes = 500 * time.Microsecond
+	pollEvery  = 100 * time.Microsecond
+)
+
+// replies tracks attribute replies that the kernel may not have applied yet. The calling thread
+// applies a reply when it is next scheduled, so that has happened once it sends another request,
+// sleeps again, or has run for a while.
+type replies struct {
+	count atomic.Int32 // len(m), so that most requests take no lock
+
+	mu     sync.Mutex
+	m      map[uint32]reply // by thread; 0 stands for all threads of other PID namespaces
+	pruned time.Duration    // uptime
+}
+
+type reply struct {
+	thread  uint32
+	unique  uint64 // the request's ID
+	ino     fs.Ino
+	at      time.Duration // uptime
+	written bool
+}
+
+func (t *replies) add(thread uint32, unique uint64, ino fs.Ino) {
+	now := uptime()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.m == nil {
+		t.m = make(map[uint32]reply)
+	}
+	t.m[thread] = reply{thread: thread, unique: unique, ino: ino, at: now}
+	t.count.Store(int32(len(t.m)))
+}
+
+// began is told of each request: its thread has applied the previous reply.
+func (t *replies) began(thread uint32) {
+	if t.count.Load() == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if thread != 0 {
+		delete(t.m, thread)
+	}
+	if now := uptime(); now-t.pruned > applyWithin {
+		t.pruned = now
+		maps.DeleteFunc(t.m, func(_ uint32, r reply) bool { return now-r.at > applyWithin })
+	}
+	t.count.Store(int32(len(t.m)))
+}
+
+// written is told of each reply that the kernel has received.
+func (t *replies) written(thread uint32, unique uint64) {
+	if t.count.Load() == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r, ok := t.m[thread]; ok && r.unique == unique {
+		r.written = true
+		t.m[thread] = r
+	}
+}
+
+// about returns the replies about an inode.
+func (t *replies) about(ino fs.Ino) (list []reply) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.m {
+		if r.ino == ino {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// pending reports whether a reply is still tracked, and whether the kernel has received it.
+func (t *replies) pending(r reply) (pending, written bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, ok := t.m[r.thread]
+	return ok && now.unique == r.unique, now.written
+}
+
+func (t *replies) remove(r reply) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.m[r.thread].unique == r.unique {
+		delete(t.m, r.thread)
+		t.count.Store(int32(len(t.m)))
+	}
+}
+
+// await returns when the kernel has applied the replies about an inode that are in flight now.
+func (t *replies) await(ino fs.Ino) {
+	for _, r := range t.about(ino) {
+		caller := threadWatch{id: r.thread}
+		for uptime() < r.at+applyWithin {
+			if pending, written := t.pending(r); !pending || written && caller.hasRun() {
+				break
+			}
+			time.Sleep(pollEvery)
+		}
+		t.remove(r)
+	}
+}
+
+// threadWatch follows a thread that a reply has woken.
+type threadWatch struct {
+	id    uint32
+	first time.Duration // its processor time at the first look
+}
+
+// hasRun reports whether the thread has got past the reply. It is false where /proc does not tell.
+func (w *threadWatch) hasRun() bool {
+	if w.id == 0 {
+		return false
+	}
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", w.id))
+	if err != nil {
+		return os.IsNotExist(err)
+	}
+	if stat := string(b); !strings.HasPrefix(stat[strings.LastIndexByte(stat, ')')+1:], " R") {
+		return true
+	}
+	var used time.Duration
+	if b, err = os.ReadFile(fmt.Sprintf("/proc/%d/schedstat", w.id)); err == nil {
+		_, err = fmt.Sscan(string(b), &used)
+	}
+	if w.first == 0 {
+		w.first = used
+	}
+	return err == nil && used-w.first > applyTakes
+}
