@@ -47,20 +47,28 @@ type file struct {
 		// The committed state as last seen. Invalid after a change, when gen is one more.
 		valid   bool
 		gen     uint64
+		edits   uint64 // counts this client's changes, which move bytes from spans to the committed state
 		attr    fs.Attr
 		windows windows
 		newest  fs.Version // that was heard of in this gen
 	}
 }
 
-// invalidate forgets the committed state.
+// invalidate forgets the committed state after a change that left the spans alone. A request that is
+// under way may still use what it has read: starting again would starve it while others keep writing.
 func (f *file) invalidate() {
 	f.mu.Lock()
-	f.invalidateLocked()
+	f.forgetLocked()
 	f.mu.Unlock()
 }
 
+// invalidateLocked forgets the committed state after an edit.
 func (f *file) invalidateLocked() {
+	f.mu.edits++
+	f.forgetLocked()
+}
+
+func (f *file) forgetLocked() {
 	f.mu.valid, f.mu.newest = false, 0
 	f.mu.windows.clear()
 	f.mu.gen++
@@ -98,12 +106,12 @@ func (f *file) unsettled() bool {
 }
 
 // overlay puts what is written but not committed over committed attributes, which were looked up
-// when the file's generation was gen. If that has passed it does nothing and returns false: what has left the spans
+// after so many edits. If there were more since, it does nothing and returns false: what has left the spans
 // is in newer attributes.
-func (f *file) overlay(a *fs.Attr, gen uint64) bool {
+func (f *file) overlay(a *fs.Attr, edits uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.mu.gen != gen {
+	if f.mu.edits != edits {
 		return false
 	}
 	f.heardLocked(a.Version)
@@ -146,11 +154,10 @@ func (f *file) isUndecided() bool {
 	return f.mu.undecided
 }
 
-// generation tells the commits and changes of the file apart.
-func (f *file) generation() uint64 {
+func (f *file) editCount() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.mu.gen
+	return f.mu.edits
 }
 
 // look is the committed state of a file at one moment. The extents are immutable and may
@@ -158,7 +165,7 @@ func (f *file) generation() uint64 {
 type look struct {
 	attr    fs.Attr
 	extents []fs.Extent
-	gen     uint64
+	edits   uint64
 }
 
 // committed returns the attributes and the extents that meet [off, end), from what was
@@ -167,9 +174,9 @@ func (f *file) committed(ctx context.Context, off, end int64) (look, error) {
 	f.mu.Lock()
 	if extents, ok := f.mu.windows.find(off, end); ok {
 		defer f.mu.Unlock()
-		return look{f.mu.attr, extents, f.mu.gen}, nil
+		return look{f.mu.attr, extents, f.mu.edits}, nil
 	}
-	gen := f.mu.gen
+	gen, edits := f.mu.gen, f.mu.edits
 	from, to := f.mu.windows.around(off, end)
 	f.mu.Unlock()
 	var (
@@ -193,7 +200,7 @@ func (f *file) committed(ctx context.Context, off, end int64) (look, error) {
 		f.seenLocked(&attr, from, to, extents)
 	}
 	f.mu.Unlock()
-	return look{attr, extents, gen}, nil
+	return look{attr, extents, edits}, nil
 }
 
 // size is the file's length as a reader here sees it.
@@ -215,7 +222,7 @@ func (f *file) sizeLock(ctx context.Context) (int64, error) {
 			return 0, err
 		}
 		f.mu.Lock()
-		if f.mu.gen == l.gen { // else it was committed meanwhile, and what left the spans is not in l
+		if f.mu.edits == l.edits { // else it was committed meanwhile, and what left the spans is not in l
 			return f.endLocked(l.attr.Size), nil
 		}
 	}

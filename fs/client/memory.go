@@ -157,7 +157,7 @@ func (c *Client) relieve(ctx context.Context) (freed bool, err error) {
 	for _, b := range list {
 		if !freed {
 			failed := b.f.commit(ctx, flushOptions{wait: fs.Accepted, stored: b.full > 0})
-			freed, err = failed == nil && b.f.generation() != b.gen, cmp.Or(err, failed)
+			freed, err = failed == nil && b.f.editCount() != b.edits, cmp.Or(err, failed)
 		}
 		c.put(b.f)
 	}
@@ -169,16 +169,16 @@ func (c *Client) relieve(ctx context.Context) (freed bool, err error) {
 
 // buffered describes a file that has buffers.
 type buffered struct {
-	f    *file
-	at   int64 // ns, of its last write
-	full int   // buffers that take no more writes
-	gen  uint64
+	f     *file
+	at    int64 // ns, of its last write
+	full  int   // buffers that take no more writes
+	edits uint64
 }
 
 func (f *file) buffered() (b buffered, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	b = buffered{f: f, at: f.mu.mtime, full: len(f.mu.bufs), gen: f.mu.gen}
+	b = buffered{f: f, at: f.mu.mtime, full: len(f.mu.bufs), edits: f.mu.edits}
 	if f.mu.cur != nil {
 		b.full--
 	}

@@ -22,9 +22,9 @@ func (c *Client) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 		return c.meta.GetAttr(ctx, ino)
 	}
 	for {
-		gen := f.generation()
+		edits := f.editCount()
 		attr, err := c.meta.GetAttr(ctx, ino)
-		if err != nil || f.overlay(&attr, gen) {
+		if err != nil || f.overlay(&attr, edits) {
 			return attr, err
 		}
 	}

@@ -58,7 +58,7 @@ func (f *file) readOnce(ctx context.Context, dst []byte, off int64) (int, error)
 			return 0, err
 		}
 		f.mu.Lock()
-		if f.mu.gen == l.gen {
+		if f.mu.edits == l.edits {
 			break
 		}
 		// The file was committed between the look and the lock: what has left the

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -38,5 +39,45 @@ func TestRenew(t *testing.T) {
 		if err != nil || drops != c.drops {
 			t.Errorf("after %q: %d drops, want %d: %v", c.writers, drops, c.drops, err)
 		}
+	}
+}
+
+// stormyMeta reports a change by another session during each request about a file.
+type stormyMeta struct {
+	fs.Meta
+	c        *client.Client
+	requests int
+}
+
+func (m *stormyMeta) storm(ino fs.Ino) error {
+	if m.requests++; m.requests > 10 {
+		return errors.New("the request is repeated for as long as the file changes")
+	}
+	m.c.Changed(fs.Change{Ino: ino})
+	return nil
+}
+
+func (m *stormyMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	a, err := m.Meta.GetAttr(ctx, ino)
+	return a, errors.Join(err, m.storm(ino))
+}
+
+func (m *stormyMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	a, list, err := m.Meta.Extents(ctx, ino, off, length)
+	return a, list, errors.Join(err, m.storm(ino))
+}
+
+// TestChangesByOthersStarveNoReader: stat and read return while another session changes the file
+// faster than the metadata answers.
+func TestChangesByOthersStarveNoReader(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	stormy := &stormyMeta{Meta: w.meta}
+	stormy.c = client.New(client.Options{Meta: stormy, Stripes: w.stripes})
+	h, _, err := stormy.c.Open(ctx, me, w.create("f").Ino(), client.Read)
+	if err == nil {
+		_, err = h.ReadAt(ctx, make([]byte, 1), 0)
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }
