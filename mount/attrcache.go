@@ -29,7 +29,7 @@ const (
 	// crossFor is how long after an invalidation a request may still be one that was sent before it.
 	crossFor = fs.KeepFor
 	// maxRereads bounds rule 4 for an inode that changes all the time; then the reply has no lease.
-	maxRereads = 3
+	maxRereads = 2
 )
 
 // cachedAttr is what the kernel has of one inode. The lock of its nodeShard guards it.
@@ -101,18 +101,18 @@ const (
 // grant records that a request is answered with attributes and returns their TTL. It replaces them
 // if they were revoked since the request began.
 func (m *Mount) grant(r *request, a *fs.Attr, kind replyKind) time.Duration {
-	since, current := r.revocations, true
+	since := r.revocations
 	p := m.nodes.lock(a.Ino)
-	for reads := 0; current && *p.revokedLocked(a.Ino) > since; reads++ {
+	for reads := 0; *p.revokedLocked(a.Ino) > since && reads < maxRereads; reads++ {
 		p.mu.Unlock()
-		since = m.nodes.revocations.Load()
-		fresh, err := m.c.GetAttr(r.ctx, a.Ino)
-		if err == nil { // else the first answer is still one from during the request
-			*a = fresh
+		now := m.nodes.revocations.Load()
+		// After an error the first answer stands, without a lease: it was true during the request.
+		if fresh, err := m.c.GetAttr(r.ctx, a.Ino); err == nil {
+			*a, since = fresh, now
 		}
-		current = err == nil && reads < maxRereads
 		p = m.nodes.lock(a.Ino)
 	}
+	current := *p.revokedLocked(a.Ino) <= since
 	v, known := p.m[a.Ino]
 	ttl := m.believeAttr(r, a)
 	oldPages := v.cached.keepsOldPages(a) && m.direct && m.handles.readers(a.Ino) > 0

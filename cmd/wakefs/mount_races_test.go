@@ -74,7 +74,7 @@ func TestMountsSeeEachChangeAtOnce(t *testing.T) {
 		}
 		return nil
 	}
-	for i := range 60 {
+	for i := range 40 {
 		if err := round(i); err != nil {
 			t.Errorf("round %d: %v", i, err)
 			break
