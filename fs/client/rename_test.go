@@ -23,7 +23,7 @@ func TestNamedBeforeCloseArrivesOnce(t *testing.T) {
 		{"rename between close and release", "wcmr", []string{"/new.in 1 from /tmp"}},
 		{"rename after the release", "wcrm", []string{"/new.in 1 from /tmp"}},
 		{"rename of a file that is open and unchanged", "wcromcr", []string{"/new.in 1 from /tmp"}},
-		{"link", "wlwcr", []string{"/new.in 2 from "}},
+		{"link", "wlwcr", []string{"/link.in 2 from "}},
 		{"exchange", "wxwcr", []string{"/new.in 2 from /tmp"}},
 		{"the writer's mount dies", "wcrome", []string{"/new.in 1 from "}},
 	} {
@@ -34,6 +34,13 @@ func TestNamedBeforeCloseArrivesOnce(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestLinkRepeatsNoArrival: RELEASE may come after a link that follows the close.
+func TestLinkRepeatsNoArrival(t *testing.T) {
+	if got := arrivalsAfter(t, "wmclr", false); len(got) != 2 {
+		t.Errorf("arrivals %q, want one for each name", got)
 	}
 }
 
@@ -65,7 +72,7 @@ func arrivalsAfter(t *testing.T, steps string, distant bool) (arrivals []string)
 		case 'o':
 			h, _, err = c.Open(ctx, me, a.Ino, client.Write)
 		case 'l':
-			_, err = c.Link(ctx, me, a.Ino, fs.RootIno, "new.in")
+			_, err = c.Link(ctx, me, a.Ino, fs.RootIno, "link.in")
 		case 'x':
 			_, made := c.Make(ctx, me, &fs.Create{Parent: fs.RootIno, Name: "new.in", Mode: fs.ModeRegular})
 			_, err = c.Rename(ctx, me, rename)

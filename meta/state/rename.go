@@ -220,7 +220,8 @@ func (t *txn) announceRenamed(op fs.Op, n *inode, before string) error {
 // beingWritten reports whether op directly follows a Commit that holds the file: that is how a
 // client says that it has the file open for writing. An exchange follows two at most.
 func (t *txn) beingWritten(op fs.Op, n *inode) (bool, error) {
-	if len(t.tx.Ops) == 1 {
+	// A deferred arrival comes under all names, which would repeat it for those that have had it.
+	if len(t.tx.Ops) == 1 || n.Nlink > 1 && n.Arrived == n.DataVersion {
 		return false, nil
 	}
 	// The key first, so that a Tx of many renames is not searched for each.
