@@ -35,6 +35,7 @@ const (
 // cachedAttr is what the kernel has of one inode. The lock of its nodeShard guards it.
 type cachedAttr struct {
 	sure    bool          // the kernel has checked, or will when the replies in flight are applied
+	owner   uint32        // in the last reply
 	checked uint64        // hash of the size, mode and owner in the last reply
 	lease   time.Duration // uptime at which the lease ends; 0: none since the last invalidation
 	crossed time.Duration // uptime until which an invalidation may have crossed a request
@@ -60,6 +61,7 @@ func stampOf(a *fs.Attr) uint64 { return maphash.Comparable(hashSeed, [2]int64{a
 // reply records that the kernel is sent attributes. It returns the TTL that they may have, at most
 // ttl, and whether a revocation has to wait for them.
 func (c *cachedAttr) reply(a *fs.Attr, ttl, now time.Duration) (_ time.Duration, await bool) {
+	c.owner = a.UID
 	if checked := checkedOf(a); !c.sure || c.checked != checked {
 		c.checked, c.sure, await = checked, now >= c.crossed, true
 	}

@@ -145,6 +145,11 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if !set(gofuse.FATTR_MTIME_NOW, fs.SetMtimeNow) && set(gofuse.FATTR_MTIME, fs.SetMtime) {
 		op.Mtime = join(in.Mtime, in.Mtimensec)
 	}
+	if op.Set&fs.SetSize == 0 && op.Set&(fs.SetMode|fs.SetUID|fs.SetGID|fs.SetAtime|fs.SetMtime) != 0 {
+		if err := m.stillOwner(r.ctx, &in.InHeader); err != nil {
+			return m.status("setattr", in.NodeId, err)
+		}
+	}
 	if in.Valid&gofuse.FATTR_KILL_SUIDGID != 0 { // with a truncation
 		if err := m.killPriv(r.ctx, &in.InHeader, op.Ino); err != nil {
 			return m.status("setattr", in.NodeId, err)

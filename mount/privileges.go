@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -36,6 +37,25 @@ func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) 
 		return nil
 	}
 	return m.killPriv(ctx, h, ino)
+}
+
+// stillOwner refuses a change that only the owner may make, if another mount has given the file away.
+// For chmod, chown, utimes and ACLs the kernel goes by the owner that it has cached, even after an
+// invalidation (setattr_prepare in fs/attr.c).
+func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
+	if h.Uid == 0 || !m.shared() {
+		return nil
+	}
+	ino, cachedOwner := fs.Ino(h.NodeId), false
+	m.nodes.update(ino, func(c *cachedAttr) { cachedOwner = c.owner == h.Uid })
+	if !cachedOwner { // the kernel has allowed it for another reason
+		return nil
+	}
+	a, err := m.c.GetAttr(ctx, ino)
+	if err != nil || a.UID == h.Uid || callerOf(h).caps&(1<<unix.CAP_FOWNER) != 0 {
+		return err
+	}
+	return fs.E("setattr", fs.KindPermission, "", nil)
 }
 
 // member tells whether the caller belongs to a group. A request has the first of its groups only; the others are

@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"context"
 	"encoding/binary"
 	"strings"
 
@@ -57,6 +58,9 @@ func answer(dest, v []byte) (uint32, gofuse.Status) {
 func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, data []byte) gofuse.Status {
 	r := m.begin("setxattr", &in.InHeader)
 	defer r.end()
+	if err := m.mayChangeXattr(r.ctx, &in.InHeader, name); err != nil {
+		return m.status("setxattr", in.NodeId, err)
+	}
 	if mode, ok := plainACL(name, data); ok { // cp and install say it so
 		if _, ok := m.c.Postpone(cred(&in.InHeader), &fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetMode, Mode: mode}); ok {
 			return gofuse.OK
@@ -73,6 +77,14 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 		op.Flags |= fs.XattrKillGID
 	}
 	return m.status("setxattr", in.NodeId, m.c.SetXattr(r.ctx, cred(&in.InHeader), op))
+}
+
+// mayChangeXattr is stillOwner for ACLs. For other attributes the kernel refreshes what it checks.
+func (m *Mount) mayChangeXattr(ctx context.Context, h *gofuse.InHeader, name string) error {
+	if !strings.HasPrefix(name, "system.posix_acl_") {
+		return nil
+	}
+	return m.stillOwner(ctx, h)
 }
 
 // plainACL returns the permission bits that an ACL of the owner, the group and others stands for, if it is one. Its form is Linux': a version, then a
@@ -96,6 +108,9 @@ func plainACL(name string, v []byte) (mode uint32, ok bool) {
 func (m *Mount) RemoveXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("removexattr", h)
 	defer r.end()
+	if err := m.mayChangeXattr(r.ctx, h, name); err != nil {
+		return m.status("removexattr", h.NodeId, err)
+	}
 	op := &fs.SetXattr{Ino: fs.Ino(h.NodeId), Name: name, Flags: fs.XattrRemove}
 	return m.status("removexattr", h.NodeId, m.c.SetXattr(r.ctx, cred(h), op))
 }

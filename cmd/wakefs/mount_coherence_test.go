@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -264,6 +265,10 @@ func statOutcome(st *unix.Stat_t, err error) string {
 	return outcome(fmt.Sprintf("%o of %d:%d, %d names, %d bytes", st.Mode, st.Uid, st.Gid, st.Nlink, st.Size), err)
 }
 
+// refreshOwner comes before calls that the kernel refuses by its cached owner without asking the
+// mount. docs/LIMITS.md describes that.
+func refreshOwner(path string) error { return unix.Stat(path, new(unix.Stat_t)) }
+
 // modelStep returns a random operation, which describes its result. Writes are synced, except those to
 // the journal: its lock has to publish them.
 func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
@@ -326,10 +331,14 @@ func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 		return "cat " + a, func(s *modelSide) string { return readOutcome(s.dir + a) }
 	case 18:
 		mode := []uint32{0o600, 0o644, 0o666, 0o666}[r.IntN(4)]
-		return fmt.Sprintf("chmod %o %s", mode, a), func(s *modelSide) string { return outcome("ok", unix.Chmod(s.dir+a, mode)) }
+		return fmt.Sprintf("chmod %o %s", mode, a), func(s *modelSide) string {
+			return outcome("ok", cmp.Or(refreshOwner(s.dir+a), unix.Chmod(s.dir+a, mode)))
+		}
 	case 19:
 		uid := 1000 + r.IntN(2)
-		return fmt.Sprintf("chown %d %s", uid, a), func(s *modelSide) string { return outcome("ok", unix.Chown(s.dir+a, uid, uid)) }
+		return fmt.Sprintf("chown %d %s", uid, a), func(s *modelSide) string {
+			return outcome("ok", cmp.Or(refreshOwner(s.dir+a), unix.Chown(s.dir+a, uid, uid)))
+		}
 	}
 	switch r.IntN(8) {
 	case 0:
@@ -337,7 +346,9 @@ func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 	case 1:
 		return "mv " + a + " " + b, func(s *modelSide) string { return outcome("ok", unix.Rename(s.dir+a, s.dir+b)) }
 	case 2, 3:
-		return "ln " + a + " " + b, func(s *modelSide) string { return outcome("ok", unix.Link(s.dir+a, s.dir+b)) }
+		return "ln " + a + " " + b, func(s *modelSide) string {
+			return outcome("ok", cmp.Or(refreshOwner(s.dir+a), unix.Link(s.dir+a, s.dir+b)))
+		}
 	case 4:
 		return "ls", func(s *modelSide) string { return outcome(os.ReadDir(s.dir)) }
 	}

@@ -144,6 +144,38 @@ func TestCreateThatLosesRace(t *testing.T) {
 	wg.Wait()
 }
 
+// TestFormerOwnerCannotChmod: a chown on one mount ends the former owner's rights on the others.
+func TestFormerOwnerCannotChmod(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("acts as another user, which takes root")
+	}
+	n := startNode(t)
+	m := n.mount()
+	n.write("f", "")
+	if err := os.Chown(n.path("f"), 1000, 1000); err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.Open(m.path("f"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for _, step := range []struct {
+		owner int
+		want  error
+	}{{1000, nil}, {0, unix.EPERM}} {
+		if err := os.Chown(n.path("f"), step.owner, -1); err != nil {
+			t.Fatal(err)
+		}
+		var user sync.WaitGroup
+		user.Go(func() { asUser(t, 1000, func() { err = unix.Fchmod(int(f.Fd()), 0o666) }) })
+		if user.Wait(); err != step.want {
+			t.Errorf("fchmod by user 1000 of a file of user %d: %v, want %v", step.owner, err, step.want)
+		}
+	}
+}
+
 // TestWALOnOneMountAtATime: the lock by which SQLite attaches to a WAL database is shared on one mount,
 // and refused on others until the last holder has closed the file.
 func TestWALOnOneMountAtATime(t *testing.T) {
