@@ -135,8 +135,8 @@ func (k *keepers) begin(id fs.SessionID) uint64 {
 		k.countLocked()
 	}
 	s.held, s.told, s.all, s.queue = map[uint64]struct{}{}, map[uint64]uint64{}, false, nil
-	// The request may be a late one from a dead connection. A new position makes the live poll begin
-	// anew too, since nothing that it has cached is tracked any more.
+	// The request may be a late one from a dead connection. A new position makes the live poll
+	// begin anew too, since nothing that it has cached is tracked any more.
 	s.advance()
 	k.doneLocked(s, s.next)
 	return s.next
@@ -328,8 +328,8 @@ func (k *keepers) recall(own fs.SessionID, changes []fs.Change) (r recalled) {
 	defer k.mu.Unlock()
 	r.k, r.until = k, now
 	if len(changes) == 0 {
-		// It may be a Tx that is sent again after a reconnect. That changes nothing, but must not be
-		// acknowledged before the invalidations of its first attempt are.
+		// It may be a Tx that is sent again after a reconnect. That changes nothing, but must not
+		// be acknowledged before the invalidations of its first attempt are.
 		for _, s := range k.by {
 			if at, ok := s.askedBy[own]; ok && now.Before(s.until) {
 				r.ask(s, at)

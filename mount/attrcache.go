@@ -26,7 +26,8 @@ import (
 //  4. Attributes that were read before a revocation are read again before they are sent.
 
 const (
-	// crossFor is how long after an invalidation a request may still be one that was sent before it.
+	// crossFor is how long after an invalidation a request may still be one that was sent before
+	// it.
 	crossFor = fs.KeepFor
 	// maxRereads bounds rule 4 for an inode that changes all the time; then the reply has no lease.
 	maxRereads = 2

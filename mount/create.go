@@ -94,9 +94,9 @@ func callerOf(h *gofuse.InHeader) caller {
 }
 
 // mayOpen decides an open(O_CREAT) of an existing file where the mode bits settle it. For all else,
-// such as ACLs, symbolic links and fs.protected_regular, it returns KindStale: the kernel then walks
-// the path again and opens the file in the ordinary way. It does so only once, which is why not
-// every case is left to it.
+// such as ACLs, symbolic links and fs.protected_regular, it returns KindStale: the kernel then
+// walks the path again and opens the file in the ordinary way. It does so only once, which is why
+// not every case is left to it.
 func mayOpen(c caller, dir, a *fs.Attr, flags uint32) error {
 	askKernel := fs.E("open", fs.KindStale, "", nil)
 	if a.IsDir() {

@@ -117,7 +117,8 @@ func (m *Mount) doubt() {
 const again = 3 * time.Millisecond
 
 // Recalled revokes the attributes and names that another session has changed, and returns when the
-// kernel no longer uses them. It does not wait for requests for longer than the kernel caches names.
+// kernel no longer uses them. It does not wait for requests for longer than the kernel caches
+// names.
 func (m *Mount) Recalled(list []fs.Change) {
 	for _, c := range list {
 		if c.Ino != 0 {

@@ -39,9 +39,9 @@ func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) 
 	return m.killPriv(ctx, h, ino)
 }
 
-// stillOwner refuses a change that only the owner may make, if another mount has given the file away.
-// For chmod, chown, utimes and ACLs the kernel goes by the owner that it has cached, even after an
-// invalidation (setattr_prepare in fs/attr.c).
+// stillOwner refuses a change that only the owner may make, if another mount has given the file
+// away. For chmod, chown, utimes and ACLs the kernel goes by the owner that it has cached, even
+// after an invalidation (setattr_prepare in fs/attr.c).
 func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 	if h.Uid == 0 || !m.shared() {
 		return nil
@@ -58,8 +58,8 @@ func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 	return fs.E("setattr", fs.KindPermission, "", nil)
 }
 
-// member tells whether the caller belongs to a group. A request has the first of its groups only; the others are
-// the process's, which waits for the answer.
+// member tells whether the caller belongs to a group. A request has the first of its groups only;
+// the others are the process's, which waits for the answer.
 func member(h *gofuse.InHeader, gid uint32) bool {
 	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
 }

@@ -26,10 +26,10 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestMountsCoherent is a model test through real kernels. Programs of several users on three mounts
-// take turns under file locks. Each does random operations, by name and through descriptors that stay
-// open, on its mount and on one local directory, and the results must be equal. Meanwhile other
-// programs read and touch the same files without a lock, and connections are cut.
+// TestMountsCoherent is a model test through real kernels. Programs of several users on three
+// mounts take turns under file locks. Each does random operations, by name and through descriptors
+// that stay open, on its mount and on one local directory, and the results must be equal. Meanwhile
+// other programs read and touch the same files without a lock, and connections are cut.
 //
 // WAKEFS_MODEL_TURNS is the number of turns of each program. The seed fixes what each program does,
 // not how they interleave.
@@ -269,8 +269,8 @@ func statOutcome(st *unix.Stat_t, err error) string {
 // mount. docs/LIMITS.md describes that.
 func refreshOwner(path string) error { return unix.Stat(path, new(unix.Stat_t)) }
 
-// modelStep returns a random operation, which describes its result. Writes are synced, except those to
-// the journal: its lock has to publish them.
+// modelStep returns a random operation, which describes its result. Writes are synced, except those
+// to the journal: its lock has to publish them.
 func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 	names := modelNames()
 	a, b, slot := names[r.IntN(len(names))], names[r.IntN(len(names))], r.IntN(3)
@@ -419,8 +419,8 @@ func startRelay(t *testing.T, n *testNode) *relay {
 	return r
 }
 
-// cut ends the mount's connections. With silent they stay open for the node, as behind a router that
-// has forgotten them.
+// cut ends the mount's connections. With silent they stay open for the node, as behind a router
+// that has forgotten them.
 func (r *relay) cut(silent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -84,8 +84,8 @@ func TestMountsSeeEachChangeAtOnce(t *testing.T) {
 	wg.Wait()
 }
 
-// TestCreateThatLosesRace: an open(O_CREAT) gets no file that the user may not open, and never ENOENT,
-// while another mount creates and removes that name.
+// TestCreateThatLosesRace: an open(O_CREAT) gets no file that the user may not open, and never
+// ENOENT, while another mount creates and removes that name.
 func TestCreateThatLosesRace(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -176,8 +176,8 @@ func TestFormerOwnerCannotChmod(t *testing.T) {
 	}
 }
 
-// TestWALOnOneMountAtATime: the lock by which SQLite attaches to a WAL database is shared on one mount,
-// and refused on others until the last holder has closed the file.
+// TestWALOnOneMountAtATime: the lock by which SQLite attaches to a WAL database is shared on one
+// mount, and refused on others until the last holder has closed the file.
 func TestWALOnOneMountAtATime(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)

@@ -121,8 +121,8 @@ func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
 	return a, err
 }
 
-// beginLocked gives the handle a listing: the shared one if that is current, else a new one. A handle
-// that continues another's walk accepts one that is up to listedFor old.
+// beginLocked gives the handle a listing: the shared one if that is current, else a new one. A
+// handle that continues another's walk accepts one that is up to listedFor old.
 func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
 	began, s := time.Now(), d.c.listed.get(d.ino)
 	if s == nil || !continues || began.Sub(s.newest.Load().began) > listedFor {

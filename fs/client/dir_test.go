@@ -116,8 +116,8 @@ func TestDirectoryInPieces(t *testing.T) {
 	}
 }
 
-// TestHandlesShareListing: handles of one directory hold one listing between them, also if it changes
-// between the opens, and each still gets the entries that were there when it began.
+// TestHandlesShareListing: handles of one directory hold one listing between them, also if it
+// changes between the opens, and each still gets the entries that were there when it began.
 func TestHandlesShareListing(t *testing.T) {
 	w := newWorld(t)
 	const files, handles = 1000, 20

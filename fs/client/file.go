@@ -54,8 +54,9 @@ type file struct {
 	}
 }
 
-// invalidate forgets the committed state after a change that left the spans alone. A request that is
-// under way may still use what it has read: starting again would starve it while others keep writing.
+// invalidate forgets the committed state after a change that left the spans alone. A request that
+// is under way may still use what it has read: starting again would starve it while others keep
+// writing.
 func (f *file) invalidate() {
 	f.mu.Lock()
 	f.forgetLocked()
@@ -106,8 +107,8 @@ func (f *file) unsettled() bool {
 }
 
 // overlay puts what is written but not committed over committed attributes, which were looked up
-// after so many edits. If there were more since, it does nothing and returns false: what has left the spans
-// is in newer attributes.
+// after so many edits. If there were more since, it does nothing and returns false: what has left
+// the spans is in newer attributes.
 func (f *file) overlay(a *fs.Attr, edits uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

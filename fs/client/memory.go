@@ -19,9 +19,9 @@ const MinBuffers = 2 * maxWriteMemory
 // maxWriteMemory is the most that one write takes, bytes.
 const maxWriteMemory = 2 * fs.MaxStripe
 
-// budgetFor returns the budget for the buffers of a client over meta. Only its own client can commit
-// a function's files, so a function that holds buffers and then waits would stall every other
-// writer. It gets a share, and all functions together leave some memory to the mount.
+// budgetFor returns the budget for the buffers of a client over meta. Only its own client can
+// commit a function's files, so a function that holds buffers and then waits would stall every
+// other writer. It gets a share, and all functions together leave some memory to the mount.
 func (s *Stripes) budgetFor(meta fs.Meta) *memory {
 	if _, function := meta.(fs.Speculation); function {
 		return &memory{free: s.perFunction, parent: &s.functions}
@@ -29,7 +29,8 @@ func (s *Stripes) budgetFor(meta fs.Meta) *memory {
 	return &s.memory
 }
 
-// memory is a budget for buffers. A writer that needs more than is free waits, first come first served.
+// memory is a budget for buffers. A writer that needs more than is free waits, first come first
+// served.
 type memory struct {
 	parent *memory // is charged too; may be nil. Its lock comes after mu.
 
@@ -140,9 +141,9 @@ func (m *memory) leave(c *claim, err error) error {
 // relieveEvery is how often a writer that waits for other clients' memory looks at its own again.
 const relieveEvery = 100 * time.Millisecond
 
-// relieve commits the buffers of one file, or of the next if that fails, and reports whether it did.
-// Full stripes go first, since committing them fragments nothing; then the file that was written
-// the longest ago.
+// relieve commits the buffers of one file, or of the next if that fails, and reports whether it
+// did. Full stripes go first, since committing them fragments nothing; then the file that was
+// written the longest ago.
 func (c *Client) relieve(ctx context.Context) (freed bool, err error) {
 	var list []buffered
 	c.mu.Lock()

@@ -100,8 +100,8 @@ func TestBuffersOfBrokenDisks(t *testing.T) {
 	}
 }
 
-// TestFunctionsLeaveBuffersToMount: functions that hold many written files open, and then do nothing,
-// do not keep the mount from writing.
+// TestFunctionsLeaveBuffersToMount: functions that hold many written files open, and then do
+// nothing, do not keep the mount from writing.
 func TestFunctionsLeaveBuffersToMount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -8,8 +8,8 @@ import (
 )
 
 // A file that gets a new name while it is open for writing arrives when its writer is done, not at
-// the rename or link. The Tx says so with a Commit with Held right before the operation; a leader of
-// an earlier release accepts that too, and announces the file both times.
+// the rename or link. The Tx says so with a Commit with Held right before the operation; a leader
+// of an earlier release accepts that too, and announces the file both times.
 
 // Link gives an inode one more name. Errors as fs.Link's.
 func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name string) (fs.Attr, error) {
@@ -56,8 +56,9 @@ func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err
 	return slices.Compact(list), nil
 }
 
-// name applies an operation that gives some inodes, in ascending order, a new name. What was written
-// to them is committed first, so that the name never stands for less than the program has written.
+// name applies an operation that gives some inodes, in ascending order, a new name. What was
+// written to them is committed first, so that the name never stands for less than the program has
+// written.
 func (c *Client) name(ctx context.Context, cred *fs.Cred, op fs.Op, inodes ...fs.Ino) (fs.Attr, error) {
 	var held []*file
 	var ops []fs.Op

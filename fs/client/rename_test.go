@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// TestNamedBeforeCloseArrivesOnce: a file that gets its name while it is open arrives when the writer
-// is done, whole, on a node's own mount and on a distant one.
+// TestNamedBeforeCloseArrivesOnce: a file that gets its name while it is open arrives when the
+// writer is done, whole, on a node's own mount and on a distant one.
 func TestNamedBeforeCloseArrivesOnce(t *testing.T) {
 	for _, tt := range []struct {
 		name, steps string // write, close, release, mv, ln, exchange, open again, end the session

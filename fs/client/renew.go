@@ -16,8 +16,8 @@ func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 }
 
 // Renew is Publish's counterpart, for who caches the content of an open file: it calls drop if other sessions may have written to it since it was opened or
-// last renewed. It goes by versions, for recalls are lost with a leader. A second caller waits for the first one's
-// drop: its own would cross the requests that the first makes under its lock.
+// last renewed. It goes by versions, for recalls are lost with a leader. A second caller waits for
+// the first one's drop: its own would cross the requests that the first makes under its lock.
 func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
 	f := c.peek(ino)
 	if f == nil {

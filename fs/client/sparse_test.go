@@ -22,8 +22,8 @@ func (m *rationedMeta) Extents(ctx context.Context, ino fs.Ino, off, length int6
 	return m.Meta.Extents(ctx, ino, off, length)
 }
 
-// TestHolesCostFewRequests: seeks, reads and compaction cross the largest file in a bounded number of
-// requests, and nothing overflows at its end.
+// TestHolesCostFewRequests: seeks, reads and compaction cross the largest file in a bounded number
+// of requests, and nothing overflows at its end.
 func TestHolesCostFewRequests(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	rationed := &rationedMeta{Meta: w.meta, left: 3000}

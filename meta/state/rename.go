@@ -202,7 +202,8 @@ func (t *txn) edited(m *move) {
 	}
 }
 
-// announceRenamed is announceMoved, except that a file which is still being written does not arrive.
+// announceRenamed is announceMoved, except that a file which is still being written does not
+// arrive.
 func (t *txn) announceRenamed(op fs.Op, n *inode, before string) error {
 	written, err := t.beingWritten(op, n)
 	if err != nil {
