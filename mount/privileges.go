@@ -2,13 +2,10 @@ package mount
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -29,7 +26,7 @@ func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) er
 		}
 	}
 	if _, err = m.c.SetAttr(ctx, cred(h), op); err == nil {
-		m.kernel.DropAttr(ino) // of attributes only: it takes no lock and cannot block
+		m.dropAttr(ino)
 	}
 	return err
 }
@@ -42,20 +39,27 @@ func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) 
 	return m.killPriv(ctx, h, ino)
 }
 
-// member tells whether the caller belongs to a group. A request has the first of its groups only; the others are
-// the process's, which waits for the answer.
+// stillOwner refuses a change that only the owner may make, if another mount has given the file
+// away. For chmod, chown, utimes and ACLs the kernel goes by the owner that it has cached, even
+// after an invalidation (setattr_prepare in fs/attr.c).
+func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
+	if h.Uid == 0 || !m.shared() {
+		return nil
+	}
+	ino, cachedOwner := fs.Ino(h.NodeId), false
+	m.nodes.update(ino, func(c *cachedAttr) { cachedOwner = c.owner == h.Uid })
+	if !cachedOwner { // the kernel has allowed it for another reason
+		return nil
+	}
+	a, err := m.c.GetAttr(ctx, ino)
+	if err != nil || a.UID == h.Uid || callerOf(h).caps&(1<<unix.CAP_FOWNER) != 0 {
+		return err
+	}
+	return fs.E("setattr", fs.KindPermission, "", nil)
+}
+
+// member tells whether the caller belongs to a group. A request has the first of its groups only;
+// the others are the process's, which waits for the answer.
 func member(h *gofuse.InHeader, gid uint32) bool {
-	if h.Gid == gid {
-		return true
-	}
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.Pid))
-	if err != nil {
-		return false // of another container: a stranger
-	}
-	for line := range strings.Lines(string(b)) {
-		if groups, ok := strings.CutPrefix(line, "Groups:"); ok {
-			return slices.Contains(strings.Fields(groups), strconv.FormatUint(uint64(gid), 10))
-		}
-	}
-	return false
+	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
 }
