@@ -134,13 +134,14 @@ func (c *collector) collect(ctx context.Context) (scanned time.Duration, err err
 	return p.scanned, err
 }
 
-// shardBytes is what a shard of a stripe takes on its disk: the data, a header, and a checksum for
-// each block (chunks/segment/FORMAT.md).
+// shardBytes is what a shard of a stripe takes on its disk: a header, the data and a checksum for each
+// block, padded to a multiple of the header's size (chunks/segment/FORMAT.md).
 func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
 	const header, block, checksum = 64, 16 << 10, 4
 	k := max(int64(pg.Scheme.K), 1)
 	data := (int64(s.Len) + k - 1) / k
-	return header + data + (data+block-1)/block*checksum
+	record := header + data + (data+block-1)/block*checksum
+	return (record + header - 1) / header * header
 }
 
 // pass is one round of the collector. A server that fails keeps only its own stripes waiting.

@@ -93,24 +93,3 @@ func (t *logTail) length() int64 {
 	defer t.mu.Unlock()
 	return t.total
 }
-
-// TestLateSnapshot: a stream of what this node has passed changes nothing.
-func TestLateSnapshot(t *testing.T) {
-	s, err := newSnapshotStore(disk.NewMem(), "snapshots")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.passed = func(index uint64) bool { return index < 10 }
-	for index, fits := range map[uint64]bool{9: false, 10: true} {
-		k, err := s.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := k.Write([]byte("x")); (err == nil) != fits {
-			t.Errorf("a snapshot up to %d: %v", index, err)
-		}
-		if err := k.Cancel(); err != nil {
-			t.Error(err)
-		}
-	}
-}

@@ -171,7 +171,7 @@ func TestDeadStripes(t *testing.T) {
 	servers.mu.Lock()
 	servers.down[3] = false
 	servers.mu.Unlock()
-	n.reaper.kick()
+	n.collector.kick()
 	until(t, "all records are gone", func() bool {
 		list, err := m.Stripes(t.Context(), fs.AllStripes, 0, 10)
 		if err != nil {

@@ -136,8 +136,8 @@ func (n *Node) fsckInodes(ctx context.Context, w io.Writer, r *checked) error {
 }
 
 func (n *Node) fsckFile(ctx context.Context, ino fs.Ino, r *checked) error {
-	const window = 256 << 20
-	for off := int64(0); ; off += window {
+	for off, hole := int64(0), int64(0); ; {
+		window := fs.Stride(off, hole)
 		attr, extents, err := n.session.Extents(ctx, ino, off, window)
 		if err != nil {
 			return err
@@ -163,7 +163,10 @@ func (n *Node) fsckFile(ctx context.Context, ino fs.Ino, r *checked) error {
 				r.problem("inode %d (%s): bytes %d to %d have no stripe", ino, path, e.Off, e.End())
 			}
 		}
-		if off+window >= attr.Size {
+		if hole += window; len(extents) > 0 {
+			hole = 0
+		}
+		if off += window; off >= attr.Size {
 			return nil
 		}
 	}

@@ -226,6 +226,7 @@ func (n *Node) openMetrics(context.Context, context.Context) error {
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(n.metrics, n.metrics.requests, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(n.scrubMetrics()...)
 	l, err := net.Listen("tcp", n.cfg.Metrics)
 	if err != nil {
 		return fs.Errorf("metrics", fs.KindInvalid, n.cfg.Metrics, "%w; give --metrics an address of this machine with a free port", err)

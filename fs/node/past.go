@@ -48,7 +48,7 @@ func (e *PastError) claim() string {
 func Gone(err error) error {
 	var past *PastError
 	switch {
-	case errors.As(err, &past):
+	case errors.As(err, &past), errors.As(err, new(conflictError)):
 		return err // it may also say what is wrong with the token
 	case errors.Is(err, ErrRemoved):
 		return err // it may also say that the keys could not be deleted
