@@ -105,3 +105,29 @@ func TestRolledBackVoterIsRefused(t *testing.T) {
 		n.expect("later", block("later"))
 	}
 }
+
+// TestOneRefusalDeletesNoKeys: a machine that is restored to before the others joined refuses them.
+func TestOneRefusalDeletesNoKeys(t *testing.T) {
+	t.Parallel()
+	first, image, at := newNode(t), newNode(t), freeAddr(t)
+	first.flags = append(first.ownDisk(), "--listen", at)
+	first.start()
+	first.ok("token") // which stores the keys
+	first.stop()
+	first.imageTo(image)
+	first.start()
+	second, third := newNode(t), newNode(t)
+	second.again(first, at)
+	third.again(first, at)
+	first.waitForReplicas(3)
+	second.write("later", block("later"))
+	for _, n := range []*testNode{first, second, third} {
+		n.kill()
+	}
+	image.imageTo(first)
+	first.start()
+	third.refusedToStart("most of the others do not confirm")
+	if keys, err := os.ReadFile(third.data + "/trust.json"); err != nil || strings.Contains(string(keys), `"removed"`) {
+		t.Errorf("the keys were deleted (%v)", err)
+	}
+}

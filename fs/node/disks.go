@@ -194,7 +194,7 @@ func (n *Node) openStripes(ctx, background context.Context) error {
 			case <-t.C:
 				err := n.report(background)
 				if n.home.Others() && fs.KindOf(err) == fs.KindPermission {
-					n.leave(ErrRemoved)
+					n.leave(n.confirmRemoval(background))
 					return
 				}
 				if err != nil && background.Err() == nil {

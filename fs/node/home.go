@@ -247,7 +247,7 @@ func (n *Node) openSessionOf(ctx context.Context, p *process, name string) (s fs
 			break
 		}
 		if n.home.Others() && fs.KindOf(err) == fs.KindPermission { // they know who this is, and shut it out
-			return nil, n.wipeKeys()
+			return nil, n.confirmRemoval(ctx)
 		}
 		if !n.home.Others() || fs.KindOf(err) != fs.KindUnavailable && fs.KindOf(err) != fs.KindNotLeader {
 			return nil, err

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	iofs "io/fs"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -68,38 +65,9 @@ func (n *Node) Why() error {
 // leave ends this node's part in the file system. The first reason counts.
 func (n *Node) leave(why error) {
 	n.leaving.Do(func() {
-		if n.why = why; errors.Is(why, ErrRemoved) {
-			n.why = n.wipeKeys()
-		}
+		n.why = why
 		close(n.removed)
 	})
-}
-
-// wipeKeys deletes the keys of a node that was removed, also those that setAside has kept. It
-// returns ErrRemoved, together with what could not be deleted.
-func (n *Node) wipeKeys() error {
-	err := n.trust.Wipe()
-	names := []string{"session.key"}
-	list, lerr := n.dir.ReadDir(".")
-	for _, e := range list {
-		if strings.HasPrefix(e.Name, givenUpPrefix) {
-			names = append(names, e.Name+"/trust.json")
-		}
-	}
-	for _, name := range names {
-		rerr := n.dir.Remove(name)
-		if rerr == nil {
-			rerr = n.dir.SyncDir(path.Dir(name))
-		}
-		if fs.KindOf(rerr) != fs.KindNotFound && !errors.Is(rerr, iofs.ErrNotExist) {
-			err = errors.Join(err, rerr)
-		}
-	}
-	if err = errors.Join(err, lerr); err != nil {
-		return fmt.Errorf("%w\n  the keys of the file system could not be deleted, so delete %s now: %w",
-			ErrRemoved, n.cfg.Data, err)
-	}
-	return ErrRemoved
 }
 
 // givenUpPrefix begins the names of the folders that setAside makes.

@@ -1,0 +1,80 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// removalWait is how long the other nodes may take to learn of a removal; they ask once a second.
+const removalWait = 10 * time.Second
+
+// confirmRemoval is called when a peer refuses this node, and returns the error to end with. It
+// deletes the keys only if most of the other nodes refuse it: a machine that was restored from an
+// image older than this node's admission refuses it too.
+func (n *Node) confirmRemoval(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, removalWait)
+	defer cancel()
+	for !n.refusedByMost(ctx) {
+		if fs.Sleep(ctx, reportEvery/4) != nil {
+			return conflictError{errors.New("a node refuses this one, but most of the others do not confirm that\n" +
+				"  if this node was taken out of the file system (wakefs node remove), delete " + n.cfg.Data + ": it still has the keys\n" +
+				"  if another machine was restored from an older image, stop that one and start this one again")}
+		}
+	}
+	return n.wipeKeys()
+}
+
+func (n *Node) refusedByMost(ctx context.Context) bool {
+	var calls sync.WaitGroup
+	var others int
+	var refusals atomic.Int32
+	for _, o := range n.trust.Nodes() {
+		if o.ID == n.layout.Node || o.Addr == "" {
+			continue
+		}
+		others++
+		calls.Go(func() {
+			if _, err := n.positionAt(ctx, o.Addr); fs.KindOf(err) == fs.KindPermission {
+				refusals.Add(1)
+			}
+		})
+	}
+	calls.Wait()
+	return 2*int(refusals.Load()) > others
+}
+
+// wipeKeys deletes the keys of a node that was removed, also those that setAside has kept. It
+// returns ErrRemoved, together with what could not be deleted.
+func (n *Node) wipeKeys() error {
+	err := n.trust.Wipe()
+	names := []string{"session.key"}
+	list, lerr := n.dir.ReadDir(".")
+	for _, e := range list {
+		if strings.HasPrefix(e.Name, givenUpPrefix) {
+			names = append(names, e.Name+"/trust.json")
+		}
+	}
+	for _, name := range names {
+		rerr := n.dir.Remove(name)
+		if rerr == nil {
+			rerr = n.dir.SyncDir(path.Dir(name))
+		}
+		if fs.KindOf(rerr) != fs.KindNotFound && !errors.Is(rerr, iofs.ErrNotExist) {
+			err = errors.Join(err, rerr)
+		}
+	}
+	if err = errors.Join(err, lerr); err != nil {
+		return fmt.Errorf("%w\n  the keys of the file system could not be deleted, so delete %s now: %w",
+			ErrRemoved, n.cfg.Data, err)
+	}
+	return ErrRemoved
+}
