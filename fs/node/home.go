@@ -220,18 +220,6 @@ func (n *Node) succeed(ctx context.Context, before *fs.ClusterMap) error {
 	})
 }
 
-// partWait is how long a node that ends has for telling the others so, with all its sessions; they end by themselves, too. Where all nodes are stopped at once nobody
-// hears it.
-const partWait = time.Second
-
-// partUntil is when a part of this node that ends now, or the whole node, gives that up.
-func (n *Node) partUntil() time.Time {
-	if by := n.partBy.Load(); by != nil {
-		return *by
-	}
-	return time.Now().Add(partWait)
-}
-
 // electionWait is how long there may be no leader before the log hears of it: when one has just ended the others take a moment to elect another.
 const electionWait = 5 * time.Second
 
@@ -240,11 +228,20 @@ func (n *Node) openSession(ctx context.Context, name string) (fs.Meta, error) {
 	return n.openSessionOf(ctx, &n.process, name)
 }
 
-// openSessionOf opens one that lives as long as a process. With others it waits for one of them to lead.
-func (n *Node) openSessionOf(ctx context.Context, p *process, name string) (s fs.Meta, err error) {
+// openSessionOf opens one that lives as long as a process.
+func (n *Node) openSessionOf(ctx context.Context, p *process, name string) (fs.Meta, error) {
+	s, err := n.awaitSession(ctx, name)
+	if err == nil {
+		p.onClose(func(ctx context.Context) error { return n.closeBriefly(ctx, p, s) })
+	}
+	return s, err
+}
+
+// awaitSession opens a session that the caller must close. In a cluster it waits for a leader.
+func (n *Node) awaitSession(ctx context.Context, name string) (s fs.Meta, err error) {
 	for told, began := false, time.Now(); ; {
 		if s, err = client.Lasting(ctx, n.home, name, n.log.With("part", "metadata")); err == nil {
-			break
+			return s, nil
 		}
 		if n.home.Others() && fs.KindOf(err) == fs.KindPermission { // they know who this is, and shut it out
 			return nil, n.confirmRemoval(ctx)
@@ -268,22 +265,4 @@ func (n *Node) openSessionOf(ctx context.Context, p *process, name string) (s fs
 			return nil, err
 		}
 	}
-	p.onClose(func(ctx context.Context) error {
-		if !n.home.Others() {
-			return s.Close(ctx)
-		}
-		if p.partBy.IsZero() {
-			p.partBy = n.partUntil()
-		}
-		ctx, cancel := context.WithDeadline(ctx, p.partBy)
-		defer cancel()
-		_, _ = s.Status(ctx) // which finds whoever leads by now: to close is tried only once
-		switch err := s.Close(ctx); fs.KindOf(err) {
-		case fs.KindUnavailable, fs.KindNotLeader, fs.KindTimeout, fs.KindCanceled, fs.KindPermission: // it ends by itself
-			return nil
-		default:
-			return err
-		}
-	})
-	return s, nil
 }

@@ -11,7 +11,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -67,6 +66,7 @@ type Node struct {
 
 	// What it serves: files, see view.go, and whoever asks, see serve.go.
 	view
+	viewing     process // the session of the view and what runs for it; they end first, see shutdown.go
 	janitor     atomic.Pointer[client.Janitor]
 	wire        *wire.Server
 	metrics     *metrics
@@ -123,38 +123,6 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (n *Node, err error
 	}
 	n.ready.Store(true)
 	return n, nil
-}
-
-// partingWait is how long a node that ends waits for others to store what it still has.
-const partingWait = 15 * time.Second
-
-// Close stops everything: first whoever brings work, then what runs in the background, then
-// what they stand on, last opened first. It returns all errors.
-func (n *Node) Close(ctx context.Context) error {
-	n.health.stopping.Store(true)
-	last := ctx
-	if n.home != nil && n.home.Others() { // who may be ending too, and for good
-		var cancel context.CancelFunc
-		last, cancel = context.WithTimeout(ctx, partingWait)
-		defer cancel()
-	}
-	err := n.view.close(last)
-	if err != nil && last.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the other nodes are away, so what was written last and never synced is lost: %w", err)
-	}
-	if n.meta != nil {
-		n.meta.HandOver()
-	}
-	by := time.Now().Add(partWait)
-	n.partBy.Store(&by)
-	n.stop()
-	if n.stopMetrics != nil {
-		err = errors.Join(err, n.stopMetrics())
-	}
-	if n.wire != nil {
-		err = errors.Join(err, n.wire.Close(ctx))
-	}
-	return errors.Join(err, n.end(ctx))
 }
 
 // user is who the node runs as.

@@ -102,10 +102,13 @@ func severalMounts(sessions []fs.SessionInfo, name string) bool {
 }
 
 func (n *Node) openClient(ctx, background context.Context) error {
-	s, err := n.openSession(ctx, n.mountName())
+	s, err := n.awaitSession(ctx, n.mountName())
 	if err != nil {
 		return err
 	}
+	viewing, stop := context.WithCancel(background)
+	n.viewing.stop = stop
+	n.viewing.onClose(func(ctx context.Context) error { return n.closeSession(ctx, s) })
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true, Relaxed: n.cfg.Relaxed, Distant: n.home.Others, Shared: n.shared.Load,
 		Ragged:  func(ino fs.Ino) { n.janitor.Load().Ragged(ino) },
@@ -126,7 +129,7 @@ func (n *Node) openClient(ctx, background context.Context) error {
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.foreground
 	n.janitor.Store(janitor)
 	n.stripes.Degraded = janitor.Degraded
-	n.run(func() { n.files.Run(background) })
+	n.viewing.run(func() { n.files.Run(viewing) })
 	n.run(func() { keeper.Run(background) })
 	n.run(func() { janitor.Run(background) })
 	return nil
