@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"time"
@@ -104,50 +103,6 @@ func (n *Node) advertised() string {
 		}
 	}
 	return net.JoinHostPort("127.0.0.1", port)
-}
-
-// where answers an administration call here if the functions run here, and passes it on to where they do else.
-func (n *Node) where(name string, here func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
-	return func(ctx context.Context, req []byte) ([]byte, error) {
-		if n.running() {
-			return here(ctx, req)
-		}
-		leader, err := n.askLeader()
-		if err != nil {
-			return nil, err
-		}
-		defer leader.Close()
-		return leader.Call(ctx, name, req)
-	}
-}
-
-// whereStream is where for calls with an answer of many parts.
-func (n *Node) whereStream(name string, here func(context.Context, []byte, io.Writer) error) func(context.Context, []byte, io.Writer) error {
-	return func(ctx context.Context, req []byte, w io.Writer) error {
-		if n.running() {
-			return here(ctx, req, w)
-		}
-		leader, err := n.askLeader()
-		if err != nil {
-			return err
-		}
-		defer leader.Close()
-		return leader.Stream(ctx, name, req, func(part []byte) error {
-			_, err := w.Write(part)
-			return err
-		})
-	}
-}
-
-func (n *Node) askLeader() (*wire.Admin, error) {
-	addr, err := n.home.leader()
-	if err != nil {
-		return nil, err
-	}
-	if addr == n.addr && n.addr != "" {
-		return nil, fs.Errorf("functions", fs.KindUnavailable, "", "they are starting; try again")
-	}
-	return wire.NewAdmin(n.options, addr), nil
 }
 
 // clusterServers is all chunk servers: this node's own, and the others' over the wire. It implements fs.Servers.
