@@ -97,7 +97,8 @@ func companyRound(ctx context.Context, mount, where string, threads int, g goal,
 func (b *bench) threeNodes(ctx context.Context) (nodes []*node, err error) {
 	var first string
 	for i := range 3 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		// An address of its own, from which no outgoing connection takes the port meanwhile.
+		l, err := net.Listen("tcp", "127.0.74."+strconv.Itoa(i+1)+":0")
 		if err != nil {
 			return nodes, err
 		}
