@@ -107,10 +107,10 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 func TestElectedWhileTransferHangs(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
-		g, lead := steadyGrid(t, 3)
+		g, _ := steadyGrid(t, 3)
 		for range 10 { // each round has the former leader elected by a chance of a half
 			time.Sleep(5 * time.Second)
-			lead = g.leader(3)
+			lead := g.leader(3)
 			others, r := g.otherVoters(lead), lead.raftLog().raft
 			others[0].part(true)
 			r.LeadershipTransfer()
