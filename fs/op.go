@@ -231,6 +231,7 @@ type Commit struct {
 	KeepTimes bool
 	// Held says that a writer closed a file into which nothing was written yet, but may have it open under another descriptor: if its
 	// session ends first, the file is announced as with Close. With Close it says that this is the end of that.
+	// Right before a Rename or Link of the file it defers that operation's arrive event until then.
 	Held bool
 	// Append says that Extents begin at Base, where their writer saw the end of the file. If others have moved it since, they are put
 	// behind what is there now.
