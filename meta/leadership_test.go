@@ -138,6 +138,30 @@ func TestNonVoterConfirmsNoLeadership(t *testing.T) {
 	})
 }
 
+// TestReplicationAloneConfirmsLeadership: heartbeats go to outdated addresses, and the connections
+// for entries stay. Only by reading can the leader learn the right addresses.
+func TestReplicationAloneConfirmsLeadership(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 3)
+		g.createSome(t, 3, "f", 1)
+		time.Sleep(time.Second)
+		others := g.otherVoters(lead)
+		g.mu.Lock()
+		for _, x := range others {
+			x.addr = "outdated:" + x.name
+		}
+		g.mu.Unlock()
+		time.Sleep(3 * time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		defer context.AfterFunc(ctx, lead.node.stop)() // or the check never ends
+		if err := lead.node.verifier.check(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // TestApplySkipsEntriesBehindHole also reopens the store between any two entries.
 func TestApplySkipsEntriesBehindHole(t *testing.T) {
 	n := newNode(Options{}.withDefaults(), newMemStore())

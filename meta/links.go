@@ -287,7 +287,9 @@ func (l *links) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, l.durable, l.spread), nil
+	// Raft stays the leader on these responses alone, so they must confirm its reads too.
+	followed := func(term uint64, sent time.Time) { l.lease.heard(id, term, sent) }
+	return newPipeline(p, l.durable, l.spread, followed), nil
 }
 
 // spread is the last entry that a majority of several voters has, as far as raft has heard. What a lone voter has committed its copies need at once.

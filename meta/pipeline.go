@@ -12,7 +12,8 @@ import (
 // heartbeats and nobody misses it, and this node does not end when it is told to. So the answers are taken here, whether or not somebody reads them.
 type pipeline struct {
 	raft.AppendPipeline
-	durable, spread func() uint64 // see links
+	durable, spread func() uint64                     // see links
+	followed        func(term uint64, sent time.Time) // is told of each request that the member accepts
 	thrift          thrift
 	answers         chan raft.AppendFuture
 	once            sync.Once
@@ -27,8 +28,8 @@ type pipeline struct {
 // at once costs a fraction.
 const tellMembersEvery = 20 * time.Millisecond
 
-func newPipeline(p raft.AppendPipeline, durable, spread func() uint64) *pipeline {
-	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+func newPipeline(p raft.AppendPipeline, durable, spread func() uint64, followed func(uint64, time.Time)) *pipeline {
+	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, followed: followed, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go l.pass()
 	return l
 }
@@ -44,6 +45,9 @@ func (l *pipeline) pass() {
 		}
 		select {
 		case f := <-l.AppendPipeline.Consumer():
+			if q, a := f.Request(), f.Response(); a.Success && a.Term == q.Term {
+				l.followed(q.Term, f.Start())
+			}
 			if sent := f.Request().Entries; len(sent) > 0 {
 				l.thrift.answered(sent[0].Index > l.spread())
 			}
