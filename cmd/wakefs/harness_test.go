@@ -214,7 +214,12 @@ func (n *testNode) kill() {
 		return
 	}
 	_ = n.cmd.Process.Kill() // it may have ended
-	<-n.ended
+	select {
+	case <-n.ended:
+	case <-time.After(patience): // a thread waits for its own mount; report that instead of hanging
+		n.t.Errorf("the killed node does not end; aborting its mount: %v", unix.Unmount(n.mnt, unix.MNT_FORCE))
+		<-n.ended
+	}
 	n.cmd = nil
 	n.checkRaces()
 }

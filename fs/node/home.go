@@ -123,7 +123,7 @@ func (n *Node) learnPeers(m *fs.ClusterMap) {
 			}
 		}
 		if o.Meta != "" {
-			list = append(list, meta.Candidate{Name: o.Meta, Addr: o.Addr, Host: o.ID, Alive: alive[o.ID] || o.ID == n.layout.Node, Leaving: o.Leaving || o.Far})
+			list = append(list, meta.Candidate{Name: o.Meta, Addr: n.addressOf(&o), Host: o.ID, Alive: alive[o.ID] || o.ID == n.layout.Node, Leaving: o.Leaving || o.Far})
 		}
 	}
 	if heard {
@@ -182,26 +182,6 @@ func (n *Node) openHome(ctx, background context.Context) error {
 	}
 	return err
 }
-
-// findMoved looks which nodes are where this one has joined. If all nodes have got other addresses at once, nobody knows them, and --join tells of one.
-func (n *Node) findMoved(ctx context.Context, nodes []fs.Member, homes []string) {
-	ctx, cancel := context.WithTimeout(ctx, movedWait)
-	defer cancel()
-	for _, addr := range homes {
-		c, err := n.identity.Dial(ctx, addr)
-		if err != nil {
-			continue
-		}
-		_ = c.Close() // nothing was said
-		i := slices.IndexFunc(nodes, func(o fs.Member) bool { return o.ID == n.identity.Met(addr) })
-		if i >= 0 && nodes[i].Meta != "" && nodes[i].Addr != addr {
-			n.candidates.CompareAndSwap(nil, &[]meta.Candidate{{Name: nodes[i].Meta, Addr: addr}}) // else there is a leader, who knows better
-		}
-	}
-}
-
-// movedWait is how long a node may take to say who it is.
-const movedWait = time.Second
 
 // succeed puts this node in the place of what it was before its data directory was lost, once its disks are its own. Before is the map without them.
 func (n *Node) succeed(ctx context.Context, before *fs.ClusterMap) error {

@@ -51,6 +51,7 @@ type Node struct {
 	home       *home           // the metadata, wherever it is
 	well       map[string]bool // nodes whose disks answered at the last report; for that
 	candidates atomic.Pointer[[]meta.Candidate]
+	moved      atomic.Pointer[movedNode]
 	sessionKey []byte
 	rejoined   bool          // it has joined just now, with disks that the file system had
 	removed    chan struct{} // closed by leave
