@@ -58,7 +58,8 @@ func (n *Node) MarkDigest(ctx context.Context) (mark string, err error) {
 
 // DigestAt returns the SHA-256 of this member's state at a mark, in hexadecimal, and waits for it
 // to be computed. Errors: KindNotFound (the member has not applied the mark, or has applied a later
-// one), KindUnavailable, those of ctx.
+// one), KindStale (it got the mark with a snapshot or before a restart), KindUnavailable, those of
+// ctx.
 func (n *Node) DigestAt(ctx context.Context, mark string) (string, error) {
 	n.digests.mu.Lock()
 	d := n.digests.latest
@@ -72,6 +73,18 @@ func (n *Node) DigestAt(ctx context.Context, mark string) (string, error) {
 	case <-ctx.Done():
 		return "", fs.E("digest", fs.KindOf(ctx.Err()), n.o.Name, ctx.Err())
 	}
+}
+
+// missDigest records that a store which was just opened has a mark that no digest will follow.
+func (n *Node) missDigest() error {
+	mark, err := state.Note(n.store, digestMark)
+	d := &digest{mark: string(mark), cancel: func() {}, done: make(chan struct{})}
+	d.err = fs.Errorf("digest", fs.KindStale, n.o.Name, "the member has passed mark %s", mark)
+	close(d.done)
+	n.digests.mu.Lock()
+	defer n.digests.mu.Unlock()
+	n.digests.latest = d
+	return err
 }
 
 // startDigest is called by the applying goroutine when the store has just got a mark.

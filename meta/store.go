@@ -166,5 +166,5 @@ func (n *Node) loadPosition() error {
 	}
 	n.applied.Store(index)
 	n.last = id
-	return nil
+	return n.missDigest()
 }
