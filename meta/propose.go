@@ -57,12 +57,13 @@ func (p *proposer) init(n *Node) {
 
 // promise is what a caller of submit may wait for.
 type promise struct {
-	result  fs.Result
-	entry   *entry      // nil: nothing to wait for
-	wait    bool        // the result depends on what others were only promised
-	apply   bool        // whoever waits wants it applied: others read it beneath what is pending
-	changes []fs.Change // that others may have to forget what they know of
-	write   *entry      // the caller is to write to the log
+	result   fs.Result
+	entry    *entry      // nil: nothing to wait for
+	wait     bool        // the result depends on what others were only promised
+	apply    bool        // whoever waits wants it applied: others read it beneath what is pending
+	changes  []fs.Change // that others may have to forget what they know of
+	repeated bool        // the Tx may have been applied before, under another leader
+	write    *entry      // the caller is to write to the log
 }
 
 // propose applies a Tx in a session, or (b nil) as the service's own.
@@ -75,6 +76,9 @@ func (n *Node) propose(ctx context.Context, b *bound, tx *fs.Tx, wait fs.Wait) (
 	}
 	pr, err := n.prop.submit(b, tx, wait == fs.Committed)
 	asked := n.keepers.recall(tx.Session, pr.changes)
+	if pr.repeated {
+		n.keepers.awaitOldLeases(&asked)
+	}
 	if pr.write != nil {
 		n.prop.store(pr.write, false)
 	}
@@ -183,7 +187,7 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (promise, er
 		p.n.sessions.advance(s, tx.Seq)
 	}
 	if v.delta.Len() == 0 { // a retry of what is in line or applied, or nothing to do
-		pr := promise{result: v.result, entry: p.entryOf(p.gen)}
+		pr := promise{result: v.result, entry: p.entryOf(p.gen), repeated: s != nil}
 		p.hurry(pr.entry, pr.need(s, urgent))
 		return pr, nil
 	}

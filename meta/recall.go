@@ -370,6 +370,16 @@ func (k *keepers) recall(own fs.SessionID, changes []fs.Change) (r recalled) {
 	return r
 }
 
+// awaitOldLeases makes a Tx that is sent again wait for the leases of the former leader, which may
+// have committed it and ended before its invalidations were confirmed.
+func (k *keepers) awaitOldLeases(r *recalled) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.missing) > 0 && k.now().Before(k.until) {
+		r.k, r.grace, r.until = k, true, latest(r.until, k.until)
+	}
+}
+
 // tell puts a change in line for a session.
 func (s *keeper) tell(c fs.Change) {
 	s.queue = append(s.queue, c)
