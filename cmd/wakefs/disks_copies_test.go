@@ -191,6 +191,7 @@ func TestRestoreWithoutDisks(t *testing.T) {
 // others are still rebuilt.
 func TestLostFiles(t *testing.T) {
 	n, disks := diskNode(t)
+	n.flags = append(n.flags, "--keep-deleted", "0")
 	n.start()
 	n.write("dir/deleted", block("deleted"))
 	const others = 20

@@ -87,6 +87,7 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag goes before a variable, that bef
 	f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
 	f.BoolVar(&cfg.Replace, "replace-disks", false, "a disk's folder that is empty now replaces the lost disk")
 	f.StringArrayVar(&cfg.Wipe, "wipe", nil, "a disk whose content may go if it is of another file system, or, with --replace-disks, a missing one that is gone for good; repeat it")
+	f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted, "how long deleted and moved data stays on the disks if there is room, so that a backup of the metadata stays good; the leader's value counts")
 	f.BoolVar(&cfg.Samples, "samples", false, "install the sample functions in /triggers")
 	f.StringVar(&cfg.Triggers, "triggers", "", "a folder of this host whose scripts are published as they are saved")
 	writes.add(f)

@@ -46,6 +46,10 @@ type Config struct {
 	Buffers    uint64   // bounds what is written and not on disks yet, bytes
 	Workers    int      // invocations at once; 0: by the number of CPUs
 	AllowHTTP  []string // URL prefixes that functions may request, or "public"; empty: none
+
+	// KeepDeleted is how long data that no file refers to stays on the disks while this node leads,
+	// space permitting. A backup of the metadata is good for that long.
+	KeepDeleted time.Duration
 }
 
 func (c *Config) Validate() error {
@@ -54,6 +58,8 @@ func (c *Config) Validate() error {
 		return badConfig("--disks %d: need 1 to 64", c.Disks)
 	case len(c.Disk) > 64:
 		return badConfig("--disk: at most 64 folders")
+	case c.KeepDeleted < 0:
+		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
 	case c.Workers < 0:
 		return badConfig("--workers %d: need 0 (by the number of CPUs) or more", c.Workers)
 	}

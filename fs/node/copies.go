@@ -15,13 +15,15 @@ import (
 // How the metadata is copied to the data disks, and what is done when it turns out to be older than they are.
 const (
 	copyEvery     = time.Hour
-	keepDead      = 3 * copyEvery // dead stripes stay for as long as the three copies on a disk
-	copyDisks     = 4             // that get copies: one more than any scheme may lose
-	copyRate      = 32 << 20      // bytes a second, beside the foreground
+	copyDisks     = 4        // that get copies: one more than any scheme may lose
+	copyRate      = 32 << 20 // bytes a second, beside the foreground
 	copyAtStop    = 10 * time.Second
 	positionEvery = time.Minute
 	keepStrays    = 7 * 24 * time.Hour // shards that older metadata does not know
 )
+
+// DefaultKeepDeleted is the age of the oldest of the three copies of the metadata on a disk.
+const DefaultKeepDeleted = 3 * copyEvery
 
 // dataDisk is an open disk, for what the node itself keeps there.
 type dataDisk struct {

@@ -83,7 +83,7 @@ func (n *Node) openMeta(ctx, background context.Context) error {
 	}
 	o := meta.Options{
 		Dir: metaDir(n.cfg.Data), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock, Copies: copies,
-		Streams: n.raft, Peers: n.peers, Join: n.joined(), KeepDead: keepDead,
+		Streams: n.raft, Peers: n.peers, Join: n.joined(), KeepDead: n.cfg.KeepDeleted,
 		Furthest: func() (uint64, string) { return n.furthestPeer(ctx) },
 	}
 	if n.joined() {
