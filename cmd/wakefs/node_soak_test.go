@@ -53,7 +53,8 @@ func TestSoak(t *testing.T) {
 		}
 	}
 	t.Logf("WAKEFS_SOAK=%d", rounds)
-	n := newNode(t)
+	// With hours of dead stripes on the disks, corruption would hardly ever hit live data.
+	n := newNode(t, "--keep-deleted", "2s")
 	s := &soak{testNode: n, rng: testkit.Rand(t), files: map[string]*kept{}}
 	s.disk = func(i int) string { return filepath.Join(n.dir, fmt.Sprint("disk", i)) }
 	for i := range 3 { // beside the data directory, which may be lost
