@@ -244,6 +244,7 @@ func (l *raftLog) start(o *Options) error {
 	l.snaps.stalled, l.snaps.received = l.links.hangUp, l.company.committed
 	if err := l.startRaft(o, conf, logs, known); err != nil {
 		l.gate.Close()
+		l.gate.Wait()
 		return errors.Join(err, l.links.Close())
 	}
 	l.done.Go(l.followLeadership)
@@ -329,6 +330,7 @@ func (l *raftLog) close() error {
 	err := l.shutdown().Error()
 	l.stop()
 	l.done.Wait()
+	l.gate.Wait()
 	return errors.Join(err, l.links.Close(), l.closeStores())
 }
 

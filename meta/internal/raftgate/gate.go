@@ -33,6 +33,7 @@ type Gate struct {
 	heartbeats chan raft.RPC
 	closed     chan struct{}
 	close      func()
+	running    sync.WaitGroup
 
 	mu       sync.Mutex
 	fastPath func(raft.RPC) // raft's heartbeat handler; nil until raft has set it
@@ -47,7 +48,8 @@ func New(t raft.Transport, host Host) *Gate {
 	}
 	g.close = sync.OnceFunc(func() { close(g.closed) })
 	t.SetHeartbeatHandler(func(rpc raft.RPC) { g.send(g.heartbeats, rpc) })
-	go g.run(t.Consumer())
+	requests := t.Consumer()
+	g.running.Go(func() { g.run(requests) })
 	return g
 }
 
@@ -75,6 +77,9 @@ func (g *Gate) StepDown(term uint64) {
 
 // Close ends the Gate. Requests that raft has not taken get no response.
 func (g *Gate) Close() { g.close() }
+
+// Wait returns after Close, when the Gate calls its host no more.
+func (g *Gate) Wait() { g.running.Wait() }
 
 func (g *Gate) send(to chan<- raft.RPC, rpc raft.RPC) (sent bool) {
 	select {

@@ -14,12 +14,19 @@ type member struct {
 	requests  chan raft.RPC
 	heartbeat func(raft.RPC)
 	follows   atomic.Uint64
+	admitting chan struct{} // if not nil, Admit waits for it
 }
 
 func (m *member) Consumer() <-chan raft.RPC            { return m.requests }
 func (m *member) SetHeartbeatHandler(f func(raft.RPC)) { m.heartbeat = f }
-func (m *member) Admit(raft.RPC) bool                  { return true }
 func (m *member) Follows(term uint64) bool             { return m.follows.Load() == term }
+
+func (m *member) Admit(raft.RPC) bool {
+	if m.admitting != nil {
+		<-m.admitting
+	}
+	return true
+}
 
 func request(term uint64, entries int) (raft.RPC, chan raft.RPCResponse) {
 	response := make(chan raft.RPCResponse, 1)
@@ -68,4 +75,27 @@ func TestHeartbeatBypassesMainLoopOnlyIfHarmless(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestWaitOutlastsHost: the host closes its log after Wait, and Admit reads that.
+func TestWaitOutlastsHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &member{requests: make(chan raft.RPC), admitting: make(chan struct{})}
+		g := New(m, m)
+		rpc, _ := request(1, 1)
+		m.requests <- rpc
+		g.Close()
+		var ended atomic.Bool
+		go func() {
+			g.Wait()
+			ended.Store(true)
+		}()
+		if synctest.Wait(); ended.Load() {
+			t.Error("Wait has returned while the host is being called")
+		}
+		close(m.admitting)
+		if synctest.Wait(); !ended.Load() {
+			t.Error("Wait does not return")
+		}
+	})
 }
