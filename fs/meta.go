@@ -2,15 +2,14 @@ package fs
 
 import (
 	"context"
-	"strings"
 	"time"
 )
 
 // MetaService is the metadata service of a partition, wherever it runs.
 type MetaService interface {
 	// OpenSession begins a session and returns the service as that session sees it.
-	// Name is for people ("mount /mnt"). A session that does not KeepAlive for SessionTTL is closed
-	// by the leader. Errors: KindUnavailable (no quorum).
+	// SessionKind.Name makes the name. The leader closes a session that sends no KeepAlive for
+	// SessionTTL. Errors: KindUnavailable (no quorum).
 	OpenSession(ctx context.Context, name string) (Meta, error)
 }
 
@@ -216,19 +215,6 @@ type Orphan struct {
 	Ino  Ino
 	Mark uint64
 }
-
-// SessionInfo describes a session.
-type SessionInfo struct {
-	ID   SessionID
-	Name string
-	Seen int64 // ns, of its last KeepAlive or Tx
-}
-
-// Keeps tells whether the session may keep what it reads, see Meta.Recalls.
-func (s *SessionInfo) Keeps() bool { return strings.HasPrefix(s.Name, MountSession) }
-
-// MountSession is how the names of the sessions of mounts begin.
-const MountSession = "mount "
 
 // For how long a session may use what it keeps, from when it asked, and its kernel what it was told then; and when that is over at the latest.
 const (

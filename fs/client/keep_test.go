@@ -283,7 +283,7 @@ func (w *world) keeper(name string) (*client.Client, *atomic.Int64) {
 
 // distantKeeper is keeper for one whose questions each take some time.
 func (w *world) distantKeeper(name string, takes time.Duration) (*client.Client, *askedMeta) {
-	s, err := w.node.OpenSession(w.t.Context(), fs.MountSession+name)
+	s, err := w.node.OpenSession(w.t.Context(), fs.SessionMount.Name(name))
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -187,7 +187,6 @@ func (f *file) commit(ctx context.Context, o flushOptions) error {
 	// there twice after the next one.
 	done := make(chan error, 1)
 	go func() {
-		fs.GrowStack()
 		done <- f.commitNow(context.WithoutCancel(ctx), o)
 	}()
 	select {

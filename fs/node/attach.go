@@ -83,7 +83,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	options := wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: distantBackoff}
 	service := wire.NewMetaClient(options, cfg.Addr)
 	a.onClose(func(context.Context) error { service.Close(); return nil })
-	name, shared, files := fs.MountSession+hostName()+":"+abs(cfg.Dir), always, log.With("part", "files")
+	name, shared, files := fs.SessionMount.Name(hostName()+":"+abs(cfg.Dir)), always, log.With("part", "files")
 	if cfg.Dir == "" { // it keeps nothing that others would have to take back, and whoever writes is told of errors
 		name, shared, files = "copy "+hostName(), nil, nil
 	}

@@ -83,9 +83,9 @@ func (v *view) close(ctx context.Context) error {
 // mountName is the name of the session of this node's mount, the same at each start.
 func (n *Node) mountName() string {
 	if n.cfg.Mount == "" {
-		return fs.MountSession + hostName() + ", node on " + abs(n.cfg.Data)
+		return fs.SessionMount.Name(hostName() + ", node on " + abs(n.cfg.Data))
 	}
-	return fs.MountSession + hostName() + ":" + n.cfg.Mount
+	return fs.SessionMount.Name(hostName() + ":" + n.cfg.Mount)
 }
 
 // severalMounts tells whether there are others than the one of that name. Machines that were set up alike may give theirs the same name.

@@ -162,7 +162,6 @@ func (c *serverConn) loop() {
 }
 
 func (c *serverConn) loopInBackground() {
-	fs.GrowStack()
 	c.loop()
 	c.mu.Lock()
 	c.loops--
