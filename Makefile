@@ -95,10 +95,11 @@ race: ## all tests with the race detector
 	CGO_ENABLED=1 $(GO) test -race $(TEST_FLAGS) ./...
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck; also of the stress tests
+lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
 	$(GO) vet $(STRESS) ./...
 	$(GO) run $(STATICCHECK) $(STRESS) ./...
+	GO=$(GO) ./.ci/apidiff
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for 20 s
