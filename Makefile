@@ -7,21 +7,22 @@ GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
 RUN_DIR ?= .wakefs
 MNT ?= mnt
 ARCHS ?= amd64 arm64
-# Pebble's compression in Go instead of C, which the race detector's builds would compile for minutes. The format is the same.
-# With the same flags everywhere all is compiled twice: as it is released, and with the race detector, which needs cgo. Binaries
-# without paths have to be told of GOROOT.
+# pebblegozstd selects Pebble's compression in Go: the one in C takes minutes to compile in race
+# builds, and the format is the same. With the same flags everywhere the code is compiled only twice:
+# as released, and with the race detector, which needs cgo. -trimpath binaries need GOROOT set.
 export GOFLAGS += -tags=pebblegozstd -trimpath
 export CGO_ENABLED = 0
 export GOROOT := $(shell $(GO) env GOROOT)
-# .ci/races: what is no race of ours; the processes of tests do not wait a second at their end.
+# .ci/races suppresses reports that are not our races. Test processes exit without a delay.
 export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/races'
 TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
-PROGRAMS := WAKEFS_BIN=$(CURDIR)/bin/wakefs WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
+PLAIN_NODES := WAKEFS_BIN=$(CURDIR)/bin/wakefs
+PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
 # Packages are tested with the race detector unless they are named here.
-E2E := ./cmd/wakefs
+E2E := ./cmd/wakefs/e2e
 # Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
 PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./triggers/conformance/random \
   ./triggers/examples/... ./triggers/wake/...
@@ -29,9 +30,14 @@ PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./triggers/conforman
 # fewer cases under the detector (see testkit.Race).
 BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/node ./fs/wire ./triggers/conformance \
   ./triggers/worker
-# The last -tags wins, so this repeats the one above.
-STRESS := -tags=pebblegozstd,stress
-STRESS_FILES = $(shell grep -rlx --include='*_test.go' '//go:build stress' .)
+# Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
+# The last -tags wins, so these repeat the one above.
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,schedules
+files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
+# $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
+tagged = -tags=pebblegozstd,$(1) -count=1 \
+  -run "^($$(sed -n 's/^func \(Test\w*\)(.*/\1/p' $(call files-with,$(1)) | paste -sd '|'))$$" \
+  $(sort $(dir $(call files-with,$(1))))
 .NOTPARALLEL:
 
 .PHONY: help
@@ -41,7 +47,7 @@ help: ## list the targets
 .PHONY: build
 build: ## build bin/wakefs, one static binary
 	@mkdir -p bin
-	@[ -e bin/wakefs ] || echo "The first build compiles all that wakefs stands on, which takes some minutes. Each package is named as it is done."
+	@[ -e bin/wakefs ] || echo "The first build compiles all dependencies and takes a few minutes."
 	$(GO) build $(if $(wildcard bin/wakefs),,-v) -o bin/wakefs ./cmd/wakefs
 
 .PHONY: deb
@@ -53,16 +59,16 @@ deb: build ## Debian packages in bin, for amd64 and arm64 (ARCHS=amd64: only tha
 	done
 
 .PHONY: deps
-deps: ## install what Debian's Go machine may lack: fuse3, and a C compiler for the race detector of the tests
+deps: ## install fuse3, and a C compiler for the race detector, if they are missing
 	@command -v gcc >/dev/null || set -- gcc libc6-dev; ./.ci/deps "$$@"
 
 .PHONY: run
-run: build ## run a node with the sample functions; the file system is ./mnt, ^C ends it
+run: build ## run a node with the sample functions; it mounts ./mnt, and ^C stops it
 	@./.ci/deps
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples
 
 .PHONY: test
-test: deps lint build ## everything that must pass: lint, test-race, test-plain, test-e2e; ends with all that failed
+test: deps lint build ## all that must pass: lint, test-race, test-plain and test-e2e
 	@rm -rf bin/results
 	@$(MAKE) --no-print-directory -k -o deps -o build test-race test-plain test-e2e || { \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
@@ -86,9 +92,7 @@ test-e2e: deps build ## the end-to-end tests: processes and real mounts
 
 .PHONY: stress
 stress: deps build ## the tests with the build tag stress, one at a time; needs an idle machine
-	$(PROGRAMS) $(TEST) -- $(STRESS) -count=1 -timeout 20m -p 1 -parallel 1 \
-	  -run "^($$(sed -n 's/^func \(Test\w*\)(.*/\1/p' $(STRESS_FILES) | paste -sd '|'))$$" \
-	  $(sort $(dir $(STRESS_FILES)))
+	$(PROGRAMS) $(TEST) -- -timeout 20m -p 1 -parallel 1 $(call tagged,stress)
 
 .PHONY: race
 race: ## all tests with the race detector
@@ -97,8 +101,8 @@ race: ## all tests with the race detector
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
-	$(GO) vet $(STRESS) ./...
-	$(GO) run $(STATICCHECK) $(STRESS) ./...
+	$(GO) vet $(ALL_TAGS) ./...
+	$(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
 	GO=$(GO) ./.ci/apidiff
 
 .PHONY: fuzz
@@ -108,35 +112,34 @@ fuzz: ## each fuzz target for 20 s
 	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime 20s $$p; done; done
 
 .PHONY: kernels
-kernels: ## the POSIX suite on mounts in Debian 12's kernel and in a newer one, booted in qemu (half an hour; KERNELS_FLAGS="--arch arm64": on an ARM machine; --help)
+kernels: ## the POSIX suite on Debian 12's kernel and a newer one, in qemu (30 minutes)
 	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86)
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
 	./bin/wakefs-kernels $(KERNELS_FLAGS)
 
 .PHONY: fuzz-scripts
-fuzz-scripts: ## random programs as scripts against the Go compiler (WAKEFS_SEED=N, WAKEFS_COUNT=N; WAKEFS_KEEP=DIR keeps those that differ, made small), after all of Go's own test programs
-	CGO_ENABLED=0 WAKEFS_GO_TEST=$${WAKEFS_GO_TEST:-.} $(GO) test ./triggers/conformance -run '^TestGo$$' -count=1 -timeout 2h
-	CGO_ENABLED=0 WAKEFS_SEED=$${WAKEFS_SEED:-$$RANDOM} WAKEFS_COUNT=$${WAKEFS_COUNT:-1000} $(GO) test ./triggers/conformance -run '^TestRandom$$' -v -count=1 -timeout 12h
+fuzz-scripts: ## compare scripts with the Go compiler: Go's own test programs and 1,000 random ones
+	WAKEFS_GO_TEST=$${WAKEFS_GO_TEST:-.} WAKEFS_SEED=$${WAKEFS_SEED:-$$RANDOM} \
+	  WAKEFS_COUNT=$${WAKEFS_COUNT:-1000} $(GO) test -v -count=1 -timeout 14h ./triggers/conformance
 
 .PHONY: campaign
-campaign: deps build ## exactly once at scale: functions over 20,000 files while workers and the node are killed (WAKEFS_SEED=N, WAKEFS_CAMPAIGN_FILES=N)
-	WAKEFS_BIN=$(CURDIR)/bin/wakefs WAKEFS_CAMPAIGN_FILES=$${WAKEFS_CAMPAIGN_FILES:-20000} \
-	  $(GO) test ./cmd/wakefs -run '^TestCampaign$$' -v -count=1 -timeout 90m
+campaign: deps build ## exactly once: functions on 20,000 files while workers and the node are killed
+	$(PLAIN_NODES) $(GO) test -v -timeout 90m $(call tagged,campaign)
 
 .PHONY: soak-cluster
-soak-cluster: deps build ## five nodes, of which up to two are killed or frozen again and again for 20 minutes (WAKEFS_SEED=N, WAKEFS_SOAK_CLUSTER=TIME)
-	WAKEFS_BIN=$(CURDIR)/bin/wakefs WAKEFS_SOAK_CLUSTER=$${WAKEFS_SOAK_CLUSTER:-20m} $(GO) test -count=1 -v -timeout 3h -run '^TestSoakCluster$$' ./cmd/wakefs
+soak-cluster: deps build ## five nodes, of which up to two are killed or frozen, for 20 minutes
+	$(PLAIN_NODES) $(GO) test -v -timeout 3h $(call tagged,soakcluster)
 
 .PHONY: schedules
-schedules: ## 500 clusters in one process, by seed: partitions, losses of power, freezes, slow and failing disks, clocks that jump (WAKEFS_SEED=N, WAKEFS_SCHEDULES=N)
-	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-500} $(GO) test -count=1 -v -timeout 3h -parallel 4 -run '^TestSchedules$$' ./fs/node
+schedules: ## 500 clusters in one process: partitions, power loss, slow disks, clock jumps
+	$(GO) test -v -timeout 3h -parallel 4 $(call tagged,schedules)
 
 .PHONY: soak
-soak: deps build ## nothing is lost: 300 rounds of kills, lost, rotten and replaced disks, lost and older metadata (WAKEFS_SEED=N, WAKEFS_SOAK=ROUNDS)
-	WAKEFS_BIN=$(CURDIR)/bin/wakefs WAKEFS_SOAK=$${WAKEFS_SOAK:-300} $(GO) test ./cmd/wakefs -run '^TestSoak$$' -v -count=1 -timeout 5h
+soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata
+	$(PLAIN_NODES) $(GO) test -v -timeout 5h $(call tagged,soak)
 
 .PHONY: bench
-bench: deps build ## measure a node against the local disk (a quarter of an hour; BENCH_FLAGS=--quick: a minute)
+bench: deps build ## compare a node with the local disk (15 minutes; BENCH_FLAGS=--quick takes one)
 	$(GO) build -o bin/wakefs-bench ./bench
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 

@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// imageTo copies a stopped node's data directory and disk, as an image of its machine does.
+func (n *testNode) imageTo(to *testNode) {
+	n.t.Helper()
+	if err := errors.Join(os.RemoveAll(to.data), os.RemoveAll(to.dir+"/disk")); err != nil {
+		n.t.Fatal(err)
+	}
+	if out, err := exec.Command("cp", "-a", n.data, n.dir+"/disk", to.dir).CombinedOutput(); err != nil {
+		n.t.Fatalf("cp: %v\n%s", err, out)
+	}
+}
+
+// refusedToStart starts a node that must end with the exit code of one that may not take part.
+func (n *testNode) refusedToStart(want string) {
+	n.t.Helper()
+	_, stderr, code := n.run(append([]string{"up"}, n.flags...)...)
+	if code != exitRemoved || !strings.Contains(stderr, want) {
+		n.t.Fatalf("exit %d, want %d and %q:\n%s", code, exitRemoved, want, stderr)
+	}
+}
+
+// TestCloneIsRefused: whichever of two copies of a node starts second is refused.
+func TestCloneIsRefused(t *testing.T) {
+	t.Parallel()
+	nodes, files := trio(t, testkit.Addr(t))
+	nodes[0].waitForReplicas(3)
+	original, clone := nodes[2], newNode(t)
+	clone.flags = append(clone.ownDisk(), "--listen", testkit.Addr(t))
+	original.stop()
+	original.imageTo(clone)
+
+	original.start()
+	clone.refusedToStart("one of the two machines is a copy")
+	original.stop()
+	clone.start() // the node has moved
+	original.refusedToStart("one of the two machines is a copy")
+	whole(t, []*testNode{nodes[0], nodes[1], clone}, files)
+}
+
+// TestRolledBackNodeRebuildsShards: no user reads the files, and fsck without --repair only looks.
+func TestRolledBackNodeRebuildsShards(t *testing.T) {
+	t.Parallel()
+	nodes, files := trio(t, testkit.Addr(t))
+	nodes[0].waitForReplicas(3)
+	n, image := nodes[2], newNode(t)
+	n.stop()
+	n.imageTo(image)
+	n.start()
+	for before := n.status().Disks[0].Shards; n.status().Disks[0].Shards < before+5; {
+		files = append(files, fmt.Sprint("later", len(files)))
+		n.write(files[len(files)-1], block(files[len(files)-1]))
+	}
+	n.kill()
+	image.imageTo(n)
+	n.start()
+	n.eventually("all shards are back", func() error {
+		if out, stderr, code := n.run("fsck"); code != exitOK {
+			return errors.New(out + stderr)
+		}
+		return nil
+	})
+	if !strings.Contains(n.log.String(), "lack shards") {
+		t.Errorf("the node does not say that shards were absent:\n%s", n.log)
+	}
+	whole(t, nodes, files)
+}
+
+// TestRolledBackVoterIsRefused follows the advice of the refusal, and gets all files back.
+func TestRolledBackVoterIsRefused(t *testing.T) {
+	t.Parallel()
+	voter, other, image := newNode(t), newNode(t), newNode(t)
+	at := testkit.Addr(t)
+	voter.flags = append(voter.ownDisk(), "--listen", at)
+	voter.start()
+	other.again(voter, at)
+	voter.spread(2)
+	voter.stop()
+	voter.imageTo(image)
+	voter.start()
+	voter.write("later", block("later"))
+	voter.waitForReplicas(2)
+	voter.kill()
+	image.imageTo(voter)
+	voter.refusedToStart("is older than the copy at " + other.flags[3])
+
+	other.kill()
+	if out := other.ok("recover"); !strings.Contains(out, "The newest change that this node has is of") {
+		t.Errorf("recover does not say how old the metadata is:\n%s", out)
+	}
+	other.ok("recover", "--yes")
+	other.flags = other.flags[:4] // without --join
+	other.start()
+	voter.again(other, other.flags[3])
+	for _, n := range []*testNode{voter, other} {
+		n.expect("later", block("later"))
+	}
+}
+
+// TestOneRefusalDeletesNoKeys: a machine that is restored to before the others joined refuses them.
+func TestOneRefusalDeletesNoKeys(t *testing.T) {
+	t.Parallel()
+	first, image, at := newNode(t), newNode(t), testkit.Addr(t)
+	first.flags = append(first.ownDisk(), "--listen", at)
+	first.start()
+	first.ok("token") // which stores the keys
+	first.stop()
+	first.imageTo(image)
+	first.start()
+	second, third := newNode(t), newNode(t)
+	second.again(first, at)
+	third.again(first, at)
+	first.waitForReplicas(3)
+	second.write("later", block("later"))
+	for _, n := range []*testNode{first, second, third} {
+		n.kill()
+	}
+	image.imageTo(first)
+	first.start()
+	third.refusedToStart("most of the others do not confirm")
+	if keys, err := os.ReadFile(third.data + "/trust.json"); err != nil || strings.Contains(string(keys), `"removed"`) {
+		t.Errorf("the keys were deleted (%v)", err)
+	}
+}

@@ -1,0 +1,266 @@
+//go:build soakcluster
+
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	iofs "io/fs"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// beWriter makes the test binary write files: into the first of its directories, noting in the file that is the second what was acknowledged.
+const beWriter = "WAKEFS_TEST_AS_WRITER"
+
+func init() {
+	if job := strings.Split(os.Getenv(beWriter), "\n"); len(job) == 3 {
+		writeAlways(job[0], job[1], job[2])
+	}
+}
+
+// contentOf is what a file of that name has: up to 300 KB that depend on the name alone.
+func contentOf(name string) []byte {
+	h := fnv.New64a()
+	io.WriteString(h, name) //nolint:errcheck // never fails
+	rng := rand.New(rand.NewPCG(h.Sum64(), 1))
+	b := make([]byte, rng.IntN(300<<10)>>rng.IntN(12))
+	for i := range b {
+		b[i] = byte(rng.Uint32())
+	}
+	return b
+}
+
+func writeAlways(dir, acks, prefix string) {
+	f, err := os.OpenFile(acks, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		panic(err)
+	}
+	for i := 0; ; i++ {
+		name := fmt.Sprint(prefix, ".", time.Now().UnixNano(), ".", i)
+		if err := os.WriteFile(filepath.Join(dir, name), contentOf(name), 0o644); err != nil {
+			fmt.Fprintln(f, "error", name, err)
+			time.Sleep(100 * time.Millisecond)
+			continue
+		}
+		fmt.Fprintln(f, "done", name)
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// clusterSoak is five nodes, any two of which may be away.
+type clusterSoak struct {
+	t       *testing.T
+	rng     *rand.Rand
+	nodes   []*testNode
+	writers []*exec.Cmd
+	acks    string // folder
+	away    map[int]func()
+}
+
+// TestSoakCluster (`make soak-cluster`): five nodes, of which one or two are killed or frozen again and again for WAKEFS_SOAK_CLUSTER (a time), while each that is there
+// is written to. Nothing that was acknowledged is lost, and every file that arrived was counted once.
+func TestSoakCluster(t *testing.T) {
+	span, err := time.ParseDuration(cmp.Or(os.Getenv("WAKEFS_SOAK_CLUSTER"), "20m"))
+	if err != nil {
+		t.Fatalf("WAKEFS_SOAK_CLUSTER: %v", err)
+	}
+	t.Logf("WAKEFS_SOAK_CLUSTER=%v", span)
+	s := &clusterSoak{t: t, rng: testkit.Rand(t), acks: t.TempDir(), away: map[int]func(){}}
+	at := testkit.Addr(t)
+	first := newNode(t, "--disks", "1", "--listen", at)
+	first.start()
+	s.nodes = append(s.nodes, first)
+	for range 4 {
+		token := strings.TrimSpace(first.ok("token", "--role", "node"))
+		n := newNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--join", at, "--token", token)
+		n.start()
+		s.nodes = append(s.nodes, n)
+	}
+	for _, dir := range []string{"in", "seen"} {
+		if err := os.Mkdir(first.path(dir), 0o777); err != nil {
+			t.Fatal(err)
+		}
+	}
+	first.write("triggers/count.go", `package main
+
+import (
+	"fmt"
+	"path"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+//wake:on arrive /in/*
+//wake:attempts 50
+func Handle(c *wake.Context, e wake.Event) error {
+	w, err := c.Append("/seen/" + path.Base(e.Path))
+	if err == nil {
+		_, err = fmt.Fprintln(w, "once")
+	}
+	if err == nil {
+		err = w.Close()
+	}
+	return err
+}
+`)
+	first.eventually("five vote, and the function is live", func() error {
+		for _, o := range first.nodes() {
+			if o.Metadata != "leads" && o.Metadata != "votes" {
+				return fmt.Errorf("%+v", o)
+			}
+		}
+		if out := first.ok("trigger", "list"); !strings.Contains(out, " live ") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	s.writers = make([]*exec.Cmd, len(s.nodes))
+	for i := range s.nodes {
+		s.write(i)
+	}
+	harms := 0
+	for end := time.Now().Add(span); time.Now().Before(end); harms++ {
+		i := s.rng.IntN(len(s.nodes))
+		switch back, gone := s.away[i], len(s.away); {
+		case back != nil:
+			back()
+			delete(s.away, i)
+		case gone < 2:
+			s.harm(i)
+		}
+		time.Sleep(time.Duration(s.rng.IntN(4000)) * time.Millisecond)
+	}
+	for i, back := range s.away {
+		back()
+		delete(s.away, i)
+	}
+	for i := range s.writers {
+		s.rest(i)
+	}
+	s.check(harms)
+	for i := len(s.nodes) - 1; i >= 0; i-- {
+		s.nodes[i].stop()
+	}
+}
+
+// write starts the writer of a node.
+func (s *clusterSoak) write(i int) {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), beWriter+"="+strings.Join([]string{s.nodes[i].path("in"), filepath.Join(s.acks, fmt.Sprint(i)), fmt.Sprint("w", i)}, "\n"))
+	cmd.Stderr = os.Stderr
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	s.writers[i] = cmd
+	s.t.Cleanup(func() { _ = cmd.Process.Kill() })
+}
+
+func (s *clusterSoak) rest(i int) {
+	_ = s.writers[i].Process.Kill()
+	_ = s.writers[i].Wait() // it was killed
+}
+
+// harm takes a node away.
+func (s *clusterSoak) harm(i int) {
+	n := s.nodes[i]
+	if s.rng.IntN(2) == 0 {
+		if err := n.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+			s.t.Fatal(err)
+		}
+		s.away[i] = func() {
+			if err := n.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+		return
+	}
+	n.kill()
+	s.complained(i)
+	s.rest(i)
+	s.away[i] = func() {
+		n.start()
+		s.write(i)
+	}
+}
+
+// complained fails the test if a node has given a program an error that it had no reason for.
+func (s *clusterSoak) complained(i int) {
+	for line := range strings.Lines(s.nodes[i].log.String()) {
+		if strings.Contains(line, "failed with EIO") {
+			s.t.Errorf("node %d: %s", i, line)
+		}
+	}
+}
+
+// check compares all that was acknowledged with what there is, on every node.
+func (s *clusterSoak) check(harms int) {
+	var done []string
+	failed := 0
+	for i := range s.nodes {
+		s.complained(i)
+		b, err := os.ReadFile(filepath.Join(s.acks, fmt.Sprint(i)))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		for lines := bufio.NewScanner(bytes.NewReader(b)); lines.Scan(); {
+			what, rest, _ := strings.Cut(lines.Text(), " ")
+			if what == "done" {
+				done = append(done, rest)
+			} else if failed++; !strings.Contains(rest, "transport endpoint") && !strings.Contains(rest, "software caused") && !strings.Contains(rest, "input/output error") { // the kernel's words when its server dies; see complained
+				s.t.Errorf("a writer met %s", rest)
+			}
+		}
+	}
+	first := s.nodes[0]
+	first.eventually("functions have nothing left to do", func() error {
+		if out := first.ok("trigger", "waiting"); !strings.Contains(out, "No") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	for k, n := range s.nodes {
+		for i, name := range done {
+			if i%len(s.nodes) != k && k > 0 { // the first has them all
+				continue
+			}
+			got, err := os.ReadFile(n.path("in", name))
+			if err != nil || sha256.Sum256(got) != sha256.Sum256(contentOf(name)) {
+				s.t.Errorf("%s on node %d: %d bytes, %v", name, k, len(got), err)
+			}
+			if k > 0 {
+				continue
+			}
+			n.eventually("the function saw a file", func() error { // whose writer was killed between close and release: when its session ends
+				seen, err := os.ReadFile(n.path("seen", name))
+				if err == nil && string(seen) != "once\n" {
+					s.t.Errorf("the function saw %s %q", name, seen)
+				}
+				return err
+			})
+		}
+	}
+	extra := 0
+	err := filepath.WalkDir(first.path("seen"), func(_ string, _ iofs.DirEntry, err error) error { extra++; return err })
+	if err != nil {
+		s.t.Error(err)
+	}
+	s.t.Logf("%d harms, %d files acknowledged (%d writes failed as their node was killed), %d counted", harms, len(done), failed, extra-1)
+	if out := first.ok("fsck"); !strings.Contains(out, "clean") {
+		s.t.Error(out)
+	}
+}

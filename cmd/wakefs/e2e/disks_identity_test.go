@@ -1,0 +1,162 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// diskNode is a node with three disks outside of its data directory.
+func diskNode(t *testing.T) (n *testNode, disks []string) {
+	t.Helper()
+	if _, err := os.Stat("/dev/fuse"); err != nil {
+		t.Skip("there is no /dev/fuse here")
+	}
+	n = newNode(t)
+	for _, d := range []string{"d0", "d1", "d2"} {
+		disks = append(disks, filepath.Join(n.dir, d))
+		n.flags = append(n.flags, "--disk", filepath.Join(n.dir, d))
+	}
+	return n, disks
+}
+
+// refused runs `up` and returns why it refuses to start.
+func (n *testNode) refused(flags ...string) string {
+	n.t.Helper()
+	args := append([]string{"up", "--data", n.data, "--mount", n.mnt}, n.flags...)
+	_, stderr, code := runWakefs(n.t, append(args, flags...)...)
+	if code != exitFailed {
+		n.t.Fatalf("the node ended with code %d, it should refuse to start:\n%s", code, stderr)
+	}
+	return stderr
+}
+
+func mustMove(t *testing.T, from, to string) {
+	t.Helper()
+	if err := os.Rename(from, to); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// layout is what the data directory says of itself.
+func (n *testNode) layout() (l struct {
+	System     fs.SystemID `json:"system"`
+	SweepAfter time.Time   `json:"sweep_after"`
+}) {
+	n.t.Helper()
+	b, err := os.ReadFile(filepath.Join(n.data, "node.json"))
+	if err == nil {
+		err = json.Unmarshal(b, &l)
+	}
+	if err != nil || !l.System.Valid() {
+		n.t.Fatalf("the data directory is of file system %q, %v", l.System, err)
+	}
+	return l
+}
+
+// system is the ID that the data directory has.
+func (n *testNode) system() string { return string(n.layout().System) }
+
+// TestWrongDataDirectory: a mistyped --data, or one whose disk is not mounted, changes nothing on the disks.
+func TestWrongDataDirectory(t *testing.T) {
+	n, disks := diskNode(t)
+	n.start()
+	n.write("f", strings.Repeat("precious", 10_000))
+	n.stop()
+	system := n.system()
+	right := n.data
+	n.data += ".typo"
+	said := n.refused()
+	for _, want := range append([]string{system, "wakefs restore", "--wipe " + disks[1]}, disks...) {
+		if !strings.Contains(said, want) {
+			t.Errorf("it does not say %q:\n%s", want, said)
+		}
+	}
+	if _, err := os.Stat(n.data); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("it left something behind: %v", err)
+	}
+	n.data = right
+	n.start()
+	n.expect("f", strings.Repeat("precious", 10_000))
+	n.stop()
+
+	// The metadata alone is gone.
+	mustMove(t, filepath.Join(n.data, "meta"), n.dir+"/away")
+	if said := n.refused(); !strings.Contains(said, system) {
+		t.Errorf("without metadata: %s", said)
+	}
+	// Whoever says that the disks may go begins anew.
+	n.flags = append(n.flags, "--wipe", disks[0], "--wipe", disks[1], "--wipe", disks[2])
+	n.start()
+	if _, err := os.Stat(n.path("f")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the old file in a new file system: %v", err)
+	}
+	n.write("g", strings.Repeat("new", 20_000))
+	n.stop()
+	if n.system() == system {
+		t.Error("the new file system has the ID of the old one")
+	}
+	n.start() // with the flags still there
+	n.expect("g", strings.Repeat("new", 20_000))
+	n.stop()
+}
+
+// TestForeignDisk: disks of two nodes are mixed up.
+func TestForeignDisk(t *testing.T) {
+	a, disksA := diskNode(t)
+	b, disksB := diskNode(t)
+	for _, n := range []*testNode{a, b} {
+		n.start()
+		n.write("f", strings.Repeat(n.dir, 2000))
+		n.stop()
+	}
+	mustMove(t, disksA[1], a.dir+"/mine")
+	mustMove(t, disksB[1], disksA[1])
+	said := a.refused()
+	for _, want := range []string{a.system(), b.system(), "--wipe " + disksA[1]} {
+		if !strings.Contains(said, want) {
+			t.Errorf("it does not say %q:\n%s", want, said)
+		}
+	}
+	// Put right again, in another order, under other names: the disks know what they are.
+	mustMove(t, disksA[1], disksB[1])
+	mustMove(t, a.dir+"/mine", disksA[1])
+	mustMove(t, disksA[2], a.dir+"/moved")
+	a.flags = []string{"--disk", a.dir + "/moved", "--disk", disksA[0], "--disk", disksA[1]}
+	for _, n := range []*testNode{a, b} {
+		n.start()
+		n.expect("f", strings.Repeat(n.dir, 2000))
+		if out := n.ok("fsck"); !strings.Contains(out, "clean") {
+			t.Error(out)
+		}
+		n.stop()
+	}
+	// A copy of a disk beside the disk itself, as of a cloned machine.
+	if err := os.CopyFS(a.dir+"/copy", os.DirFS(disksA[0])); err != nil {
+		t.Fatal(err)
+	}
+	if said := a.refused("--disk", a.dir+"/copy"); !strings.Contains(said, "copies of one another") {
+		t.Error(said)
+	}
+	// One that is forgotten on the command line.
+	a.flags = a.flags[2:]
+	if said := a.refused(); !strings.Contains(said, "give all of them") {
+		t.Error(said)
+	}
+}
+
+func TestUpWarnsOfDisksOnOneFileSystem(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := startNode(t, "--disk", filepath.Join(dir, "x"), "--disk", filepath.Join(dir, "y"))
+	if !strings.Contains(n.log.String(), "lost together") {
+		t.Error("the node says nothing of two folders on one disk")
+	}
+	n.stop()
+}

@@ -1,0 +1,89 @@
+package e2e
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// TestMountHelper: what mount(8) does for a line of /etc/fstab, through a link called mount.wakefs.
+func TestMountHelper(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root mounts from /etc/fstab")
+	}
+	n := startNode(t)
+	n.write("f", "x")
+	dir := filepath.Join(n.dir, "a mount")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	mount := func(options string) (string, int) {
+		t.Helper()
+		cmd := wakefsCommand(t.Context(), "mount")
+		cmd.Args = []string{"mount.wakefs", n.data, dir, "-o", options}
+		out, err := cmd.CombinedOutput()
+		if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
+			t.Fatal(err)
+		}
+		return string(out), cmd.ProcessState.ExitCode()
+	}
+	for options, want := range map[string]string{"fast": "there is no option fast", "patience=soon": "need a time such as 30s", "state": "needs a value"} {
+		if out, code := mount(options); code != mountUsage || !strings.Contains(out, want) {
+			t.Errorf("-o %s: exit %d, %s", options, code, out)
+		}
+	}
+	if out, code := mount("durability=never"); code != mountFailed || !strings.Contains(out, "--durability never") {
+		t.Errorf("what `wakefs mount` refuses: exit %d, %s", code, out)
+	}
+	defer unix.Unmount(dir, unix.MNT_DETACH) //nolint:errcheck // if it is still there
+	for range 2 {                            // `mount -a` asks for what is mounted, too
+		if out, code := mount("ro,_netdev,x-systemd.automount,patience=1m"); code != 0 || out != "" {
+			t.Fatalf("exit %d, %s", code, out)
+		}
+	}
+	if b, err := os.ReadFile(filepath.Join(dir, "f")); err != nil || string(b) != "x" {
+		t.Errorf("%q, %v", b, err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "g"), nil, 0o644); !errors.Is(err, unix.EROFS) {
+		t.Errorf("writing to what is mounted read-only: %v", err)
+	}
+	if out, code := mount("remount,rw,patience=1m"); code != 0 || out != "" {
+		t.Fatalf("remount: exit %d, %s", code, out)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "g"), nil, 0o644); err != nil {
+		t.Errorf("writing to what was mounted anew for that: %v", err)
+	}
+	n.ok("umount", dir) // which waits until what was written is stored
+	if _, err := os.Stat(filepath.Join(dir, "f")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("it is mounted twice: %v", err)
+	}
+	n.stop()
+}
+
+// TestMountWaits: machines that start together come up in any order. A mount asks until its node answers, if it is told to.
+func TestMountWaits(t *testing.T) {
+	t.Parallel()
+	at, m := testkit.Addr(t), newNode(t)
+	if _, stderr, code := runWakefs(t, "mount", at, m.mnt); code != exitNoNode {
+		t.Fatalf("no node is there: exit %d, %s", code, stderr)
+	}
+	cmd := wakefsCommand(t.Context(), "mount", at, m.mnt, "--wait", "1m")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, "--disks", "1", "--listen", at)
+	n.write("f", "x")
+	m.expect("f", "x")
+	m.ok("umount", m.mnt)
+	if err := cmd.Wait(); err != nil {
+		t.Error(err)
+	}
+	n.stop()
+}

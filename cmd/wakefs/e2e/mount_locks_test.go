@@ -1,0 +1,168 @@
+package e2e
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// openOnBoth makes a file of zeros and opens it on each mount, until the test ends.
+func openOnBoth(t *testing.T, name string, size int, mounts ...*testNode) (files []*os.File) {
+	t.Helper()
+	if err := os.WriteFile(mounts[0].path(name), make([]byte, size), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range mounts {
+		f, err := os.OpenFile(m.path(name), os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Close() })
+		files = append(files, f)
+	}
+	return files
+}
+
+// countUp adds one to the number at off, and returns it.
+func countUp(f *os.File, off int64) (uint64, error) {
+	var b [8]byte
+	if _, err := f.ReadAt(b[:], off); err != nil {
+		return 0, err
+	}
+	n := binary.LittleEndian.Uint64(b[:]) + 1
+	_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, n), off)
+	return n, err
+}
+
+// TestMountsShareOpenFiles: programs on two mounts keep a file open and take turns with it. None misses what the other has written.
+func TestMountsShareOpenFiles(t *testing.T) {
+	detectRaces(t)
+	t.Parallel()
+	n := startNode(t)
+	m := n.mount()
+	const rounds = 50
+	fcntl := func(typ int16) func(*os.File) error {
+		return func(f *os.File) error { return unix.FcntlFlock(f.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: typ}) }
+	}
+	flock := func(how int) func(*os.File) error {
+		return func(f *os.File) error { return unix.Flock(int(f.Fd()), how) }
+	}
+	closeDup := func(f *os.File) error { // which ends the locks of the process
+		fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+		return errors.Join(err, unix.Close(fd))
+	}
+	for way, c := range map[string]struct{ lock, unlock func(*os.File) error }{
+		"fcntl": {fcntl(unix.F_WRLCK), fcntl(unix.F_UNLCK)},
+		"flock": {flock(unix.LOCK_EX), flock(unix.LOCK_UN)},
+		"close": {fcntl(unix.F_WRLCK), closeDup},
+	} {
+		t.Run(way, func(t *testing.T) {
+			const off = 1 << 20
+			var wg sync.WaitGroup
+			var counted sync.Map
+			for _, f := range openOnBoth(t, way, 2*off, n, m) {
+				wg.Go(func() {
+					for range rounds {
+						locked := c.lock(f)
+						for locked == unix.EINTR {
+							locked = c.lock(f)
+						}
+						count, err := countUp(f, off)
+						if _, twice := counted.LoadOrStore(count, true); twice {
+							err = fmt.Errorf("%d was counted twice", count)
+						}
+						if err := errors.Join(locked, err, c.unlock(f)); err != nil {
+							t.Error(err)
+							return
+						}
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
+	t.Run("fsync", func(t *testing.T) {
+		files := openOnBoth(t, "fsync", 8, n, m)
+		page, err := unix.Mmap(int(files[1].Fd()), 0, 8, unix.PROT_READ, unix.MAP_SHARED)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Munmap(page)
+		for range rounds {
+			var b [8]byte
+			want, err := countUp(files[0], 0)
+			err = errors.Join(err, files[0].Sync(), flock(unix.LOCK_SH|unix.LOCK_NB)(files[1]))
+			_, unread := files[1].ReadAt(b[:], 0)
+			read, mapped := binary.LittleEndian.Uint64(b[:]), binary.LittleEndian.Uint64(page)
+			if err = errors.Join(err, unread, flock(unix.LOCK_UN)(files[1])); err != nil || read != want || mapped != want {
+				t.Fatalf("%d is synced; the other mount reads %d, its mapping has %d: %v", want, read, mapped, err)
+			}
+		}
+	})
+}
+
+// TestLockHolderEndsInOutage: to close a file lets go of its locks, and that is not to keep a program that is killed, or has no more patience. The lock
+// is free when the node is back.
+func TestLockHolderEndsInOutage(t *testing.T) {
+	// Not beside others: each process that they start closes these files, and would wait for the node.
+	n := startNode(t)
+	m := n.mount("--patience", "1s")
+	files := openOnBoth(t, "locked", 8, n, m)
+	lock := func(f *os.File) error {
+		return unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+	}
+	m.eventually("the lock is taken", func() error { return lock(files[1]) })
+	if err := n.cmd.Process.Signal(unix.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	defer n.cmd.Process.Signal(unix.SIGCONT)
+	var closed atomic.Bool
+	go func() {
+		_ = files[1].Close() // it may tell of the outage
+		closed.Store(true)
+	}()
+	testkit.Until(t, "the close returns", closed.Load)
+	if err := n.cmd.Process.Signal(unix.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	n.eventually("the lock is free", func() error { return lock(files[0]) })
+}
+
+// TestLockRenewsMapping: a leader does not know what mounts had of the one before, so it recalls nothing of that. A lock brings the new content anyway.
+func TestLockRenewsMapping(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	m := n.mount()
+	n.write("mapped", "old")
+	f, err := os.Open(m.path("mapped"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	page, err := unix.Mmap(int(f.Fd()), 0, len("old"), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(page)
+	expect := func(want string) {
+		t.Helper()
+		err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+		got := string(page)
+		if err = errors.Join(err, unix.Flock(int(f.Fd()), unix.LOCK_UN)); err != nil || got != want {
+			t.Fatalf("under a lock the mapping has %q, not %q: %v", got, want, err)
+		}
+	}
+	expect("old")
+	n.kill()
+	n.start()
+	n.write("mapped", "new")
+	expect("new")
+}

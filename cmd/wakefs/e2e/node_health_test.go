@@ -1,0 +1,123 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// get asks a node at the address of its metrics.
+func (n *testNode) get(path string) (code int, body string) {
+	n.t.Helper()
+	_, url, _ := strings.Cut(n.log.String(), "metrics")
+	base, _, ok := strings.Cut(strings.TrimSpace(url), "/metrics")
+	if !ok {
+		n.t.Fatalf("the node does not say where its figures are:\n%s", n.log)
+	}
+	client := http.Client{Timeout: patience}
+	res, err := client.Get(base + path)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	defer res.Body.Close()
+	b, err := io.ReadAll(res.Body)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return res.StatusCode, string(b)
+}
+
+// TestHealth: a node that lost its leader says that it is of no use now, and that a new start would not help. It says so although its mount
+// hangs, and is ready again when the leader is back. Systemd is told of the beginning and the end.
+func TestHealth(t *testing.T) {
+	t.Parallel()
+	at := testkit.Addr(t)
+	a := startNode(t, "--disks", "1", "--listen", at)
+	b := a.join(at, "--metrics", "127.0.0.1:0")
+	ready := func() error {
+		if code, body := b.get("/readyz"); code != http.StatusOK || body != "ok\n" {
+			return fmt.Errorf("%d %s", code, body)
+		}
+		return nil
+	}
+	b.eventually("it is ready", ready)
+	b.eventually("status says so", func() error {
+		if out, stderr, _ := b.run("status", "--ready"); out != "ready\n" {
+			return errors.New(out + stderr)
+		}
+		return nil
+	})
+
+	if err := a.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	b.eventually("it is not ready without a leader", func() error {
+		code, body := b.get("/readyz?format=json")
+		var h admin.Health
+		if err := json.Unmarshal([]byte(body), &h); err != nil {
+			t.Fatal(err)
+		}
+		if last := h.Checks[len(h.Checks)-1]; code != http.StatusServiceUnavailable || h.Ready || last.Name != "metadata" || !strings.Contains(last.Reason, "no leader answers") {
+			return fmt.Errorf("%d %s", code, body)
+		}
+		return nil
+	})
+	if code, body := b.get("/healthz"); code != http.StatusOK {
+		t.Errorf("a new start would not help, but /healthz is %d %s", code, body)
+	}
+	if _, stderr, code := b.run("status", "--ready"); code != exitNoNode || !strings.Contains(stderr, "not ready: metadata: ") {
+		t.Errorf("status --ready: exit %d, %s", code, stderr)
+	}
+	status, said := wakefsCommand(t.Context(), "status", "--data", b.data), &logBuffer{}
+	status.Stderr = said
+	if err := status.Start(); err != nil {
+		t.Fatal(err)
+	}
+	b.eventually("status says what it waits for", func() error {
+		if !strings.Contains(said.String(), "waiting, as the node is not ready: metadata: ") {
+			return errors.New(said.String())
+		}
+		return nil
+	})
+	if code, body := b.get("/metrics"); code != http.StatusOK || !strings.Contains(body, "\nwakefs_ready 0\n") {
+		t.Errorf("the figures of a node that is not ready: %d %s", code, body)
+	}
+	if err := a.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	if err := status.Wait(); err != nil {
+		t.Errorf("status, when there is a leader again: %v %s", err, said)
+	}
+	b.eventually("it is ready again", ready)
+	b.stop()
+	a.stop()
+}
+
+// TestNotify: systemd is told when the mount answers, and when it ends.
+func TestNotify(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "notify")
+	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	t.Setenv("NOTIFY_SOCKET", socket)
+	n := startNode(t)
+	n.stop()
+	b := make([]byte, 100)
+	for _, want := range []string{"READY=1", "STOPPING=1"} {
+		if k, err := l.Read(b); err != nil || string(b[:k]) != want {
+			t.Errorf("systemd is told %q, %v; want %s", b[:k], err, want)
+		}
+	}
+}

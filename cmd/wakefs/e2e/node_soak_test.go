@@ -1,0 +1,395 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	iofs "io/fs"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// soak drops files into a node while one harm after another comes to it, and knows what must be there.
+type soak struct {
+	*testNode
+	rng  *rand.Rand
+	disk func(i int) string
+
+	mu    sync.Mutex
+	files map[string]*kept
+}
+
+// kept is what is known of one name.
+type kept struct {
+	version  int          // the newest that was written; 0: none
+	possible map[int]bool // the versions that may be there, 0 for none: one, unless the node ended in the middle of a change
+	all      map[int]bool // those that metadata of any age may have
+}
+
+// A soak has that many names, each changed by one goroutine of so many.
+const (
+	soakNames   = 60
+	soakWriters = 4
+)
+
+// TestSoak: whatever a node and its disks meet, short of losing more disks than the data bears, an acknowledged change is
+// there, and no file ever has another's content. Each round injects one fault.
+func TestSoak(t *testing.T) {
+	t.Parallel()
+	runSoak(t, 8)
+}
+
+func runSoak(t *testing.T, rounds int) {
+	// With hours of dead stripes on the disks, corruption would hardly ever hit live data.
+	n := newNode(t, "--keep-deleted", "2s")
+	s := &soak{testNode: n, rng: testkit.Rand(t), files: map[string]*kept{}}
+	s.disk = func(i int) string { return filepath.Join(n.dir, fmt.Sprint("disk", i)) }
+	for i := range 3 { // beside the data directory, which may be lost
+		if err := os.Mkdir(s.disk(i), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		n.flags = append(n.flags, "--disk", s.disk(i))
+	}
+	for i := range soakNames {
+		s.files[fmt.Sprintf("f%02d", i)] = &kept{possible: map[int]bool{0: true}, all: map[int]bool{0: true}}
+	}
+	harms := []struct {
+		name string
+		do   func()
+	}{
+		{"killed", s.killed}, {"killed again at its start", s.killedTwice}, {"stopped", s.stopped}, {"disk away for a while", s.diskAway},
+		{"disk lost and replaced", s.diskLost}, {"rot on a disk", s.rot}, {"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
+	}
+	n.start()
+	count := map[string]int{}
+	for round := range rounds {
+		harm := harms[round%len(harms)]
+		if round >= len(harms) {
+			harm = harms[s.rng.IntN(len(harms))]
+		}
+		harm.do()
+		count[harm.name]++
+		s.check(fmt.Sprintf("round %d, %s", round, harm.name))
+		if t.Failed() {
+			return
+		}
+	}
+	n.stop()
+	t.Logf("%d rounds: %v", rounds, count)
+}
+
+// soakContent is what version v of a file has. Every byte tells whose it is.
+func soakContent(name string, v int) []byte {
+	h := fnv.New64a()
+	fmt.Fprint(h, name, v)
+	rng := rand.New(rand.NewPCG(h.Sum64(), 0))
+	size := rng.IntN(20_000)
+	if rng.IntN(4) == 0 {
+		size = rng.IntN(6 << 20)
+	}
+	head := fmt.Sprintf("%s %d %d\n", name, v, size)
+	b := make([]byte, len(head)+size)
+	copy(b, head)
+	var seed [32]byte
+	copy(seed[:], head)
+	rand.NewChaCha8(seed).Read(b[len(head):])
+	return b
+}
+
+// write changes files until the node ends or done is closed, and notes what was acknowledged.
+func (s *soak) write(seed uint64, done <-chan struct{}) {
+	var wg sync.WaitGroup
+	for w := range soakWriters {
+		rng := rand.New(rand.NewPCG(seed, uint64(w)))
+		wg.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				name := fmt.Sprintf("f%02d", rng.IntN(soakNames/soakWriters)*soakWriters+w)
+				if err := s.change(name, rng.IntN(4) == 0); err != nil {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// change makes one acknowledged change of a name. An error leaves open whether it happened.
+func (s *soak) change(name string, remove bool) error {
+	s.mu.Lock()
+	k := s.files[name]
+	v := 0
+	if !remove {
+		k.version++
+		v = k.version
+	}
+	k.possible[v], k.all[v] = true, true
+	s.mu.Unlock()
+	err := s.replace(name, v)
+	if err == nil {
+		s.mu.Lock()
+		k.possible = map[int]bool{v: true}
+		s.mu.Unlock()
+	}
+	return err
+}
+
+// replace does what careful programs do: write beside, rename, sync the directory.
+func (s *soak) replace(name string, v int) error {
+	if v == 0 {
+		if err := os.Remove(s.path(name)); err != nil && !errors.Is(err, iofs.ErrNotExist) {
+			return err
+		}
+	} else {
+		if err := os.WriteFile(s.path("new-"+name), soakContent(name, v), 0o644); err != nil {
+			return err
+		}
+		if err := os.Rename(s.path("new-"+name), s.path(name)); err != nil {
+			return err
+		}
+	}
+	dir, err := os.Open(s.mnt)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// busy has writers at work while f runs.
+func (s *soak) busy(f func()) {
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	seed := s.rng.Uint64()
+	wg.Go(func() { s.write(seed, done) })
+	time.Sleep(time.Duration(s.rng.IntN(400)) * time.Millisecond) // the moment of the harm
+	f()
+	close(done)
+	wg.Wait()
+}
+
+func (s *soak) killed() {
+	s.busy(s.kill)
+	s.start()
+}
+
+func (s *soak) killedTwice() {
+	s.busy(s.kill)
+	cmd := wakefsCommand(s.t.Context(), append([]string{"up", "--data", s.data, "--mount", s.mnt}, s.flags...)...)
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	time.Sleep(time.Duration(s.rng.IntN(300)) * time.Millisecond)
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait()
+	s.start()
+}
+
+func (s *soak) stopped() {
+	s.busy(func() {})
+	s.stop()
+	s.start()
+}
+
+// diskAway takes a disk from under the node, and kills the node half of the times before it is back.
+func (s *soak) diskAway() {
+	disk := s.disk(s.rng.IntN(3))
+	kill := s.rng.IntN(2) == 0
+	s.busy(func() {
+		s.rename(disk, disk+".away")
+		time.Sleep(time.Duration(s.rng.IntN(600)) * time.Millisecond)
+		if kill {
+			s.kill()
+		}
+	})
+	s.check("with a disk away")
+	s.rename(disk+".away", disk)
+	if kill {
+		s.start()
+	}
+	s.whole()
+}
+
+func (s *soak) diskLost() {
+	s.busy(func() {})
+	s.stop()
+	if err := os.RemoveAll(s.disk(s.rng.IntN(3))); err != nil {
+		s.t.Fatal(err)
+	}
+	flags := s.flags
+	s.flags = append(flags[:len(flags):len(flags)], "--replace-disks")
+	s.start()
+	s.flags = flags
+	s.whole()
+}
+
+// rot flips bits in the data of a disk.
+func (s *soak) rot() {
+	s.busy(func() {})
+	segments, err := filepath.Glob(filepath.Join(s.disk(s.rng.IntN(3)), "*.seg"))
+	if err != nil || len(segments) == 0 {
+		s.t.Fatal("no segments", err)
+	}
+	f, err := os.OpenFile(segments[s.rng.IntN(len(segments))], os.O_RDWR, 0)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for range 20 {
+		at, b := 4096+s.rng.Int64N(max(st.Size()-4096, 1)), make([]byte, 1)
+		if _, err := f.ReadAt(b, at); err != nil {
+			continue // behind its end by now
+		}
+		b[0] ^= 1 << s.rng.IntN(8)
+		if _, err := f.WriteAt(b, at); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	dropCaches(s.t)
+	s.check("with rot on a disk")
+	s.eventually("the rot is mended", func() error {
+		out, _, code := s.run("fsck", "--repair")
+		if code != 0 {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+// metadataLost: the data directory is gone, and the copies that a clean stop left on the disks bring it back.
+func (s *soak) metadataLost() {
+	s.busy(func() {})
+	s.stop()
+	if err := os.RemoveAll(s.data); err != nil {
+		s.t.Fatal(err)
+	}
+	s.restore()
+	s.start()
+}
+
+// olderMetadata puts back a data directory of before some changes. What is there then may be of any time, but each file has content of
+// its own or none.
+func (s *soak) olderMetadata() {
+	s.stop()
+	saved := filepath.Join(s.dir, "saved")
+	if out, err := exec.Command("cp", "-a", s.data, saved).CombinedOutput(); err != nil {
+		s.t.Fatalf("%v: %s", err, out)
+	}
+	s.start()
+	s.busy(func() {})
+	if s.rng.IntN(2) == 0 {
+		s.kill()
+	} else {
+		s.stop()
+	}
+	if err := os.RemoveAll(s.data); err != nil {
+		s.t.Fatal(err)
+	}
+	s.rename(saved, s.data)
+	s.start()
+	s.mu.Lock()
+	for _, k := range s.files {
+		k.possible = k.all
+	}
+	s.mu.Unlock()
+	s.busy(func() {}) // new files beside old data that the metadata does not know
+	for name := range s.files {
+		if err := os.Remove(s.path("new-" + name)); err != nil && !errors.Is(err, iofs.ErrNotExist) {
+			s.t.Error(err)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, k := range s.files {
+		if len(k.possible) == 1 {
+			continue
+		}
+		v, err := s.look(name)
+		if err != nil { // its old data may be gone: removed after the copy was made
+			v = 0
+			if err := os.Remove(s.path(name)); err != nil {
+				s.t.Errorf("%s cannot be removed: %v", name, err)
+			}
+		}
+		k.possible = map[int]bool{v: true}
+	}
+}
+
+func (s *soak) restore() {
+	args := []string{"restore", "--data", s.data}
+	for i := range 3 {
+		args = append(args, "--disk", s.disk(i))
+	}
+	if out, errs, code := runWakefs(s.t, args...); code != 0 {
+		s.t.Fatalf("restore: exit %d\n%s%s", code, out, errs)
+	}
+}
+
+func (s *soak) rename(from, to string) {
+	if err := os.Rename(from, to); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// whole waits until nothing is missing on any disk.
+func (s *soak) whole() {
+	s.t.Helper()
+	s.eventually("everything is whole again", func() error {
+		out, _, code := s.run("fsck")
+		if code != 0 {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+// look returns which version of a file is there. An error says that it cannot be read; foreign content ends the test.
+func (s *soak) look(name string) (int, error) {
+	b, err := os.ReadFile(s.path(name))
+	if errors.Is(err, iofs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	var whose string
+	var v int
+	if n, _ := fmt.Sscanf(string(b[:min(len(b), 40)]), "%s %d", &whose, &v); n == 2 && whose == name && bytes.Equal(b, soakContent(name, v)) {
+		return v, nil
+	}
+	s.t.Errorf("%s has %d bytes that begin with %.40q, which is no version of it", name, len(b), b)
+	return 0, nil
+}
+
+// check reads everything while the node runs.
+func (s *soak) check(when string) {
+	s.t.Helper()
+	if s.cmd == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, k := range s.files {
+		v, err := s.look(name)
+		if err != nil || !k.possible[v] {
+			s.t.Errorf("%s: %s has version %d, %v; acknowledged was one of %v", when, name, v, err, k.possible)
+			continue
+		}
+		k.possible = map[int]bool{v: true}
+	}
+}

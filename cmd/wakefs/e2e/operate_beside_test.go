@@ -1,0 +1,23 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestBesideNode: commands that use files by the node's data directory work on each machine, and not only where the node leads.
+func TestBesideNode(t *testing.T) {
+	t.Parallel()
+	boxes, _ := cabled(t, 2)
+	boxes[0].up("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --listen 10.0.0.1:7400")
+	token := strings.TrimSpace(boxes[0].ok("wakefs token --role node --data /srv/wakefs"))
+	boxes[1].up(fmt.Sprintf("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --join 10.0.0.1:7400 --token %s", token))
+	for i, b := range boxes {
+		b.ok(fmt.Sprintf("echo %d > /srv/f%d && wakefs cp --data /srv/wakefs /srv/f%d wakefs:/", i, i, i))
+		b.up("wakefs mount /srv/wakefs /srv/beside")
+		if got := b.ok(fmt.Sprintf("cat /srv/beside/f%d", i)); got != fmt.Sprintln(i) {
+			t.Errorf("machine %d has %q", i+1, got)
+		}
+	}
+}

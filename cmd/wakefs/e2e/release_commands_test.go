@@ -1,0 +1,178 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
+)
+
+// What a release offered stays: its commands and flags, exit codes, keys of JSON and metrics are in testdata/released/COMMIT, and what was
+// written for them goes on working. (What scripts may use is compared in triggers/wake, directives in triggers/script.)
+//
+// The lists of a release are written by go test ./cmd/wakefs/e2e -run 'ReleasedCommands|FailingFunction|Metrics' -release COMMIT.
+var release = flag.String("release", "", "write what is offered now to testdata/released/COMMIT")
+
+func keepReleased(t *testing.T, name string, lines []string) {
+	t.Helper()
+	if *release == "" {
+		return
+	}
+	dir := filepath.Join("testdata/released", *release)
+	err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// releasedList reads the lists of that name, of all releases.
+func releasedList(t *testing.T, name string) (lines []string) {
+	t.Helper()
+	lists, err := filepath.Glob("testdata/released/*/" + name)
+	if err != nil || len(lists) == 0 {
+		t.Fatal(lists, err)
+	}
+	for _, list := range lists {
+		b, err := os.ReadFile(list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines = append(lines, strings.Split(strings.TrimSpace(string(b)), "\n")...)
+	}
+	return lines
+}
+
+func TestReleasedCommands(t *testing.T) {
+	now := commandList(cli.NewRoot())
+	keepReleased(t, "cli.txt", now)
+	command := ""
+	for _, line := range releasedList(t, "cli.txt") {
+		if strings.HasPrefix(line, "== ") {
+			command = line
+		}
+		at := slices.Index(now, command)
+		if at < 0 {
+			t.Errorf("%s is gone", strings.TrimPrefix(command, "== "))
+			continue
+		}
+		end := at + 1
+		for end < len(now) && !strings.HasPrefix(now[end], "== ") {
+			end++
+		}
+		if !slices.Contains(now[at:end], line) {
+			t.Errorf("%s has no longer %s; it has %s", strings.TrimPrefix(command, "== "), line, strings.Join(now[at+1:end], ", "))
+		}
+	}
+}
+
+// printed are the commands whose JSON is compared. NAME is a function.
+var printed = []string{
+	"fsck", "node list", "secret list", "status", "status --ready", "token list", "trigger dead",
+	"trigger history NAME", "trigger list", "trigger logs", "trigger show NAME",
+	"trigger waiting NAME", "trigger why /in/x", "version",
+}
+
+// compareKeys asks the node for everything that is printed as JSON, and looks for the keys of each release. It needs a function that was
+// called and printed something, has a dead letter for /in/x, and has an event waiting.
+func (n *testNode) compareKeys(function string) {
+	n.t.Helper()
+	var now []string
+	for _, output := range printed {
+		out := n.ok(append(strings.Fields(strings.Replace(output, "NAME", function, 1)), "--json")...)
+		keys := map[string]bool{}
+		for d := json.NewDecoder(strings.NewReader(out)); ; {
+			var v any
+			if err := d.Decode(&v); err == io.EOF {
+				break
+			} else if err != nil {
+				n.t.Fatalf("wakefs %s --json: %v\n%s", output, err, out)
+			}
+			if output == "trigger logs" { // an object a line
+				v = []any{v}
+			}
+			keysOf("", v, keys)
+		}
+		for _, key := range slices.Sorted(maps.Keys(keys)) {
+			now = append(now, output+": "+key)
+		}
+	}
+	keepReleased(n.t, "json-keys.txt", now)
+	for _, line := range releasedList(n.t, "json-keys.txt") {
+		if !slices.Contains(now, line) {
+			n.t.Errorf("--json no longer has, of wakefs %s", line)
+		}
+	}
+}
+
+// keysOf adds the paths of all keys in a value of JSON.
+func keysOf(at string, v any, to map[string]bool) {
+	switch v := v.(type) {
+	case []any:
+		for _, e := range v {
+			keysOf(at+"[]", e, to)
+		}
+	case map[string]any:
+		if strings.HasSuffix(at, ".files") || strings.HasSuffix(at, ".used.calls") { // their keys are names of files and results
+			return
+		}
+		for k, e := range v {
+			to[at+"."+k] = true
+			keysOf(at+"."+k, e, to)
+		}
+	}
+}
+
+var (
+	metricSeries = regexp.MustCompile(`(?m)^(\w+)(?:\{(.*)\})? `)
+	metricLabel  = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
+)
+
+// compareMetrics looks for the metrics of each release, with their labels, in what a node serves.
+func compareMetrics(t *testing.T, served string) {
+	t.Helper()
+	now := map[string]bool{}
+	for _, m := range metricSeries.FindAllStringSubmatch(served, -1) {
+		name := []string{m[1]}
+		for _, l := range metricLabel.FindAllStringSubmatch(m[2], -1) {
+			name = append(name, l[1])
+		}
+		slices.Sort(name[1:])
+		now[strings.Join(name, " ")] = true
+	}
+	keepReleased(t, "metrics.txt", slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(name string) bool { return !strings.HasPrefix(name, "wakefs_") }))
+	for _, line := range releasedList(t, "metrics.txt") {
+		if !now[line] {
+			t.Errorf("the metric is gone, or has other labels: %s", line)
+		}
+	}
+}
+
+// flagUsage is the first column of a flag's help: its names and its type, without how many bits that has.
+var flagUsage = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: [a-zA-Z]+)?)\d*  `)
+
+// commandList is every command, behind "== ", and below it its other names and flags.
+func commandList(cmd *cobra.Command) []string {
+	cmd.InitDefaultHelpFlag()
+	list := []string{"== " + cmd.CommandPath()}
+	for _, name := range cmd.Aliases {
+		list = append(list, "or "+name)
+	}
+	for _, m := range flagUsage.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages()+cmd.InheritedFlags().FlagUsages(), -1) {
+		list = append(list, m[1])
+	}
+	for _, c := range cmd.Commands() {
+		list = append(list, commandList(c)...)
+	}
+	return list
+}

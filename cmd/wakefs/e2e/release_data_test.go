@@ -1,0 +1,328 @@
+package e2e
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+	"golang.org/x/sys/unix"
+)
+
+// released is what a data directory of a release held when it was saved. Names are escaped as in URLs.
+type released struct {
+	Files   map[string]map[string]any
+	Later   []string   // made since by functions that were waiting
+	Same    [][]string // names of one file
+	Effects *struct {
+		File  string
+		Lines []string
+	}
+	Triggers struct {
+		List, Dead, Secrets []map[string]any
+		Waiting, History    map[string][]map[string]any
+	}
+}
+
+// TestReleased opens the data directories that each release stored, with all that is in them: a
+// node that was stopped, one that was killed, and three nodes that were killed at once.
+func TestReleased(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root: the files in them belong to several users")
+	}
+	saved, err := filepath.Glob("testdata/released/*/*.tar.zst")
+	if err != nil || len(saved) < 2 {
+		t.Fatal(saved, err)
+	}
+	for _, archive := range saved {
+		name := strings.TrimSuffix(archive, ".tar.zst")
+		t.Run(strings.TrimPrefix(name, "testdata/released/"), func(t *testing.T) {
+			t.Parallel()
+			nodes := releasedNodes(t, archive)
+			var want released
+			exact(t, unzstd(t, name+".json.zst"), &want)
+			for range 2 { // as it was, and as this version left it
+				startAll(nodes...)
+				for _, n := range nodes {
+					want.compareFiles(t, n)
+					want.compareTriggers(t, n)
+				}
+				if out, stderr, code := nodes[0].run("fsck"); code != 0 {
+					t.Errorf("fsck: exit %d\n%s%s", code, out, stderr)
+				}
+				for _, n := range nodes {
+					n.stop()
+				}
+			}
+		})
+	}
+}
+
+// releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster has its
+// addresses in its metadata, so it gets a network namespace where they are free.
+func releasedNodes(t *testing.T, archive string) []*testNode {
+	t.Helper()
+	if filepath.Base(archive) != "cluster.tar.zst" {
+		n := newNode(t)
+		unpack(t, archive, n.dir)
+		return []*testNode{n}
+	}
+	dir, ns := t.TempDir(), newNetns(t)
+	unpack(t, archive, dir)
+	var nodes []*testNode
+	for i, data := range []string{"data", "data2", "data3"} {
+		n := newNode(t, "--disks", "1", "--listen", fmt.Sprintf("127.0.0.%d:7431", i+1))
+		n.net = ns
+		if err := os.Rename(filepath.Join(dir, data), n.data); err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+// exact decodes JSON whose numbers have more digits than a float64.
+func exact(t *testing.T, b []byte, v any) {
+	t.Helper()
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.UseNumber()
+	if err := d.Decode(v); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func unzstd(t *testing.T, name string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := zstd.NewReader(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	if b, err = d.DecodeAll(b, nil); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func unpack(t *testing.T, archive, dir string) {
+	t.Helper()
+	r := tar.NewReader(strings.NewReader(string(unzstd(t, archive))))
+	for {
+		h, err := r.Next()
+		if err == io.EOF {
+			return
+		}
+		path := ""
+		if err == nil {
+			path = filepath.Join(dir, h.Name)
+		}
+		switch {
+		case err != nil:
+		case h.Typeflag == tar.TypeDir:
+			err = os.MkdirAll(path, os.FileMode(h.Mode))
+		case h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse:
+			var f *os.File
+			if f, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY, os.FileMode(h.Mode)); err == nil {
+				_, err = io.Copy(f, r)
+				err = errors.Join(err, f.Close())
+			}
+		default:
+			err = fmt.Errorf("%s has type %c", h.Name, h.Typeflag)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func unescape(t *testing.T, name string) string {
+	t.Helper()
+	s, err := url.PathUnescape(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// compareFiles compares every file, and looks for more.
+func (r *released) compareFiles(t *testing.T, n *testNode) {
+	t.Helper()
+	known := map[string]bool{".": true}
+	for _, name := range r.Later {
+		known[unescape(t, name)] = true
+	}
+	for name, want := range r.Files {
+		rel := unescape(t, name)
+		known[rel] = true
+		got, err := look(n.path(rel))
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		if a, b := canonical(want), canonical(got); a != b {
+			t.Errorf("%q was %s, is %s", rel, a, b)
+		}
+	}
+	err := filepath.WalkDir(n.mnt, func(path string, d os.DirEntry, err error) error {
+		rel, _ := filepath.Rel(n.mnt, path)
+		switch {
+		case err != nil:
+			return err
+		case rel == "triggers/.log":
+			return filepath.SkipDir
+		case !known[rel]:
+			t.Errorf("%q was not there", rel)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+	for _, names := range r.Same {
+		inos := map[uint64]bool{}
+		for _, name := range names {
+			var st unix.Stat_t
+			if err := unix.Lstat(n.path(unescape(t, name)), &st); err != nil {
+				t.Error(err)
+			}
+			inos[st.Ino] = true
+		}
+		if len(inos) != 1 {
+			t.Errorf("%q are not one file any more", names)
+		}
+	}
+}
+
+// look describes a file as the manifests do.
+func look(path string) (map[string]any, error) {
+	var st unix.Stat_t
+	if err := unix.Lstat(path, &st); err != nil {
+		return nil, &os.PathError{Op: "lstat", Path: path, Err: err}
+	}
+	e := map[string]any{"mode": fmt.Sprintf("%o", st.Mode), "uid": st.Uid, "gid": st.Gid, "nlink": st.Nlink, "mtime_ns": st.Mtim.Nano()}
+	switch st.Mode & unix.S_IFMT {
+	case unix.S_IFREG:
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		sum := sha256.New()
+		if _, err := io.Copy(sum, f); err != nil {
+			return nil, err
+		}
+		e["size"], e["sha256"] = st.Size, hex.EncodeToString(sum.Sum(nil))
+	case unix.S_IFLNK:
+		to, err := os.Readlink(path)
+		if err != nil {
+			return nil, err
+		}
+		e["target"] = to
+	case unix.S_IFCHR, unix.S_IFBLK:
+		e["rdev"] = st.Rdev
+	}
+	names := make([]byte, 64<<10)
+	size, err := unix.Llistxattr(path, names)
+	if err != nil {
+		return nil, err
+	}
+	x := map[string]string{}
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(names[:size]), "\x00"), "\x00") {
+		if name == "" {
+			continue
+		}
+		value := make([]byte, 64<<10)
+		size, err := unix.Lgetxattr(path, name, value)
+		if err != nil {
+			return nil, err
+		}
+		x[name] = hex.EncodeToString(value[:size])
+	}
+	if len(x) > 0 {
+		e["xattrs"] = x
+	}
+	return e, nil
+}
+
+// canonical is JSON that is the same for the same values.
+func canonical(v any) string {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return string(b)
+}
+
+// compareTriggers compares functions, what waits for them, and what those did that were live when the node ended.
+func (r *released) compareTriggers(t *testing.T, n *testNode) {
+	t.Helper()
+	same := func(what string, want []map[string]any, now any, keys ...string) {
+		t.Helper()
+		var got []map[string]any
+		exact(t, []byte(canonical(now)), &got)
+		if a, b := only(want, keys), only(got, keys); !slices.Equal(a, b) {
+			t.Errorf("%s was\n%s\nis\n%s", what, strings.Join(a, "\n"), strings.Join(b, "\n"))
+		}
+	}
+	ask := func(args ...string) (v any) {
+		t.Helper()
+		exact(t, []byte(n.ok(append(args, "--json")...)), &v)
+		return v
+	}
+	if e := r.Effects; e != nil {
+		n.eventually("what was waiting has its effects", func() error {
+			b, err := os.ReadFile(n.path(unescape(t, e.File)))
+			if got := strings.Fields(string(b)); err != nil || len(got) < len(e.Lines) {
+				return fmt.Errorf("%d lines of %d, %v", len(got), len(e.Lines), err)
+			}
+			return nil
+		})
+		b, err := os.ReadFile(n.path(unescape(t, e.File)))
+		if got := slices.Sorted(slices.Values(strings.Fields(string(b)))); err != nil || !slices.Equal(got, slices.Sorted(slices.Values(e.Lines))) {
+			t.Errorf("the effects of functions that were waiting: %v, %v", got, err)
+		}
+	}
+	for _, f := range r.Triggers.List { // the first release wrote there what refused says
+		state, _, _ := strings.Cut(fmt.Sprint(f["state"]), " (")
+		f["state"] = state
+	}
+	same("the list of functions", r.Triggers.List, ask("trigger", "list"), "name", "state", "version", "on", "owner", "dead")
+	same("the dead letters", r.Triggers.Dead, ask("trigger", "dead"), "ID", "Trigger", "Event", "Attempt", "Error")
+	same("the secrets", r.Triggers.Secrets, ask("secret", "list"), "name", "owner")
+	for name, want := range r.Triggers.History {
+		same("the history of "+name, want, ask("trigger", "history", name), "Version", "Size")
+	}
+	for name, want := range r.Triggers.Waiting {
+		now, _ := ask("trigger", "waiting", name).(map[string]any)
+		same("what waits for "+name, want, now["invocations"], "ID", "Trigger", "Event", "Attempt")
+	}
+}
+
+// only is some keys of each of the maps, in order.
+func only(list []map[string]any, keys []string) (out []string) {
+	for _, m := range list {
+		part := map[string]any{}
+		for _, k := range keys {
+			part[k] = m[k]
+		}
+		out = append(out, canonical(part))
+	}
+	slices.Sort(out)
+	return out
+}

@@ -1,0 +1,61 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestPackage makes the Debian package, with a small program in the place of wakefs, and looks at what it would install: settings that `up`
+// takes, a unit that starts what is there, and links for mount(8).
+func TestPackage(t *testing.T) {
+	bin := os.Getenv("WAKEFS_BIN")
+	if bin == "" {
+		t.Skip("WAKEFS_BIN is not set: there is no built wakefs")
+	}
+	if _, err := exec.LookPath("dpkg-deb"); err != nil {
+		t.Skip("there is no dpkg-deb here: this is no Debian")
+	}
+	run := func(name string, args ...string) string {
+		t.Helper()
+		out, err := exec.Command(name, args...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+		}
+		return string(out)
+	}
+	const serviceFile = "/etc/wakefs/wakefs.yaml"
+	dir, root := t.TempDir(), t.TempDir()
+	run("../dist/deb", "amd64", "/bin/true", bin, dir)
+	made, err := filepath.Glob(dir + "/wakefs_*_amd64.deb")
+	if err != nil || len(made) != 1 {
+		t.Fatal(made, err)
+	}
+	run("dpkg-deb", "-x", made[0], root)
+	if files := run("dpkg-deb", "-I", made[0], "conffiles"); files != serviceFile+"\n" {
+		t.Errorf("dpkg keeps what people change in %s", files)
+	}
+	set := regexp.MustCompile(`(?m)^[^#\n].*$`).FindAllString(run(bin, "up", "--print-config", "--config", root+serviceFile), -1)
+	if want := []string{"data: /var/lib/wakefs/node ", "mount: /mnt/wakefs "}; len(set) != 2 || !strings.HasPrefix(set[0], want[0]) || !strings.HasPrefix(set[1], want[1]) {
+		t.Errorf("the settings that it installs are %q", set)
+	}
+	unit, err := os.ReadFile(root + "/lib/systemd/system/wakefs.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := regexp.MustCompile(`(?m)^ExecStart=(\S+) up --config (\S+)$`).FindSubmatch(unit)
+	if start == nil {
+		t.Fatalf("the unit starts something else:\n%s", unit)
+	}
+	for _, file := range []string{string(start[1]), string(start[2]), "/usr/sbin/mount.wakefs", "/usr/share/man/man1/wakefs.1.gz", "/usr/share/doc/wakefs/docs/OPERATING.md"} {
+		if st, err := os.Stat(root + file); err != nil || st.Size() == 0 {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+	if page := run("sh", "-c", "zcat "+root+"/usr/share/man/man1/wakefs.1.gz"); !strings.Contains(page, `.SS "wakefs trigger list"`) || !strings.Contains(page, `\-\-write\-buffers`) {
+		t.Error("the manual page does not have all commands")
+	}
+}

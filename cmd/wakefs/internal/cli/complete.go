@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// completeArgs gives every command what a shell offers for its arguments: by how its usage calls them.
+func completeArgs(cmd *cobra.Command) {
+	for _, c := range cmd.Commands() {
+		completeArgs(c)
+		_, takes, _ := strings.Cut(c.Use, " ")
+		switch {
+		case c.ValidArgsFunction != nil:
+		case takes == "":
+			c.ValidArgsFunction = cobra.NoFileCompletions
+		case cmd.Name() == "trigger" && strings.Contains(takes, "NAME") && c.Name() != "new":
+			c.ValidArgsFunction = completeFunction
+		case cmd.Name() == "secret":
+			c.ValidArgsFunction = first(func(ctx context.Context) (names []string) {
+				list, _ := call[[]triggers.SecretInfo](ctx, "secret.list", nil)
+				for _, s := range list {
+					names = append(names, s.Name)
+				}
+				return names
+			})
+		}
+	}
+}
+
+// completeFlag makes a shell offer the values of a flag.
+func completeFlag(cmd *cobra.Command, flag string, values []string) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
+		panic(err) // there is no such flag
+	}
+}
+
+// completeTimeout bounds how long a shell waits for a node.
+const completeTimeout = 2 * time.Second
+
+// first completes the first argument by names that a node knows; without a node there are none.
+func first(names func(ctx context.Context) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, a []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if len(a) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
+		defer cancel()
+		return names(ctx), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeFunction offers names of functions, and behind one its versions where the command takes one.
+func completeFunction(cmd *cobra.Command, a []string, begun string) ([]string, cobra.ShellCompDirective) {
+	if len(a) != 1 || !strings.Contains(cmd.Use, "VERSION") {
+		return first(func(ctx context.Context) (names []string) {
+			list, _ := call[[]admin.Function](ctx, "trigger.list", nil)
+			for _, f := range list {
+				names = append(names, f.Name)
+			}
+			return names
+		})(cmd, a, begun)
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
+	defer cancel()
+	d, _ := call[admin.FunctionDetail](ctx, "trigger.show", admin.FunctionRequest{Trigger: a[0]})
+	var versions []string
+	for _, v := range d.Versions {
+		if v.Version != d.Version {
+			versions = append(versions, short(v.Version)+"\tdeployed "+ago(time.Unix(0, v.Deployed)))
+		}
+	}
+	return versions, cobra.ShellCompDirectiveNoFileComp
+}

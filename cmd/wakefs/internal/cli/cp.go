@@ -1,0 +1,341 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/transfer"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// inside marks paths in the file system.
+const inside = "wakefs:"
+
+func newCp() *cobra.Command {
+	var recursive, quiet, exact bool
+	var cfg node.AttachConfig
+	cmd := &cobra.Command{
+		Use:   "cp SOURCE... DESTINATION",
+		Short: "Copy many files into the file system, or out of it, much faster than through a mount",
+		Long: `Copy files and directories into the file system, or out of it. What is in there is written
+as ` + inside + `/PATH, or as a path below the node's mount point. Hundreds of small files are stored
+at a time, so a large tree takes a fraction of the time that cp needs.
+
+Modes, times, hard links, ACLs and extended attributes are kept, and owners if root copies. What
+is there already with the same size and time gets only these.
+
+A directory is copied into a DESTINATION that is a directory, as with cp, unless both have the
+same name: then what is in the one is copied into the other. With -T that is so whatever their
+names are. A copy that was interrupted goes on when it is started again; with -T if it was to
+have a new name.`,
+		Example: `  wakefs cp -r photos ` + inside + `/        # photos becomes /photos
+  wakefs cp -r mnt/photos .           # out of the node's mount
+  wakefs cp -r --node box:7400 logs ` + inside + `/logs
+  wakefs cp -rT logs ` + inside + `/old      # logs becomes /old`,
+		Args: args(cobra.MinimumNArgs(2)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			c := copying{recursive: recursive, quiet: quiet, exact: exact, out: cmd.OutOrStdout(), errs: cmd.ErrOrStderr(), there: cfg.Addr != ""}
+			err := c.run(cmd.Context(), cfg, a[:len(a)-1], a[len(a)-1])
+			if err == nil || cmd.Context().Err() == nil {
+				return err
+			}
+			with := ""
+			if c.renamed {
+				with = " with -T"
+			}
+			return fmt.Errorf("interrupted: start the same command again%s, and it goes on where it was", with)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVarP(&recursive, "recursive", "r", false, "directories too, with all that is in them")
+	f.BoolVarP(&exact, "no-target-directory", "T", false, "DESTINATION is what the copy is called, also if it is a directory")
+	f.BoolVarP(&quiet, "quiet", "q", false, "say nothing but errors")
+	f.StringVar(&cfg.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
+	f.StringVar(&cfg.Token, "token", "", "with --node: what \"wakefs token\" printed there, the first time")
+	f.StringVar(&cfg.State, "state", "", "with --node: folder where this machine keeps its identity for the node (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	return cmd
+}
+
+// copying is one run of the command.
+type copying struct {
+	recursive, quiet, exact bool
+	dir                     bool // the destination was written as a directory, with a slash at its end
+	renamed                 bool // a directory got a new name, and would go into the copy the next time
+	there                   bool // --node says where
+	out, errs               io.Writer
+	mount                   string // of the node, as the kernel has it
+	becomes                 []aim  // each source, if the destination is a directory
+	failed                  atomic.Int64
+	transfer.Copy
+}
+
+func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []string, dst string) error {
+	if !c.there {
+		st, err := call[admin.Status](ctx, "status", nil)
+		if err != nil {
+			return err
+		}
+		if c.mount, err = filepath.EvalSymlinks(st.Mount); err != nil || st.Mount == "" {
+			c.mount = ""
+		}
+		cfg.Addr = admin.Socket(dataDir)
+	}
+	if c.exact && len(sources) > 1 {
+		return usagef("--no-target-directory is for one source")
+	}
+	c.dir = strings.HasSuffix(dst, "/") || strings.HasSuffix(dst, "/.")
+	to, into := c.translate(dst)
+	var from []string
+	for _, s := range sources {
+		p, in := c.translate(s)
+		if in == into {
+			return usagef("%s and %s are both %s; write a path in the file system as %s/PATH", s, dst, map[bool]string{true: "in the file system: use cp on a mount", false: "outside the file system"}[into], inside)
+		}
+		from = append(from, p)
+		c.becomes = append(c.becomes, c.aim(s, dst, len(sources) == 1))
+	}
+	a, err := node.Attach(ctx, cfg, slog.New(slog.NewTextHandler(c.errs, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	if fs.KindOf(err) == fs.KindUnavailable {
+		return &exitError{exitNoNode, fmt.Errorf("no node answers at %s: %w", cfg.Addr, err)}
+	}
+	if err != nil {
+		return err
+	}
+	c.Client, c.Failed, c.Warn = a.Files(), c.tell, c.warn
+	c.Cred = fs.Cred{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
+	groups, _ := os.Getgroups()
+	for _, g := range groups {
+		c.Cred.Groups = append(c.Cred.Groups, uint32(g))
+	}
+	began := time.Now()
+	stop := c.progress(began)
+	if into {
+		err = c.put(ctx, from, to)
+	} else {
+		err = c.get(ctx, from, to)
+	}
+	stop()
+	err = errors.Join(err, a.Close(context.WithoutCancel(ctx)))
+	if !c.quiet && err == nil { // else nobody knows what is there
+		fmt.Fprintln(c.out, c.sum(began))
+	}
+	if n := c.failed.Load(); n > 0 && err == nil {
+		err = fmt.Errorf("%s not copied", plural(int(n), "file was", "files were"))
+	}
+	return err
+}
+
+// translate tells whether a path is in the file system, and gives it as it is there.
+func (c *copying) translate(p string) (string, bool) {
+	if rest, ok := strings.CutPrefix(p, inside); ok {
+		return path.Clean("/" + rest), true
+	}
+	if c.mount != "" {
+		abs, err := filepath.Abs(p)
+		if err == nil { // the last element need not be there yet
+			if dir, err := filepath.EvalSymlinks(filepath.Dir(abs)); err == nil {
+				abs = filepath.Join(dir, filepath.Base(abs))
+			}
+		}
+		if rest, ok := strings.CutPrefix(abs+"/", c.mount+"/"); ok {
+			return path.Clean("/" + rest), true
+		}
+	}
+	return p, false
+}
+
+// aim is what a source becomes if the destination is a directory.
+type aim int
+
+const (
+	within   aim = iota // something in the destination
+	itself              // the destination, if it is a directory too
+	contents            // what is in it becomes something in the destination
+)
+
+// aim goes by what was typed: "." is never meant to be what it is called.
+func (c *copying) aim(src, dst string, only bool) aim {
+	if c.exact {
+		return itself
+	}
+	last := filepath.Base(strings.TrimPrefix(src, inside))
+	if last == "." {
+		return contents
+	}
+	if only && last == filepath.Base(strings.TrimPrefix(dst, inside)) && last != ".." {
+		return itself
+	}
+	return within
+}
+
+func (c *copying) tell(path string, err error) {
+	if c.failed.Add(1) <= 100 {
+		c.warn(fmt.Sprintf("%s: %v", path, err))
+	}
+}
+
+// warn says what is no failure.
+func (c *copying) warn(text string) {
+	fmt.Fprintf(c.errs, "\r%s\n", triggers.AppendPrintable(nil, []byte(text)))
+}
+
+// put copies local trees into the file system.
+func (c *copying) put(ctx context.Context, sources []string, dst string) error {
+	to, err := c.Client.Resolve(ctx, dst, true)
+	there := err == nil
+	isDir := there && to.IsDir()
+	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return err
+	}
+	if !isDir && len(sources) > 1 {
+		return usagef("%s%s is no directory, and there are several sources", inside, dst)
+	}
+	for i, s := range sources {
+		st, err := os.Stat(s)
+		if err != nil {
+			return err
+		}
+		if st.IsDir() && !c.recursive {
+			return usagef("%s is a directory: use --recursive", s)
+		}
+		if err := c.named(inside+dst, isDir, there, st.IsDir()); err != nil {
+			return err
+		}
+		c.renamed = !isDir && st.IsDir() && c.becomes[i] == within
+		dir, as := to, ""
+		switch {
+		case !isDir || c.becomes[i] == itself && (st.IsDir() || c.exact):
+			dir, as, err = c.place(ctx, dst, to)
+		case c.becomes[i] == contents && st.IsDir():
+		default:
+			as, err = filepath.Abs(s)
+			as = filepath.Base(as)
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.Put(ctx, s, dir.Ino, as); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// named refuses a destination that was written as a directory and is none. A copy of a directory may become one.
+func (c *copying) named(dst string, isDir, there, source bool) error {
+	switch {
+	case !c.dir || isDir:
+		return nil
+	case there:
+		return fmt.Errorf("%s is no directory", dst)
+	case !source:
+		return fmt.Errorf("there is no directory %s", dst)
+	}
+	return nil
+}
+
+// place finds the directory and name of what is copied to dst itself, where there may be a directory. The root, and one behind a symbolic link, have no name.
+func (c *copying) place(ctx context.Context, dst string, there fs.Attr) (fs.Attr, string, error) {
+	if there.Ino == fs.RootIno {
+		return there, "", nil
+	}
+	dir, name, err := c.Client.Parent(ctx, dst)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return dir, "", fmt.Errorf("there is no directory %s%s", inside, path.Dir(dst))
+	}
+	if err == nil && there.IsDir() {
+		if a, err := c.Client.Lookup(ctx, dir.Ino, name); err != nil || a.Ino != there.Ino {
+			return there, "", err
+		}
+	}
+	return dir, name, err
+}
+
+// get copies trees out of the file system.
+func (c *copying) get(ctx context.Context, sources []string, dst string) error {
+	st, err := os.Stat(dst)
+	there := err == nil || errors.Is(err, syscall.ENOTDIR) // with a slash behind a file
+	isDir := err == nil && st.IsDir()
+	if !isDir && len(sources) > 1 {
+		return usagef("%s is no directory, and there are several sources", dst)
+	}
+	for i, s := range sources {
+		from, err := c.Client.Resolve(ctx, s, true)
+		if fs.KindOf(err) == fs.KindNotFound {
+			return fmt.Errorf("there is no %s%s", inside, s)
+		}
+		if err != nil {
+			return fmt.Errorf("%s%s: %w", inside, s, err)
+		}
+		if from.IsDir() && !c.recursive {
+			return usagef("%s%s is a directory: use --recursive", inside, s)
+		}
+		if err := c.named(filepath.Clean(dst), isDir, there, from.IsDir()); err != nil {
+			return err
+		}
+		c.renamed = !isDir && from.IsDir() && c.becomes[i] == within
+		to := dst
+		if isDir && s != "/" && !(c.becomes[i] == itself && (from.IsDir() || c.exact)) && !(c.becomes[i] == contents && from.IsDir()) {
+			to = filepath.Join(dst, path.Base(s))
+		}
+		if err := c.Get(ctx, from, to, s != "/" && c.becomes[i] != contents); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// progress tells on a terminal how far it is, until stop is called.
+func (c *copying) progress(began time.Time) (stop func()) {
+	f, ok := c.errs.(*os.File)
+	if c.quiet || !ok || !isTerminal(f) {
+		return func() {}
+	}
+	done, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		t := time.NewTicker(500 * time.Millisecond)
+		defer t.Stop()
+		for {
+			select {
+			case <-t.C:
+				fmt.Fprintf(f, "\r\033[K%s", c.sum(began))
+			case <-done:
+				fmt.Fprint(f, "\r\033[K")
+				return
+			}
+		}
+	}()
+	return func() { close(done); <-ended }
+}
+
+// sum says what was copied so far.
+func (c *copying) sum(began time.Time) string {
+	took := time.Since(began).Seconds()
+	files, bytes := c.Files.Load(), c.Bytes.Load()
+	text := fmt.Sprintf("%s, %s in %.1f s (%s/s, %s/s)", plural(int(files), "file", "files"), humanize.IBytes(uint64(max(bytes, 0))), took,
+		humanize.Comma(int64(float64(files)/max(took, 0.001))), humanize.IBytes(uint64(max(float64(bytes)/max(took, 0.001), 0))))
+	if same := c.Same.Load(); same > 0 {
+		text += fmt.Sprintf("; %s there already", plural(int(same), "was", "were"))
+	}
+	if changed := c.Changed.Load(); changed > 0 {
+		text += fmt.Sprintf("; %s only got a new mode, owner or attributes", humanize.Comma(changed))
+	}
+	return text
+}

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newFsck() *cobra.Command {
+	var q admin.CheckRequest
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "fsck",
+		Short: "Check the metadata, and the shards on the disks",
+		Long: `Check that the metadata is consistent and the same on all nodes, that every extent has its
+stripe, and every stripe all its shards, each of which is read and compared with its checksums.
+A node whose metadata differs gets the leader's. The file system goes on serving meanwhile.
+Exit code 4: damage was found and not all repaired.`,
+		Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			last, err := runFsck(cmd.Context(), q, asJSON)
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			if asJSON {
+				err = printJSON(out, last)
+			} else {
+				printCheck(out, &last)
+			}
+			if err == nil && last.Damaged() {
+				err = &exitError{exitDamaged, errors.New("damage was found; `wakefs fsck --repair` rebuilds what can be rebuilt")}
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&q.Quick, "quick", false, "look whether shards are there, do not read them")
+	cmd.Flags().BoolVar(&q.Repair, "repair", false, "rebuild damaged shards, repair the metadata, and put files without a name into /lost+found")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+// runFsck runs the check with a progress bar on a terminal, and returns its last report.
+func runFsck(ctx context.Context, q admin.CheckRequest, quiet bool) (admin.CheckReport, error) {
+	var last admin.CheckReport
+	var bar *progressbar.ProgressBar
+	err := stream(ctx, "fsck", q, func(line []byte) error {
+		var r admin.CheckReport
+		if err := json.Unmarshal(line, &r); err != nil {
+			return err
+		}
+		if !quiet && isTerminal(os.Stderr) {
+			if bar == nil || r.Phase != last.Phase {
+				bar = newBar(int64(max(r.Of, 1)), r.Phase)
+			}
+			_ = bar.Set64(int64(min(r.At, r.Of))) // a bar that cannot be drawn is no failure of the check
+		}
+		last = r
+		return nil
+	})
+	if bar != nil {
+		_ = bar.Finish()
+	}
+	if err == nil && !last.Done {
+		err = errors.New("the node stopped in the middle of the check: run it again")
+	}
+	return last, err
+}
+
+func printCheck(out io.Writer, r *admin.CheckReport) {
+	fmt.Fprintf(out, "%d inodes, %d stripes, %d shards checked\n", r.Inodes, r.Stripes, r.Shards)
+	m := &r.Metadata
+	if len(m.Equal) > 1 {
+		fmt.Fprintf(out, "the metadata is the same on %d nodes\n", len(m.Equal))
+	}
+	for _, name := range m.Unchecked {
+		fmt.Fprintf(out, "the metadata on %s was not checked: the node is away, behind, or of an older release\n", readable(name))
+	}
+	for _, p := range r.Problems {
+		fmt.Fprintln(out, "  "+p)
+	}
+	if len(r.Files) > 0 {
+		fmt.Fprintf(out, "files of which something is lost%s:\n", firstOf(len(r.Files)))
+	}
+	for _, f := range r.Files {
+		fmt.Fprintln(out, "  "+readable(f))
+	}
+	faults := m.Violations + uint64(len(m.Different))
+	if faults > 0 {
+		fmt.Fprintf(out, "%d faults in the metadata, %d repaired; it differs on %d nodes\n", m.Violations, m.Repaired, len(m.Different))
+	}
+	if r.Missing+r.Corrupt+r.Lost+r.Dangling == 0 {
+		if faults == 0 {
+			fmt.Fprintln(out, "clean")
+		}
+		return
+	}
+	fmt.Fprintf(out, "%d shards missing, %d corrupt; %d stripes lost, %d extents without a stripe; %d shards repaired\n",
+		r.Missing, r.Corrupt, r.Lost, r.Dangling, r.Repaired)
+}
+
+// firstOf says that there may be more than a report names.
+func firstOf(n int) string {
+	if n < 100 {
+		return ""
+	}
+	return fmt.Sprintf(" (the first %d)", n)
+}

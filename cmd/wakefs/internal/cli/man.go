@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// newMan prints the manual page, which packages have: all commands on one page, from what --help says.
+func newMan() *cobra.Command {
+	return &cobra.Command{
+		Use: "man", Short: "Print the manual page", Hidden: true, Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			m := manual{cmd.OutOrStdout()}
+			root := cmd.Root()
+			m.line(`.TH WAKEFS 1 "" "%s"`, roff(root.Version))
+			m.line(".SH NAME\nwakefs \\- %s", roff(strings.ToLower(root.Short[:1])+root.Short[1:]))
+			m.line(".SH SYNOPSIS\n.B wakefs\n.I command\n[\n.I arguments\n]")
+			m.line(".SH DESCRIPTION")
+			m.text(root.Long)
+			m.flags(root.PersistentFlags())
+			m.line(".SH COMMANDS")
+			m.commands(root)
+			m.line(".SH FILES\n.TP\n.I %s\nsettings of the node that the machine runs as a service\n.TP\n.I /usr/share/doc/wakefs/docs\nthe manual", serviceFile)
+			return nil
+		},
+	}
+}
+
+type manual struct{ out io.Writer }
+
+func (m manual) line(format string, args ...any) { fmt.Fprintf(m.out, format+"\n", args...) }
+
+// text prints paragraphs; what is indented stays as it is.
+func (m manual) text(s string) {
+	for _, part := range strings.Split(strings.Trim(s, "\n"), "\n\n") {
+		if strings.HasPrefix(part, "  ") {
+			m.line(".PP\n.nf\n%s\n.fi", roff(part))
+		} else {
+			m.line(".PP\n%s", roff(part))
+		}
+	}
+}
+
+func (m manual) flags(set *pflag.FlagSet) {
+	set.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" {
+			return
+		}
+		name := "--" + f.Name
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		kind, usage := pflag.UnquoteUsage(f)
+		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+			usage += " (default " + f.DefValue + ")"
+		}
+		m.line(".TP\n.B %s\n%s", strings.TrimSpace(roff(name)+" "+roff(kind)), roff(usage))
+	})
+}
+
+func (m manual) commands(of *cobra.Command) {
+	for _, c := range of.Commands() {
+		if !c.IsAvailableCommand() || c.Name() == "help" {
+			continue
+		}
+		m.line(`.SS "%s"`, roff(strings.TrimSuffix(c.UseLine(), " [flags]")))
+		if c.Long == "" {
+			m.text(c.Short + ".")
+		} else {
+			m.text(c.Long)
+		}
+		m.flags(c.NonInheritedFlags())
+		if c.Example != "" {
+			m.line(".PP\nExamples:")
+			m.text("  " + strings.TrimLeft(c.Example, " "))
+		}
+		if c.Name() != "completion" { // its own say how each shell is set up, which packages do
+			m.commands(c)
+		}
+	}
+}
+
+// roff is text as it is, in the language of manual pages.
+func roff(s string) string {
+	s = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, `"`, `\(dq`).Replace(s)
+	return strings.ReplaceAll("\n"+s, "\n.", "\n\\&.")[1:]
+}

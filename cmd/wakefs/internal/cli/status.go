@@ -1,0 +1,218 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newStatus() *cobra.Command {
+	var asJSON, ready bool
+	var every time.Duration
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show how the node is doing: metadata, disks, functions",
+		Args:  args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if every < 0 {
+				return usagef("--watch=%v: need a time such as 5s", every)
+			}
+			if ready {
+				return checkReady(cmd.Context(), cmd.OutOrStdout(), asJSON)
+			}
+			for {
+				answered := sayWhy(cmd.Context(), cmd.ErrOrStderr())
+				st, err := call[admin.Status](cmd.Context(), "status", nil)
+				answered()
+				if every > 0 && cmd.Context().Err() != nil {
+					return nil // ^C is how watching ends
+				}
+				if err != nil {
+					return err
+				}
+				if err := showStatus(cmd.OutOrStdout(), &st, asJSON, every > 0); err != nil || every == 0 {
+					return err
+				}
+				if fs.Sleep(cmd.Context(), every) != nil {
+					return nil
+				}
+			}
+		},
+	}
+	cmd.Flags().DurationVarP(&every, "watch", "w", 0, "show it again each second, or every --watch=TIME, until ^C")
+	cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&ready, "ready", false, "only say whether the node is ready, as a container's health check asks: exit code 0 or 3")
+	return cmd
+}
+
+// readyPatience is how long a node may take to say whether it is ready; it knows after two seconds.
+const readyPatience = 5 * time.Second
+
+func health(ctx context.Context) (admin.Health, error) {
+	ctx, cancel := context.WithTimeout(ctx, readyPatience)
+	defer cancel()
+	return call[admin.Health](ctx, "health", nil)
+}
+
+// notReady is what the last check of a node that is not ready has found.
+func notReady(h *admin.Health) error {
+	why := h.Checks[len(h.Checks)-1]
+	return &exitError{exitNoNode, fmt.Errorf("not ready: %s: %s", why.Name, why.Reason)}
+}
+
+// sayWhy tells who waits for an answer what the node waits for: it has none without a leader. The function that it returns ends that.
+func sayWhy(ctx context.Context, out io.Writer) func() {
+	ctx, cancel := context.WithCancel(ctx)
+	t := time.AfterFunc(time.Second, func() {
+		if h, err := health(ctx); err == nil && !h.Ready {
+			fmt.Fprintf(out, "waiting, as the node is %v\n", notReady(&h))
+		}
+	})
+	return func() { t.Stop(); cancel() }
+}
+
+// checkReady asks the node whether it is of use now.
+func checkReady(ctx context.Context, out io.Writer, asJSON bool) error {
+	h, err := health(ctx)
+	if err != nil {
+		return &exitError{exitNoNode, err}
+	}
+	if asJSON {
+		err = printJSON(out, h)
+	} else if h.Ready {
+		_, err = fmt.Fprintln(out, "ready")
+	}
+	if h.Ready || err != nil {
+		return err
+	}
+	return notReady(&h)
+}
+
+// showStatus prints a status once, or in the place of the one before.
+func showStatus(out io.Writer, st *admin.Status, asJSON, again bool) error {
+	switch {
+	case asJSON && again: // one a line
+		return json.NewEncoder(out).Encode(st)
+	case asJSON:
+		return printJSON(out, st)
+	case again && isTerminal(os.Stdout):
+		fmt.Fprint(out, "\x1b[H\x1b[2J") // the terminal's first line, and clear
+	case again:
+		defer fmt.Fprintln(out)
+	}
+	return printStatus(out, st)
+}
+
+// away is how many disks cannot be used.
+func away(st *admin.Status) (n int) {
+	for _, d := range st.Disks {
+		if d.Failed != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// fullBelow is the free space of a disk that is of no use any more: a stripe's largest shard, bytes.
+const fullBelow = 4 << 20
+
+// slowWrite is how long a write may take before the disk is called slow, seconds.
+const slowWrite = 0.25
+
+func printStatus(out io.Writer, st *admin.Status) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "wakefs %s, up %s, %s of memory\n", st.Version, st.Uptime.Round(time.Second), humanize.IBytes(st.RSS))
+	if st.Mount != "" {
+		fmt.Fprintf(w, "mount\t%s\n", st.Mount)
+	}
+	leader := st.Leader
+	if leader == "" {
+		leader = "none: no changes are possible"
+	}
+	fmt.Fprintf(w, "metadata\tleader %s, term %d, %s Txs applied\n", leader, st.Term, humanize.Comma(int64(st.Applied)))
+	if st.Data.Path != "" { // older nodes do not tell
+		full := ""
+		if st.Data.Low {
+			full = ": FULL, new files are refused or soon will be; make room there"
+		} else if st.Data.Flush >= slowWrite {
+			full = fmt.Sprintf(": SLOW, each close waits %.1f s for this disk", st.Data.Flush)
+		}
+		fmt.Fprintf(w, "data\t%s, %s free%s\n", st.Data.Path, humanize.IBytes(st.Data.Free), full)
+	}
+	writable := ""
+	if !st.Writable() && st.Free >= fullBelow {
+		writable = "; NO NEW DATA can be stored: too few disks are there"
+	}
+	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
+	health := "all whole"
+	if rest := st.Degraded - min(st.Lost, st.Degraded); rest > 0 {
+		health = fmt.Sprintf("%s are missing shards and being rebuilt", humanize.Comma(int64(rest)))
+		if st.RepairLeft > 0 {
+			health += fmt.Sprintf(", for some %v more", time.Duration(st.RepairLeft*float64(time.Second)))
+		}
+	}
+	if n := away(st); n > 0 {
+		health = fmt.Sprintf("%d of their %d disks cannot be used now", n, len(st.Disks))
+	}
+	if st.Unreadable > st.Lost {
+		health += fmt.Sprintf("; %s CANNOT BE READ until more disks are back", humanize.Comma(int64(st.Unreadable-st.Lost)))
+	}
+	if st.Lost > 0 {
+		health = strings.Replace(health, "all whole", "all others whole", 1) + fmt.Sprintf(", %s LOST: `wakefs fsck` names their files", humanize.Comma(int64(st.Lost)))
+	}
+	fmt.Fprintf(w, "stripes\t%s, %s; %s repaired, %s compacted since the start\n", humanize.Comma(int64(st.Stripes)), health,
+		humanize.Comma(int64(st.Repaired)), humanize.Comma(int64(st.Compacted)))
+	fmt.Fprintf(w, "functions\t%d running; sandbox: %s\n", st.Running, strings.Join(st.Sandbox, ", "))
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(out)
+	w = tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "DISK\tSCORE\tFREE\tSHARDS\tDATA\tWRITE\tSTATE\tPATH")
+	for _, d := range st.Disks {
+		state := "ok"
+		switch {
+		case d.Failed != "":
+			state = "FAILED: " + d.Failed
+		case d.Free < fullBelow:
+			state = "FULL: gets no new data"
+		case d.Latency >= slowWrite:
+			state = fmt.Sprintf("SLOW: see `wakefs explain %d`", d.ID)
+		}
+		fmt.Fprintf(w, "%d\t%.0f\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n", d.ID, d.Score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)),
+			humanize.IBytes(d.Live), d.Latency*1e3, state, d.Path)
+	}
+	if len(st.Mounts) > 1 { // else it is this node's, or none
+		fmt.Fprintln(w, "\nMOUNT\tSTATE")
+		for i := range st.Mounts {
+			fmt.Fprintf(w, "%s\t%s\n", readable(st.Mounts[i].Name), mountState(&st.Mounts[i]))
+		}
+	}
+	return w.Flush()
+}
+
+// mountState says how a mount is, and what that means for the others.
+func mountState(m *admin.Mount) string {
+	silent := time.Duration(m.Silent * float64(time.Second)).Round(time.Second)
+	switch m.State {
+	case admin.MountSlow:
+		return fmt.Sprintf("SLOW: changes of what it shows wait up to %v for it", time.Duration(m.Wait*float64(time.Second)).Round(time.Millisecond))
+	case admin.MountSilent:
+		return fmt.Sprintf("SILENT for %v: it is cut off, busy or halted", silent)
+	case admin.MountAway:
+		return fmt.Sprintf("away for %v, without having been unmounted", silent)
+	}
+	return m.State
+}

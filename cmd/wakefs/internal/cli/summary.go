@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/examples"
+)
+
+func summary(st *admin.Status, cfg *node.Config, metrics string, out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "wakefs %s\n", st.Version)
+	if cfg.Mount != "" {
+		fmt.Fprintf(w, "mount\t%s\n", abs(cfg.Mount))
+	}
+	fmt.Fprintf(w, "data\t%s\n", abs(cfg.Data))
+	var disks, schemes []string
+	for _, d := range st.Disks {
+		disks = append(disks, fmt.Sprintf("%s (%s free)", d.Path, humanize.IBytes(d.Free)))
+	}
+	for _, g := range st.Groups {
+		if g.Writable && (len(schemes) == 0 || schemes[len(schemes)-1] != g.Scheme) {
+			schemes = append(schemes, g.Scheme)
+		}
+	}
+	fmt.Fprintf(w, "disks\t%s\n", strings.Join(disks, ", "))
+	if warning := oneDisk(cfg.Disk); warning != "" {
+		fmt.Fprintf(w, "\t%s\n", warning)
+	}
+	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
+	fmt.Fprintf(w, "files\t%s, %s stored\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used))
+	if metrics != "" {
+		fmt.Fprintf(w, "metrics\thttp://%s/metrics\n", metrics)
+	}
+	if len(cfg.AllowHTTP) > 0 {
+		fmt.Fprintf(w, "http\t%s\n", strings.Join(cfg.AllowHTTP, ", "))
+	}
+	fmt.Fprintf(w, "sandbox\t%s\n", strings.Join(st.Sandbox, ", "))
+	return w.Flush()
+}
+
+func describeScheme(s []string) string {
+	if len(s) == 0 {
+		return "no group of disks can be written"
+	}
+	return strings.Join(s, ", ")
+}
+
+// printSamples says what there is to try.
+func printSamples(out io.Writer) {
+	fmt.Fprintln(out, "\nsample functions, in the folder triggers of the mount:")
+	for _, s := range examples.Samples() {
+		fmt.Fprintf(out, "  %-10s  %s\n", s.Name, s.About)
+	}
+	fmt.Fprintln(out)
+}

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/trust"
+)
+
+func newToken() *cobra.Command {
+	q := admin.TokenRequest{Expires: 24 * time.Hour}
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "token",
+		Short: "Let another machine mount the file system, or join it",
+		Long: `Let another machine mount the file system, or with --role node join it: print a token for
+it. It works once, until it expires; the machine that used it may come again until the token
+is revoked. Users of that machine are the users with the same numbers here, its root is root.
+A node is trusted with everything.`,
+		Example: "  wakefs token                 # on a node, which runs with --listen 0.0.0.0:7400\n  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine\n" +
+			"  wakefs token --role node\n  wakefs up --data DIR --disk /disk1 --join box:7400 --token wakefs1.…",
+		Args: func(cmd *cobra.Command, a []string) error {
+			if len(a) > 0 {
+				return usagef("unknown command %q; see `wakefs token --help`", a[0])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
+				return usagef("--expires %v: need a time up to %v, such as 24h", q.Expires, admin.MaxTokenLife)
+			}
+			if _, ok := trust.RoleOf(q.Role); !ok {
+				return usagef("--role %s: need mount or node", q.Role)
+			}
+			t, err := call[admin.Token](cmd.Context(), "token.new", q)
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), t)
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), t.Text)
+			return nil
+		},
+	}
+	cmd.Flags().DurationVar(&q.Expires, "expires", q.Expires, "how long the token can be used")
+	cmd.Flags().StringVar(&q.Role, "role", "mount", "what the machine may be: a mount, or a node that stores data (wakefs up --join)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.AddCommand(newList("token.list", "List the tokens and the machines that came with them", printTokens), &cobra.Command{
+		Use: "revoke ID...", Short: "Take tokens back, and shut out the machines that came with them", Args: args(cobra.MinimumNArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			var all error
+			for _, id := range a {
+				_, err := call[struct{}](cmd.Context(), "token.revoke", admin.TokenRequest{ID: id})
+				all = errors.Join(all, err)
+			}
+			return all
+		},
+	})
+	return cmd
+}
+
+func printTokens(out io.Writer, list []trust.Member) error {
+	if len(list) == 0 {
+		fmt.Fprintln(out, "No tokens. `wakefs token` makes one.")
+		return nil
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ID\tMADE\tUSED")
+	for _, m := range list {
+		used := "by " + m.Name + " " + humanize.Time(m.Joined)
+		switch {
+		case m.Name != "":
+		case time.Now().After(m.Expires):
+			used = "never; it has expired"
+		default:
+			used = "not yet; it expires " + humanize.Time(m.Expires)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", m.ID, humanize.Time(m.Created), used)
+	}
+	return w.Flush()
+}

@@ -1,0 +1,302 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newTrigger() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "trigger",
+		Short: "Functions: list, show, logs, test, rollback, dead letters",
+		Long: `Functions. A script saved as /triggers/NAME.go in the mounted file system is live when
+it is saved; these commands look at what is deployed and steer it.`,
+		Args: subcommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newList("trigger.list", "List the functions with their counters", printTriggers), newTriggerShow(), newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(),
+		newTriggerHistory(), newTriggerDiff(), newTriggerRollback(),
+		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
+		newTriggerSwitch("disable", "pause", "Stop a function; its events wait, see waiting", true),
+		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(), newTriggerDrop())
+	return cmd
+}
+
+func printTriggers(out io.Writer, rows []admin.Function) error {
+	if len(rows) == 0 {
+		fmt.Fprintln(out, "No functions yet: save a script as triggers/NAME.go in the mounted file system.")
+		return nil
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tSTATE\tVERSION\tDONE\tFAILED\tDEAD\tBACKLOG\tRATE\tP50\tP99\tON")
+	for _, r := range rows {
+		rate, p50, p99 := "-", "-", "-"
+		if p := r.Pace; p != nil {
+			rate, p50, p99 = fmt.Sprintf("%.3g/s", p.Rate), p.P50.String(), p.P99.String()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\n", readable(r.Name), stateOf(&r), short(r.Version), r.Done, r.Failed, r.Dead, r.Backlog,
+			rate, p50, p99, strings.Join(r.On, "; "))
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		if r.Refused != "" {
+			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n", readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
+		}
+		if advice := mountpoint.RuleHint(r.On); advice != "" {
+			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
+		}
+	}
+	return nil
+}
+
+// stateOf says all about whether a function runs.
+func stateOf(f *admin.Function) string {
+	s := f.State
+	if s == admin.StateLive && f.Refused != "" {
+		s += " (new save refused)"
+	}
+	if !f.LimitedUntil.IsZero() {
+		s += ", limited until " + f.LimitedUntil.Local().Format(time.TimeOnly)
+	}
+	return s
+}
+
+func short(version string) string {
+	if version == "" {
+		return "-"
+	}
+	return version[:min(10, len(version))]
+}
+
+func newTriggerShow() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use: "show NAME|INVOCATION", Short: "Show a function, or all attempts of an invocation",
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			out := cmd.OutOrStdout()
+			if id, err := strconv.ParseUint(a[0], 10, 64); err == nil {
+				found := false
+				err := stream(cmd.Context(), "trigger.logs", admin.LogsRequest{Invocation: id}, func(line []byte) error {
+					found = true
+					return printEntry(out, line, asJSON, true)
+				})
+				if err == nil && !found {
+					err = fmt.Errorf("invocation %d is not in the log: it waits, was long ago, or never was; see `wakefs trigger logs`", id)
+				}
+				return err
+			}
+			d, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", admin.FunctionRequest{Trigger: a[0]})
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(out, d)
+			}
+			return printFunction(out, &d)
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func printFunction(out io.Writer, d *admin.FunctionDetail) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "%s\t%s\n", readable(d.Name), stateOf(&d.Function))
+	fmt.Fprintf(w, "on\t%s\n", strings.Join(d.On, "; "))
+	if len(d.When) > 0 {
+		fmt.Fprintf(w, "when\t%s\n", strings.Join(d.When, ", "))
+	}
+	if len(d.HTTP) > 0 {
+		fmt.Fprintf(w, "may request\t%s\n", strings.Join(d.HTTP, " "))
+	}
+	if len(d.Secrets) > 0 {
+		fmt.Fprintf(w, "secrets\t%s\n", strings.Join(d.Secrets, " "))
+	}
+	if !d.Next.IsZero() {
+		fmt.Fprintf(w, "next\t%s (%s)\n", d.Next.Format(time.RFC3339), humanize.Time(d.Next))
+	}
+	fmt.Fprintf(w, "version\t%s, %s\n", short(d.Version), ago(d.Deployed))
+	fmt.Fprintf(w, "owner\tuid %d\n", d.Owner)
+	b := &d.Budget
+	fmt.Fprintf(w, "budget\tcpu %s, wall %s, memory %s, read %s, write %s, %s operations\n", time.Duration(b.CPU), time.Duration(b.Wall),
+		humanize.IBytes(uint64(b.Memory)), humanize.IBytes(uint64(b.Read)), humanize.IBytes(uint64(b.Write)), humanize.Comma(b.Ops))
+	fmt.Fprintf(w, "invocations\t%d done, %d failed attempts, %d waiting, %d dead\n", d.Done, d.Failed, d.Backlog, d.Dead)
+	if p := d.Pace; p != nil {
+		fmt.Fprintf(w, "pace\t%.3g calls/s in the last minute; the last %d: p50 %s, p99 %s, woke after p50 %s, p99 %s\n", p.Rate, p.Calls, p.P50, p.P99, p.Wake50, p.Wake99)
+		fmt.Fprintf(w, "used\tcpu %s, read %s, wrote %s, %s operations, %d conflicts since the node started\n", p.Used.CPU.Round(time.Millisecond),
+			humanize.IBytes(uint64(p.Used.Read)), humanize.IBytes(uint64(p.Used.Written)), humanize.Comma(p.Used.Ops), p.Used.Conflicts)
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	if d.Refused != "" {
+		fmt.Fprintf(out, "\nthe newest save was refused:\n  %s\n", strings.ReplaceAll(d.Refused, "\n", "\n  "))
+	}
+	if advice := mountpoint.RuleHint(d.On); advice != "" {
+		fmt.Fprintf(out, "\n%s\n", advice)
+	}
+	if len(d.Recent) > 0 {
+		fmt.Fprintln(out, "\nrecently:")
+		for i := range d.Recent {
+			out.Write(d.Recent[i].AppendText(nil)) //nolint:errcheck // the terminal
+		}
+	}
+	return nil
+}
+
+func ago(t time.Time) string {
+	if t.IsZero() || t.Unix() == 0 {
+		return "never deployed"
+	}
+	return humanize.Time(t)
+}
+
+func newTriggerLogs() *cobra.Command {
+	var q admin.LogsRequest
+	var asJSON bool
+	var since string
+	cmd := &cobra.Command{
+		Use: "logs [NAME]", Short: "Print what functions did and printed; -f follows",
+		Example: "  wakefs trigger logs thumbnail -f\n  wakefs trigger logs --failed --since 24h\n  wakefs trigger logs --grep 'holiday.*jpg'", Args: args(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if len(a) == 1 {
+				q.Trigger = a[0]
+			}
+			if since != "" {
+				var ok bool
+				if q.Since, ok = parseSince(since, time.Now()); !ok {
+					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z) or an age (24h)", since)
+				}
+			}
+			if _, err := regexp.Compile(q.Grep); err != nil {
+				return usagef("--grep: %w", err)
+			}
+			err := stream(cmd.Context(), "trigger.logs", q, func(line []byte) error {
+				return printEntry(cmd.OutOrStdout(), line, asJSON, false)
+			})
+			if cmd.Context().Err() != nil {
+				return nil // ^C is how following ends
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "go on with what comes")
+	cmd.Flags().IntVarP(&q.Last, "last", "n", 100, "how many entries to begin with; 0 is all")
+	cmd.Flags().StringVar(&since, "since", "", "only entries since a date, a time (RFC 3339) or an age such as 24h")
+	cmd.Flags().BoolVar(&q.Failed, "failed", false, "only attempts that failed, dead letters and refused scripts")
+	cmd.Flags().StringVar(&q.Grep, "grep", "", "only entries with a match of this regular expression in path, error or output")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, an entry a line")
+	return cmd
+}
+
+func printEntry(out io.Writer, line []byte, asJSON, whole bool) error {
+	var e admin.Entry
+	if err := json.Unmarshal(line, &e); err != nil {
+		return err
+	}
+	if asJSON {
+		return json.NewEncoder(out).Encode(e)
+	}
+	if _, err := out.Write(e.AppendText(nil)); err != nil {
+		return err
+	}
+	if whole {
+		out.Write(e.AppendFiles(nil)) //nolint:errcheck // the terminal
+		fmt.Fprintf(out, "    version %s, chain %v, woke after %s\n", short(e.Version), e.Chain, e.Latency.Round(10*time.Microsecond))
+		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %d operations\n", e.CPU.Round(10*time.Microsecond), e.Wall.Round(10*time.Microsecond),
+			humanize.IBytes(uint64(e.Memory)), humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), e.Ops)
+		for i := range e.HTTP {
+			fmt.Fprintf(out, "    %s\n", &e.HTTP[i])
+		}
+		for _, s := range e.Effects {
+			fmt.Fprintf(out, "    effect: %s\n", s)
+		}
+	}
+	return nil
+}
+
+func newTriggerHistory() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use: "history NAME", Short: "List the versions of a function that are kept, the newest save first", Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			d, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", admin.FunctionRequest{Trigger: a[0]})
+			if err != nil {
+				return err
+			}
+			slices.SortStableFunc(d.Versions, func(a, b admin.Version) int { return b.Saved.Compare(a.Saved) })
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), d.Versions)
+			}
+			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			fmt.Fprintln(w, "VERSION\tSIZE\tDEPLOYED\t")
+			for _, v := range d.Versions {
+				live := ""
+				if v.Version == d.Version {
+					live = "live"
+				}
+				fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", short(v.Version), v.Size, ago(time.Unix(0, v.Deployed)), live)
+			}
+			return w.Flush()
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func newTriggerRollback() *cobra.Command {
+	return &cobra.Command{
+		Use: "rollback NAME [VERSION]", Short: "Make the version before, or a named one, live again",
+		Long: `Make a version live again: the named one, or the one that was saved before the live one.
+So each further rollback goes one save further back, to the oldest.`,
+		Example: "  wakefs trigger history thumbnail\n  wakefs trigger rollback thumbnail\n  wakefs trigger rollback thumbnail 1f0c36d2",
+		Args:    args(cobra.RangeArgs(1, 2)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			q := admin.FunctionRequest{Trigger: a[0]}
+			if len(a) == 2 {
+				q.Version = a[1]
+			}
+			v, err := call[string](cmd.Context(), "trigger.rollback", q)
+			if err == nil {
+				fmt.Fprintf(cmd.OutOrStdout(), "%s: version %s is live\n", a[0], short(v))
+			}
+			return err
+		},
+	}
+}
+
+func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
+	return &cobra.Command{
+		Use: use + " NAME", Aliases: []string{alias}, Short: what, Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			_, err := call[struct{}](cmd.Context(), "trigger.set", admin.FunctionRequest{Trigger: a[0], Drop: disabled})
+			return err
+		},
+	}
+}
+
+func newTriggerRemove() *cobra.Command {
+	return &cobra.Command{
+		Use: "rm NAME", Short: "Remove a function: its script, its versions, its waiting events", Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			_, err := call[struct{}](cmd.Context(), "trigger.remove", admin.FunctionRequest{Trigger: a[0]})
+			return err
+		},
+	}
+}

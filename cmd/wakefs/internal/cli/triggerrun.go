@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newTriggerRun() *cobra.Command {
+	var q admin.RunRequest
+	var since string
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "run NAME [--over GLOB]",
+		Short: "Run a function over files that are there already, or what a schedule wakes now",
+		Long: `Run a function over files that are there already: each gets an event as if it had just
+arrived, behind whatever waits. Files of which an event waits are left out, so an interrupted
+run may be started again; it also says from where to go on.
+
+Without --over a function that a schedule wakes runs once, as at its time.`,
+		Example: "  wakefs trigger run tidy\n  wakefs trigger run thumbnail --over '/photos/**' --dry-run --effects\n  wakefs trigger run thumbnail --over '/photos/**' --since 24h\n  wakefs trigger run thumbnail --over '/photos/**' --since 1f0c36d2",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			q.Trigger = a[0]
+			if q.Effects && !q.DryRun {
+				return usagef("--effects goes with --dry-run: without it the function is run for good")
+			}
+			if since != "" {
+				if t, ok := parseSince(since, time.Now()); ok {
+					q.Since = t.UnixNano()
+				} else if isVersion(since) {
+					q.SinceVersion = since
+				} else {
+					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z), an age (24h) or a version (see `wakefs trigger history %s`)", since, q.Trigger)
+				}
+			}
+			byHand := q.Over == ""
+			if byHand {
+				if since != "" || q.After != "" {
+					return usagef("--over is missing: say which files, as in --over '/photos/**'")
+				}
+				if err := isScheduled(cmd.Context(), q.Trigger); err != nil {
+					return err
+				}
+			}
+			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), q, asJSON || byHand && !q.Effects)
+			if err != nil {
+				if last.Last != "" && !byHand {
+					err = fmt.Errorf("%w\n%d files are queued; go on with: wakefs trigger run %s --over '%s' --after '%s'", err, last.Queued, q.Trigger, q.Over, last.Last)
+				}
+				return err
+			}
+			if advice := mountpoint.PathHint(q.Over); last.Matched == 0 && advice != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", advice)
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), last)
+			}
+			if byHand {
+				printRunByHand(cmd.OutOrStdout(), &last, &q)
+			} else {
+				printRun(cmd.OutOrStdout(), &last, &q)
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&q.Over, "over", "", "which files: a glob of absolute paths, ** crosses folders; needed unless a schedule wakes the function")
+	f.StringVar(&since, "since", "", "only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version: what it may have handled")
+	f.StringVar(&q.After, "after", "", "begin behind this path, where an interrupted run had come to")
+	f.BoolVar(&q.DryRun, "dry-run", false, "print the files it would run on, and queue nothing")
+	f.BoolVar(&q.Effects, "effects", false, "with --dry-run: call the function on each, print what it would change, and drop that")
+	f.BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+// isScheduled makes sure that a function can be run without files.
+func isScheduled(ctx context.Context, name string) error {
+	f, err := call[admin.FunctionDetail](ctx, "trigger.show", admin.FunctionRequest{Trigger: name})
+	if err == nil && !slices.ContainsFunc(f.On, func(rule string) bool { return strings.HasPrefix(rule, "every ") }) {
+		return usagef("--over is missing: say which files, as in --over '/photos/**'; only a function that a schedule wakes runs without")
+	}
+	return err
+}
+
+// printRunByHand says what became of a run without files.
+func printRunByHand(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
+	switch {
+	case q.DryRun:
+		fmt.Fprintln(out, "it would run once; nothing was queued")
+	case r.Waiting > 0:
+		fmt.Fprintf(out, "such a run waits already; see `wakefs trigger waiting %s`\n", q.Trigger)
+	default:
+		fmt.Fprintf(out, "it runs; see `wakefs trigger logs -f %s`\n", q.Trigger)
+	}
+}
+
+// parseSince reads a date, a time or an age.
+func parseSince(s string, now time.Time) (t time.Time, ok bool) {
+	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
+		return now.Add(-d), true
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// isVersion tells whether s may be the beginning of a version, a hash.
+func isVersion(s string) bool {
+	return len(s) >= 4 && len(s) <= 64 && strings.Trim(s, "0123456789abcdef") == ""
+}
+
+func runOver(ctx context.Context, out io.Writer, q admin.RunRequest, quiet bool) (admin.RunReport, error) {
+	var last admin.RunReport
+	var bar *progressbar.ProgressBar
+	err := stream(ctx, "trigger.run", q, func(line []byte) error {
+		paths, previews := last.Paths, last.Previews
+		last = admin.RunReport{}
+		if err := json.Unmarshal(line, &last); err != nil {
+			return err
+		}
+		if quiet { // all of them are printed at the end
+			last.Paths, last.Previews = append(paths, last.Paths...), append(previews, last.Previews...)
+		}
+		for _, p := range last.Paths {
+			if !quiet {
+				fmt.Fprintln(out, p)
+			}
+		}
+		for i := range last.Previews {
+			if e := &last.Previews[i]; !quiet {
+				printPreview(out, e)
+			}
+		}
+		if quiet || q.DryRun || !isTerminal(os.Stderr) {
+			return nil
+		}
+		if bar == nil {
+			of := int64(-1) // a spinner
+			if last.Of > 0 {
+				of = int64(last.Of)
+			}
+			bar = newBar(of, q.Trigger)
+		}
+		bar.Describe(fmt.Sprintf("%s: %d queued", q.Trigger, last.Queued))
+		at := last.Scanned
+		if last.Of > 0 {
+			at = min(at, last.Of)
+		}
+		_ = bar.Set64(int64(at)) // a bar that cannot be drawn is no failure of the run
+		return nil
+	})
+	if bar != nil {
+		_ = bar.Finish()
+	}
+	if err == nil && !last.Done {
+		err = errors.New("the node stopped in the middle of the run")
+	}
+	return last, err
+}
+
+// printPreview prints what a call would have done.
+func printPreview(out io.Writer, e *admin.Entry) {
+	fmt.Fprintf(out, "%s  %s in %s\n", cmp.Or(e.Path, e.Event), e.Result, e.Wall.Round(10*time.Microsecond))
+	texts := []string{e.Error, strings.TrimRight(e.Output, "\n")}
+	for i := range e.HTTP {
+		texts = append(texts, e.HTTP[i].String())
+	}
+	for _, text := range append(texts, e.Effects...) {
+		if text != "" {
+			fmt.Fprintf(out, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
+		}
+	}
+}
+
+func printRun(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
+	if q.DryRun {
+		fmt.Fprintf(out, "%s; nothing was queued\n", plural(int(r.Matched), "file", "files"))
+		return
+	}
+	fmt.Fprintf(out, "%s queued", plural(int(r.Queued), "file", "files"))
+	if r.Waiting > 0 {
+		fmt.Fprintf(out, ", %d left out because an event of theirs waits already", r.Waiting)
+	}
+	fmt.Fprintf(out, "; see `wakefs trigger logs -f %s`\n", q.Trigger)
+}

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/trial"
+)
+
+func newTriggerTest() *cobra.Command {
+	var o trial.Options
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "test SCRIPT --file SAMPLE",
+		Short: "Run a script on local files, without a node, and print what it did",
+		Long: `Run a script on a local file, without a node, and print what it did. The script runs in
+the same sandbox and under the same budget as in a cluster, on a file system in memory
+that has only the sample; nothing on disk changes. SCRIPT is a Go file, or the folder of
+a function of several files.
+
+If SAMPLE is a folder, all that is in it is there, and each file that wakes the script has
+its event, one after the other. A script that its schedule wakes runs once.`,
+		Example: "  wakefs trigger test csv2json.go --file orders.csv --as /inbox/orders.csv\n  wakefs trigger test tidy.go --file downloads --as /tmp",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			o.Script = a[0]
+			err := o.Run(cmd.Context(), func(res *admin.Trial) {
+				if asJSON {
+					_ = printJSON(cmd.OutOrStdout(), res) // who does not read it all needs no error
+				} else {
+					printTrial(cmd.OutOrStdout(), res)
+				}
+				if res.Asleep != "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", res.Asleep)
+				}
+				if advice := mountpoint.PathHint(res.Path); advice != "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", advice)
+				}
+			})
+			if bad := (*trial.OptionError)(nil); errors.As(err, &bad) {
+				return usagef("%w", err)
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&o.File, "file", "", "the sample, a local file, or a folder of samples; needed unless the event is every")
+	cmd.Flags().StringVar(&o.As, "as", "", "the path at which the sample arrives (default: one that wakes the script)")
+	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:], ", ")+" (default: arrive, or what else wakes the script)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON; of a folder a value for each call")
+	completeFlag(cmd, "event", fs.EventNames[:])
+	return cmd
+}
+
+func printTrial(out io.Writer, r *admin.Trial) {
+	more := ""
+	if n := len(r.Paths); n > 1 {
+		more = fmt.Sprintf(" and %d more", n-1)
+	}
+	fmt.Fprintf(out, "%s %q%s: %s in %s (cpu %s, memory %s, %d operations)\n", r.Event, r.Path, more, r.Result,
+		r.Wall.Round(10*time.Microsecond), r.CPU.Round(10*time.Microsecond), humanize.IBytes(uint64(r.Memory)), r.Ops)
+	if text := strings.TrimRight(r.Output, "\n"); text != "" {
+		fmt.Fprintf(out, "output:\n  %s\n", strings.ReplaceAll(text, "\n", "\n  "))
+	}
+	for i := range r.HTTP {
+		fmt.Fprintln(out, &r.HTTP[i])
+	}
+	if len(r.Files) == 0 {
+		fmt.Fprintln(out, "no file changed")
+	}
+	for _, f := range r.Files {
+		if f.Size < 0 {
+			fmt.Fprintf(out, "removed %s\n", f.Path)
+			continue
+		}
+		fmt.Fprintf(out, "wrote %s (%d bytes)\n", f.Path, f.Size)
+		if head := strings.TrimRight(f.Head, "\n"); head != "" {
+			fmt.Fprintf(out, "  %s\n", strings.ReplaceAll(head, "\n", "\n  "))
+		}
+	}
+}

@@ -1,0 +1,246 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+func newTriggerWhy() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "why FILE",
+		Short: "Say what each function did with a file, or why it did nothing",
+		Long: `Say what each function did with a file, or why it did nothing. FILE is a path in the file
+system, as in a rule, or where this machine sees it.`,
+		Example:           "  wakefs trigger why /inbox/people.csv\n  wakefs trigger why mnt/inbox/people.csv",
+		Args:              args(cobra.ExactArgs(1)),
+		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			i, err := newInquiry(cmd.Context(), a[0])
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), i.answer())
+			}
+			out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			for _, f := range i.answer() {
+				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.State, strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
+			}
+			if len(i.answer()) == 0 {
+				fmt.Fprintf(out, "No function has a rule for %s; `wakefs trigger list` shows them.\n", readable(i.path))
+			}
+			return out.Flush()
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+// fate is what became of a file at a function.
+type fate struct {
+	Trigger string `json:"trigger"`
+	// State is that of the newest event that is known (running, waiting, or the result of its last attempt), "excluded" by a rule, or "none".
+	State      string `json:"state"`
+	Invocation uint64 `json:"invocation,omitempty"`
+	Reason     string `json:"reason"`
+}
+
+// inquiry is what a node knows of a file.
+type inquiry struct {
+	path      string
+	file      fs.FileInfo // nil: it is not there, or the node has no mount
+	mounted   string      // where this machine sees it; empty: nowhere
+	functions []admin.Function
+	waiting   []admin.Invocation
+	entries   []admin.Entry // the newest last
+}
+
+// whyLooks is how many of the events that wait are looked at; a node tells no more.
+const whyLooks = 10_000
+
+func newInquiry(ctx context.Context, name string) (*inquiry, error) {
+	status, err := call[admin.Status](ctx, "status", nil)
+	if err != nil {
+		return nil, err
+	}
+	i := &inquiry{path: name}
+	if abs, err := filepath.Abs(name); err == nil && status.Mount != "" {
+		if below, ok := strings.CutPrefix(abs, status.Mount+"/"); ok {
+			i.path = "/" + below
+		}
+	}
+	if !strings.HasPrefix(i.path, "/") {
+		return nil, usagef("%s is no path in the file system: it begins with /, as in a rule", name)
+	}
+	if status.Mount != "" {
+		i.mounted = filepath.Join(status.Mount, i.path)
+		i.file, _ = os.Lstat(i.mounted) // that it is not there is an answer, too
+	}
+	if i.functions, err = call[[]admin.Function](ctx, "trigger.list", nil); err != nil {
+		return nil, err
+	}
+	list, err := call[admin.Waiting](ctx, "trigger.waiting", admin.WaitingRequest{Limit: whyLooks})
+	if err != nil {
+		return nil, err
+	}
+	i.waiting = list.Invocations
+	return i, i.search(ctx)
+}
+
+// search reads what the log has of the file: of all functions by its name, and of those that may have had it in a batch, whose other names are not looked for.
+func (i *inquiry) search(ctx context.Context) error {
+	asked := []admin.LogsRequest{{Grep: "^" + regexp.QuoteMeta(i.path) + "$"}}
+	for k := range i.functions {
+		if covers, _ := i.covered(&i.functions[k]); covers {
+			asked = append(asked, admin.LogsRequest{Trigger: i.functions[k].Name})
+		}
+	}
+	for k, q := range asked {
+		err := stream(ctx, "trigger.logs", q, func(line []byte) error {
+			var e admin.Entry
+			err := json.Unmarshal(line, &e)
+			if at := slices.Index(e.Paths, i.path); k > 0 && at > 0 {
+				e.Invocation = e.Batch[at]
+				i.entries = append(i.entries, e)
+			} else if k == 0 && e.Path == i.path { // others print it
+				i.entries = append(i.entries, e)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	slices.SortStableFunc(i.entries, func(a, b admin.Entry) int { return a.Time.Compare(b.Time) })
+	return nil
+}
+
+// answer is what became of the file at each function that has a rule for it.
+func (i *inquiry) answer() (list []fate) {
+	for k := range i.functions {
+		f := &i.functions[k]
+		covers, excluded := i.covered(f)
+		switch {
+		case covers:
+			list = append(list, i.fateAt(f))
+		case excluded != "":
+			list = append(list, fate{Trigger: f.Name, State: "excluded", Reason: "a rule leaves it out: " + excluded})
+		}
+	}
+	return list
+}
+
+// covered tells whether a function has a rule for the file, and which one would be if it did not leave it out.
+func (i *inquiry) covered(f *admin.Function) (covers bool, excluded string) {
+	rules, texts := i.rulesOf(f)
+	for k, rule := range rules {
+		all := *rule
+		all.Exclude = nil
+		if rule.Matches(rule.Events[0], i.path) {
+			covers = true
+		} else if excluded == "" && all.Matches(all.Events[0], i.path) {
+			excluded = texts[k]
+		}
+	}
+	return covers, excluded
+}
+
+// rulesOf returns the rules of a function, and their texts: those for arrivals, if it has some.
+func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []string) {
+	for _, arrivals := range []bool{true, false} {
+		for _, text := range f.On {
+			words := strings.Fields(text)
+			rule, err := script.ParseRule(words[0], words[1:])
+			if err == nil && (!arrivals || slices.Contains(rule.Events, wake.Arrive)) { // else it is a schedule
+				rules, texts = append(rules, rule), append(texts, text)
+			}
+		}
+		if len(rules) > 0 {
+			break
+		}
+	}
+	return rules, texts
+}
+
+// fateAt is what became of the file at a function with a rule for it.
+func (i *inquiry) fateAt(f *admin.Function) fate {
+	for k := range slices.Backward(i.waiting) {
+		inv := &i.waiting[k]
+		if inv.Trigger != f.Name || inv.Event.Path != i.path {
+			continue
+		}
+		out := fate{Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID), Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time)))}
+		switch {
+		case !inv.Since.IsZero():
+			out.State = "running"
+		case f.State == "disabled":
+			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs trigger enable %s`", f.Name)
+		case inv.Error != "":
+			out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
+		case i.file != nil:
+			out.Reason += fmt.Sprintf(", one of %d; a file waits too while a program writes it: fuser '%s'", f.Backlog, i.mounted)
+		}
+		return out
+	}
+	for k := range slices.Backward(i.entries) {
+		if e := &i.entries[k]; e.Trigger == f.Name {
+			out := fate{Trigger: f.Name, State: e.Result, Invocation: e.Invocation, Reason: fmt.Sprintf("#%d, %s", e.Invocation, humanize.Time(e.Time))}
+			if e.Error != "" {
+				out.Reason += ": " + e.Error
+			}
+			return out
+		}
+	}
+	out := fate{Trigger: f.Name, State: "none", Reason: "its log does not name the file"}
+	switch {
+	case f.Version == "":
+		out.Reason = "no save of the function was ever live: " + f.Refused
+	case f.Backlog > 0 && len(i.waiting) == whyLooks:
+		out.Reason = fmt.Sprintf("it may be among the %d events that wait for the function", f.Backlog)
+	case i.mounted == "":
+		out.Reason = "its log does not name the file, and the node has no mount to look for it"
+	case i.file == nil:
+		out.Reason = "there is no such file"
+	default:
+		out.Reason += fmt.Sprintf(". If it was there before the function: wakefs trigger run %s --over '%s'", f.Name, i.path)
+		if rule := i.withFolder(f); rule != "" {
+			out.Reason += "\nIf it came in a folder that was moved, the rule has to say folder: //wake:on " + rule
+		}
+		out.Reason += fmt.Sprintf("\nIf a program still writes it: fuser '%s'", i.mounted)
+	}
+	return out
+}
+
+// withFolder is a rule that would have the file in a folder that is moved, too; empty if the function has one.
+func (i *inquiry) withFolder(f *admin.Function) (text string) {
+	rules, texts := i.rulesOf(f)
+	for k, rule := range rules {
+		moves := slices.Contains(rule.Events, wake.Arrive) || slices.Contains(rule.Events, wake.Rename)
+		if !moves || !rule.Matches(rule.Events[0], i.path) {
+			continue
+		}
+		if rule.Folder {
+			return ""
+		}
+		events, globs, _ := strings.Cut(texts[k], " ")
+		text = events + ",folder " + globs
+	}
+	return text
+}

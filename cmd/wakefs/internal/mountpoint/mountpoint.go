@@ -1,0 +1,77 @@
+// Package mountpoint handles the host's side of a mount: it prepares and protects the mount point,
+// lets `wakefs umount` wait for the process that serves it, and recognises host paths below it.
+package mountpoint
+
+import (
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+)
+
+// Prepare makes the last folder of a mount point if it is not there, and tells early what keeps this user from mounting there:
+// fusermount, which does it for ordinary ones, tells its reasons to the terminal alone. What it made goes by undo, if the mount fails.
+func Prepare(dir string) (undo func(), err error) {
+	undo = func() {}
+	if dir == "" {
+		return undo, nil
+	}
+	switch err := os.Mkdir(dir, 0o755); {
+	case err == nil:
+		undo = func() { _ = os.Remove(dir) } // not if something is there
+	case errors.Is(err, iofs.ErrNotExist):
+		return undo, noMountPoint(dir)
+	}
+	if err := mayMount(dir); err != nil {
+		undo()
+		return func() {}, err
+	}
+	return undo, nil
+}
+
+func noMountPoint(dir string) error {
+	return fmt.Errorf("the mount point %s does not exist: mkdir -p %s", dir, dir)
+}
+
+// Check tells whether mountPoint would find or make it.
+func Check(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Dir(abs)); errors.Is(err, iofs.ErrNotExist) {
+		return noMountPoint(dir)
+	}
+	return nil
+}
+
+func mayMount(dir string) error {
+	if errors.Is(unix.Access("/dev/fuse", unix.R_OK|unix.W_OK), unix.EACCES) {
+		return errors.New("only root may open /dev/fuse here: `chmod 666 /dev/fuse`, as most systems have it, or run this as root")
+	}
+	if os.Geteuid() == 0 { // a container's root, too, who may be nobody to the device
+		return nil
+	}
+	if _, err := exec.LookPath("fusermount3"); err != nil {
+		if _, err := exec.LookPath("fusermount"); err != nil {
+			return errors.New("users other than root need fusermount3 to mount: install the package fuse3, or run this as root")
+		}
+	}
+	if errors.Is(unix.Access(dir, unix.W_OK), unix.EACCES) {
+		return fmt.Errorf("the mount point %s belongs to another user: `chown` it, or choose a directory of yours", dir)
+	}
+	return nil
+}
+
+// wakefsMounts lists the mounts of wakefs without touching them, so a dead one does not block it.
+func wakefsMounts() ([]*mountinfo.Info, error) {
+	return mountinfo.GetMounts(mountinfo.FSTypeFilter("fuse.wakefs"))
+}
