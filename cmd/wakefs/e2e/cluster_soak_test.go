@@ -36,7 +36,7 @@ func init() {
 // contentOf is what a file of that name has: up to 300 KB that depend on the name alone.
 func contentOf(name string) []byte {
 	h := fnv.New64a()
-	io.WriteString(h, name) //nolint:errcheck // never fails
+	io.WriteString(h, name) // never fails
 	rng := rand.New(rand.NewPCG(h.Sum64(), 1))
 	b := make([]byte, rng.IntN(300<<10)>>rng.IntN(12))
 	for i := range b {

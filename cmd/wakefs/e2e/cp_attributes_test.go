@@ -132,7 +132,7 @@ func TestCopyAttributes(t *testing.T) {
 	if err := errors.Join(os.Mkdir(poor, 0o755), unix.Mount("none", poor, "ramfs", 0, "")); err != nil {
 		t.Fatal(err)
 	}
-	defer unix.Unmount(poor, 0) //nolint:errcheck // it holds nothing else
+	defer unix.Unmount(poor, 0) // it holds nothing else
 	_, said, code := n.run("cp", "-r", "wakefs:/src", poor)
 	if st, err := os.Stat(filepath.Join(poor, "src/small")); code != 0 || err != nil || st.Mode() != 0o740 || strings.Count(said, "\n") != 1 {
 		t.Errorf("exit code %d, %v, %v:\n%s", code, st.Mode(), err, said)
@@ -225,7 +225,7 @@ func TestCopyChangedAttributes(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	for _, said := range []string{"; 7 only got a new mode", "; 8 were there already"} {
+	for _, said := range []string{"; 7 only got a new mode", "; 8 unchanged"} {
 		in, back := copied()
 		for _, text := range []string{in, back} {
 			if !strings.HasPrefix(text, "0 files") || !strings.Contains(text, said) {

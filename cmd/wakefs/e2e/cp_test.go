@@ -186,11 +186,11 @@ func TestCopyRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range [][3]string{
-		{f, "wakefs:/newdir/", "there is no directory wakefs:/newdir"},
-		{f, "wakefs:/dir/file/", "wakefs:/dir/file is no directory"},
-		{f, n.path("newdir") + "/", "there is no directory wakefs:/newdir"},
-		{"wakefs:/dir/file", out + "/newdir/", "there is no directory " + out + "/newdir"},
-		{"wakefs:/dir/file", out + "/file/", out + "/file is no directory"},
+		{f, "wakefs:/newdir/", "there is not a directory wakefs:/newdir"},
+		{f, "wakefs:/dir/file/", "wakefs:/dir/file is not a directory"},
+		{f, n.path("newdir") + "/", "there is not a directory wakefs:/newdir"},
+		{"wakefs:/dir/file", out + "/newdir/", "there is not a directory " + out + "/newdir"},
+		{"wakefs:/dir/file", out + "/file/", out + "/file is not a directory"},
 	} {
 		if _, said, code := n.run("cp", c[0], c[1]); code != exitFailed || said != "wakefs: "+c[2]+"\n" {
 			t.Errorf("%s to %s: exit code %d: %s", c[0], c[1], code, said)
@@ -231,7 +231,7 @@ func TestCopyInterrupted(t *testing.T) {
 		if err := errors.Join(cmd.Process.Signal(os.Interrupt)); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); err == nil || said.String() != "wakefs: interrupted: start the same command again with -T, and it goes on where it was\n" {
+		if err := cmd.Wait(); err == nil || said.String() != "wakefs: interrupted: run the same command again with -T to resume\n" {
 			t.Errorf("%v:\n%s", err, said.String())
 		}
 		n.ok("cp", "-rT", c.from, c.to)

@@ -233,7 +233,7 @@ func TestLostFiles(t *testing.T) {
 		return nil
 	})
 	n.eventually("the status says so", func() error {
-		if out := n.ok("status"); status().Lost != 1 || !strings.Contains(out, "all others whole, 1 LOST") {
+		if out := n.ok("status"); status().Lost != 1 || !strings.Contains(out, "all others healthy, 1 LOST") {
 			return errors.New(out)
 		}
 		return nil

@@ -216,7 +216,7 @@ func flip(t *testing.T, path string, pattern []byte) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close() //nolint:errcheck // the writes are checked
+	defer f.Close() // the writes are checked
 	n := 0
 	buf := make([]byte, 1<<20)
 	for off := int64(0); off < st.Size(); off += int64(len(buf)) {

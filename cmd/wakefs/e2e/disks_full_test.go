@@ -41,7 +41,7 @@ func TestMetadataDiskFull(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer f.Close() //nolint:errcheck // it only takes space
+		defer f.Close() // it only takes space
 		for block := make([]byte, 1<<20); len(block) > 0; {
 			if _, err := f.Write(block); err != nil {
 				block = block[:len(block)/2]

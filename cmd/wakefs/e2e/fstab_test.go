@@ -42,7 +42,7 @@ func TestMountHelper(t *testing.T) {
 	if out, code := mount("durability=never"); code != mountFailed || !strings.Contains(out, "--durability never") {
 		t.Errorf("what `wakefs mount` refuses: exit %d, %s", code, out)
 	}
-	defer unix.Unmount(dir, unix.MNT_DETACH) //nolint:errcheck // if it is still there
+	defer unix.Unmount(dir, unix.MNT_DETACH) // if it is still there
 	for range 2 {                            // `mount -a` asks for what is mounted, too
 		if out, code := mount("ro,_netdev,x-systemd.automount,patience=1m"); code != 0 || out != "" {
 			t.Fatalf("exit %d, %s", code, out)

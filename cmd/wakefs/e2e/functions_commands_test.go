@@ -324,7 +324,7 @@ func TestTriggerRemove(t *testing.T) {
 	for i := range many {
 		n.write(fmt.Sprintf("inbox/%d.txt", i), "x")
 	}
-	if out := n.ok("trigger", "drop", "upper", "--waiting"); out != fmt.Sprintf("%d forgotten\n", many) {
+	if out := n.ok("trigger", "drop", "upper", "--waiting"); out != fmt.Sprintf("%d discarded\n", many) {
 		t.Errorf("dropping many: %s", out)
 	}
 	n.ok("trigger", "resume", "upper")
@@ -383,7 +383,7 @@ func TestTriggerNew(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "wrote /inbox/sample.length (2 bytes)\n  5") {
 		t.Errorf("the scaffold does: exit %d, %s%s", code, out, stderr)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "new", "measure"); code != exitFailed || !strings.Contains(stderr, "there already") {
+	if _, stderr, code = runWakefs(t, "trigger", "new", "measure"); code != exitFailed || !strings.Contains(stderr, "already exists") {
 		t.Errorf("once more: exit %d, %s", code, stderr)
 	}
 	if _, stderr, code = runWakefs(t, "trigger", "new", "x", "--like", "nothing"); code != exitUsage || !strings.Contains(stderr, "csv2json") {
@@ -524,7 +524,7 @@ func TestWhy(t *testing.T) {
 	}
 	n.eventually("each file's fate is told", func() error {
 		for _, want := range [][2]string{
-			{n.path("inbox/a.txt"), `upper  done  #`}, {"/inbox/by.txt", "upper  excluded  a rule leaves it out: arrive /inbox/**/*.txt "},
+			{n.path("inbox/a.txt"), `upper  done  #`}, {"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
 			{"/inbox/c.txt", "the function is disabled"}, {"/inbox/old.txt", "wakefs trigger run upper --over '/inbox/old.txt'"},
 			{"/inbox/moved/e.txt", "//wake:on arrive,folder /inbox/**/*.txt !temporary !/inbox/b?.txt\n"},
 			{"/inbox/nosuch.txt", "upper  none  there is no such file"}, {"/elsewhere", "No function has a rule for /elsewhere"},

@@ -284,7 +284,7 @@ func TestSamples(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		defer f.Close() //nolint:errcheck // only read
+		defer f.Close() // only read
 		c, _, err := image.DecodeConfig(f)
 		if err == nil && (c.Width != 256 || c.Height != 128) {
 			err = fmt.Errorf("%d x %d", c.Width, c.Height)

@@ -84,7 +84,7 @@ func TestHealth(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.eventually("status says what it waits for", func() error {
-		if !strings.Contains(said.String(), "waiting, as the node is not ready: metadata: ") {
+		if !strings.Contains(said.String(), "waiting because the node is not ready: metadata: ") {
 			return errors.New(said.String())
 		}
 		return nil

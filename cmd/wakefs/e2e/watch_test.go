@@ -89,7 +89,7 @@ func TestWatchCommands(t *testing.T) {
 		t.Fatalf("a watch that was killed ended with 0: %s", errs)
 	}
 	out, errs, code := n.run(watch("--attempts", "2", "--exec", `echo "$WAKEFS_PATH"; [ "$WAKEFS_PATH" != /in/bad ]`)...)
-	if code != exitOK || out != "/in/bad\n/in/bad\n/in/c\n" || !strings.Contains(errs, "after 2 attempts the event is left out") {
+	if code != exitOK || out != "/in/bad\n/in/bad\n/in/c\n" || !strings.Contains(errs, "after 2 attempts the event is skipped") {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
 	}
 	if out := n.ok(watch()...); out != "" {

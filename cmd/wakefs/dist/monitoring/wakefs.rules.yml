@@ -1,5 +1,5 @@
-# Alerts for Prometheus: add this file to its rule_files, and a job called wakefs that scrapes the --metrics addresses of all nodes.
-# severity page: somebody has to act now. ticket: somebody has to act this week.
+# Alerts for Prometheus: add this file to its rule_files, and a job called wakefs that scrapes the
+# --metrics addresses of all nodes. Severity page means act now; ticket means act this week.
 groups:
   - name: wakefs
     rules:
@@ -8,31 +8,31 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: The node has ended, hangs or cannot be reached. With three nodes or more the others go on without it; one more may not fail.
+          summary: "{{ $labels.instance }} does not respond"
+          description: The node has exited, hangs or is unreachable. With three or more nodes the others continue, but may not survive another failure.
           runbook: docs/OPERATING.md#what-fails
       - alert: WakefsNotReady
         expr: wakefs_ready == 0
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} runs, and is of no use"
-          description: It has no leader, its mount hangs, or it waits at its start. /readyz at the same address says why.
-          runbook: docs/OPERATING.md#is-it-well
+          summary: "{{ $labels.instance }} is running but not ready"
+          description: It has no leader, its mount hangs, or it is still starting. /readyz at the same address gives the reason.
+          runbook: docs/OPERATING.md#health-checks
       - alert: WakefsFull
         expr: min(wakefs_free_bytes) < 1e9
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: There is room for {{ $value | humanize1024 }}B more
-          description: Writes get "No space left on device" soon. Deleting works. More disks, or another node, are used as soon as they are there.
+          summary: Only {{ $value | humanize1024 }}B are free
+          description: Writes will soon fail with "No space left on device". Delete files, or add disks or a node.
           runbook: docs/OPERATING.md#disks
       - alert: WakefsNotWritable
         expr: max(wakefs_writable) == 0 and min(wakefs_free_bytes) >= 1e9
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: No new data can be stored, as too few disks are there
+          summary: No new data can be stored because too few disks are available
           description: Programs that write get "Input/output error". `wakefs status` and `wakefs node list` say which disks are missing; bring them back, or replace them.
           runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
       - alert: WakefsUnreadable
@@ -40,8 +40,8 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: Some files cannot be read, as too few of the disks that have them are there
-          description: Bring the disks back, and do not replace them yet. `wakefs status` says whether something is lost for good, `wakefs fsck` which files.
+          summary: Some files cannot be read because more disks are missing than parity covers
+          description: Reattach the disks; replacing them loses data. `wakefs status` shows whether data is permanently lost, and `wakefs fsck` lists the files.
           runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
       - alert: WakefsMetadataStopped
         expr: wakefs_metadata_stopped == 1
@@ -49,14 +49,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot write its metadata any more"
-          description: The disk of its data directory has failed, says its log. Start the node again when that is mended. Others go on without it, if there are; one more may not fail.
+          description: The disk of its data directory has failed; see its log. Restart the node after the repair. Other nodes continue, but may not survive another failure.
           runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
       - alert: WakefsDataDeleted
         expr: wakefs_data_deleted == 1
         labels: {severity: page}
         annotations:
           summary: The data directory of {{ $labels.instance }} was deleted while the node runs
-          description: Its metadata is lost when it ends. Do not stop it; on a single node copy the files out of the mount first.
+          description: Its metadata will be lost when it exits. Do not stop it; on a single node copy the files out of the mount first.
           runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
       - alert: WakefsMetadataDiskFull
         expr: wakefs_data_free_bytes < 512e6
@@ -64,15 +64,15 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The data directory of {{ $labels.instance }} has {{ $value | humanize1024 }}B left
-          description: Below 64 MiB no file can be made any more while this node leads, whatever is free on the disks for data.
+          description: Below 64 MiB no files can be created while this node is the leader, even if the data disks have space.
           runbook: docs/TROUBLESHOOTING.md#errors-that-programs-get
       - alert: WakefsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(wakefs_mount_request_seconds_bucket{op="flush"}[5m]))) > 1
         for: 15m
         labels: {severity: page}
         annotations:
-          summary: One close of a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}
-          description: A disk is slow, or the nodes hardly reach each other. `wakefs status` on each node says which disk, also if it is that of the data directory.
+          summary: The 99th percentile of close is {{ $value | humanizeDuration }} on {{ $labels.instance }}
+          description: A disk or the network is slow. `wakefs status` on each node shows slow disks, including that of the data directory.
           runbook: docs/OPERATING.md#what-fails
       - alert: WakefsDiskFailed
         expr: wakefs_disk_failed == 1
@@ -96,7 +96,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The data disks of {{ $labels.instance }} have no copy of the metadata of the last {{ $value | humanizeDuration }}
-          description: If the disk of the data directory is lost now, `wakefs restore` brings back an older state. The node's log says why there is none; mostly the disks are nearly full.
+          description: If the disk of the data directory is lost now, `wakefs restore` restores an older state. The node's log gives the reason; usually the disks are nearly full.
           runbook: docs/BACKUP.md#the-metadata
       - alert: WakefsMountSlow
         expr: sum by (mount) (rate(wakefs_mount_waited_seconds_total[10m])) > 0.1
@@ -104,7 +104,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Changes wait for the mount {{ $labels.mount }}
-          description: Its line is slow, or its machine is busy, and what it shows is changed by others. `wakefs status` says for how long they wait.
+          description: Its link is slow or its machine is busy, so invalidating its cache delays other mounts. `wakefs status` shows by how much.
           runbook: docs/OPERATING.md#what-fails
       - alert: WakefsMetadataDamaged
         expr: wakefs_metadata_violations > 0
@@ -125,11 +125,11 @@ groups:
         for: 6h
         labels: {severity: ticket}
         annotations:
-          summary: Data misses a part of its redundancy for six hours
-          description: There are too few disks to rebuild it on, or rebuilding does not keep up. `wakefs status` says for how long it goes on.
+          summary: Stripes have been degraded for six hours
+          description: There are too few disks to rebuild it on, or rebuilding does not keep up. `wakefs status` estimates the remaining time.
           runbook: docs/OPERATING.md#what-fails
       - alert: WakefsFullInAWeek
-        # Two days and the wait for one, so that files that are brought in at once, as at the begin, are no rate.
+        # A two-day window and one day of history keep an initial import from looking like a trend.
         expr: min(predict_linear(wakefs_free_bytes[2d], 7 * 86400)) < 0 and count(wakefs_free_bytes offset 1d)
         for: 1h
         labels: {severity: ticket}
@@ -143,7 +143,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.trigger }} has given up on {{ $value }} events"
-          description: All attempts have failed. `wakefs trigger dead` says why; mend the cause, then `wakefs trigger retry`.
+          description: All attempts have failed. `wakefs trigger dead` shows why; fix the cause, then `wakefs trigger retry`.
           runbook: docs/TROUBLESHOOTING.md#functions
       - alert: WakefsBacklog
         expr: max by (trigger) (wakefs_trigger_backlog) > 100

@@ -15,19 +15,20 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// dial returns the administration of the node of the data directory. An error says
-// that no node runs there and how to start one.
+// dial returns an admin client for the node that owns the data directory. If no node runs there,
+// the error says how to start one.
 func dial() (*wire.Admin, error) {
 	path := admin.Socket(dataDir)
 	err := unix.Access(path, unix.W_OK)
 	if errors.Is(err, iofs.ErrNotExist) && !dataFlag.Changed && os.Getenv("WAKEFS_DATA") == "" {
-		if data := serviceData(); data != "" { // nobody named a node, and none is here: it is this machine's
+		// no node was named or found here: use the system service
+		if data := serviceData(); data != "" {
 			dataDir, path = data, admin.Socket(data)
 			err = unix.Access(path, unix.W_OK)
 		}
 	}
 	if errors.Is(err, iofs.ErrPermission) {
-		return nil, &exitError{exitNoNode, fmt.Errorf("the data directory %s belongs to another user: ask its node as that user, or as root", dataDir)}
+		return nil, &exitError{exitNoNode, fmt.Errorf("the data directory %s belongs to another user: run this command as that user or as root", dataDir)}
 	}
 	if errors.Is(err, iofs.ErrNotExist) {
 		return nil, &exitError{exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, path, howToStart(dataDir))}
@@ -35,35 +36,36 @@ func dial() (*wire.Admin, error) {
 	return admin.Dial(path), nil
 }
 
-// call asks the node and decodes its answer.
-func call[A any](ctx context.Context, name string, question any) (a A, err error) {
+// call sends a request to the node and decodes the response.
+func call[A any](ctx context.Context, name string, request any) (a A, err error) {
 	node, err := dial()
 	if err != nil {
 		return a, err
 	}
 	defer node.Close()
-	a, err = admin.Call[A](ctx, node, name, question)
-	return a, noAnswer(err)
+	a, err = admin.Call[A](ctx, node, name, request)
+	return a, explainUnavailable(err)
 }
 
-// stream asks the node and hands each line of its answer to each.
-func stream(ctx context.Context, name string, question any, each func(line []byte) error) error {
+// stream sends a request to the node and calls each for every line of the response.
+func stream(ctx context.Context, name string, request any, each func(line []byte) error) error {
 	node, err := dial()
 	if err != nil {
 		return err
 	}
 	defer node.Close()
-	return noAnswer(admin.Lines(ctx, node, name, question, each))
+	return explainUnavailable(admin.Lines(ctx, node, name, request, each))
 }
 
-// noAnswer explains that nobody listens at the socket, or that a node does and cannot answer.
-func noAnswer(err error) error {
+// explainUnavailable distinguishes a socket without a listener from a node that runs but cannot
+// serve the request.
+func explainUnavailable(err error) error {
 	if fs.KindOf(err) != fs.KindUnavailable {
 		return err
 	}
 	if c, dialled := net.Dial("unix", admin.Socket(dataDir)); dialled == nil {
 		_ = c.Close()
-		return &exitError{exitNoNode, fmt.Errorf("the node on %s runs, but: %w; `wakefs status --ready` says why", dataDir, err)}
+		return &exitError{exitNoNode, fmt.Errorf("the node on %s runs, but: %w; `wakefs status --ready` explains why", dataDir, err)}
 	}
-	return &exitError{exitNoNode, fmt.Errorf("the node on %s does not answer: %w; %s", dataDir, err, howToStart(dataDir))}
+	return &exitError{exitNoNode, fmt.Errorf("the node on %s does not respond: %w; %s", dataDir, err, howToStart(dataDir))}
 }

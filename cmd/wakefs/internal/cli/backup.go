@@ -16,9 +16,9 @@ func newBackup() *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the metadata to a file",
-		Long: `Write the metadata of a running node to a file, or to the standard output (-): names, attributes,
-small files, functions and what waits for them. The data of larger files stays on the disks, and
-secrets stay in the data directory. ` + "`wakefs restore FILE`" + ` brings it back.`,
+		Long: `Write the metadata of a running node to a file, or to standard output (-): names, attributes,
+small files, functions and their queued events. The data of larger files stays on the disks, and
+secrets stay in the data directory. ` + "`wakefs restore FILE`" + ` restores it.`,
 		Example: "  wakefs backup /mnt/usb/wakefs-metadata\n  wakefs backup - | zstd | ssh host 'cat > wakefs-metadata.zst'",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -30,7 +30,7 @@ secrets stay in the data directory. ` + "`wakefs restore FILE`" + ` brings it ba
 	}
 }
 
-// backupTo streams the node's metadata.
+// backupTo streams the node's metadata to w.
 func backupTo(ctx context.Context, w io.Writer) error {
 	node, err := dial()
 	if err != nil {
@@ -38,12 +38,12 @@ func backupTo(ctx context.Context, w io.Writer) error {
 	}
 	defer node.Close()
 	if err := node.Stream(ctx, "backup", nil, func(part []byte) error { _, err := w.Write(part); return err }); err != nil {
-		return noAnswer(err)
+		return explainUnavailable(err)
 	}
 	return nil
 }
 
-// backupFile replaces a file only by a whole backup.
+// backupFile writes a backup and replaces the named file only once it is complete.
 func backupFile(ctx context.Context, name string) error {
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
 		return usagef("%s is a directory: give a file, such as %s", name, filepath.Join(name, "wakefs-metadata"))
@@ -52,7 +52,7 @@ func backupFile(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	defer dir.Close() //nolint:errcheck // what was written is synced
+	defer dir.Close() // what was written is synced
 	base := filepath.Base(name)
 	f, err := disk.NewFile(dir, base+".tmp")
 	if err != nil {

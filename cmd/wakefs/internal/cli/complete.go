@@ -11,7 +11,8 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// completeArgs gives every command what a shell offers for its arguments: by how its usage calls them.
+// completeArgs sets up shell completion for the arguments of every command, based on the
+// placeholders in its usage line.
 func completeArgs(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		completeArgs(c)
@@ -23,7 +24,7 @@ func completeArgs(cmd *cobra.Command) {
 		case cmd.Name() == "trigger" && strings.Contains(takes, "NAME") && c.Name() != "new":
 			c.ValidArgsFunction = completeFunction
 		case cmd.Name() == "secret":
-			c.ValidArgsFunction = first(func(ctx context.Context) (names []string) {
+			c.ValidArgsFunction = completeFirst(func(ctx context.Context) (names []string) {
 				list, _ := call[[]triggers.SecretInfo](ctx, "secret.list", nil)
 				for _, s := range list {
 					names = append(names, s.Name)
@@ -34,18 +35,18 @@ func completeArgs(cmd *cobra.Command) {
 	}
 }
 
-// completeFlag makes a shell offer the values of a flag.
+// completeFlag sets up shell completion for the values of a flag.
 func completeFlag(cmd *cobra.Command, flag string, values []string) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic(err) // there is no such flag
+		panic(err) // the flag is not defined
 	}
 }
 
 // completeTimeout bounds how long a shell waits for a node.
 const completeTimeout = 2 * time.Second
 
-// first completes the first argument by names that a node knows; without a node there are none.
-func first(names func(ctx context.Context) []string) cobra.CompletionFunc {
+// completeFirst completes the first argument with names from the node, if one is running.
+func completeFirst(names func(ctx context.Context) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, a []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(a) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -56,10 +57,10 @@ func first(names func(ctx context.Context) []string) cobra.CompletionFunc {
 	}
 }
 
-// completeFunction offers names of functions, and behind one its versions where the command takes one.
+// completeFunction completes a function's name, and then its version if the command takes one.
 func completeFunction(cmd *cobra.Command, a []string, begun string) ([]string, cobra.ShellCompDirective) {
 	if len(a) != 1 || !strings.Contains(cmd.Use, "VERSION") {
-		return first(func(ctx context.Context) (names []string) {
+		return completeFirst(func(ctx context.Context) (names []string) {
 			list, _ := call[[]admin.Function](ctx, "trigger.list", nil)
 			for _, f := range list {
 				names = append(names, f.Name)

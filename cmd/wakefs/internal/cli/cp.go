@@ -24,7 +24,7 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// inside marks paths in the file system.
+// inside is the prefix of paths in wakefs.
 const inside = "wakefs:"
 
 func newCp() *cobra.Command {
@@ -32,25 +32,24 @@ func newCp() *cobra.Command {
 	var cfg node.AttachConfig
 	cmd := &cobra.Command{
 		Use:   "cp SOURCE... DESTINATION",
-		Short: "Copy many files into the file system, or out of it, much faster than through a mount",
-		Long: `Copy files and directories into the file system, or out of it. What is in there is written
-as ` + inside + `/PATH, or as a path below the node's mount point. Hundreds of small files are stored
-at a time, so a large tree takes a fraction of the time that cp needs.
+		Short: "Copy many files into or out of wakefs, much faster than through a mount",
+		Long: `Copy files and directories into or out of wakefs. Write a path in wakefs as ` + inside + `/PATH, or
+as a path below the node's mount point. Hundreds of small files are committed at a time, so a large
+tree takes a fraction of the time that cp needs.
 
-Modes, times, hard links, ACLs and extended attributes are kept, and owners if root copies. What
-is there already with the same size and time gets only these.
+Modes, times, hard links, ACLs and extended attributes are preserved, and for root also owners.
+If a file exists with the same size and time, only these attributes are updated.
 
 A directory is copied into a DESTINATION that is a directory, as with cp, unless both have the
-same name: then what is in the one is copied into the other. With -T that is so whatever their
-names are. A copy that was interrupted goes on when it is started again; with -T if it was to
-have a new name.`,
+same name or -T is given: then its contents are copied. Run an interrupted copy again to resume it;
+add -T if the copy was to get a new name.`,
 		Example: `  wakefs cp -r photos ` + inside + `/        # photos becomes /photos
   wakefs cp -r mnt/photos .           # out of the node's mount
   wakefs cp -r --node box:7400 logs ` + inside + `/logs
   wakefs cp -rT logs ` + inside + `/old      # logs becomes /old`,
 		Args: args(cobra.MinimumNArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			c := copying{recursive: recursive, quiet: quiet, exact: exact, out: cmd.OutOrStdout(), errs: cmd.ErrOrStderr(), there: cfg.Addr != ""}
+			c := copyJob{recursive: recursive, quiet: quiet, exact: exact, out: cmd.OutOrStdout(), errs: cmd.ErrOrStderr(), remote: cfg.Addr != ""}
 			err := c.run(cmd.Context(), cfg, a[:len(a)-1], a[len(a)-1])
 			if err == nil || cmd.Context().Err() == nil {
 				return err
@@ -59,34 +58,34 @@ have a new name.`,
 			if c.renamed {
 				with = " with -T"
 			}
-			return fmt.Errorf("interrupted: start the same command again%s, and it goes on where it was", with)
+			return fmt.Errorf("interrupted: run the same command again%s to resume", with)
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVarP(&recursive, "recursive", "r", false, "directories too, with all that is in them")
-	f.BoolVarP(&exact, "no-target-directory", "T", false, "DESTINATION is what the copy is called, also if it is a directory")
-	f.BoolVarP(&quiet, "quiet", "q", false, "say nothing but errors")
+	f.BoolVarP(&recursive, "recursive", "r", false, "copy directories and their contents")
+	f.BoolVarP(&exact, "no-target-directory", "T", false, "treat DESTINATION as the name of the copy, even if it is a directory")
+	f.BoolVarP(&quiet, "quiet", "q", false, "print only errors")
 	f.StringVar(&cfg.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
-	f.StringVar(&cfg.Token, "token", "", "with --node: what \"wakefs token\" printed there, the first time")
-	f.StringVar(&cfg.State, "state", "", "with --node: folder where this machine keeps its identity for the node (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.StringVar(&cfg.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
+	f.StringVar(&cfg.State, "state", "", "with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
 	return cmd
 }
 
-// copying is one run of the command.
-type copying struct {
+// copyJob is one run of the cp command.
+type copyJob struct {
 	recursive, quiet, exact bool
-	dir                     bool // the destination was written as a directory, with a slash at its end
-	renamed                 bool // a directory got a new name, and would go into the copy the next time
-	there                   bool // --node says where
+	dir                     bool // the destination ends in a slash
+	renamed                 bool // a directory was copied under a new name; a rerun needs -T
+	remote                  bool // --node was given
 	out, errs               io.Writer
-	mount                   string // of the node, as the kernel has it
-	becomes                 []aim  // each source, if the destination is a directory
+	mount                   string     // the node's mount point, with symlinks resolved
+	modes                   []copyMode // for each source
 	failed                  atomic.Int64
 	transfer.Copy
 }
 
-func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []string, dst string) error {
-	if !c.there {
+func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []string, dst string) error {
+	if !c.remote {
 		st, err := call[admin.Status](ctx, "status", nil)
 		if err != nil {
 			return err
@@ -97,7 +96,7 @@ func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 		cfg.Addr = admin.Socket(dataDir)
 	}
 	if c.exact && len(sources) > 1 {
-		return usagef("--no-target-directory is for one source")
+		return usagef("--no-target-directory takes exactly one source")
 	}
 	c.dir = strings.HasSuffix(dst, "/") || strings.HasSuffix(dst, "/.")
 	to, into := c.translate(dst)
@@ -108,7 +107,7 @@ func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 			return usagef("%s and %s are both %s; write a path in the file system as %s/PATH", s, dst, map[bool]string{true: "in the file system: use cp on a mount", false: "outside the file system"}[into], inside)
 		}
 		from = append(from, p)
-		c.becomes = append(c.becomes, c.aim(s, dst, len(sources) == 1))
+		c.modes = append(c.modes, c.modeOf(s, dst, len(sources) == 1))
 	}
 	a, err := node.Attach(ctx, cfg, slog.New(slog.NewTextHandler(c.errs, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if fs.KindOf(err) == fs.KindUnavailable {
@@ -117,7 +116,7 @@ func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	if err != nil {
 		return err
 	}
-	c.Client, c.Failed, c.Warn = a.Files(), c.tell, c.warn
+	c.Client, c.Failed, c.Warn = a.Files(), c.fail, c.warn
 	c.Cred = fs.Cred{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
 	groups, _ := os.Getgroups()
 	for _, g := range groups {
@@ -132,8 +131,8 @@ func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	}
 	stop()
 	err = errors.Join(err, a.Close(context.WithoutCancel(ctx)))
-	if !c.quiet && err == nil { // else nobody knows what is there
-		fmt.Fprintln(c.out, c.sum(began))
+	if !c.quiet && err == nil { // after an error the totals would mislead
+		fmt.Fprintln(c.out, c.totals(began))
 	}
 	if n := c.failed.Load(); n > 0 && err == nil {
 		err = fmt.Errorf("%s not copied", plural(int(n), "file was", "files were"))
@@ -141,14 +140,14 @@ func (c *copying) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	return err
 }
 
-// translate tells whether a path is in the file system, and gives it as it is there.
-func (c *copying) translate(p string) (string, bool) {
+// translate reports whether p is in wakefs, and if so returns its path from the root of wakefs.
+func (c *copyJob) translate(p string) (string, bool) {
 	if rest, ok := strings.CutPrefix(p, inside); ok {
 		return path.Clean("/" + rest), true
 	}
 	if c.mount != "" {
 		abs, err := filepath.Abs(p)
-		if err == nil { // the last element need not be there yet
+		if err == nil { // the last element may not exist yet
 			if dir, err := filepath.EvalSymlinks(filepath.Dir(abs)); err == nil {
 				abs = filepath.Join(dir, filepath.Base(abs))
 			}
@@ -160,17 +159,17 @@ func (c *copying) translate(p string) (string, bool) {
 	return p, false
 }
 
-// aim is what a source becomes if the destination is a directory.
-type aim int
+// copyMode says what becomes of a source when the destination is a directory.
+type copyMode int
 
 const (
-	within   aim = iota // something in the destination
-	itself              // the destination, if it is a directory too
-	contents            // what is in it becomes something in the destination
+	within   copyMode = iota // an entry of the destination
+	itself                   // the destination itself, if the source is a directory too
+	contents                 // its entries become entries of the destination
 )
 
-// aim goes by what was typed: "." is never meant to be what it is called.
-func (c *copying) aim(src, dst string, only bool) aim {
+// modeOf decides by the paths as typed: "." always means the directory's contents.
+func (c *copyJob) modeOf(src, dst string, only bool) copyMode {
 	if c.exact {
 		return itself
 	}
@@ -184,19 +183,19 @@ func (c *copying) aim(src, dst string, only bool) aim {
 	return within
 }
 
-func (c *copying) tell(path string, err error) {
+func (c *copyJob) fail(path string, err error) {
 	if c.failed.Add(1) <= 100 {
 		c.warn(fmt.Sprintf("%s: %v", path, err))
 	}
 }
 
-// warn says what is no failure.
-func (c *copying) warn(text string) {
+// warn prints a message that does not fail the copy.
+func (c *copyJob) warn(text string) {
 	fmt.Fprintf(c.errs, "\r%s\n", triggers.AppendPrintable(nil, []byte(text)))
 }
 
 // put copies local trees into the file system.
-func (c *copying) put(ctx context.Context, sources []string, dst string) error {
+func (c *copyJob) put(ctx context.Context, sources []string, dst string) error {
 	to, err := c.Client.Resolve(ctx, dst, true)
 	there := err == nil
 	isDir := there && to.IsDir()
@@ -204,7 +203,7 @@ func (c *copying) put(ctx context.Context, sources []string, dst string) error {
 		return err
 	}
 	if !isDir && len(sources) > 1 {
-		return usagef("%s%s is no directory, and there are several sources", inside, dst)
+		return usagef("%s%s is not a directory, and there are several sources", inside, dst)
 	}
 	for i, s := range sources {
 		st, err := os.Stat(s)
@@ -214,15 +213,15 @@ func (c *copying) put(ctx context.Context, sources []string, dst string) error {
 		if st.IsDir() && !c.recursive {
 			return usagef("%s is a directory: use --recursive", s)
 		}
-		if err := c.named(inside+dst, isDir, there, st.IsDir()); err != nil {
+		if err := c.checkSlash(inside+dst, isDir, there, st.IsDir()); err != nil {
 			return err
 		}
-		c.renamed = !isDir && st.IsDir() && c.becomes[i] == within
+		c.renamed = !isDir && st.IsDir() && c.modes[i] == within
 		dir, as := to, ""
 		switch {
-		case !isDir || c.becomes[i] == itself && (st.IsDir() || c.exact):
+		case !isDir || c.modes[i] == itself && (st.IsDir() || c.exact):
 			dir, as, err = c.place(ctx, dst, to)
-		case c.becomes[i] == contents && st.IsDir():
+		case c.modes[i] == contents && st.IsDir():
 		default:
 			as, err = filepath.Abs(s)
 			as = filepath.Base(as)
@@ -237,27 +236,29 @@ func (c *copying) put(ctx context.Context, sources []string, dst string) error {
 	return nil
 }
 
-// named refuses a destination that was written as a directory and is none. A copy of a directory may become one.
-func (c *copying) named(dst string, isDir, there, source bool) error {
+// checkSlash rejects a destination that ends in a slash but is not a directory, unless a directory
+// is being copied to create it.
+func (c *copyJob) checkSlash(dst string, isDir, there, source bool) error {
 	switch {
 	case !c.dir || isDir:
 		return nil
 	case there:
-		return fmt.Errorf("%s is no directory", dst)
+		return fmt.Errorf("%s is not a directory", dst)
 	case !source:
-		return fmt.Errorf("there is no directory %s", dst)
+		return fmt.Errorf("there is not a directory %s", dst)
 	}
 	return nil
 }
 
-// place finds the directory and name of what is copied to dst itself, where there may be a directory. The root, and one behind a symbolic link, have no name.
-func (c *copying) place(ctx context.Context, dst string, there fs.Attr) (fs.Attr, string, error) {
+// place returns the parent directory and name for a source that is copied to dst itself, which may
+// be an existing directory. The name is empty for the root and for a directory behind a symlink.
+func (c *copyJob) place(ctx context.Context, dst string, there fs.Attr) (fs.Attr, string, error) {
 	if there.Ino == fs.RootIno {
 		return there, "", nil
 	}
 	dir, name, err := c.Client.Parent(ctx, dst)
 	if fs.KindOf(err) == fs.KindNotFound {
-		return dir, "", fmt.Errorf("there is no directory %s%s", inside, path.Dir(dst))
+		return dir, "", fmt.Errorf("there is not a directory %s%s", inside, path.Dir(dst))
 	}
 	if err == nil && there.IsDir() {
 		if a, err := c.Client.Lookup(ctx, dir.Ino, name); err != nil || a.Ino != there.Ino {
@@ -268,12 +269,12 @@ func (c *copying) place(ctx context.Context, dst string, there fs.Attr) (fs.Attr
 }
 
 // get copies trees out of the file system.
-func (c *copying) get(ctx context.Context, sources []string, dst string) error {
+func (c *copyJob) get(ctx context.Context, sources []string, dst string) error {
 	st, err := os.Stat(dst)
-	there := err == nil || errors.Is(err, syscall.ENOTDIR) // with a slash behind a file
+	there := err == nil || errors.Is(err, syscall.ENOTDIR) // a file followed by a slash
 	isDir := err == nil && st.IsDir()
 	if !isDir && len(sources) > 1 {
-		return usagef("%s is no directory, and there are several sources", dst)
+		return usagef("%s is not a directory, and there are several sources", dst)
 	}
 	for i, s := range sources {
 		from, err := c.Client.Resolve(ctx, s, true)
@@ -286,23 +287,23 @@ func (c *copying) get(ctx context.Context, sources []string, dst string) error {
 		if from.IsDir() && !c.recursive {
 			return usagef("%s%s is a directory: use --recursive", inside, s)
 		}
-		if err := c.named(filepath.Clean(dst), isDir, there, from.IsDir()); err != nil {
+		if err := c.checkSlash(filepath.Clean(dst), isDir, there, from.IsDir()); err != nil {
 			return err
 		}
-		c.renamed = !isDir && from.IsDir() && c.becomes[i] == within
+		c.renamed = !isDir && from.IsDir() && c.modes[i] == within
 		to := dst
-		if isDir && s != "/" && !(c.becomes[i] == itself && (from.IsDir() || c.exact)) && !(c.becomes[i] == contents && from.IsDir()) {
+		if isDir && s != "/" && !(c.modes[i] == itself && (from.IsDir() || c.exact)) && !(c.modes[i] == contents && from.IsDir()) {
 			to = filepath.Join(dst, path.Base(s))
 		}
-		if err := c.Get(ctx, from, to, s != "/" && c.becomes[i] != contents); err != nil {
+		if err := c.Get(ctx, from, to, s != "/" && c.modes[i] != contents); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// progress tells on a terminal how far it is, until stop is called.
-func (c *copying) progress(began time.Time) (stop func()) {
+// progress shows progress on a terminal until stop is called.
+func (c *copyJob) progress(began time.Time) (stop func()) {
 	f, ok := c.errs.(*os.File)
 	if c.quiet || !ok || !isTerminal(f) {
 		return func() {}
@@ -315,7 +316,7 @@ func (c *copying) progress(began time.Time) (stop func()) {
 		for {
 			select {
 			case <-t.C:
-				fmt.Fprintf(f, "\r\033[K%s", c.sum(began))
+				fmt.Fprintf(f, "\r\033[K%s", c.totals(began))
 			case <-done:
 				fmt.Fprint(f, "\r\033[K")
 				return
@@ -325,14 +326,14 @@ func (c *copying) progress(began time.Time) (stop func()) {
 	return func() { close(done); <-ended }
 }
 
-// sum says what was copied so far.
-func (c *copying) sum(began time.Time) string {
+// totals describes what has been copied so far.
+func (c *copyJob) totals(began time.Time) string {
 	took := time.Since(began).Seconds()
 	files, bytes := c.Files.Load(), c.Bytes.Load()
 	text := fmt.Sprintf("%s, %s in %.1f s (%s/s, %s/s)", plural(int(files), "file", "files"), humanize.IBytes(uint64(max(bytes, 0))), took,
 		humanize.Comma(int64(float64(files)/max(took, 0.001))), humanize.IBytes(uint64(max(float64(bytes)/max(took, 0.001), 0))))
 	if same := c.Same.Load(); same > 0 {
-		text += fmt.Sprintf("; %s there already", plural(int(same), "was", "were"))
+		text += fmt.Sprintf("; %s unchanged", humanize.Comma(same))
 	}
 	if changed := c.Changed.Load(); changed > 0 {
 		text += fmt.Sprintf("; %s only got a new mode, owner or attributes", humanize.Comma(changed))

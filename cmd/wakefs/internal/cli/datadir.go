@@ -15,14 +15,16 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// People mistype the data directory by a folder: the one above the right one is no data directory, and `up` would begin a new file system there.
+// A common mistake is to pass the parent of the data directory, where `up` would create a new file
+// system.
 
-// dataBelow is a data directory in a folder that is none itself; empty: there is none, or the folder is one.
+// dataBelow returns a data directory directly below dir. It returns "" if there is none, or if dir
+// is a data directory itself.
 func dataBelow(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, "node.json")); err == nil {
 		return ""
 	}
-	list, _ := os.ReadDir(dir) // who may not read it is told so elsewhere
+	list, _ := os.ReadDir(dir) // a permission error is reported elsewhere
 	for _, e := range list {
 		below := filepath.Join(dir, e.Name())
 		if _, err := os.Stat(filepath.Join(below, "node.json")); err == nil {
@@ -32,19 +34,19 @@ func dataBelow(dir string) string {
 	return ""
 }
 
-// checkData refuses to begin a file system in the folder above another one's data directory, and tells a user whose node root has run once, as by
-// a sudo too many, how to get it back.
+// checkData refuses to create a file system in the parent of another data directory. It also
+// explains how to recover a user's data directory after root has run a node on it by mistake.
 func checkData(dir string) error {
 	if me := os.Geteuid(); me != 0 && ownerOf(dir) == me && ownerOf(filepath.Join(dir, "node.json")) == 0 {
-		return fmt.Errorf("root has run a node on %s, and files in it are root's since: `sudo chown -R %d %s`, and the same for disks elsewhere", dir, me, dir)
+		return fmt.Errorf("root has run a node on %s, and now owns files in it: run `sudo chown -R %d %s`, and likewise for disks elsewhere", dir, me, dir)
 	}
 	if below := dataBelow(dir); below != "" {
-		return usagef("--data %s is no data directory, but %s is one: give that, or for a new file system an empty folder", dir, below)
+		return usagef("--data %s is not a data directory, but %s is: use that, or an empty directory for a new file system", dir, below)
 	}
 	return nil
 }
 
-// ownerOf is the number of a file's owner; -1: there is no such file.
+// ownerOf returns the UID of a file's owner, or -1 if the file does not exist.
 func ownerOf(path string) int {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {
@@ -53,25 +55,26 @@ func ownerOf(path string) int {
 	return int(st.Uid)
 }
 
-// howToStart says how the node of a data directory is started, on which none runs.
+// howToStart explains how to start a node on the data directory.
 func howToStart(dir string) string {
 	if below := dataBelow(dir); below != "" {
 		return fmt.Sprintf("did you mean --data %s?", below)
 	}
 	if _, err := os.Stat("/run/systemd/system"); err == nil && os.Getenv("WAKEFS_CONFIG") == "" && abs(dir) == serviceData() {
-		return "`systemctl start wakefs` starts it, `journalctl -u wakefs` says why it ended"
+		return "`systemctl start wakefs` starts it, `journalctl -u wakefs` shows why it exited"
 	}
 	return fmt.Sprintf("start one with `wakefs up --data %s`, or name another with --data", dir)
 }
 
-// lookForData is how often a node looks whether its data directory is still there.
-const lookForData = 5 * time.Second
+// dataCheckInterval is how often a node checks that its data directory still exists.
+const dataCheckInterval = 5 * time.Second
 
-// missData tells the log when somebody has deleted the data directory of a running node, which goes on with the files that it has open until it ends.
-func missData(ctx context.Context, dir string, log *slog.Logger) {
-	for fs.Sleep(ctx, lookForData) == nil {
+// watchDataDir logs an error if the data directory of a running node is deleted. The node keeps
+// working on its open files until it exits.
+func watchDataDir(ctx context.Context, dir string, log *slog.Logger) {
+	for fs.Sleep(ctx, dataCheckInterval) == nil {
 		if _, err := os.Stat(filepath.Join(dir, "node.json")); errors.Is(err, iofs.ErrNotExist) {
-			log.Error("the data directory was deleted: its metadata, and what is written from now on, are lost when this node ends. "+
+			log.Error("the data directory was deleted: its metadata and all new writes will be lost when this node exits. "+
 				"Copy the files out of its mount before you stop it", "data", dir)
 			return
 		}

@@ -18,8 +18,8 @@ func newExplain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain NODE|DISK",
 		Short: "Show why a disk has its score, and what would help",
-		Long: `Show why a disk has its score, which says how much new data it gets: 100 times what each
-term is worth. By the name or ID of a node all of its disks, by a number one disk.`,
+		Long: `Show why a disk has its score, which decides how much new data it gets. The score is 100 times
+the product of its terms. Give a node's name or ID for all of its disks, or a disk's number.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			list, err := call[admin.List[admin.Explained]](cmd.Context(), "explain", admin.ExplainRequest{What: a[0]})
@@ -31,7 +31,7 @@ term is worth. By the name or ID of a node all of its disks, by a number one dis
 			}
 			return printExplained(cmd.OutOrStdout(), list)
 		},
-		ValidArgsFunction: first(func(ctx context.Context) (names []string) {
+		ValidArgsFunction: completeFirst(func(ctx context.Context) (names []string) {
 			list, _ := call[[]admin.Node](ctx, "node.list", nil)
 			for i := range list {
 				names = append(names, list[i].Name)
@@ -43,13 +43,13 @@ term is worth. By the name or ID of a node all of its disks, by a number one dis
 	return cmd
 }
 
-// states say what is not seen from a score.
+// states explains the disk states that a score does not show.
 var states = map[string]string{
-	admin.DiskSlow:     "; it gets no new data, as the others are much faster",
-	admin.DiskFull:     "; it gets no new data, as it is full",
-	admin.DiskDraining: "; it gets no new data, as it is drained",
-	admin.DiskFailed:   "; it gets no new data, as it has failed",
-	admin.DiskAway:     "; it gets no new data, as nothing is heard of it",
+	admin.DiskSlow:     "; it gets no new data because the others are much faster",
+	admin.DiskFull:     "; it gets no new data because it is full",
+	admin.DiskDraining: "; it gets no new data because it is being drained",
+	admin.DiskFailed:   "; it gets no new data because it has failed",
+	admin.DiskAway:     "; it gets no new data because it is unreachable",
 }
 
 func printExplained(out io.Writer, list []admin.Explained) error {
@@ -63,7 +63,7 @@ func printExplained(out io.Writer, list []admin.Explained) error {
 		}
 		fmt.Fprintf(out, "disk %d of %s: %.0f of 100%s\n", d.ID, d.Node, d.Score, states[d.State])
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "TERM\tIS\tWORTH\tWHAT WOULD HELP")
+		fmt.Fprintln(w, "TERM\tMEASURED\tFACTOR\tWHAT WOULD HELP")
 		for _, t := range d.Terms {
 			help := t.Help
 			if help == "" {
@@ -78,7 +78,7 @@ func printExplained(out io.Writer, list []admin.Explained) error {
 	return nil
 }
 
-// measured is what a term is about, with its unit.
+// measured returns the measurement behind a term of the score, with its unit.
 func measured(d *admin.Explained, term string) string {
 	switch term {
 	case admin.TermWorks:
@@ -93,21 +93,21 @@ func measured(d *admin.Explained, term string) string {
 	case admin.TermLatency:
 		return fmt.Sprintf("%.1f ms for a write", 1e3*d.Latency)
 	case admin.TermQueue:
-		return fmt.Sprintf("%.1f requests wait", d.Queue)
+		return fmt.Sprintf("%.1f requests queued", d.Queue)
 	case admin.TermErrors:
 		return fmt.Sprintf("%.2g %% of requests", 100*d.Errors)
 	case admin.TermSilence:
 		if d.Silent == 0 && d.State == admin.DiskAway {
-			return "since the lead changed"
+			return "no heartbeat since the leader changed"
 		}
-		return fmt.Sprintf("heard %v ago", time.Duration(d.Silent*float64(time.Second)).Round(100*time.Millisecond))
+		return fmt.Sprintf("last heartbeat %v ago", time.Duration(d.Silent*float64(time.Second)).Round(100*time.Millisecond))
 	case admin.TermRecovery:
 		for _, t := range d.Terms {
 			if t.Term == term && t.Worth < 0.995 {
-				return "still rises after a bad time"
+				return "recovering from recent faults"
 			}
 		}
-		return "no bad time lately"
+		return "no recent faults"
 	}
 	return "-"
 }

@@ -21,9 +21,9 @@ func newFsck() *cobra.Command {
 		Use:   "fsck",
 		Short: "Check the metadata, and the shards on the disks",
 		Long: `Check that the metadata is consistent and the same on all nodes, that every extent has its
-stripe, and every stripe all its shards, each of which is read and compared with its checksums.
-A node whose metadata differs gets the leader's. The file system goes on serving meanwhile.
-Exit code 4: damage was found and not all repaired.`,
+stripe, and that every stripe has all its shards. Each shard is read and verified by its checksums.
+A node whose metadata differs gets the leader's. The file system stays online.
+Exit code 4 means that damage was found and not all of it was repaired.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			last, err := runFsck(cmd.Context(), q, asJSON)
@@ -42,7 +42,7 @@ Exit code 4: damage was found and not all repaired.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&q.Quick, "quick", false, "look whether shards are there, do not read them")
+	cmd.Flags().BoolVar(&q.Quick, "quick", false, "only check that shards exist; do not read them")
 	cmd.Flags().BoolVar(&q.Repair, "repair", false, "rebuild damaged shards, repair the metadata, and put files without a name into /lost+found")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
@@ -61,7 +61,7 @@ func runFsck(ctx context.Context, q admin.CheckRequest, quiet bool) (admin.Check
 			if bar == nil || r.Phase != last.Phase {
 				bar = newBar(int64(max(r.Of, 1)), r.Phase)
 			}
-			_ = bar.Set64(int64(min(r.At, r.Of))) // a bar that cannot be drawn is no failure of the check
+			_ = bar.Set64(int64(min(r.At, r.Of))) // failing to draw does not fail the check
 		}
 		last = r
 		return nil
@@ -82,13 +82,13 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 		fmt.Fprintf(out, "the metadata is the same on %d nodes\n", len(m.Equal))
 	}
 	for _, name := range m.Unchecked {
-		fmt.Fprintf(out, "the metadata on %s was not checked: the node is away, behind, or of an older release\n", readable(name))
+		fmt.Fprintf(out, "the metadata on %s was not checked: the node is unreachable, lagging, or runs an older release\n", readable(name))
 	}
 	for _, p := range r.Problems {
 		fmt.Fprintln(out, "  "+p)
 	}
 	if len(r.Files) > 0 {
-		fmt.Fprintf(out, "files of which something is lost%s:\n", firstOf(len(r.Files)))
+		fmt.Fprintf(out, "files with lost data%s:\n", firstOf(len(r.Files)))
 	}
 	for _, f := range r.Files {
 		fmt.Fprintln(out, "  "+readable(f))
@@ -107,7 +107,7 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 		r.Missing, r.Corrupt, r.Lost, r.Dangling, r.Repaired)
 }
 
-// firstOf says that there may be more than a report names.
+// firstOf notes that a report may have been truncated.
 func firstOf(n int) string {
 	if n < 100 {
 		return ""

@@ -19,7 +19,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// The exit codes, also in the help.
+// The exit codes. The help text lists them too.
 const (
 	exitOK      = 0
 	exitFailed  = 1
@@ -37,8 +37,9 @@ func Main() {
 	case signal.Ignored(syscall.SIGHUP): // as under nohup
 	case hasTerminal():
 		ends = append(ends, syscall.SIGHUP)
-	default: // nothing can hang up: to services it says "read your settings, open your log again", which a node does not need
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // not ignored: commands that this one starts would ignore it too
+	default: // Without a terminal, SIGHUP asks a service to reload, which a node does not need.
+		// not signal.Ignore, which child processes inherit
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), ends...)
 	do := run
@@ -50,7 +51,7 @@ func Main() {
 	os.Exit(code)
 }
 
-// hasTerminal tells whether a terminal's end is one for this process.
+// hasTerminal reports whether the process has a controlling terminal.
 func hasTerminal() bool {
 	tty, err := os.Open("/dev/tty")
 	if err == nil {
@@ -77,7 +78,7 @@ func run(ctx context.Context, args []string) int {
 	return exitFailed
 }
 
-// exitError is an error with an exit code of its own.
+// exitError is an error with a specific exit code.
 type exitError struct {
 	code int
 	err  error
@@ -100,7 +101,7 @@ func isUsage(err error) bool {
 
 func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
-// dataDir is the flag of every command that needs a node, dataFlag the flag itself.
+// dataDir is the value of --data, and dataFlag the flag itself.
 var (
 	dataDir  string
 	dataFlag *pflag.Flag
@@ -119,7 +120,7 @@ with effects that happen exactly once.
   cp photo.jpg mnt/photos/             …and mnt/photos/thumbs/photo.jpg appears
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was found,
-5 this node was taken out of the file system, or that goes on without its metadata.`,
+5 this node was removed from the cluster, or fenced because its metadata is outdated.`,
 		SilenceUsage: true, SilenceErrors: true,
 		Args:    subcommand,
 		Version: versionText(),
@@ -136,10 +137,11 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	}
 	root.PersistentFlags().StringVar(&dataDir, "data", def, "data directory of the node (or $WAKEFS_DATA)")
 	if err := root.MarkPersistentFlagDirname("data"); err != nil {
-		panic(err) // there is no such flag
+		panic(err) // the flag is not defined
 	}
 	dataFlag = root.PersistentFlags().Lookup("data")
-	// These write data, or control the terminal themselves; all others print text.
+	// These commands write binary data or control the terminal. The output of all others is
+	// sanitized.
 	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), newMan())
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newToken(), newNodes(), newExplain(), newFsck(),
@@ -153,7 +155,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	return root
 }
 
-// subcommand is the check of arguments of a command that only has others: what comes is none of them.
+// subcommand rejects the arguments of a command that only groups subcommands.
 func subcommand(cmd *cobra.Command, a []string) error {
 	if len(a) == 0 {
 		return nil
@@ -167,7 +169,7 @@ func subcommand(cmd *cobra.Command, a []string) error {
 	return usagef("unknown command %q%s; see `%s --help`", a[0], script.DidYouMean(a[0], names), cmd.CommandPath())
 }
 
-// nearFlag guesses which flag was meant by one that is not known.
+// nearFlag suggests a flag that is spelled like the unknown one.
 func nearFlag(cmd *cobra.Command, err error) string {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
@@ -182,7 +184,7 @@ func nearFlag(cmd *cobra.Command, err error) string {
 	return script.DidYouMean("--"+unknown.GetSpecifiedName(), names)
 }
 
-// args wraps a check of arguments so that its errors are usage errors.
+// args wraps an argument check so that its errors are usage errors.
 func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, a []string) error {
 		if err := check(cmd, a); err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestUsage: a mistake in a command line has exit code 2, and is told with what was meant.
+// TestUsage checks that a mistyped command line is a usage error with a suggestion.
 func TestUsage(t *testing.T) {
 	for line, want := range map[string]string{
 		"tigger":                       `unknown command "tigger" (did you mean trigger?); see` + " `wakefs --help`",

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// newMan prints the manual page, which packages have: all commands on one page, from what --help says.
+// newMan prints the manual page for packages: all commands on one page, built from their help
+// texts.
 func newMan() *cobra.Command {
 	return &cobra.Command{
 		Use: "man", Short: "Print the manual page", Hidden: true, Args: args(cobra.NoArgs),
@@ -35,7 +36,7 @@ type manual struct{ out io.Writer }
 
 func (m manual) line(format string, args ...any) { fmt.Fprintf(m.out, format+"\n", args...) }
 
-// text prints paragraphs; what is indented stays as it is.
+// text prints paragraphs, and keeps the layout of indented ones.
 func (m manual) text(s string) {
 	for _, part := range strings.Split(strings.Trim(s, "\n"), "\n\n") {
 		if strings.HasPrefix(part, "  ") {
@@ -79,13 +80,14 @@ func (m manual) commands(of *cobra.Command) {
 			m.line(".PP\nExamples:")
 			m.text("  " + strings.TrimLeft(c.Example, " "))
 		}
-		if c.Name() != "completion" { // its own say how each shell is set up, which packages do
+		// packages install completion, so its subcommands are left out
+		if c.Name() != "completion" {
 			m.commands(c)
 		}
 	}
 }
 
-// roff is text as it is, in the language of manual pages.
+// roff escapes text for a manual page.
 func roff(s string) string {
 	s = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, `"`, `\(dq`).Replace(s)
 	return strings.ReplaceAll("\n"+s, "\n.", "\n\\&.")[1:]

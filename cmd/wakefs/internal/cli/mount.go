@@ -26,16 +26,16 @@ func newMount() *cobra.Command {
 	var tokenFile string
 	cmd := &cobra.Command{
 		Use:   "mount NODE DIR",
-		Short: "Mount the file system of a node that runs elsewhere, in the foreground",
-		Long: `Mount the file system of a node that runs elsewhere, in the foreground. NODE is the
-HOST:PORT that the node listens at (wakefs up --listen), or its data directory. What one
-mount has acknowledged is what every other shows next.
+		Short: "Mount the file system of a remote node, in the foreground",
+		Long: `Mount the file system of a remote node, in the foreground. NODE is the HOST:PORT that the
+node listens on (wakefs up --listen), or its data directory. A change that one mount has
+acknowledged is visible on all others.
 
-The first time, another machine needs a token, which "wakefs token" prints on the node. It
-is then let in until that token is revoked.
+The first time, another machine needs a token, which "wakefs token" prints on the node. The
+machine then stays admitted until that token is revoked.
 
-While the node is away programs wait, and go on when it is back; a waiting program can
-be killed. With --patience they get an error after that time.
+While the node is unreachable, programs block and resume when it returns; a blocked program
+can be killed. --patience sets a timeout after which they get an error.
 
 Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 		Example: "  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # the first time\n  wakefs mount box:7400 /mnt/wakefs",
@@ -49,7 +49,7 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 				cfg.Addr = admin.Socket(cfg.Addr)
 			}
 			if cfg.Patience < 0 {
-				return from.blame(usagef("--patience %v: need a time such as 30s, or 0 for no end", cfg.Patience))
+				return from.blame(usagef("--patience %v: need a time such as 30s, or 0 for no timeout", cfg.Patience))
 			}
 			var err error
 			if cfg.Relaxed, cfg.Buffers, err = writes.parse(); err != nil {
@@ -58,10 +58,10 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 			logTo := io.Writer(os.Stderr)
 			if toSyslog {
 				if logTo, err = syslog.New(syslog.LOG_DAEMON|syslog.LOG_WARNING, "wakefs"); err != nil {
-					logTo = io.Discard // there is none here, as in most containers
+					logTo = io.Discard // no syslog, as in most containers
 				}
 			}
-			out, log := settle(cmd.OutOrStdout(), logTo, verbose)
+			out, log := setUpProcess(cmd.OutOrStdout(), logTo, verbose)
 			if cfg.Token, err = from.token(cfg.Token, tokenFile, log); err != nil {
 				return err
 			}
@@ -69,26 +69,27 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&cfg.Token, "token", "", "what \"wakefs token\" printed on the node: lets this machine in")
+	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token\" on the node, which admits this machine")
 	f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
-	f.StringVar(&cfg.State, "state", "", "folder where this machine keeps its identity for the node (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
-	f.DurationVar(&wait, "wait", 0, "how long to ask for a node that does not answer yet, as one that starts together with this machine (default: not at all)")
-	f.DurationVar(&cfg.Patience, "patience", 0, "how long programs wait while the node is away, then they get an error (default: until it is back)")
-	f.BoolVar(&cfg.Suid, "suid", false, "setuid programs on the mount get their owner's rights (root only)")
-	f.BoolVar(&cfg.Dev, "dev", false, "device files on the mount are devices (root only)")
+	f.StringVar(&cfg.State, "state", "", "directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.DurationVar(&wait, "wait", 0, "how long to retry a node that is not up yet, for example at boot (default: no retries)")
+	f.DurationVar(&cfg.Patience, "patience", 0, "timeout after which programs get an error while the node is unreachable (default: none)")
+	f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount (root only)")
+	f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount (root only)")
 	writes.add(f)
 	f.BoolVarP(&verbose, "verbose", "v", false, "log more")
-	f.BoolVar(&toSyslog, "syslog", false, "log there, as nobody reads standard error")
+	f.BoolVar(&toSyslog, "syslog", false, "log to syslog instead of standard error")
 	if err := f.MarkHidden("syslog"); err != nil { // for mount(8)
 		panic(err)
 	}
 	return cmd
 }
 
-// askAgain is how often a node is asked that is waited for.
-const askAgain = time.Second
+// attachRetry is the time between attempts to reach a node with --wait.
+const attachRetry = time.Second
 
-// attach mounts and waits until somebody wants it to end. A node may take some time to answer.
+// attach mounts the file system and serves it until it is unmounted or ctx ends. It retries an
+// unreachable node for up to wait.
 func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out io.Writer, log *slog.Logger) error {
 	undo, err := mountpoint.Prepare(cfg.Dir)
 	if err != nil {
@@ -97,7 +98,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	mountpoint.Seal(cfg.Dir)
 	cfg.Hides = mountpoint.AtBoot(cfg.Dir)
 	a, err := node.Attach(ctx, cfg, log)
-	for end := time.Now().Add(wait); fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(end) && fs.Sleep(ctx, askAgain) == nil; {
+	for end := time.Now().Add(wait); fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(end) && fs.Sleep(ctx, attachRetry) == nil; {
 		a, err = node.Attach(ctx, cfg, log)
 	}
 	if err != nil {

@@ -20,8 +20,12 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// mount(8) runs /sbin/mount.TYPE NODE DIR [-fnsv] [-N NAMESPACE] [-t TYPE] [-o OPTIONS] for what is in /etc/fstab. A link of that name to
-// wakefs does what `wakefs mount` does, in the background: it returns when the mount answers. Options are the flags of `wakefs mount`.
+// For an entry in /etc/fstab, mount(8) runs
+//
+//	/sbin/mount.TYPE NODE DIR [-fnsv] [-N NAMESPACE] [-t TYPE] [-o OPTIONS]
+//
+// When wakefs is started through a link of that name, it runs `wakefs mount` in the background and
+// exits once the mount is ready. The options are the flags of `wakefs mount`.
 
 // The exit codes of mount(8).
 const (
@@ -29,22 +33,22 @@ const (
 	mountFailed = 32
 )
 
-// isMountHelper tells whether mount(8) has started this process.
+// isMountHelper reports whether mount(8) started this process.
 func isMountHelper(arg0 string) bool {
 	name := filepath.Base(arg0)
 	return name == "mount.wakefs" || name == "mount.fuse.wakefs"
 }
 
-// kernelOptions are those that a mount point can have whatever is mounted there.
+// kernelOptions are the options that the kernel enforces for any file system.
 var kernelOptions = map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXEC}
 
-// ignoredOptions are for those who read fstab, or say what is so anyway.
+// ignoredOptions are meant for readers of fstab, or restate a default.
 var ignoredOptions = []string{
 	"rw", "defaults", "auto", "noauto", "_netdev", "nofail", "user", "users", "nouser", "owner", "group", "exec", "nosuid", "nodev",
 	"noatime", "nodiratime", "relatime", "async", "allow_other", "remount",
 }
 
-// mountHelper is what mount(8) starts.
+// mountHelper implements the helper that mount(8) starts.
 func mountHelper(ctx context.Context, args []string) int {
 	f := pflag.NewFlagSet("mount.wakefs", pflag.ContinueOnError)
 	f.SetOutput(io.Discard)
@@ -59,11 +63,11 @@ func mountHelper(ctx context.Context, args []string) int {
 	if err == nil && f.NArg() != 2 {
 		err = errors.New("need NODE and DIR, as in `mount -t wakefs box:7400 /mnt/wakefs`")
 	}
-	told := strings.Split(strings.Join(*options, ","), ",")
+	opts := strings.Split(strings.Join(*options, ","), ",")
 	var env []string
 	var flags uintptr
 	if err == nil {
-		env, flags, err = mountOptionsOf(told, *sloppy)
+		env, flags, err = mountOptionsOf(opts, *sloppy)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mount.wakefs: "+err.Error())
@@ -72,7 +76,7 @@ func mountHelper(ctx context.Context, args []string) int {
 	if *fake {
 		return exitOK
 	}
-	if slices.Contains(told, "remount") {
+	if slices.Contains(opts, "remount") {
 		if err := restrict(f.Arg(1), flags); err != nil {
 			fmt.Fprintf(os.Stderr, "mount.wakefs: remount %s: %v; only ro, rw and noexec can change while it is mounted\n", f.Arg(1), err)
 			return mountFailed
@@ -87,13 +91,14 @@ func mountHelper(ctx context.Context, args []string) int {
 		return exitOK
 	}
 	if err := restrict(f.Arg(1), flags); err != nil {
-		fmt.Fprintf(os.Stderr, "mount.wakefs: %s is mounted, but not as told: %v\n", f.Arg(1), err)
+		fmt.Fprintf(os.Stderr, "mount.wakefs: %s is mounted, but its options could not be applied: %v\n", f.Arg(1), err)
 		return mountFailed
 	}
 	return exitOK
 }
 
-// mountOptionsOf translates options: into variables of `wakefs mount`, which nobody sees in a list of processes, and into flags of the mount point.
+// mountOptionsOf translates options into mount flags and into environment variables for `wakefs
+// mount`. Unlike arguments, variables do not appear in process listings.
 func mountOptionsOf(options []string, sloppy bool) (env []string, flags uintptr, err error) {
 	known := newMount().Flags()
 	for _, o := range options {
@@ -115,17 +120,18 @@ func mountOptionsOf(options []string, sloppy bool) (env []string, flags uintptr,
 			}
 			env = append(env, variable(name)+"="+value)
 		case !sloppy:
-			return nil, 0, fmt.Errorf("there is no option %s; those of `wakefs mount --help` are, without --", name)
+			return nil, 0, fmt.Errorf("unknown option %s; the options are the flags in `wakefs mount --help`, without --", name)
 		}
 	}
 	return env, flags, nil
 }
 
-// background starts `wakefs mount` and returns when the mount answers.
+// background starts `wakefs mount` and returns when the mount is ready.
 func background(ctx context.Context, node, dir string, env []string) error {
 	if at, err := mount.At(dir); err == nil && at != "" {
 		var st unix.Statfs_t
-		if unix.Statfs(dir, &st) == nil { // as for `mount -a`, which does not know it: the kernel shows another source
+		// already mounted; `mount -a` cannot see that, since the kernel shows another source
+		if unix.Statfs(dir, &st) == nil {
 			return nil
 		}
 	}
@@ -133,8 +139,8 @@ func background(ctx context.Context, node, dir string, env []string) error {
 	cmd.Args[0] = "wakefs"
 	cmd.Env = append(os.Environ(), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -142,21 +148,22 @@ func background(ctx context.Context, node, dir string, env []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) }) // it may have ended
+	// it may have exited
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
 	defer stop()
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		if lines.Text() == "ready" {
 			return nil
 		}
 	}
-	_ = cmd.Wait() // what it said is better, or how it ended
-	if said.Len() == 0 {
-		return fmt.Errorf("`wakefs mount` has ended: %v", cmd.ProcessState)
+	_ = cmd.Wait() // the error below is more informative
+	if stderr.Len() == 0 {
+		return fmt.Errorf("`wakefs mount` exited: %v", cmd.ProcessState)
 	}
-	return errors.New(strings.TrimPrefix(strings.TrimSpace(said.String()), "wakefs: "))
+	return errors.New(strings.TrimPrefix(strings.TrimSpace(stderr.String()), "wakefs: "))
 }
 
-// restrict gives a mount point flags beside those that every one of wakefs has. Without ro among them it can be written.
+// restrict remounts dir with flags in addition to those it has. Without ro it becomes writable.
 func restrict(dir string, flags uintptr) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {

@@ -20,10 +20,10 @@ import (
 func newNodes() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node",
-		Short: "See the nodes of the file system, take one out",
+		Short: "List, drain and remove the nodes of the cluster",
 		Args:  args(cobra.NoArgs),
 	}
-	cmd.AddCommand(newList("node.list", "List the nodes, with their space and how they are", printNodes), newNodeDrain(), newNodeFar(), newNodeRemove())
+	cmd.AddCommand(newList("node.list", "List the nodes, with their space and state", printNodes), newNodeDrain(), newNodeFar(), newNodeRemove())
 	return cmd
 }
 
@@ -52,32 +52,32 @@ func printNodes(out io.Writer, list []admin.Node) error {
 	if err := w.Flush(); err != nil || voters != 1 || len(list) == 1 {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s must not fail: it alone decides about the metadata. %s\n", called(alone, list), wouldHelp(list))
+	fmt.Fprintf(out, "\n%s must not fail: it is the only voter. %s\n", displayName(alone, list), wouldHelp(list))
 	return nil
 }
 
-// enoughToVote is how many nodes have to be fit to vote for any one of them to fail.
-const enoughToVote = 3
+// minVoters is the smallest number of voters that keeps a quorum when one fails.
+const minVoters = 3
 
-// wouldHelp says what it takes for any node to fail, where one alone votes.
+// wouldHelp explains what a cluster with a single voter needs to survive the loss of any node.
 func wouldHelp(list []admin.Node) string {
 	var far []string
 	for i := range list {
 		if list[i].Metadata == admin.MetaFar {
-			far = append(far, called(&list[i], list))
+			far = append(far, displayName(&list[i], list))
 		}
 	}
 	switch {
-	case len(list)-len(far) >= enoughToVote:
-		return "Others vote too when they have been there for ten seconds; then any one may."
-	case len(list) >= enoughToVote:
-		return fmt.Sprintf("Any one may when three can vote, and %s cannot: let one more node join, or take that back with `wakefs node far --undo %s`.", strings.Join(far, ", "), far[0])
+	case len(list)-len(far) >= minVoters:
+		return "The others become voters after ten seconds in the cluster; then any one node may fail."
+	case len(list) >= minVoters:
+		return fmt.Sprintf("Surviving a failure takes three voters, and %s cannot vote: add a node, or run `wakefs node far --undo %s`.", strings.Join(far, ", "), far[0])
 	}
-	return "With three nodes any one may."
+	return "With three nodes, any one may fail."
 }
 
-// called is a node's name, and where it is if others have that name too.
-func called(n *admin.Node, list []admin.Node) string {
+// displayName returns a node's name, with its address if the name is ambiguous.
+func displayName(n *admin.Node, list []admin.Node) string {
 	if slices.ContainsFunc(list, func(o admin.Node) bool { return o.ID != n.ID && o.Name == n.Name }) {
 		return fmt.Sprintf("%s (%s)", n.Name, cmp.Or(n.Addr, n.ID))
 	}
@@ -88,10 +88,10 @@ func newNodeFar() *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "far NODE",
-		Short: "Keep a node out of the metadata, because its line is slow",
-		Long: `Keep a node out of the metadata, because its line is slow: it serves and stores files and
-runs functions, but does not vote on changes, so that nobody waits for it. NODE is its name, ID or
-address. It takes effect within seconds.`,
+		Short: "Exclude a node with a slow link from metadata replication",
+		Long: `Exclude a node with a slow link from metadata replication. It still serves and stores files
+and runs functions, but it is not part of the quorum, so no commit waits for it. NODE is its name,
+ID or address. The change takes effect within seconds.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if _, err := call[admin.Node](cmd.Context(), "node.far", admin.NodeRequest{Node: a[0], Undo: undo}); err != nil || undo {
@@ -101,47 +101,47 @@ address. It takes effect within seconds.`,
 			near := slices.DeleteFunc(slices.Clone(list), func(o admin.Node) bool {
 				return o.Metadata == admin.MetaFar || o.ID == a[0] || o.Name == a[0] || o.Addr == a[0]
 			})
-			if err == nil && len(near) < enoughToVote && len(list) >= enoughToVote {
-				fmt.Fprintf(cmd.ErrOrStderr(), "Only %s left that can vote, so one alone will decide about the metadata, and must not fail: `wakefs node list` says which. With three any one may.\n",
+			if err == nil && len(near) < minVoters && len(list) >= minVoters {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Only %s left that can vote, so the cluster will have a single voter, which must not fail: `wakefs node list` shows which. With three voters, any one may fail.\n",
 					plural(len(near), "node is", "nodes are"))
 			}
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "let the node have a part in the metadata again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "let the node replicate the metadata again")
 	return cmd
 }
 
-// drainEvery is how often the progress of a drain is looked at.
+// drainEvery is how often the progress of a drain is polled.
 const drainEvery = time.Second
 
 func newNodeDrain() *cobra.Command {
 	var undo, wait bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Move what a node stores to the others",
-		Long: `Move what a node stores to the others, so that it can be switched off for good. NODE is
-its name, ID or address. The node goes on serving meanwhile. It ends when nothing is left; ^C ends
-the waiting and not the moving.`,
+		Short: "Move a node's data to the other nodes",
+		Long: `Move a node's data to the other nodes, so that it can be removed. NODE is its name, ID or
+address. The node keeps serving meanwhile. The command returns when no data is left; ^C stops
+waiting, but not the drain.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			n, err := call[admin.Node](cmd.Context(), "node.drain", admin.NodeRequest{Node: a[0], Undo: undo})
 			if err != nil || undo || !wait {
 				return err
 			}
-			return drained(cmd.Context(), n, cmd.OutOrStdout())
+			return awaitDrained(cmd.Context(), n, cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "let the node take data again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "let the node receive new data again")
 	cmd.Flags().BoolVar(&wait, "wait", true, "wait until nothing is left")
 	return cmd
 }
 
-// drained waits until nobody needs a node any more, and tells how far it is.
-func drained(ctx context.Context, n admin.Node, out io.Writer) error {
+// awaitDrained prints the progress of a drain until it is complete.
+func awaitDrained(ctx context.Context, n admin.Node, out io.Writer) error {
 	for last := uint64(0); ; {
 		if n.State != admin.NodeDraining {
-			fmt.Fprintf(out, "%s is %s; `wakefs node remove %s` takes it out\n", n.Name, n.State, n.ID)
+			fmt.Fprintf(out, "%s is %s; `wakefs node remove %s` removes it\n", n.Name, n.State, n.ID)
 			return nil
 		}
 		if n.Left != last {
@@ -149,7 +149,7 @@ func drained(ctx context.Context, n admin.Node, out io.Writer) error {
 			last = n.Left
 		}
 		if err := fs.Sleep(ctx, drainEvery); err != nil {
-			return fmt.Errorf("%s goes on being drained; `wakefs node drain --undo %s` takes that back", n.Name, n.ID)
+			return fmt.Errorf("%s is still being drained; `wakefs node drain --undo %s` cancels that", n.Name, n.ID)
 		}
 		list, err := call[[]admin.Node](ctx, "node.list", nil)
 		if err != nil {
@@ -167,10 +167,10 @@ func newNodeRemove() *cobra.Command {
 	var lost, files bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Take a node out that was drained, or is lost",
-		Long: `Take a node out for good and shut it out. It must have been drained, or, with --lost, be
-away and never come back: then what it had is rebuilt from the others. If they do not suffice
-for all files, nothing is changed without --lose-files.`,
+		Short: "Remove a drained or lost node from the cluster",
+		Long: `Remove a node permanently and revoke its access. It must have been drained or, with --lost,
+be unreachable for good; its data is then rebuilt from the other nodes. If they cannot rebuild
+every file, the command changes nothing unless --lose-files is given.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call[struct{}](cmd.Context(), "node.remove", admin.NodeRequest{Node: a[0], Lost: lost, LoseFiles: files})
@@ -178,6 +178,6 @@ for all files, nothing is changed without --lose-files.`,
 		},
 	}
 	cmd.Flags().BoolVar(&lost, "lost", false, "the node will never come back")
-	cmd.Flags().BoolVar(&files, "lose-files", false, "with --lost, also if files are lost with it")
+	cmd.Flags().BoolVar(&files, "lose-files", false, "with --lost: remove it even if files are lost")
 	return cmd
 }

@@ -8,16 +8,16 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// TestWhoMustNotFail: where one node alone decides, the list says which, and what would change that.
-func TestWhoMustNotFail(t *testing.T) {
+// TestNodeListWarnsOfSingleVoter checks that the list names a single voter and the remedy.
+func TestNodeListWarnsOfSingleVoter(t *testing.T) {
 	for _, c := range []struct {
 		metadata string // of each node, in order
-		want     string // empty: nothing is said
+		want     string // empty for no warning
 	}{
 		{"leads", ""},
-		{"leads copy", "a must not fail: it alone decides about the metadata. With three nodes any one may."},
-		{"leads copy copy", "Others vote too when"},
-		{"leads copy far", "and c cannot: let one more node join, or take that back with `wakefs node far --undo c`"},
+		{"leads copy", "a must not fail: it is the only voter. With three nodes, any one may fail."},
+		{"leads copy copy", "The others become voters"},
+		{"leads copy far", "and c cannot vote: add a node, or run `wakefs node far --undo c`"},
 		{"far leads copy far", "and a, d cannot"},
 		{"leads votes votes far", ""},
 	} {
@@ -29,7 +29,7 @@ func TestWhoMustNotFail(t *testing.T) {
 		if err := printNodes(&out, list); err != nil {
 			t.Fatal(err)
 		}
-		if said := strings.Count(out.String(), "\n") > len(list)+1; said != (c.want != "") || !strings.Contains(out.String(), c.want) {
+		if stderr := strings.Count(out.String(), "\n") > len(list)+1; stderr != (c.want != "") || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: want %q in\n%s", c.metadata, c.want, out.String())
 		}
 	}

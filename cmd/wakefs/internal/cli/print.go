@@ -16,10 +16,10 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// What commands have in common when they print.
+// This file has the output helpers that commands share.
 
-// A printableWriter keeps the names and output of users from controlling the terminal, see
-// triggers.AppendPrintable. It writes to the writer that the function returns at that time.
+// A printableWriter keeps users' file names and output from controlling the terminal; see
+// triggers.AppendPrintable. It calls the function for the destination of each write.
 type printableWriter func() io.Writer
 
 func printable(w io.Writer) io.Writer { return printableWriter(func() io.Writer { return w }) }
@@ -31,7 +31,7 @@ func (to printableWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// newList makes the command that prints what the node answers to method, as table writes it or as JSON.
+// newList returns a list command that calls method and prints the result with table, or as JSON.
 func newList[T any](method, short string, table func(io.Writer, []T) error) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -69,13 +69,13 @@ func isTerminal(f *os.File) bool {
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }
 
-// newBar begins a bar that says how much is done; of -1 it is a spinner.
+// newBar returns a progress bar, or a spinner if of is -1.
 func newBar(of int64, what string) *progressbar.ProgressBar {
 	return progressbar.NewOptions64(of, progressbar.OptionSetWriter(os.Stderr), progressbar.OptionSetDescription(what),
 		progressbar.OptionClearOnFinish(), progressbar.OptionShowCount(), progressbar.OptionSetWidth(30))
 }
 
-// readable is a path as it is, unless it would break the line or the terminal.
+// readable returns p, quoted if it would break the line or control the terminal.
 func readable(p string) string {
 	if strings.ContainsFunc(p, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }) {
 		return strconv.Quote(p)

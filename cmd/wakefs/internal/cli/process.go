@@ -18,12 +18,13 @@ import (
 
 // This file has what the long-running commands, up and mount, share.
 
-// spareProcs bounds how many goroutines may run beside those that the CPUs can. A goroutine in fdatasync keeps its place until the
-// runtime's monitor, which sleeps up to 10 ms, takes it away; a request that came meanwhile would wait for that.
+// spareProcs caps how far GOMAXPROCS is raised above the number of CPUs. A goroutine in fdatasync
+// holds its P until the runtime's monitor, which sleeps up to 10 ms, takes it away. Without spare
+// Ps a new request would wait that long.
 const spareProcs = 16
 
-// settle prepares a process that stays: whoever reads its output may go.
-func settle(out, logTo io.Writer, verbose bool) (io.Writer, *slog.Logger) {
+// setUpProcess prepares a long-running process, which must outlive the reader of its output.
+func setUpProcess(out, logTo io.Writer, verbose bool) (io.Writer, *slog.Logger) {
 	signal.Ignore(syscall.SIGPIPE)
 	level := slog.LevelWarn
 	if verbose {
@@ -33,10 +34,10 @@ func settle(out, logTo io.Writer, verbose bool) (io.Writer, *slog.Logger) {
 		procs := runtime.GOMAXPROCS(0)
 		runtime.GOMAXPROCS(procs + min(2*procs, spareProcs))
 	}
-	return unheard{out}, slog.New(slog.NewTextHandler(graded(logTo), &slog.HandlerOptions{Level: level}))
+	return bestEffortWriter{out}, slog.New(slog.NewTextHandler(withSeverity(logTo), &slog.HandlerOptions{Level: level}))
 }
 
-// stop ends what such a process runs. Whoever asks a second time does not want to wait.
+// stop shuts the process down by calling end. A second signal exits at once.
 func stop(ctx context.Context, out io.Writer, end func(context.Context) error) error {
 	notify("STOPPING=1")
 	fmt.Fprintln(out, "stopping")
@@ -44,7 +45,7 @@ func stop(ctx context.Context, out io.Writer, end func(context.Context) error) e
 	signal.Notify(again, os.Interrupt, syscall.SIGTERM)
 	asked := ctx.Err() != nil
 	go func() {
-		if !asked { // it was unmounted: systemd sends the first signal then
+		if !asked { // after an unmount, systemd's signal is the first
 			<-again
 		}
 		<-again
@@ -53,15 +54,15 @@ func stop(ctx context.Context, out io.Writer, end func(context.Context) error) e
 	return end(context.WithoutCancel(ctx))
 }
 
-// unheard writes for somebody who may have gone.
-type unheard struct{ io.Writer }
+// bestEffortWriter ignores write errors, since the reader may have exited.
+type bestEffortWriter struct{ io.Writer }
 
-func (u unheard) Write(p []byte) (int, error) {
+func (u bestEffortWriter) Write(p []byte) (int, error) {
 	_, _ = u.Writer.Write(p)
 	return len(p), nil
 }
 
-// notify tells systemd how a process is doing that it has started with Type=notify. Others are not listening.
+// notify reports a state to systemd, if it started this process with Type=notify.
 func notify(state string) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
@@ -69,19 +70,21 @@ func notify(state string) {
 	}
 	c, err := net.Dial("unixgram", socket)
 	if err != nil {
-		return // it says itself that it was not told
+		return // systemd reports the missing notification
 	}
 	_, _ = c.Write([]byte(state))
 	_ = c.Close()
 }
 
-// graded is a writer for the log's lines that gives each its severity, where the reader has one: so `journalctl -p err` and rules of syslog find them.
-func graded(to io.Writer) io.Writer {
+// withSeverity returns a writer that passes each log line's severity to syslog or the journal, so
+// that `journalctl -p err` and syslog rules work.
+func withSeverity(to io.Writer) io.Writer {
 	switch to := to.(type) {
 	case *syslog.Writer:
 		return severity{to.Err, to.Warning, to.Info}
 	case *os.File:
-		var st unix.Stat_t // systemd names what it reads, as others may have been given our environment
+		// Compare with JOURNAL_STREAM itself, since the variable may be inherited.
+		var st unix.Stat_t
 		if unix.Fstat(int(to.Fd()), &st) == nil && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino) {
 			prefixed := func(prefix string) func(string) error {
 				return func(line string) error { _, err := io.WriteString(to, prefix+line); return err }
@@ -92,7 +95,7 @@ func graded(to io.Writer) io.Writer {
 	return to
 }
 
-// severity writes lines of slog's text, which come one at a time.
+// severity routes the lines of slog's text handler by level. Each Write is one line.
 type severity struct{ err, warning, info func(string) error }
 
 func (s severity) Write(line []byte) (int, error) {

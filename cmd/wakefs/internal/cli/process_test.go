@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestSeverity: the journal is told how bad each line is, and nobody else reads numbers before them.
+// TestSeverity checks that only the journal gets severity prefixes.
 func TestSeverity(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
 	f, err := os.Create(name)
@@ -24,14 +24,14 @@ func TestSeverity(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := func() {
-		log := slog.New(slog.NewTextHandler(graded(f), nil))
+		log := slog.New(slog.NewTextHandler(withSeverity(f), nil))
 		log.Error("a")
 		log.Warn("b level=ERROR ")
 		log.Info("c")
 	}
 	t.Setenv("JOURNAL_STREAM", fmt.Sprintf("%d:%d", st.Dev, st.Ino))
 	log()
-	t.Setenv("JOURNAL_STREAM", "1:1") // of whoever started this one
+	t.Setenv("JOURNAL_STREAM", "1:1") // inherited from the parent process
 	log()
 	b, err := os.ReadFile(name)
 	if err != nil {

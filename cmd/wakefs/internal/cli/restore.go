@@ -13,10 +13,10 @@ func newRestore() *cobra.Command {
 	var lost int
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
-		Short: "Bring lost metadata back from the data disks, or from a backup",
-		Long: `Bring lost metadata back, into a data directory that has none: the newest of the copies that nodes
-keep on their data disks, or that in FILE (- is the standard input). No node may run there. All disks of
-the node must be given; it names those that are missing. It says what a copy cannot know: what happened after it was made.`,
+		Short: "Restore lost metadata from the data disks or from a backup",
+		Long: `Restore lost metadata into a data directory that has none, from FILE (- is standard input) or
+from the newest copy on the data disks. The node must be stopped. Give all of its disks; the command
+names any that are missing, and reports what has changed since the copy was made.`,
 		Example: "  wakefs restore --data /srv/wakefs --disk /disk1 --disk /disk2 --disk /disk3",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -29,7 +29,7 @@ the node must be given; it names those that are missing. It says what a copy can
 		},
 	}
 	cmd.Flags().StringArrayVar(&cfg.Disk, "disk", nil, "a folder that the node used as a disk; repeat it (default: as the data directory says)")
-	cmd.Flags().IntVar(&lost, "lost", 0, "how many of the node's disks are lost for good")
+	cmd.Flags().IntVar(&lost, "lost", 0, "how many of the node's disks are permanently lost")
 	cmd.Flags().IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory are disks")
 	return cmd
 }
@@ -38,14 +38,14 @@ func newRecover() *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Go on with this node's metadata when most of the nodes that had it are lost",
-		Long: `Go on with this node's metadata when most of the nodes that decide about it are lost for
-good. The node must not run. Without --yes it says how old the metadata is, and changes nothing.`,
+		Short: "Continue from this node's metadata after a quorum is permanently lost",
+		Long: `Continue from this node's metadata after a majority of the voters is permanently lost. The node
+must be stopped. Without --yes, the command shows how old the metadata is and changes nothing.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return node.Recover(cmd.Context(), dataDir, sure, cmd.OutOrStdout(), slog.New(slog.DiscardHandler))
 		},
 	}
-	cmd.Flags().BoolVar(&sure, "yes", false, "do it")
+	cmd.Flags().BoolVar(&sure, "yes", false, "perform the recovery")
 	return cmd
 }

@@ -7,9 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A disk that is not mounted, or whose name is mistyped, is a folder of the machine's own disk. At the first start nobody can know what was meant: data goes there.
+// A disk that is not mounted, or whose path is mistyped, is just a directory on the root file
+// system. A new node cannot detect the mistake, so it stores data there and warns.
 
-// device is the file system that a folder is on; 0: it is not there.
+// device returns the device of the file system that holds dir, or 0 if dir does not exist.
 func device(dir string) uint64 {
 	var st unix.Stat_t
 	if unix.Stat(dir, &st) != nil {
@@ -18,8 +19,9 @@ func device(dir string) uint64 {
 	return st.Dev
 }
 
-// oneDisk says which of a node's disks fail together, or are on the machine's own beside others that are not; empty: all are apart.
-func oneDisk(disks []string) string {
+// sameDiskWarning warns of disks that share a file system, or that are on the root file system
+// while others are not. It returns "" if all are separate.
+func sameDiskWarning(disks []string) string {
 	on := map[uint64][]string{}
 	for _, d := range disks {
 		if dev := device(d); dev != 0 {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestOneDisk: a node says at its start which of its disks are on one file system, as those are that were not mounted.
-func TestOneDisk(t *testing.T) {
+// TestSameDiskWarning checks the warning for disks that share a file system, as unmounted ones do.
+func TestSameDiskWarning(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root mounts disks")
 	}
@@ -23,22 +23,22 @@ func TestOneDisk(t *testing.T) {
 		}
 		disks = append(disks, d)
 	}
-	if got := oneDisk(disks[:1]); got != "" {
+	if got := sameDiskWarning(disks[:1]); got != "" {
 		t.Errorf("a single disk: %s", got)
 	}
 	for _, d := range disks[:2] {
 		if err := unix.Mount("none", d, "tmpfs", 0, "size=1g"); err != nil {
 			t.Skip("nothing can be mounted here: ", err)
 		}
-		defer unix.Unmount(d, unix.MNT_DETACH) //nolint:errcheck // the folder goes, too
+		defer unix.Unmount(d, unix.MNT_DETACH) // the folder goes, too
 	}
-	if got := oneDisk(disks[:2]); got != "" {
+	if got := sameDiskWarning(disks[:2]); got != "" {
 		t.Errorf("disks that are mounted: %s", got)
 	}
-	if got := oneDisk(append(disks, "/")); !strings.Contains(got, "lost together") && device(dir) == device("/") {
+	if got := sameDiskWarning(append(disks, "/")); !strings.Contains(got, "lost together") && device(dir) == device("/") {
 		t.Errorf("two folders of the machine's disk: %q", got)
 	}
-	if got := oneDisk(disks); !strings.Contains(got, disks[2]+" is on the file system of /") && device(dir) == device("/") {
+	if got := sameDiskWarning(disks); !strings.Contains(got, disks[2]+" is on the file system of /") && device(dir) == device("/") {
 		t.Errorf("a disk that is not mounted: %q", got)
 	}
 }

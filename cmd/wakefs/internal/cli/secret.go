@@ -18,16 +18,16 @@ import (
 func newSecret() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secret",
-		Short: "Values that functions use and nobody sees",
-		Long: `Values that functions use and nobody sees: keys and passwords. A function gets one by
-c.Secret(NAME) if its script has //wake:secret NAME and belongs to the secret's owner, or
-to root. They are kept in the node's data directory, readable for its user alone; what
-functions print and what goes wrong shows *** in their place.`,
+		Short: "Manage keys and passwords for functions",
+		Long: `Manage keys and passwords for functions. A function reads one with c.Secret(NAME) if its
+script declares //wake:secret NAME and belongs to the secret's owner or to root. Secrets are
+stored in the node's data directory, readable only by its user, and are redacted to *** in the
+output and errors of functions.`,
 		Args: subcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newSecretSet(), newList("secret.list", "List the names of the secrets", printSecrets), &cobra.Command{
-		Use: "rm NAME", Short: "Forget a secret", Args: args(cobra.ExactArgs(1)),
+		Use: "rm NAME", Short: "Delete a secret", Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call[struct{}](cmd.Context(), "secret.remove", admin.SecretRequest{Name: a[0]})
 			return err
@@ -40,7 +40,7 @@ func newSecretSet() *cobra.Command {
 	var file string
 	q := admin.SecretRequest{Owner: uint32(os.Getuid())}
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Set a secret to what comes from standard input, without the last line end", Args: args(cobra.ExactArgs(1)),
+		Use: "set NAME", Short: "Set a secret from standard input, without the final newline", Args: args(cobra.ExactArgs(1)),
 		Example: "  printf %s \"$KEY\" | wakefs secret set webhook-key\n  wakefs secret set webhook-key --file key.txt",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if err := script.CheckSecretName(a[0]); err != nil {
@@ -52,7 +52,7 @@ func newSecretSet() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				defer f.Close() //nolint:errcheck // it was only read
+				defer f.Close() // it was only read
 				in = f
 			}
 			b, err := io.ReadAll(io.LimitReader(in, 1<<20))
@@ -65,7 +65,7 @@ func newSecretSet() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "a file that holds the value")
-	cmd.Flags().Uint32Var(&q.Owner, "owner", q.Owner, "uid whose functions may use it, beside root's (default: you)")
+	cmd.Flags().Uint32Var(&q.Owner, "owner", q.Owner, "UID whose functions may use it, in addition to root's (default: you)")
 	return cmd
 }
 

@@ -21,16 +21,17 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// settings are the flags of a command that stays, which also come from variables, and for a node from a YAML file. The definitions of the
-// flags are the only list of them: a flag --write-buffers is $WAKEFS_WRITE_BUFFERS and the key write-buffers.
+// settings loads the flags of a long-running command from environment variables and, for a node,
+// from a YAML file. The flag definitions are the only list of settings: --write-buffers is also
+// $WAKEFS_WRITE_BUFFERS and the key write-buffers.
 //
-// Only --config and $WAKEFS_CONFIG name a file: a node that somebody tries in a shell is not to take the disks of the one that the machine
-// runs as a service.
+// A file is read only if --config or $WAKEFS_CONFIG names it, so that a node started in a shell
+// does not take the disks of the system service.
 type settings struct {
 	flags *pflag.FlagSet
 	file  string
 	print bool
-	from  map[string]origin // by flag; absent: the default
+	from  map[string]origin // by flag name; absent for defaults
 }
 
 // origin is where a setting comes from. A higher rank wins.
@@ -45,23 +46,23 @@ const (
 	fromCommandLine
 )
 
-// What is special about a flag, as annotations of it.
+// Flag annotations.
 const (
-	isSecret = "wakefs_secret" // it is not shown
-	isOnce   = "wakefs_once"   // it is for one start, and harmful at each
+	isSecret = "wakefs_secret" // never printed
+	isOnce   = "wakefs_once"   // meant for one start, and harmful if it persists
 )
 
-// addFile adds the flags of a command that reads a file.
+// addFile adds the flags of a command that reads a settings file.
 func (s *settings) addFile(f *pflag.FlagSet) {
-	f.StringVar(&s.file, "config", "", "a YAML file with settings: the names of these flags and their values (or $WAKEFS_CONFIG)")
-	f.BoolVar(&s.print, "print-config", false, "print all settings as such a file, and where each comes from; start nothing")
+	f.StringVar(&s.file, "config", "", "a YAML file of settings, keyed by the names of these flags (or $WAKEFS_CONFIG)")
+	f.BoolVar(&s.print, "print-config", false, "print all settings as such a file, with their origins, and exit")
 }
 
 // mark annotates flags.
 func mark(f *pflag.FlagSet, as string, names ...string) {
 	for _, name := range names {
 		if err := f.SetAnnotation(name, as, nil); err != nil {
-			panic(err) // there is no such flag
+			panic(err) // the flag is not defined
 		}
 	}
 }
@@ -71,7 +72,7 @@ func is(f *pflag.Flag, what string) bool {
 	return ok
 }
 
-// each calls do for each setting: first the data directory, which other commands have too, then in the order in which they are defined.
+// each calls do for each setting: the data directory first, then the others in definition order.
 func (s *settings) each(do func(*pflag.Flag)) {
 	do(s.flags.Lookup("data"))
 	s.flags.VisitAll(func(f *pflag.Flag) {
@@ -85,7 +86,7 @@ func variable(flag string) string {
 	return "WAKEFS_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// load gives each flag that is not on the command line its value from a variable, or else from the file.
+// load sets each flag that is not on the command line from its variable, or else from the file.
 func (s *settings) load(f *pflag.FlagSet) error {
 	s.flags, s.from = f, map[string]origin{}
 	var keys []key
@@ -118,7 +119,7 @@ func (s *settings) load(f *pflag.FlagSet) error {
 			values := []string{text}
 			if _, list := f.Value.(pflag.SliceValue); list {
 				if values, err = csv.NewReader(strings.NewReader(text)).Read(); err != nil {
-					err = errors.New("need values with commas between them, and one that has a comma or a quote itself in quotes")
+					err = errors.New("need comma-separated values; quote a value that contains a comma or a quote")
 					break
 				}
 			}
@@ -141,13 +142,13 @@ func (s *settings) load(f *pflag.FlagSet) error {
 	return nil
 }
 
-var errOnce = errors.New("this is for one start: give it on the command line")
+var errOnce = errors.New("this applies to a single start: give it on the command line")
 
-// set gives a flag its value, or those of a list.
+// set assigns a value, or a list of values, to a flag.
 func set(f *pflag.Flag, values []string) error {
 	for _, v := range values {
 		if v == "~" || strings.HasPrefix(v, "~/") {
-			return fmt.Errorf("%s: only a shell knows what ~ is: write the whole path", v)
+			return fmt.Errorf("%s: only a shell expands ~: write the full path", v)
 		}
 	}
 	if list, ok := f.Value.(pflag.SliceValue); ok {
@@ -163,7 +164,7 @@ func set(f *pflag.Flag, values []string) error {
 	return fmt.Errorf("%q: need %s", values[0], need)
 }
 
-// blame adds to an error about a flag where its value comes from, if that is not in sight.
+// blame adds the origin of a flag's value to an error about it, unless it is on the command line.
 func (s *settings) blame(err error) error {
 	if err == nil || !isUsage(err) {
 		return err
@@ -178,7 +179,8 @@ func (s *settings) blame(err error) error {
 	return err
 }
 
-// token reads --token-file if that is what counts. A file that is gone is no error: who was let in once needs no token.
+// token returns the token from --token or --token-file, whichever has the higher rank. A missing
+// file is not an error, because an admitted machine needs no token.
 func (s *settings) token(token, file string, log *slog.Logger) (string, error) {
 	t, f := s.from["token"], s.from["token-file"]
 	switch {
@@ -189,7 +191,7 @@ func (s *settings) token(token, file string, log *slog.Logger) (string, error) {
 	}
 	b, err := os.ReadFile(file)
 	if errors.Is(err, os.ErrNotExist) {
-		log.Warn("the token's file is not there; it is needed until this machine was let in", "file", file)
+		log.Warn("the token file does not exist; it is needed until this machine has been admitted", "file", file)
 		return "", nil
 	}
 	return strings.TrimSpace(string(b)), err
@@ -202,7 +204,7 @@ type key struct {
 	values []string
 }
 
-// readFile reads the settings of a file. Errors name its lines.
+// readFile reads the settings file. Errors include line numbers.
 func (s *settings) readFile() ([]key, error) {
 	root, err := readYAML(s.file)
 	if err != nil {
@@ -218,7 +220,7 @@ func (s *settings) readFile() ([]key, error) {
 			all = errors.Join(all, fmt.Errorf("%s:%d: %s: %w", s.file, k.line, k.name, fmt.Errorf(format, args...)))
 		}
 		if before := slices.IndexFunc(keys, func(o key) bool { return o.name == k.name }); before >= 0 {
-			bad("it is in line %d already", keys[before].line)
+			bad("already set in line %d", keys[before].line)
 			continue
 		}
 		switch f := s.flags.Lookup(k.name); {
@@ -237,7 +239,7 @@ func (s *settings) readFile() ([]key, error) {
 	return keys, all
 }
 
-// readYAML returns the keys and values of a file, in turns.
+// readYAML returns the keys and values of a file, alternating.
 func readYAML(file string) ([]*yaml.Node, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -250,7 +252,7 @@ func readYAML(file string) ([]*yaml.Node, error) {
 	for text := range bytes.Lines(b) {
 		line++
 		if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
-			return bad(line, "this is not in UTF-8")
+			return bad(line, "invalid UTF-8")
 		}
 		if indent := text[:len(text)-len(bytes.TrimLeft(text, " \t"))]; tab == 0 && bytes.IndexByte(indent, '\t') >= 0 {
 			tab = line
@@ -259,14 +261,14 @@ func readYAML(file string) ([]*yaml.Node, error) {
 	var docs []yaml.Node
 	var wrong *yaml.LoadError
 	switch err := yaml.Load(b, &docs, yaml.WithAllDocuments()); {
-	case err != nil && tab > 0: // which nobody sees, and the parser calls many names
+	case err != nil && tab > 0: // tabs are invisible, and the parser's errors for them vary
 		return bad(tab, "the line begins with a tab: YAML is indented with spaces")
 	case errors.As(err, &wrong):
-		return bad(max(1, wrong.Mark.Line), "this is no YAML: %s; a value that begins with one of []{}#&*!|>%%@` or has \": \" in it needs quotes", wrong.Message)
+		return bad(max(1, wrong.Mark.Line), "invalid YAML: %s; a value that begins with one of []{}#&*!|>%%@` or has \": \" in it needs quotes", wrong.Message)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", file, err)
 	case len(docs) > 1:
-		return bad(docs[1].Line, "a second document begins here: a file has one")
+		return bad(docs[1].Line, "a second document begins here: only one is allowed")
 	case len(docs) == 0 || docs[0].Content[0].Tag == "!!null":
 		return nil, nil
 	}
@@ -277,10 +279,11 @@ func readYAML(file string) ([]*yaml.Node, error) {
 	return root.Content, nil
 }
 
-// serviceFile has the settings of the node that a machine runs as a service.
+// serviceFile holds the settings of the system service.
 const serviceFile = "/etc/wakefs/wakefs.yaml"
 
-// serviceData is the data directory of that node; empty: there is none, or it is for `wakefs up` to say what is wrong with the file.
+// serviceData returns the data directory of the system service. It returns "" if there is none or
+// the file is invalid; `wakefs up` reports that.
 func serviceData() string {
 	root, err := readYAML(cmp.Or(os.Getenv("WAKEFS_CONFIG"), serviceFile))
 	for i := 0; err == nil && i+1 < len(root); i += 2 {
@@ -291,13 +294,13 @@ func serviceData() string {
 	return ""
 }
 
-// values are those of a scalar or of a list of them.
+// values returns the value of a scalar, or the values of a list of scalars.
 func values(n *yaml.Node) ([]string, error) {
 	switch {
 	case n.Kind == yaml.AliasNode:
 		return values(n.Alias)
 	case n.Kind == yaml.ScalarNode && n.Tag == "!!null":
-		return nil, errors.New("it has no value: give one, or take the line out")
+		return nil, errors.New("it has no value: give one, or remove the line")
 	case n.Kind == yaml.ScalarNode:
 		return []string{n.Value}, nil
 	case n.Kind != yaml.SequenceNode:
@@ -317,10 +320,10 @@ func values(n *yaml.Node) ([]string, error) {
 	return list, nil
 }
 
-// commentWidth is where comments in a printed file are broken.
+// commentWidth is the column at which comments in a printed file wrap.
 const commentWidth = 100
 
-// write prints all settings as a file that can be given as --config. What is the default is a comment, and so are secrets.
+// write prints all settings as a file for --config. Defaults and secrets are commented out.
 func (s *settings) write(out io.Writer) error {
 	var all error
 	s.each(func(f *pflag.Flag) {
@@ -360,13 +363,13 @@ func (s *settings) write(out io.Writer) error {
 	s.each(func(f *pflag.Flag) { known = append(known, variable(f.Name)) })
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "WAKEFS_") && !slices.Contains(known, name) {
-			fmt.Fprintf(out, "# $%s is no setting%s\n", name, script.DidYouMean(name, known))
+			fmt.Fprintf(out, "# $%s is not a setting%s\n", name, script.DidYouMean(name, known))
 		}
 	}
 	return all
 }
 
-// fold breaks a text into lines of a width, between words.
+// fold wraps text between words.
 func fold(text string, width int) string {
 	var b strings.Builder
 	used := 0

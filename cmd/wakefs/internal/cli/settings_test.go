@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// printSettings is what `wakefs up --print-config` says of a file and flags.
+// printSettings runs `wakefs up --print-config` with a settings file and flags.
 func printSettings(t *testing.T, file string, flags ...string) (string, error) {
 	t.Helper()
 	if err := os.WriteFile("s.yaml", []byte(file), 0o644); err != nil {
@@ -25,7 +25,7 @@ func printSettings(t *testing.T, file string, flags ...string) (string, error) {
 	return out.String(), err
 }
 
-// set are the lines of printed settings that are no comments.
+// setLines returns the printed settings that are not commented out.
 func setLines(printed string) (lines []string) {
 	for line := range strings.Lines(printed) {
 		if line != "\n" && !strings.HasPrefix(line, "#") {
@@ -35,7 +35,8 @@ func setLines(printed string) (lines []string) {
 	return lines
 }
 
-// TestSettings: a flag goes before a variable, a variable before the file, and what is printed is a file that says the same.
+// TestSettings checks that a flag overrides a variable, which overrides the file, and that the
+// printed settings read back the same.
 func TestSettings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("WAKEFS_WORKERS", "2")
@@ -57,7 +58,7 @@ func TestSettings(t *testing.T) {
 	if strings.Contains(out, "hidden") || !strings.Contains(out, "(not shown)  # from $WAKEFS_TOKEN") {
 		t.Errorf("a secret is in\n%s", out)
 	}
-	if !strings.Contains(out, "# $WAKEFS_METRIC is no setting (did you mean WAKEFS_METRICS?)\n") {
+	if !strings.Contains(out, "# $WAKEFS_METRIC is not a setting (did you mean WAKEFS_METRICS?)\n") {
 		t.Errorf("nothing is said of a variable that means nothing:\n%s", out)
 	}
 	for _, name := range []string{"WORKERS", "METRICS", "DISK", "TOKEN"} {
@@ -73,7 +74,7 @@ func TestSettings(t *testing.T) {
 		}
 	}
 
-	// Each flag is in it, also those that are made one day.
+	// Every flag appears, including future ones.
 	up, _, err := NewRoot().Find([]string{"up"})
 	if err != nil {
 		t.Fatal(err)
@@ -85,34 +86,34 @@ func TestSettings(t *testing.T) {
 	})
 }
 
-// TestWrongSettings: each mistake is told with its line, or its variable.
+// TestWrongSettings checks that each mistake is reported with its line or variable.
 func TestWrongSettings(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv("WAKEFS_DATA", "") // what is there counts
+	t.Setenv("WAKEFS_DATA", "") // it would override the file
 	if err := errors.Join(os.Mkdir("foreign", 0o755), os.WriteFile("foreign/letter", nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	for file, want := range map[string]string{
 		"dsk: /a":                    "s.yaml:1: dsk: there is no such setting (did you mean disk?)",
-		"mount: a\n\nmount: b":       "s.yaml:3: mount: it is in line 1 already",
+		"mount: a\n\nmount: b":       "s.yaml:3: mount: already set in line 1",
 		"disks: three":               `s.yaml:1: disks: "three": need a whole number`,
 		"suid: yes":                  `s.yaml:1: suid: "yes": need true or false`,
 		"mount: [a, b]":              "s.yaml:1: mount: need one value, not a list",
 		"disk: {a: b}":               "s.yaml:1: disk: need a value, or a list of values",
 		"\ndisk:":                    "s.yaml:2: disk: it has no value",
 		"disk:\n\t- a":               "s.yaml:2: the line begins with a tab",
-		"mount: a\nlisten: [::]:74":  "s.yaml:2: this is no YAML: ",
-		"mount: a\ndata: caf\xe9":    "s.yaml:2: this is not in UTF-8",
+		"mount: a\nlisten: [::]:74":  "s.yaml:2: invalid YAML: ",
+		"mount: a\ndata: caf\xe9":    "s.yaml:2: invalid UTF-8",
 		"mount: a\n---\nmount: b":    "s.yaml:2: a second document",
 		"/mnt":                       "s.yaml:1: need lines such as",
-		"data: ~/wakefs":             "only a shell knows what ~ is",
+		"data: ~/wakefs":             "only a shell expands ~",
 		"\ndisks: 0":                 "--disks 0: need 1 to 64 (from s.yaml:2)",
 		"durability: no":             "(from s.yaml:1)",
-		"replace-disks: true":        "s.yaml:1: replace-disks: this is for one start",
+		"replace-disks: true":        "s.yaml:1: replace-disks: this applies to a single start",
 		"config: other.yaml":         "there is no such setting",
 		"token: a\ntoken-file: /b/c": "leave one out",
 
-		// What only shows when all is together, or on this machine.
+		// Mistakes that depend on other settings or on this machine.
 		"listen: box1":                   "--listen box1: need an address of this machine and a port",
 		"advertise: box1":                "--advertise box1: need the HOST:PORT",
 		"join: box1":                     "--join box1: need the HOST:PORT where a node listens (from s.yaml:1)",
@@ -143,7 +144,7 @@ func TestWrongSettings(t *testing.T) {
 	}
 }
 
-// TestTokenFile: the token is read from where the strongest setting says.
+// TestTokenFile checks that the setting with the higher rank supplies the token.
 func TestTokenFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("wakefs1.a\n"), 0o600); err != nil {
@@ -170,7 +171,8 @@ func TestTokenFile(t *testing.T) {
 	}
 }
 
-// TestServiceData: a command finds the node that the machine runs, if none is named and none is in this directory.
+// TestServiceData checks that a command falls back to the system service if no node is named or
+// found.
 func TestServiceData(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("WAKEFS_CONFIG", "s.yaml")

@@ -32,11 +32,11 @@ func newStatus() *cobra.Command {
 				return checkReady(cmd.Context(), cmd.OutOrStdout(), asJSON)
 			}
 			for {
-				answered := sayWhy(cmd.Context(), cmd.ErrOrStderr())
+				cancel := explainWait(cmd.Context(), cmd.ErrOrStderr())
 				st, err := call[admin.Status](cmd.Context(), "status", nil)
-				answered()
+				cancel()
 				if every > 0 && cmd.Context().Err() != nil {
-					return nil // ^C is how watching ends
+					return nil // ^C is the normal way to stop
 				}
 				if err != nil {
 					return err
@@ -50,40 +50,41 @@ func newStatus() *cobra.Command {
 			}
 		},
 	}
-	cmd.Flags().DurationVarP(&every, "watch", "w", 0, "show it again each second, or every --watch=TIME, until ^C")
+	cmd.Flags().DurationVarP(&every, "watch", "w", 0, "refresh every second, or every --watch=TIME, until ^C")
 	cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().BoolVar(&ready, "ready", false, "only say whether the node is ready, as a container's health check asks: exit code 0 or 3")
+	cmd.Flags().BoolVar(&ready, "ready", false, "only check that the node is ready, as for a container's health check: exit code 0 or 3")
 	return cmd
 }
 
-// readyPatience is how long a node may take to say whether it is ready; it knows after two seconds.
-const readyPatience = 5 * time.Second
+// healthTimeout bounds a health request. The node's own checks take at most two seconds.
+const healthTimeout = 5 * time.Second
 
 func health(ctx context.Context) (admin.Health, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyPatience)
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	return call[admin.Health](ctx, "health", nil)
 }
 
-// notReady is what the last check of a node that is not ready has found.
+// notReady returns the failed check of a node that is not ready.
 func notReady(h *admin.Health) error {
 	why := h.Checks[len(h.Checks)-1]
 	return &exitError{exitNoNode, fmt.Errorf("not ready: %s: %s", why.Name, why.Reason)}
 }
 
-// sayWhy tells who waits for an answer what the node waits for: it has none without a leader. The function that it returns ends that.
-func sayWhy(ctx context.Context, out io.Writer) func() {
+// explainWait prints why the node is not ready if a request takes more than a second, as it does
+// without a leader. The returned function cancels that.
+func explainWait(ctx context.Context, out io.Writer) func() {
 	ctx, cancel := context.WithCancel(ctx)
 	t := time.AfterFunc(time.Second, func() {
 		if h, err := health(ctx); err == nil && !h.Ready {
-			fmt.Fprintf(out, "waiting, as the node is %v\n", notReady(&h))
+			fmt.Fprintf(out, "waiting because the node is %v\n", notReady(&h))
 		}
 	})
 	return func() { t.Stop(); cancel() }
 }
 
-// checkReady asks the node whether it is of use now.
+// checkReady fails unless the node is ready to serve.
 func checkReady(ctx context.Context, out io.Writer, asJSON bool) error {
 	h, err := health(ctx)
 	if err != nil {
@@ -100,23 +101,23 @@ func checkReady(ctx context.Context, out io.Writer, asJSON bool) error {
 	return notReady(&h)
 }
 
-// showStatus prints a status once, or in the place of the one before.
+// showStatus prints a status. With again, it replaces the previous one on a terminal.
 func showStatus(out io.Writer, st *admin.Status, asJSON, again bool) error {
 	switch {
-	case asJSON && again: // one a line
+	case asJSON && again: // one object per line
 		return json.NewEncoder(out).Encode(st)
 	case asJSON:
 		return printJSON(out, st)
 	case again && isTerminal(os.Stdout):
-		fmt.Fprint(out, "\x1b[H\x1b[2J") // the terminal's first line, and clear
+		fmt.Fprint(out, "\x1b[H\x1b[2J") // cursor home, clear screen
 	case again:
 		defer fmt.Fprintln(out)
 	}
 	return printStatus(out, st)
 }
 
-// away is how many disks cannot be used.
-func away(st *admin.Status) (n int) {
+// failedDisks counts the unusable disks.
+func failedDisks(st *admin.Status) (n int) {
 	for _, d := range st.Disks {
 		if d.Failed != "" {
 			n++
@@ -125,10 +126,10 @@ func away(st *admin.Status) (n int) {
 	return n
 }
 
-// fullBelow is the free space of a disk that is of no use any more: a stripe's largest shard, bytes.
+// fullBelow is the free space, in bytes, below which a disk is full: the size of the largest shard.
 const fullBelow = 4 << 20
 
-// slowWrite is how long a write may take before the disk is called slow, seconds.
+// slowWrite is the write latency, in seconds, from which a disk is shown as slow.
 const slowWrite = 0.25
 
 func printStatus(out io.Writer, st *admin.Status) error {
@@ -142,10 +143,10 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		leader = "none: no changes are possible"
 	}
 	fmt.Fprintf(w, "metadata\tleader %s, term %d, %s Txs applied\n", leader, st.Term, humanize.Comma(int64(st.Applied)))
-	if st.Data.Path != "" { // older nodes do not tell
+	if st.Data.Path != "" { // older nodes do not report it
 		full := ""
 		if st.Data.Low {
-			full = ": FULL, new files are refused or soon will be; make room there"
+			full = ": FULL, new files are refused or soon will be; free some space there"
 		} else if st.Data.Flush >= slowWrite {
 			full = fmt.Sprintf(": SLOW, each close waits %.1f s for this disk", st.Data.Flush)
 		}
@@ -153,24 +154,24 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	}
 	writable := ""
 	if !st.Writable() && st.Free >= fullBelow {
-		writable = "; NO NEW DATA can be stored: too few disks are there"
+		writable = "; NO NEW DATA can be stored: too few disks are available"
 	}
 	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
-	health := "all whole"
+	health := "all healthy"
 	if rest := st.Degraded - min(st.Lost, st.Degraded); rest > 0 {
 		health = fmt.Sprintf("%s are missing shards and being rebuilt", humanize.Comma(int64(rest)))
 		if st.RepairLeft > 0 {
-			health += fmt.Sprintf(", for some %v more", time.Duration(st.RepairLeft*float64(time.Second)))
+			health += fmt.Sprintf(", about %v left", time.Duration(st.RepairLeft*float64(time.Second)))
 		}
 	}
-	if n := away(st); n > 0 {
+	if n := failedDisks(st); n > 0 {
 		health = fmt.Sprintf("%d of their %d disks cannot be used now", n, len(st.Disks))
 	}
 	if st.Unreadable > st.Lost {
 		health += fmt.Sprintf("; %s CANNOT BE READ until more disks are back", humanize.Comma(int64(st.Unreadable-st.Lost)))
 	}
 	if st.Lost > 0 {
-		health = strings.Replace(health, "all whole", "all others whole", 1) + fmt.Sprintf(", %s LOST: `wakefs fsck` names their files", humanize.Comma(int64(st.Lost)))
+		health = strings.Replace(health, "all healthy", "all others healthy", 1) + fmt.Sprintf(", %s LOST: `wakefs fsck` names their files", humanize.Comma(int64(st.Lost)))
 	}
 	fmt.Fprintf(w, "stripes\t%s, %s; %s repaired, %s compacted since the start\n", humanize.Comma(int64(st.Stripes)), health,
 		humanize.Comma(int64(st.Repaired)), humanize.Comma(int64(st.Compacted)))
@@ -194,7 +195,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		fmt.Fprintf(w, "%d\t%.0f\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n", d.ID, d.Score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)),
 			humanize.IBytes(d.Live), d.Latency*1e3, state, d.Path)
 	}
-	if len(st.Mounts) > 1 { // else it is this node's, or none
+	if len(st.Mounts) > 1 { // a single mount is this node's own
 		fmt.Fprintln(w, "\nMOUNT\tSTATE")
 		for i := range st.Mounts {
 			fmt.Fprintf(w, "%s\t%s\n", readable(st.Mounts[i].Name), mountState(&st.Mounts[i]))
@@ -203,16 +204,16 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	return w.Flush()
 }
 
-// mountState says how a mount is, and what that means for the others.
+// mountState describes a mount's state and its effect on other mounts.
 func mountState(m *admin.Mount) string {
 	silent := time.Duration(m.Silent * float64(time.Second)).Round(time.Second)
 	switch m.State {
 	case admin.MountSlow:
-		return fmt.Sprintf("SLOW: changes of what it shows wait up to %v for it", time.Duration(m.Wait*float64(time.Second)).Round(time.Millisecond))
+		return fmt.Sprintf("SLOW: changes wait up to %v to invalidate its cache", time.Duration(m.Wait*float64(time.Second)).Round(time.Millisecond))
 	case admin.MountSilent:
-		return fmt.Sprintf("SILENT for %v: it is cut off, busy or halted", silent)
+		return fmt.Sprintf("SILENT for %v: it is disconnected, busy or stopped", silent)
 	case admin.MountAway:
-		return fmt.Sprintf("away for %v, without having been unmounted", silent)
+		return fmt.Sprintf("unreachable for %v, and never unmounted", silent)
 	}
 	return m.State
 }

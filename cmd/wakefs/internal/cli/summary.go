@@ -30,7 +30,7 @@ func summary(st *admin.Status, cfg *node.Config, metrics string, out io.Writer) 
 		}
 	}
 	fmt.Fprintf(w, "disks\t%s\n", strings.Join(disks, ", "))
-	if warning := oneDisk(cfg.Disk); warning != "" {
+	if warning := sameDiskWarning(cfg.Disk); warning != "" {
 		fmt.Fprintf(w, "\t%s\n", warning)
 	}
 	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
@@ -52,7 +52,7 @@ func describeScheme(s []string) string {
 	return strings.Join(s, ", ")
 }
 
-// printSamples says what there is to try.
+// printSamples lists the sample functions.
 func printSamples(out io.Writer) {
 	fmt.Fprintln(out, "\nsample functions, in the folder triggers of the mount:")
 	for _, s := range examples.Samples() {

@@ -19,10 +19,10 @@ func newToken() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Let another machine mount the file system, or join it",
-		Long: `Let another machine mount the file system, or with --role node join it: print a token for
-it. It works once, until it expires; the machine that used it may come again until the token
-is revoked. Users of that machine are the users with the same numbers here, its root is root.
+		Short: "Create a token that lets another machine mount or join",
+		Long: `Print a token that lets another machine mount the file system or, with --role node, join the
+cluster. It can be used once, before it expires. The machine then stays admitted until the token
+is revoked. That machine's UIDs are trusted as they are, including root.
 A node is trusted with everything.`,
 		Example: "  wakefs token                 # on a node, which runs with --listen 0.0.0.0:7400\n  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine\n" +
 			"  wakefs token --role node\n  wakefs up --data DIR --disk /disk1 --join box:7400 --token wakefs1.…",
@@ -51,10 +51,10 @@ A node is trusted with everything.`,
 		},
 	}
 	cmd.Flags().DurationVar(&q.Expires, "expires", q.Expires, "how long the token can be used")
-	cmd.Flags().StringVar(&q.Role, "role", "mount", "what the machine may be: a mount, or a node that stores data (wakefs up --join)")
+	cmd.Flags().StringVar(&q.Role, "role", "mount", "the machine's role: mount, or node to store data (wakefs up --join)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.AddCommand(newList("token.list", "List the tokens and the machines that came with them", printTokens), &cobra.Command{
-		Use: "revoke ID...", Short: "Take tokens back, and shut out the machines that came with them", Args: args(cobra.MinimumNArgs(1)),
+	cmd.AddCommand(newList("token.list", "List the tokens and the machines that used them", printTokens), &cobra.Command{
+		Use: "revoke ID...", Short: "Revoke tokens and the access of the machines that used them", Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var all error
 			for _, id := range a {

@@ -23,14 +23,14 @@ func newTrigger() *cobra.Command {
 		Use:   "trigger",
 		Short: "Functions: list, show, logs, test, rollback, dead letters",
 		Long: `Functions. A script saved as /triggers/NAME.go in the mounted file system is live when
-it is saved; these commands look at what is deployed and steer it.`,
+it is saved. These commands inspect and control the deployed functions.`,
 		Args: subcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newList("trigger.list", "List the functions with their counters", printTriggers), newTriggerShow(), newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(),
 		newTriggerHistory(), newTriggerDiff(), newTriggerRollback(),
 		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
-		newTriggerSwitch("disable", "pause", "Stop a function; its events wait, see waiting", true),
+		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
 		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(), newTriggerDrop())
 	return cmd
 }
@@ -64,7 +64,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	return nil
 }
 
-// stateOf says all about whether a function runs.
+// stateOf describes whether a function runs, including a refused save or a rate limit.
 func stateOf(f *admin.Function) string {
 	s := f.State
 	if s == admin.StateLive && f.Refused != "" {
@@ -97,7 +97,7 @@ func newTriggerShow() *cobra.Command {
 					return printEntry(out, line, asJSON, true)
 				})
 				if err == nil && !found {
-					err = fmt.Errorf("invocation %d is not in the log: it waits, was long ago, or never was; see `wakefs trigger logs`", id)
+					err = fmt.Errorf("invocation %d is not in the log: it is still queued, too old, or does not exist; see `wakefs trigger logs`", id)
 				}
 				return err
 			}
@@ -154,7 +154,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if len(d.Recent) > 0 {
 		fmt.Fprintln(out, "\nrecently:")
 		for i := range d.Recent {
-			out.Write(d.Recent[i].AppendText(nil)) //nolint:errcheck // the terminal
+			out.Write(d.Recent[i].AppendText(nil)) // the terminal
 		}
 	}
 	return nil
@@ -191,17 +191,17 @@ func newTriggerLogs() *cobra.Command {
 				return printEntry(cmd.OutOrStdout(), line, asJSON, false)
 			})
 			if cmd.Context().Err() != nil {
-				return nil // ^C is how following ends
+				return nil // ^C is the normal way to stop
 			}
 			return err
 		},
 	}
-	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "go on with what comes")
-	cmd.Flags().IntVarP(&q.Last, "last", "n", 100, "how many entries to begin with; 0 is all")
+	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "keep printing new entries")
+	cmd.Flags().IntVarP(&q.Last, "last", "n", 100, "how many past entries to print; 0 prints all")
 	cmd.Flags().StringVar(&since, "since", "", "only entries since a date, a time (RFC 3339) or an age such as 24h")
 	cmd.Flags().BoolVar(&q.Failed, "failed", false, "only attempts that failed, dead letters and refused scripts")
-	cmd.Flags().StringVar(&q.Grep, "grep", "", "only entries with a match of this regular expression in path, error or output")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, an entry a line")
+	cmd.Flags().StringVar(&q.Grep, "grep", "", "only entries whose path, error or output matches this regular expression")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, one entry per line")
 	return cmd
 }
 
@@ -217,7 +217,7 @@ func printEntry(out io.Writer, line []byte, asJSON, whole bool) error {
 		return err
 	}
 	if whole {
-		out.Write(e.AppendFiles(nil)) //nolint:errcheck // the terminal
+		out.Write(e.AppendFiles(nil)) // the terminal
 		fmt.Fprintf(out, "    version %s, chain %v, woke after %s\n", short(e.Version), e.Chain, e.Latency.Round(10*time.Microsecond))
 		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %d operations\n", e.CPU.Round(10*time.Microsecond), e.Wall.Round(10*time.Microsecond),
 			humanize.IBytes(uint64(e.Memory)), humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), e.Ops)
@@ -234,7 +234,7 @@ func printEntry(out io.Writer, line []byte, asJSON, whole bool) error {
 func newTriggerHistory() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "history NAME", Short: "List the versions of a function that are kept, the newest save first", Args: args(cobra.ExactArgs(1)),
+		Use: "history NAME", Short: "List the retained versions of a function, newest first", Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			d, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", admin.FunctionRequest{Trigger: a[0]})
 			if err != nil {
@@ -262,9 +262,9 @@ func newTriggerHistory() *cobra.Command {
 
 func newTriggerRollback() *cobra.Command {
 	return &cobra.Command{
-		Use: "rollback NAME [VERSION]", Short: "Make the version before, or a named one, live again",
+		Use: "rollback NAME [VERSION]", Short: "Make the previous version, or a named one, live again",
 		Long: `Make a version live again: the named one, or the one that was saved before the live one.
-So each further rollback goes one save further back, to the oldest.`,
+Repeated rollbacks step back one save at a time, down to the oldest.`,
 		Example: "  wakefs trigger history thumbnail\n  wakefs trigger rollback thumbnail\n  wakefs trigger rollback thumbnail 1f0c36d2",
 		Args:    args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, a []string) error {

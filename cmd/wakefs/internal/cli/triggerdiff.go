@@ -15,7 +15,7 @@ import (
 
 func newTriggerDiff() *cobra.Command {
 	return &cobra.Command{
-		Use: "diff NAME [VERSION]", Short: "Print how the live script differs from the version before, or a named one",
+		Use: "diff NAME [VERSION]", Short: "Print how the live script differs from the previous version, or a named one",
 		Args: args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			live, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", admin.FunctionRequest{Trigger: a[0]})
@@ -59,8 +59,8 @@ func newTriggerDiff() *cobra.Command {
 	}
 }
 
-// diffLines is a unified diff in which no line is both removed and added, as it is where characters are compared and an insertion
-// begins at the end of the line above.
+// diffLines returns a unified diff computed over whole lines. A diff over characters can show a
+// line as both removed and added when an insertion starts at the end of the line above.
 func diffLines(oldName, newName, old, new string) (string, error) {
 	numbers := map[string]rune{}
 	number := func(text string) (lines []string, runes []rune) {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestDiffLines inserts and removes a line at each place of a text: the diff has that line and no other.
+// TestDiffLines inserts and removes a line at each place of a text: the diff has that line and no
+// other.
 func TestDiffLines(t *testing.T) {
 	const text = "package main\n\nfunc Handle() error {\n\tc.Log(1)\n\treturn nil\n}\n"
 	lines := strings.SplitAfter(text, "\n")

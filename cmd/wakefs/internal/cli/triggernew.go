@@ -21,15 +21,15 @@ func newTriggerNew() *cobra.Command {
 	var like string
 	cmd := &cobra.Command{
 		Use:   "new NAME [--like SAMPLE]",
-		Short: "Write a script to begin with, and its test, into this folder",
-		Long: `Write a script to begin with, and its test, into this folder: NAME.go and NAME_test.go.
-With --like the script is that of a sample. Neither needs a node.`,
+		Short: "Create a starter script and its test in this directory",
+		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
+With --like the script is a copy of a sample. No node is needed.`,
 		Example: "  wakefs trigger new invoices --like csv2json\n  wakefs trigger test invoices.go --file orders.csv",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
 			if !token.IsIdentifier(name) {
-				return usagef("%q cannot be a script's name: letters, digits and _, such as resize_photos", name)
+				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos", name)
 			}
 			src, err := scaffold(name, like)
 			if err != nil {
@@ -50,12 +50,13 @@ With --like the script is that of a sample. Neither needs a node.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&like, "like", "", "begin with the script of a sample: "+strings.Join(sampleNames(), ", "))
+	cmd.Flags().StringVar(&like, "like", "", "start from a sample: "+strings.Join(sampleNames(), ", "))
 	completeFlag(cmd, "like", sampleNames())
 	return cmd
 }
 
-// howToTest is what to type for the test of a new script here. Another script beside it is another package, for which Go wants another folder.
+// howToTest returns the commands that run a new script's test. If the directory holds another
+// script, which is another package, they first move the new one into its own directory.
 func howToTest(name string) string {
 	var steps []string
 	if scripts, _ := filepath.Glob("*.go"); len(scripts) > 2 {
@@ -71,7 +72,7 @@ func howToTest(name string) string {
 	return strings.Join(append(steps, "go test"), " && ")
 }
 
-// goMod is the text of the file that describes the module of this folder, if it is in one.
+// goMod returns the go.mod of the module that contains the working directory, if any.
 func goMod() (text string, ok bool) {
 	dir, err := os.Getwd()
 	for err == nil {
@@ -94,11 +95,11 @@ func sampleNames() []string {
 	return names
 }
 
-// create writes a file that is not there yet.
+// create writes a new file, and fails if it exists.
 func create(name, content string) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, iofs.ErrExist) {
-		return fmt.Errorf("%s is there already: choose another name, or remove it", name)
+		return fmt.Errorf("%s already exists: choose another name, or remove it", name)
 	}
 	if err != nil {
 		return err
@@ -109,7 +110,7 @@ func create(name, content string) error {
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
 
-// scaffold is the script to begin with.
+// scaffold returns the source of a new script.
 func scaffold(name, like string) (string, error) {
 	if like == "" {
 		return strings.ReplaceAll(newScript, "NAME", name), nil
@@ -122,7 +123,7 @@ func scaffold(name, like string) (string, error) {
 	return "", usagef("--like %s: there is no such sample%s; there are %s", like, script.DidYouMean(like, sampleNames()), strings.Join(sampleNames(), ", "))
 }
 
-// scaffoldTest is a test of a script, as far as one can be written without knowing what it does.
+// scaffoldTest returns a skeleton test for a script.
 func scaffoldTest(name, src string) (string, error) {
 	prog, err := script.Compile(name, map[string]string{name + ".go": src})
 	if err != nil {
@@ -186,7 +187,7 @@ func TestHANDLER(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, content := range w.Files() {
-		t.Logf("%s: %q", name, content) // say here what is to be there
+		t.Logf("%s: %q", name, content) // replace this with assertions
 	}
 }
 `

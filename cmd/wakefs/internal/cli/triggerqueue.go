@@ -19,7 +19,7 @@ func newTriggerWaiting() *cobra.Command {
 	var q admin.WaitingRequest
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "waiting [NAME]", Short: "List events that wait for their function or are being handled, the oldest first", Args: args(cobra.MaximumNArgs(1)),
+		Use: "waiting [NAME]", Short: "List waiting and running events, oldest first", Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
 				q.Trigger = a[0]
@@ -36,7 +36,7 @@ func newTriggerWaiting() *cobra.Command {
 				return printJSON(out, list)
 			}
 			if len(list.Invocations) == 0 {
-				fmt.Fprintln(out, "Nothing waits.")
+				fmt.Fprintln(out, "No events are waiting.")
 				return nil
 			}
 			for i := range list.Invocations {
@@ -62,7 +62,7 @@ func newTriggerWaiting() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().IntVarP(&q.Limit, "limit", "n", 100, "how many")
+	cmd.Flags().IntVarP(&q.Limit, "limit", "n", 100, "how many events to list")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -70,10 +70,10 @@ func newTriggerWaiting() *cobra.Command {
 func newTriggerWait() *cobra.Command {
 	q := admin.WaitRequest{Timeout: time.Hour}
 	cmd := &cobra.Command{
-		Use: "wait [NAME]", Short: "Return when no event waits or is being handled, of one function or of all",
-		Long: `Return when scripts that were saved are live or refused, and no event waits for a function or is being
-handled. For scripts, tests and whoever wants to see the outcome. Dead letters do not count, nor do events
-of disabled functions.`,
+		Use: "wait [NAME]", Short: "Wait until one function, or all, have no waiting or running events",
+		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
+scripts and tests before reading a function's results. Dead letters and events of disabled
+functions do not count.`,
 		Example: "  cp *.jpg mnt/photos/ && wakefs trigger wait thumbnail && ls mnt/photos/thumbs", Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
@@ -90,7 +90,7 @@ of disabled functions.`,
 func newTriggerDead() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "dead [NAME]", Short: "List dead letters: events whose function failed for good", Args: args(cobra.MaximumNArgs(1)),
+		Use: "dead [NAME]", Short: "List dead letters: events on which a function has given up", Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var q admin.FunctionRequest
 			if len(a) == 1 {
@@ -125,7 +125,8 @@ func newTriggerDead() *cobra.Command {
 	return cmd
 }
 
-// printDeadHelp says what can be done with dead letters: those of a function that was removed cannot be run.
+// printDeadHelp explains what to do with dead letters. Those of a removed function cannot be
+// retried.
 func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Function) {
 	there, gone := false, []string(nil)
 	for i := range list {
@@ -138,18 +139,18 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 	}
 	fmt.Fprintln(out)
 	if there {
-		fmt.Fprintln(out, "`wakefs trigger retry NAME` runs them once more, `wakefs trigger drop NAME` forgets them.")
+		fmt.Fprintln(out, "`wakefs trigger retry NAME` runs them again, `wakefs trigger drop NAME` discards them.")
 	}
 	for _, name := range gone {
-		fmt.Fprintf(out, "The function %s was removed: `wakefs trigger drop %s` forgets its events. To run them, save its script again first.\n", name, name)
+		fmt.Fprintf(out, "The function %s was removed: `wakefs trigger drop %s` discards its events. To run them, save its script again first.\n", name, name)
 	}
 }
 
 func newTriggerRetry() *cobra.Command {
 	return &cobra.Command{
-		Use: "retry NAME [INVOCATION...]", Short: "Run dead letters once more", Args: args(cobra.MinimumNArgs(1)),
+		Use: "retry NAME [INVOCATION...]", Short: "Run dead letters again", Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return requeue(cmd, a, admin.RequeueRequest{}, "%d to run once more\n")
+			return requeue(cmd, a, admin.RequeueRequest{}, "%d queued to run again\n")
 		},
 	}
 }
@@ -157,20 +158,20 @@ func newTriggerRetry() *cobra.Command {
 func newTriggerDrop() *cobra.Command {
 	var q admin.RequeueRequest
 	cmd := &cobra.Command{
-		Use: "drop NAME [INVOCATION...]", Short: "Forget dead letters, or events that wait",
-		Long: `Forget the dead letters of a function, or with --waiting the events that wait for it;
-with numbers those events, whether dead or waiting.`,
+		Use: "drop NAME [INVOCATION...]", Short: "Discard dead letters or waiting events",
+		Long: `Discard a function's dead letters or, with --waiting, its waiting events. Given invocation
+IDs, discard those events, whether dead or waiting.`,
 		Example: "  wakefs trigger drop thumbnail\n  wakefs trigger drop thumbnail --waiting\n  wakefs trigger drop thumbnail 17 18",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if q.Waiting && len(a) > 1 {
-				return usagef("--waiting is for all that wait: leave it or the numbers out")
+				return usagef("--waiting selects all waiting events: omit it or the invocation IDs")
 			}
 			q.Drop = true
-			return requeue(cmd, a, q, "%d forgotten\n")
+			return requeue(cmd, a, q, "%d discarded\n")
 		},
 	}
-	cmd.Flags().BoolVar(&q.Waiting, "waiting", false, "events that wait, instead of dead letters")
+	cmd.Flags().BoolVar(&q.Waiting, "waiting", false, "discard waiting events instead of dead letters")
 	return cmd
 }
 
@@ -179,7 +180,7 @@ func requeue(cmd *cobra.Command, a []string, q admin.RequeueRequest, say string)
 	for _, s := range a[1:] {
 		id, err := strconv.ParseUint(strings.TrimPrefix(s, "#"), 10, 64)
 		if err != nil {
-			return usagef("%q is no invocation: they are numbers, see `wakefs trigger dead`", s)
+			return usagef("invalid invocation ID %q: expected a number; see `wakefs trigger dead`", s)
 		}
 		q.IDs = append(q.IDs, fs.InvocationID(id))
 	}

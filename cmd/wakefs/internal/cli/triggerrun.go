@@ -25,18 +25,18 @@ func newTriggerRun() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "run NAME [--over GLOB]",
-		Short: "Run a function over files that are there already, or what a schedule wakes now",
-		Long: `Run a function over files that are there already: each gets an event as if it had just
-arrived, behind whatever waits. Files of which an event waits are left out, so an interrupted
-run may be started again; it also says from where to go on.
+		Short: "Run a function over existing files, or a scheduled function now",
+		Long: `Run a function over existing files. Each gets an event as if it had just arrived, at the end
+of the queue. Files that already have a waiting event are skipped, so an interrupted run can be
+repeated; it also prints where to resume.
 
-Without --over a function that a schedule wakes runs once, as at its time.`,
+Without --over, a scheduled function runs once, as if it were due.`,
 		Example: "  wakefs trigger run tidy\n  wakefs trigger run thumbnail --over '/photos/**' --dry-run --effects\n  wakefs trigger run thumbnail --over '/photos/**' --since 24h\n  wakefs trigger run thumbnail --over '/photos/**' --since 1f0c36d2",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			q.Trigger = a[0]
 			if q.Effects && !q.DryRun {
-				return usagef("--effects goes with --dry-run: without it the function is run for good")
+				return usagef("--effects requires --dry-run")
 			}
 			if since != "" {
 				if t, ok := parseSince(since, time.Now()); ok {
@@ -52,14 +52,14 @@ Without --over a function that a schedule wakes runs once, as at its time.`,
 				if since != "" || q.After != "" {
 					return usagef("--over is missing: say which files, as in --over '/photos/**'")
 				}
-				if err := isScheduled(cmd.Context(), q.Trigger); err != nil {
+				if err := checkScheduled(cmd.Context(), q.Trigger); err != nil {
 					return err
 				}
 			}
 			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), q, asJSON || byHand && !q.Effects)
 			if err != nil {
 				if last.Last != "" && !byHand {
-					err = fmt.Errorf("%w\n%d files are queued; go on with: wakefs trigger run %s --over '%s' --after '%s'", err, last.Queued, q.Trigger, q.Over, last.Last)
+					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs trigger run %s --over '%s' --after '%s'", err, last.Queued, q.Trigger, q.Over, last.Last)
 				}
 				return err
 			}
@@ -78,37 +78,37 @@ Without --over a function that a schedule wakes runs once, as at its time.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&q.Over, "over", "", "which files: a glob of absolute paths, ** crosses folders; needed unless a schedule wakes the function")
-	f.StringVar(&since, "since", "", "only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version: what it may have handled")
-	f.StringVar(&q.After, "after", "", "begin behind this path, where an interrupted run had come to")
+	f.StringVar(&q.Over, "over", "", "which files: a glob of absolute paths, ** crosses directories; required unless the function is scheduled")
+	f.StringVar(&since, "since", "", "only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
+	f.StringVar(&q.After, "after", "", "start after this path, to resume an interrupted run")
 	f.BoolVar(&q.DryRun, "dry-run", false, "print the files it would run on, and queue nothing")
-	f.BoolVar(&q.Effects, "effects", false, "with --dry-run: call the function on each, print what it would change, and drop that")
+	f.BoolVar(&q.Effects, "effects", false, "with --dry-run: call the function on each, and print its changes without committing them")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
-// isScheduled makes sure that a function can be run without files.
-func isScheduled(ctx context.Context, name string) error {
+// checkScheduled fails unless the function has a schedule, and so can run without files.
+func checkScheduled(ctx context.Context, name string) error {
 	f, err := call[admin.FunctionDetail](ctx, "trigger.show", admin.FunctionRequest{Trigger: name})
 	if err == nil && !slices.ContainsFunc(f.On, func(rule string) bool { return strings.HasPrefix(rule, "every ") }) {
-		return usagef("--over is missing: say which files, as in --over '/photos/**'; only a function that a schedule wakes runs without")
+		return usagef("--over is missing: say which files, as in --over '/photos/**'; only a scheduled function runs without it")
 	}
 	return err
 }
 
-// printRunByHand says what became of a run without files.
+// printRunByHand prints the outcome of a run without files.
 func printRunByHand(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 	switch {
 	case q.DryRun:
 		fmt.Fprintln(out, "it would run once; nothing was queued")
 	case r.Waiting > 0:
-		fmt.Fprintf(out, "such a run waits already; see `wakefs trigger waiting %s`\n", q.Trigger)
+		fmt.Fprintf(out, "a run is already queued; see `wakefs trigger waiting %s`\n", q.Trigger)
 	default:
 		fmt.Fprintf(out, "it runs; see `wakefs trigger logs -f %s`\n", q.Trigger)
 	}
 }
 
-// parseSince reads a date, a time or an age.
+// parseSince parses a date, a time or an age.
 func parseSince(s string, now time.Time) (t time.Time, ok bool) {
 	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
 		return now.Add(-d), true
@@ -121,7 +121,7 @@ func parseSince(s string, now time.Time) (t time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// isVersion tells whether s may be the beginning of a version, a hash.
+// isVersion reports whether s can be a prefix of a version hash.
 func isVersion(s string) bool {
 	return len(s) >= 4 && len(s) <= 64 && strings.Trim(s, "0123456789abcdef") == ""
 }
@@ -135,7 +135,7 @@ func runOver(ctx context.Context, out io.Writer, q admin.RunRequest, quiet bool)
 		if err := json.Unmarshal(line, &last); err != nil {
 			return err
 		}
-		if quiet { // all of them are printed at the end
+		if quiet { // collect them to print at the end
 			last.Paths, last.Previews = append(paths, last.Paths...), append(previews, last.Previews...)
 		}
 		for _, p := range last.Paths {
@@ -163,7 +163,7 @@ func runOver(ctx context.Context, out io.Writer, q admin.RunRequest, quiet bool)
 		if last.Of > 0 {
 			at = min(at, last.Of)
 		}
-		_ = bar.Set64(int64(at)) // a bar that cannot be drawn is no failure of the run
+		_ = bar.Set64(int64(at)) // failing to draw does not fail the run
 		return nil
 	})
 	if bar != nil {
@@ -196,7 +196,7 @@ func printRun(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 	}
 	fmt.Fprintf(out, "%s queued", plural(int(r.Queued), "file", "files"))
 	if r.Waiting > 0 {
-		fmt.Fprintf(out, ", %d left out because an event of theirs waits already", r.Waiting)
+		fmt.Fprintf(out, ", %d skipped because they already have a waiting event", r.Waiting)
 	}
 	fmt.Fprintf(out, "; see `wakefs trigger logs -f %s`\n", q.Trigger)
 }

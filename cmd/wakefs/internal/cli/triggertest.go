@@ -27,15 +27,15 @@ the same sandbox and under the same budget as in a cluster, on a file system in 
 that has only the sample; nothing on disk changes. SCRIPT is a Go file, or the folder of
 a function of several files.
 
-If SAMPLE is a folder, all that is in it is there, and each file that wakes the script has
-its event, one after the other. A script that its schedule wakes runs once.`,
+If SAMPLE is a folder, all of its contents are loaded, and each file that wakes the script
+gets an event in turn. A scheduled script runs once.`,
 		Example: "  wakefs trigger test csv2json.go --file orders.csv --as /inbox/orders.csv\n  wakefs trigger test tidy.go --file downloads --as /tmp",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			o.Script = a[0]
 			err := o.Run(cmd.Context(), func(res *admin.Trial) {
 				if asJSON {
-					_ = printJSON(cmd.OutOrStdout(), res) // who does not read it all needs no error
+					_ = printJSON(cmd.OutOrStdout(), res) // the reader may have closed the pipe
 				} else {
 					printTrial(cmd.OutOrStdout(), res)
 				}
@@ -54,8 +54,8 @@ its event, one after the other. A script that its schedule wakes runs once.`,
 	}
 	cmd.Flags().StringVar(&o.File, "file", "", "the sample, a local file, or a folder of samples; needed unless the event is every")
 	cmd.Flags().StringVar(&o.As, "as", "", "the path at which the sample arrives (default: one that wakes the script)")
-	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:], ", ")+" (default: arrive, or what else wakes the script)")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON; of a folder a value for each call")
+	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:], ", ")+" (default: arrive, or another that wakes the script)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON; for a folder, one value per call")
 	completeFlag(cmd, "event", fs.EventNames[:])
 	return cmd
 }

@@ -25,9 +25,9 @@ func newTriggerWhy() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "why FILE",
-		Short: "Say what each function did with a file, or why it did nothing",
-		Long: `Say what each function did with a file, or why it did nothing. FILE is a path in the file
-system, as in a rule, or where this machine sees it.`,
+		Short: "Show what each function did with a file, or why it did nothing",
+		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
+system, as in a rule, or a path below the node's mount point.`,
 		Example:           "  wakefs trigger why /inbox/people.csv\n  wakefs trigger why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -37,13 +37,13 @@ system, as in a rule, or where this machine sees it.`,
 				return err
 			}
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), i.answer())
+				return printJSON(cmd.OutOrStdout(), i.outcomes())
 			}
 			out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			for _, f := range i.answer() {
+			for _, f := range i.outcomes() {
 				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.State, strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
 			}
-			if len(i.answer()) == 0 {
+			if len(i.outcomes()) == 0 {
 				fmt.Fprintf(out, "No function has a rule for %s; `wakefs trigger list` shows them.\n", readable(i.path))
 			}
 			return out.Flush()
@@ -53,27 +53,28 @@ system, as in a rule, or where this machine sees it.`,
 	return cmd
 }
 
-// fate is what became of a file at a function.
-type fate struct {
+// outcome is what one function did with a file.
+type outcome struct {
 	Trigger string `json:"trigger"`
-	// State is that of the newest event that is known (running, waiting, or the result of its last attempt), "excluded" by a rule, or "none".
+	// State is the state of the newest known event ("running", "waiting" or the result of its last
+	// attempt), "excluded" if a rule excludes the file, or "none".
 	State      string `json:"state"`
 	Invocation uint64 `json:"invocation,omitempty"`
 	Reason     string `json:"reason"`
 }
 
-// inquiry is what a node knows of a file.
+// inquiry collects what a node knows about a file.
 type inquiry struct {
 	path      string
-	file      fs.FileInfo // nil: it is not there, or the node has no mount
-	mounted   string      // where this machine sees it; empty: nowhere
+	file      fs.FileInfo // nil if it does not exist or the node has no mount
+	mounted   string      // its path below the node's mount, if there is one
 	functions []admin.Function
 	waiting   []admin.Invocation
-	entries   []admin.Entry // the newest last
+	entries   []admin.Entry // oldest first
 }
 
-// whyLooks is how many of the events that wait are looked at; a node tells no more.
-const whyLooks = 10_000
+// whyLimit is how many waiting events are examined. A node returns no more than this.
+const whyLimit = 10_000
 
 func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 	status, err := call[admin.Status](ctx, "status", nil)
@@ -87,16 +88,16 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 		}
 	}
 	if !strings.HasPrefix(i.path, "/") {
-		return nil, usagef("%s is no path in the file system: it begins with /, as in a rule", name)
+		return nil, usagef("%s is not a path in the file system: it must begin with /, as in a rule", name)
 	}
 	if status.Mount != "" {
 		i.mounted = filepath.Join(status.Mount, i.path)
-		i.file, _ = os.Lstat(i.mounted) // that it is not there is an answer, too
+		i.file, _ = os.Lstat(i.mounted) // a missing file is reported as such
 	}
 	if i.functions, err = call[[]admin.Function](ctx, "trigger.list", nil); err != nil {
 		return nil, err
 	}
-	list, err := call[admin.Waiting](ctx, "trigger.waiting", admin.WaitingRequest{Limit: whyLooks})
+	list, err := call[admin.Waiting](ctx, "trigger.waiting", admin.WaitingRequest{Limit: whyLimit})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +105,8 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 	return i, i.search(ctx)
 }
 
-// search reads what the log has of the file: of all functions by its name, and of those that may have had it in a batch, whose other names are not looked for.
+// search collects the file's log entries. The log is searched by an entry's first path only, so it
+// also scans all entries of functions that may have had the file in a batch.
 func (i *inquiry) search(ctx context.Context) error {
 	asked := []admin.LogsRequest{{Grep: "^" + regexp.QuoteMeta(i.path) + "$"}}
 	for k := range i.functions {
@@ -119,7 +121,8 @@ func (i *inquiry) search(ctx context.Context) error {
 			if at := slices.Index(e.Paths, i.path); k > 0 && at > 0 {
 				e.Invocation = e.Batch[at]
 				i.entries = append(i.entries, e)
-			} else if k == 0 && e.Path == i.path { // others print it
+			} else if k == 0 && e.Path == i.path {
+				// other entries only mention the path in their output
 				i.entries = append(i.entries, e)
 			}
 			return err
@@ -132,22 +135,23 @@ func (i *inquiry) search(ctx context.Context) error {
 	return nil
 }
 
-// answer is what became of the file at each function that has a rule for it.
-func (i *inquiry) answer() (list []fate) {
+// outcomes returns the outcome for each function that has a rule for the file.
+func (i *inquiry) outcomes() (list []outcome) {
 	for k := range i.functions {
 		f := &i.functions[k]
 		covers, excluded := i.covered(f)
 		switch {
 		case covers:
-			list = append(list, i.fateAt(f))
+			list = append(list, i.outcomeAt(f))
 		case excluded != "":
-			list = append(list, fate{Trigger: f.Name, State: "excluded", Reason: "a rule leaves it out: " + excluded})
+			list = append(list, outcome{Trigger: f.Name, State: "excluded", Reason: "a rule excludes it: " + excluded})
 		}
 	}
 	return list
 }
 
-// covered tells whether a function has a rule for the file, and which one would be if it did not leave it out.
+// covered reports whether a rule of the function matches the file, and names a rule that would
+// match but for its exclusions.
 func (i *inquiry) covered(f *admin.Function) (covers bool, excluded string) {
 	rules, texts := i.rulesOf(f)
 	for k, rule := range rules {
@@ -162,13 +166,14 @@ func (i *inquiry) covered(f *admin.Function) (covers bool, excluded string) {
 	return covers, excluded
 }
 
-// rulesOf returns the rules of a function, and their texts: those for arrivals, if it has some.
+// rulesOf returns a function's rules and their texts; only its arrive rules, if it has any.
 func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []string) {
 	for _, arrivals := range []bool{true, false} {
 		for _, text := range f.On {
 			words := strings.Fields(text)
 			rule, err := script.ParseRule(words[0], words[1:])
-			if err == nil && (!arrivals || slices.Contains(rule.Events, wake.Arrive)) { // else it is a schedule
+			// a schedule does not parse
+			if err == nil && (!arrivals || slices.Contains(rule.Events, wake.Arrive)) {
 				rules, texts = append(rules, rule), append(texts, text)
 			}
 		}
@@ -179,14 +184,14 @@ func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []stri
 	return rules, texts
 }
 
-// fateAt is what became of the file at a function with a rule for it.
-func (i *inquiry) fateAt(f *admin.Function) fate {
+// outcomeAt returns the outcome for a function whose rule matches the file.
+func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 	for k := range slices.Backward(i.waiting) {
 		inv := &i.waiting[k]
 		if inv.Trigger != f.Name || inv.Event.Path != i.path {
 			continue
 		}
-		out := fate{Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID), Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time)))}
+		out := outcome{Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID), Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time)))}
 		switch {
 		case !inv.Since.IsZero():
 			out.State = "running"
@@ -195,24 +200,24 @@ func (i *inquiry) fateAt(f *admin.Function) fate {
 		case inv.Error != "":
 			out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
 		case i.file != nil:
-			out.Reason += fmt.Sprintf(", one of %d; a file waits too while a program writes it: fuser '%s'", f.Backlog, i.mounted)
+			out.Reason += fmt.Sprintf(", one of %d; an event also waits while a program writes the file: fuser '%s'", f.Backlog, i.mounted)
 		}
 		return out
 	}
 	for k := range slices.Backward(i.entries) {
 		if e := &i.entries[k]; e.Trigger == f.Name {
-			out := fate{Trigger: f.Name, State: e.Result, Invocation: e.Invocation, Reason: fmt.Sprintf("#%d, %s", e.Invocation, humanize.Time(e.Time))}
+			out := outcome{Trigger: f.Name, State: e.Result, Invocation: e.Invocation, Reason: fmt.Sprintf("#%d, %s", e.Invocation, humanize.Time(e.Time))}
 			if e.Error != "" {
 				out.Reason += ": " + e.Error
 			}
 			return out
 		}
 	}
-	out := fate{Trigger: f.Name, State: "none", Reason: "its log does not name the file"}
+	out := outcome{Trigger: f.Name, State: "none", Reason: "its log does not name the file"}
 	switch {
 	case f.Version == "":
 		out.Reason = "no save of the function was ever live: " + f.Refused
-	case f.Backlog > 0 && len(i.waiting) == whyLooks:
+	case f.Backlog > 0 && len(i.waiting) == whyLimit:
 		out.Reason = fmt.Sprintf("it may be among the %d events that wait for the function", f.Backlog)
 	case i.mounted == "":
 		out.Reason = "its log does not name the file, and the node has no mount to look for it"
@@ -228,7 +233,8 @@ func (i *inquiry) fateAt(f *admin.Function) fate {
 	return out
 }
 
-// withFolder is a rule that would have the file in a folder that is moved, too; empty if the function has one.
+// withFolder returns a rule that would also match the file when its directory is moved, or "" if
+// the function has such a rule.
 func (i *inquiry) withFolder(f *admin.Function) (text string) {
 	rules, texts := i.rulesOf(f)
 	for k, rule := range rules {

@@ -17,10 +17,10 @@ func newUmount() *cobra.Command {
 	var lazy bool
 	cmd := &cobra.Command{
 		Use:   "umount DIR",
-		Short: "Unmount, and end the node or the mount that serves DIR",
-		Long: `Unmount DIR, where a node (wakefs up) or another mount of its file system (wakefs mount) serves it. That
-process stores what was written and ends, as by ^C, which is waited for without --lazy. It also takes away
-what a killed one has left.`,
+		Short: "Unmount DIR and stop the node or mount that serves it",
+		Long: `Unmount DIR. The process that serves it (wakefs up or wakefs mount) flushes its writes and
+exits, as on ^C; without --lazy the command waits for that. It also clears the stale mount of a
+killed process.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			ended, err := mountpoint.ServerOf(a[0])
@@ -34,7 +34,7 @@ what a killed one has left.`,
 			return ended.Wait(cmd.Context())
 		},
 	}
-	cmd.Flags().BoolVarP(&lazy, "lazy", "l", false, "also if it is in use: it is gone at once, and ends when nobody uses it any more")
+	cmd.Flags().BoolVarP(&lazy, "lazy", "l", false, "detach it even if it is in use; the process exits when the last user is done")
 	return cmd
 }
 
@@ -44,14 +44,14 @@ func umount(dir string, lazy bool) error {
 		return err
 	}
 	if at == "" {
-		return fmt.Errorf("nothing of wakefs is mounted at %s; see `findmnt -t fuse.wakefs`", dir)
+		return fmt.Errorf("wakefs is not mounted at %s; see `findmnt -t fuse.wakefs`", dir)
 	}
 	how, user := 0, "-u"
 	if lazy {
 		how, user = unix.MNT_DETACH, "-uz"
 	}
 	err = unix.Unmount(at, how|unix.UMOUNT_NOFOLLOW)
-	if errors.Is(err, unix.EPERM) { // users may only by the program that lets them do it with their own
+	if errors.Is(err, unix.EPERM) { // ordinary users unmount through fusermount3
 		var out []byte
 		if out, err = exec.Command("fusermount3", user, "--", at).CombinedOutput(); err != nil {
 			err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(out))
@@ -61,7 +61,7 @@ func umount(dir string, lazy bool) error {
 		}
 	}
 	if errors.Is(err, unix.EBUSY) {
-		return fmt.Errorf("%s is in use: `fuser -vm %s` says by whom, `wakefs umount --lazy %s` does not wait for them", dir, dir, dir)
+		return fmt.Errorf("%s is in use: `fuser -vm %s` shows by whom, `wakefs umount --lazy %s` does not wait for them", dir, dir, dir)
 	}
 	return err
 }

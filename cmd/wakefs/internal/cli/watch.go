@@ -25,22 +25,23 @@ func newWatch() *cobra.Command {
 	w := watcher{q: triggers.WatchRequest{}}
 	var forget bool
 	cmd := &cobra.Command{
-		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print what happens to files, as it happens",
-		Long: `Print what happens to files anywhere in the file system, also what functions and other machines do, which
-inotify does not see. Paths and globs are as in //wake:on, from the root of the file system; without any, /**.
+		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print file events as they happen",
+		Long: `Print file events from the whole cluster, including changes by functions and other machines,
+which inotify does not see. Globs are as in //wake:on, from the root of the file system; the
+default is /**.
 
-With --name what happens while nobody watches is kept, and told to the next watch of that name: each event
-until it was printed, or its command was successful. Such a watch keeps events until it is ended by --forget.
+With --name the watch is durable: events are retained for the next watch of that name until they
+have been printed or their command has succeeded. --forget deletes a durable watch.
 
-A command of --exec is run by sh for one event after the other, with WAKEFS_EVENT, WAKEFS_PATH (in the file
-system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch ends with
-exit code 1, and by --name the next one begins with that event. With --attempts N it is run again, up to N
-times in all, and then watch tells of the failure and goes on with the next event.
+--exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
+system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch
+exits with code 1, and a durable watch resumes at that event. With --attempts N the command is
+tried up to N times; then watch reports the failure and continues with the next event.
 
-A watch with a --name goes on when its node was away.
+A durable watch survives an outage of its node.
 
-A machine without a node asks one by --node, with the identity that "wakefs mount" has made there, or a --token.
-Commands find files below --mount then.`,
+On a machine without a node, use --node with the credentials that "wakefs mount" created there, or
+with --token. Commands then find files below --mount.`,
 		Example: `  wakefs watch
   wakefs watch '/in/**/*.csv' --json
   wakefs watch --node box:7400 --mount /mnt/wakefs --exec 'echo "$WAKEFS_FILE"'
@@ -66,39 +67,39 @@ Commands find files below --mount then.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib", "events, as in //wake:on; with folder also of the files in a folder that is moved")
-	f.StringVar(&w.q.Name, "name", "", "keep what happens while nobody watches, under this name")
-	f.BoolVar(&forget, "forget", false, "end the watch of that --name, and drop what it has kept")
+	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib", "events, as in //wake:on; add folder to include the files in a moved folder")
+	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
+	f.BoolVar(&forget, "forget", false, "delete the watch with that --name, and its retained events")
 	f.StringVar(&w.command, "exec", "", "run this command for each event instead of printing it")
-	f.IntVar(&w.attempts, "attempts", 0, "how often the command of --exec is tried for an event before it is left out; 0: the watch ends when it fails")
-	f.IntVarP(&w.count, "count", "n", 0, "end after so many events; 0: never")
-	f.BoolVar(&w.once, "once", false, "end when there is nothing more to tell, for a --name that is looked at now and then")
-	f.BoolVar(&w.json, "json", false, "print JSON, an event a line")
+	f.IntVar(&w.attempts, "attempts", 0, "how often to try the --exec command before skipping an event; 0 exits on failure")
+	f.IntVarP(&w.count, "count", "n", 0, "exit after this many events; 0 means never")
+	f.BoolVar(&w.once, "once", false, "exit when no events are left, to poll a durable watch")
+	f.BoolVar(&w.json, "json", false, "print JSON, one event per line")
 	f.StringVar(&w.at.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
-	f.StringVar(&w.at.Token, "token", "", "with --node: what \"wakefs token\" printed there, the first time")
-	f.StringVar(&w.at.State, "state", "", "with --node: folder where this machine keeps its identity for the node (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
-	f.StringVar(&w.mount, "mount", "", "where this machine has the files, for WAKEFS_FILE (default: the node's mount)")
+	f.StringVar(&w.at.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
+	f.StringVar(&w.at.State, "state", "", "with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
 	return cmd
 }
 
-// watcher is the command's side of a watch.
+// watcher is the client side of a watch.
 type watcher struct {
-	q        triggers.WatchRequest
-	command  string
-	attempts int
-	count    int
-	once     bool
-	json     bool
-	at       node.AttachConfig // a node elsewhere; without Addr it is this machine's
-	mount    string            // where the files are here; empty: the node says it
-	out      io.Writer
-	errs     io.Writer
-	met      bool // the node has answered
-	away     bool // it did not the last time
+	q           triggers.WatchRequest
+	command     string
+	attempts    int
+	count       int
+	once        bool
+	json        bool
+	at          node.AttachConfig // a remote node; the local one if Addr is empty
+	mount       string            // the local mount point; the node's if empty
+	out         io.Writer
+	errs        io.Writer
+	started     bool // the node has responded at least once
+	unreachable bool // the last request failed to reach it
 }
 
-// ask asks this machine's node, or the one that was named.
-func (w *watcher) ask(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
+// send sends a request to the local node, or to the one named by --node.
+func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
 	if w.at.Addr == "" {
 		if a, err = call[admin.WatchAnswer](ctx, "watch", q); w.mount != "" {
 			a.Mount = w.mount
@@ -110,7 +111,7 @@ func (w *watcher) ask(ctx context.Context, q triggers.WatchRequest) (a admin.Wat
 		defer there.Close()
 		a, err = admin.Call[admin.WatchAnswer](ctx, there, "watch", q)
 	}
-	a.Mount = w.mount // the other machine's says nothing here
+	a.Mount = w.mount // the remote node's mount point is meaningless here
 	if fs.KindOf(err) == fs.KindUnavailable {
 		err = &exitError{exitNoNode, fmt.Errorf("no node answers at %s: %w", w.at.Addr, err)}
 	}
@@ -119,15 +120,15 @@ func (w *watcher) ask(ctx context.Context, q triggers.WatchRequest) (a admin.Wat
 
 func (w *watcher) run(ctx context.Context) error {
 	err := w.watch(ctx)
-	if err != nil && !w.met {
-		return err // it never began
+	if err != nil && !w.started {
+		return err // the watch never started
 	}
-	if !w.q.Keep || len(w.q.Done) > 0 { // what was done is not to be told again, also after ^C
+	if !w.q.Keep || len(w.q.Done) > 0 { // acknowledge handled events, even after ^C
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		w.q.Forget = !w.q.Keep
 		w.q.NoWait = true
-		_, last := w.ask(ctx, w.q)
+		_, last := w.send(ctx, w.q)
 		err = errors.Join(err, last)
 	}
 	return err
@@ -135,65 +136,69 @@ func (w *watcher) run(ctx context.Context) error {
 
 func (w *watcher) watch(ctx context.Context) error {
 	w.q.NoWait = w.once
-	for told := 0; ; {
-		a, err := w.ask(ctx, w.q)
+	for delivered := 0; ; {
+		a, err := w.send(ctx, w.q)
 		if ctx.Err() != nil {
-			return nil // ^C is how watching ends
+			return nil // ^C is the normal way to stop
 		}
-		if w.outlasts(ctx, err) {
+		if w.shouldRetry(ctx, err) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		w.q.Done, w.met, w.away = nil, true, false
+		w.q.Done, w.started, w.unreachable = nil, true, false
 		if w.once && len(a.Events) == 0 {
 			return nil
 		}
 		for i := range a.Events {
 			e := &a.Events[i]
-			if err := w.tell(ctx, e, a.Mount); err != nil {
+			if err := w.deliver(ctx, e, a.Mount); err != nil {
 				return err
 			}
 			w.q.Done = append(w.q.Done, e.ID)
-			if w.command != "" { // it may have taken hours, and is not to run again, whatever happens to this process
-				w.busy(ctx)
+			// Acknowledge at once: the command may have taken hours, and must not run again if this
+			// process dies.
+			if w.command != "" {
+				w.heartbeat(ctx)
 			}
-			if told++; told == w.count || ctx.Err() != nil {
+			if delivered++; delivered == w.count || ctx.Err() != nil {
 				return nil
 			}
 		}
 	}
 }
 
-// nodeBack is how often a node that is away is asked again.
-const nodeBack = time.Second
+// watchRetry is the time between attempts to reach an unreachable node.
+const watchRetry = time.Second
 
-// outlasts tells whether an error says that the node is away for a while, and waits a moment then. It keeps the events of a named watch.
-func (w *watcher) outlasts(ctx context.Context, err error) bool {
-	if e := (*exitError)(nil); !errors.As(err, &e) || e.code != exitNoNode || !w.met || !w.q.Keep || w.once {
+// shouldRetry reports whether err is a temporary outage of the node, and if so waits before
+// returning. The node retains the events of a named watch in the meantime.
+func (w *watcher) shouldRetry(ctx context.Context, err error) bool {
+	if e := (*exitError)(nil); !errors.As(err, &e) || e.code != exitNoNode || !w.started || !w.q.Keep || w.once {
 		return false
 	}
-	if !w.away {
-		fmt.Fprintln(printable(w.errs), "wakefs: "+err.Error()+" The watch goes on when it is back.")
+	if !w.unreachable {
+		fmt.Fprintln(printable(w.errs), "wakefs: "+err.Error()+" The watch resumes when it returns.")
 	}
-	w.away = true
-	return fs.Sleep(ctx, nodeBack) == nil
+	w.unreachable = true
+	return fs.Sleep(ctx, watchRetry) == nil
 }
 
-// busy tells the node what is done, and that somebody still watches. If it is away the next request tells it.
-func (w *watcher) busy(ctx context.Context) {
+// heartbeat acknowledges handled events and keeps the watch alive. If it fails, the next request
+// carries the acknowledgements.
+func (w *watcher) heartbeat(ctx context.Context) {
 	q := w.q
 	q.Busy = true
-	if _, err := w.ask(ctx, q); err == nil {
+	if _, err := w.send(ctx, q); err == nil {
 		w.q.Done = nil
 	}
 }
 
-// busyEvery is how often a node hears that a command is still running.
-const busyEvery = time.Minute
+// heartbeatEvery is the time between heartbeats while a command runs.
+const heartbeatEvery = time.Minute
 
-func (w *watcher) tell(ctx context.Context, e *triggers.WatchEvent, mount string) error {
+func (w *watcher) deliver(ctx context.Context, e *triggers.WatchEvent, mount string) error {
 	switch {
 	case w.command != "":
 		return w.exec(ctx, e, mount)
@@ -218,10 +223,10 @@ func (w *watcher) exec(ctx context.Context, e *triggers.WatchEvent, mount string
 			if w.q.Keep {
 				next = "the next watch of this name begins with this event"
 			}
-			return fmt.Errorf("%w. The watch has ended: %s, and with --attempts N it goes on after N tries", err, next)
+			return fmt.Errorf("%w. The watch has ended: %s, and with --attempts N it skips an event after N tries", err, next)
 		}
 		if attempt >= w.attempts {
-			fmt.Fprintf(w.errs, "wakefs: %v; after %d attempts the event is left out\n", err, attempt)
+			fmt.Fprintf(w.errs, "wakefs: %v; after %d attempts the event is skipped\n", err, attempt)
 			return nil
 		}
 		if err := fs.Sleep(ctx, min(time.Second<<(attempt-1), time.Minute)); err != nil {
@@ -249,22 +254,22 @@ func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount 
 	return nil
 }
 
-// await returns how a command ended, and tells the node meanwhile that somebody watches.
+// await waits for a command to exit, and sends heartbeats meanwhile.
 func (w *watcher) await(ctx context.Context, ended <-chan error) error {
-	t := time.NewTicker(busyEvery)
+	t := time.NewTicker(heartbeatEvery)
 	defer t.Stop()
 	for {
 		select {
 		case err := <-ended:
 			return err
 		case <-t.C:
-			w.busy(ctx)
+			w.heartbeat(ctx)
 		}
 	}
 }
 
 func (w *watcher) forget(ctx context.Context) error {
 	w.q.Forget = true
-	_, err := w.ask(ctx, w.q)
+	_, err := w.send(ctx, w.q)
 	return err
 }

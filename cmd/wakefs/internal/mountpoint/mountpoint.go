@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Prepare makes the last folder of a mount point if it is not there, and tells early what keeps this user from mounting there:
-// fusermount, which does it for ordinary ones, tells its reasons to the terminal alone. What it made goes by undo, if the mount fails.
+// Prepare creates the last element of the mount point if it is missing, and checks that this user
+// may mount there; fusermount would print its reasons only to the terminal. If the mount then
+// fails, undo removes what Prepare created.
 func Prepare(dir string) (undo func(), err error) {
 	undo = func() {}
 	if dir == "" {
@@ -23,7 +24,7 @@ func Prepare(dir string) (undo func(), err error) {
 	}
 	switch err := os.Mkdir(dir, 0o755); {
 	case err == nil:
-		undo = func() { _ = os.Remove(dir) } // not if something is there
+		undo = func() { _ = os.Remove(dir) } // fails unless it is empty
 	case errors.Is(err, iofs.ErrNotExist):
 		return undo, noMountPoint(dir)
 	}
@@ -38,7 +39,7 @@ func noMountPoint(dir string) error {
 	return fmt.Errorf("the mount point %s does not exist: mkdir -p %s", dir, dir)
 }
 
-// Check tells whether mountPoint would find or make it.
+// Check fails if Prepare could neither find nor create the mount point.
 func Check(dir string) error {
 	if dir == "" {
 		return nil
@@ -55,9 +56,9 @@ func Check(dir string) error {
 
 func mayMount(dir string) error {
 	if errors.Is(unix.Access("/dev/fuse", unix.R_OK|unix.W_OK), unix.EACCES) {
-		return errors.New("only root may open /dev/fuse here: `chmod 666 /dev/fuse`, as most systems have it, or run this as root")
+		return errors.New("only root may open /dev/fuse here: `chmod 666 /dev/fuse`, the default on most systems, or run this as root")
 	}
-	if os.Geteuid() == 0 { // a container's root, too, who may be nobody to the device
+	if os.Geteuid() == 0 { // a container's root may be an unprivileged user to the device
 		return nil
 	}
 	if _, err := exec.LookPath("fusermount3"); err != nil {

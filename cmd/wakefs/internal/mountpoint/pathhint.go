@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Paths in scripts begin at the root of the file system. People who have it mounted write where they see the file instead, and such a
-// rule matches nothing.
+// Paths in scripts start at the root of wakefs. Users often write the host path below the mount
+// point instead, and such a rule matches nothing.
 
-// PathHint says what to write for a path or a glob that begins with where this machine has mounted the file system; it is empty for any other.
+// PathHint suggests a correction for a path or glob that starts with a local mount point of wakefs.
+// It returns "" for any other.
 func PathHint(path string) string {
 	mounts, err := wakefsMounts()
 	if err != nil {
@@ -22,14 +23,14 @@ func PathHint(path string) string {
 			continue
 		}
 		if _, err := os.Lstat(mount + mount); err == nil {
-			return "" // the file system has such a folder, too
+			return "" // wakefs really has such a directory
 		}
-		return fmt.Sprintf("%s is a path of this machine, which has the file system at %s; write /%s, as it is from its root", path, mount, rest)
+		return fmt.Sprintf("%s is a host path below the mount point %s; write /%s, from the root of the file system", path, mount, rest)
 	}
 	return ""
 }
 
-// RuleHint is rooted for the globs of a function's rules, as `trigger list` has them.
+// RuleHint applies PathHint to the globs of a function's rules, as `trigger list` prints them.
 func RuleHint(on []string) string {
 	for _, rule := range on {
 		for _, word := range strings.Fields(rule) {

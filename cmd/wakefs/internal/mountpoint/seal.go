@@ -11,23 +11,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a machine mounts at each boot has programs that write there before it is mounted, or after. Their files would fill another disk, and the
-// mount point would not be empty any more, so nothing could be mounted on it. Such a mount point is made immutable (`chattr +i`): root, too, is
-// refused beneath the mount, and the mount itself does not care. What is there from before is hidden, for the node has to start.
+// Programs may write to a mount point while nothing is mounted on it, for example early in boot.
+// Their files would fill another disk, and the mount point would no longer be empty. A mount point
+// that is used at boot is therefore made immutable (`chattr +i`), which stops even root and does
+// not affect the mount. Existing files are hidden, because the node must start.
 
-// Seal does that before the mount is there: one of several nodes may wait for the others first. Some file systems and containers do not allow it.
+// Seal makes the mount point immutable. Call it early: a node may wait for a quorum before it
+// mounts. Some file systems and containers do not allow it, which is not an error.
 func Seal(dir string) {
 	if !AtBoot(dir) {
 		return
 	}
 	f, err := os.Open(dir)
 	if err != nil {
-		return // a killed node has left its mount there, which did this
+		return // the stale mount of a killed node, which sealed it already
 	}
 	defer f.Close()
 	var at unix.Statx_t
 	if _, err := f.Readdirnames(1); !errors.Is(err, io.EOF) || unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, 0, &at) != nil || at.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
-		return // something is there, which keeps the mount away
+		return // not empty, or something is mounted on it
 	}
 	const immutable = 0x10 // FS_IMMUTABLE_FL
 	if flags, err := unix.IoctlGetUint32(int(f.Fd()), unix.FS_IOC_GETFLAGS); err == nil && flags&immutable == 0 {
@@ -35,13 +37,13 @@ func Seal(dir string) {
 	}
 }
 
-// AtBoot tells whether something is mounted there whenever the machine starts: by a service, or for /etc/fstab.
+// AtBoot reports whether dir is mounted at every boot, by a service or through /etc/fstab.
 func AtBoot(dir string) bool {
 	abs, err := filepath.Abs(dir)
 	return dir != "" && (os.Getenv("NOTIFY_SOCKET") != "" || err == nil && inFstab(abs))
 }
 
-// inFstab tells whether /etc/fstab has something for a mount point.
+// inFstab reports whether /etc/fstab has an entry for the mount point.
 func inFstab(dir string) bool {
 	f, err := os.Open("/etc/fstab")
 	if err != nil {

@@ -13,12 +13,15 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// Whoever serves a mount has an abstract socket that is named for the mount's device, as long as the process lives. Nothing is said on it: that a connection
-// ends tells that the process has.
+// A process that serves a mount listens on an abstract socket named after the mount's device. No
+// data is sent on it: a connection closes when the process exits.
 
-// Announce makes that socket. It is a plain descriptor, which stays open until the process ends: a net.Listener that nothing refers to is closed. Without it nobody
-// can wait for this process, and that is all. The kernel gives a device's number to the next mount at once, while the process that served the last one may still be ending:
-// the name is taken as soon as that has let go of it.
+// Announce creates that socket. It uses a raw descriptor that stays open until the process exits,
+// since an unreferenced net.Listener would be closed. On failure, `wakefs umount` merely cannot
+// wait for this process.
+//
+// The kernel reuses a device number at once, while the previous mount's process may still be
+// exiting. Announce then binds the name as soon as that process releases it.
 func Announce(dir string) {
 	name, err := serverSocket(dir)
 	if name == "" || err != nil {
@@ -44,7 +47,7 @@ func Announce(dir string) {
 	}
 }
 
-// serverSocket is the name of the socket for what is mounted at dir; empty: there is no wakefs.
+// serverSocket returns the socket name for the mount at dir, or "" if wakefs is not mounted there.
 func serverSocket(dir string) (string, error) {
 	at, err := mount.At(dir)
 	if at == "" || err != nil {
@@ -60,7 +63,8 @@ func serverSocket(dir string) (string, error) {
 	return "@wakefs-mount-" + device, err
 }
 
-// Server is a connection to the process that serves a mount; nil: there is none that can be waited for.
+// Server is a connection to the process that serves a mount. Conn is nil if there is no process to
+// wait for.
 type Server struct{ net.Conn }
 
 func ServerOf(dir string) (Server, error) {
@@ -68,30 +72,31 @@ func ServerOf(dir string) (Server, error) {
 	if name == "" || err != nil {
 		return Server{}, err
 	}
-	c, _ := net.Dial("unix", name) // a killed one has none
+	c, _ := net.Dial("unix", name) // a killed process has no socket
 	return Server{c}, nil
 }
 
 // Close ends the connection.
 func (s Server) Close() {
 	if s.Conn != nil {
-		_ = s.Conn.Close() // nothing was said
+		_ = s.Conn.Close() // nothing was written
 	}
 }
 
-// endsWithin is how long a process may take to end that was unmounted. Alone of several nodes it tries for a while to store what it has.
-const endsWithin = time.Minute
+// exitTimeout is how long a process may take to exit after an unmount. A node without a quorum
+// keeps trying to flush for a while.
+const exitTimeout = time.Minute
 
-// Wait returns when the process has ended.
+// Wait returns when the process has exited.
 func (s Server) Wait(ctx context.Context) error {
 	if s.Conn == nil {
 		return nil
 	}
 	defer context.AfterFunc(ctx, s.Close)()
-	_ = s.SetReadDeadline(time.Now().Add(endsWithin)) // it is a socket
+	_ = s.SetReadDeadline(time.Now().Add(exitTimeout)) // sockets support deadlines
 	_, err := s.Read(make([]byte, 1))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("it is unmounted, but the process that served it has not ended after %v: its log says what it waits for", endsWithin)
+		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log", exitTimeout)
 	}
 	return ctx.Err()
 }
