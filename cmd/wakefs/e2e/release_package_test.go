@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,6 +54,17 @@ func TestPackage(t *testing.T) {
 	for _, file := range []string{string(start[1]), string(start[2]), "/usr/sbin/mount.wakefs", "/usr/share/man/man1/wakefs.1.gz", "/usr/share/doc/wakefs/docs/OPERATING.md"} {
 		if st, err := os.Stat(root + file); err != nil || st.Size() == 0 {
 			t.Errorf("%s: %v", file, err)
+		}
+	}
+	doc := root + "/usr/share/doc/wakefs"
+	checkLinks(t, doc)
+	info, err := buildinfo.ReadFile(bin)
+	if err != nil || len(info.Deps) == 0 {
+		t.Fatalf("the binary names no modules: %v", err)
+	}
+	for _, module := range info.Deps {
+		if found, _ := filepath.Glob(doc + "/licenses/" + module.Path + "/[Ll][Ii]*"); len(found) == 0 {
+			t.Errorf("the package has no license for %s", module.Path)
 		}
 	}
 	if page := run("sh", "-c", "zcat "+root+"/usr/share/man/man1/wakefs.1.gz"); !strings.Contains(page, `.SS "wakefs trigger list"`) || !strings.Contains(page, `\-\-write\-buffers`) {
