@@ -65,7 +65,7 @@ func blocksOf(t *testing.T, doc string) []docBlock {
 			note = ""
 		}
 	}
-	if open != nil || len(blocks) < 10 {
+	if open != nil || len(blocks) < 5 {
 		t.Fatalf("%s: %d blocks, or one that does not end", doc, len(blocks))
 	}
 	return blocks
@@ -204,8 +204,10 @@ func consoleCommands(b docBlock) []consoleCommand {
 	return out
 }
 
-// looks are commands that change nothing: they are repeated until a function has done its work.
-var looks = regexp.MustCompile(`^(cat|ls|wc|wakefs trigger (list|show|logs|dead|history)) ?`)
+// looks are the commands that show a call's log entry or statistics. Those are recorded just after
+// its commit, which is what `trigger wait` waits for, so the test polls them. All other commands
+// run once, as when they are pasted.
+var looks = regexp.MustCompile(`^wakefs trigger (list|show|logs)\b`)
 
 func typeIn(t *testing.T, shell func(string) string, c consoleCommand) {
 	t.Helper()

@@ -221,7 +221,7 @@ func TestPathsOfTheMachine(t *testing.T) {
 		return nil
 	})
 	glob := n.path("old") + "/*.txt"
-	want := glob + " is a path of this machine, which has the file system at " + n.mnt + "; write /old/*.txt, as it is from its root\n"
+	want := glob + " is a host path below the mount point " + n.mnt + "; write /old/*.txt, from the root of the file system\n"
 	if out := n.ok("trigger", "list"); !strings.HasSuffix(out, "\nupper: "+want) {
 		t.Errorf("trigger list:\n%s", out)
 	}
@@ -310,11 +310,11 @@ func TestTriggerRemove(t *testing.T) {
 		want string
 	}{
 		{[]string{"upper", "999999"}, exitFailed, "no event 999999 of it is there"},
-		{[]string{"upper", "1", "--waiting"}, exitUsage, "leave it or the numbers out"},
+		{[]string{"upper", "1", "--waiting"}, exitUsage, "omit it or the invocation IDs"},
 		{[]string{"nobody", "--waiting"}, exitFailed, "wakefs trigger list"},
-		{[]string{"upper"}, 0, "0 forgotten\n"},
-		{[]string{"upper", fmt.Sprint(n.waiting()[0].ID)}, 0, "1 forgotten\n"},
-		{[]string{"upper", "--waiting"}, 0, "1 forgotten\n"},
+		{[]string{"upper"}, 0, "0 discarded\n"},
+		{[]string{"upper", fmt.Sprint(n.waiting()[0].ID)}, 0, "1 discarded\n"},
+		{[]string{"upper", "--waiting"}, 0, "1 discarded\n"},
 	} {
 		if out, stderr, code := n.run(append([]string{"trigger", "drop"}, q.args...)...); code != q.code || !strings.Contains(out+stderr, q.want) {
 			t.Errorf("trigger drop %v: exit %d, %s%s", q.args, code, out, stderr)
@@ -554,7 +554,7 @@ func TestWhy(t *testing.T) {
 		}
 		return err
 	})
-	if _, stderr, code := n.run("trigger", "why", "inbox"); code != exitUsage || !strings.Contains(stderr, "begins with /") {
+	if _, stderr, code := n.run("trigger", "why", "inbox"); code != exitUsage || !strings.Contains(stderr, "must begin with /") {
 		t.Errorf("%d, %s", code, stderr)
 	}
 	n.stop()

@@ -168,7 +168,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs trigger drop picky` forgets") || strings.Contains(out, "trigger retry") {
 		t.Errorf("dead letters of a removed function: %s", out)
 	}
-	if out := n.ok("trigger", "drop", "picky"); out != "1 forgotten\n" {
+	if out := n.ok("trigger", "drop", "picky"); out != "1 discarded\n" {
 		t.Errorf("they are dropped: %s", out)
 	}
 	n.stop()

@@ -45,7 +45,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	n.write("go on", "")
 	n.ok("trigger", "wait")
-	if out := n.ok("trigger", "waiting"); !strings.Contains(out, "Nothing waits") {
+	if out := n.ok("trigger", "waiting"); !strings.Contains(out, "No events are waiting") {
 		t.Error(out)
 	}
 	n.stop()

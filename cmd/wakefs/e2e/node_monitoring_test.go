@@ -13,8 +13,6 @@ import (
 
 var (
 	queried = regexp.MustCompile(`\b((?:wakefs|process|go)_\w+)(?:\{([^}]*)\})?`)
-	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	notSlug = regexp.MustCompile(`[^\w -]`)
 )
 
 // checkMonitoring holds the alert rules and the Grafana board against what a node serves: each metric that they ask for is there, with the
@@ -52,9 +50,7 @@ func checkMonitoring(t *testing.T, served string) {
 		if err != nil {
 			t.Errorf("%s: %v", r.Alert, err)
 		}
-		if !slices.ContainsFunc(heading.FindAllStringSubmatch(string(text), -1), func(m []string) bool {
-			return strings.ReplaceAll(notSlug.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == at
-		}) {
+		if !hasAnchor(string(text), at) {
 			t.Errorf("%s: %s has no part %s", r.Alert, page, at)
 		}
 	}

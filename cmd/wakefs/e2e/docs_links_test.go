@@ -1,0 +1,106 @@
+package e2e
+
+import (
+	iofs "io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const repoRoot = "../../.."
+
+// manualPages returns the text of the manual's pages below root, by path.
+func manualPages(t *testing.T, root string) map[string]string {
+	t.Helper()
+	paths, err := filepath.Glob(root + "/docs/*.md")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no manual in %s: %v", root, err)
+	}
+	pages := map[string]string{}
+	for _, path := range append(paths, root+"/README.md", root+"/CHANGELOG.md") {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages[path] = string(text)
+	}
+	return pages
+}
+
+var (
+	markdownLink    = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	markdownHeading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInAnchor     = regexp.MustCompile(`[^a-z0-9 -]`)
+)
+
+// hasAnchor reports whether a Markdown page has a heading with this anchor.
+func hasAnchor(page, anchor string) bool {
+	for _, m := range markdownHeading.FindAllStringSubmatch(page, -1) {
+		if strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor {
+			return true
+		}
+	}
+	return false
+}
+
+// checkLinks checks that each relative link in the manual below root has a target.
+func checkLinks(t *testing.T, root string) {
+	t.Helper()
+	for path, text := range manualPages(t, root) {
+		for _, m := range markdownLink.FindAllStringSubmatch(text, -1) {
+			target, anchor := path, m[2]
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(path), m[1])
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: broken link: %v", path, err)
+			} else if page, _ := os.ReadFile(target); anchor != "" && !hasAnchor(string(page), anchor) {
+				t.Errorf("%s: %s has no heading #%s", path, target, anchor)
+			}
+		}
+	}
+}
+
+func TestManualLinks(t *testing.T) { checkLinks(t, repoRoot) }
+
+// TestManualNamesExistingCode checks the tests and source paths that the manual mentions.
+func TestManualNamesExistingCode(t *testing.T) {
+	tests := map[string]bool{}
+	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	err := filepath.WalkDir(repoRoot, func(path string, d iofs.DirEntry, err error) error {
+		switch {
+		case path == repoRoot+"/mnt" || path == repoRoot+"/.wakefs": // of `make run`
+			return iofs.SkipDir
+		case err != nil || d.IsDir() || !strings.HasSuffix(path, "_test.go"):
+			return err
+		}
+		src, err := os.ReadFile(path)
+		for _, m := range declaration.FindAllSubmatch(src, -1) {
+			tests[string(m[1])] = true
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	testName := regexp.MustCompile(`\bTest[A-Z]\w+`)
+	sourcePath := regexp.MustCompile("`((?:fs|meta|chunks|mount|triggers|cmd|bench)/[\\w/.]+)`")
+	for _, name := range []string{"DESIGN", "GUARANTEES", "CONTRIBUTING", "PERFORMANCE", "COMPATIBILITY"} {
+		text := manualPages(t, repoRoot)[repoRoot+"/docs/"+name+".md"]
+		if text == "" {
+			t.Errorf("the manual has no %s.md", name)
+		}
+		for _, test := range testName.FindAllString(text, -1) {
+			if !tests[test] {
+				t.Errorf("%s.md names the test %s, which does not exist", name, test)
+			}
+		}
+		for _, m := range sourcePath.FindAllStringSubmatch(text, -1) {
+			if _, err := os.Stat(filepath.Join(repoRoot, m[1])); err != nil {
+				t.Errorf("%s.md names %s, which does not exist", name, m[1])
+			}
+		}
+	}
+}
