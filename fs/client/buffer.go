@@ -1,9 +1,8 @@
 package client
 
 import (
-	"sync"
-
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
 // buffer collects written bytes that become one stripe or inline extents. Its data
@@ -17,49 +16,10 @@ type buffer struct {
 	busy   bool // somebody may still read data when the upload has ended
 }
 
-// The capacities of buffers: most files are small, so a buffer begins small.
-var bufferSizes = [...]int{32 << 10, 512 << 10, fs.MaxStripe}
-
-var bufferPools [len(bufferSizes)]sync.Pool
-
 func newBuffer(hint int) *buffer {
 	b := &buffer{}
-	b.data = takeBytes(hint)
+	b.data = stripe.GetBuffer(hint)
 	return b
-}
-
-// takeBytes returns an empty slice with capacity for at least n bytes, n ≤ fs.MaxStripe.
-func takeBytes(n int) []byte {
-	for i, size := range bufferSizes {
-		if n <= size {
-			if p, _ := bufferPools[i].Get().(*[]byte); p != nil {
-				return (*p)[:0]
-			}
-			return make([]byte, 0, size)
-		}
-	}
-	panic("client: buffer larger than a stripe")
-}
-
-// sizeFor is the capacity that takeBytes gives for n bytes.
-func sizeFor(n int) int64 {
-	for _, size := range bufferSizes {
-		if n <= size {
-			return int64(size)
-		}
-	}
-	panic("client: buffer larger than a stripe")
-}
-
-// giveBytes returns what takeBytes gave. Nothing may refer to it any more.
-func giveBytes(b []byte) {
-	for i, size := range bufferSizes {
-		if cap(b) == size {
-			b = b[:0]
-			bufferPools[i].Put(&b)
-			return
-		}
-	}
 }
 
 // isDone tells whether the upload has ended.
@@ -81,7 +41,7 @@ func (b *buffer) room() int { return fs.MaxStripe - len(b.data) }
 // growth is by how much appending n more bytes, which fit, makes the buffer larger.
 func (b *buffer) growth(n int) int64 {
 	if need := len(b.data) + n; need > cap(b.data) {
-		return sizeFor(need) - int64(cap(b.data))
+		return stripe.BufferSize(need) - int64(cap(b.data))
 	}
 	return 0
 }
@@ -90,8 +50,8 @@ func (b *buffer) growth(n int) int64 {
 func (b *buffer) append(p []byte) int {
 	pos := len(b.data)
 	if need := pos + len(p); need > cap(b.data) {
-		grown := append(takeBytes(need), b.data...)
-		giveBytes(b.data)
+		grown := append(stripe.GetBuffer(need), b.data...)
+		stripe.PutBuffer(b.data)
 		b.data = grown
 	}
 	b.data = append(b.data, p...)
@@ -99,10 +59,10 @@ func (b *buffer) append(p []byte) int {
 }
 
 // release gives back the buffer's memory.
-func (b *buffer) release(m *memory) {
-	m.give(int64(cap(b.data)))
+func (b *buffer) release(m *stripe.Budget) {
+	m.Release(int64(cap(b.data)))
 	if !b.busy {
-		giveBytes(b.data)
+		stripe.PutBuffer(b.data)
 	}
 	b.data = nil
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
 // MaxBulk is how many bytes a file may have that Bulk makes.
@@ -77,7 +78,7 @@ func (b *Bulk) Add(f NewFile) (fs.Ino, error) {
 		b.cur = &batch{stored: make(chan struct{})}
 	}
 	if len(f.Data) > 0 && b.cur.data == nil {
-		b.cur.data = takeBytes(fs.MaxStripe)
+		b.cur.data = stripe.GetBuffer(fs.MaxStripe)
 	}
 	b.cur.at = append(b.cur.at, uint32(len(b.cur.data)))
 	b.cur.data = append(b.cur.data, f.Data...)
@@ -145,7 +146,7 @@ func (b *Bulk) propose() {
 		}
 		b.err = b.make(x)
 		if x.data != nil && !x.busy {
-			giveBytes(x.data)
+			stripe.PutBuffer(x.data)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
 // silent is metadata that makes the changes of a Tx, and then does not say so, as when its node is lost in that moment.
@@ -23,8 +24,8 @@ func (s silent) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result
 
 // TestBulkUndecided: when nobody knows whether files were made, they keep their bytes, and the error is not theirs.
 func TestBulkUndecided(t *testing.T) {
-	w := newWorld(t)
-	c := client.New(client.Options{Meta: silent{w.meta}, Stripes: w.stripes, Clock: w.clock.Load})
+	w := testcluster.New(t)
+	c := client.New(client.Options{Meta: silent{w.Meta}, Stripes: w.Stripes, Clock: w.Clock.Load})
 	b := c.NewBulk(t.Context(), &fs.Cred{}, func(f *client.NewFile, err error) { t.Errorf("%s: %v", f.Name, err) })
 	var inos []fs.Ino
 	data := func(i int) []byte { return bytes.Repeat([]byte{byte('a' + i)}, 9000+i) }
@@ -39,7 +40,7 @@ func TestBulkUndecided(t *testing.T) {
 		t.Errorf("closing: %v", err)
 	}
 	for i, ino := range inos {
-		if got, err := w.c.ReadFile(t.Context(), ino, 1<<20); err != nil || !bytes.Equal(got, data(i)) {
+		if got, err := w.Client.ReadFile(t.Context(), ino, 1<<20); err != nil || !bytes.Equal(got, data(i)) {
 			t.Errorf("file %d: %d bytes, %v", i, len(got), err)
 		}
 	}

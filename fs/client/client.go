@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/metacache"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
 // Options configure a Client. Meta, Stripes and Clock are required.
@@ -54,11 +56,11 @@ type Options struct {
 type Client struct {
 	o       Options
 	meta    fs.Meta
-	kept    *keeping // meta; nil: nothing is kept
+	kept    *metacache.Cache // meta; nil: nothing is kept
 	stripes *Stripes
 	uploads chan struct{} // a place for each stripe that is being stored in the background
 	listed  listings
-	memory  *memory // the budget of its write buffers
+	memory  *stripe.Budget // the budget of its write buffers
 
 	openWriters atomic.Int64 // sum of the files' mu.writers
 
@@ -86,10 +88,10 @@ func New(o Options) *Client {
 	c := &Client{o: o, meta: o.Meta, stripes: o.Stripes, uploads: make(chan struct{}, maxUploads)}
 	c.listed.init()
 	if o.Stripes != nil {
-		c.memory = o.Stripes.budgetFor(o.Meta)
+		c.memory = o.Stripes.BudgetFor(o.Meta)
 	}
 	if o.Shared != nil {
-		c.kept = newKeeping(c, o.Meta)
+		c.kept = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: o.Stripes.Read})
 		c.meta = c.kept
 	}
 	c.mu.files = make(map[fs.Ino]*file)
@@ -104,7 +106,7 @@ func (c *Client) Meta() fs.Meta { return c.meta }
 func (c *Client) Stripes() *Stripes { return c.stripes }
 
 // Keeps tells whether a kernel may believe for fs.KeepFor what it is told of inodes, though other mounts are about: Options.Recalled hears of changes.
-func (c *Client) Keeps() bool { return c.kept != nil && c.kept.on.Load() }
+func (c *Client) Keeps() bool { return c.kept != nil && c.kept.Active() }
 
 // The rhythm of Run.
 const (
@@ -118,7 +120,7 @@ func (c *Client) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.followChanges(ctx) })
 	if c.kept != nil {
-		wg.Go(func() { c.kept.run(ctx, c.o.Shared) })
+		wg.Go(func() { c.kept.Run(ctx, c.o.Shared) })
 	}
 	wg.Go(func() { // apart, since it may wait for disks, and the session is not to end of that
 		for fs.Sleep(ctx, keepAliveEvery) == nil {
@@ -150,53 +152,6 @@ func (c *Client) writeBack(ctx context.Context) {
 			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close", "ino", f.ino, "err", err)
 		}
 		c.put(f)
-	}
-}
-
-// followChanges drops what is cached of files that others change.
-func (c *Client) followChanges(ctx context.Context) {
-	var at uint64
-	for {
-		changes, next, err := c.meta.Changes(ctx, at)
-		if err != nil {
-			if fs.Sleep(ctx, time.Second) != nil {
-				return
-			}
-			continue
-		}
-		at = next
-		for _, ch := range changes {
-			c.Changed(ch)
-		}
-		if len(changes) > 0 && !c.awaited() { // many are one wake-up
-			_ = fs.Sleep(ctx, newsEvery)
-		}
-	}
-}
-
-// awaited tells whether a kernel waits for the news of changes. It does not if it has had them as recalls, and drops old pages by itself.
-func (c *Client) awaited() bool {
-	return c.o.Changed != nil && (!c.Keeps() || c.o.Prompt != nil && c.o.Prompt())
-}
-
-// newsEvery is how often a client at most hears of changes that nobody waits for.
-const newsEvery = 50 * time.Millisecond
-
-// Changed drops what is cached of a file that another session changed.
-func (c *Client) Changed(ch fs.Change) {
-	if c.o.Changed != nil {
-		c.o.Changed(ch)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ch.Ino == 0 && ch.Parent == 0 {
-		for _, f := range c.mu.files {
-			f.invalidate()
-		}
-		return
-	}
-	if f := c.mu.files[ch.Ino]; f != nil {
-		f.invalidate()
 	}
 }
 

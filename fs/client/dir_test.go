@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
 // fillingMeta is metadata of whose root others make files all the time, in the order of their names, as a copy does.
@@ -49,10 +50,10 @@ func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int
 // TestFillingDirectory: who lists a directory comes to an end, however quickly others fill it. For each piece that the kernel wants nothing is asked about the
 // directory: the answer would wait for their commits.
 func TestFillingDirectory(t *testing.T) {
-	w := newWorld(t)
+	w := testcluster.New(t)
 	const files = 10_000
-	filled := &fillingMeta{Meta: w.meta, files: files, more: 5_000}
-	c := client.New(client.Options{Meta: filled, Stripes: w.stripes})
+	filled := &fillingMeta{Meta: w.Meta, files: files, more: 5_000}
+	c := client.New(client.Options{Meta: filled, Stripes: w.Stripes})
 	d, err := c.OpenDir(t.Context(), fs.RootIno)
 	if err != nil {
 		t.Fatal(err)
@@ -79,10 +80,10 @@ func TestFillingDirectory(t *testing.T) {
 
 // TestDirectoryInPieces: an NFS server opens a directory anew for each piece of it. That reads a large one once, not once for each.
 func TestDirectoryInPieces(t *testing.T) {
-	w := newWorld(t)
+	w := testcluster.New(t)
 	const files = 20_000
-	counted := &fillingMeta{Meta: w.meta, files: files}
-	c := client.New(client.Options{Meta: counted, Stripes: w.stripes})
+	counted := &fillingMeta{Meta: w.Meta, files: files}
+	c := client.New(client.Options{Meta: counted, Stripes: w.Stripes})
 	seen, last, pieces := 0, client.Position(0), 0
 	for more := true; more; pieces++ {
 		d, err := c.OpenDir(t.Context(), fs.RootIno)
@@ -119,10 +120,10 @@ func TestDirectoryInPieces(t *testing.T) {
 // TestHandlesShareListing: handles of one directory hold one listing between them, also if it
 // changes between the opens, and each still gets the entries that were there when it began.
 func TestHandlesShareListing(t *testing.T) {
-	w := newWorld(t)
+	w := testcluster.New(t)
 	const files, handles = 1000, 20
-	growing := &fillingMeta{Meta: w.meta, files: files}
-	c := client.New(client.Options{Meta: growing, Stripes: w.stripes})
+	growing := &fillingMeta{Meta: w.Meta, files: files}
+	c := client.New(client.Options{Meta: growing, Stripes: w.Stripes})
 	var dirs []*client.Dir
 	var first client.Position
 	for range handles {

@@ -186,7 +186,7 @@ func (f *file) committed(ctx context.Context, off, end int64) (look, error) {
 		kept    bool
 	)
 	if f.c.kept != nil && off == 0 {
-		attr, extents, kept = f.c.kept.contentOf(ctx, f.ino)
+		attr, extents, kept = f.c.kept.Content(ctx, f.ino)
 	}
 	if kept {
 		from, to = 0, fs.MaxSize

@@ -77,16 +77,3 @@ func (c *Client) LetGo(ctx context.Context, ino fs.Ino) {
 		_ = c.KeepAlive(ctx) // else the next one says it
 	}
 }
-
-// KeepSession keeps a session alive that has no files open.
-func KeepSession(ctx context.Context, m fs.Meta) error {
-	var released []fs.Orphan
-	for range maxAnswers {
-		asked, err := m.KeepAlive(ctx, released)
-		if err != nil || len(asked) == 0 {
-			return err
-		}
-		released = asked
-	}
-	return nil
-}

@@ -40,9 +40,13 @@ func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err
 	if c.openWriters.Load() == 0 {
 		return nil, nil
 	}
-	names := []nameIn{{op.Parent, op.Name}}
+	type dentry struct {
+		dir  fs.Ino
+		name string
+	}
+	names := []dentry{{op.Parent, op.Name}}
 	if op.Exchange {
-		names = append(names, nameIn{op.NewParent, op.NewName})
+		names = append(names, dentry{op.NewParent, op.NewName})
 	}
 	for _, n := range names {
 		a, err := c.meta.Lookup(ctx, n.dir, n.name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
 // TestNamedBeforeCloseArrivesOnce: a file that gets its name while it is open arrives when the
@@ -45,18 +46,18 @@ func TestLinkRepeatsNoArrival(t *testing.T) {
 }
 
 func arrivalsAfter(t *testing.T, steps string, distant bool) (arrivals []string) {
-	w, ctx := newWorld(t), t.Context()
-	session, err := w.node.OpenSession(ctx, "writer")
+	w, ctx := testcluster.New(t), t.Context()
+	session, err := w.Node.OpenSession(ctx, "writer")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := client.New(client.Options{Meta: session, Stripes: w.stripes, Clock: w.clock.Load, Distant: func() bool { return distant }})
+	c := client.New(client.Options{Meta: session, Stripes: w.Stripes, Clock: w.Clock.Load, Distant: func() bool { return distant }})
 	on := []fs.Match{{Events: fs.EventArrive, Globs: []string{"/*.in"}}}
 	put := &fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: "v1", On: on}, Source: []byte("package main")}
-	if _, err := w.meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{put}}, fs.Committed); err != nil {
+	if _, err := w.Meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{put}}, fs.Committed); err != nil {
 		t.Fatal(err)
 	}
-	h, a, err := c.Create(ctx, me, fs.RootIno, "tmp", 0o644, 0, client.Write)
+	h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, "tmp", 0o644, 0, client.Write)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,17 +71,17 @@ func arrivalsAfter(t *testing.T, steps string, distant bool) (arrivals []string)
 		case 'r':
 			err = h.Release(ctx)
 		case 'o':
-			h, _, err = c.Open(ctx, me, a.Ino, client.Write)
+			h, _, err = c.Open(ctx, testcluster.Root, a.Ino, client.Write)
 		case 'l':
-			_, err = c.Link(ctx, me, a.Ino, fs.RootIno, "link.in")
+			_, err = c.Link(ctx, testcluster.Root, a.Ino, fs.RootIno, "link.in")
 		case 'x':
-			_, made := c.Make(ctx, me, &fs.Create{Parent: fs.RootIno, Name: "new.in", Mode: fs.ModeRegular})
-			_, err = c.Rename(ctx, me, rename)
+			_, made := c.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "new.in", Mode: fs.ModeRegular})
+			_, err = c.Rename(ctx, testcluster.Root, rename)
 			err = errors.Join(made, err)
 		case 'm':
-			_, err = c.Rename(ctx, me, rename)
+			_, err = c.Rename(ctx, testcluster.Root, rename)
 		case 'e':
-			session, err = w.meta, session.Close(ctx)
+			session, err = w.Meta, session.Close(ctx)
 		}
 		if err != nil {
 			t.Fatalf("step %c: %v", step, err)

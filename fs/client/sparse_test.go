@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
 // rationedMeta answers a limited number of requests for extents.
@@ -25,10 +26,10 @@ func (m *rationedMeta) Extents(ctx context.Context, ino fs.Ino, off, length int6
 // TestHolesCostFewRequests: seeks, reads and compaction cross the largest file in a bounded number
 // of requests, and nothing overflows at its end.
 func TestHolesCostFewRequests(t *testing.T) {
-	w, ctx := newWorld(t), t.Context()
-	rationed := &rationedMeta{Meta: w.meta, left: 3000}
-	w.c = client.New(client.Options{Meta: rationed, Stripes: w.stripes, Clock: w.clock.Load})
-	h := w.create("sparse")
+	w, ctx := testcluster.New(t), t.Context()
+	rationed := &rationedMeta{Meta: w.Meta, left: 3000}
+	w.Client = client.New(client.Options{Meta: rationed, Stripes: w.Stripes, Clock: w.Clock.Load})
+	h := w.Create("sparse")
 	const data = "island"
 	islands := []int64{1, 1 << 40, 1 << 60, fs.MaxSize - int64(len(data))}
 	for _, at := range islands {
@@ -50,7 +51,7 @@ func TestHolesCostFewRequests(t *testing.T) {
 			t.Fatalf("at %d: %q, %v", at, buf, err)
 		}
 	}
-	if err := client.NewJanitor(w.c, nil).Compact(ctx, h.Ino()); err != nil {
+	if err := client.NewJanitor(w.Client, nil).Compact(ctx, h.Ino()); err != nil {
 		t.Errorf("compaction: %v", err)
 	}
 }

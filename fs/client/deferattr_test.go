@@ -1,0 +1,206 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// proposals counts the Txs of a session.
+type proposals struct {
+	fs.Meta
+	n atomic.Int64
+}
+
+func (p *proposals) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	p.n.Add(1)
+	return p.Meta.Propose(ctx, tx, wait)
+}
+
+// postponing returns a client as a mount has it, and what counts its Txs.
+func postponing(w *testcluster.Cluster, clock func() int64) (*client.Client, *proposals) {
+	p := &proposals{Meta: w.Meta}
+	return client.New(client.Options{Meta: p, Stripes: w.Stripes, Clock: clock, Postpones: true}), p
+}
+
+// TestPostponed: whatever is done to a new file, its attributes are at each moment those that it has where nothing is postponed.
+func TestPostponed(t *testing.T) {
+	w := testcluster.New(t)
+	r := testkit.Rand(t)
+	ctx := t.Context()
+	var now atomic.Int64
+	now.Store(w.Clock.Load())
+	later, _ := postponing(w, now.Load)
+	atOnce := client.New(client.Options{Meta: w.Meta, Stripes: w.Stripes, Clock: now.Load})
+	same := func(what string, a, b fs.Attr) {
+		t.Helper()
+		for _, x := range []*fs.Attr{&a, &b} {
+			x.Ino, x.Version, x.DataVersion = 0, 0, 0
+		}
+		if a != b {
+			t.Fatalf("%s\npostponed: %+v\n  at once: %+v", what, a, b)
+		}
+	}
+	for round := range 300 {
+		var open [2]*client.Handle
+		var attrs [2]fs.Attr
+		both := func(what string, do func(c *client.Client, h *client.Handle) (fs.Attr, error)) {
+			t.Helper()
+			now.Add(1e6)
+			for i, c := range []*client.Client{later, atOnce} {
+				a, err := do(c, open[i])
+				if err == nil && a.Ino == 0 {
+					a, err = c.GetAttr(ctx, open[i].Ino())
+				}
+				if err != nil {
+					t.Fatalf("%s: %v", what, err)
+				}
+				attrs[i] = a
+			}
+			same(fmt.Sprintf("round %d: %s", round, what), attrs[0], attrs[1])
+		}
+		mode := []uint32{0o600, 0o600, 0o644, 0o700}[r.IntN(4)]
+		both("create", func(c *client.Client, _ *client.Handle) (fs.Attr, error) {
+			i := 0
+			if c == atOnce {
+				i = 1
+			}
+			h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, fmt.Sprint(round, "-", i), mode, 0, client.Read|client.Write)
+			open[i] = h
+			return a, err
+		})
+		for range r.IntN(8) {
+			switch r.IntN(7) {
+			case 0:
+				n := r.IntN(40 << 10)
+				both(fmt.Sprint("write ", n), func(_ *client.Client, h *client.Handle) (fs.Attr, error) {
+					return fs.Attr{}, h.WriteAt(ctx, make([]byte, n+1), 0, false)
+				})
+			case 1:
+				both("fsync", func(_ *client.Client, h *client.Handle) (fs.Attr, error) { return fs.Attr{}, h.Fsync(ctx) })
+			case 2:
+				both("xattr", func(c *client.Client, h *client.Handle) (fs.Attr, error) {
+					return fs.Attr{}, c.SetXattr(ctx, testcluster.Root, &fs.SetXattr{Ino: h.Ino(), Name: "user.a", Value: []byte("b")})
+				})
+			default:
+				op := fs.SetAttr{Set: fs.SetMask(r.IntN(int(fs.SetMtimeNow)<<1)) &^ fs.SetSize, Mode: uint32(r.IntN(0o1000)), UID: uint32(r.IntN(3)), GID: uint32(r.IntN(3)), Mtime: now.Load() + int64(r.IntN(3)-1)*1e15, Atime: 5}
+				if r.IntN(8) == 0 {
+					op.Set, op.Size = fs.SetSize, int64(r.IntN(3)*1000)
+				}
+				if r.IntN(8) == 0 {
+					op.Mode |= fs.ModeSetUID
+				}
+				both(fmt.Sprintf("%+v", op), func(c *client.Client, h *client.Handle) (fs.Attr, error) {
+					op := op
+					op.Ino = h.Ino()
+					return c.SetAttr(ctx, testcluster.Root, &op)
+				})
+			}
+		}
+		both("close", func(_ *client.Client, h *client.Handle) (fs.Attr, error) { return fs.Attr{}, h.Flush(ctx) })
+		var kept [2]fs.Attr
+		for i, h := range open {
+			var err error
+			if kept[i], err = w.Meta.GetAttr(ctx, h.Ino()); err != nil {
+				t.Fatal(err)
+			}
+			if err := h.Release(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+		same(fmt.Sprintf("round %d, in the metadata", round), kept[0], kept[1])
+	}
+}
+
+// TestPostponedCosts: a file as tar makes it is two Txs.
+func TestPostponedCosts(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	c, count := postponing(w, w.Clock.Load)
+	h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, "a", 0o600, 0, client.Write)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := h.WriteAt(ctx, []byte("text"), 0, false); err != nil {
+		t.Fatal(err)
+	}
+	for _, op := range []fs.SetAttr{{Set: fs.SetMtime, Mtime: 1e18}, {Set: fs.SetUID | fs.SetGID, UID: 7, GID: 7}, {Set: fs.SetMode, Mode: 0o644}} {
+		op.Ino = a.Ino
+		if _, err := c.SetAttr(ctx, testcluster.Root, &op); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := h.Flush(ctx); err != nil {
+		t.Fatal(err)
+	}
+	// On a machine that has no time for it, what was postponed may have gone alone.
+	if n := count.n.Load(); n > 3 {
+		t.Errorf("%d Txs, want 2", n)
+	}
+	a, err = w.Meta.GetAttr(ctx, a.Ino)
+	if err != nil || a.Mode&0o777 != 0o644 || a.UID != 7 || a.GID != 7 || a.Mtime != 1e18 || a.Size != 4 {
+		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+// TestPostponedIsSeen: others see the attributes of a file that stays open, and at once those that take rights away from them.
+func TestPostponedIsSeen(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	c, _ := postponing(w, w.Clock.Load)
+	mode := func(ino fs.Ino) uint32 {
+		a, err := w.Meta.GetAttr(ctx, ino)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a.Mode & 0o777
+	}
+	for name, m := range map[string]struct{ made, then uint32 }{"opened to others": {0o600, 0o644}, "taken from others": {0o644, 0o600}} {
+		_, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, name, m.made, 0, client.Write)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: m.then}); err != nil {
+			t.Fatal(err)
+		}
+		if m.then == 0o600 && mode(a.Ino) != m.then {
+			t.Errorf("%s: mode %o at first", name, mode(a.Ino))
+		}
+		testkit.Until(t, name, func() bool { return mode(a.Ino) == m.then })
+	}
+}
+
+// TestPostponedRefused: attributes that cannot be given any more are an error of the close, and do not cost the file its bytes.
+func TestPostponedRefused(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	c, _ := postponing(w, w.Clock.Load)
+	h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, "a", 0o600, 0, client.Write)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := h.WriteAt(ctx, []byte("text"), 0, false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: a.Ino, Set: fs.SetFlags, Flags: fs.Immutable}}}, fs.Committed); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: 0o644}); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.Flush(ctx); fs.KindOf(err) != fs.KindPermission {
+		t.Errorf("the close says %v", err)
+	}
+	if a, err := w.Meta.GetAttr(ctx, a.Ino); err != nil || a.Size != 4 || a.Mode&0o777 != 0o600 {
+		t.Errorf("%+v, %v", a, err)
+	}
+	if err := h.Flush(ctx); err != nil {
+		t.Errorf("the next close says it again: %v", err)
+	}
+}

@@ -1,0 +1,210 @@
+package janitor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/chunks/ec"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+)
+
+// The places of a group move as its Next says. Each new member's node brings the shards to it: from the old member, or else computed from the
+// others. When a whole pass found nothing more to bring, the new member takes the place. Nothing new is written to a group that moves, but a
+// writer may not have heard of that yet, and a function that runs for long commits late: such shards are found where the place was (PG.Past).
+
+// place is one member's place in a group.
+type place struct {
+	pg    fs.PGID
+	index int
+}
+
+// arrival is a place that one of this node's servers is to take.
+type arrival struct {
+	place
+	pg      fs.PG // as it was when the pass began; with one more place, if this is a new one
+	store   fs.ShardStore
+	stripes []fs.StripeID // that have a shard there
+
+	mu      sync.Mutex
+	brought int
+	failed  error
+}
+
+// The rhythm of moving.
+const (
+	moveEvery   = 2 * time.Second
+	stripeBatch = 1024
+)
+
+func (j *Janitor) runMoves(ctx context.Context) {
+	move, resettle := time.NewTicker(moveEvery), time.NewTicker(resettleEvery)
+	defer move.Stop()
+	defer resettle.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-move.C:
+			j.warn("moving data", j.moveIn(ctx))
+		case <-resettle.C:
+			j.warn("writing data anew", j.resettle(ctx))
+		}
+	}
+}
+
+// arrivals are the places that this node's servers are to take.
+func (j *Janitor) arrivals() map[fs.PGID][]*arrival {
+	var list map[fs.PGID][]*arrival
+	for _, pg := range j.stripes.Map().PGs {
+		if len(pg.Next) == 0 {
+			continue
+		}
+		for i, id := range pg.Next {
+			store := j.servers()[id]
+			if store == nil || i < len(pg.Members) && pg.Members[i] == id {
+				continue
+			}
+			if list == nil {
+				list = make(map[fs.PGID][]*arrival)
+			}
+			a := &arrival{place: place{pg.ID, i}, pg: pg, store: store}
+			if i == len(pg.Members) {
+				a.pg.Scheme.M++
+			}
+			list[pg.ID] = append(list[pg.ID], a)
+		}
+	}
+	return list
+}
+
+// moveIn makes one pass over all stripes for the places that this node's servers are to take.
+func (j *Janitor) moveIn(ctx context.Context) error {
+	list := j.arrivals()
+	if len(list) == 0 {
+		clear(j.passed)
+		return nil
+	}
+	if err := j.bringAll(ctx, list); err != nil {
+		return err
+	}
+	var failed error
+	before := j.passed
+	j.passed = make(map[place]bool)
+	for _, places := range list {
+		for _, a := range places {
+			j.passed[a.place] = true
+			if a.failed != nil { // the others need not wait for it
+				failed = a.failed
+				continue
+			}
+			if a.brought > 0 || !before[a.place] {
+				continue
+			}
+			if err := j.arrive(ctx, a); err != nil {
+				return err
+			}
+		}
+	}
+	return failed
+}
+
+// bringAll makes one pass over all stripes.
+func (j *Janitor) bringAll(ctx context.Context, list map[fs.PGID][]*arrival) (err error) {
+	w := newWorkers(ctx, j.Busy)
+	defer func() { err = cmp.Or(w.wait(), err) }()
+	for after := fs.StripeID(0); ; {
+		stripes, err := j.meta.Stripes(ctx, fs.AllStripes, after, stripeBatch)
+		if err != nil {
+			return err
+		}
+		for _, st := range stripes {
+			after = st.ID
+			for _, a := range list[st.PG] {
+				if st.Live == 0 {
+					continue
+				}
+				a.stripes = append(a.stripes, st.ID)
+				if err := w.start(st.Len, func() error { return j.bring(ctx, a, st) }); err != nil {
+					return err
+				}
+			}
+		}
+		if len(stripes) < stripeBatch {
+			return nil
+		}
+	}
+}
+
+// bring puts a stripe's shard where it will belong. It returns only ctx's error and that of the place's own server.
+func (j *Janitor) bring(ctx context.Context, a *arrival, st fs.Stripe) error {
+	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(a.index)}
+	if err := a.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
+		return err
+	}
+	began := time.Now()
+	n := a.pg.Scheme.ShardLen(int(st.Len))
+	data := stripe.GetBuffer(n)[:n]
+	defer stripe.PutBuffer(data)
+	err := j.stripes.ReadShard(ctx, a.pg, st.ID, a.index, 0, data)
+	if err != nil {
+		lost := fs.KindOf(err) != fs.KindUnavailable // nothing is lost by moving on without it
+		if err = j.stripes.RebuildShard(ctx, a.pg, st.ID, ec.Piece{Shard: a.index, Len: n}, data, err); err != nil && lost && a.index < len(a.pg.Members) {
+			return ctx.Err()
+		}
+	}
+	if err != nil {
+		a.mu.Lock()
+		a.failed = err
+		a.mu.Unlock()
+		return ctx.Err()
+	}
+	if err := a.store.Put(ctx, addr, fs.Owner{}, data); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	a.brought++
+	a.mu.Unlock()
+	j.count(func(c *Counts) { c.Moved++ })
+	return fs.Sleep(ctx, time.Since(began)) // others want the disks and the network too
+}
+
+// arrive makes a server the member: there was a pass that began when writers knew that the group is closed, and after it there was nothing more
+// to bring.
+func (j *Janitor) arrive(ctx context.Context, a *arrival) error {
+	pg, old := a.pg, fs.ServerID(0)
+	pg.Epoch++
+	pg.Past = append(slices.Clone(pg.Past), make([]fs.ServerID, len(pg.Next)-len(pg.Past))...)
+	if pg.Members = slices.Clone(pg.Members); a.index < len(pg.Members) {
+		old, pg.Members[a.index] = pg.Members[a.index], pg.Next[a.index]
+	} else {
+		pg.Members = append(pg.Members, pg.Next[a.index])
+	}
+	pg.Past[a.index] = old
+	if slices.Equal(pg.Members, pg.Next) {
+		pg.Next = nil
+	}
+	err := j.commit(ctx, &fs.PutPG{PG: pg})
+	if fs.KindOf(err) == fs.KindConflict { // another place of it was taken, or the plan has changed
+		return nil
+	}
+	if err == nil {
+		err = j.stripes.Refresh(ctx)
+	}
+	if err != nil || old == 0 {
+		return err
+	}
+	for len(a.stripes) > 0 && err == nil {
+		part := a.stripes[:min(len(a.stripes), stripeBatch)]
+		a.stripes = a.stripes[len(part):]
+		addrs := make([]fs.ShardAddr, len(part))
+		for i, id := range part {
+			addrs[i] = fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(a.index)}
+		}
+		err = j.stripes.DeleteShards(ctx, old, addrs)
+	}
+	return nil // what stays where nobody looks for it is swept
+}

@@ -1,0 +1,130 @@
+package janitor
+
+import (
+	"cmp"
+	"context"
+	"math/bits"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Degraded tells of a stripe that was seen to have shards missing or rotten. It never blocks.
+func (j *Janitor) Degraded(id fs.StripeID) {
+	select {
+	case j.degraded <- id:
+	default: // there is enough to do; the next reader of it tells again
+	}
+}
+
+func (j *Janitor) seen(id fs.StripeID) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.recent[id] {
+		return true
+	}
+	j.recent[id] = true
+	return false
+}
+
+func (j *Janitor) repairID(ctx context.Context, id fs.StripeID) error {
+	st, err := j.meta.Stripe(ctx, id)
+	if err != nil {
+		if fs.KindOf(err) == fs.KindNotFound {
+			return nil // deleted meanwhile, or not committed yet
+		}
+		return err
+	}
+	return j.Repair(ctx, st)
+}
+
+// Repair makes a stripe whole as far as its servers can be written, and records what is
+// still missing. That of a lost one is all that can be done for it.
+func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error {
+	missing, err := j.stripes.Repair(ctx, st, fs.Owner{})
+	if fs.KindOf(err) == fs.KindCorrupt && missing != 0 {
+		if now, gone := j.meta.Stripe(ctx, st.ID); gone != nil || now.Live == 0 {
+			return nil // it is being deleted
+		}
+		j.warn("repairing a lost stripe", err)
+	} else if err != nil {
+		return err
+	}
+	if missing == 0 {
+		j.count(func(c *Counts) { c.Repaired++ })
+	}
+	if missing == st.Missing {
+		return nil
+	}
+	err = j.commit(ctx, &fs.Missing{Stripe: st.ID, From: st.Missing, Set: missing})
+	if fs.KindOf(err) == fs.KindConflict {
+		return nil // somebody else has looked at it too
+	}
+	return err
+}
+
+// repairMissing tries the stripes that are recorded as missing shards, those first that bear no further loss. Of the nodes that could, that of the
+// first shard's place does it.
+func (j *Janitor) repairMissing(ctx context.Context) error {
+	if j.hopeless = time.Since(j.tried) > lostEvery; j.hopeless {
+		j.tried = time.Now()
+	}
+	for spare, more := 0, true; more; spare++ {
+		var err error
+		if more, err = j.repairSpare(ctx, spare); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// repairSpare tries those that can bear so many further losses, and tells whether there are others that can bear more.
+func (j *Janitor) repairSpare(ctx context.Context, spare int) (more bool, err error) {
+	w := newWorkers(ctx, j.Busy)
+	defer func() { err = cmp.Or(w.wait(), err) }()
+	for after := fs.StripeID(0); ; {
+		list, err := j.meta.Stripes(ctx, fs.MissingStripes, after, repairBatch)
+		if err != nil {
+			return more, err
+		}
+		for _, st := range list {
+			after = st.ID
+			pg, err := j.stripes.Group(ctx, st.PG)
+			if err != nil {
+				return more, err
+			}
+			left := max(int(pg.Scheme.M)-bits.OnesCount32(st.Missing), 0)
+			more = more || left > spare
+			if bits.OnesCount32(st.Missing) > int(pg.Scheme.M) && !j.hopeless {
+				continue
+			}
+			if left != spare || !j.mine(ctx, &pg, st.Missing) {
+				continue
+			}
+			if err := w.start(st.Len, func() error { return j.Repair(ctx, st) }); err != nil {
+				return more, err
+			}
+		}
+		if len(list) < repairBatch {
+			return more, nil
+		}
+	}
+}
+
+// mine tells whether the first missing shard that can be put in its place now belongs on this node.
+func (j *Janitor) mine(ctx context.Context, pg *fs.PG, missing uint32) bool {
+	here := j.servers()
+	for i, m := range pg.Members {
+		if missing&(1<<i) == 0 {
+			continue
+		}
+		if store := here[m]; store != nil {
+			if st, err := store.Status(ctx); err == nil && st.Failed == "" {
+				return true
+			}
+		} else if j.stripes.Healthy(m) {
+			return false
+		}
+	}
+	return false
+}

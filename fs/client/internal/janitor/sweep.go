@@ -1,0 +1,72 @@
+package janitor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Sweep deletes this node's shards, older than age, of stripes that the metadata does not
+// know: their writer died, or gave up, before its Tx.
+func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
+	if time.Unix(0, j.clock()).Before(j.SweepAfter) {
+		return nil
+	}
+	old := j.clock() - int64(age)
+	for id, store := range j.servers() {
+		var after fs.ShardAddr
+		for {
+			page, err := store.List(ctx, after, 1024)
+			if err != nil {
+				if fs.KindOf(err) == fs.KindUnavailable {
+					break // the next sweep
+				}
+				return err
+			}
+			if len(page) == 0 {
+				break
+			}
+			after = page[len(page)-1].Addr
+			if err := j.sweepPage(ctx, id, store, page, old); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (j *Janitor) sweepPage(ctx context.Context, id fs.ServerID, store fs.ShardStore, page []fs.ShardInfo, old int64) error {
+	var stray []fs.ShardAddr
+	for i := range page {
+		if page[i].Written > old {
+			continue
+		}
+		st, err := j.meta.Stripe(ctx, page[i].Addr.Stripe)
+		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return err
+		}
+		if err == nil && st.PG == page[i].Addr.PG && !j.movedOn(ctx, id, page[i].Addr) { // in another group: the writer gave this one up
+			continue
+		}
+		stray = append(stray, page[i].Addr)
+	}
+	if len(stray) == 0 {
+		return nil
+	}
+	if err := store.Delete(ctx, stray); err != nil {
+		return err
+	}
+	j.count(func(c *Counts) { c.Swept += uint64(len(stray)) })
+	return nil
+}
+
+// movedOn tells whether a shard on one of this node's servers is a copy left behind: its place is another server's, and that has it.
+func (j *Janitor) movedOn(ctx context.Context, on fs.ServerID, addr fs.ShardAddr) bool {
+	pg, err := j.stripes.Group(ctx, addr.PG)
+	if err != nil || int(addr.Index) >= len(pg.Members) || pg.Members[addr.Index] == on || slices.Contains(pg.Next, on) {
+		return false
+	}
+	return j.stripes.InPlace(ctx, pg, addr)
+}

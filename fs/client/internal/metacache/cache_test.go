@@ -1,0 +1,355 @@
+package metacache_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// TestKeptDirectory: whatever clients beside each other do to names, each knows the directory as the metadata has it, the moment that a change is
+// acknowledged.
+func TestKeptDirectory(t *testing.T) {
+	w := testcluster.New(t)
+	seed := testkit.Rand(t)
+	ctx := t.Context()
+	const names = 7
+	mine, _ := keeper(w, "a")
+	other, _ := keeper(w, "b")
+	dir, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir | 0o755})
+	if err != nil {
+		t.Fatal(err)
+	}
+	edit := func(c *client.Client, r *rand.Rand, name string) {
+		var err error
+		switch r.IntN(8) {
+		case 0:
+			_, err = c.Make(ctx, testcluster.Root, &fs.Create{Parent: dir.Ino, Name: name, Mode: fs.ModeRegular | 0o644})
+		case 1:
+			_, err = c.Make(ctx, testcluster.Root, &fs.Create{Parent: dir.Ino, Name: name + "d", Mode: fs.ModeDir | 0o755})
+		case 2:
+			_, err = c.Unlink(ctx, testcluster.Root, dir.Ino, name, false)
+		case 3:
+			_, err = c.Unlink(ctx, testcluster.Root, dir.Ino, name+"d", true)
+		case 4:
+			_, err = c.Rename(ctx, testcluster.Root, &fs.Rename{Parent: dir.Ino, Name: name, NewParent: dir.Ino, NewName: fmt.Sprint(r.IntN(names))})
+		case 5:
+			var a fs.Attr
+			if a, err = c.Lookup(ctx, dir.Ino, name); err == nil {
+				_, err = c.Link(ctx, testcluster.Root, a.Ino, dir.Ino, fmt.Sprint(r.IntN(names)))
+			}
+		case 6:
+			var a fs.Attr
+			if a, err = c.Lookup(ctx, dir.Ino, name); err == nil {
+				op := &fs.SetXattr{Ino: a.Ino, Name: "user.x", Value: []byte(name)}
+				if a.HasXattr {
+					op.Flags = fs.XattrRemove
+				}
+				err = c.SetXattr(ctx, testcluster.Root, op)
+			}
+		case 7:
+			var a fs.Attr
+			if a, err = c.Lookup(ctx, dir.Ino, name); err == nil {
+				_, err = c.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: uint32(r.IntN(0o777))})
+			}
+		}
+		if k := fs.KindOf(err); err != nil && k != fs.KindExists && k != fs.KindNotFound && k != fs.KindNoAttr {
+			t.Error(err)
+		}
+	}
+	check := func(when string) {
+		t.Helper()
+		want, err := w.Meta.GetAttr(ctx, dir.Ino)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, c := range map[string]*client.Client{"the one": mine, "the other": other} {
+			if got, err := c.GetAttr(ctx, dir.Ino); err != nil || got != want {
+				t.Fatalf("%s: %s has %+v (%v), the metadata %+v", when, name, got, err, want)
+			}
+			listed, err := w.Meta.Names(ctx, dir.Ino, "", 100)
+			if got, other := c.Meta().Names(ctx, dir.Ino, "", 100); err != nil || other != nil || !slices.Equal(got, listed) {
+				t.Fatalf("%s: %s lists %+v (%v), the metadata %+v (%v)", when, name, got, other, listed, err)
+			}
+			for i := range 2 * names {
+				entry := fmt.Sprint(i / 2)
+				if i%2 > 0 {
+					entry += "d"
+				}
+				want, missing := w.Meta.Lookup(ctx, dir.Ino, entry)
+				if got, err := c.Lookup(ctx, dir.Ino, entry); got != want || fs.KindOf(err) != fs.KindOf(missing) {
+					t.Fatalf("%s: %s has %s as %+v (%v), the metadata as %+v (%v)", when, name, entry, got, err, want, missing)
+				}
+				if missing != nil {
+					continue
+				}
+				attrs, err := w.Meta.ListXattr(ctx, want.Ino)
+				if got, other := c.Meta().ListXattr(ctx, want.Ino); err != nil || other != nil || !slices.Equal(got, attrs) {
+					t.Fatalf("%s: %s has %s with %q (%v), the metadata with %q (%v)", when, name, entry, got, other, attrs, err)
+				}
+			}
+		}
+	}
+	until := time.Now().Add(2 * time.Second)
+	for i := 0; time.Now().Before(until) && !t.Failed(); i++ {
+		if seed.IntN(100) == 0 {
+			if dir, err = mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint("dir", i), Mode: fs.ModeDir | 0o755}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		edit(mine, seed, fmt.Sprint(i%names))
+		check("after one edit")
+		if seed.IntN(8) == 0 {
+			edit(other, seed, fmt.Sprint(i%names))
+			check("after another's edit")
+		}
+		if seed.IntN(8) == 0 {
+			var wg sync.WaitGroup
+			for k := range 4 {
+				r := rand.New(rand.NewPCG(seed.Uint64(), 0))
+				wg.Go(func() { edit([]*client.Client{mine, other}[k%2], r, fmt.Sprint(k)) })
+			}
+			wg.Wait()
+			check("after edits at a time")
+		}
+	}
+}
+
+// TestKeptForLong: what a client was told once it does not ask again, also when it was idle for longer than a lease, and it knows that a new name is new in a
+// directory that it made. What others change it hears of all the same.
+func TestKeptForLong(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	mine, asked := keeper(w, "a")
+	other, _ := keeper(w, "b")
+	dir, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir | 0o755})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const files = 50
+	find := func(want error) {
+		t.Helper()
+		for i := range files {
+			if _, err := mine.Lookup(ctx, dir.Ino, fmt.Sprint(i)); fs.KindOf(err) != fs.KindOf(want) {
+				t.Fatal(i, err)
+			}
+		}
+	}
+	few := func(what string, most int64) {
+		t.Helper()
+		if n := asked.Swap(0); n > most {
+			t.Errorf("%s: %d questions, want at most %d", what, n, most)
+		}
+	}
+	if _, err := mine.Lookup(ctx, fs.RootIno, "dir"); err != nil {
+		t.Fatal(err)
+	}
+	asked.Store(0)
+	for i := range files {
+		if _, err := mine.Lookup(ctx, dir.Ino, fmt.Sprint(i)); fs.KindOf(err) != fs.KindNotFound {
+			t.Fatal(err)
+		}
+		if _, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: dir.Ino, Name: fmt.Sprint(i), Mode: fs.ModeRegular | 0o644}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	few("new names in a directory made here", files/10)
+	find(nil)
+	few("the first look at each", files)
+	for i := range files {
+		for _, way := range [][2]string{{fmt.Sprint(i), "new"}, {"new", fmt.Sprint(i)}} {
+			if _, err := mine.Rename(ctx, testcluster.Root, &fs.Rename{Parent: dir.Ino, Name: way[0], NewParent: dir.Ino, NewName: way[1]}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := mine.Lookup(ctx, dir.Ino, way[0]); fs.KindOf(err) != fs.KindNotFound {
+				t.Fatal(err)
+			}
+			if _, err := mine.Lookup(ctx, dir.Ino, way[1]); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	few("names after a move", files/10)
+	for range 2 {
+		if err := fs.Sleep(ctx, fs.KeptFor+fs.KeepFor); err != nil { // its lease is over then
+			t.Fatal(err)
+		}
+		w.Eventually("the first questions after a pause bring a lease", func() error {
+			asked.Store(0)
+			find(nil)
+			if n := asked.Load(); n > 0 {
+				return fmt.Errorf("%d questions", n)
+			}
+			return nil
+		})
+	}
+	for i := range files {
+		if _, err := other.Unlink(ctx, testcluster.Root, dir.Ino, fmt.Sprint(i), false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	find(fs.KindNotFound)
+}
+
+// TestKeptListing: to look at everything in a directory takes a question for the directory, not one for each file.
+func TestKeptListing(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	mine, asked := keeper(w, "a")
+	for i := range 100 {
+		w.Create(fmt.Sprint(i))
+	}
+	asked.Store(0)
+	for _, round := range []struct {
+		what string
+		most int64
+	}{{"the first look", 2}, {"another", 0}} {
+		d, err := mine.OpenDir(ctx, fs.RootIno)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files := 0
+		err = d.Read(ctx, 0, func(p *client.Place) bool {
+			a, err := mine.Lookup(ctx, fs.RootIno, p.Name)
+			if err != nil || a.Ino != p.Ino {
+				t.Fatalf("%s is %+v (%v), listed as %d", p.Name, a, err, p.Ino)
+			}
+			if _, err := mine.Meta().GetXattr(ctx, a.Ino, "security.capability"); fs.KindOf(err) != fs.KindNoAttr {
+				t.Fatal(err)
+			}
+			files++
+			return true
+		})
+		if n := asked.Swap(0); err != nil || files < 100 || n > round.most {
+			t.Errorf("%s at %d files took %d questions, want at most %d; %v", round.what, files, n, round.most, err)
+		}
+	}
+}
+
+// TestKeptBusyListing: while others fill a large directory its files are listed without their attributes, which would have to be read again and again.
+func TestKeptBusyListing(t *testing.T) {
+	w := testcluster.New(t)
+	mine, asked := distantKeeper(w, "a", 0)
+	const files = 10_000
+	for i := 0; i < files; i += 1000 {
+		tx := &fs.Tx{}
+		for j := range 1000 {
+			ino, _, err := w.Meta.Alloc(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			tx.Ops = append(tx.Ops, &fs.Create{Ino: ino, Parent: fs.RootIno, Name: fmt.Sprintf("%05d", i+j), Mode: fs.ModeRegular | 0o644})
+		}
+		if _, err := w.Meta.Propose(t.Context(), tx, fs.Accepted); err != nil {
+			t.Fatal(err)
+		}
+	}
+	steps := 0
+	asked.listing = func() {
+		steps++
+		w.Create(fmt.Sprint("new", steps))
+	}
+	for range 2 {
+		d, err := mine.OpenDir(t.Context(), fs.RootIno)
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := map[string]bool{}
+		if err := d.Read(t.Context(), 0, func(p *client.Place) bool { seen[p.Name] = true; return true }); err != nil {
+			t.Fatal(err)
+		}
+		if len(seen) < files || !seen["00000"] || !seen["09999"] {
+			t.Errorf("%d files were listed, want %d and more", len(seen), files)
+		}
+	}
+	if steps != 2 {
+		t.Errorf("attributes were asked for %d times, want once for each listing", steps)
+	}
+}
+
+// keeper opens one of several mounts' clients, and counts what it asks about names, attributes and directories.
+func keeper(w *testcluster.Cluster, name string) (*client.Client, *atomic.Int64) {
+	c, counted := distantKeeper(w, name, 0)
+	return c, &counted.asked
+}
+
+// distantKeeper is keeper for one whose questions each take some time.
+func distantKeeper(w *testcluster.Cluster, name string, takes time.Duration) (*client.Client, *askedMeta) {
+	s, err := w.Node.OpenSession(w.T.Context(), fs.SessionMount.Name(name))
+	if err != nil {
+		w.T.Fatal(err)
+	}
+	counted := &askedMeta{Meta: s, takes: takes}
+	c := client.New(client.Options{Meta: counted, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }, Shared: func() bool { return true }})
+	var running sync.WaitGroup
+	running.Go(func() { c.Run(w.T.Context()) })
+	w.T.Cleanup(running.Wait) // the context has ended then
+	w.Eventually("it keeps", func() error {
+		if !c.Keeps() {
+			return fmt.Errorf("not yet")
+		}
+		return nil
+	})
+	return c, counted
+}
+
+type askedMeta struct {
+	fs.Meta
+	takes    time.Duration
+	asked    atomic.Int64
+	contents atomic.Int64 // asked for
+	listing  func()       // is called, if set, before attributes of a whole directory are asked for
+}
+
+func (m *askedMeta) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	time.Sleep(m.takes)
+	m.asked.Add(1)
+	return m.Meta.Lookup(ctx, dir, name)
+}
+
+func (m *askedMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	time.Sleep(m.takes)
+	m.asked.Add(1)
+	return m.Meta.GetAttr(ctx, ino)
+}
+
+func (m *askedMeta) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+	time.Sleep(m.takes)
+	m.asked.Add(1)
+	return m.Meta.GetXattr(ctx, ino, name)
+}
+
+func (m *askedMeta) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	time.Sleep(m.takes)
+	m.asked.Add(1)
+	return m.Meta.Names(ctx, dir, after, limit)
+}
+
+func (m *askedMeta) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	if m.listing != nil {
+		m.listing()
+	}
+	time.Sleep(m.takes)
+	m.asked.Add(1)
+	return m.Meta.ReadDir(ctx, dir, after, limit)
+}
+
+func (m *askedMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	time.Sleep(m.takes)
+	m.contents.Add(1)
+	return m.Meta.Extents(ctx, ino, off, length)
+}
+
+func (m *askedMeta) Lease(ctx context.Context) (uint64, error) {
+	time.Sleep(m.takes)
+	return m.Meta.Lease(ctx)
+}

@@ -1,0 +1,226 @@
+package metacache_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// farAway is how long a question takes to a metadata service behind a slow connection.
+const farAway = 40 * time.Millisecond
+
+// TestFewQuestionsFarAway: over a slow connection, programs that use many files of a directory do not wait for an answer for each.
+func TestFewQuestionsFarAway(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateFewQuestionsFarAway)
+}
+
+func simulateFewQuestionsFarAway(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	mine, meta := distantKeeper(w, "a", farAway)
+	other, _ := keeper(w, "b")
+	lookup := func(dir fs.Ino, name string, want fs.Kind) fs.Attr {
+		t.Helper()
+		a, err := mine.Lookup(ctx, dir, name)
+		if (err != nil || want != 0) && fs.KindOf(err) != want {
+			t.Fatalf("%s: %v", name, err)
+		}
+		return a
+	}
+	few := func(what string, most int64) {
+		t.Helper()
+		if n := meta.asked.Swap(0); n > most {
+			t.Errorf("%s: %d questions, want at most %d", what, n, most)
+		}
+	}
+
+	const files = 100
+	dir, err := other.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir | 0o755})
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := func(i int) []byte { return fmt.Appendf(nil, "this is file %d", i) }
+	for i := range files {
+		if err := other.WriteFile(ctx, testcluster.Root, fmt.Sprintf("/dir/%03d", i), text(i), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	meta.asked.Store(0)
+	for i := range files {
+		lookup(dir.Ino, fmt.Sprintf("%03d", i), 0)
+	}
+	few("many names that nobody had listed", 10)
+
+	begin := time.Now()
+	for i := range files {
+		got, err := mine.ReadFile(ctx, lookup(dir.Ino, fmt.Sprintf("%03d", i), 0).Ino, 1000)
+		if err != nil || !bytes.Equal(got, text(i)) {
+			t.Fatalf("file %d has %q, %v", i, got, err)
+		}
+	}
+	if took := time.Since(begin); took > files*farAway/2 {
+		t.Errorf("to read %d files took %v: one after the other was asked for", files, took)
+	}
+
+	for range 4 { // a program that computes now and then, or waits for a large file
+		time.Sleep(fs.KeepFor + fs.KeepFor/2)
+		lookup(dir.Ino, "001", 0)
+	}
+	few("names after pauses", 2)
+
+	own, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "own", Mode: fs.ModeDir | 0o755})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := mine.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: own.Ino, Set: fs.SetMtime, Mtime: 1}); err != nil { // as rsync does
+		t.Fatal(err)
+	}
+	meta.asked.Store(0)
+	for i := range files {
+		lookup(own.Ino, fmt.Sprint(i), fs.KindNotFound)
+	}
+	few("new names in a directory made here, with times", 2)
+
+	if err := mine.WriteFile(ctx, testcluster.Root, "/own/file", text(0), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	meta.contents.Store(0)
+	got, err := mine.ReadFile(ctx, lookup(own.Ino, "file", 0).Ino, 1000)
+	if n := meta.contents.Load(); err != nil || !bytes.Equal(got, text(0)) || n > 0 {
+		t.Errorf("what was just written here is %q (%v), after %d questions", got, err, n)
+	}
+}
+
+// TestListedAnew: who lists a directory of which others have changed much gets the attributes along, not one by one.
+func TestListedAnew(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	mine, asked := keeper(w, "a")
+	other, _ := keeper(w, "b")
+	const files = 100
+	for i := range files {
+		w.Create(fmt.Sprint(i))
+	}
+	look := func() {
+		t.Helper()
+		d, err := mine.OpenDir(ctx, fs.RootIno)
+		if err == nil {
+			err = d.Read(ctx, 0, func(p *client.Place) bool {
+				_, err := mine.Lookup(ctx, fs.RootIno, p.Name)
+				return err == nil
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	look()
+	for i := range files {
+		a, err := other.Lookup(ctx, fs.RootIno, fmt.Sprint(i))
+		if err == nil {
+			_, err = other.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: 0o600})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	asked.Store(0)
+	look()
+	if n := asked.Load(); n > 5 {
+		t.Errorf("after a change of each file, to look at all of them took %d questions", n)
+	}
+}
+
+// TestReadAhead: whatever is read ahead or kept of what was written, a reader gets what was last acknowledged.
+func TestReadAhead(t *testing.T) {
+	w := testcluster.New(t)
+	r := testkit.Rand(t)
+	ctx := t.Context()
+	mine, _ := distantKeeper(w, "a", 10*time.Millisecond)
+	other, _ := keeper(w, "b")
+	const files = 30
+	var want [files][]byte
+	var inos [files]fs.Ino
+	write := func(c *client.Client, i int) {
+		t.Helper()
+		want[i] = bytes.Repeat([]byte{byte(r.Uint32())}, 1+r.IntN(20<<10)) // some are too large to be kept
+		if err := c.WriteFile(ctx, testcluster.Root, fmt.Sprintf("/%02d", i), want[i], 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range files {
+		write(other, i)
+		a, err := other.Lookup(ctx, fs.RootIno, fmt.Sprintf("%02d", i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		inos[i] = a.Ino
+	}
+	for until := time.Now().Add(3 * time.Second); time.Now().Before(until); {
+		d, err := mine.OpenDir(ctx, fs.RootIno)
+		if err == nil {
+			err = d.Read(ctx, 0, func(*client.Place) bool { return true })
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := r.IntN(files); i < files; i++ {
+			switch r.IntN(6) {
+			case 0:
+				write(other, r.IntN(files))
+			case 1:
+				write(mine, r.IntN(files))
+			}
+			if got, err := mine.ReadFile(ctx, inos[i], 1<<20); err != nil || !bytes.Equal(got, want[i]) {
+				t.Fatalf("file %d has %d bytes, %.3x… (%v), and should have %d, %.3x…", i, len(got), got, err, len(want[i]), want[i])
+			}
+		}
+	}
+}
+
+// TestLargeListing: to look at everything in a directory of thousands takes a question for thousands, and a second look takes none.
+func TestLargeListing(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	mine, asked := keeper(w, "a")
+	const files = 5000
+	for i := 0; i < files; {
+		tx := &fs.Tx{}
+		for range 500 {
+			ino, _, err := w.Meta.Alloc(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tx.Ops = append(tx.Ops, &fs.Create{Ino: ino, Parent: fs.RootIno, Name: fmt.Sprint(i), Mode: fs.ModeRegular | 0o644})
+			i++
+		}
+		if _, err := w.Meta.Propose(ctx, tx, fs.Accepted); err != nil {
+			t.Fatal(err)
+		}
+	}
+	asked.Store(0)
+	for _, most := range []int64{6, 2} { // also a lease may have to be waited for
+		d, err := mine.OpenDir(ctx, fs.RootIno)
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := 0
+		err = d.Read(ctx, 0, func(p *client.Place) bool {
+			if a, err := mine.Lookup(ctx, fs.RootIno, p.Name); err != nil || a.Ino != p.Ino {
+				t.Errorf("%s is %+v (%v), listed as %d", p.Name, a, err, p.Ino)
+			}
+			seen++
+			return !t.Failed()
+		})
+		if n := asked.Swap(0); err != nil || seen < files || n > most {
+			t.Errorf("to look at %d files took %d questions, want at most %d; %v", seen, n, most, err)
+		}
+	}
+}

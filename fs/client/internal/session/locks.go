@@ -1,0 +1,71 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// heldLocks is the locks of a session, in the order in which they were taken: the leader has them in memory only, and the next one is told anew.
+type heldLocks struct {
+	mu      sync.Mutex
+	list    []fs.Lock
+	session fs.Meta // which was told of them last,
+	term    uint64  // in this term
+}
+
+func sameOwner(a, b *fs.Lock) bool {
+	return a.Ino == b.Ino && a.Flock == b.Flock && a.Owner == b.Owner
+}
+
+// note takes in a lock that was granted, or let go of.
+func (h *heldLocks) note(l fs.Lock) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.noteLocked(l)
+}
+
+func (h *heldLocks) noteLocked(l fs.Lock) {
+	overlap := false
+	h.list = slices.DeleteFunc(h.list, func(o fs.Lock) bool {
+		if !sameOwner(&o, &l) || o.End < l.Start || l.End < o.Start {
+			return false
+		}
+		covered := l.Start <= o.Start && o.End <= l.End
+		overlap = overlap || !covered
+		return covered
+	})
+	if l.Type != fs.Unlock || overlap {
+		l.Wait, l.Again = false, true
+		h.list = append(h.list, l)
+	}
+}
+
+// tell makes a leader know the locks, unless it does. What another has taken meanwhile is lost, and returned.
+func (h *heldLocks) tell(ctx context.Context, s fs.Meta) (lost []fs.Lock, err error) {
+	now, err := term(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.session == s && h.term == now {
+		return nil, nil
+	}
+	for _, l := range h.list {
+		switch err := s.Lock(ctx, l); fs.KindOf(err) {
+		case fs.KindLast: // there is none
+		case fs.KindWouldBlock:
+			lost = append(lost, l)
+		default:
+			return lost, err
+		}
+	}
+	for i := range lost {
+		h.list = slices.DeleteFunc(h.list, func(o fs.Lock) bool { return o == lost[i] })
+	}
+	h.session, h.term = s, now
+	return lost, nil
+}

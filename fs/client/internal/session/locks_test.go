@@ -1,0 +1,39 @@
+package session
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// TestHeldLocks: whatever is locked and let go of, what a new leader is told comes to the same, and is short when little is held.
+func TestHeldLocks(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	apply := func(m *[3][16]fs.LockType, l fs.Lock) {
+		for i := l.Start; i <= min(l.End, 15); i++ {
+			m[l.Owner][i] = l.Type
+		}
+	}
+	var h heldLocks
+	var want [3][16]fs.LockType
+	for range 20000 {
+		a, b := int64(rng.IntN(16)), int64(rng.IntN(16))
+		l := fs.Lock{Ino: 1, Owner: uint64(rng.IntN(3)), Type: fs.LockType(rng.IntN(3)), Start: min(a, b), End: max(a, b)}
+		if rng.IntN(10) == 0 {
+			l.Type, l.Start, l.End = fs.Unlock, 0, fs.MaxSize
+		}
+		h.note(l)
+		apply(&want, l)
+		var got [3][16]fs.LockType
+		for _, l := range h.list {
+			apply(&got, l)
+		}
+		if got != want {
+			t.Fatalf("held %v, a new leader would be told of %v", want, got)
+		}
+		if len(h.list) > 200 {
+			t.Fatalf("%d locks are remembered", len(h.list))
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package session
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// moody is a metadata service that is away now and then, and may forget its sessions.
+type moody struct {
+	fs.MetaService
+	away  atomic.Int32 // answers to come that are none
+	epoch atomic.Int32 // sessions of another one are stale
+	term  atomic.Uint64
+	loss  atomic.Bool // told by the next Sync
+}
+
+func (m *moody) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
+	if m.away.Add(-1) >= 0 {
+		return nil, fs.E("open session", fs.KindUnavailable, "", nil)
+	}
+	s, err := m.MetaService.OpenSession(ctx, name)
+	return &moodySession{s, m, m.epoch.Load()}, err
+}
+
+type moodySession struct {
+	fs.Meta
+	m     *moody
+	epoch int32
+}
+
+func (s *moodySession) mood() error {
+	switch {
+	case s.m.away.Add(-1) >= 0:
+		return fs.E("ask", fs.KindUnavailable, "", nil)
+	case s.epoch != s.m.epoch.Load():
+		return fs.E("ask", fs.KindStale, "", nil)
+	}
+	return nil
+}
+
+func (s *moodySession) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	if err := s.mood(); err != nil {
+		return fs.Attr{}, err
+	}
+	return s.Meta.GetAttr(ctx, ino)
+}
+
+func (s *moodySession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if err := s.mood(); err != nil {
+		return fs.Result{}, err
+	}
+	return s.Meta.Propose(ctx, tx, wait)
+}
+
+func (s *moodySession) Status(ctx context.Context) (fs.MetaStatus, error) {
+	return fs.MetaStatus{Term: s.m.term.Load()}, s.mood()
+}
+
+func (s *moodySession) Sync(ctx context.Context) error {
+	if err := s.mood(); err != nil {
+		return err
+	}
+	if s.m.loss.Swap(false) {
+		return fs.E("mkdir", fs.KindExists, "e", nil)
+	}
+	return s.Meta.Sync(ctx)
+}
+
+// TestLasting: questions wait while the service is away, a session that it forgot is opened anew, and changes that may be lost with it
+// are told once.
+func TestLasting(t *testing.T) {
+	node, err := meta.Memory(meta.Options{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	ctx := t.Context()
+	service := &moody{MetaService: node}
+	l, err := Open(ctx, service, "test", slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mkdir := func(name string, wait fs.Wait) {
+		t.Helper()
+		ino, _, err := l.Alloc(ctx)
+		if err == nil {
+			_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Ino: ino, Parent: fs.RootIno, Name: name, Mode: fs.ModeDir | 0o755}}}, wait)
+		}
+		if err != nil {
+			t.Errorf("mkdir %s: %v", name, err)
+		}
+	}
+	ask := func() {
+		t.Helper()
+		if _, err := l.GetAttr(ctx, fs.RootIno); err != nil {
+			t.Error(err)
+		}
+	}
+	sync := func(want string) {
+		t.Helper()
+		if err := l.Sync(ctx); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("sync: %v, want %q", err, want)
+		}
+	}
+
+	service.away.Store(3)
+	ask()
+	mkdir("a", fs.Accepted)
+	service.away.Store(2)
+	sync("")
+
+	service.epoch.Add(1) // nothing was on its way
+	service.away.Store(2)
+	mkdir("b", fs.Committed)
+	sync("")
+
+	mkdir("c", fs.Accepted)
+	service.epoch.Add(1) // but the leader is who accepted it
+	ask()
+	sync("")
+
+	mkdir("d", fs.Accepted)
+	service.epoch.Add(1)
+	service.term.Add(1)
+	ask()
+	sync("on their way (1)")
+	sync("")
+
+	mkdir("covered", fs.Accepted)
+	mkdir("behind", fs.Committed) // so the one before is, too
+	f, _, err := l.Alloc(ctx)
+	if err == nil {
+		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Ino: f, Parent: fs.RootIno, Name: "f", Mode: fs.ModeRegular | 0o644}}}, fs.Committed)
+	}
+	if err == nil { // the metadata would do this itself
+		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Commit{Ino: f, Close: true, KeepTimes: true}}}, fs.Accepted)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	service.epoch.Add(1)
+	service.term.Add(1)
+	ask()
+	sync("")
+
+	mkdir("e", fs.Accepted)
+	service.loss.Store(true)
+	if _, err := l.KeepAlive(ctx, nil); err != nil { // meets it first
+		t.Error(err)
+	}
+	sync("already exists")
+	sync("")
+
+	service.away.Store(1 << 30)
+	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	if _, err := l.GetAttr(short, fs.RootIno); fs.KindOf(err) != fs.KindTimeout {
+		t.Errorf("a question that nobody waits for any more: %v", err)
+	}
+	service.away.Store(0)
+	if err := l.Close(ctx); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,154 @@
+package stripe
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// DefaultBuffers is what written data takes in memory at most before it is on disks, bytes.
+const DefaultBuffers = 128 << 20
+
+// MinBuffers is the least that they may be bounded to.
+const MinBuffers = 2 * maxWriteMemory
+
+// maxWriteMemory is the most that one write takes, bytes.
+const maxWriteMemory = 2 * fs.MaxStripe
+
+// BudgetFor returns the budget for the buffers of a client over meta. Only its own client can
+// commit a function's files, so a function that holds buffers and then waits would stall every
+// other writer. It gets a share, and all functions together leave some memory to the mount.
+func (s *Store) BudgetFor(meta fs.Meta) *Budget {
+	if _, function := meta.(fs.Speculation); function {
+		return &Budget{free: s.perFunction, parent: &s.functions}
+	}
+	return &s.memory
+}
+
+// memory is a budget for buffers. A writer that needs more than is free waits, first come first
+// served.
+type Budget struct {
+	parent *Budget // is charged too; may be nil. Its lock comes after mu.
+
+	mu      sync.Mutex
+	free    int64
+	waiting []*claim
+}
+
+// claim is somebody who waits for memory.
+type claim struct {
+	bytes int64
+	got   chan struct{} // closed when the bytes are his
+}
+
+// try takes bytes if they are free and nobody waits.
+func (m *Budget) TryAcquire(bytes int64) bool {
+	if bytes == 0 {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.waiting) > 0 || m.free < bytes || m.parent != nil && !m.parent.TryAcquire(bytes) {
+		return false
+	}
+	m.free -= bytes
+	return true
+}
+
+// give returns bytes that were taken.
+func (m *Budget) Release(bytes int64) {
+	if bytes == 0 {
+		return
+	}
+	for ; m != nil; m = m.parent {
+		m.giveOwn(bytes)
+	}
+}
+
+func (m *Budget) giveOwn(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.free += bytes
+	m.serveLocked()
+}
+
+func (m *Budget) serveLocked() {
+	for len(m.waiting) > 0 && m.free >= m.waiting[0].bytes {
+		m.free -= m.waiting[0].bytes
+		close(m.waiting[0].got)
+		m.waiting = m.waiting[1:]
+	}
+}
+
+// take waits for bytes. Meanwhile it calls relieve, which reports whether it has freed any.
+func (m *Budget) Acquire(ctx context.Context, bytes int64, relieve func(context.Context) (bool, error)) error {
+	if err := m.takeOwn(ctx, bytes, relieve); err != nil || m.parent == nil {
+		return err
+	}
+	err := m.parent.Acquire(ctx, bytes, relieve)
+	if err != nil {
+		m.giveOwn(bytes)
+	}
+	return err
+}
+
+func (m *Budget) takeOwn(ctx context.Context, bytes int64, relieve func(context.Context) (bool, error)) error {
+	c := &claim{bytes: bytes, got: make(chan struct{})}
+	m.mu.Lock()
+	m.waiting = append(m.waiting, c)
+	m.serveLocked()
+	m.mu.Unlock()
+	for {
+		select {
+		case <-c.got:
+			return nil
+		case <-ctx.Done():
+			return m.leave(c, ctx.Err())
+		default:
+		}
+		freed, err := relieve(ctx)
+		if err != nil {
+			return m.leave(c, err)
+		}
+		if !freed {
+			select {
+			case <-c.got:
+			case <-ctx.Done():
+			case <-time.After(relieveEvery):
+			}
+		}
+	}
+}
+
+// leave takes a claim back.
+func (m *Budget) leave(c *claim, err error) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i, w := range m.waiting {
+		if w == c {
+			m.waiting = append(m.waiting[:i:i], m.waiting[i+1:]...)
+			m.serveLocked()
+			return err
+		}
+	}
+	return nil // it was served meanwhile
+}
+
+// relieveEvery is how often a writer that waits for other clients' memory looks at its own again.
+const relieveEvery = 100 * time.Millisecond
+
+// FreeBuffers is how much of the memory that LimitBuffers bounds is free, bytes.
+func (s *Store) FreeBuffers() int64 {
+	s.memory.mu.Lock()
+	defer s.memory.mu.Unlock()
+	return s.memory.free
+}
+
+// LimitBuffers bounds what written data takes in memory before it is on disks, in bytes from MinBuffers on. It is called before use.
+func (s *Store) LimitBuffers(bytes int64) {
+	s.memory.free = bytes
+	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.memory
+	s.perFunction = max(bytes/4, maxWriteMemory)
+}

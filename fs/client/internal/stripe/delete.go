@@ -1,0 +1,35 @@
+package stripe
+
+import (
+	"context"
+	"errors"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Delete deletes all shards of a stripe. Servers that cannot be reached are an error after all
+// others were asked.
+func (s *Store) Delete(ctx context.Context, st fs.Stripe) error {
+	pg, err := s.Group(ctx, st.PG)
+	if err != nil {
+		return err
+	}
+	var all error
+	for i, m := range pg.Members {
+		store, err := s.servers.Server(m)
+		if err == nil {
+			err = store.Delete(ctx, []fs.ShardAddr{{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}})
+		}
+		all = errors.Join(all, err)
+	}
+	return all
+}
+
+// DeleteShards deletes shards from one server.
+func (s *Store) DeleteShards(ctx context.Context, server fs.ServerID, addrs []fs.ShardAddr) error {
+	store, err := s.servers.Server(server)
+	if err != nil {
+		return err
+	}
+	return store.Delete(ctx, addrs)
+}

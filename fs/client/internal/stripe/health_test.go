@@ -1,0 +1,61 @@
+package stripe_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+)
+
+// cutOff is a client's way to the servers when its connection to one is broken.
+type cutOff struct {
+	testcluster.Servers
+	from  fs.ServerID
+	tried int
+}
+
+func (c *cutOff) Server(id fs.ServerID) (fs.ShardStore, error) {
+	if id == c.from {
+		c.tried++
+		return nil, fs.E("chunk server", fs.KindUnavailable, "", nil)
+	}
+	return c.Servers.Server(id)
+}
+
+// TestOwnConnectionBad: a client that cannot reach a server writes to the others, as safely, and hardly tries that one again. For all others the server stays in use.
+func TestOwnConnectionBad(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	way := &cutOff{Servers: w.Servers, from: 2}
+	lonely := stripe.New(w.Meta, way, 1)
+	write := func(s *stripe.Store) fs.PG {
+		t.Helper()
+		_, id, err := w.Meta.Alloc(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		st, _, err := s.Write(ctx, id, fs.Owner{Ino: 1}, make([]byte, 100_000))
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, err := w.Meta.ClusterMap(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := slices.IndexFunc(m.PGs, func(pg fs.PG) bool { return pg.ID == st.PG })
+		return m.PGs[at]
+	}
+	for range 100 {
+		if pg := write(lonely); slices.Contains(pg.Members, 2) || pg.Scheme.M == 0 {
+			t.Fatalf("who cannot reach disk 2 writes to %+v", pg)
+		}
+		if pg := write(w.Stripes); len(pg.Members) != 3 {
+			t.Fatalf("who can reach all disks writes to %+v", pg)
+		}
+	}
+	if way.tried > 20 { // once for the first second, again after that, ever more rarely
+		t.Errorf("the disk that cannot be reached was tried %d times for 100 stripes", way.tried)
+	}
+}

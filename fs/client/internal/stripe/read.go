@@ -1,0 +1,131 @@
+package stripe
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/wakefs/wakefs/chunks/ec"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Read reads the bytes of a stripe's extent from skip into dst. A small read touches the shards
+// that have its bytes; when one fails, the same range of the others gives them back. Errors:
+// KindUnavailable with too few shards left, KindNotFound if none is there at all (the extent is from before
+// a change: look it up again).
+func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+	if s.Patient.Load() {
+		return s.outlast(ctx, func() error { return s.read(ctx, e, skip, dst) })
+	}
+	return s.read(ctx, e, skip, dst)
+}
+
+func (s *Store) read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+	pg, err := s.Group(ctx, e.PG)
+	if err != nil {
+		return err
+	}
+	var arr [4]ec.Piece
+	pieces := ec.Locate(arr[:0], pg.Scheme, int(e.StripeLen), int(e.StripeOff)+skip, len(dst))
+	if len(pieces) > 1 && s.Patient.Load() { // over a connection one after the other takes as many times as long
+		errs := make([]error, len(pieces))
+		var wg sync.WaitGroup
+		for i := range pieces {
+			wg.Go(func() { errs[i] = s.readPiece(ctx, pg, e.Stripe, pieces[i], dst) })
+		}
+		wg.Wait()
+		return cmp.Or(errs...)
+	}
+	for _, p := range pieces {
+		if err := s.readPiece(ctx, pg, e.Stripe, p, dst); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPiece reads what one shard has of a range into its part of dst.
+func (s *Store) readPiece(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Piece, dst []byte) error {
+	part := dst[p.At : p.At+p.Len]
+	err := s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
+	if err != nil && ctx.Err() == nil {
+		if now, moved := s.newer(ctx, pg); moved {
+			pg = now
+			err = s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	err = s.RebuildShard(ctx, pg, id, p, part, err)
+	if s.Degraded != nil {
+		s.Degraded(id)
+	}
+	return err
+}
+
+// get reads from a shard where it is, or was before its place moved.
+func (s *Store) ReadShard(ctx context.Context, pg fs.PG, id fs.StripeID, shard, off int, dst []byte) error {
+	addr := fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(shard)}
+	err := s.getFrom(ctx, pg.Members, addr, off, dst)
+	if fs.KindOf(err) == fs.KindNotFound && len(pg.Past) > shard && pg.Past[shard] != 0 {
+		if s.getFrom(ctx, pg.Past, addr, off, dst) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func (s *Store) getFrom(ctx context.Context, members []fs.ServerID, addr fs.ShardAddr, off int, dst []byte) error {
+	if int(addr.Index) >= len(members) {
+		return fs.E("shard get", fs.KindNotFound, addr.String(), nil)
+	}
+	store, err := s.servers.Server(members[addr.Index])
+	if err != nil {
+		return err
+	}
+	return store.Get(ctx, addr, off, dst)
+}
+
+// rebuild computes a piece of a lost shard from the same range of K others. cause is why it is lost.
+func (s *Store) RebuildShard(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Piece, dst []byte, cause error) error {
+	code, err := ec.For(pg.Scheme)
+	if err != nil {
+		return err
+	}
+	shards := make([][]byte, pg.Scheme.Shards())
+	got, unknown := 0, 0
+	if fs.KindOf(cause) == fs.KindNotFound {
+		unknown++
+	}
+	for i := 0; i < len(shards) && got < int(pg.Scheme.K); i++ {
+		if i == p.Shard {
+			continue
+		}
+		b := GetBuffer(p.Len)[:p.Len]
+		defer PutBuffer(b)
+		switch err := s.ReadShard(ctx, pg, id, i, p.Off, b); {
+		case err == nil:
+			shards[i] = b
+			got++
+		case fs.KindOf(err) == fs.KindNotFound:
+			unknown++
+		}
+	}
+	if unknown == len(shards) {
+		return fs.E("read stripe", fs.KindNotFound, "", cause)
+	}
+	if got < int(pg.Scheme.K) {
+		return fs.Errorf("read stripe", fs.KindUnavailable, "", "stripe %x has %d of the %d shards it takes: %w", uint64(id), got, pg.Scheme.K, cause)
+	}
+	shards[p.Shard] = dst[:0]
+	return code.Reconstruct(shards, p.Shard)
+}
+
+// InPlace reports whether the group's current member for a shard holds it.
+func (s *Store) InPlace(ctx context.Context, pg fs.PG, addr fs.ShardAddr) bool {
+	return s.getFrom(ctx, pg.Members, addr, 0, nil) == nil
+}

@@ -1,0 +1,63 @@
+package stripe_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+)
+
+// mute is a server that can stop to answer.
+type mute struct {
+	fs.ShardStore
+	silent bool
+	asked  int
+}
+
+func (m *mute) Server(fs.ServerID) (fs.ShardStore, error) { return m, nil }
+
+func (m *mute) Get(ctx context.Context, _ fs.ShardAddr, _ int, _ []byte) error {
+	m.asked++
+	if m.silent {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return nil
+}
+
+// TestTimely: a server that does not answer costs readers a second now and then, and not each time.
+func TestTimely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &mute{silent: true}
+		servers := stripe.WithTimeouts(m)
+		read := func() (took time.Duration, err error) {
+			s, err := servers.Server(1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			err = s.Get(t.Context(), fs.ShardAddr{}, 0, nil)
+			return time.Since(began), err
+		}
+		waited := time.Duration(0)
+		for range 600 {
+			took, err := read()
+			if fs.KindOf(err) != fs.KindUnavailable {
+				t.Fatalf("a silent server: %v", err)
+			}
+			waited += took
+			time.Sleep(time.Second)
+		}
+		if m.asked > 20 || waited > 20*time.Second {
+			t.Errorf("in ten minutes it was asked %d times, and readers waited %v", m.asked, waited)
+		}
+		m.silent = false
+		time.Sleep(time.Minute)
+		if _, err := read(); err != nil {
+			t.Errorf("when it is back: %v", err)
+		}
+	})
+}

@@ -1,0 +1,65 @@
+package stripe
+
+import (
+	"context"
+	"math/bits"
+
+	"github.com/wakefs/wakefs/chunks/ec"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Repair makes a stripe whole again: it finds the shards that are missing or rotten,
+// computes them from the others and puts them in their places. It returns the shards that are still
+// missing because their servers cannot be written now. KindCorrupt: the stripe is lost, and these shards are gone for good.
+func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missing uint32, err error) {
+	pg, err := s.Group(ctx, st.PG)
+	if err != nil {
+		return 0, err
+	}
+	code, err := ec.For(pg.Scheme)
+	if err != nil {
+		return 0, err
+	}
+	shards := make([][]byte, pg.Scheme.Shards())
+	n := pg.Scheme.ShardLen(int(st.Len))
+	var lost []int
+	var gone uint32 // of these, those that do not come back
+	for i := range shards {
+		b := GetBuffer(n)[:n]
+		defer PutBuffer(b)
+		if err := s.ReadShard(ctx, pg, st.ID, i, 0, b); err != nil {
+			lost = append(lost, i)
+			shards[i] = b[:0]
+			if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindCorrupt || s.lost(pg.Members[i]) {
+				gone |= 1 << i
+			}
+			continue
+		}
+		shards[i] = b
+	}
+	if len(lost) == 0 {
+		return 0, nil
+	}
+	if n := bits.OnesCount32(gone); n > int(pg.Scheme.M) {
+		if _, moved := s.newer(ctx, pg); moved {
+			return 0, fs.Errorf("repair stripe", fs.KindUnavailable, "", "the places of stripe %x have changed", uint64(st.ID))
+		}
+		return gone, fs.Errorf("repair stripe", fs.KindCorrupt, "", "stripe %x is lost: %d of its %d shards are gone", uint64(st.ID), n, len(shards))
+	}
+	if err := code.Reconstruct(shards, lost...); err != nil {
+		return 0, err
+	}
+	for _, i := range lost {
+		store, err := s.servers.Server(pg.Members[i])
+		if err == nil {
+			err = store.Put(ctx, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}, owner, shards[i])
+		}
+		if err != nil {
+			if ctx.Err() != nil {
+				return 0, ctx.Err()
+			}
+			missing |= 1 << i
+		}
+	}
+	return missing, nil
+}

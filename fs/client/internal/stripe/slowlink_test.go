@@ -1,0 +1,150 @@
+package stripe_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+)
+
+// thin is a chunk server at the end of a slow connection.
+type thin struct {
+	fs.ShardStore
+	machine string
+	takes   time.Duration
+	pace    int // bytes a second, while a shard is on its way
+
+	busy    atomic.Int64 // ns, since when one is; 0: none
+	carried atomic.Int64
+	puts    atomic.Int64
+}
+
+func (s *thin) Carried() (string, uint64) {
+	now := time.Now().UnixNano()
+	if since := s.busy.Swap(now); since != 0 {
+		s.carried.Add((now - since) * int64(s.pace) / int64(time.Second))
+	} else {
+		s.busy.Store(0)
+	}
+	return s.machine, uint64(s.carried.Load())
+}
+
+func (s *thin) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+	s.puts.Add(1)
+	s.busy.Store(time.Now().UnixNano())
+	defer s.busy.Store(0)
+	if err := fs.Sleep(ctx, s.takes); err != nil {
+		return err
+	}
+	return s.ShardStore.Put(ctx, addr, owner, data)
+}
+
+func (s *thin) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+	s.busy.Store(time.Now().UnixNano())
+	defer s.busy.Store(0)
+	if err := fs.Sleep(ctx, s.takes); err != nil {
+		return err
+	}
+	if s.ShardStore == nil {
+		return nil
+	}
+	return s.ShardStore.Get(ctx, addr, off, dst)
+}
+
+// nearAndFar are this machine's disks and those of others.
+type nearAndFar struct{ near, far fs.Servers }
+
+func (s nearAndFar) Server(id fs.ServerID) (fs.ShardStore, error) {
+	if id == 1 {
+		return s.near.Server(id)
+	}
+	return s.far.Server(id)
+}
+
+// TestThinConnection: a node that reaches all others by a slow connection sends each of them its shard once, however much longer that takes than on its own disk.
+func TestThinConnection(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	far := testcluster.Servers{}
+	for id := range w.Disks {
+		far[id] = &thin{ShardStore: w.Disks[id], machine: fmt.Sprint("box", id), takes: 3 * time.Second, pace: 50 << 10}
+	}
+	stripes := stripe.New(w.Meta, nearAndFar{w.Servers, stripe.WithTimeouts(far)}, 1)
+	data := bytes.Repeat([]byte("photo"), 50_000)
+	_, id, err := w.Meta.Alloc(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	st, busy, err := stripes.Write(ctx, id, fs.Owner{}, bytes.Clone(data))
+	if err != nil || busy || st.Missing != 0 {
+		t.Fatalf("it is stored as %+v, %v, %v", st, busy, err)
+	}
+	for id, s := range far {
+		if n := s.(*thin).puts.Load(); id != 1 && n != 1 {
+			t.Errorf("server %d got its shard %d times", id, n)
+		}
+	}
+}
+
+// TestSlowOrDead: a reader waits for a server whose bytes come slowly while no other one is much quicker, and not for one that says nothing.
+func TestSlowOrDead(t *testing.T) {
+	for _, c := range []struct {
+		what           string
+		pace, another  int
+		waited, failed bool
+	}{
+		{"all are slow", 50 << 10, 60 << 10, true, false},
+		{"another is quick", 50 << 10, 10 << 20, false, true},
+		{"nothing comes", 0, 60 << 10, false, true},
+	} {
+		t.Run(c.what, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const size = 1 << 20
+				one := &thin{machine: "a", takes: 20 * time.Second, pace: c.pace}
+				other := &thin{machine: "b", takes: size * time.Second / time.Duration(c.another), pace: c.another}
+				all := stripe.WithTimeouts(testcluster.Servers{1: one, 2: other})
+				read := func(id fs.ServerID) (time.Duration, error) {
+					s, err := all.Server(id)
+					if err != nil {
+						t.Fatal(err)
+					}
+					began := time.Now()
+					err = s.Get(t.Context(), fs.ShardAddr{}, 0, make([]byte, size))
+					return time.Since(began), err
+				}
+				if _, err := all.Server(1); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := read(2); err != nil {
+					t.Fatal(err)
+				}
+				took, err := read(1)
+				if (err != nil) != c.failed || (took > 5*time.Second) != c.waited {
+					t.Errorf("after %v: %v", took, err)
+				}
+			})
+		})
+	}
+}
+
+// TestStuckDiskElsewhere: a shard that must have arrived long ago is not waited for because others move on the same connection.
+func TestStuckDiskElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := stripe.WithTimeouts(testcluster.Servers{1: &thin{machine: "a", takes: time.Hour, pace: 1 << 20}}).Server(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		err = s.Get(t.Context(), fs.ShardAddr{}, 0, make([]byte, 100<<10))
+		if took := time.Since(began); err == nil || took > 10*time.Second {
+			t.Errorf("%v after %v", err, took)
+		}
+	})
+}

@@ -1,0 +1,104 @@
+package client_test
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+)
+
+// TestUnlinkedOpenFile: an unlinked file lives as long as it is open, however often the session is kept alive, and
+// goes when it is closed.
+func TestUnlinkedOpenFile(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	h := w.Create("f")
+	if err := errors.Join(h.WriteAt(ctx, []byte("still here"), 0, false), h.Flush(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Client.Unlink(ctx, testcluster.Root, fs.RootIno, "f", false); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Meta.Sync(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for range 20 {
+		if err := w.Client.KeepAlive(ctx); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Millisecond) // time for a reaper that was told wrong
+		if _, err := w.Meta.GetAttr(ctx, h.Ino()); err != nil {
+			t.Fatalf("an open unlinked file: %v", err)
+		}
+		b := make([]byte, 20)
+		if n, err := h.ReadAt(ctx, b, 0); err != nil || string(b[:n]) != "still here" {
+			t.Fatalf("an open unlinked file: %q, %v", b[:n], err)
+		}
+	}
+	if err := h.Release(ctx); err != nil {
+		t.Fatal(err)
+	}
+	w.Eventually("it is deleted", func() error {
+		if err := w.Client.KeepAlive(ctx); err != nil {
+			return err
+		}
+		if _, err := w.Meta.GetAttr(ctx, h.Ino()); err == nil {
+			return errors.New("it is still there")
+		}
+		return nil
+	})
+}
+
+// TestManyUnlinkedOpenFiles: many goroutines each hold fifty unlinked files open and close them one by one, which
+// answers for orphans from all of them at once. What is open stays.
+func TestManyUnlinkedOpenFiles(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	var wg sync.WaitGroup
+	for g := range 8 {
+		wg.Go(func() {
+			var open []*client.Handle
+			for i := range 200 {
+				name := fmt.Sprintf("%d-%d", g, i)
+				h, _, err := w.Client.Create(ctx, testcluster.Root, fs.RootIno, name, 0o600, 0, client.Read|client.Write)
+				if err == nil {
+					err = h.WriteAt(ctx, []byte(name), 0, false)
+				}
+				if err == nil {
+					err = h.Flush(ctx)
+				}
+				if err == nil {
+					_, err = w.Client.Unlink(ctx, testcluster.Root, fs.RootIno, name, false)
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if open = append(open, h); len(open) < 50 {
+					continue
+				}
+				h, open = open[0], open[1:]
+				b := make([]byte, 20)
+				want := fmt.Sprintf("%d-%d", g, i-49)
+				if n, err := h.ReadAt(ctx, b, 0); err != nil || string(b[:n]) != want {
+					t.Errorf("%s, open and unlinked: %q, %v", want, b[:n], err)
+				}
+				if err := h.Release(ctx); err != nil {
+					t.Error(err)
+				}
+			}
+			for _, h := range open {
+				if err := h.Release(ctx); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	w.WaitReaped()
+}

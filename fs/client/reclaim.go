@@ -1,0 +1,54 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// relieve commits the buffers of one file, or of the next if that fails, and reports whether it
+// did. Full stripes go first, since committing them fragments nothing; then the file that was
+// written the longest ago.
+func (c *Client) relieve(ctx context.Context) (freed bool, err error) {
+	var list []buffered
+	c.mu.Lock()
+	for _, f := range c.mu.files {
+		if b, ok := f.buffered(); ok {
+			f.refs++
+			list = append(list, b)
+		}
+	}
+	c.mu.Unlock()
+	slices.SortFunc(list, func(a, b buffered) int { return cmp.Or(cmp.Compare(b.full, a.full), cmp.Compare(a.at, b.at)) })
+	for _, b := range list {
+		if !freed {
+			failed := b.f.commit(ctx, flushOptions{wait: fs.Accepted, stored: b.full > 0})
+			freed, err = failed == nil && b.f.editCount() != b.edits, cmp.Or(err, failed)
+		}
+		c.put(b.f)
+	}
+	if freed { // a file that failed keeps its data, and its own close reports the error
+		return true, nil
+	}
+	return false, err
+}
+
+// buffered describes a file that has buffers.
+type buffered struct {
+	f     *file
+	at    int64 // ns, of its last write
+	full  int   // buffers that take no more writes
+	edits uint64
+}
+
+func (f *file) buffered() (b buffered, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	b = buffered{f: f, at: f.mu.mtime, full: len(f.mu.bufs), edits: f.mu.edits}
+	if f.mu.cur != nil {
+		b.full--
+	}
+	return b, len(f.mu.bufs) > 0
+}

@@ -1,0 +1,84 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+)
+
+// TestRenew: a cache is dropped once for what others have written, also between own writes, and for nothing else.
+func TestRenew(t *testing.T) {
+	w, ctx := testcluster.New(t), t.Context()
+	for i, c := range []struct {
+		writers string // in turn: m for this client, o for another, c and t for a close and a truncation here
+		drops   int
+	}{{"", 0}, {"mm", 0}, {"mcm", 0}, {"mtm", 0}, {"o", 1}, {"ot", 1}, {"om", 1}, {"mo", 1}, {"mom", 1}, {"moc", 1}} {
+		mine := w.Create(fmt.Sprint(i))
+		other, _, err := w.NewClient().Open(ctx, testcluster.Root, mine.Ino(), client.Write)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, who := range c.writers {
+			if h := map[rune]*client.Handle{'m': mine, 'o': other}[who]; h != nil {
+				err = errors.Join(err, h.WriteAt(ctx, []byte{byte(who)}, 0, false), h.Fsync(ctx))
+			} else if who == 't' {
+				_, refused := w.Client.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: mine.Ino(), Set: fs.SetSize, Size: 2})
+				err = errors.Join(err, refused)
+			} else {
+				err = errors.Join(err, mine.Flush(ctx))
+			}
+		}
+		drops := 0
+		for range 2 {
+			w.Client.Renew(ctx, mine.Ino(), func(fs.Ino) { drops++ })
+		}
+		if err != nil || drops != c.drops {
+			t.Errorf("after %q: %d drops, want %d: %v", c.writers, drops, c.drops, err)
+		}
+	}
+}
+
+// stormyMeta reports a change by another session during each request about a file.
+type stormyMeta struct {
+	fs.Meta
+	c        *client.Client
+	requests int
+}
+
+func (m *stormyMeta) storm(ino fs.Ino) error {
+	if m.requests++; m.requests > 10 {
+		return errors.New("the request is repeated for as long as the file changes")
+	}
+	m.c.Changed(fs.Change{Ino: ino})
+	return nil
+}
+
+func (m *stormyMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	a, err := m.Meta.GetAttr(ctx, ino)
+	return a, errors.Join(err, m.storm(ino))
+}
+
+func (m *stormyMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	a, list, err := m.Meta.Extents(ctx, ino, off, length)
+	return a, list, errors.Join(err, m.storm(ino))
+}
+
+// TestChangesByOthersStarveNoReader: stat and read return while another session changes the file
+// faster than the metadata answers.
+func TestChangesByOthersStarveNoReader(t *testing.T) {
+	w, ctx := testcluster.New(t), t.Context()
+	stormy := &stormyMeta{Meta: w.Meta}
+	stormy.c = client.New(client.Options{Meta: stormy, Stripes: w.Stripes})
+	h, _, err := stormy.c.Open(ctx, testcluster.Root, w.Create("f").Ino(), client.Read)
+	if err == nil {
+		_, err = h.ReadAt(ctx, make([]byte, 1), 0)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}

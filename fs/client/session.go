@@ -1,0 +1,32 @@
+package client
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/session"
+)
+
+// Mover is a metadata service that runs on this node and may lose leadership. A session opened by
+// Lasting follows the leader and replays its unconfirmed Txs there.
+type Mover = session.Mover
+
+// Lasting opens a reconnecting session. Its requests are retried until the service responds or
+// their context ends, and it reopens itself after it has expired. The name appears in status output.
+func Lasting(ctx context.Context, service fs.MetaService, name string, log *slog.Logger) (fs.Meta, error) {
+	return session.Open(ctx, service, name, log)
+}
+
+// KeepSession keeps a session alive that has no files open.
+func KeepSession(ctx context.Context, m fs.Meta) error {
+	var released []fs.Orphan
+	for range maxAnswers {
+		asked, err := m.KeepAlive(ctx, released)
+		if err != nil || len(asked) == 0 {
+			return err
+		}
+		released = asked
+	}
+	return nil
+}
