@@ -2,14 +2,13 @@ package mount
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
 // Create implements gofuse.RawFileSystem.
@@ -20,7 +19,7 @@ func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out 
 	if err != nil {
 		return m.status("create", in.NodeId, err)
 	}
-	m.entry(&r, fs.Ino(in.NodeId), name, &a, alwaysApplied, &out.EntryOut)
+	m.entry(&r, fs.Ino(in.NodeId), name, &a, kcache.AlwaysApplied, &out.EntryOut)
 	m.created(&r, h, &a, in.Flags, out)
 	return gofuse.OK
 }
@@ -59,38 +58,6 @@ func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*cli
 		}
 	}
 	return m.c.Open(r.ctx, cred(&in.InHeader), a.Ino, openFlags(in.Flags))
-}
-
-// caller is the process behind a request.
-type caller struct {
-	uid     uint32
-	groups  []uint32
-	caps    uint64 // effective capabilities
-	unknown bool   // /proc does not show it: it may have more groups, and capabilities
-}
-
-func callerOf(h *gofuse.InHeader) caller {
-	c := caller{uid: h.Uid, groups: []uint32{h.Gid}, unknown: true}
-	status, err := threadStatus(h.Pid)
-	if err != nil {
-		return c
-	}
-	for line := range strings.Lines(status) {
-		switch key, value, _ := strings.Cut(line, ":"); key {
-		case "Groups":
-			for _, field := range strings.Fields(value) {
-				gid, err := strconv.ParseUint(field, 10, 32)
-				if err != nil {
-					return c
-				}
-				c.groups = append(c.groups, uint32(gid))
-			}
-		case "CapEff":
-			c.caps, err = strconv.ParseUint(strings.TrimSpace(value), 16, 64)
-			c.unknown = err != nil
-		}
-	}
-	return c
 }
 
 // mayOpen decides an open(O_CREAT) of an existing file where the mode bits settle it. For all else,

@@ -54,7 +54,7 @@ func (m *Mount) ReadDirPlus(_ <-chan struct{}, in *gofuse.ReadIn, out *gofuse.Di
 			return false
 		}
 		// "." and ".." are listed, not looked up. What the kernel may not believe, or not for as long as the directory takes to read, it need not hear.
-		if p == nil || m.shared() || o.dir.Len() > maxBeliefs/2 {
+		if p == nil || !m.cache.WorthPriming(o.dir.Len()) {
 			return true
 		}
 		if a, err := o.dir.Look(r.ctx, p); err == nil {

@@ -51,12 +51,7 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 		o.direct.Store(true)
 		return
 	}
-	stale, keep := m.told.open(a)
-	if stale { // with the old size the kernel would cut what is read
-		m.dropAttr(a.Ino)
-	}
-	m.hasPages(a)
-	if keep || m.handOver(r, h, a) {
+	if m.cache.Opened(a) || m.handOver(r, h, a) {
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 	}
 }
@@ -86,10 +81,10 @@ func (m *Mount) handOver(r *request, h *client.Handle, a *fs.Attr) bool {
 		return false
 	}
 	if now, err := m.c.GetAttr(r.ctx, a.Ino); err != nil || now.DataVersion != a.DataVersion || now.Size != a.Size {
-		m.dropAttr(a.Ino) // it may take the old size for the new one
+		m.cache.DropAttr(a.Ino) // it may take the old size for the new one
 		return false
 	}
-	m.told.has(a)
+	m.cache.Primed(a)
 	return true
 }
 
@@ -115,7 +110,7 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 		return m.staleStatus("open", in.NodeId, err)
 	}
 	if in.Flags&unix.O_TRUNC != 0 {
-		m.told.emptied(a.Ino)
+		m.cache.Truncated(a.Ino)
 	}
 	m.opened(&r, h, &a, in.Flags, out)
 	return gofuse.OK
@@ -178,7 +173,7 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 	// The flags are those of this write: fcntl may have changed the descriptor's. What comes from a mapping goes to its
 	// own offset, O_APPEND or not. With other mounts about, the kernel's idea of the end says nothing about RWF_NOAPPEND.
 	cached := in.WriteFlags&gofuse.WRITE_CACHE != 0
-	atEnd := in.Flags&unix.O_APPEND != 0 && !cached && (m.shared() || m.told.appends(h.Ino(), int64(in.Offset)))
+	atEnd := in.Flags&unix.O_APPEND != 0 && !cached && (m.shared() || m.cache.IsAppend(h.Ino(), int64(in.Offset)))
 	n := 0
 	for _, p := range data {
 		if err := h.WriteAt(r.ctx, p, int64(in.Offset)+int64(n), atEnd); err != nil {
@@ -186,7 +181,7 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 		}
 		n += len(p)
 	}
-	m.told.wrote(h.Ino(), int64(in.Offset)+int64(n), atEnd)
+	m.cache.Wrote(h.Ino(), int64(in.Offset)+int64(n), atEnd)
 	if in.Flags&unix.O_DSYNC != 0 && !cached { // O_SYNC has that bit too, and RWF_DSYNC sets it
 		return uint32(n), m.status("write", in.NodeId, h.Fsync(r.ctx))
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -138,106 +137,4 @@ func (h *handles) remove(fh uint64) *open {
 		}
 	}
 	return o
-}
-
-// told remembers what the kernel was last told of an inode, for as many as there
-// are places; a forgotten one only costs a cache that is dropped in vain.
-type told struct {
-	places [1 << 14]struct {
-		mu      sync.Mutex
-		ino     fs.Ino
-		version fs.Version // of the attributes
-		data    fs.Version // of the pages that it may have cached; 0: unknown
-		opened  time.Time  // when it was told so, with the answer to an open: it may still have older ones then
-
-		// The size of the file as the kernel knows it, and the one before if it may not have heard yet; else -1. Size is 0
-		// if it may know any.
-		size, before int64
-	}
-}
-
-// attr notes that the kernel is being told these attributes. Known tells whether it may have had others of the inode.
-func (t *told) attr(a *fs.Attr, known bool) {
-	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ino != a.Ino {
-		p.ino, p.data, p.version, p.size, p.before = a.Ino, 0, a.Version, a.Size, -1
-		if known {
-			p.size = 0
-		}
-		return
-	}
-	p.version = a.Version
-	if p.size != a.Size {
-		p.before, p.size = p.size, a.Size
-	}
-}
-
-// emptied notes that the kernel takes the file to be empty: it was opened with O_TRUNC.
-func (t *told) emptied(ino fs.Ino) {
-	p := &t.places[uint64(ino)%uint64(len(t.places))]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ino == ino {
-		p.size, p.before = 0, -1
-	}
-}
-
-// wrote notes where a write ended that the kernel is being told to have succeeded.
-func (t *told) wrote(ino fs.Ino, end int64, atEnd bool) {
-	p := &t.places[uint64(ino)%uint64(len(t.places))]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ino != ino {
-		return
-	}
-	p.size, p.before = max(p.size, end), -1
-	if atEnd { // which the kernel believes to be there
-		p.before = end
-	}
-}
-
-// appends tells whether a write at off through an O_APPEND descriptor is one to the end. The kernel aims those at the
-// size that it knows, which may be old; with RWF_NOAPPEND the offset is the caller's. In doubt it is one to the end: at an
-// old size are the bytes that another session appended.
-func (t *told) appends(ino fs.Ino, off int64) bool {
-	p := &t.places[uint64(ino)%uint64(len(t.places))]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.ino != ino || off >= p.size || off == p.before
-}
-
-// open notes that a reader opens the file with these attributes. It tells whether the
-// attributes that the kernel has may be older, and whether its pages are still good.
-func (t *told) open(a *fs.Attr) (stale, keep bool) {
-	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ino != a.Ino {
-		p.ino, p.data, p.version, p.size, p.before = a.Ino, a.DataVersion, a.Version, 0, -1
-		p.opened = time.Now()
-		return true, false
-	}
-	stale, keep = p.version != a.Version, p.data == a.DataVersion
-	p.version = a.Version
-	if !keep {
-		p.data, p.opened = a.DataVersion, time.Now()
-	} else if !p.opened.IsZero() {
-		keep = time.Since(p.opened) > droppedWithin
-	}
-	return stale, keep
-}
-
-// droppedWithin is how long the kernel may take to drop the pages that it is told to with the answer to an open.
-const droppedWithin = 10 * time.Millisecond
-
-// has notes that the kernel has the pages of a file, as they were when it was opened.
-func (t *told) has(a *fs.Attr) {
-	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ino == a.Ino && p.data == a.DataVersion {
-		p.opened = time.Time{}
-	}
 }

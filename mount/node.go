@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
 func cred(h *gofuse.InHeader) *fs.Cred { return &fs.Cred{UID: h.Uid, GID: h.Gid} }
@@ -51,10 +52,10 @@ func join(sec uint64, nsec uint32) int64 {
 }
 
 // entry answers with what a name in a directory stands for.
-func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind replyKind, out *gofuse.EntryOut) {
+func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcache.ReplyKind, out *gofuse.EntryOut) {
 	out.NodeId = uint64(a.Ino)
-	out.SetAttrTimeout(m.grant(r, a, kind|namesInode))
-	out.SetEntryTimeout(m.believeName(r, dir, name, a))
+	out.SetAttrTimeout(m.cache.GrantAttr(r.ctx, &r.cache, a, kind|kcache.NamesInode))
+	out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
 	fill(a, &out.Attr)
 }
 
@@ -63,8 +64,8 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 	r := m.begin("lookup", h)
 	defer r.end()
 	a, err := m.lookup(r.ctx, fs.Ino(h.NodeId), name)
-	if fs.KindOf(err) == fs.KindNotFound && !m.shared() {
-		if t := m.believeName(&r, fs.Ino(h.NodeId), name, nil); t == believeLong {
+	if fs.KindOf(err) == fs.KindNotFound {
+		if t := m.cache.GrantNegative(&r.cache, fs.Ino(h.NodeId), name); t > 0 {
 			out.SetEntryTimeout(t) // without an inode: nothing has the name
 			return gofuse.OK
 		}
@@ -73,7 +74,7 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 		return m.status("lookup", h.NodeId, err)
 	}
 	if a.IsDir() && name != "." && name != ".." {
-		m.found(a.Ino, nameIn{fs.Ino(h.NodeId), name})
+		m.cache.FoundDir(a.Ino, kcache.Dentry{Dir: fs.Ino(h.NodeId), Name: name})
 	}
 	m.entry(&r, fs.Ino(h.NodeId), name, &a, 0, out)
 	return gofuse.OK
@@ -103,11 +104,11 @@ func (m *Mount) GetAttr(_ <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.staleStatus("getattr", in.NodeId, err)
 	}
-	var kind replyKind
+	var kind kcache.ReplyKind
 	if in.Flags()&gofuse.FUSE_GETATTR_FH != 0 {
-		kind = beforeRead
+		kind = kcache.BeforeRead
 	}
-	out.SetTimeout(m.grant(&r, &a, kind))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kind))
 	fill(&a, &out.Attr)
 	return gofuse.OK
 }
@@ -159,7 +160,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
-	out.SetTimeout(m.grant(&r, &a, alwaysApplied))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kcache.AlwaysApplied))
 	fill(&a, &out.Attr)
 	return gofuse.OK
 }
@@ -171,7 +172,7 @@ func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.
 		return m.status("create", h.NodeId, err)
 	}
 	if a.IsDir() {
-		m.places.learn(a.Ino, nameIn{op.Parent, op.Name})
+		m.cache.MadeDir(a.Ino, kcache.Dentry{Dir: op.Parent, Name: op.Name})
 	}
 	m.entry(r, op.Parent, op.Name, &a, 0, out)
 	return gofuse.OK
@@ -214,7 +215,7 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 	if err != nil {
 		return m.status("link", in.Oldnodeid, err)
 	}
-	m.entry(&r, fs.Ino(in.NodeId), name, &a, alwaysApplied, out)
+	m.entry(&r, fs.Ino(in.NodeId), name, &a, kcache.AlwaysApplied, out)
 	return gofuse.OK
 }
 
@@ -251,10 +252,10 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 			return m.status("rename", in.NodeId, err)
 		}
 	}
-	from, to := nameIn{op.Parent, op.Name}, nameIn{op.NewParent, op.NewName}
-	m.lent.moving(from, to)
+	from, to := kcache.Dentry{Dir: op.Parent, Name: op.Name}, kcache.Dentry{Dir: op.NewParent, Name: op.NewName}
+	m.cache.Renaming(from, to)
 	if _, err = m.c.Rename(r.ctx, cred(&in.InHeader), op); err == nil {
-		m.places.renamed(from, to, op.Exchange)
+		m.cache.Renamed(from, to, op.Exchange)
 	}
 	return m.status("rename", in.NodeId, err)
 }
@@ -287,7 +288,7 @@ func (m *Mount) Statx(_ <-chan struct{}, in *gofuse.StatxIn, out *gofuse.StatxOu
 	if err != nil {
 		return m.status("statx", in.NodeId, err)
 	}
-	out.SetTimeout(m.grant(&r, &a, 0))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, 0))
 	out.Statx = gofuse.Statx{
 		Mask: unix.STATX_BASIC_STATS | unix.STATX_BTIME, Blksize: 4096, Nlink: a.Nlink, Uid: a.UID, Gid: a.GID,
 		Mode: uint16(a.Mode), Ino: uint64(a.Ino), Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512,

@@ -2,7 +2,6 @@ package mount
 
 import (
 	"context"
-	"slices"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -26,7 +25,7 @@ func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) er
 		}
 	}
 	if _, err = m.c.SetAttr(ctx, cred(h), op); err == nil {
-		m.dropAttr(ino)
+		m.cache.DropAttr(ino)
 	}
 	return err
 }
@@ -46,9 +45,8 @@ func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 	if h.Uid == 0 || !m.shared() {
 		return nil
 	}
-	ino, cachedOwner := fs.Ino(h.NodeId), false
-	m.nodes.update(ino, func(c *cachedAttr) { cachedOwner = c.owner == h.Uid })
-	if !cachedOwner { // the kernel has allowed it for another reason
+	ino := fs.Ino(h.NodeId)
+	if !m.cache.CachedOwner(ino, h.Uid) { // the kernel has allowed it for another reason
 		return nil
 	}
 	a, err := m.c.GetAttr(ctx, ino)
@@ -56,10 +54,4 @@ func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 		return err
 	}
 	return fs.E("setattr", fs.KindPermission, "", nil)
-}
-
-// member tells whether the caller belongs to a group. A request has the first of its groups only;
-// the others are the process's, which waits for the answer.
-func member(h *gofuse.InHeader, gid uint32) bool {
-	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
 }

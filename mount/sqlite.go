@@ -26,10 +26,13 @@ const (
 
 type walGuard struct {
 	marker   int64        // this mount's byte; immutable
-	nextWarn atomic.Int64 // uptime
+	started  time.Time    // immutable
+	nextWarn atomic.Int64 // ns since started
 }
 
-func (g *walGuard) init() { g.marker = firstMarker + 1 + rand.Int64N(firstMarker/2) }
+func (g *walGuard) init() {
+	g.marker, g.started = firstMarker+1+rand.Int64N(firstMarker/2), time.Now()
+}
 
 // guardWAL returns KindWouldBlock if l attaches to a WAL database that is open on another mount.
 func (m *Mount) guardWAL(ctx context.Context, l fs.Lock) error {
@@ -59,7 +62,7 @@ func (m *Mount) guardWAL(ctx context.Context, l fs.Lock) error {
 		if held.Type == fs.Unlock {
 			continue
 		}
-		if now := uptime(); int64(now) >= m.wal.nextWarn.Load() {
+		if now := time.Since(m.wal.started); int64(now) >= m.wal.nextWarn.Load() {
 			m.wal.nextWarn.Store(int64(now + walWarnEvery))
 			m.log.Warn("refused to open an SQLite database in WAL mode that is open on another mount; "+
 				"use it from one mount, or set PRAGMA journal_mode=DELETE", "path", strings.TrimSuffix(path, "-shm"))

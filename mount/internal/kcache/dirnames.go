@@ -1,4 +1,4 @@
-package mount
+package kcache
 
 import (
 	"sync"
@@ -12,37 +12,37 @@ import (
 // the new one.
 type places struct {
 	mu sync.Mutex
-	of map[fs.Ino]nameIn
-	at map[nameIn]fs.Ino
+	of map[fs.Ino]Dentry
+	at map[Dentry]fs.Ino
 }
 
 // learn notes where the kernel is about to find a directory, and returns where it has it now if that is elsewhere.
-func (p *places) learn(dir fs.Ino, k nameIn) (old nameIn, moved bool) {
+func (p *places) learn(dir fs.Ino, d Dentry) (old Dentry, moved bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.of == nil {
-		p.of, p.at = make(map[fs.Ino]nameIn), make(map[nameIn]fs.Ino)
+		p.of, p.at = make(map[fs.Ino]Dentry), make(map[Dentry]fs.Ino)
 	}
 	old, moved = p.of[dir]
-	p.putLocked(dir, k)
-	return old, moved && old != k
+	p.putLocked(dir, d)
+	return old, moved && old != d
 }
 
-func (p *places) putLocked(dir fs.Ino, k nameIn) {
-	p.dropLocked(p.at[k])
+func (p *places) putLocked(dir fs.Ino, d Dentry) {
+	p.dropLocked(p.at[d])
 	p.dropLocked(dir)
-	p.of[dir], p.at[k] = k, dir
+	p.of[dir], p.at[d] = d, dir
 }
 
 func (p *places) dropLocked(dir fs.Ino) {
-	if k, ok := p.of[dir]; ok {
+	if d, ok := p.of[dir]; ok {
 		delete(p.of, dir)
-		delete(p.at, k)
+		delete(p.at, d)
 	}
 }
 
 // renamed notes a rename that the kernel has asked for.
-func (p *places) renamed(from, to nameIn, exchange bool) {
+func (p *places) renamed(from, to Dentry, exchange bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	moved, other := p.at[from], p.at[to]
@@ -67,18 +67,27 @@ func (p *places) forget(dir fs.Ino) {
 const takeBackFor = 20 * time.Millisecond
 
 // found prepares the kernel for a directory that it may know by another name.
-func (m *Mount) found(dir fs.Ino, k nameIn) {
-	old, moved := m.places.learn(dir, k)
+func (k *Cache) FoundDir(dir fs.Ino, d Dentry) {
+	old, moved := k.places.learn(dir, d)
 	if !moved {
 		return
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		m.kernel.DropName(old.dir, old.name)
+		k.kernel.DropName(old.Dir, old.Name)
 	}()
 	select {
 	case <-done:
 	case <-time.After(takeBackFor):
 	}
 }
+
+// MadeDir records the name of a directory that this mount has just created.
+func (k *Cache) MadeDir(dir fs.Ino, d Dentry) { k.places.learn(dir, d) }
+
+// Renaming must be called before this mount proposes a rename.
+func (k *Cache) Renaming(from, to Dentry) { k.lent.moving(from, to) }
+
+// Renamed must be called after a rename by this mount has succeeded.
+func (k *Cache) Renamed(from, to Dentry, exchange bool) { k.places.renamed(from, to, exchange) }

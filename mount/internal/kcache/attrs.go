@@ -1,6 +1,7 @@
-package mount
+package kcache
 
 import (
+	"context"
 	"errors"
 	"hash/maphash"
 	"time"
@@ -89,60 +90,60 @@ func (c *cachedAttr) keepsOldPages(a *fs.Attr) bool {
 	return a.DataVersion > c.data
 }
 
-// replyKind says what the kernel does with a reply.
-type replyKind uint8
+// ReplyKind says what the kernel does with a reply.
+type ReplyKind uint8
 
 const (
-	// namesInode: it counts the reply until FORGET.
-	namesInode replyKind = 1 << iota
-	// alwaysApplied: it applies the reply even after an invalidation (SETATTR, LINK, CREATE).
-	alwaysApplied
-	// beforeRead: it may read cached pages next (GETATTR with a handle).
-	beforeRead
+	// NamesInode: it counts the reply until FORGET.
+	NamesInode ReplyKind = 1 << iota
+	// AlwaysApplied: it applies the reply even after an invalidation (SETATTR, LINK, CREATE).
+	AlwaysApplied
+	// BeforeRead: it may read cached pages next (GETATTR with a handle).
+	BeforeRead
 )
 
 // grant records that a request is answered with attributes and returns their TTL. It replaces them
 // if they were revoked since the request began.
-func (m *Mount) grant(r *request, a *fs.Attr, kind replyKind) time.Duration {
+func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
 	since := r.revocations
-	p := m.nodes.lock(a.Ino)
+	p := k.nodes.lock(a.Ino)
 	for reads := 0; *p.revokedLocked(a.Ino) > since && reads < maxRereads; reads++ {
 		p.mu.Unlock()
-		now := m.nodes.revocations.Load()
+		now := k.nodes.revocations.Load()
 		// After an error the first answer stands, without a lease: it was true during the request.
-		if fresh, err := m.c.GetAttr(r.ctx, a.Ino); err == nil {
+		if fresh, err := k.host.GetAttr(ctx, a.Ino); err == nil {
 			*a, since = fresh, now
 		}
-		p = m.nodes.lock(a.Ino)
+		p = k.nodes.lock(a.Ino)
 	}
 	current := *p.revokedLocked(a.Ino) <= since
 	v, known := p.m[a.Ino]
-	ttl := m.believeAttr(r, a)
-	oldPages := v.cached.keepsOldPages(a) && m.direct && m.handles.readers(a.Ino) > 0
+	ttl := k.believeAttr(r, a)
+	oldPages := v.cached.keepsOldPages(a) && k.host.AutoInvalidate && k.host.Readers(a.Ino) > 0
 	if !current || oldPages { // without a lease the next read asks, and has them dropped
 		ttl = 0
 	}
 	ttl, await := v.cached.reply(a, ttl, uptime())
-	if known && (await || kind&alwaysApplied != 0) {
-		m.replies.add(r.thread, r.unique, a.Ino)
+	if known && (await || kind&AlwaysApplied != 0) {
+		k.replies.add(r.thread, r.unique, a.Ino)
 	}
-	if kind&namesInode != 0 {
+	if kind&NamesInode != 0 {
 		v.lookups++
 	}
 	p.m[a.Ino] = v
 	p.mu.Unlock()
-	m.told.attr(a, known)
-	if oldPages && kind&beforeRead != 0 { // it crosses this reply, whose size the kernel has already
-		m.kernel.MayWait()
-		m.dropPages(a.Ino)
-		m.hasPages(a)
+	k.told.attr(a, known)
+	if oldPages && kind&BeforeRead != 0 { // it crosses this reply, whose size the kernel has already
+		k.kernel.MayWait()
+		k.DropPages(a.Ino)
+		k.hasPages(a)
 	}
 	return ttl
 }
 
 // hasPages records that the kernel has no pages of a file that are older than a.
-func (m *Mount) hasPages(a *fs.Attr) {
-	m.nodes.update(a.Ino, func(c *cachedAttr) { c.data = max(c.data, a.DataVersion) })
+func (k *Cache) hasPages(a *fs.Attr) {
+	k.nodes.update(a.Ino, func(c *cachedAttr) { c.data = max(c.data, a.DataVersion) })
 }
 
 // announce makes requests that have read an inode's attributes read them again, and reports
@@ -154,34 +155,34 @@ func (n *nodes) announce(ino fs.Ino) (leased bool) {
 	return p.m[ino].cached.lease > uptime()
 }
 
-// dropAttr ends the kernel's lease on an inode's attributes, if it has one. It waits for no lock of
+// DropAttr ends the kernel's lease on an inode's attributes, if it has one. It waits for no lock of
 // the kernel, so a handler may call it.
-func (m *Mount) dropAttr(ino fs.Ino) {
-	if m.nodes.announce(ino) {
-		m.revoke(ino)
+func (k *Cache) DropAttr(ino fs.Ino) {
+	if k.nodes.announce(ino) {
+		k.revoke(ino)
 	}
 }
 
 // revoke returns when no system call that begins afterwards can use attributes that were sent
 // before announce. It invalidates an expired lease too, for the ACL that was cached under it.
-func (m *Mount) revoke(ino fs.Ino) {
-	m.replies.await(ino)
-	for end := uptime() + applyWithin; !m.tryRevoke(ino) && uptime() < end; {
+func (k *Cache) revoke(ino fs.Ino) {
+	k.replies.await(ino)
+	for end := uptime() + applyWithin; !k.tryRevoke(ino) && uptime() < end; {
 		time.Sleep(pollEvery)
 	}
 }
 
 // tryRevoke fails if the kernel does not have the inode: either the reply that brings it is still
 // in flight, or its FORGET is.
-func (m *Mount) tryRevoke(ino fs.Ino) bool {
-	p := m.nodes.lock(ino)
+func (k *Cache) tryRevoke(ino fs.Ino) bool {
+	p := k.nodes.lock(ino)
 	defer p.mu.Unlock()
 	v := p.m[ino]
 	if v.cached.lease == 0 {
 		return true
 	}
-	inFlight := len(m.replies.about(ino)) > 0
-	if errors.Is(m.kernel.InvalidateAttr(ino), unix.ENOENT) { // any other error: it is unmounted
+	inFlight := len(k.replies.about(ino)) > 0
+	if errors.Is(k.kernel.InvalidateAttr(ino), unix.ENOENT) { // any other error: it is unmounted
 		return false
 	}
 	v.cached.invalidated(uptime(), inFlight)
@@ -189,13 +190,13 @@ func (m *Mount) tryRevoke(ino fs.Ino) bool {
 	return true
 }
 
-// dropPages has the kernel drop a file's pages, and with them its attributes. It waits for requests
+// DropPages has the kernel drop a file's pages, and with them its attributes. It waits for requests
 // that read the file.
-func (m *Mount) dropPages(ino fs.Ino) {
-	m.nodes.announce(ino)
-	m.revoke(ino)
+func (k *Cache) DropPages(ino fs.Ino) {
+	k.nodes.announce(ino)
+	k.revoke(ino)
 	crossing := func(c *cachedAttr) { c.crossed, c.sure = uptime()+crossFor, false }
-	m.nodes.update(ino, crossing)
-	m.kernel.DropPages(ino)
-	m.nodes.update(ino, crossing)
+	k.nodes.update(ino, crossing)
+	k.kernel.DropPages(ino)
+	k.nodes.update(ino, crossing)
 }

@@ -1,4 +1,4 @@
-package mount
+package kcache
 
 import (
 	"sync"
@@ -53,64 +53,60 @@ func (q *changeQueue) close() {
 }
 
 // Changed tells the kernel, soon, what another session changed; without an inode and a name: that anything may have. It never blocks.
-func (m *Mount) Changed(c fs.Change) {
-	m.beliefs.news.Add(1)
-	m.changes.add(true, c)
+func (k *Cache) Changed(c fs.Change) {
+	k.beliefs.news.Add(1)
+	k.changes.add(true, c)
 }
-
-// DropsPages tells whether the kernel drops a file's pages by itself when it learns of new attributes. Else it reads old ones, and zeros behind them, until it is told
-// by Changed.
-func (m *Mount) DropsPages() bool { return m.direct }
 
 // invalidator is the only goroutine that tells the kernel of names and pages: both wait for locks that requests hold. If this process is killed
 // in such a moment, nobody answers the requests, the locks stay, and with them what is left of the process, which keeps the connection open: all of
 // them hang until somebody ends it (Abort). So the kernel is told only of what it may believe. What it might believe for long it is told once
 // more: an older answer may have been on its way.
-func (m *Mount) invalidator() {
-	for range m.changes.wake {
+func (k *Cache) Run() {
+	for range k.changes.wake {
 		var more []fs.Change
-		for c, news := range m.changes.take() {
-			if m.invalidate(c) && news {
+		for c, news := range k.changes.take() {
+			if k.invalidate(c) && news {
 				more = append(more, c)
 			}
 		}
 		if len(more) > 0 {
-			time.AfterFunc(again, func() { m.changes.add(false, more...) })
+			time.AfterFunc(again, func() { k.changes.add(false, more...) })
 		}
 	}
 }
 
 // invalidate reports whether the kernel may have cached a name for long.
-func (m *Mount) invalidate(c fs.Change) (believed bool) {
+func (k *Cache) invalidate(c fs.Change) (believed bool) {
 	if c == (fs.Change{}) {
-		m.doubt()
+		k.doubt()
 		return true
 	}
-	recalled := m.shared() && m.c.Keeps() // then Recalled has revoked the attributes
+	recalled := k.host.Shared() && k.host.Leased() // then Recalled has revoked the attributes
 	if c.Parent != 0 {
-		if believed = m.beliefs.drop(c.Parent, c.Name); believed || m.beliefs.briefly() {
-			m.kernel.DropName(c.Parent, c.Name)
+		if believed = k.beliefs.drop(c.Parent, c.Name); believed || k.beliefs.briefly() {
+			k.kernel.DropName(c.Parent, c.Name)
 		}
 		if !recalled {
-			m.dropAttr(c.Parent)
+			k.DropAttr(c.Parent)
 		}
 	}
 	switch {
 	case c.Ino == 0:
-	case c.Data && !m.direct && m.nodes.known(c.Ino): // such a kernel drops no pages by itself
-		m.dropPages(c.Ino)
+	case c.Data && !k.host.AutoInvalidate && k.nodes.known(c.Ino): // such a kernel drops no pages by itself
+		k.DropPages(c.Ino)
 	case !recalled:
-		m.dropAttr(c.Ino)
+		k.DropAttr(c.Ino)
 	}
 	return believed
 }
 
 // doubt takes back all that the kernel believes for long.
-func (m *Mount) doubt() {
-	for _, k := range m.beliefs.take() {
-		m.kernel.DropName(k.dir, k.name)
+func (k *Cache) doubt() {
+	for _, d := range k.beliefs.take() {
+		k.kernel.DropName(d.Dir, d.Name)
 	}
-	m.nodes.each(m.dropAttr)
+	k.nodes.each(k.DropAttr)
 }
 
 // again is when a name is invalidated once more: an older reply may have been in flight.
@@ -119,31 +115,31 @@ const again = 3 * time.Millisecond
 // Recalled revokes the attributes and names that another session has changed, and returns when the
 // kernel no longer uses them. It does not wait for requests for longer than the kernel caches
 // names.
-func (m *Mount) Recalled(list []fs.Change) {
+func (k *Cache) Recalled(list []fs.Change) {
 	for _, c := range list {
 		if c.Ino != 0 {
-			m.nodes.announce(c.Ino)
+			k.nodes.announce(c.Ino)
 		}
 	}
-	back, until := m.lent.changed(list)
+	back, until := k.lent.changed(list)
 	for _, c := range list {
 		if c.Ino != 0 {
-			m.revoke(c.Ino)
+			k.revoke(c.Ino)
 		}
 	}
 	if len(back) > 0 {
-		m.takeBack(back, until)
+		k.takeBack(back, until)
 	}
 }
 
 // takeBack returns when the kernel has forgotten names. An answer that has one cannot be on its way behind it: the kernel holds the directory's lock
 // from before it asks until it has the answer, or asks of a name that it has, which is gone then.
-func (m *Mount) takeBack(back []nameIn, until time.Time) {
+func (k *Cache) takeBack(back []Dentry, until time.Time) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for _, k := range back {
-			m.kernel.DropName(k.dir, k.name)
+		for _, d := range back {
+			k.kernel.DropName(d.Dir, d.Name)
 		}
 	}()
 	late := time.NewTimer(time.Until(until))
@@ -151,6 +147,6 @@ func (m *Mount) takeBack(back []nameIn, until time.Time) {
 	select {
 	case <-done:
 	case <-late.C:
-		m.lent.late(back)
+		k.lent.late(back)
 	}
 }

@@ -1,4 +1,4 @@
-package mount
+package kcache
 
 import (
 	"maps"
@@ -89,12 +89,20 @@ func (n *nodes) known(ino fs.Ino) bool {
 }
 
 // Holds tells whether the kernel may still come back to an inode, with or without a name.
-func (m *Mount) Holds(ino fs.Ino) bool { return m.nodes.known(ino) }
+func (k *Cache) Holds(ino fs.Ino) bool { return k.nodes.known(ino) }
 
-// Forget implements gofuse.RawFileSystem.
-func (m *Mount) Forget(ino, answers uint64) {
-	if m.nodes.forget(fs.Ino(ino), answers) {
-		m.places.forget(fs.Ino(ino))
-		m.c.LetGo(m.life, fs.Ino(ino))
+// Forget handles FORGET for a number of lookups, and reports whether the kernel has let go of the
+// inode entirely.
+func (k *Cache) Forget(ino fs.Ino, lookups uint64) bool {
+	gone := k.nodes.forget(ino, lookups)
+	if gone {
+		k.places.forget(ino)
 	}
+	return gone
+}
+
+// CachedOwner reports whether the kernel has cached uid as the inode's owner.
+func (k *Cache) CachedOwner(ino fs.Ino, uid uint32) (owns bool) {
+	k.nodes.update(ino, func(c *cachedAttr) { owns = c.owner == uid })
+	return owns
 }

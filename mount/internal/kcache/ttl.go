@@ -1,4 +1,4 @@
-package mount
+package kcache
 
 import (
 	"sync"
@@ -11,9 +11,9 @@ import (
 // For how long the kernel of a mount that is alone believes names and attributes: for as long as they are right, since it is told of all that others
 // change. What it believes for longer than a moment has to be known here, so that it can be told not to, as when another mount comes.
 const (
-	BelieveFor  = time.Second
+	ShortTTL    = time.Second
 	believeLong = time.Minute
-	// maxBeliefs bounds the names that are believed for long. To take them all back takes a fraction of BelieveFor.
+	// maxBeliefs bounds the names that are believed for long. To take them all back takes a fraction of ShortTTL.
 	maxBeliefs = 32 << 10
 )
 
@@ -23,13 +23,8 @@ type beliefs struct {
 	brief atomic.Int64  // ns, until when names are believed that are not listed here
 
 	mu         sync.Mutex
-	young, old map[nameIn]struct{} // old ones are not believed any more when young ones are as old
+	young, old map[Dentry]struct{} // old ones are not believed any more when young ones are as old
 	since      time.Time           // that young has
-}
-
-type nameIn struct {
-	dir  fs.Ino
-	name string
 }
 
 // add notes a name, and tells whether it may be believed for long.
@@ -37,13 +32,13 @@ func (b *beliefs) add(dir fs.Ino, name string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if now.Sub(b.since) > believeLong {
-		b.young, b.old, b.since = make(map[nameIn]struct{}), b.young, now
+		b.young, b.old, b.since = make(map[Dentry]struct{}), b.young, now
 	}
-	k := nameIn{dir, name}
-	if _, ok := b.young[k]; !ok && len(b.young) >= maxBeliefs/2 {
+	d := Dentry{dir, name}
+	if _, ok := b.young[d]; !ok && len(b.young) >= maxBeliefs/2 {
 		return false
 	}
-	b.young[k] = struct{}{}
+	b.young[d] = struct{}{}
 	return true
 }
 
@@ -51,11 +46,11 @@ func (b *beliefs) add(dir fs.Ino, name string, now time.Time) bool {
 func (b *beliefs) drop(dir fs.Ino, name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	k := nameIn{dir, name}
-	_, young := b.young[k]
-	_, old := b.old[k]
-	delete(b.young, k)
-	delete(b.old, k)
+	d := Dentry{dir, name}
+	_, young := b.young[d]
+	_, old := b.old[d]
+	delete(b.young, d)
+	delete(b.old, d)
 	return young || old
 }
 
@@ -63,13 +58,13 @@ func (b *beliefs) drop(dir fs.Ino, name string) bool {
 func (b *beliefs) briefly() bool { return time.Now().UnixNano() < b.brief.Load() }
 
 // take forgets all names and returns them.
-func (b *beliefs) take() []nameIn {
+func (b *beliefs) take() []Dentry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := make([]nameIn, 0, len(b.young)+len(b.old))
-	for _, m := range []map[nameIn]struct{}{b.young, b.old} {
-		for k := range m {
-			all = append(all, k)
+	all := make([]Dentry, 0, len(b.young)+len(b.old))
+	for _, m := range []map[Dentry]struct{}{b.young, b.old} {
+		for d := range m {
+			all = append(all, d)
 		}
 	}
 	b.young, b.old, b.since = nil, nil, time.Time{}
@@ -78,31 +73,43 @@ func (b *beliefs) take() []nameIn {
 
 // believeName is how long the kernel may believe what it is being told of a name, that it is a's or (nil) nobody's. With other mounts about that is a moment:
 // what they have acknowledged is seen at once.
-func (m *Mount) believeName(r *request, dir fs.Ino, name string, a *fs.Attr) time.Duration {
+func (k *Cache) GrantName(r *Request, dir fs.Ino, name string, a *fs.Attr) time.Duration {
 	switch {
-	case m.shared():
+	case k.host.Shared():
 		if a != nil && name != "" && !r.keep.IsZero() {
-			return m.lent.lend(nameIn{dir, name}, a.IsDir(), r.lent, r.keep)
+			return k.lent.lend(Dentry{dir, name}, a.IsDir(), r.lent, r.keep)
 		}
 		return 0
 	case name == "": // of a file that has none
-		return BelieveFor
-	case r.news != m.beliefs.news.Load() || !m.beliefs.add(dir, name, time.Now()):
-		m.beliefs.brief.Store(time.Now().Add(BelieveFor + again).UnixNano())
-		return BelieveFor
+		return ShortTTL
+	case r.news != k.beliefs.news.Load() || !k.beliefs.add(dir, name, time.Now()):
+		k.beliefs.brief.Store(time.Now().Add(ShortTTL + again).UnixNano())
+		return ShortTTL
 	}
 	return believeLong
 }
 
 // believeAttr is how long it may believe attributes. Of those it can be told without waiting for its locks.
-func (m *Mount) believeAttr(r *request, a *fs.Attr) time.Duration {
+func (k *Cache) believeAttr(r *Request, a *fs.Attr) time.Duration {
 	switch {
-	case m.shared() && m.c.Keeps():
+	case k.host.Shared() && k.host.Leased():
 		return max(time.Until(r.keep), 0) // from when it was asked: the metadata counts from then, too
-	case m.shared():
+	case k.host.Shared():
 		return 0
-	case r.news != m.beliefs.news.Load() || m.handles.writers(a.Ino) > 0: // what a commit will make of them is not known yet
-		return BelieveFor
+	case r.news != k.beliefs.news.Load() || k.host.Writers(a.Ino) > 0: // what a commit will make of them is not known yet
+		return ShortTTL
 	}
 	return believeLong
 }
+
+// GrantNegative returns the TTL of a negative dentry, or 0 if the kernel must not cache the miss.
+func (k *Cache) GrantNegative(r *Request, dir fs.Ino, name string) time.Duration {
+	if !k.host.Shared() && k.GrantName(r, dir, name, nil) == believeLong {
+		return believeLong
+	}
+	return 0
+}
+
+// WorthPriming reports whether READDIRPLUS should return attributes for a directory of the given
+// size. It should not if the kernel may not cache them, or not until the listing is complete.
+func (k *Cache) WorthPriming(entries int) bool { return !k.host.Shared() && entries <= maxBeliefs/2 }

@@ -1,4 +1,4 @@
-package mount
+package kcache
 
 import (
 	"maps"
@@ -14,7 +14,7 @@ import (
 type lent struct {
 	mu         sync.Mutex
 	news       uint64               // grows with names that others change: an answer from before may be old
-	young, old map[nameIn]time.Time // until when; old ones are over when young ones are as old
+	young, old map[Dentry]time.Time // until when; old ones are over when young ones are as old
 	since      time.Time            // that young has
 	quiet      map[fs.Ino]quiet
 	again      time.Time // nothing is lent before
@@ -38,27 +38,27 @@ func (l *lent) position() uint64 {
 }
 
 // lend returns for how long the kernel may believe a name that was looked up since a position, if it must have forgotten it by keep.
-func (l *lent) lend(k nameIn, dir bool, position uint64, keep time.Time) time.Duration {
+func (l *lent) lend(d Dentry, dir bool, position uint64, keep time.Time) time.Duration {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.since) > fs.KeepFor {
-		l.young, l.old, l.since = make(map[nameIn]time.Time), l.young, now
+		l.young, l.old, l.since = make(map[Dentry]time.Time), l.young, now
 	}
 	left := keep.Sub(now) - answerTakes
 	if l.news != position || left <= 0 || len(l.young) >= maxLent || now.Before(l.again) {
 		return 0
 	}
-	if q, ok := l.quiet[k.dir]; ok && (now.Before(q.all) || !dir && now.Before(q.files)) {
+	if q, ok := l.quiet[d.Dir]; ok && (now.Before(q.all) || !dir && now.Before(q.files)) {
 		return 0
 	}
-	l.young[k] = keep
+	l.young[d] = keep
 	return left
 }
 
 // untilLocked returns when the kernel has forgotten a name by itself.
-func (l *lent) untilLocked(k nameIn) time.Time {
-	young, old := l.young[k], l.old[k]
+func (l *lent) untilLocked(d Dentry) time.Time {
+	young, old := l.young[d], l.old[d]
 	if young.Before(old) {
 		return old
 	}
@@ -66,7 +66,7 @@ func (l *lent) untilLocked(k nameIn) time.Time {
 }
 
 // moving notes that the kernel has asked to rename: it goes on believing the name that it moves, as the new one.
-func (l *lent) moving(from, to nameIn) {
+func (l *lent) moving(from, to Dentry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	until := l.untilLocked(from)
@@ -79,7 +79,7 @@ func (l *lent) moving(from, to nameIn) {
 }
 
 // changed hears what others have changed, and returns the names that are to be taken back, and when the kernel has forgotten them by itself.
-func (l *lent) changed(list []fs.Change) (back []nameIn, until time.Time) {
+func (l *lent) changed(list []fs.Change) (back []Dentry, until time.Time) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,14 +89,14 @@ func (l *lent) changed(list []fs.Change) (back []nameIn, until time.Time) {
 		}
 		l.news++
 		l.quietLocked(c.Parent, quiet{files: now.Add(quietFor)}, now)
-		k := nameIn{c.Parent, c.Name}
-		by := l.untilLocked(k)
+		d := Dentry{c.Parent, c.Name}
+		by := l.untilLocked(d)
 		if !by.After(now) {
 			continue
 		}
-		delete(l.young, k)
-		delete(l.old, k)
-		back = append(back, k)
+		delete(l.young, d)
+		delete(l.old, d)
+		back = append(back, d)
 		if by.After(until) {
 			until = by
 		}
@@ -105,12 +105,12 @@ func (l *lent) changed(list []fs.Change) (back []nameIn, until time.Time) {
 }
 
 // late notes that names could not be taken back at once.
-func (l *lent) late(back []nameIn) {
+func (l *lent) late(back []Dentry) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, k := range back {
-		l.quietLocked(k.dir, quiet{files: now.Add(quietFor), all: now.Add(quietFor)}, now)
+	for _, d := range back {
+		l.quietLocked(d.Dir, quiet{files: now.Add(quietFor), all: now.Add(quietFor)}, now)
 	}
 }
 

@@ -1,0 +1,32 @@
+package mount
+
+import (
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
+)
+
+// BelieveFor is the short TTL of names and attributes. Within this time, the kernel of a sole mount
+// stops using what it cached before another mount joined.
+const BelieveFor = kcache.ShortTTL
+
+// Changed queues an invalidation for a change made by another session. A zero Change invalidates
+// everything. Changed never blocks.
+func (m *Mount) Changed(c fs.Change) { m.cache.Changed(c) }
+
+// Recalled revokes the kernel's leases on attributes and names that another session has changed.
+// It returns once the kernel no longer uses them, at the latest when the leases expire.
+func (m *Mount) Recalled(list []fs.Change) { m.cache.Recalled(list) }
+
+// DropsPages reports whether the kernel drops a file's pages by itself when it sees new attributes.
+// If not, it serves stale pages, and zeros beyond them, until Changed is called.
+func (m *Mount) DropsPages() bool { return m.direct }
+
+// Holds reports whether the kernel still references an inode, with or without a name.
+func (m *Mount) Holds(ino fs.Ino) bool { return m.cache.Holds(ino) }
+
+// Forget implements gofuse.RawFileSystem.
+func (m *Mount) Forget(ino, lookups uint64) {
+	if m.cache.Forget(fs.Ino(ino), lookups) {
+		m.c.LetGo(m.life, fs.Ino(ino))
+	}
+}

@@ -1,0 +1,82 @@
+package mount
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// caller is the process behind a request.
+type caller struct {
+	uid     uint32
+	groups  []uint32
+	caps    uint64 // effective capabilities
+	unknown bool   // /proc does not show it: it may have more groups, and capabilities
+}
+
+func callerOf(h *gofuse.InHeader) caller {
+	c := caller{uid: h.Uid, groups: []uint32{h.Gid}, unknown: true}
+	status, err := threadStatus(h.Pid)
+	if err != nil {
+		return c
+	}
+	for line := range strings.Lines(status) {
+		switch key, value, _ := strings.Cut(line, ":"); key {
+		case "Groups":
+			for _, field := range strings.Fields(value) {
+				gid, err := strconv.ParseUint(field, 10, 32)
+				if err != nil {
+					return c
+				}
+				c.groups = append(c.groups, uint32(gid))
+			}
+		case "CapEff":
+			c.caps, err = strconv.ParseUint(strings.TrimSpace(value), 16, 64)
+			c.unknown = err != nil
+		}
+	}
+	return c
+}
+
+func threadStatus(thread uint32) (string, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread))
+	return string(b), err
+}
+
+// killed tells whether a thread is about to end, or on its way out, by SIGKILL, which any other signal that ends a program brings along.
+func killed(thread uint32) bool {
+	status, err := threadStatus(thread)
+	if err != nil {
+		return os.IsNotExist(err) && thread != 0 // 0: of another container
+	}
+	for line := range strings.Lines(status) {
+		name, mask, _ := strings.Cut(line, ":")
+		if name != "SigPnd" && name != "ShdPnd" {
+			continue
+		}
+		if pending, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64); err == nil && pending&(1<<(unix.SIGKILL-1)) != 0 {
+			return true
+		}
+	}
+	// Once it closes its files the signal is no longer pending.
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", thread))
+	_, rest, _ := strings.Cut(string(b), ") ")
+	fields := strings.Fields(rest)
+	if err != nil || len(fields) < 7 {
+		return os.IsNotExist(err)
+	}
+	const signaled = 0x400 // PF_SIGNALED
+	flags, err := strconv.ParseUint(fields[6], 10, 64)
+	return err == nil && flags&signaled != 0
+}
+
+// member tells whether the caller belongs to a group. A request has the first of its groups only;
+// the others are the process's, which waits for the answer.
+func member(h *gofuse.InHeader, gid uint32) bool {
+	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
+}

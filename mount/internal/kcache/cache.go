@@ -1,0 +1,92 @@
+package kcache
+
+import (
+	"context"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Kernel sends notifications to the kernel. *device.Conn implements it.
+type Kernel interface {
+	// InvalidateAttr drops an inode's attributes without waiting for a kernel lock. It returns
+	// ENOENT if the kernel does not have the inode.
+	InvalidateAttr(ino fs.Ino) error
+	// DropPages drops an inode's pages and attributes. It waits for requests that read the file.
+	DropPages(ino fs.Ino)
+	// DropName drops a dentry. It waits for requests that hold the directory's lock.
+	DropName(dir fs.Ino, name string)
+	// MayWait announces that the calling handler is about to block.
+	MayWait()
+}
+
+// Host is what a Cache needs to know about its mount. Only GetAttr may block.
+type Host struct {
+	// AutoInvalidate is true if the kernel drops a file's pages by itself when it sees a new size
+	// or mtime.
+	AutoInvalidate bool
+	// Shared reports whether other mounts may change the file system.
+	Shared func() bool
+	// Leased reports whether the client holds metadata leases, so that Recalled is called for each
+	// change before the change is acknowledged.
+	Leased func() bool
+	// GetAttr returns an inode's current attributes.
+	GetAttr func(context.Context, fs.Ino) (fs.Attr, error)
+	// Readers and Writers return the number of a file's read-only and writable handles.
+	Readers, Writers func(fs.Ino) int
+}
+
+// Cache tracks what the kernel has cached of one mount, and keeps it coherent. It is safe for
+// concurrent use.
+type Cache struct {
+	kernel Kernel
+	host   Host
+
+	nodes   nodes
+	replies replies
+	told    told
+	beliefs beliefs
+	lent    lent
+	places  places
+	changes changeQueue
+}
+
+// New returns the Cache of a kernel that has cached nothing yet. The caller must also start Run.
+func New(kernel Kernel, host Host) *Cache {
+	k := &Cache{kernel: kernel, host: host}
+	k.changes.init()
+	return k
+}
+
+// Close makes Run return. Later calls of Changed have no effect.
+func (k *Cache) Close() { k.changes.close() }
+
+// Dentry identifies a directory entry.
+type Dentry struct {
+	Dir  fs.Ino
+	Name string
+}
+
+// Request records the state of the cache when a FUSE request began. Its reply is cacheable only if
+// no invalidation has happened since.
+type Request struct {
+	thread      uint32    // the calling thread
+	unique      uint64    // the request's ID
+	news        uint64    // the generation of the long-TTL dentries
+	lent        uint64    // the generation of the dentry leases
+	revocations uint64    // the count of attribute revocations
+	keep        time.Time // when a lease in the reply must expire; zero if there can be none
+}
+
+// Begin must be called at the start of each request, before the handler reads any metadata.
+func (k *Cache) Begin(thread uint32, unique uint64) Request {
+	r := Request{thread: thread, unique: unique, news: k.beliefs.news.Load(), revocations: k.nodes.revocations.Load()}
+	k.replies.began(thread)
+	if k.host.Shared() && k.host.Leased() {
+		r.keep, r.lent = time.Now().Add(fs.KeepFor), k.lent.position()
+	}
+	return r
+}
+
+// Replied must be called after each reply has been written to the kernel.
+func (k *Cache) Replied(thread uint32, unique uint64) { k.replies.written(thread, unique) }

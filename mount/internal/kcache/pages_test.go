@@ -1,0 +1,72 @@
+package kcache
+
+import (
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// TestTold: the kernel's pages are kept while the content is what it last opened, and attributes that it
+// may have from before a change are found.
+func TestTold(t *testing.T) {
+	m := &told{}
+	a := fs.Attr{Ino: 5, Version: 10, DataVersion: 8}
+	const stranger = false
+	m.attr(&a, stranger)
+	if stale, keep := m.open(&a); stale || keep {
+		t.Errorf("first open: stale %v, keep %v", stale, keep)
+	}
+	if stale, keep := m.open(&a); stale || keep {
+		t.Errorf("an open while the kernel may have older pages: stale %v, keep %v", stale, keep)
+	}
+	m.has(&a)
+	if stale, keep := m.open(&a); stale || !keep {
+		t.Errorf("second open of the same: stale %v, keep %v", stale, keep)
+	}
+	a.Version, a.DataVersion = 12, 12 // another session has written
+	if stale, keep := m.open(&a); !stale || keep {
+		t.Errorf("open after a change: stale %v, keep %v", stale, keep)
+	}
+	m.has(&a)
+	a.Version = 13 // a chmod
+	if stale, keep := m.open(&a); !stale || !keep {
+		t.Errorf("open after a chmod: stale %v, keep %v", stale, keep)
+	}
+	other := fs.Attr{Ino: 5 + fs.Ino(len(m.places)), Version: 1, DataVersion: 1} // takes the place
+	m.attr(&other, stranger)
+	if stale, keep := m.open(&a); !stale || keep {
+		t.Errorf("open of a forgotten one: stale %v, keep %v", stale, keep)
+	}
+}
+
+// TestAppends: an O_APPEND write goes to the end wherever the kernel took that to be, and one with RWF_NOAPPEND to its offset.
+func TestAppends(t *testing.T) {
+	m := &told{}
+	known := false
+	size := func(n int64) { m.attr(&fs.Attr{Ino: 5, Size: n}, known) }
+	check := func(when string, want bool, offsets ...int64) {
+		t.Helper()
+		for _, off := range offsets {
+			if m.appends(5, off) != want {
+				t.Errorf("%s: a write at %d appends: %v", when, off, !want)
+			}
+		}
+	}
+	check("unknown", true, 0, 5)
+	size(10)
+	check("looked up", true, 10, 12)
+	check("looked up", false, 0, 9)
+	size(30) // another session has appended; the kernel may not have heard yet
+	check("grown", true, 10, 30)
+	check("grown", false, 0, 20)
+	m.wrote(5, 14, true) // at 10, as the kernel believes
+	check("after an append to an old size", true, 14, 30)
+	m.wrote(5, 4, false)
+	check("after a write in the middle", false, 0, 14)
+	m.emptied(5)
+	check("emptied", true, 0, 1)
+	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.places)), Size: 1}, false) // takes the place
+	known = true
+	size(50)
+	check("forgotten, though the kernel knows it", true, 0, 14, 50)
+}
