@@ -107,12 +107,12 @@ func (w *written) await(pg *fs.PG, answers <-chan answer, distant []*transfer, p
 			ok++
 			if open != 0 {
 				slowest = time.Since(began)
-				bound = max(patience, factor(distant, open)*slowest)
+				bound = stragglerTimeout(patience, slowest, distant, open)
 				late.Reset(bound - slowest)
 			}
 		case <-late.C:
 			if allMove(distant, open) {
-				late.Reset(lateAfter)
+				late.Reset(minWriteTimeout)
 				continue
 			}
 			for i, member := range pg.Members {

@@ -32,7 +32,7 @@ type Store struct {
 		byID    map[fs.PGID]fs.PG
 		load    map[fs.PGID]int64              // bytes in flight
 		undone  map[fs.ShardAddr]chan struct{} // stripes (Index 0) that were given up on a group, until their shards are deleted there
-		shunned shunned
+		shunned map[fs.ServerID]*backoff       // servers that failed their last write
 		loaded  bool
 		at      time.Time // when m was learnt
 		rng     *rand.Rand
@@ -44,7 +44,7 @@ func New(m fs.Maintenance, servers fs.Servers, seed uint64) *Store {
 	s := &Store{maintenance: m, servers: servers}
 	s.LimitBuffers(DefaultBuffers)
 	s.mu.load = make(map[fs.PGID]int64)
-	s.mu.shunned = make(shunned)
+	s.mu.shunned = make(map[fs.ServerID]*backoff)
 	s.mu.undone = make(map[fs.ShardAddr]chan struct{})
 	s.mu.rng = rand.New(rand.NewPCG(seed, 0))
 	return s

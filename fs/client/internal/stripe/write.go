@@ -8,11 +8,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// writeTries is how often a placement group is looked for, and writeWait the pause when there is none, in which the leader may form groups of the servers
-// left.
 const (
+	// writeTries is how many times a write looks for a placement group that works.
 	writeTries = 16
-	writeWait  = 50 * time.Millisecond
+	// writeWait is the pause when no group is writable. It gives the leader time to form groups
+	// from the remaining servers.
+	writeWait = 50 * time.Millisecond
 )
 
 // Write stores data, 1 to fs.MaxStripe bytes, as stripe id, and returns its record for a Commit. All
@@ -30,36 +31,9 @@ func (s *Store) Write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 	return st, busy, err
 }
 
-// serversAfter is how long servers may take to answer after the metadata does.
-const serversAfter = 30 * time.Second
-
-// outlast does something until it succeeds or fails for another reason than that the cluster is away.
-func (s *Store) outlast(ctx context.Context, f func() error) error {
-	var back time.Time // when the metadata answered after it had been away, or first
-	for {
-		err := f()
-		if !s.Patient.Load() || fs.KindOf(err) != fs.KindUnavailable || ctx.Err() != nil {
-			return err
-		}
-		asked := time.Now()
-		if err := s.Refresh(ctx); err != nil { // which waits for the metadata
-			return err
-		}
-		if answered := time.Now(); back.IsZero() || answered.Sub(asked) > time.Second {
-			back = answered
-		}
-		if time.Since(back) > serversAfter {
-			return err
-		}
-		if err := fs.Sleep(ctx, outageRetry); err != nil {
-			return err
-		}
-	}
-}
-
 func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (st fs.Stripe, busy bool, err error) {
 	var last error
-	patience, trusted := lateAfter, false
+	timeout, trusted := minWriteTimeout, false
 	for range writeTries {
 		if !s.known() {
 			if err := s.Refresh(ctx); err != nil {
@@ -77,11 +51,11 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 			}
 			continue
 		}
-		w, err := s.put(ctx, pg, id, owner, data, patience)
+		w, err := s.put(ctx, pg, id, owner, data, timeout)
 		done()
 		busy = busy || w.busy
 		if err == nil {
-			s.judge(pg.Members, w.failed)
+			s.recordWrite(pg.Members, w.failed)
 			if w.missing != 0 && s.Degraded != nil {
 				s.Degraded(id)
 			}
@@ -93,8 +67,8 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 		if fs.KindOf(err) == fs.KindExists { // no disk's fault, and no other group's business
 			return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindOther, "", "stripe number %x is in use already, nothing was overwritten; the metadata may be older than the disks: %w", uint64(id), err)
 		}
-		s.judge(pg.Members, w.failed)
-		last, patience, trusted = err, min(4*patience, 16*lateAfter), false
+		s.recordWrite(pg.Members, w.failed)
+		last, timeout, trusted = err, nextWriteTimeout(timeout), false
 		// What was seen reaches the leader now, not with the servers' next heartbeat. It asks them itself before it closes their groups.
 		if m, err := s.maintenance.ReportStatus(ctx, w.failed); err == nil {
 			s.Learn(m)
@@ -139,40 +113,13 @@ func (s *Store) full(ctx context.Context) bool {
 	return false
 }
 
-// A server is late after lateFactor times what the slowest of the others took, and not before lateAfter: disks do pause. Each further try is four
-// times as patient, up to 8 s: on a busy machine all are late now and then. A distant one is not late while its shard moves as quickly as others do.
-const (
-	lateFactor    = 10
-	distantFactor = 3 // if all that are waited for are distant: then it is known what moves
-	lateAfter     = 500 * time.Millisecond
-)
-
-func factor(distant []*transfer, open uint32) time.Duration {
-	for i, t := range distant {
-		if open&(1<<i) != 0 && t == nil {
-			return lateFactor
-		}
-	}
-	return distantFactor
-}
-
-// allMove tells whether all that are open are distant and worth to be waited for.
-func allMove(distant []*transfer, open uint32) bool {
-	for i, t := range distant {
-		if open&(1<<i) != 0 && (t == nil || !t.moves()) {
-			return false
-		}
-	}
-	return true
-}
-
 // pick chooses a writable group for n bytes and counts them as in flight until done is called. It has no server that is shunned, unless all are trusted.
 func (s *Store) pick(n int, trusted bool) (pg fs.PG, done func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pgs := s.mu.m.PGs
 	if !trusted && len(s.mu.shunned) > 0 {
-		pgs = s.mu.shunned.without(pgs, time.Now())
+		pgs = s.avoidBackedOffLocked(pgs, time.Now())
 	}
 	i := conscience.PickPG(pgs, func(id fs.PGID) int64 { return s.mu.load[id] }, s.mu.rng)
 	if i < 0 {
@@ -186,6 +133,3 @@ func (s *Store) pick(n int, trusted bool) (pg fs.PG, done func(), ok bool) {
 		s.mu.Unlock()
 	}, true
 }
-
-// outageRetry is the pause between attempts during an outage.
-const outageRetry = 100 * time.Millisecond
