@@ -29,7 +29,7 @@ func (l *lasting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Resu
 			if !OnlyAnnounces(tx) { // the metadata announces a file itself when the session ends
 				l.mu.changes++
 			}
-			full = len(l.mu.owed) >= mostOwed
+			full = len(l.mu.owed.Entries()) >= mostOwed
 		} else {
 			l.mu.sure = max(l.mu.sure, before)
 		}
@@ -65,7 +65,7 @@ func (l *lasting) Sync(ctx context.Context) error {
 // settle waits until what was accepted is committed.
 func (l *lasting) settle(ctx context.Context, s fs.Meta) error {
 	l.mu.Lock()
-	accepted, changes, owed := l.mu.accepted, l.mu.changes, l.mu.done+uint64(len(l.mu.owed))
+	accepted, changes, mark := l.mu.accepted, l.mu.changes, l.mu.owed.Mark()
 	l.mu.Unlock()
 	if err := s.Sync(ctx); err != nil {
 		return err
@@ -74,9 +74,8 @@ func (l *lasting) settle(ctx context.Context, s fs.Meta) error {
 	defer l.mu.Unlock()
 	l.mu.settled = max(l.mu.settled, min(accepted, l.mu.accepted))
 	l.mu.sure = max(l.mu.sure, changes)
-	if l.mu.session == s && owed > l.mu.done {
-		l.mu.owed = l.mu.owed[owed-l.mu.done:]
-		l.mu.done = owed
+	if l.mu.session == s {
+		l.mu.owed.Confirm(mark)
 	}
 	return nil
 }

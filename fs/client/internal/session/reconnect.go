@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/replay"
 )
 
 // retryAfter is the pause between two questions to a service that does not answer.
@@ -47,8 +48,7 @@ type lasting struct {
 		sure     uint64 // as many of these are committed, since something behind them is
 		term     uint64 // of the leader that accepted the others: while there is no new one, none is lost
 		lost     error
-		owed     []*fs.Tx // accepted by this node, which may lose them when it leads no longer
-		done     uint64   // how many were taken out of owed
+		owed     replay.Queue[struct{}] // accepted by this node, which may lose them when it leads no longer
 	}
 }
 

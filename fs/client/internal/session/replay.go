@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/replay"
 )
 
 // mostOwed is how many Txs may be accepted and not known to be committed before somebody waits for them.
@@ -14,14 +15,14 @@ func (l *lasting) owes(s fs.Meta, tx *fs.Tx) bool {
 	if l.mover == nil || !l.mover.Others() || !l.mover.Here(s) {
 		return true
 	}
-	kept := new(fs.Tx)
-	kept.Decode(&fs.Decoder{B: tx.Append(nil)}) // the caller may change his
+	e := replay.NewEntry[struct{}](tx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.session != s {
 		return false
 	}
-	l.mu.owed = append(l.mu.owed, kept)
+	l.mu.owed.Add(e)
+	l.mu.owed.Accept(e)
 	return true
 }
 
@@ -42,22 +43,21 @@ func (l *lasting) move(ctx context.Context, old fs.Meta) error {
 	}
 	for {
 		l.mu.Lock()
-		if len(l.mu.owed) == 0 {
+		if len(l.mu.owed.Entries()) == 0 {
 			l.mu.session, l.next = l.next, nil
 			l.mu.Unlock()
 			return nil
 		}
-		tx := l.mu.owed[0]
+		e := l.mu.owed.Entries()[0]
 		l.mu.Unlock()
+		tx := new(fs.Tx)
+		tx.Decode(&fs.Decoder{B: e.Tx})
 		_, err := l.next.Propose(ctx, tx, fs.Accepted)
 		if err != nil && fs.Undecided(err) {
 			return err
 		}
 		l.mu.Lock()
-		if len(l.mu.owed) > 0 && l.mu.owed[0] == tx { // else somebody has heard meanwhile that it is committed
-			l.mu.owed = l.mu.owed[1:]
-			l.mu.done++
-		}
+		l.mu.owed.Remove(e) // a concurrent Sync may have confirmed it already
 		if err != nil {
 			l.mu.lost = err
 		}
