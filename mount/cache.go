@@ -27,6 +27,6 @@ func (m *Mount) Holds(ino fs.Ino) bool { return m.cache.Holds(ino) }
 // Forget implements gofuse.RawFileSystem.
 func (m *Mount) Forget(ino, lookups uint64) {
 	if m.cache.Forget(fs.Ino(ino), lookups) {
-		m.c.LetGo(m.life, fs.Ino(ino))
+		m.c.LetGo(m.ctx, fs.Ino(ino))
 	}
 }

@@ -17,7 +17,7 @@ func (m *Mount) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOu
 	if err != nil {
 		return m.status("opendir", in.NodeId, err)
 	}
-	out.Fh = m.handles.add(&open{dir: d})
+	out.Fh = m.handles.add(&handle{dir: d})
 	return gofuse.OK
 }
 

@@ -37,43 +37,43 @@ func openFlags(flags uint32) client.OpenFlags {
 // reader's pages are kept if the content is still the same. Who reads a file that is being written gets no
 // pages: the kernel takes the size after it took the page, and shows the zeros behind the old end.
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
-	o := &open{file: h}
+	o := &handle{file: h}
 	out.Fh = m.handles.add(o)
-	m.handles.handedOver(r.ctx, a.Ino)
+	m.handles.awaitPriming(r.ctx, a.Ino)
 	writes := h.Flags()&client.Write != 0
 	if !m.direct && m.handles.writers(a.Ino) > 0 {
 		// Their bytes are in the pages before they are here: to drop those would bring the old ones back.
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 		return
 	}
-	if m.direct && (writes || flags&unix.O_DIRECT != 0 || m.handles.written(a.Ino)) {
+	if m.direct && (writes || flags&unix.O_DIRECT != 0 || m.handles.beingWritten(a.Ino)) {
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO | gofuse.FOPEN_PARALLEL_DIRECT_WRITES
 		o.direct.Store(true)
 		return
 	}
-	if m.cache.Opened(a) || m.handOver(r, h, a) {
+	if m.cache.Opened(a) || m.primePages(r, h, a) {
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 	}
 }
 
-// mostHandedOver is the most bytes of a file that the kernel gets before it asks for them.
-const mostHandedOver = 16 << 10
+// maxPrimed is the most bytes of a file that the kernel gets before it asks for them.
+const maxPrimed = 16 << 10
 
-var handOvers = sync.Pool{New: func() any { return new([mostHandedOver]byte) }}
+var primeBuffers = sync.Pool{New: func() any { return new([maxPrimed]byte) }}
 
-// handOver gives the kernel the content of a small file that is about to be read, which spares it a request, and tells whether that is what the file has.
+// beginPriming gives the kernel the content of a small file that is about to be read, which spares it a request, and tells whether that is what the file has.
 // It waits for the locks of pages; nobody has them while the file has no other handle.
-func (m *Mount) handOver(r *request, h *client.Handle, a *fs.Attr) bool {
-	if !m.direct || a.Size == 0 || a.Size > mostHandedOver {
+func (m *Mount) primePages(r *request, h *client.Handle, a *fs.Attr) bool {
+	if !m.direct || a.Size == 0 || a.Size > maxPrimed {
 		return false
 	}
-	done, ok := m.handles.handOver(a.Ino)
+	done, ok := m.handles.beginPriming(a.Ino)
 	if !ok {
 		return false
 	}
 	defer done()
-	buf := handOvers.Get().(*[mostHandedOver]byte)
-	defer handOvers.Put(buf)
+	buf := primeBuffers.Get().(*[maxPrimed]byte)
+	defer primeBuffers.Put(buf)
 	if n, err := h.ReadAt(r.ctx, buf[:a.Size], 0); err != nil || int64(n) < a.Size {
 		return false // whoever reads will meet it
 	}
@@ -164,7 +164,7 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 		return 0, badHandle
 	}
 	h := o.file
-	o.rest.Store(false)
+	o.flushed.Store(false)
 	if in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0 {
 		if err := m.killPriv(r.ctx, &in.InHeader, h.Ino()); err != nil {
 			return 0, m.status("write", in.NodeId, err)
@@ -201,7 +201,7 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 		m.kernel.MayWait()
 	}
 	err := o.file.Flush(r.ctx)
-	o.rest.Store(err == nil)
+	o.flushed.Store(err == nil)
 	return m.status("flush", in.NodeId, err)
 }
 
@@ -212,10 +212,10 @@ func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 	if o == nil || o.file == nil {
 		return
 	}
-	for _, w := range m.locks.through(o.file.Ino(), in.Fh) {
-		m.unlock(m.life, o.file.Ino(), w)
+	for _, w := range m.locks.ownersOf(o.file.Ino(), in.Fh) {
+		m.unlock(m.ctx, o.file.Ino(), w)
 	}
-	if err := o.file.Release(m.life); err != nil {
+	if err := o.file.Release(m.ctx); err != nil {
 		m.log.Error("what was not stored yet when the last user of a file let go is lost", "ino", in.NodeId, "err", err)
 	}
 }

@@ -10,33 +10,33 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// open is what the kernel's file handle number stands for.
-type open struct {
-	file   *client.Handle // or
-	dir    *client.Dir
-	rest   atomic.Bool // a writer's descriptor was closed, and nothing was written since
-	direct atomic.Bool // it has FOPEN_DIRECT_IO
+// handle is what the kernel's file handle number stands for.
+type handle struct {
+	file    *client.Handle // or
+	dir     *client.Dir
+	flushed atomic.Bool // a writer's descriptor was closed, and nothing was written since
+	direct  atomic.Bool // it has FOPEN_DIRECT_IO
 }
 
-func (o *open) writes() bool { return o.file != nil && o.file.Flags()&client.Write != 0 }
+func (o *handle) writes() bool { return o.file != nil && o.file.Flags()&client.Write != 0 }
 
 // handles is the table of the kernel's file handles.
 type handles struct {
 	next atomic.Uint64
 	mu   sync.RWMutex
-	m    map[uint64]*open
+	m    map[uint64]*handle
 
-	writing map[fs.Ino][]*open
+	writing map[fs.Ino][]*handle
 	reading map[fs.Ino]int           // handles that cannot write
-	handing map[fs.Ino]chan struct{} // files whose content the kernel is being given; closed when that has ended
+	priming map[fs.Ino]chan struct{} // files whose content the kernel is being given; closed when that has ended
 }
 
 func (h *handles) init() {
-	h.m, h.writing, h.reading = make(map[uint64]*open), make(map[fs.Ino][]*open), make(map[fs.Ino]int)
-	h.handing = make(map[fs.Ino]chan struct{})
+	h.m, h.writing, h.reading = make(map[uint64]*handle), make(map[fs.Ino][]*handle), make(map[fs.Ino]int)
+	h.priming = make(map[fs.Ino]chan struct{})
 }
 
-func (h *handles) add(o *open) uint64 {
+func (h *handles) add(o *handle) uint64 {
 	fh := h.next.Add(1)
 	h.mu.Lock()
 	h.m[fh] = o
@@ -50,27 +50,27 @@ func (h *handles) add(o *open) uint64 {
 	return fh
 }
 
-// handOver tells whether a file has one handle, which cannot write. Then whoever opens it waits until done is called.
-func (h *handles) handOver(ino fs.Ino) (done func(), ok bool) {
+// beginPriming tells whether a file has one handle, which cannot write. Then whoever opens it waits until done is called.
+func (h *handles) beginPriming(ino fs.Ino) (done func(), ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.reading[ino] != 1 || len(h.writing[ino]) > 0 || h.handing[ino] != nil {
+	if h.reading[ino] != 1 || len(h.writing[ino]) > 0 || h.priming[ino] != nil {
 		return nil, false
 	}
 	end := make(chan struct{})
-	h.handing[ino] = end
+	h.priming[ino] = end
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		delete(h.handing, ino)
+		delete(h.priming, ino)
 		close(end)
 	}, true
 }
 
-// handedOver waits until the kernel has what it is being given of a file, or ctx ends.
-func (h *handles) handedOver(ctx context.Context, ino fs.Ino) {
+// awaitPriming waits until the kernel has what it is being given of a file, or ctx ends.
+func (h *handles) awaitPriming(ctx context.Context, ino fs.Ino) {
 	h.mu.RLock()
-	end := h.handing[ino]
+	end := h.priming[ino]
 	h.mu.RUnlock()
 	if end == nil {
 		return
@@ -81,11 +81,11 @@ func (h *handles) handedOver(ctx context.Context, ino fs.Ino) {
 	}
 }
 
-// written tells whether somebody is writing the file.
-func (h *handles) written(ino fs.Ino) bool {
+// beingWritten tells whether somebody is writing the file.
+func (h *handles) beingWritten(ino fs.Ino) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return slices.ContainsFunc(h.writing[ino], func(o *open) bool { return !o.rest.Load() })
+	return slices.ContainsFunc(h.writing[ino], func(o *handle) bool { return !o.flushed.Load() })
 }
 
 // writers is how many handles may write the file.
@@ -103,7 +103,7 @@ func (h *handles) readers(ino fs.Ino) int {
 }
 
 // get returns a handle, or nil if the kernel made the number up.
-func (h *handles) get(fh uint64) *open {
+func (h *handles) get(fh uint64) *handle {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.m[fh]
@@ -116,7 +116,7 @@ func (h *handles) file(fh uint64) *client.Handle {
 	return nil
 }
 
-func (h *handles) remove(fh uint64) *open {
+func (h *handles) remove(fh uint64) *handle {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	o := h.m[fh]
@@ -130,7 +130,7 @@ func (h *handles) remove(fh uint64) *open {
 			delete(h.reading, ino)
 		}
 	} else {
-		if list := slices.DeleteFunc(h.writing[ino], func(w *open) bool { return w == o }); len(list) > 0 {
+		if list := slices.DeleteFunc(h.writing[ino], func(w *handle) bool { return w == o }); len(list) > 0 {
 			h.writing[ino] = list
 		} else {
 			delete(h.writing, ino)

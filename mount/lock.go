@@ -53,15 +53,15 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	l := lockOf(in)
 	l.Wait = true
 	m.kernel.MayWait()
-	ctx, giveUp := context.WithCancel(context.Background())
-	defer giveUp()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
 	watch := time.AfterFunc(lockFreeWithin, func() {
 		select {
 		case <-cancel:
 		case <-m.kernel.Gone():
 		case <-ctx.Done():
 		}
-		giveUp()
+		stop()
 	})
 	defer watch.Stop()
 	return m.lock(ctx, in, l)
@@ -69,11 +69,11 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
 	w := owner{l.Owner, l.Flock}
-	if err := m.locks.left(ctx, l.Ino, w); err != nil { // a new process may have the number of one that has ended
+	if err := m.locks.awaitRelease(ctx, l.Ino, w); err != nil { // a new process may have the number of one that has ended
 		return m.status("setlk", in.NodeId, err)
 	}
 	if l.Type != fs.Unlock { // noted first, so that a close that comes meanwhile lets go of it
-		m.locks.note(l.Ino, w, in.Fh)
+		m.locks.record(l.Ino, w, in.Fh)
 	}
 	if err := m.guardWAL(ctx, l); err != nil {
 		return m.status("setlk", in.NodeId, err)
@@ -107,23 +107,23 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 // unlock lets go of all that an owner has locked of a file: the kernel leaves that to us when a descriptor is closed. If ctx ends while the cluster
 // is away, it is done when that is back.
 func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
-	done, ok := m.locks.forget(ino, w)
+	done, ok := m.locks.beginRelease(ino, w)
 	if !ok {
 		return
 	}
-	letGo := func() {
+	release := func() {
 		defer done()
 		l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
-		if err := m.setLock(m.life, l); err != nil {
+		if err := m.setLock(m.ctx, l); err != nil {
 			m.log.Error("at a close a lock could not be released, or what was written under it not be stored", "ino", ino, "err", err)
 		}
 	}
 	if !m.remote() {
-		letGo()
+		release()
 		return
 	}
-	go letGo()
-	_ = m.locks.left(ctx, ino, w) // nobody waits any more
+	go release()
+	_ = m.locks.awaitRelease(ctx, ino, w) // nobody waits any more
 }
 
 // owner is an owner of locks.
@@ -134,9 +134,9 @@ type owner struct {
 
 // lockTable remembers who may hold locks, and through which handle the last one was taken.
 type lockTable struct {
-	mu      sync.Mutex
-	m       map[fs.Ino]map[owner]uint64
-	leaving map[ownerOf]chan struct{} // closed when their locks are released
+	mu        sync.Mutex
+	m         map[fs.Ino]map[owner]uint64
+	releasing map[ownerOf]chan struct{} // closed when their locks are released
 }
 
 type ownerOf struct {
@@ -144,11 +144,11 @@ type ownerOf struct {
 	owner
 }
 
-func (t *lockTable) note(ino fs.Ino, w owner, fh uint64) {
+func (t *lockTable) record(ino fs.Ino, w owner, fh uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.m == nil {
-		t.m, t.leaving = make(map[fs.Ino]map[owner]uint64), make(map[ownerOf]chan struct{})
+		t.m, t.releasing = make(map[fs.Ino]map[owner]uint64), make(map[ownerOf]chan struct{})
 	}
 	if t.m[ino] == nil {
 		t.m[ino] = make(map[owner]uint64)
@@ -156,8 +156,8 @@ func (t *lockTable) note(ino fs.Ino, w owner, fh uint64) {
 	t.m[ino][w] = fh
 }
 
-// forget removes an owner and tells whether it was there. Then done is to be called when its locks are released.
-func (t *lockTable) forget(ino fs.Ino, w owner) (done func(), ok bool) {
+// beginRelease removes an owner and tells whether it was there. Then done is to be called when its locks are released.
+func (t *lockTable) beginRelease(ino fs.Ino, w owner) (done func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.m[ino][w]; !ok {
@@ -168,21 +168,21 @@ func (t *lockTable) forget(ino fs.Ino, w owner) (done func(), ok bool) {
 		delete(t.m, ino)
 	}
 	k, end := ownerOf{ino, w}, make(chan struct{})
-	t.leaving[k] = end
+	t.releasing[k] = end
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.leaving[k] == end {
-			delete(t.leaving, k)
+		if t.releasing[k] == end {
+			delete(t.releasing, k)
 		}
 		close(end)
 	}, true
 }
 
-// left waits for that.
-func (t *lockTable) left(ctx context.Context, ino fs.Ino, w owner) error {
+// awaitRelease waits for that.
+func (t *lockTable) awaitRelease(ctx context.Context, ino fs.Ino, w owner) error {
 	t.mu.Lock()
-	end := t.leaving[ownerOf{ino, w}]
+	end := t.releasing[ownerOf{ino, w}]
 	t.mu.Unlock()
 	if end == nil {
 		return nil
@@ -195,8 +195,8 @@ func (t *lockTable) left(ctx context.Context, ino fs.Ino, w owner) error {
 	}
 }
 
-// through returns the owners that locked through a handle.
-func (t *lockTable) through(ino fs.Ino, fh uint64) []owner {
+// ownersOf returns the owners that locked through a handle.
+func (t *lockTable) ownersOf(ino fs.Ino, fh uint64) []owner {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var owners []owner

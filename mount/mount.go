@@ -79,8 +79,8 @@ type Mount struct {
 	locks   lockTable
 	wal     walGuard
 
-	life    context.Context // of all that is done for the kernel; of a distant mount it ends when nobody is to wait any more
-	expire  context.CancelFunc
+	ctx     context.Context // of all that is done for the kernel; of a distant mount it ends when nobody is to wait any more
+	cancel  context.CancelFunc
 	closing sync.Once
 	done    chan struct{} // closed when the kernel has let go
 }
@@ -103,7 +103,7 @@ func New(o Options) (*Mount, error) {
 		o:             o, c: o.Client, log: o.Log,
 		direct: mapsDirect(), done: make(chan struct{}),
 	}
-	m.life, m.expire = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.handles.init()
 	m.wal.init()
 	kernel, err := device.Open(m, o.Dir, &gofuse.MountOptions{
@@ -238,7 +238,7 @@ func (m *Mount) unmount(ctx context.Context) error {
 	case <-m.done:
 	case <-ctx.Done():
 		if m.remote() {
-			m.expire()
+			m.cancel()
 		}
 		m.log.Warn("files that are still open in the mount will get errors", "dir", m.o.Dir)
 	}

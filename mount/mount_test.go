@@ -50,17 +50,17 @@ func TestAtLeast(t *testing.T) {
 
 func TestLockTable(t *testing.T) {
 	var l lockTable
-	l.note(1, owner{7, false}, 100)
-	l.note(1, owner{8, true}, 100)
-	l.note(1, owner{7, false}, 101) // once more, through another handle
-	if got := l.through(1, 100); len(got) != 1 || got[0] != (owner{8, true}) {
+	l.record(1, owner{7, false}, 100)
+	l.record(1, owner{8, true}, 100)
+	l.record(1, owner{7, false}, 101) // once more, through another handle
+	if got := l.ownersOf(1, 100); len(got) != 1 || got[0] != (owner{8, true}) {
 		t.Errorf("through 100: %v", got)
 	}
 	forget := func(ino fs.Ino, w owner) bool {
-		done, ok := l.forget(ino, w)
+		done, ok := l.beginRelease(ino, w)
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
-		if waits := l.left(over, ino, w) != nil; waits != ok {
+		if waits := l.awaitRelease(over, ino, w) != nil; waits != ok {
 			t.Errorf("locks are being released: %v; their owner's next one waits: %v", ok, waits)
 		}
 		if ok {
@@ -71,7 +71,7 @@ func TestLockTable(t *testing.T) {
 	if !forget(1, owner{7, false}) || forget(1, owner{7, false}) || forget(2, owner{7, false}) {
 		t.Error("an owner is forgotten once")
 	}
-	if !forget(1, owner{8, true}) || len(l.m) != 0 || len(l.leaving) != 0 {
+	if !forget(1, owner{8, true}) || len(l.m) != 0 || len(l.releasing) != 0 {
 		t.Errorf("the table keeps %v", l.m)
 	}
 }

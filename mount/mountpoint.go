@@ -57,9 +57,9 @@ func isMountPoint(dir string) (bool, error) {
 	return x.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, err
 }
 
-// detachFor is how long Detach waits for a mount to be found dead: the kernel takes a moment
+// detachTimeout is how long Detach waits for a mount to be found dead: the kernel takes a moment
 // to notice that a killed server's last process is gone.
-const detachFor = 2 * time.Second
+const detachTimeout = 2 * time.Second
 
 // Detach clears a dead mount of ours from dir: what a killed node leaves behind. It does nothing
 // to anything else, such as one that is alive.
@@ -68,7 +68,7 @@ func Detach(dir string) error {
 	if err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(detachFor); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(detachTimeout); ; time.Sleep(20 * time.Millisecond) {
 		ours, err := isOurs(abs)
 		if err != nil || !ours {
 			return err

@@ -14,23 +14,23 @@ import (
 // not make a close or a write fail halfway (the Go runtime alone sends many). Only waiting for a lock can be interrupted, and
 // a mount of a distant cluster, which may wait for long, lets go of a caller that is being killed.
 type request struct {
-	ctx   context.Context
-	m     *Mount
-	op    string
-	start time.Time
-	cache kcache.Request
-	wait  *patience // of a distant mount; else nil
+	ctx     context.Context
+	m       *Mount
+	op      string
+	start   time.Time
+	cache   kcache.Request
+	timeout *requestTimeout // of a distant mount; else nil
 }
 
 // begin is called first by whatever serves a request, and end, deferred, last.
 func (m *Mount) begin(op string, h *gofuse.InHeader) request {
-	r := request{ctx: m.life, m: m, op: op, cache: m.cache.Begin(h.Pid, h.Unique)}
+	r := request{ctx: m.ctx, m: m, op: op, cache: m.cache.Begin(h.Pid, h.Unique)}
 	if m.o.Observe != nil {
 		r.start = time.Now()
 	}
 	if m.remote() {
-		r.wait = m.newPatience(h.Pid)
-		r.ctx = r.wait.ctx
+		r.timeout = m.newRequestTimeout(h.Pid)
+		r.ctx = r.timeout.ctx
 	}
 	return r
 }
@@ -39,40 +39,40 @@ func (r *request) end() {
 	if r.m.o.Observe != nil {
 		r.m.o.Observe(r.op, time.Since(r.start))
 	}
-	if r.wait != nil {
-		r.wait.end()
+	if r.timeout != nil {
+		r.timeout.end()
 	}
 }
 
-// patience is how long a request may wait for a cluster that does not answer: for as long as Options.Patience says and the caller lives.
-type patience struct {
+// requestTimeout is how long a request may wait for a cluster that does not answer: for as long as Options.Patience says and the caller lives.
+type requestTimeout struct {
 	ctx    context.Context
 	cancel context.CancelFunc
-	look   *time.Timer
+	poll   *time.Timer
 }
 
-// lookEvery is how long a killed caller may have to wait for its end.
-const lookEvery = 200 * time.Millisecond
+// killPollInterval is how long a killed caller may have to wait for its end.
+const killPollInterval = 200 * time.Millisecond
 
-func (m *Mount) newPatience(caller uint32) *patience {
-	p := &patience{}
+func (m *Mount) newRequestTimeout(caller uint32) *requestTimeout {
+	p := &requestTimeout{}
 	if m.o.Patience > 0 {
-		p.ctx, p.cancel = context.WithTimeout(m.life, m.o.Patience)
+		p.ctx, p.cancel = context.WithTimeout(m.ctx, m.o.Patience)
 	} else {
-		p.ctx, p.cancel = context.WithCancel(m.life)
+		p.ctx, p.cancel = context.WithCancel(m.ctx)
 	}
-	p.look = time.AfterFunc(math.MaxInt64, func() {
+	p.poll = time.AfterFunc(math.MaxInt64, func() {
 		if killed(caller) {
 			p.cancel()
 		} else if p.ctx.Err() == nil {
-			p.look.Reset(lookEvery)
+			p.poll.Reset(killPollInterval)
 		}
 	})
-	p.look.Reset(lookEvery)
+	p.poll.Reset(killPollInterval)
 	return p
 }
 
-func (p *patience) end() {
-	p.look.Stop()
+func (p *requestTimeout) end() {
+	p.poll.Stop()
 	p.cancel()
 }

@@ -25,7 +25,7 @@ func (m *Mount) GetXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string, des
 	if err != nil {
 		return 0, m.status("getxattr", h.NodeId, err)
 	}
-	return answer(dest, v)
+	return copyOut(dest, v)
 }
 
 // ListXAttr implements gofuse.RawFileSystem.
@@ -43,11 +43,11 @@ func (m *Mount) ListXAttr(_ <-chan struct{}, h *gofuse.InHeader, dest []byte) (u
 		}
 		b = append(append(b, n...), 0)
 	}
-	return answer(dest, b)
+	return copyOut(dest, b)
 }
 
-// answer copies v to dest if it fits; the length is the answer in any case.
-func answer(dest, v []byte) (uint32, gofuse.Status) {
+// copyOut copies v to dest if it fits; the length is the answer in any case.
+func copyOut(dest, v []byte) (uint32, gofuse.Status) {
 	if len(v) > len(dest) {
 		return uint32(len(v)), gofuse.ERANGE
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// silent is metadata that makes the changes of a Tx, and then does not say so, as when its node is lost in that moment.
-type silent struct{ fs.Meta }
+// lostResponseMeta is metadata that makes the changes of a Tx, and then does not say so, as when its node is lost in that moment.
+type lostResponseMeta struct{ fs.Meta }
 
-func (s silent) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (s lostResponseMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	res, err := s.Meta.Propose(ctx, tx, wait)
 	if err == nil {
 		err = fs.Errorf("propose", fs.KindUnavailable, "", "no answer")
@@ -25,7 +25,7 @@ func (s silent) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result
 // TestBulkUndecided: when nobody knows whether files were made, they keep their bytes, and the error is not theirs.
 func TestBulkUndecided(t *testing.T) {
 	w := testcluster.New(t)
-	c := client.New(client.Options{Meta: silent{w.Meta}, Stripes: w.Stripes, Clock: w.Clock.Load})
+	c := client.New(client.Options{Meta: lostResponseMeta{w.Meta}, Stripes: w.Stripes, Clock: w.Clock.Load})
 	b := c.NewBulk(t.Context(), &fs.Cred{}, func(f *client.NewFile, err error) { t.Errorf("%s: %v", f.Name, err) })
 	var inos []fs.Ino
 	data := func(i int) []byte { return bytes.Repeat([]byte{byte('a' + i)}, 9000+i) }

@@ -22,19 +22,19 @@ func (c *Client) followChanges(ctx context.Context) {
 		for _, ch := range changes {
 			c.Changed(ch)
 		}
-		if len(changes) > 0 && !c.o.awaited(c.Keeps()) { // many are one wake-up
-			_ = fs.Sleep(ctx, newsEvery)
+		if len(changes) > 0 && !c.o.kernelAwaitsChanges(c.Keeps()) { // many are one wake-up
+			_ = fs.Sleep(ctx, changeBatchDelay)
 		}
 	}
 }
 
-// awaited tells whether a kernel waits for the news of changes. It does not if it has had them as recalls, and drops old pages by itself.
-func (o *Options) awaited(caching bool) bool {
+// kernelAwaitsChanges tells whether a kernel waits for the news of changes. It does not if it has had them as recalls, and drops old pages by itself.
+func (o *Options) kernelAwaitsChanges(caching bool) bool {
 	return o.Changed != nil && (!caching || o.Prompt != nil && o.Prompt())
 }
 
-// newsEvery is how often a client at most hears of changes that nobody waits for.
-const newsEvery = 50 * time.Millisecond
+// changeBatchDelay is how often a client at most hears of changes that nobody waits for.
+const changeBatchDelay = 50 * time.Millisecond
 
 // Changed drops what is cached of a file that another session changed.
 func (c *Client) Changed(ch fs.Change) {

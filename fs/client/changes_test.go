@@ -6,8 +6,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestAwaited: news may only be gathered where no kernel reads old pages until it hears them.
-func TestAwaited(t *testing.T) {
+// TestKernelAwaitsChanges: news may only be gathered where no kernel reads old pages until it hears them.
+func TestKernelAwaitsChanges(t *testing.T) {
 	yes, no := func() bool { return true }, func() bool { return false }
 	for _, c := range []struct {
 		what    string
@@ -22,7 +22,7 @@ func TestAwaited(t *testing.T) {
 		{what: "one of several, whose kernel keeps pages", changed: func(fs.Change) {}, keeps: true, prompt: yes, awaited: true},
 	} {
 		x := Options{Changed: c.changed, Prompt: c.prompt}
-		if got := x.awaited(c.keeps); got != c.awaited {
+		if got := x.kernelAwaitsChanges(c.keeps); got != c.awaited {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}

@@ -54,13 +54,13 @@ type Options struct {
 // Client is the file system as one session sees it. Its methods may be called
 // concurrently. Errors are those of the metadata service and of the chunk servers, as *fs.Error.
 type Client struct {
-	o       Options
-	meta    fs.Meta
-	kept    *metacache.Cache // meta; nil: nothing is kept
-	stripes *Stripes
-	uploads chan struct{} // a place for each stripe that is being stored in the background
-	listed  listings
-	memory  *stripe.Budget // the budget of its write buffers
+	o        Options
+	meta     fs.Meta
+	cache    *metacache.Cache // meta; nil: nothing is kept
+	stripes  *Stripes
+	uploads  chan struct{} // a place for each stripe that is being stored in the background
+	listings listings
+	budget   *stripe.Budget // the budget of its write buffers
 
 	openWriters atomic.Int64 // sum of the files' mu.writers
 
@@ -86,13 +86,13 @@ func New(o Options) *Client {
 		o.InlineMax = 16 << 10
 	}
 	c := &Client{o: o, meta: o.Meta, stripes: o.Stripes, uploads: make(chan struct{}, maxUploads)}
-	c.listed.init()
+	c.listings.init()
 	if o.Stripes != nil {
-		c.memory = o.Stripes.BudgetFor(o.Meta)
+		c.budget = o.Stripes.BudgetFor(o.Meta)
 	}
 	if o.Shared != nil {
-		c.kept = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: o.Stripes.Read})
-		c.meta = c.kept
+		c.cache = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: o.Stripes.Read})
+		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
 	c.mu.orphans = make(map[fs.Ino]uint64)
@@ -106,7 +106,7 @@ func (c *Client) Meta() fs.Meta { return c.meta }
 func (c *Client) Stripes() *Stripes { return c.stripes }
 
 // Keeps tells whether a kernel may believe for fs.KeepFor what it is told of inodes, though other mounts are about: Options.Recalled hears of changes.
-func (c *Client) Keeps() bool { return c.kept != nil && c.kept.Active() }
+func (c *Client) Keeps() bool { return c.cache != nil && c.cache.Active() }
 
 // The rhythm of Run.
 const (
@@ -119,8 +119,8 @@ const (
 func (c *Client) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.followChanges(ctx) })
-	if c.kept != nil {
-		wg.Go(func() { c.kept.Run(ctx, c.o.Shared) })
+	if c.cache != nil {
+		wg.Go(func() { c.cache.Run(ctx, c.o.Shared) })
 	}
 	wg.Go(func() { // apart, since it may wait for disks, and the session is not to end of that
 		for fs.Sleep(ctx, keepAliveEvery) == nil {
@@ -201,7 +201,7 @@ func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Lock()
 	files := make([]*file, 0, len(c.mu.files))
 	for _, f := range c.mu.files {
-		if f.unsettled() {
+		if f.hasUncommitted() {
 			f.refs++
 			files = append(files, f)
 		}
@@ -220,4 +220,4 @@ func (c *Client) SyncAll(ctx context.Context) error {
 	return c.meta.Sync(ctx)
 }
 
-func (c *Client) distant() bool { return c.o.Distant != nil && c.o.Distant() }
+func (c *Client) remote() bool { return c.o.Distant != nil && c.o.Distant() }

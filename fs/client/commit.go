@@ -21,7 +21,7 @@ type flushOptions struct {
 // commit stores what was written and makes it part of the file, in one Tx. With
 // nothing to do it does nothing. After an error the writes are still there and can be committed again.
 func (f *file) commit(ctx context.Context, o flushOptions) error {
-	if !f.c.distant() {
+	if !f.c.remote() {
 		return f.commitNow(ctx, o)
 	}
 	// A caller that is killed while the cluster is away must not leave it open whether the Tx was applied: what is appended would be
@@ -43,10 +43,10 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	defer f.flush.Unlock()
 
 	f.mu.Lock()
-	complete := o.released || o.close && !f.c.distant() && f.mu.wrote
+	complete := o.released || o.close && !f.c.remote() && f.mu.wrote
 	announce := complete && (f.mu.wrote || f.mu.touched)
 	hold := o.close && !announce && (f.mu.wrote || f.mu.touched) && !f.mu.held
-	if f.mu.dirty == 0 && !announce && !hold && !f.mu.postponed.any() {
+	if f.mu.dirty == 0 && !announce && !hold && !f.mu.deferred.pending() {
 		// Another commit, which we may have waited for, took the writes along. An empty file too is there after a crash; with something to commit
 		// that is durable with it, as all that the session did before.
 		sync := o.sync || o.wait == fs.Committed && (f.mu.unsynced || o.close && f.mu.touched)
@@ -77,7 +77,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 		op.Base = spans[0].off
 	}
 	f.mu.committing, f.mu.fresh = true, false
-	attrs := f.mu.postponed
+	attrs := f.mu.deferred
 	saved := struct {
 		dirty          int64
 		wrote, touched bool
@@ -97,15 +97,15 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	if err == nil {
 		attr, refused, err = f.proposeCommit(ctx, o.wait, op, &attrs)
 		if fs.KindOf(err) == fs.KindTimeout && ctx.Err() == nil {
-			if applied, sure := f.applied(ctx, op); applied {
+			if applied, sure := f.checkInDoubt(ctx, op); applied {
 				err = f.c.meta.Sync(ctx)
 			} else if sure {
 				attr, refused, err = f.proposeCommit(ctx, o.wait, op, &attrs)
 			}
 		}
 		undecided = err != nil && fs.Undecided(err)
-		if err == nil && f.c.kept != nil {
-			f.c.kept.Committed(&attr, op)
+		if err == nil && f.c.cache != nil {
+			f.c.cache.Committed(&attr, op)
 		}
 	}
 
@@ -120,10 +120,10 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	}
 	f.mu.unsynced = o.wait != fs.Committed
 	if len(op.Extents) > 0 {
-		f.madeLocked(attr.Version)
+		f.ownVersionLocked(attr.Version)
 	}
-	f.settledLocked()
-	if f.c.o.Ragged != nil && ragged(op) {
+	f.clearDeferredLocked()
+	if f.c.o.Ragged != nil && leavesFragments(op) {
 		f.c.o.Ragged(f.ino)
 	}
 	if f.c.o.Inlined != nil && len(op.Extents) > 0 && op.Extents[0].Inline != nil {
@@ -132,7 +132,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	f.mu.bufs = append([]*buffer(nil), f.mu.bufs[len(bufs):]...)
 	f.mu.spans.drop(func(b *buffer) bool { return slices.Contains(bufs, b) })
 	for _, b := range bufs {
-		b.release(f.c.memory)
+		b.release(f.c.budget)
 	}
 	if op.Held {
 		f.mu.held = hold
@@ -143,9 +143,9 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 
 // proposeCommit applies a commit, and before it, in the same Tx, what was postponed. If that is refused, as when somebody has made the file immutable
 // meanwhile, it does not cost the file its bytes: they are committed without.
-func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *postponed) (a fs.Attr, refused, err error) {
+func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr) (a fs.Attr, refused, err error) {
 	var res fs.Result
-	if attrs.any() {
+	if attrs.pending() {
 		tx := &fs.Tx{Time: attrs.at, Cred: attrs.cred, Ops: []fs.Op{&attrs.op, op}}
 		if !op.KeepTimes { // something was written since
 			tx.Time = f.c.o.Clock()
@@ -155,7 +155,7 @@ func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, a
 			return a, nil, refused
 		}
 	}
-	if !attrs.any() || refused != nil {
+	if !attrs.pending() || refused != nil {
 		res, err = f.c.propose(ctx, nil, wait, op)
 	}
 	if n := len(res.Ops); err == nil && n > 0 {
@@ -164,9 +164,9 @@ func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, a
 	return a, refused, err
 }
 
-// applied finds out what became of a commit whose session ended before there was an answer, as after a long outage. If it is sure that it was not applied, or
+// checkInDoubt finds out what became of a commit whose session ended before there was an answer, as after a long outage. If it is sure that it was not applied, or
 // makes no difference, it can be made again: the ended session cannot do that any more. Of appended bytes without a stripe nobody can tell.
-func (f *file) applied(ctx context.Context, op *fs.Commit) (applied, sure bool) {
+func (f *file) checkInDoubt(ctx context.Context, op *fs.Commit) (applied, sure bool) {
 	if len(op.Stripes) == 0 {
 		return false, !op.Append
 	}
@@ -184,9 +184,9 @@ func (f *file) storedLocked() []*buffer {
 	return f.mu.bufs[:n:n]
 }
 
-// ragged tells whether a commit left pieces behind that compaction may want to join: it wrote
+// leavesFragments tells whether a commit left pieces behind that compaction may want to join: it wrote
 // in the middle of a file, or beside other pieces.
-func ragged(op *fs.Commit) bool {
+func leavesFragments(op *fs.Commit) bool {
 	for i := range op.Extents {
 		if op.Extents[i].Off > 0 && op.Extents[i].Len < janitor.FragmentSize {
 			return true
@@ -261,6 +261,6 @@ func (f *file) discard(ctx context.Context) {
 				_ = f.c.stripes.Delete(ctx, b.stripe) // the sweep finds what stays
 			}
 		}
-		b.release(f.c.memory)
+		b.release(f.c.budget)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// doubtful is a session that ended while a commit was on its way.
-type doubtful struct {
+// expiringMeta is a session that ended while a commit was on its way.
+type expiringMeta struct {
 	fs.Meta
 	applied bool // it was
 	done    bool
 }
 
-func (m *doubtful) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (m *expiringMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	commit, ok := tx.Ops[len(tx.Ops)-1].(*fs.Commit)
 	if !ok || len(commit.Extents) == 0 || m.done {
 		return m.Meta.Propose(ctx, tx, wait)
@@ -40,7 +40,7 @@ func TestCommitInDoubt(t *testing.T) {
 	for _, size := range []int{100, 100_000} {
 		for _, applied := range []bool{true, false} {
 			t.Run(fmt.Sprint(size, applied), func(t *testing.T) {
-				c := client.New(client.Options{Meta: &doubtful{Meta: w.Meta, applied: applied}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
+				c := client.New(client.Options{Meta: &expiringMeta{Meta: w.Meta, applied: applied}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
 				name, data := fmt.Sprintf("/%d%v", size, applied), bytes.Repeat([]byte("x"), size)
 				if err := c.WriteFile(ctx, testcluster.Root, name, data, 0o644); err != nil {
 					t.Fatal(err)

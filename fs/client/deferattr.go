@@ -7,25 +7,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// postponeFor is how long other mounts may have to wait for the attributes of a new file that is still open.
-const postponeFor = 10 * time.Millisecond
+// maxDeferral is how long other mounts may have to wait for the attributes of a new file that is still open.
+const maxDeferral = 10 * time.Millisecond
 
-// postponed is what a program changed of a file's attributes between making it and closing it, as tar and cp do. It goes with the commit of the bytes, in
+// deferredAttr is what a program changed of a file's attributes between making it and closing it, as tar and cp do. It goes with the commit of the bytes, in
 // one Tx. If that does not come soon it goes alone.
-type postponed struct {
+type deferredAttr struct {
 	op    fs.SetAttr // Set is 0: nothing
 	cred  fs.Cred    // whose changes they are
 	at    int64      // ns, of the newest
 	timer *time.Timer
 }
 
-func (p *postponed) any() bool { return p.op.Set != 0 }
+func (p *deferredAttr) pending() bool { return p.op.Set != 0 }
 
 // The attributes that can be postponed. Those that say who may use the file only while nobody but its maker may, for whom that changes nothing.
 const (
-	postponedTimes  = fs.SetAtime | fs.SetMtime | fs.SetAtimeNow | fs.SetMtimeNow
-	postponedRights = fs.SetMode | fs.SetUID | fs.SetGID
-	ownMode         = 0o700
+	deferrableTimes = fs.SetAtime | fs.SetMtime | fs.SetAtimeNow | fs.SetMtimeNow
+	deferrablePerms = fs.SetMode | fs.SetUID | fs.SetGID
+	ownerBits       = 0o700
 )
 
 // Postpone notes a change of a new file's attributes for the commit of its bytes, and returns those that it has now, if that comes to the same as changing them
@@ -37,22 +37,22 @@ func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	a, p := f.mu.attr, &f.mu.postponed
-	if !f.mu.fresh || !f.mu.valid || a.HasXattr || a.Flags != 0 || op.Set == 0 || op.Set&^(postponedTimes|postponedRights) != 0 {
+	a, p := f.mu.attr, &f.mu.deferred
+	if !f.mu.fresh || !f.mu.valid || a.HasXattr || a.Flags != 0 || op.Set == 0 || op.Set&^(deferrableTimes|deferrablePerms) != 0 {
 		return a, false
 	}
-	if op.Set&postponedRights != 0 && (a.Mode&^(fs.ModeType|ownMode) != 0 || op.Set&fs.SetMode != 0 && op.Mode&^0o777 != 0) {
+	if op.Set&deferrablePerms != 0 && (a.Mode&^(fs.ModeType|ownerBits) != 0 || op.Set&fs.SetMode != 0 && op.Mode&^0o777 != 0) {
 		return a, false
 	}
-	if p.any() && (p.cred.UID != cred.UID || p.cred.GID != cred.GID) {
+	if p.pending() && (p.cred.UID != cred.UID || p.cred.GID != cred.GID) {
 		return a, false
 	}
 	p.cred, p.at = fs.Cred{UID: cred.UID, GID: cred.GID}, c.o.Clock()
 	p.op.Ino = op.Ino
 	p.add(op)
 	if p.timer == nil {
-		p.timer = time.AfterFunc(postponeFor, func() {
-			if err := f.settle(context.Background()); err != nil {
+		p.timer = time.AfterFunc(maxDeferral, func() {
+			if err := f.flushDeferred(context.Background()); err != nil {
 				c.o.Log.Info("attributes of a new file wait for its close", "ino", f.ino, "err", err)
 			}
 		})
@@ -63,7 +63,7 @@ func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 }
 
 // add puts a newer change over what there is.
-func (p *postponed) add(op *fs.SetAttr) {
+func (p *deferredAttr) add(op *fs.SetAttr) {
 	p.op.Set |= op.Set &^ (fs.SetAtimeNow | fs.SetMtimeNow)
 	if op.Set&fs.SetMode != 0 {
 		p.op.Mode = op.Mode
@@ -88,8 +88,8 @@ func (p *postponed) add(op *fs.SetAttr) {
 	}
 }
 
-// over puts the changes over committed attributes.
-func (p *postponed) over(a *fs.Attr) {
+// applyTo puts the changes over committed attributes.
+func (p *deferredAttr) applyTo(a *fs.Attr) {
 	set := p.op.Set
 	if set&fs.SetMode != 0 {
 		a.Mode = a.Mode&fs.ModeType | p.op.Mode&0o777
@@ -109,21 +109,21 @@ func (p *postponed) over(a *fs.Attr) {
 	a.Ctime = max(a.Ctime, p.at)
 }
 
-// settle changes what was postponed.
-func (f *file) settle(ctx context.Context) error {
+// flushDeferred changes what was postponed.
+func (f *file) flushDeferred(ctx context.Context) error {
 	f.mu.Lock()
-	any := f.mu.postponed.any()
+	pending := f.mu.deferred.pending()
 	f.mu.Unlock()
-	if !any { // nor is a commit to be waited for
+	if !pending { // nor is a commit to be waited for
 		return nil
 	}
 	f.flush.Lock()
 	defer f.flush.Unlock()
 	f.mu.Lock()
 	f.mu.fresh = false
-	p := f.mu.postponed
+	p := f.mu.deferred
 	f.mu.Unlock()
-	if !p.any() {
+	if !p.pending() {
 		return nil
 	}
 	_, err := f.c.meta.Propose(ctx, &fs.Tx{Time: p.at, Cred: p.cred, Ops: []fs.Op{&p.op}}, fs.Accepted)
@@ -132,15 +132,15 @@ func (f *file) settle(ctx context.Context) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.settledLocked()
+	f.clearDeferredLocked()
 	f.invalidateLocked()
 	return nil
 }
 
-// settledLocked forgets what was postponed. The file is not fresh any more, so nothing came since it was sent.
-func (f *file) settledLocked() {
-	if p := &f.mu.postponed; p.any() {
+// clearDeferredLocked forgets what was postponed. The file is not fresh any more, so nothing came since it was sent.
+func (f *file) clearDeferredLocked() {
+	if p := &f.mu.deferred; p.pending() {
 		p.timer.Stop()
-		*p = postponed{}
+		*p = deferredAttr{}
 	}
 }

@@ -23,20 +23,20 @@ func (p *proposals) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Re
 	return p.Meta.Propose(ctx, tx, wait)
 }
 
-// postponing returns a client as a mount has it, and what counts its Txs.
-func postponing(w *testcluster.Cluster, clock func() int64) (*client.Client, *proposals) {
+// deferringClient returns a client as a mount has it, and what counts its Txs.
+func deferringClient(w *testcluster.Cluster, clock func() int64) (*client.Client, *proposals) {
 	p := &proposals{Meta: w.Meta}
 	return client.New(client.Options{Meta: p, Stripes: w.Stripes, Clock: clock, Postpones: true}), p
 }
 
-// TestPostponed: whatever is done to a new file, its attributes are at each moment those that it has where nothing is postponed.
-func TestPostponed(t *testing.T) {
+// TestDeferredAttrs: whatever is done to a new file, its attributes are at each moment those that it has where nothing is postponed.
+func TestDeferredAttrs(t *testing.T) {
 	w := testcluster.New(t)
 	r := testkit.Rand(t)
 	ctx := t.Context()
 	var now atomic.Int64
 	now.Store(w.Clock.Load())
-	later, _ := postponing(w, now.Load)
+	later, _ := deferringClient(w, now.Load)
 	atOnce := client.New(client.Options{Meta: w.Meta, Stripes: w.Stripes, Clock: now.Load})
 	same := func(what string, a, b fs.Attr) {
 		t.Helper()
@@ -104,25 +104,25 @@ func TestPostponed(t *testing.T) {
 			}
 		}
 		both("close", func(_ *client.Client, h *client.Handle) (fs.Attr, error) { return fs.Attr{}, h.Flush(ctx) })
-		var kept [2]fs.Attr
+		var cached [2]fs.Attr
 		for i, h := range open {
 			var err error
-			if kept[i], err = w.Meta.GetAttr(ctx, h.Ino()); err != nil {
+			if cached[i], err = w.Meta.GetAttr(ctx, h.Ino()); err != nil {
 				t.Fatal(err)
 			}
 			if err := h.Release(ctx); err != nil {
 				t.Fatal(err)
 			}
 		}
-		same(fmt.Sprintf("round %d, in the metadata", round), kept[0], kept[1])
+		same(fmt.Sprintf("round %d, in the metadata", round), cached[0], cached[1])
 	}
 }
 
-// TestPostponedCosts: a file as tar makes it is two Txs.
-func TestPostponedCosts(t *testing.T) {
+// TestDeferredAttrsSaveTxs: a file as tar makes it is two Txs.
+func TestDeferredAttrsSaveTxs(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	c, count := postponing(w, w.Clock.Load)
+	c, count := deferringClient(w, w.Clock.Load)
 	h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, "a", 0o600, 0, client.Write)
 	if err != nil {
 		t.Fatal(err)
@@ -149,11 +149,11 @@ func TestPostponedCosts(t *testing.T) {
 	}
 }
 
-// TestPostponedIsSeen: others see the attributes of a file that stays open, and at once those that take rights away from them.
-func TestPostponedIsSeen(t *testing.T) {
+// TestDeferredAttrsBecomeVisible: others see the attributes of a file that stays open, and at once those that take rights away from them.
+func TestDeferredAttrsBecomeVisible(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	c, _ := postponing(w, w.Clock.Load)
+	c, _ := deferringClient(w, w.Clock.Load)
 	mode := func(ino fs.Ino) uint32 {
 		a, err := w.Meta.GetAttr(ctx, ino)
 		if err != nil {
@@ -176,11 +176,11 @@ func TestPostponedIsSeen(t *testing.T) {
 	}
 }
 
-// TestPostponedRefused: attributes that cannot be given any more are an error of the close, and do not cost the file its bytes.
-func TestPostponedRefused(t *testing.T) {
+// TestDeferredAttrsRefused: attributes that cannot be given any more are an error of the close, and do not cost the file its bytes.
+func TestDeferredAttrsRefused(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	c, _ := postponing(w, w.Clock.Load)
+	c, _ := deferringClient(w, w.Clock.Load)
 	h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, "a", 0o600, 0, client.Write)
 	if err != nil {
 		t.Fatal(err)

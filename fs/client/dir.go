@@ -26,7 +26,7 @@ type Dir struct {
 		last    Position       // of the last entry at the beginning: a newer listing must not prolong the walk
 		version fs.Version     // of the directory when it was opened, later that of the listing in use
 		entries int            // in that listing
-		looked  bool           // in the present Read, so this is known:
+		checked bool           // in the present Read, so this is known:
 		current bool           // nothing has changed in it until then
 	}
 }
@@ -57,10 +57,10 @@ func position(ino fs.Ino, name string) Position {
 	return Position(ino&(1<<inoBits-1))<<nameBits | Position(h>>(32-nameBits))
 }
 
-// dirPage is how many names are fetched at once at first, and keptPage how many later, and if they are kept.
+// dirPage is how many names are fetched at once at first, and largeDirPage how many later, and if they are kept.
 const (
-	dirPage  = 4096
-	keptPage = fs.MostKept / 4
+	dirPage      = 4096
+	largeDirPage = fs.MostKept / 4
 )
 
 // OpenDir opens a directory. KindNotFound, KindNotDir.
@@ -91,9 +91,9 @@ func (d *Dir) Read(ctx context.Context, after Position, yield func(*Place) bool)
 		}
 	}
 	l := d.mu.shared.newest.Load()
-	d.mu.looked, d.mu.version, d.mu.entries = false, l.version, len(l.places)
-	i, _ := slices.BinarySearchFunc(l.places, after+1, func(p Place, at Position) int { return cmp.Compare(p.At, at) })
-	for ; i < len(l.places) && l.places[i].At <= d.mu.last && yield(&l.places[i]); i++ {
+	d.mu.checked, d.mu.version, d.mu.entries = false, l.version, len(l.entries)
+	i, _ := slices.BinarySearchFunc(l.entries, after+1, func(p Place, at Position) int { return cmp.Compare(p.At, at) })
+	for ; i < len(l.entries) && l.entries[i].At <= d.mu.last && yield(&l.entries[i]); i++ {
 	}
 	return nil
 }
@@ -104,12 +104,12 @@ func (d *Dir) Len() int { return d.mu.entries }
 // Look returns the attributes of the entry that Read is telling of, as they are now: it is for yield. KindNotFound
 // if the entry is gone, or its name is another inode's.
 func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
-	if !d.mu.looked { // not before it is of use: while others change the directory, the answer waits for their commits
+	if !d.mu.checked { // not before it is of use: while others change the directory, the answer waits for their commits
 		dir, err := d.c.meta.GetAttr(ctx, d.ino)
 		if err != nil {
 			return dir, err
 		}
-		d.mu.looked, d.mu.current = true, dir.Version == d.mu.version
+		d.mu.checked, d.mu.current = true, dir.Version == d.mu.version
 	}
 	if d.mu.current {
 		return d.c.GetAttr(ctx, p.Ino)
@@ -122,10 +122,10 @@ func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
 }
 
 // beginLocked gives the handle a listing: the shared one if that is current, else a new one. A
-// handle that continues another's walk accepts one that is up to listedFor old.
+// handle that continues another's walk accepts one that is up to listingTTL old.
 func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
-	began, s := time.Now(), d.c.listed.get(d.ino)
-	if s == nil || !continues || began.Sub(s.newest.Load().began) > listedFor {
+	began, s := time.Now(), d.c.listings.get(d.ino)
+	if s == nil || !continues || began.Sub(s.newest.Load().began) > listingTTL {
 		if s != nil || d.mu.shared != nil { // else the version from the open will do
 			dir, err := d.c.meta.GetAttr(ctx, d.ino)
 			if err != nil {
@@ -135,54 +135,54 @@ func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
 		}
 		// Beside other mounts the load also prefetches the attributes of entries that have changed.
 		if s == nil || s.newest.Load().version != d.mu.version || d.c.Keeps() {
-			places, err := d.load(ctx)
+			entries, err := d.load(ctx)
 			if err != nil {
 				return err
 			}
-			s = d.c.listed.share(d.ino, &listing{places, d.mu.version, began})
+			s = d.c.listings.share(d.ino, &listing{entries, d.mu.version, began})
 		}
 	}
 	if continues {
-		d.c.listed.pin(s)
+		d.c.listings.pin(s)
 	}
 	d.mu.shared, d.mu.last = s, 0
-	if places := s.newest.Load().places; len(places) > 0 {
-		d.mu.last = places[len(places)-1].At
+	if entries := s.newest.Load().entries; len(entries) > 0 {
+		d.mu.last = entries[len(entries)-1].At
 	}
 	return nil
 }
 
 // load reads all entries.
-func (d *Dir) load(ctx context.Context) (places []Place, err error) {
-	most := dirPage
+func (d *Dir) load(ctx context.Context) (entries []Place, err error) {
+	limit := dirPage
 	if d.c.Keeps() {
-		most = keptPage
+		limit = largeDirPage
 	}
 	for after, pages := "", 0; ; pages++ {
 		if pages == 1 {
-			if err := d.c.listed.acquire(ctx); err != nil {
+			if err := d.c.listings.acquire(ctx); err != nil {
 				return nil, err
 			}
-			defer d.c.listed.release()
+			defer d.c.listings.release()
 		}
-		page, err := d.c.meta.Names(ctx, d.ino, after, most)
+		page, err := d.c.meta.Names(ctx, d.ino, after, limit)
 		if err != nil {
 			return nil, err
 		}
-		places = slices.Grow(places, len(page))
+		entries = slices.Grow(entries, len(page))
 		for i := range page {
 			e := &page[i]
-			places = append(places, Place{At: position(e.Attr.Ino, e.Name), Name: e.Name, Ino: e.Attr.Ino, Type: e.Attr.Mode})
+			entries = append(entries, Place{At: position(e.Attr.Ino, e.Name), Name: e.Name, Ino: e.Attr.Ino, Type: e.Attr.Mode})
 			after = e.Name
 		}
-		if len(page) < most {
+		if len(page) < limit {
 			break
 		}
-		most = keptPage // or a program that fills the directory might stay ahead for ever
+		limit = largeDirPage // or a program that fills the directory might stay ahead for ever
 	}
-	slices.SortFunc(places, func(a, b Place) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Name, b.Name)) })
-	for i := 1; i < len(places); i++ { // of a great many names of one inode some hash alike
-		places[i].At = max(places[i].At, places[i-1].At+1)
+	slices.SortFunc(entries, func(a, b Place) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Name, b.Name)) })
+	for i := 1; i < len(entries); i++ { // of a great many names of one inode some hash alike
+		entries[i].At = max(entries[i].At, entries[i-1].At+1)
 	}
-	return places, nil
+	return entries, nil
 }

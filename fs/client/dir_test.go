@@ -16,12 +16,12 @@ import (
 type fillingMeta struct {
 	fs.Meta
 	files, more int // there are; that come with each question
-	asked       int // about the directory itself
+	getAttrs    int // about the directory itself
 	listed      int // pages of names
 }
 
 func (m *fillingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	m.asked++
+	m.getAttrs++
 	a, err := m.Meta.GetAttr(ctx, ino)
 	a.Version += fs.Version(m.files)
 	return a, err
@@ -73,8 +73,8 @@ func TestFillingDirectory(t *testing.T) {
 		}
 		more = room < 0
 	}
-	if seen < files || filled.asked > 2 {
-		t.Errorf("%d files were listed, with %d questions about the directory, want the %d that were there, and a question or two", seen, filled.asked, files)
+	if seen < files || filled.getAttrs > 2 {
+		t.Errorf("%d files were listed, with %d questions about the directory, want the %d that were there, and a question or two", seen, filled.getAttrs, files)
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// windows are the ranges of one version of a file whose extents were looked up. Who reads here and there, as a database does, would else ask
+// extentCache are the ranges of one version of a file whose extents were looked up. Who reads here and there, as a database does, would else ask
 // the metadata before each read.
-type windows struct {
+type extentCache struct {
 	list  []window // in order; they may overlap, but none is within another
 	bytes int      // of all that were added since it was empty
 
@@ -27,12 +27,12 @@ const (
 	// The extents looked up at once, bytes: few at random, many for a reader that goes on where it stopped.
 	minWindow = 256 << 10
 	maxWindow = 64 << 20
-	// windowMemory bounds what a file keeps beside its last window, bytes.
-	windowMemory = 1 << 20
+	// extentCacheBytes bounds what a file keeps beside its last window, bytes.
+	extentCacheBytes = 1 << 20
 )
 
 // find returns at least the extents that meet [off, end), if they are known.
-func (w *windows) find(off, end int64) ([]fs.Extent, bool) {
+func (w *extentCache) find(off, end int64) ([]fs.Extent, bool) {
 	i := sort.Search(len(w.list), func(i int) bool { return w.list[i].from > off }) - 1
 	if i < 0 || w.list[i].to < end {
 		return nil, false
@@ -40,8 +40,8 @@ func (w *windows) find(off, end int64) ([]fs.Extent, bool) {
 	return w.list[i].extents, true
 }
 
-// around is the range to look up for a reader of [off, end).
-func (w *windows) around(off, end int64) (from, to int64) {
+// fetchRange is the range to look up for a reader of [off, end).
+func (w *extentCache) fetchRange(off, end int64) (from, to int64) {
 	if 0 < off && off <= w.end && w.end < end {
 		from, w.size = off, min(max(2*w.size, minWindow), maxWindow)
 	} else {
@@ -51,7 +51,7 @@ func (w *windows) around(off, end int64) (from, to int64) {
 }
 
 // add takes in the extents that meet [from, to).
-func (w *windows) add(from, to int64, extents []fs.Extent) {
+func (w *extentCache) add(from, to int64, extents []fs.Extent) {
 	bytes := int(unsafe.Sizeof(window{}))
 	for i := range extents { // they are whole, and so tell of more than was asked for
 		e := &extents[i]
@@ -62,7 +62,7 @@ func (w *windows) add(from, to int64, extents []fs.Extent) {
 	if _, known := w.find(from, to); known {
 		return
 	}
-	if w.bytes+bytes > windowMemory {
+	if w.bytes+bytes > extentCacheBytes {
 		w.clear()
 	}
 	w.bytes += bytes
@@ -71,4 +71,4 @@ func (w *windows) add(from, to int64, extents []fs.Extent) {
 	w.list = slices.Replace(w.list, first, behind, window{from, to, extents})
 }
 
-func (w *windows) clear() { w.list, w.bytes = nil, 0 }
+func (w *extentCache) clear() { w.list, w.bytes = nil, 0 }

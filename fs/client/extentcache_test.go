@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestWindows: whatever is read, what is found has all extents of it; few reads are look-ups, and what is kept has a bound.
-func TestWindows(t *testing.T) {
+// TestExtentCache: whatever is read, what is found has all extents of it; few reads are look-ups, and what is kept has a bound.
+func TestExtentCache(t *testing.T) {
 	r := testkit.Rand(t)
 	for _, c := range []struct {
 		what            string
@@ -34,33 +34,33 @@ func TestWindows(t *testing.T) {
 			list = list[sort.Search(len(list), func(i int) bool { return list[i].End() > from }):]
 			return list[:sort.Search(len(list), func(i int) bool { return list[i].Off >= to })]
 		}
-		var w windows
+		var w extentCache
 		var off, end int64
-		asks := 0
+		fetches := 0
 		for range c.reads {
 			if off = end; !c.inOrder {
 				off = r.Int64N(size)
 			}
 			end = off + 1 + r.Int64N(8<<10)
 			if _, ok := w.find(off, end); !ok {
-				from, to := w.around(off, end)
+				from, to := w.fetchRange(off, end)
 				w.add(from, to, meet(all, from, to))
-				asks++
+				fetches++
 			}
 			got, ok := w.find(off, end)
 			if !ok || !slices.EqualFunc(meet(got, off, end), meet(all, off, end), func(a, b fs.Extent) bool { return a.Off == b.Off }) {
 				t.Fatalf("%s: [%d, %d) is known: %v, as %v", c.what, off, end, ok, meet(got, off, end))
 			}
 		}
-		kept := 0
+		cached := 0
 		for _, x := range w.list {
-			kept += len(x.extents)
+			cached += len(x.extents)
 		}
-		if asks > c.mostAsks || kept > windowMemory/48 {
-			t.Errorf("%s: %d look-ups for %d reads, %d extents are kept", c.what, asks, c.reads, kept)
+		if fetches > c.mostAsks || cached > extentCacheBytes/48 {
+			t.Errorf("%s: %d look-ups for %d reads, %d extents are kept", c.what, fetches, c.reads, cached)
 		}
 	}
-	if from, to := new(windows).around(fs.MaxSize-2, fs.MaxSize-1); from > fs.MaxSize-2 || to != fs.MaxSize {
+	if from, to := new(extentCache).fetchRange(fs.MaxSize-2, fs.MaxSize-1); from > fs.MaxSize-2 || to != fs.MaxSize {
 		t.Errorf("at the end of the largest file it asks for [%d, %d)", from, to)
 	}
 }

@@ -14,8 +14,8 @@ type file struct {
 	refs    int // guarded by Client.mu
 	writers int // handles that may write; guarded by Client.mu
 
-	flush    sync.Mutex // held for a whole commit: one at a time, in order
-	renewing sync.Mutex // held while Renew drops a cache; comes before flush
+	flush        sync.Mutex // held for a whole commit: one at a time, in order
+	revalidating sync.Mutex // held while Renew drops a cache; comes before flush
 
 	mu struct {
 		sync.Mutex
@@ -33,23 +33,23 @@ type file struct {
 
 		undecided bool // a commit failed that may be applied yet: its stripes are not ours to delete
 
-		writers   int  // handles that may write and whose Release has not begun
-		wrote     bool // bytes were written since the file was last announced as complete
-		held      bool // the metadata announces it if this session ends
-		fresh     bool // it was created here and nothing of it was committed: attributes may be postponed
-		postponed postponed
+		writers  int  // handles that may write and whose Release has not begun
+		wrote    bool // bytes were written since the file was last announced as complete
+		held     bool // the metadata announces it if this session ends
+		fresh    bool // it was created here and nothing of it was committed: attributes may be postponed
+		deferred deferredAttr
 
 		touched bool // it was created or truncated since, which announces it at the last close
 
 		// What a cache above the client has of the file is no older than this version, see Renew. Own writes go through such a cache.
-		renewed fs.Version
+		validated fs.Version
 
 		// The committed state as last seen. Invalid after a change, when gen is one more.
 		valid   bool
 		gen     uint64
 		edits   uint64 // counts this client's changes, which move bytes from spans to the committed state
 		attr    fs.Attr
-		windows windows
+		extents extentCache
 		newest  fs.Version // that was heard of in this gen
 	}
 }
@@ -59,36 +59,36 @@ type file struct {
 // writing.
 func (f *file) invalidate() {
 	f.mu.Lock()
-	f.forgetLocked()
+	f.dropCachedLocked()
 	f.mu.Unlock()
 }
 
 // invalidateLocked forgets the committed state after an edit.
 func (f *file) invalidateLocked() {
 	f.mu.edits++
-	f.forgetLocked()
+	f.dropCachedLocked()
 }
 
-func (f *file) forgetLocked() {
+func (f *file) dropCachedLocked() {
 	f.mu.valid, f.mu.newest = false, 0
-	f.mu.windows.clear()
+	f.mu.extents.clear()
 	f.mu.gen++
 }
 
-// heardLocked forgets the committed state if it is older than a version that there is.
-func (f *file) heardLocked(v fs.Version) {
+// observeVersionLocked forgets the committed state if it is older than a version that there is.
+func (f *file) observeVersionLocked(v fs.Version) {
 	f.mu.newest = max(f.mu.newest, v)
 	if f.mu.attr.Version < v {
 		f.mu.valid = false
-		f.mu.windows.clear()
+		f.mu.extents.clear()
 	}
 }
 
-// seenLocked keeps committed attributes and the extents that meet [from, to), unless they have been overtaken.
-func (f *file) seenLocked(a *fs.Attr, from, to int64, extents []fs.Extent) {
-	if f.heardLocked(a.Version); a.Version == f.mu.newest {
+// cacheLocked keeps committed attributes and the extents that meet [from, to), unless they have been overtaken.
+func (f *file) cacheLocked(a *fs.Attr, from, to int64, extents []fs.Extent) {
+	if f.observeVersionLocked(a.Version); a.Version == f.mu.newest {
 		f.mu.attr, f.mu.valid = *a, true
-		f.mu.windows.add(from, to, extents)
+		f.mu.extents.add(from, to, extents)
 	}
 }
 
@@ -99,11 +99,11 @@ func (f *file) dirtySince(t int64) bool {
 	return f.mu.dirty != 0 && f.mu.dirty < t
 }
 
-// unsettled tells whether there are writes that are not committed, or are being committed now.
-func (f *file) unsettled() bool {
+// hasUncommitted tells whether there are writes that are not committed, or are being committed now.
+func (f *file) hasUncommitted() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.mu.dirty != 0 || f.mu.committing || f.mu.postponed.any()
+	return f.mu.dirty != 0 || f.mu.committing || f.mu.deferred.pending()
 }
 
 // overlay puts what is written but not committed over committed attributes, which were looked up
@@ -115,14 +115,14 @@ func (f *file) overlay(a *fs.Attr, edits uint64) bool {
 	if f.mu.edits != edits {
 		return false
 	}
-	f.heardLocked(a.Version)
+	f.observeVersionLocked(a.Version)
 	f.overlayLocked(a)
 	return true
 }
 
 func (f *file) overlayLocked(a *fs.Attr) {
-	if f.mu.postponed.any() {
-		f.mu.postponed.over(a)
+	if f.mu.deferred.pending() {
+		f.mu.deferred.applyTo(a)
 	}
 	if len(f.mu.spans) == 0 {
 		return
@@ -161,9 +161,9 @@ func (f *file) editCount() uint64 {
 	return f.mu.edits
 }
 
-// look is the committed state of a file at one moment. The extents are immutable and may
+// fileView is the committed state of a file at one moment. The extents are immutable and may
 // be more than was asked for.
-type look struct {
+type fileView struct {
 	attr    fs.Attr
 	extents []fs.Extent
 	edits   uint64
@@ -171,50 +171,50 @@ type look struct {
 
 // committed returns the attributes and the extents that meet [off, end), from what was
 // last seen if that is still valid.
-func (f *file) committed(ctx context.Context, off, end int64) (look, error) {
+func (f *file) committed(ctx context.Context, off, end int64) (fileView, error) {
 	f.mu.Lock()
-	if extents, ok := f.mu.windows.find(off, end); ok {
+	if extents, ok := f.mu.extents.find(off, end); ok {
 		defer f.mu.Unlock()
-		return look{f.mu.attr, extents, f.mu.edits}, nil
+		return fileView{f.mu.attr, extents, f.mu.edits}, nil
 	}
 	gen, edits := f.mu.gen, f.mu.edits
-	from, to := f.mu.windows.around(off, end)
+	from, to := f.mu.extents.fetchRange(off, end)
 	f.mu.Unlock()
 	var (
 		attr    fs.Attr
 		extents []fs.Extent
-		kept    bool
+		cached  bool
 	)
-	if f.c.kept != nil && off == 0 {
-		attr, extents, kept = f.c.kept.Content(ctx, f.ino)
+	if f.c.cache != nil && off == 0 {
+		attr, extents, cached = f.c.cache.Content(ctx, f.ino)
 	}
-	if kept {
+	if cached {
 		from, to = 0, fs.MaxSize
 	} else {
 		var err error
 		if attr, extents, err = f.c.meta.Extents(ctx, f.ino, from, to-from); err != nil {
-			return look{}, err
+			return fileView{}, err
 		}
 	}
 	f.mu.Lock()
 	if f.mu.gen == gen {
-		f.seenLocked(&attr, from, to, extents)
+		f.cacheLocked(&attr, from, to, extents)
 	}
 	f.mu.Unlock()
-	return look{attr, extents, edits}, nil
+	return fileView{attr, extents, edits}, nil
 }
 
 // size is the file's length as a reader here sees it.
 func (f *file) size(ctx context.Context) (int64, error) {
-	n, err := f.sizeLock(ctx)
+	n, err := f.sizeAndLock(ctx)
 	if err == nil {
 		f.mu.Unlock()
 	}
 	return n, err
 }
 
-// sizeLock returns the file's length with mu locked, so that it stays that.
-func (f *file) sizeLock(ctx context.Context) (int64, error) {
+// sizeAndLock returns the file's length with mu locked, so that it stays that.
+func (f *file) sizeAndLock(ctx context.Context) (int64, error) {
 	f.mu.Lock()
 	for !f.mu.valid {
 		f.mu.Unlock()

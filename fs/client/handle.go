@@ -34,7 +34,7 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 		return nil, fs.Attr{}, err
 	}
 	f.mu.Lock()
-	f.mu.renewed = cmp.Or(f.mu.renewed, attr.Version)
+	f.mu.validated = cmp.Or(f.mu.validated, attr.Version)
 	f.mu.Unlock()
 	f.opened(flags)
 	return &Handle{f: f, flags: flags}, attr, nil
@@ -78,9 +78,9 @@ func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name str
 	}
 	f := c.get(attr.Ino)
 	f.mu.Lock()
-	f.mu.touched, f.mu.fresh, f.mu.renewed = true, flags&Write != 0, attr.Version
+	f.mu.touched, f.mu.fresh, f.mu.validated = true, flags&Write != 0, attr.Version
 	if !f.mu.valid {
-		f.seenLocked(&attr, 0, fs.MaxSize, nil)
+		f.cacheLocked(&attr, 0, fs.MaxSize, nil)
 	}
 	f.mu.Unlock()
 	f.opened(flags)
@@ -140,7 +140,7 @@ func (h *Handle) Release(ctx context.Context) error {
 		f.mu.Unlock()
 		c.openWriters.Add(-1)
 		err = f.commit(ctx, flushOptions{wait: fs.Accepted, close: true, released: last})
-		if c.writers(f, -1) == 0 && c.o.Released != nil {
+		if c.addWriters(f, -1) == 0 && c.o.Released != nil {
 			c.o.Released(f.ino)
 		}
 	}
@@ -161,15 +161,15 @@ func (f *file) opened(flags OpenFlags) {
 	if flags&Write == 0 {
 		return
 	}
-	f.c.writers(f, 1)
+	f.c.addWriters(f, 1)
 	f.c.openWriters.Add(1)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.writers++
 }
 
-// writers counts a handle that may write in or out, and returns how many the file has.
-func (c *Client) writers(f *file, more int) int {
+// addWriters counts a handle that may write in or out, and returns how many the file has.
+func (c *Client) addWriters(f *file, more int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f.writers += more

@@ -30,7 +30,7 @@ type sharedListing struct {
 
 // listing is a directory's entries in the order of their positions. It is immutable.
 type listing struct {
-	places  []Place
+	entries []Place
 	version fs.Version // of the directory before they were read
 	began   time.Time  // when reading them began
 }
@@ -40,10 +40,10 @@ const (
 	maxUnshared = 64
 	// maxLoading bounds the listings of several pages that are read at a time.
 	maxLoading = 4
-	// listedFor is how long a new handle that continues a listing may miss later changes.
-	listedFor = 10 * time.Second
-	// mostListed bounds the entries that are kept without a handle: some 70 MB.
-	mostListed = 1 << 20
+	// listingTTL is how long a new handle that continues a listing may miss later changes.
+	listingTTL = 10 * time.Second
+	// maxPinned bounds the entries that are kept without a handle: some 70 MB.
+	maxPinned = 1 << 20
 )
 
 func (l *listings) init() {
@@ -59,7 +59,7 @@ func (l *listings) get(dir fs.Ino) *sharedListing {
 
 // share makes n the directory's listing, unless there is a newer one.
 func (l *listings) share(dir fs.Ino, n *listing) *sharedListing {
-	if len(n.places) <= maxUnshared {
+	if len(n.entries) <= maxUnshared {
 		s := &sharedListing{}
 		s.newest.Store(n)
 		return s
@@ -86,17 +86,17 @@ func (l *listings) collected(dir fs.Ino) {
 	}
 }
 
-// pin keeps a large listing for listedFor without a handle. An NFS server opens a directory anew
+// pin keeps a large listing for listingTTL without a handle. An NFS server opens a directory anew
 // for each piece that its client wants, and would have all of it read each time.
 func (l *listings) pin(s *sharedListing) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := len(s.newest.Load().places)
-	if s.pinned || n <= dirPage || l.pinned+n > mostListed {
+	n := len(s.newest.Load().entries)
+	if s.pinned || n <= dirPage || l.pinned+n > maxPinned {
 		return
 	}
 	s.pinned, l.pinned = true, l.pinned+n
-	time.AfterFunc(listedFor, func() {
+	time.AfterFunc(listingTTL, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		s.pinned, l.pinned = false, l.pinned-n

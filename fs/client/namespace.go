@@ -50,21 +50,21 @@ func (c *Client) Make(ctx context.Context, cred *fs.Cred, op *fs.Create) (fs.Att
 		return fs.Attr{}, err
 	}
 	op.Ino = ino
-	return c.one(ctx, cred, op)
+	return c.proposeOne(ctx, cred, op)
 }
 
 // Unlink removes a name, of a directory with dir. It returns the attributes of the inode
 // as it is left. Errors as fs.Unlink's.
 func (c *Client) Unlink(ctx context.Context, cred *fs.Cred, parent fs.Ino, name string, dir bool) (fs.Attr, error) {
-	attr, err := c.one(ctx, cred, &fs.Unlink{Parent: parent, Name: name, Dir: dir})
+	attr, err := c.proposeOne(ctx, cred, &fs.Unlink{Parent: parent, Name: name, Dir: dir})
 	if err == nil {
 		c.invalidate(attr.Ino)
 	}
 	return attr, err
 }
 
-// one applies a single operation, accepted.
-func (c *Client) one(ctx context.Context, cred *fs.Cred, op fs.Op) (fs.Attr, error) {
+// proposeOne applies a single operation, accepted.
+func (c *Client) proposeOne(ctx context.Context, cred *fs.Cred, op fs.Op) (fs.Attr, error) {
 	res, err := c.propose(ctx, cred, fs.Accepted, op)
 	if err != nil {
 		return fs.Attr{}, err
@@ -84,18 +84,18 @@ func (c *Client) invalidate(ino fs.Ino) {
 func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
 	f := c.peek(op.Ino)
 	if f == nil {
-		return c.one(ctx, cred, op)
+		return c.proposeOne(ctx, cred, op)
 	}
 	if attr, ok := c.Postpone(cred, op); ok {
 		return attr, nil
 	}
-	if err := f.settle(ctx); err != nil {
+	if err := f.flushDeferred(ctx); err != nil {
 		return fs.Attr{}, err
 	}
 	if op.Set&fs.SetSize != 0 {
 		return c.resize(ctx, cred, f, op)
 	}
-	attr, err := c.one(ctx, cred, op)
+	attr, err := c.proposeOne(ctx, cred, op)
 	if err != nil {
 		return attr, err
 	}
@@ -103,7 +103,7 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 	if op.Set&(fs.SetMtime|fs.SetMtimeNow) != 0 {
 		f.mu.keepTimes = true // the coming commit must not undo it
 	}
-	f.madeLocked(attr.Version)
+	f.ownVersionLocked(attr.Version)
 	f.invalidateLocked()
 	f.mu.Unlock()
 	return attr, c.Overlay(ctx, &attr)
@@ -118,7 +118,7 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 	}
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	attr, err := c.one(ctx, cred, op)
+	attr, err := c.proposeOne(ctx, cred, op)
 	if err != nil {
 		return attr, err
 	}
@@ -128,7 +128,7 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 	f.mu.Lock()
 	f.mu.touched = true
 	f.mu.spans.cut(op.Size, fs.MaxSize) // writes that came between are cut like the rest
-	f.madeLocked(attr.Version)
+	f.ownVersionLocked(attr.Version)
 	f.invalidateLocked()
 	f.mu.Unlock()
 	return attr, c.Overlay(ctx, &attr)
@@ -143,11 +143,11 @@ func (c *Client) Changing(ino fs.Ino) bool {
 // SetXattr sets or removes an extended attribute. Errors as fs.SetXattr's.
 func (c *Client) SetXattr(ctx context.Context, cred *fs.Cred, op *fs.SetXattr) error {
 	if f := c.peek(op.Ino); f != nil {
-		if err := f.settle(ctx); err != nil {
+		if err := f.flushDeferred(ctx); err != nil {
 			return err
 		}
 	}
-	_, err := c.one(ctx, cred, op)
+	_, err := c.proposeOne(ctx, cred, op)
 	if err == nil {
 		c.invalidate(op.Ino)
 	}

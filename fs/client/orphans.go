@@ -6,22 +6,22 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxAnswers bounds the questions about orphans that one keep-alive answers.
-const maxAnswers = 64
+// maxOrphanRounds bounds the questions about orphans that one keep-alive answers.
+const maxOrphanRounds = 64
 
 // KeepAlive tells the metadata service that the session lives, and which of the orphans
 // it asks about are not held here, until it asks about no more of those.
 func (c *Client) KeepAlive(ctx context.Context) error {
-	for range maxAnswers {
+	for range maxOrphanRounds {
 		released := c.takeReleased()
-		asked, err := c.meta.KeepAlive(ctx, released)
+		queried, err := c.meta.KeepAlive(ctx, released)
 		if err != nil {
 			c.mu.Lock()
 			c.mu.released = append(c.mu.released, released...) // for the next time
 			c.mu.Unlock()
 			return err
 		}
-		if !c.answer(asked) {
+		if !c.classifyOrphans(queried) {
 			return nil
 		}
 	}
@@ -44,11 +44,11 @@ func (c *Client) takeReleased() []fs.Orphan {
 	return released
 }
 
-// answer sorts the orphans that were asked about by whether they are held here, and tells whether any is to be released.
-func (c *Client) answer(asked []fs.Orphan) bool {
+// classifyOrphans sorts the orphans that were asked about by whether they are held here, and tells whether any is to be released.
+func (c *Client) classifyOrphans(queried []fs.Orphan) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, o := range asked {
+	for _, o := range queried {
 		if c.heldLocked(o.Ino) {
 			c.mu.orphans[o.Ino] = o.Mark
 		} else {

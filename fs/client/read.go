@@ -7,8 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// rangeOf is a part of a file, [off, end).
-type rangeOf struct{ off, end int64 }
+// byteRange is a part of a file, [off, end).
+type byteRange struct{ off, end int64 }
 
 // readTries bounds how often a read looks its extents up anew after their stripes
 // turned out to be gone: compaction moved the bytes meanwhile.
@@ -51,7 +51,7 @@ func (f *file) read(ctx context.Context, dst []byte, off int64) (int, error) {
 }
 
 func (f *file) readOnce(ctx context.Context, dst []byte, off int64) (int, error) {
-	var l look
+	var l fileView
 	for {
 		var err error
 		if l, err = f.committed(ctx, off, off+int64(len(dst))); err != nil {
@@ -71,9 +71,9 @@ func (f *file) readOnce(ctx context.Context, dst []byte, off int64) (int, error)
 		return 0, nil
 	}
 	dst = dst[:min(int64(len(dst)), size-off)]
-	var arr [8]rangeOf
+	var arr [8]byteRange
 	holes := arr[:0]
-	f.mu.spans.read(dst, off, func(from, to int64) { holes = append(holes, rangeOf{from, to}) })
+	f.mu.spans.read(dst, off, func(from, to int64) { holes = append(holes, byteRange{from, to}) })
 	f.mu.Unlock()
 	for _, h := range holes {
 		if err := f.readExtents(ctx, l.extents, dst[h.off-off:h.end-off], h.off); err != nil {

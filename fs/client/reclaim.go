@@ -8,10 +8,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// relieve commits the buffers of one file, or of the next if that fails, and reports whether it
+// reclaim commits the buffers of one file, or of the next if that fails, and reports whether it
 // did. Full stripes go first, since committing them fragments nothing; then the file that was
 // written the longest ago.
-func (c *Client) relieve(ctx context.Context) (freed bool, err error) {
+func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 	var list []buffered
 	c.mu.Lock()
 	for _, f := range c.mu.files {

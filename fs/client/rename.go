@@ -13,7 +13,7 @@ import (
 
 // Link gives an inode one more name. Errors as fs.Link's.
 func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name string) (fs.Attr, error) {
-	attr, err := c.name(ctx, cred, &fs.Link{Ino: ino, Parent: dir, Name: name}, ino)
+	attr, err := c.proposeNaming(ctx, cred, &fs.Link{Ino: ino, Parent: dir, Name: name}, ino)
 	if err == nil {
 		c.invalidate(ino)
 		err = c.Overlay(ctx, &attr)
@@ -28,7 +28,7 @@ func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.A
 	if err != nil {
 		return fs.Attr{}, err
 	}
-	attr, err := c.name(ctx, cred, op, moved...)
+	attr, err := c.proposeNaming(ctx, cred, op, moved...)
 	if err == nil {
 		c.invalidate(attr.Ino)
 	}
@@ -60,10 +60,10 @@ func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err
 	return slices.Compact(list), nil
 }
 
-// name applies an operation that gives some inodes, in ascending order, a new name. What was
+// proposeNaming applies an operation that gives some inodes, in ascending order, a new name. What was
 // written to them is committed first, so that the name never stands for less than the program has
 // written.
-func (c *Client) name(ctx context.Context, cred *fs.Cred, op fs.Op, inodes ...fs.Ino) (fs.Attr, error) {
+func (c *Client) proposeNaming(ctx context.Context, cred *fs.Cred, op fs.Op, inodes ...fs.Ino) (fs.Attr, error) {
 	var held []*file
 	var ops []fs.Op
 	for _, ino := range inodes {

@@ -9,7 +9,7 @@ import (
 // Publish commits what was written to a file here, if anything was: other sessions see it at the return.
 func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 	f := c.peek(ino)
-	if f == nil || !f.unsettled() {
+	if f == nil || !f.hasUncommitted() {
 		return nil
 	}
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
@@ -29,29 +29,29 @@ func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
 		drop(ino)
 		return
 	}
-	if f.misses(&a) { // it may be a commit of ours whose answer is on its way
+	if f.changedSinceValidation(&a) { // it may be a commit of ours whose answer is on its way
 		_ = c.Publish(ctx, ino) // what fails stays to be committed
 	}
-	f.renewing.Lock()
-	defer f.renewing.Unlock()
-	if f.misses(&a) {
+	f.revalidating.Lock()
+	defer f.revalidating.Unlock()
+	if f.changedSinceValidation(&a) {
 		drop(ino)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.renewed = max(f.mu.renewed, a.Version)
+	f.mu.validated = max(f.mu.validated, a.Version)
 }
 
-// misses tells whether the content has changed in a way that Renew does not know of.
-func (f *file) misses(a *fs.Attr) bool {
+// changedSinceValidation tells whether the content has changed in a way that Renew does not know of.
+func (f *file) changedSinceValidation(a *fs.Attr) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return a.DataVersion > f.mu.renewed
+	return a.DataVersion > f.mu.validated
 }
 
-// madeLocked notes that a version is of this client's making. If nobody came between, there is nothing to renew.
-func (f *file) madeLocked(v fs.Version) {
-	if v == f.mu.renewed+1 {
-		f.mu.renewed = v
+// ownVersionLocked notes that a version is of this client's making. If nobody came between, there is nothing to renew.
+func (f *file) ownVersionLocked(v fs.Version) {
+	if v == f.mu.validated+1 {
+		f.mu.validated = v
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestRenew: a cache is dropped once for what others have written, also between own writes, and for nothing else.
-func TestRenew(t *testing.T) {
+// TestRevalidate: a cache is dropped once for what others have written, also between own writes, and for nothing else.
+func TestRevalidate(t *testing.T) {
 	w, ctx := testcluster.New(t), t.Context()
 	for i, c := range []struct {
 		writers string // in turn: m for this client, o for another, c and t for a close and a truncation here

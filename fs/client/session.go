@@ -21,12 +21,12 @@ func Lasting(ctx context.Context, service fs.MetaService, name string, log *slog
 // KeepSession keeps a session alive that has no files open.
 func KeepSession(ctx context.Context, m fs.Meta) error {
 	var released []fs.Orphan
-	for range maxAnswers {
-		asked, err := m.KeepAlive(ctx, released)
-		if err != nil || len(asked) == 0 {
+	for range maxOrphanRounds {
+		queried, err := m.KeepAlive(ctx, released)
+		if err != nil || len(queried) == 0 {
 			return err
 		}
-		released = asked
+		released = queried
 	}
 	return nil
 }

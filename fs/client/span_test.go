@@ -54,7 +54,7 @@ func TestSpanMap(t *testing.T) {
 			if got != have {
 				t.Fatalf("have %v\nwant %v", got, have)
 			}
-			if err := sound(m); err != nil {
+			if err := checkSpans(m); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -70,8 +70,8 @@ func used(bufs []*buffer, mark byte) bool {
 	return false
 }
 
-// sound checks that spans are sorted, not empty, and do not overlap.
-func sound(m spanMap) error {
+// checkSpans checks that spans are sorted, not empty, and do not overlap.
+func checkSpans(m spanMap) error {
 	at := int64(0)
 	for i, s := range m {
 		if s.off < at || s.end <= s.off || s.pos < 0 || s.pos+int(s.end-s.off) > len(s.buf.data) {

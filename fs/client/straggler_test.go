@@ -75,8 +75,8 @@ func TestBusyServers(t *testing.T) {
 	wg.Wait()
 }
 
-// TestFsyncWaitsForOthers: bytes that somebody else is storing already are durable when fsync returns, not before.
-func TestFsyncWaitsForOthers(t *testing.T) {
+// TestFsyncWaitsForConcurrentFlush: bytes that somebody else is storing already are durable when fsync returns, not before.
+func TestFsyncWaitsForConcurrentFlush(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
 	h := w.Create("f")

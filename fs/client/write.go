@@ -20,7 +20,7 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 		return off, nil
 	}
 	now := f.c.o.Clock()
-	off, err := f.roomLock(ctx, p, off, atEnd)
+	off, err := f.reserveAndLock(ctx, p, off, atEnd)
 	if err != nil {
 		return 0, err
 	}
@@ -45,15 +45,15 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 	return off, nil
 }
 
-// roomLock returns where p goes, with mu locked and memory taken for it. While there is none, what is full of this file is committed,
+// reserveAndLock returns where p goes, with mu locked and memory taken for it. While there is none, what is full of this file is committed,
 // or others are waited for.
-func (f *file) roomLock(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
-	m := f.c.memory
+func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
+	m := f.c.budget
 	have := int64(0) // taken for this write
 	for {
 		if atEnd {
 			var err error
-			if off, err = f.sizeLock(ctx); err != nil {
+			if off, err = f.sizeAndLock(ctx); err != nil {
 				m.Release(have)
 				return 0, err
 			}
@@ -78,7 +78,7 @@ func (f *file) roomLock(ctx context.Context, p []byte, off int64, atEnd bool) (i
 		var err error
 		if full {
 			err = f.commit(ctx, flushOptions{wait: fs.Accepted, stored: true})
-		} else if err = m.Acquire(ctx, need-have, f.c.relieve); err == nil {
+		} else if err = m.Acquire(ctx, need-have, f.c.reclaim); err == nil {
 			have = need
 		}
 		if err != nil {

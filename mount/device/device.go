@@ -29,12 +29,12 @@ type Conn struct {
 	protocol *gofuse.ProtocolServer
 	offered  uint64
 	log      *slog.Logger
-	answered func(thread uint32, unique uint64) // may be nil
+	onReply  func(thread uint32, unique uint64) // may be nil
 
-	post    post
-	paces   paces
-	servers sync.WaitGroup
-	buffers sync.Pool // *[]byte, for the largest request or answer
+	reader    readerRole
+	predictor predictor
+	workers   sync.WaitGroup
+	buffers   sync.Pool // *[]byte, for the largest request or answer
 
 	ending sync.Once
 	gone   chan struct{}
@@ -52,11 +52,11 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 		return nil, err
 	}
 	c := &Conn{dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o), log: log, gone: make(chan struct{})}
-	c.paces.cpus = runtime.NumCPU()
-	size := max(o.MaxWrite, mostXattr) + smallMessage
+	c.predictor.cpus = runtime.NumCPU()
+	size := max(o.MaxWrite, maxXattr) + smallMessage
 	c.buffers.New = func() any { return new(make([]byte, size)) }
-	if err = c.greet(); err == nil {
-		err = c.post.open(fd, func() { c.servers.Go(c.serve) })
+	if err = c.handshake(); err == nil {
+		err = c.reader.open(fd, func() { c.workers.Go(c.serve) })
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.file.Close(), Unmount(dir, true))
@@ -64,15 +64,15 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 	return c, nil
 }
 
-// greet answers INIT, the first request.
-func (c *Conn) greet() error {
-	s := &server{Conn: c}
+// handshake answers INIT, the first request.
+func (c *Conn) handshake() error {
+	s := &worker{Conn: c}
 	if err := s.read(); err != nil {
 		return fmt.Errorf("reading the kernel's first request: %w", err)
 	}
 	c.offered = as[gofuse.InitIn](s.smallIn[:]).Flags64() // an older kernel's is shorter: the rest is zeros
 	s.handle()
-	s.answer()
+	s.writeReply()
 	// Not before os.NewFile: that would give it to the runtime's poller, which each request would wake.
 	return unix.SetNonblock(c.fd, true)
 }
@@ -82,18 +82,18 @@ func (c *Conn) Offers(capability uint64) bool { return c.offered&capability != 0
 
 // OnAnswer sets a function that is called, with the calling thread and the request's ID, after each
 // answer was written. It must be set before Serve, and must not block.
-func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.answered = f }
+func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.onReply = f }
 
 // Serve answers requests, and returns when the connection has ended and all handlers have returned.
 func (c *Conn) Serve() {
-	c.post.begin()
-	c.servers.Wait()
-	c.post.close()
+	c.reader.begin()
+	c.workers.Wait()
+	c.reader.close()
 	_ = c.file.Close() // it has ended
 }
 
 // MayWait is for a handler that knows that it is likely to wait: other requests are taken from now on, and not only when that is noticed.
-func (c *Conn) MayWait() { c.post.relieve() }
+func (c *Conn) MayWait() { c.reader.preempt() }
 
 // Gone is closed when the connection has ended. Handlers that wait for longer than a moment have to give up then.
 func (c *Conn) Gone() <-chan struct{} { return c.gone }
@@ -104,7 +104,7 @@ func (c *Conn) end(why error) {
 			c.log.Error("the connection with the kernel has failed; unmount, and mount again", "dir", c.dir, "err", why)
 		}
 		close(c.gone)
-		c.post.end()
+		c.reader.end()
 	})
 }
 

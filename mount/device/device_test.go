@@ -108,7 +108,7 @@ func (c *Conn) stat(name string) error {
 
 // TestHandlersWaitForEachOther: requests of a kind that has always been quick wait until hundreds of them are there.
 func TestHandlersWaitForEachOther(t *testing.T) {
-	const n = 3 * mostSpare
+	const n = 3 * maxParked
 	var came atomic.Int32
 	all := make(chan struct{})
 	c := mounted(t, false, func(string) {
@@ -128,8 +128,8 @@ func TestHandlersWaitForEachOther(t *testing.T) {
 	testkit.Until(t, "all requests are taken", func() bool { return came.Load() == n })
 }
 
-// TestAnyPace: each request gets its own answer, whichever are slow and whichever say so, and afterwards the mount is at rest.
-func TestAnyPace(t *testing.T) {
+// TestMixedLatencies: each request gets its own answer, whichever are slow and whichever say so, and afterwards the mount is at rest.
+func TestMixedLatencies(t *testing.T) {
 	var conn atomic.Pointer[Conn]
 	c := mounted(t, false, func(name string) {
 		switch name[0] {
@@ -157,17 +157,17 @@ func TestAnyPace(t *testing.T) {
 	}
 	wg.Wait()
 	testkit.Until(t, "nothing runs", func() bool {
-		p := &c.post
+		p := &c.reader
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return !p.taken && !p.watched && p.resting > 0 && p.resting <= mostResting
+		return !p.taken && !p.watched && p.idle > 0 && p.idle <= maxIdle
 	})
 }
 
 // TestSizes: requests and answers on both sides of what a small buffer takes.
 func TestSizes(t *testing.T) {
 	file := filepath.Join(mounted(t, false, func(string) {}).dir, "file")
-	sizes := []int{1, mostQuick, mostXattr}
+	sizes := []int{1, maxQuickBytes, maxXattr}
 	for n := smallMessage - fixedPart - 1; n <= smallMessage+1; n++ {
 		sizes = append(sizes, n)
 	}
@@ -183,13 +183,13 @@ func TestSizes(t *testing.T) {
 // TestBothWaysToMount: the kernel asks again for what it was told to drop, and no child process keeps the connection open.
 func TestBothWaysToMount(t *testing.T) {
 	for _, byHelper := range []bool{false, true} {
-		var asked atomic.Int32
-		c := mounted(t, byHelper, func(string) { asked.Add(1) })
+		var lookups atomic.Int32
+		c := mounted(t, byHelper, func(string) { lookups.Add(1) })
 		err := errors.Join(c.stat("a"), c.stat("b"))
 		c.DropName(gofuse.FUSE_ROOT_ID, "a")
-		before := asked.Load()
-		if err = errors.Join(err, c.stat("a")); err != nil || asked.Load() != before+1 {
-			t.Errorf("by fusermount %v: %d lookups of a name that was dropped: %v", byHelper, asked.Load()-before, err)
+		before := lookups.Load()
+		if err = errors.Join(err, c.stat("a")); err != nil || lookups.Load() != before+1 {
+			t.Errorf("by fusermount %v: %d lookups of a name that was dropped: %v", byHelper, lookups.Load()-before, err)
 		}
 		if flags, err := unix.FcntlInt(uintptr(c.fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC == 0 {
 			t.Errorf("by fusermount %v: children inherit the connection: %v", byHelper, err)

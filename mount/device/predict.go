@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// paces guesses from the last requests how the next ones will go. A wrong guess costs time, nothing else.
-type paces struct {
+// predictor guesses from the last requests how the next ones will go. A wrong guess costs time, nothing else.
+type predictor struct {
 	cpus int // immutable
 
 	// slow is a score by opcode. The same request is quick or not as caches, disks and the way to the leader have it.
@@ -14,14 +14,14 @@ type paces struct {
 
 	// For the server that has the post.
 	queued int // requests in a row that were there before they were asked for
-	vain   int // grows with each time that it lingered in vain, falls with the others
+	misses int // grows with each time that it lingered in vain, falls with the others
 	skip   int // times that it is not to linger
 }
 
 const (
-	// A request is quick if to wait for it costs no more than to wake a thread and let it sleep again. None is that has more bytes than mostQuick.
-	quickIs   = 100 * time.Microsecond
-	mostQuick = 32 << 10
+	// A request is quick if to wait for it costs no more than to wake a thread and let it sleep again. None is that has more bytes than maxQuickBytes.
+	quickLatency  = 100 * time.Microsecond
+	maxQuickBytes = 32 << 10
 	// A quick request takes one off the score, a slow one adds its weight. A low score is chance: on a busy machine a thread is put aside now and
 	// then, and to wake more of them would make that worse.
 	lowScore = 24
@@ -31,24 +31,24 @@ const (
 	longQueue = 8
 	manyCPUs  = 4
 
-	// lingerFor is how long a server goes on asking for the next request before it sleeps: about what it takes, in a virtual machine, for the program to wake and ask again.
-	lingerFor = 50 * time.Microsecond
-	// mostVain bounds paces.vain: where it never pays, a server lingers once in 2^(mostVain-freeVain) times.
-	mostVain = 10
-	freeVain = 4
+	// spinFor is how long a server goes on asking for the next request before it sleeps: about what it takes, in a virtual machine, for the program to wake and ask again.
+	spinFor = 50 * time.Microsecond
+	// maxMisses bounds paces.vain: where it never pays, a server lingers once in 2^(maxMisses-freeMisses) times.
+	maxMisses  = 10
+	freeMisses = 4
 )
 
 // quick tells whether other requests had better wait for this one.
-func (p *paces) quick(op uint32) bool {
+func (p *predictor) quick(op uint32) bool {
 	return p.score(op).Load() <= lowScore && (p.queued < longQueue || p.cpus < manyCPUs)
 }
 
-func (p *paces) score(op uint32) *atomic.Int32 { return &p.slow[op%uint32(len(p.slow))] }
+func (p *predictor) score(op uint32) *atomic.Int32 { return &p.slow[op%uint32(len(p.slow))] }
 
-// took takes note of a request. Any server may call it.
-func (p *paces) took(op uint32, d time.Duration) {
+// recordLatency takes note of a request. Any server may call it.
+func (p *predictor) recordLatency(op uint32, d time.Duration) {
 	s := p.score(op)
-	if v := s.Load(); d > quickIs {
+	if v := s.Load(); d > quickLatency {
 		s.Store(min(v+weight(op, d), topScore))
 	} else if v > 0 {
 		s.Store(v - 1)
@@ -64,15 +64,15 @@ func weight(op uint32, d time.Duration) int32 {
 	return int32(min(least+2*d/watchEvery, most))
 }
 
-// found takes note of whether a request was waiting.
-func (p *paces) found(waiting bool) {
+// recordQueue takes note of whether a request was waiting.
+func (p *predictor) recordQueue(waiting bool) {
 	if p.queued++; !waiting {
 		p.queued = 0
 	}
 }
 
-// lingers tells whether the next request is likely to come within lingerFor. It does not if the program works between two, or needs this very processor.
-func (p *paces) lingers() bool {
+// shouldSpin tells whether the next request is likely to come within spinFor. It does not if the program works between two, or needs this very processor.
+func (p *predictor) shouldSpin() bool {
 	if p.skip > 0 {
 		p.skip--
 		return false
@@ -80,12 +80,12 @@ func (p *paces) lingers() bool {
 	return p.cpus > 1
 }
 
-// lingered takes note of whether it came.
-func (p *paces) lingered(came bool) {
+// recordSpin takes note of whether it came.
+func (p *predictor) recordSpin(came bool) {
 	if came {
-		p.vain = max(p.vain-1, 0)
+		p.misses = max(p.misses-1, 0)
 		return
 	}
-	p.vain = min(p.vain+2, mostVain)
-	p.skip = 1 << p.vain >> freeVain
+	p.misses = min(p.misses+2, maxMisses)
+	p.skip = 1 << p.misses >> freeMisses
 }

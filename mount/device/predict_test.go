@@ -20,19 +20,19 @@ func TestQuick(t *testing.T) {
 		{"a few from a slow disk", opLookup, 10, 10 * time.Millisecond, false},
 		{"a few reads from a quick disk", opRead, 10, 200 * time.Microsecond, false},
 	} {
-		var p paces
+		var p predictor
 		for i := range 1000 {
 			if i%c.every == 0 {
-				p.took(c.op, c.takes)
+				p.recordLatency(c.op, c.takes)
 			} else {
-				p.took(c.op, time.Microsecond)
+				p.recordLatency(c.op, time.Microsecond)
 			}
 			if i > 100 && p.quick(c.op) != c.quick || !p.quick(opIoctl) {
 				t.Fatalf("%s: after %d requests quick is %v, of another kind %v", c.what, i, p.quick(c.op), p.quick(opIoctl))
 			}
 		}
 		for range topScore {
-			p.took(c.op, time.Microsecond)
+			p.recordLatency(c.op, time.Microsecond)
 		}
 		if !p.quick(c.op) {
 			t.Errorf("%s: it is not forgotten", c.what)
@@ -40,34 +40,34 @@ func TestQuick(t *testing.T) {
 	}
 }
 
-func TestQueueGetsMoreServers(t *testing.T) {
+func TestQueueGetsMoreWorkers(t *testing.T) {
 	for cpus, want := range map[int]bool{2: true, 16: false} {
-		p := paces{cpus: cpus}
+		p := predictor{cpus: cpus}
 		for range 100 {
-			p.found(true)
+			p.recordQueue(true)
 		}
 		if p.quick(opRead) != want {
 			t.Errorf("%d processors: one server keeps a queue to itself: %v", cpus, !want)
 		}
-		if p.found(false); !p.quick(opRead) {
+		if p.recordQueue(false); !p.quick(opRead) {
 			t.Errorf("%d processors: others are woken without a queue", cpus)
 		}
 	}
 }
 
-// TestLingers: processor time is spent only where it pays.
-func TestLingers(t *testing.T) {
-	of1000 := func(p *paces, comes bool) (n int) {
+// TestSpinsOnlyWhenItPays: processor time is spent only where it pays.
+func TestSpinsOnlyWhenItPays(t *testing.T) {
+	of1000 := func(p *predictor, comes bool) (n int) {
 		for range 1000 {
-			if p.lingers() {
-				p.lingered(comes)
+			if p.shouldSpin() {
+				p.recordSpin(comes)
 				n++
 			}
 		}
 		return n
 	}
-	p := &paces{cpus: 2}
-	if vain, pays, alone := of1000(p, false), of1000(p, true), of1000(&paces{cpus: 1}, true); vain > 25 || pays < 900 || alone > 0 {
-		t.Errorf("of 1000 times it lingers %d in vain, then %d when it pays, and %d on the only processor", vain, pays, alone)
+	p := &predictor{cpus: 2}
+	if misses, pays, alone := of1000(p, false), of1000(p, true), of1000(&predictor{cpus: 1}, true); misses > 25 || pays < 900 || alone > 0 {
+		t.Errorf("of 1000 times it lingers %d in vain, then %d when it pays, and %d on the only processor", misses, pays, alone)
 	}
 }

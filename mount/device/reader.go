@@ -8,58 +8,58 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// post is the right to read requests, which one server has at a time. It keeps it during a request that is likely to be quick, so what
+// readerRole is the right to read requests, which one server has at a time. It keeps it during a request that is likely to be quick, so what
 // comes meanwhile wakes nobody. Before another one it leaves the post and sets a bell: a resting server is woken only if a
 // request does come. Who is wrong about a quick one loses the post after a moment, so any handler may wait for any other request.
 //
 // Invariant: the post is taken, or the bell is set (or has just rung) and some server rests.
-type post struct {
-	device int    // immutable, as are the next three
-	bell   int    // an epoll instance, in which servers rest; the kernel wakes the one that came last
-	over   int    // an eventfd in it, which wakes all
-	hire   func() // starts a server
+type readerRole struct {
+	device   int    // immutable, as are the next three
+	epoll    int    // an epoll instance, in which servers rest; the kernel wakes the one that came last
+	shutdown int    // an eventfd in it, which wakes all
+	spawn    func() // starts a server
 
-	mu      sync.Mutex
-	taken   bool
-	resting int // servers that wait for the bell, or are on their way there
-	spare   int // those that wait to be called
-	called  sync.Cond
-	errands errand // the last one
-	out     errand // of the server that has the post
-	seen    errand // errands at the last look
-	watch   *time.Timer
-	watched bool // watch is set
-	ended   bool
+	mu         sync.Mutex
+	taken      bool
+	idle       int // servers that wait for the bell, or are on their way there
+	parked     int // those that wait to be called
+	unpark     sync.Cond
+	lastTicket ticket // the last one
+	current    ticket // of the server that has the post
+	seen       ticket // errands at the last look
+	watchdog   *time.Timer
+	watched    bool // watch is set
+	ended      bool
 }
 
-// errand is the number of a request during which a server keeps the post.
-type errand uint64
+// ticket is the number of a request during which a server keeps the post.
+type ticket uint64
 
-const noErrand errand = 0
+const noTicket ticket = 0
 
 const (
 	// watchEvery is for how long, up to twice that, a request may keep others waiting.
 	watchEvery = time.Millisecond
-	// mostResting bounds the servers that wait for the bell: each keeps a thread, and for a while its place in the runtime. With two, a
+	// maxIdle bounds the servers that wait for the bell: each keeps a thread, and for a while its place in the runtime. With two, a
 	// program that asks one thing after the other has nobody called.
-	mostResting = 2
-	// mostSpare bounds the others that have nothing to do.
-	mostSpare = 64
+	maxIdle = 2
+	// maxParked bounds the others that have nothing to do.
+	maxParked = 64
 )
 
-func (p *post) open(device int, hire func()) (err error) {
-	p.device, p.hire, p.called.L = device, hire, &p.mu
-	if p.bell, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+func (p *readerRole) open(device int, spawn func()) (err error) {
+	p.device, p.spawn, p.unpark.L = device, spawn, &p.mu
+	if p.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return err
 	}
-	if p.over, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
-		return errors.Join(err, unix.Close(p.bell))
+	if p.shutdown, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
+		return errors.Join(err, unix.Close(p.epoll))
 	}
-	p.watch = time.AfterFunc(time.Hour, p.look)
-	p.watch.Stop()
+	p.watchdog = time.AfterFunc(time.Hour, p.checkStuck)
+	p.watchdog.Stop()
 	err = errors.Join(
-		unix.EpollCtl(p.bell, unix.EPOLL_CTL_ADD, p.over, &unix.EpollEvent{Events: unix.EPOLLIN}),
-		unix.EpollCtl(p.bell, unix.EPOLL_CTL_ADD, device, &unix.EpollEvent{Events: unix.EPOLLONESHOT}))
+		unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, p.shutdown, &unix.EpollEvent{Events: unix.EPOLLIN}),
+		unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, device, &unix.EpollEvent{Events: unix.EPOLLONESHOT}))
 	if err != nil {
 		p.close()
 	}
@@ -67,148 +67,148 @@ func (p *post) open(device int, hire func()) (err error) {
 }
 
 // begin starts the first server.
-func (p *post) begin() { p.leave(false) }
+func (p *readerRole) begin() { p.beforeHandle(false) }
 
 // end has all servers end, as soon as they rest.
-func (p *post) end() {
+func (p *readerRole) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ended = true
-	p.called.Broadcast()
-	_, _ = unix.Write(p.over, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // fails only if it counts to 2⁶⁴
+	p.unpark.Broadcast()
+	_, _ = unix.Write(p.shutdown, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // fails only if it counts to 2⁶⁴
 }
 
 // close is for when they have.
-func (p *post) close() {
-	p.watch.Stop()
-	_, _ = unix.Close(p.bell), unix.Close(p.over) // they hold nothing
+func (p *readerRole) close() {
+	p.watchdog.Stop()
+	_, _ = unix.Close(p.epoll), unix.Close(p.shutdown) // they hold nothing
 }
 
 // await returns when a resting server has the post, or false if it is to end.
-func (p *post) await() bool {
+func (p *readerRole) await() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for !p.ended {
-		if p.resting > mostResting {
-			if p.resting--; p.spare == mostSpare {
+		if p.idle > maxIdle {
+			if p.idle--; p.parked == maxParked {
 				return false
 			}
-			p.spare++
-			p.called.Wait()
+			p.parked++
+			p.unpark.Wait()
 			continue
 		}
 		p.mu.Unlock()
-		var rung [1]unix.EpollEvent
-		n, _ := unix.EpollWait(p.bell, rung[:], -1) // fails only by a signal
+		var events [1]unix.EpollEvent
+		n, _ := unix.EpollWait(p.epoll, events[:], -1) // fails only by a signal
 		p.mu.Lock()
 		if n > 0 && !p.taken && !p.ended {
 			p.taken = true
-			p.resting--
+			p.idle--
 			return true
 		}
 	}
 	return false
 }
 
-// rest gives the post up for lack of requests.
-func (p *post) rest() {
+// yield gives the post up for lack of requests.
+func (p *readerRole) yield() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.resting++
+	p.idle++
 	p.vacateLocked()
 }
 
-// leave is called before a request is handled, and back after it.
-func (p *post) leave(quick bool) errand {
+// beforeHandle is called before a request is handled, and back after it.
+func (p *readerRole) beforeHandle(quick bool) ticket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !quick {
 		p.vacateLocked()
-		return noErrand
+		return noTicket
 	}
-	return p.errandLocked()
+	return p.issueTicketLocked()
 }
 
-// returning is called before the answer is given: the program's next request is to wake nobody.
-func (p *post) returning(e errand) errand {
+// beforeReply is called before the answer is given: the program's next request is to wake nobody.
+func (p *readerRole) beforeReply(e ticket) ticket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.taken {
 		return e
 	}
 	p.retakeLocked()
-	return p.errandLocked()
+	return p.issueTicketLocked()
 }
 
-func (p *post) errandLocked() errand {
+func (p *readerRole) issueTicketLocked() ticket {
 	if !p.watched {
-		p.watched, p.seen = true, p.errands+1
-		p.watch.Reset(watchEvery)
+		p.watched, p.seen = true, p.lastTicket+1
+		p.watchdog.Reset(watchEvery)
 	}
-	p.errands++
-	p.out = p.errands
-	return p.out
+	p.lastTicket++
+	p.current = p.lastTicket
+	return p.current
 }
 
-// back tells whether the server has the post, still or again. Else it rests.
-func (p *post) back(e errand) bool {
+// afterReply tells whether the server has the post, still or again. Else it rests.
+func (p *readerRole) afterReply(e ticket) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case e != noErrand && e == p.out:
-		p.out = noErrand
+	case e != noTicket && e == p.current:
+		p.current = noTicket
 	case !p.taken:
 		p.retakeLocked()
 	default:
-		p.resting++
+		p.idle++
 		return false
 	}
 	return true
 }
 
-// look takes the post from a server that is on the same errand as at the last look. A mount at rest is not looked at.
-func (p *post) look() {
+// checkStuck takes the post from a server that is on the same errand as at the last look. A mount at rest is not looked at.
+func (p *readerRole) checkStuck() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.watched = p.seen != p.errands; p.watched {
-		p.seen = p.errands
-		p.watch.Reset(watchEvery)
-	} else if p.out != noErrand {
+	if p.watched = p.seen != p.lastTicket; p.watched {
+		p.seen = p.lastTicket
+		p.watchdog.Reset(watchEvery)
+	} else if p.current != noTicket {
 		p.vacateLocked()
 	}
 }
 
-// relieve takes the post from a server that is on an errand.
-func (p *post) relieve() {
+// preempt takes the post from a server that is on an errand.
+func (p *readerRole) preempt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.out != noErrand {
+	if p.current != noTicket {
 		p.vacateLocked()
 	}
 }
 
-func (p *post) retakeLocked() {
+func (p *readerRole) retakeLocked() {
 	p.taken = true
-	p.ringAtLocked(0)
+	p.armLocked(0)
 }
 
-func (p *post) vacateLocked() {
-	p.taken, p.out = false, noErrand
-	if p.resting == 0 {
-		p.resting++
-		if p.spare > 0 {
-			p.spare--
-			p.called.Signal()
+func (p *readerRole) vacateLocked() {
+	p.taken, p.current = false, noTicket
+	if p.idle == 0 {
+		p.idle++
+		if p.parked > 0 {
+			p.parked--
+			p.unpark.Signal()
 		} else {
-			p.hire()
+			p.spawn()
 		}
 	}
-	p.ringAtLocked(unix.EPOLLIN)
+	p.armLocked(unix.EPOLLIN)
 }
 
-// ringAtLocked has the bell ring once at these events of the device, also if they are there already.
-func (p *post) ringAtLocked(events uint32) {
-	if err := unix.EpollCtl(p.bell, unix.EPOLL_CTL_MOD, p.device, &unix.EpollEvent{Events: events | unix.EPOLLONESHOT}); err != nil {
+// armLocked has the bell ring once at these events of the device, also if they are there already.
+func (p *readerRole) armLocked(events uint32) {
+	if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_MOD, p.device, &unix.EpollEvent{Events: events | unix.EPOLLONESHOT}); err != nil {
 		panic("device: a descriptor was closed while in use: " + err.Error())
 	}
 }

@@ -22,12 +22,12 @@ const (
 	smallMessage = 4<<10 + fixedPart
 	// fixedPart is more than the header and the structure of any message, bytes.
 	fixedPart = 512
-	// mostXattr is the kernel's bound of an extended attribute and of their list, bytes.
-	mostXattr = 64 << 10
+	// maxXattr is the kernel's bound of an extended attribute and of their list, bytes.
+	maxXattr = 64 << 10
 )
 
-// server is a goroutine that answers requests, one at a time.
-type server struct {
+// worker is a goroutine that answers requests, one at a time.
+type worker struct {
 	*Conn
 	in, out           [1][]byte // the request and its answer
 	largeIn, largeOut *[]byte   // of Conn.buffers, if they are in those
@@ -36,22 +36,22 @@ type server struct {
 
 // serve is the life of a server.
 func (c *Conn) serve() {
-	s := &server{Conn: c}
-	for c.post.await() {
-		for s.next() && s.reply() {
+	s := &worker{Conn: c}
+	for c.reader.await() {
+		for s.next() && s.process() {
 		}
 	}
 }
 
 // next reads a request. If there is none it has left the post.
-func (s *server) next() bool {
+func (s *worker) next() bool {
 	err := s.read()
-	s.paces.found(err == nil)
-	if err == unix.EAGAIN && s.paces.lingers() {
-		for began := time.Now(); err == unix.EAGAIN && time.Since(began) < lingerFor; {
+	s.predictor.recordQueue(err == nil)
+	if err == unix.EAGAIN && s.predictor.shouldSpin() {
+		for began := time.Now(); err == unix.EAGAIN && time.Since(began) < spinFor; {
 			err = s.read()
 		}
-		s.paces.lingered(err == nil)
+		s.predictor.recordSpin(err == nil)
 	}
 	if err == nil {
 		return true
@@ -59,27 +59,27 @@ func (s *server) next() bool {
 	if err != unix.EAGAIN {
 		s.end(err)
 	}
-	s.post.rest()
+	s.reader.yield()
 	return false
 }
 
-// reply answers the request, and tells whether the server has the post afterwards.
-func (s *server) reply() bool {
+// process answers the request, and tells whether the server has the post afterwards.
+func (s *worker) process() bool {
 	op := as[gofuse.InHeader](s.in[0]).Opcode
-	large := len(s.in[0]) > mostQuick || asked(s.in[0]) > mostQuick
-	errand := s.post.leave(!large && s.paces.quick(op))
+	large := len(s.in[0]) > maxQuickBytes || replySize(s.in[0]) > maxQuickBytes
+	t := s.reader.beforeHandle(!large && s.predictor.quick(op))
 	began := time.Now()
 	s.handle()
-	s.paces.took(op, time.Since(began))
-	if len(s.out[0]) <= mostQuick { // else to copy it takes its time, too
-		errand = s.post.returning(errand)
+	s.predictor.recordLatency(op, time.Since(began))
+	if len(s.out[0]) <= maxQuickBytes { // else to copy it takes its time, too
+		t = s.reader.beforeReply(t)
 	}
-	s.answer()
-	return s.post.back(errand)
+	s.writeReply()
+	return s.reader.afterReply(t)
 }
 
 // read takes a request from the kernel, which wants room for the largest.
-func (s *server) read() error {
+func (s *worker) read() error {
 	buf := s.buffers.Get().(*[]byte)
 	n, err := unix.Read(s.fd, *buf)
 	for err == unix.EINTR || err == unix.ENOENT { // the latter: it was taken back
@@ -96,8 +96,8 @@ func (s *server) read() error {
 	return err
 }
 
-// asked is how many bytes the answer to a request may have behind its fixed part.
-func asked(request []byte) uint32 {
+// replySize is how many bytes the answer to a request may have behind its fixed part.
+func replySize(request []byte) uint32 {
 	switch as[gofuse.InHeader](request).Opcode {
 	case opRead, opReadDir, opReadDirPlus:
 		return as[gofuse.ReadIn](request).Size
@@ -110,9 +110,9 @@ func asked(request []byte) uint32 {
 }
 
 // handle has the file system make the answer, if the request gets one.
-func (s *server) handle() {
+func (s *worker) handle() {
 	s.out[0] = s.smallOut[:]
-	if asked(s.in[0]) > smallMessage-fixedPart {
+	if replySize(s.in[0]) > smallMessage-fixedPart {
 		s.largeOut = s.buffers.Get().(*[]byte)
 		s.out[0] = *s.largeOut
 	}
@@ -125,15 +125,15 @@ func (s *server) handle() {
 	s.out[0] = s.out[0][:n]
 }
 
-// answer gives the kernel the answer, and lets go of both.
-func (s *server) answer() {
+// writeReply gives the kernel the answer, and lets go of both.
+func (s *worker) writeReply() {
 	if len(s.out[0]) > 0 {
 		// ENOENT: nobody waits for it any more.
 		if _, err := unix.Write(s.fd, s.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
 			s.log.Error("the kernel has refused an answer", "opcode", as[gofuse.InHeader](s.in[0]).Opcode, "err", err)
 		}
-		if h := as[gofuse.InHeader](s.in[0]); s.answered != nil {
-			s.answered(h.Pid, h.Unique)
+		if h := as[gofuse.InHeader](s.in[0]); s.onReply != nil {
+			s.onReply(h.Pid, h.Unique)
 		}
 	}
 	for _, buf := range [...]*[]byte{s.largeIn, s.largeOut} {

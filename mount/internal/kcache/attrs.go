@@ -34,13 +34,13 @@ const (
 	maxRereads = 2
 )
 
-// cachedAttr is what the kernel has of one inode. The lock of its nodeShard guards it.
+// cachedAttr is what the kernel has of one inode. The lock of its inodeShard guards it.
 type cachedAttr struct {
-	sure    bool          // the kernel has checked, or will when the replies in flight are applied
-	owner   uint32        // in the last reply
-	checked uint64        // hash of the size, mode and owner in the last reply
-	lease   time.Duration // uptime at which the lease ends; 0: none since the last invalidation
-	crossed time.Duration // uptime until which an invalidation may have crossed a request
+	confirmed bool          // the kernel has checked, or will when the replies in flight are applied
+	owner     uint32        // in the last reply
+	checked   uint64        // hash of the size, mode and owner in the last reply
+	lease     time.Duration // uptime at which the lease ends; 0: none since the last invalidation
+	crossed   time.Duration // uptime until which an invalidation may have crossed a request
 
 	stamp uint64     // hash of the size and mtime in the last reply: a change drops the pages
 	data  fs.Version // cached pages are no older than this
@@ -64,21 +64,21 @@ func stampOf(a *fs.Attr) uint64 { return maphash.Comparable(hashSeed, [2]int64{a
 // ttl, and whether a revocation has to wait for them.
 func (c *cachedAttr) reply(a *fs.Attr, ttl, now time.Duration) (_ time.Duration, await bool) {
 	c.owner = a.UID
-	if checked := checkedOf(a); !c.sure || c.checked != checked {
-		c.checked, c.sure, await = checked, now >= c.crossed, true
+	if checked := checkedOf(a); !c.confirmed || c.checked != checked {
+		c.checked, c.confirmed, await = checked, now >= c.crossed, true
 	}
-	if !c.sure {
+	if !c.confirmed {
 		return 0, await
 	}
 	if ttl > 0 {
-		c.lease = max(c.lease, now+ttl+answerTakes)
+		c.lease = max(c.lease, now+ttl+replyLatency)
 	}
 	return ttl, await
 }
 
 // invalidated records an invalidation, which may have discarded replies that were in flight.
 func (c *cachedAttr) invalidated(now time.Duration, inFlight bool) {
-	c.lease, c.crossed, c.sure = 0, now+crossFor, c.sure && !inFlight
+	c.lease, c.crossed, c.confirmed = 0, now+crossFor, c.confirmed && !inFlight
 }
 
 // keepsOldPages reports whether the content has changed although size and mtime have not, so that
@@ -106,19 +106,19 @@ const (
 // if they were revoked since the request began.
 func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
 	since := r.revocations
-	p := k.nodes.lock(a.Ino)
+	p := k.inodes.lock(a.Ino)
 	for reads := 0; *p.revokedLocked(a.Ino) > since && reads < maxRereads; reads++ {
 		p.mu.Unlock()
-		now := k.nodes.revocations.Load()
+		now := k.inodes.revocations.Load()
 		// After an error the first answer stands, without a lease: it was true during the request.
 		if fresh, err := k.host.GetAttr(ctx, a.Ino); err == nil {
 			*a, since = fresh, now
 		}
-		p = k.nodes.lock(a.Ino)
+		p = k.inodes.lock(a.Ino)
 	}
 	current := *p.revokedLocked(a.Ino) <= since
 	v, known := p.m[a.Ino]
-	ttl := k.believeAttr(r, a)
+	ttl := k.attrTTL(r, a)
 	oldPages := v.cached.keepsOldPages(a) && k.host.AutoInvalidate && k.host.Readers(a.Ino) > 0
 	if !current || oldPages { // without a lease the next read asks, and has them dropped
 		ttl = 0
@@ -132,7 +132,7 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	}
 	p.m[a.Ino] = v
 	p.mu.Unlock()
-	k.told.attr(a, known)
+	k.pages.attr(a, known)
 	if oldPages && kind&BeforeRead != 0 { // it crosses this reply, whose size the kernel has already
 		k.kernel.MayWait()
 		k.DropPages(a.Ino)
@@ -143,12 +143,12 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 
 // hasPages records that the kernel has no pages of a file that are older than a.
 func (k *Cache) hasPages(a *fs.Attr) {
-	k.nodes.update(a.Ino, func(c *cachedAttr) { c.data = max(c.data, a.DataVersion) })
+	k.inodes.update(a.Ino, func(c *cachedAttr) { c.data = max(c.data, a.DataVersion) })
 }
 
-// announce makes requests that have read an inode's attributes read them again, and reports
+// beginRevoke makes requests that have read an inode's attributes read them again, and reports
 // whether the kernel has a lease on them.
-func (n *nodes) announce(ino fs.Ino) (leased bool) {
+func (n *inodeTable) beginRevoke(ino fs.Ino) (leased bool) {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
 	*p.revokedLocked(ino) = n.revocations.Add(1)
@@ -158,7 +158,7 @@ func (n *nodes) announce(ino fs.Ino) (leased bool) {
 // DropAttr ends the kernel's lease on an inode's attributes, if it has one. It waits for no lock of
 // the kernel, so a handler may call it.
 func (k *Cache) DropAttr(ino fs.Ino) {
-	if k.nodes.announce(ino) {
+	if k.inodes.beginRevoke(ino) {
 		k.revoke(ino)
 	}
 }
@@ -175,7 +175,7 @@ func (k *Cache) revoke(ino fs.Ino) {
 // tryRevoke fails if the kernel does not have the inode: either the reply that brings it is still
 // in flight, or its FORGET is.
 func (k *Cache) tryRevoke(ino fs.Ino) bool {
-	p := k.nodes.lock(ino)
+	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
 	v := p.m[ino]
 	if v.cached.lease == 0 {
@@ -193,10 +193,10 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 // DropPages has the kernel drop a file's pages, and with them its attributes. It waits for requests
 // that read the file.
 func (k *Cache) DropPages(ino fs.Ino) {
-	k.nodes.announce(ino)
+	k.inodes.beginRevoke(ino)
 	k.revoke(ino)
-	crossing := func(c *cachedAttr) { c.crossed, c.sure = uptime()+crossFor, false }
-	k.nodes.update(ino, crossing)
+	crossing := func(c *cachedAttr) { c.crossed, c.confirmed = uptime()+crossFor, false }
+	k.inodes.update(ino, crossing)
 	k.kernel.DropPages(ino)
-	k.nodes.update(ino, crossing)
+	k.inodes.update(ino, crossing)
 }

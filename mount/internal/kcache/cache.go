@@ -42,13 +42,13 @@ type Cache struct {
 	kernel Kernel
 	host   Host
 
-	nodes   nodes
-	replies replies
-	told    told
-	beliefs beliefs
-	lent    lent
-	places  places
-	changes changeQueue
+	inodes    inodeTable
+	replies   replies
+	pages     pageState
+	longNames longNames
+	leases    dentryLeases
+	dirs      dirNames
+	changes   changeQueue
 }
 
 // New returns the Cache of a kernel that has cached nothing yet. The caller must also start Run.
@@ -72,18 +72,18 @@ type Dentry struct {
 type Request struct {
 	thread      uint32    // the calling thread
 	unique      uint64    // the request's ID
-	news        uint64    // the generation of the long-TTL dentries
-	lent        uint64    // the generation of the dentry leases
+	longGen     uint64    // the generation of the long-TTL dentries
+	leaseGen    uint64    // the generation of the dentry leases
 	revocations uint64    // the count of attribute revocations
-	keep        time.Time // when a lease in the reply must expire; zero if there can be none
+	leaseEnd    time.Time // when a lease in the reply must expire; zero if there can be none
 }
 
 // Begin must be called at the start of each request, before the handler reads any metadata.
 func (k *Cache) Begin(thread uint32, unique uint64) Request {
-	r := Request{thread: thread, unique: unique, news: k.beliefs.news.Load(), revocations: k.nodes.revocations.Load()}
+	r := Request{thread: thread, unique: unique, longGen: k.longNames.gen.Load(), revocations: k.inodes.revocations.Load()}
 	k.replies.began(thread)
 	if k.host.Shared() && k.host.Leased() {
-		r.keep, r.lent = time.Now().Add(fs.KeepFor), k.lent.position()
+		r.leaseEnd, r.leaseGen = time.Now().Add(fs.KeepFor), k.leases.generation()
 	}
 	return r
 }

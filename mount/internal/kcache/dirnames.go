@@ -7,17 +7,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// places are the names by which the kernel knows directories. A directory has one at a time there. If another mount has moved it the kernel finds it at its
+// dirNames are the names by which the kernel knows directories. A directory has one at a time there. If another mount has moved it the kernel finds it at its
 // new one and moves it too, unless that happens within a rename, or beside one: then the program gets ESTALE. So the old name is taken back before the kernel hears of
 // the new one.
-type places struct {
+type dirNames struct {
 	mu sync.Mutex
 	of map[fs.Ino]Dentry
 	at map[Dentry]fs.Ino
 }
 
 // learn notes where the kernel is about to find a directory, and returns where it has it now if that is elsewhere.
-func (p *places) learn(dir fs.Ino, d Dentry) (old Dentry, moved bool) {
+func (p *dirNames) learn(dir fs.Ino, d Dentry) (old Dentry, moved bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.of == nil {
@@ -28,13 +28,13 @@ func (p *places) learn(dir fs.Ino, d Dentry) (old Dentry, moved bool) {
 	return old, moved && old != d
 }
 
-func (p *places) putLocked(dir fs.Ino, d Dentry) {
+func (p *dirNames) putLocked(dir fs.Ino, d Dentry) {
 	p.dropLocked(p.at[d])
 	p.dropLocked(dir)
 	p.of[dir], p.at[d] = d, dir
 }
 
-func (p *places) dropLocked(dir fs.Ino) {
+func (p *dirNames) dropLocked(dir fs.Ino) {
 	if d, ok := p.of[dir]; ok {
 		delete(p.of, dir)
 		delete(p.at, d)
@@ -42,7 +42,7 @@ func (p *places) dropLocked(dir fs.Ino) {
 }
 
 // renamed notes a rename that the kernel has asked for.
-func (p *places) renamed(from, to Dentry, exchange bool) {
+func (p *dirNames) renamed(from, to Dentry, exchange bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	moved, other := p.at[from], p.at[to]
@@ -57,18 +57,18 @@ func (p *places) renamed(from, to Dentry, exchange bool) {
 }
 
 // forget notes that the kernel knows a directory no more.
-func (p *places) forget(dir fs.Ino) {
+func (p *dirNames) forget(dir fs.Ino) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.dropLocked(dir)
 }
 
-// takeBackFor is how long an answer waits for the kernel to let go of an old name: it may be about to rename something there.
-const takeBackFor = 20 * time.Millisecond
+// dropNameTimeout is how long an answer waits for the kernel to let go of an old name: it may be about to rename something there.
+const dropNameTimeout = 20 * time.Millisecond
 
 // found prepares the kernel for a directory that it may know by another name.
 func (k *Cache) FoundDir(dir fs.Ino, d Dentry) {
-	old, moved := k.places.learn(dir, d)
+	old, moved := k.dirs.learn(dir, d)
 	if !moved {
 		return
 	}
@@ -79,15 +79,15 @@ func (k *Cache) FoundDir(dir fs.Ino, d Dentry) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(takeBackFor):
+	case <-time.After(dropNameTimeout):
 	}
 }
 
 // MadeDir records the name of a directory that this mount has just created.
-func (k *Cache) MadeDir(dir fs.Ino, d Dentry) { k.places.learn(dir, d) }
+func (k *Cache) MadeDir(dir fs.Ino, d Dentry) { k.dirs.learn(dir, d) }
 
 // Renaming must be called before this mount proposes a rename.
-func (k *Cache) Renaming(from, to Dentry) { k.lent.moving(from, to) }
+func (k *Cache) Renaming(from, to Dentry) { k.leases.renaming(from, to) }
 
 // Renamed must be called after a rename by this mount has succeeded.
-func (k *Cache) Renamed(from, to Dentry, exchange bool) { k.places.renamed(from, to, exchange) }
+func (k *Cache) Renamed(from, to Dentry, exchange bool) { k.dirs.renamed(from, to, exchange) }

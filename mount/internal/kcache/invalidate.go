@@ -20,14 +20,14 @@ func (q *changeQueue) init() {
 	q.wake = make(chan struct{}, 1)
 }
 
-func (q *changeQueue) add(news bool, list ...fs.Change) {
+func (q *changeQueue) add(first bool, list ...fs.Change) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return
 	}
 	for _, c := range list {
-		q.pending[c] = news || q.pending[c]
+		q.pending[c] = first || q.pending[c]
 	}
 	select {
 	case q.wake <- struct{}{}:
@@ -54,7 +54,7 @@ func (q *changeQueue) close() {
 
 // Changed tells the kernel, soon, what another session changed; without an inode and a name: that anything may have. It never blocks.
 func (k *Cache) Changed(c fs.Change) {
-	k.beliefs.news.Add(1)
+	k.longNames.gen.Add(1)
 	k.changes.add(true, c)
 }
 
@@ -65,26 +65,26 @@ func (k *Cache) Changed(c fs.Change) {
 func (k *Cache) Run() {
 	for range k.changes.wake {
 		var more []fs.Change
-		for c, news := range k.changes.take() {
-			if k.invalidate(c) && news {
+		for c, first := range k.changes.take() {
+			if k.invalidate(c) && first {
 				more = append(more, c)
 			}
 		}
 		if len(more) > 0 {
-			time.AfterFunc(again, func() { k.changes.add(false, more...) })
+			time.AfterFunc(reinvalidateAfter, func() { k.changes.add(false, more...) })
 		}
 	}
 }
 
 // invalidate reports whether the kernel may have cached a name for long.
-func (k *Cache) invalidate(c fs.Change) (believed bool) {
+func (k *Cache) invalidate(c fs.Change) (longLived bool) {
 	if c == (fs.Change{}) {
-		k.doubt()
+		k.invalidateAll()
 		return true
 	}
 	recalled := k.host.Shared() && k.host.Leased() // then Recalled has revoked the attributes
 	if c.Parent != 0 {
-		if believed = k.beliefs.drop(c.Parent, c.Name); believed || k.beliefs.briefly() {
+		if longLived = k.longNames.drop(c.Parent, c.Name); longLived || k.longNames.hasUntracked() {
 			k.kernel.DropName(c.Parent, c.Name)
 		}
 		if !recalled {
@@ -93,24 +93,24 @@ func (k *Cache) invalidate(c fs.Change) (believed bool) {
 	}
 	switch {
 	case c.Ino == 0:
-	case c.Data && !k.host.AutoInvalidate && k.nodes.known(c.Ino): // such a kernel drops no pages by itself
+	case c.Data && !k.host.AutoInvalidate && k.inodes.known(c.Ino): // such a kernel drops no pages by itself
 		k.DropPages(c.Ino)
 	case !recalled:
 		k.DropAttr(c.Ino)
 	}
-	return believed
+	return longLived
 }
 
-// doubt takes back all that the kernel believes for long.
-func (k *Cache) doubt() {
-	for _, d := range k.beliefs.take() {
+// invalidateAll takes back all that the kernel believes for long.
+func (k *Cache) invalidateAll() {
+	for _, d := range k.longNames.take() {
 		k.kernel.DropName(d.Dir, d.Name)
 	}
-	k.nodes.each(k.DropAttr)
+	k.inodes.each(k.DropAttr)
 }
 
-// again is when a name is invalidated once more: an older reply may have been in flight.
-const again = 3 * time.Millisecond
+// reinvalidateAfter is when a name is invalidated once more: an older reply may have been in flight.
+const reinvalidateAfter = 3 * time.Millisecond
 
 // Recalled revokes the attributes and names that another session has changed, and returns when the
 // kernel no longer uses them. It does not wait for requests for longer than the kernel caches
@@ -118,27 +118,27 @@ const again = 3 * time.Millisecond
 func (k *Cache) Recalled(list []fs.Change) {
 	for _, c := range list {
 		if c.Ino != 0 {
-			k.nodes.announce(c.Ino)
+			k.inodes.beginRevoke(c.Ino)
 		}
 	}
-	back, until := k.lent.changed(list)
+	revoked, until := k.leases.changed(list)
 	for _, c := range list {
 		if c.Ino != 0 {
 			k.revoke(c.Ino)
 		}
 	}
-	if len(back) > 0 {
-		k.takeBack(back, until)
+	if len(revoked) > 0 {
+		k.revokeNames(revoked, until)
 	}
 }
 
-// takeBack returns when the kernel has forgotten names. An answer that has one cannot be on its way behind it: the kernel holds the directory's lock
+// revokeNames returns when the kernel has forgotten names. An answer that has one cannot be on its way behind it: the kernel holds the directory's lock
 // from before it asks until it has the answer, or asks of a name that it has, which is gone then.
-func (k *Cache) takeBack(back []Dentry, until time.Time) {
+func (k *Cache) revokeNames(revoked []Dentry, until time.Time) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for _, d := range back {
+		for _, d := range revoked {
 			k.kernel.DropName(d.Dir, d.Name)
 		}
 	}()
@@ -147,6 +147,6 @@ func (k *Cache) takeBack(back []Dentry, until time.Time) {
 	select {
 	case <-done:
 	case <-late.C:
-		k.lent.late(back)
+		k.leases.revokeTimedOut(revoked)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// told remembers what the kernel was last told of an inode, for as many as there
+// pageState remembers what the kernel was last told of an inode, for as many as there
 // are places; a forgotten one only costs a cache that is dropped in vain.
-type told struct {
-	places [1 << 14]struct {
+type pageState struct {
+	slots [1 << 14]struct {
 		mu      sync.Mutex
 		ino     fs.Ino
 		version fs.Version // of the attributes
@@ -24,8 +24,8 @@ type told struct {
 }
 
 // attr notes that the kernel is being told these attributes. Known tells whether it may have had others of the inode.
-func (t *told) attr(a *fs.Attr, known bool) {
-	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
+func (t *pageState) attr(a *fs.Attr, known bool) {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ino != a.Ino {
@@ -41,9 +41,9 @@ func (t *told) attr(a *fs.Attr, known bool) {
 	}
 }
 
-// emptied notes that the kernel takes the file to be empty: it was opened with O_TRUNC.
-func (t *told) emptied(ino fs.Ino) {
-	p := &t.places[uint64(ino)%uint64(len(t.places))]
+// truncated notes that the kernel takes the file to be empty: it was opened with O_TRUNC.
+func (t *pageState) truncated(ino fs.Ino) {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ino == ino {
@@ -52,8 +52,8 @@ func (t *told) emptied(ino fs.Ino) {
 }
 
 // wrote notes where a write ended that the kernel is being told to have succeeded.
-func (t *told) wrote(ino fs.Ino, end int64, atEnd bool) {
-	p := &t.places[uint64(ino)%uint64(len(t.places))]
+func (t *pageState) wrote(ino fs.Ino, end int64, atEnd bool) {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ino != ino {
@@ -68,8 +68,8 @@ func (t *told) wrote(ino fs.Ino, end int64, atEnd bool) {
 // appends tells whether a write at off through an O_APPEND descriptor is one to the end. The kernel aims those at the
 // size that it knows, which may be old; with RWF_NOAPPEND the offset is the caller's. In doubt it is one to the end: at an
 // old size are the bytes that another session appended.
-func (t *told) appends(ino fs.Ino, off int64) bool {
-	p := &t.places[uint64(ino)%uint64(len(t.places))]
+func (t *pageState) appends(ino fs.Ino, off int64) bool {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.ino != ino || off >= p.size || off == p.before
@@ -77,8 +77,8 @@ func (t *told) appends(ino fs.Ino, off int64) bool {
 
 // open notes that a reader opens the file with these attributes. It tells whether the
 // attributes that the kernel has may be older, and whether its pages are still good.
-func (t *told) open(a *fs.Attr) (stale, keep bool) {
-	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
+func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ino != a.Ino {
@@ -99,9 +99,9 @@ func (t *told) open(a *fs.Attr) (stale, keep bool) {
 // droppedWithin is how long the kernel may take to drop the pages that it is told to with the answer to an open.
 const droppedWithin = 10 * time.Millisecond
 
-// has notes that the kernel has the pages of a file, as they were when it was opened.
-func (t *told) has(a *fs.Attr) {
-	p := &t.places[uint64(a.Ino)%uint64(len(t.places))]
+// primed notes that the kernel has the pages of a file, as they were when it was opened.
+func (t *pageState) primed(a *fs.Attr) {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ino == a.Ino && p.data == a.DataVersion {
@@ -112,7 +112,7 @@ func (t *told) has(a *fs.Attr) {
 // Opened records an open that uses the page cache, and reports whether the kernel may keep the
 // pages that it has. Otherwise the reply must make the kernel drop or replace them.
 func (k *Cache) Opened(a *fs.Attr) (keep bool) {
-	stale, keep := k.told.open(a)
+	stale, keep := k.pages.open(a)
 	if stale { // the kernel would cut reads short at the old size
 		k.DropAttr(a.Ino)
 	}
@@ -121,14 +121,14 @@ func (k *Cache) Opened(a *fs.Attr) (keep bool) {
 }
 
 // Primed records that the mount has stored the file's content in the page cache during an open.
-func (k *Cache) Primed(a *fs.Attr) { k.told.has(a) }
+func (k *Cache) Primed(a *fs.Attr) { k.pages.primed(a) }
 
 // Truncated records an open with O_TRUNC, after which the kernel considers the file empty.
-func (k *Cache) Truncated(ino fs.Ino) { k.told.emptied(ino) }
+func (k *Cache) Truncated(ino fs.Ino) { k.pages.truncated(ino) }
 
 // Wrote records a successful write that, in the kernel's view, ended at end.
-func (k *Cache) Wrote(ino fs.Ino, end int64, appended bool) { k.told.wrote(ino, end, appended) }
+func (k *Cache) Wrote(ino fs.Ino, end int64, appended bool) { k.pages.wrote(ino, end, appended) }
 
 // IsAppend reports whether a write at off through an O_APPEND descriptor goes to the end of the
 // file. It does not if the caller chose the offset with RWF_NOAPPEND.
-func (k *Cache) IsAppend(ino fs.Ino, off int64) bool { return k.told.appends(ino, off) }
+func (k *Cache) IsAppend(ino fs.Ino, off int64) bool { return k.pages.appends(ino, off) }

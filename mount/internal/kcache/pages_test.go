@@ -6,20 +6,20 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestTold: the kernel's pages are kept while the content is what it last opened, and attributes that it
+// TestKeepPagesAcrossOpens: the kernel's pages are kept while the content is what it last opened, and attributes that it
 // may have from before a change are found.
-func TestTold(t *testing.T) {
-	m := &told{}
+func TestKeepPagesAcrossOpens(t *testing.T) {
+	m := &pageState{}
 	a := fs.Attr{Ino: 5, Version: 10, DataVersion: 8}
-	const stranger = false
-	m.attr(&a, stranger)
+	const known = false
+	m.attr(&a, known)
 	if stale, keep := m.open(&a); stale || keep {
 		t.Errorf("first open: stale %v, keep %v", stale, keep)
 	}
 	if stale, keep := m.open(&a); stale || keep {
 		t.Errorf("an open while the kernel may have older pages: stale %v, keep %v", stale, keep)
 	}
-	m.has(&a)
+	m.primed(&a)
 	if stale, keep := m.open(&a); stale || !keep {
 		t.Errorf("second open of the same: stale %v, keep %v", stale, keep)
 	}
@@ -27,13 +27,13 @@ func TestTold(t *testing.T) {
 	if stale, keep := m.open(&a); !stale || keep {
 		t.Errorf("open after a change: stale %v, keep %v", stale, keep)
 	}
-	m.has(&a)
+	m.primed(&a)
 	a.Version = 13 // a chmod
 	if stale, keep := m.open(&a); !stale || !keep {
 		t.Errorf("open after a chmod: stale %v, keep %v", stale, keep)
 	}
-	other := fs.Attr{Ino: 5 + fs.Ino(len(m.places)), Version: 1, DataVersion: 1} // takes the place
-	m.attr(&other, stranger)
+	other := fs.Attr{Ino: 5 + fs.Ino(len(m.slots)), Version: 1, DataVersion: 1} // takes the place
+	m.attr(&other, known)
 	if stale, keep := m.open(&a); !stale || keep {
 		t.Errorf("open of a forgotten one: stale %v, keep %v", stale, keep)
 	}
@@ -41,7 +41,7 @@ func TestTold(t *testing.T) {
 
 // TestAppends: an O_APPEND write goes to the end wherever the kernel took that to be, and one with RWF_NOAPPEND to its offset.
 func TestAppends(t *testing.T) {
-	m := &told{}
+	m := &pageState{}
 	known := false
 	size := func(n int64) { m.attr(&fs.Attr{Ino: 5, Size: n}, known) }
 	check := func(when string, want bool, offsets ...int64) {
@@ -63,9 +63,9 @@ func TestAppends(t *testing.T) {
 	check("after an append to an old size", true, 14, 30)
 	m.wrote(5, 4, false)
 	check("after a write in the middle", false, 0, 14)
-	m.emptied(5)
+	m.truncated(5)
 	check("emptied", true, 0, 1)
-	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.places)), Size: 1}, false) // takes the place
+	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.slots)), Size: 1}, false) // takes the place
 	known = true
 	size(50)
 	check("forgotten, though the kernel knows it", true, 0, 14, 50)

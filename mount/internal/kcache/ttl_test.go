@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestBeliefs: what the kernel believes for long is known, and bounded.
-func TestBeliefs(t *testing.T) {
-	var b beliefs
+// TestLongNames: what the kernel believes for long is known, and bounded.
+func TestLongNames(t *testing.T) {
+	var b longNames
 	now := time.Now()
 	if first := b.add(1, "a", now); !first || !b.add(1, "a", now) || !b.add(2, "a", now) {
 		t.Error("there is room for a few")
@@ -16,19 +16,19 @@ func TestBeliefs(t *testing.T) {
 	if first := b.drop(1, "a"); !first || b.drop(1, "a") {
 		t.Error("a name is dropped once")
 	}
-	for i := 0; i < maxBeliefs; i++ {
+	for i := 0; i < maxLongNames; i++ {
 		b.add(3, fmt.Sprint(i), now)
 	}
-	if b.add(4, "more", now) || len(b.young) > maxBeliefs/2 {
+	if b.add(4, "more", now) || len(b.young) > maxLongNames/2 {
 		t.Errorf("%d names are believed", len(b.young))
 	}
-	if now = now.Add(believeLong + 1); !b.add(4, "more", now) {
+	if now = now.Add(longTTL + 1); !b.add(4, "more", now) {
 		t.Error("there is no room after a while")
 	}
 	if !b.drop(3, "0") { // told a moment before the end of the first minute it is believed for one more
 		t.Error("an old name was forgotten too early")
 	}
-	if all := b.take(); len(all) != maxBeliefs/2 || len(b.take()) != 0 {
+	if all := b.take(); len(all) != maxLongNames/2 || len(b.take()) != 0 {
 		t.Errorf("%d names are taken back", len(all))
 	}
 }

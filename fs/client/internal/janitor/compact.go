@@ -16,13 +16,13 @@ const (
 
 // compactIdle compacts the files told of by Ragged that are quiet now.
 func (j *Janitor) compactIdle(ctx context.Context) error {
-	old := j.clock() - int64(raggedIdle)
+	old := j.clock() - int64(compactAfter)
 	var ready []fs.Ino
 	j.mu.Lock()
-	for ino, at := range j.ragged {
+	for ino, at := range j.fragmented {
 		if at < old {
 			ready = append(ready, ino)
-			delete(j.ragged, ino)
+			delete(j.fragmented, ino)
 		}
 	}
 	j.mu.Unlock()
@@ -36,7 +36,7 @@ func (j *Janitor) compactIdle(ctx context.Context) error {
 
 // Compact rewrites a file's fragments. A file that changes meanwhile is left for the next time.
 func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error {
-	return j.rewriteRuns(ctx, ino, j.fragment, func(run []fs.Extent) bool { return len(run) >= minRun || j.anyDead(ctx, run) })
+	return j.rewriteRuns(ctx, ino, j.isFragment, func(run []fs.Extent) bool { return len(run) >= minRun || j.anyDead(ctx, run) })
 }
 
 // rewriteRuns rewrites a file's runs of extents that belong to it, as far as they are worth it.
@@ -51,7 +51,7 @@ func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(cont
 			hole = 0
 		}
 		for len(extents) > 0 {
-			run, rest := cut(ctx, extents, belongs)
+			run, rest := nextRun(ctx, extents, belongs)
 			if len(run) > 0 && worth(run) {
 				if err := j.rewrite(ctx, &attr, run); err != nil {
 					return err
@@ -65,8 +65,8 @@ func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(cont
 	}
 }
 
-// cut cuts the first run of extents that belong to it, one stripe's worth at most, off the others. What does not belong ends it.
-func cut(ctx context.Context, extents []fs.Extent, belongs func(context.Context, *fs.Extent) bool) (run, rest []fs.Extent) {
+// nextRun cuts the first run of extents that belong to it, one stripe's worth at most, off the others. What does not belong ends it.
+func nextRun(ctx context.Context, extents []fs.Extent, belongs func(context.Context, *fs.Extent) bool) (run, rest []fs.Extent) {
 	n, total := 0, int64(0)
 	for n < len(extents) && total+extents[n].Len <= fs.MaxStripe && belongs(ctx, &extents[n]) {
 		total += extents[n].Len
@@ -78,8 +78,8 @@ func cut(ctx context.Context, extents []fs.Extent, belongs func(context.Context,
 	return extents[:n], extents[n:]
 }
 
-// giveUp deletes a stripe whose Tx failed with err, unless that may be applied yet. What stays the sweep finds.
-func (j *Janitor) giveUp(ctx context.Context, st fs.Stripe, err error) {
+// abandon deletes a stripe whose Tx failed with err, unless that may be applied yet. What stays the sweep finds.
+func (j *Janitor) abandon(ctx context.Context, st fs.Stripe, err error) {
 	if !fs.Undecided(err) {
 		_ = j.stripes.Delete(ctx, st)
 	}
@@ -95,7 +95,7 @@ func (j *Janitor) anyDead(ctx context.Context, run []fs.Extent) bool {
 	return false
 }
 
-func (j *Janitor) fragment(ctx context.Context, e *fs.Extent) bool {
+func (j *Janitor) isFragment(ctx context.Context, e *fs.Extent) bool {
 	return e.Len < FragmentSize || j.mostlyDead(ctx, e.Stripe)
 }
 
@@ -117,7 +117,7 @@ func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) e
 	for i := range run {
 		e := &run[i]
 		part := data[pos : pos+e.Len]
-		if err := j.fetch(ctx, e, part); err != nil {
+		if err := j.readExtent(ctx, e, part); err != nil {
 			return err
 		}
 		if n := len(op.Extents); n > 0 && op.Extents[n-1].End() == e.Off {
@@ -141,7 +141,7 @@ func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) e
 		op.Extents[i].PG, op.Extents[i].Stripe = st.PG, st.ID
 	}
 	if err = j.commit(ctx, op); err != nil {
-		j.giveUp(ctx, st, err)
+		j.abandon(ctx, st, err)
 		if fs.KindOf(err) == fs.KindConflict || fs.KindOf(err) == fs.KindNotFound {
 			return nil
 		}
@@ -155,7 +155,7 @@ func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) e
 func (j *Janitor) Ragged(ino fs.Ino) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.ragged) < maxRagged {
-		j.ragged[ino] = j.clock()
+	if len(j.fragmented) < maxFragmented {
+		j.fragmented[ino] = j.clock()
 	}
 }

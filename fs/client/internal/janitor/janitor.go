@@ -27,17 +27,17 @@ type Janitor struct {
 	// Busy tells whether who uses this node notices what the janitor does. Set before use.
 	Busy func() bool
 
-	mu      sync.Mutex
-	recent  map[fs.StripeID]bool // looked at since the last tick
-	ragged  map[fs.Ino]int64     // files that may be worth compacting → ns of their last commit
-	inlined map[fs.Ino]int64     // files that may be worth destaging → ns of their last commit
-	counts  Counts
-	failing map[string]time.Time // what has failed last, and when the log heard of it
+	mu         sync.Mutex
+	recent     map[fs.StripeID]bool // looked at since the last tick
+	fragmented map[fs.Ino]int64     // files that may be worth compacting → ns of their last commit
+	inlined    map[fs.Ino]int64     // files that may be worth destaging → ns of their last commit
+	counts     Counts
+	failing    map[string]time.Time // what has failed last, and when the log heard of it
 
-	passed map[place]bool // see moveIn; for its goroutine
+	passed map[slot]bool // see rebalance; for its goroutine
 
-	hopeless bool      // this time lost stripes are tried too; for the goroutine of Run, as is tried
-	tried    time.Time // when they last were
+	retryLost bool      // this time lost stripes are tried too; for the goroutine of Run, as is tried
+	lostTried time.Time // when they last were
 }
 
 // Counts is what a janitor has done since it began.
@@ -51,14 +51,14 @@ type Counts struct {
 
 // The janitor's rhythm and bounds.
 const (
-	janitorEvery = 5 * time.Second
-	sweepFirst   = time.Minute
-	sweepEvery   = 24 * time.Hour
-	sweepAge     = 24 * time.Hour // younger shards may yet be committed, by a function that runs for long
-	repairBatch  = 256
-	lostEvery    = time.Minute // lost stripes are tried again: a disk may have been wrong about them
-	maxRagged    = 1 << 16
-	raggedIdle   = 10 * time.Second // a file is compacted when nobody has written to it for that long
+	janitorEvery   = 5 * time.Second
+	sweepFirst     = time.Minute
+	sweepEvery     = 24 * time.Hour
+	sweepAge       = 24 * time.Hour // younger shards may yet be committed, by a function that runs for long
+	repairBatch    = 256
+	retryLostEvery = time.Minute // lost stripes are tried again: a disk may have been wrong about them
+	maxFragmented  = 1 << 16
+	compactAfter   = 10 * time.Second // a file is compacted when nobody has written to it for that long
 )
 
 // Meta is the part of fs.Meta that a Janitor uses.
@@ -85,13 +85,13 @@ type Config struct {
 func New(cfg Config) *Janitor {
 	return &Janitor{
 		meta: cfg.Meta, stripes: cfg.Stripes, servers: cfg.Servers, clock: cfg.Clock, log: cfg.Log,
-		degraded: make(chan fs.StripeID, 1024),
-		Busy:     func() bool { return false },
-		recent:   make(map[fs.StripeID]bool),
-		ragged:   make(map[fs.Ino]int64),
-		inlined:  make(map[fs.Ino]int64),
-		passed:   make(map[place]bool),
-		failing:  make(map[string]time.Time),
+		degraded:   make(chan fs.StripeID, 1024),
+		Busy:       func() bool { return false },
+		recent:     make(map[fs.StripeID]bool),
+		fragmented: make(map[fs.Ino]int64),
+		inlined:    make(map[fs.Ino]int64),
+		passed:     make(map[slot]bool),
+		failing:    make(map[string]time.Time),
 	}
 }
 
@@ -121,7 +121,7 @@ func (j *Janitor) Run(ctx context.Context) {
 	sweep := time.NewTimer(sweepFirst)
 	defer sweep.Stop()
 	var moves sync.WaitGroup
-	moves.Go(func() { j.runMoves(ctx) })
+	moves.Go(func() { j.runRebalance(ctx) })
 	defer moves.Wait()
 	for {
 		select {
@@ -137,7 +137,7 @@ func (j *Janitor) Run(ctx context.Context) {
 			j.mu.Unlock()
 			j.warn("repair", j.repairMissing(ctx))
 			j.warn("compaction", j.compactIdle(ctx))
-			j.warn("destaging", j.destageIdle(ctx))
+			j.warn("destaging", j.packIdle(ctx))
 		case <-sweep.C:
 			j.warn("sweep", j.Sweep(ctx, sweepAge))
 			j.warn("reclaiming space", j.Reclaim(ctx))

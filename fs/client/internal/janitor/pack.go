@@ -12,12 +12,12 @@ import (
 // share: they cost the erasure code's overhead then, not a copy on every metadata node. A shared stripe dies
 // with its last file; one that is mostly dead is emptied by packing what is left of it anew.
 const (
-	smallFile   = 64 << 10         // a file up to that size, bytes, is packed with others
-	destageIdle = 10 * time.Minute // nobody has written to the file for that long
-	packFiles   = 256              // in one stripe, and in one Tx
-	minPack     = 1 << 20          // fewer bytes wait for more
-	maxInlined  = 1 << 17          // files remembered; the rest is found by Reclaim
-	packTries   = 4
+	smallFile  = 64 << 10         // a file up to that size, bytes, is packed with others
+	packAfter  = 10 * time.Minute // nobody has written to the file for that long
+	packFiles  = 256              // in one stripe, and in one Tx
+	minPack    = 1 << 20          // fewer bytes wait for more
+	maxInlined = 1 << 17          // files remembered; the rest is found by Reclaim
+	packTries  = 4
 )
 
 // Inlined tells of a file that was committed with inline data. It never blocks.
@@ -29,9 +29,9 @@ func (j *Janitor) Inlined(ino fs.Ino) {
 	}
 }
 
-// destageIdle packs the files told of by Inlined that have been quiet for long.
-func (j *Janitor) destageIdle(ctx context.Context) error {
-	old := j.clock() - int64(destageIdle)
+// packIdle packs the files told of by Inlined that have been quiet for long.
+func (j *Janitor) packIdle(ctx context.Context) error {
+	old := j.clock() - int64(packAfter)
 	var ready []fs.Ino
 	j.mu.Lock()
 	for ino, at := range j.inlined {
@@ -62,7 +62,7 @@ func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left [
 			continue // it is gone, or nothing of it is worth moving
 		}
 		if p.size+total(op.Extents) > fs.MaxStripe || len(p.ops) == packFiles {
-			if err := j.store(ctx, p); err != nil {
+			if err := j.writePack(ctx, p); err != nil {
 				return nil, err
 			}
 			p = &pack{}
@@ -76,7 +76,7 @@ func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left [
 		}
 		return left, nil
 	}
-	return nil, j.store(ctx, p)
+	return nil, j.writePack(ctx, p)
 }
 
 // pack is the files of one stripe to be. The extents of ops are where the bytes are now.
@@ -115,8 +115,8 @@ func (j *Janitor) mostlyDead(ctx context.Context, id fs.StripeID) bool {
 	return err == nil && st.MostlyDead()
 }
 
-// store writes a pack's stripe and moves its files there in one Tx.
-func (j *Janitor) store(ctx context.Context, p *pack) error {
+// writePack writes a pack's stripe and moves its files there in one Tx.
+func (j *Janitor) writePack(ctx context.Context, p *pack) error {
 	if p.size == 0 {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (j *Janitor) store(ctx context.Context, p *pack) error {
 	for _, op := range p.ops {
 		for i := range op.Extents {
 			e := &op.Extents[i]
-			if err := j.fetch(ctx, e, data[pos:pos+e.Len]); err != nil {
+			if err := j.readExtent(ctx, e, data[pos:pos+e.Len]); err != nil {
 				return err
 			}
 			*e = fs.Extent{Off: e.Off, Len: e.Len, StripeOff: uint32(pos), StripeLen: uint32(p.size)}
@@ -152,8 +152,8 @@ func (j *Janitor) store(ctx context.Context, p *pack) error {
 			op.Extents[i].PG, op.Extents[i].Stripe = st.PG, st.ID
 		}
 	}
-	if err := j.move(ctx, p.ops, st); err != nil {
-		j.giveUp(ctx, st, err)
+	if err := j.relocate(ctx, p.ops, st); err != nil {
+		j.abandon(ctx, st, err)
 		if fs.KindOf(err) == fs.KindConflict || fs.KindOf(err) == fs.KindNotFound {
 			return nil // the files change too often now
 		}
@@ -163,7 +163,7 @@ func (j *Janitor) store(ctx context.Context, p *pack) error {
 	return nil
 }
 
-func (j *Janitor) fetch(ctx context.Context, e *fs.Extent, dst []byte) error {
+func (j *Janitor) readExtent(ctx context.Context, e *fs.Extent, dst []byte) error {
 	if e.Inline != nil {
 		copy(dst, e.Inline)
 		return nil
@@ -171,8 +171,8 @@ func (j *Janitor) fetch(ctx context.Context, e *fs.Extent, dst []byte) error {
 	return j.stripes.Read(ctx, e, 0, dst)
 }
 
-// move proposes the relocations, without those of files that have changed.
-func (j *Janitor) move(ctx context.Context, ops []*fs.Relocate, st fs.Stripe) error {
+// relocate proposes the relocations, without those of files that have changed.
+func (j *Janitor) relocate(ctx context.Context, ops []*fs.Relocate, st fs.Stripe) error {
 	var err error
 	for range packTries {
 		if len(ops) == 0 {

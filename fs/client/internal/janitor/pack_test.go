@@ -67,9 +67,9 @@ func inline(w *testcluster.Cluster, ino fs.Ino) bool {
 	return false
 }
 
-// TestDestage: small files move into shared stripes unchanged; when most of them are gone, what is left moves on, and
+// TestPack: small files move into shared stripes unchanged; when most of them are gone, what is left moves on, and
 // the space is free.
-func TestDestage(t *testing.T) {
+func TestPack(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
 	const n = 300
@@ -127,13 +127,13 @@ func TestDestage(t *testing.T) {
 	}
 }
 
-// racing overwrites a file just before the first relocation is proposed.
-type racing struct {
+// racingMeta overwrites a file just before the first relocation is proposed.
+type racingMeta struct {
 	fs.Meta
 	before func()
 }
 
-func (r *racing) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (r *racingMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	if _, ok := tx.Ops[0].(*fs.Relocate); ok && r.before != nil {
 		before := r.before
 		r.before = nil
@@ -142,13 +142,13 @@ func (r *racing) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Resul
 	return r.Meta.Propose(ctx, tx, wait)
 }
 
-// TestDestageConflict: a file that is written while it is packed keeps what was written; the others are moved.
-func TestDestageConflict(t *testing.T) {
+// TestPackConflict: a file that is written while it is packed keeps what was written; the others are moved.
+func TestPackConflict(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
 	inos := smallFiles(w, 20)
 	newer := []byte("newer")
-	m := &racing{Meta: w.Meta}
+	m := &racingMeta{Meta: w.Meta}
 	m.before = func() {
 		for _, i := range []int{0, 11} {
 			h, _, err := w.Client.Open(ctx, testcluster.Root, inos[i], client.Write|client.Truncate)
@@ -182,10 +182,10 @@ func TestDestageConflict(t *testing.T) {
 	}
 }
 
-// late applies relocations and then says that the caller gave up waiting, as at the end of a node.
-type late struct{ fs.Meta }
+// canceledMeta applies relocations and then says that the caller gave up waiting, as at the end of a node.
+type canceledMeta struct{ fs.Meta }
 
-func (l late) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (l canceledMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	res, err := l.Meta.Propose(ctx, tx, wait)
 	if _, ok := tx.Ops[0].(*fs.Relocate); ok && err == nil {
 		return fs.Result{}, context.Canceled
@@ -193,11 +193,11 @@ func (l late) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, 
 	return res, err
 }
 
-// TestDestageUndecided: the stripe of a Tx that may have been applied is not deleted.
-func TestDestageUndecided(t *testing.T) {
+// TestPackUndecided: the stripe of a Tx that may have been applied is not deleted.
+func TestPackUndecided(t *testing.T) {
 	w := testcluster.New(t)
 	inos := smallFiles(w, 20)
-	c := client.New(client.Options{Meta: late{w.Meta}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
+	c := client.New(client.Options{Meta: canceledMeta{w.Meta}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
 	j := client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore { return w.Servers })
 	if _, err := j.Destage(t.Context(), inos, 0); !errors.Is(err, context.Canceled) {
 		t.Fatalf("destaging ended with %v", err)

@@ -16,49 +16,49 @@ import (
 // others. When a whole pass found nothing more to bring, the new member takes the place. Nothing new is written to a group that moves, but a
 // writer may not have heard of that yet, and a function that runs for long commits late: such shards are found where the place was (PG.Past).
 
-// place is one member's place in a group.
-type place struct {
+// slot is one member's place in a group.
+type slot struct {
 	pg    fs.PGID
 	index int
 }
 
-// arrival is a place that one of this node's servers is to take.
-type arrival struct {
-	place
+// migration is a place that one of this node's servers is to take.
+type migration struct {
+	slot
 	pg      fs.PG // as it was when the pass began; with one more place, if this is a new one
 	store   fs.ShardStore
 	stripes []fs.StripeID // that have a shard there
 
-	mu      sync.Mutex
-	brought int
-	failed  error
+	mu     sync.Mutex
+	copied int
+	failed error
 }
 
 // The rhythm of moving.
 const (
-	moveEvery   = 2 * time.Second
-	stripeBatch = 1024
+	rebalanceEvery = 2 * time.Second
+	stripeBatch    = 1024
 )
 
-func (j *Janitor) runMoves(ctx context.Context) {
-	move, resettle := time.NewTicker(moveEvery), time.NewTicker(resettleEvery)
+func (j *Janitor) runRebalance(ctx context.Context) {
+	move, restripe := time.NewTicker(rebalanceEvery), time.NewTicker(restripeEvery)
 	defer move.Stop()
-	defer resettle.Stop()
+	defer restripe.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-move.C:
-			j.warn("moving data", j.moveIn(ctx))
-		case <-resettle.C:
-			j.warn("writing data anew", j.resettle(ctx))
+			j.warn("moving data", j.rebalance(ctx))
+		case <-restripe.C:
+			j.warn("writing data anew", j.restripe(ctx))
 		}
 	}
 }
 
-// arrivals are the places that this node's servers are to take.
-func (j *Janitor) arrivals() map[fs.PGID][]*arrival {
-	var list map[fs.PGID][]*arrival
+// incoming are the places that this node's servers are to take.
+func (j *Janitor) incoming() map[fs.PGID][]*migration {
+	var list map[fs.PGID][]*migration
 	for _, pg := range j.stripes.Map().PGs {
 		if len(pg.Next) == 0 {
 			continue
@@ -69,9 +69,9 @@ func (j *Janitor) arrivals() map[fs.PGID][]*arrival {
 				continue
 			}
 			if list == nil {
-				list = make(map[fs.PGID][]*arrival)
+				list = make(map[fs.PGID][]*migration)
 			}
-			a := &arrival{place: place{pg.ID, i}, pg: pg, store: store}
+			a := &migration{slot: slot{pg.ID, i}, pg: pg, store: store}
 			if i == len(pg.Members) {
 				a.pg.Scheme.M++
 			}
@@ -81,30 +81,30 @@ func (j *Janitor) arrivals() map[fs.PGID][]*arrival {
 	return list
 }
 
-// moveIn makes one pass over all stripes for the places that this node's servers are to take.
-func (j *Janitor) moveIn(ctx context.Context) error {
-	list := j.arrivals()
+// rebalance makes one pass over all stripes for the places that this node's servers are to take.
+func (j *Janitor) rebalance(ctx context.Context) error {
+	list := j.incoming()
 	if len(list) == 0 {
 		clear(j.passed)
 		return nil
 	}
-	if err := j.bringAll(ctx, list); err != nil {
+	if err := j.copyAll(ctx, list); err != nil {
 		return err
 	}
 	var failed error
 	before := j.passed
-	j.passed = make(map[place]bool)
-	for _, places := range list {
-		for _, a := range places {
-			j.passed[a.place] = true
+	j.passed = make(map[slot]bool)
+	for _, migrations := range list {
+		for _, a := range migrations {
+			j.passed[a.slot] = true
 			if a.failed != nil { // the others need not wait for it
 				failed = a.failed
 				continue
 			}
-			if a.brought > 0 || !before[a.place] {
+			if a.copied > 0 || !before[a.slot] {
 				continue
 			}
-			if err := j.arrive(ctx, a); err != nil {
+			if err := j.takeOver(ctx, a); err != nil {
 				return err
 			}
 		}
@@ -112,8 +112,8 @@ func (j *Janitor) moveIn(ctx context.Context) error {
 	return failed
 }
 
-// bringAll makes one pass over all stripes.
-func (j *Janitor) bringAll(ctx context.Context, list map[fs.PGID][]*arrival) (err error) {
+// copyAll makes one pass over all stripes.
+func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (err error) {
 	w := newWorkers(ctx, j.Busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
 	for after := fs.StripeID(0); ; {
@@ -128,7 +128,7 @@ func (j *Janitor) bringAll(ctx context.Context, list map[fs.PGID][]*arrival) (er
 					continue
 				}
 				a.stripes = append(a.stripes, st.ID)
-				if err := w.start(st.Len, func() error { return j.bring(ctx, a, st) }); err != nil {
+				if err := w.start(st.Len, func() error { return j.copyShard(ctx, a, st) }); err != nil {
 					return err
 				}
 			}
@@ -139,8 +139,8 @@ func (j *Janitor) bringAll(ctx context.Context, list map[fs.PGID][]*arrival) (er
 	}
 }
 
-// bring puts a stripe's shard where it will belong. It returns only ctx's error and that of the place's own server.
-func (j *Janitor) bring(ctx context.Context, a *arrival, st fs.Stripe) error {
+// copyShard puts a stripe's shard where it will belong. It returns only ctx's error and that of the place's own server.
+func (j *Janitor) copyShard(ctx context.Context, a *migration, st fs.Stripe) error {
 	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(a.index)}
 	if err := a.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
 		return err
@@ -166,15 +166,15 @@ func (j *Janitor) bring(ctx context.Context, a *arrival, st fs.Stripe) error {
 		return err
 	}
 	a.mu.Lock()
-	a.brought++
+	a.copied++
 	a.mu.Unlock()
 	j.count(func(c *Counts) { c.Moved++ })
 	return fs.Sleep(ctx, time.Since(began)) // others want the disks and the network too
 }
 
-// arrive makes a server the member: there was a pass that began when writers knew that the group is closed, and after it there was nothing more
+// takeOver makes a server the member: there was a pass that began when writers knew that the group is closed, and after it there was nothing more
 // to bring.
-func (j *Janitor) arrive(ctx context.Context, a *arrival) error {
+func (j *Janitor) takeOver(ctx context.Context, a *migration) error {
 	pg, old := a.pg, fs.ServerID(0)
 	pg.Epoch++
 	pg.Past = append(slices.Clone(pg.Past), make([]fs.ServerID, len(pg.Next)-len(pg.Past))...)

@@ -10,10 +10,10 @@ import (
 
 // Reclaim packs small files whose data is still inline, and rewrites what is in mostly dead stripes. It is for the quiet hours.
 func (j *Janitor) Reclaim(ctx context.Context) error {
-	if !j.first() {
+	if !j.isCoordinator() {
 		return nil
 	}
-	old := j.clock() - int64(destageIdle)
+	old := j.clock() - int64(packAfter)
 	var small []fs.Ino
 	err := j.eachMisplaced(ctx, fs.Misplacement{}, func(ino fs.Ino) error {
 		a, err := j.meta.GetAttr(ctx, ino)
@@ -67,8 +67,8 @@ func (j *Janitor) eachMisplaced(ctx context.Context, what fs.Misplacement, f fun
 	}
 }
 
-// first tells whether this node does what one of them should: that with the first healthy server.
-func (j *Janitor) first() bool {
+// isCoordinator tells whether this node does what one of them should: that with the first healthy server.
+func (j *Janitor) isCoordinator() bool {
 	for _, s := range j.stripes.Map().Servers {
 		if j.stripes.Healthy(s.ID) {
 			return j.servers()[s.ID] != nil

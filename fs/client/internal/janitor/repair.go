@@ -66,20 +66,20 @@ func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error {
 // repairMissing tries the stripes that are recorded as missing shards, those first that bear no further loss. Of the nodes that could, that of the
 // first shard's place does it.
 func (j *Janitor) repairMissing(ctx context.Context) error {
-	if j.hopeless = time.Since(j.tried) > lostEvery; j.hopeless {
-		j.tried = time.Now()
+	if j.retryLost = time.Since(j.lostTried) > retryLostEvery; j.retryLost {
+		j.lostTried = time.Now()
 	}
-	for spare, more := 0, true; more; spare++ {
+	for margin, more := 0, true; more; margin++ {
 		var err error
-		if more, err = j.repairSpare(ctx, spare); err != nil {
+		if more, err = j.repairWithMargin(ctx, margin); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// repairSpare tries those that can bear so many further losses, and tells whether there are others that can bear more.
-func (j *Janitor) repairSpare(ctx context.Context, spare int) (more bool, err error) {
+// repairWithMargin tries those that can bear so many further losses, and tells whether there are others that can bear more.
+func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, err error) {
 	w := newWorkers(ctx, j.Busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
 	for after := fs.StripeID(0); ; {
@@ -94,11 +94,11 @@ func (j *Janitor) repairSpare(ctx context.Context, spare int) (more bool, err er
 				return more, err
 			}
 			left := max(int(pg.Scheme.M)-bits.OnesCount32(st.Missing), 0)
-			more = more || left > spare
-			if bits.OnesCount32(st.Missing) > int(pg.Scheme.M) && !j.hopeless {
+			more = more || left > margin
+			if bits.OnesCount32(st.Missing) > int(pg.Scheme.M) && !j.retryLost {
 				continue
 			}
-			if left != spare || !j.mine(ctx, &pg, st.Missing) {
+			if left != margin || !j.responsibleFor(ctx, &pg, st.Missing) {
 				continue
 			}
 			if err := w.start(st.Len, func() error { return j.Repair(ctx, st) }); err != nil {
@@ -111,8 +111,8 @@ func (j *Janitor) repairSpare(ctx context.Context, spare int) (more bool, err er
 	}
 }
 
-// mine tells whether the first missing shard that can be put in its place now belongs on this node.
-func (j *Janitor) mine(ctx context.Context, pg *fs.PG, missing uint32) bool {
+// responsibleFor tells whether the first missing shard that can be put in its place now belongs on this node.
+func (j *Janitor) responsibleFor(ctx context.Context, pg *fs.PG, missing uint32) bool {
 	here := j.servers()
 	for i, m := range pg.Members {
 		if missing&(1<<i) == 0 {

@@ -9,12 +9,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// resettleEvery is how often what cannot move is looked for.
-const resettleEvery = 10 * time.Second
+// restripeEvery is how often what cannot move is looked for.
+const restripeEvery = 10 * time.Second
 
-// resettle writes anew what is in groups that have members on lost or drained disks for whom there is no other place: fewer disks are left than
+// restripe writes anew what is in groups that have members on lost or drained disks for whom there is no other place: fewer disks are left than
 // the group has shards. New stripes have a scheme for those. Of the nodes that could, that of the first healthy member does it.
-func (j *Janitor) resettle(ctx context.Context) error {
+func (j *Janitor) restripe(ctx context.Context) error {
 	stranded := j.stranded()
 	if len(stranded) == 0 {
 		return nil

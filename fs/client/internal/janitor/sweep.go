@@ -47,7 +47,7 @@ func (j *Janitor) sweepPage(ctx context.Context, id fs.ServerID, store fs.ShardS
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return err
 		}
-		if err == nil && st.PG == page[i].Addr.PG && !j.movedOn(ctx, id, page[i].Addr) { // in another group: the writer gave this one up
+		if err == nil && st.PG == page[i].Addr.PG && !j.isStaleCopy(ctx, id, page[i].Addr) { // in another group: the writer gave this one up
 			continue
 		}
 		stray = append(stray, page[i].Addr)
@@ -62,8 +62,8 @@ func (j *Janitor) sweepPage(ctx context.Context, id fs.ServerID, store fs.ShardS
 	return nil
 }
 
-// movedOn tells whether a shard on one of this node's servers is a copy left behind: its place is another server's, and that has it.
-func (j *Janitor) movedOn(ctx context.Context, on fs.ServerID, addr fs.ShardAddr) bool {
+// isStaleCopy tells whether a shard on one of this node's servers is a copy left behind: its place is another server's, and that has it.
+func (j *Janitor) isStaleCopy(ctx context.Context, on fs.ServerID, addr fs.ShardAddr) bool {
 	pg, err := j.stripes.Group(ctx, addr.PG)
 	if err != nil || int(addr.Index) >= len(pg.Members) || pg.Members[addr.Index] == on || slices.Contains(pg.Next, on) {
 		return false

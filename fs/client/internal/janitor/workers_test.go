@@ -11,10 +11,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestCrew: many small stripes at a time, large ones or beside the mount's users one, and an error is heard of.
-func TestCrew(t *testing.T) { synctest.Test(t, simulateCrew) }
+// TestWorkers: many small stripes at a time, large ones or beside the mount's users one, and an error is heard of.
+func TestWorkers(t *testing.T) { synctest.Test(t, simulateWorkers) }
 
-func simulateCrew(t *testing.T) {
+func simulateWorkers(t *testing.T) {
 	for name, c := range map[string]struct {
 		bytes uint32
 		busy  bool

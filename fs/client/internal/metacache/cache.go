@@ -17,64 +17,64 @@ import (
 type Cache struct {
 	fs.Meta
 	cfg   Config
-	began time.Time // moments are counted from here
+	epoch time.Time // moments are counted from here
 
-	on   atomic.Bool   // changes are told before they are acknowledged
-	want chan struct{} // has a token when a lease is wanted
+	active      atomic.Bool   // changes are told before they are acknowledged
+	leaseWanted chan struct{} // has a token when a lease is wanted
 
-	mu       sync.Mutex
-	gone     forgotten
-	attrs    map[fs.Ino]keptAttr
-	names    map[nameIn]keptName
-	whole    map[fs.Ino]fs.Version // directories of which names has every entry, as of a version
-	lists    map[fs.Ino]keptList
-	visits   map[fs.Ino]*visit
-	answers  int           // kept since it began
-	anew     func()        // begins anew
-	life     uint64        // grows when it does
-	told     uint64        // all that was told before this position is forgotten
-	lease    moment        // until then all may be used, if
-	leasedAt uint64        // told has come to here
-	takes    moment        // how long the question for the last one took
-	used     moment        // when somebody last had a use for one
-	answered chan struct{} // closed when the next answer to such a question comes
+	mu          sync.Mutex
+	invalidated invalidations
+	attrs       map[fs.Ino]cachedAttr
+	dentries    map[dentry]cachedDentry
+	complete    map[fs.Ino]fs.Version // directories of which names has every entry, as of a version
+	listings    map[fs.Ino]cachedListing
+	patterns    map[fs.Ino]*accessPattern
+	inserted    int           // kept since it began
+	resubscribe func()        // begins anew
+	generation  uint64        // grows when it does
+	applied     uint64        // all that was told before this position is forgotten
+	leaseEnd    monotime      // until then all may be used, if
+	leasePos    uint64        // told has come to here
+	rtt         monotime      // how long the question for the last one took
+	lastUse     monotime      // when somebody last had a use for one
+	leaseDone   chan struct{} // closed when the next answer to such a question comes
 
-	contents, older map[fs.Ino]*content // of small files
-	contentBytes    int64               // in contents
+	contents, oldContents map[fs.Ino]*content // of small files
+	contentBytes          int64               // in contents
 
-	running context.Context // of what is asked for ahead; nil: it does not run
-	aside   sync.WaitGroup  // of that
+	runCtx     context.Context // of what is asked for ahead; nil: it does not run
+	prefetches sync.WaitGroup  // of that
 }
 
-// moment is a time on this machine's clock that never jumps.
-type moment time.Duration
+// monotime is a time on this machine's clock that never jumps.
+type monotime time.Duration
 
-type nameIn struct {
+type dentry struct {
 	dir  fs.Ino
 	name string
 }
 
-type keptAttr struct {
-	attr  fs.Attr
-	asked moment
-	dir   fs.Ino // where it was found; 0: nobody knows
+type cachedAttr struct {
+	attr fs.Attr
+	sent monotime
+	dir  fs.Ino // where it was found; 0: nobody knows
 }
 
-type keptName struct {
-	ino   fs.Ino
-	err   error // there is no such name
-	asked moment
-	made  bool   // by this session; it may be another's by now
-	tx    *fs.Tx // of this session, on its way, that makes or removes it
+type cachedDentry struct {
+	ino         fs.Ino
+	err         error // there is no such name
+	sent        monotime
+	provisional bool   // by this session; it may be another's by now
+	tx          *fs.Tx // of this session, on its way, that makes or removes it
 }
 
-// keptList is what a directory was listed as.
-type keptList struct {
+// cachedListing is what a directory was listed as.
+type cachedListing struct {
 	version fs.Version
-	names   []keptEntry
+	names   []listEntry
 }
 
-type keptEntry struct {
+type listEntry struct {
 	name string
 	ino  fs.Ino
 	mode uint32
@@ -93,35 +93,35 @@ type Config struct {
 // New returns a cache in front of meta. It passes every request through until Run activates it.
 func New(meta fs.Meta, cfg Config) *Cache {
 	return &Cache{
-		Meta: meta, cfg: cfg, began: time.Now(), want: make(chan struct{}, 1), anew: func() {},
-		attrs: make(map[fs.Ino]keptAttr), names: make(map[nameIn]keptName), whole: make(map[fs.Ino]fs.Version),
-		lists: make(map[fs.Ino]keptList), visits: make(map[fs.Ino]*visit), contents: make(map[fs.Ino]*content),
-		answered: make(chan struct{}),
+		Meta: meta, cfg: cfg, epoch: time.Now(), leaseWanted: make(chan struct{}, 1), resubscribe: func() {},
+		attrs: make(map[fs.Ino]cachedAttr), dentries: make(map[dentry]cachedDentry), complete: make(map[fs.Ino]fs.Version),
+		listings: make(map[fs.Ino]cachedListing), patterns: make(map[fs.Ino]*accessPattern), contents: make(map[fs.Ino]*content),
+		leaseDone: make(chan struct{}),
 	}
 }
 
 // Active reports whether the cache is subscribed to recalls, and therefore in use.
-func (k *Cache) Active() bool { return k.on.Load() }
+func (c *Cache) Active() bool { return c.active.Load() }
 
-func (k *Cache) now() moment { return moment(time.Since(k.began)) }
+func (c *Cache) now() monotime { return monotime(time.Since(c.epoch)) }
 
 // run listens to what others change, while it is wanted.
-func (k *Cache) Run(ctx context.Context, wanted func() bool) {
+func (c *Cache) Run(ctx context.Context, wanted func() bool) {
 	var leases sync.WaitGroup
 	defer leases.Wait()
-	leases.Go(func() { k.renew(ctx) })
-	defer k.end()
-	k.mu.Lock()
-	k.running = ctx
-	k.mu.Unlock()
+	leases.Go(func() { c.renewLeases(ctx) })
+	defer c.deactivate()
+	c.mu.Lock()
+	c.runCtx = ctx
+	c.mu.Unlock()
 	defer func() {
-		k.mu.Lock()
-		k.running = nil // nothing more begins
-		k.mu.Unlock()
-		k.aside.Wait()
+		c.mu.Lock()
+		c.runCtx = nil // nothing more begins
+		c.mu.Unlock()
+		c.prefetches.Wait()
 	}()
 	for {
-		k.end()
+		c.deactivate()
 		pause := fs.KeepFor // in which the kernel forgets too
 		if !wanted() {
 			pause = time.Second
@@ -130,45 +130,45 @@ func (k *Cache) Run(ctx context.Context, wanted func() bool) {
 			return
 		}
 		if wanted() {
-			k.listen(ctx)
+			c.subscribe(ctx)
 		}
 	}
 }
 
-// question is when something was asked.
-type question struct {
-	asked moment
-	gone  uint64 // what was forgotten by then
+// request is when something was asked.
+type request struct {
+	sent monotime
+	pos  uint64 // what was forgotten by then
 }
 
-func (k *Cache) askLocked() question {
-	now := k.now()
-	k.useLocked(now)
-	return question{now, k.gone.next}
+func (c *Cache) beginLocked() request {
+	now := c.now()
+	c.wantLeaseLocked(now)
+	return request{now, c.invalidated.next}
 }
 
-// keepLocked remembers an answer about an inode, and with a name about that, unless it was forgotten since the question. a.Ino 0 with err: there is no
+// insertLocked remembers an answer about an inode, and with a name about that, unless it was forgotten since the question. a.Ino 0 with err: there is no
 // such name.
-func (k *Cache) keepLocked(q question, n nameIn, a *fs.Attr, err error) (all bool) {
-	if k.answers++; k.answers > fs.MostKept {
-		k.anew()
+func (c *Cache) insertLocked(req request, n dentry, a *fs.Attr, err error) (all bool) {
+	if c.inserted++; c.inserted > fs.MostKept {
+		c.resubscribe()
 		return false
 	}
-	if !k.on.Load() {
+	if !c.active.Load() {
 		return false
 	}
-	if a.Ino != 0 && !k.gone.since(q.gone, nameIn{dir: a.Ino}) {
+	if a.Ino != 0 && !c.invalidated.since(req.pos, dentry{dir: a.Ino}) {
 		dir := n.dir
 		if n.name == "" {
-			dir = k.attrs[a.Ino].dir
+			dir = c.attrs[a.Ino].dir
 		}
-		k.attrs[a.Ino] = keptAttr{*a, q.asked, dir}
+		c.attrs[a.Ino] = cachedAttr{*a, req.sent, dir}
 	}
-	if n.name != "" && k.gone.since(q.gone, n) {
+	if n.name != "" && c.invalidated.since(req.pos, n) {
 		return false
 	}
 	if n.name != "" {
-		k.names[n] = keptName{ino: a.Ino, err: err, asked: q.asked}
+		c.dentries[n] = cachedDentry{ino: a.Ino, err: err, sent: req.sent}
 	}
 	return true
 }

@@ -16,15 +16,15 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestKeptDirectory: whatever clients beside each other do to names, each knows the directory as the metadata has it, the moment that a change is
+// TestDirectoryIsCoherent: whatever clients beside each other do to names, each knows the directory as the metadata has it, the moment that a change is
 // acknowledged.
-func TestKeptDirectory(t *testing.T) {
+func TestDirectoryIsCoherent(t *testing.T) {
 	w := testcluster.New(t)
 	seed := testkit.Rand(t)
 	ctx := t.Context()
 	const names = 7
-	mine, _ := keeper(w, "a")
-	other, _ := keeper(w, "b")
+	mine, _ := cachingClient(w, "a")
+	other, _ := cachingClient(w, "b")
 	dir, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir | 0o755})
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestKeptDirectory(t *testing.T) {
 				_, err = c.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: uint32(r.IntN(0o777))})
 			}
 		}
-		if k := fs.KindOf(err); err != nil && k != fs.KindExists && k != fs.KindNotFound && k != fs.KindNoAttr {
+		if c := fs.KindOf(err); err != nil && c != fs.KindExists && c != fs.KindNotFound && c != fs.KindNoAttr {
 			t.Error(err)
 		}
 	}
@@ -114,9 +114,9 @@ func TestKeptDirectory(t *testing.T) {
 		}
 		if seed.IntN(8) == 0 {
 			var wg sync.WaitGroup
-			for k := range 4 {
+			for c := range 4 {
 				r := rand.New(rand.NewPCG(seed.Uint64(), 0))
-				wg.Go(func() { edit([]*client.Client{mine, other}[k%2], r, fmt.Sprint(k)) })
+				wg.Go(func() { edit([]*client.Client{mine, other}[c%2], r, fmt.Sprint(c)) })
 			}
 			wg.Wait()
 			check("after edits at a time")
@@ -124,13 +124,13 @@ func TestKeptDirectory(t *testing.T) {
 	}
 }
 
-// TestKeptForLong: what a client was told once it does not ask again, also when it was idle for longer than a lease, and it knows that a new name is new in a
+// TestEntriesOutliveLeases: what a client was told once it does not ask again, also when it was idle for longer than a lease, and it knows that a new name is new in a
 // directory that it made. What others change it hears of all the same.
-func TestKeptForLong(t *testing.T) {
+func TestEntriesOutliveLeases(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, asked := keeper(w, "a")
-	other, _ := keeper(w, "b")
+	mine, sent := cachingClient(w, "a")
+	other, _ := cachingClient(w, "b")
 	dir, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir | 0o755})
 	if err != nil {
 		t.Fatal(err)
@@ -144,16 +144,16 @@ func TestKeptForLong(t *testing.T) {
 			}
 		}
 	}
-	few := func(what string, most int64) {
+	atMost := func(what string, most int64) {
 		t.Helper()
-		if n := asked.Swap(0); n > most {
+		if n := sent.Swap(0); n > most {
 			t.Errorf("%s: %d questions, want at most %d", what, n, most)
 		}
 	}
 	if _, err := mine.Lookup(ctx, fs.RootIno, "dir"); err != nil {
 		t.Fatal(err)
 	}
-	asked.Store(0)
+	sent.Store(0)
 	for i := range files {
 		if _, err := mine.Lookup(ctx, dir.Ino, fmt.Sprint(i)); fs.KindOf(err) != fs.KindNotFound {
 			t.Fatal(err)
@@ -162,9 +162,9 @@ func TestKeptForLong(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	few("new names in a directory made here", files/10)
+	atMost("new names in a directory made here", files/10)
 	find(nil)
-	few("the first look at each", files)
+	atMost("the first look at each", files)
 	for i := range files {
 		for _, way := range [][2]string{{fmt.Sprint(i), "new"}, {"new", fmt.Sprint(i)}} {
 			if _, err := mine.Rename(ctx, testcluster.Root, &fs.Rename{Parent: dir.Ino, Name: way[0], NewParent: dir.Ino, NewName: way[1]}); err != nil {
@@ -178,15 +178,15 @@ func TestKeptForLong(t *testing.T) {
 			}
 		}
 	}
-	few("names after a move", files/10)
+	atMost("names after a move", files/10)
 	for range 2 {
 		if err := fs.Sleep(ctx, fs.KeptFor+fs.KeepFor); err != nil { // its lease is over then
 			t.Fatal(err)
 		}
 		w.Eventually("the first questions after a pause bring a lease", func() error {
-			asked.Store(0)
+			sent.Store(0)
 			find(nil)
-			if n := asked.Load(); n > 0 {
+			if n := sent.Load(); n > 0 {
 				return fmt.Errorf("%d questions", n)
 			}
 			return nil
@@ -200,15 +200,15 @@ func TestKeptForLong(t *testing.T) {
 	find(fs.KindNotFound)
 }
 
-// TestKeptListing: to look at everything in a directory takes a question for the directory, not one for each file.
-func TestKeptListing(t *testing.T) {
+// TestListingPrefetchesAttrs: to look at everything in a directory takes a question for the directory, not one for each file.
+func TestListingPrefetchesAttrs(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, asked := keeper(w, "a")
+	mine, sent := cachingClient(w, "a")
 	for i := range 100 {
 		w.Create(fmt.Sprint(i))
 	}
-	asked.Store(0)
+	sent.Store(0)
 	for _, round := range []struct {
 		what string
 		most int64
@@ -229,16 +229,16 @@ func TestKeptListing(t *testing.T) {
 			files++
 			return true
 		})
-		if n := asked.Swap(0); err != nil || files < 100 || n > round.most {
+		if n := sent.Swap(0); err != nil || files < 100 || n > round.most {
 			t.Errorf("%s at %d files took %d questions, want at most %d; %v", round.what, files, n, round.most, err)
 		}
 	}
 }
 
-// TestKeptBusyListing: while others fill a large directory its files are listed without their attributes, which would have to be read again and again.
-func TestKeptBusyListing(t *testing.T) {
+// TestBusyListingSkipsAttrs: while others fill a large directory its files are listed without their attributes, which would have to be read again and again.
+func TestBusyListingSkipsAttrs(t *testing.T) {
 	w := testcluster.New(t)
-	mine, asked := distantKeeper(w, "a", 0)
+	mine, sent := remoteClient(w, "a", 0)
 	const files = 10_000
 	for i := 0; i < files; i += 1000 {
 		tx := &fs.Tx{}
@@ -254,7 +254,7 @@ func TestKeptBusyListing(t *testing.T) {
 		}
 	}
 	steps := 0
-	asked.listing = func() {
+	sent.listing = func() {
 		steps++
 		w.Create(fmt.Sprint("new", steps))
 	}
@@ -276,19 +276,19 @@ func TestKeptBusyListing(t *testing.T) {
 	}
 }
 
-// keeper opens one of several mounts' clients, and counts what it asks about names, attributes and directories.
-func keeper(w *testcluster.Cluster, name string) (*client.Client, *atomic.Int64) {
-	c, counted := distantKeeper(w, name, 0)
-	return c, &counted.asked
+// cachingClient opens one of several mounts' clients, and counts what it asks about names, attributes and directories.
+func cachingClient(w *testcluster.Cluster, name string) (*client.Client, *atomic.Int64) {
+	c, counted := remoteClient(w, name, 0)
+	return c, &counted.sent
 }
 
-// distantKeeper is keeper for one whose questions each take some time.
-func distantKeeper(w *testcluster.Cluster, name string, takes time.Duration) (*client.Client, *askedMeta) {
+// remoteClient is keeper for one whose questions each take some time.
+func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*client.Client, *countingMeta) {
 	s, err := w.Node.OpenSession(w.T.Context(), fs.SessionMount.Name(name))
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	counted := &askedMeta{Meta: s, takes: takes}
+	counted := &countingMeta{Meta: s, latency: latency}
 	c := client.New(client.Options{Meta: counted, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }, Shared: func() bool { return true }})
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(w.T.Context()) })
@@ -302,54 +302,54 @@ func distantKeeper(w *testcluster.Cluster, name string, takes time.Duration) (*c
 	return c, counted
 }
 
-type askedMeta struct {
+type countingMeta struct {
 	fs.Meta
-	takes    time.Duration
-	asked    atomic.Int64
+	latency  time.Duration
+	sent     atomic.Int64
 	contents atomic.Int64 // asked for
 	listing  func()       // is called, if set, before attributes of a whole directory are asked for
 }
 
-func (m *askedMeta) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	time.Sleep(m.takes)
-	m.asked.Add(1)
+func (m *countingMeta) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	time.Sleep(m.latency)
+	m.sent.Add(1)
 	return m.Meta.Lookup(ctx, dir, name)
 }
 
-func (m *askedMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	time.Sleep(m.takes)
-	m.asked.Add(1)
+func (m *countingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	time.Sleep(m.latency)
+	m.sent.Add(1)
 	return m.Meta.GetAttr(ctx, ino)
 }
 
-func (m *askedMeta) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
-	time.Sleep(m.takes)
-	m.asked.Add(1)
+func (m *countingMeta) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+	time.Sleep(m.latency)
+	m.sent.Add(1)
 	return m.Meta.GetXattr(ctx, ino, name)
 }
 
-func (m *askedMeta) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	time.Sleep(m.takes)
-	m.asked.Add(1)
+func (m *countingMeta) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	time.Sleep(m.latency)
+	m.sent.Add(1)
 	return m.Meta.Names(ctx, dir, after, limit)
 }
 
-func (m *askedMeta) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+func (m *countingMeta) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	if m.listing != nil {
 		m.listing()
 	}
-	time.Sleep(m.takes)
-	m.asked.Add(1)
+	time.Sleep(m.latency)
+	m.sent.Add(1)
 	return m.Meta.ReadDir(ctx, dir, after, limit)
 }
 
-func (m *askedMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
-	time.Sleep(m.takes)
+func (m *countingMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	time.Sleep(m.latency)
 	m.contents.Add(1)
 	return m.Meta.Extents(ctx, ino, off, length)
 }
 
-func (m *askedMeta) Lease(ctx context.Context) (uint64, error) {
-	time.Sleep(m.takes)
+func (m *countingMeta) Lease(ctx context.Context) (uint64, error) {
+	time.Sleep(m.latency)
 	return m.Meta.Lease(ctx)
 }

@@ -6,95 +6,95 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// listen keeps answers until it has to begin anew.
-func (k *Cache) listen(ctx context.Context) {
+// subscribe keeps answers until it has to begin anew.
+func (c *Cache) subscribe(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	_, at, err := k.Meta.Recalls(ctx, 0)
+	_, at, err := c.Meta.Recalls(ctx, 0)
 	if err != nil {
 		return
 	}
-	k.mu.Lock()
-	k.anew, k.told = stop, at
-	k.mu.Unlock()
-	k.on.Store(true)
+	c.mu.Lock()
+	c.resubscribe, c.applied = stop, at
+	c.mu.Unlock()
+	c.active.Store(true)
 	for at != 0 {
-		changes, next, err := k.Meta.Recalls(ctx, at)
+		changes, next, err := c.Meta.Recalls(ctx, at)
 		if err != nil {
 			return
 		}
-		k.forget(changes, next)
+		c.invalidate(changes, next)
 		at = next
 	}
 }
 
-// forget drops what others change, here and in the kernel.
-func (k *Cache) forget(changes []fs.Change, upTo uint64) {
-	k.mu.Lock()
+// invalidate drops what others change, here and in the kernel.
+func (c *Cache) invalidate(changes []fs.Change, upTo uint64) {
+	c.mu.Lock()
 	for _, ch := range changes {
 		if ch.Parent != 0 {
-			k.forgetNameLocked(nameIn{ch.Parent, ch.Name})
+			c.invalidateDentryLocked(dentry{ch.Parent, ch.Name})
 		} else {
-			k.forgetAttrLocked(ch.Ino)
+			c.invalidateAttrLocked(ch.Ino)
 		}
 	}
-	k.mu.Unlock()
-	k.cfg.Invalidate(changes)
-	k.mu.Lock()
-	k.told = upTo
-	k.mu.Unlock()
+	c.mu.Unlock()
+	c.cfg.Invalidate(changes)
+	c.mu.Lock()
+	c.applied = upTo
+	c.mu.Unlock()
 }
 
-func (k *Cache) forgetNameLocked(n nameIn) {
-	k.gone.add(n)
-	delete(k.names, n)
-	delete(k.whole, n.dir)
+func (c *Cache) invalidateDentryLocked(n dentry) {
+	c.invalidated.add(n)
+	delete(c.dentries, n)
+	delete(c.complete, n.dir)
 }
 
-func (k *Cache) forgetAttrLocked(ino fs.Ino) {
-	k.gone.add(nameIn{dir: ino})
-	delete(k.attrs, ino)
+func (c *Cache) invalidateAttrLocked(ino fs.Ino) {
+	c.invalidated.add(dentry{dir: ino})
+	delete(c.attrs, ino)
 }
 
-func (k *Cache) end() {
-	k.on.Store(false)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.clearLocked()
-	k.life++
-	k.lease, k.answers = 0, 0
+func (c *Cache) deactivate() {
+	c.active.Store(false)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clearLocked()
+	c.generation++
+	c.leaseEnd, c.inserted = 0, 0
 }
 
-func (k *Cache) clearLocked() {
-	k.gone.next++
-	k.gone.all = k.gone.next
-	clear(k.attrs)
-	clear(k.names)
-	clear(k.whole)
-	clear(k.lists)
-	clear(k.visits)
-	clear(k.contents)
-	k.older, k.contentBytes = nil, 0
+func (c *Cache) clearLocked() {
+	c.invalidated.next++
+	c.invalidated.cleared = c.invalidated.next
+	clear(c.attrs)
+	clear(c.dentries)
+	clear(c.complete)
+	clear(c.listings)
+	clear(c.patterns)
+	clear(c.contents)
+	c.oldContents, c.contentBytes = nil, 0
 }
 
-// forgotten knows what was forgotten last: an answer that was asked for before must not be kept.
-type forgotten struct {
-	last [256]nameIn // that at position p at p % len; an inode has no name
-	next uint64      // position
-	all  uint64      // everything was, before this one
+// invalidations knows what was forgotten last: an answer that was asked for before must not be kept.
+type invalidations struct {
+	ring    [256]dentry // that at position p at p % len; an inode has no name
+	next    uint64      // position
+	cleared uint64      // everything was, before this one
 }
 
-func (f *forgotten) add(n nameIn) {
-	f.last[f.next%uint64(len(f.last))] = n
+func (f *invalidations) add(n dentry) {
+	f.ring[f.next%uint64(len(f.ring))] = n
 	f.next++
 }
 
-func (f *forgotten) since(at uint64, n nameIn) bool {
-	if at < f.all || f.next-at > uint64(len(f.last)) {
+func (f *invalidations) since(at uint64, n dentry) bool {
+	if at < f.cleared || f.next-at > uint64(len(f.ring)) {
 		return true
 	}
 	for ; at < f.next; at++ {
-		if f.last[at%uint64(len(f.last))] == n {
+		if f.ring[at%uint64(len(f.ring))] == n {
 			return true
 		}
 	}

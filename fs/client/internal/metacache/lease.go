@@ -9,96 +9,96 @@ import (
 )
 
 const (
-	// keepLong is how long an answer is used at most.
-	keepLong = moment(time.Hour)
-	// lingerFor is how long leases are renewed after their last use: a program that works with files, or waits for a large one, finds the next still valid.
-	lingerFor = moment(time.Second)
-	// leasesEvery is the least time between two questions for a lease. Over a slow connection several are on their way at once.
-	leasesEvery = fs.KeepFor / 8
-	// mostTaken is the longest that an answer may take for a lease to be of use when it is there.
-	mostTaken = moment(fs.KeepFor - leasesEvery)
+	// maxAge is how long an answer is used at most.
+	maxAge = monotime(time.Hour)
+	// renewIdleFor is how long leases are renewed after their last use: a program that works with files, or waits for a large one, finds the next still valid.
+	renewIdleFor = monotime(time.Second)
+	// minRenewInterval is the least time between two questions for a lease. Over a slow connection several are on their way at once.
+	minRenewInterval = fs.KeepFor / 8
+	// maxUsefulRTT is the longest that an answer may take for a lease to be of use when it is there.
+	maxUsefulRTT = monotime(fs.KeepFor - minRenewInterval)
 )
 
-// renew gets leases while they are of use. It asks for each so early that it is there before the last one ends.
-func (k *Cache) renew(ctx context.Context) {
-	var asking sync.WaitGroup
-	defer asking.Wait()
+// renewLeases gets leases while they are of use. It asks for each so early that it is there before the last one ends.
+func (c *Cache) renewLeases(ctx context.Context) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	for {
 		select {
-		case <-k.want:
+		case <-c.leaseWanted:
 		case <-ctx.Done():
 			return
 		}
 		for used := true; used; {
-			asking.Go(func() { k.askLease(ctx) })
-			k.mu.Lock()
-			pause := max(fs.KeepFor-time.Duration(k.takes)-2*leasesEvery, leasesEvery)
-			if k.takes > mostTaken {
+			requests.Go(func() { c.requestLease(ctx) })
+			c.mu.Lock()
+			pause := max(fs.KeepFor-time.Duration(c.rtt)-2*minRenewInterval, minRenewInterval)
+			if c.rtt > maxUsefulRTT {
 				pause = fs.KeepFor
 			}
-			k.mu.Unlock()
+			c.mu.Unlock()
 			if fs.Sleep(ctx, pause) != nil {
 				return
 			}
-			k.mu.Lock()
-			used = k.on.Load() && k.now() < k.used+lingerFor
-			k.mu.Unlock()
+			c.mu.Lock()
+			used = c.active.Load() && c.now() < c.lastUse+renewIdleFor
+			c.mu.Unlock()
 		}
 	}
 }
 
-func (k *Cache) askLease(ctx context.Context) {
-	k.mu.Lock()
-	asked, life := k.now(), k.life
-	k.mu.Unlock()
-	at, err := k.Meta.Lease(ctx)
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (c *Cache) requestLease(ctx context.Context) {
+	c.mu.Lock()
+	sent, generation := c.now(), c.generation
+	c.mu.Unlock()
+	at, err := c.Meta.Lease(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	defer func() {
-		close(k.answered)
-		k.answered = make(chan struct{})
+		close(c.leaseDone)
+		c.leaseDone = make(chan struct{})
 	}()
-	if err != nil || at == 0 || life != k.life {
+	if err != nil || at == 0 || generation != c.generation {
 		return
 	}
-	k.takes = k.now() - asked
-	if lease := asked + moment(fs.KeepFor); lease > k.lease { // answers may overtake each other
-		k.lease, k.leasedAt = lease, at
+	c.rtt = c.now() - sent
+	if lease := sent + monotime(fs.KeepFor); lease > c.leaseEnd { // answers may overtake each other
+		c.leaseEnd, c.leasePos = lease, at
 	}
 }
 
-// usableLocked tells whether an answer may still be used.
-func (k *Cache) usableLocked(asked, now moment) bool {
-	if now < asked+moment(fs.KeepFor) {
+// validLocked tells whether an answer may still be used.
+func (c *Cache) validLocked(sent, now monotime) bool {
+	if now < sent+monotime(fs.KeepFor) {
 		return true
 	}
-	return now < k.lease && k.told >= k.leasedAt && now < asked+keepLong
+	return now < c.leaseEnd && c.applied >= c.leasePos && now < sent+maxAge
 }
 
-// useLocked notes that a lease is of use.
-func (k *Cache) useLocked(now moment) {
-	k.used = now
+// wantLeaseLocked notes that a lease is of use.
+func (c *Cache) wantLeaseLocked(now monotime) {
+	c.lastUse = now
 	select {
-	case k.want <- struct{}{}:
+	case c.leaseWanted <- struct{}{}:
 	default:
 	}
 }
 
-// leaseLocked waits for a lease if something kept cannot be used without one: its answer is there before that to a question of now, and is good for all
+// awaitLeaseLocked waits for a lease if something kept cannot be used without one: its answer is there before that to a question of now, and is good for all
 // that is looked at next. mu is unlocked meanwhile.
-func (k *Cache) leaseLocked(ctx context.Context, asked moment) {
-	now := k.now()
-	k.useLocked(now)
-	if !k.slowLocked() || k.takes > mostTaken || k.usableLocked(asked, now) {
+func (c *Cache) awaitLeaseLocked(ctx context.Context, sent monotime) {
+	now := c.now()
+	c.wantLeaseLocked(now)
+	if !c.prefetchingLocked() || c.rtt > maxUsefulRTT || c.validLocked(sent, now) {
 		return
 	}
-	answered, enough := k.answered, time.NewTimer(2*time.Duration(k.takes))
-	defer enough.Stop()
-	k.mu.Unlock()
-	defer k.mu.Lock()
+	done, timeout := c.leaseDone, time.NewTimer(2*time.Duration(c.rtt))
+	defer timeout.Stop()
+	c.mu.Unlock()
+	defer c.mu.Lock()
 	select {
-	case <-answered:
-	case <-enough.C:
+	case <-done:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 }

@@ -10,69 +10,69 @@ import (
 const attrPage = 4096
 
 // Names implements fs.Meta. Who lists a directory mostly looks at what is in it next: its attributes come along, unless they are very many.
-func (k *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	if !k.on.Load() {
-		return k.Meta.Names(ctx, dir, after, limit)
+func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	if !c.active.Load() {
+		return c.Meta.Names(ctx, dir, after, limit)
 	}
-	k.mu.Lock()
-	q := k.askLocked()
+	c.mu.Lock()
+	req := c.beginLocked()
 	var version fs.Version // 0: what is behind a name is not the whole
 	if after == "" {
-		version = k.versionLocked(dir, q.asked)
+		version = c.versionLocked(dir, req.sent)
 	}
-	if l := k.lists[dir]; version != 0 && l.version == version && len(l.names) < limit && k.knownLocked(&l, q.asked) {
-		defer k.mu.Unlock()
+	if l := c.listings[dir]; version != 0 && l.version == version && len(l.names) < limit && c.attrsCachedLocked(&l, req.sent) {
+		defer c.mu.Unlock()
 		list := make([]fs.Dirent, len(l.names))
 		for i, e := range l.names {
 			list[i] = fs.Dirent{Name: e.name, Attr: fs.Attr{Ino: e.ino, Mode: e.mode}}
 		}
 		return list, nil
 	}
-	many := after != "" && k.answers+limit > fs.MostKept/2
-	k.mu.Unlock()
+	many := after != "" && c.inserted+limit > fs.MostKept/2
+	c.mu.Unlock()
 	if many {
-		return k.Meta.Names(ctx, dir, after, limit)
+		return c.Meta.Names(ctx, dir, after, limit)
 	}
-	list, full, err := k.listing(ctx, q, dir, after, limit)
+	list, full, err := c.fetchPage(ctx, req, dir, after, limit)
 	if err != nil {
 		return nil, err
 	}
-	names := make([]keptEntry, full)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	whole := version != 0 && full == len(list) && full < limit && !k.gone.since(q.gone, nameIn{dir: dir})
+	names := make([]listEntry, full)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	complete := version != 0 && full == len(list) && full < limit && !c.invalidated.since(req.pos, dentry{dir: dir})
 	for i := range names {
 		a := &list[i].Attr
-		whole = k.keepLocked(q, nameIn{dir, list[i].Name}, a, nil) && whole
-		names[i] = keptEntry{list[i].Name, a.Ino, a.Mode & fs.ModeType}
+		complete = c.insertLocked(req, dentry{dir, list[i].Name}, a, nil) && complete
+		names[i] = listEntry{list[i].Name, a.Ino, a.Mode & fs.ModeType}
 		*a = fs.Attr{Ino: a.Ino, Mode: a.Mode & fs.ModeType}
 	}
-	if whole {
-		k.whole[dir], k.lists[dir] = version, keptList{version, names}
+	if complete {
+		c.complete[dir], c.listings[dir] = version, cachedListing{version, names}
 	}
 	return list, nil
 }
 
-// knownLocked tells whether the attributes of what was listed are kept still, but for a few. Else it is quicker to list it again than to ask for each.
-func (k *Cache) knownLocked(l *keptList, now moment) bool {
-	few := 1 + len(l.names)/256
+// attrsCachedLocked tells whether the attributes of what was listed are kept still, but for a few. Else it is quicker to list it again than to ask for each.
+func (c *Cache) attrsCachedLocked(l *cachedListing, now monotime) bool {
+	atMost := 1 + len(l.names)/256
 	for i := range l.names {
-		if a, ok := k.attrs[l.names[i].ino]; ok && now < a.asked+keepLong {
+		if a, ok := c.attrs[l.names[i].ino]; ok && now < a.sent+maxAge {
 			continue
 		}
-		if few--; few < 0 {
+		if atMost--; atMost < 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// listing returns a page of names of which the first, full of them, have attributes. Those are read in steps: the metadata reads each anew if much has changed
+// fetchPage returns a page of names of which the first, full of them, have attributes. Those are read in steps: the metadata reads each anew if much has changed
 // meanwhile. While others fill the directory that takes so long that they would stay ahead, so then the rest comes without.
-func (k *Cache) listing(ctx context.Context, q question, dir fs.Ino, after string, limit int) (list []fs.Dirent, full int, err error) {
+func (c *Cache) fetchPage(ctx context.Context, req request, dir fs.Ino, after string, limit int) (list []fs.Dirent, full int, err error) {
 	for quiet := true; quiet; {
 		most := min(limit-len(list), attrPage)
-		page, err := k.Meta.ReadDir(ctx, dir, after, most)
+		page, err := c.Meta.ReadDir(ctx, dir, after, most)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -80,27 +80,27 @@ func (k *Cache) listing(ctx context.Context, q question, dir fs.Ino, after strin
 			return list, len(list), nil
 		}
 		after = page[len(page)-1].Name
-		k.mu.Lock()
-		quiet = !k.gone.since(q.gone, nameIn{dir: dir})
-		k.mu.Unlock()
+		c.mu.Lock()
+		quiet = !c.invalidated.since(req.pos, dentry{dir: dir})
+		c.mu.Unlock()
 	}
-	rest, err := k.Meta.Names(ctx, dir, after, limit-len(list))
+	rest, err := c.Meta.Names(ctx, dir, after, limit-len(list))
 	return append(list, rest...), len(list), err
 }
 
 // ReadDir implements fs.Meta.
-func (k *Cache) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	k.mu.Lock()
-	q := k.askLocked()
-	k.mu.Unlock()
-	list, err := k.Meta.ReadDir(ctx, dir, after, limit)
-	if err != nil || !k.on.Load() {
+func (c *Cache) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	c.mu.Lock()
+	req := c.beginLocked()
+	c.mu.Unlock()
+	list, err := c.Meta.ReadDir(ctx, dir, after, limit)
+	if err != nil || !c.active.Load() {
 		return list, err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for i := range list {
-		k.keepLocked(q, nameIn{dir, list[i].Name}, &list[i].Attr, nil)
+		c.insertLocked(req, dentry{dir, list[i].Name}, &list[i].Attr, nil)
 	}
 	return list, nil
 }

@@ -7,96 +7,96 @@ import (
 )
 
 // Lookup implements fs.Meta.
-func (k *Cache) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	if !k.on.Load() {
-		return k.Meta.Lookup(ctx, dir, name)
+func (c *Cache) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	if !c.active.Load() {
+		return c.Meta.Lookup(ctx, dir, name)
 	}
-	key := nameIn{dir, name}
-	k.mu.Lock()
-	if n, ok := k.names[key]; ok {
-		k.leaseLocked(ctx, n.asked)
-	} else if k.whole[dir] != 0 {
-		k.leaseLocked(ctx, k.attrs[dir].asked)
+	key := dentry{dir, name}
+	c.mu.Lock()
+	if n, ok := c.dentries[key]; ok {
+		c.awaitLeaseLocked(ctx, n.sent)
+	} else if c.complete[dir] != 0 {
+		c.awaitLeaseLocked(ctx, c.attrs[dir].sent)
 	}
-	q := k.askLocked()
-	if n, ok := k.names[key]; ok && !n.made && k.usableLocked(n.asked, q.asked) {
-		if a, ok := k.attrs[n.ino]; n.err != nil || ok && k.usableLocked(a.asked, q.asked) {
-			k.mu.Unlock()
+	req := c.beginLocked()
+	if n, ok := c.dentries[key]; ok && !n.provisional && c.validLocked(n.sent, req.sent) {
+		if a, ok := c.attrs[n.ino]; n.err != nil || ok && c.validLocked(a.sent, req.sent) {
+			c.mu.Unlock()
 			return a.attr, n.err
 		}
-	} else if !ok && k.wholeLocked(dir, q.asked) && len(name) <= fs.MaxName {
-		k.mu.Unlock()
+	} else if !ok && c.completeLocked(dir, req.sent) && len(name) <= fs.MaxName {
+		c.mu.Unlock()
 		return fs.Attr{}, fs.E("lookup", fs.KindNotFound, name, nil)
 	}
-	k.missedLocked(dir, name)
-	k.mu.Unlock()
-	a, err := k.Meta.Lookup(ctx, dir, name)
+	c.prefetchDirLocked(dir, name)
+	c.mu.Unlock()
+	a, err := c.Meta.Lookup(ctx, dir, name)
 	if err == nil || fs.KindOf(err) == fs.KindNotFound {
-		k.mu.Lock()
-		k.keepLocked(q, key, &a, err)
-		k.mu.Unlock()
+		c.mu.Lock()
+		c.insertLocked(req, key, &a, err)
+		c.mu.Unlock()
 	}
 	return a, err
 }
 
-// wholeLocked tells whether a name that is not kept is not in the directory.
-func (k *Cache) wholeLocked(dir fs.Ino, now moment) bool {
-	version, ok := k.whole[dir]
-	return ok && version == k.versionLocked(dir, now)
+// completeLocked tells whether a name that is not kept is not in the directory.
+func (c *Cache) completeLocked(dir fs.Ino, now monotime) bool {
+	version, ok := c.complete[dir]
+	return ok && version == c.versionLocked(dir, now)
 }
 
 // versionLocked returns the version that a directory has now, or 0.
-func (k *Cache) versionLocked(dir fs.Ino, now moment) fs.Version {
-	if a, ok := k.attrs[dir]; ok && k.usableLocked(a.asked, now) {
+func (c *Cache) versionLocked(dir fs.Ino, now monotime) fs.Version {
+	if a, ok := c.attrs[dir]; ok && c.validLocked(a.sent, now) {
 		return a.attr.Version
 	}
 	return 0
 }
 
 // GetAttr implements fs.Meta.
-func (k *Cache) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	if !k.on.Load() {
-		return k.Meta.GetAttr(ctx, ino)
+func (c *Cache) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	if !c.active.Load() {
+		return c.Meta.GetAttr(ctx, ino)
 	}
-	k.mu.Lock()
-	if a, ok := k.attrs[ino]; ok {
-		k.leaseLocked(ctx, a.asked)
+	c.mu.Lock()
+	if a, ok := c.attrs[ino]; ok {
+		c.awaitLeaseLocked(ctx, a.sent)
 	}
-	q := k.askLocked()
-	if a, ok := k.attrs[ino]; ok && k.usableLocked(a.asked, q.asked) {
-		k.mu.Unlock()
+	req := c.beginLocked()
+	if a, ok := c.attrs[ino]; ok && c.validLocked(a.sent, req.sent) {
+		c.mu.Unlock()
 		return a.attr, nil
 	}
-	k.mu.Unlock()
-	a, err := k.Meta.GetAttr(ctx, ino)
+	c.mu.Unlock()
+	a, err := c.Meta.GetAttr(ctx, ino)
 	if err == nil {
-		k.mu.Lock()
-		k.keepLocked(q, nameIn{}, &a, nil)
-		k.mu.Unlock()
+		c.mu.Lock()
+		c.insertLocked(req, dentry{}, &a, nil)
+		c.mu.Unlock()
 	}
 	return a, err
 }
 
-// bare tells whether an inode is known to have no extended attributes. Kernels ask for some before each use of a file, and programs that list them.
-func (k *Cache) bare(ino fs.Ino) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	a, ok := k.attrs[ino]
-	return ok && !a.attr.HasXattr && k.usableLocked(a.asked, k.now())
+// hasNoXattrs tells whether an inode is known to have no extended attributes. Kernels ask for some before each use of a file, and programs that list them.
+func (c *Cache) hasNoXattrs(ino fs.Ino) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a, ok := c.attrs[ino]
+	return ok && !a.attr.HasXattr && c.validLocked(a.sent, c.now())
 }
 
 // GetXattr implements fs.Meta.
-func (k *Cache) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
-	if k.bare(ino) {
+func (c *Cache) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+	if c.hasNoXattrs(ino) {
 		return nil, fs.E("getxattr", fs.KindNoAttr, name, nil)
 	}
-	return k.Meta.GetXattr(ctx, ino, name)
+	return c.Meta.GetXattr(ctx, ino, name)
 }
 
 // ListXattr implements fs.Meta.
-func (k *Cache) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
-	if k.bare(ino) {
+func (c *Cache) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
+	if c.hasNoXattrs(ino) {
 		return nil, nil
 	}
-	return k.Meta.ListXattr(ctx, ino)
+	return c.Meta.ListXattr(ctx, ino)
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// farAway is how long a question takes to a metadata service behind a slow connection.
-const farAway = 40 * time.Millisecond
+// slowRTT is how long a question takes to a metadata service behind a slow connection.
+const slowRTT = 40 * time.Millisecond
 
-// TestFewQuestionsFarAway: over a slow connection, programs that use many files of a directory do not wait for an answer for each.
-func TestFewQuestionsFarAway(t *testing.T) {
+// TestPrefetchOnSlowLink: over a slow connection, programs that use many files of a directory do not wait for an answer for each.
+func TestPrefetchOnSlowLink(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateFewQuestionsFarAway)
+	testkit.Simulate(t, simulatePrefetchOnSlowLink)
 }
 
-func simulateFewQuestionsFarAway(t *testing.T) {
+func simulatePrefetchOnSlowLink(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, meta := distantKeeper(w, "a", farAway)
-	other, _ := keeper(w, "b")
+	mine, meta := remoteClient(w, "a", slowRTT)
+	other, _ := cachingClient(w, "b")
 	lookup := func(dir fs.Ino, name string, want fs.Kind) fs.Attr {
 		t.Helper()
 		a, err := mine.Lookup(ctx, dir, name)
@@ -34,9 +34,9 @@ func simulateFewQuestionsFarAway(t *testing.T) {
 		}
 		return a
 	}
-	few := func(what string, most int64) {
+	atMost := func(what string, most int64) {
 		t.Helper()
-		if n := meta.asked.Swap(0); n > most {
+		if n := meta.sent.Swap(0); n > most {
 			t.Errorf("%s: %d questions, want at most %d", what, n, most)
 		}
 	}
@@ -52,11 +52,11 @@ func simulateFewQuestionsFarAway(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	meta.asked.Store(0)
+	meta.sent.Store(0)
 	for i := range files {
 		lookup(dir.Ino, fmt.Sprintf("%03d", i), 0)
 	}
-	few("many names that nobody had listed", 10)
+	atMost("many names that nobody had listed", 10)
 
 	begin := time.Now()
 	for i := range files {
@@ -65,7 +65,7 @@ func simulateFewQuestionsFarAway(t *testing.T) {
 			t.Fatalf("file %d has %q, %v", i, got, err)
 		}
 	}
-	if took := time.Since(begin); took > files*farAway/2 {
+	if took := time.Since(begin); took > files*slowRTT/2 {
 		t.Errorf("to read %d files took %v: one after the other was asked for", files, took)
 	}
 
@@ -73,7 +73,7 @@ func simulateFewQuestionsFarAway(t *testing.T) {
 		time.Sleep(fs.KeepFor + fs.KeepFor/2)
 		lookup(dir.Ino, "001", 0)
 	}
-	few("names after pauses", 2)
+	atMost("names after pauses", 2)
 
 	own, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "own", Mode: fs.ModeDir | 0o755})
 	if err != nil {
@@ -82,11 +82,11 @@ func simulateFewQuestionsFarAway(t *testing.T) {
 	if _, err := mine.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: own.Ino, Set: fs.SetMtime, Mtime: 1}); err != nil { // as rsync does
 		t.Fatal(err)
 	}
-	meta.asked.Store(0)
+	meta.sent.Store(0)
 	for i := range files {
 		lookup(own.Ino, fmt.Sprint(i), fs.KindNotFound)
 	}
-	few("new names in a directory made here, with times", 2)
+	atMost("new names in a directory made here, with times", 2)
 
 	if err := mine.WriteFile(ctx, testcluster.Root, "/own/file", text(0), 0o644); err != nil {
 		t.Fatal(err)
@@ -98,12 +98,12 @@ func simulateFewQuestionsFarAway(t *testing.T) {
 	}
 }
 
-// TestListedAnew: who lists a directory of which others have changed much gets the attributes along, not one by one.
-func TestListedAnew(t *testing.T) {
+// TestRelistAfterManyChanges: who lists a directory of which others have changed much gets the attributes along, not one by one.
+func TestRelistAfterManyChanges(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, asked := keeper(w, "a")
-	other, _ := keeper(w, "b")
+	mine, sent := cachingClient(w, "a")
+	other, _ := cachingClient(w, "b")
 	const files = 100
 	for i := range files {
 		w.Create(fmt.Sprint(i))
@@ -131,20 +131,20 @@ func TestListedAnew(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	asked.Store(0)
+	sent.Store(0)
 	look()
-	if n := asked.Load(); n > 5 {
+	if n := sent.Load(); n > 5 {
 		t.Errorf("after a change of each file, to look at all of them took %d questions", n)
 	}
 }
 
-// TestReadAhead: whatever is read ahead or kept of what was written, a reader gets what was last acknowledged.
-func TestReadAhead(t *testing.T) {
+// TestReadAheadIsCoherent: whatever is read ahead or kept of what was written, a reader gets what was last acknowledged.
+func TestReadAheadIsCoherent(t *testing.T) {
 	w := testcluster.New(t)
 	r := testkit.Rand(t)
 	ctx := t.Context()
-	mine, _ := distantKeeper(w, "a", 10*time.Millisecond)
-	other, _ := keeper(w, "b")
+	mine, _ := remoteClient(w, "a", 10*time.Millisecond)
+	other, _ := cachingClient(w, "b")
 	const files = 30
 	var want [files][]byte
 	var inos [files]fs.Ino
@@ -189,7 +189,7 @@ func TestReadAhead(t *testing.T) {
 func TestLargeListing(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, asked := keeper(w, "a")
+	mine, sent := cachingClient(w, "a")
 	const files = 5000
 	for i := 0; i < files; {
 		tx := &fs.Tx{}
@@ -205,7 +205,7 @@ func TestLargeListing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	asked.Store(0)
+	sent.Store(0)
 	for _, most := range []int64{6, 2} { // also a lease may have to be waited for
 		d, err := mine.OpenDir(ctx, fs.RootIno)
 		if err != nil {
@@ -219,7 +219,7 @@ func TestLargeListing(t *testing.T) {
 			seen++
 			return !t.Failed()
 		})
-		if n := asked.Swap(0); err != nil || seen < files || n > most {
+		if n := sent.Swap(0); err != nil || seen < files || n > most {
 			t.Errorf("to look at %d files took %d questions, want at most %d; %v", seen, n, most, err)
 		}
 	}

@@ -15,42 +15,42 @@ type content struct {
 }
 
 // contentOf returns all extents of a small file that is about to be read, if its content is kept, and has those files read ahead that are likely to come next.
-func (k *Cache) Content(ctx context.Context, ino fs.Ino) (a fs.Attr, extents []fs.Extent, ok bool) {
-	k.mu.Lock()
-	kept := k.attrs[ino]
-	if a = kept.attr; a.Size == 0 || a.Size > mostContent || !k.usableLocked(kept.asked, k.now()) {
-		k.mu.Unlock()
+func (c *Cache) Content(ctx context.Context, ino fs.Ino) (a fs.Attr, extents []fs.Extent, ok bool) {
+	c.mu.Lock()
+	cached := c.attrs[ino]
+	if a = cached.attr; a.Size == 0 || a.Size > maxContentSize || !c.validLocked(cached.sent, c.now()) {
+		c.mu.Unlock()
 		return a, nil, false
 	}
-	if k.slowLocked() {
-		k.readsLocked(&kept)
+	if c.prefetchingLocked() {
+		c.readAheadLocked(&cached)
 	}
-	c := k.contents[ino]
-	if c == nil {
-		c = k.older[ino]
+	data := c.contents[ino]
+	if data == nil {
+		data = c.oldContents[ino]
 	}
-	k.mu.Unlock()
-	if c == nil {
+	c.mu.Unlock()
+	if data == nil {
 		return a, nil, false
 	}
 	select {
-	case <-c.ready:
+	case <-data.ready:
 	case <-ctx.Done():
 		return a, nil, false
 	}
-	return a, c.extents, c.version == a.DataVersion
+	return a, data.extents, data.version == a.DataVersion
 }
 
-func (k *Cache) keepContentLocked(ino fs.Ino, size int64, c *content) {
-	if k.contentBytes += size; k.contentBytes > mostContents {
-		k.older, k.contents, k.contentBytes = k.contents, make(map[fs.Ino]*content), size
+func (c *Cache) insertContentLocked(ino fs.Ino, size int64, data *content) {
+	if c.contentBytes += size; c.contentBytes > contentBudget {
+		c.oldContents, c.contents, c.contentBytes = c.contents, make(map[fs.Ino]*content), size
 	}
-	k.contents[ino] = c
+	c.contents[ino] = data
 }
 
 // wrote keeps the content of a small file that was just committed whole: programs look at what they have written.
-func (k *Cache) Committed(a *fs.Attr, op *fs.Commit) {
-	if a.Size == 0 || a.Size > mostContent {
+func (c *Cache) Committed(a *fs.Attr, op *fs.Commit) {
+	if a.Size == 0 || a.Size > maxContentSize {
 		return
 	}
 	end := int64(0)
@@ -60,26 +60,26 @@ func (k *Cache) Committed(a *fs.Attr, op *fs.Commit) {
 		}
 		end = op.Extents[i].End()
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if end != a.Size || !k.slowLocked() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if end != a.Size || !c.prefetchingLocked() {
 		return
 	}
-	c := &content{ready: make(chan struct{}), version: a.DataVersion, extents: slices.Clone(op.Extents)}
-	for i := range c.extents {
-		c.extents[i].Inline = slices.Clone(c.extents[i].Inline) // the buffer is used again
+	data := &content{ready: make(chan struct{}), version: a.DataVersion, extents: slices.Clone(op.Extents)}
+	for i := range data.extents {
+		data.extents[i].Inline = slices.Clone(data.extents[i].Inline) // the buffer is used again
 	}
-	close(c.ready)
-	k.keepContentLocked(a.Ino, a.Size, c)
+	close(data.ready)
+	c.insertContentLocked(a.Ino, a.Size, data)
 }
 
-// readsLocked hears that a small file is being read, and has those behind it read ahead if it is one of several in a row.
-func (k *Cache) readsLocked(file *keptAttr) {
-	list, ino := k.lists[file.dir].names, file.attr.Ino
+// readAheadLocked hears that a small file is being read, and has those behind it read ahead if it is one of several in a row.
+func (c *Cache) readAheadLocked(file *cachedAttr) {
+	list, ino := c.listings[file.dir].names, file.attr.Ino
 	if len(list) == 0 {
 		return
 	}
-	p := k.visitLocked(file.dir)
+	p := c.patternLocked(file.dir)
 	before := p.last
 	if p.last = ino; before == ino {
 		return
@@ -87,46 +87,46 @@ func (k *Cache) readsLocked(file *keptAttr) {
 	if at, ok := follows(p.order, p.at, ino); ok {
 		p.at = at
 	} else {
-		p.order, p.step = rowOf(list, before, ino), firstAhead
+		p.order, p.window = detectOrder(list, before, ino), minReadAhead
 		p.at = slices.Index(p.order, ino)
 		p.upTo = p.at + 1
 	}
-	if p.order == nil || p.upTo-p.at > p.step/2 {
+	if p.order == nil || p.upTo-p.at > p.window/2 {
 		return
 	}
 	bytes := int64(0)
-	for n := 0; n < p.step && p.upTo < len(p.order) && bytes < aheadBytes; p.upTo++ {
-		a := k.attrs[p.order[p.upTo]].attr
-		if !a.IsRegular() || a.Size == 0 || a.Size > mostContent || k.hasContentLocked(&a) {
+	for n := 0; n < p.window && p.upTo < len(p.order) && bytes < readAheadBytes; p.upTo++ {
+		a := c.attrs[p.order[p.upTo]].attr
+		if !a.IsRegular() || a.Size == 0 || a.Size > maxContentSize || c.hasContentLocked(&a) {
 			continue
 		}
 		n, bytes = n+1, bytes+a.Size
-		c := &content{ready: make(chan struct{})}
-		k.keepContentLocked(a.Ino, a.Size, c)
-		k.asideLocked(func(ctx context.Context) { k.fetch(ctx, a.Ino, c) })
+		data := &content{ready: make(chan struct{})}
+		c.insertContentLocked(a.Ino, a.Size, data)
+		c.startPrefetchLocked(func(ctx context.Context) { c.fetchContent(ctx, a.Ino, data) })
 	}
-	p.step = min(2*p.step, mostAhead)
+	p.window = min(2*p.window, maxReadAhead)
 }
 
-func (k *Cache) hasContentLocked(a *fs.Attr) bool {
-	c := k.contents[a.Ino]
-	if c == nil {
+func (c *Cache) hasContentLocked(a *fs.Attr) bool {
+	data := c.contents[a.Ino]
+	if data == nil {
 		return false
 	}
 	select {
-	case <-c.ready:
-		return c.version == a.DataVersion
+	case <-data.ready:
+		return data.version == a.DataVersion
 	default:
 		return true
 	}
 }
 
-// near is how many files a reader may leave out and still be one who goes on in order.
-const near = 8
+// maxSkip is how many files a reader may leave out and still be one who goes on in order.
+const maxSkip = 8
 
 // follows finds an inode a little behind a position.
 func follows(order []fs.Ino, at int, ino fs.Ino) (int, bool) {
-	for i := at + 1; i < len(order) && i <= at+near; i++ {
+	for i := at + 1; i < len(order) && i <= at+maxSkip; i++ {
 		if order[i] == ino {
 			return i, true
 		}
@@ -134,29 +134,29 @@ func follows(order []fs.Ino, at int, ino fs.Ino) (int, bool) {
 	return 0, false
 }
 
-// rowOf returns the entries of a directory in the order in which one came shortly after the other: that of names, as programs sort them, or that of
+// detectOrder returns the entries of a directory in the order in which one came shortly after the other: that of names, as programs sort them, or that of
 // inode numbers, as a directory is listed here. Nil: it is none of them.
-func rowOf(list []keptEntry, before, ino fs.Ino) []fs.Ino {
-	row := make([]fs.Ino, len(list))
+func detectOrder(list []listEntry, before, ino fs.Ino) []fs.Ino {
+	order := make([]fs.Ino, len(list))
 	for i := range list {
-		row[i] = list[i].ino
+		order[i] = list[i].ino
 	}
 	for range 2 {
-		if at := slices.Index(row, before); at >= 0 {
-			if _, ok := follows(row, at, ino); ok {
-				return row
+		if at := slices.Index(order, before); at >= 0 {
+			if _, ok := follows(order, at, ino); ok {
+				return order
 			}
 		}
-		slices.Sort(row)
+		slices.Sort(order)
 	}
 	return nil
 }
 
-// fetch reads the whole of a small file into c.
-func (k *Cache) fetch(ctx context.Context, ino fs.Ino, into *content) {
+// fetchContent reads the whole of a small file into c.
+func (c *Cache) fetchContent(ctx context.Context, ino fs.Ino, into *content) {
 	defer close(into.ready)
-	attr, extents, err := k.Meta.Extents(ctx, ino, 0, mostContent)
-	if err != nil || attr.Size > mostContent {
+	attr, extents, err := c.Meta.Extents(ctx, ino, 0, maxContentSize)
+	if err != nil || attr.Size > maxContentSize {
 		return
 	}
 	own := make([]fs.Extent, 0, len(extents))
@@ -164,7 +164,7 @@ func (k *Cache) fetch(ctx context.Context, ino fs.Ino, into *content) {
 		e := extents[i]
 		if e.Inline == nil {
 			b := make([]byte, e.Len)
-			if k.cfg.ReadExtent(ctx, &e, 0, b) != nil {
+			if c.cfg.ReadExtent(ctx, &e, 0, b) != nil {
 				return // who reads it will meet it
 			}
 			e = fs.Extent{Off: e.Off, Len: e.Len, Inline: b}

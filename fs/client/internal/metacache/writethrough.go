@@ -8,120 +8,120 @@ import (
 )
 
 // Propose implements fs.Meta. Nobody tells a session of its own changes: it works out what they do to what it keeps.
-func (k *Cache) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (c *Cache) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	if session.OnlyAnnounces(tx) {
-		return k.Meta.Propose(ctx, tx, wait)
+		return c.Meta.Propose(ctx, tx, wait)
 	}
-	if !k.on.Load() {
-		res, err := k.Meta.Propose(ctx, tx, wait)
-		if k.on.Load() { // something from before it may be kept by now
-			k.mu.Lock()
-			k.clearLocked()
-			k.mu.Unlock()
+	if !c.active.Load() {
+		res, err := c.Meta.Propose(ctx, tx, wait)
+		if c.active.Load() { // something from before it may be kept by now
+			c.mu.Lock()
+			c.clearLocked()
+			c.mu.Unlock()
 		}
 		return res, err
 	}
-	var t touched
-	k.mu.Lock()
-	k.touchedLocked(tx, &t)
-	m := k.movingLocked(tx)
-	e := k.editLocked(tx, &t)
-	q := k.askLocked()
-	k.mu.Unlock()
-	res, err := k.Meta.Propose(ctx, tx, wait)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	news := k.newsLocked(tx, &res, q)
-	moved := err == nil && k.stillLocked(&m, q)
-	undisturbed := !k.gone.since(q.gone, nameIn{dir: e.at.dir})
+	var t writeSet
+	c.mu.Lock()
+	c.writeSetLocked(tx, &t)
+	m := c.beginRenameLocked(tx)
+	e := c.beginEditLocked(tx, &t)
+	req := c.beginLocked()
+	c.mu.Unlock()
+	res, err := c.Meta.Propose(ctx, tx, wait)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	updates := c.updatesLocked(tx, &res, req)
+	moved := err == nil && c.renameValidLocked(&m, req)
+	undisturbed := !c.invalidated.since(req.pos, dentry{dir: e.at.dir})
 	for i := range res.Ops {
 		t.inodes = append(t.inodes, res.Ops[i].Attr.Ino)
 	}
 	if e.tx == nil {
-		k.dropLocked(&t)
+		c.invalidateSetLocked(&t)
 	} else {
-		k.editedLocked(&e, &t, &res, err, undisturbed)
+		c.finishEditLocked(&e, &t, &res, err, undisturbed)
 	}
 	if moved {
-		k.movedLocked(&m, tx.Time)
+		c.finishRenameLocked(&m, tx.Time)
 	}
-	for _, n := range news {
-		k.keepLocked(k.askedLocked(q), n.name, n.attr, nil)
+	for _, n := range updates {
+		c.insertLocked(c.rebaseLocked(req), n.name, n.attr, nil)
 		if n.name.name == "" && n.attr.IsDir() {
-			k.sameNamesLocked(n.attr)
+			c.carryListingLocked(n.attr)
 		}
 	}
 	return res, err
 }
 
-// sameNamesLocked notes that the last change of a directory was one of its attributes: what is in it is known as before.
-func (k *Cache) sameNamesLocked(dir *fs.Attr) {
-	if version, ok := k.whole[dir.Ino]; ok && version+1 == dir.Version {
-		k.whole[dir.Ino] = dir.Version
+// carryListingLocked notes that the last change of a directory was one of its attributes: what is in it is known as before.
+func (c *Cache) carryListingLocked(dir *fs.Attr) {
+	if version, ok := c.complete[dir.Ino]; ok && version+1 == dir.Version {
+		c.complete[dir.Ino] = dir.Version
 	}
-	if l := k.lists[dir.Ino]; l.version+1 == dir.Version {
+	if l := c.listings[dir.Ino]; l.version+1 == dir.Version {
 		l.version = dir.Version
-		k.lists[dir.Ino] = l
+		c.listings[dir.Ino] = l
 	}
 }
 
-// news is what the answer to a Tx tells.
-type news struct {
-	name nameIn // that the Tx gave the inode, if any
+// update is what the answer to a Tx tells.
+type update struct {
+	name dentry // that the Tx gave the inode, if any
 	attr *fs.Attr
 }
 
-// newsLocked picks what is still true of an answer.
-func (k *Cache) newsLocked(tx *fs.Tx, res *fs.Result, q question) (list []news) {
+// updatesLocked picks what is still true of an answer.
+func (c *Cache) updatesLocked(tx *fs.Tx, res *fs.Result, req request) (list []update) {
 	for i := range min(len(tx.Ops), len(res.Ops)) {
-		n := news{attr: &res.Ops[i].Attr}
+		n := update{attr: &res.Ops[i].Attr}
 		switch op := tx.Ops[i].(type) {
 		case *fs.Create:
-			n.name = nameIn{op.Parent, op.Name}
+			n.name = dentry{op.Parent, op.Name}
 		case *fs.Link:
-			n.name = nameIn{op.Parent, op.Name}
+			n.name = dentry{op.Parent, op.Name}
 		case *fs.SetAttr, *fs.SetXattr, *fs.Commit:
 		default:
 			continue
 		}
-		if n.attr.Ino != 0 && !k.gone.since(q.gone, nameIn{dir: n.attr.Ino}) && (n.name.name == "" || !k.gone.since(q.gone, n.name)) {
+		if n.attr.Ino != 0 && !c.invalidated.since(req.pos, dentry{dir: n.attr.Ino}) && (n.name.name == "" || !c.invalidated.since(req.pos, n.name)) {
 			list = append(list, n)
 		}
 	}
 	return list
 }
 
-// askedLocked is a question of then of which nothing was forgotten since.
-func (k *Cache) askedLocked(q question) question { return question{q.asked, k.gone.next} }
+// rebaseLocked is a question of then of which nothing was forgotten since.
+func (c *Cache) rebaseLocked(req request) request { return request{req.sent, c.invalidated.next} }
 
-// touched is what a Tx changes.
-type touched struct {
+// writeSet is what a Tx changes.
+type writeSet struct {
 	inodes []fs.Ino
-	names  []nameIn
+	names  []dentry
 	all    bool // nobody knows
 }
 
-func (t *touched) name(dir fs.Ino, name string) {
+func (t *writeSet) addName(dir fs.Ino, name string) {
 	t.inodes = append(t.inodes, dir)
-	t.names = append(t.names, nameIn{dir, name})
+	t.names = append(t.names, dentry{dir, name})
 }
 
-func (k *Cache) touchedLocked(tx *fs.Tx, t *touched) {
+func (c *Cache) writeSetLocked(tx *fs.Tx, t *writeSet) {
 	for _, op := range tx.Ops {
 		switch op := op.(type) {
 		case *fs.Create:
-			t.name(op.Parent, op.Name)
+			t.addName(op.Parent, op.Name)
 		case *fs.Link:
-			t.name(op.Parent, op.Name)
+			t.addName(op.Parent, op.Name)
 			t.inodes = append(t.inodes, op.Ino)
 		case *fs.Unlink:
-			t.name(op.Parent, op.Name)
+			t.addName(op.Parent, op.Name)
 		case *fs.Rename:
-			from, to := k.names[nameIn{op.Parent, op.Name}].ino, k.names[nameIn{op.NewParent, op.NewName}].ino
+			from, to := c.dentries[dentry{op.Parent, op.Name}].ino, c.dentries[dentry{op.NewParent, op.NewName}].ino
 			t.all = t.all || from == 0 || op.Exchange && to == 0 // what moves has a new ctime
 			t.inodes = append(t.inodes, from, to)
-			t.name(op.Parent, op.Name)
-			t.name(op.NewParent, op.NewName)
+			t.addName(op.Parent, op.Name)
+			t.addName(op.NewParent, op.NewName)
 		case *fs.SetAttr:
 			t.inodes = append(t.inodes, op.Ino)
 		case *fs.SetXattr:
@@ -139,47 +139,47 @@ func (k *Cache) touchedLocked(tx *fs.Tx, t *touched) {
 	}
 }
 
-// dropLocked forgets what a Tx changes.
-func (k *Cache) dropLocked(t *touched) {
+// invalidateSetLocked forgets what a Tx changes.
+func (c *Cache) invalidateSetLocked(t *writeSet) {
 	if t.all {
-		k.clearLocked()
+		c.clearLocked()
 		return
 	}
 	for _, ino := range t.inodes {
-		k.forgetAttrLocked(ino)
+		c.invalidateAttrLocked(ino)
 	}
 	for _, n := range t.names {
-		k.forgetNameLocked(n)
+		c.invalidateDentryLocked(n)
 	}
 }
 
-// edit is a Tx that makes or removes one name, and no more: most do. What it does to the directory is known.
-type edit struct {
+// dirEdit is a Tx that makes or removes one name, and no more: most do. What it does to the directory is known.
+type dirEdit struct {
 	tx  *fs.Tx // nil: it is none
-	at  nameIn
-	dir keptAttr // the directory before, if it was kept
+	at  dentry
+	dir cachedAttr // the directory before, if it was kept
 }
 
-// editLocked forgets what a Tx is about to change, but for a directory of which all names are known: there it notes that this one is about to change.
-func (k *Cache) editLocked(tx *fs.Tx, t *touched) (e edit) {
+// beginEditLocked forgets what a Tx is about to change, but for a directory of which all names are known: there it notes that this one is about to change.
+func (c *Cache) beginEditLocked(tx *fs.Tx, t *writeSet) (e dirEdit) {
 	if len(tx.Ops) == 1 && len(t.names) == 1 && t.names[0].name != "" {
-		e = edit{tx, t.names[0], k.attrs[t.names[0].dir]}
+		e = dirEdit{tx, t.names[0], c.attrs[t.names[0].dir]}
 	}
-	version, whole := k.whole[e.at.dir]
-	before := k.names[e.at]
-	k.dropLocked(t)
-	if e.tx != nil && whole && before.tx == nil {
-		k.whole[e.at.dir] = version
-		k.names[e.at] = keptName{made: true, tx: tx}
+	version, complete := c.complete[e.at.dir]
+	before := c.dentries[e.at]
+	c.invalidateSetLocked(t)
+	if e.tx != nil && complete && before.tx == nil {
+		c.complete[e.at.dir] = version
+		c.dentries[e.at] = cachedDentry{provisional: true, tx: tx}
 	}
 	return e
 }
 
-// editedLocked brings what is kept to what an edit has made of it: each new file would cost questions otherwise.
-func (k *Cache) editedLocked(e *edit, t *touched, res *fs.Result, err error, undisturbed bool) {
-	version, whole := k.whole[e.at.dir]
-	whole = whole && k.names[e.at].tx == e.tx
-	k.dropLocked(t)
+// finishEditLocked brings what is kept to what an edit has made of it: each new file would cost questions otherwise.
+func (c *Cache) finishEditLocked(e *dirEdit, t *writeSet, res *fs.Result, err error, undisturbed bool) {
+	version, complete := c.complete[e.at.dir]
+	complete = complete && c.dentries[e.at].tx == e.tx
+	c.invalidateSetLocked(t)
 	if err != nil || len(res.Ops) != 1 {
 		return
 	}
@@ -191,14 +191,14 @@ func (k *Cache) editedLocked(e *edit, t *touched, res *fs.Result, err error, und
 	case *fs.Unlink:
 		removed = true
 	}
-	if whole {
-		k.whole[e.at.dir] = version + 1
+	if complete {
+		c.complete[e.at.dir] = version + 1
 		if !removed { // until it is asked for, or the answer says so
-			k.names[e.at] = keptName{ino: made.Ino, made: true}
+			c.dentries[e.at] = cachedDentry{ino: made.Ino, provisional: true}
 		}
 	}
 	if create && made.IsDir() {
-		k.whole[made.Ino] = made.Version // it is empty
+		c.complete[made.Ino] = made.Version // it is empty
 	}
 	if dir := e.dir; dir.attr.Ino != 0 && undisturbed {
 		switch {
@@ -209,6 +209,6 @@ func (k *Cache) editedLocked(e *edit, t *touched, res *fs.Result, err error, und
 		}
 		dir.attr.Mtime, dir.attr.Ctime = e.tx.Time, e.tx.Time
 		dir.attr.Version++
-		k.attrs[dir.attr.Ino] = dir
+		c.attrs[dir.attr.Ino] = dir
 	}
 }

@@ -8,11 +8,11 @@ import (
 )
 
 // KeepAlive implements fs.Meta. What was accepted is committed first: the less is in doubt when the service goes away.
-func (l *lasting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
-	defer l.watch(ctx)()
-	return again(ctx, l, func(s fs.Meta) ([]fs.Orphan, error) {
-		if !l.settled() {
-			if err := l.settleAside(ctx, s); err != nil {
+func (l *reconnecting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
+	defer l.logOutage(ctx)()
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Orphan, error) {
+		if !l.upToDate() {
+			if err := l.confirmInBackground(ctx, s); err != nil {
 				return nil, err
 			}
 		}
@@ -21,7 +21,7 @@ func (l *lasting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orp
 			return nil, err
 		}
 		l.mu.Lock()
-		if l.mu.accepted == l.mu.settled {
+		if l.mu.accepted == l.mu.synced {
 			l.mu.term = now
 		}
 		l.mu.Unlock()
@@ -29,18 +29,18 @@ func (l *lasting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orp
 	})
 }
 
-// tellAfter is how long the service may be silent before the log hears of it: that another node takes the lead is quicker.
-const tellAfter = 10 * time.Second
+// outageLogAfter is how long the service may be silent before the log hears of it: that another node takes the lead is quicker.
+const outageLogAfter = 10 * time.Second
 
-// watch tells the log if a question is not answered, and when it is. The function that it returns is called then.
-func (l *lasting) watch(ctx context.Context) (answered func()) {
-	asked := time.Now()
-	silent := time.AfterFunc(tellAfter, func() {
+// logOutage tells the log if a question is not answered, and when it is. The function that it returns is called then.
+func (l *reconnecting) logOutage(ctx context.Context) (done func()) {
+	start := time.Now()
+	warning := time.AfterFunc(outageLogAfter, func() {
 		l.log.Warn("the metadata does not answer; programs that use files wait until it does")
 	})
 	return func() {
-		if !silent.Stop() && ctx.Err() == nil {
-			l.log.Warn("the metadata answers again", "after", time.Since(asked).Round(time.Second))
+		if !warning.Stop() && ctx.Err() == nil {
+			l.log.Warn("the metadata answers again", "after", time.Since(start).Round(time.Second))
 		}
 	}
 }

@@ -20,14 +20,14 @@ func sameOwner(a, b *fs.Lock) bool {
 	return a.Ino == b.Ino && a.Flock == b.Flock && a.Owner == b.Owner
 }
 
-// note takes in a lock that was granted, or let go of.
-func (h *heldLocks) note(l fs.Lock) {
+// record takes in a lock that was granted, or let go of.
+func (h *heldLocks) record(l fs.Lock) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.noteLocked(l)
+	h.recordLocked(l)
 }
 
-func (h *heldLocks) noteLocked(l fs.Lock) {
+func (h *heldLocks) recordLocked(l fs.Lock) {
 	overlap := false
 	h.list = slices.DeleteFunc(h.list, func(o fs.Lock) bool {
 		if !sameOwner(&o, &l) || o.End < l.Start || l.End < o.Start {
@@ -43,8 +43,8 @@ func (h *heldLocks) noteLocked(l fs.Lock) {
 	}
 }
 
-// tell makes a leader know the locks, unless it does. What another has taken meanwhile is lost, and returned.
-func (h *heldLocks) tell(ctx context.Context, s fs.Meta) (lost []fs.Lock, err error) {
+// reassert makes a leader know the locks, unless it does. What another has taken meanwhile is lost, and returned.
+func (h *heldLocks) reassert(ctx context.Context, s fs.Meta) (lost []fs.Lock, err error) {
 	now, err := term(ctx, s)
 	if err != nil {
 		return nil, err

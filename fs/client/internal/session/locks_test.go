@@ -23,7 +23,7 @@ func TestHeldLocks(t *testing.T) {
 		if rng.IntN(10) == 0 {
 			l.Type, l.Start, l.End = fs.Unlock, 0, fs.MaxSize
 		}
-		h.note(l)
+		h.record(l)
 		apply(&want, l)
 		var got [3][16]fs.LockType
 		for _, l := range h.list {

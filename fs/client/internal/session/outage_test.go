@@ -11,25 +11,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// tardy is a session whose service answers after a while.
-type tardy struct {
+// slowSession is a session whose service answers after a while.
+type slowSession struct {
 	fs.Meta
-	takes time.Duration
+	latency time.Duration
 }
 
-func (s *tardy) Status(ctx context.Context) (fs.MetaStatus, error) {
-	return fs.MetaStatus{}, fs.Sleep(ctx, s.takes)
+func (s *slowSession) Status(ctx context.Context) (fs.MetaStatus, error) {
+	return fs.MetaStatus{}, fs.Sleep(ctx, s.latency)
 }
 
-func (s *tardy) KeepAlive(context.Context, []fs.Orphan) ([]fs.Orphan, error) { return nil, nil }
+func (s *slowSession) KeepAlive(context.Context, []fs.Orphan) ([]fs.Orphan, error) { return nil, nil }
 
-// TestSilenceIsTold: the log says why programs wait, and that they do not any more; a change of the lead is no matter.
-func TestSilenceIsTold(t *testing.T) {
+// TestOutageIsLogged: the log says why programs wait, and that they do not any more; a change of the lead is no matter.
+func TestOutageIsLogged(t *testing.T) {
 	for takes, want := range map[time.Duration]string{3 * time.Second: "", 70 * time.Second: "does not answer,answers again,1m10s"} {
 		synctest.Test(t, func(t *testing.T) {
 			var log strings.Builder
-			l := &lasting{log: slog.New(slog.NewTextHandler(&log, nil))}
-			l.mu.session = &tardy{takes: takes}
+			l := &reconnecting{log: slog.New(slog.NewTextHandler(&log, nil))}
+			l.mu.session = &slowSession{latency: takes}
 			if _, err := l.KeepAlive(t.Context(), nil); err != nil {
 				t.Fatal(err)
 			}

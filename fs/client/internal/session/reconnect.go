@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/replay"
 )
 
-// retryAfter is the pause between two questions to a service that does not answer.
-const retryAfter = 100 * time.Millisecond
+// retryDelay is the pause between two questions to a service that does not answer.
+const retryDelay = 100 * time.Millisecond
 
 // Mover is what the service of a Lasting session may also be: a node's own metadata, which leads today, while others may tomorrow.
 type Mover interface {
@@ -25,30 +25,30 @@ type Mover interface {
 	Move(s fs.Meta, name string) fs.Meta
 }
 
-// lasting is a session with a service that may be away for long. Whatever is asked waits until the service is back or the context
+// reconnecting is a session with a service that may be away for long. Whatever is asked waits until the service is back or the context
 // ends, and a session that expired meanwhile is opened anew. What was accepted and may be lost is told once, by Sync.
-type lasting struct {
+type reconnecting struct {
 	service fs.MetaService
 	mover   Mover // service; nil: it is no Mover
 	name    string
 	log     *slog.Logger
 
-	locks   heldLocks
-	moving  chan struct{} // holds a token while nobody moves the session; guards next
-	next    fs.Meta       // the session where it goes on, until what is owed is proposed there
-	renewal chan struct{} // holds a token while nobody opens a session
-	closed  atomic.Bool   // nobody waits any more
+	locks         heldLocks
+	failoverToken chan struct{} // holds a token while nobody moves the session; guards next
+	next          fs.Meta       // the session where it goes on, until what is owed is proposed there
+	reopenToken   chan struct{} // holds a token while nobody opens a session
+	closed        atomic.Bool   // nobody waits any more
 
 	mu struct {
 		sync.Mutex
-		session  fs.Meta
-		accepted uint64 // Txs that were only accepted
-		settled  uint64 // as many of those are committed
-		changes  uint64 // those without which something would be missing, see announces
-		sure     uint64 // as many of these are committed, since something behind them is
-		term     uint64 // of the leader that accepted the others: while there is no new one, none is lost
-		lost     error
-		owed     replay.Queue[struct{}] // accepted by this node, which may lose them when it leads no longer
+		session     fs.Meta
+		accepted    uint64 // Txs that were only accepted
+		synced      uint64 // as many of those are committed
+		changes     uint64 // those without which something would be missing, see announces
+		committed   uint64 // as many of these are committed, since something behind them is
+		term        uint64 // of the leader that accepted the others: while there is no new one, none is lost
+		lost        error
+		unconfirmed replay.Queue[struct{}] // accepted by this node, which may lose them when it leads no longer
 	}
 }
 
@@ -58,10 +58,10 @@ func Open(ctx context.Context, service fs.MetaService, name string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	l := &lasting{service: service, name: name, log: log, renewal: make(chan struct{}, 1), moving: make(chan struct{}, 1)}
-	l.moving <- struct{}{}
+	l := &reconnecting{service: service, name: name, log: log, reopenToken: make(chan struct{}, 1), failoverToken: make(chan struct{}, 1)}
+	l.failoverToken <- struct{}{}
 	l.mover, _ = service.(Mover)
-	l.renewal <- struct{}{}
+	l.reopenToken <- struct{}{}
 	l.mu.session = s
 	l.mu.term, err = term(ctx, s)
 	return l, err
@@ -72,94 +72,94 @@ func term(ctx context.Context, s fs.Meta) (uint64, error) {
 	return st.Term, err
 }
 
-func (l *lasting) session() fs.Meta {
+func (l *reconnecting) session() fs.Meta {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.session
 }
 
-// again asks the service until it answers.
-func again[T any](ctx context.Context, l *lasting, ask func(fs.Meta) (T, error)) (T, error) {
+// retry asks the service until it answers.
+func retry[T any](ctx context.Context, l *reconnecting, call func(fs.Meta) (T, error)) (T, error) {
 	for {
 		s := l.session()
-		v, err := ask(s)
+		v, err := call(s)
 		if err == nil {
 			return v, nil
 		}
-		if err = l.mend(ctx, s, err); err != nil {
+		if err = l.recoverFrom(ctx, s, err); err != nil {
 			var none T
 			return none, err
 		}
 	}
 }
 
-// mend does what makes the question worth asking once more, or returns the error to give.
-func (l *lasting) mend(ctx context.Context, s fs.Meta, err error) error {
+// recoverFrom does what makes the question worth asking once more, or returns the error to give.
+func (l *reconnecting) recoverFrom(ctx context.Context, s fs.Meta, err error) error {
 	if l.closed.Load() || l.mover != nil && !l.mover.Others() {
 		return err
 	}
 	switch fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindNotLeader:
 		if l.mover != nil && l.mover.Here(s) {
-			return l.move(ctx, s)
+			return l.failOver(ctx, s)
 		}
-		if ended := fs.Sleep(ctx, retryAfter); ended != nil {
+		if ended := fs.Sleep(ctx, retryDelay); ended != nil {
 			return fs.E("ask the metadata", fs.KindOf(ended), "", err)
 		}
 		return nil
 	case fs.KindStale:
-		return l.renew(ctx, s)
+		return l.reopen(ctx, s)
 	}
 	return err
 }
 
-// renew replaces a session that the service no longer knows.
-func (l *lasting) renew(ctx context.Context, old fs.Meta) error {
+// reopen replaces a session that the service no longer knows.
+func (l *reconnecting) reopen(ctx context.Context, old fs.Meta) error {
 	select {
-	case <-l.renewal:
+	case <-l.reopenToken:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { l.renewal <- struct{}{} }()
+	defer func() { l.reopenToken <- struct{}{} }()
 	for l.session() == old {
 		s, err := l.service.OpenSession(ctx, l.name)
 		if err != nil {
 			if fs.KindOf(err) == fs.KindStale { // not of ours: nothing to renew
 				return err
 			}
-			if err := l.mend(ctx, old, err); err != nil {
+			if err := l.recoverFrom(ctx, old, err); err != nil {
 				return err
 			}
 			continue
 		}
 		now, err := term(ctx, s)
 		if err != nil {
-			if err := l.mend(ctx, old, err); err != nil {
+			if err := l.recoverFrom(ctx, old, err); err != nil {
 				return err
 			}
 			continue
 		}
 		l.mu.Lock()
 		l.mu.session = s
-		doubt := l.mu.changes - l.mu.sure
+		inDoubt := l.mu.changes - l.mu.committed
 		if now == l.mu.term {
-			doubt = 0
+			inDoubt = 0
 		}
-		l.mu.accepted, l.mu.sure, l.mu.term = l.mu.settled, l.mu.changes, now
-		if doubt > 0 {
-			l.mu.lost = fs.Errorf("sync", fs.KindOther, "", "the session ended while changes were on their way (%d): they may be lost", doubt)
+		l.mu.accepted, l.mu.committed, l.mu.term = l.mu.synced, l.mu.changes, now
+		if inDoubt > 0 {
+			l.mu.lost = fs.Errorf("sync", fs.KindOther, "", "the session ended while changes were on their way (%d): they may be lost", inDoubt)
 		}
 		l.mu.Unlock()
-		l.log.Warn("the session had ended; a new one is open", "changes_in_doubt", doubt)
+		l.log.Warn("the session had ended; a new one is open", "changes_in_doubt", inDoubt)
 	}
 	return nil
 }
 
 // Session implements fs.Meta.
-func (l *lasting) Session() fs.SessionID { return l.session().Session() }
+func (l *reconnecting) Session() fs.SessionID { return l.session().Session() }
 
 // Close implements fs.Meta. A session that has ended is closed.
-func (l *lasting) Close(ctx context.Context) error {
+func (l *reconnecting) Close(ctx context.Context) error {
 	defer l.closed.Store(true)
 	err := l.session().Close(ctx)
 	if fs.KindOf(err) == fs.KindStale {
@@ -169,4 +169,6 @@ func (l *lasting) Close(ctx context.Context) error {
 }
 
 // Speculate implements fs.Meta.
-func (l *lasting) Speculate(o fs.SpeculateOptions) fs.Speculation { return l.session().Speculate(o) }
+func (l *reconnecting) Speculate(o fs.SpeculateOptions) fs.Speculation {
+	return l.session().Speculate(o)
+}

@@ -12,32 +12,32 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// moody is a metadata service that is away now and then, and may forget its sessions.
-type moody struct {
+// flakyService is a metadata service that is away now and then, and may forget its sessions.
+type flakyService struct {
 	fs.MetaService
-	away  atomic.Int32 // answers to come that are none
-	epoch atomic.Int32 // sessions of another one are stale
-	term  atomic.Uint64
-	loss  atomic.Bool // told by the next Sync
+	failures atomic.Int32 // answers to come that are none
+	epoch    atomic.Int32 // sessions of another one are stale
+	term     atomic.Uint64
+	loss     atomic.Bool // told by the next Sync
 }
 
-func (m *moody) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
-	if m.away.Add(-1) >= 0 {
+func (m *flakyService) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
+	if m.failures.Add(-1) >= 0 {
 		return nil, fs.E("open session", fs.KindUnavailable, "", nil)
 	}
 	s, err := m.MetaService.OpenSession(ctx, name)
-	return &moodySession{s, m, m.epoch.Load()}, err
+	return &flakySession{s, m, m.epoch.Load()}, err
 }
 
-type moodySession struct {
+type flakySession struct {
 	fs.Meta
-	m     *moody
+	m     *flakyService
 	epoch int32
 }
 
-func (s *moodySession) mood() error {
+func (s *flakySession) injectedError() error {
 	switch {
-	case s.m.away.Add(-1) >= 0:
+	case s.m.failures.Add(-1) >= 0:
 		return fs.E("ask", fs.KindUnavailable, "", nil)
 	case s.epoch != s.m.epoch.Load():
 		return fs.E("ask", fs.KindStale, "", nil)
@@ -45,26 +45,26 @@ func (s *moodySession) mood() error {
 	return nil
 }
 
-func (s *moodySession) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	if err := s.mood(); err != nil {
+func (s *flakySession) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	if err := s.injectedError(); err != nil {
 		return fs.Attr{}, err
 	}
 	return s.Meta.GetAttr(ctx, ino)
 }
 
-func (s *moodySession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
-	if err := s.mood(); err != nil {
+func (s *flakySession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if err := s.injectedError(); err != nil {
 		return fs.Result{}, err
 	}
 	return s.Meta.Propose(ctx, tx, wait)
 }
 
-func (s *moodySession) Status(ctx context.Context) (fs.MetaStatus, error) {
-	return fs.MetaStatus{Term: s.m.term.Load()}, s.mood()
+func (s *flakySession) Status(ctx context.Context) (fs.MetaStatus, error) {
+	return fs.MetaStatus{Term: s.m.term.Load()}, s.injectedError()
 }
 
-func (s *moodySession) Sync(ctx context.Context) error {
-	if err := s.mood(); err != nil {
+func (s *flakySession) Sync(ctx context.Context) error {
+	if err := s.injectedError(); err != nil {
 		return err
 	}
 	if s.m.loss.Swap(false) {
@@ -73,16 +73,16 @@ func (s *moodySession) Sync(ctx context.Context) error {
 	return s.Meta.Sync(ctx)
 }
 
-// TestLasting: questions wait while the service is away, a session that it forgot is opened anew, and changes that may be lost with it
+// TestReconnect: questions wait while the service is away, a session that it forgot is opened anew, and changes that may be lost with it
 // are told once.
-func TestLasting(t *testing.T) {
+func TestReconnect(t *testing.T) {
 	node, err := meta.Memory(meta.Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer node.Close()
 	ctx := t.Context()
-	service := &moody{MetaService: node}
+	service := &flakyService{MetaService: node}
 	l, err := Open(ctx, service, "test", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -97,7 +97,7 @@ func TestLasting(t *testing.T) {
 			t.Errorf("mkdir %s: %v", name, err)
 		}
 	}
-	ask := func() {
+	call := func() {
 		t.Helper()
 		if _, err := l.GetAttr(ctx, fs.RootIno); err != nil {
 			t.Error(err)
@@ -110,26 +110,26 @@ func TestLasting(t *testing.T) {
 		}
 	}
 
-	service.away.Store(3)
-	ask()
+	service.failures.Store(3)
+	call()
 	mkdir("a", fs.Accepted)
-	service.away.Store(2)
+	service.failures.Store(2)
 	sync("")
 
 	service.epoch.Add(1) // nothing was on its way
-	service.away.Store(2)
+	service.failures.Store(2)
 	mkdir("b", fs.Committed)
 	sync("")
 
 	mkdir("c", fs.Accepted)
 	service.epoch.Add(1) // but the leader is who accepted it
-	ask()
+	call()
 	sync("")
 
 	mkdir("d", fs.Accepted)
 	service.epoch.Add(1)
 	service.term.Add(1)
-	ask()
+	call()
 	sync("on their way (1)")
 	sync("")
 
@@ -147,7 +147,7 @@ func TestLasting(t *testing.T) {
 	}
 	service.epoch.Add(1)
 	service.term.Add(1)
-	ask()
+	call()
 	sync("")
 
 	mkdir("e", fs.Accepted)
@@ -158,13 +158,13 @@ func TestLasting(t *testing.T) {
 	sync("already exists")
 	sync("")
 
-	service.away.Store(1 << 30)
+	service.failures.Store(1 << 30)
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
 	if _, err := l.GetAttr(short, fs.RootIno); fs.KindOf(err) != fs.KindTimeout {
 		t.Errorf("a question that nobody waits for any more: %v", err)
 	}
-	service.away.Store(0)
+	service.failures.Store(0)
 	if err := l.Close(ctx); err != nil {
 		t.Error(err)
 	}

@@ -7,11 +7,11 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/replay"
 )
 
-// mostOwed is how many Txs may be accepted and not known to be committed before somebody waits for them.
-const mostOwed = 256
+// maxUnconfirmed is how many Txs may be accepted and not known to be committed before somebody waits for them.
+const maxUnconfirmed = 256
 
-// owes notes a Tx that was accepted and may be lost. It is false if the session has moved since: then it has to be proposed there.
-func (l *lasting) owes(s fs.Meta, tx *fs.Tx) bool {
+// retain notes a Tx that was accepted and may be lost. It is false if the session has moved since: then it has to be proposed there.
+func (l *reconnecting) retain(s fs.Meta, tx *fs.Tx) bool {
 	if l.mover == nil || !l.mover.Others() || !l.mover.Here(s) {
 		return true
 	}
@@ -21,20 +21,20 @@ func (l *lasting) owes(s fs.Meta, tx *fs.Tx) bool {
 	if l.mu.session != s {
 		return false
 	}
-	l.mu.owed.Add(e)
-	l.mu.owed.Accept(e)
+	l.mu.unconfirmed.Add(e)
+	l.mu.unconfirmed.Accept(e)
 	return true
 }
 
-// move goes on elsewhere with a session of this node's metadata, which leads no longer. What was accepted here and may be lost is proposed there
+// failOver goes on elsewhere with a session of this node's metadata, which leads no longer. What was accepted here and may be lost is proposed there
 // before anything else.
-func (l *lasting) move(ctx context.Context, old fs.Meta) error {
+func (l *reconnecting) failOver(ctx context.Context, old fs.Meta) error {
 	select {
-	case <-l.moving:
+	case <-l.failoverToken:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { l.moving <- struct{}{} }()
+	defer func() { l.failoverToken <- struct{}{} }()
 	if l.session() != old {
 		return nil
 	}
@@ -43,12 +43,12 @@ func (l *lasting) move(ctx context.Context, old fs.Meta) error {
 	}
 	for {
 		l.mu.Lock()
-		if len(l.mu.owed.Entries()) == 0 {
+		if len(l.mu.unconfirmed.Entries()) == 0 {
 			l.mu.session, l.next = l.next, nil
 			l.mu.Unlock()
 			return nil
 		}
-		e := l.mu.owed.Entries()[0]
+		e := l.mu.unconfirmed.Entries()[0]
 		l.mu.Unlock()
 		tx := new(fs.Tx)
 		tx.Decode(&fs.Decoder{B: e.Tx})
@@ -57,7 +57,7 @@ func (l *lasting) move(ctx context.Context, old fs.Meta) error {
 			return err
 		}
 		l.mu.Lock()
-		l.mu.owed.Remove(e) // a concurrent Sync may have confirmed it already
+		l.mu.unconfirmed.Remove(e) // a concurrent Sync may have confirmed it already
 		if err != nil {
 			l.mu.lost = err
 		}

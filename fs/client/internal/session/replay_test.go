@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// fickle is the metadata of a node that leads until it is deposed, and then has lost what was accepted and not committed.
-type fickle struct {
+// deposable is the metadata of a node that leads until it is deposed, and then has lost what was accepted and not committed.
+type deposable struct {
 	*meta.Node
 	mu      sync.Mutex
 	deposed bool
@@ -21,33 +21,33 @@ type fickle struct {
 	queue   []*fs.Tx
 }
 
-type fickleSession struct {
+type deposableSession struct {
 	fs.Meta
-	f *fickle
+	f *deposable
 }
 
-func (f *fickle) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
+func (f *deposable) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
 	s, err := f.Node.OpenSession(ctx, name)
-	return &fickleSession{s, f}, err
+	return &deposableSession{s, f}, err
 }
-func (f *fickle) Others() bool { return true }
-func (f *fickle) Here(s fs.Meta) bool {
-	_, ok := s.(*fickleSession)
+func (f *deposable) Others() bool { return true }
+func (f *deposable) Here(s fs.Meta) bool {
+	_, ok := s.(*deposableSession)
 	return ok
 }
 
 // Move goes on with numbers beyond all that were given, as wire.MetaClient.Adopt does.
-func (f *fickle) Move(s fs.Meta, _ string) fs.Meta {
+func (f *deposable) Move(s fs.Meta, _ string) fs.Meta {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m := s.(*fickleSession).Meta
+	m := s.(*deposableSession).Meta
 	if _, err := m.Propose(context.Background(), &fs.Tx{Seq: f.seq + 256, Ops: []fs.Op{&fs.Alloc{Inos: 1, Stripes: 1}}}, fs.Accepted); err != nil {
 		panic(err)
 	}
 	return m
 }
 
-func (s *fickleSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (s *deposableSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	s.f.mu.Lock()
 	defer s.f.mu.Unlock()
 	if s.f.deposed {
@@ -61,7 +61,7 @@ func (s *fickleSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (f
 	return fs.Result{}, nil
 }
 
-func (s *fickleSession) Sync(ctx context.Context) error {
+func (s *deposableSession) Sync(ctx context.Context) error {
 	s.f.mu.Lock()
 	defer s.f.mu.Unlock()
 	if s.f.deposed {
@@ -76,14 +76,14 @@ func (s *fickleSession) Sync(ctx context.Context) error {
 	return nil
 }
 
-// TestLeadIsLost: what a node had accepted when it lost the lead is there after the next Sync, whoever proposed or synced meanwhile.
-func TestLeadIsLost(t *testing.T) {
+// TestReplayAfterLeadershipLoss: what a node had accepted when it lost the lead is there after the next Sync, whoever proposed or synced meanwhile.
+func TestReplayAfterLeadershipLoss(t *testing.T) {
 	for round := range 20 {
 		node, err := meta.Memory(meta.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := &fickle{Node: node, seq: 100} // the session's own reservations have the first
+		f := &deposable{Node: node, seq: 100} // the session's own reservations have the first
 		s, err := Open(t.Context(), f, "test", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)

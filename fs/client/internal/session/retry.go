@@ -9,152 +9,152 @@ import (
 // This file has the questions of a lasting session: each is asked until there is an answer.
 
 // Lock implements fs.Meta.
-func (l *lasting) Lock(ctx context.Context, want fs.Lock) error {
-	ask := func(s fs.Meta) (struct{}, error) { return struct{}{}, s.Lock(ctx, want) }
+func (l *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
+	call := func(s fs.Meta) (struct{}, error) { return struct{}{}, s.Lock(ctx, want) }
 	if want.Type == fs.Unlock { // which a new leader must not be told of after it was let go of
 		l.locks.mu.Lock()
 		defer l.locks.mu.Unlock()
-		_, err := again(ctx, l, ask)
+		_, err := retry(ctx, l, call)
 		if err == nil {
-			l.locks.noteLocked(want)
+			l.locks.recordLocked(want)
 		}
 		return err
 	}
-	_, err := again(ctx, l, ask)
+	_, err := retry(ctx, l, call)
 	if err == nil {
-		l.locks.note(want)
+		l.locks.record(want)
 	}
 	return err
 }
 
 // TestLock implements fs.Meta.
-func (l *lasting) TestLock(ctx context.Context, want fs.Lock) (fs.Lock, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.Lock, error) { return s.TestLock(ctx, want) })
+func (l *reconnecting) TestLock(ctx context.Context, want fs.Lock) (fs.Lock, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.Lock, error) { return s.TestLock(ctx, want) })
 }
 
 // Lookup implements fs.Meta.
-func (l *lasting) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.Attr, error) { return s.Lookup(ctx, dir, name) })
+func (l *reconnecting) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.Attr, error) { return s.Lookup(ctx, dir, name) })
 }
 
 // GetAttr implements fs.Meta.
-func (l *lasting) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.Attr, error) { return s.GetAttr(ctx, ino) })
+func (l *reconnecting) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.Attr, error) { return s.GetAttr(ctx, ino) })
 }
 
 // ReadDir implements fs.Meta.
-func (l *lasting) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Dirent, error) { return s.ReadDir(ctx, dir, after, limit) })
+func (l *reconnecting) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Dirent, error) { return s.ReadDir(ctx, dir, after, limit) })
 }
 
 // Names implements fs.Meta.
-func (l *lasting) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Dirent, error) { return s.Names(ctx, dir, after, limit) })
+func (l *reconnecting) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Dirent, error) { return s.Names(ctx, dir, after, limit) })
 }
 
 // Readlink implements fs.Meta.
-func (l *lasting) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
-	return again(ctx, l, func(s fs.Meta) (string, error) { return s.Readlink(ctx, ino) })
+func (l *reconnecting) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
+	return retry(ctx, l, func(s fs.Meta) (string, error) { return s.Readlink(ctx, ino) })
 }
 
 // GetXattr implements fs.Meta.
-func (l *lasting) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
-	return again(ctx, l, func(s fs.Meta) ([]byte, error) { return s.GetXattr(ctx, ino, name) })
+func (l *reconnecting) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]byte, error) { return s.GetXattr(ctx, ino, name) })
 }
 
 // ListXattr implements fs.Meta.
-func (l *lasting) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
-	return again(ctx, l, func(s fs.Meta) ([]string, error) { return s.ListXattr(ctx, ino) })
+func (l *reconnecting) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]string, error) { return s.ListXattr(ctx, ino) })
 }
 
 // Path implements fs.Meta.
-func (l *lasting) Path(ctx context.Context, ino fs.Ino) (string, error) {
-	return again(ctx, l, func(s fs.Meta) (string, error) { return s.Path(ctx, ino) })
+func (l *reconnecting) Path(ctx context.Context, ino fs.Ino) (string, error) {
+	return retry(ctx, l, func(s fs.Meta) (string, error) { return s.Path(ctx, ino) })
 }
 
 // StatFS implements fs.Meta.
-func (l *lasting) StatFS(ctx context.Context) (fs.StatFS, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.StatFS, error) { return s.StatFS(ctx) })
+func (l *reconnecting) StatFS(ctx context.Context) (fs.StatFS, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.StatFS, error) { return s.StatFS(ctx) })
 }
 
 // Triggers implements fs.Meta.
-func (l *lasting) Triggers(ctx context.Context) ([]fs.Trigger, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Trigger, error) { return s.Triggers(ctx) })
+func (l *reconnecting) Triggers(ctx context.Context) ([]fs.Trigger, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Trigger, error) { return s.Triggers(ctx) })
 }
 
 // TriggerVersions implements fs.Meta.
-func (l *lasting) TriggerVersions(ctx context.Context, name string) ([]fs.TriggerVersion, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.TriggerVersion, error) { return s.TriggerVersions(ctx, name) })
+func (l *reconnecting) TriggerVersions(ctx context.Context, name string) ([]fs.TriggerVersion, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.TriggerVersion, error) { return s.TriggerVersions(ctx, name) })
 }
 
 // TriggerSource implements fs.Meta.
-func (l *lasting) TriggerSource(ctx context.Context, name, version string) ([]byte, error) {
-	return again(ctx, l, func(s fs.Meta) ([]byte, error) { return s.TriggerSource(ctx, name, version) })
+func (l *reconnecting) TriggerSource(ctx context.Context, name, version string) ([]byte, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]byte, error) { return s.TriggerSource(ctx, name, version) })
 }
 
 // Waiting implements fs.Meta.
-func (l *lasting) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Invocation, error) { return s.Waiting(ctx, trigger, after, limit, wait) })
+func (l *reconnecting) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Invocation, error) { return s.Waiting(ctx, trigger, after, limit, wait) })
 }
 
 // DeadLetters implements fs.Meta.
-func (l *lasting) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Invocation, error) { return s.DeadLetters(ctx, trigger, after, limit) })
+func (l *reconnecting) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Invocation, error) { return s.DeadLetters(ctx, trigger, after, limit) })
 }
 
 // Invocation implements fs.Meta.
-func (l *lasting) Invocation(ctx context.Context, id fs.InvocationID) (fs.Invocation, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.Invocation, error) { return s.Invocation(ctx, id) })
+func (l *reconnecting) Invocation(ctx context.Context, id fs.InvocationID) (fs.Invocation, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.Invocation, error) { return s.Invocation(ctx, id) })
 }
 
 // ReportStatus implements fs.Meta.
-func (l *lasting) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.ClusterMap, error) { return s.ReportStatus(ctx, status) })
+func (l *reconnecting) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.ClusterMap, error) { return s.ReportStatus(ctx, status) })
 }
 
 // ClusterMap implements fs.Meta.
-func (l *lasting) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.ClusterMap, error) { return s.ClusterMap(ctx) })
+func (l *reconnecting) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.ClusterMap, error) { return s.ClusterMap(ctx) })
 }
 
 // Stripes implements fs.Meta.
-func (l *lasting) Stripes(ctx context.Context, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Stripe, error) { return s.Stripes(ctx, want, after, limit) })
+func (l *reconnecting) Stripes(ctx context.Context, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Stripe, error) { return s.Stripes(ctx, want, after, limit) })
 }
 
 // Stripe implements fs.Meta.
-func (l *lasting) Stripe(ctx context.Context, id fs.StripeID) (fs.Stripe, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.Stripe, error) { return s.Stripe(ctx, id) })
+func (l *reconnecting) Stripe(ctx context.Context, id fs.StripeID) (fs.Stripe, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.Stripe, error) { return s.Stripe(ctx, id) })
 }
 
 // Inodes implements fs.Meta.
-func (l *lasting) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.Attr, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Attr, error) { return s.Inodes(ctx, after, limit) })
+func (l *reconnecting) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.Attr, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Attr, error) { return s.Inodes(ctx, after, limit) })
 }
 
 // Misplaced implements fs.Meta.
-func (l *lasting) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spot) (fs.Misplaced, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.Misplaced, error) { return s.Misplaced(ctx, what, from) })
+func (l *reconnecting) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spot) (fs.Misplaced, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.Misplaced, error) { return s.Misplaced(ctx, what, from) })
 }
 
 // Note implements fs.Meta.
-func (l *lasting) Note(ctx context.Context, name string) ([]byte, error) {
-	return again(ctx, l, func(s fs.Meta) ([]byte, error) { return s.Note(ctx, name) })
+func (l *reconnecting) Note(ctx context.Context, name string) ([]byte, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]byte, error) { return s.Note(ctx, name) })
 }
 
 // Members implements fs.Meta.
-func (l *lasting) Members(ctx context.Context) ([]fs.Member, error) {
-	return again(ctx, l, func(s fs.Meta) ([]fs.Member, error) { return s.Members(ctx) })
+func (l *reconnecting) Members(ctx context.Context) ([]fs.Member, error) {
+	return retry(ctx, l, func(s fs.Meta) ([]fs.Member, error) { return s.Members(ctx) })
 }
 
 // Status implements fs.Meta.
-func (l *lasting) Status(ctx context.Context) (fs.MetaStatus, error) {
-	return again(ctx, l, func(s fs.Meta) (fs.MetaStatus, error) { return s.Status(ctx) })
+func (l *reconnecting) Status(ctx context.Context) (fs.MetaStatus, error) {
+	return retry(ctx, l, func(s fs.Meta) (fs.MetaStatus, error) { return s.Status(ctx) })
 }
 
 // Alloc implements fs.Meta.
-func (l *lasting) Alloc(ctx context.Context) (ino fs.Ino, stripe fs.StripeID, err error) {
-	_, err = again(ctx, l, func(s fs.Meta) (_ struct{}, err error) {
+func (l *reconnecting) Alloc(ctx context.Context) (ino fs.Ino, stripe fs.StripeID, err error) {
+	_, err = retry(ctx, l, func(s fs.Meta) (_ struct{}, err error) {
 		ino, stripe, err = s.Alloc(ctx)
 		return struct{}{}, err
 	})
@@ -162,8 +162,8 @@ func (l *lasting) Alloc(ctx context.Context) (ino fs.Ino, stripe fs.StripeID, er
 }
 
 // Extents implements fs.Meta.
-func (l *lasting) Extents(ctx context.Context, ino fs.Ino, off, length int64) (attr fs.Attr, extents []fs.Extent, err error) {
-	_, err = again(ctx, l, func(s fs.Meta) (_ struct{}, err error) {
+func (l *reconnecting) Extents(ctx context.Context, ino fs.Ino, off, length int64) (attr fs.Attr, extents []fs.Extent, err error) {
+	_, err = retry(ctx, l, func(s fs.Meta) (_ struct{}, err error) {
 		attr, extents, err = s.Extents(ctx, ino, off, length)
 		return struct{}{}, err
 	})
@@ -171,38 +171,38 @@ func (l *lasting) Extents(ctx context.Context, ino fs.Ino, off, length int64) (a
 }
 
 // Recalls implements fs.Meta. Whoever keeps something must know that nobody answers.
-func (l *lasting) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
+func (l *reconnecting) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
 	s := l.session()
 	if done == 0 { // it may be a new leader, who lets this session have its locks before anybody else may
-		lost, err := l.locks.tell(ctx, s)
+		lost, err := l.locks.reassert(ctx, s)
 		for i := range lost {
 			l.log.Error("a lock was lost with the leader: another program has it now", "ino", lost[i].Ino, "pid", lost[i].PID)
 		}
 		if err != nil {
-			return nil, 0, l.mendOr(ctx, s, err)
+			return nil, 0, l.recoverAndFail(ctx, s, err)
 		}
 	}
 	changes, next, err := s.Recalls(ctx, done)
 	if err != nil && ctx.Err() == nil {
-		err = l.mendOr(ctx, s, err)
+		err = l.recoverAndFail(ctx, s, err)
 	}
 	return changes, next, err
 }
 
 // Lease implements fs.Meta. Who gets none asks for what he needs.
-func (l *lasting) Lease(ctx context.Context) (uint64, error) { return l.session().Lease(ctx) }
+func (l *reconnecting) Lease(ctx context.Context) (uint64, error) { return l.session().Lease(ctx) }
 
-// mendOr does what makes the question worth asking once more, and returns an error in any case.
-func (l *lasting) mendOr(ctx context.Context, s fs.Meta, err error) error {
-	if e := l.mend(ctx, s, err); e != nil {
+// recoverAndFail does what makes the question worth asking once more, and returns an error in any case.
+func (l *reconnecting) recoverAndFail(ctx context.Context, s fs.Meta, err error) error {
+	if e := l.recoverFrom(ctx, s, err); e != nil {
 		return e
 	}
 	return err
 }
 
 // Changes implements fs.Meta.
-func (l *lasting) Changes(ctx context.Context, after uint64) (changes []fs.Change, next uint64, err error) {
-	_, err = again(ctx, l, func(s fs.Meta) (_ struct{}, err error) {
+func (l *reconnecting) Changes(ctx context.Context, after uint64) (changes []fs.Change, next uint64, err error) {
+	_, err = retry(ctx, l, func(s fs.Meta) (_ struct{}, err error) {
 		changes, next, err = s.Changes(ctx, after)
 		return struct{}{}, err
 	})

@@ -24,7 +24,7 @@ func (s *Store) BudgetFor(meta fs.Meta) *Budget {
 	if _, function := meta.(fs.Speculation); function {
 		return &Budget{free: s.perFunction, parent: &s.functions}
 	}
-	return &s.memory
+	return &s.budget
 }
 
 // memory is a budget for buffers. A writer that needs more than is free waits, first come first
@@ -34,13 +34,13 @@ type Budget struct {
 
 	mu      sync.Mutex
 	free    int64
-	waiting []*claim
+	waiting []*waiter
 }
 
-// claim is somebody who waits for memory.
-type claim struct {
-	bytes int64
-	got   chan struct{} // closed when the bytes are his
+// waiter is somebody who waits for memory.
+type waiter struct {
+	bytes   int64
+	granted chan struct{} // closed when the bytes are his
 }
 
 // try takes bytes if they are free and nobody waits.
@@ -63,92 +63,92 @@ func (m *Budget) Release(bytes int64) {
 		return
 	}
 	for ; m != nil; m = m.parent {
-		m.giveOwn(bytes)
+		m.releaseOwn(bytes)
 	}
 }
 
-func (m *Budget) giveOwn(bytes int64) {
+func (m *Budget) releaseOwn(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.free += bytes
-	m.serveLocked()
+	m.grantLocked()
 }
 
-func (m *Budget) serveLocked() {
+func (m *Budget) grantLocked() {
 	for len(m.waiting) > 0 && m.free >= m.waiting[0].bytes {
 		m.free -= m.waiting[0].bytes
-		close(m.waiting[0].got)
+		close(m.waiting[0].granted)
 		m.waiting = m.waiting[1:]
 	}
 }
 
 // take waits for bytes. Meanwhile it calls relieve, which reports whether it has freed any.
-func (m *Budget) Acquire(ctx context.Context, bytes int64, relieve func(context.Context) (bool, error)) error {
-	if err := m.takeOwn(ctx, bytes, relieve); err != nil || m.parent == nil {
+func (m *Budget) Acquire(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
+	if err := m.acquireOwn(ctx, bytes, reclaim); err != nil || m.parent == nil {
 		return err
 	}
-	err := m.parent.Acquire(ctx, bytes, relieve)
+	err := m.parent.Acquire(ctx, bytes, reclaim)
 	if err != nil {
-		m.giveOwn(bytes)
+		m.releaseOwn(bytes)
 	}
 	return err
 }
 
-func (m *Budget) takeOwn(ctx context.Context, bytes int64, relieve func(context.Context) (bool, error)) error {
-	c := &claim{bytes: bytes, got: make(chan struct{})}
+func (m *Budget) acquireOwn(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
+	c := &waiter{bytes: bytes, granted: make(chan struct{})}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, c)
-	m.serveLocked()
+	m.grantLocked()
 	m.mu.Unlock()
 	for {
 		select {
-		case <-c.got:
+		case <-c.granted:
 			return nil
 		case <-ctx.Done():
-			return m.leave(c, ctx.Err())
+			return m.cancel(c, ctx.Err())
 		default:
 		}
-		freed, err := relieve(ctx)
+		freed, err := reclaim(ctx)
 		if err != nil {
-			return m.leave(c, err)
+			return m.cancel(c, err)
 		}
 		if !freed {
 			select {
-			case <-c.got:
+			case <-c.granted:
 			case <-ctx.Done():
-			case <-time.After(relieveEvery):
+			case <-time.After(reclaimInterval):
 			}
 		}
 	}
 }
 
-// leave takes a claim back.
-func (m *Budget) leave(c *claim, err error) error {
+// cancel takes a claim back.
+func (m *Budget) cancel(c *waiter, err error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i, w := range m.waiting {
 		if w == c {
 			m.waiting = append(m.waiting[:i:i], m.waiting[i+1:]...)
-			m.serveLocked()
+			m.grantLocked()
 			return err
 		}
 	}
 	return nil // it was served meanwhile
 }
 
-// relieveEvery is how often a writer that waits for other clients' memory looks at its own again.
-const relieveEvery = 100 * time.Millisecond
+// reclaimInterval is how often a writer that waits for other clients' memory looks at its own again.
+const reclaimInterval = 100 * time.Millisecond
 
 // FreeBuffers is how much of the memory that LimitBuffers bounds is free, bytes.
 func (s *Store) FreeBuffers() int64 {
-	s.memory.mu.Lock()
-	defer s.memory.mu.Unlock()
-	return s.memory.free
+	s.budget.mu.Lock()
+	defer s.budget.mu.Unlock()
+	return s.budget.free
 }
 
 // LimitBuffers bounds what written data takes in memory before it is on disks, in bytes from MinBuffers on. It is called before use.
 func (s *Store) LimitBuffers(bytes int64) {
-	s.memory.free = bytes
-	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.memory
+	s.budget.free = bytes
+	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.budget
 	s.perFunction = max(bytes/4, maxWriteMemory)
 }

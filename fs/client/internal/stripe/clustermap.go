@@ -29,22 +29,22 @@ func (s *Store) Learn(m fs.ClusterMap) {
 	if s.mu.loaded && m.Index < s.mu.m.Index {
 		return
 	}
-	s.mu.m, s.mu.byID, s.mu.loaded, s.mu.at = m, byID, true, time.Now()
+	s.mu.m, s.mu.byID, s.mu.loaded, s.mu.fetched = m, byID, true, time.Now()
 }
 
-func (s *Store) known() bool {
+func (s *Store) hasMap() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.loaded
 }
 
-// mapLasts is how old the map may be when a shard is not where it says.
-const mapLasts = time.Second
+// mapMaxAge is how old the map may be when a shard is not where it says.
+const mapMaxAge = time.Second
 
-// newer returns a placement group as it is now, if its members have changed since.
-func (s *Store) newer(ctx context.Context, pg fs.PG) (fs.PG, bool) {
+// refreshGroup returns a placement group as it is now, if its members have changed since.
+func (s *Store) refreshGroup(ctx context.Context, pg fs.PG) (fs.PG, bool) {
 	s.mu.Lock()
-	old := time.Since(s.mu.at) > mapLasts
+	old := time.Since(s.mu.fetched) > mapMaxAge
 	s.mu.Unlock()
 	if old {
 		if err := s.Refresh(ctx); err != nil {

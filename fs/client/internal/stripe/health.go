@@ -101,26 +101,26 @@ func (b *backoff) reset() {
 func (s *Store) recordWrite(members []fs.ServerID, failed []fs.ServerStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(failed) == 0 && len(s.mu.shunned) == 0 {
+	if len(failed) == 0 && len(s.mu.writeBackoff) == 0 {
 		return
 	}
 	now := time.Now()
 	for _, id := range members {
 		if !slices.ContainsFunc(failed, func(f fs.ServerStatus) bool { return f.ID == id }) {
-			delete(s.mu.shunned, id)
+			delete(s.mu.writeBackoff, id)
 			continue
 		}
-		if s.mu.shunned[id] == nil {
-			s.mu.shunned[id] = new(backoff)
+		if s.mu.writeBackoff[id] == nil {
+			s.mu.writeBackoff[id] = new(backoff)
 		}
-		s.mu.shunned[id].fail(now)
+		s.mu.writeBackoff[id].fail(now)
 	}
 }
 
 // avoidBackedOffLocked returns the groups that have no member in write backoff.
 func (s *Store) avoidBackedOffLocked(pgs []fs.PG, now time.Time) []fs.PG {
 	backedOff := func(id fs.ServerID) bool {
-		b := s.mu.shunned[id]
+		b := s.mu.writeBackoff[id]
 		return b != nil && b.active(now)
 	}
 	return slices.DeleteFunc(slices.Clone(pgs), func(pg fs.PG) bool {

@@ -9,14 +9,14 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// cutOff is a client's way to the servers when its connection to one is broken.
-type cutOff struct {
+// partitioned is a client's way to the servers when its connection to one is broken.
+type partitioned struct {
 	testcluster.Servers
 	from  fs.ServerID
 	tried int
 }
 
-func (c *cutOff) Server(id fs.ServerID) (fs.ShardStore, error) {
+func (c *partitioned) Server(id fs.ServerID) (fs.ShardStore, error) {
 	if id == c.from {
 		c.tried++
 		return nil, fs.E("chunk server", fs.KindUnavailable, "", nil)
@@ -24,12 +24,12 @@ func (c *cutOff) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return c.Servers.Server(id)
 }
 
-// TestOwnConnectionBad: a client that cannot reach a server writes to the others, as safely, and hardly tries that one again. For all others the server stays in use.
-func TestOwnConnectionBad(t *testing.T) {
+// TestWriteBackoff: a client that cannot reach a server writes to the others, as safely, and hardly tries that one again. For all others the server stays in use.
+func TestWriteBackoff(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	way := &cutOff{Servers: w.Servers, from: 2}
-	lonely := stripe.New(w.Meta, way, 1)
+	link := &partitioned{Servers: w.Servers, from: 2}
+	isolated := stripe.New(w.Meta, link, 1)
 	write := func(s *stripe.Store) fs.PG {
 		t.Helper()
 		_, id, err := w.Meta.Alloc(ctx)
@@ -48,14 +48,14 @@ func TestOwnConnectionBad(t *testing.T) {
 		return m.PGs[at]
 	}
 	for range 100 {
-		if pg := write(lonely); slices.Contains(pg.Members, 2) || pg.Scheme.M == 0 {
+		if pg := write(isolated); slices.Contains(pg.Members, 2) || pg.Scheme.M == 0 {
 			t.Fatalf("who cannot reach disk 2 writes to %+v", pg)
 		}
 		if pg := write(w.Stripes); len(pg.Members) != 3 {
 			t.Fatalf("who can reach all disks writes to %+v", pg)
 		}
 	}
-	if way.tried > 20 { // once for the first second, again after that, ever more rarely
-		t.Errorf("the disk that cannot be reached was tried %d times for 100 stripes", way.tried)
+	if link.tried > 20 { // once for the first second, again after that, ever more rarely
+		t.Errorf("the disk that cannot be reached was tried %d times for 100 stripes", link.tried)
 	}
 }

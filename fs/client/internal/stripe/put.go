@@ -10,16 +10,16 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// written is what became of a stripe on one group.
-type written struct {
+// putResult is what became of a stripe on one group.
+type putResult struct {
 	missing uint32            // shards that are not there
 	failed  []fs.ServerStatus // what to report of the servers that do not have theirs
 	busy    bool              // a server that was given up may still read the data
 }
 
 // put stores the shards of one stripe on one group, all at once. A server that is much later than the others is given up, but not before patience.
-func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, patience time.Duration) (w written, err error) {
-	if err := s.cleared(ctx, fs.ShardAddr{PG: pg.ID, Stripe: id}); err != nil {
+func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, minTimeout time.Duration) (w putResult, err error) {
+	if err := s.awaitCleanup(ctx, fs.ShardAddr{PG: pg.ID, Stripe: id}); err != nil {
 		return w, err
 	}
 	code, err := ec.For(pg.Scheme)
@@ -30,31 +30,31 @@ func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owne
 	if err != nil {
 		return w, err
 	}
-	answers := make(chan answer, len(pg.Members))
-	distant := make([]*transfer, len(pg.Members)) // nil: a disk of this machine
+	results := make(chan shardResult, len(pg.Members))
+	remote := make([]*transfer, len(pg.Members)) // nil: a disk of this machine
 	for i, member := range pg.Members {
 		store, err := s.servers.Server(member)
 		if err != nil {
-			answers <- answer{i, err}
+			results <- shardResult{i, err}
 			continue
 		}
-		if far, ok := store.(timelyStore); ok {
-			distant[i] = far.begin(len(enc.Shards[i]))
+		if far, ok := store.(remoteStore); ok {
+			remote[i] = far.begin(len(enc.Shards[i]))
 		}
 		go func() {
 			err := store.Put(ctx, fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(i)}, owner, enc.Shards[i])
-			if err == nil && distant[i] != nil {
-				distant[i].done()
+			if err == nil && remote[i] != nil {
+				remote[i].done()
 			}
-			answers <- answer{i, err}
+			results <- shardResult{i, err}
 		}()
 	}
-	ok, waiting, err := w.await(&pg, answers, distant, patience)
+	ok, waiting, err := w.await(&pg, results, remote, minTimeout)
 	good := w.missing == 0 || ok >= int(pg.Scheme.K)+1
 	foreign := fs.KindOf(err) == fs.KindExists // then the other shards may be that stripe's too: none may be deleted
 	finish := func() {
 		for range waiting {
-			<-answers
+			<-results
 		}
 		enc.Release()
 		if !good && !foreign {
@@ -62,13 +62,13 @@ func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owne
 		}
 	}
 	if w.busy = waiting > 0; w.busy {
-		over := func() {}
+		done := func() {}
 		if !good {
-			over = s.giveUp(fs.ShardAddr{PG: pg.ID, Stripe: id})
+			done = s.abandon(fs.ShardAddr{PG: pg.ID, Stripe: id})
 		}
 		go func() {
 			finish()
-			over()
+			done()
 		}()
 	} else {
 		finish()
@@ -79,81 +79,81 @@ func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owne
 	return w, err
 }
 
-// answer is what a server said to a shard.
-type answer struct {
+// shardResult is what a server said to a shard.
+type shardResult struct {
 	shard int
 	err   error
 }
 
 // await takes the servers' answers, and returns how many have their shards, how many are so late that they are not waited for, and the error
 // that tells the user most.
-func (w *written) await(pg *fs.PG, answers <-chan answer, distant []*transfer, patience time.Duration) (ok, waiting int, err error) {
+func (w *putResult) await(pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration) (ok, waiting int, err error) {
 	began := time.Now()
-	var slowest, bound time.Duration
-	late := time.NewTimer(math.MaxInt64) // until one has answered, there is nothing to compare with
-	defer late.Stop()
-	open := uint32(1)<<len(pg.Members) - 1
-	for open != 0 {
+	var slowest, timeout time.Duration
+	timer := time.NewTimer(math.MaxInt64) // until one has answered, there is nothing to compare with
+	defer timer.Stop()
+	pending := uint32(1)<<len(pg.Members) - 1
+	for pending != 0 {
 		select {
-		case a := <-answers:
-			open &^= 1 << a.shard
+		case a := <-results:
+			pending &^= 1 << a.shard
 			if a.err != nil {
 				if k := fs.KindOf(a.err); err == nil || k == fs.KindExists || k == fs.KindNoSpace && fs.KindOf(err) != fs.KindExists {
 					err = a.err
 				}
-				w.lacks(pg, a.shard, a.err)
+				w.markFailed(pg, a.shard, a.err)
 				continue
 			}
 			ok++
-			if open != 0 {
+			if pending != 0 {
 				slowest = time.Since(began)
-				bound = stragglerTimeout(patience, slowest, distant, open)
-				late.Reset(bound - slowest)
+				timeout = stragglerTimeout(minTimeout, slowest, remote, pending)
+				timer.Reset(timeout - slowest)
 			}
-		case <-late.C:
-			if allMove(distant, open) {
-				late.Reset(minWriteTimeout)
+		case <-timer.C:
+			if allProgressing(remote, pending) {
+				timer.Reset(minWriteTimeout)
 				continue
 			}
 			for i, member := range pg.Members {
-				if open&(1<<i) != 0 {
-					why := fs.Errorf("store shard", fs.KindUnavailable, "", "disk %d takes longer than %v, others of its group %v", member, bound.Round(time.Millisecond), slowest.Round(time.Millisecond))
+				if pending&(1<<i) != 0 {
+					why := fs.Errorf("store shard", fs.KindUnavailable, "", "disk %d takes longer than %v, others of its group %v", member, timeout.Round(time.Millisecond), slowest.Round(time.Millisecond))
 					w.missing |= 1 << i
-					w.failed = append(w.failed, fs.ServerStatus{ID: member, Latency: bound.Seconds()}) // a busy one is not sick
+					w.failed = append(w.failed, fs.ServerStatus{ID: member, Latency: timeout.Seconds()}) // a busy one is not sick
 					if err == nil {
 						err = why
 					}
 				}
 			}
-			return ok, bits.OnesCount32(open), err
+			return ok, bits.OnesCount32(pending), err
 		}
 	}
 	return ok, 0, err
 }
 
-func (w *written) lacks(pg *fs.PG, shard int, why error) {
+func (w *putResult) markFailed(pg *fs.PG, shard int, why error) {
 	w.missing |= 1 << shard
 	w.failed = append(w.failed, fs.ServerStatus{ID: pg.Members[shard], Failed: why.Error()})
 }
 
-// giveUp notes that a stripe's shards on a group will be deleted, until the function that it returns is called.
-func (s *Store) giveUp(addr fs.ShardAddr) (over func()) {
+// abandon notes that a stripe's shards on a group will be deleted, until the function that it returns is called.
+func (s *Store) abandon(addr fs.ShardAddr) (done func()) {
 	c := make(chan struct{})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.undone[addr] = c
+	s.mu.abandoned[addr] = c
 	return func() {
 		s.mu.Lock()
-		delete(s.mu.undone, addr)
+		delete(s.mu.abandoned, addr)
 		s.mu.Unlock()
 		close(c)
 	}
 }
 
-// cleared waits until a stripe that was given up on a group is deleted there: stored there once more before that, it would be deleted too.
-func (s *Store) cleared(ctx context.Context, addr fs.ShardAddr) error {
+// awaitCleanup waits until a stripe that was given up on a group is deleted there: stored there once more before that, it would be deleted too.
+func (s *Store) awaitCleanup(ctx context.Context, addr fs.ShardAddr) error {
 	s.mu.Lock()
-	c := s.mu.undone[addr]
+	c := s.mu.abandoned[addr]
 	s.mu.Unlock()
 	if c == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 // a change: look it up again).
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	if s.Patient.Load() {
-		return s.outlast(ctx, func() error { return s.read(ctx, e, skip, dst) })
+		return s.retryDuringOutage(ctx, func() error { return s.read(ctx, e, skip, dst) })
 	}
 	return s.read(ctx, e, skip, dst)
 }
@@ -49,7 +49,7 @@ func (s *Store) readPiece(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Pi
 	part := dst[p.At : p.At+p.Len]
 	err := s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
 	if err != nil && ctx.Err() == nil {
-		if now, moved := s.newer(ctx, pg); moved {
+		if now, moved := s.refreshGroup(ctx, pg); moved {
 			pg = now
 			err = s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
 		}

@@ -11,54 +11,54 @@ import (
 
 // Timely makes reads from distant chunk servers fail that would wait for one that was switched off, cut off or frozen: a connection does not
 // tell for seconds. One that is only slow is waited for, as others are no better at the end of the same slow connection.
-func WithTimeouts(servers fs.Servers) fs.Servers { return &timely{Servers: servers} }
+func WithTimeouts(servers fs.Servers) fs.Servers { return &remoteServers{Servers: servers} }
 
-type timely struct {
+type remoteServers struct {
 	fs.Servers
-	late sync.Map // ServerID → *lateness
+	stats sync.Map // ServerID → *lateness
 }
 
-// lateness is what is remembered of a server.
-type lateness struct {
+// serverStats is what is remembered of a server.
+type serverStats struct {
 	reads   backoff
-	pace    atomic.Int64 // bytes a second, at last
-	pacedAt atomic.Int64 // ns
+	rate    atomic.Int64 // bytes a second, at last
+	rateAt  atomic.Int64 // ns
 	machine atomic.Pointer[string]
 }
 
 // Server implements fs.Servers.
-func (t *timely) Server(id fs.ServerID) (fs.ShardStore, error) {
+func (t *remoteServers) Server(id fs.ServerID) (fs.ShardStore, error) {
 	s, err := t.Servers.Server(id)
 	if err != nil {
 		return nil, err
 	}
-	was, ok := t.late.Load(id)
+	stats, ok := t.stats.Load(id)
 	if !ok {
-		l := new(lateness)
+		l := new(serverStats)
 		machine, _ := Carried(s)
 		l.machine.Store(&machine)
-		was, _ = t.late.LoadOrStore(id, l)
+		stats, _ = t.stats.LoadOrStore(id, l)
 	}
-	return timelyStore{s, was.(*lateness), t}, nil
+	return remoteStore{s, stats.(*serverStats), t}, nil
 }
 
-type timelyStore struct {
+type remoteStore struct {
 	fs.ShardStore
-	was *lateness
-	all *timely
+	stats *serverStats
+	all   *remoteServers
 }
 
 // Get implements fs.ShardStore.
-func (s timelyStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+func (s remoteStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	now := time.Now()
-	if s.was.reads.active(now) {
+	if s.stats.reads.active(now) {
 		return fs.Errorf("shard get", fs.KindUnavailable, addr.String(), "the server did not answer a moment ago")
 	}
 	in, cancel := context.WithCancel(ctx)
 	defer cancel()
 	t := s.begin(len(dst))
 	look := time.AfterFunc(readTimeout(len(dst)), func() {
-		for t.moves() {
+		for t.progressing() {
 			if fs.Sleep(in, minReadTimeout) != nil {
 				return
 			}
@@ -68,12 +68,12 @@ func (s timelyStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []
 	defer look.Stop()
 	err := s.ShardStore.Get(in, addr, off, dst)
 	if err != nil && in.Err() != nil && ctx.Err() == nil {
-		s.was.reads.fail(time.Now())
+		s.stats.reads.fail(time.Now())
 		return fs.Errorf("shard get", fs.KindUnavailable, addr.String(), "no answer for %v: %w", time.Since(now).Round(time.Millisecond), err)
 	}
 	if err == nil {
 		t.done()
-		s.was.reads.reset()
+		s.stats.reads.reset()
 	}
 	return err
 }

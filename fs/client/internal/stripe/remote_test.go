@@ -10,17 +10,17 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// mute is a server that can stop to answer.
-type mute struct {
+// silentServer is a server that can stop to answer.
+type silentServer struct {
 	fs.ShardStore
-	silent bool
-	asked  int
+	silent   bool
+	requests int
 }
 
-func (m *mute) Server(fs.ServerID) (fs.ShardStore, error) { return m, nil }
+func (m *silentServer) Server(fs.ServerID) (fs.ShardStore, error) { return m, nil }
 
-func (m *mute) Get(ctx context.Context, _ fs.ShardAddr, _ int, _ []byte) error {
-	m.asked++
+func (m *silentServer) Get(ctx context.Context, _ fs.ShardAddr, _ int, _ []byte) error {
+	m.requests++
 	if m.silent {
 		<-ctx.Done()
 		return ctx.Err()
@@ -28,10 +28,10 @@ func (m *mute) Get(ctx context.Context, _ fs.ShardAddr, _ int, _ []byte) error {
 	return nil
 }
 
-// TestTimely: a server that does not answer costs readers a second now and then, and not each time.
-func TestTimely(t *testing.T) {
+// TestReadBackoff: a server that does not answer costs readers a second now and then, and not each time.
+func TestReadBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &mute{silent: true}
+		m := &silentServer{silent: true}
 		servers := stripe.WithTimeouts(m)
 		read := func() (took time.Duration, err error) {
 			s, err := servers.Server(1)
@@ -51,8 +51,8 @@ func TestTimely(t *testing.T) {
 			waited += took
 			time.Sleep(time.Second)
 		}
-		if m.asked > 20 || waited > 20*time.Second {
-			t.Errorf("in ten minutes it was asked %d times, and readers waited %v", m.asked, waited)
+		if m.requests > 20 || waited > 20*time.Second {
+			t.Errorf("in ten minutes it was asked %d times, and readers waited %v", m.requests, waited)
 		}
 		m.silent = false
 		time.Sleep(time.Minute)

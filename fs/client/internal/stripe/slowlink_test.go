@@ -14,42 +14,42 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// thin is a chunk server at the end of a slow connection.
-type thin struct {
+// slowServer is a chunk server at the end of a slow connection.
+type slowServer struct {
 	fs.ShardStore
 	machine string
-	takes   time.Duration
-	pace    int // bytes a second, while a shard is on its way
+	latency time.Duration
+	rate    int // bytes a second, while a shard is on its way
 
 	busy    atomic.Int64 // ns, since when one is; 0: none
 	carried atomic.Int64
 	puts    atomic.Int64
 }
 
-func (s *thin) Carried() (string, uint64) {
+func (s *slowServer) Carried() (string, uint64) {
 	now := time.Now().UnixNano()
 	if since := s.busy.Swap(now); since != 0 {
-		s.carried.Add((now - since) * int64(s.pace) / int64(time.Second))
+		s.carried.Add((now - since) * int64(s.rate) / int64(time.Second))
 	} else {
 		s.busy.Store(0)
 	}
 	return s.machine, uint64(s.carried.Load())
 }
 
-func (s *thin) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+func (s *slowServer) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	s.puts.Add(1)
 	s.busy.Store(time.Now().UnixNano())
 	defer s.busy.Store(0)
-	if err := fs.Sleep(ctx, s.takes); err != nil {
+	if err := fs.Sleep(ctx, s.latency); err != nil {
 		return err
 	}
 	return s.ShardStore.Put(ctx, addr, owner, data)
 }
 
-func (s *thin) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+func (s *slowServer) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	s.busy.Store(time.Now().UnixNano())
 	defer s.busy.Store(0)
-	if err := fs.Sleep(ctx, s.takes); err != nil {
+	if err := fs.Sleep(ctx, s.latency); err != nil {
 		return err
 	}
 	if s.ShardStore == nil {
@@ -58,25 +58,25 @@ func (s *thin) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) 
 	return s.ShardStore.Get(ctx, addr, off, dst)
 }
 
-// nearAndFar are this machine's disks and those of others.
-type nearAndFar struct{ near, far fs.Servers }
+// localAndRemote are this machine's disks and those of others.
+type localAndRemote struct{ local, remote fs.Servers }
 
-func (s nearAndFar) Server(id fs.ServerID) (fs.ShardStore, error) {
+func (s localAndRemote) Server(id fs.ServerID) (fs.ShardStore, error) {
 	if id == 1 {
-		return s.near.Server(id)
+		return s.local.Server(id)
 	}
-	return s.far.Server(id)
+	return s.remote.Server(id)
 }
 
-// TestThinConnection: a node that reaches all others by a slow connection sends each of them its shard once, however much longer that takes than on its own disk.
-func TestThinConnection(t *testing.T) {
+// TestSlowLinkSendsShardsOnce: a node that reaches all others by a slow connection sends each of them its shard once, however much longer that takes than on its own disk.
+func TestSlowLinkSendsShardsOnce(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
 	far := testcluster.Servers{}
 	for id := range w.Disks {
-		far[id] = &thin{ShardStore: w.Disks[id], machine: fmt.Sprint("box", id), takes: 3 * time.Second, pace: 50 << 10}
+		far[id] = &slowServer{ShardStore: w.Disks[id], machine: fmt.Sprint("box", id), latency: 3 * time.Second, rate: 50 << 10}
 	}
-	stripes := stripe.New(w.Meta, nearAndFar{w.Servers, stripe.WithTimeouts(far)}, 1)
+	stripes := stripe.New(w.Meta, localAndRemote{w.Servers, stripe.WithTimeouts(far)}, 1)
 	data := bytes.Repeat([]byte("photo"), 50_000)
 	_, id, err := w.Meta.Alloc(ctx)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestThinConnection(t *testing.T) {
 		t.Fatalf("it is stored as %+v, %v, %v", st, busy, err)
 	}
 	for id, s := range far {
-		if n := s.(*thin).puts.Load(); id != 1 && n != 1 {
+		if n := s.(*slowServer).puts.Load(); id != 1 && n != 1 {
 			t.Errorf("server %d got its shard %d times", id, n)
 		}
 	}
@@ -107,8 +107,8 @@ func TestSlowOrDead(t *testing.T) {
 		t.Run(c.what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const size = 1 << 20
-				one := &thin{machine: "a", takes: 20 * time.Second, pace: c.pace}
-				other := &thin{machine: "b", takes: size * time.Second / time.Duration(c.another), pace: c.another}
+				one := &slowServer{machine: "a", latency: 20 * time.Second, rate: c.pace}
+				other := &slowServer{machine: "b", latency: size * time.Second / time.Duration(c.another), rate: c.another}
 				all := stripe.WithTimeouts(testcluster.Servers{1: one, 2: other})
 				read := func(id fs.ServerID) (time.Duration, error) {
 					s, err := all.Server(id)
@@ -134,10 +134,10 @@ func TestSlowOrDead(t *testing.T) {
 	}
 }
 
-// TestStuckDiskElsewhere: a shard that must have arrived long ago is not waited for because others move on the same connection.
-func TestStuckDiskElsewhere(t *testing.T) {
+// TestStuckDiskOnBusyLink: a shard that must have arrived long ago is not waited for because others move on the same connection.
+func TestStuckDiskOnBusyLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := stripe.WithTimeouts(testcluster.Servers{1: &thin{machine: "a", takes: time.Hour, pace: 1 << 20}}).Server(1)
+		s, err := stripe.WithTimeouts(testcluster.Servers{1: &slowServer{machine: "a", latency: time.Hour, rate: 1 << 20}}).Server(1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ const (
 // late may still read it. A group that fails is
 // given up for another one. Errors: KindUnavailable when no group can be written, KindNoSpace, KindOther if the number is in use.
 func (s *Store) Write(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (st fs.Stripe, busy bool, err error) {
-	err = s.outlast(ctx, func() error {
+	err = s.retryDuringOutage(ctx, func() error {
 		var b bool
 		st, b, err = s.write(ctx, id, owner, data)
 		busy = busy || b
@@ -33,16 +33,16 @@ func (s *Store) Write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 
 func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (st fs.Stripe, busy bool, err error) {
 	var last error
-	timeout, trusted := minWriteTimeout, false
+	timeout, ignoreBackoff := minWriteTimeout, false
 	for range writeTries {
-		if !s.known() {
+		if !s.hasMap() {
 			if err := s.Refresh(ctx); err != nil {
 				return fs.Stripe{}, busy, err
 			}
 		}
-		pg, done, ok := s.pick(len(data), trusted)
+		pg, done, ok := s.pick(len(data), ignoreBackoff)
 		if !ok {
-			trusted = true // those that are shunned may only have been busy
+			ignoreBackoff = true // those that are shunned may only have been busy
 			if err := fs.Sleep(ctx, writeWait); err != nil {
 				return fs.Stripe{}, busy, err
 			}
@@ -68,7 +68,7 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 			return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindOther, "", "stripe number %x is in use already, nothing was overwritten; the metadata may be older than the disks: %w", uint64(id), err)
 		}
 		s.recordWrite(pg.Members, w.failed)
-		last, timeout, trusted = err, nextWriteTimeout(timeout), false
+		last, timeout, ignoreBackoff = err, nextWriteTimeout(timeout), false
 		// What was seen reaches the leader now, not with the servers' next heartbeat. It asks them itself before it closes their groups.
 		if m, err := s.maintenance.ReportStatus(ctx, w.failed); err == nil {
 			s.Learn(m)
@@ -80,19 +80,19 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 	if last != nil { // a disk's own error is not the writer's: others may be back in a moment
 		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: %w", last)
 	}
-	if s.full(ctx) {
+	if s.disksFull(ctx) {
 		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindNoSpace, "", "the disks are full; see `wakefs status`")
 	}
 	return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: too few healthy disks; see `wakefs status`")
 }
 
-// full tells why no group can be written: there is one whose servers are all well, and some of them have no room. If they all have, the leader does not
+// disksFull tells why no group can be written: there is one whose servers are all well, and some of them have no room. If they all have, the leader does not
 // know yet how they are.
-func (s *Store) full(ctx context.Context) bool {
+func (s *Store) disksFull(ctx context.Context) bool {
 	s.mu.Lock()
 	pgs := s.mu.m.PGs
 	s.mu.Unlock()
-	look := func(id fs.ServerID) (well, full bool) {
+	look := func(id fs.ServerID) (healthy, full bool) {
 		store, err := s.servers.Server(id)
 		if err != nil {
 			return false, false
@@ -103,8 +103,8 @@ func (s *Store) full(ctx context.Context) bool {
 	for i := range pgs {
 		ok, none := true, false
 		for _, id := range pgs[i].Members {
-			well, full := look(id)
-			ok, none = ok && well, none || full
+			healthy, full := look(id)
+			ok, none = ok && healthy, none || full
 		}
 		if ok && none {
 			return true
@@ -114,11 +114,11 @@ func (s *Store) full(ctx context.Context) bool {
 }
 
 // pick chooses a writable group for n bytes and counts them as in flight until done is called. It has no server that is shunned, unless all are trusted.
-func (s *Store) pick(n int, trusted bool) (pg fs.PG, done func(), ok bool) {
+func (s *Store) pick(n int, ignoreBackoff bool) (pg fs.PG, done func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pgs := s.mu.m.PGs
-	if !trusted && len(s.mu.shunned) > 0 {
+	if !ignoreBackoff && len(s.mu.writeBackoff) > 0 {
 		pgs = s.avoidBackedOffLocked(pgs, time.Now())
 	}
 	i := conscience.PickPG(pgs, func(id fs.PGID) int64 { return s.mu.load[id] }, s.mu.rng)

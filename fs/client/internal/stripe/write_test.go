@@ -13,10 +13,10 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// notYet is metadata whose leader has given no group free.
-type notYet struct{ fs.Maintenance }
+// noWritableGroups is metadata whose leader has given no group free.
+type noWritableGroups struct{ fs.Maintenance }
 
-func (m notYet) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+func (m noWritableGroups) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	c, err := m.Maintenance.ClusterMap(ctx)
 	c.PGs = slices.Clone(c.PGs)
 	for i := range c.PGs {
@@ -25,7 +25,7 @@ func (m notYet) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	return c, err
 }
 
-func (m notYet) ReportStatus(ctx context.Context, _ []fs.ServerStatus) (fs.ClusterMap, error) {
+func (m noWritableGroups) ReportStatus(ctx context.Context, _ []fs.ServerStatus) (fs.ClusterMap, error) {
 	return m.ClusterMap(ctx)
 }
 
@@ -33,7 +33,7 @@ func (m notYet) ReportStatus(ctx context.Context, _ []fs.ServerStatus) (fs.Clust
 func TestTooFewDisks(t *testing.T) {
 	w := testcluster.New(t)
 	data := make([]byte, 100_000)
-	early := stripe.New(notYet{w.Meta}, w.Servers, 1)
+	early := stripe.New(noWritableGroups{w.Meta}, w.Servers, 1)
 	if _, _, err := early.Write(t.Context(), 1, fs.Owner{}, data); fs.KindOf(err) != fs.KindUnavailable {
 		t.Errorf("all are well, and the leader does not know it yet: %v", err)
 	}
@@ -50,8 +50,8 @@ func TestTooFewDisks(t *testing.T) {
 	}
 }
 
-// TestNumberInUse: a stripe whose number is in use is refused, no disk is blamed, and the other stripe keeps its shards.
-func TestNumberInUse(t *testing.T) {
+// TestStripeIDInUse: a stripe whose number is in use is refused, no disk is blamed, and the other stripe keeps its shards.
+func TestStripeIDInUse(t *testing.T) {
 	w := testcluster.New(t)
 	_, id, err := w.Meta.Alloc(t.Context())
 	if err != nil {
