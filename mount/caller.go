@@ -16,7 +16,7 @@ type caller struct {
 	uid     uint32
 	groups  []uint32
 	caps    uint64 // effective capabilities
-	unknown bool   // /proc does not show it: it may have more groups, and capabilities
+	unknown bool   // not visible in /proc, so it may have other groups and capabilities
 }
 
 func callerOf(h *gofuse.InHeader) caller {
@@ -48,11 +48,12 @@ func threadStatus(thread uint32) (string, error) {
 	return string(b), err
 }
 
-// killed tells whether a thread is about to end, or on its way out, by SIGKILL, which any other signal that ends a program brings along.
+// killed reports whether a thread has SIGKILL pending or is already exiting from a signal. Any
+// fatal signal makes SIGKILL pending.
 func killed(thread uint32) bool {
 	status, err := threadStatus(thread)
 	if err != nil {
-		return os.IsNotExist(err) && thread != 0 // 0: of another container
+		return os.IsNotExist(err) && thread != 0 // 0 is a thread in another PID namespace
 	}
 	for line := range strings.Lines(status) {
 		name, mask, _ := strings.Cut(line, ":")
@@ -63,7 +64,7 @@ func killed(thread uint32) bool {
 			return true
 		}
 	}
-	// Once it closes its files the signal is no longer pending.
+	// By the time the thread closes its files, the signal is no longer pending.
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", thread))
 	_, rest, _ := strings.Cut(string(b), ") ")
 	fields := strings.Fields(rest)
@@ -75,8 +76,8 @@ func killed(thread uint32) bool {
 	return err == nil && flags&signaled != 0
 }
 
-// member tells whether the caller belongs to a group. A request has the first of its groups only;
-// the others are the process's, which waits for the answer.
+// member reports whether the caller belongs to a group. A request carries only the primary group.
+// The others are read from /proc, which is safe because the process is waiting for the reply.
 func member(h *gofuse.InHeader, gid uint32) bool {
 	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
 }

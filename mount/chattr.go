@@ -10,17 +10,18 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The kernel has two forms of an inode's flags, a number and a structure of 28 bytes that begins with another number, and
-// asks for the second before it sets the first.
+// The kernel has two formats for inode flags: an integer, and struct fsxattr, which starts with a
+// different set of bits. It reads the second format before it sets the first.
 const (
 	getExtended  = 0x801c581f // FS_IOC_FSGETXATTR
 	extendedSize = 28         // bytes of struct fsxattr
 )
 
-// extended are the bits of the second form.
+// extended maps flags to their bits in struct fsxattr.
 var extended = map[fs.Flags]uint32{fs.Immutable: 0x8, fs.AppendOnly: 0x10, fs.NoAtime: 0x40, fs.NoDump: 0x80}
 
-// Ioctl implements gofuse.RawFileSystem: chattr and lsattr. The kernel has checked who may set the flags that bind root.
+// Ioctl implements gofuse.RawFileSystem for chattr and lsattr. The kernel has already checked the
+// permission to set the immutable and append-only flags.
 func (m *Mount) Ioctl(_ <-chan struct{}, in *gofuse.IoctlIn, arg []byte, _ *gofuse.IoctlOut, res []byte) gofuse.Status {
 	r := m.begin("ioctl", &in.InHeader)
 	defer r.end()

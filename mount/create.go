@@ -38,8 +38,8 @@ func (m *Mount) createOrOpen(r *request, in *gofuse.CreateIn, name string) (*cli
 	}
 }
 
-// openExisting opens the file that a CREATE has found. The kernel takes it for a new one and checks
-// no permission (do_open in fs/namei.c), so that is done here.
+// openExisting opens the existing file that a CREATE has found. The kernel treats it as new and
+// skips the permission check (do_open in fs/namei.c), so the mount makes that check.
 func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
 	dir, err := m.c.GetAttr(r.ctx, fs.Ino(in.NodeId))
 	if err != nil {
@@ -60,10 +60,10 @@ func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*cli
 	return m.c.Open(r.ctx, cred(&in.InHeader), a.Ino, openFlags(in.Flags))
 }
 
-// mayOpen decides an open(O_CREAT) of an existing file where the mode bits settle it. For all else,
-// such as ACLs, symbolic links and fs.protected_regular, it returns KindStale: the kernel then
-// walks the path again and opens the file in the ordinary way. It does so only once, which is why
-// not every case is left to it.
+// mayOpen checks an open(O_CREAT) of an existing file if the mode bits are enough to decide. In
+// other cases, such as ACLs, symbolic links and fs.protected_regular, it returns KindStale, so that
+// the kernel repeats the path walk and opens the file normally. The kernel retries only once, so
+// not every case can be left to it.
 func mayOpen(c caller, dir, a *fs.Attr, flags uint32) error {
 	askKernel := fs.E("open", fs.KindStale, "", nil)
 	if a.IsDir() {

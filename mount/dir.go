@@ -24,15 +24,15 @@ func (m *Mount) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOu
 // ReleaseDir implements gofuse.RawFileSystem.
 func (m *Mount) ReleaseDir(in *gofuse.ReleaseIn) { m.handles.remove(in.Fh) }
 
-// FsyncDir implements gofuse.RawFileSystem: the names made and removed so far are durable.
+// FsyncDir implements gofuse.RawFileSystem. It makes all namespace changes so far durable.
 func (m *Mount) FsyncDir(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	r := m.begin("fsyncdir", &in.InHeader)
 	defer r.end()
 	return m.status("fsyncdir", in.NodeId, m.c.Meta().Sync(r.ctx))
 }
 
-// The offsets of a directory's stream: 0 is before ".", 1 before "..", 2 before the first entry, and
-// an entry's position is behind it.
+// Directory offsets: 0 is before ".", 1 is before "..", and 2 is before the first entry. An entry's
+// client.Position is the offset after it.
 const firstEntry = 2
 
 // ReadDir implements gofuse.RawFileSystem.
@@ -42,8 +42,8 @@ func (m *Mount) ReadDir(_ <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEnt
 	return m.readDir(r.ctx, in, func(e gofuse.DirEntry, _ *client.Place) bool { return out.AddDirEntry(e) })
 }
 
-// ReadDirPlus implements gofuse.RawFileSystem. Attributes are looked up now: since the directory was read they may have
-// changed, and the name may have gone.
+// ReadDirPlus implements gofuse.RawFileSystem. It fetches attributes at this point, because they
+// may have changed, or the name may have gone, since the directory was listed.
 func (m *Mount) ReadDirPlus(_ <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
 	r := m.begin("readdir", &in.InHeader)
 	defer r.end()
@@ -53,7 +53,8 @@ func (m *Mount) ReadDirPlus(_ <-chan struct{}, in *gofuse.ReadIn, out *gofuse.Di
 		if eo == nil {
 			return false
 		}
-		// "." and ".." are listed, not looked up. What the kernel may not believe, or not for as long as the directory takes to read, it need not hear.
+		// "." and ".." are listed without attributes, as are entries that the kernel could not
+		// cache.
 		if p == nil || !m.cache.WorthPriming(o.dir.Len()) {
 			return true
 		}
@@ -84,7 +85,7 @@ func (m *Mount) readDir(ctx context.Context, in *gofuse.ReadIn, add func(gofuse.
 	return m.status("readdir", in.NodeId, err)
 }
 
-// dots adds "." and ".." as far as they are wanted and fit.
+// dots adds "." and "..", depending on the offset and the space left.
 func (m *Mount) dots(ctx context.Context, d *client.Dir, pos *uint64, add func(gofuse.DirEntry, *client.Place) bool) gofuse.Status {
 	a, err := m.c.GetAttr(ctx, d.Ino())
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// errnos is the one table from Kind to errno; what is not in it is EIO.
+// errnos maps each Kind to its errno. Any other Kind is EIO.
 var errnos = map[fs.Kind]syscall.Errno{
 	fs.KindNotFound:    syscall.ENOENT,
 	fs.KindExists:      syscall.EEXIST,
@@ -39,8 +39,8 @@ var errnos = map[fs.Kind]syscall.Errno{
 	fs.KindBudget:      syscall.EDQUOT,
 }
 
-// status turns an error into the kernel's answer. One that has no errno of its own is
-// told to the log, since the caller learns no more than EIO.
+// status converts an error into a reply status. It logs errors that map to EIO, because the caller
+// learns nothing else about them.
 func (m *Mount) status(op string, ino uint64, err error) gofuse.Status {
 	if err == nil {
 		return gofuse.OK
@@ -52,8 +52,9 @@ func (m *Mount) status(op string, ino uint64, err error) gofuse.Status {
 	return gofuse.EIO
 }
 
-// staleStatus is status for a request that follows a path walk. If the inode is gone, its name may
-// stand for another by now, or be free to create: ESTALE makes the kernel walk the path again.
+// staleStatus is like status, for a request that follows a path walk. If the inode is gone, its
+// name may now refer to another inode or be free to create, so ESTALE makes the kernel repeat the
+// walk.
 func (m *Mount) staleStatus(op string, ino uint64, err error) gofuse.Status {
 	if fs.KindOf(err) == fs.KindNotFound {
 		return gofuse.Status(syscall.ESTALE)

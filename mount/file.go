@@ -33,16 +33,18 @@ func openFlags(flags uint32) client.OpenFlags {
 	return f
 }
 
-// opened fills in the answer to an open: a writer's bytes come straight to us, a
-// reader's pages are kept if the content is still the same. Who reads a file that is being written gets no
-// pages: the kernel takes the size after it took the page, and shows the zeros behind the old end.
+// opened registers a handle and fills in the reply to an open. A writer gets direct I/O. A reader
+// keeps its cached pages if the content is unchanged. A reader of a file that is being written also
+// gets direct I/O, because the kernel reads the size after the page, and would show zeros beyond
+// the old end.
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
 	o := &handle{file: h}
 	out.Fh = m.handles.add(o)
 	m.handles.awaitPriming(r.ctx, a.Ino)
 	writes := h.Flags()&client.Write != 0
 	if !m.direct && m.handles.writers(a.Ino) > 0 {
-		// Their bytes are in the pages before they are here: to drop those would bring the old ones back.
+		// Written data is in the pages before it reaches the mount, so dropping them would expose
+		// old data.
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 		return
 	}
@@ -56,13 +58,14 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	}
 }
 
-// maxPrimed is the most bytes of a file that the kernel gets before it asks for them.
+// maxPrimed is the size of the largest file that is pushed into the page cache on open, in bytes.
 const maxPrimed = 16 << 10
 
 var primeBuffers = sync.Pool{New: func() any { return new([maxPrimed]byte) }}
 
-// beginPriming gives the kernel the content of a small file that is about to be read, which spares it a request, and tells whether that is what the file has.
-// It waits for the locks of pages; nobody has them while the file has no other handle.
+// primePages prefetches a small file into the page cache, which saves the kernel a READ, and
+// reports whether the cache now holds the current content. Storing pages takes their locks, which
+// are free as long as the file has no other handle.
 func (m *Mount) primePages(r *request, h *client.Handle, a *fs.Attr) bool {
 	if !m.direct || a.Size == 0 || a.Size > maxPrimed {
 		return false
@@ -75,23 +78,23 @@ func (m *Mount) primePages(r *request, h *client.Handle, a *fs.Attr) bool {
 	buf := primeBuffers.Get().(*[maxPrimed]byte)
 	defer primeBuffers.Put(buf)
 	if n, err := h.ReadAt(r.ctx, buf[:a.Size], 0); err != nil || int64(n) < a.Size {
-		return false // whoever reads will meet it
+		return false // the read will report any error
 	}
 	if m.kernel.StorePages(a.Ino, buf[:a.Size]) != nil {
 		return false
 	}
 	if now, err := m.c.GetAttr(r.ctx, a.Ino); err != nil || now.DataVersion != a.DataVersion || now.Size != a.Size {
-		m.cache.DropAttr(a.Ino) // it may take the old size for the new one
+		m.cache.DropAttr(a.Ino) // the kernel may have adopted the old size
 		return false
 	}
 	m.cache.Primed(a)
 	return true
 }
 
-// created is opened for a new file.
+// created is like opened, for a new file.
 func (m *Mount) created(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.CreateOut) {
 	m.opened(r, h, a, flags, &out.OpenOut)
-	if h.Flags()&client.Write != 0 { // see believeAttr
+	if h.Flags()&client.Write != 0 { // a file with a writer gets the short TTL
 		out.AttrValid = min(out.AttrValid, uint64(BelieveFor/time.Second))
 	}
 }
@@ -138,7 +141,8 @@ func (m *Mount) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.R
 		return nil, badHandle
 	}
 	h := o.file
-	if o.direct.Load() && m.shared() { // the kernel asks for attributes only before it reads pages; newer ones tell the client of what others wrote
+	// direct reads skip GETATTR, so check here for writes by other mounts
+	if o.direct.Load() && m.shared() {
 		if _, err := m.c.GetAttr(r.ctx, h.Ino()); err != nil {
 			return nil, m.status("read", in.NodeId, err)
 		}
@@ -170,8 +174,9 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 			return 0, m.status("write", in.NodeId, err)
 		}
 	}
-	// The flags are those of this write: fcntl may have changed the descriptor's. What comes from a mapping goes to its
-	// own offset, O_APPEND or not. With other mounts about, the kernel's idea of the end says nothing about RWF_NOAPPEND.
+	// Use this write's flags, because fcntl may have changed those of the descriptor. A write from
+	// a mapping goes to its own offset regardless of O_APPEND. With other mounts, the kernel's idea
+	// of the size is too unreliable to detect RWF_NOAPPEND.
 	cached := in.WriteFlags&gofuse.WRITE_CACHE != 0
 	atEnd := in.Flags&unix.O_APPEND != 0 && !cached && (m.shared() || m.cache.IsAppend(h.Ino(), int64(in.Offset)))
 	n := 0
@@ -188,7 +193,7 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 	return uint32(n), gofuse.OK
 }
 
-// Flush implements gofuse.RawFileSystem: close(2), of any descriptor of the handle.
+// Flush implements gofuse.RawFileSystem. The kernel sends it for each close(2) of a descriptor.
 func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	r := m.begin("flush", &in.InHeader)
 	defer r.end()
@@ -205,8 +210,8 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	return m.status("flush", in.NodeId, err)
 }
 
-// Release implements gofuse.RawFileSystem: the last descriptor is gone. Nobody is told of
-// an error any more but the log.
+// Release implements gofuse.RawFileSystem. The last descriptor is gone, so an error can only be
+// logged.
 func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 	o := m.handles.remove(in.Fh)
 	if o == nil || o.file == nil {

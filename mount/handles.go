@@ -10,11 +10,11 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// handle is what the kernel's file handle number stands for.
+// handle is an open file or directory, which the kernel refers to by number.
 type handle struct {
-	file    *client.Handle // or
+	file    *client.Handle // nil for a directory
 	dir     *client.Dir
-	flushed atomic.Bool // a writer's descriptor was closed, and nothing was written since
+	flushed atomic.Bool // a descriptor was closed, and nothing has been written since
 	direct  atomic.Bool // it has FOPEN_DIRECT_IO
 }
 
@@ -27,8 +27,8 @@ type handles struct {
 	m    map[uint64]*handle
 
 	writing map[fs.Ino][]*handle
-	reading map[fs.Ino]int           // handles that cannot write
-	priming map[fs.Ino]chan struct{} // files whose content the kernel is being given; closed when that has ended
+	reading map[fs.Ino]int           // the number of read-only handles
+	priming map[fs.Ino]chan struct{} // files being pushed into the page cache; closed when done
 }
 
 func (h *handles) init() {
@@ -50,7 +50,8 @@ func (h *handles) add(o *handle) uint64 {
 	return fh
 }
 
-// beginPriming tells whether a file has one handle, which cannot write. Then whoever opens it waits until done is called.
+// beginPriming reports whether a file's only handle is read-only. If so, further opens wait until
+// done is called.
 func (h *handles) beginPriming(ino fs.Ino) (done func(), ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,7 +68,7 @@ func (h *handles) beginPriming(ino fs.Ino) (done func(), ok bool) {
 	}, true
 }
 
-// awaitPriming waits until the kernel has what it is being given of a file, or ctx ends.
+// awaitPriming waits until a file is no longer being pushed into the page cache, or ctx ends.
 func (h *handles) awaitPriming(ctx context.Context, ino fs.Ino) {
 	h.mu.RLock()
 	end := h.priming[ino]
@@ -81,28 +82,29 @@ func (h *handles) awaitPriming(ctx context.Context, ino fs.Ino) {
 	}
 }
 
-// beingWritten tells whether somebody is writing the file.
+// beingWritten reports whether the file has a writable handle that has not been flushed since its
+// last write.
 func (h *handles) beingWritten(ino fs.Ino) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return slices.ContainsFunc(h.writing[ino], func(o *handle) bool { return !o.flushed.Load() })
 }
 
-// writers is how many handles may write the file.
+// writers returns the number of the file's writable handles.
 func (h *handles) writers(ino fs.Ino) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return len(h.writing[ino])
 }
 
-// readers is how many handles can only read the file.
+// readers returns the number of the file's read-only handles.
 func (h *handles) readers(ino fs.Ino) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.reading[ino]
 }
 
-// get returns a handle, or nil if the kernel made the number up.
+// get returns a handle, or nil if the number is unknown.
 func (h *handles) get(fh uint64) *handle {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -45,10 +45,12 @@ func (m *Mount) SetLk(_ <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	return m.lock(r.ctx, in, lockOf(in))
 }
 
-// lockFreeWithin is how long it takes to get a lock that is free. Those cost no goroutine that waits for a signal.
+// lockFreeWithin is the time allowed for an uncontended lock. Only a longer wait starts a goroutine
+// that watches for interrupts.
 const lockFreeWithin = 10 * time.Millisecond
 
-// SetLkw implements gofuse.RawFileSystem: it waits, until a signal interrupts the caller or the mount is gone.
+// SetLkw implements gofuse.RawFileSystem. It waits until the lock is granted, a signal interrupts
+// the caller, or the mount is gone.
 func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	l := lockOf(in)
 	l.Wait = true
@@ -69,10 +71,11 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
 	w := owner{l.Owner, l.Flock}
-	if err := m.locks.awaitRelease(ctx, l.Ino, w); err != nil { // a new process may have the number of one that has ended
+	// a new process may reuse the owner ID of one that has exited
+	if err := m.locks.awaitRelease(ctx, l.Ino, w); err != nil {
 		return m.status("setlk", in.NodeId, err)
 	}
-	if l.Type != fs.Unlock { // noted first, so that a close that comes meanwhile lets go of it
+	if l.Type != fs.Unlock { // record it first, so that a concurrent close releases it
 		m.locks.record(l.Ino, w, in.Fh)
 	}
 	if err := m.guardWAL(ctx, l); err != nil {
@@ -81,17 +84,17 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	return m.status("setlk", in.NodeId, m.setLock(ctx, l))
 }
 
-// setLock takes or lets go of a lock. Beside other mounts the file's content goes with it, as programs know it from one machine and from NFS: who gets a
-// lock reads what was written under the one before.
+// setLock takes or releases a lock. With other mounts, locks also keep the content coherent, as on
+// a local file system or NFS: the holder of a lock reads what was written under the previous one.
 func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	if !m.shared() {
 		return m.c.Meta().Lock(ctx, l)
 	}
 	var unpublished error
-	if l.Type != fs.LockWrite { // one for reading may take the place of one for writing
+	if l.Type != fs.LockWrite { // a read lock may be a downgrade from a write lock
 		unpublished = m.c.Publish(ctx, l.Ino)
 	}
-	if l.Type == fs.Unlock { // in any case: full disks are not to keep others waiting
+	if l.Type == fs.Unlock { // unlock even after an error: full disks must not block other lockers
 		return cmp.Or(m.c.Meta().Lock(ctx, l), unpublished)
 	}
 	if unpublished != nil {
@@ -104,8 +107,8 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	return nil
 }
 
-// unlock lets go of all that an owner has locked of a file: the kernel leaves that to us when a descriptor is closed. If ctx ends while the cluster
-// is away, it is done when that is back.
+// unlock releases all of an owner's locks on a file, which the kernel leaves to the mount when a
+// descriptor is closed. If ctx ends during an outage, the release completes in the background.
 func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
 	done, ok := m.locks.beginRelease(ino, w)
 	if !ok {
@@ -123,20 +126,20 @@ func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
 		return
 	}
 	go release()
-	_ = m.locks.awaitRelease(ctx, ino, w) // nobody waits any more
+	_ = m.locks.awaitRelease(ctx, ino, w) // fails only if the caller has stopped waiting
 }
 
-// owner is an owner of locks.
+// owner identifies the holder of POSIX locks or of a flock.
 type owner struct {
 	id    uint64
 	flock bool
 }
 
-// lockTable remembers who may hold locks, and through which handle the last one was taken.
+// lockTable tracks the owners that may hold locks, and the handle through which each last locked.
 type lockTable struct {
 	mu        sync.Mutex
 	m         map[fs.Ino]map[owner]uint64
-	releasing map[ownerOf]chan struct{} // closed when their locks are released
+	releasing map[ownerOf]chan struct{} // closed once the owner's locks are released
 }
 
 type ownerOf struct {
@@ -156,7 +159,8 @@ func (t *lockTable) record(ino fs.Ino, w owner, fh uint64) {
 	t.m[ino][w] = fh
 }
 
-// beginRelease removes an owner and tells whether it was there. Then done is to be called when its locks are released.
+// beginRelease removes an owner and reports whether it was present. If so, the caller must call
+// done after releasing its locks.
 func (t *lockTable) beginRelease(ino fs.Ino, w owner) (done func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -179,7 +183,7 @@ func (t *lockTable) beginRelease(ino fs.Ino, w owner) (done func(), ok bool) {
 	}, true
 }
 
-// awaitRelease waits for that.
+// awaitRelease waits until any release of the owner's locks has completed.
 func (t *lockTable) awaitRelease(ctx context.Context, ino fs.Ino, w owner) error {
 	t.mu.Lock()
 	end := t.releasing[ownerOf{ino, w}]

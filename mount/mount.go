@@ -1,17 +1,16 @@
 // Package mount serves a wakefs file system to the kernel through FUSE.
 //
-// It is thin: it translates requests into calls of fs/client and keeps no state of
-// its own but what the kernel holds on to: handles, locks by handle, and what it was last told of an
-// inode. The node ID of the kernel is the inode number.
+// It is a thin layer that translates requests into calls of fs/client. Its only state mirrors what
+// the kernel holds: handles, lock owners, and the contents of the kernel's caches, which package
+// kcache keeps coherent. A FUSE node ID is the inode number.
 //
-// Handles that may write get FOPEN_DIRECT_IO, their bytes go straight into the client's
-// buffer; handles that only read use the page cache, which is kept from open to open while the
-// content is the same. Kernels before 6.6 cannot map such handles shared, as SQLite's WAL and LMDB do: there the page
-// cache is for all. What other sessions change is invalidated by a goroutine of its own,
-// never by a request's handler: an invalidation waits for the kernel's locks, which requests hold.
+// Writable handles use FOPEN_DIRECT_IO, so their data goes straight into the client's buffers.
+// Read-only handles use the page cache and the kernel's read-ahead, and pages survive from one open
+// to the next while the content is unchanged. Kernels before 6.6 cannot create shared mappings of
+// direct handles, which SQLite's WAL and LMDB need, so there all handles use the page cache.
 //
-// Lock order: a nodeShard comes before handles.mu and replies.mu. No mutex is held during a call of
-// the client, or one of the kernel that can wait for a request.
+// Lock order: kcache's locks come before handles.mu. No mutex is held during a call of the client,
+// or a notification that can wait for a request.
 package mount
 
 import (
@@ -36,32 +35,36 @@ import (
 // Options configure a mount. Client and Dir are required.
 type Options struct {
 	Client *client.Client
-	Dir    string // the mount point: an empty directory
-	Hides  bool   // or one that may have files, which are hidden
+	Dir    string // the mount point, normally an empty directory
+	Hides  bool   // allow a non-empty Dir, whose files the mount hides
 	Log    *slog.Logger
 
-	// AllowOther lets other users than the mounting one in. Default: when mounted by root.
+	// AllowOther gives access to users other than the mounting one. It is implied for root.
 	AllowOther bool
-	// Remote is for a mount of a cluster that is elsewhere: requests wait while it does not answer, for as long as Patience says (0: for
-	// ever) or until the caller is killed. It may become so. Nil: never.
+	// Remote reports whether the cluster has nodes on other machines. During an outage, requests
+	// then wait until the timeout Patience expires (0 means never) or the caller is killed. The
+	// result may change from false to true. Nil means false.
 	Remote   func() bool
 	Patience time.Duration
-	// Shared tells whether other mounts may change what this one shows. It must not block. Nil: with Remote always, else never.
+	// Shared reports whether other mounts may change the file system. It must not block. If nil,
+	// Remote is used instead.
 	Shared func() bool
-	// Suid and Dev let setuid programs and device files on the mount work, as a root directory needs it. Root only.
+	// Suid and Dev enable setuid programs and device files, as a root file system needs. Only root
+	// may set them.
 	Suid, Dev bool
-	// LocalLocks leaves locks to the kernel: they hold for the programs of this mount, and cost no request.
+	// LocalLocks leaves file locks to the kernel. They then apply only within this mount, and cost
+	// no request.
 	LocalLocks bool
 	Debug      bool
-	// Observe, if set, is told of each request that a program waited for, and how long it took. It is called by many
-	// goroutines at once and is not to block.
+	// Observe, if set, is called with the latency of each request that a program waited for. It is
+	// called concurrently and must not block.
 	Observe func(op string, took time.Duration)
 }
 
-// maxWrite is the most bytes of one read or write request.
+// maxWrite is the maximum size of a read or write request, in bytes.
 const maxWrite = 1 << 20
 
-// readAheadKB is how far the kernel reads ahead, KiB.
+// readAheadKB is the kernel's read-ahead window, in KiB.
 const readAheadKB = 8 << 10
 
 // Mount is a mounted file system.
@@ -72,21 +75,22 @@ type Mount struct {
 	log    *slog.Logger
 	kernel *device.Conn
 
-	direct bool // handles may have FOPEN_DIRECT_IO; else everything goes through the page cache
+	direct bool // handles may use FOPEN_DIRECT_IO; otherwise all I/O uses the page cache
 
 	cache   *kcache.Cache
 	handles handles
 	locks   lockTable
 	wal     walGuard
 
-	ctx     context.Context // of all that is done for the kernel; of a distant mount it ends when nobody is to wait any more
+	// the parent of all requests; canceled when Close gives up on a remote mount
+	ctx     context.Context
 	cancel  context.CancelFunc
 	closing sync.Once
-	done    chan struct{} // closed when the kernel has let go
+	done    chan struct{} // closed when the connection to the kernel has ended
 }
 
-// New mounts the file system and returns when it answers. Errors say what is wrong
-// with the mount point or with FUSE and what to do.
+// New mounts the file system and waits until it serves requests. Its errors explain what is wrong
+// with the mount point or with FUSE, and how to fix it.
 func New(o Options) (*Mount, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -118,11 +122,12 @@ func New(o Options) (*Mount, error) {
 		EnableLocks:          !o.LocalLocks,
 		EnableAcl:            true,
 		EnableSymlinkCaching: true,
-		// With the page cache for all, the kernel must not drop pages because mtime changed: it lets go of one before the bytes
-		// written to it have arrived here, and would read the old ones again.
+		// When writes use the page cache, the kernel must not drop pages on a new mtime. It would
+		// drop a page before its data has reached the mount, and then read the old data again.
 		ExplicitDataCacheControl: !m.direct,
-		DirectMountStrict:        root, // fusermount could do no more, and would hide what the kernel says
-		Debug:                    o.Debug,
+		// a fallback to fusermount cannot help, and would hide the kernel's error
+		DirectMountStrict: root,
+		Debug:             o.Debug,
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_ASYNC_DIO |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND | gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
 	}, o.Log)
@@ -158,8 +163,9 @@ func New(o Options) (*Mount, error) {
 	return m, nil
 }
 
-// mapsDirect tells whether the kernel is new enough to map files shared whose handles have FOPEN_DIRECT_IO. What
-// it says at INIT is final, but comes after the options, one of which an older one needs.
+// mapsDirect reports whether the kernel version supports shared mappings of FOPEN_DIRECT_IO
+// handles. The capability in INIT is authoritative, but arrives too late for an option that older
+// kernels need.
 func mapsDirect() bool {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
@@ -168,7 +174,7 @@ func mapsDirect() bool {
 	return atLeast(unix.ByteSliceToString(u.Release[:]), 6, 6)
 }
 
-// atLeast compares a kernel's release, such as 6.1.0-58-amd64.
+// atLeast reports whether a kernel release, such as 6.1.0-58-amd64, is major.minor or later.
 func atLeast(release string, major, minor int) bool {
 	var a, b int
 	if n, _ := fmt.Sscanf(release, "%d.%d", &a, &b); n != 2 {
@@ -177,7 +183,8 @@ func atLeast(release string, major, minor int) bool {
 	return a > major || a == major && b >= minor
 }
 
-// options are the mount options that go as words. Reads do not change atime: it would cost a change of the metadata each.
+// options returns the textual mount options. Mounts are noatime, because each read would otherwise
+// cost a metadata change.
 func options(root bool) []string {
 	if root {
 		return []string{"default_permissions"}
@@ -185,7 +192,7 @@ func options(root bool) []string {
 	return []string{"default_permissions", "noatime"} // for fusermount
 }
 
-// flags are the mount options of a mount by root.
+// flags returns the mount(2) flags for a mount by root.
 func (o *Options) flags() uintptr {
 	flags := uintptr(unix.MS_NOATIME)
 	if !o.Suid {
@@ -197,7 +204,7 @@ func (o *Options) flags() uintptr {
 	return flags
 }
 
-// shared tells whether other mounts may change what this one shows.
+// shared reports whether other mounts may change the file system.
 func (m *Mount) shared() bool {
 	if m.o.Shared != nil {
 		return m.o.Shared()
@@ -205,14 +212,15 @@ func (m *Mount) shared() bool {
 	return m.remote()
 }
 
-// remote tells whether a request may have to wait for machines elsewhere.
+// remote reports whether a request may have to wait for another machine.
 func (m *Mount) remote() bool { return m.o.Remote != nil && m.o.Remote() }
 
-// Done is closed when the file system is no longer mounted, whoever unmounted it.
+// Done returns a channel that is closed once the file system is unmounted, by Close or otherwise.
 func (m *Mount) Done() <-chan struct{} { return m.done }
 
-// Close unmounts. A mount that is busy is detached: it disappears from the tree at once and is
-// served until its last user lets go, or until ctx ends, which is told to the log.
+// Close unmounts the file system. A busy mount is detached: it leaves the directory tree
+// immediately, and is served until its last file is closed. If ctx ends first, Close logs a warning
+// and returns.
 func (m *Mount) Close(ctx context.Context) error {
 	var err error
 	m.closing.Do(func() {
@@ -224,7 +232,7 @@ func (m *Mount) Close(ctx context.Context) error {
 
 func (m *Mount) unmount(ctx context.Context) error {
 	select {
-	case <-m.done: // somebody else unmounted it
+	case <-m.done: // already unmounted externally
 		return nil
 	default:
 	}
@@ -245,8 +253,8 @@ func (m *Mount) unmount(ctx context.Context) error {
 	return nil
 }
 
-// raiseReadAhead sets the read-ahead of the mounted device, which the kernel bounds to
-// 128 KiB otherwise.
+// raiseReadAhead raises the mount's read-ahead window, which the kernel otherwise limits to 128
+// KiB.
 func raiseReadAhead(dir string) error {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestErrno: every kind of error has an errno; those that a caller can do nothing about are EIO.
+// TestErrno checks that every error kind has an errno, and that only those a caller cannot act on
+// map to EIO.
 func TestErrno(t *testing.T) {
 	m := &Mount{log: slog.New(slog.DiscardHandler)}
 	eio := map[fs.Kind]bool{fs.KindOther: true, fs.KindCorrupt: true, fs.KindUnavailable: true, fs.KindNotLeader: true}
@@ -39,7 +40,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// TestAtLeast: releases are compared by number.
+// TestAtLeast checks that kernel releases are compared numerically.
 func TestAtLeast(t *testing.T) {
 	for release, want := range map[string]bool{"6.1.0-58-amd64": false, "6.6": true, "6.12.121+deb12-amd64": true, "5.15.0": false, "7.0-rc1": true, "odd": false} {
 		if atLeast(release, 6, 6) != want {

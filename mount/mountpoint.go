@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/mount/device"
 )
 
-// Check tells early, and in words, what is wrong with a mount point.
+// Check validates the mount point before mounting. Its errors say how to fix the problem.
 func (o *Options) Check() error {
 	dir := o.Dir
 	refuse := func(format string, args ...any) error {
@@ -50,19 +50,20 @@ func (o *Options) Check() error {
 	return nil
 }
 
-// isMountPoint tells whether something is mounted at dir. Devices would not tell: a subvolume of btrfs has its own.
+// isMountPoint reports whether something is mounted at dir. Comparing device numbers would not
+// work, because a btrfs subvolume has its own.
 func isMountPoint(dir string) (bool, error) {
 	var x unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, dir, 0, 0, &x)
 	return x.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, err
 }
 
-// detachTimeout is how long Detach waits for a mount to be found dead: the kernel takes a moment
-// to notice that a killed server's last process is gone.
+// detachTimeout is how long Detach waits for a mount to turn out dead. The kernel takes a moment to
+// notice that the last process of a killed server is gone.
 const detachTimeout = 2 * time.Second
 
-// Detach clears a dead mount of ours from dir: what a killed node leaves behind. It does nothing
-// to anything else, such as one that is alive.
+// Detach removes the dead wakefs mount that a killed node leaves at dir. It leaves live mounts and
+// other file systems alone.
 func Detach(dir string) error {
 	abs, err := realPath(dir)
 	if err != nil {
@@ -73,7 +74,7 @@ func Detach(dir string) error {
 		if err != nil || !ours {
 			return err
 		}
-		var st unix.Statfs_t // always asks the server: attributes may come from the kernel's cache
+		var st unix.Statfs_t // unlike stat, statfs is never served from the kernel's cache
 		err = unix.Statfs(abs, &st)
 		if err == nil && time.Now().Before(deadline) {
 			continue
@@ -87,7 +88,8 @@ func Detach(dir string) error {
 	}
 }
 
-// Abort ends the connection of the mount at dir, whose process was killed and hangs in the kernel: who waits for it gets an error.
+// Abort aborts the FUSE connection of the mount at dir, whose server was killed but is stuck in the
+// kernel. Programs that wait for the mount get an error.
 func Abort(dir string) error {
 	abs, err := realPath(dir)
 	if err != nil {
@@ -96,15 +98,15 @@ func Abort(dir string) error {
 	if ours, err := isOurs(abs); err != nil || !ours {
 		return err
 	}
-	// That it is busy it says after it has ended it.
+	// A forced unmount aborts the connection even if it then fails with EBUSY.
 	if err := unix.Unmount(abs, unix.MNT_FORCE); err != nil && !errors.Is(err, unix.EBUSY) {
 		return fs.Errorf("mount", fs.KindOther, dir, "the mount of a killed process cannot be ended: %w; try `sudo umount -f %s`", err, dir)
 	}
 	return nil
 }
 
-// realPath is the absolute path without symbolic links, as the mount table has it. What is at its end may be a dead mount, which
-// cannot be looked at.
+// realPath returns the absolute path without symbolic links, as it appears in the mount table. It
+// never stats the last element, which may be a dead mount.
 func realPath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	for links := 0; err == nil; links++ {
@@ -128,8 +130,8 @@ func realPath(path string) (string, error) {
 	return path, err
 }
 
-// At returns the path, as the kernel has it, of the wakefs that is mounted at dir, or "" if none is. It does not look at what is mounted, which may be dead or wait
-// for its cluster.
+// At returns the canonical path of the wakefs mount at dir, or "" if there is none. It does not
+// access the mount, which may be dead or waiting for its cluster.
 func At(dir string) (string, error) {
 	abs, err := realPath(dir)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestCheck: what is wrong with a mount point is said with what to do.
+// TestCheck checks that each problem with a mount point is reported with a remedy.
 func TestCheck(t *testing.T) {
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		t.Skip("there is no /dev/fuse here")

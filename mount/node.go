@@ -23,7 +23,7 @@ func fill(a *fs.Attr, out *gofuse.Attr) {
 	out.Ctime, out.Ctimensec = split(a.Ctime)
 }
 
-// split cuts ns into seconds, rounded down, and the rest.
+// split converts ns into seconds, rounded down, and the remaining nanoseconds.
 func split(ns int64) (sec uint64, nsec uint32) {
 	s, n := ns/1e9, ns%1e9
 	if n < 0 {
@@ -32,14 +32,14 @@ func split(ns int64) (sec uint64, nsec uint32) {
 	return uint64(s), uint32(n)
 }
 
-// The first and the last second that a time can have here, of the years 1677 and 2262.
+// The range of representable times, in the years 1677 and 2262.
 const (
 	firstSecond = math.MinInt64 / int64(1e9)
 	lastSecond  = math.MaxInt64 / int64(1e9)
 )
 
-// join puts a time together. One that does not fit becomes the first or the last that does, as on
-// Linux' own file systems.
+// join converts seconds and nanoseconds into ns. Like Linux's own file systems, it clamps a time
+// that is out of range.
 func join(sec uint64, nsec uint32) int64 {
 	switch s := int64(sec); {
 	case s >= lastSecond:
@@ -51,7 +51,7 @@ func join(sec uint64, nsec uint32) int64 {
 	}
 }
 
-// entry answers with what a name in a directory stands for.
+// entry fills in the reply for a directory entry.
 func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcache.ReplyKind, out *gofuse.EntryOut) {
 	out.NodeId = uint64(a.Ino)
 	out.SetAttrTimeout(m.cache.GrantAttr(r.ctx, &r.cache, a, kind|kcache.NamesInode))
@@ -66,7 +66,7 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 	a, err := m.lookup(r.ctx, fs.Ino(h.NodeId), name)
 	if fs.KindOf(err) == fs.KindNotFound {
 		if t := m.cache.GrantNegative(&r.cache, fs.Ino(h.NodeId), name); t > 0 {
-			out.SetEntryTimeout(t) // without an inode: nothing has the name
+			out.SetEntryTimeout(t) // a reply without an inode is a negative dentry
 			return gofuse.OK
 		}
 	}
@@ -80,8 +80,8 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 	return gofuse.OK
 }
 
-// lookup finds a name. The kernel asks for "." and ".." only on behalf of an exported
-// file system (NFS).
+// lookup resolves one name. The kernel looks up "." and ".." only when the mount is exported
+// through NFS.
 func (m *Mount) lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	switch name {
 	case ".":
@@ -260,7 +260,7 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	return m.status("rename", in.NodeId, err)
 }
 
-// blockSize is the unit of StatFs, bytes.
+// blockSize is the unit of StatFs, in bytes.
 const blockSize = 4096
 
 // StatFs implements gofuse.RawFileSystem.
@@ -271,7 +271,7 @@ func (m *Mount) StatFs(_ <-chan struct{}, h *gofuse.InHeader, out *gofuse.Statfs
 	if err != nil {
 		return m.status("statfs", h.NodeId, err)
 	}
-	const inodes = 1 << 40 // numbers are not what runs out
+	const inodes = 1 << 40 // inode numbers never run out
 	*out = gofuse.StatfsOut{
 		Blocks: st.Capacity / blockSize, Bfree: st.Free / blockSize, Bavail: st.Free / blockSize,
 		Files: inodes, Ffree: inodes - st.Inodes, Bsize: blockSize, Frsize: blockSize, NameLen: fs.MaxName,
@@ -279,8 +279,8 @@ func (m *Mount) StatFs(_ <-chan struct{}, h *gofuse.InHeader, out *gofuse.Statfs
 	return gofuse.OK
 }
 
-// Statx implements gofuse.RawFileSystem. The kernel (from 6.6) sends it instead of a GetAttr when somebody wants to know
-// the time of birth.
+// Statx implements gofuse.RawFileSystem. From 6.6, the kernel sends it instead of GETATTR when the
+// caller wants the birth time.
 func (m *Mount) Statx(_ <-chan struct{}, in *gofuse.StatxIn, out *gofuse.StatxOut) gofuse.Status {
 	r := m.begin("getattr", &in.InHeader)
 	defer r.end()

@@ -9,15 +9,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// killPriv clears setuid and setgid before a change of a file's content by somebody who may not keep them, and has the
-// kernel ask for the mode anew. security.capability goes with the change itself, whoever makes it.
+// killPriv clears setuid and setgid before an unprivileged caller changes a file's content, and
+// invalidates the kernel's cached mode. The change itself removes security.capability, for any
+// caller.
 func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) error {
 	a, err := m.c.Meta().GetAttr(ctx, ino)
 	if err != nil || a.Mode&(fs.ModeSetUID|fs.ModeSetGID) == 0 {
 		return err
 	}
 	op := &fs.SetAttr{Ino: ino, Set: fs.SetKillPriv}
-	if a.Mode&(fs.ModeSetGID|0o010) == fs.ModeSetGID { // not executable by the group: its members may keep it
+	// not group-executable, so members of the group keep the bit
+	if a.Mode&(fs.ModeSetGID|0o010) == fs.ModeSetGID {
 		if !member(h, a.GID) {
 			op.Set |= fs.SetKillGroup
 		} else if a.Mode&fs.ModeSetUID == 0 {
@@ -30,7 +32,8 @@ func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) er
 	return err
 }
 
-// killPrivOf is killPriv for requests with which the kernel does not say whether the caller may keep the bits.
+// killPrivOf is like killPriv, for requests in which the kernel does not say whether the caller may
+// keep the bits.
 func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) error {
 	if h.Uid == 0 {
 		return nil
@@ -38,9 +41,9 @@ func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) 
 	return m.killPriv(ctx, h, ino)
 }
 
-// stillOwner refuses a change that only the owner may make, if another mount has given the file
-// away. For chmod, chown, utimes and ACLs the kernel goes by the owner that it has cached, even
-// after an invalidation (setattr_prepare in fs/attr.c).
+// stillOwner refuses an owner-only change if another mount has changed the file's owner. For chmod,
+// chown, utimes and ACLs, the kernel checks its cached owner even after an invalidation
+// (setattr_prepare in fs/attr.c).
 func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 	if h.Uid == 0 || !m.shared() {
 		return nil

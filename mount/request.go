@@ -10,19 +10,20 @@ import (
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
-// request is one request of the kernel that a program waits for. It runs to its end even if the caller is interrupted: a signal must
-// not make a close or a write fail halfway (the Go runtime alone sends many). Only waiting for a lock can be interrupted, and
-// a mount of a distant cluster, which may wait for long, lets go of a caller that is being killed.
+// request is a FUSE request that a program waits for. It runs to completion even if the caller is
+// interrupted, because a signal must not make a close or a write fail halfway (the Go runtime alone
+// sends many). There are two exceptions: waiting for a lock can be interrupted, and a remote mount,
+// which may wait for a long time, cancels the request of a caller that is being killed.
 type request struct {
 	ctx     context.Context
 	m       *Mount
 	op      string
 	start   time.Time
 	cache   kcache.Request
-	timeout *requestTimeout // of a distant mount; else nil
+	timeout *requestTimeout // nil unless the mount is remote
 }
 
-// begin is called first by whatever serves a request, and end, deferred, last.
+// begin starts a request. Each handler calls it first, and defers end.
 func (m *Mount) begin(op string, h *gofuse.InHeader) request {
 	r := request{ctx: m.ctx, m: m, op: op, cache: m.cache.Begin(h.Pid, h.Unique)}
 	if m.o.Observe != nil {
@@ -44,14 +45,14 @@ func (r *request) end() {
 	}
 }
 
-// requestTimeout is how long a request may wait for a cluster that does not answer: for as long as Options.Patience says and the caller lives.
+// requestTimeout cancels a request when Options.Patience expires or the caller is killed.
 type requestTimeout struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	poll   *time.Timer
 }
 
-// killPollInterval is how long a killed caller may have to wait for its end.
+// killPollInterval is how often a waiting request checks whether its caller has been killed.
 const killPollInterval = 200 * time.Millisecond
 
 func (m *Mount) newRequestTimeout(caller uint32) *requestTimeout {

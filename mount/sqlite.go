@@ -11,16 +11,17 @@ import (
 )
 
 // SQLite in WAL mode coordinates its connections through a shared mapping of DATABASE-shm. Two
-// mounts have two copies of those pages, so they would overwrite each other's commits. Every
+// mounts have separate copies of those pages, so they would overwrite each other's commits. Every
 // process that has the database open holds a lock on one byte of that file, and the mount refuses
-// this lock while a process on another mount has it. SQLite retries for some ten seconds and then
-// fails with "locking protocol".
+// this lock while a process on another mount holds it. SQLite retries for about ten seconds and
+// then fails with "locking protocol".
 //
-// To tell the mounts apart, the process also gets a read lock on a byte that stands for its mount.
-// It ends with the others when the file is closed, and any release can be the leader.
+// To distinguish the mounts, the process also gets a read lock on a marker byte that identifies its
+// mount. That lock is released with the others when the file is closed, and it works with a leader
+// of any release.
 const (
 	walInUseByte = 128     // UNIX_SHM_DMS in SQLite's os_unix.c
-	firstMarker  = 1 << 62 // the bytes from here on stand for mounts
+	firstMarker  = 1 << 62 // marker bytes start here
 	walWarnEvery = time.Minute
 )
 

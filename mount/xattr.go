@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// capability is the attribute that gives a program privileges of root's.
+// capability is the extended attribute that holds a program's file capabilities.
 const capability = "security.capability"
 
 // GetXAttr implements gofuse.RawFileSystem.
@@ -19,7 +19,7 @@ func (m *Mount) GetXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string, des
 	r := m.begin("getxattr", h)
 	defer r.end()
 	if name == capability && m.c.Changing(fs.Ino(h.NodeId)) {
-		return 0, gofuse.ENODATA // what was written takes it away when it is committed
+		return 0, gofuse.ENODATA // committing the buffered writes will remove it
 	}
 	v, err := m.c.Meta().GetXattr(r.ctx, fs.Ino(h.NodeId), name)
 	if err != nil {
@@ -39,14 +39,14 @@ func (m *Mount) ListXAttr(_ <-chan struct{}, h *gofuse.InHeader, dest []byte) (u
 	var b []byte
 	for _, n := range names {
 		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") || n == capability && m.c.Changing(fs.Ino(h.NodeId)) {
-			continue // not for this caller; not for long
+			continue // hidden from this caller, or about to be removed
 		}
 		b = append(append(b, n...), 0)
 	}
 	return copyOut(dest, b)
 }
 
-// copyOut copies v to dest if it fits; the length is the answer in any case.
+// copyOut copies v to dest if it fits. It returns the length of v either way.
 func copyOut(dest, v []byte) (uint32, gofuse.Status) {
 	if len(v) > len(dest) {
 		return uint32(len(v)), gofuse.ERANGE
@@ -61,7 +61,7 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 	if err := m.mayChangeXattr(r.ctx, &in.InHeader, name); err != nil {
 		return m.status("setxattr", in.NodeId, err)
 	}
-	if mode, ok := plainACL(name, data); ok { // cp and install say it so
+	if mode, ok := plainACL(name, data); ok { // cp and install set the mode this way
 		if _, ok := m.c.Postpone(cred(&in.InHeader), &fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetMode, Mode: mode}); ok {
 			return gofuse.OK
 		}
@@ -79,7 +79,8 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 	return m.status("setxattr", in.NodeId, m.c.SetXattr(r.ctx, cred(&in.InHeader), op))
 }
 
-// mayChangeXattr is stillOwner for ACLs. For other attributes the kernel refreshes what it checks.
+// mayChangeXattr calls stillOwner for ACLs. For other attributes, the kernel refreshes the inode
+// before its check.
 func (m *Mount) mayChangeXattr(ctx context.Context, h *gofuse.InHeader, name string) error {
 	if !strings.HasPrefix(name, "system.posix_acl_") {
 		return nil
@@ -87,8 +88,8 @@ func (m *Mount) mayChangeXattr(ctx context.Context, h *gofuse.InHeader, name str
 	return m.stillOwner(ctx, h)
 }
 
-// plainACL returns the permission bits that an ACL of the owner, the group and others stands for, if it is one. Its form is Linux': a version, then a
-// tag, rights and an unused number for each.
+// plainACL returns the permission bits of an ACL that has only the owner, group and other entries.
+// The format is Linux's: a version, then a tag, permissions and an unused ID for each entry.
 func plainACL(name string, v []byte) (mode uint32, ok bool) {
 	if name != "system.posix_acl_access" || len(v) != 4+3*8 || binary.LittleEndian.Uint32(v) != 2 {
 		return 0, false

@@ -5,15 +5,15 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// buffer collects written bytes that become one stripe or inline extents. Its data
-// grows while it is a file's current one (guarded by file.mu) and is immutable afterwards.
+// buffer collects written bytes that become one stripe or inline extents. While it is a file's
+// current buffer, its data grows and is guarded by file.mu. Afterwards it is immutable.
 type buffer struct {
 	data []byte
 
-	done   chan struct{} // closed when the upload has ended; nil: not begun
-	stripe fs.Stripe     // where it was stored, valid if err is nil once done is closed
+	done   chan struct{} // closed when the upload has ended; nil before it starts
+	stripe fs.Stripe     // valid once done is closed, if err is nil
 	err    error
-	busy   bool // somebody may still read data when the upload has ended
+	busy   bool // a straggler may still read data, so it must not be pooled
 }
 
 func newBuffer(hint int) *buffer {
@@ -22,7 +22,7 @@ func newBuffer(hint int) *buffer {
 	return b
 }
 
-// isDone tells whether the upload has ended.
+// isDone reports whether the upload has ended.
 func (b *buffer) isDone() bool {
 	if b.done == nil {
 		return false
@@ -35,10 +35,10 @@ func (b *buffer) isDone() bool {
 	}
 }
 
-// room is how many bytes still fit.
+// room returns the number of bytes that still fit.
 func (b *buffer) room() int { return fs.MaxStripe - len(b.data) }
 
-// growth is by how much appending n more bytes, which fit, makes the buffer larger.
+// growth returns the additional memory needed to append n bytes, n ≤ room().
 func (b *buffer) growth(n int) int64 {
 	if need := len(b.data) + n; need > cap(b.data) {
 		return stripe.BufferSize(need) - int64(cap(b.data))
@@ -46,7 +46,7 @@ func (b *buffer) growth(n int) int64 {
 	return 0
 }
 
-// append copies p into the buffer and returns its position. p fits in room.
+// append copies p into the buffer and returns its position. p must fit.
 func (b *buffer) append(p []byte) int {
 	pos := len(b.data)
 	if need := pos + len(p); need > cap(b.data) {
@@ -58,7 +58,7 @@ func (b *buffer) append(p []byte) int {
 	return pos
 }
 
-// release gives back the buffer's memory.
+// release returns the buffer's memory to the budget and the pool.
 func (b *buffer) release(m *stripe.Budget) {
 	m.Release(int64(cap(b.data)))
 	if !b.busy {

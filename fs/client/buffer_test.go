@@ -14,14 +14,14 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestBoundedBuffers: many files are written at once through little memory, while others hold some that nobody writes any more. All
-// arrive whole, and all memory is free again.
+// TestBoundedBuffers writes many files concurrently under a small memory limit, while idle files
+// hold buffers. All data must be intact, and all memory must be free at the end.
 func TestBoundedBuffers(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
 	w.Stripes.LimitBuffers(client.MinBuffers)
 	rest := make([]*client.Handle, 6)
-	for i := range rest { // more than the bound, were they to stay
+	for i := range rest { // together they exceed the limit
 		rest[i] = w.Create(fmt.Sprint("rest", i))
 		if err := rest[i].WriteAt(ctx, make([]byte, 3<<20), 0, false); err != nil {
 			t.Fatal(err)
@@ -69,7 +69,7 @@ func TestBoundedBuffers(t *testing.T) {
 	}
 }
 
-// TestWholeLargeFile: a file may have more bytes than there is memory for.
+// TestWholeLargeFile checks that WriteFile handles a file larger than the memory limit.
 func TestWholeLargeFile(t *testing.T) {
 	w := testcluster.New(t)
 	w.Stripes.LimitBuffers(client.MinBuffers)
@@ -83,7 +83,8 @@ func TestWholeLargeFile(t *testing.T) {
 	}
 }
 
-// TestBuffersOfBrokenDisks: with no disk to write to, a writer gets an error and does not wait for ever.
+// TestBuffersOfBrokenDisks checks that a writer gets an error instead of waiting forever when all
+// disks have failed.
 func TestBuffersOfBrokenDisks(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -101,8 +102,8 @@ func TestBuffersOfBrokenDisks(t *testing.T) {
 	}
 }
 
-// TestFunctionsLeaveBuffersToMount: functions that hold many written files open, and then do
-// nothing, do not keep the mount from writing.
+// TestFunctionsLeaveBuffersToMount checks that idle functions with many dirty files cannot block
+// the mount's writes.
 func TestFunctionsLeaveBuffersToMount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := testcluster.New(t)
@@ -127,8 +128,8 @@ func TestFunctionsLeaveBuffersToMount(t *testing.T) {
 	})
 }
 
-// TestManyOpenFilesDoNotWait: with more open files than full buffers fit, a write commits another
-// file at once instead of waiting for memory that nobody is about to free.
+// TestManyOpenFilesDoNotWait checks that a write that runs out of memory commits another open file
+// immediately, instead of waiting for memory that nothing is about to free.
 func TestManyOpenFilesDoNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := testcluster.New(t)

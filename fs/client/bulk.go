@@ -8,64 +8,67 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// MaxBulk is how many bytes a file may have that Bulk makes.
+// MaxBulk is the size of the largest file that a Bulk can create, in bytes.
 const MaxBulk = 256 << 10
 
 const (
-	bulkFiles   = 256     // in one Tx
-	bulkBatches = 4       // on their way to the disks
-	bulkXattrs  = 1 << 20 // bytes of attributes in one Tx, about
+	bulkFiles   = 256     // files per Tx
+	bulkBatches = 4       // batches being stored concurrently
+	bulkXattrs  = 1 << 20 // approximate bytes of extended attributes per Tx
 )
 
-// NewFile is an inode that Bulk makes.
+// NewFile describes an inode for a Bulk to create.
 type NewFile struct {
-	Parent fs.Ino // also one that this Bulk has made before
+	Parent fs.Ino // may be a directory added earlier to the same Bulk
 	Name   string
 	Mode   uint32 // type and permission bits
 	Target string // of a symbolic link
 	Data   []byte // of a regular file, at most MaxBulk bytes
 	Mtime  int64  // ns
 	Owner  *fs.Cred
-	SetGID bool          // Parent gives what is made in it its group, which is not to be if there is an Owner
-	Xattrs []fs.SetXattr // without Ino; ACLs among them agree with Mode
+	SetGID bool          // Parent is setgid; Owner, if set, overrides the inherited group
+	Xattrs []fs.SetXattr // with Ino unset; any ACLs must agree with Mode
 }
 
-// Bulk makes many small files and directories: the bytes of hundreds of files are one stripe, and all of them one Tx, which is durable after Close. Readers may
-// see them before. Add and Close are for one goroutine.
+// Bulk creates many small files and directories in batches. A batch of hundreds of files takes one
+// stripe and one Tx. The files are durable after Close, and may be visible earlier. A Bulk is not
+// safe for concurrent use.
 type Bulk struct {
 	c    *Client
 	cred *fs.Cred
 	ctx  context.Context
-	// Failed is told of each file that could not be made, by another goroutine.
+	// failed is called, on another goroutine, for each file that could not be created.
 	failed func(*NewFile, error)
 
 	cur     *batch
 	batches chan *batch // in order
 	done    sync.WaitGroup
-	err     error // the first that concerned no single file; set before done
+	err     error // the first error not specific to one file; set before done
 }
 
-// batch is files that are made in one Tx.
+// batch holds the files of one Tx.
 type batch struct {
 	files  []NewFile
 	inos   []fs.Ino
-	at     []uint32 // of each file's bytes in data
+	at     []uint32 // each file's offset in data
 	data   []byte
 	xattrs int           // bytes
-	stored chan struct{} // closed when data is
+	stored chan struct{} // closed once data is stored
 	stripe fs.Stripe
 	busy   bool
 	err    error
 }
 
-// NewBulk returns a Bulk that works in the name of cred, whose permissions are checked.
+// NewBulk returns a Bulk that acts as cred, subject to permission checks. It calls failed, on
+// another goroutine, for each file that cannot be created.
 func (c *Client) NewBulk(ctx context.Context, cred *fs.Cred, failed func(*NewFile, error)) *Bulk {
 	b := &Bulk{c: c, cred: cred, ctx: ctx, failed: failed, batches: make(chan *batch, bulkBatches-1)}
 	b.done.Go(b.propose)
 	return b
 }
 
-// Add makes a file, soon, and returns its number. Data may be used again at the return. An error concerns all that follows.
+// Add queues a file and returns its inode number. The caller may reuse f.Data afterwards. An error
+// applies to all later files as well.
 func (b *Bulk) Add(f NewFile) (fs.Ino, error) {
 	ino, _, err := b.c.meta.Alloc(b.ctx)
 	if err != nil {
@@ -90,7 +93,7 @@ func (b *Bulk) Add(f NewFile) (fs.Ino, error) {
 	return ino, b.ctx.Err()
 }
 
-// Flush returns when all that was added before can be found.
+// Flush waits until all files added so far are visible.
 func (b *Bulk) Flush() {
 	b.send()
 	marker := &batch{stored: make(chan struct{})}
@@ -98,7 +101,8 @@ func (b *Bulk) Flush() {
 	<-marker.stored
 }
 
-// Close returns when all files are durable, or with what went wrong with more than one of them.
+// Close waits until all files are durable. It returns the first error that was not specific to one
+// file.
 func (b *Bulk) Close() error {
 	b.send()
 	close(b.batches)
@@ -109,13 +113,13 @@ func (b *Bulk) Close() error {
 	return b.c.meta.Sync(b.ctx)
 }
 
-// send has the present batch stored, while the next one is filled.
+// send stores the current batch in the background, while the caller fills the next.
 func (b *Bulk) send() {
 	x := b.cur
 	if b.cur = nil; x == nil {
 		return
 	}
-	b.batches <- x // which bounds them
+	b.batches <- x // blocks if too many batches are in flight
 	if len(x.data) == 0 {
 		close(x.stored)
 		return
@@ -130,10 +134,10 @@ func (b *Bulk) send() {
 	}()
 }
 
-// propose makes the files of each batch when their bytes are stored.
+// propose creates the files of each batch, in order, once its data is stored.
 func (b *Bulk) propose() {
 	for x := range b.batches {
-		if len(x.files) == 0 { // Flush
+		if len(x.files) == 0 { // a marker from Flush
 			close(x.stored)
 			continue
 		}
@@ -151,17 +155,18 @@ func (b *Bulk) propose() {
 	}
 }
 
-// make makes the files of a batch. Those that cannot be made are told; an error is that nobody knows what was.
+// make creates the files of a batch, and reports individual failures to b.failed. An error means
+// that the outcome is unknown.
 func (b *Bulk) make(x *batch) error {
 	all := make([]int, len(x.files))
 	for i := range all {
 		all[i] = i
 	}
 	err := b.tx(x, all, len(x.data) > 0)
-	if err == nil || fs.Undecided(err) { // the files may be there yet, and their bytes with them
+	if err == nil || fs.Undecided(err) { // the files may exist, so their stripe must stay
 		return err
 	}
-	// One of them cannot be made: each gets a Tx of its own.
+	// At least one file was refused. Retry each in its own Tx.
 	used := false
 	for i := range x.files {
 		first := len(x.files[i].Data) > 0 && !used
@@ -175,12 +180,13 @@ func (b *Bulk) make(x *batch) error {
 		}
 	}
 	if len(x.data) > 0 && !used {
-		_ = b.c.stripes.Delete(b.ctx, x.stripe) // the sweep finds what stays
+		_ = b.c.stripes.Delete(b.ctx, x.stripe) // the janitor sweeps any shards that remain
 	}
 	return nil
 }
 
-// tx makes some files of a batch. The first with bytes brings the stripe along.
+// tx creates some files of a batch in one Tx. If bring is set, the first file with data registers
+// the stripe.
 func (b *Bulk) tx(x *batch, files []int, bring bool) error {
 	tx := &fs.Tx{Time: b.c.o.Clock(), Cred: *b.cred, Check: true}
 	for _, i := range files {
@@ -204,11 +210,11 @@ func (b *Bulk) tx(x *batch, files []int, bring bool) error {
 		if chown {
 			tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: ino, Set: fs.SetUID | fs.SetGID, UID: f.Owner.UID, GID: f.Owner.GID})
 		}
-		for _, x := range f.Xattrs { // after the owner, who takes a program's capabilities away
+		for _, x := range f.Xattrs { // after the chown, which clears file capabilities
 			x.Ino = ino
 			tx.Ops = append(tx.Ops, &x)
 		}
-		// A new owner takes setuid away, and a directory has setgid from its parent.
+		// Restore the mode: a chown clears setuid, and a directory inherits setgid from its parent.
 		if chown && (f.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0 || f.SetGID && f.Mode&fs.ModeType == fs.ModeDir) || len(f.Xattrs) > 0 {
 			tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: f.Mode})
 		}

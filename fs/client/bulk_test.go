@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// lostResponseMeta is metadata that makes the changes of a Tx, and then does not say so, as when its node is lost in that moment.
+// lostResponseMeta applies a Tx but loses the response, as when the leader fails at that moment.
 type lostResponseMeta struct{ fs.Meta }
 
 func (s lostResponseMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
@@ -22,7 +22,8 @@ func (s lostResponseMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) 
 	return res, err
 }
 
-// TestBulkUndecided: when nobody knows whether files were made, they keep their bytes, and the error is not theirs.
+// TestBulkUndecided checks that files whose Tx has an unknown outcome keep their data and are not
+// reported as failed.
 func TestBulkUndecided(t *testing.T) {
 	w := testcluster.New(t)
 	c := client.New(client.Options{Meta: lostResponseMeta{w.Meta}, Stripes: w.Stripes, Clock: w.Clock.Load})

@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// followChanges drops what is cached of files that others change.
+// followChanges reads the change feed and invalidates the files that other sessions change.
 func (c *Client) followChanges(ctx context.Context) {
 	var at uint64
 	for {
@@ -22,21 +22,25 @@ func (c *Client) followChanges(ctx context.Context) {
 		for _, ch := range changes {
 			c.Changed(ch)
 		}
-		if len(changes) > 0 && !c.o.kernelAwaitsChanges(c.Keeps()) { // many are one wake-up
+		// batch further changes into one wake-up
+		if len(changes) > 0 && !c.o.kernelAwaitsChanges(c.Keeps()) {
 			_ = fs.Sleep(ctx, changeBatchDelay)
 		}
 	}
 }
 
-// kernelAwaitsChanges tells whether a kernel waits for the news of changes. It does not if it has had them as recalls, and drops old pages by itself.
+// kernelAwaitsChanges reports whether a kernel depends on prompt calls of Changed. It does not if
+// the metadata cache already invalidates it and it drops stale pages by itself.
 func (o *Options) kernelAwaitsChanges(caching bool) bool {
 	return o.Changed != nil && (!caching || o.Prompt != nil && o.Prompt())
 }
 
-// changeBatchDelay is how often a client at most hears of changes that nobody waits for.
+// changeBatchDelay is the minimum interval between reads of the change feed when no kernel depends
+// on it.
 const changeBatchDelay = 50 * time.Millisecond
 
-// Changed drops what is cached of a file that another session changed.
+// Changed invalidates the cached state of a file that another session has changed. A Change with
+// neither an inode nor a parent invalidates all files.
 func (c *Client) Changed(ch fs.Change) {
 	if c.o.Changed != nil {
 		c.o.Changed(ch)
@@ -54,7 +58,7 @@ func (c *Client) Changed(ch fs.Change) {
 	}
 }
 
-// recalled invalidates the open files and the kernel caches that a recall affects.
+// recalled passes the metadata cache's invalidations on to the open files and the kernel.
 func (c *Client) recalled(changes []fs.Change) {
 	for _, ch := range changes {
 		if ch.Ino != 0 {

@@ -6,7 +6,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestKernelAwaitsChanges: news may only be gathered where no kernel reads old pages until it hears them.
+// TestKernelAwaitsChanges checks that changes are batched only if no kernel would serve stale pages
+// in the meantime.
 func TestKernelAwaitsChanges(t *testing.T) {
 	yes, no := func() bool { return true }, func() bool { return false }
 	for _, c := range []struct {

@@ -17,67 +17,73 @@ type Options struct {
 	Meta    fs.Meta
 	Stripes *Stripes
 	Clock   func() int64 // ns since the Unix epoch
-	Log     *slog.Logger // nil: discard
+	Log     *slog.Logger // nil discards the log
 
-	// Relaxed is the mount option durability=fsync: a close makes a file's writes
-	// visible, and only fsync waits until they are durable.
+	// Relaxed is the mount option durability=fsync: close makes a file's writes visible, and only
+	// fsync waits until they are durable.
 	Relaxed bool
-	// Distant is for a client whose cluster cannot ask it who has a file open (Client.Writing): files arrive when their last writer lets go,
-	// not at each close.
-	// It may become so. Nil: never.
+	// Distant reports whether the client is remote, so that the cluster cannot call Client.Writing
+	// to find open files. A remote client announces a file when its last writer releases it, not at
+	// each close. The result may change from false to true. Nil means false.
 	Distant func() bool
-	// InlineMax is how many dirty bytes at a flush are carried inline with the Tx, at most.
-	// Default 16 KiB.
+	// InlineMax is the most dirty bytes that a flush stores inline in the Tx instead of in a
+	// stripe. The default is 16 KiB.
 	InlineMax int
-	// Postpones lets attributes that are given to a new file wait for the commit of its bytes, see Postpone.
+	// Postpones defers attribute changes on a new file until its data is committed; see
+	// Client.Postpone.
 	Postpones bool
-	// Ragged is told of files that were committed in several or in small pieces. It must not
-	// block. May be nil.
+	// Ragged, if set, is called for each file that a commit leaves fragmented. It must not block.
 	Ragged func(fs.Ino)
-	// Inlined is told of files that were committed with inline data. It must not block. May be nil.
+	// Inlined, if set, is called for each file that is committed with inline data. It must not
+	// block.
 	Inlined func(fs.Ino)
-	// Holds tells whether somebody else than a Handle still needs the inode, though it may have no name: a mount's
-	// kernel, which says when it does not any more (LetGo). It must not block. May be nil.
+	// Holds, if set, reports whether something other than a Handle, such as a mount's kernel, still
+	// references an inode that may be unlinked. That holder calls Client.LetGo when its reference
+	// ends. Holds must not block.
 	Holds func(fs.Ino) bool
-	// Released is told of each file whose last writer has let go of it. It must not block. May be nil.
+	// Released, if set, is called when the last writer of a file releases it. It must not block.
 	Released func(fs.Ino)
-	// Shared tells whether other mounts may change what this one shows: then it keeps what it was told only as long as that is true, and tells Recalled
-	// what a kernel must ask for again, before the change is acknowledged. Shared must not block, Recalled may for fs.KeepFor; both may be nil.
+	// Shared, if set, reports whether other mounts may change the file system. While it returns
+	// true, the client caches metadata under leases. Shared must not block.
+	//
+	// Recalled, if set, receives the cache's invalidations before the leader acknowledges the
+	// changes, so that a mount can invalidate its kernel. It may block for up to fs.KeepFor.
 	Shared   func() bool
 	Recalled func([]fs.Change)
-	// Changed is told what other sessions change. It must not block. May be nil.
+	// Changed, if set, is called for each change by another session. It must not block.
 	Changed func(fs.Change)
-	// Prompt tells whether Changed has to hear at once also of what Recalled was told: a kernel may keep pages until it does. It must not block. May be nil.
+	// Prompt, if set, reports whether Changed must be called without delay even for changes that
+	// Recalled has seen, because the kernel keeps stale pages until then. It must not block.
 	Prompt func() bool
 }
 
-// Client is the file system as one session sees it. Its methods may be called
-// concurrently. Errors are those of the metadata service and of the chunk servers, as *fs.Error.
+// Client is one session's view of the file system. It is safe for concurrent use. Its errors are
+// *fs.Error values from the metadata service and the chunk servers.
 type Client struct {
 	o        Options
 	meta     fs.Meta
-	cache    *metacache.Cache // meta; nil: nothing is kept
+	cache    *metacache.Cache // the same as meta, or nil if caching is off
 	stripes  *Stripes
-	uploads  chan struct{} // a place for each stripe that is being stored in the background
+	uploads  chan struct{} // a semaphore for background uploads
 	listings listings
-	budget   *stripe.Budget // the budget of its write buffers
+	budget   *stripe.Budget // limits the write buffers
 
 	openWriters atomic.Int64 // sum of the files' mu.writers
 
 	mu struct {
 		sync.Mutex
 		files map[fs.Ino]*file
-		// Of the orphans that the metadata service asked about: the marks of those that are held here, and those that are not,
-		// until it has heard so.
+		// Orphans that the leader has queried: orphans has the marks of those still in use here,
+		// and released has the unused ones until they are reported.
 		orphans  map[fs.Ino]uint64
 		released []fs.Orphan
 	}
 }
 
-// maxUploads bounds the full stripes of a client that wait to be stored: 32 MiB.
+// maxUploads limits a client's concurrent background uploads of full stripes (32 MiB).
 const maxUploads = 8
 
-// New returns a Client. It starts nothing; Run is what a lasting one needs.
+// New returns a Client. It starts no goroutine; a long-lived client also needs Run.
 func New(o Options) *Client {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -99,30 +105,30 @@ func New(o Options) *Client {
 	return c
 }
 
-// Meta is the metadata session under the client.
+// Meta returns the client's metadata session, including its cache.
 func (c *Client) Meta() fs.Meta { return c.meta }
 
-// Stripes is what the client stores stripes with.
+// Stripes returns the client's stripe store.
 func (c *Client) Stripes() *Stripes { return c.stripes }
 
-// Keeps tells whether a kernel may believe for fs.KeepFor what it is told of inodes, though other mounts are about: Options.Recalled hears of changes.
+// Keeps reports whether the metadata cache is active. If so, a kernel may cache metadata for
+// fs.KeepFor despite other mounts, because Options.Recalled is called for each change.
 func (c *Client) Keeps() bool { return c.cache != nil && c.cache.Active() }
 
-// The rhythm of Run.
+// Intervals of Run.
 const (
 	keepAliveEvery = 2 * time.Second
 	writeBackAfter = 5 * time.Second
 )
 
-// Run keeps the session alive, writes back what was written long ago and never
-// flushed, and notes what others change, until ctx ends.
+// Run sends keep-alives, writes back old dirty data and applies invalidations until ctx ends.
 func (c *Client) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.followChanges(ctx) })
 	if c.cache != nil {
 		wg.Go(func() { c.cache.Run(ctx, c.o.Shared) })
 	}
-	wg.Go(func() { // apart, since it may wait for disks, and the session is not to end of that
+	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
 		for fs.Sleep(ctx, keepAliveEvery) == nil {
 			c.writeBack(ctx)
 		}
@@ -155,7 +161,7 @@ func (c *Client) writeBack(ctx context.Context) {
 	}
 }
 
-// get returns the file of an inode for use, making it at the first.
+// get returns an inode's file, creating it if needed, and takes a reference to it.
 func (c *Client) get(ino fs.Ino) *file {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,14 +174,14 @@ func (c *Client) get(ino fs.Ino) *file {
 	return f
 }
 
-// peek returns the file of an inode if it is open.
+// peek returns an inode's file without taking a reference, or nil if it is not open.
 func (c *Client) peek(ino fs.Ino) *file {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.files[ino]
 }
 
-// put ends a use of the file and tells whether it was the last.
+// put drops a reference to the file and reports whether it was the last.
 func (c *Client) put(f *file) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,7 +193,7 @@ func (c *Client) put(f *file) bool {
 	return true
 }
 
-// propose applies operations in somebody's name.
+// propose proposes ops as one Tx on behalf of cred, which may be nil.
 func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops ...fs.Op) (fs.Result, error) {
 	tx := &fs.Tx{Time: c.o.Clock(), Ops: ops}
 	if cred != nil {
@@ -196,7 +202,7 @@ func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops .
 	return c.meta.Propose(ctx, tx, wait)
 }
 
-// SyncAll flushes every open file and waits until all is durable.
+// SyncAll flushes every open file and waits until all changes are durable.
 func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Lock()
 	files := make([]*file, 0, len(c.mu.files))

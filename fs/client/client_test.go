@@ -16,8 +16,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestFileModel does random operations on a file through two handles and compares with a byte slice; what
-// a second client sees after a flush must be the same.
+// TestFileModel runs random operations on a file through two handles and compares it with a byte
+// slice. After each flush, a second client must see the same content.
 func TestFileModel(t *testing.T) {
 	r := testkit.Rand(t)
 	w := testcluster.New(t)
@@ -141,7 +141,8 @@ func TestFileModel(t *testing.T) {
 	}
 }
 
-// TestConcurrentWriters: writers of disjoint ranges with flushes between lose nothing.
+// TestConcurrentWriters checks that writers of disjoint ranges lose nothing when their flushes
+// interleave.
 func TestConcurrentWriters(t *testing.T) {
 	w := testcluster.New(t)
 	h := w.Create("f")
@@ -181,7 +182,8 @@ func TestConcurrentWriters(t *testing.T) {
 	}
 }
 
-// TestAppenders: what several handles append, with flushes between, is all there, each record whole.
+// TestAppenders checks that records appended and flushed through several handles are neither lost
+// nor torn.
 func TestAppenders(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -232,8 +234,8 @@ func TestAppenders(t *testing.T) {
 	}
 }
 
-// TestServerFails: with one of three servers failing, reads rebuild and writes go to a smaller group; afterwards the
-// janitor makes everything whole.
+// TestServerFails fails one of three servers. Reads must fall back to parity and writes must use a
+// smaller group. Afterwards the janitor must be able to repair every stripe.
 func TestServerFails(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -280,7 +282,7 @@ func TestServerFails(t *testing.T) {
 	if small == 0 {
 		t.Error("no stripe went to a group of the servers left")
 	}
-	// Rot on another: with the failing server back, everything can be repaired.
+	// Once the server is back, every stripe can be repaired.
 	w.Disks[2].Fail(nil)
 	w.ReportStatus()
 	n := 0
@@ -296,7 +298,8 @@ func TestServerFails(t *testing.T) {
 	}
 }
 
-// TestFlushErrorIsKept: a flush that cannot store says so, keeps the data, and a later one stores it.
+// TestFlushErrorIsKept checks that a failed flush returns its error and keeps the data for a later
+// flush.
 func TestFlushErrorIsKept(t *testing.T) {
 	w := testcluster.New(t)
 	data := bytes.Repeat([]byte("keep"), 50_000)
@@ -328,8 +331,7 @@ func TestFlushErrorIsKept(t *testing.T) {
 	}
 }
 
-// TestFullDisks: when the leader gives no group to write because the disks are full, that is said, and not that
-// they are sick.
+// TestFullDisks checks that full disks are reported as full, not as unhealthy.
 func TestFullDisks(t *testing.T) {
 	w := testcluster.New(t)
 	h := w.Create("f")
@@ -338,7 +340,7 @@ func TestFullDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range w.Disks {
-		m.SetCapacity(1) // less than what is there
+		m.SetCapacity(1) // less than is already stored
 	}
 	w.ReportStatus()
 	w.Eventually("no group is writable", func() error {

@@ -9,23 +9,24 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/janitor"
 )
 
-// flushOptions say what a commit is for.
+// flushOptions describe the purpose of a commit.
 type flushOptions struct {
-	wait     fs.Wait
-	close    bool // a writer closes: announce the file as complete if something was written into it
-	released bool // the last writer has closed: announce it even if nothing was written into it
-	sync     bool // with nothing to commit, wait until what was accepted is committed
-	stored   bool // only the full buffers that are on disks already, at least one: for memory's sake
+	wait  fs.Wait
+	close bool // a writer is closing: announce the file as complete if it was written
+	// the last writer is gone: announce the file even if it was only created or truncated
+	released bool
+	sync     bool // if there is nothing to commit, still wait for the session's accepted Txs
+	stored   bool // to free memory, commit only the buffers that storedLocked returns
 }
 
-// commit stores what was written and makes it part of the file, in one Tx. With
-// nothing to do it does nothing. After an error the writes are still there and can be committed again.
+// commit stores the file's dirty data and adds it to the file in one Tx. It does nothing if there
+// is nothing to commit. After an error, the data stays buffered and can be committed again.
 func (f *file) commit(ctx context.Context, o flushOptions) error {
 	if !f.c.remote() {
 		return f.commitNow(ctx, o)
 	}
-	// A caller that is killed while the cluster is away must not leave it open whether the Tx was applied: what is appended would be
-	// there twice after the next one.
+	// Finish the commit even if the caller is killed during an outage. Otherwise the Tx would stay
+	// in doubt, and the next commit could append the same data twice.
 	done := make(chan error, 1)
 	go func() {
 		done <- f.commitNow(context.WithoutCancel(ctx), o)
@@ -47,8 +48,9 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	announce := complete && (f.mu.wrote || f.mu.touched)
 	hold := o.close && !announce && (f.mu.wrote || f.mu.touched) && !f.mu.held
 	if f.mu.dirty == 0 && !announce && !hold && !f.mu.deferred.pending() {
-		// Another commit, which we may have waited for, took the writes along. An empty file too is there after a crash; with something to commit
-		// that is durable with it, as all that the session did before.
+		// Another commit, perhaps one that we waited for, has taken the writes. A Sync may still be
+		// needed, for example so that a new empty file survives a crash. A commit with data needs
+		// none: it makes all earlier Txs of the session durable.
 		sync := o.sync || o.wait == fs.Committed && (f.mu.unsynced || o.close && f.mu.touched)
 		f.mu.unsynced = f.mu.unsynced && !sync
 		f.mu.Unlock()
@@ -92,7 +94,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 
 	err := f.store(ctx, op, bufs, spans)
 	undecided := false
-	var refused error // the attributes that were postponed
+	var refused error // the error for the deferred attributes
 	var attr fs.Attr
 	if err == nil {
 		attr, refused, err = f.proposeCommit(ctx, o.wait, op, &attrs)
@@ -141,13 +143,14 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	return refused
 }
 
-// proposeCommit applies a commit, and before it, in the same Tx, what was postponed. If that is refused, as when somebody has made the file immutable
-// meanwhile, it does not cost the file its bytes: they are committed without.
+// proposeCommit proposes op, preceded in the same Tx by any deferred attributes. If that Tx is
+// refused, for example because the file has become immutable, it proposes op alone so that the data
+// is not lost, and returns the first error as refused.
 func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr) (a fs.Attr, refused, err error) {
 	var res fs.Result
 	if attrs.pending() {
 		tx := &fs.Tx{Time: attrs.at, Cred: attrs.cred, Ops: []fs.Op{&attrs.op, op}}
-		if !op.KeepTimes { // something was written since
+		if !op.KeepTimes { // the file was written after the attributes changed
 			tx.Time = f.c.o.Clock()
 		}
 		res, refused = f.c.meta.Propose(ctx, tx, wait)
@@ -164,8 +167,10 @@ func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, a
 	return a, refused, err
 }
 
-// checkInDoubt finds out what became of a commit whose session ended before there was an answer, as after a long outage. If it is sure that it was not applied, or
-// makes no difference, it can be made again: the ended session cannot do that any more. Of appended bytes without a stripe nobody can tell.
+// checkInDoubt determines the outcome of a commit whose session expired before the response
+// arrived, as after a long outage. If the commit was not applied and sure is true, it is safe to
+// propose again: the expired session can no longer apply it, or it is idempotent. The outcome of an
+// inline append cannot be determined.
 func (f *file) checkInDoubt(ctx context.Context, op *fs.Commit) (applied, sure bool) {
 	if len(op.Stripes) == 0 {
 		return false, !op.Append
@@ -175,7 +180,8 @@ func (f *file) checkInDoubt(ctx context.Context, op *fs.Commit) (applied, sure b
 	return applied, err == nil
 }
 
-// storedLocked returns the full buffers from the first on that are stored, or else the first alone.
+// storedLocked returns the first full buffer and the full buffers directly after it whose uploads
+// have ended.
 func (f *file) storedLocked() []*buffer {
 	n := 0
 	for n < len(f.mu.bufs) && f.mu.bufs[n] != f.mu.cur && (n == 0 || f.mu.bufs[n].isDone()) {
@@ -184,8 +190,8 @@ func (f *file) storedLocked() []*buffer {
 	return f.mu.bufs[:n:n]
 }
 
-// leavesFragments tells whether a commit left pieces behind that compaction may want to join: it wrote
-// in the middle of a file, or beside other pieces.
+// leavesFragments reports whether a commit writes a small extent after the start of the file, which
+// makes the file a candidate for compaction.
 func leavesFragments(op *fs.Commit) bool {
 	for i := range op.Extents {
 		if op.Extents[i].Off > 0 && op.Extents[i].Len < janitor.FragmentSize {
@@ -195,7 +201,7 @@ func leavesFragments(op *fs.Commit) bool {
 	return false
 }
 
-// store makes the buffers durable and fills in the Commit's extents and stripes.
+// store makes the buffers durable and fills in the extents and stripes of op.
 func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans spanMap) error {
 	if len(bufs) == 1 && bufs[0].done == nil && len(bufs[0].data) <= f.c.o.InlineMax {
 		for i := range spans {
@@ -205,7 +211,7 @@ func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans s
 		return nil
 	}
 	var errs error
-	var kinds []fs.Kind // full disks have one reason for all buffers
+	var kinds []fs.Kind // report each kind once: full disks fail all buffers alike
 	for _, b := range bufs {
 		if b.done != nil {
 			select {
@@ -214,7 +220,7 @@ func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans s
 				return ctx.Err()
 			}
 		}
-		if b.done == nil || b.err != nil { // or it failed before: once more, for this caller
+		if b.done == nil || b.err != nil { // retry a failed upload on behalf of this caller
 			b.done = make(chan struct{})
 			f.upload(ctx, b)
 		}
@@ -237,15 +243,15 @@ func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans s
 	for _, b := range bufs {
 		if used[b] {
 			op.Stripes = append(op.Stripes, b.stripe)
-		} else if !f.isUndecided() { // overwritten before it was ever committed
-			_ = f.c.stripes.Delete(ctx, b.stripe) // the sweep finds what stays
+		} else if !f.isUndecided() { // completely overwritten before its first commit
+			_ = f.c.stripes.Delete(ctx, b.stripe) // the janitor sweeps any shards that remain
 		}
 	}
 	return nil
 }
 
-// discard forgets all uncommitted writes. flush is held.
-func (f *file) discard(ctx context.Context) {
+// discardLocked drops all uncommitted writes. The caller holds f.flush.
+func (f *file) discardLocked(ctx context.Context) {
 	f.mu.Lock()
 	bufs, undecided := f.mu.bufs, f.mu.undecided
 	f.mu.bufs, f.mu.cur, f.mu.spans, f.mu.dirty = nil, nil, nil, 0
@@ -254,11 +260,11 @@ func (f *file) discard(ctx context.Context) {
 		if b.done != nil {
 			select {
 			case <-b.done:
-			case <-ctx.Done(): // nobody waits for the cluster any more
+			case <-ctx.Done(): // the caller has stopped waiting for the cluster
 				continue
 			}
 			if b.err == nil && !undecided {
-				_ = f.c.stripes.Delete(ctx, b.stripe) // the sweep finds what stays
+				_ = f.c.stripes.Delete(ctx, b.stripe) // the janitor sweeps any shards that remain
 			}
 		}
 		b.release(f.c.budget)

@@ -11,10 +11,10 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// expiringMeta is a session that ended while a commit was on its way.
+// expiringMeta is a session that expires while its first data commit is in flight.
 type expiringMeta struct {
 	fs.Meta
-	applied bool // it was
+	applied bool // whether that commit takes effect
 	done    bool
 }
 
@@ -33,7 +33,8 @@ func (m *expiringMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs
 	return fs.Result{}, fs.E("propose", fs.KindTimeout, "", fs.KindStale)
 }
 
-// TestCommitInDoubt: a close whose answer was lost with the session succeeds, and the file is whole, whether it was applied or not.
+// TestCommitInDoubt checks that a close succeeds and the file is intact when the session expires
+// during the commit, whether or not the commit was applied.
 func TestCommitInDoubt(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()

@@ -7,29 +7,32 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxDeferral is how long other mounts may have to wait for the attributes of a new file that is still open.
+// maxDeferral is the longest that attribute changes are deferred, and thus hidden from other
+// mounts.
 const maxDeferral = 10 * time.Millisecond
 
-// deferredAttr is what a program changed of a file's attributes between making it and closing it, as tar and cp do. It goes with the commit of the bytes, in
-// one Tx. If that does not come soon it goes alone.
+// deferredAttr holds attribute changes made between the creation and the close of a file, as tar
+// and cp make them. They are committed in the same Tx as the data, or alone after maxDeferral.
 type deferredAttr struct {
-	op    fs.SetAttr // Set is 0: nothing
-	cred  fs.Cred    // whose changes they are
-	at    int64      // ns, of the newest
+	op    fs.SetAttr // op.Set is 0 if nothing is deferred
+	cred  fs.Cred    // the user who made the changes
+	at    int64      // time of the latest change, ns
 	timer *time.Timer
 }
 
 func (p *deferredAttr) pending() bool { return p.op.Set != 0 }
 
-// The attributes that can be postponed. Those that say who may use the file only while nobody but its maker may, for whom that changes nothing.
+// The attributes that can be deferred. Mode and ownership qualify only while no user but the
+// creator has access, so that the delay cannot expose the file.
 const (
 	deferrableTimes = fs.SetAtime | fs.SetMtime | fs.SetAtimeNow | fs.SetMtimeNow
 	deferrablePerms = fs.SetMode | fs.SetUID | fs.SetGID
 	ownerBits       = 0o700
 )
 
-// Postpone notes a change of a new file's attributes for the commit of its bytes, and returns those that it has now, if that comes to the same as changing them
-// at once.
+// Postpone defers an attribute change on a new file until its data is committed, and returns the
+// resulting attributes. It returns false, and does nothing, unless deferring is equivalent to
+// changing them immediately.
 func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	f := c.peek(op.Ino)
 	if f == nil || !c.o.Postpones {
@@ -62,7 +65,7 @@ func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	return a, true
 }
 
-// add puts a newer change over what there is.
+// add merges a later change into the deferred ones.
 func (p *deferredAttr) add(op *fs.SetAttr) {
 	p.op.Set |= op.Set &^ (fs.SetAtimeNow | fs.SetMtimeNow)
 	if op.Set&fs.SetMode != 0 {
@@ -88,7 +91,7 @@ func (p *deferredAttr) add(op *fs.SetAttr) {
 	}
 }
 
-// applyTo puts the changes over committed attributes.
+// applyTo overlays the deferred changes on committed attributes.
 func (p *deferredAttr) applyTo(a *fs.Attr) {
 	set := p.op.Set
 	if set&fs.SetMode != 0 {
@@ -109,12 +112,12 @@ func (p *deferredAttr) applyTo(a *fs.Attr) {
 	a.Ctime = max(a.Ctime, p.at)
 }
 
-// flushDeferred changes what was postponed.
+// flushDeferred proposes the deferred attributes in a Tx of their own.
 func (f *file) flushDeferred(ctx context.Context) error {
 	f.mu.Lock()
 	pending := f.mu.deferred.pending()
 	f.mu.Unlock()
-	if !pending { // nor is a commit to be waited for
+	if !pending { // return without waiting for a commit in progress
 		return nil
 	}
 	f.flush.Lock()
@@ -127,7 +130,7 @@ func (f *file) flushDeferred(ctx context.Context) error {
 		return nil
 	}
 	_, err := f.c.meta.Propose(ctx, &fs.Tx{Time: p.at, Cred: p.cred, Ops: []fs.Op{&p.op}}, fs.Accepted)
-	if err != nil { // they stay, and the close tells
+	if err != nil { // they stay deferred, and close reports the error
 		return err
 	}
 	f.mu.Lock()
@@ -137,7 +140,8 @@ func (f *file) flushDeferred(ctx context.Context) error {
 	return nil
 }
 
-// clearDeferredLocked forgets what was postponed. The file is not fresh any more, so nothing came since it was sent.
+// clearDeferredLocked drops the deferred attributes after their Tx. The file stopped being fresh
+// before that Tx was sent, so no later change can be lost.
 func (f *file) clearDeferredLocked() {
 	if p := &f.mu.deferred; p.pending() {
 		p.timer.Stop()

@@ -23,13 +23,14 @@ func (p *proposals) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Re
 	return p.Meta.Propose(ctx, tx, wait)
 }
 
-// deferringClient returns a client as a mount has it, and what counts its Txs.
+// deferringClient returns a client that defers attributes, as a mount's does, and its Tx counter.
 func deferringClient(w *testcluster.Cluster, clock func() int64) (*client.Client, *proposals) {
 	p := &proposals{Meta: w.Meta}
 	return client.New(client.Options{Meta: p, Stripes: w.Stripes, Clock: clock, Postpones: true}), p
 }
 
-// TestDeferredAttrs: whatever is done to a new file, its attributes are at each moment those that it has where nothing is postponed.
+// TestDeferredAttrs runs random operations on new files, and checks after each that the attributes
+// are the same with and without deferral.
 func TestDeferredAttrs(t *testing.T) {
 	w := testcluster.New(t)
 	r := testkit.Rand(t)
@@ -118,7 +119,7 @@ func TestDeferredAttrs(t *testing.T) {
 	}
 }
 
-// TestDeferredAttrsSaveTxs: a file as tar makes it is two Txs.
+// TestDeferredAttrsSaveTxs checks that creating a file the way tar does takes two Txs.
 func TestDeferredAttrsSaveTxs(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -139,7 +140,7 @@ func TestDeferredAttrsSaveTxs(t *testing.T) {
 	if err := h.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
-	// On a machine that has no time for it, what was postponed may have gone alone.
+	// On a slow machine, the deferred attributes may have timed out into a third Tx.
 	if n := count.n.Load(); n > 3 {
 		t.Errorf("%d Txs, want 2", n)
 	}
@@ -149,7 +150,8 @@ func TestDeferredAttrsSaveTxs(t *testing.T) {
 	}
 }
 
-// TestDeferredAttrsBecomeVisible: others see the attributes of a file that stays open, and at once those that take rights away from them.
+// TestDeferredAttrsBecomeVisible checks that other clients see the attributes of a file that stays
+// open, and see a change that revokes their access immediately.
 func TestDeferredAttrsBecomeVisible(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -176,7 +178,8 @@ func TestDeferredAttrsBecomeVisible(t *testing.T) {
 	}
 }
 
-// TestDeferredAttrsRefused: attributes that cannot be given any more are an error of the close, and do not cost the file its bytes.
+// TestDeferredAttrsRefused checks that close reports refused attributes, and that the data is
+// committed anyway.
 func TestDeferredAttrsRefused(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()

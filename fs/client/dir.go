@@ -10,28 +10,30 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Dir is an open directory. An entry that is there from beginning to end is returned once, whatever is made or
-// removed meanwhile.
+// Dir is an open directory. An entry that exists throughout a listing is returned exactly once,
+// regardless of concurrent changes.
 //
-// Positions are those of the directory, not of the handle: they hold for every other one too, and after a restart. An NFS
-// server needs that, which opens the directory anew for each piece of it. So entries come in the order of their
-// inode numbers, which no change of others moves.
+// Positions belong to the directory, not to the handle: they are valid in any other handle, and
+// after a restart. An NFS server needs that, because it reopens the directory for each page.
+// Entries are therefore ordered by inode number, which other changes do not affect.
 type Dir struct {
 	c   *Client
 	ino fs.Ino
 
 	mu struct {
 		sync.Mutex
-		shared  *sharedListing // nil: nothing was read yet
-		last    Position       // of the last entry at the beginning: a newer listing must not prolong the walk
-		version fs.Version     // of the directory when it was opened, later that of the listing in use
-		entries int            // in that listing
-		checked bool           // in the present Read, so this is known:
-		current bool           // nothing has changed in it until then
+		shared *sharedListing // nil before the first Read
+		// the last entry when the walk began; a newer listing must not extend the walk
+		last Position
+		// the directory's version at the open, later that of the listing in use
+		version fs.Version
+		entries int  // in that listing
+		checked bool // current has been set during this Read
+		current bool // the directory still had that version
 	}
 }
 
-// Position is a place in a directory's order. The first is 0; no entry is there.
+// Position is an offset in a directory. Position 0 comes before the first entry.
 type Position int64
 
 // Place is an entry of an open directory.
@@ -42,13 +44,14 @@ type Place struct {
 	Type uint32 // the S_IFMT bits
 }
 
-// nameBits tell the names of one inode in one directory apart: the low bits of a position.
+// nameBits is the number of low bits of a Position that distinguish hard links to the same inode.
 const nameBits = 14
 
-// inoBits are those of an inode number that differ within a directory, which is in one partition.
+// inoBits is the number of bits in which the inode numbers of one directory can differ. A directory
+// lies within one partition.
 const inoBits = 48
 
-// position is where an entry stands.
+// position returns the Position of an entry.
 func position(ino fs.Ino, name string) Position {
 	h := uint32(2166136261) // FNV-1a
 	for i := range len(name) {
@@ -57,13 +60,14 @@ func position(ino fs.Ino, name string) Position {
 	return Position(ino&(1<<inoBits-1))<<nameBits | Position(h>>(32-nameBits))
 }
 
-// dirPage is how many names are fetched at once at first, and largeDirPage how many later, and if they are kept.
+// dirPage is the size of the first page of a listing, in entries. Later pages have largeDirPage
+// entries, as do all pages while the metadata cache is active.
 const (
 	dirPage      = 4096
 	largeDirPage = fs.MostKept / 4
 )
 
-// OpenDir opens a directory. KindNotFound, KindNotDir.
+// OpenDir opens a directory. Errors: KindNotFound, KindNotDir.
 func (c *Client) OpenDir(ctx context.Context, ino fs.Ino) (*Dir, error) {
 	attr, err := c.meta.GetAttr(ctx, ino)
 	if err != nil {
@@ -77,11 +81,12 @@ func (c *Client) OpenDir(ctx context.Context, ino fs.Ino) (*Dir, error) {
 	return d, nil
 }
 
-// Ino is the directory that is open.
+// Ino returns the directory's inode number.
 func (d *Dir) Ino() fs.Ino { return d.ino }
 
-// Read calls yield with the entries behind a position, until it returns false or there are no more. Position 0
-// reads the directory anew. "." and ".." are not among the entries; some of them may be gone since they were read.
+// Read calls yield for each entry after a position, until yield returns false. Position 0 rereads
+// the directory. The entries exclude "." and "..", and may include some that have since been
+// removed.
 func (d *Dir) Read(ctx context.Context, after Position, yield func(*Place) bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -98,13 +103,14 @@ func (d *Dir) Read(ctx context.Context, after Position, yield func(*Place) bool)
 	return nil
 }
 
-// Len is how many entries there were when the directory was read. It is for yield, as Look is.
+// Len returns the number of entries in the listing. Call it only from Read's yield function.
 func (d *Dir) Len() int { return d.mu.entries }
 
-// Look returns the attributes of the entry that Read is telling of, as they are now: it is for yield. KindNotFound
-// if the entry is gone, or its name is another inode's.
+// Look returns the current attributes of an entry. Call it only from Read's yield function. It
+// returns KindNotFound if the name is gone or now refers to another inode.
 func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
-	if !d.mu.checked { // not before it is of use: while others change the directory, the answer waits for their commits
+	// check lazily: while others change the directory, this request waits for their commits
+	if !d.mu.checked {
 		dir, err := d.c.meta.GetAttr(ctx, d.ino)
 		if err != nil {
 			return dir, err
@@ -126,14 +132,15 @@ func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
 func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
 	began, s := time.Now(), d.c.listings.get(d.ino)
 	if s == nil || !continues || began.Sub(s.newest.Load().began) > listingTTL {
-		if s != nil || d.mu.shared != nil { // else the version from the open will do
+		if s != nil || d.mu.shared != nil { // otherwise the version from the open is recent enough
 			dir, err := d.c.meta.GetAttr(ctx, d.ino)
 			if err != nil {
 				return err
 			}
 			d.mu.version = dir.Version
 		}
-		// Beside other mounts the load also prefetches the attributes of entries that have changed.
+		// With the metadata cache active, loading also prefetches the attributes of changed
+		// entries.
 		if s == nil || s.newest.Load().version != d.mu.version || d.c.Keeps() {
 			entries, err := d.load(ctx)
 			if err != nil {
@@ -178,10 +185,11 @@ func (d *Dir) load(ctx context.Context) (entries []Place, err error) {
 		if len(page) < limit {
 			break
 		}
-		limit = largeDirPage // or a program that fills the directory might stay ahead for ever
+		// otherwise a program that fills the directory could stay ahead forever
+		limit = largeDirPage
 	}
 	slices.SortFunc(entries, func(a, b Place) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Name, b.Name)) })
-	for i := 1; i < len(entries); i++ { // of a great many names of one inode some hash alike
+	for i := 1; i < len(entries); i++ { // resolve hash collisions among the links to one inode
 		entries[i].At = max(entries[i].At, entries[i-1].At+1)
 	}
 	return entries, nil

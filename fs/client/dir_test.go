@@ -12,11 +12,12 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// fillingMeta is metadata of whose root others make files all the time, in the order of their names, as a copy does.
+// fillingMeta simulates a root directory to which others keep adding files in name order, as a copy
+// does.
 type fillingMeta struct {
 	fs.Meta
-	files, more int // there are; that come with each question
-	getAttrs    int // about the directory itself
+	files, more int // existing files, and files added with each request
+	getAttrs    int // requests for the directory's attributes
 	listed      int // pages of names
 }
 
@@ -47,8 +48,8 @@ func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int
 	return list, nil
 }
 
-// TestFillingDirectory: who lists a directory comes to an end, however quickly others fill it. For each piece that the kernel wants nothing is asked about the
-// directory: the answer would wait for their commits.
+// TestFillingDirectory checks that a listing ends however fast others add files. It must not fetch
+// the directory's attributes for each page, because that would wait for their commits.
 func TestFillingDirectory(t *testing.T) {
 	w := testcluster.New(t)
 	const files = 10_000
@@ -78,7 +79,8 @@ func TestFillingDirectory(t *testing.T) {
 	}
 }
 
-// TestDirectoryInPieces: an NFS server opens a directory anew for each piece of it. That reads a large one once, not once for each.
+// TestDirectoryInPieces reopens a large directory for each page, as an NFS server does, and checks
+// that it is not listed again each time.
 func TestDirectoryInPieces(t *testing.T) {
 	w := testcluster.New(t)
 	const files = 20_000
@@ -117,8 +119,8 @@ func TestDirectoryInPieces(t *testing.T) {
 	}
 }
 
-// TestHandlesShareListing: handles of one directory hold one listing between them, also if it
-// changes between the opens, and each still gets the entries that were there when it began.
+// TestHandlesShareListing checks that the handles of a directory share one listing even if it
+// changes between opens, and that each returns the entries that existed when it started.
 func TestHandlesShareListing(t *testing.T) {
 	w := testcluster.New(t)
 	const files, handles = 1000, 20

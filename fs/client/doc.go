@@ -1,17 +1,30 @@
-// Package client is a file system for callers: it turns opens, reads and writes
-// into Txs for the metadata service and shards for the chunk servers.
+// Package client implements file system operations on top of the metadata service and the chunk
+// servers. It turns opens, reads and writes into Txs and shards.
 //
-// The main types are Client, the file system as one session sees it; Handle, an
-// open file; Dir, an open directory; and Stripes, which places, encodes, reads and rebuilds
-// stripes. A Client made over an fs.Speculation is a private file system whose
-// changes become one Tx: that is how functions run.
+// Client is one session's view of the file system, Handle is an open file, and Dir is an open
+// directory. A Client over an fs.Speculation is a private view whose changes become one optimistic
+// transaction; functions run that way.
 //
-// A write goes into a buffer of up to one stripe, in the order of writing, and a span
-// map says which range of the file is where in which buffer. A full buffer is
-// encoded and stored at once; a flush stores the rest (or, if it is little, carries it inline)
-// and commits all of the file's spans as extents in one Tx. A read takes what spans cover
-// from the buffers and the rest from the committed extents.
+// # Writing and reading
 //
-// Lock order: file.flush, then file.mu, then Client.mu. None is held while waiting for
-// the metadata or a chunk server, but file.flush, whose purpose that is.
+// A write is copied into a write-back buffer of up to one stripe, in arrival order. A span map
+// records which range of the file is where in which buffer (write.go). A full buffer is uploaded in
+// the background right away. A flush stores the rest, inline in the Tx if it is small, and commits
+// all of the file's spans as extents in one Tx (commit.go). A read takes the ranges that spans
+// cover from the buffers, and the rest from the committed extents (read.go).
+//
+// A file that a writer has finished is announced: its last commit tells the leader that it is
+// complete, which fires the triggers for its arrival.
+//
+// # Internal packages
+//
+//   - session: reconnection, failover and replay of unconfirmed Txs (Lasting)
+//   - metacache: the metadata cache, with leases, write-through, prefetch and read-ahead
+//   - stripe: erasure-coded reads and writes, timeouts and backoff (Stripes)
+//   - janitor: repair, compaction and rebalancing (Janitor)
+//
+// # Lock order
+//
+// file.revalidating, file.flush, Client.mu, file.mu. The first two serialize slow operations. The
+// other two are never held while waiting for the metadata service or a chunk server.
 package client

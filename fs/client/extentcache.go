@@ -8,30 +8,31 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// extentCache are the ranges of one version of a file whose extents were looked up. Who reads here and there, as a database does, would else ask
-// the metadata before each read.
+// extentCache caches the extents of one version of a file, in windows. Without it, a random reader
+// such as a database would need a metadata request for each read.
 type extentCache struct {
-	list  []window // in order; they may overlap, but none is within another
-	bytes int      // of all that were added since it was empty
+	list  []window // sorted; windows may overlap, but none contains another
+	bytes int      // memory of all windows added since the last clear
 
-	end, size int64 // of the last look-up
+	end, size int64 // of the last fetch
 }
 
-// window has all extents that meet [from, to), immutable.
+// window holds all extents that overlap [from, to). It is immutable.
 type window struct {
 	from, to int64
 	extents  []fs.Extent
 }
 
 const (
-	// The extents looked up at once, bytes: few at random, many for a reader that goes on where it stopped.
+	// The range of one fetch, in bytes. It is small for random reads, and doubles for sequential
+	// ones (metadata read-ahead).
 	minWindow = 256 << 10
 	maxWindow = 64 << 20
-	// extentCacheBytes bounds what a file keeps beside its last window, bytes.
+	// extentCacheBytes limits a file's cached extents, apart from its last window.
 	extentCacheBytes = 1 << 20
 )
 
-// find returns at least the extents that meet [off, end), if they are known.
+// find returns a superset of the extents that overlap [off, end), if they are cached.
 func (w *extentCache) find(off, end int64) ([]fs.Extent, bool) {
 	i := sort.Search(len(w.list), func(i int) bool { return w.list[i].from > off }) - 1
 	if i < 0 || w.list[i].to < end {
@@ -40,7 +41,7 @@ func (w *extentCache) find(off, end int64) ([]fs.Extent, bool) {
 	return w.list[i].extents, true
 }
 
-// fetchRange is the range to look up for a reader of [off, end).
+// fetchRange returns the range whose extents to fetch for a read of [off, end).
 func (w *extentCache) fetchRange(off, end int64) (from, to int64) {
 	if 0 < off && off <= w.end && w.end < end {
 		from, w.size = off, min(max(2*w.size, minWindow), maxWindow)
@@ -50,10 +51,10 @@ func (w *extentCache) fetchRange(off, end int64) (from, to int64) {
 	return from, max(end, from+min(w.size, fs.MaxSize-from))
 }
 
-// add takes in the extents that meet [from, to).
+// add caches the extents that overlap [from, to).
 func (w *extentCache) add(from, to int64, extents []fs.Extent) {
 	bytes := int(unsafe.Sizeof(window{}))
-	for i := range extents { // they are whole, and so tell of more than was asked for
+	for i := range extents { // extents are not clipped, so they can widen the window
 		e := &extents[i]
 		from, to = min(from, e.Off), max(to, e.End())
 		bytes += int(unsafe.Sizeof(*e)) + len(e.Inline)

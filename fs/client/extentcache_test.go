@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestExtentCache: whatever is read, what is found has all extents of it; few reads are look-ups, and what is kept has a bound.
+// TestExtentCache checks that a hit has all extents of the range, that few reads need a fetch, and
+// that memory is bounded.
 func TestExtentCache(t *testing.T) {
 	r := testkit.Rand(t)
 	for _, c := range []struct {

@@ -7,63 +7,68 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// file is what a client knows of an inode that is open, shared by all its handles.
+// file is the client's state of an open inode, shared by all its handles.
 type file struct {
 	c       *Client
 	ino     fs.Ino
 	refs    int // guarded by Client.mu
-	writers int // handles that may write; guarded by Client.mu
+	writers int // writable handles; guarded by Client.mu
 
-	flush        sync.Mutex // held for a whole commit: one at a time, in order
-	revalidating sync.Mutex // held while Renew drops a cache; comes before flush
+	flush        sync.Mutex // held for a whole commit, so that commits are serialized
+	revalidating sync.Mutex // held while Renew drops a cache; locked before flush
 
 	mu struct {
 		sync.Mutex
-		spans      spanMap
-		bufs       []*buffer // of spans, in the order of writing; the last one may be cur
-		cur        *buffer   // takes further writes; nil: the next write begins one
-		appends    bool      // spans are one run that was appended: where it begins is where the file ends for others
-		committing bool      // then nobody knows that
+		spans spanMap
+		bufs  []*buffer // the buffers of spans, in write order; the last may be cur
+		cur   *buffer   // receives further writes; if nil, the next write starts a buffer
+		// spans are one appended run, which starts at the committed end of the file
+		appends    bool
+		committing bool // a commit is in flight, so that end is unknown
 
-		dirty    int64 // ns, time of the oldest uncommitted write; 0: none
-		unsynced bool  // the last commit was only accepted
+		dirty    int64 // time of the oldest uncommitted write, ns; 0 if there is none
+		unsynced bool  // the last commit was accepted, but may not be durable
 
-		mtime     int64 // ns, of the newest uncommitted write
+		mtime     int64 // time of the newest uncommitted write, ns
 		keepTimes bool  // a utimens came after that write
 
-		undecided bool // a commit failed that may be applied yet: its stripes are not ours to delete
+		undecided bool // a failed commit may still be applied, so its stripes must stay
 
-		writers  int  // handles that may write and whose Release has not begun
+		writers  int  // writable handles whose Release has not begun
 		wrote    bool // bytes were written since the file was last announced as complete
-		held     bool // the metadata announces it if this session ends
-		fresh    bool // it was created here and nothing of it was committed: attributes may be postponed
+		held     bool // the leader announces the file if this session ends
+		fresh    bool // created here and not yet committed, so attributes may be deferred
 		deferred deferredAttr
 
-		touched bool // it was created or truncated since, which announces it at the last close
+		// created or truncated since the last announcement; the last close announces it
+		touched bool
 
-		// What a cache above the client has of the file is no older than this version, see Renew. Own writes go through such a cache.
+		// validated is the oldest version that a cache above the client can hold; see Renew. The
+		// client's own writes pass through such a cache.
 		validated fs.Version
 
-		// The committed state as last seen. Invalid after a change, when gen is one more.
-		valid   bool
-		gen     uint64
-		edits   uint64 // counts this client's changes, which move bytes from spans to the committed state
+		// The cached committed state. An invalidation clears valid and increments gen.
+		valid bool
+		gen   uint64
+		// counts this client's changes, which move bytes from spans to the committed state
+		edits   uint64
 		attr    fs.Attr
 		extents extentCache
-		newest  fs.Version // that was heard of in this gen
+		newest  fs.Version // the highest version seen in this gen
 	}
 }
 
-// invalidate forgets the committed state after a change that left the spans alone. A request that
-// is under way may still use what it has read: starting again would starve it while others keep
-// writing.
+// invalidate drops the cached committed state after a change that did not affect the spans. A
+// request in flight may still use what it has read, because restarting it would starve it while
+// others keep writing.
 func (f *file) invalidate() {
 	f.mu.Lock()
 	f.dropCachedLocked()
 	f.mu.Unlock()
 }
 
-// invalidateLocked forgets the committed state after an edit.
+// invalidateLocked drops the cached committed state after a change by this client, and makes
+// requests in flight start over.
 func (f *file) invalidateLocked() {
 	f.mu.edits++
 	f.dropCachedLocked()
@@ -75,7 +80,7 @@ func (f *file) dropCachedLocked() {
 	f.mu.gen++
 }
 
-// observeVersionLocked forgets the committed state if it is older than a version that there is.
+// observeVersionLocked records that version v exists, and drops the cached state if it is older.
 func (f *file) observeVersionLocked(v fs.Version) {
 	f.mu.newest = max(f.mu.newest, v)
 	if f.mu.attr.Version < v {
@@ -84,7 +89,8 @@ func (f *file) observeVersionLocked(v fs.Version) {
 	}
 }
 
-// cacheLocked keeps committed attributes and the extents that meet [from, to), unless they have been overtaken.
+// cacheLocked caches committed attributes and the extents that overlap [from, to), unless a newer
+// version has been seen.
 func (f *file) cacheLocked(a *fs.Attr, from, to int64, extents []fs.Extent) {
 	if f.observeVersionLocked(a.Version); a.Version == f.mu.newest {
 		f.mu.attr, f.mu.valid = *a, true
@@ -92,23 +98,23 @@ func (f *file) cacheLocked(a *fs.Attr, from, to int64, extents []fs.Extent) {
 	}
 }
 
-// dirtySince tells whether there are uncommitted writes from before t, ns.
+// dirtySince reports whether there are uncommitted writes from before t, in ns.
 func (f *file) dirtySince(t int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mu.dirty != 0 && f.mu.dirty < t
 }
 
-// hasUncommitted tells whether there are writes that are not committed, or are being committed now.
+// hasUncommitted reports whether any change is buffered, deferred or being committed.
 func (f *file) hasUncommitted() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mu.dirty != 0 || f.mu.committing || f.mu.deferred.pending()
 }
 
-// overlay puts what is written but not committed over committed attributes, which were looked up
-// after so many edits. If there were more since, it does nothing and returns false: what has left
-// the spans is in newer attributes.
+// overlay applies the uncommitted changes to committed attributes that were fetched at the given
+// edit count. If the count has changed, it returns false and the caller must fetch them again,
+// because data has moved from the spans into a newer version.
 func (f *file) overlay(a *fs.Attr, edits uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -129,7 +135,8 @@ func (f *file) overlayLocked(a *fs.Attr) {
 	}
 	a.Size = f.endLocked(a.Size)
 	if !f.mu.keepTimes {
-		if a.Mtime < f.mu.mtime || a.Mtime > f.c.o.Clock() { // as the commit will decide it
+		// the same rule that the commit applies
+		if a.Mtime < f.mu.mtime || a.Mtime > f.c.o.Clock() {
 			a.Mtime = f.mu.mtime
 		}
 		a.Ctime = max(a.Ctime, f.mu.mtime)
@@ -140,8 +147,8 @@ func (f *file) overlayLocked(a *fs.Attr) {
 	a.Used = min(a.Used, a.Size) // an estimate until the commit: overwritten ranges count twice
 }
 
-// endLocked is the length of the file with what is written and not committed, if the rest of it is size bytes long. What was appended
-// here moves behind what others have appended since.
+// endLocked returns the file's size including uncommitted writes, given its committed size. It
+// moves buffered appends past whatever others have appended in the meantime.
 func (f *file) endLocked(size int64) int64 {
 	if f.mu.appends && !f.mu.committing && len(f.mu.spans) > 0 {
 		f.mu.spans.move(size - f.mu.spans[0].off)
@@ -161,16 +168,16 @@ func (f *file) editCount() uint64 {
 	return f.mu.edits
 }
 
-// fileView is the committed state of a file at one moment. The extents are immutable and may
-// be more than was asked for.
+// fileView is the committed state of a file at one version. The extents are immutable and may cover
+// more than the requested range.
 type fileView struct {
 	attr    fs.Attr
 	extents []fs.Extent
 	edits   uint64
 }
 
-// committed returns the attributes and the extents that meet [off, end), from what was
-// last seen if that is still valid.
+// committed returns the attributes and the extents that overlap [off, end), from the cache if
+// possible.
 func (f *file) committed(ctx context.Context, off, end int64) (fileView, error) {
 	f.mu.Lock()
 	if extents, ok := f.mu.extents.find(off, end); ok {
@@ -204,7 +211,7 @@ func (f *file) committed(ctx context.Context, off, end int64) (fileView, error) 
 	return fileView{attr, extents, edits}, nil
 }
 
-// size is the file's length as a reader here sees it.
+// size returns the file's size, including uncommitted writes.
 func (f *file) size(ctx context.Context) (int64, error) {
 	n, err := f.sizeAndLock(ctx)
 	if err == nil {
@@ -213,7 +220,8 @@ func (f *file) size(ctx context.Context) (int64, error) {
 	return n, err
 }
 
-// sizeAndLock returns the file's length with mu locked, so that it stays that.
+// sizeAndLock is like size, but on success it returns with mu locked, so that the size cannot
+// change.
 func (f *file) sizeAndLock(ctx context.Context) (int64, error) {
 	f.mu.Lock()
 	for !f.mu.valid {
@@ -223,7 +231,8 @@ func (f *file) sizeAndLock(ctx context.Context) (int64, error) {
 			return 0, err
 		}
 		f.mu.Lock()
-		if f.mu.edits == l.edits { // else it was committed meanwhile, and what left the spans is not in l
+		// otherwise a commit has moved data out of the spans, and l lacks it
+		if f.mu.edits == l.edits {
 			return f.endLocked(l.attr.Size), nil
 		}
 	}

@@ -7,25 +7,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// OpenFlags say what a handle is for.
+// OpenFlags specify the access mode of a Handle.
 type OpenFlags uint8
 
 // The flags of Open.
 const (
 	Read     OpenFlags = 1 << iota
-	Write              // bytes may be written
-	Append             // nothing is written but at the end, which is all that an append-only file allows
-	Truncate           // empty the file first; with Write
+	Write              // the handle may write
+	Append             // writes go only to the end; required for an append-only file
+	Truncate           // truncate the file first; use with Write
 )
 
-// Handle is an open file. Its methods may be called concurrently.
+// Handle is an open file. It is safe for concurrent use.
 type Handle struct {
 	f     *file
 	flags OpenFlags
 }
 
-// Open opens an inode, in the name of cred where that changes something. KindIsDir,
-// KindInvalid (no regular file), KindNotFound.
+// Open opens a regular file. cred is used only for truncation. Errors: KindIsDir, KindInvalid (not
+// a regular file), KindNotFound.
 func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags OpenFlags) (*Handle, fs.Attr, error) {
 	f := c.get(ino)
 	attr, err := c.open(ctx, cred, f, flags)
@@ -60,7 +60,7 @@ func (c *Client) open(ctx context.Context, cred *fs.Cred, f *file, flags OpenFla
 	if flags&Write != 0 && (attr.Flags&fs.Immutable != 0 || attr.Flags&fs.AppendOnly != 0 && flags&Append == 0) {
 		return attr, fs.Errorf("open", fs.KindPermission, "", "the file is immutable or append-only (chattr)")
 	}
-	// What was cached while nobody looked is checked here: the promise of close-to-open.
+	// Revalidate the cached state, for close-to-open consistency.
 	f.mu.Lock()
 	if f.mu.valid && f.mu.attr.Version != attr.Version {
 		f.invalidateLocked()
@@ -69,8 +69,8 @@ func (c *Client) open(ctx context.Context, cred *fs.Cred, f *file, flags OpenFla
 	return attr, c.Overlay(ctx, &attr)
 }
 
-// Create makes a regular file and opens it. With an empty name it has none (O_TMPFILE).
-// Errors as fs.Create's.
+// Create creates a regular file and opens it. An empty name creates an unnamed file (O_TMPFILE).
+// Its errors are those of fs.Create.
 func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name string, mode, umask uint32, flags OpenFlags) (*Handle, fs.Attr, error) {
 	attr, err := c.Make(ctx, cred, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeRegular | mode&^fs.ModeType, Umask: umask})
 	if err != nil {
@@ -87,27 +87,27 @@ func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name str
 	return &Handle{f: f, flags: flags}, attr, nil
 }
 
-// Ino is the inode that is open.
+// Ino returns the file's inode number.
 func (h *Handle) Ino() fs.Ino { return h.f.ino }
 
-// Flags are those the handle was opened with.
+// Flags returns the flags that the handle was opened with.
 func (h *Handle) Flags() OpenFlags { return h.flags }
 
-// ReadAt reads into dst from off. Fewer bytes than asked, or none, only at the end of the
-// file, without an error.
+// ReadAt reads into dst from off. A short read means end of file, and is not an error.
 func (h *Handle) ReadAt(ctx context.Context, dst []byte, off int64) (int, error) {
 	return h.f.read(ctx, dst, off)
 }
 
-// WriteAt writes p at off, or with atEnd at the end of the file, wherever that is. It returns when p
-// is in memory, where every reader of this client sees it. KindTooBig.
+// WriteAt writes p at off, or at the current end of the file if atEnd is set. It returns once p is
+// buffered and visible to all readers of this client. It returns KindTooBig beyond the maximum file
+// size.
 func (h *Handle) WriteAt(ctx context.Context, p []byte, off int64, atEnd bool) error {
 	_, err := h.f.write(ctx, p, off, atEnd)
 	return err
 }
 
-// Flush is for a close(2): what was written, and that the file was made or truncated, is
-// durable (or, with Options.Relaxed, visible) at the return, or its error is the return.
+// Flush implements close(2). When it succeeds, the file's writes, creation and truncation are
+// durable, or merely visible with Options.Relaxed.
 func (h *Handle) Flush(ctx context.Context) error {
 	f := h.f
 	if h.flags&Write == 0 {
@@ -119,17 +119,17 @@ func (h *Handle) Flush(ctx context.Context) error {
 	return f.commit(ctx, flushOptions{wait: fs.Committed, close: true})
 }
 
-// FlushWaits tells whether Flush is likely to wait for a disk.
+// FlushWaits reports whether Flush is likely to wait for a disk.
 func (h *Handle) FlushWaits() bool { return h.flags&Write != 0 && !h.f.c.o.Relaxed }
 
-// Fsync makes the file durable as it is now.
+// Fsync makes the file's current state durable.
 func (h *Handle) Fsync(ctx context.Context) error {
 	return h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})
 }
 
-// Release ends the handle. What mmap left is committed here; an error of that has nobody
-// else to tell and is returned for the log. The file is announced as complete if
-// nothing else did.
+// Release closes the handle. It commits any data written through mmap after the last Flush, and
+// announces the file as complete unless a Flush has done so. No system call can report its error,
+// so the caller should log it.
 func (h *Handle) Release(ctx context.Context) error {
 	f, c := h.f, h.f.c
 	var err error
@@ -144,12 +144,12 @@ func (h *Handle) Release(ctx context.Context) error {
 			c.o.Released(f.ino)
 		}
 	}
-	if err != nil && ctx.Err() != nil { // the mount ends, and SyncAll stores what it can
+	if err != nil && ctx.Err() != nil { // the mount is shutting down; SyncAll stores what it can
 		return err
 	}
 	if c.put(f) {
 		f.flush.Lock()
-		f.discard(ctx) // what could not be committed is lost, and was reported
+		f.discardLocked(ctx) // uncommitted data is lost, and the error has been returned
 		f.flush.Unlock()
 		c.LetGo(ctx, f.ino)
 	}
@@ -168,7 +168,7 @@ func (f *file) opened(flags OpenFlags) {
 	f.mu.writers++
 }
 
-// addWriters counts a handle that may write in or out, and returns how many the file has.
+// addWriters adjusts a file's count of writable handles and returns the new count.
 func (c *Client) addWriters(f *file, more int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +176,7 @@ func (c *Client) addWriters(f *file, more int) int {
 	return f.writers
 }
 
-// Writing tells whether somebody has the file open for writing here.
+// Writing reports whether this client has the file open for writing.
 func (c *Client) Writing(ino fs.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,15 +11,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// listings holds one listing of each large directory that is being read, for all its handles.
-// Positions do not depend on a listing, so a handle can go on in a newer one, and memory does not
-// grow with the number of handles.
+// listings holds one listing of each large directory that is being read, shared by all its handles.
+// Positions do not depend on a listing, so a handle can continue in a newer one, and memory does
+// not grow with the number of handles.
 type listings struct {
-	loading chan struct{} // a slot for each listing of several pages that is being read
+	loading chan struct{} // a semaphore for loading listings of several pages
 
 	mu     sync.Mutex
 	m      map[fs.Ino]weak.Pointer[sharedListing]
-	pinned int // entries in listings that are kept without a handle
+	pinned int // total entries in pinned listings
 }
 
 // sharedListing is the newest listing of a directory. It lives as long as a handle refers to it.
@@ -31,18 +31,18 @@ type sharedListing struct {
 // listing is a directory's entries in the order of their positions. It is immutable.
 type listing struct {
 	entries []Place
-	version fs.Version // of the directory before they were read
+	version fs.Version // the directory's version before the entries were read
 	began   time.Time  // when reading them began
 }
 
 const (
-	// maxUnshared is the most entries that a handle keeps for itself.
+	// maxUnshared is the size up to which each handle has its own listing, in entries.
 	maxUnshared = 64
-	// maxLoading bounds the listings of several pages that are read at a time.
+	// maxLoading limits concurrent loads of listings of several pages.
 	maxLoading = 4
-	// listingTTL is how long a new handle that continues a listing may miss later changes.
+	// listingTTL is how stale a listing may be for a new handle that continues at a position in it.
 	listingTTL = 10 * time.Second
-	// maxPinned bounds the entries that are kept without a handle: some 70 MB.
+	// maxPinned limits the total entries in pinned listings (about 70 MB).
 	maxPinned = 1 << 20
 )
 
@@ -86,8 +86,8 @@ func (l *listings) collected(dir fs.Ino) {
 	}
 }
 
-// pin keeps a large listing for listingTTL without a handle. An NFS server opens a directory anew
-// for each piece that its client wants, and would have all of it read each time.
+// pin keeps a large listing for listingTTL even without a handle. An NFS server reopens a directory
+// for each page, and would otherwise load all of it each time.
 func (l *listings) pin(s *sharedListing) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Lookup finds a name in a directory, with what is written and not committed counted in.
+// Lookup returns the attributes of a directory entry, including this client's uncommitted changes.
 func (c *Client) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	attr, err := c.meta.Lookup(ctx, dir, name)
 	if err == nil {
@@ -15,7 +15,7 @@ func (c *Client) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, 
 	return attr, err
 }
 
-// GetAttr returns an inode's attributes, with what is written and not committed counted in.
+// GetAttr returns an inode's attributes, including this client's uncommitted changes.
 func (c *Client) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	f := c.peek(ino)
 	if f == nil {
@@ -30,8 +30,7 @@ func (c *Client) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	}
 }
 
-// Overlay brings committed attributes up to date with what is written here and not
-// committed, if the file is open.
+// Overlay updates committed attributes with this client's uncommitted changes, if the file is open.
 func (c *Client) Overlay(ctx context.Context, a *fs.Attr) error {
 	if !a.IsRegular() || c.peek(a.Ino) == nil {
 		return nil
@@ -43,7 +42,8 @@ func (c *Client) Overlay(ctx context.Context, a *fs.Attr) error {
 	return err
 }
 
-// Make makes an inode of any type; op.Ino is allocated here. Errors as fs.Create's.
+// Make creates an inode of any type, and allocates op.Ino for it. Its errors are those of
+// fs.Create.
 func (c *Client) Make(ctx context.Context, cred *fs.Cred, op *fs.Create) (fs.Attr, error) {
 	ino, _, err := c.meta.Alloc(ctx)
 	if err != nil {
@@ -53,8 +53,8 @@ func (c *Client) Make(ctx context.Context, cred *fs.Cred, op *fs.Create) (fs.Att
 	return c.proposeOne(ctx, cred, op)
 }
 
-// Unlink removes a name, of a directory with dir. It returns the attributes of the inode
-// as it is left. Errors as fs.Unlink's.
+// Unlink removes a name, which must be a directory if dir is set. It returns the inode's attributes
+// after the removal. Its errors are those of fs.Unlink.
 func (c *Client) Unlink(ctx context.Context, cred *fs.Cred, parent fs.Ino, name string, dir bool) (fs.Attr, error) {
 	attr, err := c.proposeOne(ctx, cred, &fs.Unlink{Parent: parent, Name: name, Dir: dir})
 	if err == nil {
@@ -63,7 +63,7 @@ func (c *Client) Unlink(ctx context.Context, cred *fs.Cred, parent fs.Ino, name 
 	return attr, err
 }
 
-// proposeOne applies a single operation, accepted.
+// proposeOne proposes a single operation and waits until it is accepted.
 func (c *Client) proposeOne(ctx context.Context, cred *fs.Cred, op fs.Op) (fs.Attr, error) {
 	res, err := c.propose(ctx, cred, fs.Accepted, op)
 	if err != nil {
@@ -72,15 +72,15 @@ func (c *Client) proposeOne(ctx context.Context, cred *fs.Cred, op fs.Op) (fs.At
 	return res.Ops[0].Attr, nil
 }
 
-// invalidate forgets what is cached of an inode after a change of our own.
+// invalidate drops the cached state of an inode if it is open.
 func (c *Client) invalidate(ino fs.Ino) {
 	if f := c.peek(ino); f != nil {
 		f.invalidate()
 	}
 }
 
-// SetAttr changes attributes and returns the new ones. A change of size is ordered after
-// what was written before. Errors as fs.SetAttr's.
+// SetAttr changes attributes and returns the new ones. A change of size is ordered after earlier
+// writes. Its errors are those of fs.SetAttr.
 func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
 	f := c.peek(op.Ino)
 	if f == nil {
@@ -101,7 +101,7 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 	}
 	f.mu.Lock()
 	if op.Set&(fs.SetMtime|fs.SetMtimeNow) != 0 {
-		f.mu.keepTimes = true // the coming commit must not undo it
+		f.mu.keepTimes = true // the next commit must not overwrite this mtime
 	}
 	f.ownVersionLocked(attr.Version)
 	f.invalidateLocked()
@@ -109,7 +109,7 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 	return attr, c.Overlay(ctx, &attr)
 }
 
-// resize truncates or grows a file that is open here.
+// resize truncates or extends a file that this client has open.
 func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetAttr) (fs.Attr, error) {
 	if op.Size > 0 {
 		if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
@@ -123,24 +123,24 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 		return attr, err
 	}
 	if op.Size == 0 {
-		f.discard(ctx)
+		f.discardLocked(ctx)
 	}
 	f.mu.Lock()
 	f.mu.touched = true
-	f.mu.spans.cut(op.Size, fs.MaxSize) // writes that came between are cut like the rest
+	f.mu.spans.cut(op.Size, fs.MaxSize) // truncate concurrent writes as well
 	f.ownVersionLocked(attr.Version)
 	f.invalidateLocked()
 	f.mu.Unlock()
 	return attr, c.Overlay(ctx, &attr)
 }
 
-// Changing tells whether bytes are written to the file that are not committed.
+// Changing reports whether the file has uncommitted writes.
 func (c *Client) Changing(ino fs.Ino) bool {
 	f := c.peek(ino)
 	return f != nil && f.dirtySince(fs.MaxSize)
 }
 
-// SetXattr sets or removes an extended attribute. Errors as fs.SetXattr's.
+// SetXattr sets or removes an extended attribute. Its errors are those of fs.SetXattr.
 func (c *Client) SetXattr(ctx context.Context, cred *fs.Cred, op *fs.SetXattr) error {
 	if f := c.peek(op.Ino); f != nil {
 		if err := f.flushDeferred(ctx); err != nil {

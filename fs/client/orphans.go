@@ -6,18 +6,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxOrphanRounds bounds the questions about orphans that one keep-alive answers.
+// maxOrphanRounds limits the requests of one keep-alive.
 const maxOrphanRounds = 64
 
-// KeepAlive tells the metadata service that the session lives, and which of the orphans
-// it asks about are not held here, until it asks about no more of those.
+// KeepAlive keeps the session alive. The leader responds with orphans (unlinked inodes) that it
+// wants to delete, and KeepAlive releases those that are not in use here, repeating until none is
+// left.
 func (c *Client) KeepAlive(ctx context.Context) error {
 	for range maxOrphanRounds {
 		released := c.takeReleased()
 		queried, err := c.meta.KeepAlive(ctx, released)
 		if err != nil {
 			c.mu.Lock()
-			c.mu.released = append(c.mu.released, released...) // for the next time
+			c.mu.released = append(c.mu.released, released...) // retried by the next keep-alive
 			c.mu.Unlock()
 			return err
 		}
@@ -28,7 +29,7 @@ func (c *Client) KeepAlive(ctx context.Context) error {
 	return nil
 }
 
-// takeReleased returns the orphans to report as released. Who was opened again meanwhile is not among them.
+// takeReleased returns the orphans to report as released, except those that have been reopened.
 func (c *Client) takeReleased() []fs.Orphan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,7 +45,8 @@ func (c *Client) takeReleased() []fs.Orphan {
 	return released
 }
 
-// classifyOrphans sorts the orphans that were asked about by whether they are held here, and tells whether any is to be released.
+// classifyOrphans splits the queried orphans into held and released, and reports whether any is
+// released.
 func (c *Client) classifyOrphans(queried []fs.Orphan) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,13 +60,13 @@ func (c *Client) classifyOrphans(queried []fs.Orphan) bool {
 	return len(c.mu.released) > 0
 }
 
-// heldLocked tells whether an inode is open here, or somebody else comes back to it.
+// heldLocked reports whether an inode is open here or referenced by the kernel.
 func (c *Client) heldLocked(ino fs.Ino) bool {
 	return c.mu.files[ino] != nil || c.o.Holds != nil && c.o.Holds(ino)
 }
 
-// LetGo is called when somebody who held an inode no longer does. An orphan that nobody holds goes at
-// once, not with the next keep-alive.
+// LetGo signals that a reference to an inode has ended. If it was the last reference to an orphan,
+// the orphan is released immediately instead of with the next keep-alive.
 func (c *Client) LetGo(ctx context.Context, ino fs.Ino) {
 	c.mu.Lock()
 	mark, released := c.mu.orphans[ino]
@@ -74,6 +76,6 @@ func (c *Client) LetGo(ctx context.Context, ino fs.Ino) {
 	}
 	c.mu.Unlock()
 	if released {
-		_ = c.KeepAlive(ctx) // else the next one says it
+		_ = c.KeepAlive(ctx) // on failure, the next keep-alive reports it
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestUnlinkedOpenFile: an unlinked file lives as long as it is open, however often the session is kept alive, and
-// goes when it is closed.
+// TestUnlinkedOpenFile checks that an unlinked file survives keep-alives while it is open, and is
+// deleted once it is closed.
 func TestUnlinkedOpenFile(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -31,7 +31,7 @@ func TestUnlinkedOpenFile(t *testing.T) {
 		if err := w.Client.KeepAlive(ctx); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * time.Millisecond) // time for a reaper that was told wrong
+		time.Sleep(2 * time.Millisecond) // give garbage collection time to delete it by mistake
 		if _, err := w.Meta.GetAttr(ctx, h.Ino()); err != nil {
 			t.Fatalf("an open unlinked file: %v", err)
 		}
@@ -54,8 +54,8 @@ func TestUnlinkedOpenFile(t *testing.T) {
 	})
 }
 
-// TestManyUnlinkedOpenFiles: many goroutines each hold fifty unlinked files open and close them one by one, which
-// answers for orphans from all of them at once. What is open stays.
+// TestManyUnlinkedOpenFiles has several goroutines hold fifty unlinked files each and close them
+// one by one, so that they report orphans concurrently. No open file may be deleted.
 func TestManyUnlinkedOpenFiles(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()

@@ -10,15 +10,16 @@ import (
 // maxLinks bounds the symbolic links followed for one path, as Linux does.
 const maxLinks = 40
 
-// Resolve finds the inode of an absolute path. Symbolic links on the way are followed,
-// the last element only with follow. Errors: KindNotFound, KindNotDir, KindLoop, KindAccess, KindInvalid.
+// Resolve returns the attributes of an absolute path. It follows symbolic links, but in the last
+// element only if follow is set. Errors: KindNotFound, KindNotDir, KindLoop, KindAccess,
+// KindInvalid.
 func (c *Client) Resolve(ctx context.Context, path string, follow bool) (fs.Attr, error) {
 	w := walk{c: c, ctx: ctx}
 	return w.resolve(path, follow)
 }
 
-// Parent finds the directory that has, or would have, the last element of an absolute
-// path, and returns that element. KindInvalid for the root.
+// Parent returns the parent directory and the last element of an absolute path, which need not
+// exist. It returns KindInvalid for the root.
 func (c *Client) Parent(ctx context.Context, path string) (fs.Attr, string, error) {
 	path = strings.TrimRight(path, "/")
 	i := strings.LastIndexByte(path, '/')
@@ -35,7 +36,7 @@ func (c *Client) Parent(ctx context.Context, path string) (fs.Attr, string, erro
 	return dir, path[i+1:], nil
 }
 
-// MkdirAll makes a directory and those above it that are missing, and returns it.
+// MkdirAll creates a directory and any missing parents, and returns its attributes.
 func (c *Client) MkdirAll(ctx context.Context, cred *fs.Cred, path string, mode uint32) (fs.Attr, error) {
 	a, err := c.Resolve(ctx, path, true)
 	if err == nil {
@@ -58,19 +59,19 @@ func (c *Client) MkdirAll(ctx context.Context, cred *fs.Cred, path string, mode 
 		return a, err
 	}
 	a, err = c.Make(ctx, cred, &fs.Create{Parent: dir.Ino, Name: name, Mode: fs.ModeDir | mode})
-	if fs.KindOf(err) == fs.KindExists { // somebody else was faster
+	if fs.KindOf(err) == fs.KindExists { // created concurrently
 		return c.Resolve(ctx, path, true)
 	}
 	return a, err
 }
 
-// ReadFile reads a whole file of at most limit bytes. KindTooBig.
+// ReadFile reads a whole file. It returns KindTooBig if the file exceeds limit bytes.
 func (c *Client) ReadFile(ctx context.Context, ino fs.Ino, limit int64) ([]byte, error) {
 	h, a, err := c.Open(ctx, nil, ino, Read)
 	if err != nil {
 		return nil, err
 	}
-	defer h.Release(ctx) //nolint:errcheck // a reader's release has no error
+	defer h.Release(ctx) // cannot fail for a reader
 	if a.Size > limit {
 		return nil, fs.Errorf("read", fs.KindTooBig, "", "%d bytes, at most %d are read", a.Size, limit)
 	}
@@ -79,10 +80,11 @@ func (c *Client) ReadFile(ctx context.Context, ino fs.Ino, limit int64) ([]byte,
 	return b[:n], err
 }
 
-// writeStep is how much of a file is written at a time, as by a kernel: there are never buffers for more than Stripes.LimitBuffers says.
+// writeStep is the size of WriteFile's writes. Like a kernel's, they are small enough for the limit
+// set by Stripes.LimitBuffers.
 const writeStep = 1 << 20
 
-// WriteFile makes path a file with this content, durable at the return. Directories above it must be there.
+// WriteFile creates or overwrites a file and makes it durable. The parent directory must exist.
 func (c *Client) WriteFile(ctx context.Context, cred *fs.Cred, path string, data []byte, mode uint32) error {
 	dir, name, err := c.Parent(ctx, path)
 	if err != nil {
@@ -128,7 +130,7 @@ func (w *walk) resolve(path string, follow bool) (fs.Attr, error) {
 	return w.from(at, path, path, follow)
 }
 
-// from resolves rest beginning at directory at. full is what errors name.
+// from resolves rest, starting at directory at. full is the path for error messages.
 func (w *walk) from(at fs.Attr, rest, full string, follow bool) (fs.Attr, error) {
 	for rest != "" {
 		var name string

@@ -10,19 +10,19 @@ import (
 // byteRange is a part of a file, [off, end).
 type byteRange struct{ off, end int64 }
 
-// readTries bounds how often a read looks its extents up anew after their stripes
-// turned out to be gone: compaction moved the bytes meanwhile.
+// readTries limits how often a read refetches its extents because compaction has moved the data and
+// deleted their stripes.
 const readTries = 4
 
-// ReadCommitted reads the beginning of a file as it is committed, for who reads many small ones once: opening each would cost as much again. Fewer bytes
-// than asked only at the end of the file.
+// ReadCommitted reads the start of a file's committed content without opening it. It suits callers
+// that read many small files once, for which an open would double the cost. A short read means end
+// of file.
 func (c *Client) ReadCommitted(ctx context.Context, ino fs.Ino, dst []byte) (int, error) {
 	f := &file{c: c, ino: ino}
 	return f.read(ctx, dst, 0)
 }
 
-// read reads from off into dst and returns how many bytes there are; fewer than asked
-// only at the end of the file.
+// read reads into dst from off. A short read means end of file.
 func (f *file) read(ctx context.Context, dst []byte, off int64) (int, error) {
 	if off > fs.MaxSize-int64(len(dst)) { // the end of the range would overflow
 		dst = dst[:fs.MaxSize-off]
@@ -42,7 +42,8 @@ func (f *file) read(ctx context.Context, dst []byte, off int64) (int, error) {
 		f.invalidate()
 	}
 	if fs.KindOf(err) == fs.KindNotFound {
-		if _, _, gone := f.c.meta.Extents(ctx, f.ino, off, 1); gone == nil { // the file is there, its bytes are not
+		// the file exists, but its stripes do not
+		if _, _, gone := f.c.meta.Extents(ctx, f.ino, off, 1); gone == nil {
 			path, _ := f.c.meta.Path(ctx, f.ino)
 			err = fs.Errorf("read", fs.KindCorrupt, path, "what is stored of it from byte %d on is lost; `wakefs fsck` names all such files: %w", off, err)
 		}
@@ -61,8 +62,7 @@ func (f *file) readOnce(ctx context.Context, dst []byte, off int64) (int, error)
 		if f.mu.edits == l.edits {
 			break
 		}
-		// The file was committed between the look and the lock: what has left the
-		// spans is in newer extents.
+		// A commit between the fetch and the lock has moved data from the spans into newer extents.
 		f.mu.Unlock()
 	}
 	size := f.endLocked(l.attr.Size)
@@ -83,8 +83,8 @@ func (f *file) readOnce(ctx context.Context, dst []byte, off int64) (int, error)
 	return len(dst), nil
 }
 
-// readExtents fills dst, the file's bytes from off, from committed extents; zeros
-// where there are none.
+// readExtents fills dst with the file's bytes from off, using committed extents. Holes read as
+// zeros.
 func (f *file) readExtents(ctx context.Context, extents []fs.Extent, dst []byte, off int64) error {
 	end := off + int64(len(dst))
 	pos := off

@@ -8,9 +8,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// reclaim commits the buffers of one file, or of the next if that fails, and reports whether it
-// did. Full stripes go first, since committing them fragments nothing; then the file that was
-// written the longest ago.
+// reclaim frees memory by committing the buffers of one file, and reports whether it did. If a
+// commit fails, it tries the next file. Files with full stripes go first, because committing those
+// fragments nothing, and then the least recently written.
 func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 	var list []buffered
 	c.mu.Lock()
@@ -38,7 +38,7 @@ func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 // buffered describes a file that has buffers.
 type buffered struct {
 	f     *file
-	at    int64 // ns, of its last write
+	at    int64 // time of its last write, ns
 	full  int   // buffers that take no more writes
 	edits uint64
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A file that gets a new name while it is open for writing arrives when its writer is done, not at
-// the rename or link. The Tx says so with a Commit with Held right before the operation; a leader
-// of an earlier release accepts that too, and announces the file both times.
+// A file that is renamed or linked while open for writing is announced when its writer finishes,
+// not when it gets the name. The Tx requests this with a Commit that has Held set, directly before
+// the operation. A leader of an earlier release accepts that Tx too, but announces the file both
+// times.
 
-// Link gives an inode one more name. Errors as fs.Link's.
+// Link creates a hard link. Its errors are those of fs.Link.
 func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name string) (fs.Attr, error) {
 	attr, err := c.proposeNaming(ctx, cred, &fs.Link{Ino: ino, Parent: dir, Name: name}, ino)
 	if err == nil {
@@ -21,8 +22,8 @@ func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name 
 	return attr, err
 }
 
-// Rename moves a name. It returns the attributes of an inode that was replaced, as it is
-// left, or none (Ino 0). Errors as fs.Rename's.
+// Rename moves a name. If it replaces an inode, it returns that inode's attributes after the
+// removal; otherwise their Ino is 0. Its errors are those of fs.Rename.
 func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.Attr, error) {
 	moved, err := c.movedBy(ctx, op)
 	if err != nil {
@@ -35,7 +36,8 @@ func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.A
 	return attr, err
 }
 
-// movedBy returns the inodes that a rename moves, in order, if any file is open for writing.
+// movedBy returns the inodes that a rename moves, in ascending order. It skips the lookups if no
+// file is open for writing.
 func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err error) {
 	if c.openWriters.Load() == 0 {
 		return nil, nil
@@ -52,7 +54,7 @@ func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err
 		a, err := c.meta.Lookup(ctx, n.dir, n.name)
 		if err == nil {
 			list = append(list, a.Ino)
-		} else if fs.Undecided(err) { // of other errors the rename decides which comes first
+		} else if fs.Undecided(err) { // for other errors, the rename decides which to report
 			return nil, err
 		}
 	}
@@ -60,9 +62,9 @@ func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err
 	return slices.Compact(list), nil
 }
 
-// proposeNaming applies an operation that gives some inodes, in ascending order, a new name. What was
-// written to them is committed first, so that the name never stands for less than the program has
-// written.
+// proposeNaming proposes an operation that gives new names to inodes, which are in ascending order.
+// It commits their buffered writes first, so that the new name never shows less than the program
+// has written.
 func (c *Client) proposeNaming(ctx context.Context, cred *fs.Cred, op fs.Op, inodes ...fs.Ino) (fs.Attr, error) {
 	var held []*file
 	var ops []fs.Op
@@ -74,7 +76,7 @@ func (c *Client) proposeNaming(ctx context.Context, cred *fs.Cred, op fs.Op, ino
 		if err := c.Publish(ctx, ino); err != nil {
 			return fs.Attr{}, err
 		}
-		f.flush.Lock() // the last writer's commit, which ends the hold, comes before or after the Tx
+		f.flush.Lock() // orders the Tx with the last writer's commit, which ends the hold
 		defer f.flush.Unlock()
 		if f.hasWriter() {
 			held, ops = append(held, f), append(ops, &fs.Commit{Ino: ino, KeepTimes: true, Held: true})

@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestNamedBeforeCloseArrivesOnce: a file that gets its name while it is open arrives when the
-// writer is done, whole, on a node's own mount and on a distant one.
+// TestNamedBeforeCloseArrivesOnce checks that a file that is renamed or linked while open arrives
+// once, complete, when its writer finishes. It covers local and remote clients.
 func TestNamedBeforeCloseArrivesOnce(t *testing.T) {
 	for _, tt := range []struct {
 		name, steps string // write, close, release, mv, ln, exchange, open again, end the session
@@ -38,7 +38,7 @@ func TestNamedBeforeCloseArrivesOnce(t *testing.T) {
 	}
 }
 
-// TestLinkRepeatsNoArrival: RELEASE may come after a link that follows the close.
+// TestLinkRepeatsNoArrival checks that a link between close and RELEASE gives one arrival per name.
 func TestLinkRepeatsNoArrival(t *testing.T) {
 	if got := arrivalsAfter(t, "wmclr", false); len(got) != 2 {
 		t.Errorf("arrivals %q, want one for each name", got)

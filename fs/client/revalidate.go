@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Publish commits what was written to a file here, if anything was: other sessions see it at the return.
+// Publish commits any buffered writes to a file. When it returns, other sessions can see them.
 func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 	f := c.peek(ino)
 	if f == nil || !f.hasUncommitted() {
@@ -15,22 +15,26 @@ func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
 }
 
-// Renew is Publish's counterpart, for who caches the content of an open file: it calls drop if other sessions may have written to it since it was opened or
-// last renewed. It goes by versions, for recalls are lost with a leader. A second caller waits for
-// the first one's drop: its own would cross the requests that the first makes under its lock.
+// Renew revalidates a cache of an open file's content; it is the reader's counterpart of Publish.
+// It calls drop if another session may have written the file since it was opened or last
+// revalidated. It compares versions, because invalidations can be lost in a failover.
+//
+// A second caller waits for the first one's drop instead of making its own, which would race with
+// the requests that the first caller makes under its file lock.
 func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
 	f := c.peek(ino)
 	if f == nil {
 		return
 	}
 	a, err := c.GetAttr(ctx, ino)
-	if err != nil { // a read will meet it
+	if err != nil { // the next read will report the error
 		f.invalidate()
 		drop(ino)
 		return
 	}
-	if f.changedSinceValidation(&a) { // it may be a commit of ours whose answer is on its way
-		_ = c.Publish(ctx, ino) // what fails stays to be committed
+	// perhaps by our own commit, whose response is still in flight
+	if f.changedSinceValidation(&a) {
+		_ = c.Publish(ctx, ino) // after a failure the data stays buffered
 	}
 	f.revalidating.Lock()
 	defer f.revalidating.Unlock()
@@ -42,14 +46,15 @@ func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
 	f.mu.validated = max(f.mu.validated, a.Version)
 }
 
-// changedSinceValidation tells whether the content has changed in a way that Renew does not know of.
+// changedSinceValidation reports whether the content is newer than the last validated version.
 func (f *file) changedSinceValidation(a *fs.Attr) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return a.DataVersion > f.mu.validated
 }
 
-// ownVersionLocked notes that a version is of this client's making. If nobody came between, there is nothing to renew.
+// ownVersionLocked records that this client created version v. If no other session wrote in
+// between, caches above the client remain valid.
 func (f *file) ownVersionLocked(v fs.Version) {
 	if v == f.mu.validated+1 {
 		f.mu.validated = v

@@ -11,11 +11,12 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestRevalidate: a cache is dropped once for what others have written, also between own writes, and for nothing else.
+// TestRevalidate checks that a cache is dropped exactly once after writes by another client, even
+// between this client's own, and never otherwise.
 func TestRevalidate(t *testing.T) {
 	w, ctx := testcluster.New(t), t.Context()
 	for i, c := range []struct {
-		writers string // in turn: m for this client, o for another, c and t for a close and a truncation here
+		writers string // in order: m, this client writes; o, another does; c, close; t, truncate
 		drops   int
 	}{{"", 0}, {"mm", 0}, {"mcm", 0}, {"mtm", 0}, {"o", 1}, {"ot", 1}, {"om", 1}, {"mo", 1}, {"mom", 1}, {"moc", 1}} {
 		mine := w.Create(fmt.Sprint(i))
@@ -68,8 +69,8 @@ func (m *stormyMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64)
 	return a, list, errors.Join(err, m.storm(ino))
 }
 
-// TestChangesByOthersStarveNoReader: stat and read return while another session changes the file
-// faster than the metadata answers.
+// TestChangesByOthersStarveNoReader checks that stat and read return even if another session
+// changes the file faster than the metadata service responds.
 func TestChangesByOthersStarveNoReader(t *testing.T) {
 	w, ctx := testcluster.New(t), t.Context()
 	stormy := &stormyMeta{Meta: w.Meta}

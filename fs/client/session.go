@@ -13,12 +13,13 @@ import (
 type Mover = session.Mover
 
 // Lasting opens a reconnecting session. Its requests are retried until the service responds or
-// their context ends, and it reopens itself after it has expired. The name appears in status output.
+// their context ends, and it reopens itself after it has expired. The name appears in status
+// output.
 func Lasting(ctx context.Context, service fs.MetaService, name string, log *slog.Logger) (fs.Meta, error) {
 	return session.Open(ctx, service, name, log)
 }
 
-// KeepSession keeps a session alive that has no files open.
+// KeepSession sends a keep-alive for a session that has no open files, and releases all orphans.
 func KeepSession(ctx context.Context, m fs.Meta) error {
 	var released []fs.Orphan
 	for range maxOrphanRounds {

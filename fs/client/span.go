@@ -2,27 +2,27 @@ package client
 
 import "sort"
 
-// span says that the file's bytes [off, end) are buf's bytes from pos.
+// span maps the file's bytes [off, end) to those of buf, starting at pos.
 type span struct {
 	off, end int64
 	buf      *buffer
 	pos      int
 }
 
-// bytes is the span's data; it aliases the buffer.
+// bytes returns the span's data, which aliases the buffer.
 func (s *span) bytes() []byte { return s.buf.data[s.pos : s.pos+int(s.end-s.off)] }
 
-// slice is the part of the span in [off, end).
+// slice returns the part of the span in [off, end).
 func (s span) slice(off, end int64) span {
 	s.pos += int(off - s.off)
 	s.off, s.end = off, end
 	return s
 }
 
-// spanMap is what a file's uncommitted writes cover: sorted spans that do not overlap.
+// spanMap holds a file's uncommitted writes as sorted, non-overlapping spans.
 type spanMap []span
 
-// after is the index of the first span that ends behind off.
+// after returns the index of the first span that ends after off.
 func (m spanMap) after(off int64) int {
 	if n := len(m); n == 0 || m[n-1].end <= off {
 		return n // appending is the common case
@@ -30,7 +30,7 @@ func (m spanMap) after(off int64) int {
 	return sort.Search(len(m), func(i int) bool { return m[i].end > off })
 }
 
-// insert puts s over whatever the map has in its range.
+// insert adds s, replacing whatever the map has in its range.
 func (m *spanMap) insert(s span) {
 	i := m.after(s.off)
 	if i > 0 {
@@ -41,7 +41,7 @@ func (m *spanMap) insert(s span) {
 		}
 	}
 	j := i
-	var keep [2]span // what stays of the first and of the last span that s covers in part
+	var keep [2]span // the remainders of the first and last span that s partly covers
 	n := 0
 	if i < len(*m) && (*m)[i].off < s.off {
 		keep[n] = (*m)[i].slice((*m)[i].off, s.off)
@@ -58,7 +58,7 @@ func (m *spanMap) insert(s span) {
 	m.replace(i, j, append(append(append(make([]span, 0, 3), keep[:left]...), s), keep[left:n]...))
 }
 
-// replace puts with in the place of the spans [i, j).
+// replace replaces the spans [i, j).
 func (m *spanMap) replace(i, j int, with []span) {
 	old := *m
 	if grow := len(with) - (j - i); grow > 0 {
@@ -75,7 +75,7 @@ func (m *spanMap) replace(i, j int, with []span) {
 	*m = old
 }
 
-// cut removes what lies in [off, end).
+// cut removes the range [off, end).
 func (m *spanMap) cut(off, end int64) {
 	i := m.after(off)
 	j := i
@@ -107,14 +107,14 @@ func (m *spanMap) drop(gone func(*buffer) bool) {
 	*m = keep
 }
 
-// move puts everything elsewhere.
+// move shifts all spans by the given number of bytes.
 func (m spanMap) move(by int64) {
 	for i := range m {
 		m[i].off, m[i].end = m[i].off+by, m[i].end+by
 	}
 }
 
-// end is the offset behind the last span.
+// end returns the end offset of the last span, or 0.
 func (m spanMap) end() int64 {
 	if len(m) == 0 {
 		return 0
@@ -122,8 +122,8 @@ func (m spanMap) end() int64 {
 	return m[len(m)-1].end
 }
 
-// read copies what the spans have of [off, off+len(dst)) into dst and calls hole for
-// each range that they do not cover.
+// read copies the buffered parts of [off, off+len(dst)) into dst, and calls hole for each range in
+// between.
 func (m spanMap) read(dst []byte, off int64, hole func(off, end int64)) {
 	end := off + int64(len(dst))
 	pos := off

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSpanMap compares the map with plain arrays: which buffer's byte is at each offset.
+// TestSpanMap compares the map with a plain array that holds each offset's byte.
 func TestSpanMap(t *testing.T) {
 	const size = 64
 	rapid.Check(t, func(t *rapid.T) {
@@ -39,7 +39,8 @@ func TestSpanMap(t *testing.T) {
 					bufs = append(bufs, &buffer{})
 				}
 				b := bufs[len(bufs)-1]
-				mark := byte(1 + len(bufs)*7%250 + len(b.data)%3) // tells writes apart, and buffers from each other
+				// distinguishes writes and buffers
+				mark := byte(1 + len(bufs)*7%250 + len(b.data)%3)
 				if used(bufs[:len(bufs)-1], mark) {
 					continue
 				}
@@ -82,7 +83,7 @@ func checkSpans(m spanMap) error {
 	return nil
 }
 
-// TestSequentialSpans: appending makes one span of each buffer, however small the writes.
+// TestSequentialSpans checks that sequential writes, however small, merge into one span per buffer.
 func TestSequentialSpans(t *testing.T) {
 	var m spanMap
 	b := &buffer{}

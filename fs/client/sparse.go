@@ -16,8 +16,8 @@ const (
 	AllocZero                           // make the range read as zeros
 )
 
-// Allocate is fallocate(2). Space is not reserved: a range that is allocated reads as
-// zeros, and KindNoSpace comes if the whole has less free than it asks for.
+// Allocate implements fallocate(2). It reserves no space: an allocated range reads as zeros. It
+// returns KindNoSpace if the file system has less than length bytes free.
 func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64) error {
 	f, c := h.f, h.f.c
 	if off < 0 || length <= 0 {
@@ -40,7 +40,7 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 	if mode&(AllocPunch|AllocZero) != 0 {
 		ops = append(ops, &fs.Punch{Ino: f.ino, Off: off, Len: length})
 	}
-	grow := &fs.Commit{Ino: f.ino, Mtime: c.o.Clock()} // it is a change in any case, as on a local disk
+	grow := &fs.Commit{Ino: f.ino, Mtime: c.o.Clock()} // always updates mtime, as on a local disk
 	if mode&(AllocPunch|AllocKeepSize) == 0 {
 		grow.MinSize = off + length
 	}
@@ -54,8 +54,8 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 	return err
 }
 
-// Seek finds the next data, or with hole the next hole, at or behind off: lseek(2) with
-// SEEK_DATA and SEEK_HOLE. There is a hole at the end of every file. KindNotFound stands for ENXIO.
+// Seek implements lseek(2) with SEEK_DATA or, if hole is set, SEEK_HOLE. It returns the first such
+// offset at or after off. Every file has a hole at its end. KindNotFound stands for ENXIO.
 func (h *Handle) Seek(ctx context.Context, off int64, hole bool) (int64, error) {
 	f := h.f
 	if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
@@ -69,7 +69,7 @@ func (h *Handle) Seek(ctx context.Context, off int64, hole bool) (int64, error) 
 		return 0, fs.E("lseek", fs.KindNotFound, "", nil)
 	}
 	for start := off; off < size; {
-		crossed := off - start // of a hole, unless that is what is looked for
+		crossed := off - start // the length of the hole so far, which widens the next step
 		if hole {
 			crossed = 0
 		}
@@ -106,8 +106,9 @@ func (h *Handle) Seek(ctx context.Context, off int64, hole bool) (int64, error) 
 	return 0, fs.E("lseek", fs.KindNotFound, "", nil)
 }
 
-// CopyRange makes dst's range share src's bytes (copy_file_range) and returns how many there
-// were: fewer than length at the end of src. KindInvalid for an overlap within one file.
+// CopyRange implements copy_file_range(2) by making dst share the data of src. It returns the
+// number of bytes copied, which is less than length at the end of src. It returns KindInvalid for
+// overlapping ranges of one file.
 func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstOff, length int64) (int64, error) {
 	c := src.f.c
 	for _, f := range []*file{src.f, dst.f} {

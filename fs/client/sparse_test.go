@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// rationedMeta answers a limited number of requests for extents.
+// rationedMeta serves a limited number of requests for extents.
 type rationedMeta struct {
 	fs.Meta
 	left int
@@ -23,8 +23,8 @@ func (m *rationedMeta) Extents(ctx context.Context, ino fs.Ino, off, length int6
 	return m.Meta.Extents(ctx, ino, off, length)
 }
 
-// TestHolesCostFewRequests: seeks, reads and compaction cross the largest file in a bounded number
-// of requests, and nothing overflows at its end.
+// TestHolesCostFewRequests checks that seeks, reads and compaction cross the largest possible file
+// in a bounded number of requests, and that nothing overflows at its end.
 func TestHolesCostFewRequests(t *testing.T) {
 	w, ctx := testcluster.New(t), t.Context()
 	rationed := &rationedMeta{Meta: w.Meta, left: 3000}

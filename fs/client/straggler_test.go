@@ -14,8 +14,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestStuckServer: a server that never answers a write holds nobody up. The stripe goes where the others are, and what is late reads
-// the data as it was.
+// TestStuckServer checks that a server that never completes a write blocks no writer, and that its
+// late reads of the buffers do not corrupt the files.
 func TestStuckServer(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -51,7 +51,8 @@ func TestStuckServer(t *testing.T) {
 	}
 }
 
-// TestBusyServers: on a machine that is very busy each server is late now and then. None is taken for sick for it, so that writing goes on.
+// TestBusyServers makes each server a straggler now and then, as on an overloaded machine. None may
+// be marked as failed, so that writes continue.
 func TestBusyServers(t *testing.T) {
 	w := testcluster.New(t)
 	var puts atomic.Int64
@@ -75,7 +76,8 @@ func TestBusyServers(t *testing.T) {
 	wg.Wait()
 }
 
-// TestFsyncWaitsForConcurrentFlush: bytes that somebody else is storing already are durable when fsync returns, not before.
+// TestFsyncWaitsForConcurrentFlush checks that fsync waits for data that another flush is already
+// storing.
 func TestFsyncWaitsForConcurrentFlush(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -101,7 +103,7 @@ func TestFsyncWaitsForConcurrentFlush(t *testing.T) {
 	case err := <-synced:
 		t.Errorf("fsync returned %v while nothing was stored", err)
 		synced <- err
-	case <-time.After(100 * time.Millisecond): // it waits
+	case <-time.After(100 * time.Millisecond): // fsync is still waiting
 	}
 	close(release)
 	if err := errors.Join(<-other, <-synced, h.Release(ctx)); err != nil {

@@ -8,13 +8,13 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// The bounds of what a file holds uncommitted; beyond them a write commits first.
+// Limits on a file's uncommitted data. A write that exceeds them commits it.
 const (
 	maxBuffers = 16   // stripes
 	maxSpans   = 4096 // extents in one Tx
 )
 
-// write puts p at off, or at the file's end with atEnd, and returns where it went.
+// write buffers p at off, or at the end of the file if atEnd is set, and returns the offset used.
 func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
 	if len(p) == 0 {
 		return off, nil
@@ -45,11 +45,12 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 	return off, nil
 }
 
-// reserveAndLock returns where p goes, with mu locked and memory taken for it. While there is none, what is full of this file is committed,
-// or others are waited for.
+// reserveAndLock acquires buffer memory for p and returns the offset to write at, with mu locked on
+// success. If memory is short, it commits this file's full buffers, or else reclaims or waits for
+// memory from other files.
 func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
 	m := f.c.budget
-	have := int64(0) // taken for this write
+	have := int64(0) // bytes acquired for this write
 	for {
 		if atEnd {
 			var err error
@@ -57,7 +58,8 @@ func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bo
 				m.Release(have)
 				return 0, err
 			}
-			if f.mu.appends && len(f.mu.spans) > 0 { // what others append meanwhile comes before or behind, not between
+			// keep the run contiguous; other appends land before or after it
+			if f.mu.appends && len(f.mu.spans) > 0 {
 				off = f.mu.spans.end()
 			}
 		} else {
@@ -88,7 +90,7 @@ func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bo
 	}
 }
 
-// needLocked is how much memory writeLocked is going to take for p.
+// needLocked returns the memory that writeLocked will allocate for p, in bytes.
 func (f *file) needLocked(p []byte, off int64) (bytes int64) {
 	if f.inPlaceLocked(len(p), off) != nil {
 		return 0
@@ -104,7 +106,7 @@ func (f *file) needLocked(p []byte, off int64) (bytes int64) {
 	return bytes
 }
 
-// writeLocked copies p into buffers and returns those that became full, for the caller to store.
+// writeLocked copies p into buffers and returns those that became full, for the caller to upload.
 func (f *file) writeLocked(p []byte, off int64) (sealed []*buffer) {
 	if s := f.inPlaceLocked(len(p), off); s != nil {
 		s := s.slice(off, off+int64(len(p)))
@@ -130,7 +132,7 @@ func (f *file) writeLocked(p []byte, off int64) (sealed []*buffer) {
 	return sealed
 }
 
-// inPlaceLocked returns the span of the current buffer that covers n bytes at off, nil if there is none.
+// inPlaceLocked returns the span of the current buffer that covers n bytes at off, or nil.
 func (f *file) inPlaceLocked(n int, off int64) *span {
 	i := f.mu.spans.after(off)
 	if i == len(f.mu.spans) || f.mu.cur == nil {
@@ -142,7 +144,7 @@ func (f *file) inPlaceLocked(n int, off int64) *span {
 	return nil
 }
 
-// upload stores a sealed buffer as a stripe. done is made.
+// upload stores a sealed buffer as a stripe and closes b.done, which the caller has created.
 func (f *file) upload(ctx context.Context, b *buffer) {
 	defer close(b.done)
 	_, id, err := f.c.meta.Alloc(ctx)
@@ -155,7 +157,8 @@ func (f *file) upload(ctx context.Context, b *buffer) {
 	b.busy = b.busy || busy
 }
 
-// firstOff is the file offset of the first span in the buffer, for people who look at shards.
+// firstOff returns the file offset of the buffer's first span. It is stored with the shards as a
+// diagnostic aid.
 func (f *file) firstOff(b *buffer) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

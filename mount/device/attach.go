@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attach mounts a new connection at dir and returns its descriptor, which no child inherits.
+// attach mounts a new connection at dir and returns its descriptor, with close-on-exec set.
 func attach(dir string, o *gofuse.MountOptions) (fd int, err error) {
 	words := append([]string{fmt.Sprint("max_read=", o.MaxWrite)}, o.Options...)
 	if o.AllowOther {
@@ -32,7 +32,8 @@ func attach(dir string, o *gofuse.MountOptions) (fd int, err error) {
 	return fd, nil
 }
 
-// attachByHelper has fusermount do it, which hands the descriptor over on the socket that _FUSE_COMMFD names.
+// attachByHelper mounts through fusermount, which passes the descriptor back over the socket named
+// by _FUSE_COMMFD.
 func attachByHelper(dir, options string) (int, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -59,8 +60,9 @@ func attachByHelper(dir, options string) (int, error) {
 	return -1, fmt.Errorf("%s has handed over no connection", cmd.Path)
 }
 
-// Unmount takes the mount at dir away: where only root may, by the program that lets users do that with their own. With lazy also one that is
-// in use: it is gone from the tree at once, and ends with its last user.
+// Unmount unmounts dir, through fusermount if the caller lacks the privilege. With lazy, it also
+// unmounts a busy mount, which leaves the directory tree immediately and ends when its last file is
+// closed.
 func Unmount(dir string, lazy bool) error {
 	flags, flag := 0, "-u"
 	if lazy {
@@ -72,14 +74,15 @@ func Unmount(dir string, lazy bool) error {
 	return run(helper(flag, "--", dir))
 }
 
-// helper is a call of fusermount. What mount(8) starts has no PATH.
+// helper returns a fusermount command. It also tries /bin, because mount(8) starts programs without
+// PATH.
 func helper(args ...string) *exec.Cmd {
 	for _, name := range []string{"fusermount3", "/bin/fusermount3", "fusermount", "/bin/fusermount"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return exec.Command(path, args...)
 		}
 	}
-	return exec.Command("fusermount3", args...) // which says that it is missing
+	return exec.Command("fusermount3", args...) // running it reports that it is missing
 }
 
 func run(cmd *exec.Cmd) error {

@@ -1,10 +1,13 @@
-// Package device is a mount's connection with the kernel, /dev/fuse: it mounts, decides which goroutine takes which request, and
-// sends notifications. What requests and answers look like is go-fuse's business (gofuse.ProtocolServer).
+// Package device manages a mount's connection to the kernel, /dev/fuse. It mounts, dispatches
+// requests to goroutines, and sends notifications. go-fuse decodes the requests and encodes the
+// replies (gofuse.ProtocolServer).
 //
-// Open mounts, Serve answers until the mount is gone. go-fuse's own Server has several threads wait in read(2), and the kernel wakes the one
-// that has slept longest for each request, which takes longer than most answers do. See post for what is done here instead.
+// Open mounts a file system, and Serve handles its requests until it is unmounted. go-fuse's own
+// Server blocks several threads in read(2). For each request, the kernel wakes the one that has
+// slept longest, and that takes longer than most replies. This package uses a variant of the
+// leader/followers pattern instead; see readerRole.
 //
-// Lock order: post.mu is a leaf.
+// readerRole.mu is a leaf lock.
 package device
 
 import (
@@ -21,11 +24,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn is a mounted file system. Its methods may be called concurrently.
+// Conn is a mounted file system. It is safe for concurrent use.
 type Conn struct {
 	dir      string
-	file     *os.File // owns fd, and keeps it open for notifications that are under way
-	fd       int      // does not block
+	file     *os.File // owns fd, and keeps it open during notifications
+	fd       int      // non-blocking
 	protocol *gofuse.ProtocolServer
 	offered  uint64
 	log      *slog.Logger
@@ -34,14 +37,15 @@ type Conn struct {
 	reader    readerRole
 	predictor predictor
 	workers   sync.WaitGroup
-	buffers   sync.Pool // *[]byte, for the largest request or answer
+	buffers   sync.Pool // *[]byte, large enough for any request or reply
 
 	ending sync.Once
 	gone   chan struct{}
 }
 
-// Open mounts a file system at dir: by itself with o.DirectMountStrict, else by fusermount. Programs that use it wait until Serve is called.
-// o.MaxWrite is required. The file system's Init and OnUnmount are not called.
+// Open mounts a file system at dir: directly if o.DirectMountStrict is set, and otherwise through
+// fusermount. Programs that access it block until Serve is called. o.MaxWrite is required. The file
+// system's Init and OnUnmount are never called.
 func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *slog.Logger) (*Conn, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -64,38 +68,42 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 	return c, nil
 }
 
-// handshake answers INIT, the first request.
+// handshake handles INIT, the first request.
 func (c *Conn) handshake() error {
 	s := &worker{Conn: c}
 	if err := s.read(); err != nil {
 		return fmt.Errorf("reading the kernel's first request: %w", err)
 	}
-	c.offered = as[gofuse.InitIn](s.smallIn[:]).Flags64() // an older kernel's is shorter: the rest is zeros
+	// an older kernel sends a shorter struct, and the rest stays zero
+	c.offered = as[gofuse.InitIn](s.smallIn[:]).Flags64()
 	s.handle()
 	s.writeReply()
-	// Not before os.NewFile: that would give it to the runtime's poller, which each request would wake.
+	// This must follow os.NewFile, which would add a non-blocking descriptor to the runtime's
+	// poller. Each request would then wake the poller.
 	return unix.SetNonblock(c.fd, true)
 }
 
-// Offers tells whether the kernel has a capability, one of gofuse.CAP_….
+// Offers reports whether the kernel has a capability, one of the gofuse.CAP_ constants.
 func (c *Conn) Offers(capability uint64) bool { return c.offered&capability != 0 }
 
-// OnAnswer sets a function that is called, with the calling thread and the request's ID, after each
-// answer was written. It must be set before Serve, and must not block.
+// OnAnswer sets a function that is called after each reply has been written, with the calling
+// thread and the request's ID. Call it before Serve. The function must not block.
 func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.onReply = f }
 
-// Serve answers requests, and returns when the connection has ended and all handlers have returned.
+// Serve handles requests until the connection has ended and all handlers have returned.
 func (c *Conn) Serve() {
 	c.reader.begin()
 	c.workers.Wait()
 	c.reader.close()
-	_ = c.file.Close() // it has ended
+	_ = c.file.Close() // the connection has already ended
 }
 
-// MayWait is for a handler that knows that it is likely to wait: other requests are taken from now on, and not only when that is noticed.
+// MayWait announces that the calling handler is likely to block, so that another worker starts
+// reading requests without waiting for the watchdog.
 func (c *Conn) MayWait() { c.reader.preempt() }
 
-// Gone is closed when the connection has ended. Handlers that wait for longer than a moment have to give up then.
+// Gone returns a channel that is closed when the connection has ended. A handler that blocks for
+// long must then return.
 func (c *Conn) Gone() <-chan struct{} { return c.gone }
 
 func (c *Conn) end(why error) {
@@ -108,21 +116,23 @@ func (c *Conn) end(why error) {
 	})
 }
 
-// pollProbe is a name in the root that go-fuse itself answers for.
+// pollProbe is a name in the root directory that go-fuse serves itself.
 const pollProbe = ".go-fuse-epoll-hack"
 
-// Ready returns when the mount answers. The kernel learns by it that files cannot be polled, and never asks again: the Go runtime polls each
-// file that it opens in a way that can keep the goroutine from running that is to answer.
+// Ready waits until the mount serves requests. It also polls a file, so that the kernel learns that
+// POLL is unsupported and never sends it again. The Go runtime polls each file that it opens, in a
+// way that can block the goroutine that would have to reply.
 func (c *Conn) Ready() error {
 	fd, err := unix.Open(filepath.Join(c.dir, pollProbe), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
-	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0) // only the question counts
+	// the result does not matter
+	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	return unix.Close(fd)
 }
 
-// as is the structure of the protocol that b begins with.
+// as reinterprets the start of b as a protocol struct.
 func as[T any](b []byte) *T {
 	var t *T
 	_ = b[unsafe.Sizeof(*t)-1]

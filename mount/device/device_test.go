@@ -20,7 +20,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// anyFS has a file of every name, as large as the name is long. An extended attribute is as large as its name says.
+// anyFS has a file for every name, whose size is the length of the name. The size of an extended
+// attribute is the number in its name.
 type anyFS struct {
 	gofuse.RawFileSystem
 	lookup func(name string)
@@ -64,7 +65,7 @@ func (f *anyFS) SetXAttr(_ <-chan struct{}, _ *gofuse.SetXAttrIn, attr string, d
 	return gofuse.OK
 }
 
-// mounted serves an anyFS until the test ends, and fails that if Serve does not return then.
+// mounted serves an anyFS until the test ends, and fails the test if Serve does not return then.
 func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
 	t.Helper()
 	if unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil {
@@ -106,7 +107,8 @@ func (c *Conn) stat(name string) error {
 	return fmt.Errorf("%s has %d bytes: the answer is another's", name, st.Size)
 }
 
-// TestHandlersWaitForEachOther: requests of a kind that has always been quick wait until hundreds of them are there.
+// TestHandlersWaitForEachOther checks that hundreds of handlers can block at once, even if their
+// opcode has always been quick.
 func TestHandlersWaitForEachOther(t *testing.T) {
 	const n = 3 * maxParked
 	var came atomic.Int32
@@ -128,7 +130,8 @@ func TestHandlersWaitForEachOther(t *testing.T) {
 	testkit.Until(t, "all requests are taken", func() bool { return came.Load() == n })
 }
 
-// TestMixedLatencies: each request gets its own answer, whichever are slow and whichever say so, and afterwards the mount is at rest.
+// TestMixedLatencies checks that each request gets its own reply, whichever handlers are slow or
+// call MayWait, and that the connection is idle afterwards.
 func TestMixedLatencies(t *testing.T) {
 	var conn atomic.Pointer[Conn]
 	c := mounted(t, false, func(name string) {
@@ -136,7 +139,8 @@ func TestMixedLatencies(t *testing.T) {
 		case 'a':
 			conn.Load().MayWait()
 		case 'b':
-			time.Sleep(time.Duration(len(name)) * watchEvery / 32) // about as long as it takes to lose the post
+			// close to the watchdog's interval
+			time.Sleep(time.Duration(len(name)) * watchEvery / 32)
 		}
 	})
 	conn.Store(c)
@@ -164,7 +168,7 @@ func TestMixedLatencies(t *testing.T) {
 	})
 }
 
-// TestSizes: requests and answers on both sides of what a small buffer takes.
+// TestSizes sends requests and replies just below and above the size of the small buffers.
 func TestSizes(t *testing.T) {
 	file := filepath.Join(mounted(t, false, func(string) {}).dir, "file")
 	sizes := []int{1, maxQuickBytes, maxXattr}
@@ -180,7 +184,8 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestBothWaysToMount: the kernel asks again for what it was told to drop, and no child process keeps the connection open.
+// TestBothWaysToMount checks, with and without fusermount, that an invalidated name is looked up
+// again and that child processes do not inherit the connection.
 func TestBothWaysToMount(t *testing.T) {
 	for _, byHelper := range []bool{false, true} {
 		var lookups atomic.Int32
@@ -197,7 +202,7 @@ func TestBothWaysToMount(t *testing.T) {
 	}
 }
 
-// TestAborted: a handler that waits learns that the connection has ended.
+// TestAborted checks that a blocked handler learns that the connection has ended.
 func TestAborted(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can end a connection that is in use")

@@ -5,47 +5,54 @@ import (
 	"time"
 )
 
-// predictor guesses from the last requests how the next ones will go. A wrong guess costs time, nothing else.
+// predictor predicts the latency and the arrival of requests from recent ones. A wrong prediction
+// only costs time.
 type predictor struct {
 	cpus int // immutable
 
-	// slow is a score by opcode. The same request is quick or not as caches, disks and the way to the leader have it.
+	// slow holds a score for each opcode. Whether an opcode is quick depends on caches, disks and
+	// the distance to the leader.
 	slow [64]atomic.Int32
 
-	// For the server that has the post.
-	queued int // requests in a row that were there before they were asked for
-	misses int // grows with each time that it lingered in vain, falls with the others
-	skip   int // times that it is not to linger
+	// These fields belong to the worker that holds the reader role.
+	queued int // consecutive requests that were already waiting when read
+	misses int // rises with each useless spin and falls with each useful one
+	skip   int // the number of upcoming spins to skip
 }
 
 const (
-	// A request is quick if to wait for it costs no more than to wake a thread and let it sleep again. None is that has more bytes than maxQuickBytes.
+	// A request is quick if waiting for it costs no more than waking another thread and putting it
+	// back to sleep. A request above maxQuickBytes is never quick.
 	quickLatency  = 100 * time.Microsecond
 	maxQuickBytes = 32 << 10
-	// A quick request takes one off the score, a slow one adds its weight. A low score is chance: on a busy machine a thread is put aside now and
-	// then, and to wake more of them would make that worse.
+	// A quick request subtracts one from the score, and a slow one adds its weight. A score up to
+	// lowScore is noise: on a busy machine threads are preempted now and then, and waking more of
+	// them would make that worse.
 	lowScore = 24
 	topScore = 64
 
-	// With so many requests in a row waiting, one server is too few, if there are processors beside it and the programs.
+	// With longQueue consecutive requests waiting, one worker is not enough, provided that the
+	// machine has CPUs to spare.
 	longQueue = 8
 	manyCPUs  = 4
 
-	// spinFor is how long a server goes on asking for the next request before it sleeps: about what it takes, in a virtual machine, for the program to wake and ask again.
+	// spinFor is how long a worker busy-polls for the next request before it sleeps. It is about
+	// the time that a program in a virtual machine needs to wake up and send its next request.
 	spinFor = 50 * time.Microsecond
-	// maxMisses bounds paces.vain: where it never pays, a server lingers once in 2^(maxMisses-freeMisses) times.
+	// maxMisses caps the spin backoff: if spinning never pays, a worker spins once in
+	// 2^(maxMisses-freeMisses) times.
 	maxMisses  = 10
 	freeMisses = 4
 )
 
-// quick tells whether other requests had better wait for this one.
+// quick reports whether other requests should wait for this one instead of waking another worker.
 func (p *predictor) quick(op uint32) bool {
 	return p.score(op).Load() <= lowScore && (p.queued < longQueue || p.cpus < manyCPUs)
 }
 
 func (p *predictor) score(op uint32) *atomic.Int32 { return &p.slow[op%uint32(len(p.slow))] }
 
-// recordLatency takes note of a request. Any server may call it.
+// recordLatency updates an opcode's score. Any worker may call it.
 func (p *predictor) recordLatency(op uint32, d time.Duration) {
 	s := p.score(op)
 	if v := s.Load(); d > quickLatency {
@@ -55,7 +62,8 @@ func (p *predictor) recordLatency(op uint32, d time.Duration) {
 	}
 }
 
-// weight is for how many quick requests a slow one makes up. A slow read has most likely waited for a disk, which takes several at a time.
+// weight returns the number of quick requests that one slow request outweighs. A slow read has
+// probably waited for a disk, which can serve several at once.
 func weight(op uint32, d time.Duration) int32 {
 	const least, most = 2, 16
 	if op == opRead {
@@ -64,14 +72,15 @@ func weight(op uint32, d time.Duration) int32 {
 	return int32(min(least+2*d/watchEvery, most))
 }
 
-// recordQueue takes note of whether a request was waiting.
+// recordQueue records whether a request was already waiting.
 func (p *predictor) recordQueue(waiting bool) {
 	if p.queued++; !waiting {
 		p.queued = 0
 	}
 }
 
-// shouldSpin tells whether the next request is likely to come within spinFor. It does not if the program works between two, or needs this very processor.
+// shouldSpin reports whether the next request is likely to arrive within spinFor. It is not if the
+// program computes between requests, or needs this CPU to run.
 func (p *predictor) shouldSpin() bool {
 	if p.skip > 0 {
 		p.skip--
@@ -80,7 +89,7 @@ func (p *predictor) shouldSpin() bool {
 	return p.cpus > 1
 }
 
-// recordSpin takes note of whether it came.
+// recordSpin records whether a request arrived during the spin.
 func (p *predictor) recordSpin(came bool) {
 	if came {
 		p.misses = max(p.misses-1, 0)

@@ -10,7 +10,7 @@ func TestQuick(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		op    uint32
-		every int // one of so many
+		every int // one request in this many is slow
 		takes time.Duration
 		quick bool
 	}{
@@ -55,7 +55,8 @@ func TestQueueGetsMoreWorkers(t *testing.T) {
 	}
 }
 
-// TestSpinsOnlyWhenItPays: processor time is spent only where it pays.
+// TestSpinsOnlyWhenItPays checks that a worker stops spinning when that is useless, resumes when it
+// helps, and never spins on a single CPU.
 func TestSpinsOnlyWhenItPays(t *testing.T) {
 	of1000 := func(p *predictor, comes bool) (n int) {
 		for range 1000 {

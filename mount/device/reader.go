@@ -8,42 +8,46 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readerRole is the right to read requests, which one server has at a time. It keeps it during a request that is likely to be quick, so what
-// comes meanwhile wakes nobody. Before another one it leaves the post and sets a bell: a resting server is woken only if a
-// request does come. Who is wrong about a quick one loses the post after a moment, so any handler may wait for any other request.
+// readerRole is the right to read requests, which one worker holds at a time.
 //
-// Invariant: the post is taken, or the bell is set (or has just rung) and some server rests.
+// The holder keeps the role while it handles a request that is predicted to be quick, so requests
+// that arrive in the meantime wake no thread. Before any other request, it gives up the role and
+// arms epoll, so an idle worker wakes only if a request arrives. If a quick request turns out slow,
+// a watchdog takes the role away. Any handler may therefore wait for any other request.
+//
+// Invariant: either the role is taken, or epoll is armed (or has just fired) and a worker is idle.
 type readerRole struct {
 	device   int    // immutable, as are the next three
-	epoll    int    // an epoll instance, in which servers rest; the kernel wakes the one that came last
-	shutdown int    // an eventfd in it, which wakes all
-	spawn    func() // starts a server
+	epoll    int    // idle workers wait here; the kernel wakes the most recent one
+	shutdown int    // an eventfd in epoll that wakes all workers
+	spawn    func() // starts a worker
 
 	mu         sync.Mutex
 	taken      bool
-	idle       int // servers that wait for the bell, or are on their way there
-	parked     int // those that wait to be called
+	idle       int // workers that wait in epoll, or are about to
+	parked     int // workers that wait for unpark
 	unpark     sync.Cond
-	lastTicket ticket // the last one
-	current    ticket // of the server that has the post
-	seen       ticket // errands at the last look
+	lastTicket ticket // the most recently issued
+	current    ticket // that of the role's holder, if it is in a handler
+	seen       ticket // lastTicket at the watchdog's last check
 	watchdog   *time.Timer
-	watched    bool // watch is set
+	watched    bool // the watchdog is running
 	ended      bool
 }
 
-// ticket is the number of a request during which a server keeps the post.
+// ticket identifies a request during which a worker keeps the role.
 type ticket uint64
 
 const noTicket ticket = 0
 
 const (
-	// watchEvery is for how long, up to twice that, a request may keep others waiting.
+	// watchEvery is the watchdog's interval. A request can block others for up to twice as long.
 	watchEvery = time.Millisecond
-	// maxIdle bounds the servers that wait for the bell: each keeps a thread, and for a while its place in the runtime. With two, a
-	// program that asks one thing after the other has nobody called.
+	// maxIdle limits the workers that wait in epoll. Each occupies a thread, and for a while a
+	// processor of the Go runtime. With two, a program that sends requests one at a time never
+	// unparks a worker.
 	maxIdle = 2
-	// maxParked bounds the others that have nothing to do.
+	// maxParked limits the other workers that have nothing to do.
 	maxParked = 64
 )
 
@@ -66,25 +70,26 @@ func (p *readerRole) open(device int, spawn func()) (err error) {
 	return err
 }
 
-// begin starts the first server.
+// begin starts the first worker.
 func (p *readerRole) begin() { p.beforeHandle(false) }
 
-// end has all servers end, as soon as they rest.
+// end makes each worker exit as soon as it is idle.
 func (p *readerRole) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ended = true
 	p.unpark.Broadcast()
-	_, _ = unix.Write(p.shutdown, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // fails only if it counts to 2⁶⁴
+	// fails only if the counter overflows
+	_, _ = unix.Write(p.shutdown, []byte{1, 0, 0, 0, 0, 0, 0, 0})
 }
 
-// close is for when they have.
+// close frees the descriptors after all workers have exited.
 func (p *readerRole) close() {
 	p.watchdog.Stop()
-	_, _ = unix.Close(p.epoll), unix.Close(p.shutdown) // they hold nothing
+	_, _ = unix.Close(p.epoll), unix.Close(p.shutdown) // there is nothing to flush
 }
 
-// await returns when a resting server has the post, or false if it is to end.
+// await blocks an idle worker until it holds the role. It returns false if the worker should exit.
 func (p *readerRole) await() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +104,7 @@ func (p *readerRole) await() bool {
 		}
 		p.mu.Unlock()
 		var events [1]unix.EpollEvent
-		n, _ := unix.EpollWait(p.epoll, events[:], -1) // fails only by a signal
+		n, _ := unix.EpollWait(p.epoll, events[:], -1) // fails only with EINTR
 		p.mu.Lock()
 		if n > 0 && !p.taken && !p.ended {
 			p.taken = true
@@ -110,7 +115,7 @@ func (p *readerRole) await() bool {
 	return false
 }
 
-// yield gives the post up for lack of requests.
+// yield gives up the role because no request is waiting.
 func (p *readerRole) yield() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -118,7 +123,7 @@ func (p *readerRole) yield() {
 	p.vacateLocked()
 }
 
-// beforeHandle is called before a request is handled, and back after it.
+// beforeHandle is called before a handler runs. It gives up the role unless the request is quick.
 func (p *readerRole) beforeHandle(quick bool) ticket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +134,8 @@ func (p *readerRole) beforeHandle(quick bool) ticket {
 	return p.issueTicketLocked()
 }
 
-// beforeReply is called before the answer is given: the program's next request is to wake nobody.
+// beforeReply retakes a vacant role before the reply is written, so that the program's next request
+// wakes no thread.
 func (p *readerRole) beforeReply(e ticket) ticket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +156,8 @@ func (p *readerRole) issueTicketLocked() ticket {
 	return p.current
 }
 
-// afterReply tells whether the server has the post, still or again. Else it rests.
+// afterReply reports whether the worker holds the role, retaking it if it is vacant. If not, the
+// worker becomes idle.
 func (p *readerRole) afterReply(e ticket) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -166,7 +173,8 @@ func (p *readerRole) afterReply(e ticket) bool {
 	return true
 }
 
-// checkStuck takes the post from a server that is on the same errand as at the last look. A mount at rest is not looked at.
+// checkStuck is the watchdog. It takes the role from a worker that is in the same request as at the
+// last check. It stops while the mount is idle.
 func (p *readerRole) checkStuck() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,7 +186,7 @@ func (p *readerRole) checkStuck() {
 	}
 }
 
-// preempt takes the post from a server that is on an errand.
+// preempt takes the role from a worker that is in a handler.
 func (p *readerRole) preempt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -206,7 +214,7 @@ func (p *readerRole) vacateLocked() {
 	p.armLocked(unix.EPOLLIN)
 }
 
-// armLocked has the bell ring once at these events of the device, also if they are there already.
+// armLocked makes epoll fire once for these events of the device, including those already pending.
 func (p *readerRole) armLocked(events uint32) {
 	if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_MOD, p.device, &unix.EpollEvent{Events: events | unix.EPOLLONESHOT}); err != nil {
 		panic("device: a descriptor was closed while in use: " + err.Error())

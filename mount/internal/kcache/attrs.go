@@ -15,34 +15,35 @@ import (
 //
 // The kernel discards a reply's attributes if the inode was invalidated, or updated by another
 // reply, after the request was sent (fuse_change_attributes in fs/fuse/inode.c). It does not ask
-// again: the permission check, read or lseek goes on with the mode and size that it had before.
-// The mount sees neither when a request is sent nor when its reply is applied. So an invalidation
-// is safe only while the kernel has the values from just before the change, and these rules see to
-// that:
+// again: the permission check, read or lseek continues with the mode and size that it had before.
+// The mount sees neither when a request is sent nor when its reply is applied. An invalidation is
+// therefore safe only while the kernel has the values from just before the change. These rules
+// ensure that:
 //
-//  1. Only a lease, a reply with a TTL, is invalidated, and only once.
+//  1. Only a lease, that is, a reply with a TTL, is invalidated, and only once.
 //  2. A reply with a new size, mode or owner gets no lease if an invalidation may have crossed it.
-//  3. A revocation waits until the kernel has applied such replies. That also keeps a late old
-//     reply from displacing a newer one.
+//  3. A revocation waits until the kernel has applied such replies. That also keeps a late, old
+//     reply from replacing a newer one.
 //  4. Attributes that were read before a revocation are read again before they are sent.
 
 const (
-	// crossFor is how long after an invalidation a request may still be one that was sent before
-	// it.
+	// crossFor is how long after an invalidation an incoming request may still predate it.
 	crossFor = fs.KeepFor
-	// maxRereads bounds rule 4 for an inode that changes all the time; then the reply has no lease.
+	// maxRereads limits rule 4 for an inode that changes constantly. The reply then has no lease.
 	maxRereads = 2
 )
 
-// cachedAttr is what the kernel has of one inode. The lock of its inodeShard guards it.
+// cachedAttr describes the kernel's cached copy of one inode. The inodeShard's mutex guards it.
 type cachedAttr struct {
-	confirmed bool          // the kernel has checked, or will when the replies in flight are applied
+	// the kernel has the values in checked, or will once in-flight replies are applied
+	confirmed bool
 	owner     uint32        // in the last reply
 	checked   uint64        // hash of the size, mode and owner in the last reply
-	lease     time.Duration // uptime at which the lease ends; 0: none since the last invalidation
+	lease     time.Duration // uptime at which the lease ends; 0 if none since the last invalidation
 	crossed   time.Duration // uptime until which an invalidation may have crossed a request
 
-	stamp uint64     // hash of the size and mtime in the last reply: a change drops the pages
+	// hash of the size and mtime in the last reply; the kernel drops pages if they change
+	stamp uint64
 	data  fs.Version // cached pages are no older than this
 }
 
@@ -51,7 +52,7 @@ var (
 	hashSeed     = maphash.MakeSeed()
 )
 
-// uptime is a monotonic clock that takes 8 bytes for each inode instead of 24.
+// uptime returns a monotonic time that takes 8 bytes per inode, instead of the 24 of a time.Time.
 func uptime() time.Duration { return time.Since(processStart) }
 
 func checkedOf(a *fs.Attr) uint64 {
@@ -60,8 +61,8 @@ func checkedOf(a *fs.Attr) uint64 {
 
 func stampOf(a *fs.Attr) uint64 { return maphash.Comparable(hashSeed, [2]int64{a.Size, a.Mtime}) }
 
-// reply records that the kernel is sent attributes. It returns the TTL that they may have, at most
-// ttl, and whether a revocation has to wait for them.
+// reply records that attributes are being sent to the kernel. It returns their TTL, which is at
+// most ttl, and whether a revocation must wait until they are applied.
 func (c *cachedAttr) reply(a *fs.Attr, ttl, now time.Duration) (_ time.Duration, await bool) {
 	c.owner = a.UID
 	if checked := checkedOf(a); !c.confirmed || c.checked != checked {
@@ -94,23 +95,24 @@ func (c *cachedAttr) keepsOldPages(a *fs.Attr) bool {
 type ReplyKind uint8
 
 const (
-	// NamesInode: it counts the reply until FORGET.
+	// NamesInode means that the kernel counts the reply as a lookup, until FORGET.
 	NamesInode ReplyKind = 1 << iota
-	// AlwaysApplied: it applies the reply even after an invalidation (SETATTR, LINK, CREATE).
+	// AlwaysApplied means that the kernel applies the reply even after an invalidation (SETATTR,
+	// LINK, CREATE).
 	AlwaysApplied
-	// BeforeRead: it may read cached pages next (GETATTR with a handle).
+	// BeforeRead means that the kernel may read cached pages next (GETATTR with a handle).
 	BeforeRead
 )
 
-// grant records that a request is answered with attributes and returns their TTL. It replaces them
-// if they were revoked since the request began.
+// GrantAttr records that a reply carries the attributes a, and returns their TTL. If they were
+// revoked since the request began, it overwrites a with fresh ones.
 func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
 	since := r.revocations
 	p := k.inodes.lock(a.Ino)
 	for reads := 0; *p.revokedLocked(a.Ino) > since && reads < maxRereads; reads++ {
 		p.mu.Unlock()
 		now := k.inodes.revocations.Load()
-		// After an error the first answer stands, without a lease: it was true during the request.
+		// After an error, send the first result without a lease: it was valid during the request.
 		if fresh, err := k.host.GetAttr(ctx, a.Ino); err == nil {
 			*a, since = fresh, now
 		}
@@ -120,7 +122,7 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	v, known := p.m[a.Ino]
 	ttl := k.attrTTL(r, a)
 	oldPages := v.cached.keepsOldPages(a) && k.host.AutoInvalidate && k.host.Readers(a.Ino) > 0
-	if !current || oldPages { // without a lease the next read asks, and has them dropped
+	if !current || oldPages { // without a lease, the next read sends GETATTR, which drops the pages
 		ttl = 0
 	}
 	ttl, await := v.cached.reply(a, ttl, uptime())
@@ -133,7 +135,8 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	p.m[a.Ino] = v
 	p.mu.Unlock()
 	k.pages.attr(a, known)
-	if oldPages && kind&BeforeRead != 0 { // it crosses this reply, whose size the kernel has already
+	// this crosses the reply, but the kernel already has its size
+	if oldPages && kind&BeforeRead != 0 {
 		k.kernel.MayWait()
 		k.DropPages(a.Ino)
 		k.hasPages(a)
@@ -146,8 +149,8 @@ func (k *Cache) hasPages(a *fs.Attr) {
 	k.inodes.update(a.Ino, func(c *cachedAttr) { c.data = max(c.data, a.DataVersion) })
 }
 
-// beginRevoke makes requests that have read an inode's attributes read them again, and reports
-// whether the kernel has a lease on them.
+// beginRevoke makes requests that have already read an inode's attributes read them again, and
+// reports whether the kernel holds a lease on them.
 func (n *inodeTable) beginRevoke(ino fs.Ino) (leased bool) {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
@@ -155,16 +158,16 @@ func (n *inodeTable) beginRevoke(ino fs.Ino) (leased bool) {
 	return p.m[ino].cached.lease > uptime()
 }
 
-// DropAttr ends the kernel's lease on an inode's attributes, if it has one. It waits for no lock of
-// the kernel, so a handler may call it.
+// DropAttr revokes the kernel's lease on an inode's attributes, if it has one. It waits for no
+// kernel lock, so a handler may call it.
 func (k *Cache) DropAttr(ino fs.Ino) {
 	if k.inodes.beginRevoke(ino) {
 		k.revoke(ino)
 	}
 }
 
-// revoke returns when no system call that begins afterwards can use attributes that were sent
-// before announce. It invalidates an expired lease too, for the ACL that was cached under it.
+// revoke waits until no new system call can use attributes that were sent before beginRevoke. It
+// also invalidates an expired lease, because of the ACL that was cached under it.
 func (k *Cache) revoke(ino fs.Ino) {
 	k.replies.await(ino)
 	for end := uptime() + applyWithin; !k.tryRevoke(ino) && uptime() < end; {
@@ -172,8 +175,8 @@ func (k *Cache) revoke(ino fs.Ino) {
 	}
 }
 
-// tryRevoke fails if the kernel does not have the inode: either the reply that brings it is still
-// in flight, or its FORGET is.
+// tryRevoke invalidates a lease. It fails if the kernel does not have the inode, because either the
+// reply that introduces it or its FORGET is still in flight.
 func (k *Cache) tryRevoke(ino fs.Ino) bool {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
@@ -182,7 +185,8 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 		return true
 	}
 	inFlight := len(k.replies.about(ino)) > 0
-	if errors.Is(k.kernel.InvalidateAttr(ino), unix.ENOENT) { // any other error: it is unmounted
+	// any other error means that the mount is gone
+	if errors.Is(k.kernel.InvalidateAttr(ino), unix.ENOENT) {
 		return false
 	}
 	v.cached.invalidated(uptime(), inFlight)
@@ -190,8 +194,7 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 	return true
 }
 
-// DropPages has the kernel drop a file's pages, and with them its attributes. It waits for requests
-// that read the file.
+// DropPages invalidates a file's pages and attributes. It waits for requests that read the file.
 func (k *Cache) DropPages(ino fs.Ino) {
 	k.inodes.beginRevoke(ino)
 	k.revoke(ino)

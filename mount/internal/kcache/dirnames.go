@@ -7,16 +7,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// dirNames are the names by which the kernel knows directories. A directory has one at a time there. If another mount has moved it the kernel finds it at its
-// new one and moves it too, unless that happens within a rename, or beside one: then the program gets ESTALE. So the old name is taken back before the kernel hears of
-// the new one.
+// dirNames tracks the name under which the kernel knows each directory. The kernel allows only one
+// dentry per directory. When it finds a directory that another mount has moved, it moves the
+// dentry, but during or concurrently with a rename it fails with ESTALE instead. The old name is
+// therefore invalidated before the kernel sees the new one.
 type dirNames struct {
 	mu sync.Mutex
 	of map[fs.Ino]Dentry
 	at map[Dentry]fs.Ino
 }
 
-// learn notes where the kernel is about to find a directory, and returns where it has it now if that is elsewhere.
+// learn records a directory's new dentry, and returns the previous one if it differs.
 func (p *dirNames) learn(dir fs.Ino, d Dentry) (old Dentry, moved bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -41,7 +42,7 @@ func (p *dirNames) dropLocked(dir fs.Ino) {
 	}
 }
 
-// renamed notes a rename that the kernel has asked for.
+// renamed records a rename by this mount.
 func (p *dirNames) renamed(from, to Dentry, exchange bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,17 +57,19 @@ func (p *dirNames) renamed(from, to Dentry, exchange bool) {
 	}
 }
 
-// forget notes that the kernel knows a directory no more.
+// forget removes a directory that the kernel has forgotten.
 func (p *dirNames) forget(dir fs.Ino) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.dropLocked(dir)
 }
 
-// dropNameTimeout is how long an answer waits for the kernel to let go of an old name: it may be about to rename something there.
+// dropNameTimeout limits how long a lookup waits for the invalidation of the old name. A rename in
+// the old parent may hold the lock that the invalidation needs.
 const dropNameTimeout = 20 * time.Millisecond
 
-// found prepares the kernel for a directory that it may know by another name.
+// FoundDir must be called before replying to the lookup of a directory. It invalidates any other
+// name under which the kernel knows that directory.
 func (k *Cache) FoundDir(dir fs.Ino, d Dentry) {
 	old, moved := k.dirs.learn(dir, d)
 	if !moved {

@@ -9,25 +9,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// inodeTable are the inodes that the kernel knows. Until it has forgotten one it may come back to it
-// without a name: through an open directory, an O_PATH descriptor, a working directory.
+// inodeTable tracks the inodes that the kernel references. Until FORGET, the kernel can reach an
+// inode without a name: through an open directory, an O_PATH descriptor or a working directory.
 type inodeTable struct {
 	shards [64]inodeShard
-	// revocations counts the calls of announce. A request notes it before it reads attributes.
+	// revocations counts the calls of beginRevoke. A request saves it before reading attributes.
 	revocations atomic.Uint64
 }
 
 type inodeShard struct {
 	mu sync.Mutex
 	m  map[fs.Ino]inode
-	// revokedAt is nodes.revocations at the last revocation, by a hash of the inode number. It
-	// covers inodes that the kernel does not know yet.
+	// revokedAt holds inodeTable.revocations as of the last revocation, by a hash of the inode
+	// number. It also covers inodes that the kernel does not know yet.
 	revokedAt [64]uint64
 }
 
-// inode is one inode in the kernel.
+// inode is the kernel's state of one inode.
 type inode struct {
-	lookups uint32 // replies that named it and that the kernel has not forgotten
+	lookups uint32 // the FUSE lookup count
 	cached  cachedAttr
 }
 
@@ -45,7 +45,7 @@ func (p *inodeShard) revokedLocked(ino fs.Ino) *uint64 {
 	return &p.revokedAt[uint64(ino)>>6%uint64(len(p.revokedAt))]
 }
 
-// update changes what is recorded of an inode's cached attributes, if the kernel knows the inode.
+// update calls change on an inode's record, if the kernel knows the inode.
 func (n *inodeTable) update(ino fs.Ino, change func(*cachedAttr)) {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
@@ -55,7 +55,7 @@ func (n *inodeTable) update(ino fs.Ino, change func(*cachedAttr)) {
 	}
 }
 
-// forget subtracts replies that the kernel has forgotten, and reports whether none is left.
+// forget decrements an inode's lookup count, and reports whether it has reached zero.
 func (n *inodeTable) forget(ino fs.Ino, replies uint64) bool {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
@@ -68,7 +68,7 @@ func (n *inodeTable) forget(ino fs.Ino, replies uint64) bool {
 	return true
 }
 
-// each calls f for every inode that the kernel was told of.
+// each calls f for every inode in the table.
 func (n *inodeTable) each(f func(fs.Ino)) {
 	for i := range n.shards {
 		p := &n.shards[i]
@@ -88,11 +88,11 @@ func (n *inodeTable) known(ino fs.Ino) bool {
 	return ino == fs.RootIno || p.m[ino].lookups > 0
 }
 
-// Holds tells whether the kernel may still come back to an inode, with or without a name.
+// Holds reports whether the kernel still references an inode, with or without a name.
 func (k *Cache) Holds(ino fs.Ino) bool { return k.inodes.known(ino) }
 
-// Forget handles FORGET for a number of lookups, and reports whether the kernel has let go of the
-// inode entirely.
+// Forget handles FORGET for a number of lookups, and reports whether the kernel has dropped its
+// last reference to the inode.
 func (k *Cache) Forget(ino fs.Ino, lookups uint64) bool {
 	gone := k.inodes.forget(ino, lookups)
 	if gone {

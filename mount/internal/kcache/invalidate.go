@@ -7,11 +7,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// changeQueue collects what the kernel is to be told, each thing once.
+// changeQueue holds pending invalidations, without duplicates.
 type changeQueue struct {
 	mu      sync.Mutex
-	pending map[fs.Change]bool // true: news; false: it was told before
-	wake    chan struct{}      // holds one token when there is something
+	pending map[fs.Change]bool // true for a first invalidation, false for its repetition
+	wake    chan struct{}      // holds a token if there is work
 	closed  bool
 }
 
@@ -52,16 +52,21 @@ func (q *changeQueue) close() {
 	}
 }
 
-// Changed tells the kernel, soon, what another session changed; without an inode and a name: that anything may have. It never blocks.
+// Changed queues an invalidation for a change made by another session. A zero Change invalidates
+// everything. Changed never blocks.
 func (k *Cache) Changed(c fs.Change) {
 	k.longNames.gen.Add(1)
 	k.changes.add(true, c)
 }
 
-// invalidator is the only goroutine that tells the kernel of names and pages: both wait for locks that requests hold. If this process is killed
-// in such a moment, nobody answers the requests, the locks stay, and with them what is left of the process, which keeps the connection open: all of
-// them hang until somebody ends it (Abort). So the kernel is told only of what it may believe. What it might believe for long it is told once
-// more: an older answer may have been on its way.
+// Run sends queued invalidations to the kernel until Close.
+//
+// Invalidating a name or pages waits for kernel locks that requests hold, so it needs a goroutine
+// of its own. If the process is killed during such a wait, the requests get no reply and keep their
+// locks. The waiting thread then keeps the connection open, and everything hangs until mount.Abort
+// ends it. To make that rare, Run invalidates only what the kernel may have cached.
+//
+// A name with the long TTL is invalidated twice, because an older reply may have been in flight.
 func (k *Cache) Run() {
 	for range k.changes.wake {
 		var more []fs.Change
@@ -76,13 +81,13 @@ func (k *Cache) Run() {
 	}
 }
 
-// invalidate reports whether the kernel may have cached a name for long.
+// invalidate invalidates one change, and reports whether it affected a name with the long TTL.
 func (k *Cache) invalidate(c fs.Change) (longLived bool) {
 	if c == (fs.Change{}) {
 		k.invalidateAll()
 		return true
 	}
-	recalled := k.host.Shared() && k.host.Leased() // then Recalled has revoked the attributes
+	recalled := k.host.Shared() && k.host.Leased() // if so, Recalled has revoked the attributes
 	if c.Parent != 0 {
 		if longLived = k.longNames.drop(c.Parent, c.Name); longLived || k.longNames.hasUntracked() {
 			k.kernel.DropName(c.Parent, c.Name)
@@ -93,7 +98,8 @@ func (k *Cache) invalidate(c fs.Change) (longLived bool) {
 	}
 	switch {
 	case c.Ino == 0:
-	case c.Data && !k.host.AutoInvalidate && k.inodes.known(c.Ino): // such a kernel drops no pages by itself
+	case c.Data && !k.host.AutoInvalidate && k.inodes.known(c.Ino):
+		// this kernel does not drop pages by itself
 		k.DropPages(c.Ino)
 	case !recalled:
 		k.DropAttr(c.Ino)
@@ -101,7 +107,7 @@ func (k *Cache) invalidate(c fs.Change) (longLived bool) {
 	return longLived
 }
 
-// invalidateAll takes back all that the kernel believes for long.
+// invalidateAll invalidates all names with the long TTL, and all attributes.
 func (k *Cache) invalidateAll() {
 	for _, d := range k.longNames.take() {
 		k.kernel.DropName(d.Dir, d.Name)
@@ -109,12 +115,12 @@ func (k *Cache) invalidateAll() {
 	k.inodes.each(k.DropAttr)
 }
 
-// reinvalidateAfter is when a name is invalidated once more: an older reply may have been in flight.
+// reinvalidateAfter is the delay before a name is invalidated for the second time.
 const reinvalidateAfter = 3 * time.Millisecond
 
-// Recalled revokes the attributes and names that another session has changed, and returns when the
-// kernel no longer uses them. It does not wait for requests for longer than the kernel caches
-// names.
+// Recalled revokes the kernel's leases on the attributes and names that another session has
+// changed, and waits until the kernel no longer uses them. If requests block that, it waits only
+// until the leases expire.
 func (k *Cache) Recalled(list []fs.Change) {
 	for _, c := range list {
 		if c.Ino != 0 {
@@ -132,8 +138,9 @@ func (k *Cache) Recalled(list []fs.Change) {
 	}
 }
 
-// revokeNames returns when the kernel has forgotten names. An answer that has one cannot be on its way behind it: the kernel holds the directory's lock
-// from before it asks until it has the answer, or asks of a name that it has, which is gone then.
+// revokeNames invalidates leased dentries, and waits until that is done or the leases expire at
+// until. No older reply can arrive afterwards: during a lookup the kernel holds the directory's
+// lock, and a revalidation applies to the dentry that is being removed.
 func (k *Cache) revokeNames(revoked []Dentry, until time.Time) {
 	done := make(chan struct{})
 	go func() {

@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestChangeQueue: each change is told once, and nothing after the end.
+// TestChangeQueue checks that duplicates are merged and that a closed queue accepts nothing.
 func TestChangeQueue(t *testing.T) {
 	var q changeQueue
 	q.init()

@@ -8,26 +8,32 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// dentryLeases are the names that the kernel of a mount beside others may believe for a moment: else each step of each path, and each use of a file, is a request. Who
-// changes one waits until it is taken back. That takes microseconds, unless a request of this mount holds the lock of the directory and
-// itself waits for another mount, perhaps for this very one; then it takes until the moment is over. So where others change names, few are lent.
+// dentryLeases tracks the names that the kernel may cache briefly while other mounts exist. Without
+// leases, every path component of every system call would be a request.
+//
+// A mount that changes a leased name waits until the lease is revoked. That takes microseconds,
+// unless a request of this mount holds the directory's lock and is itself waiting for another
+// mount, possibly the same one. Then the change waits until the lease expires. Few leases are
+// therefore granted in directories in which other mounts change names.
 type dentryLeases struct {
-	mu         sync.Mutex
-	gen        uint64               // grows with names that others change: an answer from before may be old
-	young, old map[Dentry]time.Time // until when; old ones are over when young ones are as old
-	since      time.Time            // that young has
+	mu sync.Mutex
+	// incremented when another mount changes a name; earlier lookups may be stale
+	gen        uint64
+	young, old map[Dentry]time.Time // expiry times, in two generations that rotate every fs.KeepFor
+	since      time.Time            // when young was started
 	contended  map[fs.Ino]contention
-	resume     time.Time // nothing is lent before
+	resume     time.Time // no lease is granted before this time
 }
 
-// contention is until when names in a directory are not lent, because others change some: those of files, and if it had to be waited for, all.
+// contention holds the times until which a directory gets no dentry leases. A change by another
+// mount suspends leases on files. A revocation that times out suspends all of them.
 type contention struct{ files, all time.Time }
 
 const (
-	maxLeases         = 32 << 10 // in young
+	maxLeases         = 32 << 10 // per generation
 	maxContended      = 4 << 10
 	contentionBackoff = 30 * time.Second
-	// replyLatency is for an answer's way to the kernel, which counts from when it has it.
+	// replyLatency allows for a reply's way to the kernel, which starts the TTL only on arrival.
 	replyLatency = fs.KeepFor / 4
 )
 
@@ -37,7 +43,8 @@ func (l *dentryLeases) generation() uint64 {
 	return l.gen
 }
 
-// grant returns for how long the kernel may believe a name that was looked up since a position, if it must have forgotten it by keep.
+// grant leases a name that was looked up in generation gen, and returns its TTL, or 0 for no lease.
+// The lease expires by keep.
 func (l *dentryLeases) grant(d Dentry, dir bool, gen uint64, keep time.Time) time.Duration {
 	now := time.Now()
 	l.mu.Lock()
@@ -56,7 +63,7 @@ func (l *dentryLeases) grant(d Dentry, dir bool, gen uint64, keep time.Time) tim
 	return left
 }
 
-// untilLocked returns when the kernel has forgotten a name by itself.
+// untilLocked returns when the lease on a name expires.
 func (l *dentryLeases) untilLocked(d Dentry) time.Time {
 	young, old := l.young[d], l.old[d]
 	if young.Before(old) {
@@ -65,7 +72,8 @@ func (l *dentryLeases) untilLocked(d Dentry) time.Time {
 	return young
 }
 
-// renaming notes that the kernel has asked to rename: it goes on believing the name that it moves, as the new one.
+// renaming records a rename by this mount. The kernel keeps the dentry, and its TTL, under the new
+// name.
 func (l *dentryLeases) renaming(from, to Dentry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,12 +81,13 @@ func (l *dentryLeases) renaming(from, to Dentry) {
 	if other := l.untilLocked(to); until.Before(other) {
 		until = other
 	}
-	if !until.IsZero() { // either may be at either, if it is an exchange or fails
+	if !until.IsZero() { // after an exchange or a failure, either dentry may have either name
 		l.young[from], l.young[to] = until, until
 	}
 }
 
-// changed hears what others have changed, and returns the names that are to be taken back, and when the kernel has forgotten them by itself.
+// changed records changes by other mounts. It returns the leases to revoke, and when the last of
+// them expires.
 func (l *dentryLeases) changed(list []fs.Change) (revoked []Dentry, until time.Time) {
 	now := time.Now()
 	l.mu.Lock()
@@ -104,7 +113,7 @@ func (l *dentryLeases) changed(list []fs.Change) (revoked []Dentry, until time.T
 	return revoked, until
 }
 
-// revokeTimedOut notes that names could not be taken back at once.
+// revokeTimedOut suspends all leases in the directories of names whose revocation was blocked.
 func (l *dentryLeases) revokeTimedOut(revoked []Dentry) {
 	now := time.Now()
 	l.mu.Lock()
@@ -121,7 +130,7 @@ func (l *dentryLeases) markContendedLocked(dir fs.Ino, q contention, now time.Ti
 	if len(l.contended) >= maxContended {
 		maps.DeleteFunc(l.contended, func(_ fs.Ino, q contention) bool { return now.After(q.files) })
 	}
-	if len(l.contended) >= maxContended { // nobody can remember them all
+	if len(l.contended) >= maxContended { // too many to track: suspend leases everywhere
 		clear(l.contended)
 		l.resume = now.Add(contentionBackoff)
 	}

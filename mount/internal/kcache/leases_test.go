@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestDentryLeases: the kernel believes a name only as long as whoever changes it waits, and few where others change some.
+// TestDentryLeases checks that a lease ends before a changing mount stops waiting, and that
+// contended directories get few leases.
 func TestDentryLeases(t *testing.T) {
 	var l dentryLeases
 	file, subdir, other := Dentry{1, "a"}, Dentry{1, "b"}, Dentry{2, "c"}
@@ -59,7 +60,8 @@ func TestDentryLeases(t *testing.T) {
 	}
 }
 
-// TestDentryLeasesAreBounded: more places than can be remembered are all quiet.
+// TestDentryLeasesAreBounded checks that both tables are bounded, and that too many contended
+// directories suspend all leases.
 func TestDentryLeasesAreBounded(t *testing.T) {
 	var l dentryLeases
 	for i := range maxContended + 1 {

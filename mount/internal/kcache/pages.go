@@ -7,23 +7,24 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// pageState remembers what the kernel was last told of an inode, for as many as there
-// are places; a forgotten one only costs a cache that is dropped in vain.
+// pageState tracks the size and the content version that the kernel has of recently used files. It
+// is a direct-mapped table, and an eviction only costs an unnecessary invalidation.
 type pageState struct {
 	slots [1 << 14]struct {
 		mu      sync.Mutex
 		ino     fs.Ino
 		version fs.Version // of the attributes
-		data    fs.Version // of the pages that it may have cached; 0: unknown
-		opened  time.Time  // when it was told so, with the answer to an open: it may still have older ones then
+		data    fs.Version // of the cached pages; 0 if unknown
+		opened  time.Time  // when an open told the kernel to drop older pages
 
-		// The size of the file as the kernel knows it, and the one before if it may not have heard yet; else -1. Size is 0
-		// if it may know any.
+		// size is the file's size in the kernel, or 0 if that is unknown. before is the previous
+		// size if the kernel may still be using it, and otherwise -1.
 		size, before int64
 	}
 }
 
-// attr notes that the kernel is being told these attributes. Known tells whether it may have had others of the inode.
+// attr records attributes that are being sent to the kernel. known says whether the kernel may
+// already have others for the inode.
 func (t *pageState) attr(a *fs.Attr, known bool) {
 	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
 	p.mu.Lock()
@@ -41,7 +42,7 @@ func (t *pageState) attr(a *fs.Attr, known bool) {
 	}
 }
 
-// truncated notes that the kernel takes the file to be empty: it was opened with O_TRUNC.
+// truncated implements Cache.Truncated.
 func (t *pageState) truncated(ino fs.Ino) {
 	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
 	p.mu.Lock()
@@ -51,7 +52,7 @@ func (t *pageState) truncated(ino fs.Ino) {
 	}
 }
 
-// wrote notes where a write ended that the kernel is being told to have succeeded.
+// wrote implements Cache.Wrote.
 func (t *pageState) wrote(ino fs.Ino, end int64, atEnd bool) {
 	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
 	p.mu.Lock()
@@ -60,14 +61,14 @@ func (t *pageState) wrote(ino fs.Ino, end int64, atEnd bool) {
 		return
 	}
 	p.size, p.before = max(p.size, end), -1
-	if atEnd { // which the kernel believes to be there
+	if atEnd { // the kernel takes this for the end of the file
 		p.before = end
 	}
 }
 
-// appends tells whether a write at off through an O_APPEND descriptor is one to the end. The kernel aims those at the
-// size that it knows, which may be old; with RWF_NOAPPEND the offset is the caller's. In doubt it is one to the end: at an
-// old size are the bytes that another session appended.
+// appends implements Cache.IsAppend. The kernel sends an append at the size that it knows, which
+// may be stale, but with RWF_NOAPPEND it sends the caller's offset. When in doubt, the write counts
+// as an append, because writing at a stale size would overwrite what another session appended.
 func (t *pageState) appends(ino fs.Ino, off int64) bool {
 	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
 	p.mu.Lock()
@@ -75,8 +76,8 @@ func (t *pageState) appends(ino fs.Ino, off int64) bool {
 	return p.ino != ino || off >= p.size || off == p.before
 }
 
-// open notes that a reader opens the file with these attributes. It tells whether the
-// attributes that the kernel has may be older, and whether its pages are still good.
+// open records that a reader opens a file with these attributes. It reports whether the kernel's
+// attributes may be older, and whether its pages are still valid.
 func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
 	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
 	p.mu.Lock()
@@ -96,10 +97,10 @@ func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
 	return stale, keep
 }
 
-// droppedWithin is how long the kernel may take to drop the pages that it is told to with the answer to an open.
+// droppedWithin is how long the kernel may take to drop pages after the reply to an open.
 const droppedWithin = 10 * time.Millisecond
 
-// primed notes that the kernel has the pages of a file, as they were when it was opened.
+// primed implements Cache.Primed.
 func (t *pageState) primed(a *fs.Attr) {
 	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
 	p.mu.Lock()

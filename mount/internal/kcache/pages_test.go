@@ -6,8 +6,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestKeepPagesAcrossOpens: the kernel's pages are kept while the content is what it last opened, and attributes that it
-// may have from before a change are found.
+// TestKeepPagesAcrossOpens checks that pages are kept while the content is unchanged, and that
+// stale attributes are detected.
 func TestKeepPagesAcrossOpens(t *testing.T) {
 	m := &pageState{}
 	a := fs.Attr{Ino: 5, Version: 10, DataVersion: 8}
@@ -32,14 +32,15 @@ func TestKeepPagesAcrossOpens(t *testing.T) {
 	if stale, keep := m.open(&a); !stale || !keep {
 		t.Errorf("open after a chmod: stale %v, keep %v", stale, keep)
 	}
-	other := fs.Attr{Ino: 5 + fs.Ino(len(m.slots)), Version: 1, DataVersion: 1} // takes the place
+	other := fs.Attr{Ino: 5 + fs.Ino(len(m.slots)), Version: 1, DataVersion: 1} // evicts inode 5
 	m.attr(&other, known)
 	if stale, keep := m.open(&a); !stale || keep {
 		t.Errorf("open of a forgotten one: stale %v, keep %v", stale, keep)
 	}
 }
 
-// TestAppends: an O_APPEND write goes to the end wherever the kernel took that to be, and one with RWF_NOAPPEND to its offset.
+// TestAppends checks that a write at any size the kernel may know is an append, and that one with
+// RWF_NOAPPEND is not.
 func TestAppends(t *testing.T) {
 	m := &pageState{}
 	known := false
@@ -56,16 +57,16 @@ func TestAppends(t *testing.T) {
 	size(10)
 	check("looked up", true, 10, 12)
 	check("looked up", false, 0, 9)
-	size(30) // another session has appended; the kernel may not have heard yet
+	size(30) // another session has appended; the kernel may still use the old size
 	check("grown", true, 10, 30)
 	check("grown", false, 0, 20)
-	m.wrote(5, 14, true) // at 10, as the kernel believes
+	m.wrote(5, 14, true) // at offset 10, in the kernel's view
 	check("after an append to an old size", true, 14, 30)
 	m.wrote(5, 4, false)
 	check("after a write in the middle", false, 0, 14)
 	m.truncated(5)
 	check("emptied", true, 0, 1)
-	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.slots)), Size: 1}, false) // takes the place
+	m.attr(&fs.Attr{Ino: 5 + fs.Ino(len(m.slots)), Size: 1}, false) // evicts inode 5
 	known = true
 	size(50)
 	check("forgotten, though the kernel knows it", true, 0, 14, 50)

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// applyWithin is when a reply counts as applied without any sign of it. It is shorter than the
-	// lease, after which the leader stops waiting for this mount.
+	// applyWithin is the time after which a reply counts as applied, even without evidence. It is
+	// shorter than the lease, after which the leader stops waiting for this mount.
 	applyWithin = fs.KeepFor * 3 / 4
-	// applyTakes is more processor time than a thread needs to apply a reply.
+	// applyTakes is an upper bound on the CPU time that a thread needs to apply a reply.
 	applyTakes = 500 * time.Microsecond
 	pollEvery  = 100 * time.Microsecond
 )
@@ -51,7 +51,7 @@ func (t *replies) add(thread uint32, unique uint64, ino fs.Ino) {
 	t.count.Store(int32(len(t.m)))
 }
 
-// began is told of each request: its thread has applied the previous reply.
+// began records a new request, which proves that its thread has applied the previous reply.
 func (t *replies) began(thread uint32) {
 	if t.count.Load() == 0 {
 		return
@@ -68,7 +68,7 @@ func (t *replies) began(thread uint32) {
 	t.count.Store(int32(len(t.m)))
 }
 
-// written is told of each reply that the kernel has received.
+// written records that the kernel has received a reply.
 func (t *replies) written(thread uint32, unique uint64) {
 	if t.count.Load() == 0 {
 		return
@@ -81,7 +81,7 @@ func (t *replies) written(thread uint32, unique uint64) {
 	}
 }
 
-// about returns the replies about an inode.
+// about returns the tracked replies for an inode.
 func (t *replies) about(ino fs.Ino) (list []reply) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,7 +110,7 @@ func (t *replies) remove(r reply) {
 	}
 }
 
-// await returns when the kernel has applied the replies about an inode that are in flight now.
+// await waits until the kernel has applied all replies for an inode that are now in flight.
 func (t *replies) await(ino fs.Ino) {
 	for _, r := range t.about(ino) {
 		caller := threadWatch{id: r.thread}
@@ -127,10 +127,11 @@ func (t *replies) await(ino fs.Ino) {
 // threadWatch follows a thread that a reply has woken.
 type threadWatch struct {
 	id    uint32
-	first time.Duration // its processor time at the first look
+	first time.Duration // its CPU time at the first check
 }
 
-// hasRun reports whether the thread has got past the reply. It is false where /proc does not tell.
+// hasRun reports whether the thread has run past the reply. It returns false if /proc does not show
+// that.
 func (w *threadWatch) hasRun() bool {
 	if w.id == 0 {
 		return false

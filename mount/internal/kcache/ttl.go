@@ -8,26 +8,29 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// For how long the kernel of a mount that is alone believes names and attributes: for as long as they are right, since it is told of all that others
-// change. What it believes for longer than a moment has to be known here, so that it can be told not to, as when another mount comes.
+// TTLs of a sole mount. It is notified of every change by other sessions, so its kernel can cache
+// names and attributes for a long time. Names with longTTL are tracked, so that they can be
+// invalidated, for example when another mount joins. Whatever cannot be tracked gets ShortTTL.
 const (
 	ShortTTL = time.Second
 	longTTL  = time.Minute
-	// maxLongNames bounds the names that are believed for long. To take them all back takes a fraction of ShortTTL.
+	// maxLongNames limits the names with longTTL, so that invalidating all of them takes a fraction
+	// of ShortTTL.
 	maxLongNames = 32 << 10
 )
 
-// longNames are the names that the kernel may believe for long, or that nothing has them.
+// longNames tracks the positive and negative dentries that the kernel may cache for longTTL.
 type longNames struct {
-	gen        atomic.Uint64 // grows with what others change: an answer that was looked up before may be old
-	shortUntil atomic.Int64  // ns, until when names are believed that are not listed here
+	// incremented by each change of another session; earlier lookups may be stale
+	gen        atomic.Uint64
+	shortUntil atomic.Int64 // until when the kernel may cache untracked names, ns
 
 	mu         sync.Mutex
-	young, old map[Dentry]struct{} // old ones are not believed any more when young ones are as old
-	since      time.Time           // that young has
+	young, old map[Dentry]struct{} // two generations that rotate every longTTL
+	since      time.Time           // when young was started
 }
 
-// add notes a name, and tells whether it may be believed for long.
+// add tracks a name, and reports whether there was room for it.
 func (b *longNames) add(dir fs.Ino, name string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -42,7 +45,7 @@ func (b *longNames) add(dir fs.Ino, name string, now time.Time) bool {
 	return true
 }
 
-// drop forgets a name, and tells whether it was believed.
+// drop stops tracking a name, and reports whether it was tracked.
 func (b *longNames) drop(dir fs.Ino, name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,10 +57,10 @@ func (b *longNames) drop(dir fs.Ino, name string) bool {
 	return young || old
 }
 
-// hasUntracked tells whether the kernel may believe a name that is not listed.
+// hasUntracked reports whether the kernel may be caching a name that is not tracked.
 func (b *longNames) hasUntracked() bool { return time.Now().UnixNano() < b.shortUntil.Load() }
 
-// take forgets all names and returns them.
+// take removes and returns all tracked names.
 func (b *longNames) take() []Dentry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,8 +74,9 @@ func (b *longNames) take() []Dentry {
 	return all
 }
 
-// believeName is how long the kernel may believe what it is being told of a name, that it is a's or (nil) nobody's. With other mounts about that is a moment:
-// what they have acknowledged is seen at once.
+// GrantName returns the TTL of a dentry that refers to a, or of a negative one if a is nil. With
+// other mounts, that is at most a short lease, so that their acknowledged changes are visible
+// immediately.
 func (k *Cache) GrantName(r *Request, dir fs.Ino, name string, a *fs.Attr) time.Duration {
 	switch {
 	case k.host.Shared():
@@ -80,7 +84,7 @@ func (k *Cache) GrantName(r *Request, dir fs.Ino, name string, a *fs.Attr) time.
 			return k.leases.grant(Dentry{dir, name}, a.IsDir(), r.leaseGen, r.leaseEnd)
 		}
 		return 0
-	case name == "": // of a file that has none
+	case name == "": // O_TMPFILE
 		return ShortTTL
 	case r.longGen != k.longNames.gen.Load() || !k.longNames.add(dir, name, time.Now()):
 		k.longNames.shortUntil.Store(time.Now().Add(ShortTTL + reinvalidateAfter).UnixNano())
@@ -89,14 +93,16 @@ func (k *Cache) GrantName(r *Request, dir fs.Ino, name string, a *fs.Attr) time.
 	return longTTL
 }
 
-// attrTTL is how long it may believe attributes. Of those it can be told without waiting for its locks.
+// attrTTL returns the longest TTL for attributes. Unlike names, they can be invalidated without
+// waiting for kernel locks.
 func (k *Cache) attrTTL(r *Request, a *fs.Attr) time.Duration {
 	switch {
 	case k.host.Shared() && k.host.Leased():
-		return max(time.Until(r.leaseEnd), 0) // from when it was asked: the metadata counts from then, too
+		return max(time.Until(r.leaseEnd), 0) // counted from the request, as the leader does
 	case k.host.Shared():
 		return 0
-	case r.longGen != k.longNames.gen.Load() || k.host.Writers(a.Ino) > 0: // what a commit will make of them is not known yet
+	case r.longGen != k.longNames.gen.Load() || k.host.Writers(a.Ino) > 0:
+		// possibly stale, or about to be changed by a commit
 		return ShortTTL
 	}
 	return longTTL

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestLongNames: what the kernel believes for long is known, and bounded.
+// TestLongNames checks that names are tracked for as long as the kernel may cache them, and that
+// their number is bounded.
 func TestLongNames(t *testing.T) {
 	var b longNames
 	now := time.Now()
@@ -25,7 +26,7 @@ func TestLongNames(t *testing.T) {
 	if now = now.Add(longTTL + 1); !b.add(4, "more", now) {
 		t.Error("there is no room after a while")
 	}
-	if !b.drop(3, "0") { // told a moment before the end of the first minute it is believed for one more
+	if !b.drop(3, "0") { // a name added just before a rotation is cached for another minute
 		t.Error("an old name was forgotten too early")
 	}
 	if all := b.take(); len(all) != maxLongNames/2 || len(b.take()) != 0 {

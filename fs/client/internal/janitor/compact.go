@@ -7,14 +7,14 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// Compaction rewrites runs of fragments, small extents or ones whose stripes are mostly
-// dead, as one stripe. What the file says does not change, so neither do its versions.
+// Compaction rewrites a run of fragments as one stripe. A fragment is a small extent, or one whose
+// stripe is mostly dead. The file's content does not change, so its versions do not either.
 const (
-	FragmentSize = 256 << 10 // an extent shorter than that, bytes, is a fragment
-	minRun       = 16        // fragments that are worth a stripe
+	FragmentSize = 256 << 10 // bytes; a shorter extent is a fragment
+	minRun       = 16        // the shortest run of fragments that is worth rewriting
 )
 
-// compactIdle compacts the files told of by Ragged that are quiet now.
+// compactIdle compacts the files reported to Ragged that have been idle for compactAfter.
 func (j *Janitor) compactIdle(ctx context.Context) error {
 	old := j.clock() - int64(compactAfter)
 	var ready []fs.Ino
@@ -34,12 +34,13 @@ func (j *Janitor) compactIdle(ctx context.Context) error {
 	return nil
 }
 
-// Compact rewrites a file's fragments. A file that changes meanwhile is left for the next time.
+// Compact rewrites a file's fragments. It skips a file that changes in the meantime.
 func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error {
 	return j.rewriteRuns(ctx, ino, j.isFragment, func(run []fs.Extent) bool { return len(run) >= minRun || j.anyDead(ctx, run) })
 }
 
-// rewriteRuns rewrites a file's runs of extents that belong to it, as far as they are worth it.
+// rewriteRuns splits a file's extents into runs that satisfy belongs, and rewrites each run that
+// satisfies worth as one stripe.
 func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(context.Context, *fs.Extent) bool, worth func(run []fs.Extent) bool) error {
 	for off, hole := int64(0), int64(0); ; {
 		step := fs.Stride(off, hole)
@@ -65,7 +66,8 @@ func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(cont
 	}
 }
 
-// nextRun cuts the first run of extents that belong to it, one stripe's worth at most, off the others. What does not belong ends it.
+// nextRun splits off the longest prefix of extents that satisfies belongs and fits into one stripe.
+// If there is none, it skips one extent.
 func nextRun(ctx context.Context, extents []fs.Extent, belongs func(context.Context, *fs.Extent) bool) (run, rest []fs.Extent) {
 	n, total := 0, int64(0)
 	for n < len(extents) && total+extents[n].Len <= fs.MaxStripe && belongs(ctx, &extents[n]) {
@@ -78,14 +80,15 @@ func nextRun(ctx context.Context, extents []fs.Extent, belongs func(context.Cont
 	return extents[:n], extents[n:]
 }
 
-// abandon deletes a stripe whose Tx failed with err, unless that may be applied yet. What stays the sweep finds.
+// abandon deletes a stripe whose Tx failed with err, unless the Tx may still be applied. Sweep
+// removes any shards that remain.
 func (j *Janitor) abandon(ctx context.Context, st fs.Stripe, err error) {
 	if !fs.Undecided(err) {
 		_ = j.stripes.Delete(ctx, st)
 	}
 }
 
-// anyDead tells whether rewriting a run would free a mostly dead stripe.
+// anyDead reports whether a run refers to a mostly dead stripe.
 func (j *Janitor) anyDead(ctx context.Context, run []fs.Extent) bool {
 	for i := range run {
 		if run[i].Inline == nil && j.mostlyDead(ctx, run[i].Stripe) {
@@ -99,7 +102,7 @@ func (j *Janitor) isFragment(ctx context.Context, e *fs.Extent) bool {
 	return e.Len < FragmentSize || j.mostlyDead(ctx, e.Stripe)
 }
 
-// rewrite stores the bytes of a run as one stripe and puts it in their place.
+// rewrite stores the data of a run as one new stripe and points the file's extents to it.
 func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) error {
 	total := int64(0)
 	for i := range run {
@@ -151,7 +154,7 @@ func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) e
 	return nil
 }
 
-// Ragged tells of a file that was committed in pieces. It never blocks.
+// Ragged queues a fragmented file for compaction. It never blocks.
 func (j *Janitor) Ragged(ino fs.Ino) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

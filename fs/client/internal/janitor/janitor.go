@@ -10,55 +10,56 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// Janitor keeps stored data healthy: it rebuilds shards that are missing or rotten, rewrites fragmented files, moves
-// small ones from the metadata into shared stripes, and deletes shards that no Tx ever referred to.
+// Janitor repairs, compacts, packs and rebalances stripes, and deletes unreferenced shards.
 type Janitor struct {
 	meta    Meta
 	stripes *stripe.Store
 	clock   func() int64
 	log     *slog.Logger
-	servers func() map[fs.ServerID]fs.ShardStore // those of this node
+	servers func() map[fs.ServerID]fs.ShardStore // this node's chunk servers
 
 	degraded chan fs.StripeID
 
-	// SweepAfter is when Sweep may begin to delete: after older metadata was put back, what it does not know is not garbage. Set before use.
+	// SweepAfter is the earliest time at which Sweep deletes anything. After a restore from an
+	// older backup, shards that the metadata does not know are not yet garbage. Set it before use.
 	SweepAfter time.Time
 
-	// Busy tells whether who uses this node notices what the janitor does. Set before use.
+	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
+	// before use.
 	Busy func() bool
 
 	mu         sync.Mutex
-	recent     map[fs.StripeID]bool // looked at since the last tick
-	fragmented map[fs.Ino]int64     // files that may be worth compacting → ns of their last commit
-	inlined    map[fs.Ino]int64     // files that may be worth destaging → ns of their last commit
+	recent     map[fs.StripeID]bool // stripes checked since the last tick
+	fragmented map[fs.Ino]int64     // candidates for compaction → last commit, ns
+	inlined    map[fs.Ino]int64     // candidates for packing → last commit, ns
 	counts     Counts
-	failing    map[string]time.Time // what has failed last, and when the log heard of it
+	failing    map[string]time.Time // failing tasks → time of the last warning
 
-	passed map[slot]bool // see rebalance; for its goroutine
+	passed map[slot]bool // slots that the previous rebalance pass covered; owned by runRebalance
 
-	retryLost bool      // this time lost stripes are tried too; for the goroutine of Run, as is tried
-	lostTried time.Time // when they last were
+	retryLost bool      // whether this repair pass includes lost stripes; owned by Run
+	lostTried time.Time // when a pass last did; owned by Run
 }
 
-// Counts is what a janitor has done since it began.
+// Counts holds a Janitor's totals since it started.
 type Counts struct {
-	Repaired  uint64 // stripes made whole
-	Compacted uint64 // stripes written in the place of fragments
+	Repaired  uint64 // stripes fully repaired
+	Compacted uint64 // stripes written to replace fragments
 	Packed    uint64 // small files moved into shared stripes
-	Swept     uint64 // shards deleted that belonged to nothing
-	Moved     uint64 // shards brought to this node's disks because their places moved
+	Swept     uint64 // unreferenced shards deleted
+	Moved     uint64 // shards copied to this node's disks by rebalancing
 }
 
-// The janitor's rhythm and bounds.
+// Intervals and limits of the background tasks.
 const (
 	janitorEvery   = 5 * time.Second
 	sweepFirst     = time.Minute
 	sweepEvery     = 24 * time.Hour
-	sweepAge       = 24 * time.Hour // younger shards may yet be committed, by a function that runs for long
+	sweepAge       = 24 * time.Hour // a long-running function may still commit younger shards
 	repairBatch    = 256
-	retryLostEvery = time.Minute // lost stripes are tried again: a disk may have been wrong about them
+	retryLostEvery = time.Minute // a disk may have reported a shard as lost by mistake
 	maxFragmented  = 1 << 16
-	compactAfter   = 10 * time.Second // a file is compacted when nobody has written to it for that long
+	compactAfter   = 10 * time.Second // idle time before a file is compacted
 )
 
 // Meta is the part of fs.Meta that a Janitor uses.
@@ -101,7 +102,7 @@ func (j *Janitor) commit(ctx context.Context, ops ...fs.Op) error {
 	return err
 }
 
-// Counts returns what was done so far.
+// Counts returns the totals so far.
 func (j *Janitor) Counts() Counts {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -114,7 +115,7 @@ func (j *Janitor) count(add func(*Counts)) {
 	add(&j.counts)
 }
 
-// Run works until ctx ends.
+// Run performs all background tasks until ctx ends.
 func (j *Janitor) Run(ctx context.Context) {
 	tick := time.NewTicker(janitorEvery)
 	defer tick.Stop()
@@ -146,7 +147,7 @@ func (j *Janitor) Run(ctx context.Context) {
 	}
 }
 
-// warnEvery is how often a log hears of what goes on failing, as while a node is away.
+// warnEvery limits warnings about a task that keeps failing, for example while a node is down.
 const warnEvery = 10 * time.Minute
 
 func (j *Janitor) warn(what string, err error) {

@@ -8,19 +8,19 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// Destaging moves the bytes of small files out of the metadata into stripes that many files
-// share: they cost the erasure code's overhead then, not a copy on every metadata node. A shared stripe dies
-// with its last file; one that is mostly dead is emptied by packing what is left of it anew.
+// Packing moves the inline data of small files from the metadata into shared stripes. The data then
+// costs the erasure code's overhead instead of a copy on every metadata node. A shared stripe is
+// deleted with its last file. A mostly dead one is emptied by packing its remaining files again.
 const (
-	smallFile  = 64 << 10         // a file up to that size, bytes, is packed with others
-	packAfter  = 10 * time.Minute // nobody has written to the file for that long
-	packFiles  = 256              // in one stripe, and in one Tx
-	minPack    = 1 << 20          // fewer bytes wait for more
-	maxInlined = 1 << 17          // files remembered; the rest is found by Reclaim
+	smallFile  = 64 << 10         // bytes; files up to this size are packed
+	packAfter  = 10 * time.Minute // idle time before a file is packed
+	packFiles  = 256              // maximum files per stripe and per Tx
+	minPack    = 1 << 20          // bytes; a smaller pack waits for more files
+	maxInlined = 1 << 17          // maximum queued files; Reclaim finds the rest
 	packTries  = 4
 )
 
-// Inlined tells of a file that was committed with inline data. It never blocks.
+// Inlined queues a file with inline data for packing. It never blocks.
 func (j *Janitor) Inlined(ino fs.Ino) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -29,7 +29,7 @@ func (j *Janitor) Inlined(ino fs.Ino) {
 	}
 }
 
-// packIdle packs the files told of by Inlined that have been quiet for long.
+// packIdle packs the files reported to Inlined that have been idle for packAfter.
 func (j *Janitor) packIdle(ctx context.Context) error {
 	old := j.clock() - int64(packAfter)
 	var ready []fs.Ino
@@ -48,9 +48,9 @@ func (j *Janitor) packIdle(ctx context.Context) error {
 	return err
 }
 
-// Destage packs small files among inos that have inline data, or bytes in stripes that are mostly dead, into
-// stripes of at least least bytes. It returns the files of the last stripe if that would be smaller; they are
-// left as they are. A file that changes meanwhile is left out.
+// Destage packs those small files among inos that have inline data, or data in mostly dead stripes.
+// If the last stripe would hold fewer than least bytes, Destage does not write it and returns its
+// files. It skips files that change in the meantime.
 func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
 	p := &pack{}
 	for _, ino := range inos {
@@ -59,7 +59,7 @@ func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left [
 			return nil, err
 		}
 		if err != nil || op == nil {
-			continue // it is gone, or nothing of it is worth moving
+			continue // the file is gone or has nothing to move
 		}
 		if p.size+total(op.Extents) > fs.MaxStripe || len(p.ops) == packFiles {
 			if err := j.writePack(ctx, p); err != nil {
@@ -79,7 +79,8 @@ func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left [
 	return nil, j.writePack(ctx, p)
 }
 
-// pack is the files of one stripe to be. The extents of ops are where the bytes are now.
+// pack holds the files for one new stripe. Until it is written, the extents in ops describe the
+// data's current location.
 type pack struct {
 	ops  []*fs.Relocate
 	size int64
@@ -92,7 +93,7 @@ func total(extents []fs.Extent) (n int64) {
 	return n
 }
 
-// relocation is a small file's extents that are worth moving; nil: there are none.
+// relocation returns the extents of a small file that should be packed, or nil if there are none.
 func (j *Janitor) relocation(ctx context.Context, ino fs.Ino) (*fs.Relocate, error) {
 	attr, extents, err := j.meta.Extents(ctx, ino, 0, smallFile)
 	if err != nil || attr.Size > smallFile {
@@ -155,7 +156,7 @@ func (j *Janitor) writePack(ctx context.Context, p *pack) error {
 	if err := j.relocate(ctx, p.ops, st); err != nil {
 		j.abandon(ctx, st, err)
 		if fs.KindOf(err) == fs.KindConflict || fs.KindOf(err) == fs.KindNotFound {
-			return nil // the files change too often now
+			return nil // the files are changing too often
 		}
 		return err
 	}
@@ -171,7 +172,8 @@ func (j *Janitor) readExtent(ctx context.Context, e *fs.Extent, dst []byte) erro
 	return j.stripes.Read(ctx, e, 0, dst)
 }
 
-// relocate proposes the relocations, without those of files that have changed.
+// relocate proposes the relocations. After a conflict it retries without the files that have
+// changed.
 func (j *Janitor) relocate(ctx context.Context, ops []*fs.Relocate, st fs.Stripe) error {
 	var err error
 	for range packTries {

@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// small is the content of the i-th small file.
+// small returns the content of the i-th small file.
 func small(i int) []byte { return bytes.Repeat([]byte{byte(i), byte(i >> 8), 'x'}, 500+i*7) }
 
 // smallFiles makes n files with inline data.
@@ -37,7 +37,7 @@ func checkSmall(w *testcluster.Cluster, i int, ino fs.Ino, want []byte) {
 	}
 }
 
-// stored returns the live stripes, and how many of their bytes nothing refers to.
+// stored returns the number of live stripes and the unreferenced bytes in them.
 func stored(w *testcluster.Cluster) (stripes int, dead int64) {
 	w.T.Helper()
 	list, err := w.Meta.Stripes(w.T.Context(), fs.AllStripes, 0, 1000)
@@ -67,8 +67,8 @@ func inline(w *testcluster.Cluster, ino fs.Ino) bool {
 	return false
 }
 
-// TestPack: small files move into shared stripes unchanged; when most of them are gone, what is left moves on, and
-// the space is free.
+// TestPack checks that small files move into shared stripes unchanged, and that the space is
+// reclaimed once most of them are deleted.
 func TestPack(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -110,8 +110,9 @@ func TestPack(t *testing.T) {
 	if _, dead := stored(w); dead == 0 {
 		t.Fatal("no byte is dead after the unlinks")
 	}
-	w.Clock.Add(int64(3600e9)) // an hour of quiet
-	for range 2 {              // what is left is less than a pack: the first makes it wait, so ask for it by name
+	w.Clock.Add(int64(3600e9)) // the files are idle for an hour
+	// the rest is below minPack, so Reclaim leaves it to the Destage below
+	for range 2 {
 		if err := j.Reclaim(ctx); err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +143,8 @@ func (r *racingMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.R
 	return r.Meta.Propose(ctx, tx, wait)
 }
 
-// TestPackConflict: a file that is written while it is packed keeps what was written; the others are moved.
+// TestPackConflict checks that a write during packing survives, and that the other files are still
+// packed.
 func TestPackConflict(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -182,7 +184,7 @@ func TestPackConflict(t *testing.T) {
 	}
 }
 
-// canceledMeta applies relocations and then says that the caller gave up waiting, as at the end of a node.
+// canceledMeta applies a relocation but returns context.Canceled, as during a shutdown.
 type canceledMeta struct{ fs.Meta }
 
 func (l canceledMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
@@ -193,7 +195,7 @@ func (l canceledMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	return res, err
 }
 
-// TestPackUndecided: the stripe of a Tx that may have been applied is not deleted.
+// TestPackUndecided checks that the stripe of a Tx that may have been applied is not deleted.
 func TestPackUndecided(t *testing.T) {
 	w := testcluster.New(t)
 	inos := smallFiles(w, 20)

@@ -12,29 +12,33 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// The places of a group move as its Next says. Each new member's node brings the shards to it: from the old member, or else computed from the
-// others. When a whole pass found nothing more to bring, the new member takes the place. Nothing new is written to a group that moves, but a
-// writer may not have heard of that yet, and a function that runs for long commits late: such shards are found where the place was (PG.Past).
+// Rebalancing moves the slots of a placement group to the servers in PG.Next. The node of each new
+// member copies the slot's shards from the old member, or reconstructs them from the other shards.
+// When a full pass finds nothing left to copy, the new member takes over the slot.
+//
+// A group is closed to writes while it moves. But a writer may have a stale cluster map, and a
+// long-running function commits late, so readers also look for a shard on the previous member
+// (PG.Past).
 
-// slot is one member's place in a group.
+// slot is the position of one member in a placement group.
 type slot struct {
 	pg    fs.PGID
 	index int
 }
 
-// migration is a place that one of this node's servers is to take.
+// migration is the move of a slot to one of this node's servers.
 type migration struct {
 	slot
-	pg      fs.PG // as it was when the pass began; with one more place, if this is a new one
+	pg      fs.PG // as of the start of the pass, with one more parity shard if the slot is new
 	store   fs.ShardStore
-	stripes []fs.StripeID // that have a shard there
+	stripes []fs.StripeID // stripes that have a shard in the slot
 
 	mu     sync.Mutex
 	copied int
 	failed error
 }
 
-// The rhythm of moving.
+// Interval and page size of the rebalance passes.
 const (
 	rebalanceEvery = 2 * time.Second
 	stripeBatch    = 1024
@@ -56,7 +60,7 @@ func (j *Janitor) runRebalance(ctx context.Context) {
 	}
 }
 
-// incoming are the places that this node's servers are to take.
+// incoming returns the slots that are moving to this node's servers.
 func (j *Janitor) incoming() map[fs.PGID][]*migration {
 	var list map[fs.PGID][]*migration
 	for _, pg := range j.stripes.Map().PGs {
@@ -81,7 +85,8 @@ func (j *Janitor) incoming() map[fs.PGID][]*migration {
 	return list
 }
 
-// rebalance makes one pass over all stripes for the places that this node's servers are to take.
+// rebalance runs one pass over all stripes for the incoming slots, and takes over those that are
+// complete.
 func (j *Janitor) rebalance(ctx context.Context) error {
 	list := j.incoming()
 	if len(list) == 0 {
@@ -97,7 +102,7 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 	for _, migrations := range list {
 		for _, a := range migrations {
 			j.passed[a.slot] = true
-			if a.failed != nil { // the others need not wait for it
+			if a.failed != nil { // one failing slot does not hold up the others
 				failed = a.failed
 				continue
 			}
@@ -112,7 +117,7 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 	return failed
 }
 
-// copyAll makes one pass over all stripes.
+// copyAll copies every shard that the incoming slots still lack.
 func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (err error) {
 	w := newWorkers(ctx, j.Busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
@@ -139,7 +144,8 @@ func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (e
 	}
 }
 
-// copyShard puts a stripe's shard where it will belong. It returns only ctx's error and that of the place's own server.
+// copyShard copies one shard to its new server. It returns only errors of ctx and of that server.
+// If the shard cannot be read for now, it records that in the migration.
 func (j *Janitor) copyShard(ctx context.Context, a *migration, st fs.Stripe) error {
 	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(a.index)}
 	if err := a.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
@@ -151,7 +157,8 @@ func (j *Janitor) copyShard(ctx context.Context, a *migration, st fs.Stripe) err
 	defer stripe.PutBuffer(data)
 	err := j.stripes.ReadShard(ctx, a.pg, st.ID, a.index, 0, data)
 	if err != nil {
-		lost := fs.KindOf(err) != fs.KindUnavailable // nothing is lost by moving on without it
+		// gone already, so moving on without it loses nothing
+		lost := fs.KindOf(err) != fs.KindUnavailable
 		if err = j.stripes.RebuildShard(ctx, a.pg, st.ID, ec.Piece{Shard: a.index, Len: n}, data, err); err != nil && lost && a.index < len(a.pg.Members) {
 			return ctx.Err()
 		}
@@ -169,11 +176,12 @@ func (j *Janitor) copyShard(ctx context.Context, a *migration, st fs.Stripe) err
 	a.copied++
 	a.mu.Unlock()
 	j.count(func(c *Counts) { c.Moved++ })
-	return fs.Sleep(ctx, time.Since(began)) // others want the disks and the network too
+	return fs.Sleep(ctx, time.Since(began)) // leave half of the time to foreground I/O
 }
 
-// takeOver makes a server the member: there was a pass that began when writers knew that the group is closed, and after it there was nothing more
-// to bring.
+// takeOver makes the new server the slot's member and deletes the shards from the old one. The
+// caller has completed one pass that began after writers knew the group was closed, and a further
+// pass that found nothing to copy.
 func (j *Janitor) takeOver(ctx context.Context, a *migration) error {
 	pg, old := a.pg, fs.ServerID(0)
 	pg.Epoch++
@@ -188,7 +196,8 @@ func (j *Janitor) takeOver(ctx context.Context, a *migration) error {
 		pg.Next = nil
 	}
 	err := j.commit(ctx, &fs.PutPG{PG: pg})
-	if fs.KindOf(err) == fs.KindConflict { // another place of it was taken, or the plan has changed
+	// another slot was taken over first, or the plan has changed
+	if fs.KindOf(err) == fs.KindConflict {
 		return nil
 	}
 	if err == nil {
@@ -206,5 +215,5 @@ func (j *Janitor) takeOver(ctx context.Context, a *migration) error {
 		}
 		err = j.stripes.DeleteShards(ctx, old, addrs)
 	}
-	return nil // what stays where nobody looks for it is swept
+	return nil // Sweep removes any shards that remain
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Reclaim packs small files whose data is still inline, and rewrites what is in mostly dead stripes. It is for the quiet hours.
+// Reclaim packs small files whose data is still inline, and rewrites the live data of mostly dead
+// stripes. It scans all metadata, so it is meant to run rarely.
 func (j *Janitor) Reclaim(ctx context.Context) error {
 	if !j.isCoordinator() {
 		return nil
@@ -35,7 +36,8 @@ func (j *Janitor) Reclaim(ctx context.Context) error {
 	return err
 }
 
-// eachMisplaced calls f for the files of which something should be elsewhere, see fs.Maintenance.Misplaced. It goes on after KindNotFound.
+// eachMisplaced calls f for each file that fs.Maintenance.Misplaced returns. It ignores
+// KindNotFound, and returns the first other error of f after visiting all files.
 func (j *Janitor) eachMisplaced(ctx context.Context, what fs.Misplacement, f func(fs.Ino) error) error {
 	last, failed := fs.Ino(0), error(nil)
 	for from := (fs.Spot{}); ; {
@@ -47,27 +49,28 @@ func (j *Janitor) eachMisplaced(ctx context.Context, what fs.Misplacement, f fun
 		took := time.Since(began)
 		for _, ino := range found.Files {
 			if ino == last {
-				continue // its extents are of two answers
+				continue // its extents span two pages
 			}
 			last = ino
 			if err := f(ino); err != nil && fs.KindOf(err) != fs.KindNotFound {
 				if ctx.Err() != nil {
 					return err
 				}
-				failed = cmp.Or(failed, err) // one that cannot be read is no reason to leave the others
+				failed = cmp.Or(failed, err) // one unreadable file does not stop the scan
 			}
 		}
 		if found.Next == (fs.Spot{}) {
 			return failed
 		}
-		if err := fs.Sleep(ctx, took); err != nil { // others want the processor too
+		if err := fs.Sleep(ctx, took); err != nil { // leave half of the CPU time to others
 			return err
 		}
 		from = found.Next
 	}
 }
 
-// isCoordinator tells whether this node does what one of them should: that with the first healthy server.
+// isCoordinator reports whether this node runs the cluster-wide tasks. The node with the first
+// healthy server does.
 func (j *Janitor) isCoordinator() bool {
 	for _, s := range j.stripes.Map().Servers {
 		if j.stripes.Healthy(s.ID) {

@@ -9,11 +9,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Degraded tells of a stripe that was seen to have shards missing or rotten. It never blocks.
+// Degraded queues a stripe with missing or corrupt shards for repair. It never blocks.
 func (j *Janitor) Degraded(id fs.StripeID) {
 	select {
 	case j.degraded <- id:
-	default: // there is enough to do; the next reader of it tells again
+	default: // the queue is full; the next read reports the stripe again
 	}
 }
 
@@ -38,13 +38,13 @@ func (j *Janitor) repairID(ctx context.Context, id fs.StripeID) error {
 	return j.Repair(ctx, st)
 }
 
-// Repair makes a stripe whole as far as its servers can be written, and records what is
-// still missing. That of a lost one is all that can be done for it.
+// Repair rebuilds a stripe's shards on the servers that are writable, and records which shards are
+// still missing. For a lost stripe, it can only do the latter.
 func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error {
 	missing, err := j.stripes.Repair(ctx, st, fs.Owner{})
 	if fs.KindOf(err) == fs.KindCorrupt && missing != 0 {
 		if now, gone := j.meta.Stripe(ctx, st.ID); gone != nil || now.Live == 0 {
-			return nil // it is being deleted
+			return nil // the stripe is being deleted
 		}
 		j.warn("repairing a lost stripe", err)
 	} else if err != nil {
@@ -58,13 +58,13 @@ func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error {
 	}
 	err = j.commit(ctx, &fs.Missing{Stripe: st.ID, From: st.Missing, Set: missing})
 	if fs.KindOf(err) == fs.KindConflict {
-		return nil // somebody else has looked at it too
+		return nil // another node has updated the record
 	}
 	return err
 }
 
-// repairMissing tries the stripes that are recorded as missing shards, those first that bear no further loss. Of the nodes that could, that of the
-// first shard's place does it.
+// repairMissing repairs the stripes that are recorded as degraded, starting with those that cannot
+// survive another loss. Each stripe is repaired by one node; see responsibleFor.
 func (j *Janitor) repairMissing(ctx context.Context) error {
 	if j.retryLost = time.Since(j.lostTried) > retryLostEvery; j.retryLost {
 		j.lostTried = time.Now()
@@ -78,7 +78,8 @@ func (j *Janitor) repairMissing(ctx context.Context) error {
 	return nil
 }
 
-// repairWithMargin tries those that can bear so many further losses, and tells whether there are others that can bear more.
+// repairWithMargin repairs the stripes that can survive exactly margin further losses, and reports
+// whether any stripe has a larger margin.
 func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, err error) {
 	w := newWorkers(ctx, j.Busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
@@ -111,7 +112,8 @@ func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, 
 	}
 }
 
-// responsibleFor tells whether the first missing shard that can be put in its place now belongs on this node.
+// responsibleFor reports whether the first missing shard with a healthy server belongs on this
+// node.
 func (j *Janitor) responsibleFor(ctx context.Context, pg *fs.PG, missing uint32) bool {
 	here := j.servers()
 	for i, m := range pg.Members {

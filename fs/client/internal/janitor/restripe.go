@@ -9,11 +9,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// restripeEvery is how often what cannot move is looked for.
+// restripeEvery is the interval between checks for stranded groups.
 const restripeEvery = 10 * time.Second
 
-// restripe writes anew what is in groups that have members on lost or drained disks for whom there is no other place: fewer disks are left than
-// the group has shards. New stripes have a scheme for those. Of the nodes that could, that of the first healthy member does it.
+// restripe rewrites the data of stranded groups into new stripes. A group is stranded if it has a
+// member on a lost or draining disk and cannot be rebalanced, because fewer disks remain than it
+// has shards. New stripes use a scheme that fits the remaining disks.
 func (j *Janitor) restripe(ctx context.Context) error {
 	stranded := j.stranded()
 	if len(stranded) == 0 {
@@ -29,7 +30,8 @@ func (j *Janitor) restripe(ctx context.Context) error {
 	})
 }
 
-// stranded are such groups whose first healthy member is on this node.
+// stranded returns the stranded groups that this node is responsible for: those whose first
+// remaining member is on this node.
 func (j *Janitor) stranded() map[fs.PGID]bool {
 	m := j.stripes.Map()
 	gone := make(map[fs.ServerID]bool)
@@ -52,7 +54,7 @@ func (j *Janitor) stranded() map[fs.PGID]bool {
 	return list
 }
 
-// anyLive tells whether there is anything in some groups.
+// anyLive reports whether any of the groups holds a live stripe.
 func (j *Janitor) anyLive(ctx context.Context, groups map[fs.PGID]bool) (bool, error) {
 	for after := fs.StripeID(0); ; {
 		stripes, err := j.meta.Stripes(ctx, fs.AllStripes, after, stripeBatch)

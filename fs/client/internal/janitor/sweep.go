@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Sweep deletes this node's shards, older than age, of stripes that the metadata does not
-// know: their writer died, or gave up, before its Tx.
+// Sweep deletes this node's shards that are older than age and that the metadata does not refer to.
+// Such shards remain when a writer crashes or gives up before its Tx.
 func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
 	if time.Unix(0, j.clock()).Before(j.SweepAfter) {
 		return nil
@@ -21,7 +21,7 @@ func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
 			page, err := store.List(ctx, after, 1024)
 			if err != nil {
 				if fs.KindOf(err) == fs.KindUnavailable {
-					break // the next sweep
+					break // the next sweep covers this server
 				}
 				return err
 			}
@@ -47,7 +47,8 @@ func (j *Janitor) sweepPage(ctx context.Context, id fs.ServerID, store fs.ShardS
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return err
 		}
-		if err == nil && st.PG == page[i].Addr.PG && !j.isStaleCopy(ctx, id, page[i].Addr) { // in another group: the writer gave this one up
+		// if the stripe is in another group, the writer abandoned this copy
+		if err == nil && st.PG == page[i].Addr.PG && !j.isStaleCopy(ctx, id, page[i].Addr) {
 			continue
 		}
 		stray = append(stray, page[i].Addr)
@@ -62,7 +63,8 @@ func (j *Janitor) sweepPage(ctx context.Context, id fs.ServerID, store fs.ShardS
 	return nil
 }
 
-// isStaleCopy tells whether a shard on one of this node's servers is a copy left behind: its place is another server's, and that has it.
+// isStaleCopy reports whether rebalancing left a shard behind on one of this node's servers: its
+// slot belongs to another server, which holds the shard.
 func (j *Janitor) isStaleCopy(ctx context.Context, on fs.ServerID, addr fs.ShardAddr) bool {
 	pg, err := j.stripes.Group(ctx, addr.PG)
 	if err != nil || int(addr.Index) >= len(pg.Members) || pg.Members[addr.Index] == on || slices.Contains(pg.Next, on) {

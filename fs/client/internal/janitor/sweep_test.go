@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestSweep: shards that no Tx ever referred to are deleted, others stay.
+// TestSweep checks that only old, unreferenced shards are deleted.
 func TestSweep(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()

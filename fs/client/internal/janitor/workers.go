@@ -16,10 +16,11 @@ const maxWorkers = 8
 // wait for disks and other nodes, so several of them run at once. A full stripe runs alone, as does
 // every stripe while this node's mount is busy.
 type workers struct {
-	busy   func() bool
-	bytes  *semaphore.Weighted
-	group  *errgroup.Group
-	failed context.Context // canceled by the first error; running jobs do not use it, so they finish
+	busy  func() bool
+	bytes *semaphore.Weighted
+	group *errgroup.Group
+	// canceled by the first error; running jobs do not use it, so they finish
+	failed context.Context
 }
 
 func newWorkers(ctx context.Context, busy func() bool) *workers {

@@ -11,7 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestWorkers: many small stripes at a time, large ones or beside the mount's users one, and an error is heard of.
+// TestWorkers checks the concurrency for each stripe size and under foreground load, and that a
+// job's error is returned.
 func TestWorkers(t *testing.T) { synctest.Test(t, simulateWorkers) }
 
 func simulateWorkers(t *testing.T) {

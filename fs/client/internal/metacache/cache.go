@@ -9,44 +9,42 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// keeping is metadata that remembers what it was asked. It is for the mounts of a cluster with several, whose kernels ask before each use of a
-// name: the answer is nearly always the one from before, and the metadata says when it is not (fs.Meta.Recalls).
-//
-// What is kept may be used under a lease. Nobody renews it when nothing was asked for a moment, so a mount at rest costs nothing and delays nobody; the
-// first question after that is a real one, and a new lease is on its way meanwhile.
+// Cache is an fs.Meta that caches dentries, attributes, listings and the content of small files. It
+// is safe for concurrent use.
 type Cache struct {
 	fs.Meta
 	cfg   Config
-	epoch time.Time // moments are counted from here
+	epoch time.Time // the zero of monotime
 
-	active      atomic.Bool   // changes are told before they are acknowledged
-	leaseWanted chan struct{} // has a token when a lease is wanted
+	active      atomic.Bool   // the leader invalidates this cache before it acknowledges a change
+	leaseWanted chan struct{} // holds a token when a lease is needed
 
 	mu          sync.Mutex
 	invalidated invalidations
 	attrs       map[fs.Ino]cachedAttr
 	dentries    map[dentry]cachedDentry
-	complete    map[fs.Ino]fs.Version // directories of which names has every entry, as of a version
+	// directories whose entries are all in dentries, as of this version
+	complete    map[fs.Ino]fs.Version
 	listings    map[fs.Ino]cachedListing
 	patterns    map[fs.Ino]*accessPattern
-	inserted    int           // kept since it began
-	resubscribe func()        // begins anew
-	generation  uint64        // grows when it does
-	applied     uint64        // all that was told before this position is forgotten
-	leaseEnd    monotime      // until then all may be used, if
-	leasePos    uint64        // told has come to here
-	rtt         monotime      // how long the question for the last one took
-	lastUse     monotime      // when somebody last had a use for one
-	leaseDone   chan struct{} // closed when the next answer to such a question comes
+	inserted    int           // entries inserted during this subscription
+	resubscribe func()        // ends the subscription, so that Run starts a new one
+	generation  uint64        // incremented when a subscription ends
+	applied     uint64        // invalidations before this position have been applied
+	leaseEnd    monotime      // all entries are valid until then, provided that applied ≥ leasePos
+	leasePos    uint64        // the position of the invalidations when the lease was granted
+	rtt         monotime      // round-trip time of the last lease request
+	lastUse     monotime      // when a lease was last needed
+	leaseDone   chan struct{} // closed when the next lease request returns
 
-	contents, oldContents map[fs.Ino]*content // of small files
-	contentBytes          int64               // in contents
+	contents, oldContents map[fs.Ino]*content // two generations of small-file content
+	contentBytes          int64               // size of contents
 
-	runCtx     context.Context // of what is asked for ahead; nil: it does not run
-	prefetches sync.WaitGroup  // of that
+	runCtx     context.Context // the context of prefetches; nil unless Run is running
+	prefetches sync.WaitGroup
 }
 
-// monotime is a time on this machine's clock that never jumps.
+// monotime is a reading of the monotonic clock, relative to Cache.epoch.
 type monotime time.Duration
 
 type dentry struct {
@@ -57,18 +55,18 @@ type dentry struct {
 type cachedAttr struct {
 	attr fs.Attr
 	sent monotime
-	dir  fs.Ino // where it was found; 0: nobody knows
+	dir  fs.Ino // the directory in which it was found; 0 if unknown
 }
 
 type cachedDentry struct {
 	ino         fs.Ino
-	err         error // there is no such name
+	err         error // non-nil for a negative entry
 	sent        monotime
-	provisional bool   // by this session; it may be another's by now
-	tx          *fs.Tx // of this session, on its way, that makes or removes it
+	provisional bool   // written by this session and unverified: another may have replaced it
+	tx          *fs.Tx // this session's in-flight Tx that creates or removes the name
 }
 
-// cachedListing is what a directory was listed as.
+// cachedListing holds all entries of a directory as of one version.
 type cachedListing struct {
 	version fs.Version
 	names   []listEntry
@@ -82,8 +80,8 @@ type listEntry struct {
 
 // Config connects a Cache to its host.
 type Config struct {
-	// Invalidate is called with the changes that the leader has recalled, after the cache has
-	// dropped them and before it acknowledges them. The host invalidates its own caches and the
+	// Invalidate is called with each batch of invalidations, after the cache has applied them and
+	// before it acknowledges them to the leader. The host invalidates its own caches and the
 	// kernel's. It may block for up to fs.KeepFor.
 	Invalidate func([]fs.Change)
 	// ReadExtent reads a striped extent, starting skip bytes into it. Read-ahead calls it.
@@ -100,12 +98,13 @@ func New(meta fs.Meta, cfg Config) *Cache {
 	}
 }
 
-// Active reports whether the cache is subscribed to recalls, and therefore in use.
+// Active reports whether the cache is subscribed to invalidations, and therefore in use.
 func (c *Cache) Active() bool { return c.active.Load() }
 
 func (c *Cache) now() monotime { return monotime(time.Since(c.epoch)) }
 
-// run listens to what others change, while it is wanted.
+// Run subscribes to invalidations and renews leases until ctx ends. It polls wanted, and activates
+// the cache once that returns true.
 func (c *Cache) Run(ctx context.Context, wanted func() bool) {
 	var leases sync.WaitGroup
 	defer leases.Wait()
@@ -116,13 +115,13 @@ func (c *Cache) Run(ctx context.Context, wanted func() bool) {
 	c.mu.Unlock()
 	defer func() {
 		c.mu.Lock()
-		c.runCtx = nil // nothing more begins
+		c.runCtx = nil // no further prefetch starts
 		c.mu.Unlock()
 		c.prefetches.Wait()
 	}()
 	for {
 		c.deactivate()
-		pause := fs.KeepFor // in which the kernel forgets too
+		pause := fs.KeepFor // lets the kernel's leases expire too
 		if !wanted() {
 			pause = time.Second
 		}
@@ -135,10 +134,10 @@ func (c *Cache) Run(ctx context.Context, wanted func() bool) {
 	}
 }
 
-// request is when something was asked.
+// request records the state of the cache when a request was sent.
 type request struct {
 	sent monotime
-	pos  uint64 // what was forgotten by then
+	pos  uint64 // the position in Cache.invalidated
 }
 
 func (c *Cache) beginLocked() request {
@@ -147,8 +146,9 @@ func (c *Cache) beginLocked() request {
 	return request{now, c.invalidated.next}
 }
 
-// insertLocked remembers an answer about an inode, and with a name about that, unless it was forgotten since the question. a.Ino 0 with err: there is no
-// such name.
+// insertLocked caches the attributes in a response and, if n has a name, the dentry. It skips
+// whatever was invalidated after the request was sent. An a.Ino of 0 with a non-nil err makes a
+// negative entry. It returns false if the dentry was not cached.
 func (c *Cache) insertLocked(req request, n dentry, a *fs.Attr, err error) (all bool) {
 	if c.inserted++; c.inserted > fs.MostKept {
 		c.resubscribe()

@@ -16,8 +16,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestDirectoryIsCoherent: whatever clients beside each other do to names, each knows the directory as the metadata has it, the moment that a change is
-// acknowledged.
+// TestDirectoryIsCoherent runs random namespace operations on two clients. As soon as a change is
+// acknowledged, both must agree with the metadata service.
 func TestDirectoryIsCoherent(t *testing.T) {
 	w := testcluster.New(t)
 	seed := testkit.Rand(t)
@@ -124,12 +124,13 @@ func TestDirectoryIsCoherent(t *testing.T) {
 	}
 }
 
-// TestEntriesOutliveLeases: what a client was told once it does not ask again, also when it was idle for longer than a lease, and it knows that a new name is new in a
-// directory that it made. What others change it hears of all the same.
+// TestEntriesOutliveLeases checks that a client does not fetch an entry twice, even after its lease
+// has expired, and that it needs no lookups for new names in a directory it created. It must still
+// see changes by others.
 func TestEntriesOutliveLeases(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, sent := cachingClient(w, "a")
+	mine, requests := cachingClient(w, "a")
 	other, _ := cachingClient(w, "b")
 	dir, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir | 0o755})
 	if err != nil {
@@ -146,14 +147,14 @@ func TestEntriesOutliveLeases(t *testing.T) {
 	}
 	atMost := func(what string, most int64) {
 		t.Helper()
-		if n := sent.Swap(0); n > most {
+		if n := requests.Swap(0); n > most {
 			t.Errorf("%s: %d questions, want at most %d", what, n, most)
 		}
 	}
 	if _, err := mine.Lookup(ctx, fs.RootIno, "dir"); err != nil {
 		t.Fatal(err)
 	}
-	sent.Store(0)
+	requests.Store(0)
 	for i := range files {
 		if _, err := mine.Lookup(ctx, dir.Ino, fmt.Sprint(i)); fs.KindOf(err) != fs.KindNotFound {
 			t.Fatal(err)
@@ -180,13 +181,13 @@ func TestEntriesOutliveLeases(t *testing.T) {
 	}
 	atMost("names after a move", files/10)
 	for range 2 {
-		if err := fs.Sleep(ctx, fs.KeptFor+fs.KeepFor); err != nil { // its lease is over then
+		if err := fs.Sleep(ctx, fs.KeptFor+fs.KeepFor); err != nil { // the lease expires
 			t.Fatal(err)
 		}
 		w.Eventually("the first questions after a pause bring a lease", func() error {
-			sent.Store(0)
+			requests.Store(0)
 			find(nil)
-			if n := sent.Load(); n > 0 {
+			if n := requests.Load(); n > 0 {
 				return fmt.Errorf("%d questions", n)
 			}
 			return nil
@@ -200,15 +201,16 @@ func TestEntriesOutliveLeases(t *testing.T) {
 	find(fs.KindNotFound)
 }
 
-// TestListingPrefetchesAttrs: to look at everything in a directory takes a question for the directory, not one for each file.
+// TestListingPrefetchesAttrs checks that looking up every entry of a listed directory takes no
+// request per file.
 func TestListingPrefetchesAttrs(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, sent := cachingClient(w, "a")
+	mine, requests := cachingClient(w, "a")
 	for i := range 100 {
 		w.Create(fmt.Sprint(i))
 	}
-	sent.Store(0)
+	requests.Store(0)
 	for _, round := range []struct {
 		what string
 		most int64
@@ -229,16 +231,17 @@ func TestListingPrefetchesAttrs(t *testing.T) {
 			files++
 			return true
 		})
-		if n := sent.Swap(0); err != nil || files < 100 || n > round.most {
+		if n := requests.Swap(0); err != nil || files < 100 || n > round.most {
 			t.Errorf("%s at %d files took %d questions, want at most %d; %v", round.what, files, n, round.most, err)
 		}
 	}
 }
 
-// TestBusyListingSkipsAttrs: while others fill a large directory its files are listed without their attributes, which would have to be read again and again.
+// TestBusyListingSkipsAttrs checks that a large directory is listed without attributes while others
+// add to it, because the attributes would have to be read repeatedly.
 func TestBusyListingSkipsAttrs(t *testing.T) {
 	w := testcluster.New(t)
-	mine, sent := remoteClient(w, "a", 0)
+	mine, requests := remoteClient(w, "a", 0)
 	const files = 10_000
 	for i := 0; i < files; i += 1000 {
 		tx := &fs.Tx{}
@@ -254,7 +257,7 @@ func TestBusyListingSkipsAttrs(t *testing.T) {
 		}
 	}
 	steps := 0
-	sent.listing = func() {
+	requests.listing = func() {
 		steps++
 		w.Create(fmt.Sprint("new", steps))
 	}
@@ -276,13 +279,14 @@ func TestBusyListingSkipsAttrs(t *testing.T) {
 	}
 }
 
-// cachingClient opens one of several mounts' clients, and counts what it asks about names, attributes and directories.
+// cachingClient starts a client with an active cache. It also returns the count of the client's
+// requests for dentries, attributes and listings.
 func cachingClient(w *testcluster.Cluster, name string) (*client.Client, *atomic.Int64) {
 	c, counted := remoteClient(w, name, 0)
-	return c, &counted.sent
+	return c, &counted.requests
 }
 
-// remoteClient is keeper for one whose questions each take some time.
+// remoteClient is like cachingClient, with added latency on each request.
 func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*client.Client, *countingMeta) {
 	s, err := w.Node.OpenSession(w.T.Context(), fs.SessionMount.Name(name))
 	if err != nil {
@@ -292,7 +296,7 @@ func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*
 	c := client.New(client.Options{Meta: counted, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }, Shared: func() bool { return true }})
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(w.T.Context()) })
-	w.T.Cleanup(running.Wait) // the context has ended then
+	w.T.Cleanup(running.Wait) // the context is canceled before cleanups run
 	w.Eventually("it keeps", func() error {
 		if !c.Keeps() {
 			return fmt.Errorf("not yet")
@@ -305,32 +309,32 @@ func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*
 type countingMeta struct {
 	fs.Meta
 	latency  time.Duration
-	sent     atomic.Int64
-	contents atomic.Int64 // asked for
-	listing  func()       // is called, if set, before attributes of a whole directory are asked for
+	requests     atomic.Int64
+	contents atomic.Int64 // calls of Extents
+	listing  func()       // if set, called before each ReadDir
 }
 
 func (m *countingMeta) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	time.Sleep(m.latency)
-	m.sent.Add(1)
+	m.requests.Add(1)
 	return m.Meta.Lookup(ctx, dir, name)
 }
 
 func (m *countingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	time.Sleep(m.latency)
-	m.sent.Add(1)
+	m.requests.Add(1)
 	return m.Meta.GetAttr(ctx, ino)
 }
 
 func (m *countingMeta) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
 	time.Sleep(m.latency)
-	m.sent.Add(1)
+	m.requests.Add(1)
 	return m.Meta.GetXattr(ctx, ino, name)
 }
 
 func (m *countingMeta) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	time.Sleep(m.latency)
-	m.sent.Add(1)
+	m.requests.Add(1)
 	return m.Meta.Names(ctx, dir, after, limit)
 }
 
@@ -339,7 +343,7 @@ func (m *countingMeta) ReadDir(ctx context.Context, dir fs.Ino, after string, li
 		m.listing()
 	}
 	time.Sleep(m.latency)
-	m.sent.Add(1)
+	m.requests.Add(1)
 	return m.Meta.ReadDir(ctx, dir, after, limit)
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// subscribe keeps answers until it has to begin anew.
+// subscribe activates the cache and applies invalidations until the subscription ends.
 func (c *Cache) subscribe(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -28,7 +28,7 @@ func (c *Cache) subscribe(ctx context.Context) {
 	}
 }
 
-// invalidate drops what others change, here and in the kernel.
+// invalidate applies a batch of invalidations to the cache and to the host.
 func (c *Cache) invalidate(changes []fs.Change, upTo uint64) {
 	c.mu.Lock()
 	for _, ch := range changes {
@@ -77,11 +77,13 @@ func (c *Cache) clearLocked() {
 	c.oldContents, c.contentBytes = nil, 0
 }
 
-// invalidations knows what was forgotten last: an answer that was asked for before must not be kept.
+// invalidations remembers the most recent invalidations, so that a response that raced with one is
+// not cached.
 type invalidations struct {
-	ring    [256]dentry // that at position p at p % len; an inode has no name
-	next    uint64      // position
-	cleared uint64      // everything was, before this one
+	// position p is at index p % len; an empty name stands for an inode's attributes
+	ring    [256]dentry
+	next    uint64 // the next position
+	cleared uint64 // the position of the last invalidation of everything
 }
 
 func (f *invalidations) add(n dentry) {

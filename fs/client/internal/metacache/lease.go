@@ -9,17 +9,20 @@ import (
 )
 
 const (
-	// maxAge is how long an answer is used at most.
+	// maxAge is the longest time for which an entry is used.
 	maxAge = monotime(time.Hour)
-	// renewIdleFor is how long leases are renewed after their last use: a program that works with files, or waits for a large one, finds the next still valid.
+	// renewIdleFor is how long leases are renewed after their last use. A program that pauses
+	// briefly, or waits for a large file, then finds the lease still valid.
 	renewIdleFor = monotime(time.Second)
-	// minRenewInterval is the least time between two questions for a lease. Over a slow connection several are on their way at once.
+	// minRenewInterval is the shortest interval between lease requests. On a slow link, several are
+	// in flight at once.
 	minRenewInterval = fs.KeepFor / 8
-	// maxUsefulRTT is the longest that an answer may take for a lease to be of use when it is there.
+	// maxUsefulRTT is the longest round-trip time at which a lease is still useful when it arrives.
 	maxUsefulRTT = monotime(fs.KeepFor - minRenewInterval)
 )
 
-// renewLeases gets leases while they are of use. It asks for each so early that it is there before the last one ends.
+// renewLeases renews the lease for as long as it is in use. It sends each request early enough that
+// the response arrives before the current lease expires.
 func (c *Cache) renewLeases(ctx context.Context) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
@@ -62,12 +65,13 @@ func (c *Cache) requestLease(ctx context.Context) {
 		return
 	}
 	c.rtt = c.now() - sent
-	if lease := sent + monotime(fs.KeepFor); lease > c.leaseEnd { // answers may overtake each other
+	// responses may arrive out of order
+	if lease := sent + monotime(fs.KeepFor); lease > c.leaseEnd {
 		c.leaseEnd, c.leasePos = lease, at
 	}
 }
 
-// validLocked tells whether an answer may still be used.
+// validLocked reports whether an entry whose request was sent at the given time is still valid.
 func (c *Cache) validLocked(sent, now monotime) bool {
 	if now < sent+monotime(fs.KeepFor) {
 		return true
@@ -75,7 +79,7 @@ func (c *Cache) validLocked(sent, now monotime) bool {
 	return now < c.leaseEnd && c.applied >= c.leasePos && now < sent+maxAge
 }
 
-// wantLeaseLocked notes that a lease is of use.
+// wantLeaseLocked records a use of the cache and starts lease renewal if it has stopped.
 func (c *Cache) wantLeaseLocked(now monotime) {
 	c.lastUse = now
 	select {
@@ -84,8 +88,9 @@ func (c *Cache) wantLeaseLocked(now monotime) {
 	}
 }
 
-// awaitLeaseLocked waits for a lease if something kept cannot be used without one: its answer is there before that to a question of now, and is good for all
-// that is looked at next. mu is unlocked meanwhile.
+// awaitLeaseLocked waits for the next lease on a slow link, if an entry is invalid without one.
+// That lease arrives sooner than the response to a new request would, and validates all other
+// entries as well. It unlocks mu while it waits.
 func (c *Cache) awaitLeaseLocked(ctx context.Context, sent monotime) {
 	now := c.now()
 	c.wantLeaseLocked(now)

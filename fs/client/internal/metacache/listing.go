@@ -9,14 +9,15 @@ import (
 // attrPage is the number of entries whose attributes one request fetches.
 const attrPage = 4096
 
-// Names implements fs.Meta. Who lists a directory mostly looks at what is in it next: its attributes come along, unless they are very many.
+// Names implements fs.Meta. A listing is usually followed by a stat of each entry, so Names
+// prefetches the attributes unless there are too many to cache.
 func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	if !c.active.Load() {
 		return c.Meta.Names(ctx, dir, after, limit)
 	}
 	c.mu.Lock()
 	req := c.beginLocked()
-	var version fs.Version // 0: what is behind a name is not the whole
+	var version fs.Version // stays 0 for later pages, which are never a complete listing
 	if after == "" {
 		version = c.versionLocked(dir, req.sent)
 	}
@@ -53,7 +54,8 @@ func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) 
 	return list, nil
 }
 
-// attrsCachedLocked tells whether the attributes of what was listed are kept still, but for a few. Else it is quicker to list it again than to ask for each.
+// attrsCachedLocked reports whether nearly all attributes of a listing are still cached. If not,
+// listing the directory again is faster than fetching them one by one.
 func (c *Cache) attrsCachedLocked(l *cachedListing, now monotime) bool {
 	atMost := 1 + len(l.names)/256
 	for i := range l.names {
@@ -67,8 +69,10 @@ func (c *Cache) attrsCachedLocked(l *cachedListing, now monotime) bool {
 	return true
 }
 
-// fetchPage returns a page of names of which the first, full of them, have attributes. Those are read in steps: the metadata reads each anew if much has changed
-// meanwhile. While others fill the directory that takes so long that they would stay ahead, so then the rest comes without.
+// fetchPage returns a page of entries, of which the first full have attributes. It fetches
+// attributes in steps, because the metadata service rereads a step if much has changed in the
+// meantime. While others add to the directory, that is too slow to catch up with them, so the rest
+// of the page is fetched without attributes.
 func (c *Cache) fetchPage(ctx context.Context, req request, dir fs.Ino, after string, limit int) (list []fs.Dirent, full int, err error) {
 	for quiet := true; quiet; {
 		most := min(limit-len(list), attrPage)

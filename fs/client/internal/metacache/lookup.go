@@ -39,13 +39,14 @@ func (c *Cache) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, e
 	return a, err
 }
 
-// completeLocked tells whether a name that is not kept is not in the directory.
+// completeLocked reports whether all entries of a directory are cached, so that any other name is
+// known not to exist.
 func (c *Cache) completeLocked(dir fs.Ino, now monotime) bool {
 	version, ok := c.complete[dir]
 	return ok && version == c.versionLocked(dir, now)
 }
 
-// versionLocked returns the version that a directory has now, or 0.
+// versionLocked returns a directory's current version, or 0 if it is not cached.
 func (c *Cache) versionLocked(dir fs.Ino, now monotime) fs.Version {
 	if a, ok := c.attrs[dir]; ok && c.validLocked(a.sent, now) {
 		return a.attr.Version
@@ -77,7 +78,8 @@ func (c *Cache) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	return a, err
 }
 
-// hasNoXattrs tells whether an inode is known to have no extended attributes. Kernels ask for some before each use of a file, and programs that list them.
+// hasNoXattrs reports whether an inode is known to have no extended attributes. The kernel requests
+// some before each use of a file, and so do programs that list files.
 func (c *Cache) hasNoXattrs(ino fs.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

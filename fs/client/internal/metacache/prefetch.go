@@ -7,36 +7,37 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Over a slow connection each question costs what many at a time do. So what is likely to be asked next is asked for before: this file has what a
-// keeping does while an answer takes longer than prefetchRTT.
+// On a slow link, one request costs about as much as many concurrent ones. The cache therefore
+// prefetches dentries (this file) and reads small files ahead (readahead.go) whenever the
+// round-trip time exceeds prefetchRTT.
 
 const (
 	prefetchRTT = monotime(5 * time.Millisecond)
-	// prefetchPage is how many entries of a directory are asked for when several of its names were.
+	// prefetchPage is the number of entries prefetched after repeated misses in a directory.
 	prefetchPage = 1024
-	// maxPrefetchMisses is how many questions for names in a large directory there are, at most, before more of it is listed.
+	// maxPrefetchMisses caps the number of misses in a large directory between two prefetches.
 	maxPrefetchMisses = 64
-	// maxContentSize is the largest file whose content is kept or read ahead, in bytes.
+	// maxContentSize is the size of the largest file that is cached or read ahead, in bytes.
 	maxContentSize = 16 << 10
-	// contentBudget bounds the contents that are kept: twice as many bytes.
+	// contentBudget is the size of each of the two generations of cached content, in bytes.
 	contentBudget = 2 << 20
-	// The files that are read ahead at a time: a few at first, more while they are wanted.
+	// The read-ahead window, in files. It starts small and doubles while the reader keeps up.
 	minReadAhead, maxReadAhead = 4, 128
 	readAheadBytes             = 256 << 10
-	// maxPatterns is of how many directories is known what was asked lately.
+	// maxPatterns is the number of directories whose access pattern is tracked.
 	maxPatterns = 32
 )
 
-// accessPattern is what was asked lately in a directory.
+// accessPattern tracks recent lookups and reads in one directory.
 type accessPattern struct {
-	misses, threshold int  // names that were asked for since it was listed, and how many make it listed
-	listing           bool // that goes on
+	misses, threshold int  // misses since the last prefetch, and how many trigger the next
+	listing           bool // a prefetch is in flight
 
-	order  []fs.Ino // of the files, in which they are being read; nil: nobody knows
-	last   fs.Ino   // that was read
+	order  []fs.Ino // the order in which the files are being read; nil if none was detected
+	last   fs.Ino   // the file read last
 	at     int      // position of last in order
-	upTo   int      // those before this position are kept or asked for
-	window int      // how many are asked for at a time
+	upTo   int      // files before this position are cached or being fetched
+	window int      // the number of files in the next read-ahead
 }
 
 func (c *Cache) prefetchingLocked() bool {
@@ -55,13 +56,14 @@ func (c *Cache) patternLocked(dir fs.Ino) *accessPattern {
 	return p
 }
 
-// startPrefetchLocked does something beside what programs ask for. prefetchingLocked has said that the keeping runs.
+// startPrefetchLocked runs do in the background. The caller has checked prefetchingLocked.
 func (c *Cache) startPrefetchLocked(do func(context.Context)) {
 	ctx := c.runCtx
 	c.prefetches.Go(func() { do(ctx) })
 }
 
-// prefetchDirLocked hears of each question for a name. Who asks for several in a directory mostly goes on with others.
+// prefetchDirLocked records a lookup miss, and prefetches the directory after several. A program
+// that looks up some names in a directory usually continues with others.
 func (c *Cache) prefetchDirLocked(dir fs.Ino, name string) {
 	if !c.prefetchingLocked() {
 		return
@@ -73,7 +75,7 @@ func (c *Cache) prefetchDirLocked(dir fs.Ino, name string) {
 	first := p.threshold == 2
 	p.misses, p.threshold, p.listing = 0, min(2*p.threshold, maxPrefetchMisses), true
 	c.startPrefetchLocked(func(ctx context.Context) {
-		if first { // who needs an answer asks again, so errors are nobody's
+		if first { // errors are ignored: a caller that needs an entry requests it again
 			_, _ = c.GetAttr(ctx, dir)
 			_, _ = c.Names(ctx, dir, "", prefetchPage)
 		} else {

@@ -12,10 +12,11 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// slowRTT is how long a question takes to a metadata service behind a slow connection.
+// slowRTT is the round-trip time of a slow link to the metadata service.
 const slowRTT = 40 * time.Millisecond
 
-// TestPrefetchOnSlowLink: over a slow connection, programs that use many files of a directory do not wait for an answer for each.
+// TestPrefetchOnSlowLink checks that using many files of a directory does not cost a round trip per
+// file.
 func TestPrefetchOnSlowLink(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulatePrefetchOnSlowLink)
@@ -36,7 +37,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	}
 	atMost := func(what string, most int64) {
 		t.Helper()
-		if n := meta.sent.Swap(0); n > most {
+		if n := meta.requests.Swap(0); n > most {
 			t.Errorf("%s: %d questions, want at most %d", what, n, most)
 		}
 	}
@@ -52,7 +53,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	meta.sent.Store(0)
+	meta.requests.Store(0)
 	for i := range files {
 		lookup(dir.Ino, fmt.Sprintf("%03d", i), 0)
 	}
@@ -69,7 +70,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 		t.Errorf("to read %d files took %v: one after the other was asked for", files, took)
 	}
 
-	for range 4 { // a program that computes now and then, or waits for a large file
+	for range 4 { // a program that pauses to compute, or waits for a large file
 		time.Sleep(fs.KeepFor + fs.KeepFor/2)
 		lookup(dir.Ino, "001", 0)
 	}
@@ -79,10 +80,11 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := mine.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: own.Ino, Set: fs.SetMtime, Mtime: 1}); err != nil { // as rsync does
+	// as rsync does
+	if _, err := mine.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: own.Ino, Set: fs.SetMtime, Mtime: 1}); err != nil {
 		t.Fatal(err)
 	}
-	meta.sent.Store(0)
+	meta.requests.Store(0)
 	for i := range files {
 		lookup(own.Ino, fmt.Sprint(i), fs.KindNotFound)
 	}
@@ -98,11 +100,12 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	}
 }
 
-// TestRelistAfterManyChanges: who lists a directory of which others have changed much gets the attributes along, not one by one.
+// TestRelistAfterManyChanges checks that attributes are fetched with the listing, not one by one,
+// after another client has changed most of them.
 func TestRelistAfterManyChanges(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, sent := cachingClient(w, "a")
+	mine, requests := cachingClient(w, "a")
 	other, _ := cachingClient(w, "b")
 	const files = 100
 	for i := range files {
@@ -131,14 +134,15 @@ func TestRelistAfterManyChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	sent.Store(0)
+	requests.Store(0)
 	look()
-	if n := sent.Load(); n > 5 {
+	if n := requests.Load(); n > 5 {
 		t.Errorf("after a change of each file, to look at all of them took %d questions", n)
 	}
 }
 
-// TestReadAheadIsCoherent: whatever is read ahead or kept of what was written, a reader gets what was last acknowledged.
+// TestReadAheadIsCoherent checks that a reader gets the last acknowledged content, whatever was
+// read ahead or cached from its own writes.
 func TestReadAheadIsCoherent(t *testing.T) {
 	w := testcluster.New(t)
 	r := testkit.Rand(t)
@@ -150,7 +154,8 @@ func TestReadAheadIsCoherent(t *testing.T) {
 	var inos [files]fs.Ino
 	write := func(c *client.Client, i int) {
 		t.Helper()
-		want[i] = bytes.Repeat([]byte{byte(r.Uint32())}, 1+r.IntN(20<<10)) // some are too large to be kept
+		// some exceed the cache's size limit
+		want[i] = bytes.Repeat([]byte{byte(r.Uint32())}, 1+r.IntN(20<<10))
 		if err := c.WriteFile(ctx, testcluster.Root, fmt.Sprintf("/%02d", i), want[i], 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -185,11 +190,12 @@ func TestReadAheadIsCoherent(t *testing.T) {
 	}
 }
 
-// TestLargeListing: to look at everything in a directory of thousands takes a question for thousands, and a second look takes none.
+// TestLargeListing checks that looking up thousands of listed entries takes only a few requests,
+// and that a second pass is served from the cache.
 func TestLargeListing(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	mine, sent := cachingClient(w, "a")
+	mine, requests := cachingClient(w, "a")
 	const files = 5000
 	for i := 0; i < files; {
 		tx := &fs.Tx{}
@@ -205,8 +211,8 @@ func TestLargeListing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	sent.Store(0)
-	for _, most := range []int64{6, 2} { // also a lease may have to be waited for
+	requests.Store(0)
+	for _, most := range []int64{6, 2} { // allow for requests made before a lease arrives
 		d, err := mine.OpenDir(ctx, fs.RootIno)
 		if err != nil {
 			t.Fatal(err)
@@ -219,7 +225,7 @@ func TestLargeListing(t *testing.T) {
 			seen++
 			return !t.Failed()
 		})
-		if n := sent.Swap(0); err != nil || seen < files || n > most {
+		if n := requests.Swap(0); err != nil || seen < files || n > most {
 			t.Errorf("to look at %d files took %d questions, want at most %d; %v", seen, n, most, err)
 		}
 	}

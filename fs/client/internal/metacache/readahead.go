@@ -7,14 +7,16 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// content is that of a small file.
+// content is the cached data of a small file.
 type content struct {
-	ready   chan struct{} // closed when the rest is there
-	version fs.Version    // DataVersion; 0: there is none after all
+	ready   chan struct{} // closed once the other fields are set
+	version fs.Version    // the DataVersion; 0 if the fetch failed
 	extents []fs.Extent   // all inline
 }
 
-// contentOf returns all extents of a small file that is about to be read, if its content is kept, and has those files read ahead that are likely to come next.
+// Content returns the attributes and all extents of a small file if its content is cached. Callers
+// use it when they are about to read the file, so it also starts read-ahead of the files that are
+// likely to be read next.
 func (c *Cache) Content(ctx context.Context, ino fs.Ino) (a fs.Attr, extents []fs.Extent, ok bool) {
 	c.mu.Lock()
 	cached := c.attrs[ino]
@@ -48,7 +50,8 @@ func (c *Cache) insertContentLocked(ino fs.Ino, size int64, data *content) {
 	c.contents[ino] = data
 }
 
-// wrote keeps the content of a small file that was just committed whole: programs look at what they have written.
+// Committed caches the content of a small file that op has just written in full, because programs
+// often read back what they wrote. It does so only on a slow link.
 func (c *Cache) Committed(a *fs.Attr, op *fs.Commit) {
 	if a.Size == 0 || a.Size > maxContentSize {
 		return
@@ -67,13 +70,15 @@ func (c *Cache) Committed(a *fs.Attr, op *fs.Commit) {
 	}
 	data := &content{ready: make(chan struct{}), version: a.DataVersion, extents: slices.Clone(op.Extents)}
 	for i := range data.extents {
-		data.extents[i].Inline = slices.Clone(data.extents[i].Inline) // the buffer is used again
+		// the caller reuses its buffer
+		data.extents[i].Inline = slices.Clone(data.extents[i].Inline)
 	}
 	close(data.ready)
 	c.insertContentLocked(a.Ino, a.Size, data)
 }
 
-// readAheadLocked hears that a small file is being read, and has those behind it read ahead if it is one of several in a row.
+// readAheadLocked records a read of a small file. If the files of its directory are being read in
+// order, it fetches the next ones in the background.
 func (c *Cache) readAheadLocked(file *cachedAttr) {
 	list, ino := c.listings[file.dir].names, file.attr.Ino
 	if len(list) == 0 {
@@ -121,10 +126,10 @@ func (c *Cache) hasContentLocked(a *fs.Attr) bool {
 	}
 }
 
-// maxSkip is how many files a reader may leave out and still be one who goes on in order.
+// maxSkip is the largest step through a directory that still counts as reading in order.
 const maxSkip = 8
 
-// follows finds an inode a little behind a position.
+// follows returns the position of ino if it is at most maxSkip after at.
 func follows(order []fs.Ino, at int, ino fs.Ino) (int, bool) {
 	for i := at + 1; i < len(order) && i <= at+maxSkip; i++ {
 		if order[i] == ino {
@@ -134,8 +139,8 @@ func follows(order []fs.Ino, at int, ino fs.Ino) (int, bool) {
 	return 0, false
 }
 
-// detectOrder returns the entries of a directory in the order in which one came shortly after the other: that of names, as programs sort them, or that of
-// inode numbers, as a directory is listed here. Nil: it is none of them.
+// detectOrder returns the directory's inodes in an order in which ino closely follows before, or
+// nil. It tries name order, which programs sort by, and inode order, which readdir returns.
 func detectOrder(list []listEntry, before, ino fs.Ino) []fs.Ino {
 	order := make([]fs.Ino, len(list))
 	for i := range list {
@@ -152,7 +157,7 @@ func detectOrder(list []listEntry, before, ino fs.Ino) []fs.Ino {
 	return nil
 }
 
-// fetchContent reads the whole of a small file into c.
+// fetchContent reads a whole small file and marks into as ready.
 func (c *Cache) fetchContent(ctx context.Context, ino fs.Ino, into *content) {
 	defer close(into.ready)
 	attr, extents, err := c.Meta.Extents(ctx, ino, 0, maxContentSize)
@@ -165,7 +170,7 @@ func (c *Cache) fetchContent(ctx context.Context, ino fs.Ino, into *content) {
 		if e.Inline == nil {
 			b := make([]byte, e.Len)
 			if c.cfg.ReadExtent(ctx, &e, 0, b) != nil {
-				return // who reads it will meet it
+				return // a real read will report the error
 			}
 			e = fs.Extent{Off: e.Off, Len: e.Len, Inline: b}
 		}

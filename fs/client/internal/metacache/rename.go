@@ -2,15 +2,16 @@ package metacache
 
 import "github.com/wakefs/wakefs/fs"
 
-// simpleRename is a rename, within a directory, of a file that has no other name: how programs put a finished file in its place. What it does is known like
-// what an edit does.
+// simpleRename is a rename, within one directory, of a file that has no other link. Programs use it
+// to put a finished file in place. Like that of a dirEdit, its effect can be computed locally.
 type simpleRename struct {
-	from, to  dentry // equal: it is none
+	from, to  dentry // equal if the Tx is not such a rename
 	file, dir cachedAttr
-	complete  bool // all names of the directory were known
+	complete  bool // all entries of the directory were cached
 }
 
-// beginRenameLocked looks at a Tx before what it touches is forgotten.
+// beginRenameLocked saves the entries that a simple rename needs. Call it before the Tx's write set
+// is invalidated.
 func (c *Cache) beginRenameLocked(tx *fs.Tx) (m simpleRename) {
 	if len(tx.Ops) != 1 {
 		return m
@@ -29,13 +30,14 @@ func (c *Cache) beginRenameLocked(tx *fs.Tx) (m simpleRename) {
 	return simpleRename{from: from, to: dentry{op.NewParent, op.NewName}, file: file, dir: dir, complete: c.completeLocked(op.Parent, now)}
 }
 
-// renameValidLocked tells whether nothing that the rename touches was forgotten since its question.
+// renameValidLocked reports whether m is a simple rename whose entries were not invalidated while
+// it was in flight.
 func (c *Cache) renameValidLocked(m *simpleRename, req request) bool {
 	return m.from != m.to && !c.invalidated.since(req.pos, dentry{dir: m.dir.attr.Ino}) && !c.invalidated.since(req.pos, dentry{dir: m.file.attr.Ino}) &&
 		!c.invalidated.since(req.pos, m.from) && !c.invalidated.since(req.pos, m.to)
 }
 
-// finishRenameLocked keeps what the rename has made of things.
+// finishRenameLocked applies a successful simple rename to the cache.
 func (c *Cache) finishRenameLocked(m *simpleRename, time int64) {
 	m.file.attr.Version++
 	m.file.attr.Ctime = time

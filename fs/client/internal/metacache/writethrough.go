@@ -7,14 +7,16 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/session"
 )
 
-// Propose implements fs.Meta. Nobody tells a session of its own changes: it works out what they do to what it keeps.
+// Propose implements fs.Meta. The leader sends a session no invalidations for its own changes, so
+// the cache is write-through: it invalidates what the Tx touches, and then caches the results that
+// it can derive.
 func (c *Cache) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	if session.OnlyAnnounces(tx) {
 		return c.Meta.Propose(ctx, tx, wait)
 	}
 	if !c.active.Load() {
 		res, err := c.Meta.Propose(ctx, tx, wait)
-		if c.active.Load() { // something from before it may be kept by now
+		if c.active.Load() { // activated in the meantime, so it may hold entries from before the Tx
 			c.mu.Lock()
 			c.clearLocked()
 			c.mu.Unlock()
@@ -54,7 +56,8 @@ func (c *Cache) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result
 	return res, err
 }
 
-// carryListingLocked notes that the last change of a directory was one of its attributes: what is in it is known as before.
+// carryListingLocked keeps a directory's cached entries valid across a change that affected only
+// its attributes.
 func (c *Cache) carryListingLocked(dir *fs.Attr) {
 	if version, ok := c.complete[dir.Ino]; ok && version+1 == dir.Version {
 		c.complete[dir.Ino] = dir.Version
@@ -65,13 +68,13 @@ func (c *Cache) carryListingLocked(dir *fs.Attr) {
 	}
 }
 
-// update is what the answer to a Tx tells.
+// update is an inode's state after a Tx, taken from the response.
 type update struct {
-	name dentry // that the Tx gave the inode, if any
+	name dentry // the name that the Tx gave the inode, if any
 	attr *fs.Attr
 }
 
-// updatesLocked picks what is still true of an answer.
+// updatesLocked returns the updates in a response that were not invalidated while it was in flight.
 func (c *Cache) updatesLocked(tx *fs.Tx, res *fs.Result, req request) (list []update) {
 	for i := range min(len(tx.Ops), len(res.Ops)) {
 		n := update{attr: &res.Ops[i].Attr}
@@ -91,14 +94,14 @@ func (c *Cache) updatesLocked(tx *fs.Tx, res *fs.Result, req request) (list []up
 	return list
 }
 
-// rebaseLocked is a question of then of which nothing was forgotten since.
+// rebaseLocked returns req with its original send time, but past all invalidations so far.
 func (c *Cache) rebaseLocked(req request) request { return request{req.sent, c.invalidated.next} }
 
-// writeSet is what a Tx changes.
+// writeSet holds the inodes and dentries that a Tx changes.
 type writeSet struct {
 	inodes []fs.Ino
 	names  []dentry
-	all    bool // nobody knows
+	all    bool // the set is unknown, so everything must be invalidated
 }
 
 func (t *writeSet) addName(dir fs.Ino, name string) {
@@ -118,7 +121,7 @@ func (c *Cache) writeSetLocked(tx *fs.Tx, t *writeSet) {
 			t.addName(op.Parent, op.Name)
 		case *fs.Rename:
 			from, to := c.dentries[dentry{op.Parent, op.Name}].ino, c.dentries[dentry{op.NewParent, op.NewName}].ino
-			t.all = t.all || from == 0 || op.Exchange && to == 0 // what moves has a new ctime
+			t.all = t.all || from == 0 || op.Exchange && to == 0 // a moved inode gets a new ctime
 			t.inodes = append(t.inodes, from, to)
 			t.addName(op.Parent, op.Name)
 			t.addName(op.NewParent, op.NewName)
@@ -139,7 +142,7 @@ func (c *Cache) writeSetLocked(tx *fs.Tx, t *writeSet) {
 	}
 }
 
-// invalidateSetLocked forgets what a Tx changes.
+// invalidateSetLocked invalidates everything in a write set.
 func (c *Cache) invalidateSetLocked(t *writeSet) {
 	if t.all {
 		c.clearLocked()
@@ -153,14 +156,16 @@ func (c *Cache) invalidateSetLocked(t *writeSet) {
 	}
 }
 
-// dirEdit is a Tx that makes or removes one name, and no more: most do. What it does to the directory is known.
+// dirEdit is a Tx that creates or removes exactly one name, as most Txs do. Its effect on the
+// directory can be computed locally.
 type dirEdit struct {
-	tx  *fs.Tx // nil: it is none
+	tx  *fs.Tx // nil if the Tx is not such an edit
 	at  dentry
-	dir cachedAttr // the directory before, if it was kept
+	dir cachedAttr // the directory's attributes before the Tx, if cached
 }
 
-// beginEditLocked forgets what a Tx is about to change, but for a directory of which all names are known: there it notes that this one is about to change.
+// beginEditLocked invalidates a Tx's write set. If the Tx is a dirEdit in a fully cached directory,
+// the directory stays complete and the one name is marked as in flight.
 func (c *Cache) beginEditLocked(tx *fs.Tx, t *writeSet) (e dirEdit) {
 	if len(tx.Ops) == 1 && len(t.names) == 1 && t.names[0].name != "" {
 		e = dirEdit{tx, t.names[0], c.attrs[t.names[0].dir]}
@@ -175,7 +180,8 @@ func (c *Cache) beginEditLocked(tx *fs.Tx, t *writeSet) (e dirEdit) {
 	return e
 }
 
-// finishEditLocked brings what is kept to what an edit has made of it: each new file would cost questions otherwise.
+// finishEditLocked applies the result of a dirEdit to the cache. Without it, each new file would
+// cost extra requests.
 func (c *Cache) finishEditLocked(e *dirEdit, t *writeSet, res *fs.Result, err error, undisturbed bool) {
 	version, complete := c.complete[e.at.dir]
 	complete = complete && c.dentries[e.at].tx == e.tx
@@ -193,12 +199,12 @@ func (c *Cache) finishEditLocked(e *dirEdit, t *writeSet, res *fs.Result, err er
 	}
 	if complete {
 		c.complete[e.at.dir] = version + 1
-		if !removed { // until it is asked for, or the answer says so
+		if !removed { // provisional until a lookup or the response confirms it
 			c.dentries[e.at] = cachedDentry{ino: made.Ino, provisional: true}
 		}
 	}
 	if create && made.IsDir() {
-		c.complete[made.Ino] = made.Version // it is empty
+		c.complete[made.Ino] = made.Version // a new directory is empty
 	}
 	if dir := e.dir; dir.attr.Ino != 0 && undisturbed {
 		switch {

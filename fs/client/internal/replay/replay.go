@@ -43,7 +43,7 @@ func NewEntry[T any](tx *fs.Tx) *Entry[T] {
 	return &Entry[T]{Seq: tx.Seq, Tx: tx.Append(make([]byte, 0, 192))}
 }
 
-// Accepted reports whether the proposer has been told that the Tx succeeded.
+// Accepted reports whether the Tx was acknowledged to its proposer.
 func (e *Entry[T]) Accepted() bool { return e.mark != 0 }
 
 // Add inserts an entry that is in flight.

@@ -7,12 +7,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// KeepAlive implements fs.Meta. What was accepted is committed first: the less is in doubt when the service goes away.
+// KeepAlive implements fs.Meta. It first confirms the accepted Txs, so that fewer are in doubt if
+// the service becomes unreachable.
 func (l *reconnecting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
 	defer l.logOutage(ctx)()
 	return retry(ctx, l, func(s fs.Meta) ([]fs.Orphan, error) {
 		if !l.upToDate() {
-			if err := l.confirmInBackground(ctx, s); err != nil {
+			if err := l.confirmQuietly(ctx, s); err != nil {
 				return nil, err
 			}
 		}
@@ -29,10 +30,12 @@ func (l *reconnecting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]f
 	})
 }
 
-// outageLogAfter is how long the service may be silent before the log hears of it: that another node takes the lead is quicker.
+// outageLogAfter is how long a request may take before an outage is logged. A leader election is
+// shorter.
 const outageLogAfter = 10 * time.Second
 
-// logOutage tells the log if a question is not answered, and when it is. The function that it returns is called then.
+// logOutage logs a warning if done is not called within outageLogAfter, and another one when it
+// finally is.
 func (l *reconnecting) logOutage(ctx context.Context) (done func()) {
 	start := time.Now()
 	warning := time.AfterFunc(outageLogAfter, func() {

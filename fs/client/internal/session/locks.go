@@ -8,19 +8,20 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// heldLocks is the locks of a session, in the order in which they were taken: the leader has them in memory only, and the next one is told anew.
+// heldLocks records a session's file locks in the order in which they were taken. The leader holds
+// locks only in memory, so the session must reassert them after a failover.
 type heldLocks struct {
 	mu      sync.Mutex
 	list    []fs.Lock
-	session fs.Meta // which was told of them last,
-	term    uint64  // in this term
+	session fs.Meta // the session in which the locks were last asserted
+	term    uint64  // the raft term at that time
 }
 
 func sameOwner(a, b *fs.Lock) bool {
 	return a.Ino == b.Ino && a.Flock == b.Flock && a.Owner == b.Owner
 }
 
-// record takes in a lock that was granted, or let go of.
+// record records that a lock was granted or released.
 func (h *heldLocks) record(l fs.Lock) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -43,7 +44,8 @@ func (h *heldLocks) recordLocked(l fs.Lock) {
 	}
 }
 
-// reassert makes a leader know the locks, unless it does. What another has taken meanwhile is lost, and returned.
+// reassert takes all recorded locks again if the session or the term has changed. It drops and
+// returns the locks that another owner has taken in the meantime.
 func (h *heldLocks) reassert(ctx context.Context, s fs.Meta) (lost []fs.Lock, err error) {
 	now, err := term(ctx, s)
 	if err != nil {
@@ -56,7 +58,7 @@ func (h *heldLocks) reassert(ctx context.Context, s fs.Meta) (lost []fs.Lock, er
 	}
 	for _, l := range h.list {
 		switch err := s.Lock(ctx, l); fs.KindOf(err) {
-		case fs.KindLast: // there is none
+		case fs.KindLast: // no error
 		case fs.KindWouldBlock:
 			lost = append(lost, l)
 		default:

@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestHeldLocks: whatever is locked and let go of, what a new leader is told comes to the same, and is short when little is held.
+// TestHeldLocks checks that, after random locks and unlocks, replaying the record gives the same
+// lock state, and that the record stays short.
 func TestHeldLocks(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	apply := func(m *[3][16]fs.LockType, l fs.Lock) {

@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// slowSession is a session whose service answers after a while.
+// slowSession is a session that responds after a delay.
 type slowSession struct {
 	fs.Meta
 	latency time.Duration
@@ -23,7 +23,8 @@ func (s *slowSession) Status(ctx context.Context) (fs.MetaStatus, error) {
 
 func (s *slowSession) KeepAlive(context.Context, []fs.Orphan) ([]fs.Orphan, error) { return nil, nil }
 
-// TestOutageIsLogged: the log says why programs wait, and that they do not any more; a change of the lead is no matter.
+// TestOutageIsLogged checks that the start and end of an outage are logged, but a pause as short as
+// an election is not.
 func TestOutageIsLogged(t *testing.T) {
 	for takes, want := range map[time.Duration]string{3 * time.Second: "", 70 * time.Second: "does not answer,answers again,1m10s"} {
 		synctest.Test(t, func(t *testing.T) {

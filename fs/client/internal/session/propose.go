@@ -6,7 +6,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Propose implements fs.Meta. A Tx goes to a new session only if it surely was not applied in the old one, which then says KindStale.
+// Propose implements fs.Meta. It proposes a Tx in a new session only after KindStale, which
+// guarantees that the old session did not apply it.
 func (l *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	full := false
 	l.mu.Lock()
@@ -26,7 +27,7 @@ func (l *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs
 		l.mu.Lock()
 		if wait == fs.Accepted {
 			l.mu.accepted++
-			if !OnlyAnnounces(tx) { // the metadata announces a file itself when the session ends
+			if !OnlyAnnounces(tx) { // the leader announces the file itself when the session ends
 				l.mu.changes++
 			}
 			full = len(l.mu.unconfirmed.Entries()) >= maxUnconfirmed
@@ -36,12 +37,13 @@ func (l *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs
 		l.mu.Unlock()
 	}
 	if full {
-		_, _ = retry(ctx, l, func(s fs.Meta) (struct{}, error) { return struct{}{}, l.confirmInBackground(ctx, s) }) // who gives up waiting leaves it to others
+		// backpressure; if ctx ends first, a later call confirms the Txs
+		_, _ = retry(ctx, l, func(s fs.Meta) (struct{}, error) { return struct{}{}, l.confirmQuietly(ctx, s) })
 	}
 	return res, err
 }
 
-// settled tells whether there is nothing that a Sync would wait for or tell.
+// upToDate reports whether Sync has nothing to wait for and no loss to report.
 func (l *reconnecting) upToDate() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,7 +64,7 @@ func (l *reconnecting) Sync(ctx context.Context) error {
 	return err
 }
 
-// confirm waits until what was accepted is committed.
+// confirm waits until all Txs accepted so far are committed, and drops them from the replay queue.
 func (l *reconnecting) confirm(ctx context.Context, s fs.Meta) error {
 	l.mu.Lock()
 	accepted, changes, mark := l.mu.accepted, l.mu.changes, l.mu.unconfirmed.Mark()
@@ -80,8 +82,9 @@ func (l *reconnecting) confirm(ctx context.Context, s fs.Meta) error {
 	return nil
 }
 
-// confirmInBackground is settle for those who have not asked: that a change is lost is kept for who syncs.
-func (l *reconnecting) confirmInBackground(ctx context.Context, s fs.Meta) error {
+// confirmQuietly is confirm for callers other than Sync. It saves the loss of a Tx for the next
+// Sync to report, and returns only errors that concern the connection or ctx.
+func (l *reconnecting) confirmQuietly(ctx context.Context, s fs.Meta) error {
 	err := l.confirm(ctx, s)
 	switch fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindTimeout, fs.KindCanceled:
@@ -95,7 +98,8 @@ func (l *reconnecting) confirmInBackground(ctx context.Context, s fs.Meta) error
 	return nil
 }
 
-// announces tells whether a Tx says only that a file is complete, or closed: nobody sees a difference.
+// OnlyAnnounces reports whether a Tx merely marks a file as complete or closed. Such a Tx changes
+// nothing that a reader can see.
 func OnlyAnnounces(tx *fs.Tx) bool {
 	if len(tx.Ops) != 1 {
 		return false

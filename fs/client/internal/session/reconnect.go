@@ -11,48 +11,50 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/replay"
 )
 
-// retryDelay is the pause between two questions to a service that does not answer.
+// retryDelay is the pause between requests to an unreachable service.
 const retryDelay = 100 * time.Millisecond
 
-// Mover is what the service of a Lasting session may also be: a node's own metadata, which leads today, while others may tomorrow.
+// Mover is a metadata service that runs on this node and may lose leadership to another node.
 type Mover interface {
 	fs.MetaService
-	// Others tells whether there are other nodes that may lead. While there are none there is nothing to wait for: errors are the caller's.
+	// Others reports whether any other node can become the leader. If not, retrying is pointless
+	// and errors go straight to the caller.
 	Others() bool
-	// Here tells whether a session is one with this node's own metadata.
+	// Here reports whether a session talks directly to this node's metadata.
 	Here(fs.Meta) bool
-	// Move returns a session as it is where the leader is.
+	// Move returns the same session, connected to the current leader.
 	Move(s fs.Meta, name string) fs.Meta
 }
 
-// reconnecting is a session with a service that may be away for long. Whatever is asked waits until the service is back or the context
-// ends, and a session that expired meanwhile is opened anew. What was accepted and may be lost is told once, by Sync.
+// reconnecting is an fs.Meta that survives outages, session expiry and leader changes.
 type reconnecting struct {
 	service fs.MetaService
-	mover   Mover // service; nil: it is no Mover
+	mover   Mover // service if it is a Mover, otherwise nil
 	name    string
 	log     *slog.Logger
 
 	locks         heldLocks
-	failoverToken chan struct{} // holds a token while nobody moves the session; guards next
-	next          fs.Meta       // the session where it goes on, until what is owed is proposed there
-	reopenToken   chan struct{} // holds a token while nobody opens a session
-	closed        atomic.Bool   // nobody waits any more
+	failoverToken chan struct{} // holds a token unless a failover is in progress; guards next
+	next          fs.Meta       // the session at the new leader, until replay has finished
+	reopenToken   chan struct{} // holds a token unless a session is being opened
+	closed        atomic.Bool   // set by Close; stops all retries
 
 	mu struct {
 		sync.Mutex
-		session     fs.Meta
-		accepted    uint64 // Txs that were only accepted
-		synced      uint64 // as many of those are committed
-		changes     uint64 // those without which something would be missing, see announces
-		committed   uint64 // as many of these are committed, since something behind them is
-		term        uint64 // of the leader that accepted the others: while there is no new one, none is lost
-		lost        error
-		unconfirmed replay.Queue[struct{}] // accepted by this node, which may lose them when it leads no longer
+		session   fs.Meta
+		accepted  uint64 // Txs proposed with fs.Accepted
+		synced    uint64 // how many of those a Sync has confirmed
+		changes   uint64 // accepted Txs whose loss would be visible; see OnlyAnnounces
+		committed uint64 // how many of those are committed, because a later Tx or Sync is
+		term      uint64 // the term that accepted the rest; nothing is lost within one term
+		lost      error
+		// accepted by this node, which may lose them along with its leadership
+		unconfirmed replay.Queue[struct{}]
 	}
 }
 
-// Lasting opens a session that lasts as long as the caller wants it, however long the service is away. Its name is for people.
+// Open opens a session that lasts until it is closed, however long the service is unreachable. The
+// name appears in status output.
 func Open(ctx context.Context, service fs.MetaService, name string, log *slog.Logger) (fs.Meta, error) {
 	s, err := service.OpenSession(ctx, name)
 	if err != nil {
@@ -78,7 +80,7 @@ func (l *reconnecting) session() fs.Meta {
 	return l.mu.session
 }
 
-// retry asks the service until it answers.
+// retry repeats call on the current session until it succeeds, fails permanently, or ctx ends.
 func retry[T any](ctx context.Context, l *reconnecting, call func(fs.Meta) (T, error)) (T, error) {
 	for {
 		s := l.session()
@@ -93,7 +95,8 @@ func retry[T any](ctx context.Context, l *reconnecting, call func(fs.Meta) (T, e
 	}
 }
 
-// recoverFrom does what makes the question worth asking once more, or returns the error to give.
+// recoverFrom prepares a retry after err by waiting, failing over or reopening the session. It
+// returns nil if the caller should retry, and otherwise the error to report.
 func (l *reconnecting) recoverFrom(ctx context.Context, s fs.Meta, err error) error {
 	if l.closed.Load() || l.mover != nil && !l.mover.Others() {
 		return err
@@ -113,7 +116,7 @@ func (l *reconnecting) recoverFrom(ctx context.Context, s fs.Meta, err error) er
 	return err
 }
 
-// reopen replaces a session that the service no longer knows.
+// reopen replaces an expired session, and records a loss if accepted Txs are in doubt.
 func (l *reconnecting) reopen(ctx context.Context, old fs.Meta) error {
 	select {
 	case <-l.reopenToken:
@@ -124,7 +127,7 @@ func (l *reconnecting) reopen(ctx context.Context, old fs.Meta) error {
 	for l.session() == old {
 		s, err := l.service.OpenSession(ctx, l.name)
 		if err != nil {
-			if fs.KindOf(err) == fs.KindStale { // not of ours: nothing to renew
+			if fs.KindOf(err) == fs.KindStale { // not about our session, so reopening cannot help
 				return err
 			}
 			if err := l.recoverFrom(ctx, old, err); err != nil {
@@ -158,7 +161,7 @@ func (l *reconnecting) reopen(ctx context.Context, old fs.Meta) error {
 // Session implements fs.Meta.
 func (l *reconnecting) Session() fs.SessionID { return l.session().Session() }
 
-// Close implements fs.Meta. A session that has ended is closed.
+// Close implements fs.Meta. Closing an expired session succeeds.
 func (l *reconnecting) Close(ctx context.Context) error {
 	defer l.closed.Store(true)
 	err := l.session().Close(ctx)

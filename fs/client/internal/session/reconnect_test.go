@@ -12,13 +12,13 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// flakyService is a metadata service that is away now and then, and may forget its sessions.
+// flakyService is a metadata service that can be unreachable and can expire its sessions.
 type flakyService struct {
 	fs.MetaService
-	failures atomic.Int32 // answers to come that are none
-	epoch    atomic.Int32 // sessions of another one are stale
+	failures atomic.Int32 // the number of upcoming requests that fail
+	epoch    atomic.Int32 // sessions of an earlier epoch are stale
 	term     atomic.Uint64
-	loss     atomic.Bool // told by the next Sync
+	loss     atomic.Bool // makes the next Sync report a lost Tx
 }
 
 func (m *flakyService) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
@@ -73,8 +73,8 @@ func (s *flakySession) Sync(ctx context.Context) error {
 	return s.Meta.Sync(ctx)
 }
 
-// TestReconnect: questions wait while the service is away, a session that it forgot is opened anew, and changes that may be lost with it
-// are told once.
+// TestReconnect checks that requests wait during an outage, that an expired session is reopened,
+// and that possibly lost changes are reported exactly once.
 func TestReconnect(t *testing.T) {
 	node, err := meta.Memory(meta.Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -116,13 +116,13 @@ func TestReconnect(t *testing.T) {
 	service.failures.Store(2)
 	sync("")
 
-	service.epoch.Add(1) // nothing was on its way
+	service.epoch.Add(1) // no Tx is unconfirmed
 	service.failures.Store(2)
 	mkdir("b", fs.Committed)
 	sync("")
 
 	mkdir("c", fs.Accepted)
-	service.epoch.Add(1) // but the leader is who accepted it
+	service.epoch.Add(1) // the term is unchanged, so nothing is lost
 	call()
 	sync("")
 
@@ -134,12 +134,12 @@ func TestReconnect(t *testing.T) {
 	sync("")
 
 	mkdir("covered", fs.Accepted)
-	mkdir("behind", fs.Committed) // so the one before is, too
+	mkdir("behind", fs.Committed) // commits the previous Tx as well
 	f, _, err := l.Alloc(ctx)
 	if err == nil {
 		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Ino: f, Parent: fs.RootIno, Name: "f", Mode: fs.ModeRegular | 0o644}}}, fs.Committed)
 	}
-	if err == nil { // the metadata would do this itself
+	if err == nil { // the leader would announce the file itself
 		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Commit{Ino: f, Close: true, KeepTimes: true}}}, fs.Accepted)
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func TestReconnect(t *testing.T) {
 
 	mkdir("e", fs.Accepted)
 	service.loss.Store(true)
-	if _, err := l.KeepAlive(ctx, nil); err != nil { // meets it first
+	if _, err := l.KeepAlive(ctx, nil); err != nil { // sees the loss before Sync does
 		t.Error(err)
 	}
 	sync("already exists")

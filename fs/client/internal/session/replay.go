@@ -7,10 +7,11 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/replay"
 )
 
-// maxUnconfirmed is how many Txs may be accepted and not known to be committed before somebody waits for them.
+// maxUnconfirmed is the number of unconfirmed Txs at which Propose waits for them to commit.
 const maxUnconfirmed = 256
 
-// retain notes a Tx that was accepted and may be lost. It is false if the session has moved since: then it has to be proposed there.
+// retain queues an accepted Tx for replay if this node could lose it. It returns false if the
+// session has failed over in the meantime; the caller must then propose the Tx again.
 func (l *reconnecting) retain(s fs.Meta, tx *fs.Tx) bool {
 	if l.mover == nil || !l.mover.Others() || !l.mover.Here(s) {
 		return true
@@ -26,8 +27,8 @@ func (l *reconnecting) retain(s fs.Meta, tx *fs.Tx) bool {
 	return true
 }
 
-// failOver goes on elsewhere with a session of this node's metadata, which leads no longer. What was accepted here and may be lost is proposed there
-// before anything else.
+// failOver moves a local session to the new leader after this node has lost leadership. It replays
+// the unconfirmed Txs there before any other request can use the new session.
 func (l *reconnecting) failOver(ctx context.Context, old fs.Meta) error {
 	select {
 	case <-l.failoverToken:

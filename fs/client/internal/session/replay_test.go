@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// deposable is the metadata of a node that leads until it is deposed, and then has lost what was accepted and not committed.
+// deposable is a leader that loses its accepted but uncommitted Txs when it is deposed.
 type deposable struct {
 	*meta.Node
 	mu      sync.Mutex
@@ -36,7 +36,7 @@ func (f *deposable) Here(s fs.Meta) bool {
 	return ok
 }
 
-// Move goes on with numbers beyond all that were given, as wire.MetaClient.Adopt does.
+// Move continues above all Seqs used so far, as wire.MetaClient.Adopt does.
 func (f *deposable) Move(s fs.Meta, _ string) fs.Meta {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,14 +76,15 @@ func (s *deposableSession) Sync(ctx context.Context) error {
 	return nil
 }
 
-// TestReplayAfterLeadershipLoss: what a node had accepted when it lost the lead is there after the next Sync, whoever proposed or synced meanwhile.
+// TestReplayAfterLeadershipLoss checks that Txs accepted by a deposed leader are committed after
+// the next Sync, despite concurrent proposals and Syncs.
 func TestReplayAfterLeadershipLoss(t *testing.T) {
 	for round := range 20 {
 		node, err := meta.Memory(meta.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := &deposable{Node: node, seq: 100} // the session's own reservations have the first
+		f := &deposable{Node: node, seq: 100} // the session's own allocations use the lower Seqs
 		s, err := Open(t.Context(), f, "test", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)

@@ -6,12 +6,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// This file has the questions of a lasting session: each is asked until there is an answer.
+// This file holds the remaining methods of fs.Meta. Unless noted, each is retried until the service
+// responds.
 
 // Lock implements fs.Meta.
 func (l *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 	call := func(s fs.Meta) (struct{}, error) { return struct{}{}, s.Lock(ctx, want) }
-	if want.Type == fs.Unlock { // which a new leader must not be told of after it was let go of
+	// hold the mutex, so that reassert cannot retake a lock that was just released
+	if want.Type == fs.Unlock {
 		l.locks.mu.Lock()
 		defer l.locks.mu.Unlock()
 		_, err := retry(ctx, l, call)
@@ -170,10 +172,12 @@ func (l *reconnecting) Extents(ctx context.Context, ino fs.Ino, off, length int6
 	return attr, extents, err
 }
 
-// Recalls implements fs.Meta. Whoever keeps something must know that nobody answers.
+// Recalls implements fs.Meta. It is not retried, because a cache must learn that it may have missed
+// invalidations.
 func (l *reconnecting) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
 	s := l.session()
-	if done == 0 { // it may be a new leader, who lets this session have its locks before anybody else may
+	// the leader may be new; its grace period lets this session reclaim its locks first
+	if done == 0 {
 		lost, err := l.locks.reassert(ctx, s)
 		for i := range lost {
 			l.log.Error("a lock was lost with the leader: another program has it now", "ino", lost[i].Ino, "pid", lost[i].PID)
@@ -189,10 +193,10 @@ func (l *reconnecting) Recalls(ctx context.Context, done uint64) ([]fs.Change, u
 	return changes, next, err
 }
 
-// Lease implements fs.Meta. Who gets none asks for what he needs.
+// Lease implements fs.Meta. It is not retried: without a lease, the cache sends ordinary requests.
 func (l *reconnecting) Lease(ctx context.Context) (uint64, error) { return l.session().Lease(ctx) }
 
-// recoverAndFail does what makes the question worth asking once more, and returns an error in any case.
+// recoverAndFail prepares a retry like recoverFrom, but always returns an error.
 func (l *reconnecting) recoverAndFail(ctx context.Context, s fs.Meta, err error) error {
 	if e := l.recoverFrom(ctx, s, err); e != nil {
 		return e

@@ -8,18 +8,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// DefaultBuffers is what written data takes in memory at most before it is on disks, bytes.
+// DefaultBuffers is the default memory limit for written data that is not yet on disk, in bytes.
 const DefaultBuffers = 128 << 20
 
-// MinBuffers is the least that they may be bounded to.
+// MinBuffers is the lowest valid limit, in bytes.
 const MinBuffers = 2 * maxWriteMemory
 
-// maxWriteMemory is the most that one write takes, bytes.
+// maxWriteMemory is the most memory that a single write needs, in bytes.
 const maxWriteMemory = 2 * fs.MaxStripe
 
-// BudgetFor returns the budget for the buffers of a client over meta. Only its own client can
-// commit a function's files, so a function that holds buffers and then waits would stall every
-// other writer. It gets a share, and all functions together leave some memory to the mount.
+// BudgetFor returns the buffer budget for a client of meta. Only a function's own client can commit
+// its files, so a function that holds buffers and then waits could stall every other writer. Each
+// function therefore gets a limited share, and all functions together leave some memory to the
+// mount.
 func (s *Store) BudgetFor(meta fs.Meta) *Budget {
 	if _, function := meta.(fs.Speculation); function {
 		return &Budget{free: s.perFunction, parent: &s.functions}
@@ -27,23 +28,23 @@ func (s *Store) BudgetFor(meta fs.Meta) *Budget {
 	return &s.budget
 }
 
-// memory is a budget for buffers. A writer that needs more than is free waits, first come first
-// served.
+// Budget limits the memory of write buffers. Writers that exceed it wait in FIFO order. It is safe
+// for concurrent use.
 type Budget struct {
-	parent *Budget // is charged too; may be nil. Its lock comes after mu.
+	parent *Budget // also charged, unless nil; its mutex is locked after mu
 
 	mu      sync.Mutex
 	free    int64
 	waiting []*waiter
 }
 
-// waiter is somebody who waits for memory.
+// waiter is a pending Acquire.
 type waiter struct {
 	bytes   int64
-	granted chan struct{} // closed when the bytes are his
+	granted chan struct{} // closed once the bytes are acquired
 }
 
-// try takes bytes if they are free and nobody waits.
+// TryAcquire acquires bytes if they are free and no writer is waiting, and reports whether it did.
 func (m *Budget) TryAcquire(bytes int64) bool {
 	if bytes == 0 {
 		return true
@@ -57,7 +58,7 @@ func (m *Budget) TryAcquire(bytes int64) bool {
 	return true
 }
 
-// give returns bytes that were taken.
+// Release returns acquired bytes to the budget.
 func (m *Budget) Release(bytes int64) {
 	if bytes == 0 {
 		return
@@ -82,7 +83,8 @@ func (m *Budget) grantLocked() {
 	}
 }
 
-// take waits for bytes. Meanwhile it calls relieve, which reports whether it has freed any.
+// Acquire waits until it can acquire bytes. While it waits it calls reclaim, which tries to free
+// the caller's own buffers and reports whether it did.
 func (m *Budget) Acquire(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
 	if err := m.acquireOwn(ctx, bytes, reclaim); err != nil || m.parent == nil {
 		return err
@@ -122,7 +124,7 @@ func (m *Budget) acquireOwn(ctx context.Context, bytes int64, reclaim func(conte
 	}
 }
 
-// cancel takes a claim back.
+// cancel removes a waiter from the queue and returns err.
 func (m *Budget) cancel(c *waiter, err error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -133,20 +135,22 @@ func (m *Budget) cancel(c *waiter, err error) error {
 			return err
 		}
 	}
-	return nil // it was served meanwhile
+	return nil // the bytes were granted in the meantime
 }
 
-// reclaimInterval is how often a writer that waits for other clients' memory looks at its own again.
+// reclaimInterval is how often a writer that waits for other clients' memory retries reclaiming its
+// own.
 const reclaimInterval = 100 * time.Millisecond
 
-// FreeBuffers is how much of the memory that LimitBuffers bounds is free, bytes.
+// FreeBuffers returns the unused part of the limit set by LimitBuffers, in bytes.
 func (s *Store) FreeBuffers() int64 {
 	s.budget.mu.Lock()
 	defer s.budget.mu.Unlock()
 	return s.budget.free
 }
 
-// LimitBuffers bounds what written data takes in memory before it is on disks, in bytes from MinBuffers on. It is called before use.
+// LimitBuffers sets the memory limit for written data that is not yet on disk. The limit must be at
+// least MinBuffers bytes. Call it before any write.
 func (s *Store) LimitBuffers(bytes int64) {
 	s.budget.free = bytes
 	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.budget

@@ -18,7 +18,7 @@ func (s *Store) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// Learn takes over a cluster map, if it is not older than the one known.
+// Learn adopts a cluster map, unless the cached one is newer.
 func (s *Store) Learn(m fs.ClusterMap) {
 	byID := make(map[fs.PGID]fs.PG, len(m.PGs))
 	for _, pg := range m.PGs {
@@ -38,10 +38,11 @@ func (s *Store) hasMap() bool {
 	return s.mu.loaded
 }
 
-// mapMaxAge is how old the map may be when a shard is not where it says.
+// mapMaxAge is the age from which a failed shard read causes a refresh of the cluster map.
 const mapMaxAge = time.Second
 
-// refreshGroup returns a placement group as it is now, if its members have changed since.
+// refreshGroup returns the current state of a placement group, and reports whether its epoch has
+// changed.
 func (s *Store) refreshGroup(ctx context.Context, pg fs.PG) (fs.PG, bool) {
 	s.mu.Lock()
 	old := time.Since(s.mu.fetched) > mapMaxAge
@@ -55,14 +56,14 @@ func (s *Store) refreshGroup(ctx context.Context, pg fs.PG) (fs.PG, bool) {
 	return now, err == nil && now.Epoch != pg.Epoch
 }
 
-// clusterMap returns the map as it is known.
+// Map returns the cached cluster map.
 func (s *Store) Map() fs.ClusterMap {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.m
 }
 
-// group returns a placement group, fetching the map if it is not known.
+// Group returns a placement group. It refreshes the cluster map if the group is unknown.
 func (s *Store) Group(ctx context.Context, id fs.PGID) (fs.PG, error) {
 	for range 2 {
 		s.mu.Lock()
@@ -78,14 +79,14 @@ func (s *Store) Group(ctx context.Context, id fs.PGID) (fs.PG, error) {
 	return fs.PG{}, fs.Errorf("placement group", fs.KindUnavailable, "", "placement group %d is unknown", id)
 }
 
-// well tells whether a server is, as far as the map says.
+// Healthy reports whether the cached cluster map shows a server as healthy.
 func (s *Store) Healthy(id fs.ServerID) bool {
 	m := s.Map()
 	i := slices.IndexFunc(m.Servers, func(x fs.ServerInfo) bool { return x.ID == id })
 	return i >= 0 && i < len(m.Status) && m.Status[i].Failed == "" && !m.Servers[i].Lost
 }
 
-// lost tells whether a server was declared lost.
+// lost reports whether a server has been declared lost.
 func (s *Store) lost(id fs.ServerID) bool {
 	return slices.ContainsFunc(s.Map().Servers, func(x fs.ServerInfo) bool { return x.ID == id && x.Lost })
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Delete deletes all shards of a stripe. Servers that cannot be reached are an error after all
-// others were asked.
+// Delete deletes all shards of a stripe. It tries every server and returns the errors of those that
+// failed.
 func (s *Store) Delete(ctx context.Context, st fs.Stripe) error {
 	pg, err := s.Group(ctx, st.PG)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 // the whole cluster.
 
 const (
-	// A read of a remote shard times out after minReadTimeout plus one second per minReadRate bytes.
+	// A read of a remote shard times out after minReadTimeout plus one second per minReadRate
+	// bytes.
 	minReadTimeout = time.Second
 	minReadRate    = 1 << 20
 
@@ -31,8 +32,8 @@ const (
 	minWriteTimeout = 500 * time.Millisecond
 	maxWriteTimeout = 8 * time.Second
 
-	// A shard write is a straggler once it takes this many times as long as the slowest one that has
-	// finished. The factor is smaller for remote servers, whose progress can be observed.
+	// A shard write is a straggler once it takes this many times as long as the slowest one that
+	// has finished. The factor is smaller for remote servers, whose progress can be observed.
 	localStragglerFactor  = 10
 	remoteStragglerFactor = 3
 

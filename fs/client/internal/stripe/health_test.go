@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// partitioned is a client's way to the servers when its connection to one is broken.
+// partitioned simulates a client whose link to one server is down.
 type partitioned struct {
 	testcluster.Servers
 	from  fs.ServerID
@@ -24,7 +24,8 @@ func (c *partitioned) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return c.Servers.Server(id)
 }
 
-// TestWriteBackoff: a client that cannot reach a server writes to the others, as safely, and hardly tries that one again. For all others the server stays in use.
+// TestWriteBackoff checks that a client that cannot reach a server writes to the others, still with
+// parity, and rarely retries that server. Other clients must keep using it.
 func TestWriteBackoff(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -55,7 +56,7 @@ func TestWriteBackoff(t *testing.T) {
 			t.Fatalf("who can reach all disks writes to %+v", pg)
 		}
 	}
-	if link.tried > 20 { // once for the first second, again after that, ever more rarely
+	if link.tried > 20 { // one retry per backoff period
 		t.Errorf("the disk that cannot be reached was tried %d times for 100 stripes", link.tried)
 	}
 }

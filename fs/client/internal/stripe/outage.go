@@ -10,20 +10,22 @@ import (
 const (
 	// outageRetry is the pause between attempts during an outage.
 	outageRetry = 100 * time.Millisecond
-	// serverGracePeriod is how long chunk servers may stay unreachable once the metadata service is back.
+	// serverGracePeriod is how long chunk servers may stay unreachable once the metadata service is
+	// back.
 	serverGracePeriod = 30 * time.Second
 )
 
-// retryDuringOutage does something until it succeeds or fails for another reason than that the cluster is away.
+// retryDuringOutage calls f until it returns something other than KindUnavailable. It retries only
+// if Patient is set, and gives up serverGracePeriod after the metadata service is reachable.
 func (s *Store) retryDuringOutage(ctx context.Context, f func() error) error {
-	var back time.Time // when the metadata answered after it had been away, or first
+	var back time.Time // since when the metadata service has been reachable
 	for {
 		err := f()
 		if !s.Patient.Load() || fs.KindOf(err) != fs.KindUnavailable || ctx.Err() != nil {
 			return err
 		}
 		start := time.Now()
-		if err := s.Refresh(ctx); err != nil { // which waits for the metadata
+		if err := s.Refresh(ctx); err != nil { // blocks while the metadata service is unreachable
 			return err
 		}
 		if now := time.Now(); back.IsZero() || now.Sub(start) > time.Second {

@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The capacities of buffers: most files are small, so a buffer begins small.
+// bufferSizes are the size classes of the pool. Most files are small, so a buffer starts small.
 var bufferSizes = [...]int{32 << 10, 512 << 10, fs.MaxStripe}
 
 var bufferPools [len(bufferSizes)]sync.Pool
@@ -24,7 +24,7 @@ func GetBuffer(n int) []byte {
 	panic("stripe: buffer larger than a stripe")
 }
 
-// BufferSize is the capacity that GetBuffer gives for n bytes.
+// BufferSize returns the capacity of GetBuffer(n).
 func BufferSize(n int) int64 {
 	for _, size := range bufferSizes {
 		if n <= size {
@@ -34,7 +34,8 @@ func BufferSize(n int) int64 {
 	panic("stripe: buffer larger than a stripe")
 }
 
-// PutBuffer returns what GetBuffer gave. Nothing may refer to it any more.
+// PutBuffer returns a buffer from GetBuffer to the pool. The caller must hold no other reference to
+// it.
 func PutBuffer(b []byte) {
 	for i, size := range bufferSizes {
 		if cap(b) == size {

@@ -6,24 +6,27 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A late server is waited for while at least so many bytes a second move on the connection, unless another one is so many times as quick, or was a moment ago.
+// A transfer that has timed out is still making progress if its connection carries at least minRate
+// bytes per second, and no other machine was fasterFactor times as fast within rateMaxAge.
 const (
 	minRate         = 2 << 10
 	fasterFactor    = 4
 	rateMaxAge      = time.Minute
-	minMeasuredSize = 8 << 10         // the least bytes that tell how quick a connection is
-	maxStall        = 3 * time.Second // that a connection may make after something was lost on it
-	// maxTrafficFactor is how many times its own size may move on the connection while a shard is on its way: then it is there, and its disk hangs.
+	minMeasuredSize = 8 << 10         // bytes; a smaller transfer says nothing about the rate
+	maxStall        = 3 * time.Second // how long a connection may stall after packet loss
+	// maxTrafficFactor limits a connection's traffic during a transfer, as a multiple of the
+	// shard's size. Beyond it, the shard must have arrived and the server's disk is stuck.
 	maxTrafficFactor = 32
 )
 
-// Carrier is a chunk server behind a connection.
+// Carrier is a remote chunk server that can report the traffic on its connections.
 type Carrier interface {
-	// Carried tells at which machine it is, and how many bytes have moved on the connections there.
+	// Carried returns the server's machine and the total bytes transferred to and from that
+	// machine.
 	Carried() (machine string, bytes uint64)
 }
 
-// Carried is a Carrier's, of others nothing.
+// Carried returns s.Carried() if s is a Carrier, and zero values otherwise.
 func Carried(s fs.ShardStore) (machine string, bytes uint64) {
 	if c, ok := s.(Carrier); ok {
 		return c.Carried()
@@ -31,15 +34,15 @@ func Carried(s fs.ShardStore) (machine string, bytes uint64) {
 	return "", 0
 }
 
-// transfer is a shard on its way to or from a distant server.
+// transfer tracks the progress of one shard to or from a remote server.
 type transfer struct {
 	remoteStore
 	size         int
 	began        time.Time
-	startBytes   uint64    // bytes on the connection, then
-	checked      time.Time // last
-	checkedBytes uint64    // bytes on the connection, then
-	lastProgress time.Time // when they moved last; zero: never
+	startBytes   uint64    // the connection's byte count at that time
+	checked      time.Time // the last call of progressing
+	checkedBytes uint64    // the connection's byte count at that time
+	lastProgress time.Time // zero if there has been none
 }
 
 func (s remoteStore) begin(size int) *transfer {
@@ -48,7 +51,7 @@ func (s remoteStore) begin(size int) *transfer {
 	return &transfer{remoteStore: s, size: size, began: now, startBytes: moved, checked: now, checkedBytes: moved}
 }
 
-// progressing tells whether it is worth to go on waiting.
+// progressing reports whether the transfer is worth waiting for after its timeout.
 func (t *transfer) progressing() bool {
 	now := time.Now()
 	machine, carried := Carried(t.ShardStore)
@@ -66,7 +69,7 @@ func (t *transfer) progressing() bool {
 	return rate*fasterFactor >= t.all.fastestRate(machine, now)
 }
 
-// done notes that it has arrived.
+// done records the rate of a completed transfer.
 func (t *transfer) done() {
 	if t.size >= minMeasuredSize {
 		t.stats.recordRate(int64(float64(t.size) / max(time.Since(t.began).Seconds(), 1e-3)))
@@ -78,7 +81,8 @@ func (l *serverStats) recordRate(rate int64) {
 	l.rateAt.Store(time.Now().UnixNano())
 }
 
-// fastestRate is the best pace lately of a server that is not at this machine.
+// fastestRate returns the highest recent rate of any server on a different machine, in bytes per
+// second.
 func (t *remoteServers) fastestRate(machine string, now time.Time) (best int64) {
 	t.stats.Range(func(_, v any) bool {
 		l := v.(*serverStats)
@@ -90,7 +94,7 @@ func (t *remoteServers) fastestRate(machine string, now time.Time) (best int64) 
 	return best
 }
 
-// allProgressing tells whether all that are open are distant and worth to be waited for.
+// allProgressing reports whether all pending shards are remote and making progress.
 func allProgressing(remote []*transfer, pending uint32) bool {
 	for i, t := range remote {
 		if pending&(1<<i) != 0 && (t == nil || !t.progressing()) {

@@ -10,14 +10,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// putResult is what became of a stripe on one group.
+// putResult is the outcome of storing a stripe on one group.
 type putResult struct {
-	missing uint32            // shards that are not there
-	failed  []fs.ServerStatus // what to report of the servers that do not have theirs
-	busy    bool              // a server that was given up may still read the data
+	missing uint32            // bit mask of the shards that were not stored
+	failed  []fs.ServerStatus // reports about their servers, for the leader
+	busy    bool              // a straggler may still read the data
 }
 
-// put stores the shards of one stripe on one group, all at once. A server that is much later than the others is given up, but not before patience.
+// put stores the shards of one stripe on one group, in parallel. It gives up on stragglers, but not
+// before minTimeout.
 func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, minTimeout time.Duration) (w putResult, err error) {
 	if err := s.awaitCleanup(ctx, fs.ShardAddr{PG: pg.ID, Stripe: id}); err != nil {
 		return w, err
@@ -31,7 +32,7 @@ func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owne
 		return w, err
 	}
 	results := make(chan shardResult, len(pg.Members))
-	remote := make([]*transfer, len(pg.Members)) // nil: a disk of this machine
+	remote := make([]*transfer, len(pg.Members)) // nil for a local disk
 	for i, member := range pg.Members {
 		store, err := s.servers.Server(member)
 		if err != nil {
@@ -51,14 +52,16 @@ func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owne
 	}
 	ok, waiting, err := w.await(&pg, results, remote, minTimeout)
 	good := w.missing == 0 || ok >= int(pg.Scheme.K)+1
-	foreign := fs.KindOf(err) == fs.KindExists // then the other shards may be that stripe's too: none may be deleted
+	// the ID belongs to another stripe, whose shards must not be deleted
+	foreign := fs.KindOf(err) == fs.KindExists
 	finish := func() {
 		for range waiting {
 			<-results
 		}
 		enc.Release()
 		if !good && !foreign {
-			_ = s.Delete(context.WithoutCancel(ctx), fs.Stripe{ID: id, PG: pg.ID}) // the sweep finds what stays
+			// the janitor sweeps any shards that remain
+			_ = s.Delete(context.WithoutCancel(ctx), fs.Stripe{ID: id, PG: pg.ID})
 		}
 	}
 	if w.busy = waiting > 0; w.busy {
@@ -79,18 +82,18 @@ func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owne
 	return w, err
 }
 
-// shardResult is what a server said to a shard.
+// shardResult is a server's response to the write of one shard.
 type shardResult struct {
 	shard int
 	err   error
 }
 
-// await takes the servers' answers, and returns how many have their shards, how many are so late that they are not waited for, and the error
-// that tells the user most.
+// await collects the servers' responses. It returns the number of shards stored, the number of
+// stragglers that it stopped waiting for, and the most informative error.
 func (w *putResult) await(pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration) (ok, waiting int, err error) {
 	began := time.Now()
 	var slowest, timeout time.Duration
-	timer := time.NewTimer(math.MaxInt64) // until one has answered, there is nothing to compare with
+	timer := time.NewTimer(math.MaxInt64) // there is no timeout until one shard provides a baseline
 	defer timer.Stop()
 	pending := uint32(1)<<len(pg.Members) - 1
 	for pending != 0 {
@@ -119,7 +122,8 @@ func (w *putResult) await(pg *fs.PG, results <-chan shardResult, remote []*trans
 				if pending&(1<<i) != 0 {
 					why := fs.Errorf("store shard", fs.KindUnavailable, "", "disk %d takes longer than %v, others of its group %v", member, timeout.Round(time.Millisecond), slowest.Round(time.Millisecond))
 					w.missing |= 1 << i
-					w.failed = append(w.failed, fs.ServerStatus{ID: member, Latency: timeout.Seconds()}) // a busy one is not sick
+					// reported as slow, not as failed
+					w.failed = append(w.failed, fs.ServerStatus{ID: member, Latency: timeout.Seconds()})
 					if err == nil {
 						err = why
 					}
@@ -136,7 +140,7 @@ func (w *putResult) markFailed(pg *fs.PG, shard int, why error) {
 	w.failed = append(w.failed, fs.ServerStatus{ID: pg.Members[shard], Failed: why.Error()})
 }
 
-// abandon notes that a stripe's shards on a group will be deleted, until the function that it returns is called.
+// abandon marks a stripe's shards on a group as pending deletion, until done is called.
 func (s *Store) abandon(addr fs.ShardAddr) (done func()) {
 	c := make(chan struct{})
 	s.mu.Lock()
@@ -150,7 +154,8 @@ func (s *Store) abandon(addr fs.ShardAddr) (done func()) {
 	}
 }
 
-// awaitCleanup waits until a stripe that was given up on a group is deleted there: stored there once more before that, it would be deleted too.
+// awaitCleanup waits until an abandoned attempt to store a stripe on a group has been deleted. That
+// deletion would otherwise remove the shards of the next attempt too.
 func (s *Store) awaitCleanup(ctx context.Context, addr fs.ShardAddr) error {
 	s.mu.Lock()
 	c := s.mu.abandoned[addr]

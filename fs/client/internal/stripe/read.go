@@ -9,10 +9,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Read reads the bytes of a stripe's extent from skip into dst. A small read touches the shards
-// that have its bytes; when one fails, the same range of the others gives them back. Errors:
-// KindUnavailable with too few shards left, KindNotFound if none is there at all (the extent is from before
-// a change: look it up again).
+// Read fills dst from a striped extent, starting skip bytes into it. It reads only the shards that
+// hold those bytes. If a shard fails, it reconstructs the range from the other shards (a degraded
+// read).
+//
+// Read returns KindUnavailable if too few shards are readable. It returns KindNotFound if no shard
+// exists, which means that the extent is stale and must be looked up again.
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	if s.Patient.Load() {
 		return s.retryDuringOutage(ctx, func() error { return s.read(ctx, e, skip, dst) })
@@ -27,7 +29,8 @@ func (s *Store) read(ctx context.Context, e *fs.Extent, skip int, dst []byte) er
 	}
 	var arr [4]ec.Piece
 	pieces := ec.Locate(arr[:0], pg.Scheme, int(e.StripeLen), int(e.StripeOff)+skip, len(dst))
-	if len(pieces) > 1 && s.Patient.Load() { // over a connection one after the other takes as many times as long
+	// remote shards are read in parallel, to pay one round trip
+	if len(pieces) > 1 && s.Patient.Load() {
 		errs := make([]error, len(pieces))
 		var wg sync.WaitGroup
 		for i := range pieces {
@@ -44,7 +47,7 @@ func (s *Store) read(ctx context.Context, e *fs.Extent, skip int, dst []byte) er
 	return nil
 }
 
-// readPiece reads what one shard has of a range into its part of dst.
+// readPiece reads one shard's part of a range into its position in dst.
 func (s *Store) readPiece(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Piece, dst []byte) error {
 	part := dst[p.At : p.At+p.Len]
 	err := s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
@@ -67,7 +70,8 @@ func (s *Store) readPiece(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Pi
 	return err
 }
 
-// get reads from a shard where it is, or was before its place moved.
+// ReadShard reads from a shard on its current server, or on the previous one if rebalancing has not
+// copied it.
 func (s *Store) ReadShard(ctx context.Context, pg fs.PG, id fs.StripeID, shard, off int, dst []byte) error {
 	addr := fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(shard)}
 	err := s.getFrom(ctx, pg.Members, addr, off, dst)
@@ -90,7 +94,8 @@ func (s *Store) getFrom(ctx context.Context, members []fs.ServerID, addr fs.Shar
 	return store.Get(ctx, addr, off, dst)
 }
 
-// rebuild computes a piece of a lost shard from the same range of K others. cause is why it is lost.
+// RebuildShard reconstructs a piece of an unreadable shard from the same range of K other shards.
+// cause is the error from reading it.
 func (s *Store) RebuildShard(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Piece, dst []byte, cause error) error {
 	code, err := ec.For(pg.Scheme)
 	if err != nil {

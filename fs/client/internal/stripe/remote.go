@@ -9,20 +9,22 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Timely makes reads from distant chunk servers fail that would wait for one that was switched off, cut off or frozen: a connection does not
-// tell for seconds. One that is only slow is waited for, as others are no better at the end of the same slow connection.
+// WithTimeouts wraps remote chunk servers with adaptive timeouts and backoff. A connection takes
+// seconds to notice a server that is powered off, partitioned or frozen; with the wrapper, a read
+// fails sooner and falls back to parity. A server that is merely slow is waited for, because the
+// others are no faster over the same slow link.
 func WithTimeouts(servers fs.Servers) fs.Servers { return &remoteServers{Servers: servers} }
 
 type remoteServers struct {
 	fs.Servers
-	stats sync.Map // ServerID → *lateness
+	stats sync.Map // fs.ServerID → *serverStats
 }
 
-// serverStats is what is remembered of a server.
+// serverStats is the recent history of one remote server.
 type serverStats struct {
 	reads   backoff
-	rate    atomic.Int64 // bytes a second, at last
-	rateAt  atomic.Int64 // ns
+	rate    atomic.Int64 // the last measured rate, in bytes per second
+	rateAt  atomic.Int64 // when it was measured, in ns since the Unix epoch
 	machine atomic.Pointer[string]
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
-// silentServer is a server that can stop to answer.
+// silentServer is a server that can stop responding.
 type silentServer struct {
 	fs.ShardStore
 	silent   bool
@@ -28,7 +28,8 @@ func (m *silentServer) Get(ctx context.Context, _ fs.ShardAddr, _ int, _ []byte)
 	return nil
 }
 
-// TestReadBackoff: a server that does not answer costs readers a second now and then, and not each time.
+// TestReadBackoff checks that an unresponsive server delays readers only occasionally, and is used
+// again once it recovers.
 func TestReadBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &silentServer{silent: true}

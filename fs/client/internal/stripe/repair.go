@@ -8,9 +8,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Repair makes a stripe whole again: it finds the shards that are missing or rotten,
-// computes them from the others and puts them in their places. It returns the shards that are still
-// missing because their servers cannot be written now. KindCorrupt: the stripe is lost, and these shards are gone for good.
+// Repair finds a stripe's missing and corrupt shards, reconstructs them and writes them back. It
+// returns a bit mask of the shards that are still missing because their servers are not writable.
+// If the stripe is lost, it returns KindCorrupt with the shards that are permanently gone.
 func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missing uint32, err error) {
 	pg, err := s.Group(ctx, st.PG)
 	if err != nil {
@@ -23,7 +23,7 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 	shards := make([][]byte, pg.Scheme.Shards())
 	n := pg.Scheme.ShardLen(int(st.Len))
 	var lost []int
-	var gone uint32 // of these, those that do not come back
+	var gone uint32 // those of lost that are permanently gone
 	for i := range shards {
 		b := GetBuffer(n)[:n]
 		defer PutBuffer(b)

@@ -14,14 +14,14 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// slowServer is a chunk server at the end of a slow connection.
+// slowServer is a chunk server behind a slow link.
 type slowServer struct {
 	fs.ShardStore
 	machine string
 	latency time.Duration
-	rate    int // bytes a second, while a shard is on its way
+	rate    int // bytes per second during a transfer
 
-	busy    atomic.Int64 // ns, since when one is; 0: none
+	busy    atomic.Int64 // start of the current transfer, ns; 0 if there is none
 	carried atomic.Int64
 	puts    atomic.Int64
 }
@@ -58,7 +58,7 @@ func (s *slowServer) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []
 	return s.ShardStore.Get(ctx, addr, off, dst)
 }
 
-// localAndRemote are this machine's disks and those of others.
+// localAndRemote treats server 1 as a local disk and all others as remote.
 type localAndRemote struct{ local, remote fs.Servers }
 
 func (s localAndRemote) Server(id fs.ServerID) (fs.ShardStore, error) {
@@ -68,7 +68,8 @@ func (s localAndRemote) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return s.remote.Server(id)
 }
 
-// TestSlowLinkSendsShardsOnce: a node that reaches all others by a slow connection sends each of them its shard once, however much longer that takes than on its own disk.
+// TestSlowLinkSendsShardsOnce checks that a writer behind a slow link sends each shard once,
+// however much slower that is than its local disk.
 func TestSlowLinkSendsShardsOnce(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -93,7 +94,8 @@ func TestSlowLinkSendsShardsOnce(t *testing.T) {
 	}
 }
 
-// TestSlowOrDead: a reader waits for a server whose bytes come slowly while no other one is much quicker, and not for one that says nothing.
+// TestSlowOrDead checks that a reader waits for a slow server unless another is much faster, and
+// does not wait for a silent one.
 func TestSlowOrDead(t *testing.T) {
 	for _, c := range []struct {
 		what           string
@@ -134,7 +136,8 @@ func TestSlowOrDead(t *testing.T) {
 	}
 }
 
-// TestStuckDiskOnBusyLink: a shard that must have arrived long ago is not waited for because others move on the same connection.
+// TestStuckDiskOnBusyLink checks that other traffic on a connection does not keep a reader waiting
+// for a stuck disk.
 func TestStuckDiskOnBusyLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := stripe.WithTimeouts(testcluster.Servers{1: &slowServer{machine: "a", latency: time.Hour, rate: 1 << 20}}).Server(1)

@@ -9,37 +9,40 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Stripes places, stores, reads and rebuilds stripes. It is safe for concurrent use;
-// one serves all Clients of a process.
+// Store places, writes, reads and repairs stripes. It is safe for concurrent use, and one instance
+// serves all clients of a process.
 type Store struct {
 	maintenance fs.Maintenance
 	servers     fs.Servers
 
-	// Degraded is called with each stripe that a read or a write found to have shards that are
-	// missing or rotten. It must not block. Set before use; may be nil.
+	// Degraded, if set, is called for each stripe in which a read or write finds missing or corrupt
+	// shards. It must not block. Set it before use.
 	Degraded func(fs.StripeID)
 
-	// Patient is set while disks of other machines are needed: who reads or writes waits while they are away.
+	// Patient is set while the cluster has disks on other machines. Reads and writes then wait out
+	// an outage instead of failing.
 	Patient atomic.Bool
 
-	budget      Budget // of all that is written and not stored
-	functions   Budget // the part of memory that all functions together may take
-	perFunction int64  // and one run of a function, bytes
+	budget      Budget // for all write buffers
+	functions   Budget // the share of all functions together
+	perFunction int64  // the share of one function run, in bytes
 
 	mu struct {
 		sync.Mutex
-		m            fs.ClusterMap
-		byID         map[fs.PGID]fs.PG
-		load         map[fs.PGID]int64              // bytes in flight
-		abandoned    map[fs.ShardAddr]chan struct{} // stripes (Index 0) that were given up on a group, until their shards are deleted there
-		writeBackoff map[fs.ServerID]*backoff       // servers that failed their last write
+		m    fs.ClusterMap
+		byID map[fs.PGID]fs.PG
+		load map[fs.PGID]int64 // bytes in flight
+		// failed writes (with Index 0) whose shards are being deleted
+		abandoned    map[fs.ShardAddr]chan struct{}
+		writeBackoff map[fs.ServerID]*backoff // servers that failed their last write
 		loaded       bool
-		fetched      time.Time // when m was learnt
+		fetched      time.Time // when m was adopted
 		rng          *rand.Rand
 	}
 }
 
-// NewStripes returns Stripes over the cluster that m tells of.
+// New returns a Store for the cluster whose map m provides. The seed determines the random choice
+// of placement groups.
 func New(m fs.Maintenance, servers fs.Servers, seed uint64) *Store {
 	s := &Store{maintenance: m, servers: servers}
 	s.LimitBuffers(DefaultBuffers)

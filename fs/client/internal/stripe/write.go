@@ -16,11 +16,16 @@ const (
 	writeWait = 50 * time.Millisecond
 )
 
-// Write stores data, 1 to fs.MaxStripe bytes, as stripe id, and returns its record for a Commit. All
-// shards are durable when it returns, or at least K+1 with the others in Missing. The bytes behind
-// data up to its capacity are scratch. Data must not change until the return, nor after it if busy: a server that is very
-// late may still read it. A group that fails is
-// given up for another one. Errors: KindUnavailable when no group can be written, KindNoSpace, KindOther if the number is in use.
+// Write stores data, which is 1 to fs.MaxStripe bytes long, as stripe id, and returns the stripe's
+// record for an fs.Commit. On return, at least K+1 shards are durable, or all of them if the scheme
+// has fewer; the record's Missing lists any others. If a placement group fails, Write tries
+// another.
+//
+// Write may overwrite the spare capacity of data. The caller must not change data during the call,
+// nor afterwards if busy is true: a straggler may still be reading it.
+//
+// Write returns KindUnavailable if no group is writable, KindNoSpace if the disks are full, and
+// KindOther if the ID is already in use.
 func (s *Store) Write(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (st fs.Stripe, busy bool, err error) {
 	err = s.retryDuringOutage(ctx, func() error {
 		var b bool
@@ -42,7 +47,7 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 		}
 		pg, done, ok := s.pick(len(data), ignoreBackoff)
 		if !ok {
-			ignoreBackoff = true // those that are shunned may only have been busy
+			ignoreBackoff = true // the servers in backoff may only have been busy
 			if err := fs.Sleep(ctx, writeWait); err != nil {
 				return fs.Stripe{}, busy, err
 			}
@@ -64,12 +69,14 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 		if ctx.Err() != nil {
 			return fs.Stripe{}, busy, ctx.Err()
 		}
-		if fs.KindOf(err) == fs.KindExists { // no disk's fault, and no other group's business
+		// no disk is at fault, and another group would not help
+		if fs.KindOf(err) == fs.KindExists {
 			return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindOther, "", "stripe number %x is in use already, nothing was overwritten; the metadata may be older than the disks: %w", uint64(id), err)
 		}
 		s.recordWrite(pg.Members, w.failed)
 		last, timeout, ignoreBackoff = err, nextWriteTimeout(timeout), false
-		// What was seen reaches the leader now, not with the servers' next heartbeat. It asks them itself before it closes their groups.
+		// Report the failures now instead of waiting for the servers' next heartbeat. The leader
+		// probes the servers itself before it closes their groups.
 		if m, err := s.maintenance.ReportStatus(ctx, w.failed); err == nil {
 			s.Learn(m)
 		}
@@ -77,7 +84,7 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 	if fs.KindOf(last) == fs.KindNoSpace {
 		return fs.Stripe{}, busy, last
 	}
-	if last != nil { // a disk's own error is not the writer's: others may be back in a moment
+	if last != nil { // report a disk's error as temporary: other disks may recover soon
 		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: %w", last)
 	}
 	if s.disksFull(ctx) {
@@ -86,8 +93,9 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 	return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: too few healthy disks; see `wakefs status`")
 }
 
-// disksFull tells why no group can be written: there is one whose servers are all well, and some of them have no room. If they all have, the leader does not
-// know yet how they are.
+// disksFull reports whether lack of space is the reason that no group is writable: some group has
+// only healthy servers, and one of them is full. If all of them have space, the leader just has not
+// received their status yet.
 func (s *Store) disksFull(ctx context.Context) bool {
 	s.mu.Lock()
 	pgs := s.mu.m.PGs
@@ -113,7 +121,8 @@ func (s *Store) disksFull(ctx context.Context) bool {
 	return false
 }
 
-// pick chooses a writable group for n bytes and counts them as in flight until done is called. It has no server that is shunned, unless all are trusted.
+// pick chooses a writable group for n bytes, and counts them as in flight until done is called. It
+// avoids servers in write backoff unless ignoreBackoff is set.
 func (s *Store) pick(n int, ignoreBackoff bool) (pg fs.PG, done func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

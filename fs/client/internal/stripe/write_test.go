@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// noWritableGroups is metadata whose leader has given no group free.
+// noWritableGroups is metadata whose leader has not yet made any group writable.
 type noWritableGroups struct{ fs.Maintenance }
 
 func (m noWritableGroups) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
@@ -29,7 +29,8 @@ func (m noWritableGroups) ReportStatus(ctx context.Context, _ []fs.ServerStatus)
 	return m.ClusterMap(ctx)
 }
 
-// TestTooFewDisks: when a stripe fits nowhere now, for whatever reason but room, it may later: that is KindUnavailable, for which others wait.
+// TestTooFewDisks checks that a write that fails for any reason but lack of space returns
+// KindUnavailable, so that callers retry it.
 func TestTooFewDisks(t *testing.T) {
 	w := testcluster.New(t)
 	data := make([]byte, 100_000)
@@ -50,7 +51,8 @@ func TestTooFewDisks(t *testing.T) {
 	}
 }
 
-// TestStripeIDInUse: a stripe whose number is in use is refused, no disk is blamed, and the other stripe keeps its shards.
+// TestStripeIDInUse checks that a write with a used ID is refused, that no disk is blamed, and that
+// the existing stripe keeps its shards.
 func TestStripeIDInUse(t *testing.T) {
 	w := testcluster.New(t)
 	_, id, err := w.Meta.Alloc(t.Context())
@@ -63,7 +65,8 @@ func TestStripeIDInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := 0
-	for i := 0; refused < 20; i++ { // each that is not refused went to a group that had no such stripe
+	// a write succeeds if it picks a group that does not hold the ID
+	for i := 0; refused < 20; i++ {
 		_, _, err := w.Stripes.Write(t.Context(), id, fs.Owner{Ino: 2}, bytes.Repeat([]byte{byte(i), byte(i >> 8)}, 50_000))
 		switch {
 		case err != nil && fs.KindOf(err) == fs.KindOther:

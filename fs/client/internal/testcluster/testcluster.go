@@ -79,7 +79,7 @@ func New(t *testing.T) *Cluster {
 	return w
 }
 
-// report tells the metadata how the servers feel.
+// ReportStatus reports the status of all chunk servers to the leader.
 func (w *Cluster) ReportStatus() {
 	w.T.Helper()
 	var list []fs.ServerStatus
@@ -106,7 +106,7 @@ func (w *Cluster) Eventually(what string, check func() error) {
 	testkit.Eventually(w.T, what, check)
 }
 
-// reaped waits until the files that were unlinked are deleted.
+// WaitReaped waits until all unlinked files have been deleted.
 func (w *Cluster) WaitReaped() {
 	w.T.Helper()
 	w.Eventually("the unlinked files are deleted", func() error {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The operations that have to be told apart here, as in linux/fuse.h.
+// The opcodes that this package distinguishes, from linux/fuse.h.
 const (
 	opRead        = 15
 	opGetXattr    = 22
@@ -18,23 +18,24 @@ const (
 )
 
 const (
-	// smallMessage is the bytes of a request or an answer that need no large buffer: thousands may wait for a cluster that is away.
+	// smallMessage is the size up to which a request or reply needs no large buffer, in bytes.
+	// During an outage, thousands of requests may be waiting.
 	smallMessage = 4<<10 + fixedPart
-	// fixedPart is more than the header and the structure of any message, bytes.
+	// fixedPart is an upper bound on the header and fixed struct of any message, in bytes.
 	fixedPart = 512
-	// maxXattr is the kernel's bound of an extended attribute and of their list, bytes.
+	// maxXattr is the kernel's limit on an extended attribute and on the list of them, in bytes.
 	maxXattr = 64 << 10
 )
 
-// worker is a goroutine that answers requests, one at a time.
+// worker is a goroutine that handles one request at a time.
 type worker struct {
 	*Conn
-	in, out           [1][]byte // the request and its answer
-	largeIn, largeOut *[]byte   // of Conn.buffers, if they are in those
+	in, out           [1][]byte // the request and its reply
+	largeIn, largeOut *[]byte   // from Conn.buffers; nil if the small buffer is used
 	smallIn, smallOut [smallMessage]byte
 }
 
-// serve is the life of a server.
+// serve is the main loop of a worker.
 func (c *Conn) serve() {
 	s := &worker{Conn: c}
 	for c.reader.await() {
@@ -43,7 +44,7 @@ func (c *Conn) serve() {
 	}
 }
 
-// next reads a request. If there is none it has left the post.
+// next reads a request. If there is none, it gives up the reader role and returns false.
 func (s *worker) next() bool {
 	err := s.read()
 	s.predictor.recordQueue(err == nil)
@@ -63,7 +64,8 @@ func (s *worker) next() bool {
 	return false
 }
 
-// process answers the request, and tells whether the server has the post afterwards.
+// process handles the request and replies. It reports whether the worker holds the reader role
+// afterwards.
 func (s *worker) process() bool {
 	op := as[gofuse.InHeader](s.in[0]).Opcode
 	large := len(s.in[0]) > maxQuickBytes || replySize(s.in[0]) > maxQuickBytes
@@ -71,18 +73,18 @@ func (s *worker) process() bool {
 	began := time.Now()
 	s.handle()
 	s.predictor.recordLatency(op, time.Since(began))
-	if len(s.out[0]) <= maxQuickBytes { // else to copy it takes its time, too
+	if len(s.out[0]) <= maxQuickBytes { // copying a larger reply is slow too
 		t = s.reader.beforeReply(t)
 	}
 	s.writeReply()
 	return s.reader.afterReply(t)
 }
 
-// read takes a request from the kernel, which wants room for the largest.
+// read reads one request. The kernel requires a buffer that fits the largest.
 func (s *worker) read() error {
 	buf := s.buffers.Get().(*[]byte)
 	n, err := unix.Read(s.fd, *buf)
-	for err == unix.EINTR || err == unix.ENOENT { // the latter: it was taken back
+	for err == unix.EINTR || err == unix.ENOENT { // ENOENT: the request was withdrawn
 		n, err = unix.Read(s.fd, *buf)
 	}
 	if n > smallMessage {
@@ -96,7 +98,7 @@ func (s *worker) read() error {
 	return err
 }
 
-// replySize is how many bytes the answer to a request may have behind its fixed part.
+// replySize returns the maximum size of a request's reply beyond its fixed part, in bytes.
 func replySize(request []byte) uint32 {
 	switch as[gofuse.InHeader](request).Opcode {
 	case opRead, opReadDir, opReadDirPlus:
@@ -106,10 +108,10 @@ func replySize(request []byte) uint32 {
 	case opIoctl:
 		return as[gofuse.IoctlIn](request).OutSize
 	}
-	return 0 // or the target of a link, which is shorter than 4 KiB
+	return 0 // a link's target is below 4 KiB, so it fits the small buffer
 }
 
-// handle has the file system make the answer, if the request gets one.
+// handle calls the file system, which builds the reply if the request has one.
 func (s *worker) handle() {
 	s.out[0] = s.smallOut[:]
 	if replySize(s.in[0]) > smallMessage-fixedPart {
@@ -117,7 +119,7 @@ func (s *worker) handle() {
 		s.out[0] = *s.largeOut
 	}
 	n, status := s.protocol.HandleRequest(s.in[:], s.out[:])
-	if !status.Ok() { // go-fuse makes no sense of it, and somebody waits
+	if !status.Ok() { // go-fuse cannot parse the request, but the caller needs a reply
 		const headerOnly = 16
 		n = headerOnly
 		*as[gofuse.OutHeader](s.out[0]) = gofuse.OutHeader{Length: headerOnly, Status: -int32(status), Unique: as[gofuse.InHeader](s.in[0]).Unique}
@@ -125,10 +127,10 @@ func (s *worker) handle() {
 	s.out[0] = s.out[0][:n]
 }
 
-// writeReply gives the kernel the answer, and lets go of both.
+// writeReply sends the reply and releases both buffers.
 func (s *worker) writeReply() {
 	if len(s.out[0]) > 0 {
-		// ENOENT: nobody waits for it any more.
+		// ENOENT means that the caller is no longer waiting.
 		if _, err := unix.Write(s.fd, s.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
 			s.log.Error("the kernel has refused an answer", "opcode", as[gofuse.InHeader](s.in[0]).Opcode, "err", err)
 		}

@@ -1,0 +1,21 @@
+// Package janitor maintains stored data in the background. Each node with disks runs one Janitor,
+// which has these tasks:
+//
+//   - repair: rebuild missing and corrupt shards from parity (repair.go)
+//   - compaction: rewrite fragmented files into full stripes (compact.go)
+//   - packing: move the inline data of small files into shared stripes (pack.go)
+//   - reclaim: find the files that compaction and packing have missed (reclaim.go)
+//   - rebalancing: copy shards to the new members of placement groups (rebalance.go)
+//   - restriping: rewrite the data of groups that have too few disks left (restripe.go)
+//   - sweep: delete shards that the metadata does not refer to (sweep.go)
+//
+// Invariants:
+//
+//   - The janitor never changes a file's content or attributes. It relocates data with a Tx that is
+//     conditional on the file's DataVersion, so a concurrent writer always wins.
+//   - It deletes a new stripe only if the Tx that refers to it has definitely failed.
+//   - The tasks need no coordination between nodes. Each node derives its share of the work from
+//     the cluster map, and duplicate work is harmless.
+//
+// Janitor.mu and migration.mu are leaf locks, and neither is held during I/O.
+package janitor
