@@ -60,7 +60,8 @@ func killed(thread uint32) bool {
 		if name != "SigPnd" && name != "ShdPnd" {
 			continue
 		}
-		if pending, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64); err == nil && pending&(1<<(unix.SIGKILL-1)) != 0 {
+		if pending, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64); err == nil &&
+			pending&(1<<(unix.SIGKILL-1)) != 0 {
 			return true
 		}
 	}

@@ -65,7 +65,9 @@ func (m *Mount) ReadDirPlus(_ <-chan struct{}, in *gofuse.ReadIn, out *gofuse.Di
 	})
 }
 
-func (m *Mount) readDir(ctx context.Context, in *gofuse.ReadIn, add func(gofuse.DirEntry, *client.Place) bool) gofuse.Status {
+func (m *Mount) readDir(
+	ctx context.Context, in *gofuse.ReadIn, add func(gofuse.DirEntry, *client.Place) bool,
+) gofuse.Status {
 	o := m.handles.get(in.Fh)
 	if o == nil || o.dir == nil {
 		return badHandle
@@ -86,7 +88,9 @@ func (m *Mount) readDir(ctx context.Context, in *gofuse.ReadIn, add func(gofuse.
 }
 
 // dots adds "." and "..", depending on the offset and the space left.
-func (m *Mount) dots(ctx context.Context, d *client.Dir, pos *uint64, add func(gofuse.DirEntry, *client.Place) bool) gofuse.Status {
+func (m *Mount) dots(
+	ctx context.Context, d *client.Dir, pos *uint64, add func(gofuse.DirEntry, *client.Place) bool,
+) gofuse.Status {
 	a, err := m.c.GetAttr(ctx, d.Ino())
 	if err != nil {
 		return m.status("readdir", uint64(d.Ino()), err)

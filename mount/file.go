@@ -221,7 +221,8 @@ func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 		m.unlock(m.ctx, o.file.Ino(), w)
 	}
 	if err := o.file.Release(m.ctx); err != nil {
-		m.log.Error("what was not stored yet when the last user of a file let go is lost", "ino", in.NodeId, "err", err)
+		m.log.Error("could not store a file's buffered data at its last close; the data is lost",
+			"ino", in.NodeId, "err", err)
 	}
 }
 

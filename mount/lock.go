@@ -118,7 +118,7 @@ func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
 		defer done()
 		l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
 		if err := m.setLock(m.ctx, l); err != nil {
-			m.log.Error("at a close a lock could not be released, or what was written under it not be stored", "ino", ino, "err", err)
+			m.log.Error("could not release a lock at close, or store the data written under it", "ino", ino, "err", err)
 		}
 	}
 	if !m.remote() {

@@ -129,14 +129,16 @@ func New(o Options) (*Mount, error) {
 		DirectMountStrict: root,
 		Debug:             o.Debug,
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_ASYNC_DIO |
-			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND | gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
+			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND |
+			gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
 	}, o.Log)
 	if root && (errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)) {
 		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir,
 			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined")
 	}
 	if err != nil {
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "%w; is FUSE there (modprobe fuse), and may this user mount (package fuse3)?", err)
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir,
+			"%w; check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)", err)
 	}
 	m.kernel, m.direct = kernel, m.direct && kernel.Offers(gofuse.CAP_DIRECT_IO_ALLOW_MMAP)
 	m.cache = kcache.New(kernel, kcache.Host{
@@ -154,7 +156,7 @@ func New(o Options) (*Mount, error) {
 	}()
 	if err := kernel.Ready(); err != nil {
 		_ = device.Unmount(o.Dir, true)
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the kernel does not answer: %w", err)
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the new mount is not responding: %w", err)
 	}
 	if err := raiseReadAhead(o.Dir); err != nil {
 		m.log.Debug("read-ahead stays at the kernel's default", "err", err)
@@ -237,7 +239,7 @@ func (m *Mount) unmount(ctx context.Context) error {
 	default:
 	}
 	if device.Unmount(m.o.Dir, false) != nil {
-		m.log.Warn("files are open in the mount: it is detached", "dir", m.o.Dir)
+		m.log.Warn("the mount has open files; detaching it", "dir", m.o.Dir)
 		if err := device.Unmount(m.o.Dir, true); err != nil {
 			return fs.Errorf("unmount", fs.KindOther, m.o.Dir, "%w; try `fusermount3 -uz %s`", err, m.o.Dir)
 		}

@@ -42,7 +42,8 @@ func TestTimes(t *testing.T) {
 
 // TestAtLeast checks that kernel releases are compared numerically.
 func TestAtLeast(t *testing.T) {
-	for release, want := range map[string]bool{"6.1.0-58-amd64": false, "6.6": true, "6.12.121+deb12-amd64": true, "5.15.0": false, "7.0-rc1": true, "odd": false} {
+	for release, want := range map[string]bool{"6.1.0-58-amd64": false, "6.6": true, "6.12.121+deb12-amd64": true,
+		"5.15.0": false, "7.0-rc1": true, "odd": false} {
 		if atLeast(release, 6, 6) != want {
 			t.Errorf("%s is at least 6.6: %v", release, !want)
 		}
@@ -55,7 +56,7 @@ func TestLockTable(t *testing.T) {
 	l.record(1, owner{8, true}, 100)
 	l.record(1, owner{7, false}, 101) // once more, through another handle
 	if got := l.ownersOf(1, 100); len(got) != 1 || got[0] != (owner{8, true}) {
-		t.Errorf("through 100: %v", got)
+		t.Errorf("owners of handle 100: %v", got)
 	}
 	forget := func(ino fs.Ino, w owner) bool {
 		done, ok := l.beginRelease(ino, w)
@@ -70,7 +71,7 @@ func TestLockTable(t *testing.T) {
 		return ok
 	}
 	if !forget(1, owner{7, false}) || forget(1, owner{7, false}) || forget(2, owner{7, false}) {
-		t.Error("an owner is forgotten once")
+		t.Error("beginRelease must succeed exactly once per owner")
 	}
 	if !forget(1, owner{8, true}) || len(l.m) != 0 || len(l.releasing) != 0 {
 		t.Errorf("the table keeps %v", l.m)

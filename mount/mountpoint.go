@@ -20,12 +20,13 @@ func (o *Options) Check() error {
 		return fs.Errorf("mount", fs.KindOther, dir, format, args...)
 	}
 	if _, err := os.Stat("/dev/fuse"); err != nil {
-		return refuse("there is no /dev/fuse: load the kernel module (modprobe fuse); a container needs --device /dev/fuse --cap-add SYS_ADMIN")
+		return refuse("there is no /dev/fuse: load the kernel module (modprobe fuse); " +
+			"a container needs --device /dev/fuse --cap-add SYS_ADMIN")
 	}
 	st, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, unix.ENOTCONN):
-		return refuse("a dead mount is there (its node was killed): `umount -l %s` and try again", dir)
+		return refuse("a killed node left a dead mount here: run `umount -l %s` and try again", dir)
 	case errors.Is(err, os.ErrNotExist):
 		return refuse("the mount point does not exist: mkdir -p %s", dir)
 	case err != nil:
@@ -43,7 +44,8 @@ func (o *Options) Check() error {
 		return refuse("%w", err)
 	}
 	if len(entries) > 0 && o.Hides {
-		o.Log.Warn("the mount point was not empty: what is in it is hidden by the mount; stop that to see it, and take it away", "dir", dir, "first", entries[0].Name())
+		o.Log.Warn("the mount point is not empty, so the mount hides its files; unmount and move them elsewhere",
+			"dir", dir, "first", entries[0].Name())
 	} else if len(entries) > 0 {
 		return refuse("the mount point is not empty (it has %q): its files would be hidden; choose an empty directory", entries[0].Name())
 	}
@@ -83,7 +85,8 @@ func Detach(dir string) error {
 			return nil
 		}
 		if err := device.Unmount(abs, true); err != nil {
-			return fs.Errorf("mount", fs.KindOther, dir, "a dead mount is there and cannot be detached: %w; try `fusermount3 -uz %s`", err, dir)
+			return fs.Errorf("mount", fs.KindOther, dir,
+				"cannot detach the dead mount: %w; try `fusermount3 -uz %s`", err, dir)
 		}
 	}
 }
@@ -100,7 +103,8 @@ func Abort(dir string) error {
 	}
 	// A forced unmount aborts the connection even if it then fails with EBUSY.
 	if err := unix.Unmount(abs, unix.MNT_FORCE); err != nil && !errors.Is(err, unix.EBUSY) {
-		return fs.Errorf("mount", fs.KindOther, dir, "the mount of a killed process cannot be ended: %w; try `sudo umount -f %s`", err, dir)
+		return fs.Errorf("mount", fs.KindOther, dir,
+			"cannot abort the mount of a killed process: %w; try `sudo umount -f %s`", err, dir)
 	}
 	return nil
 }

@@ -38,7 +38,8 @@ func TestBoundedBuffers(t *testing.T) {
 	var wg sync.WaitGroup
 	for g := range 8 {
 		wg.Go(func() {
-			h, _, err := w.Client.Create(ctx, testcluster.Root, fs.RootIno, fmt.Sprint("f", g), 0o644, 0, client.Read|client.Write)
+			h, _, err := w.Client.Create(ctx, testcluster.Root, fs.RootIno, fmt.Sprint("f", g), 0o644, 0,
+				client.Read|client.Write)
 			data := pattern(g)
 			for off := 0; off < size && err == nil; off += block {
 				err = h.WriteAt(ctx, data[off:min(off+block, size)], int64(off), false)
@@ -51,7 +52,7 @@ func TestBoundedBuffers(t *testing.T) {
 				_, err = h.ReadAt(ctx, got, 0)
 			}
 			if err != nil || !bytes.Equal(got, data) {
-				t.Errorf("file %d: not what was written, or %v", g, err)
+				t.Errorf("file %d: wrong content or error: %v", g, err)
 			}
 			if err := h.Release(ctx); err != nil {
 				t.Error(err)
@@ -98,7 +99,7 @@ func TestBuffersOfBrokenDisks(t *testing.T) {
 		err = h.WriteAt(ctx, make([]byte, 1<<20), off, false)
 	}
 	if err == nil {
-		t.Error("more was written than there is memory, and no disk")
+		t.Error("writes beyond the memory limit succeeded without a working disk")
 	}
 }
 
@@ -111,7 +112,9 @@ func TestFunctionsLeaveBuffersToMount(t *testing.T) {
 		defer cancel()
 		w.Stripes.LimitBuffers(2 * client.MinBuffers)
 		for run := range 3 {
-			c := client.New(client.Options{Meta: w.Meta.Speculate(fs.SpeculateOptions{}), Stripes: w.Stripes, Clock: w.Clock.Load})
+			c := client.New(client.Options{
+				Meta: w.Meta.Speculate(fs.SpeculateOptions{}), Stripes: w.Stripes, Clock: w.Clock.Load,
+			})
 			for i := range 8 {
 				h, _, err := c.Create(ctx, testcluster.Root, fs.RootIno, fmt.Sprint(run, "-", i), 0o644, 0, client.Write)
 				if err == nil {

@@ -74,7 +74,8 @@ func (b *Bulk) Add(f NewFile) (fs.Ino, error) {
 	if err != nil {
 		return 0, err
 	}
-	if b.cur != nil && (len(b.cur.files) == bulkFiles || len(b.cur.data)+len(f.Data) > fs.MaxStripe || b.cur.xattrs > bulkXattrs) {
+	if b.cur != nil &&
+		(len(b.cur.files) == bulkFiles || len(b.cur.data)+len(f.Data) > fs.MaxStripe || b.cur.xattrs > bulkXattrs) {
 		b.send()
 	}
 	if b.cur == nil {
@@ -196,7 +197,8 @@ func (b *Bulk) tx(x *batch, files []int, bring bool) error {
 			op := &fs.Commit{Ino: ino, Mtime: f.Mtime, Close: true}
 			if len(f.Data) > 0 {
 				st := &x.stripe
-				op.Extents = []fs.Extent{{Len: int64(len(f.Data)), PG: st.PG, Stripe: st.ID, StripeLen: st.Len, StripeOff: x.at[i]}}
+				op.Extents = []fs.Extent{{Len: int64(len(f.Data)), PG: st.PG, Stripe: st.ID, StripeLen: st.Len,
+					StripeOff: x.at[i]}}
 				if bring {
 					op.Stripes, bring = []fs.Stripe{*st}, false
 				}
@@ -215,7 +217,8 @@ func (b *Bulk) tx(x *batch, files []int, bring bool) error {
 			tx.Ops = append(tx.Ops, &x)
 		}
 		// Restore the mode: a chown clears setuid, and a directory inherits setgid from its parent.
-		if chown && (f.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0 || f.SetGID && f.Mode&fs.ModeType == fs.ModeDir) || len(f.Xattrs) > 0 {
+		if chown && (f.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0 || f.SetGID && f.Mode&fs.ModeType == fs.ModeDir) ||
+			len(f.Xattrs) > 0 {
 			tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: f.Mode})
 		}
 	}

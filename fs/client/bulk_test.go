@@ -17,7 +17,7 @@ type lostResponseMeta struct{ fs.Meta }
 func (s lostResponseMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	res, err := s.Meta.Propose(ctx, tx, wait)
 	if err == nil {
-		err = fs.Errorf("propose", fs.KindUnavailable, "", "no answer")
+		err = fs.Errorf("propose", fs.KindUnavailable, "", "no response")
 	}
 	return res, err
 }
@@ -31,7 +31,8 @@ func TestBulkUndecided(t *testing.T) {
 	var inos []fs.Ino
 	data := func(i int) []byte { return bytes.Repeat([]byte{byte('a' + i)}, 9000+i) }
 	for i := range 3 {
-		ino, err := b.Add(client.NewFile{Parent: fs.RootIno, Name: fmt.Sprint("f", i), Mode: fs.ModeRegular | 0o644, Data: data(i)})
+		ino, err := b.Add(client.NewFile{Parent: fs.RootIno, Name: fmt.Sprint("f", i), Mode: fs.ModeRegular | 0o644,
+			Data: data(i)})
 		if err != nil {
 			t.Fatal(err)
 		}

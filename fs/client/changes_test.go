@@ -13,17 +13,18 @@ func TestKernelAwaitsChanges(t *testing.T) {
 	for _, c := range []struct {
 		what    string
 		changed func(fs.Change)
-		keeps   bool
+		caching bool
 		prompt  func() bool
 		awaited bool
 	}{
 		{what: "no kernel"},
-		{what: "a mount that is alone", changed: func(fs.Change) {}, prompt: no, awaited: true},
-		{what: "one of several", changed: func(fs.Change) {}, keeps: true, prompt: no},
-		{what: "one of several, whose kernel keeps pages", changed: func(fs.Change) {}, keeps: true, prompt: yes, awaited: true},
+		{what: "sole mount", changed: func(fs.Change) {}, prompt: no, awaited: true},
+		{what: "shared mount", changed: func(fs.Change) {}, caching: true, prompt: no},
+		{what: "shared mount whose kernel keeps pages", changed: func(fs.Change) {}, caching: true, prompt: yes,
+			awaited: true},
 	} {
 		x := Options{Changed: c.changed, Prompt: c.prompt}
-		if got := x.kernelAwaitsChanges(c.keeps); got != c.awaited {
+		if got := x.kernelAwaitsChanges(c.caching); got != c.awaited {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}

@@ -155,7 +155,8 @@ func (c *Client) writeBack(ctx context.Context) {
 	c.mu.Unlock()
 	for _, f := range files {
 		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); err != nil && ctx.Err() == nil {
-			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close", "ino", f.ino, "err", err)
+			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close",
+				"ino", f.ino, "err", err)
 		}
 		c.put(f)
 	}

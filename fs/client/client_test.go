@@ -81,7 +81,8 @@ func TestFileModel(t *testing.T) {
 			}
 		case 6:
 			to := r.IntN(size)
-			if _, err := w.Client.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: h.Ino(), Set: fs.SetSize, Size: int64(to)}); err != nil {
+			if _, err := w.Client.SetAttr(ctx, testcluster.Root,
+				&fs.SetAttr{Ino: h.Ino(), Set: fs.SetSize, Size: int64(to)}); err != nil {
 				t.Fatal(err)
 			}
 			grow(to)
@@ -134,7 +135,7 @@ func TestFileModel(t *testing.T) {
 	}
 	check(w.NewClient())
 	if j.Counts().Compacted == 0 {
-		t.Error("a file in pieces was not compacted")
+		t.Error("a fragmented file was not compacted")
 	}
 	if err := errors.Join(h.Release(ctx), h2.Release(ctx)); err != nil {
 		t.Fatal(err)
@@ -151,7 +152,8 @@ func TestConcurrentWriters(t *testing.T) {
 	for i := range writers {
 		wg.Go(func() {
 			for n := 0; n < part; n += 64 << 10 {
-				if err := h.WriteAt(t.Context(), bytes.Repeat([]byte{byte(i + 1)}, 64<<10), int64(i*part+n), false); err != nil {
+				if err := h.WriteAt(t.Context(), bytes.Repeat([]byte{byte(i + 1)}, 64<<10), int64(i*part+n),
+					false); err != nil {
 					t.Error(err)
 				}
 				if n%(256<<10) == 0 {
@@ -288,7 +290,7 @@ func TestServerFails(t *testing.T) {
 	n := 0
 	degraded.Range(func(k, _ any) bool { n++; return true })
 	if n == 0 {
-		t.Error("nobody was told of degraded stripes")
+		t.Error("no degraded stripe was reported")
 	}
 	j := client.NewJanitor(w.NewClient(), func() map[fs.ServerID]fs.ShardStore { return w.Servers })
 	for _, st := range list {
@@ -336,7 +338,8 @@ func TestFullDisks(t *testing.T) {
 	w := testcluster.New(t)
 	h := w.Create("f")
 	data := make([]byte, 100_000)
-	if err := errors.Join(h.WriteAt(t.Context(), data, 0, false), h.Flush(t.Context()), h.WriteAt(t.Context(), data, 0, false)); err != nil {
+	if err := errors.Join(h.WriteAt(t.Context(), data, 0, false), h.Flush(t.Context()),
+		h.WriteAt(t.Context(), data, 0, false)); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range w.Disks {
@@ -347,7 +350,7 @@ func TestFullDisks(t *testing.T) {
 		m, err := w.Meta.ClusterMap(t.Context())
 		for _, pg := range m.PGs {
 			if pg.Writable {
-				err = errors.New("one is")
+				err = errors.New("a group is still writable")
 			}
 		}
 		return err

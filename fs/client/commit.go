@@ -65,7 +65,10 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 		}
 		return err
 	}
-	op := &fs.Commit{Ino: f.ino, Mtime: f.mu.mtime, Close: announce, KeepTimes: f.mu.keepTimes || f.mu.dirty == 0, Held: hold || announce && f.mu.held}
+	op := &fs.Commit{
+		Ino: f.ino, Mtime: f.mu.mtime, Close: announce, KeepTimes: f.mu.keepTimes || f.mu.dirty == 0,
+		Held: hold || announce && f.mu.held,
+	}
 	bufs := f.mu.bufs[:len(f.mu.bufs):len(f.mu.bufs)]
 	spans := append(spanMap(nil), f.mu.spans...)
 	if o.stored {
@@ -97,14 +100,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	var refused error // the error for the deferred attributes
 	var attr fs.Attr
 	if err == nil {
-		attr, refused, err = f.proposeCommit(ctx, o.wait, op, &attrs)
-		if fs.KindOf(err) == fs.KindTimeout && ctx.Err() == nil {
-			if applied, sure := f.checkInDoubt(ctx, op); applied {
-				err = f.c.meta.Sync(ctx)
-			} else if sure {
-				attr, refused, err = f.proposeCommit(ctx, o.wait, op, &attrs)
-			}
-		}
+		attr, refused, err = f.proposeAndResolve(ctx, o.wait, op, &attrs)
 		undecided = err != nil && fs.Undecided(err)
 		if err == nil && f.c.cache != nil {
 			f.c.cache.Committed(&attr, op)
@@ -143,10 +139,30 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	return refused
 }
 
+// proposeAndResolve is like proposeCommit, but resolves a commit that an expired session has left
+// in doubt. The session layer cannot replay such a Tx, because deduplication ends with the session.
+func (f *file) proposeAndResolve(
+	ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr,
+) (a fs.Attr, refused, err error) {
+	a, refused, err = f.proposeCommit(ctx, wait, op, attrs)
+	if fs.KindOf(err) != fs.KindTimeout || ctx.Err() != nil {
+		return a, refused, err
+	}
+	switch applied, sure := f.checkInDoubt(ctx, op); {
+	case applied:
+		return a, refused, f.c.meta.Sync(ctx)
+	case sure:
+		return f.proposeCommit(ctx, wait, op, attrs)
+	}
+	return a, refused, err
+}
+
 // proposeCommit proposes op, preceded in the same Tx by any deferred attributes. If that Tx is
 // refused, for example because the file has become immutable, it proposes op alone so that the data
 // is not lost, and returns the first error as refused.
-func (f *file) proposeCommit(ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr) (a fs.Attr, refused, err error) {
+func (f *file) proposeCommit(
+	ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr,
+) (a fs.Attr, refused, err error) {
 	var res fs.Result
 	if attrs.pending() {
 		tx := &fs.Tx{Time: attrs.at, Cred: attrs.cred, Ops: []fs.Op{&attrs.op, op}}
@@ -176,7 +192,9 @@ func (f *file) checkInDoubt(ctx context.Context, op *fs.Commit) (applied, sure b
 		return false, !op.Append
 	}
 	_, extents, err := f.c.meta.Extents(ctx, f.ino, 0, fs.MaxSize)
-	applied = slices.ContainsFunc(extents, func(e fs.Extent) bool { return e.Inline == nil && e.Stripe == op.Stripes[0].ID })
+	applied = slices.ContainsFunc(extents, func(e fs.Extent) bool {
+		return e.Inline == nil && e.Stripe == op.Stripes[0].ID
+	})
 	return applied, err == nil
 }
 

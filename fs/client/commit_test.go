@@ -41,7 +41,10 @@ func TestCommitInDoubt(t *testing.T) {
 	for _, size := range []int{100, 100_000} {
 		for _, applied := range []bool{true, false} {
 			t.Run(fmt.Sprint(size, applied), func(t *testing.T) {
-				c := client.New(client.Options{Meta: &expiringMeta{Meta: w.Meta, applied: applied}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
+				c := client.New(client.Options{
+					Meta: &expiringMeta{Meta: w.Meta, applied: applied}, Stripes: w.Stripes,
+					Clock: func() int64 { return w.Clock.Add(1000) },
+				})
 				name, data := fmt.Sprintf("/%d%v", size, applied), bytes.Repeat([]byte("x"), size)
 				if err := c.WriteFile(ctx, testcluster.Root, name, data, 0o644); err != nil {
 					t.Fatal(err)

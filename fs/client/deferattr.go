@@ -41,10 +41,12 @@ func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	a, p := f.mu.attr, &f.mu.deferred
-	if !f.mu.fresh || !f.mu.valid || a.HasXattr || a.Flags != 0 || op.Set == 0 || op.Set&^(deferrableTimes|deferrablePerms) != 0 {
+	if !f.mu.fresh || !f.mu.valid || a.HasXattr || a.Flags != 0 || op.Set == 0 ||
+		op.Set&^(deferrableTimes|deferrablePerms) != 0 {
 		return a, false
 	}
-	if op.Set&deferrablePerms != 0 && (a.Mode&^(fs.ModeType|ownerBits) != 0 || op.Set&fs.SetMode != 0 && op.Mode&^0o777 != 0) {
+	if op.Set&deferrablePerms != 0 &&
+		(a.Mode&^(fs.ModeType|ownerBits) != 0 || op.Set&fs.SetMode != 0 && op.Mode&^0o777 != 0) {
 		return a, false
 	}
 	if p.pending() && (p.cred.UID != cred.UID || p.cred.GID != cred.GID) {
@@ -56,7 +58,8 @@ func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	if p.timer == nil {
 		p.timer = time.AfterFunc(maxDeferral, func() {
 			if err := f.flushDeferred(context.Background()); err != nil {
-				c.o.Log.Info("attributes of a new file wait for its close", "ino", f.ino, "err", err)
+				c.o.Log.Info("could not commit the deferred attributes of a new file; retrying at close",
+					"ino", f.ino, "err", err)
 			}
 		})
 	}

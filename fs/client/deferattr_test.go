@@ -45,7 +45,7 @@ func TestDeferredAttrs(t *testing.T) {
 			x.Ino, x.Version, x.DataVersion = 0, 0, 0
 		}
 		if a != b {
-			t.Fatalf("%s\npostponed: %+v\n  at once: %+v", what, a, b)
+			t.Fatalf("%s\ndeferred: %+v\n  direct: %+v", what, a, b)
 		}
 	}
 	for round := range 300 {
@@ -72,7 +72,8 @@ func TestDeferredAttrs(t *testing.T) {
 			if c == atOnce {
 				i = 1
 			}
-			h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, fmt.Sprint(round, "-", i), mode, 0, client.Read|client.Write)
+			h, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, fmt.Sprint(round, "-", i), mode, 0,
+				client.Read|client.Write)
 			open[i] = h
 			return a, err
 		})
@@ -87,10 +88,15 @@ func TestDeferredAttrs(t *testing.T) {
 				both("fsync", func(_ *client.Client, h *client.Handle) (fs.Attr, error) { return fs.Attr{}, h.Fsync(ctx) })
 			case 2:
 				both("xattr", func(c *client.Client, h *client.Handle) (fs.Attr, error) {
-					return fs.Attr{}, c.SetXattr(ctx, testcluster.Root, &fs.SetXattr{Ino: h.Ino(), Name: "user.a", Value: []byte("b")})
+					return fs.Attr{}, c.SetXattr(ctx, testcluster.Root,
+						&fs.SetXattr{Ino: h.Ino(), Name: "user.a", Value: []byte("b")})
 				})
 			default:
-				op := fs.SetAttr{Set: fs.SetMask(r.IntN(int(fs.SetMtimeNow)<<1)) &^ fs.SetSize, Mode: uint32(r.IntN(0o1000)), UID: uint32(r.IntN(3)), GID: uint32(r.IntN(3)), Mtime: now.Load() + int64(r.IntN(3)-1)*1e15, Atime: 5}
+				op := fs.SetAttr{
+					Set: fs.SetMask(r.IntN(int(fs.SetMtimeNow)<<1)) &^ fs.SetSize, Mode: uint32(r.IntN(0o1000)),
+					UID: uint32(r.IntN(3)), GID: uint32(r.IntN(3)), Mtime: now.Load() + int64(r.IntN(3)-1)*1e15,
+					Atime: 5,
+				}
 				if r.IntN(8) == 0 {
 					op.Set, op.Size = fs.SetSize, int64(r.IntN(3)*1000)
 				}
@@ -131,7 +137,8 @@ func TestDeferredAttrsSaveTxs(t *testing.T) {
 	if err := h.WriteAt(ctx, []byte("text"), 0, false); err != nil {
 		t.Fatal(err)
 	}
-	for _, op := range []fs.SetAttr{{Set: fs.SetMtime, Mtime: 1e18}, {Set: fs.SetUID | fs.SetGID, UID: 7, GID: 7}, {Set: fs.SetMode, Mode: 0o644}} {
+	for _, op := range []fs.SetAttr{{Set: fs.SetMtime, Mtime: 1e18}, {Set: fs.SetUID | fs.SetGID, UID: 7, GID: 7},
+		{Set: fs.SetMode, Mode: 0o644}} {
 		op.Ino = a.Ino
 		if _, err := c.SetAttr(ctx, testcluster.Root, &op); err != nil {
 			t.Fatal(err)
@@ -163,7 +170,8 @@ func TestDeferredAttrsBecomeVisible(t *testing.T) {
 		}
 		return a.Mode & 0o777
 	}
-	for name, m := range map[string]struct{ made, then uint32 }{"opened to others": {0o600, 0o644}, "taken from others": {0o644, 0o600}} {
+	for name, m := range map[string]struct{ made, then uint32 }{"opened to others": {0o600, 0o644},
+		"taken from others": {0o644, 0o600}} {
 		_, a, err := c.Create(ctx, testcluster.Root, fs.RootIno, name, m.made, 0, client.Write)
 		if err != nil {
 			t.Fatal(err)
@@ -191,19 +199,20 @@ func TestDeferredAttrsRefused(t *testing.T) {
 	if err := h.WriteAt(ctx, []byte("text"), 0, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: a.Ino, Set: fs.SetFlags, Flags: fs.Immutable}}}, fs.Committed); err != nil {
+	if _, err := w.Meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: a.Ino, Set: fs.SetFlags,
+		Flags: fs.Immutable}}}, fs.Committed); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: 0o644}); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.Flush(ctx); fs.KindOf(err) != fs.KindPermission {
-		t.Errorf("the close says %v", err)
+		t.Errorf("close returned %v, want a permission error", err)
 	}
 	if a, err := w.Meta.GetAttr(ctx, a.Ino); err != nil || a.Size != 4 || a.Mode&0o777 != 0o600 {
 		t.Errorf("%+v, %v", a, err)
 	}
 	if err := h.Flush(ctx); err != nil {
-		t.Errorf("the next close says it again: %v", err)
+		t.Errorf("the next close repeated the error: %v", err)
 	}
 }

@@ -179,7 +179,8 @@ func (d *Dir) load(ctx context.Context) (entries []Place, err error) {
 		entries = slices.Grow(entries, len(page))
 		for i := range page {
 			e := &page[i]
-			entries = append(entries, Place{At: position(e.Attr.Ino, e.Name), Name: e.Name, Ino: e.Attr.Ino, Type: e.Attr.Mode})
+			entries = append(entries, Place{At: position(e.Attr.Ino, e.Name), Name: e.Name, Ino: e.Attr.Ino,
+				Type: e.Attr.Mode})
 			after = e.Name
 		}
 		if len(page) < limit {

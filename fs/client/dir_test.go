@@ -31,7 +31,7 @@ func (m *fillingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	m.listed++
 	if m.files += m.more; m.files > 1<<20 {
-		return nil, errors.New("whoever lists it does not come to an end")
+		return nil, errors.New("the listing does not end")
 	}
 	next := 0
 	if after != "" {
@@ -43,7 +43,8 @@ func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int
 	}
 	var list []fs.Dirent
 	for ; next < m.files && len(list) < limit; next++ {
-		list = append(list, fs.Dirent{Name: fmt.Sprintf("%09d", next), Attr: fs.Attr{Ino: fs.Ino(next + 100), Mode: fs.ModeRegular}})
+		list = append(list, fs.Dirent{Name: fmt.Sprintf("%09d", next),
+			Attr: fs.Attr{Ino: fs.Ino(next + 100), Mode: fs.ModeRegular}})
 	}
 	return list, nil
 }
@@ -75,7 +76,8 @@ func TestFillingDirectory(t *testing.T) {
 		more = room < 0
 	}
 	if seen < files || filled.getAttrs > 2 {
-		t.Errorf("%d files were listed, with %d questions about the directory, want the %d that were there, and a question or two", seen, filled.getAttrs, files)
+		t.Errorf("listed %d files with %d GetAttr calls, want at least %d files and at most 2 calls", seen,
+			filled.getAttrs, files)
 	}
 }
 
@@ -106,7 +108,7 @@ func TestDirectoryInPieces(t *testing.T) {
 		more = room < 0
 	}
 	if seen != files || counted.listed > pieces/10 {
-		t.Errorf("%d of %d files were listed in %d pieces, for which names were asked for %d times", seen, files, pieces, counted.listed)
+		t.Errorf("listed %d of %d files in %d pages with %d Names calls", seen, files, pieces, counted.listed)
 	}
 	counted.files++
 	d, err := c.OpenDir(t.Context(), fs.RootIno)
@@ -115,7 +117,7 @@ func TestDirectoryInPieces(t *testing.T) {
 	}
 	seen = 0
 	if err := d.Read(t.Context(), 0, func(*client.Place) bool { seen++; return true }); err != nil || seen != files+1 {
-		t.Errorf("who begins anew sees %d files, want %d; %v", seen, files+1, err)
+		t.Errorf("a new listing has %d files, want %d; %v", seen, files+1, err)
 	}
 }
 

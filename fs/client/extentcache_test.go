@@ -23,7 +23,7 @@ func TestExtentCache(t *testing.T) {
 		{"large extents at random", 100, fs.MaxStripe, false, 5000, 1000},
 		{"small ones", 3000, 16 << 10, false, 5000, 600},
 		{"more than fit", 100_000, 16 << 10, false, 5000, 5000},
-		{"from the beginning on", 100_000, 16 << 10, true, 5000, 10},
+		{"sequential", 100_000, 16 << 10, true, 5000, 10},
 	} {
 		var all []fs.Extent
 		size := int64(0)
@@ -49,8 +49,9 @@ func TestExtentCache(t *testing.T) {
 				fetches++
 			}
 			got, ok := w.find(off, end)
-			if !ok || !slices.EqualFunc(meet(got, off, end), meet(all, off, end), func(a, b fs.Extent) bool { return a.Off == b.Off }) {
-				t.Fatalf("%s: [%d, %d) is known: %v, as %v", c.what, off, end, ok, meet(got, off, end))
+			if !ok || !slices.EqualFunc(meet(got, off, end), meet(all, off, end),
+				func(a, b fs.Extent) bool { return a.Off == b.Off }) {
+				t.Fatalf("%s: [%d, %d) cached: %v, extents %v", c.what, off, end, ok, meet(got, off, end))
 			}
 		}
 		cached := 0
@@ -58,10 +59,10 @@ func TestExtentCache(t *testing.T) {
 			cached += len(x.extents)
 		}
 		if fetches > c.mostAsks || cached > extentCacheBytes/48 {
-			t.Errorf("%s: %d look-ups for %d reads, %d extents are kept", c.what, fetches, c.reads, cached)
+			t.Errorf("%s: %d fetches for %d reads, %d extents cached", c.what, fetches, c.reads, cached)
 		}
 	}
 	if from, to := new(extentCache).fetchRange(fs.MaxSize-2, fs.MaxSize-1); from > fs.MaxSize-2 || to != fs.MaxSize {
-		t.Errorf("at the end of the largest file it asks for [%d, %d)", from, to)
+		t.Errorf("the fetch range at the maximum size is [%d, %d)", from, to)
 	}
 }

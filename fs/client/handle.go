@@ -71,8 +71,11 @@ func (c *Client) open(ctx context.Context, cred *fs.Cred, f *file, flags OpenFla
 
 // Create creates a regular file and opens it. An empty name creates an unnamed file (O_TMPFILE).
 // Its errors are those of fs.Create.
-func (c *Client) Create(ctx context.Context, cred *fs.Cred, dir fs.Ino, name string, mode, umask uint32, flags OpenFlags) (*Handle, fs.Attr, error) {
-	attr, err := c.Make(ctx, cred, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeRegular | mode&^fs.ModeType, Umask: umask})
+func (c *Client) Create(
+	ctx context.Context, cred *fs.Cred, dir fs.Ino, name string, mode, umask uint32, flags OpenFlags,
+) (*Handle, fs.Attr, error) {
+	attr, err := c.Make(ctx, cred, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeRegular | mode&^fs.ModeType,
+		Umask: umask})
 	if err != nil {
 		return nil, attr, err
 	}

@@ -73,7 +73,7 @@ func (c *Client) ReadFile(ctx context.Context, ino fs.Ino, limit int64) ([]byte,
 	}
 	defer h.Release(ctx) // cannot fail for a reader
 	if a.Size > limit {
-		return nil, fs.Errorf("read", fs.KindTooBig, "", "%d bytes, at most %d are read", a.Size, limit)
+		return nil, fs.Errorf("read", fs.KindTooBig, "", "the file has %d bytes; the limit is %d", a.Size, limit)
 	}
 	b := make([]byte, a.Size)
 	n, err := h.ReadAt(ctx, b, 0)

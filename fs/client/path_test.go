@@ -20,7 +20,8 @@ func TestPaths(t *testing.T) {
 	}
 	link := func(dir fs.Ino, name, target string) {
 		t.Helper()
-		if _, err := w.Client.Make(ctx, testcluster.Root, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeSymlink | 0o777, Target: target}); err != nil {
+		if _, err := w.Client.Make(ctx, testcluster.Root,
+			&fs.Create{Parent: dir, Name: name, Mode: fs.ModeSymlink | 0o777, Target: target}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -45,7 +45,8 @@ func (f *file) read(ctx context.Context, dst []byte, off int64) (int, error) {
 		// the file exists, but its stripes do not
 		if _, _, gone := f.c.meta.Extents(ctx, f.ino, off, 1); gone == nil {
 			path, _ := f.c.meta.Path(ctx, f.ino)
-			err = fs.Errorf("read", fs.KindCorrupt, path, "what is stored of it from byte %d on is lost; `wakefs fsck` names all such files: %w", off, err)
+			err = fs.Errorf("read", fs.KindCorrupt, path,
+				"the data at offset %d is lost; `wakefs fsck` lists all affected files: %w", off, err)
 		}
 	}
 	return 0, err

@@ -28,9 +28,9 @@ func TestNamedBeforeCloseArrivesOnce(t *testing.T) {
 		{"exchange", "wxwcr", []string{"/new.in 2 from /tmp"}},
 		{"the writer's mount dies", "wcrome", []string{"/new.in 1 from "}},
 	} {
-		for _, distant := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, distant %v", tt.name, distant), func(t *testing.T) {
-				if got := arrivalsAfter(t, tt.steps, distant); !slices.Equal(got, tt.want) {
+		for _, remote := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, remote %v", tt.name, remote), func(t *testing.T) {
+				if got := arrivalsAfter(t, tt.steps, remote); !slices.Equal(got, tt.want) {
 					t.Errorf("arrivals %q, want %q", got, tt.want)
 				}
 			})
@@ -45,13 +45,15 @@ func TestLinkRepeatsNoArrival(t *testing.T) {
 	}
 }
 
-func arrivalsAfter(t *testing.T, steps string, distant bool) (arrivals []string) {
+func arrivalsAfter(t *testing.T, steps string, remote bool) (arrivals []string) {
 	w, ctx := testcluster.New(t), t.Context()
 	session, err := w.Node.OpenSession(ctx, "writer")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := client.New(client.Options{Meta: session, Stripes: w.Stripes, Clock: w.Clock.Load, Distant: func() bool { return distant }})
+	c := client.New(client.Options{
+		Meta: session, Stripes: w.Stripes, Clock: w.Clock.Load, Distant: func() bool { return remote },
+	})
 	on := []fs.Match{{Events: fs.EventArrive, Globs: []string{"/*.in"}}}
 	put := &fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: "v1", On: on}, Source: []byte("package main")}
 	if _, err := w.Meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{put}}, fs.Committed); err != nil {
@@ -62,7 +64,9 @@ func arrivalsAfter(t *testing.T, steps string, distant bool) (arrivals []string)
 		t.Fatal(err)
 	}
 	for _, step := range steps {
-		rename := &fs.Rename{Parent: fs.RootIno, Name: "tmp", NewParent: fs.RootIno, NewName: "new.in", Exchange: step == 'x'}
+		rename := &fs.Rename{
+			Parent: fs.RootIno, Name: "tmp", NewParent: fs.RootIno, NewName: "new.in", Exchange: step == 'x',
+		}
 		switch step {
 		case 'w':
 			err = h.WriteAt(ctx, []byte("x"), 0, true)

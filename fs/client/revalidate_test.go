@@ -28,7 +28,8 @@ func TestRevalidate(t *testing.T) {
 			if h := map[rune]*client.Handle{'m': mine, 'o': other}[who]; h != nil {
 				err = errors.Join(err, h.WriteAt(ctx, []byte{byte(who)}, 0, false), h.Fsync(ctx))
 			} else if who == 't' {
-				_, refused := w.Client.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: mine.Ino(), Set: fs.SetSize, Size: 2})
+				_, refused := w.Client.SetAttr(ctx, testcluster.Root,
+					&fs.SetAttr{Ino: mine.Ino(), Set: fs.SetSize, Size: 2})
 				err = errors.Join(err, refused)
 			} else {
 				err = errors.Join(err, mine.Flush(ctx))

@@ -126,7 +126,8 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 	f := dst.f
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	_, err = c.propose(ctx, nil, fs.Accepted, &fs.Clone{Src: src.f.ino, SrcOff: srcOff, Dst: f.ino, DstOff: dstOff, Len: length})
+	_, err = c.propose(ctx, nil, fs.Accepted,
+		&fs.Clone{Src: src.f.ino, SrcOff: srcOff, Dst: f.ino, DstOff: dstOff, Len: length})
 	if err != nil {
 		return 0, err
 	}

@@ -68,7 +68,8 @@ func TestBusyServers(t *testing.T) {
 	for i := range 24 {
 		wg.Go(func() {
 			h := w.Create(fmt.Sprint("f", i))
-			if err := errors.Join(h.WriteAt(t.Context(), make([]byte, 1<<20), 0, false), h.Flush(t.Context()), h.Release(t.Context())); err != nil {
+			if err := errors.Join(h.WriteAt(t.Context(), make([]byte, 1<<20), 0, false), h.Flush(t.Context()),
+				h.Release(t.Context())); err != nil {
 				t.Error(err)
 			}
 		})

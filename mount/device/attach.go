@@ -50,14 +50,14 @@ func attachByHelper(dir, options string) (int, error) {
 	control := make([]byte, unix.CmsgSpace(4))
 	_, n, _, _, err := unix.Recvmsg(pair[0], make([]byte, 1), control, unix.MSG_CMSG_CLOEXEC|unix.MSG_DONTWAIT)
 	if err != nil {
-		return -1, fmt.Errorf("%s has handed over no connection: %w", cmd.Path, err)
+		return -1, fmt.Errorf("%s did not pass back a FUSE descriptor: %w", cmd.Path, err)
 	}
 	if messages, _ := unix.ParseSocketControlMessage(control[:n]); len(messages) == 1 {
 		if fds, _ := unix.ParseUnixRights(&messages[0]); len(fds) == 1 {
 			return fds[0], nil
 		}
 	}
-	return -1, fmt.Errorf("%s has handed over no connection", cmd.Path)
+	return -1, fmt.Errorf("%s did not pass back a FUSE descriptor", cmd.Path)
 }
 
 // Unmount unmounts dir, through fusermount if the caller lacks the privilege. With lazy, it also

@@ -55,7 +55,10 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o), log: log, gone: make(chan struct{})}
+	c := &Conn{
+		dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o),
+		log: log, gone: make(chan struct{}),
+	}
 	c.predictor.cpus = runtime.NumCPU()
 	size := max(o.MaxWrite, maxXattr) + smallMessage
 	c.buffers.New = func() any { return new(make([]byte, size)) }
@@ -70,14 +73,14 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 
 // handshake handles INIT, the first request.
 func (c *Conn) handshake() error {
-	s := &worker{Conn: c}
-	if err := s.read(); err != nil {
+	w := &worker{Conn: c}
+	if err := w.read(); err != nil {
 		return fmt.Errorf("reading the kernel's first request: %w", err)
 	}
 	// an older kernel sends a shorter struct, and the rest stays zero
-	c.offered = as[gofuse.InitIn](s.smallIn[:]).Flags64()
-	s.handle()
-	s.writeReply()
+	c.offered = as[gofuse.InitIn](w.smallIn[:]).Flags64()
+	w.handle()
+	w.writeReply()
 	// This must follow os.NewFile, which would add a non-blocking descriptor to the runtime's
 	// poller. Each request would then wake the poller.
 	return unix.SetNonblock(c.fd, true)
@@ -109,7 +112,7 @@ func (c *Conn) Gone() <-chan struct{} { return c.gone }
 func (c *Conn) end(why error) {
 	c.ending.Do(func() {
 		if why != unix.ENODEV { // unmounted, or aborted
-			c.log.Error("the connection with the kernel has failed; unmount, and mount again", "dir", c.dir, "err", why)
+			c.log.Error("the FUSE connection failed; unmount and mount again", "dir", c.dir, "err", why)
 		}
 		close(c.gone)
 		c.reader.end()

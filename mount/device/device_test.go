@@ -71,7 +71,9 @@ func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
 	if unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil {
 		t.Skip("there is no /dev/fuse here")
 	}
-	o := &gofuse.MountOptions{FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: !byHelper && os.Geteuid() == 0}
+	o := &gofuse.MountOptions{
+		FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: !byHelper && os.Geteuid() == 0,
+	}
 	if !o.DirectMountStrict && helper().Err != nil {
 		t.Skip("there is no fusermount here: install fuse3")
 	}
@@ -104,7 +106,7 @@ func (c *Conn) stat(name string) error {
 	if err := unix.Stat(filepath.Join(c.dir, name), &st); err != nil || st.Size == int64(len(name)) {
 		return err
 	}
-	return fmt.Errorf("%s has %d bytes: the answer is another's", name, st.Size)
+	return fmt.Errorf("%s has %d bytes: it got another request's reply", name, st.Size)
 }
 
 // TestHandlersWaitForEachOther checks that hundreds of handlers can block at once, even if their
@@ -179,7 +181,7 @@ func TestSizes(t *testing.T) {
 		attr, got := fmt.Sprint("user.", n), make([]byte, n)
 		_, err := unix.Getxattr(file, attr, got)
 		if err = errors.Join(err, unix.Setxattr(file, attr, value(attr), 0)); err != nil || !bytes.Equal(got, value(attr)) {
-			t.Fatalf("%d bytes do not arrive: %v", n, err)
+			t.Fatalf("round trip of %d bytes failed: %v", n, err)
 		}
 	}
 }
@@ -220,6 +222,6 @@ func TestAborted(t *testing.T) {
 		t.Errorf("umount -f: %v", err)
 	}
 	if err := <-ended; err == nil {
-		t.Error("the request was answered")
+		t.Error("the aborted request succeeded")
 	}
 }

@@ -29,7 +29,8 @@ func (c *Conn) DropPages(ino fs.Ino) {
 
 // DropName invalidates a dentry. It waits for requests that hold the directory's lock.
 func (c *Conn) DropName(dir fs.Ino, name string) {
-	_ = notify(c, gofuse.NOTIFY_INVAL_ENTRY, gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name))}, []byte(name+"\x00"))
+	_ = notify(c, gofuse.NOTIFY_INVAL_ENTRY,
+		gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name))}, []byte(name+"\x00"))
 }
 
 // StorePages stores the start of a file in the page cache. It waits for requests that read the

@@ -28,14 +28,15 @@ func TestQuick(t *testing.T) {
 				p.recordLatency(c.op, time.Microsecond)
 			}
 			if i > 100 && p.quick(c.op) != c.quick || !p.quick(opIoctl) {
-				t.Fatalf("%s: after %d requests quick is %v, of another kind %v", c.what, i, p.quick(c.op), p.quick(opIoctl))
+				t.Fatalf("%s: after %d requests quick is %v, of another kind %v", c.what, i, p.quick(c.op),
+					p.quick(opIoctl))
 			}
 		}
 		for range topScore {
 			p.recordLatency(c.op, time.Microsecond)
 		}
 		if !p.quick(c.op) {
-			t.Errorf("%s: it is not forgotten", c.what)
+			t.Errorf("%s: the score does not decay", c.what)
 		}
 	}
 }
@@ -47,10 +48,10 @@ func TestQueueGetsMoreWorkers(t *testing.T) {
 			p.recordQueue(true)
 		}
 		if p.quick(opRead) != want {
-			t.Errorf("%d processors: one server keeps a queue to itself: %v", cpus, !want)
+			t.Errorf("%d processors: one worker serves a long queue alone: %v", cpus, !want)
 		}
 		if p.recordQueue(false); !p.quick(opRead) {
-			t.Errorf("%d processors: others are woken without a queue", cpus)
+			t.Errorf("%d processors: other workers are woken without a queue", cpus)
 		}
 	}
 }
@@ -68,7 +69,8 @@ func TestSpinsOnlyWhenItPays(t *testing.T) {
 		return n
 	}
 	p := &predictor{cpus: 2}
-	if misses, pays, alone := of1000(p, false), of1000(p, true), of1000(&predictor{cpus: 1}, true); misses > 25 || pays < 900 || alone > 0 {
-		t.Errorf("of 1000 times it lingers %d in vain, then %d when it pays, and %d on the only processor", misses, pays, alone)
+	if misses, pays, alone := of1000(p, false), of1000(p, true), of1000(&predictor{cpus: 1}, true); misses > 25 ||
+		pays < 900 || alone > 0 {
+		t.Errorf("spins per 1000 requests: %d when useless, %d when useful, %d on a single CPU", misses, pays, alone)
 	}
 }

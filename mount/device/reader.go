@@ -216,7 +216,8 @@ func (p *readerRole) vacateLocked() {
 
 // armLocked makes epoll fire once for these events of the device, including those already pending.
 func (p *readerRole) armLocked(events uint32) {
-	if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_MOD, p.device, &unix.EpollEvent{Events: events | unix.EPOLLONESHOT}); err != nil {
+	if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_MOD, p.device,
+		&unix.EpollEvent{Events: events | unix.EPOLLONESHOT}); err != nil {
 		panic("device: a descriptor was closed while in use: " + err.Error())
 	}
 }

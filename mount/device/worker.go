@@ -37,64 +37,64 @@ type worker struct {
 
 // serve is the main loop of a worker.
 func (c *Conn) serve() {
-	s := &worker{Conn: c}
+	w := &worker{Conn: c}
 	for c.reader.await() {
-		for s.next() && s.process() {
+		for w.next() && w.process() {
 		}
 	}
 }
 
 // next reads a request. If there is none, it gives up the reader role and returns false.
-func (s *worker) next() bool {
-	err := s.read()
-	s.predictor.recordQueue(err == nil)
-	if err == unix.EAGAIN && s.predictor.shouldSpin() {
+func (w *worker) next() bool {
+	err := w.read()
+	w.predictor.recordQueue(err == nil)
+	if err == unix.EAGAIN && w.predictor.shouldSpin() {
 		for began := time.Now(); err == unix.EAGAIN && time.Since(began) < spinFor; {
-			err = s.read()
+			err = w.read()
 		}
-		s.predictor.recordSpin(err == nil)
+		w.predictor.recordSpin(err == nil)
 	}
 	if err == nil {
 		return true
 	}
 	if err != unix.EAGAIN {
-		s.end(err)
+		w.end(err)
 	}
-	s.reader.yield()
+	w.reader.yield()
 	return false
 }
 
 // process handles the request and replies. It reports whether the worker holds the reader role
 // afterwards.
-func (s *worker) process() bool {
-	op := as[gofuse.InHeader](s.in[0]).Opcode
-	large := len(s.in[0]) > maxQuickBytes || replySize(s.in[0]) > maxQuickBytes
-	t := s.reader.beforeHandle(!large && s.predictor.quick(op))
+func (w *worker) process() bool {
+	op := as[gofuse.InHeader](w.in[0]).Opcode
+	large := len(w.in[0]) > maxQuickBytes || replySize(w.in[0]) > maxQuickBytes
+	t := w.reader.beforeHandle(!large && w.predictor.quick(op))
 	began := time.Now()
-	s.handle()
-	s.predictor.recordLatency(op, time.Since(began))
-	if len(s.out[0]) <= maxQuickBytes { // copying a larger reply is slow too
-		t = s.reader.beforeReply(t)
+	w.handle()
+	w.predictor.recordLatency(op, time.Since(began))
+	if len(w.out[0]) <= maxQuickBytes { // copying a larger reply is slow too
+		t = w.reader.beforeReply(t)
 	}
-	s.writeReply()
-	return s.reader.afterReply(t)
+	w.writeReply()
+	return w.reader.afterReply(t)
 }
 
 // read reads one request. The kernel requires a buffer that fits the largest.
-func (s *worker) read() error {
-	buf := s.buffers.Get().(*[]byte)
-	n, err := unix.Read(s.fd, *buf)
+func (w *worker) read() error {
+	buf := w.buffers.Get().(*[]byte)
+	n, err := unix.Read(w.fd, *buf)
 	for err == unix.EINTR || err == unix.ENOENT { // ENOENT: the request was withdrawn
-		n, err = unix.Read(s.fd, *buf)
+		n, err = unix.Read(w.fd, *buf)
 	}
 	if n > smallMessage {
-		s.in[0], s.largeIn = (*buf)[:n], buf
+		w.in[0], w.largeIn = (*buf)[:n], buf
 		return nil
 	}
 	if err == nil {
-		s.in[0] = append(s.smallIn[:0], (*buf)[:n]...)
+		w.in[0] = append(w.smallIn[:0], (*buf)[:n]...)
 	}
-	s.buffers.Put(buf)
+	w.buffers.Put(buf)
 	return err
 }
 
@@ -112,36 +112,37 @@ func replySize(request []byte) uint32 {
 }
 
 // handle calls the file system, which builds the reply if the request has one.
-func (s *worker) handle() {
-	s.out[0] = s.smallOut[:]
-	if replySize(s.in[0]) > smallMessage-fixedPart {
-		s.largeOut = s.buffers.Get().(*[]byte)
-		s.out[0] = *s.largeOut
+func (w *worker) handle() {
+	w.out[0] = w.smallOut[:]
+	if replySize(w.in[0]) > smallMessage-fixedPart {
+		w.largeOut = w.buffers.Get().(*[]byte)
+		w.out[0] = *w.largeOut
 	}
-	n, status := s.protocol.HandleRequest(s.in[:], s.out[:])
+	n, status := w.protocol.HandleRequest(w.in[:], w.out[:])
 	if !status.Ok() { // go-fuse cannot parse the request, but the caller needs a reply
 		const headerOnly = 16
 		n = headerOnly
-		*as[gofuse.OutHeader](s.out[0]) = gofuse.OutHeader{Length: headerOnly, Status: -int32(status), Unique: as[gofuse.InHeader](s.in[0]).Unique}
+		*as[gofuse.OutHeader](w.out[0]) = gofuse.OutHeader{Length: headerOnly, Status: -int32(status),
+			Unique: as[gofuse.InHeader](w.in[0]).Unique}
 	}
-	s.out[0] = s.out[0][:n]
+	w.out[0] = w.out[0][:n]
 }
 
 // writeReply sends the reply and releases both buffers.
-func (s *worker) writeReply() {
-	if len(s.out[0]) > 0 {
+func (w *worker) writeReply() {
+	if len(w.out[0]) > 0 {
 		// ENOENT means that the caller is no longer waiting.
-		if _, err := unix.Write(s.fd, s.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
-			s.log.Error("the kernel has refused an answer", "opcode", as[gofuse.InHeader](s.in[0]).Opcode, "err", err)
+		if _, err := unix.Write(w.fd, w.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
+			w.log.Error("the kernel rejected a reply", "opcode", as[gofuse.InHeader](w.in[0]).Opcode, "err", err)
 		}
-		if h := as[gofuse.InHeader](s.in[0]); s.onReply != nil {
-			s.onReply(h.Pid, h.Unique)
+		if h := as[gofuse.InHeader](w.in[0]); w.onReply != nil {
+			w.onReply(h.Pid, h.Unique)
 		}
 	}
-	for _, buf := range [...]*[]byte{s.largeIn, s.largeOut} {
+	for _, buf := range [...]*[]byte{w.largeIn, w.largeOut} {
 		if buf != nil {
-			s.buffers.Put(buf)
+			w.buffers.Put(buf)
 		}
 	}
-	s.in[0], s.out[0], s.largeIn, s.largeOut = nil, nil, nil, nil
+	w.in[0], w.out[0], w.largeIn, w.largeOut = nil, nil, nil, nil
 }

@@ -20,6 +20,6 @@ func TestChangeQueue(t *testing.T) {
 	q.close()
 	q.add(true, fs.Change{Ino: 2})
 	if _, open := <-q.wake; open || len(q.take()) != 0 {
-		t.Error("a closed queue takes changes")
+		t.Error("a closed queue accepted a change")
 	}
 }

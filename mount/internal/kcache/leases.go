@@ -44,22 +44,22 @@ func (l *dentryLeases) generation() uint64 {
 }
 
 // grant leases a name that was looked up in generation gen, and returns its TTL, or 0 for no lease.
-// The lease expires by keep.
-func (l *dentryLeases) grant(d Dentry, dir bool, gen uint64, keep time.Time) time.Duration {
+// The lease expires by leaseEnd.
+func (l *dentryLeases) grant(d Dentry, dir bool, gen uint64, leaseEnd time.Time) time.Duration {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.since) > fs.KeepFor {
 		l.young, l.old, l.since = make(map[Dentry]time.Time), l.young, now
 	}
-	left := keep.Sub(now) - replyLatency
+	left := leaseEnd.Sub(now) - replyLatency
 	if l.gen != gen || left <= 0 || len(l.young) >= maxLeases || now.Before(l.resume) {
 		return 0
 	}
 	if q, ok := l.contended[d.Dir]; ok && (now.Before(q.all) || !dir && now.Before(q.files)) {
 		return 0
 	}
-	l.young[d] = keep
+	l.young[d] = leaseEnd
 	return left
 }
 

@@ -26,37 +26,37 @@ func TestDentryLeases(t *testing.T) {
 	began := l.generation()
 	for _, k := range []Dentry{file, subdir, other} {
 		if ttl := grant(k, began); ttl <= 0 || ttl >= fs.KeepFor {
-			t.Errorf("%v is believed for %v", k, ttl)
+			t.Errorf("%v has TTL %v", k, ttl)
 		}
 	}
 	if revoked, _ := l.changed([]fs.Change{{Ino: 7}}); len(revoked) > 0 || l.generation() != began {
-		t.Errorf("a change of attributes takes %v back", revoked)
+		t.Errorf("an attribute change revoked %v", revoked)
 	}
 	if n := change(Dentry{1, "x"}); n != 0 {
-		t.Errorf("a change of a name that was not lent takes %d back", n)
+		t.Errorf("a change of an unleased name revoked %d leases", n)
 	}
 	if ttl := grant(other, began); ttl != 0 {
-		t.Errorf("an answer from before a change is believed for %v", ttl)
+		t.Errorf("a lookup from before a change has TTL %v", ttl)
 	}
 	if ttl := grant(file, l.generation()); ttl != 0 {
-		t.Errorf("where others change names a file's is believed for %v", ttl)
+		t.Errorf("a file in a contended directory has TTL %v", ttl)
 	}
 	if grant(subdir, l.generation()) <= 0 || grant(other, l.generation()) <= 0 {
-		t.Error("folders there, and files elsewhere, are not believed any more")
+		t.Error("a subdirectory, or a file in another directory, got no lease")
 	}
 	if n := change(subdir); n != 1 {
-		t.Errorf("a change of a name that was lent takes %d back", n)
+		t.Errorf("a change of a leased name revoked %d leases, want 1", n)
 	}
 	if n := change(subdir); n != 0 {
-		t.Errorf("it is taken back %d times more", n)
+		t.Errorf("a second change revoked %d leases, want 0", n)
 	}
 	l.revokeTimedOut([]Dentry{subdir})
 	if ttl := grant(subdir, l.generation()); ttl != 0 {
-		t.Errorf("a name is believed for %v though somebody had to wait", ttl)
+		t.Errorf("a name has TTL %v after a revocation timed out", ttl)
 	}
 	l.renaming(other, Dentry{3, "d"})
 	if change(other) != 1 || change(Dentry{3, "d"}) != 1 {
-		t.Error("a name that was moved here is not taken back")
+		t.Error("the lease on a renamed name was not revoked")
 	}
 }
 
@@ -67,14 +67,15 @@ func TestDentryLeasesAreBounded(t *testing.T) {
 	for i := range maxContended + 1 {
 		l.changed([]fs.Change{{Parent: fs.Ino(i + 1), Name: "a"}})
 	}
-	if ttl := l.grant(Dentry{1, "b"}, false, l.generation(), time.Now().Add(fs.KeepFor)); ttl != 0 || len(l.contended) > maxContended {
-		t.Errorf("a name is believed for %v, %d places are remembered", ttl, len(l.contended))
+	if ttl := l.grant(Dentry{1, "b"}, false, l.generation(), time.Now().Add(fs.KeepFor)); ttl != 0 ||
+		len(l.contended) > maxContended {
+		t.Errorf("a name has TTL %v with %d contended directories tracked", ttl, len(l.contended))
 	}
 	for i := range 2 * maxLeases {
 		l.resume = time.Time{}
 		l.grant(Dentry{maxContended + 9, string(rune(i))}, false, l.generation(), time.Now().Add(fs.KeepFor))
 	}
 	if len(l.young) > maxLeases {
-		t.Errorf("%d names are lent", len(l.young))
+		t.Errorf("%d names are leased", len(l.young))
 	}
 }

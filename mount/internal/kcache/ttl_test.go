@@ -12,24 +12,24 @@ func TestLongNames(t *testing.T) {
 	var b longNames
 	now := time.Now()
 	if first := b.add(1, "a", now); !first || !b.add(1, "a", now) || !b.add(2, "a", now) {
-		t.Error("there is room for a few")
+		t.Error("an empty table refused a name")
 	}
 	if first := b.drop(1, "a"); !first || b.drop(1, "a") {
-		t.Error("a name is dropped once")
+		t.Error("drop must succeed exactly once")
 	}
 	for i := 0; i < maxLongNames; i++ {
 		b.add(3, fmt.Sprint(i), now)
 	}
 	if b.add(4, "more", now) || len(b.young) > maxLongNames/2 {
-		t.Errorf("%d names are believed", len(b.young))
+		t.Errorf("%d names are tracked", len(b.young))
 	}
 	if now = now.Add(longTTL + 1); !b.add(4, "more", now) {
-		t.Error("there is no room after a while")
+		t.Error("the table is still full after a rotation")
 	}
 	if !b.drop(3, "0") { // a name added just before a rotation is cached for another minute
 		t.Error("an old name was forgotten too early")
 	}
 	if all := b.take(); len(all) != maxLongNames/2 || len(b.take()) != 0 {
-		t.Errorf("%d names are taken back", len(all))
+		t.Errorf("take returned %d names", len(all))
 	}
 }

@@ -36,12 +36,16 @@ func (j *Janitor) compactIdle(ctx context.Context) error {
 
 // Compact rewrites a file's fragments. It skips a file that changes in the meantime.
 func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error {
-	return j.rewriteRuns(ctx, ino, j.isFragment, func(run []fs.Extent) bool { return len(run) >= minRun || j.anyDead(ctx, run) })
+	return j.rewriteRuns(ctx, ino, j.isFragment, func(run []fs.Extent) bool {
+		return len(run) >= minRun || j.anyDead(ctx, run)
+	})
 }
 
 // rewriteRuns splits a file's extents into runs that satisfy belongs, and rewrites each run that
 // satisfies worth as one stripe.
-func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(context.Context, *fs.Extent) bool, worth func(run []fs.Extent) bool) error {
+func (j *Janitor) rewriteRuns(
+	ctx context.Context, ino fs.Ino, belongs func(context.Context, *fs.Extent) bool, worth func(run []fs.Extent) bool,
+) error {
 	for off, hole := int64(0), int64(0); ; {
 		step := fs.Stride(off, hole)
 		attr, extents, err := j.meta.Extents(ctx, ino, off, step)
@@ -68,7 +72,9 @@ func (j *Janitor) rewriteRuns(ctx context.Context, ino fs.Ino, belongs func(cont
 
 // nextRun splits off the longest prefix of extents that satisfies belongs and fits into one stripe.
 // If there is none, it skips one extent.
-func nextRun(ctx context.Context, extents []fs.Extent, belongs func(context.Context, *fs.Extent) bool) (run, rest []fs.Extent) {
+func nextRun(
+	ctx context.Context, extents []fs.Extent, belongs func(context.Context, *fs.Extent) bool,
+) (run, rest []fs.Extent) {
 	n, total := 0, int64(0)
 	for n < len(extents) && total+extents[n].Len <= fs.MaxStripe && belongs(ctx, &extents[n]) {
 		total += extents[n].Len
@@ -126,7 +132,8 @@ func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) e
 		if n := len(op.Extents); n > 0 && op.Extents[n-1].End() == e.Off {
 			op.Extents[n-1].Len += e.Len
 		} else {
-			op.Extents = append(op.Extents, fs.Extent{Off: e.Off, Len: e.Len, StripeOff: uint32(pos), StripeLen: uint32(total)})
+			op.Extents = append(op.Extents,
+				fs.Extent{Off: e.Off, Len: e.Len, StripeOff: uint32(pos), StripeLen: uint32(total)})
 		}
 		pos += e.Len
 	}

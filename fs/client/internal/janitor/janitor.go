@@ -138,7 +138,7 @@ func (j *Janitor) Run(ctx context.Context) {
 			j.mu.Unlock()
 			j.warn("repair", j.repairMissing(ctx))
 			j.warn("compaction", j.compactIdle(ctx))
-			j.warn("destaging", j.packIdle(ctx))
+			j.warn("packing small files", j.packIdle(ctx))
 		case <-sweep.C:
 			j.warn("sweep", j.Sweep(ctx, sweepAge))
 			j.warn("reclaiming space", j.Reclaim(ctx))
@@ -165,5 +165,5 @@ func (j *Janitor) warn(what string, err error) {
 		j.failing[what] = time.Now()
 		level = slog.LevelWarn
 	}
-	j.log.Log(context.Background(), level, what+" has failed; it is tried again", "err", err)
+	j.log.Log(context.Background(), level, what+" failed; will retry", "err", err)
 }

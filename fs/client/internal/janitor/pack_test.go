@@ -21,7 +21,8 @@ func smallFiles(w *testcluster.Cluster, n int) []fs.Ino {
 	var inos []fs.Ino
 	for i := range n {
 		h := w.Create(fmt.Sprint("small", i))
-		if err := errors.Join(h.WriteAt(w.T.Context(), small(i), 0, false), h.Flush(w.T.Context()), h.Release(w.T.Context())); err != nil {
+		if err := errors.Join(h.WriteAt(w.T.Context(), small(i), 0, false), h.Flush(w.T.Context()),
+			h.Release(w.T.Context())); err != nil {
 			w.T.Fatal(err)
 		}
 		inos = append(inos, h.Ino())
@@ -94,7 +95,7 @@ func TestPack(t *testing.T) {
 	}
 	after, err := w.Meta.GetAttr(ctx, inos[7])
 	if err != nil || after != before {
-		t.Errorf("destaging changed attributes:\n%+v\n%+v, %v", before, after, err)
+		t.Errorf("packing changed attributes:\n%+v\n%+v, %v", before, after, err)
 	}
 	if s, dead := stored(w); s != 2 || dead != 0 {
 		t.Errorf("%d stripes with %d dead bytes for %d files", s, dead, n)
@@ -199,10 +200,12 @@ func (l canceledMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 func TestPackUndecided(t *testing.T) {
 	w := testcluster.New(t)
 	inos := smallFiles(w, 20)
-	c := client.New(client.Options{Meta: canceledMeta{w.Meta}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
+	c := client.New(client.Options{
+		Meta: canceledMeta{w.Meta}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) },
+	})
 	j := client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore { return w.Servers })
 	if _, err := j.Destage(t.Context(), inos, 0); !errors.Is(err, context.Canceled) {
-		t.Fatalf("destaging ended with %v", err)
+		t.Fatalf("Destage returned %v, want context.Canceled", err)
 	}
 	for i, ino := range inos {
 		checkSmall(w, i, ino, small(i))

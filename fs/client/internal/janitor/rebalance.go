@@ -53,9 +53,9 @@ func (j *Janitor) runRebalance(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-move.C:
-			j.warn("moving data", j.rebalance(ctx))
+			j.warn("rebalancing", j.rebalance(ctx))
 		case <-restripe.C:
-			j.warn("writing data anew", j.restripe(ctx))
+			j.warn("restriping", j.restripe(ctx))
 		}
 	}
 }
@@ -75,11 +75,11 @@ func (j *Janitor) incoming() map[fs.PGID][]*migration {
 			if list == nil {
 				list = make(map[fs.PGID][]*migration)
 			}
-			a := &migration{slot: slot{pg.ID, i}, pg: pg, store: store}
+			m := &migration{slot: slot{pg.ID, i}, pg: pg, store: store}
 			if i == len(pg.Members) {
-				a.pg.Scheme.M++
+				m.pg.Scheme.M++
 			}
-			list[pg.ID] = append(list[pg.ID], a)
+			list[pg.ID] = append(list[pg.ID], m)
 		}
 	}
 	return list
@@ -100,16 +100,16 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 	before := j.passed
 	j.passed = make(map[slot]bool)
 	for _, migrations := range list {
-		for _, a := range migrations {
-			j.passed[a.slot] = true
-			if a.failed != nil { // one failing slot does not hold up the others
-				failed = a.failed
+		for _, m := range migrations {
+			j.passed[m.slot] = true
+			if m.failed != nil { // one failing slot does not hold up the others
+				failed = m.failed
 				continue
 			}
-			if a.copied > 0 || !before[a.slot] {
+			if m.copied > 0 || !before[m.slot] {
 				continue
 			}
-			if err := j.takeOver(ctx, a); err != nil {
+			if err := j.takeOver(ctx, m); err != nil {
 				return err
 			}
 		}
@@ -128,12 +128,12 @@ func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (e
 		}
 		for _, st := range stripes {
 			after = st.ID
-			for _, a := range list[st.PG] {
+			for _, m := range list[st.PG] {
 				if st.Live == 0 {
 					continue
 				}
-				a.stripes = append(a.stripes, st.ID)
-				if err := w.start(st.Len, func() error { return j.copyShard(ctx, a, st) }); err != nil {
+				m.stripes = append(m.stripes, st.ID)
+				if err := w.start(st.Len, func() error { return j.copyShard(ctx, m, st) }); err != nil {
 					return err
 				}
 			}
@@ -146,35 +146,36 @@ func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (e
 
 // copyShard copies one shard to its new server. It returns only errors of ctx and of that server.
 // If the shard cannot be read for now, it records that in the migration.
-func (j *Janitor) copyShard(ctx context.Context, a *migration, st fs.Stripe) error {
-	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(a.index)}
-	if err := a.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
+func (j *Janitor) copyShard(ctx context.Context, m *migration, st fs.Stripe) error {
+	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(m.index)}
+	if err := m.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
 		return err
 	}
 	began := time.Now()
-	n := a.pg.Scheme.ShardLen(int(st.Len))
+	n := m.pg.Scheme.ShardLen(int(st.Len))
 	data := stripe.GetBuffer(n)[:n]
 	defer stripe.PutBuffer(data)
-	err := j.stripes.ReadShard(ctx, a.pg, st.ID, a.index, 0, data)
+	err := j.stripes.ReadShard(ctx, m.pg, st.ID, m.index, 0, data)
 	if err != nil {
 		// gone already, so moving on without it loses nothing
 		lost := fs.KindOf(err) != fs.KindUnavailable
-		if err = j.stripes.RebuildShard(ctx, a.pg, st.ID, ec.Piece{Shard: a.index, Len: n}, data, err); err != nil && lost && a.index < len(a.pg.Members) {
+		err = j.stripes.RebuildShard(ctx, m.pg, st.ID, ec.Piece{Shard: m.index, Len: n}, data, err)
+		if err != nil && lost && m.index < len(m.pg.Members) {
 			return ctx.Err()
 		}
 	}
 	if err != nil {
-		a.mu.Lock()
-		a.failed = err
-		a.mu.Unlock()
+		m.mu.Lock()
+		m.failed = err
+		m.mu.Unlock()
 		return ctx.Err()
 	}
-	if err := a.store.Put(ctx, addr, fs.Owner{}, data); err != nil {
+	if err := m.store.Put(ctx, addr, fs.Owner{}, data); err != nil {
 		return err
 	}
-	a.mu.Lock()
-	a.copied++
-	a.mu.Unlock()
+	m.mu.Lock()
+	m.copied++
+	m.mu.Unlock()
 	j.count(func(c *Counts) { c.Moved++ })
 	return fs.Sleep(ctx, time.Since(began)) // leave half of the time to foreground I/O
 }
@@ -182,16 +183,16 @@ func (j *Janitor) copyShard(ctx context.Context, a *migration, st fs.Stripe) err
 // takeOver makes the new server the slot's member and deletes the shards from the old one. The
 // caller has completed one pass that began after writers knew the group was closed, and a further
 // pass that found nothing to copy.
-func (j *Janitor) takeOver(ctx context.Context, a *migration) error {
-	pg, old := a.pg, fs.ServerID(0)
+func (j *Janitor) takeOver(ctx context.Context, m *migration) error {
+	pg, old := m.pg, fs.ServerID(0)
 	pg.Epoch++
 	pg.Past = append(slices.Clone(pg.Past), make([]fs.ServerID, len(pg.Next)-len(pg.Past))...)
-	if pg.Members = slices.Clone(pg.Members); a.index < len(pg.Members) {
-		old, pg.Members[a.index] = pg.Members[a.index], pg.Next[a.index]
+	if pg.Members = slices.Clone(pg.Members); m.index < len(pg.Members) {
+		old, pg.Members[m.index] = pg.Members[m.index], pg.Next[m.index]
 	} else {
-		pg.Members = append(pg.Members, pg.Next[a.index])
+		pg.Members = append(pg.Members, pg.Next[m.index])
 	}
-	pg.Past[a.index] = old
+	pg.Past[m.index] = old
 	if slices.Equal(pg.Members, pg.Next) {
 		pg.Next = nil
 	}
@@ -206,12 +207,12 @@ func (j *Janitor) takeOver(ctx context.Context, a *migration) error {
 	if err != nil || old == 0 {
 		return err
 	}
-	for len(a.stripes) > 0 && err == nil {
-		part := a.stripes[:min(len(a.stripes), stripeBatch)]
-		a.stripes = a.stripes[len(part):]
+	for len(m.stripes) > 0 && err == nil {
+		part := m.stripes[:min(len(m.stripes), stripeBatch)]
+		m.stripes = m.stripes[len(part):]
 		addrs := make([]fs.ShardAddr, len(part))
 		for i, id := range part {
-			addrs[i] = fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(a.index)}
+			addrs[i] = fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(m.index)}
 		}
 		err = j.stripes.DeleteShards(ctx, old, addrs)
 	}

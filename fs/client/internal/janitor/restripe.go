@@ -44,7 +44,8 @@ func (j *Janitor) stranded() map[fs.PGID]bool {
 	list := make(map[fs.PGID]bool)
 	for _, pg := range m.PGs {
 		first := slices.IndexFunc(pg.Members, func(id fs.ServerID) bool { return !gone[id] })
-		if len(pg.Next) > 0 || first < 0 || !slices.ContainsFunc(pg.Members, func(id fs.ServerID) bool { return gone[id] }) {
+		if len(pg.Next) > 0 || first < 0 ||
+			!slices.ContainsFunc(pg.Members, func(id fs.ServerID) bool { return gone[id] }) {
 			continue
 		}
 		if j.servers()[pg.Members[first]] != nil {

@@ -37,7 +37,9 @@ func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
 	return nil
 }
 
-func (j *Janitor) sweepPage(ctx context.Context, id fs.ServerID, store fs.ShardStore, page []fs.ShardInfo, old int64) error {
+func (j *Janitor) sweepPage(
+	ctx context.Context, id fs.ServerID, store fs.ShardStore, page []fs.ShardInfo, old int64,
+) error {
 	var stray []fs.ShardAddr
 	for i := range page {
 		if page[i].Written > old {

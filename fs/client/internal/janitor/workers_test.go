@@ -21,7 +21,8 @@ func simulateWorkers(t *testing.T) {
 		busy  bool
 		most  int32
 	}{
-		"small": {100, false, maxWorkers}, "half of a large one": {fs.MaxStripe / 2, false, 2}, "large": {fs.MaxStripe, false, 1}, "small, in use": {100, true, 1},
+		"small": {100, false, maxWorkers}, "half a stripe": {fs.MaxStripe / 2, false, 2},
+		"large": {fs.MaxStripe, false, 1}, "small, mount busy": {100, true, 1},
 	} {
 		w := newWorkers(t.Context(), func() bool { return c.busy })
 		var now, done atomic.Int32

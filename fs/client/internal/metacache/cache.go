@@ -93,7 +93,8 @@ func New(meta fs.Meta, cfg Config) *Cache {
 	return &Cache{
 		Meta: meta, cfg: cfg, epoch: time.Now(), leaseWanted: make(chan struct{}, 1), resubscribe: func() {},
 		attrs: make(map[fs.Ino]cachedAttr), dentries: make(map[dentry]cachedDentry), complete: make(map[fs.Ino]fs.Version),
-		listings: make(map[fs.Ino]cachedListing), patterns: make(map[fs.Ino]*accessPattern), contents: make(map[fs.Ino]*content),
+		listings: make(map[fs.Ino]cachedListing), patterns: make(map[fs.Ino]*accessPattern),
+		contents:  make(map[fs.Ino]*content),
 		leaseDone: make(chan struct{}),
 	}
 }

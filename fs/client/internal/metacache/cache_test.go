@@ -41,7 +41,8 @@ func TestDirectoryIsCoherent(t *testing.T) {
 		case 3:
 			_, err = c.Unlink(ctx, testcluster.Root, dir.Ino, name+"d", true)
 		case 4:
-			_, err = c.Rename(ctx, testcluster.Root, &fs.Rename{Parent: dir.Ino, Name: name, NewParent: dir.Ino, NewName: fmt.Sprint(r.IntN(names))})
+			_, err = c.Rename(ctx, testcluster.Root,
+				&fs.Rename{Parent: dir.Ino, Name: name, NewParent: dir.Ino, NewName: fmt.Sprint(r.IntN(names))})
 		case 5:
 			var a fs.Attr
 			if a, err = c.Lookup(ctx, dir.Ino, name); err == nil {
@@ -59,7 +60,8 @@ func TestDirectoryIsCoherent(t *testing.T) {
 		case 7:
 			var a fs.Attr
 			if a, err = c.Lookup(ctx, dir.Ino, name); err == nil {
-				_, err = c.SetAttr(ctx, testcluster.Root, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: uint32(r.IntN(0o777))})
+				_, err = c.SetAttr(ctx, testcluster.Root,
+					&fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: uint32(r.IntN(0o777))})
 			}
 		}
 		if c := fs.KindOf(err); err != nil && c != fs.KindExists && c != fs.KindNotFound && c != fs.KindNoAttr {
@@ -72,12 +74,13 @@ func TestDirectoryIsCoherent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for name, c := range map[string]*client.Client{"the one": mine, "the other": other} {
+		for name, c := range map[string]*client.Client{"client a": mine, "client b": other} {
 			if got, err := c.GetAttr(ctx, dir.Ino); err != nil || got != want {
 				t.Fatalf("%s: %s has %+v (%v), the metadata %+v", when, name, got, err, want)
 			}
 			listed, err := w.Meta.Names(ctx, dir.Ino, "", 100)
-			if got, other := c.Meta().Names(ctx, dir.Ino, "", 100); err != nil || other != nil || !slices.Equal(got, listed) {
+			if got, other := c.Meta().Names(ctx, dir.Ino, "", 100); err != nil || other != nil ||
+				!slices.Equal(got, listed) {
 				t.Fatalf("%s: %s lists %+v (%v), the metadata %+v (%v)", when, name, got, other, listed, err)
 			}
 			for i := range 2 * names {
@@ -87,14 +90,17 @@ func TestDirectoryIsCoherent(t *testing.T) {
 				}
 				want, missing := w.Meta.Lookup(ctx, dir.Ino, entry)
 				if got, err := c.Lookup(ctx, dir.Ino, entry); got != want || fs.KindOf(err) != fs.KindOf(missing) {
-					t.Fatalf("%s: %s has %s as %+v (%v), the metadata as %+v (%v)", when, name, entry, got, err, want, missing)
+					t.Fatalf("%s: %s has %s as %+v (%v), the metadata as %+v (%v)", when, name, entry, got, err,
+						want, missing)
 				}
 				if missing != nil {
 					continue
 				}
 				attrs, err := w.Meta.ListXattr(ctx, want.Ino)
-				if got, other := c.Meta().ListXattr(ctx, want.Ino); err != nil || other != nil || !slices.Equal(got, attrs) {
-					t.Fatalf("%s: %s has %s with %q (%v), the metadata with %q (%v)", when, name, entry, got, other, attrs, err)
+				if got, other := c.Meta().ListXattr(ctx, want.Ino); err != nil || other != nil ||
+					!slices.Equal(got, attrs) {
+					t.Fatalf("%s: %s has %s with %q (%v), the metadata with %q (%v)", when, name, entry, got, other,
+						attrs, err)
 				}
 			}
 		}
@@ -102,7 +108,8 @@ func TestDirectoryIsCoherent(t *testing.T) {
 	until := time.Now().Add(2 * time.Second)
 	for i := 0; time.Now().Before(until) && !t.Failed(); i++ {
 		if seed.IntN(100) == 0 {
-			if dir, err = mine.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint("dir", i), Mode: fs.ModeDir | 0o755}); err != nil {
+			if dir, err = mine.Make(ctx, testcluster.Root,
+				&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint("dir", i), Mode: fs.ModeDir | 0o755}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -110,7 +117,7 @@ func TestDirectoryIsCoherent(t *testing.T) {
 		check("after one edit")
 		if seed.IntN(8) == 0 {
 			edit(other, seed, fmt.Sprint(i%names))
-			check("after another's edit")
+			check("after the other client's edit")
 		}
 		if seed.IntN(8) == 0 {
 			var wg sync.WaitGroup
@@ -119,7 +126,7 @@ func TestDirectoryIsCoherent(t *testing.T) {
 				wg.Go(func() { edit([]*client.Client{mine, other}[c%2], r, fmt.Sprint(c)) })
 			}
 			wg.Wait()
-			check("after edits at a time")
+			check("after concurrent edits")
 		}
 	}
 }
@@ -148,7 +155,7 @@ func TestEntriesOutliveLeases(t *testing.T) {
 	atMost := func(what string, most int64) {
 		t.Helper()
 		if n := requests.Swap(0); n > most {
-			t.Errorf("%s: %d questions, want at most %d", what, n, most)
+			t.Errorf("%s: %d requests, want at most %d", what, n, most)
 		}
 	}
 	if _, err := mine.Lookup(ctx, fs.RootIno, "dir"); err != nil {
@@ -159,16 +166,18 @@ func TestEntriesOutliveLeases(t *testing.T) {
 		if _, err := mine.Lookup(ctx, dir.Ino, fmt.Sprint(i)); fs.KindOf(err) != fs.KindNotFound {
 			t.Fatal(err)
 		}
-		if _, err := mine.Make(ctx, testcluster.Root, &fs.Create{Parent: dir.Ino, Name: fmt.Sprint(i), Mode: fs.ModeRegular | 0o644}); err != nil {
+		if _, err := mine.Make(ctx, testcluster.Root,
+			&fs.Create{Parent: dir.Ino, Name: fmt.Sprint(i), Mode: fs.ModeRegular | 0o644}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	atMost("new names in a directory made here", files/10)
 	find(nil)
-	atMost("the first look at each", files)
+	atMost("the first lookup of each", files)
 	for i := range files {
 		for _, way := range [][2]string{{fmt.Sprint(i), "new"}, {"new", fmt.Sprint(i)}} {
-			if _, err := mine.Rename(ctx, testcluster.Root, &fs.Rename{Parent: dir.Ino, Name: way[0], NewParent: dir.Ino, NewName: way[1]}); err != nil {
+			if _, err := mine.Rename(ctx, testcluster.Root,
+				&fs.Rename{Parent: dir.Ino, Name: way[0], NewParent: dir.Ino, NewName: way[1]}); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := mine.Lookup(ctx, dir.Ino, way[0]); fs.KindOf(err) != fs.KindNotFound {
@@ -184,11 +193,11 @@ func TestEntriesOutliveLeases(t *testing.T) {
 		if err := fs.Sleep(ctx, fs.KeptFor+fs.KeepFor); err != nil { // the lease expires
 			t.Fatal(err)
 		}
-		w.Eventually("the first questions after a pause bring a lease", func() error {
+		w.Eventually("the first requests after a pause renew the lease", func() error {
 			requests.Store(0)
 			find(nil)
 			if n := requests.Load(); n > 0 {
-				return fmt.Errorf("%d questions", n)
+				return fmt.Errorf("%d requests", n)
 			}
 			return nil
 		})
@@ -214,7 +223,7 @@ func TestListingPrefetchesAttrs(t *testing.T) {
 	for _, round := range []struct {
 		what string
 		most int64
-	}{{"the first look", 2}, {"another", 0}} {
+	}{{"the first listing", 2}, {"the second listing", 0}} {
 		d, err := mine.OpenDir(ctx, fs.RootIno)
 		if err != nil {
 			t.Fatal(err)
@@ -232,7 +241,7 @@ func TestListingPrefetchesAttrs(t *testing.T) {
 			return true
 		})
 		if n := requests.Swap(0); err != nil || files < 100 || n > round.most {
-			t.Errorf("%s at %d files took %d questions, want at most %d; %v", round.what, files, n, round.most, err)
+			t.Errorf("%s of %d files took %d requests, want at most %d; %v", round.what, files, n, round.most, err)
 		}
 	}
 }
@@ -250,7 +259,8 @@ func TestBusyListingSkipsAttrs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tx.Ops = append(tx.Ops, &fs.Create{Ino: ino, Parent: fs.RootIno, Name: fmt.Sprintf("%05d", i+j), Mode: fs.ModeRegular | 0o644})
+			tx.Ops = append(tx.Ops, &fs.Create{Ino: ino, Parent: fs.RootIno, Name: fmt.Sprintf("%05d", i+j),
+				Mode: fs.ModeRegular | 0o644})
 		}
 		if _, err := w.Meta.Propose(t.Context(), tx, fs.Accepted); err != nil {
 			t.Fatal(err)
@@ -275,7 +285,7 @@ func TestBusyListingSkipsAttrs(t *testing.T) {
 		}
 	}
 	if steps != 2 {
-		t.Errorf("attributes were asked for %d times, want once for each listing", steps)
+		t.Errorf("attributes were requested %d times, want once for each listing", steps)
 	}
 }
 
@@ -293,11 +303,14 @@ func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*
 		w.T.Fatal(err)
 	}
 	counted := &countingMeta{Meta: s, latency: latency}
-	c := client.New(client.Options{Meta: counted, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }, Shared: func() bool { return true }})
+	c := client.New(client.Options{
+		Meta: counted, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) },
+		Shared: func() bool { return true },
+	})
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(w.T.Context()) })
 	w.T.Cleanup(running.Wait) // the context is canceled before cleanups run
-	w.Eventually("it keeps", func() error {
+	w.Eventually("the cache is active", func() error {
 		if !c.Keeps() {
 			return fmt.Errorf("not yet")
 		}
@@ -309,7 +322,7 @@ func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*
 type countingMeta struct {
 	fs.Meta
 	latency  time.Duration
-	requests     atomic.Int64
+	requests atomic.Int64
 	contents atomic.Int64 // calls of Extents
 	listing  func()       // if set, called before each ReadDir
 }

@@ -21,7 +21,8 @@ func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) 
 	if after == "" {
 		version = c.versionLocked(dir, req.sent)
 	}
-	if l := c.listings[dir]; version != 0 && l.version == version && len(l.names) < limit && c.attrsCachedLocked(&l, req.sent) {
+	if l := c.listings[dir]; version != 0 && l.version == version && len(l.names) < limit &&
+		c.attrsCachedLocked(&l, req.sent) {
 		defer c.mu.Unlock()
 		list := make([]fs.Dirent, len(l.names))
 		for i, e := range l.names {
@@ -73,7 +74,9 @@ func (c *Cache) attrsCachedLocked(l *cachedListing, now monotime) bool {
 // attributes in steps, because the metadata service rereads a step if much has changed in the
 // meantime. While others add to the directory, that is too slow to catch up with them, so the rest
 // of the page is fetched without attributes.
-func (c *Cache) fetchPage(ctx context.Context, req request, dir fs.Ino, after string, limit int) (list []fs.Dirent, full int, err error) {
+func (c *Cache) fetchPage(
+	ctx context.Context, req request, dir fs.Ino, after string, limit int,
+) (list []fs.Dirent, full int, err error) {
 	for quiet := true; quiet; {
 		most := min(limit-len(list), attrPage)
 		page, err := c.Meta.ReadDir(ctx, dir, after, most)

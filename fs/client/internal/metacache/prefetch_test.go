@@ -38,7 +38,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	atMost := func(what string, most int64) {
 		t.Helper()
 		if n := meta.requests.Swap(0); n > most {
-			t.Errorf("%s: %d questions, want at most %d", what, n, most)
+			t.Errorf("%s: %d requests, want at most %d", what, n, most)
 		}
 	}
 
@@ -57,7 +57,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	for i := range files {
 		lookup(dir.Ino, fmt.Sprintf("%03d", i), 0)
 	}
-	atMost("many names that nobody had listed", 10)
+	atMost("lookups in an unlisted directory", 10)
 
 	begin := time.Now()
 	for i := range files {
@@ -67,7 +67,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 		}
 	}
 	if took := time.Since(begin); took > files*slowRTT/2 {
-		t.Errorf("to read %d files took %v: one after the other was asked for", files, took)
+		t.Errorf("reading %d files took %v: they were not read ahead", files, took)
 	}
 
 	for range 4 { // a program that pauses to compute, or waits for a large file
@@ -96,7 +96,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	meta.contents.Store(0)
 	got, err := mine.ReadFile(ctx, lookup(own.Ino, "file", 0).Ino, 1000)
 	if n := meta.contents.Load(); err != nil || !bytes.Equal(got, text(0)) || n > 0 {
-		t.Errorf("what was just written here is %q (%v), after %d questions", got, err, n)
+		t.Errorf("the file just written is %q (%v), after %d requests", got, err, n)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestRelistAfterManyChanges(t *testing.T) {
 	requests.Store(0)
 	look()
 	if n := requests.Load(); n > 5 {
-		t.Errorf("after a change of each file, to look at all of them took %d questions", n)
+		t.Errorf("after each file changed, looking up all of them took %d requests", n)
 	}
 }
 
@@ -184,7 +184,8 @@ func TestReadAheadIsCoherent(t *testing.T) {
 				write(mine, r.IntN(files))
 			}
 			if got, err := mine.ReadFile(ctx, inos[i], 1<<20); err != nil || !bytes.Equal(got, want[i]) {
-				t.Fatalf("file %d has %d bytes, %.3x… (%v), and should have %d, %.3x…", i, len(got), got, err, len(want[i]), want[i])
+				t.Fatalf("file %d has %d bytes, %.3x… (%v), and should have %d, %.3x…", i, len(got), got, err,
+					len(want[i]), want[i])
 			}
 		}
 	}
@@ -204,7 +205,8 @@ func TestLargeListing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tx.Ops = append(tx.Ops, &fs.Create{Ino: ino, Parent: fs.RootIno, Name: fmt.Sprint(i), Mode: fs.ModeRegular | 0o644})
+			tx.Ops = append(tx.Ops, &fs.Create{Ino: ino, Parent: fs.RootIno, Name: fmt.Sprint(i),
+				Mode: fs.ModeRegular | 0o644})
 			i++
 		}
 		if _, err := w.Meta.Propose(ctx, tx, fs.Accepted); err != nil {
@@ -226,7 +228,7 @@ func TestLargeListing(t *testing.T) {
 			return !t.Failed()
 		})
 		if n := requests.Swap(0); err != nil || seen < files || n > most {
-			t.Errorf("to look at %d files took %d questions, want at most %d; %v", seen, n, most, err)
+			t.Errorf("looking up %d files took %d requests, want at most %d; %v", seen, n, most, err)
 		}
 	}
 }

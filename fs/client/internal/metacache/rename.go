@@ -23,17 +23,20 @@ func (c *Cache) beginRenameLocked(tx *fs.Tx) (m simpleRename) {
 	from, now := dentry{op.Parent, op.Name}, c.now()
 	n := c.dentries[from]
 	file, dir := c.attrs[n.ino], c.attrs[op.Parent]
-	if n.provisional || n.tx != nil || file.attr.Ino == 0 || file.attr.IsDir() || file.attr.Nlink != 1 || dir.attr.Ino == 0 ||
-		!c.validLocked(n.sent, now) || !c.validLocked(file.sent, now) || !c.validLocked(dir.sent, now) {
+	if n.provisional || n.tx != nil || file.attr.Ino == 0 || file.attr.IsDir() || file.attr.Nlink != 1 ||
+		dir.attr.Ino == 0 || !c.validLocked(n.sent, now) ||
+		!c.validLocked(file.sent, now) || !c.validLocked(dir.sent, now) {
 		return m
 	}
-	return simpleRename{from: from, to: dentry{op.NewParent, op.NewName}, file: file, dir: dir, complete: c.completeLocked(op.Parent, now)}
+	return simpleRename{from: from, to: dentry{op.NewParent, op.NewName}, file: file, dir: dir,
+		complete: c.completeLocked(op.Parent, now)}
 }
 
 // renameValidLocked reports whether m is a simple rename whose entries were not invalidated while
 // it was in flight.
 func (c *Cache) renameValidLocked(m *simpleRename, req request) bool {
-	return m.from != m.to && !c.invalidated.since(req.pos, dentry{dir: m.dir.attr.Ino}) && !c.invalidated.since(req.pos, dentry{dir: m.file.attr.Ino}) &&
+	return m.from != m.to && !c.invalidated.since(req.pos, dentry{dir: m.dir.attr.Ino}) &&
+		!c.invalidated.since(req.pos, dentry{dir: m.file.attr.Ino}) &&
 		!c.invalidated.since(req.pos, m.from) && !c.invalidated.since(req.pos, m.to)
 }
 

@@ -87,7 +87,8 @@ func (c *Cache) updatesLocked(tx *fs.Tx, res *fs.Result, req request) (list []up
 		default:
 			continue
 		}
-		if n.attr.Ino != 0 && !c.invalidated.since(req.pos, dentry{dir: n.attr.Ino}) && (n.name.name == "" || !c.invalidated.since(req.pos, n.name)) {
+		if n.attr.Ino != 0 && !c.invalidated.since(req.pos, dentry{dir: n.attr.Ino}) &&
+			(n.name.name == "" || !c.invalidated.since(req.pos, n.name)) {
 			list = append(list, n)
 		}
 	}

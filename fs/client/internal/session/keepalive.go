@@ -9,11 +9,11 @@ import (
 
 // KeepAlive implements fs.Meta. It first confirms the accepted Txs, so that fewer are in doubt if
 // the service becomes unreachable.
-func (l *reconnecting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
-	defer l.logOutage(ctx)()
-	return retry(ctx, l, func(s fs.Meta) ([]fs.Orphan, error) {
-		if !l.upToDate() {
-			if err := l.confirmQuietly(ctx, s); err != nil {
+func (r *reconnecting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
+	defer r.logOutage(ctx)()
+	return retry(ctx, r, func(s fs.Meta) ([]fs.Orphan, error) {
+		if !r.upToDate() {
+			if err := r.confirmQuietly(ctx, s); err != nil {
 				return nil, err
 			}
 		}
@@ -21,11 +21,11 @@ func (l *reconnecting) KeepAlive(ctx context.Context, released []fs.Orphan) ([]f
 		if err != nil {
 			return nil, err
 		}
-		l.mu.Lock()
-		if l.mu.accepted == l.mu.synced {
-			l.mu.term = now
+		r.mu.Lock()
+		if r.mu.accepted == r.mu.synced {
+			r.mu.term = now
 		}
-		l.mu.Unlock()
+		r.mu.Unlock()
 		return s.KeepAlive(ctx, released)
 	})
 }
@@ -36,14 +36,14 @@ const outageLogAfter = 10 * time.Second
 
 // logOutage logs a warning if done is not called within outageLogAfter, and another one when it
 // finally is.
-func (l *reconnecting) logOutage(ctx context.Context) (done func()) {
+func (r *reconnecting) logOutage(ctx context.Context) (done func()) {
 	start := time.Now()
 	warning := time.AfterFunc(outageLogAfter, func() {
-		l.log.Warn("the metadata does not answer; programs that use files wait until it does")
+		r.log.Warn("the metadata service is not responding; file operations will block until it does")
 	})
 	return func() {
 		if !warning.Stop() && ctx.Err() == nil {
-			l.log.Warn("the metadata answers again", "after", time.Since(start).Round(time.Second))
+			r.log.Warn("the metadata service is responding again", "after", time.Since(start).Round(time.Second))
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestHeldLocks(t *testing.T) {
 			apply(&got, l)
 		}
 		if got != want {
-			t.Fatalf("held %v, a new leader would be told of %v", want, got)
+			t.Fatalf("held %v, but replaying the record gives %v", want, got)
 		}
 		if len(h.list) > 200 {
 			t.Fatalf("%d locks are remembered", len(h.list))

@@ -26,7 +26,8 @@ func (s *slowSession) KeepAlive(context.Context, []fs.Orphan) ([]fs.Orphan, erro
 // TestOutageIsLogged checks that the start and end of an outage are logged, but a pause as short as
 // an election is not.
 func TestOutageIsLogged(t *testing.T) {
-	for takes, want := range map[time.Duration]string{3 * time.Second: "", 70 * time.Second: "does not answer,answers again,1m10s"} {
+	for takes, want := range map[time.Duration]string{3 * time.Second: "",
+		70 * time.Second: "is not responding,is responding again,1m10s"} {
 		synctest.Test(t, func(t *testing.T) {
 			var log strings.Builder
 			l := &reconnecting{log: slog.New(slog.NewTextHandler(&log, nil))}

@@ -8,92 +8,92 @@ import (
 
 // Propose implements fs.Meta. It proposes a Tx in a new session only after KindStale, which
 // guarantees that the old session did not apply it.
-func (l *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	full := false
-	l.mu.Lock()
-	before := l.mu.changes
-	l.mu.Unlock()
-	res, err := retry(ctx, l, func(s fs.Meta) (fs.Result, error) {
+	r.mu.Lock()
+	before := r.mu.changes
+	r.mu.Unlock()
+	res, err := retry(ctx, r, func(s fs.Meta) (fs.Result, error) {
 		if tx.Session != s.Session() {
 			tx.Session, tx.Seq = 0, 0
 		}
 		res, err := s.Propose(ctx, tx, wait)
-		if err == nil && wait == fs.Accepted && !l.retain(s, tx) {
-			return res, fs.Errorf("propose", fs.KindUnavailable, "", "the lead has changed")
+		if err == nil && wait == fs.Accepted && !r.retain(s, tx) {
+			return res, fs.Errorf("propose", fs.KindUnavailable, "", "leadership has changed")
 		}
 		return res, err
 	})
 	if err == nil {
-		l.mu.Lock()
+		r.mu.Lock()
 		if wait == fs.Accepted {
-			l.mu.accepted++
+			r.mu.accepted++
 			if !OnlyAnnounces(tx) { // the leader announces the file itself when the session ends
-				l.mu.changes++
+				r.mu.changes++
 			}
-			full = len(l.mu.unconfirmed.Entries()) >= maxUnconfirmed
+			full = len(r.mu.unconfirmed.Entries()) >= maxUnconfirmed
 		} else {
-			l.mu.committed = max(l.mu.committed, before)
+			r.mu.committed = max(r.mu.committed, before)
 		}
-		l.mu.Unlock()
+		r.mu.Unlock()
 	}
 	if full {
 		// backpressure; if ctx ends first, a later call confirms the Txs
-		_, _ = retry(ctx, l, func(s fs.Meta) (struct{}, error) { return struct{}{}, l.confirmQuietly(ctx, s) })
+		_, _ = retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, r.confirmQuietly(ctx, s) })
 	}
 	return res, err
 }
 
 // upToDate reports whether Sync has nothing to wait for and no loss to report.
-func (l *reconnecting) upToDate() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.accepted == l.mu.synced && l.mu.lost == nil
+func (r *reconnecting) upToDate() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.accepted == r.mu.synced && r.mu.lost == nil
 }
 
 // Sync implements fs.Meta.
-func (l *reconnecting) Sync(ctx context.Context) error {
-	if l.upToDate() {
+func (r *reconnecting) Sync(ctx context.Context) error {
+	if r.upToDate() {
 		return nil
 	}
-	_, err := retry(ctx, l, func(s fs.Meta) (struct{}, error) { return struct{}{}, l.confirm(ctx, s) })
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.lost != nil {
-		err, l.mu.lost = l.mu.lost, nil
+	_, err := retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, r.confirm(ctx, s) })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mu.lost != nil {
+		err, r.mu.lost = r.mu.lost, nil
 	}
 	return err
 }
 
 // confirm waits until all Txs accepted so far are committed, and drops them from the replay queue.
-func (l *reconnecting) confirm(ctx context.Context, s fs.Meta) error {
-	l.mu.Lock()
-	accepted, changes, mark := l.mu.accepted, l.mu.changes, l.mu.unconfirmed.Mark()
-	l.mu.Unlock()
+func (r *reconnecting) confirm(ctx context.Context, s fs.Meta) error {
+	r.mu.Lock()
+	accepted, changes, mark := r.mu.accepted, r.mu.changes, r.mu.unconfirmed.Mark()
+	r.mu.Unlock()
 	if err := s.Sync(ctx); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.synced = max(l.mu.synced, min(accepted, l.mu.accepted))
-	l.mu.committed = max(l.mu.committed, changes)
-	if l.mu.session == s {
-		l.mu.unconfirmed.Confirm(mark)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.synced = max(r.mu.synced, min(accepted, r.mu.accepted))
+	r.mu.committed = max(r.mu.committed, changes)
+	if r.mu.session == s {
+		r.mu.unconfirmed.Confirm(mark)
 	}
 	return nil
 }
 
 // confirmQuietly is confirm for callers other than Sync. It saves the loss of a Tx for the next
 // Sync to report, and returns only errors that concern the connection or ctx.
-func (l *reconnecting) confirmQuietly(ctx context.Context, s fs.Meta) error {
-	err := l.confirm(ctx, s)
+func (r *reconnecting) confirmQuietly(ctx context.Context, s fs.Meta) error {
+	err := r.confirm(ctx, s)
 	switch fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindTimeout, fs.KindCanceled:
 		return err
 	}
 	if err != nil {
-		l.mu.Lock()
-		l.mu.lost = err
-		l.mu.Unlock()
+		r.mu.Lock()
+		r.mu.lost = err
+		r.mu.Unlock()
 	}
 	return nil
 }

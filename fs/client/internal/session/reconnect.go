@@ -60,13 +60,16 @@ func Open(ctx context.Context, service fs.MetaService, name string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	l := &reconnecting{service: service, name: name, log: log, reopenToken: make(chan struct{}, 1), failoverToken: make(chan struct{}, 1)}
-	l.failoverToken <- struct{}{}
-	l.mover, _ = service.(Mover)
-	l.reopenToken <- struct{}{}
-	l.mu.session = s
-	l.mu.term, err = term(ctx, s)
-	return l, err
+	r := &reconnecting{
+		service: service, name: name, log: log,
+		reopenToken: make(chan struct{}, 1), failoverToken: make(chan struct{}, 1),
+	}
+	r.failoverToken <- struct{}{}
+	r.mover, _ = service.(Mover)
+	r.reopenToken <- struct{}{}
+	r.mu.session = s
+	r.mu.term, err = term(ctx, s)
+	return r, err
 }
 
 func term(ctx context.Context, s fs.Meta) (uint64, error) {
@@ -74,21 +77,21 @@ func term(ctx context.Context, s fs.Meta) (uint64, error) {
 	return st.Term, err
 }
 
-func (l *reconnecting) session() fs.Meta {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.session
+func (r *reconnecting) session() fs.Meta {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.session
 }
 
 // retry repeats call on the current session until it succeeds, fails permanently, or ctx ends.
-func retry[T any](ctx context.Context, l *reconnecting, call func(fs.Meta) (T, error)) (T, error) {
+func retry[T any](ctx context.Context, r *reconnecting, call func(fs.Meta) (T, error)) (T, error) {
 	for {
-		s := l.session()
+		s := r.session()
 		v, err := call(s)
 		if err == nil {
 			return v, nil
 		}
-		if err = l.recoverFrom(ctx, s, err); err != nil {
+		if err = r.recoverFrom(ctx, s, err); err != nil {
 			var none T
 			return none, err
 		}
@@ -97,74 +100,75 @@ func retry[T any](ctx context.Context, l *reconnecting, call func(fs.Meta) (T, e
 
 // recoverFrom prepares a retry after err by waiting, failing over or reopening the session. It
 // returns nil if the caller should retry, and otherwise the error to report.
-func (l *reconnecting) recoverFrom(ctx context.Context, s fs.Meta, err error) error {
-	if l.closed.Load() || l.mover != nil && !l.mover.Others() {
+func (r *reconnecting) recoverFrom(ctx context.Context, s fs.Meta, err error) error {
+	if r.closed.Load() || r.mover != nil && !r.mover.Others() {
 		return err
 	}
 	switch fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindNotLeader:
-		if l.mover != nil && l.mover.Here(s) {
-			return l.failOver(ctx, s)
+		if r.mover != nil && r.mover.Here(s) {
+			return r.failOver(ctx, s)
 		}
 		if ended := fs.Sleep(ctx, retryDelay); ended != nil {
-			return fs.E("ask the metadata", fs.KindOf(ended), "", err)
+			return fs.E("metadata request", fs.KindOf(ended), "", err)
 		}
 		return nil
 	case fs.KindStale:
-		return l.reopen(ctx, s)
+		return r.reopen(ctx, s)
 	}
 	return err
 }
 
 // reopen replaces an expired session, and records a loss if accepted Txs are in doubt.
-func (l *reconnecting) reopen(ctx context.Context, old fs.Meta) error {
+func (r *reconnecting) reopen(ctx context.Context, old fs.Meta) error {
 	select {
-	case <-l.reopenToken:
+	case <-r.reopenToken:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { l.reopenToken <- struct{}{} }()
-	for l.session() == old {
-		s, err := l.service.OpenSession(ctx, l.name)
+	defer func() { r.reopenToken <- struct{}{} }()
+	for r.session() == old {
+		s, err := r.service.OpenSession(ctx, r.name)
 		if err != nil {
 			if fs.KindOf(err) == fs.KindStale { // not about our session, so reopening cannot help
 				return err
 			}
-			if err := l.recoverFrom(ctx, old, err); err != nil {
+			if err := r.recoverFrom(ctx, old, err); err != nil {
 				return err
 			}
 			continue
 		}
 		now, err := term(ctx, s)
 		if err != nil {
-			if err := l.recoverFrom(ctx, old, err); err != nil {
+			if err := r.recoverFrom(ctx, old, err); err != nil {
 				return err
 			}
 			continue
 		}
-		l.mu.Lock()
-		l.mu.session = s
-		inDoubt := l.mu.changes - l.mu.committed
-		if now == l.mu.term {
+		r.mu.Lock()
+		r.mu.session = s
+		inDoubt := r.mu.changes - r.mu.committed
+		if now == r.mu.term {
 			inDoubt = 0
 		}
-		l.mu.accepted, l.mu.committed, l.mu.term = l.mu.synced, l.mu.changes, now
+		r.mu.accepted, r.mu.committed, r.mu.term = r.mu.synced, r.mu.changes, now
 		if inDoubt > 0 {
-			l.mu.lost = fs.Errorf("sync", fs.KindOther, "", "the session ended while changes were on their way (%d): they may be lost", inDoubt)
+			r.mu.lost = fs.Errorf("sync", fs.KindOther, "",
+				"the session expired with unconfirmed changes (%d), which may be lost", inDoubt)
 		}
-		l.mu.Unlock()
-		l.log.Warn("the session had ended; a new one is open", "changes_in_doubt", inDoubt)
+		r.mu.Unlock()
+		r.log.Warn("the session expired; opened a new one", "changes_in_doubt", inDoubt)
 	}
 	return nil
 }
 
 // Session implements fs.Meta.
-func (l *reconnecting) Session() fs.SessionID { return l.session().Session() }
+func (r *reconnecting) Session() fs.SessionID { return r.session().Session() }
 
 // Close implements fs.Meta. Closing an expired session succeeds.
-func (l *reconnecting) Close(ctx context.Context) error {
-	defer l.closed.Store(true)
-	err := l.session().Close(ctx)
+func (r *reconnecting) Close(ctx context.Context) error {
+	defer r.closed.Store(true)
+	err := r.session().Close(ctx)
 	if fs.KindOf(err) == fs.KindStale {
 		return nil
 	}
@@ -172,6 +176,6 @@ func (l *reconnecting) Close(ctx context.Context) error {
 }
 
 // Speculate implements fs.Meta.
-func (l *reconnecting) Speculate(o fs.SpeculateOptions) fs.Speculation {
-	return l.session().Speculate(o)
+func (r *reconnecting) Speculate(o fs.SpeculateOptions) fs.Speculation {
+	return r.session().Speculate(o)
 }

@@ -38,9 +38,9 @@ type flakySession struct {
 func (s *flakySession) injectedError() error {
 	switch {
 	case s.m.failures.Add(-1) >= 0:
-		return fs.E("ask", fs.KindUnavailable, "", nil)
+		return fs.E("request", fs.KindUnavailable, "", nil)
 	case s.epoch != s.m.epoch.Load():
-		return fs.E("ask", fs.KindStale, "", nil)
+		return fs.E("request", fs.KindStale, "", nil)
 	}
 	return nil
 }
@@ -91,7 +91,8 @@ func TestReconnect(t *testing.T) {
 		t.Helper()
 		ino, _, err := l.Alloc(ctx)
 		if err == nil {
-			_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Ino: ino, Parent: fs.RootIno, Name: name, Mode: fs.ModeDir | 0o755}}}, wait)
+			_, err = l.Propose(ctx, &fs.Tx{Time: 1,
+				Ops: []fs.Op{&fs.Create{Ino: ino, Parent: fs.RootIno, Name: name, Mode: fs.ModeDir | 0o755}}}, wait)
 		}
 		if err != nil {
 			t.Errorf("mkdir %s: %v", name, err)
@@ -105,7 +106,8 @@ func TestReconnect(t *testing.T) {
 	}
 	sync := func(want string) {
 		t.Helper()
-		if err := l.Sync(ctx); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if err := l.Sync(ctx); want == "" && err != nil ||
+			want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("sync: %v, want %q", err, want)
 		}
 	}
@@ -130,17 +132,19 @@ func TestReconnect(t *testing.T) {
 	service.epoch.Add(1)
 	service.term.Add(1)
 	call()
-	sync("on their way (1)")
+	sync("unconfirmed changes (1)")
 	sync("")
 
 	mkdir("covered", fs.Accepted)
 	mkdir("behind", fs.Committed) // commits the previous Tx as well
 	f, _, err := l.Alloc(ctx)
 	if err == nil {
-		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Ino: f, Parent: fs.RootIno, Name: "f", Mode: fs.ModeRegular | 0o644}}}, fs.Committed)
+		_, err = l.Propose(ctx, &fs.Tx{Time: 1,
+			Ops: []fs.Op{&fs.Create{Ino: f, Parent: fs.RootIno, Name: "f", Mode: fs.ModeRegular | 0o644}}}, fs.Committed)
 	}
 	if err == nil { // the leader would announce the file itself
-		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Commit{Ino: f, Close: true, KeepTimes: true}}}, fs.Accepted)
+		_, err = l.Propose(ctx, &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Commit{Ino: f, Close: true, KeepTimes: true}}},
+			fs.Accepted)
 	}
 	if err != nil {
 		t.Error(err)
@@ -162,7 +166,7 @@ func TestReconnect(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
 	if _, err := l.GetAttr(short, fs.RootIno); fs.KindOf(err) != fs.KindTimeout {
-		t.Errorf("a question that nobody waits for any more: %v", err)
+		t.Errorf("a request past its deadline returned %v, want a timeout", err)
 	}
 	service.failures.Store(0)
 	if err := l.Close(ctx); err != nil {

@@ -41,7 +41,8 @@ func (f *deposable) Move(s fs.Meta, _ string) fs.Meta {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := s.(*deposableSession).Meta
-	if _, err := m.Propose(context.Background(), &fs.Tx{Seq: f.seq + 256, Ops: []fs.Op{&fs.Alloc{Inos: 1, Stripes: 1}}}, fs.Accepted); err != nil {
+	if _, err := m.Propose(context.Background(),
+		&fs.Tx{Seq: f.seq + 256, Ops: []fs.Op{&fs.Alloc{Inos: 1, Stripes: 1}}}, fs.Accepted); err != nil {
 		panic(err)
 	}
 	return m
@@ -97,7 +98,10 @@ func TestReplayAfterLeadershipLoss(t *testing.T) {
 					if err != nil {
 						t.Error(err)
 					}
-					tx := &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(w, ".", i), Ino: ino, Mode: fs.ModeRegular | 0o644}}}
+					tx := &fs.Tx{
+						Time: 1, Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(w, ".", i), Ino: ino,
+							Mode: fs.ModeRegular | 0o644}},
+					}
 					if _, err := s.Propose(t.Context(), tx, fs.Accepted); err != nil {
 						t.Error(err)
 					}

@@ -45,74 +45,74 @@ type waiter struct {
 }
 
 // TryAcquire acquires bytes if they are free and no writer is waiting, and reports whether it did.
-func (m *Budget) TryAcquire(bytes int64) bool {
+func (b *Budget) TryAcquire(bytes int64) bool {
 	if bytes == 0 {
 		return true
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.waiting) > 0 || m.free < bytes || m.parent != nil && !m.parent.TryAcquire(bytes) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.waiting) > 0 || b.free < bytes || b.parent != nil && !b.parent.TryAcquire(bytes) {
 		return false
 	}
-	m.free -= bytes
+	b.free -= bytes
 	return true
 }
 
 // Release returns acquired bytes to the budget.
-func (m *Budget) Release(bytes int64) {
+func (b *Budget) Release(bytes int64) {
 	if bytes == 0 {
 		return
 	}
-	for ; m != nil; m = m.parent {
-		m.releaseOwn(bytes)
+	for ; b != nil; b = b.parent {
+		b.releaseOwn(bytes)
 	}
 }
 
-func (m *Budget) releaseOwn(bytes int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.free += bytes
-	m.grantLocked()
+func (b *Budget) releaseOwn(bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.free += bytes
+	b.grantLocked()
 }
 
-func (m *Budget) grantLocked() {
-	for len(m.waiting) > 0 && m.free >= m.waiting[0].bytes {
-		m.free -= m.waiting[0].bytes
-		close(m.waiting[0].granted)
-		m.waiting = m.waiting[1:]
+func (b *Budget) grantLocked() {
+	for len(b.waiting) > 0 && b.free >= b.waiting[0].bytes {
+		b.free -= b.waiting[0].bytes
+		close(b.waiting[0].granted)
+		b.waiting = b.waiting[1:]
 	}
 }
 
 // Acquire waits until it can acquire bytes. While it waits it calls reclaim, which tries to free
 // the caller's own buffers and reports whether it did.
-func (m *Budget) Acquire(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
-	if err := m.acquireOwn(ctx, bytes, reclaim); err != nil || m.parent == nil {
+func (b *Budget) Acquire(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
+	if err := b.acquireOwn(ctx, bytes, reclaim); err != nil || b.parent == nil {
 		return err
 	}
-	err := m.parent.Acquire(ctx, bytes, reclaim)
+	err := b.parent.Acquire(ctx, bytes, reclaim)
 	if err != nil {
-		m.releaseOwn(bytes)
+		b.releaseOwn(bytes)
 	}
 	return err
 }
 
-func (m *Budget) acquireOwn(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
+func (b *Budget) acquireOwn(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
 	c := &waiter{bytes: bytes, granted: make(chan struct{})}
-	m.mu.Lock()
-	m.waiting = append(m.waiting, c)
-	m.grantLocked()
-	m.mu.Unlock()
+	b.mu.Lock()
+	b.waiting = append(b.waiting, c)
+	b.grantLocked()
+	b.mu.Unlock()
 	for {
 		select {
 		case <-c.granted:
 			return nil
 		case <-ctx.Done():
-			return m.cancel(c, ctx.Err())
+			return b.cancel(c, ctx.Err())
 		default:
 		}
 		freed, err := reclaim(ctx)
 		if err != nil {
-			return m.cancel(c, err)
+			return b.cancel(c, err)
 		}
 		if !freed {
 			select {
@@ -125,13 +125,13 @@ func (m *Budget) acquireOwn(ctx context.Context, bytes int64, reclaim func(conte
 }
 
 // cancel removes a waiter from the queue and returns err.
-func (m *Budget) cancel(c *waiter, err error) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for i, w := range m.waiting {
+func (b *Budget) cancel(c *waiter, err error) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, w := range b.waiting {
 		if w == c {
-			m.waiting = append(m.waiting[:i:i], m.waiting[i+1:]...)
-			m.grantLocked()
+			b.waiting = append(b.waiting[:i:i], b.waiting[i+1:]...)
+			b.grantLocked()
 			return err
 		}
 	}

@@ -50,10 +50,10 @@ func TestWriteBackoff(t *testing.T) {
 	}
 	for range 100 {
 		if pg := write(isolated); slices.Contains(pg.Members, 2) || pg.Scheme.M == 0 {
-			t.Fatalf("who cannot reach disk 2 writes to %+v", pg)
+			t.Fatalf("the client without disk 2 wrote to %+v", pg)
 		}
 		if pg := write(w.Stripes); len(pg.Members) != 3 {
-			t.Fatalf("who can reach all disks writes to %+v", pg)
+			t.Fatalf("the client with all disks wrote to %+v", pg)
 		}
 	}
 	if link.tried > 20 { // one retry per backoff period

@@ -19,7 +19,9 @@ type putResult struct {
 
 // put stores the shards of one stripe on one group, in parallel. It gives up on stragglers, but not
 // before minTimeout.
-func (s *Store) put(ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, minTimeout time.Duration) (w putResult, err error) {
+func (s *Store) put(
+	ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, minTimeout time.Duration,
+) (w putResult, err error) {
 	if err := s.awaitCleanup(ctx, fs.ShardAddr{PG: pg.ID, Stripe: id}); err != nil {
 		return w, err
 	}
@@ -90,7 +92,9 @@ type shardResult struct {
 
 // await collects the servers' responses. It returns the number of shards stored, the number of
 // stragglers that it stopped waiting for, and the most informative error.
-func (w *putResult) await(pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration) (ok, waiting int, err error) {
+func (w *putResult) await(
+	pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration,
+) (ok, waiting int, err error) {
 	began := time.Now()
 	var slowest, timeout time.Duration
 	timer := time.NewTimer(math.MaxInt64) // there is no timeout until one shard provides a baseline
@@ -101,7 +105,8 @@ func (w *putResult) await(pg *fs.PG, results <-chan shardResult, remote []*trans
 		case a := <-results:
 			pending &^= 1 << a.shard
 			if a.err != nil {
-				if k := fs.KindOf(a.err); err == nil || k == fs.KindExists || k == fs.KindNoSpace && fs.KindOf(err) != fs.KindExists {
+				if k := fs.KindOf(a.err); err == nil || k == fs.KindExists ||
+					k == fs.KindNoSpace && fs.KindOf(err) != fs.KindExists {
 					err = a.err
 				}
 				w.markFailed(pg, a.shard, a.err)
@@ -120,7 +125,9 @@ func (w *putResult) await(pg *fs.PG, results <-chan shardResult, remote []*trans
 			}
 			for i, member := range pg.Members {
 				if pending&(1<<i) != 0 {
-					why := fs.Errorf("store shard", fs.KindUnavailable, "", "disk %d takes longer than %v, others of its group %v", member, timeout.Round(time.Millisecond), slowest.Round(time.Millisecond))
+					why := fs.Errorf("store shard", fs.KindUnavailable, "",
+						"disk %d timed out after %v; the rest of its group took %v",
+						member, timeout.Round(time.Millisecond), slowest.Round(time.Millisecond))
 					w.missing |= 1 << i
 					// reported as slow, not as failed
 					w.failed = append(w.failed, fs.ServerStatus{ID: member, Latency: timeout.Seconds()})

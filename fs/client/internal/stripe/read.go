@@ -124,7 +124,8 @@ func (s *Store) RebuildShard(ctx context.Context, pg fs.PG, id fs.StripeID, p ec
 		return fs.E("read stripe", fs.KindNotFound, "", cause)
 	}
 	if got < int(pg.Scheme.K) {
-		return fs.Errorf("read stripe", fs.KindUnavailable, "", "stripe %x has %d of the %d shards it takes: %w", uint64(id), got, pg.Scheme.K, cause)
+		return fs.Errorf("read stripe", fs.KindUnavailable, "", "stripe %x has only %d of the %d shards needed: %w",
+			uint64(id), got, pg.Scheme.K, cause)
 	}
 	shards[p.Shard] = dst[:0]
 	return code.Reconstruct(shards, p.Shard)

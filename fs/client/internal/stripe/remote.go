@@ -54,7 +54,7 @@ type remoteStore struct {
 func (s remoteStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	now := time.Now()
 	if s.stats.reads.active(now) {
-		return fs.Errorf("shard get", fs.KindUnavailable, addr.String(), "the server did not answer a moment ago")
+		return fs.Errorf("shard get", fs.KindUnavailable, addr.String(), "backing off from the server after a timeout")
 	}
 	in, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,7 +71,8 @@ func (s remoteStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []
 	err := s.ShardStore.Get(in, addr, off, dst)
 	if err != nil && in.Err() != nil && ctx.Err() == nil {
 		s.stats.reads.fail(time.Now())
-		return fs.Errorf("shard get", fs.KindUnavailable, addr.String(), "no answer for %v: %w", time.Since(now).Round(time.Millisecond), err)
+		return fs.Errorf("shard get", fs.KindUnavailable, addr.String(), "no response after %v: %w",
+			time.Since(now).Round(time.Millisecond), err)
 	}
 	if err == nil {
 		t.done()

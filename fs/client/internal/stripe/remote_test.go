@@ -53,12 +53,12 @@ func TestReadBackoff(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if m.requests > 20 || waited > 20*time.Second {
-			t.Errorf("in ten minutes it was asked %d times, and readers waited %v", m.requests, waited)
+			t.Errorf("in ten minutes the server got %d requests, and readers waited %v", m.requests, waited)
 		}
 		m.silent = false
 		time.Sleep(time.Minute)
 		if _, err := read(); err != nil {
-			t.Errorf("when it is back: %v", err)
+			t.Errorf("after the server recovered: %v", err)
 		}
 	})
 }

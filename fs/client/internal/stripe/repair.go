@@ -42,9 +42,11 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 	}
 	if n := bits.OnesCount32(gone); n > int(pg.Scheme.M) {
 		if _, moved := s.refreshGroup(ctx, pg); moved {
-			return 0, fs.Errorf("repair stripe", fs.KindUnavailable, "", "the places of stripe %x have changed", uint64(st.ID))
+			return 0, fs.Errorf("repair stripe", fs.KindUnavailable, "",
+				"the placement group of stripe %x changed during the repair", uint64(st.ID))
 		}
-		return gone, fs.Errorf("repair stripe", fs.KindCorrupt, "", "stripe %x is lost: %d of its %d shards are gone", uint64(st.ID), n, len(shards))
+		return gone, fs.Errorf("repair stripe", fs.KindCorrupt, "",
+			"stripe %x is lost: %d of its %d shards are gone", uint64(st.ID), n, len(shards))
 	}
 	if err := code.Reconstruct(shards, lost...); err != nil {
 		return 0, err

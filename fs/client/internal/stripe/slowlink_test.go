@@ -73,11 +73,12 @@ func (s localAndRemote) Server(id fs.ServerID) (fs.ShardStore, error) {
 func TestSlowLinkSendsShardsOnce(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
-	far := testcluster.Servers{}
+	remote := testcluster.Servers{}
 	for id := range w.Disks {
-		far[id] = &slowServer{ShardStore: w.Disks[id], machine: fmt.Sprint("box", id), latency: 3 * time.Second, rate: 50 << 10}
+		remote[id] = &slowServer{ShardStore: w.Disks[id], machine: fmt.Sprint("box", id), latency: 3 * time.Second,
+			rate: 50 << 10}
 	}
-	stripes := stripe.New(w.Meta, localAndRemote{w.Servers, stripe.WithTimeouts(far)}, 1)
+	stripes := stripe.New(w.Meta, localAndRemote{w.Servers, stripe.WithTimeouts(remote)}, 1)
 	data := bytes.Repeat([]byte("photo"), 50_000)
 	_, id, err := w.Meta.Alloc(ctx)
 	if err != nil {
@@ -87,7 +88,7 @@ func TestSlowLinkSendsShardsOnce(t *testing.T) {
 	if err != nil || busy || st.Missing != 0 {
 		t.Fatalf("it is stored as %+v, %v, %v", st, busy, err)
 	}
-	for id, s := range far {
+	for id, s := range remote {
 		if n := s.(*slowServer).puts.Load(); id != 1 && n != 1 {
 			t.Errorf("server %d got its shard %d times", id, n)
 		}
@@ -140,7 +141,8 @@ func TestSlowOrDead(t *testing.T) {
 // for a stuck disk.
 func TestStuckDiskOnBusyLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := stripe.WithTimeouts(testcluster.Servers{1: &slowServer{machine: "a", latency: time.Hour, rate: 1 << 20}}).Server(1)
+		s, err := stripe.WithTimeouts(testcluster.Servers{1: &slowServer{machine: "a", latency: time.Hour,
+			rate: 1 << 20}}).Server(1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,9 @@ const (
 //
 // Write returns KindUnavailable if no group is writable, KindNoSpace if the disks are full, and
 // KindOther if the ID is already in use.
-func (s *Store) Write(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (st fs.Stripe, busy bool, err error) {
+func (s *Store) Write(
+	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
+) (st fs.Stripe, busy bool, err error) {
 	err = s.retryDuringOutage(ctx, func() error {
 		var b bool
 		st, b, err = s.write(ctx, id, owner, data)
@@ -36,7 +38,9 @@ func (s *Store) Write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 	return st, busy, err
 }
 
-func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (st fs.Stripe, busy bool, err error) {
+func (s *Store) write(
+	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
+) (st fs.Stripe, busy bool, err error) {
 	var last error
 	timeout, ignoreBackoff := minWriteTimeout, false
 	for range writeTries {
@@ -71,7 +75,9 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 		}
 		// no disk is at fault, and another group would not help
 		if fs.KindOf(err) == fs.KindExists {
-			return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindOther, "", "stripe number %x is in use already, nothing was overwritten; the metadata may be older than the disks: %w", uint64(id), err)
+			return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindOther, "",
+				"stripe ID %x is already in use, and nothing was overwritten; "+
+					"the metadata may be older than the disks: %w", uint64(id), err)
 		}
 		s.recordWrite(pg.Members, w.failed)
 		last, timeout, ignoreBackoff = err, nextWriteTimeout(timeout), false
@@ -85,12 +91,14 @@ func (s *Store) write(ctx context.Context, id fs.StripeID, owner fs.Owner, data 
 		return fs.Stripe{}, busy, last
 	}
 	if last != nil { // report a disk's error as temporary: other disks may recover soon
-		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: %w", last)
+		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "",
+			"no placement group can be written: %w", last)
 	}
 	if s.disksFull(ctx) {
 		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindNoSpace, "", "the disks are full; see `wakefs status`")
 	}
-	return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: too few healthy disks; see `wakefs status`")
+	return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "",
+		"no placement group can be written: too few healthy disks; see `wakefs status`")
 }
 
 // disksFull reports whether lack of space is the reason that no group is writable: some group has

@@ -36,7 +36,7 @@ func TestTooFewDisks(t *testing.T) {
 	data := make([]byte, 100_000)
 	early := stripe.New(noWritableGroups{w.Meta}, w.Servers, 1)
 	if _, _, err := early.Write(t.Context(), 1, fs.Owner{}, data); fs.KindOf(err) != fs.KindUnavailable {
-		t.Errorf("all are well, and the leader does not know it yet: %v", err)
+		t.Errorf("healthy disks that the leader has not seen yet: %v", err)
 	}
 	for id := fs.ServerID(1); id < 3; id++ {
 		w.Disks[id].SetFault(func(op chunks.Op, _ fs.ShardAddr) error {
@@ -72,7 +72,7 @@ func TestStripeIDInUse(t *testing.T) {
 		case err != nil && fs.KindOf(err) == fs.KindOther:
 			refused++
 		case err != nil || i > 1000:
-			t.Fatalf("write %d of a number in use: %v", i, err)
+			t.Fatalf("write %d with a used ID: %v", i, err)
 		}
 	}
 	got := make([]byte, len(old))
@@ -81,7 +81,8 @@ func TestStripeIDInUse(t *testing.T) {
 		t.Errorf("the first stripe has changed: %v", err)
 	}
 	m, err := w.Meta.ClusterMap(t.Context())
-	if err != nil || !slices.ContainsFunc(m.PGs, func(pg fs.PG) bool { return pg.Writable && int(pg.Scheme.Shards()) == len(m.Servers) }) {
+	if err != nil || !slices.ContainsFunc(m.PGs,
+		func(pg fs.PG) bool { return pg.Writable && int(pg.Scheme.Shards()) == len(m.Servers) }) {
 		t.Errorf("after that: %+v, %v", m, err)
 	}
 }
