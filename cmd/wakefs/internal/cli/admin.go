@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"net"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
+)
+
+// dial returns an admin client for the node that owns the data directory. If no node runs there,
+// the error says how to start one.
+func dial() (*wire.Admin, error) {
+	path := admin.Socket(dataDir)
+	err := unix.Access(path, unix.W_OK)
+	if errors.Is(err, iofs.ErrNotExist) && !dataFlag.Changed && os.Getenv("WAKEFS_DATA") == "" {
+		// no node was named or found here: use the system service
+		if data := serviceData(); data != "" {
+			dataDir, path = data, admin.Socket(data)
+			err = unix.Access(path, unix.W_OK)
+		}
+	}
+	if errors.Is(err, iofs.ErrPermission) {
+		return nil, &exitError{exitNoNode, fmt.Errorf("the data directory %s belongs to another user: run this command as that user or as root", dataDir)}
+	}
+	if errors.Is(err, iofs.ErrNotExist) {
+		return nil, &exitError{exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, path, howToStart(dataDir))}
+	}
+	return admin.Dial(path), nil
+}
+
+// call sends a request to the node and decodes the response.
+func call[A any](ctx context.Context, name string, request any) (a A, err error) {
+	node, err := dial()
+	if err != nil {
+		return a, err
+	}
+	defer node.Close()
+	a, err = admin.Call[A](ctx, node, name, request)
+	return a, explainUnavailable(err)
+}
+
+// stream sends a request to the node and calls each for every line of the response.
+func stream(ctx context.Context, name string, request any, each func(line []byte) error) error {
+	node, err := dial()
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	return explainUnavailable(admin.Lines(ctx, node, name, request, each))
+}
+
+// explainUnavailable distinguishes a socket without a listener from a node that runs but cannot
+// serve the request.
+func explainUnavailable(err error) error {
+	if fs.KindOf(err) != fs.KindUnavailable {
+		return err
+	}
+	if c, dialled := net.Dial("unix", admin.Socket(dataDir)); dialled == nil {
+		_ = c.Close()
+		return &exitError{exitNoNode, fmt.Errorf("the node on %s runs, but: %w; `wakefs status --ready` explains why", dataDir, err)}
+	}
+	return &exitError{exitNoNode, fmt.Errorf("the node on %s does not respond: %w; %s", dataDir, err, howToStart(dataDir))}
+}
