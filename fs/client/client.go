@@ -63,7 +63,7 @@ type Client struct {
 	o        Options
 	meta     fs.Meta
 	cache    *metacache.Cache // the same as meta, or nil if caching is off
-	stripes  *Stripes
+	stripes  *stripe.Store
 	uploads  chan struct{} // a semaphore for background uploads
 	listings listings
 	budget   *stripe.Budget // limits the write buffers
@@ -91,13 +91,14 @@ func New(o Options) *Client {
 	if o.InlineMax == 0 {
 		o.InlineMax = 16 << 10
 	}
-	c := &Client{o: o, meta: o.Meta, stripes: o.Stripes, uploads: make(chan struct{}, maxUploads)}
+	c := &Client{o: o, meta: o.Meta, uploads: make(chan struct{}, maxUploads)}
 	c.listings.init()
 	if o.Stripes != nil {
-		c.budget = o.Stripes.BudgetFor(o.Meta)
+		c.stripes = o.Stripes.store
+		c.budget = c.stripes.BudgetFor(o.Meta)
 	}
 	if o.Shared != nil {
-		c.cache = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: o.Stripes.Read})
+		c.cache = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: c.stripes.Read})
 		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
@@ -109,7 +110,7 @@ func New(o Options) *Client {
 func (c *Client) Meta() fs.Meta { return c.meta }
 
 // Stripes returns the client's stripe store.
-func (c *Client) Stripes() *Stripes { return c.stripes }
+func (c *Client) Stripes() *Stripes { return c.o.Stripes }
 
 // Keeps reports whether the metadata cache is active. If so, a kernel may cache metadata for
 // fs.KeepFor despite other mounts, because Options.Recalled is called for each change.

@@ -13,7 +13,7 @@
 // all of the file's spans as extents in one Tx (commit.go). A read takes the ranges that spans
 // cover from the buffers, and the rest from the committed extents (read.go).
 //
-// A file that a writer has finished is announced: its last commit tells the leader that it is
+// A file that a writer has finished is announced: its last commit marks it as
 // complete, which fires the triggers for its arrival.
 //
 // # Internal packages

@@ -1,21 +1,76 @@
 package client
 
 import (
+	"context"
+	"time"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/janitor"
 )
 
 // Janitor maintains stored data in the background: it repairs, compacts, packs and rebalances
 // stripes, and deletes unreferenced shards.
-type Janitor = janitor.Janitor
+type Janitor struct {
+	// SweepAfter is the earliest time at which Sweep deletes anything. After a restore from an
+	// older backup, shards that the metadata does not know are not yet garbage. Set it before use.
+	SweepAfter time.Time
+	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
+	// before use.
+	Busy func() bool
+
+	tasks *janitor.Janitor
+}
 
 // Counts holds a Janitor's totals since it started.
-type Counts = janitor.Counts
+type Counts struct {
+	Repaired  uint64 // stripes fully repaired
+	Compacted uint64 // stripes written to replace fragments
+	Packed    uint64 // small files moved into shared stripes
+	Swept     uint64 // unreferenced shards deleted
+	Moved     uint64 // shards copied to this node's disks by rebalancing
+}
 
 // NewJanitor returns a Janitor that uses the session and the stripes of c, which should serve
 // nothing else. servers returns this node's chunk servers.
 func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janitor {
-	return janitor.New(janitor.Config{
+	j := &Janitor{Busy: func() bool { return false }}
+	j.tasks = janitor.New(janitor.Config{
 		Meta: c.meta, Stripes: c.stripes, Servers: servers, Clock: c.o.Clock, Log: c.o.Log,
+		Busy:       func() bool { return j.Busy() },
+		SweepAfter: func() time.Time { return j.SweepAfter },
 	})
+	return j
 }
+
+// Run performs all background tasks until ctx ends.
+func (j *Janitor) Run(ctx context.Context) { j.tasks.Run(ctx) }
+
+// Counts returns the totals so far.
+func (j *Janitor) Counts() Counts { return Counts(j.tasks.Counts()) }
+
+// Degraded queues a stripe with missing or corrupt shards for repair. It never blocks.
+func (j *Janitor) Degraded(id fs.StripeID) { j.tasks.QueueRepair(id) }
+
+// Ragged queues a fragmented file for compaction. It never blocks.
+func (j *Janitor) Ragged(ino fs.Ino) { j.tasks.QueueCompaction(ino) }
+
+// Inlined queues a file with inline data for packing. It never blocks.
+func (j *Janitor) Inlined(ino fs.Ino) { j.tasks.QueuePacking(ino) }
+
+// Repair rebuilds a stripe's shards where it can, and records which are still missing.
+func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error { return j.tasks.Repair(ctx, st) }
+
+// Compact rewrites a file's fragments. It skips a file that changes in the meantime.
+func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error { return j.tasks.Compact(ctx, ino) }
+
+// Destage packs the small files among inos into shared stripes. If the last stripe would hold fewer
+// than least bytes, Destage does not write it and returns its files.
+func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
+	return j.tasks.Pack(ctx, inos, least)
+}
+
+// Reclaim scans all files, packs inline data, and rewrites the live data of mostly dead stripes.
+func (j *Janitor) Reclaim(ctx context.Context) error { return j.tasks.Reclaim(ctx) }
+
+// Sweep deletes this node's unreferenced shards that are older than age.
+func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error { return j.tasks.Sweep(ctx, age) }

@@ -10,7 +10,17 @@ import (
 
 // Mover is a metadata service that runs on this node and may lose leadership. A session opened by
 // Lasting follows the leader and replays its unconfirmed Txs there.
-type Mover = session.Mover
+type Mover interface {
+	fs.MetaService
+	// Others reports whether any other node can become the leader. If not, errors are not retried.
+	Others() bool
+	// Here reports whether a session talks directly to this node's metadata.
+	Here(fs.Meta) bool
+	// Move returns the same session, connected to the current leader.
+	Move(s fs.Meta, name string) fs.Meta
+}
+
+var _ session.Mover = Mover(nil)
 
 // Lasting opens a reconnecting session. Its requests are retried until the service responds or
 // their context ends, and it reopens itself after it has expired. The name appears in status

@@ -1,19 +1,79 @@
 package client
 
 import (
+	"context"
+	"sync/atomic"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
 // Stripes erasure-codes, places, reads and repairs stripes. It is safe for concurrent use, and one
 // instance serves all Clients of a process.
-type Stripes = stripe.Store
+type Stripes struct {
+	// Degraded, if set, is called for each stripe in which a read or write finds missing or corrupt
+	// shards. It must not block. Set it before use.
+	Degraded func(fs.StripeID)
+	// Patient is set while the cluster has disks on other machines. Reads and writes then wait out
+	// an outage instead of failing.
+	Patient atomic.Bool
+
+	store *stripe.Store
+}
 
 // NewStripes returns Stripes for the cluster whose map m provides. The seed determines the random
 // choice of placement groups.
 func NewStripes(m fs.Maintenance, servers fs.Servers, seed uint64) *Stripes {
-	return stripe.New(m, servers, seed)
+	s := new(Stripes)
+	s.store = stripe.New(stripe.Config{
+		Maintenance: m, Servers: servers, Seed: seed, Remote: s.Patient.Load,
+		Degraded: func(id fs.StripeID) {
+			if s.Degraded != nil {
+				s.Degraded(id)
+			}
+		},
+	})
+	return s
 }
+
+// Refresh fetches the cluster map.
+func (s *Stripes) Refresh(ctx context.Context) error { return s.store.Refresh(ctx) }
+
+// Learn adopts a cluster map, unless the cached one is newer.
+func (s *Stripes) Learn(m fs.ClusterMap) { s.store.Learn(m) }
+
+// Write stores 1 to fs.MaxStripe bytes durably as stripe id, and returns the record for an
+// fs.Commit. It may overwrite the spare capacity of data. If busy is true, a straggler may still be
+// reading data, and the caller must not change it. Errors: KindUnavailable if no placement group is
+// writable, KindNoSpace, and KindOther if the ID is in use.
+func (s *Stripes) Write(
+	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
+) (st fs.Stripe, busy bool, err error) {
+	return s.store.Write(ctx, id, owner, data)
+}
+
+// Read fills dst from a striped extent, starting skip bytes into it, and falls back to parity if a
+// shard fails. Errors: KindUnavailable if too few shards are readable, and KindNotFound if the
+// extent is stale and must be looked up again.
+func (s *Stripes) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+	return s.store.Read(ctx, e, skip, dst)
+}
+
+// Repair rebuilds a stripe's missing and corrupt shards, and returns a bit mask of those that are
+// still missing. It returns KindCorrupt if the stripe is lost.
+func (s *Stripes) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missing uint32, err error) {
+	return s.store.Repair(ctx, st, owner)
+}
+
+// Delete deletes all shards of a stripe, and returns the errors of the servers that failed.
+func (s *Stripes) Delete(ctx context.Context, st fs.Stripe) error { return s.store.Delete(ctx, st) }
+
+// LimitBuffers sets the memory limit for written data that is not yet on disk. The limit must be at
+// least MinBuffers bytes. Call it before any write.
+func (s *Stripes) LimitBuffers(bytes int64) { s.store.LimitBuffers(bytes) }
+
+// FreeBuffers returns the unused part of that limit, in bytes.
+func (s *Stripes) FreeBuffers() int64 { return s.store.FreeBuffers() }
 
 // Limits for Stripes.LimitBuffers, in bytes.
 const (
@@ -25,8 +85,14 @@ const (
 // to parity instead of waiting for a server that is powered off, partitioned or frozen.
 func Timely(servers fs.Servers) fs.Servers { return stripe.WithTimeouts(servers) }
 
-// Carrier is a chunk server that can report the traffic on its connections.
-type Carrier = stripe.Carrier
+// Carrier is a remote chunk server that can report the traffic on its connections.
+type Carrier interface {
+	// Carried returns the server's machine and the total bytes transferred to and from that
+	// machine.
+	Carried() (machine string, bytes uint64)
+}
+
+var _ stripe.Carrier = Carrier(nil)
 
 // Carried returns s.Carried() if s is a Carrier, and zero values otherwise.
 func Carried(s fs.ShardStore) (machine string, bytes uint64) { return stripe.Carried(s) }

@@ -14,7 +14,7 @@ const (
 	minRun       = 16        // the shortest run of fragments that is worth rewriting
 )
 
-// compactIdle compacts the files reported to Ragged that have been idle for compactAfter.
+// compactIdle compacts the files reported to QueueCompaction that have been idle for compactAfter.
 func (j *Janitor) compactIdle(ctx context.Context) error {
 	old := j.clock() - int64(compactAfter)
 	var ready []fs.Ino
@@ -161,8 +161,8 @@ func (j *Janitor) rewrite(ctx context.Context, attr *fs.Attr, run []fs.Extent) e
 	return nil
 }
 
-// Ragged queues a fragmented file for compaction. It never blocks.
-func (j *Janitor) Ragged(ino fs.Ino) {
+// QueueCompaction queues a fragmented file for compaction. It never blocks.
+func (j *Janitor) QueueCompaction(ino fs.Ino) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.fragmented) < maxFragmented {

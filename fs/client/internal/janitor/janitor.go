@@ -18,15 +18,10 @@ type Janitor struct {
 	log     *slog.Logger
 	servers func() map[fs.ServerID]fs.ShardStore // this node's chunk servers
 
+	busy       func() bool
+	sweepAfter func() time.Time
+
 	degraded chan fs.StripeID
-
-	// SweepAfter is the earliest time at which Sweep deletes anything. After a restore from an
-	// older backup, shards that the metadata does not know are not yet garbage. Set it before use.
-	SweepAfter time.Time
-
-	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
-	// before use.
-	Busy func() bool
 
 	mu         sync.Mutex
 	recent     map[fs.StripeID]bool // stripes checked since the last tick
@@ -80,6 +75,11 @@ type Config struct {
 	Servers func() map[fs.ServerID]fs.ShardStore // returns this node's chunk servers
 	Clock   func() int64                         // ns since the Unix epoch
 	Log     *slog.Logger
+
+	// Busy reports whether this node serves foreground I/O that the janitor should yield to.
+	Busy func() bool
+	// SweepAfter returns the earliest time at which Sweep deletes anything.
+	SweepAfter func() time.Time
 }
 
 // New returns a Janitor. It does no background work until Run is called.
@@ -87,7 +87,8 @@ func New(cfg Config) *Janitor {
 	return &Janitor{
 		meta: cfg.Meta, stripes: cfg.Stripes, servers: cfg.Servers, clock: cfg.Clock, log: cfg.Log,
 		degraded:   make(chan fs.StripeID, 1024),
-		Busy:       func() bool { return false },
+		busy:       cfg.Busy,
+		sweepAfter: cfg.SweepAfter,
 		recent:     make(map[fs.StripeID]bool),
 		fragmented: make(map[fs.Ino]int64),
 		inlined:    make(map[fs.Ino]int64),

@@ -20,8 +20,8 @@ const (
 	packTries  = 4
 )
 
-// Inlined queues a file with inline data for packing. It never blocks.
-func (j *Janitor) Inlined(ino fs.Ino) {
+// QueuePacking queues a file with inline data for packing. It never blocks.
+func (j *Janitor) QueuePacking(ino fs.Ino) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.inlined) < maxInlined {
@@ -29,7 +29,7 @@ func (j *Janitor) Inlined(ino fs.Ino) {
 	}
 }
 
-// packIdle packs the files reported to Inlined that have been idle for packAfter.
+// packIdle packs the files reported to QueuePacking that have been idle for packAfter.
 func (j *Janitor) packIdle(ctx context.Context) error {
 	old := j.clock() - int64(packAfter)
 	var ready []fs.Ino
@@ -41,17 +41,17 @@ func (j *Janitor) packIdle(ctx context.Context) error {
 		}
 	}
 	j.mu.Unlock()
-	left, err := j.Destage(ctx, ready, minPack)
+	left, err := j.Pack(ctx, ready, minPack)
 	for _, ino := range left {
-		j.Inlined(ino)
+		j.QueuePacking(ino)
 	}
 	return err
 }
 
-// Destage packs those small files among inos that have inline data, or data in mostly dead stripes.
-// If the last stripe would hold fewer than least bytes, Destage does not write it and returns its
+// Pack packs those small files among inos that have inline data, or data in mostly dead stripes.
+// If the last stripe would hold fewer than least bytes, Pack does not write it and returns its
 // files. It skips files that change in the meantime.
-func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
+func (j *Janitor) Pack(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
 	p := &pack{}
 	for _, ino := range inos {
 		op, err := j.relocation(ctx, ino)
@@ -178,7 +178,7 @@ func (j *Janitor) relocate(ctx context.Context, ops []*fs.Relocate, st fs.Stripe
 	var err error
 	for range packTries {
 		if len(ops) == 0 {
-			return fs.E("destage", fs.KindConflict, "", nil)
+			return fs.E("pack", fs.KindConflict, "", nil)
 		}
 		list := make([]fs.Op, len(ops))
 		for i, op := range ops {

@@ -119,7 +119,7 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 
 // copyAll copies every shard that the incoming slots still lack.
 func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (err error) {
-	w := newWorkers(ctx, j.Busy)
+	w := newWorkers(ctx, j.busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
 	for after := fs.StripeID(0); ; {
 		stripes, err := j.meta.Stripes(ctx, fs.AllStripes, after, stripeBatch)

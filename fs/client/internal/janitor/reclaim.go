@@ -24,7 +24,7 @@ func (j *Janitor) Reclaim(ctx context.Context) error {
 			err = j.Compact(ctx, ino)
 		default:
 			if small = append(small, ino); len(small) >= 4*packFiles {
-				small, err = j.Destage(ctx, small, minPack)
+				small, err = j.Pack(ctx, small, minPack)
 			}
 		}
 		return err
@@ -32,7 +32,7 @@ func (j *Janitor) Reclaim(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = j.Destage(ctx, small, minPack)
+	_, err = j.Pack(ctx, small, minPack)
 	return err
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Degraded queues a stripe with missing or corrupt shards for repair. It never blocks.
-func (j *Janitor) Degraded(id fs.StripeID) {
+// QueueRepair queues a stripe with missing or corrupt shards for repair. It never blocks.
+func (j *Janitor) QueueRepair(id fs.StripeID) {
 	select {
 	case j.degraded <- id:
 	default: // the queue is full; the next read reports the stripe again
@@ -81,7 +81,7 @@ func (j *Janitor) repairMissing(ctx context.Context) error {
 // repairWithMargin repairs the stripes that can survive exactly margin further losses, and reports
 // whether any stripe has a larger margin.
 func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, err error) {
-	w := newWorkers(ctx, j.Busy)
+	w := newWorkers(ctx, j.busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
 	for after := fs.StripeID(0); ; {
 		list, err := j.meta.Stripes(ctx, fs.MissingStripes, after, repairBatch)

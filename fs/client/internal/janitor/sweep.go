@@ -11,7 +11,7 @@ import (
 // Sweep deletes this node's shards that are older than age and that the metadata does not refer to.
 // Such shards remain when a writer crashes or gives up before its Tx.
 func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
-	if time.Unix(0, j.clock()).Before(j.SweepAfter) {
+	if time.Unix(0, j.clock()).Before(j.sweepAfter()) {
 		return nil
 	}
 	old := j.clock() - int64(age)

@@ -10,7 +10,7 @@ import (
 
 // Refresh fetches the cluster map.
 func (s *Store) Refresh(ctx context.Context) error {
-	m, err := s.maintenance.ClusterMap(ctx)
+	m, err := s.cfg.Maintenance.ClusterMap(ctx)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func (s *Store) Delete(ctx context.Context, st fs.Stripe) error {
 	}
 	var all error
 	for i, m := range pg.Members {
-		store, err := s.servers.Server(m)
+		store, err := s.cfg.Servers.Server(m)
 		if err == nil {
 			err = store.Delete(ctx, []fs.ShardAddr{{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}})
 		}
@@ -27,7 +27,7 @@ func (s *Store) Delete(ctx context.Context, st fs.Stripe) error {
 
 // DeleteShards deletes shards from one server.
 func (s *Store) DeleteShards(ctx context.Context, server fs.ServerID, addrs []fs.ShardAddr) error {
-	store, err := s.servers.Server(server)
+	store, err := s.cfg.Servers.Server(server)
 	if err != nil {
 		return err
 	}

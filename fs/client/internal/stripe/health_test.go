@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
@@ -30,8 +30,8 @@ func TestWriteBackoff(t *testing.T) {
 	w := testcluster.New(t)
 	ctx := t.Context()
 	link := &partitioned{Servers: w.Servers, from: 2}
-	isolated := stripe.New(w.Meta, link, 1)
-	write := func(s *stripe.Store) fs.PG {
+	isolated := client.NewStripes(w.Meta, link, 1)
+	write := func(s *client.Stripes) fs.PG {
 		t.Helper()
 		_, id, err := w.Meta.Alloc(ctx)
 		if err != nil {

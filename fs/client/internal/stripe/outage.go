@@ -16,12 +16,12 @@ const (
 )
 
 // retryDuringOutage calls f until it returns something other than KindUnavailable. It retries only
-// if Patient is set, and gives up serverGracePeriod after the metadata service is reachable.
+// if Config.Remote is true, and gives up serverGracePeriod after the metadata service is reachable.
 func (s *Store) retryDuringOutage(ctx context.Context, f func() error) error {
 	var back time.Time // since when the metadata service has been reachable
 	for {
 		err := f()
-		if !s.Patient.Load() || fs.KindOf(err) != fs.KindUnavailable || ctx.Err() != nil {
+		if !s.cfg.Remote() || fs.KindOf(err) != fs.KindUnavailable || ctx.Err() != nil {
 			return err
 		}
 		start := time.Now()

@@ -36,7 +36,7 @@ func (s *Store) put(
 	results := make(chan shardResult, len(pg.Members))
 	remote := make([]*transfer, len(pg.Members)) // nil for a local disk
 	for i, member := range pg.Members {
-		store, err := s.servers.Server(member)
+		store, err := s.cfg.Servers.Server(member)
 		if err != nil {
 			results <- shardResult{i, err}
 			continue

@@ -16,7 +16,7 @@ import (
 // Read returns KindUnavailable if too few shards are readable. It returns KindNotFound if no shard
 // exists, which means that the extent is stale and must be looked up again.
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
-	if s.Patient.Load() {
+	if s.cfg.Remote() {
 		return s.retryDuringOutage(ctx, func() error { return s.read(ctx, e, skip, dst) })
 	}
 	return s.read(ctx, e, skip, dst)
@@ -30,7 +30,7 @@ func (s *Store) read(ctx context.Context, e *fs.Extent, skip int, dst []byte) er
 	var arr [4]ec.Piece
 	pieces := ec.Locate(arr[:0], pg.Scheme, int(e.StripeLen), int(e.StripeOff)+skip, len(dst))
 	// remote shards are read in parallel, to pay one round trip
-	if len(pieces) > 1 && s.Patient.Load() {
+	if len(pieces) > 1 && s.cfg.Remote() {
 		errs := make([]error, len(pieces))
 		var wg sync.WaitGroup
 		for i := range pieces {
@@ -64,9 +64,7 @@ func (s *Store) readPiece(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Pi
 		return ctx.Err()
 	}
 	err = s.RebuildShard(ctx, pg, id, p, part, err)
-	if s.Degraded != nil {
-		s.Degraded(id)
-	}
+	s.cfg.Degraded(id)
 	return err
 }
 
@@ -87,7 +85,7 @@ func (s *Store) getFrom(ctx context.Context, members []fs.ServerID, addr fs.Shar
 	if int(addr.Index) >= len(members) {
 		return fs.E("shard get", fs.KindNotFound, addr.String(), nil)
 	}
-	store, err := s.servers.Server(members[addr.Index])
+	store, err := s.cfg.Servers.Server(members[addr.Index])
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 		return 0, err
 	}
 	for _, i := range lost {
-		store, err := s.servers.Server(pg.Members[i])
+		store, err := s.cfg.Servers.Server(pg.Members[i])
 		if err == nil {
 			err = store.Put(ctx, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}, owner, shards[i])
 		}

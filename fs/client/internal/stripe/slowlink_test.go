@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
@@ -78,7 +79,7 @@ func TestSlowLinkSendsShardsOnce(t *testing.T) {
 		remote[id] = &slowServer{ShardStore: w.Disks[id], machine: fmt.Sprint("box", id), latency: 3 * time.Second,
 			rate: 50 << 10}
 	}
-	stripes := stripe.New(w.Meta, localAndRemote{w.Servers, stripe.WithTimeouts(remote)}, 1)
+	stripes := client.NewStripes(w.Meta, localAndRemote{w.Servers, stripe.WithTimeouts(remote)}, 1)
 	data := bytes.Repeat([]byte("photo"), 50_000)
 	_, id, err := w.Meta.Alloc(ctx)
 	if err != nil {

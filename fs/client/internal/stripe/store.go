@@ -3,25 +3,29 @@ package stripe
 import (
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
+// Config holds a Store's dependencies. All fields are required.
+type Config struct {
+	Maintenance fs.Maintenance // provides the cluster map and receives failure reports
+	Servers     fs.Servers
+	Seed        uint64 // for the random choice of placement groups
+
+	// Degraded is called for each stripe in which a read or write finds missing or corrupt shards.
+	// It must not block.
+	Degraded func(fs.StripeID)
+	// Remote reports whether the cluster has disks on other machines. Reads and writes then wait
+	// out an outage instead of failing. It must not block.
+	Remote func() bool
+}
+
 // Store places, writes, reads and repairs stripes. It is safe for concurrent use, and one instance
 // serves all clients of a process.
 type Store struct {
-	maintenance fs.Maintenance
-	servers     fs.Servers
-
-	// Degraded, if set, is called for each stripe in which a read or write finds missing or corrupt
-	// shards. It must not block. Set it before use.
-	Degraded func(fs.StripeID)
-
-	// Patient is set while the cluster has disks on other machines. Reads and writes then wait out
-	// an outage instead of failing.
-	Patient atomic.Bool
+	cfg Config
 
 	budget      Budget // for all write buffers
 	functions   Budget // the share of all functions together
@@ -29,26 +33,26 @@ type Store struct {
 
 	mu struct {
 		sync.Mutex
-		m    fs.ClusterMap
-		byID map[fs.PGID]fs.PG
-		load map[fs.PGID]int64 // bytes in flight
-		// failed writes (with Index 0) whose shards are being deleted
-		abandoned    map[fs.ShardAddr]chan struct{}
-		writeBackoff map[fs.ServerID]*backoff // servers that failed their last write
-		loaded       bool
-		fetched      time.Time // when m was adopted
+		m       fs.ClusterMap
+		byID    map[fs.PGID]fs.PG // the groups of m
+		loaded  bool              // m has been set
+		fetched time.Time         // when that last happened
+
 		rng          *rand.Rand
+		load         map[fs.PGID]int64        // bytes in flight
+		writeBackoff map[fs.ServerID]*backoff // servers that failed their last write
+		// abandoned holds the failed writes (with Index 0) whose shards are being deleted.
+		abandoned map[fs.ShardAddr]chan struct{}
 	}
 }
 
-// New returns a Store for the cluster whose map m provides. The seed determines the random choice
-// of placement groups.
-func New(m fs.Maintenance, servers fs.Servers, seed uint64) *Store {
-	s := &Store{maintenance: m, servers: servers}
+// New returns a Store. It fetches the cluster map on first use.
+func New(cfg Config) *Store {
+	s := &Store{cfg: cfg}
 	s.LimitBuffers(DefaultBuffers)
+	s.mu.rng = rand.New(rand.NewPCG(cfg.Seed, 0))
 	s.mu.load = make(map[fs.PGID]int64)
 	s.mu.writeBackoff = make(map[fs.ServerID]*backoff)
 	s.mu.abandoned = make(map[fs.ShardAddr]chan struct{})
-	s.mu.rng = rand.New(rand.NewPCG(seed, 0))
 	return s
 }

@@ -65,8 +65,8 @@ func (s *Store) write(
 		busy = busy || w.busy
 		if err == nil {
 			s.recordWrite(pg.Members, w.failed)
-			if w.missing != 0 && s.Degraded != nil {
-				s.Degraded(id)
+			if w.missing != 0 {
+				s.cfg.Degraded(id)
 			}
 			return fs.Stripe{ID: id, PG: pg.ID, Len: uint32(len(data)), Missing: w.missing}, busy, nil
 		}
@@ -83,7 +83,7 @@ func (s *Store) write(
 		last, timeout, ignoreBackoff = err, nextWriteTimeout(timeout), false
 		// Report the failures now instead of waiting for the servers' next heartbeat. The leader
 		// probes the servers itself before it closes their groups.
-		if m, err := s.maintenance.ReportStatus(ctx, w.failed); err == nil {
+		if m, err := s.cfg.Maintenance.ReportStatus(ctx, w.failed); err == nil {
 			s.Learn(m)
 		}
 	}
@@ -109,7 +109,7 @@ func (s *Store) disksFull(ctx context.Context) bool {
 	pgs := s.mu.m.PGs
 	s.mu.Unlock()
 	look := func(id fs.ServerID) (healthy, full bool) {
-		store, err := s.servers.Server(id)
+		store, err := s.cfg.Servers.Server(id)
 		if err != nil {
 			return false, false
 		}

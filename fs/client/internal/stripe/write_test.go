@@ -9,7 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
@@ -34,7 +34,7 @@ func (m noWritableGroups) ReportStatus(ctx context.Context, _ []fs.ServerStatus)
 func TestTooFewDisks(t *testing.T) {
 	w := testcluster.New(t)
 	data := make([]byte, 100_000)
-	early := stripe.New(noWritableGroups{w.Meta}, w.Servers, 1)
+	early := client.NewStripes(noWritableGroups{w.Meta}, w.Servers, 1)
 	if _, _, err := early.Write(t.Context(), 1, fs.Owner{}, data); fs.KindOf(err) != fs.KindUnavailable {
 		t.Errorf("healthy disks that the leader has not seen yet: %v", err)
 	}
