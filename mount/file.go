@@ -33,70 +33,68 @@ func openFlags(flags uint32) client.OpenFlags {
 	return f
 }
 
-// opened fills in the answer to an open: a writer's bytes come straight to us, a
-// reader's pages are kept if the content is still the same. Who reads a file that is being written gets no
-// pages: the kernel takes the size after it took the page, and shows the zeros behind the old end.
+// opened registers a handle and fills in the reply to an open. A writer gets direct I/O. A reader
+// keeps its cached pages if the content is unchanged. A reader of a file that is being written also
+// gets direct I/O, because the kernel reads the size after the page, and would show zeros beyond
+// the old end.
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
-	o := &open{file: h}
+	o := &handle{file: h}
 	out.Fh = m.handles.add(o)
-	m.handles.handedOver(r.ctx, a.Ino)
+	m.handles.awaitPriming(r.ctx, a.Ino)
 	writes := h.Flags()&client.Write != 0
 	if !m.direct && m.handles.writers(a.Ino) > 0 {
-		// Their bytes are in the pages before they are here: to drop those would bring the old ones back.
+		// Written data is in the pages before it reaches the mount, so dropping them would expose
+		// old data.
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 		return
 	}
-	if m.direct && (writes || flags&unix.O_DIRECT != 0 || m.handles.written(a.Ino)) {
+	if m.direct && (writes || flags&unix.O_DIRECT != 0 || m.handles.beingWritten(a.Ino)) {
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO | gofuse.FOPEN_PARALLEL_DIRECT_WRITES
 		o.direct.Store(true)
 		return
 	}
-	stale, keep := m.told.open(a)
-	if stale { // with the old size the kernel would cut what is read
-		m.dropAttr(a.Ino)
-	}
-	m.hasPages(a)
-	if keep || m.handOver(r, h, a) {
+	if m.cache.Opened(a) || m.primePages(r, h, a) {
 		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 	}
 }
 
-// mostHandedOver is the most bytes of a file that the kernel gets before it asks for them.
-const mostHandedOver = 16 << 10
+// maxPrimed is the size of the largest file that is pushed into the page cache on open, in bytes.
+const maxPrimed = 16 << 10
 
-var handOvers = sync.Pool{New: func() any { return new([mostHandedOver]byte) }}
+var primeBuffers = sync.Pool{New: func() any { return new([maxPrimed]byte) }}
 
-// handOver gives the kernel the content of a small file that is about to be read, which spares it a request, and tells whether that is what the file has.
-// It waits for the locks of pages; nobody has them while the file has no other handle.
-func (m *Mount) handOver(r *request, h *client.Handle, a *fs.Attr) bool {
-	if !m.direct || a.Size == 0 || a.Size > mostHandedOver {
+// primePages prefetches a small file into the page cache, which saves the kernel a READ, and
+// reports whether the cache now holds the current content. Storing pages takes their locks, which
+// are free as long as the file has no other handle.
+func (m *Mount) primePages(r *request, h *client.Handle, a *fs.Attr) bool {
+	if !m.direct || a.Size == 0 || a.Size > maxPrimed {
 		return false
 	}
-	done, ok := m.handles.handOver(a.Ino)
+	done, ok := m.handles.beginPriming(a.Ino)
 	if !ok {
 		return false
 	}
 	defer done()
-	buf := handOvers.Get().(*[mostHandedOver]byte)
-	defer handOvers.Put(buf)
+	buf := primeBuffers.Get().(*[maxPrimed]byte)
+	defer primeBuffers.Put(buf)
 	if n, err := h.ReadAt(r.ctx, buf[:a.Size], 0); err != nil || int64(n) < a.Size {
-		return false // whoever reads will meet it
+		return false // the read will report any error
 	}
 	if m.kernel.StorePages(a.Ino, buf[:a.Size]) != nil {
 		return false
 	}
 	if now, err := m.c.GetAttr(r.ctx, a.Ino); err != nil || now.DataVersion != a.DataVersion || now.Size != a.Size {
-		m.dropAttr(a.Ino) // it may take the old size for the new one
+		m.cache.DropAttr(a.Ino) // the kernel may have adopted the old size
 		return false
 	}
-	m.told.has(a)
+	m.cache.Primed(a)
 	return true
 }
 
-// created is opened for a new file.
+// created is like opened, for a new file.
 func (m *Mount) created(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.CreateOut) {
 	m.opened(r, h, a, flags, &out.OpenOut)
-	if h.Flags()&client.Write != 0 { // see believeAttr
+	if h.Flags()&client.Write != 0 { // a file with a writer gets the short TTL
 		out.AttrValid = min(out.AttrValid, uint64(BelieveFor/time.Second))
 	}
 }
@@ -115,7 +113,7 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 		return m.staleStatus("open", in.NodeId, err)
 	}
 	if in.Flags&unix.O_TRUNC != 0 {
-		m.told.emptied(a.Ino)
+		m.cache.Truncated(a.Ino)
 	}
 	m.opened(&r, h, &a, in.Flags, out)
 	return gofuse.OK
@@ -143,7 +141,8 @@ func (m *Mount) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.R
 		return nil, badHandle
 	}
 	h := o.file
-	if o.direct.Load() && m.shared() { // the kernel asks for attributes only before it reads pages; newer ones tell the client of what others wrote
+	// direct reads skip GETATTR, so check here for writes by other mounts
+	if o.direct.Load() && m.shared() {
 		if _, err := m.c.GetAttr(r.ctx, h.Ino()); err != nil {
 			return nil, m.status("read", in.NodeId, err)
 		}
@@ -169,16 +168,17 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 		return 0, badHandle
 	}
 	h := o.file
-	o.rest.Store(false)
+	o.flushed.Store(false)
 	if in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0 {
 		if err := m.killPriv(r.ctx, &in.InHeader, h.Ino()); err != nil {
 			return 0, m.status("write", in.NodeId, err)
 		}
 	}
-	// The flags are those of this write: fcntl may have changed the descriptor's. What comes from a mapping goes to its
-	// own offset, O_APPEND or not. With other mounts about, the kernel's idea of the end says nothing about RWF_NOAPPEND.
+	// Use this write's flags, because fcntl may have changed those of the descriptor. A write from
+	// a mapping goes to its own offset regardless of O_APPEND. With other mounts, the kernel's idea
+	// of the size is too unreliable to detect RWF_NOAPPEND.
 	cached := in.WriteFlags&gofuse.WRITE_CACHE != 0
-	atEnd := in.Flags&unix.O_APPEND != 0 && !cached && (m.shared() || m.told.appends(h.Ino(), int64(in.Offset)))
+	atEnd := in.Flags&unix.O_APPEND != 0 && !cached && (m.shared() || m.cache.IsAppend(h.Ino(), int64(in.Offset)))
 	n := 0
 	for _, p := range data {
 		if err := h.WriteAt(r.ctx, p, int64(in.Offset)+int64(n), atEnd); err != nil {
@@ -186,14 +186,14 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 		}
 		n += len(p)
 	}
-	m.told.wrote(h.Ino(), int64(in.Offset)+int64(n), atEnd)
+	m.cache.Wrote(h.Ino(), int64(in.Offset)+int64(n), atEnd)
 	if in.Flags&unix.O_DSYNC != 0 && !cached { // O_SYNC has that bit too, and RWF_DSYNC sets it
 		return uint32(n), m.status("write", in.NodeId, h.Fsync(r.ctx))
 	}
 	return uint32(n), gofuse.OK
 }
 
-// Flush implements gofuse.RawFileSystem: close(2), of any descriptor of the handle.
+// Flush implements gofuse.RawFileSystem. The kernel sends it for each close(2) of a descriptor.
 func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	r := m.begin("flush", &in.InHeader)
 	defer r.end()
@@ -206,22 +206,23 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 		m.kernel.MayWait()
 	}
 	err := o.file.Flush(r.ctx)
-	o.rest.Store(err == nil)
+	o.flushed.Store(err == nil)
 	return m.status("flush", in.NodeId, err)
 }
 
-// Release implements gofuse.RawFileSystem: the last descriptor is gone. Nobody is told of
-// an error any more but the log.
+// Release implements gofuse.RawFileSystem. The last descriptor is gone, so an error can only be
+// logged.
 func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 	o := m.handles.remove(in.Fh)
 	if o == nil || o.file == nil {
 		return
 	}
-	for _, w := range m.locks.through(o.file.Ino(), in.Fh) {
-		m.unlock(m.life, o.file.Ino(), w)
+	for _, w := range m.locks.ownersOf(o.file.Ino(), in.Fh) {
+		m.unlock(m.ctx, o.file.Ino(), w)
 	}
-	if err := o.file.Release(m.life); err != nil {
-		m.log.Error("what was not stored yet when the last user of a file let go is lost", "ino", in.NodeId, "err", err)
+	if err := o.file.Release(m.ctx); err != nil {
+		m.log.Error("could not store a file's buffered data at its last close; the data is lost",
+			"ino", in.NodeId, "err", err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
 func cred(h *gofuse.InHeader) *fs.Cred { return &fs.Cred{UID: h.Uid, GID: h.Gid} }
@@ -22,7 +23,7 @@ func fill(a *fs.Attr, out *gofuse.Attr) {
 	out.Ctime, out.Ctimensec = split(a.Ctime)
 }
 
-// split cuts ns into seconds, rounded down, and the rest.
+// split converts ns into seconds, rounded down, and the remaining nanoseconds.
 func split(ns int64) (sec uint64, nsec uint32) {
 	s, n := ns/1e9, ns%1e9
 	if n < 0 {
@@ -31,14 +32,14 @@ func split(ns int64) (sec uint64, nsec uint32) {
 	return uint64(s), uint32(n)
 }
 
-// The first and the last second that a time can have here, of the years 1677 and 2262.
+// The range of representable times, in the years 1677 and 2262.
 const (
 	firstSecond = math.MinInt64 / int64(1e9)
 	lastSecond  = math.MaxInt64 / int64(1e9)
 )
 
-// join puts a time together. One that does not fit becomes the first or the last that does, as on
-// Linux' own file systems.
+// join converts seconds and nanoseconds into ns. Like Linux's own file systems, it clamps a time
+// that is out of range.
 func join(sec uint64, nsec uint32) int64 {
 	switch s := int64(sec); {
 	case s >= lastSecond:
@@ -50,11 +51,11 @@ func join(sec uint64, nsec uint32) int64 {
 	}
 }
 
-// entry answers with what a name in a directory stands for.
-func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind replyKind, out *gofuse.EntryOut) {
+// entry fills in the reply for a directory entry.
+func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcache.ReplyKind, out *gofuse.EntryOut) {
 	out.NodeId = uint64(a.Ino)
-	out.SetAttrTimeout(m.grant(r, a, kind|namesInode))
-	out.SetEntryTimeout(m.believeName(r, dir, name, a))
+	out.SetAttrTimeout(m.cache.GrantAttr(r.ctx, &r.cache, a, kind|kcache.NamesInode))
+	out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
 	fill(a, &out.Attr)
 }
 
@@ -63,9 +64,9 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 	r := m.begin("lookup", h)
 	defer r.end()
 	a, err := m.lookup(r.ctx, fs.Ino(h.NodeId), name)
-	if fs.KindOf(err) == fs.KindNotFound && !m.shared() {
-		if t := m.believeName(&r, fs.Ino(h.NodeId), name, nil); t == believeLong {
-			out.SetEntryTimeout(t) // without an inode: nothing has the name
+	if fs.KindOf(err) == fs.KindNotFound {
+		if t := m.cache.GrantNegative(&r.cache, fs.Ino(h.NodeId), name); t > 0 {
+			out.SetEntryTimeout(t) // a reply without an inode is a negative dentry
 			return gofuse.OK
 		}
 	}
@@ -73,14 +74,14 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 		return m.status("lookup", h.NodeId, err)
 	}
 	if a.IsDir() && name != "." && name != ".." {
-		m.found(a.Ino, nameIn{fs.Ino(h.NodeId), name})
+		m.cache.FoundDir(a.Ino, kcache.Dentry{Dir: fs.Ino(h.NodeId), Name: name})
 	}
 	m.entry(&r, fs.Ino(h.NodeId), name, &a, 0, out)
 	return gofuse.OK
 }
 
-// lookup finds a name. The kernel asks for "." and ".." only on behalf of an exported
-// file system (NFS).
+// lookup resolves one name. The kernel looks up "." and ".." only when the mount is exported
+// through NFS.
 func (m *Mount) lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	switch name {
 	case ".":
@@ -103,11 +104,11 @@ func (m *Mount) GetAttr(_ <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.staleStatus("getattr", in.NodeId, err)
 	}
-	var kind replyKind
+	var kind kcache.ReplyKind
 	if in.Flags()&gofuse.FUSE_GETATTR_FH != 0 {
-		kind = beforeRead
+		kind = kcache.BeforeRead
 	}
-	out.SetTimeout(m.grant(&r, &a, kind))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kind))
 	fill(&a, &out.Attr)
 	return gofuse.OK
 }
@@ -159,7 +160,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
-	out.SetTimeout(m.grant(&r, &a, alwaysApplied))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kcache.AlwaysApplied))
 	fill(&a, &out.Attr)
 	return gofuse.OK
 }
@@ -171,7 +172,7 @@ func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.
 		return m.status("create", h.NodeId, err)
 	}
 	if a.IsDir() {
-		m.places.learn(a.Ino, nameIn{op.Parent, op.Name})
+		m.cache.MadeDir(a.Ino, kcache.Dentry{Dir: op.Parent, Name: op.Name})
 	}
 	m.entry(r, op.Parent, op.Name, &a, 0, out)
 	return gofuse.OK
@@ -214,7 +215,7 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 	if err != nil {
 		return m.status("link", in.Oldnodeid, err)
 	}
-	m.entry(&r, fs.Ino(in.NodeId), name, &a, alwaysApplied, out)
+	m.entry(&r, fs.Ino(in.NodeId), name, &a, kcache.AlwaysApplied, out)
 	return gofuse.OK
 }
 
@@ -251,15 +252,15 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 			return m.status("rename", in.NodeId, err)
 		}
 	}
-	from, to := nameIn{op.Parent, op.Name}, nameIn{op.NewParent, op.NewName}
-	m.lent.moving(from, to)
+	from, to := kcache.Dentry{Dir: op.Parent, Name: op.Name}, kcache.Dentry{Dir: op.NewParent, Name: op.NewName}
+	m.cache.Renaming(from, to)
 	if _, err = m.c.Rename(r.ctx, cred(&in.InHeader), op); err == nil {
-		m.places.renamed(from, to, op.Exchange)
+		m.cache.Renamed(from, to, op.Exchange)
 	}
 	return m.status("rename", in.NodeId, err)
 }
 
-// blockSize is the unit of StatFs, bytes.
+// blockSize is the unit of StatFs, in bytes.
 const blockSize = 4096
 
 // StatFs implements gofuse.RawFileSystem.
@@ -270,7 +271,7 @@ func (m *Mount) StatFs(_ <-chan struct{}, h *gofuse.InHeader, out *gofuse.Statfs
 	if err != nil {
 		return m.status("statfs", h.NodeId, err)
 	}
-	const inodes = 1 << 40 // numbers are not what runs out
+	const inodes = 1 << 40 // inode numbers never run out
 	*out = gofuse.StatfsOut{
 		Blocks: st.Capacity / blockSize, Bfree: st.Free / blockSize, Bavail: st.Free / blockSize,
 		Files: inodes, Ffree: inodes - st.Inodes, Bsize: blockSize, Frsize: blockSize, NameLen: fs.MaxName,
@@ -278,8 +279,8 @@ func (m *Mount) StatFs(_ <-chan struct{}, h *gofuse.InHeader, out *gofuse.Statfs
 	return gofuse.OK
 }
 
-// Statx implements gofuse.RawFileSystem. The kernel (from 6.6) sends it instead of a GetAttr when somebody wants to know
-// the time of birth.
+// Statx implements gofuse.RawFileSystem. From 6.6, the kernel sends it instead of GETATTR when the
+// caller wants the birth time.
 func (m *Mount) Statx(_ <-chan struct{}, in *gofuse.StatxIn, out *gofuse.StatxOut) gofuse.Status {
 	r := m.begin("getattr", &in.InHeader)
 	defer r.end()
@@ -287,7 +288,7 @@ func (m *Mount) Statx(_ <-chan struct{}, in *gofuse.StatxIn, out *gofuse.StatxOu
 	if err != nil {
 		return m.status("statx", in.NodeId, err)
 	}
-	out.SetTimeout(m.grant(&r, &a, 0))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, 0))
 	out.Statx = gofuse.Statx{
 		Mask: unix.STATX_BASIC_STATS | unix.STATX_BTIME, Blksize: 4096, Nlink: a.Nlink, Uid: a.UID, Gid: a.GID,
 		Mode: uint16(a.Mode), Ino: uint64(a.Ino), Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512,

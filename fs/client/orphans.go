@@ -6,29 +6,30 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxAnswers bounds the questions about orphans that one keep-alive answers.
-const maxAnswers = 64
+// maxOrphanRounds limits the requests of one keep-alive.
+const maxOrphanRounds = 64
 
-// KeepAlive tells the metadata service that the session lives, and which of the orphans
-// it asks about are not held here, until it asks about no more of those.
+// KeepAlive keeps the session alive. The leader responds with orphans (unlinked inodes) that it
+// wants to delete, and KeepAlive releases those that are not in use here, repeating until none is
+// left.
 func (c *Client) KeepAlive(ctx context.Context) error {
-	for range maxAnswers {
+	for range maxOrphanRounds {
 		released := c.takeReleased()
-		asked, err := c.meta.KeepAlive(ctx, released)
+		queried, err := c.meta.KeepAlive(ctx, released)
 		if err != nil {
 			c.mu.Lock()
-			c.mu.released = append(c.mu.released, released...) // for the next time
+			c.mu.released = append(c.mu.released, released...) // retried by the next keep-alive
 			c.mu.Unlock()
 			return err
 		}
-		if !c.answer(asked) {
+		if !c.classifyOrphans(queried) {
 			return nil
 		}
 	}
 	return nil
 }
 
-// takeReleased returns the orphans to report as released. Who was opened again meanwhile is not among them.
+// takeReleased returns the orphans to report as released, except those that have been reopened.
 func (c *Client) takeReleased() []fs.Orphan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,11 +45,12 @@ func (c *Client) takeReleased() []fs.Orphan {
 	return released
 }
 
-// answer sorts the orphans that were asked about by whether they are held here, and tells whether any is to be released.
-func (c *Client) answer(asked []fs.Orphan) bool {
+// classifyOrphans splits the queried orphans into held and released, and reports whether any is
+// released.
+func (c *Client) classifyOrphans(queried []fs.Orphan) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, o := range asked {
+	for _, o := range queried {
 		if c.heldLocked(o.Ino) {
 			c.mu.orphans[o.Ino] = o.Mark
 		} else {
@@ -58,13 +60,13 @@ func (c *Client) answer(asked []fs.Orphan) bool {
 	return len(c.mu.released) > 0
 }
 
-// heldLocked tells whether an inode is open here, or somebody else comes back to it.
+// heldLocked reports whether an inode is open here or referenced by the kernel.
 func (c *Client) heldLocked(ino fs.Ino) bool {
 	return c.mu.files[ino] != nil || c.o.Holds != nil && c.o.Holds(ino)
 }
 
-// LetGo is called when somebody who held an inode no longer does. An orphan that nobody holds goes at
-// once, not with the next keep-alive.
+// LetGo signals that a reference to an inode has ended. If it was the last reference to an orphan,
+// the orphan is released immediately instead of with the next keep-alive.
 func (c *Client) LetGo(ctx context.Context, ino fs.Ino) {
 	c.mu.Lock()
 	mark, released := c.mu.orphans[ino]
@@ -74,19 +76,6 @@ func (c *Client) LetGo(ctx context.Context, ino fs.Ino) {
 	}
 	c.mu.Unlock()
 	if released {
-		_ = c.KeepAlive(ctx) // else the next one says it
+		_ = c.KeepAlive(ctx) // on failure, the next keep-alive reports it
 	}
-}
-
-// KeepSession keeps a session alive that has no files open.
-func KeepSession(ctx context.Context, m fs.Meta) error {
-	var released []fs.Orphan
-	for range maxAnswers {
-		asked, err := m.KeepAlive(ctx, released)
-		if err != nil || len(asked) == 0 {
-			return err
-		}
-		released = asked
-	}
-	return nil
 }

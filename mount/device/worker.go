@@ -1,0 +1,148 @@
+package device
+
+import (
+	"time"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// The opcodes that this package distinguishes, from linux/fuse.h.
+const (
+	opRead        = 15
+	opGetXattr    = 22
+	opListXattr   = 23
+	opReadDir     = 28
+	opIoctl       = 39
+	opReadDirPlus = 44
+)
+
+const (
+	// smallMessage is the size up to which a request or reply needs no large buffer, in bytes.
+	// During an outage, thousands of requests may be waiting.
+	smallMessage = 4<<10 + fixedPart
+	// fixedPart is an upper bound on the header and fixed struct of any message, in bytes.
+	fixedPart = 512
+	// maxXattr is the kernel's limit on an extended attribute and on the list of them, in bytes.
+	maxXattr = 64 << 10
+)
+
+// worker is a goroutine that handles one request at a time.
+type worker struct {
+	*Conn
+	in, out           [1][]byte // the request and its reply
+	largeIn, largeOut *[]byte   // from Conn.buffers; nil if the small buffer is used
+	smallIn, smallOut [smallMessage]byte
+}
+
+// serve is the main loop of a worker.
+func (c *Conn) serve() {
+	w := &worker{Conn: c}
+	for c.reader.await() {
+		for w.next() && w.process() {
+		}
+	}
+}
+
+// next reads a request. If there is none, it gives up the reader role and returns false.
+func (w *worker) next() bool {
+	err := w.read()
+	w.predictor.recordQueue(err == nil)
+	if err == unix.EAGAIN && w.predictor.shouldSpin() {
+		for began := time.Now(); err == unix.EAGAIN && time.Since(began) < spinFor; {
+			err = w.read()
+		}
+		w.predictor.recordSpin(err == nil)
+	}
+	if err == nil {
+		return true
+	}
+	if err != unix.EAGAIN {
+		w.end(err)
+	}
+	w.reader.yield()
+	return false
+}
+
+// process handles the request and replies. It reports whether the worker holds the reader role
+// afterwards.
+func (w *worker) process() bool {
+	op := as[gofuse.InHeader](w.in[0]).Opcode
+	large := len(w.in[0]) > maxQuickBytes || replySize(w.in[0]) > maxQuickBytes
+	t := w.reader.beforeHandle(!large && w.predictor.quick(op))
+	began := time.Now()
+	w.handle()
+	w.predictor.recordLatency(op, time.Since(began))
+	if len(w.out[0]) <= maxQuickBytes { // copying a larger reply is slow too
+		t = w.reader.beforeReply(t)
+	}
+	w.writeReply()
+	return w.reader.afterReply(t)
+}
+
+// read reads one request. The kernel requires a buffer that fits the largest.
+func (w *worker) read() error {
+	buf := w.buffers.Get().(*[]byte)
+	n, err := unix.Read(w.fd, *buf)
+	for err == unix.EINTR || err == unix.ENOENT { // ENOENT: the request was withdrawn
+		n, err = unix.Read(w.fd, *buf)
+	}
+	if n > smallMessage {
+		w.in[0], w.largeIn = (*buf)[:n], buf
+		return nil
+	}
+	if err == nil {
+		w.in[0] = append(w.smallIn[:0], (*buf)[:n]...)
+	}
+	w.buffers.Put(buf)
+	return err
+}
+
+// replySize returns the maximum size of a request's reply beyond its fixed part, in bytes.
+func replySize(request []byte) uint32 {
+	switch as[gofuse.InHeader](request).Opcode {
+	case opRead, opReadDir, opReadDirPlus:
+		return as[gofuse.ReadIn](request).Size
+	case opGetXattr, opListXattr:
+		return as[gofuse.GetXAttrIn](request).Size
+	case opIoctl:
+		return as[gofuse.IoctlIn](request).OutSize
+	}
+	return 0 // a link's target is below 4 KiB, so it fits the small buffer
+}
+
+// handle calls the file system, which builds the reply if the request has one.
+func (w *worker) handle() {
+	w.out[0] = w.smallOut[:]
+	if replySize(w.in[0]) > smallMessage-fixedPart {
+		w.largeOut = w.buffers.Get().(*[]byte)
+		w.out[0] = *w.largeOut
+	}
+	n, status := w.protocol.HandleRequest(w.in[:], w.out[:])
+	if !status.Ok() { // go-fuse cannot parse the request, but the caller needs a reply
+		const headerOnly = 16
+		n = headerOnly
+		*as[gofuse.OutHeader](w.out[0]) = gofuse.OutHeader{Length: headerOnly, Status: -int32(status),
+			Unique: as[gofuse.InHeader](w.in[0]).Unique}
+	}
+	w.out[0] = w.out[0][:n]
+}
+
+// writeReply sends the reply and releases both buffers.
+func (w *worker) writeReply() {
+	if len(w.out[0]) > 0 {
+		// ENOENT means that the caller is no longer waiting.
+		if _, err := unix.Write(w.fd, w.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
+			w.log.Error("the kernel rejected a reply", "opcode", as[gofuse.InHeader](w.in[0]).Opcode, "err", err)
+		}
+		if h := as[gofuse.InHeader](w.in[0]); w.onReply != nil {
+			w.onReply(h.Pid, h.Unique)
+		}
+	}
+	for _, buf := range [...]*[]byte{w.largeIn, w.largeOut} {
+		if buf != nil {
+			w.buffers.Put(buf)
+		}
+	}
+	w.in[0], w.out[0], w.largeIn, w.largeOut = nil, nil, nil, nil
+}

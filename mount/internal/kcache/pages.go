@@ -1,0 +1,135 @@
+package kcache
+
+import (
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// pageState tracks the size and the content version that the kernel has of recently used files. It
+// is a direct-mapped table, and an eviction only costs an unnecessary invalidation.
+type pageState struct {
+	slots [1 << 14]struct {
+		mu      sync.Mutex
+		ino     fs.Ino
+		version fs.Version // of the attributes
+		data    fs.Version // of the cached pages; 0 if unknown
+		opened  time.Time  // when an open told the kernel to drop older pages
+
+		// size is the file's size in the kernel, or 0 if that is unknown. before is the previous
+		// size if the kernel may still be using it, and otherwise -1.
+		size, before int64
+	}
+}
+
+// attr records attributes that are being sent to the kernel. known says whether the kernel may
+// already have others for the inode.
+func (t *pageState) attr(a *fs.Attr, known bool) {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino != a.Ino {
+		p.ino, p.data, p.version, p.size, p.before = a.Ino, 0, a.Version, a.Size, -1
+		if known {
+			p.size = 0
+		}
+		return
+	}
+	p.version = a.Version
+	if p.size != a.Size {
+		p.before, p.size = p.size, a.Size
+	}
+}
+
+// truncated implements Cache.Truncated.
+func (t *pageState) truncated(ino fs.Ino) {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino == ino {
+		p.size, p.before = 0, -1
+	}
+}
+
+// wrote implements Cache.Wrote.
+func (t *pageState) wrote(ino fs.Ino, end int64, atEnd bool) {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino != ino {
+		return
+	}
+	p.size, p.before = max(p.size, end), -1
+	if atEnd { // the kernel takes this for the end of the file
+		p.before = end
+	}
+}
+
+// appends implements Cache.IsAppend. The kernel sends an append at the size that it knows, which
+// may be stale, but with RWF_NOAPPEND it sends the caller's offset. When in doubt, the write counts
+// as an append, because writing at a stale size would overwrite what another session appended.
+func (t *pageState) appends(ino fs.Ino, off int64) bool {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ino != ino || off >= p.size || off == p.before
+}
+
+// open records that a reader opens a file with these attributes. It reports whether the kernel's
+// attributes may be older, and whether its pages are still valid.
+func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino != a.Ino {
+		p.ino, p.data, p.version, p.size, p.before = a.Ino, a.DataVersion, a.Version, 0, -1
+		p.opened = time.Now()
+		return true, false
+	}
+	stale, keep = p.version != a.Version, p.data == a.DataVersion
+	p.version = a.Version
+	if !keep {
+		p.data, p.opened = a.DataVersion, time.Now()
+	} else if !p.opened.IsZero() {
+		keep = time.Since(p.opened) > droppedWithin
+	}
+	return stale, keep
+}
+
+// droppedWithin is how long the kernel may take to drop pages after the reply to an open.
+const droppedWithin = 10 * time.Millisecond
+
+// primed implements Cache.Primed.
+func (t *pageState) primed(a *fs.Attr) {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino == a.Ino && p.data == a.DataVersion {
+		p.opened = time.Time{}
+	}
+}
+
+// Opened records an open that uses the page cache, and reports whether the kernel may keep the
+// pages that it has. Otherwise the reply must make the kernel drop or replace them.
+func (k *Cache) Opened(a *fs.Attr) (keep bool) {
+	stale, keep := k.pages.open(a)
+	if stale { // the kernel would cut reads short at the old size
+		k.DropAttr(a.Ino)
+	}
+	k.hasPages(a)
+	return keep
+}
+
+// Primed records that the mount has stored the file's content in the page cache during an open.
+func (k *Cache) Primed(a *fs.Attr) { k.pages.primed(a) }
+
+// Truncated records an open with O_TRUNC, after which the kernel considers the file empty.
+func (k *Cache) Truncated(ino fs.Ino) { k.pages.truncated(ino) }
+
+// Wrote records a successful write that, in the kernel's view, ended at end.
+func (k *Cache) Wrote(ino fs.Ino, end int64, appended bool) { k.pages.wrote(ino, end, appended) }
+
+// IsAppend reports whether a write at off through an O_APPEND descriptor goes to the end of the
+// file. It does not if the caller chose the offset with RWF_NOAPPEND.
+func (k *Cache) IsAppend(ino fs.Ino, off int64) bool { return k.pages.appends(ino, off) }
