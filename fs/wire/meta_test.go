@@ -330,7 +330,7 @@ func TestSettles(t *testing.T) {
 			t.Fatal(err)
 		}
 		x.mu.Lock()
-		if n := len(x.owed); n > maxSpan+1 {
+		if n := len(x.unconfirmed.Entries()); n > maxSpan+1 {
 			t.Fatalf("%d Txs are owed", n)
 		}
 		x.mu.Unlock()
@@ -340,8 +340,8 @@ func TestSettles(t *testing.T) {
 	}
 	x.mu.Lock() // what settles in the background may still be at it
 	defer x.mu.Unlock()
-	if len(x.owed) != 0 || x.bytes != 0 || x.accepted != 0 {
-		t.Errorf("after Sync %d Txs are owed, %d bytes", len(x.owed), x.bytes)
+	if accepted, size := x.unconfirmed.Accepted(); len(x.unconfirmed.Entries()) != 0 || size != 0 || accepted != 0 {
+		t.Errorf("after Sync %d Txs are owed, %d bytes", len(x.unconfirmed.Entries()), size)
 	}
 }
 

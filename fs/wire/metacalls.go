@@ -119,7 +119,7 @@ func (s *metaSession) Close(ctx context.Context) error {
 func (s *metaSession) owes() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.owed) > 0 || s.lost != nil
+	return len(s.unconfirmed.Entries()) > 0 || s.lost != nil
 }
 
 func (s *metaSession) close(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/replay"
 )
 
 const (
@@ -33,23 +34,19 @@ type metaSession struct {
 	blocks blocks
 	views  atomic.Uint64 // the number of the last Speculation
 
-	mu       sync.Mutex
-	seq      fs.Seq  // the last one given
-	owed     []*owed // in the order of their Seqs
-	bytes    int     // of the accepted ones
-	accepted int     // how many of owed are
-	acks     uint64  // how many Txs were ever accepted
-	settling bool    // a Sync runs in the background
-	lost     error   // an accepted Tx failed when it was proposed again; until Sync tells
+	mu          sync.Mutex
+	seq         fs.Seq // the last one given
+	unconfirmed replay.Queue[replayResult]
+	settling    bool  // a Sync runs in the background
+	lost        error // an accepted Tx failed when it was proposed again; until Sync tells
 }
 
-// owed is a Tx that may have to be proposed again: it is in flight, or accepted and not
-// known to be committed. All but tx are guarded by metaSession.mu.
-type owed struct {
-	seq    fs.Seq
-	tx     []byte // encoded; immutable
-	ack    uint64 // acks when it was accepted; 0: in flight
-	done   bool   // answered while it was proposed again, to
+// pendingTx is a Tx that may have to be replayed. It is guarded by metaSession.mu.
+type pendingTx = replay.Entry[replayResult]
+
+// replayResult is the response to a Tx that was replayed while its proposer was still waiting.
+type replayResult struct {
+	done   bool
 	result fs.Result
 	err    error
 }
@@ -134,17 +131,17 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 }
 
 // try proposes the Tx once, unless that was answered while a new connection was made.
-func (s *metaSession) try(ctx context.Context, o *owed, wait fs.Wait) (fs.Result, error) {
+func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.Result, error) {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
 	s.mu.Lock()
-	done, res, err := o.done, o.result, o.err
-	o.done = false
+	done, res, err := o.State.done, o.State.result, o.State.err
+	o.State.done = false
 	s.mu.Unlock()
 	if done && (err != nil || wait == fs.Accepted) {
 		return res, err
 	}
-	cl.req = append(fs.AppendUint(cl.req, wait), o.tx...)
+	cl.req = append(fs.AppendUint(cl.req, wait), o.Tx...)
 	cc, _, err := s.c.main.slots[0].conn(ctx)
 	if err == nil {
 		err = cc.do(ctx, cl)
@@ -177,36 +174,32 @@ func (s *metaSession) lostTouch(cc *clientConn, err error) {
 }
 
 // owe gives the Tx a Seq, if it has none, and keeps it.
-func (s *metaSession) owe(tx *fs.Tx) *owed {
+func (s *metaSession) owe(tx *fs.Tx) *pendingTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if tx.Session = s.id; tx.Seq == 0 {
 		tx.Seq = s.seq + 1
 	}
 	s.seq = max(s.seq, tx.Seq)
-	o := &owed{seq: tx.Seq, tx: tx.Append(make([]byte, 0, 192))}
-	i, _ := slices.BinarySearchFunc(s.owed, o.seq, func(x *owed, q fs.Seq) int { return int(x.seq) - int(q) })
-	s.owed = slices.Insert(s.owed, i, o)
+	o := replay.NewEntry[replayResult](tx)
+	s.unconfirmed.Add(o)
 	return o
 }
 
 // ack takes note that the caller was told of the Tx's success.
-func (s *metaSession) ack(o *owed, wait fs.Wait) {
+func (s *metaSession) ack(o *pendingTx, wait fs.Wait) {
 	if wait == fs.Committed {
 		s.drop(o)
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.acks++
-	o.ack = s.acks
-	s.accepted++
-	s.bytes += len(o.tx)
-	if o.done && o.err != nil { // proposed again and refused between the answer and now
-		s.loseLocked(o, o.err)
+	s.unconfirmed.Accept(o)
+	if o.State.done && o.State.err != nil { // proposed again and refused between the answer and now
+		s.loseLocked(o, o.State.err)
 		return
 	}
-	if !s.settling && (s.accepted >= settleAt || s.bytes >= settleBytes) {
+	if n, bytes := s.unconfirmed.Accepted(); !s.settling && (n >= settleAt || bytes >= settleBytes) {
 		s.settling = true
 		go s.settleInBackground()
 	}
@@ -221,23 +214,10 @@ func (s *metaSession) settleInBackground() {
 	s.mu.Unlock()
 }
 
-func (s *metaSession) drop(o *owed) {
+func (s *metaSession) drop(o *pendingTx) {
 	s.mu.Lock()
-	s.dropLocked(func(x *owed) bool { return x == o })
+	s.unconfirmed.Remove(o)
 	s.mu.Unlock()
-}
-
-func (s *metaSession) dropLocked(which func(*owed) bool) {
-	s.owed = slices.DeleteFunc(s.owed, func(x *owed) bool {
-		if !which(x) {
-			return false
-		}
-		if x.ack > 0 {
-			s.accepted--
-			s.bytes -= len(x.tx)
-		}
-		return true
-	})
 }
 
 // makeRoom waits while too much is owed.
@@ -245,9 +225,11 @@ func (s *metaSession) makeRoom(ctx context.Context) error {
 	pause := s.c.opts.Backoff
 	for {
 		s.mu.Lock()
-		far := len(s.owed) > 0 && s.seq-s.owed[0].seq >= maxSpan
-		inFlight := far && s.owed[0].ack == 0
-		full := far || s.bytes >= maxOwed
+		list := s.unconfirmed.Entries()
+		_, bytes := s.unconfirmed.Accepted()
+		far := len(list) > 0 && s.seq-list[0].Seq >= maxSpan
+		inFlight := far && !list[0].Accepted()
+		full := far || bytes >= maxOwed
 		s.mu.Unlock()
 		switch {
 		case inFlight: // its caller is trying
@@ -278,7 +260,7 @@ func (s *metaSession) settle(ctx context.Context) error {
 	pause := s.c.opts.Backoff
 	for {
 		s.mu.Lock()
-		mark := s.acks
+		mark := s.unconfirmed.Mark()
 		s.mu.Unlock()
 		cc, _, err := s.c.main.slots[0].conn(ctx)
 		if err == nil {
@@ -289,7 +271,7 @@ func (s *metaSession) settle(ctx context.Context) error {
 		}
 		if err == nil {
 			s.mu.Lock()
-			s.dropLocked(func(x *owed) bool { return x.ack > 0 && x.ack <= mark })
+			s.unconfirmed.Confirm(mark)
 			s.mu.Unlock()
 			return nil
 		}
@@ -315,7 +297,7 @@ func (s *metaSession) replay(ctx context.Context, cc *clientConn) error {
 // replayOnce is replay; told says that the service told of a loss.
 func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (told bool, err error) {
 	s.mu.Lock()
-	list := slices.Clone(s.owed)
+	list := slices.Clone(s.unconfirmed.Entries())
 	s.mu.Unlock()
 	for len(list) > 0 {
 		// Settled in steps: connections that break soon still get ahead.
@@ -340,26 +322,26 @@ func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (told bool
 			return !broken && fs.KindOf(err) == fs.KindUnavailable, err
 		}
 		s.mu.Lock()
-		s.dropLocked(func(x *owed) bool { return x.ack > 0 && slices.Contains(step, x) })
+		s.unconfirmed.RemoveFunc(func(x *pendingTx) bool { return x.Accepted() && slices.Contains(step, x) })
 		s.mu.Unlock()
 	}
 	return false, nil
 }
 
 // standing tells whether the Tx is owed still (else its caller gave up, or one before it is lost), and whether it was accepted.
-func (s *metaSession) standing(o *owed) (owed, acked bool) {
+func (s *metaSession) standing(o *pendingTx) (owed, acked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Contains(s.owed, o), o.ack > 0
+	return slices.Contains(s.unconfirmed.Entries(), o), o.Accepted()
 }
 
 // replayStep is how many Txs are proposed again before a Sync.
 const replayStep = 16
 
-func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *owed) error {
+func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingTx) error {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
-	cl.req = append(fs.AppendUint(cl.req, fs.Accepted), o.tx...)
+	cl.req = append(fs.AppendUint(cl.req, fs.Accepted), o.Tx...)
 	var res fs.Result
 	err := cc.do(ctx, cl)
 	if err == nil {
@@ -383,20 +365,20 @@ func (s *metaSession) syncOn(ctx context.Context, cc *clientConn) (broken bool, 
 }
 
 // loseLocked gives up an accepted Tx, and all accepted after it, as a lost log would.
-func (s *metaSession) loseLocked(o *owed, err error) {
+func (s *metaSession) loseLocked(o *pendingTx, err error) {
 	if s.lost == nil {
 		s.lost = err
 	}
-	s.dropLocked(func(x *owed) bool { return x.ack > 0 && x.seq >= o.seq })
+	s.unconfirmed.RemoveFunc(func(x *pendingTx) bool { return x.Accepted() && x.Seq >= o.Seq })
 }
 
 // replayed takes note of the answer to a Tx that was proposed again. One whose caller waits gets it; one that was
 // accepted and fails now is lost.
-func (s *metaSession) replayed(o *owed, res fs.Result, err error) {
+func (s *metaSession) replayed(o *pendingTx, res fs.Result, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if o.ack == 0 {
-		o.done, o.result, o.err = true, res, err
+	if !o.Accepted() {
+		o.State.done, o.State.result, o.State.err = true, res, err
 		return
 	}
 	if err != nil {

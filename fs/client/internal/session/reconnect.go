@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/replay"
+	"github.com/wakefs/wakefs/fs/internal/replay"
 )
 
 // retryDelay is the pause between requests to an unreachable service.

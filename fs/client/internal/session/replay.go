@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/replay"
+	"github.com/wakefs/wakefs/fs/internal/replay"
 )
 
 // maxUnconfirmed is the number of unconfirmed Txs at which Propose waits for them to commit.
