@@ -17,13 +17,14 @@ const (
 	ModePerm   = 0o0777
 )
 
-// Flags are the attributes of chattr(1) that are kept, with the numbers of Linux' FS_*_FL.
+// Flags are the stored attributes of chattr(1), with the values of Linux's FS_*_FL.
 type Flags uint32
 
-// The flags. Immutable and AppendOnly bind everybody, root and functions too; the others are only kept.
+// The flags. Immutable and AppendOnly are enforced for everyone, including root and functions. The
+// others are only stored.
 const (
-	Immutable  Flags = 0x10 // i: nothing of the inode changes, nor a directory's entries
-	AppendOnly Flags = 0x20 // a: content is only added, a directory's entries only made
+	Immutable  Flags = 0x10 // i: neither the inode nor a directory's entries change
+	AppendOnly Flags = 0x20 // a: content and directory entries can only be added
 	NoDump     Flags = 0x40 // d
 	NoAtime    Flags = 0x80 // A
 
@@ -60,15 +61,15 @@ type Attr struct {
 	// Parent is a directory's parent (the root's is the root); for other inodes
 	// the directory in which it was last given a name.
 	Parent Ino
-	// HasXattr tells whether any extended attribute or ACL is set.
+	// HasXattr reports whether any extended attribute or ACL is set.
 	HasXattr bool
 	Flags    Flags
 }
 
-// IsDir tells whether the inode is a directory.
+// IsDir reports whether the inode is a directory.
 func (a *Attr) IsDir() bool { return a.Mode&ModeType == ModeDir }
 
-// IsRegular tells whether the inode is a regular file.
+// IsRegular reports whether the inode is a regular file.
 func (a *Attr) IsRegular() bool { return a.Mode&ModeType == ModeRegular }
 
 // Append encodes the attributes as a framed record.
@@ -90,7 +91,7 @@ func (a *Attr) Append(b []byte) []byte {
 		b = AppendUint(b, a.DataVersion)
 		b = AppendUint(b, a.Parent)
 		b = AppendBool(b, a.HasXattr)
-		if a.Flags != 0 { // hardly any inode has one
+		if a.Flags != 0 { // rarely set
 			b = AppendUint(b, a.Flags)
 		}
 		return b
@@ -116,22 +117,21 @@ func (d *Decoder) join(r *Decoder) {
 	}
 }
 
-// Dirent is a directory's entry. Attr is complete only where the call says so;
-// Ino and the type bits of Mode are always there.
+// Dirent is a directory entry. Attr always has Ino and the type bits of Mode, and is complete only
+// if the method that returns it says so.
 type Dirent struct {
 	Name string
 	Attr Attr
 }
 
-// Cred is who asks: the identity that owns what is created and that permissions
-// are checked for.
+// Cred is the caller's identity. It owns what is created, and permissions are checked against it.
 type Cred struct {
 	UID    uint32
 	GID    uint32
 	Groups []uint32 // supplementary
 }
 
-// Member tells whether the identity belongs to the group.
+// Member reports whether the identity belongs to the group.
 func (c *Cred) Member(gid uint32) bool {
 	if c.GID == gid {
 		return true

@@ -6,17 +6,17 @@ import (
 	"math"
 )
 
-// The encoding is compact and grows: a record is its fields in order, integers as
-// varints, byte strings with their length before them. A record inside another is
-// framed by its length, so a reader skips fields added after its time, and a field
-// that is missing at the end reads as zero. A new field is only ever added at the end.
+// The encoding is compact and extensible. A record is its fields in order, with integers as varints
+// and byte strings prefixed by their length. A nested record is also prefixed by its length, so a
+// reader skips fields that it does not know, and a field that is missing at the end reads as zero.
+// New fields are only ever added at the end.
 
 // ErrTruncated is the cause when a record ends inside a field.
 var ErrTruncated = errors.New("record is truncated")
 
-// Decoder reads fields from B. Its error is sticky: after the first error every
-// field reads as zero, so a record is decoded whole and Err asked once at the end.
-// At the end of B every field reads as zero without an error.
+// Decoder reads fields from B. Its error is sticky: after the first error every field reads as
+// zero, so a caller decodes a whole record and checks Err once. At the end of B, every field reads
+// as zero without an error.
 type Decoder struct {
 	B   []byte
 	Err error

@@ -48,7 +48,7 @@ func fill(r *rand.Rand, v reflect.Value) {
 	}
 }
 
-// TestTxRoundTrip: whatever is encoded is decoded the same, for every operation and field.
+// TestTxRoundTrip checks that every field of every operation survives encoding.
 func TestTxRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
@@ -70,13 +70,13 @@ func TestTxRoundTrip(t *testing.T) {
 					t.Errorf("%T\n%+v\n%+v", tx.Ops[i], tx.Ops[i], got.Ops[i])
 				}
 			}
-			t.Fatal("a Tx changes on its way")
+			t.Fatal("a Tx changed in a round trip")
 		}
 	}
 }
 
-// TestReleasedTriggerVersion: the first release stored less of a version. It counts as saved when it was last made live, and may have
-// handled any file.
+// TestReleasedTriggerVersion decodes the shorter record of the first release. Such a version counts
+// as saved when it last went live, and may have handled any file.
 func TestReleasedTriggerVersion(t *testing.T) {
 	d := Decoder{B: AppendRecord(nil, func(b []byte) []byte { return AppendInt(AppendInt(AppendBytes(b, "v"), 3), 77) })}
 	var got TriggerVersion
@@ -86,7 +86,7 @@ func TestReleasedTriggerVersion(t *testing.T) {
 	}
 }
 
-// record is what has both directions of the encoding.
+// record is a type that can be encoded and decoded.
 type record interface {
 	Append([]byte) []byte
 	Decode(*Decoder)
@@ -97,8 +97,7 @@ func records() []record {
 		new(Match), new(Budget), new(Trigger), new(TriggerStats), new(TriggerVersion), new(Report), new(Result), new(Tx)}
 }
 
-// TestRecordsGrow: a record with fields added at its end by a later version is read, and one that ends before
-// fields that were added reads as zero there.
+// TestRecordsGrow checks that unknown trailing fields are skipped and missing ones read as zero.
 func TestRecordsGrow(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
 	for _, rec := range records() {
@@ -123,7 +122,7 @@ func TestRecordsGrow(t *testing.T) {
 	}
 }
 
-// FuzzDecode: no bytes make a decoder panic or allocate beyond what they could hold.
+// FuzzDecode checks that no input makes a decoder panic or allocate more than the input justifies.
 func FuzzDecode(f *testing.F) {
 	r := rand.New(rand.NewPCG(3, 3))
 	for i, rec := range records() {
@@ -142,7 +141,7 @@ func FuzzDecode(f *testing.F) {
 		if d.Err != nil {
 			return
 		}
-		// What was read, written and read again is the same.
+		// A decoded record survives another round trip.
 		again := reflect.New(reflect.TypeOf(rec).Elem()).Interface().(record)
 		d = Decoder{B: rec.Append(nil)}
 		if again.Decode(&d); d.Err != nil || !reflect.DeepEqual(rec, again) {
@@ -170,7 +169,7 @@ func TestErrorText(t *testing.T) {
 	}
 }
 
-// TestKindOf: the kinds of errors, of wrapped ones and of none.
+// TestKindOf covers plain, wrapped and nil errors.
 func TestKindOf(t *testing.T) {
 	for _, tt := range []struct {
 		err  error
@@ -188,6 +187,6 @@ func TestKindOf(t *testing.T) {
 		}
 	}
 	if Undecided(nil) {
-		t.Error("what has succeeded is undecided")
+		t.Error("a nil error counts as undecided")
 	}
 }

@@ -12,8 +12,17 @@ const MountSession = mountTag
 // Deprecated: Use s.Kind().Caches().
 func (s *SessionInfo) Keeps() bool { return s.Kind().Caches() }
 
-// GrowStack does nothing. It used to grow a new goroutine's stack in one step, which saved 3 % of
-// the CPU time of small requests.
+// GrowStack does nothing. Growing a goroutine's stack in one step saves only 3 % of the CPU time of
+// small requests.
 //
 // Deprecated: Remove the call.
 func GrowStack() {}
+
+const (
+	// Deprecated: Use LeaseTTL.
+	KeepFor = LeaseTTL
+	// Deprecated: Use LeaseExpiry.
+	KeptFor = LeaseExpiry
+	// Deprecated: Use MaxLeased.
+	MostKept = MaxLeased
+)

@@ -1,18 +1,17 @@
-// Package fs is the vocabulary of wakefs: identifiers, attributes, extents,
-// transactions and events, errors, and the interfaces between the parts.
+// Package fs holds the shared types of wakefs: identifiers, attributes, extents, transactions,
+// events, errors, and the interfaces between the parts.
 //
-// It imports only the standard library and nothing else of ours, so every other
-// package may import it. A newcomer reads it in this order:
+// It imports only the standard library, so every other package may import it. Read it in this
+// order:
 //
-//   - id.go: the kinds of identifier, each a type of its own
-//   - attr.go, extent.go: what the metadata says of a file
-//   - tx.go, op.go: Tx, the only way anything changes, and its operations
-//   - event.go: what a Tx tells the triggers, and the invocations it queues
-//   - meta.go: the metadata service as its callers see it
-//   - chunk.go: chunk servers and placement groups as their callers see them
+//   - id.go: a type for each kind of identifier
+//   - attr.go, extent.go: the metadata of a file
+//   - tx.go, op.go: Tx, the only way to change anything, and its operations
+//   - event.go: events, triggers and invocations
+//   - meta.go, session.go, lease.go: the interface of the metadata service
+//   - chunk.go: the interface of chunk servers, and placement groups
 //   - errors.go: the kinds of error, which cross every boundary
-//   - sleep.go: how to wait
-//   - codec.go: the compact encoding of all of these, on disk and on the wire
+//   - codec.go: the encoding of all of these, on disk and on the wire
 //
-// Times are nanoseconds since the Unix epoch. Sizes, offsets and lengths are bytes.
+// Times are nanoseconds since the Unix epoch. Sizes, offsets and lengths are in bytes.
 package fs

@@ -10,7 +10,7 @@ import (
 // append-only. Package mount has the table from Kind to errno.
 type Kind uint8
 
-// The kinds of error. The comment names the errno that a mount answers with.
+// The kinds of error. Each comment names the errno that a mount returns.
 const (
 	KindOther       Kind = iota // EIO
 	KindNotFound                // ENOENT
@@ -36,14 +36,15 @@ const (
 	KindUnsupported             // EOPNOTSUPP
 	KindReadOnly                // EROFS
 	KindStale                   // ESTALE: the session or handle is gone
-	KindConflict                // EAGAIN: a precondition of the Tx does not hold; nothing was applied
-	KindCorrupt                 // EIO: stored bytes fail their checksum, or are lost
-	KindUnavailable             // EIO: no quorum, or too few chunk servers; retry later
-	KindNotLeader               // EIO: ask the leader named in Path
-	KindCanceled                // EINTR: the caller gave up
-	KindTimeout                 // ETIMEDOUT
-	KindBudget                  // EDQUOT: a function exceeded its budget
-	KindLast                    // of no error; the number of kinds, grows
+	// EAGAIN: a precondition of the Tx does not hold; nothing was applied
+	KindConflict
+	KindCorrupt     // EIO: stored bytes fail their checksum, or are lost
+	KindUnavailable // EIO: no quorum, or too few chunk servers; retry later
+	KindNotLeader   // EIO: ask the leader named in Path
+	KindCanceled    // EINTR: the caller gave up
+	KindTimeout     // ETIMEDOUT
+	KindBudget      // EDQUOT: a function exceeded its budget
+	KindLast        // the kind of a nil error; also the number of kinds
 )
 
 var kindNames = [...]string{
@@ -67,9 +68,9 @@ func (k Kind) Error() string { return k.String() }
 
 // Error is the error of every boundary between the parts.
 type Error struct {
-	Op   string // what was being done, as "create" or "shard put"
+	Op   string // the operation, such as "create" or "shard put"
 	Kind Kind
-	Path string // to what: a path, a name, an address; may be empty
+	Path string // its object: a path, name or address; may be empty
 	Err  error  // the cause, or a hint for people; may be nil
 }
 
@@ -110,8 +111,8 @@ func Errorf(op string, kind Kind, path, format string, args ...any) error {
 	return &Error{Op: op, Kind: kind, Path: path, Err: fmt.Errorf(format, args...)}
 }
 
-// KindOf tells the kind of any error: the outermost *Error's or Kind in its
-// chain, a context's, or KindOther. That of nil is KindLast.
+// KindOf returns the kind of any error: that of the outermost *Error or Kind in its chain, that of
+// a context error, or KindOther. For nil it returns KindLast.
 func KindOf(err error) Kind {
 	if err == nil {
 		return KindLast
@@ -133,8 +134,8 @@ func KindOf(err error) Kind {
 	return KindOther
 }
 
-// Undecided tells whether a Tx whose proposing ended with err may be applied yet: nothing that
-// it refers to may be deleted then.
+// Undecided reports whether a Tx whose proposal failed with err may still be applied. If so,
+// nothing that it refers to may be deleted.
 func Undecided(err error) bool {
 	switch KindOf(err) {
 	case KindOther, KindUnavailable, KindNotLeader, KindStale, KindTimeout, KindCanceled, KindInterrupted:

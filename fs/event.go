@@ -1,27 +1,29 @@
 package fs
 
-// ScriptDir is the folder whose files are functions. Nothing in it is an event.
+// ScriptDir is the directory whose files are functions. Changes in it cause no events.
 const ScriptDir = "/triggers"
 
-// EventType says what happened. Types are bits, so that a set of them is one too.
+// EventType says what happened. Types are bits, so an EventType can also be a set.
 type EventType uint16
 
 // The types of event.
 const (
 	EventCreate EventType = 1 << iota // an inode got its first name
 	EventClose                        // a file was closed after a write
-	EventArrive                       // a complete file is now here: closed after a write, renamed or linked in
-	EventRename                       // a name moved
-	EventRemove                       // a name was removed
-	EventAttrib                       // attributes or extended attributes changed
-	EventEvery                        // a trigger's schedule came due; of no file
-	EventFolder                       // a folder moved: the files in it have events to come, see Unfold
+	// a complete file is now here: closed after a write, renamed or linked in
+	EventArrive
+	EventRename // a name moved
+	EventRemove // a name was removed
+	EventAttrib // attributes or extended attributes changed
+	EventEvery  // a trigger's schedule came due; has no file
+	EventFolder // a folder moved and its files await events; see Unfold
 
-	// EventUncovered is for a Match alone: files arrive too if their folder moved from where Not left them out to where it does not.
+	// EventUncovered is only for a Match: files also arrive when their folder moves from a path
+	// that Not excludes to one that it does not.
 	EventUncovered
-	// EventRestricted is for a Match alone: the trigger gets only events of files that its owner
-	// can find. Being part of the registration, the rule does not change what an earlier release's
-	// log does when it is replayed.
+	// EventRestricted is only for a Match: the trigger gets only events of files that its owner can
+	// find. Because the rule is part of the registration, replaying an earlier release's log gives
+	// the same result as before.
 	EventRestricted
 )
 
@@ -41,7 +43,7 @@ func (t EventType) String() string {
 	return s
 }
 
-// ParseEventType is the inverse of String for one type; 0 if there is none of that name.
+// ParseEventType is the inverse of String for a single type. It returns 0 for an unknown name.
 func ParseEventType(name string) EventType {
 	for i, n := range EventNames {
 		if n == name {
@@ -51,15 +53,15 @@ func ParseEventType(name string) EventType {
 	return 0
 }
 
-// MaxChain is how many triggers may have led to an event. An invocation deeper than that is
-// a dead letter at once, its error the cycle.
+// MaxChain is how many triggers may have led to an event. A deeper invocation becomes a dead letter
+// at once, with the cycle as its error.
 const MaxChain = 8
 
-// Event is the record that a Tx did something, written by that same Tx.
+// Event records a change. It is written by the Tx that made the change.
 type Event struct {
 	Type    EventType // one bit
 	Path    string    // absolute, from the root of the file system
-	OldPath string    // of a rename, and what else a new path led to
+	OldPath string    // the previous path, if a rename led to the event
 	Ino     Ino
 	Mode    uint32
 	Version Version // of the inode after the change
@@ -68,10 +70,10 @@ type Event struct {
 	GID     uint32
 	Time    int64    // ns
 	Chain   []string // the triggers that led to it, the oldest first
-	After   string   `json:",omitempty"` // of EventFolder: the entries up to this name have had their events
+	After   string   `json:",omitempty"` // EventFolder: entries up to this name are done
 }
 
-// Twin tells whether two events are of one change, of a file with several names.
+// Twin reports whether two events describe the same change under different hard links.
 func (e *Event) Twin(o *Event) bool { return e.Ino == o.Ino && e.Time == o.Time && e.Path != o.Path }
 
 // Invocation is one run of one trigger for one event, waiting in the queue or dead.
@@ -80,7 +82,7 @@ type Invocation struct {
 	Trigger string
 	Event   Event
 	Attempt uint32 // failed attempts so far
-	RetryAt int64  // ns; not to be run before. With Attempt 0: it waits for its file to be quiet
+	RetryAt int64  // earliest time to run, in ns; with Attempt 0, the end of the settle time
 	Dead    bool
 	Error   string // of the last failed attempt
 }
@@ -93,7 +95,7 @@ type Match struct {
 	Not    []string
 }
 
-// Budget bounds an invocation. Zero is no bound.
+// Budget limits an invocation. Zero means no limit.
 type Budget struct {
 	CPU    int64 // ns of CPU time
 	Wall   int64 // ns
@@ -103,11 +105,11 @@ type Budget struct {
 	Ops    int64 // file system operations
 }
 
-// Trigger is a function's registration: what of it is live.
+// Trigger is the registration of a function.
 type Trigger struct {
 	Name        string
 	Source      Ino    // of the script; 0 if published from outside
-	Version     string // the live version: SHA-256 of its source in hex; empty: none is live
+	Version     string // hex SHA-256 of the live source; empty if none is live
 	Owner       Cred   // the identity it acts with
 	On          []Match
 	Budget      Budget
@@ -120,36 +122,37 @@ type Trigger struct {
 
 	Stats TriggerStats // counted by the metadata; ignored in PutTrigger
 
-	// Settle is how long a file must have been quiet, ns: its newest event waits that long, and one that comes
-	// meanwhile takes its place. 0: no event waits.
+	// Settle is how long a file must be quiet, in ns. Its newest event waits that long, and a later
+	// event replaces it. With 0, events do not wait.
 	Settle int64
-	// Every is a cron schedule in UTC that makes events without a file; empty: none.
+	// Every is a cron schedule in UTC that creates events without a file, or empty.
 	Every string
-	// Batch is how many events one call gets at most; 0: calls are for one event.
+	// Batch is the maximum number of events per call. With 0, each call handles one event.
 	Batch     uint32
 	BatchWait int64 // ns that an event waits for its batch to be full
 	Idle      bool  // runs only while its node has little else to do
 	Order     Order
-	Limits    []Limit // on what all its calls use
+	Limits    []Limit // rate limits across all its calls
 }
 
-// LimitKind says what a Limit is of.
+// LimitKind says what a Limit counts.
 type LimitKind uint8
 
 // The kinds of limit.
 const (
 	LimitCalls LimitKind = iota // a number of calls
-	LimitCPU                    // processor time, ns
+	LimitCPU                    // CPU time, in ns
 )
 
-// Limit bounds what is used in any time of length Per.
+// Limit is a rate limit: at most Amount in any window of length Per.
 type Limit struct {
 	Kind   LimitKind
 	Amount int64
 	Per    int64 // ns
 }
 
-// Order says which of a trigger's events are handled one after the other, in the order in which they happened.
+// Order selects which of a trigger's events are handled one at a time, in the order in which they
+// happened.
 type Order uint8
 
 // The orders.
@@ -177,21 +180,22 @@ type TriggerStats struct {
 	Failed  uint64 // attempts
 	Dead    uint64 // dead letters now
 	Backlog uint64 // waiting now
-	Due     int64  // ns, the newest time of the schedule that was queued
+	Due     int64  // the latest scheduled time that was queued, in ns
 }
 
-// TriggerVersion is a version that is kept and can be made live again.
+// TriggerVersion is a retained version, which can be made live again.
 type TriggerVersion struct {
 	Version  string
 	Size     int64
 	Deployed int64 // ns, when it was last made live
 	Saved    int64 `json:"-"` // ns, when it was last saved as the script
-	// Since is when those files were changed last, ns, that had waited longest for it: of no file that was changed last before
-	// it can have had an event. 0: of any.
+	// Since is the oldest modification time, in ns, of any file for which this version had an
+	// event. Files last changed before then were not handled by it. 0 means that any file may have
+	// been.
 	Since int64 `json:"-"`
 }
 
-// Report is what is kept of an attempt.
+// Report is the stored outcome of an attempt.
 type Report struct {
 	Error   string // empty if it succeeded
 	Started int64  // ns

@@ -259,7 +259,7 @@ func (t *TriggerVersion) Decode(d *Decoder) {
 	t.Version = r.String()
 	t.Size = r.Int()
 	t.Deployed = r.Int()
-	t.Saved = t.Deployed // as far as the first release knew
+	t.Saved = t.Deployed // the first release did not record it
 	if len(r.B) > 0 {
 		t.Saved = r.Int()
 		t.Since = r.Int()

@@ -15,7 +15,7 @@ type Extent struct {
 	StripeOff uint32 // where the range begins in the stripe's data
 }
 
-// End is the offset behind the extent.
+// End returns the offset just past the extent.
 func (e *Extent) End() int64 { return e.Off + e.Len }
 
 // Slice is the part of the extent in [off, end), which must lie inside it. Inline bytes
@@ -65,7 +65,8 @@ type Stripe struct {
 	Missing uint32 // bit i: shard i is not in its place and must be rebuilt
 }
 
-// MostlyDead tells whether more than half of the bytes are nobody's any more: it is worth writing the others elsewhere.
+// MostlyDead reports whether more than half of the stripe is unreferenced, which makes it worth
+// compacting.
 func (s *Stripe) MostlyDead() bool { return s.Live < int64(s.Len)/2 }
 
 // Append encodes the stripe as a framed record.
@@ -152,7 +153,8 @@ func (s *ServerInfo) Decode(d *Decoder) {
 	d.join(&r)
 }
 
-// Stride is how many bytes at off a walk over a file asks the extents of, after it has crossed hole
-// bytes without one. It is 64 MiB at least and grows with the hole, so that the largest file takes
-// some 400 requests; it grows slowly because all extents of the last step come in one response.
+// Stride returns how many bytes at off a scan of a file should request the extents of, after it has
+// crossed a hole of the given length. The stride is at least 64 MiB and grows with the hole, so
+// that the largest file takes about 400 requests. It grows slowly because all extents of the last
+// step arrive in one response.
 func Stride(off, hole int64) int64 { return min(max(64<<20, hole/16), MaxSize-off) }

@@ -22,11 +22,12 @@ type Seq uint64
 // Version counts the changes of one inode.
 type Version uint64
 
-// SystemID names a file system: 32 random hexadecimal digits, made with it. It is in the metadata, in the data directory
-// of each node and on each disk, so that what belongs to another one is noticed. Empty is none.
+// SystemID identifies a file system by 32 random hex digits. It is stored in the metadata, in each
+// node's data directory and on each disk, so that parts of another file system are detected. Empty
+// means none.
 type SystemID string
 
-// Valid tells whether it has the form of an ID.
+// Valid reports whether s has the form of an ID.
 func (s SystemID) Valid() bool {
 	for _, c := range s {
 		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
@@ -45,8 +46,8 @@ type PGID uint32
 // Epoch counts the changes of a placement group's members.
 type Epoch uint32
 
-// StripeID names a stripe within the cluster. Zero is none. Never used twice, not even after older metadata was put back: with each
-// term of a leader they go on from the time of day, see Begin.
+// StripeID names a stripe within the cluster. Zero is none. IDs are never reused, even after older
+// metadata is restored, because each leader's term continues from the time of day; see Begin.
 type StripeID uint64
 
 // InvocationID names one run of one trigger for one event. IDs grow with time.

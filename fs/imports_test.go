@@ -11,16 +11,17 @@ import (
 
 const module = "github.com/wakefs/wakefs"
 
-// allowed says what each package of ours may import of ours; a package without a rule
-// has that of the nearest folder above it. docs/DESIGN.md gives the reasons.
+// allowed lists the packages of this module that each package may import. A package without a rule
+// inherits that of the nearest directory above it. docs/DESIGN.md gives the reasons.
 var allowed = map[string][]string{
-	"fs":                       {},
-	"fs/disk":                  {"fs", "fs/disk/..."},
-	"fs/wire":                  {"fs"},
-	"fs/trust":                 {"fs", "fs/disk", "fs/wire"},
-	"fs/client":                {"fs", "chunks/ec", "chunks/conscience"},
-	"fs/transfer":              {"fs", "fs/client"},
-	"fs/node":                  {"fs/...", "meta/...", "chunks/...", "mount", "triggers/..."}, // puts them together
+	"fs":          {},
+	"fs/disk":     {"fs", "fs/disk/..."},
+	"fs/wire":     {"fs"},
+	"fs/trust":    {"fs", "fs/disk", "fs/wire"},
+	"fs/client":   {"fs", "chunks/ec", "chunks/conscience"},
+	"fs/transfer": {"fs", "fs/client"},
+	// assembles them
+	"fs/node":                  {"fs/...", "meta/...", "chunks/...", "mount", "triggers/..."},
 	"fs/conformance":           {"fs", "fs/disk", "fs/testkit"},
 	"fs/testkit":               {},
 	"meta":                     {"fs", "fs/disk/...", "meta/...", "chunks/conscience"},

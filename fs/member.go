@@ -1,6 +1,6 @@
 package fs
 
-// MemberRole is what a machine was let in for.
+// MemberRole is the role for which a machine was admitted.
 type MemberRole uint8
 
 // The roles.
@@ -9,20 +9,20 @@ const (
 	NodeMember                    // stores, serves and administers: may do everything
 )
 
-// Member is a machine that was let in, or a token for one that has not come yet.
+// Member is an admitted machine, or a token that has not been used yet.
 type Member struct {
 	ID      string // 8 random hexadecimal digits; of a node also its name in failure domains
 	Epoch   Epoch  // counts the changes of this record
 	Role    MemberRole
-	Name    string // what the machine calls itself, for people
+	Name    string // the machine's host name, for display
 	Created int64  // ns
-	Expires int64  // ns, of the token; who has used it stays
-	Joined  int64  // ns; 0: it has not come
-	Secret  []byte // SHA-256 of the token's; empty once it was used
-	Addr    string // of a node: host:port where others reach it; empty: they do not
-	Meta    string // of a node: its name in the metadata service, see meta.Node.Name
-	Leaving bool   // a node that is being taken out
-	Far     bool   // a node that is to have no part in the metadata, as the others would wait for it
+	Expires int64  // when an unused token expires, in ns
+	Joined  int64  // ns; 0 until the token is used
+	Secret  []byte // SHA-256 of the token's secret; empty once used
+	Addr    string // a node's advertised host:port, or empty
+	Meta    string // a node's name in raft; see meta.Node.Name
+	Leaving bool   // the node is being removed
+	Far     bool   // the node has a slow link and replicates no metadata
 }
 
 // Append encodes the member as a framed record.
@@ -39,7 +39,7 @@ func (m *Member) Append(b []byte) []byte {
 		b = AppendBytes(b, m.Addr)
 		b = AppendBytes(b, m.Meta)
 		b = AppendBool(b, m.Leaving)
-		if m.Far { // all other records are as they were before there was this
+		if m.Far { // omitted if false, which keeps the encoding of older records
 			b = AppendBool(b, true)
 		}
 		return b

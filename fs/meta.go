@@ -2,7 +2,6 @@ package fs
 
 import (
 	"context"
-	"time"
 )
 
 // MetaService is the metadata service of a partition, wherever it runs.
@@ -13,12 +12,15 @@ type MetaService interface {
 	OpenSession(ctx context.Context, name string) (Meta, error)
 }
 
-// Meta is the metadata service as one session sees it. All methods may be called
-// concurrently, and every one may return KindUnavailable (no quorum; it may work later), KindStale (the session
-// has expired), or the context's error. Reads are linearizable: they see every Tx that was acknowledged, to anyone,
-// before they began. A session sees its own accepted Txs at once; what other sessions were only promised, it waits for.
+// Meta is the metadata service as one session sees it. All methods may be called concurrently. Each
+// may return KindUnavailable (no quorum; a retry may succeed), KindStale (the session has expired)
+// or the context's error.
 //
-// What a read returns is the caller's to keep, but not to change: it may be shared with a cache.
+// Reads are linearizable: they see every Tx that was acknowledged to any session before they began.
+// A session sees its own accepted Txs at once, and waits for the commit of other sessions' accepted
+// Txs.
+//
+// The caller may retain what a read returns, but must not modify it: it may be shared with a cache.
 type Meta interface {
 	Namespace
 	Invocations
@@ -27,24 +29,28 @@ type Meta interface {
 	// Session is this session's ID.
 	Session() SessionID
 
-	// Propose applies the Tx and returns when it is as safe as wait says. Session, and a Seq when it is 0, are filled in
-	// here; Txs of one session take effect in the order of the calls. An error
-	// means that nothing was or will be applied, except KindUnavailable, KindTimeout and a context's: then
-	// the same Tx, with the Seq it was given, may be proposed again and is applied once at most in all. The Tx must not
-	// be changed before the return. Errors: those of its operations, and KindConflict for a precondition.
+	// Propose applies the Tx and returns when it has reached the stage that wait names. It fills in
+	// Session, and Seq if that is 0. The Txs of one session take effect in the order of the calls.
+	// The caller must not modify the Tx until Propose returns.
+	//
+	// An error means that nothing was or will be applied, except for KindUnavailable, KindTimeout
+	// and context errors. After those, the same Tx may be proposed again with the Seq that it was
+	// given, and is applied at most once. Other errors are those of the operations, and
+	// KindConflict for a precondition.
 	Propose(ctx context.Context, tx *Tx, wait Wait) (Result, error)
 
-	// Sync returns when all Txs of this session that were accepted are committed, or with
-	// the error that lost one of them.
+	// Sync returns when all accepted Txs of this session are committed, or with the error that lost
+	// one of them.
 	Sync(ctx context.Context) error
 
-	// Alloc returns an inode and a stripe number that were never used, from blocks that
-	// the session reserves. It rarely waits.
+	// Alloc returns an unused inode number and stripe ID, from blocks that the session reserves. It
+	// rarely blocks.
 	Alloc(ctx context.Context) (Ino, StripeID, error)
 
-	// KeepAlive keeps the session, and says of which orphans that it was asked about it has let go since. It returns some to
-	// ask about, those it still holds again and again. Who does not hold one calls again at once: then it
-	// is deleted now and not at the next heartbeat. Calls may be repeated, and their order does not matter.
+	// KeepAlive renews the session. released lists the orphans, among those returned earlier, that
+	// the session no longer holds open. It returns orphans to check, and repeats those that are
+	// still held. If the session does not hold one, it should call again at once, so that the
+	// orphan is deleted before the next heartbeat. Calls may be repeated and reordered.
 	KeepAlive(ctx context.Context, released []Orphan) (asked []Orphan, err error)
 
 	// Lock takes or releases a lock. With l.Wait it blocks until it is granted or ctx
@@ -53,50 +59,59 @@ type Meta interface {
 	// TestLock returns a lock that would block l, or one with Type Unlock.
 	TestLock(ctx context.Context, l Lock) (Lock, error)
 
-	// Changes returns what other sessions' committed Txs changed since position after, and the position to ask from next.
-	// It blocks until there is something. A reader that is too far behind gets one Change with Ino 0: anything may have changed.
-	// After 0 it returns at once, with the present position.
+	// Changes returns what other sessions' committed Txs have changed since position after, and the
+	// position for the next call. It blocks until there is a change. A reader that has fallen too
+	// far behind gets one Change with Ino 0, which means that anything may have changed. With after
+	// 0 it returns the current position at once.
 	Changes(ctx context.Context, after uint64) (changes []Change, next uint64, err error)
 
-	// Recalls lets this session keep what Lookup, GetAttr and ReadDir answer from now on, and what Propose answers of the inodes and names that a Tx made or
-	// changed: before a change that another session makes is acknowledged, it is
-	// told here. done is the position from the last answer, and says that all it told of is forgotten.
-	// It blocks until there is something. After 0 it returns at once; what was kept before must be forgotten then. So it must when one Change with Ino 0
-	// comes, with position 0, and after an error. An answer may be used for KeepFor after it was asked for, and later under a lease.
+	// Recalls polls for cache invalidations. From the first call on, the session may cache the
+	// results of Lookup, GetAttr and ReadDir, and what Propose returns about the inodes and names
+	// that a Tx created or changed. Another session's change is delivered here before it is
+	// acknowledged.
+	//
+	// done is the position from the previous result, and confirms that those invalidations have
+	// been applied. Recalls blocks until there are more. With done 0 it returns at once. The
+	// session must drop its whole cache then, after an error, and when it gets a Change with Ino 0
+	// and position 0.
+	//
+	// A cached result is valid for LeaseTTL after it was requested, and beyond that under a lease.
 	Recalls(ctx context.Context, done uint64) (changes []Change, next uint64, err error)
-	// Lease lets the session use all that it keeps for KeepFor after it asked, as soon as it has forgotten what Recalls tells of before a position.
-	// With position 0 there is none: the session has to begin anew.
+	// Lease lets the session use its whole cache for LeaseTTL from the time of the request, once it
+	// has applied the invalidations before the returned position. Position 0 means that there is no
+	// lease, and the session must start over with an empty cache.
 	Lease(ctx context.Context) (position uint64, err error)
 
-	// Speculate opens a private view: see Speculation.
+	// Speculate starts an optimistic transaction; see Speculation.
 	Speculate(o SpeculateOptions) Speculation
 
-	// Close ends the session: its locks and orphans go.
+	// Close ends the session, and releases its locks and orphans.
 	Close(ctx context.Context) error
 }
 
-// Wait says how safe a Tx is when Propose returns.
+// Wait selects the stage that a Tx has reached when Propose returns.
 type Wait uint8
 
-// The ways to wait.
+// The stages.
 const (
-	// Accepted: validated and in line; a crash of the leader may still lose it (as a crash
-	// loses what a local disk has not been told to sync), and then all accepted after it.
+	// Accepted means validated and queued for the log. A crash of the leader may still lose the Tx
+	// and all that were accepted after it, as a local disk loses unsynced writes.
 	Accepted Wait = iota
-	// Committed: on a majority's disks, fsynced.
+	// Committed means synced to the disks of a quorum.
 	Committed
 )
 
-// Namespace is the read side: what a file system call needs to know.
+// Namespace has the reads that file system calls need.
 type Namespace interface {
-	// Lookup finds a name. "." and ".." are not names. Errors: KindNotFound, KindNotDir, KindNameTooLong.
+	// Lookup finds a name. "." and ".." are not names. Errors: KindNotFound, KindNotDir,
+	// KindNameTooLong.
 	Lookup(ctx context.Context, dir Ino, name string) (Attr, error)
-	// GetAttr returns an inode's attributes; of an orphan too. KindNotFound when it is gone.
+	// GetAttr returns an inode's attributes, even for an orphan. KindNotFound if it is gone.
 	GetAttr(ctx context.Context, ino Ino) (Attr, error)
-	// ReadDir returns up to limit entries with names greater than after, in the order of their bytes,
-	// with complete attributes. Fewer than limit: there are no more. KindNotFound, KindNotDir.
+	// ReadDir returns up to limit entries with names greater than after, in byte order, with
+	// complete attributes. Fewer than limit means that there are no more. KindNotFound, KindNotDir.
 	ReadDir(ctx context.Context, dir Ino, after string, limit int) ([]Dirent, error)
-	// Names is ReadDir without attributes: those have the inode number and the type only.
+	// Names is like ReadDir, but each entry has only its inode number and type.
 	Names(ctx context.Context, dir Ino, after string, limit int) ([]Dirent, error)
 	// Readlink returns a symbolic link's target. KindNotFound, KindInvalid (no symbolic link).
 	Readlink(ctx context.Context, ino Ino) (string, error)
@@ -104,16 +119,17 @@ type Namespace interface {
 	GetXattr(ctx context.Context, ino Ino, name string) ([]byte, error)
 	// ListXattr returns the names in order. KindNotFound.
 	ListXattr(ctx context.Context, ino Ino) ([]string, error)
-	// Extents returns the attributes, and the extents that meet [off, off+length), in order, whole
-	// (the first may begin before off), all of one moment. KindNotFound, KindInvalid (not a regular file).
+	// Extents atomically returns the attributes and the extents that overlap [off, off+length), in
+	// order and unclipped: the first may begin before off. KindNotFound, KindInvalid (not a regular
+	// file).
 	Extents(ctx context.Context, ino Ino, off, length int64) (Attr, []Extent, error)
 	// Path returns a path of the inode, "/" for the root. KindNotFound for an orphan.
 	Path(ctx context.Context, ino Ino) (string, error)
-	// StatFS returns the sizes of the whole.
+	// StatFS returns the size and usage of the file system.
 	StatFS(ctx context.Context) (StatFS, error)
 }
 
-// Invocations is the queue of triggers' work. Changes of it are Txs.
+// Invocations reads the triggers and their queue. Both are changed by Txs.
 type Invocations interface {
 	// Triggers lists all triggers by name, with their counters.
 	Triggers(ctx context.Context) ([]Trigger, error)
@@ -121,54 +137,56 @@ type Invocations interface {
 	TriggerVersions(ctx context.Context, name string) ([]TriggerVersion, error)
 	// TriggerSource returns a kept version's script. KindNotFound.
 	TriggerSource(ctx context.Context, name, version string) ([]byte, error)
-	// Waiting returns up to limit invocations with IDs greater than after that are not dead, of one trigger or (empty) of all, in order. With
-	// wait it blocks until there is one.
+	// Waiting returns up to limit live invocations with IDs greater than after, in order, of one
+	// trigger or, if trigger is empty, of all. With wait it blocks until there is one.
 	Waiting(ctx context.Context, trigger string, after InvocationID, limit int, wait bool) ([]Invocation, error)
-	// DeadLetters returns up to limit dead ones with IDs greater than after, of one trigger or (empty) of all.
+	// DeadLetters returns up to limit dead letters with IDs greater than after, of one trigger or,
+	// if trigger is empty, of all.
 	DeadLetters(ctx context.Context, trigger string, after InvocationID, limit int) ([]Invocation, error)
 	// Invocation returns one, waiting or dead. KindNotFound if it is done or unknown.
 	Invocation(ctx context.Context, id InvocationID) (Invocation, error)
 }
 
-// Maintenance is what keeps the whole healthy and what inspects it.
+// Maintenance has the methods for repair, placement and inspection.
 type Maintenance interface {
-	// ReportStatus tells how chunk servers are doing and returns the cluster as it is now. Whoever only knows how long a server took, or
-	// that it failed, leaves the rest zero.
+	// ReportStatus reports the health of chunk servers and returns the current cluster map. A
+	// caller that knows only a server's latency, or that it failed, leaves the other fields zero.
 	ReportStatus(ctx context.Context, status []ServerStatus) (ClusterMap, error)
 	// ClusterMap returns the chunk servers and placement groups.
 	ClusterMap(ctx context.Context) (ClusterMap, error)
-	// Stripes returns up to limit stripe records with IDs greater than after, in order; those that all of want tells.
+	// Stripes returns up to limit stripe records that match want and have IDs greater than after,
+	// in order.
 	Stripes(ctx context.Context, want StripeFilter, after StripeID, limit int) ([]Stripe, error)
 	// Stripe returns one record. KindNotFound.
 	Stripe(ctx context.Context, id StripeID) (Stripe, error)
 	// Inodes returns up to limit inodes with numbers greater than after, in order; orphans too.
 	Inodes(ctx context.Context, after Ino, limit int) ([]Attr, error)
-	// Misplaced looks at the extents of all files, in the order of inodes, from a spot on, and returns the files of which something is where it should
-	// not be. One call looks at a bounded number.
+	// Misplaced scans a bounded number of extents in inode order, starting at from, and returns the
+	// files that have data which should be moved.
 	Misplaced(ctx context.Context, what Misplacement, from Spot) (Misplaced, error)
-	// Members returns the machines that were let in, and the tokens for others, by ID.
+	// Members returns the admitted machines and the unused tokens, ordered by ID.
 	Members(ctx context.Context) ([]Member, error)
-	// Note returns what a PutNote has kept; nil if there is nothing.
+	// Note returns the value stored by PutNote, or nil.
 	Note(ctx context.Context, name string) ([]byte, error)
-	// Status tells about the metadata service itself.
+	// Status returns the state of the metadata service itself.
 	Status(ctx context.Context) (MetaStatus, error)
 }
 
-// Misplacement says what is wrong with the place of bytes: they are in one of some placement groups or, with none, in the metadata or in a
-// stripe of which most is dead.
+// Misplacement selects the data that Misplaced looks for: data in one of Groups or, if Groups is
+// empty, data that is inline or in a mostly dead stripe.
 type Misplacement struct {
 	Groups   []PGID
-	Dangling bool // instead: in a stripe that is not recorded, or is shorter
+	Dangling bool // instead: extents whose stripe is unknown or too short
 }
 
 // Misplaced is what Meta.Misplaced found.
 type Misplaced struct {
 	Files  []Ino
-	Looked int  // extents that it looked at
-	Next   Spot // where to go on; Spot{}: there is no more
+	Looked int  // extents scanned
+	Next   Spot // where to continue; zero at the end
 }
 
-// Spot is a place in a file.
+// Spot is a position in a file.
 type Spot struct {
 	Ino Ino
 	Off int64
@@ -184,13 +202,13 @@ const (
 	MissingStripes              // Missing is not 0: shards to be rebuilt
 )
 
-// ClusterMap is the chunk servers and placement groups at one moment.
+// ClusterMap is a consistent view of the chunk servers and placement groups.
 type ClusterMap struct {
 	Index   uint64 // grows with every change of the map
 	Servers []ServerInfo
 	Scores  []float64 // 0..100, of Servers in their order
 	PGs     []PG
-	Status  []ServerStatus // their last words, in the order of Servers; Failed also of those that are silent
+	Status  []ServerStatus // last reports, in the order of Servers; Failed if silent
 }
 
 // MetaStatus is the state of the metadata service.
@@ -210,22 +228,14 @@ type MetaStatus struct {
 	System   SystemID // the file system
 }
 
-// Orphan is an inode that has lost its last name. Mark tells this loss from others of the same inode.
+// Orphan is an inode that has lost its last name. Mark distinguishes this loss from earlier ones of
+// the same inode.
 type Orphan struct {
 	Ino  Ino
 	Mark uint64
 }
 
-// For how long a session may use what it keeps, from when it asked, and its kernel what it was told then; and when that is over at the latest.
-const (
-	KeepFor = 400 * time.Millisecond
-	KeptFor = 2*KeepFor + 100*time.Millisecond
-)
-
-// MostKept is how many names and inodes a session is answered, at most, before it forgets them all and begins anew: the metadata remembers them too.
-const MostKept = 1 << 17
-
-// Change says that an inode, or the entry Name of directory Parent, is not what it was.
+// Change reports that an inode, or the entry Name in directory Parent, has changed.
 type Change struct {
 	Ino    Ino    // changed attributes or content; 0 with Parent 0: anything
 	Data   bool   // the content changed
@@ -252,25 +262,30 @@ type Lock struct {
 	Start, End int64 // bytes, both inclusive; End MaxSize: to the end
 	PID        uint32
 	Wait       bool
-	Again      bool // the session had it under another leader: new ones are granted only when all have said so, or had the time to
+	// reclaims a lock held under the previous leader; new locks wait for a grace period
+	Again bool
 }
 
-// SpeculateOptions say in whose name a Speculation reads and writes.
+// SpeculateOptions sets the identity with which a Speculation reads and writes.
 type SpeculateOptions struct {
-	Cred  Cred     // whose permissions are checked, of reads too
-	Chain []string // of the Tx that will come of it
+	Cred  Cred     // checked for reads as well as writes
+	Chain []string // of the resulting Tx
 	Time  int64    // ns, of the Tx
 }
 
-// Speculation is a private view: committed state with the changes of its own Txs
-// over it, which nobody else sees. Propose validates and applies to the view only, with exactly the rules and errors of the
-// real thing. What its reads saw is recorded as preconditions. Tx returns it all as one Tx, to be
-// proposed for real: it fails with KindConflict if what was read has changed, and
-// with an operation's error if that no longer applies.
+// Speculation is an optimistic transaction: a private view of the committed state, overlaid with
+// its own changes. Propose validates a Tx and applies it to the view only, with the same rules and
+// errors as the real service. Reads are recorded as preconditions.
 //
-// A Speculation is for one goroutine at a time. Locks, KeepAlive, Changes and Speculate are KindUnsupported.
+// Tx returns all of it as one Tx for the caller to propose. That fails with KindConflict if
+// something that was read has changed, or with an operation's error if the operation no longer
+// applies.
+//
+// A Speculation is not safe for concurrent use. Locks, KeepAlive, Changes and Speculate return
+// KindUnsupported.
 type Speculation interface {
 	Meta
-	// Tx returns the preconditions and operations so far. The caller may append operations (an Ack).
+	// Tx returns the preconditions and operations so far. The caller may append operations (an
+	// Ack).
 	Tx() *Tx
 }

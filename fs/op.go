@@ -128,8 +128,8 @@ type Create struct {
 	Target string // of a symbolic link
 }
 
-// Link names the inode once more. It also names an orphan (linkat of an O_TMPFILE).
-// Errors: KindNotFound, KindExists, KindPermission (a directory), KindLinks. Event: create and arrive.
+// Link names the inode once more. It also names an orphan (linkat of an O_TMPFILE). Errors:
+// KindNotFound, KindExists, KindPermission (a directory), KindLinks. Event: create and arrive.
 type Link struct {
 	Ino    Ino
 	Parent Ino
@@ -145,11 +145,14 @@ type Unlink struct {
 	Dir    bool
 }
 
-// Rename moves a name, replacing what has the new name, as rename(2). Errors as there:
-// KindNotFound, KindExists (NoReplace), KindNotEmpty, KindIsDir, KindNotDir, KindInvalid (into its own
-// subtree). With Whiteout a character device 0:0 of that number takes the old name: how overlayfs
-// says that there is nothing. Two names of one inode: nothing happens. The first OpResult.Attr is the replaced inode's as
-// it is left, or zero. Events: rename and arrive (of a regular file); remove for what was replaced; for Exchange a rename of both.
+// Rename moves a name and replaces the target, as rename(2) does. With Whiteout, a character device
+// 0:0 with that inode number takes the old name, which is how overlayfs marks a deletion. If both
+// names refer to the same inode, nothing happens. OpResult.Attr is the replaced inode after the
+// rename, or zero.
+//
+// Errors: KindNotFound, KindExists (NoReplace), KindNotEmpty, KindIsDir, KindNotDir, KindInvalid
+// (into its own subtree). Events: rename, and arrive for a regular file; remove for a replaced
+// name; with Exchange, a rename of both.
 type Rename struct {
 	Parent    Ino
 	Name      string
@@ -165,22 +168,26 @@ type SetMask uint16
 
 // The fields of a SetAttr.
 const (
-	SetMode      SetMask = 1 << iota
-	SetUID               // with SetGID, clears setuid and setgid of non-directories as chown(2) does
-	SetGID               //
-	SetSize              // truncates or grows, the data version with it; sets mtime also if the size stays; drops security.capability
-	SetAtime             //
-	SetMtime             //
-	SetAtimeNow          // Tx.Time
-	SetMtimeNow          // Tx.Time
-	SetKillPriv          // clear setuid, and setgid if group-executable, and security.capability
-	SetClose             // with SetSize: the file is complete after this, as if it had been written and closed
-	SetKillGroup         // with SetKillPriv: clear setgid in any case, for a writer who is not of the group
-	SetFlags             // fails with KindPermission for who may not, and is the only change of an immutable inode
+	SetMode SetMask = 1 << iota
+	// with SetGID, clears setuid and setgid of non-directories as chown(2) does
+	SetUID
+	SetGID //
+	// truncates or grows, the data version with it; sets mtime also if the size stays; drops
+	// security.capability
+	SetSize
+	SetAtime    //
+	SetMtime    //
+	SetAtimeNow // Tx.Time
+	SetMtimeNow // Tx.Time
+	SetKillPriv // clear setuid, and setgid if group-executable, and security.capability
+	// with SetSize: the file is complete after this, as if it had been written and closed
+	SetClose
+	SetKillGroup // with SetKillPriv: always clear setgid, for a writer outside the group
+	SetFlags     // needs permission; the only change that an immutable inode allows
 )
 
-// SetAttr changes attributes. A mode set on an inode with an ACL changes the ACL's mask
-// too. ctime becomes Tx.Time. Errors: KindNotFound, KindIsDir or KindInvalid (size of no regular file),
+// SetAttr changes attributes. A mode set on an inode with an ACL changes the ACL's mask too. ctime
+// becomes Tx.Time. Errors: KindNotFound, KindIsDir or KindInvalid (size of no regular file),
 // KindTooBig. Event: attrib, if more than size or times were set; close and arrive with SetClose.
 type SetAttr struct {
 	Ino          Ino
@@ -200,12 +207,13 @@ const (
 	XattrCreate  XattrFlags = 1 // fail with KindExists if it exists
 	XattrReplace XattrFlags = 2 // fail with KindNoAttr if it does not
 	XattrRemove  XattrFlags = 4 // remove it; KindNoAttr if it does not exist
-	XattrKillGID XattrFlags = 8 // with an access ACL: clear setgid, for an owner who is not of the group
+	XattrKillGID XattrFlags = 8 // with an access ACL: clear setgid, for an owner outside the group
 )
 
 // SetXattr sets or removes an extended attribute. system.posix_acl_access and
 // system.posix_acl_default are POSIX ACLs in their Linux form: checked, kept in step with the mode.
-// Errors: KindNotFound, KindExists, KindNoAttr, KindRange, KindInvalid (an ACL that is none). Event: attrib.
+// Errors: KindNotFound, KindExists, KindNoAttr, KindRange, KindInvalid (an ACL that is none).
+// Event: attrib.
 type SetXattr struct {
 	Ino   Ino
 	Name  string
@@ -213,12 +221,11 @@ type SetXattr struct {
 	Flags XattrFlags
 }
 
-// Commit makes written data part of a file: Extents replace what was in their
-// ranges, atomically. Stripes lists the stripes that Extents refer to for the first time, with Missing
-// for those with shards not in place (ID, PG, Len, Missing; Live is counted by state).
+// Commit atomically replaces ranges of a file with Extents. Stripes lists the stripes that Extents
+// refer to for the first time, with their ID, PG, Len and Missing; the state machine counts Live.
 //
-// Errors: KindNotFound, KindInvalid (overlapping or unsorted extents, an unknown stripe). Event, if Close is
-// set: close, and arrive; but none if the file's content did not change since the last such event.
+// Errors: KindNotFound, KindInvalid (overlapping or unsorted extents, an unknown stripe). Events,
+// if Close is set and the content has changed since the last such event: close and arrive.
 type Commit struct {
 	Ino      Ino
 	Extents  []Extent
@@ -229,12 +236,13 @@ type Commit struct {
 	KillPriv bool  // clear setuid, and setgid if group-executable
 	// KeepTimes leaves mtime and ctime as they are (no data was written since a utimens set them).
 	KeepTimes bool
-	// Held says that a writer closed a file into which nothing was written yet, but may have it open under another descriptor: if its
-	// session ends first, the file is announced as with Close. With Close it says that this is the end of that.
-	// Right before a Rename or Link of the file it defers that operation's arrive event until then.
+	// Held says that a writer closed the file without writing to it, but may still have it open
+	// through another descriptor. If the session ends first, the file is announced as with Close.
+	// Held together with Close ends that state. Directly before a Rename or Link of the file, Held
+	// defers that operation's arrive event until then.
 	Held bool
-	// Append says that Extents begin at Base, where their writer saw the end of the file. If others have moved it since, they are put
-	// behind what is there now.
+	// Append says that Extents begin at Base, the end of the file as their writer saw it. If the
+	// file has grown since, they are shifted to its current end.
 	Append bool
 	Base   int64
 }
@@ -245,8 +253,8 @@ type Punch struct {
 	Off, Len int64
 }
 
-// Clone makes Dst's range share Src's extents (a reflink): holes are copied as
-// holes, the destination grows as needed. Inline bytes are copied. Src's range must lie within its size.
+// Clone makes Dst's range share Src's extents (a reflink): holes are copied as holes, the
+// destination grows as needed. Inline bytes are copied. Src's range must lie within its size.
 // Errors: KindNotFound, KindInvalid (overlap within one file; not regular files).
 type Clone struct {
 	Src    Ino
@@ -256,9 +264,9 @@ type Clone struct {
 	Len    int64
 }
 
-// Relocate replaces where bytes are, not what they are (compaction, destaging, packing):
-// Extents cover the same ranges with the same bytes elsewhere. Versions and times stay. With a DataVersion other than
-// IfData it is KindConflict and the caller drops its stripes.
+// Relocate moves data without changing it, for compaction and packing: Extents cover the same
+// ranges with the same bytes. Versions and times do not change. If DataVersion differs from IfData,
+// it fails with KindConflict and the caller deletes its new stripes.
 type Relocate struct {
 	Ino     Ino
 	IfData  Version
@@ -276,8 +284,8 @@ type Reap struct {
 // Forget removes the records of dead stripes (Live 0) whose shards are deleted.
 type Forget struct{ Stripes []StripeID }
 
-// Missing sets which shards of a stripe are missing; with none the stripe is whole.
-// A stripe that is gone is no error. From is the value it replaces: another one is KindConflict.
+// Missing sets which shards of a stripe are missing; with none, the stripe is healthy. It fails
+// with KindConflict unless the current value is From. A stripe that is gone is not an error.
 type Missing struct {
 	Stripe    StripeID
 	From, Set uint32
@@ -290,43 +298,44 @@ type Alloc struct{ Inos, Stripes uint32 }
 // OpenSession begins a session; OpResult.ID is its SessionID.
 type OpenSession struct{ Name string }
 
-// CloseSession ends a session, its orphans and dedup window, and announces the files that it held. An unknown one is no error.
+// CloseSession ends a session, its orphans and dedup window, and announces the files that it held.
+// An unknown one is no error.
 type CloseSession struct{ ID SessionID }
 
 // PutServer registers a chunk server or changes its record. A server with Info.ID 0 is found by
 // its UUID or given a new ID, which OpResult.ID is.
 type PutServer struct{ Info ServerInfo }
 
-// PutPG makes (ID 0) or changes a placement group; OpResult.ID is its PGID. A changed one has Epoch one more
-// than before, else KindConflict.
+// PutPG makes (ID 0) or changes a placement group; OpResult.ID is its PGID. A changed one has Epoch
+// one more than before, else KindConflict.
 type PutPG struct{ PG PG }
 
-// PutMember makes or changes the record of a machine that may come. A changed one has Epoch one more than before, a new one 1, else
-// KindConflict: so a token is used once.
+// PutMember creates or changes a member. Epoch must be 1 for a new member and one more than before
+// for a change, or it fails with KindConflict. This is what makes a token single-use.
 type PutMember struct{ Member Member }
 
-// DropMember shuts a machine out. KindNotFound.
+// DropMember revokes a machine. KindNotFound.
 type DropMember struct{ ID string }
 
-// PutNote keeps what the nodes need to know together under a name; without a Value it is forgotten. Old is the value that it replaces: another one is
-// KindConflict.
+// PutNote stores a cluster-wide value under a name, or deletes it if Value is empty. It fails with
+// KindConflict unless the current value is Old.
 type PutNote struct {
 	Name  string
 	Value []byte
 	Old   []byte
 }
 
-// PutTrigger makes a version of a trigger live: new, changed, or once more (a rollback). Source is the
-// whole script, kept under Version; empty if that version is kept already (KindNotFound if it is not).
-// Matching begins with the next Tx.
+// PutTrigger makes a version of a trigger live: new, changed, or once more (a rollback). Source is
+// the whole script, kept under Version; empty if that version is kept already (KindNotFound if it
+// is not). Matching begins with the next Tx.
 type PutTrigger struct {
 	Trigger Trigger
 	Source  []byte
 }
 
 // SetTrigger changes a trigger's state and nothing else: Disabled, and Refused, the reason why the
-// newest save of the script is not live. KindNotFound if there is none, unless Refused is set: then a trigger without a live
-// version is made that only shows the reason.
+// newest save of the script is not live. KindNotFound if there is none, unless Refused is set: then
+// a trigger without a live version is made that only shows the reason.
 type SetTrigger struct {
 	Name     string
 	Source   Ino
@@ -337,15 +346,17 @@ type SetTrigger struct {
 // DropTrigger removes a trigger; its waiting invocations are dropped, its dead letters stay.
 type DropTrigger struct{ Name string }
 
-// Ack ends an invocation well. In the Tx of the function's effects. KindConflict if the invocation
-// is not waiting at this Attempt (it ended already, or another run of it failed meanwhile).
+// Ack completes an invocation, in the same Tx as the function's effects. It fails with KindConflict
+// unless the invocation is waiting at this Attempt: it may have ended, or another run may have
+// failed in the meantime.
 type Ack struct {
 	ID      InvocationID
 	Attempt uint32
 	Report  Report
 }
 
-// Fail ends an attempt of an invocation: it waits until RetryAt, or is Dead. KindConflict as for Ack.
+// Fail ends an attempt of an invocation: it waits until RetryAt, or is Dead. KindConflict as for
+// Ack.
 type Fail struct {
 	ID      InvocationID
 	Attempt uint32
@@ -354,33 +365,40 @@ type Fail struct {
 	Report  Report
 }
 
-// Requeue makes dead letters wait again with their attempts counted from 0. With Drop it forgets them instead, and invocations that
-// wait: one that runs meanwhile has no effect, its Ack is KindConflict. With To it gives both, as they are, to that trigger instead: those that wait
-// under new IDs, so that the same holds. Unknown ones are no error, an unknown trigger is KindNotFound. OpResult.ID is how many there were.
+// Requeue makes dead letters wait again, with their attempts reset to 0.
+//
+// With Drop, it discards dead letters and waiting invocations instead. A run in progress then has
+// no effect, because its Ack conflicts. With To, it moves both kinds unchanged to that trigger;
+// waiting ones get new IDs, so runs in progress conflict too.
+//
+// Unknown IDs are not an error, and an unknown trigger is KindNotFound. OpResult.ID is the number
+// of invocations affected.
 type Requeue struct {
 	IDs  []InvocationID
 	Drop bool
 	To   string
 }
 
-// Enqueue makes an invocation of a live trigger that no change of a file caused: Event is what it is told. With
-// Due it is for that time of the trigger's schedule, which happens once: one not later than the newest before is KindConflict.
-// KindNotFound if the trigger has no live version. OpResult.ID is the InvocationID.
+// Enqueue creates an invocation with the given Event, without a change to a file. With Due it is
+// for that time of the trigger's schedule, which is queued only once: a time that is not later than
+// the previous one is KindConflict. KindNotFound if the trigger has no live version. OpResult.ID is
+// the InvocationID.
 type Enqueue struct {
 	Trigger string
 	Due     int64 // ns; 0: not by the schedule
 	Event   Event
 }
 
-// Unfold replaces a waiting invocation of type EventFolder by the events, for its trigger, of the next Entries entries of that folder: a rename and
-// an arrival of each file, and an invocation like it for each folder in it and for what is left. KindConflict if it does not wait any more.
+// Unfold expands a waiting invocation of type EventFolder by the folder's next Entries entries. For
+// its trigger, it queues a rename and an arrival for each file, and another EventFolder for each
+// subfolder and for the remaining entries. KindConflict if the invocation is no longer waiting.
 type Unfold struct {
 	ID      InvocationID
 	Entries uint32 // more than 0
 }
 
-// Begin opens a leader's term. System names the file system if it has no name yet. Stripes that are allocated from now on have
-// numbers from Stripe on at least.
+// Begin starts a leader's term. System becomes the file system's ID if it has none. Stripe IDs
+// allocated from now on are at least Stripe.
 type Begin struct {
 	System SystemID
 	Stripe StripeID

@@ -2,8 +2,8 @@ package fs
 
 import "fmt"
 
-// Tx is a list of operations that the metadata applies all or none, once. It is
-// the only way anything changes.
+// Tx is a transaction: a list of operations that the metadata service applies once, entirely or not
+// at all. It is the only way to change anything.
 type Tx struct {
 	Session SessionID
 	Seq     Seq   // of this Tx in the session; 0: no dedup (the service's own)
@@ -14,8 +14,8 @@ type Tx struct {
 	Check bool
 	Pre   []Pre
 	Ops   []Op
-	// Chain is the causal chain: the names of the triggers whose functions led to
-	// this Tx, the oldest first. Empty for a person's.
+	// Chain is the causal chain: the triggers whose functions led to this Tx, oldest first. It is
+	// empty for a program's own changes.
 	Chain []string
 }
 
@@ -29,8 +29,8 @@ const (
 	PreEntry   PreKind = 3 // directory Ino has Name → Child; Child 0: has no such name
 )
 
-// Pre is a precondition: what the maker of the Tx saw. One that no longer holds
-// fails the whole Tx with KindConflict.
+// Pre is a precondition: something that the proposer has read. If it no longer holds, the whole Tx
+// fails with KindConflict.
 type Pre struct {
 	Kind    PreKind
 	Ino     Ino
@@ -39,12 +39,12 @@ type Pre struct {
 	Version Version
 }
 
-// Result is what a Tx answered: one OpResult for each operation.
+// Result is the result of a Tx: one OpResult for each operation.
 type Result struct {
 	Ops []OpResult
 }
 
-// OpResult is the answer of one operation.
+// OpResult is the result of one operation.
 type OpResult struct {
 	// Attr is the attributes, after the operation, of the inode it made, named or
 	// changed; of an Unlink's or Rename's target as it is left (Nlink 0: an orphan).
