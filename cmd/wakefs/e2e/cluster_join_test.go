@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// join starts one more node of the file system that n is of.
+// join starts another node in n's cluster.
 func (n *testNode) join(at string, flags ...string) *testNode {
 	n.t.Helper()
 	token := strings.TrimSpace(n.ok("token", "--role", "node"))
@@ -25,8 +25,8 @@ func (n *testNode) join(at string, flags ...string) *testNode {
 	return m
 }
 
-// nodes is what a node knows of all, by the address where they listen. Only a leader answers that,
-// so it waits out an election.
+// nodes returns the cluster's nodes by address. Only a leader can list them, so it waits out an
+// election.
 func (n *testNode) nodes() map[string]admin.Node {
 	n.t.Helper()
 	var list []admin.Node
@@ -48,7 +48,7 @@ func (n *testNode) nodes() map[string]admin.Node {
 	return by
 }
 
-// spread waits until no group has more members on one node than may be lost.
+// spread waits until every placement group survives the loss of a node.
 func (n *testNode) spread(nodes int) {
 	n.t.Helper()
 	n.eventually("every stripe bears the loss of a node", func() error {
@@ -68,8 +68,8 @@ func (n *testNode) spread(nodes int) {
 	})
 }
 
-// TestNodesJoin: boxes with a disk each join one that has data already. Then any of them but the one with the metadata may be lost, be taken out,
-// and come back after a restart; files are the same on each.
+// TestNodesJoin joins nodes to one that already has data, then kills, restarts and removes them.
+// All nodes must show the same files.
 func TestNodesJoin(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -105,7 +105,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 	b := a.join(at)
 	c := a.join(at)
 	a.spread(3)
-	a.allVote() // the votes do not change while nodes are lost below
+	a.allVote() // keeps the voters fixed while nodes fail below
 	put(b, "b")
 	c.write("in/1", "x")
 	c.eventually("a function ran for a file of another node", func() error {
@@ -123,7 +123,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 	same(a, "before", "b")
 	same(b, "before", "b")
 	put(b, "without c")
-	c.flags = c.flags[:len(c.flags)-4] // it knows whose it is
+	c.flags = c.flags[:len(c.flags)-4] // it no longer needs --join and --token
 	c.start()
 	same(c, "before", "b", "without c")
 
@@ -152,7 +152,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 	a.stop()
 }
 
-// TestNewMachine: a machine takes over from the only other one, which is taken out, and goes on alone.
+// TestNewMachine moves a file system to a new machine, and removes the old one.
 func TestNewMachine(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
@@ -169,7 +169,7 @@ func TestNewMachine(t *testing.T) {
 	old.cmd = nil
 	b.expect("photo", photo)
 	b.stop()
-	b.flags = b.flags[:len(b.flags)-4] // it knows whose it is
+	b.flags = b.flags[:len(b.flags)-4] // it no longer needs --join and --token
 	b.start()
 	b.expect("photo", photo)
 	b.write("inbox/a.txt", "a")
@@ -177,7 +177,8 @@ func TestNewMachine(t *testing.T) {
 	b.stop()
 }
 
-// TestFarNode: a node with a slow line has no part in the metadata, if another one can have it.
+// TestFarNode checks that a far node leaves the metadata service, unless no other node could hold
+// it.
 func TestFarNode(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
@@ -187,7 +188,8 @@ func TestFarNode(t *testing.T) {
 	parts := func(ofA, ofB string) {
 		t.Helper()
 		b.eventually("the parts in the metadata", func() error {
-			out, stderr, code := b.run("node", "list", "--json") // while another one takes over the lead there is no answer
+			// fails during a leadership transfer
+			out, stderr, code := b.run("node", "list", "--json")
 			var list []admin.Node
 			if code != 0 {
 				return errors.New(stderr)
@@ -211,7 +213,7 @@ func TestFarNode(t *testing.T) {
 	a.write("f", "x")
 	b.expect("f", "x")
 	a.stop()
-	b.write("g", "x") // nobody waits for the other
+	b.write("g", "x") // needs no quorum with the far node
 	a.start()
 	a.expect("g", "x")
 	b.ok("node", "far", "--undo", at)
@@ -220,12 +222,12 @@ func TestFarNode(t *testing.T) {
 	b.stop()
 }
 
-// TestLeaderLost: the leader is killed. The others go on with files and functions, and it comes
-// back to them.
+// TestLeaderLost kills the leader. Files, locks and functions must keep working on the other nodes,
+// and the old leader must catch up.
 func TestLeaderLost(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
-	nodes := company(t, testkit.Addr(t))
+	nodes := threeNodes(t, testkit.Addr(t))
 	a := nodes[0].leader(nodes[:]...)
 	others := without(nodes[:], a)
 	at, b, c := a.listen(), others[0], others[1]
@@ -270,7 +272,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		t.Fatal(err)
 	}
 
-	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir()) // it knows the node that will be lost
+	// attached to the node that will be killed
+	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
 	stop, written := make(chan struct{}), make(chan int, 3)
 	end := sync.OnceFunc(func() { close(stop) })
 	defer end()

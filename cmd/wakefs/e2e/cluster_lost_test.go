@@ -16,15 +16,15 @@ import (
 // ownDisk gives a node a disk outside of its data directory.
 func (n *testNode) ownDisk() []string { return []string{"--disk", n.dir + "/disk"} }
 
-// again starts a node anew that is let in by a token of another one.
-func (n *testNode) again(by *testNode, at string) {
+// rejoin restarts a node with a new token from another node.
+func (n *testNode) rejoin(by *testNode, at string) {
 	n.t.Helper()
 	n.flags = append(n.ownDisk(), "--listen", testkit.Addr(n.t), "--join", at, "--token", strings.TrimSpace(by.ok("token", "--role", "node")))
 	n.start()
 }
 
-// passed starts a node whose metadata was given up, and checks what it says.
-func (n *testNode) passed(want ...string) {
+// expectFenced starts a node whose metadata was abandoned, and checks its refusal.
+func (n *testNode) expectFenced(want ...string) {
 	n.t.Helper()
 	_, stderr, code := n.run(append([]string{"up", "--mount", n.mnt}, n.ownDisk()...)...)
 	for _, w := range want {
@@ -34,13 +34,14 @@ func (n *testNode) passed(want ...string) {
 	}
 }
 
-// trio is three nodes with a disk each, of one file system that has files, of which each bears the loss of a node.
-func trio(t *testing.T, at string) (nodes []*testNode, files []string) {
+// threeNodesWithFiles starts three nodes with one disk each, and writes files that survive the loss
+// of any of them.
+func threeNodesWithFiles(t *testing.T, at string) (nodes []*testNode, files []string) {
 	t.Helper()
 	for i := range 3 {
 		n := newNode(t)
 		if nodes = append(nodes, n); i > 0 {
-			n.again(nodes[0], at)
+			n.rejoin(nodes[0], at)
 			continue
 		}
 		n.flags = append(n.ownDisk(), "--listen", at)
@@ -56,8 +57,8 @@ func trio(t *testing.T, at string) (nodes []*testNode, files []string) {
 	return nodes, files
 }
 
-// whole checks that all nodes have all files, and that nothing is lost or listed twice.
-func whole(t *testing.T, nodes []*testNode, files []string) {
+// checkIntact checks that all nodes have all files, and that nothing is lost or listed twice.
+func checkIntact(t *testing.T, nodes []*testNode, files []string) {
 	t.Helper()
 	for _, n := range nodes {
 		for _, name := range files {
@@ -72,12 +73,12 @@ func whole(t *testing.T, nodes []*testNode, files []string) {
 	}
 }
 
-// TestClusterRestored: the metadata of a cluster is lost. One node restores it, and the others bring their disks, with their old data directories and without.
-// What has old metadata serves it no more.
+// TestClusterRestored loses the metadata of a cluster. One node restores it, and the others rejoin
+// with their disks, with and without their old data directories. Old metadata must be fenced.
 func TestClusterRestored(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
-	nodes, files := trio(t, at)
+	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	backup := a.dir + "/backup"
 	a.ok("backup", backup)
@@ -108,14 +109,14 @@ func TestClusterRestored(t *testing.T) {
 		}
 		return nil
 	})
-	a.passed("goes on without the metadata")
+	a.expectFenced("goes on without the metadata")
 	_ = old.Process.Kill() // it does not serve anything
 	_ = old.Wait()
 	a.start()
-	b.passed("goes on without the metadata", "--join "+at)
-	b.again(a, at)
-	c.again(a, at)
-	whole(t, nodes, files)
+	b.expectFenced("goes on without the metadata", "--join "+at)
+	b.rejoin(a, at)
+	c.rejoin(a, at)
+	checkIntact(t, nodes, files)
 	for _, n := range nodes {
 		if after := n.layout().SweepAfter; time.Until(after) < 6*24*time.Hour {
 			t.Errorf("strays are deleted from %v on", after)
@@ -123,7 +124,8 @@ func TestClusterRestored(t *testing.T) {
 	}
 }
 
-// TestRestoredFromBefore: a backup is from before other nodes joined, who have got part of the data since. It comes back to where the backup has it.
+// TestRestoredFromBefore restores a backup from before other nodes joined. The shards that have
+// moved to them since must return to where the backup expects them.
 func TestRestoredFromBefore(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
@@ -139,7 +141,7 @@ func TestRestoredFromBefore(t *testing.T) {
 	a.ok("backup", backup)
 	nodes := []*testNode{a, newNode(t), newNode(t)}
 	for _, n := range nodes[1:] {
-		n.again(a, at)
+		n.rejoin(a, at)
 	}
 	a.eventually("each node has part of every file", func() error {
 		var st admin.Status
@@ -151,7 +153,7 @@ func TestRestoredFromBefore(t *testing.T) {
 		}
 		return nil
 	})
-	a.stop() // killed, it might still have what has moved
+	a.stop() // after a kill it might still hold the moved shards
 	for _, n := range nodes {
 		n.kill()
 		if err := os.RemoveAll(n.data); err != nil {
@@ -161,7 +163,7 @@ func TestRestoredFromBefore(t *testing.T) {
 	a.ok(append([]string{"restore", backup}, alone...)...)
 	a.start()
 	for _, n := range nodes[1:] {
-		n.again(a, at)
+		n.rejoin(a, at)
 	}
 	a.eventually("every shard is in its place", func() error {
 		if out, _, code := a.run("fsck"); code != 0 {
@@ -169,14 +171,15 @@ func TestRestoredFromBefore(t *testing.T) {
 		}
 		return nil
 	})
-	whole(t, nodes, files)
+	checkIntact(t, nodes, files)
 }
 
-// TestMetadataLostOfOne: a node that lost only its metadata does not vote again under the name that it had, and joins the others again with its disk.
+// TestMetadataLostOfOne checks that a node that lost its metadata does not vote under its old name,
+// and can rejoin with its disk.
 func TestMetadataLostOfOne(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
-	nodes, files := trio(t, at)
+	nodes, files := threeNodesWithFiles(t, at)
 	a, b := nodes[0], nodes[1]
 	b.kill()
 	if err := os.RemoveAll(b.data + "/meta"); err != nil {
@@ -185,20 +188,20 @@ func TestMetadataLostOfOne(t *testing.T) {
 	if _, stderr, code := b.run(append([]string{"up"}, b.ownDisk()...)...); code != exitFailed || !strings.Contains(stderr, "is gone, and other nodes have it") {
 		t.Errorf("a start without metadata: exit %d, %s", code, stderr)
 	}
-	b.again(a, at)
-	whole(t, nodes, files)
+	b.rejoin(a, at)
+	checkIntact(t, nodes, files)
 
 	b.kill()
-	b.start() // by the same command, whose token was used
-	whole(t, nodes, files)
+	b.start() // with the same, already used token
+	checkIntact(t, nodes, files)
 }
 
-// TestRecoveredAlone: two of three nodes that vote are lost, and the third goes on alone. When the two are back, which were the majority, they do not
-// go on without it, and come back with their disks.
+// TestRecoveredAlone recovers the last of three voters. When the other two return, they are fenced
+// although they form a quorum, and can rejoin with their disks.
 func TestRecoveredAlone(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
-	nodes, files := trio(t, at)
+	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	c.kill()
 	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed || !strings.Contains(stderr, "runs, and is of this file system") {
@@ -208,7 +211,7 @@ func TestRecoveredAlone(t *testing.T) {
 	b.kill()
 	c.ok("recover", "--yes")
 
-	for _, n := range []*testNode{a, b} { // nobody tells them yet
+	for _, n := range []*testNode{a, b} { // they cannot know of the recovery yet
 		n.flags = n.flags[:4]
 	}
 	startAll(a, b)
@@ -219,13 +222,13 @@ func TestRecoveredAlone(t *testing.T) {
 		}
 		n.cmd = nil
 	}
-	a.passed("goes on without the metadata", "--join "+c.flags[3])
+	a.expectFenced("goes on without the metadata", "--join "+c.flags[3])
 	remove := []string{"node", "remove", c.nodes()[at].ID, "--lost"}
 	if _, stderr, code := c.run(remove...); code != exitFailed || !strings.Contains(stderr, "--lose-files") {
 		t.Errorf("giving up a disk that files need: exit %d, %s", code, stderr)
 	}
-	c.ok(append(remove, "--lose-files")...) // and then it is there after all
-	a.again(c, c.flags[3])
-	b.again(c, c.flags[3])
-	whole(t, []*testNode{c, a, b}, files)
+	c.ok(append(remove, "--lose-files")...) // the disk returns after all, below
+	a.rejoin(c, c.flags[3])
+	b.rejoin(c, c.flags[3])
+	checkIntact(t, []*testNode{c, a, b}, files)
 }

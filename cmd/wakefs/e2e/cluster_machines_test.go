@@ -20,14 +20,14 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// box is a machine of its own for commands: its network is one, and what they do to the root directory nobody else sees.
+// box simulates a machine, with its own network and a private view of the root directory.
 type box struct {
 	t      *testing.T
-	dir    string // has what is at /srv, /mnt and /disk1 there, and in root what is at /
+	dir    string // backs the box's /srv, /mnt, /disk1 and root
 	holder *exec.Cmd
 }
 
-// newBox makes one. The disk under / is that of this machine, so the root directory is a layer over it.
+// newBox creates a box whose root directory is an overlay on this machine's.
 func newBox(t *testing.T, wakefs string) *box {
 	b := &box{t: t, dir: t.TempDir()}
 	b.holder = exec.Command("unshare", "--net", "--mount", "--propagation", "private", "sh", "-e", "-c", `
@@ -60,10 +60,10 @@ func newBox(t *testing.T, wakefs string) *box {
 	return b
 }
 
-// pid is the process whose namespaces are the box.
+// pid returns the process that holds the box's namespaces.
 func (b *box) pid() string { return strconv.Itoa(b.holder.Process.Pid) }
 
-// command is a line typed there.
+// command returns a shell command that runs in the box.
 func (b *box) command(line string) *exec.Cmd {
 	cmd := exec.Command("nsenter", "-t", b.pid(), "-n", "-m", "chroot", b.dir+"/layer/root", "sh", "-c", line)
 	cmd.Env = append(os.Environ(), beWakefs+"=1", "PATH="+b.dir+"/bin:"+os.Getenv("PATH"))
@@ -87,7 +87,7 @@ func (b *box) ok(line string) string {
 	return out
 }
 
-// up starts a node by the line that does, and waits for "ready".
+// up starts a node with a command line, and waits for "ready".
 func (b *box) up(line string) {
 	b.t.Helper()
 	cmd, log := b.command("exec "+line), &logBuffer{}
@@ -122,8 +122,9 @@ func (b *box) up(line string) {
 	})
 }
 
-// cabled makes machines on one cable, with the addresses from 10.0.0.1 on. With link commands are run where their ends of it, p0 and so on, are.
-func cabled(t *testing.T, machines int) (boxes []*box, link func(format string, args ...any)) {
+// bridgedBoxes creates boxes on one bridge, with addresses from 10.0.0.1. link runs a command in
+// the bridge's namespace, where their ports are p0, p1 and so on.
+func bridgedBoxes(t *testing.T, machines int) (boxes []*box, link func(format string, args ...any)) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make networks")
@@ -153,7 +154,8 @@ func cabled(t *testing.T, machines int) (boxes []*box, link func(format string, 
 	return boxes, link
 }
 
-// TestThreeMachines does what docs/OPERATING.md says of three machines, on three, and then pulls the plug of the first.
+// TestThreeMachines runs the commands for three machines in docs/OPERATING.md, then unplugs the
+// first machine.
 func TestThreeMachines(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("../../../docs/OPERATING.md")
@@ -168,7 +170,7 @@ func TestThreeMachines(t *testing.T) {
 	}
 	first, token, further, list := typed[0][2], typed[1][2], typed[2][2], typed[3][2]
 
-	boxes, link := cabled(t, 3)
+	boxes, link := bridgedBoxes(t, 3)
 	boxes[0].up(first)
 	for _, b := range boxes[1:] {
 		given := strings.TrimSpace(boxes[0].ok(token))
@@ -186,7 +188,8 @@ func TestThreeMachines(t *testing.T) {
 		t.Errorf("the third machine has %q", got)
 	}
 
-	// The third loses the second, and nobody else does. It goes on writing, and the others go on using all disks.
+	// Only the third loses its route to the second. It must keep writing, and the others must keep
+	// using all disks.
 	const write = "head -c 200000 /dev/urandom > /mnt/wakefs/apart%d && sha256sum < /mnt/wakefs/apart%d"
 	boxes[2].ok(fmt.Sprintf(write, 0, 0)) // so that there is a connection
 	boxes[2].ok("ip route add blackhole 10.0.0.2")
@@ -206,7 +209,7 @@ func TestThreeMachines(t *testing.T) {
 	boxes[2].ok("ip route del blackhole 10.0.0.2")
 
 	link("ip link set p0 down")
-	for _, b := range boxes[1:] { // they wait until one of them leads
+	for _, b := range boxes[1:] { // they block until one of them leads
 		if got := b.ok("cat /mnt/wakefs/hello; echo more >> /mnt/wakefs/hello"); !strings.HasPrefix(got, "hello\n") {
 			t.Errorf("without the first machine there is %q", got)
 		}

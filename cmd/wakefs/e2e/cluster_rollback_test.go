@@ -22,7 +22,7 @@ func (n *testNode) imageTo(to *testNode) {
 	}
 }
 
-// refusedToStart starts a node that must end with the exit code of one that may not take part.
+// refusedToStart starts a node that must exit as fenced.
 func (n *testNode) refusedToStart(want string) {
 	n.t.Helper()
 	_, stderr, code := n.run(append([]string{"up"}, n.flags...)...)
@@ -34,7 +34,7 @@ func (n *testNode) refusedToStart(want string) {
 // TestCloneIsRefused: whichever of two copies of a node starts second is refused.
 func TestCloneIsRefused(t *testing.T) {
 	t.Parallel()
-	nodes, files := trio(t, testkit.Addr(t))
+	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[0].waitForReplicas(3)
 	original, clone := nodes[2], newNode(t)
 	clone.flags = append(clone.ownDisk(), "--listen", testkit.Addr(t))
@@ -46,13 +46,13 @@ func TestCloneIsRefused(t *testing.T) {
 	original.stop()
 	clone.start() // the node has moved
 	original.refusedToStart("one of the two machines is a copy")
-	whole(t, []*testNode{nodes[0], nodes[1], clone}, files)
+	checkIntact(t, []*testNode{nodes[0], nodes[1], clone}, files)
 }
 
-// TestRolledBackNodeRebuildsShards: no user reads the files, and fsck without --repair only looks.
+// TestRolledBackNodeRebuildsShards checks that the repair needs neither a read nor fsck --repair.
 func TestRolledBackNodeRebuildsShards(t *testing.T) {
 	t.Parallel()
-	nodes, files := trio(t, testkit.Addr(t))
+	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[0].waitForReplicas(3)
 	n, image := nodes[2], newNode(t)
 	n.stop()
@@ -74,7 +74,7 @@ func TestRolledBackNodeRebuildsShards(t *testing.T) {
 	if !strings.Contains(n.log.String(), "lack shards") {
 		t.Errorf("the node does not say that shards were absent:\n%s", n.log)
 	}
-	whole(t, nodes, files)
+	checkIntact(t, nodes, files)
 }
 
 // TestRolledBackVoterIsRefused follows the advice of the refusal, and gets all files back.
@@ -84,7 +84,7 @@ func TestRolledBackVoterIsRefused(t *testing.T) {
 	at := testkit.Addr(t)
 	voter.flags = append(voter.ownDisk(), "--listen", at)
 	voter.start()
-	other.again(voter, at)
+	other.rejoin(voter, at)
 	voter.spread(2)
 	voter.stop()
 	voter.imageTo(image)
@@ -102,13 +102,14 @@ func TestRolledBackVoterIsRefused(t *testing.T) {
 	other.ok("recover", "--yes")
 	other.flags = other.flags[:4] // without --join
 	other.start()
-	voter.again(other, other.flags[3])
+	voter.rejoin(other, other.flags[3])
 	for _, n := range []*testNode{voter, other} {
 		n.expect("later", block("later"))
 	}
 }
 
-// TestOneRefusalDeletesNoKeys: a machine that is restored to before the others joined refuses them.
+// TestOneRefusalDeletesNoKeys restores a machine to before the others joined, so that it refuses
+// them.
 func TestOneRefusalDeletesNoKeys(t *testing.T) {
 	t.Parallel()
 	first, image, at := newNode(t), newNode(t), testkit.Addr(t)
@@ -119,8 +120,8 @@ func TestOneRefusalDeletesNoKeys(t *testing.T) {
 	first.imageTo(image)
 	first.start()
 	second, third := newNode(t), newNode(t)
-	second.again(first, at)
-	third.again(first, at)
+	second.rejoin(first, at)
+	third.rejoin(first, at)
 	first.waitForReplicas(3)
 	second.write("later", block("later"))
 	for _, n := range []*testNode{first, second, third} {

@@ -24,7 +24,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// beWriter makes the test binary write files: into the first of its directories, noting in the file that is the second what was acknowledged.
+// beWriter makes the test binary write files. Its value has three lines: the directory, a file for
+// acknowledgements, and a prefix for names.
 const beWriter = "WAKEFS_TEST_AS_WRITER"
 
 func init() {
@@ -33,7 +34,7 @@ func init() {
 	}
 }
 
-// contentOf is what a file of that name has: up to 300 KB that depend on the name alone.
+// contentOf returns up to 300 KB of content that depend only on the name.
 func contentOf(name string) []byte {
 	h := fnv.New64a()
 	io.WriteString(h, name) // never fails
@@ -62,25 +63,26 @@ func writeAlways(dir, acks, prefix string) {
 	}
 }
 
-// clusterSoak is five nodes, any two of which may be away.
+// clusterSoak is five nodes, of which up to two may be down.
 type clusterSoak struct {
 	t       *testing.T
 	rng     *rand.Rand
 	nodes   []*testNode
 	writers []*exec.Cmd
 	acks    string // folder
-	away    map[int]func()
+	down    map[int]func()
 }
 
-// TestSoakCluster (`make soak-cluster`): five nodes, of which one or two are killed or frozen again and again for WAKEFS_SOAK_CLUSTER (a time), while each that is there
-// is written to. Nothing that was acknowledged is lost, and every file that arrived was counted once.
+// TestSoakCluster (`make soak-cluster`) keeps killing or freezing up to two of five nodes for
+// WAKEFS_SOAK_CLUSTER, while every running node is written to. Nothing acknowledged may be lost,
+// and every file must be counted once.
 func TestSoakCluster(t *testing.T) {
 	span, err := time.ParseDuration(cmp.Or(os.Getenv("WAKEFS_SOAK_CLUSTER"), "20m"))
 	if err != nil {
 		t.Fatalf("WAKEFS_SOAK_CLUSTER: %v", err)
 	}
 	t.Logf("WAKEFS_SOAK_CLUSTER=%v", span)
-	s := &clusterSoak{t: t, rng: testkit.Rand(t), acks: t.TempDir(), away: map[int]func(){}}
+	s := &clusterSoak{t: t, rng: testkit.Rand(t), acks: t.TempDir(), down: map[int]func(){}}
 	at := testkit.Addr(t)
 	first := newNode(t, "--disks", "1", "--listen", at)
 	first.start()
@@ -133,26 +135,26 @@ func Handle(c *wake.Context, e wake.Event) error {
 	for i := range s.nodes {
 		s.write(i)
 	}
-	harms := 0
-	for end := time.Now().Add(span); time.Now().Before(end); harms++ {
+	injected := 0
+	for end := time.Now().Add(span); time.Now().Before(end); injected++ {
 		i := s.rng.IntN(len(s.nodes))
-		switch back, gone := s.away[i], len(s.away); {
+		switch back, gone := s.down[i], len(s.down); {
 		case back != nil:
 			back()
-			delete(s.away, i)
+			delete(s.down, i)
 		case gone < 2:
-			s.harm(i)
+			s.injectFault(i)
 		}
 		time.Sleep(time.Duration(s.rng.IntN(4000)) * time.Millisecond)
 	}
-	for i, back := range s.away {
+	for i, back := range s.down {
 		back()
-		delete(s.away, i)
+		delete(s.down, i)
 	}
 	for i := range s.writers {
-		s.rest(i)
+		s.stopWriter(i)
 	}
-	s.check(harms)
+	s.check(injected)
 	for i := len(s.nodes) - 1; i >= 0; i-- {
 		s.nodes[i].stop()
 	}
@@ -170,19 +172,19 @@ func (s *clusterSoak) write(i int) {
 	s.t.Cleanup(func() { _ = cmd.Process.Kill() })
 }
 
-func (s *clusterSoak) rest(i int) {
+func (s *clusterSoak) stopWriter(i int) {
 	_ = s.writers[i].Process.Kill()
 	_ = s.writers[i].Wait() // it was killed
 }
 
-// harm takes a node away.
-func (s *clusterSoak) harm(i int) {
+// injectFault kills or freezes a node.
+func (s *clusterSoak) injectFault(i int) {
 	n := s.nodes[i]
 	if s.rng.IntN(2) == 0 {
 		if err := n.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 			s.t.Fatal(err)
 		}
-		s.away[i] = func() {
+		s.down[i] = func() {
 			if err := n.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 				s.t.Fatal(err)
 			}
@@ -190,16 +192,16 @@ func (s *clusterSoak) harm(i int) {
 		return
 	}
 	n.kill()
-	s.complained(i)
-	s.rest(i)
-	s.away[i] = func() {
+	s.checkNoEIO(i)
+	s.stopWriter(i)
+	s.down[i] = func() {
 		n.start()
 		s.write(i)
 	}
 }
 
-// complained fails the test if a node has given a program an error that it had no reason for.
-func (s *clusterSoak) complained(i int) {
+// checkNoEIO fails the test if a node has returned EIO to a program.
+func (s *clusterSoak) checkNoEIO(i int) {
 	for line := range strings.Lines(s.nodes[i].log.String()) {
 		if strings.Contains(line, "failed with EIO") {
 			s.t.Errorf("node %d: %s", i, line)
@@ -207,12 +209,12 @@ func (s *clusterSoak) complained(i int) {
 	}
 }
 
-// check compares all that was acknowledged with what there is, on every node.
-func (s *clusterSoak) check(harms int) {
+// check looks for every acknowledged file, on every node.
+func (s *clusterSoak) check(injected int) {
 	var done []string
 	failed := 0
 	for i := range s.nodes {
-		s.complained(i)
+		s.checkNoEIO(i)
 		b, err := os.ReadFile(filepath.Join(s.acks, fmt.Sprint(i)))
 		if err != nil {
 			s.t.Fatal(err)
@@ -221,7 +223,8 @@ func (s *clusterSoak) check(harms int) {
 			what, rest, _ := strings.Cut(lines.Text(), " ")
 			if what == "done" {
 				done = append(done, rest)
-			} else if failed++; !strings.Contains(rest, "transport endpoint") && !strings.Contains(rest, "software caused") && !strings.Contains(rest, "input/output error") { // the kernel's words when its server dies; see complained
+			} else if failed++; !strings.Contains(rest, "transport endpoint") && !strings.Contains(rest, "software caused") && !strings.Contains(rest, "input/output error") {
+				// the errors of a killed mount; see checkNoEIO
 				s.t.Errorf("a writer met %s", rest)
 			}
 		}
@@ -235,7 +238,7 @@ func (s *clusterSoak) check(harms int) {
 	})
 	for k, n := range s.nodes {
 		for i, name := range done {
-			if i%len(s.nodes) != k && k > 0 { // the first has them all
+			if i%len(s.nodes) != k && k > 0 { // the first node checks all files
 				continue
 			}
 			got, err := os.ReadFile(n.path("in", name))
@@ -245,7 +248,8 @@ func (s *clusterSoak) check(harms int) {
 			if k > 0 {
 				continue
 			}
-			n.eventually("the function saw a file", func() error { // whose writer was killed between close and release: when its session ends
+			// If its writer was killed between close and release, it arrives when the session ends.
+			n.eventually("the function saw a file", func() error {
 				seen, err := os.ReadFile(n.path("seen", name))
 				if err == nil && string(seen) != "once\n" {
 					s.t.Errorf("the function saw %s %q", name, seen)
@@ -259,7 +263,7 @@ func (s *clusterSoak) check(harms int) {
 	if err != nil {
 		s.t.Error(err)
 	}
-	s.t.Logf("%d harms, %d files acknowledged (%d writes failed as their node was killed), %d counted", harms, len(done), failed, extra-1)
+	s.t.Logf("%d faults, %d files acknowledged (%d writes failed as their node was killed), %d counted", injected, len(done), failed, extra-1)
 	if out := first.ok("fsck"); !strings.Contains(out, "clean") {
 		s.t.Error(out)
 	}

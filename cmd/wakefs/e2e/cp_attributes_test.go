@@ -17,7 +17,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// acl makes an ACL in which the owner and the user 1234 have all rights that the mask leaves, and the file's group may only read.
+// acl returns an ACL that gives the owner and user 1234 all that the mask allows, and the file's
+// group only read access.
 func acl(mask uint16) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
 	for _, e := range [][3]uint32{{0x01, 7, ^uint32(0)}, {0x02, 7, 1234}, {0x04, 4, ^uint32(0)}, {0x10, uint32(mask), ^uint32(0)}, {0x20, 0, ^uint32(0)}} {
@@ -72,8 +73,8 @@ func sameAttributes(t *testing.T, a, b string) {
 	}
 }
 
-// TestCopyAttributes: a copy has the ACLs and extended attributes of its source, and no others, in both directions. Without its ACL a file's group would
-// have the rights that only one user was given.
+// TestCopyAttributes checks that a copy has exactly its source's ACLs and extended attributes, in
+// both directions. Without the ACL, the file's group would gain the rights of a named user.
 func TestCopyAttributes(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root sets all attributes")
@@ -116,7 +117,7 @@ func TestCopyAttributes(t *testing.T) {
 	n.ok("cp", "-r", "wakefs:/src", n.path("../back"))
 	sameAttributes(t, src, n.path("../back"))
 
-	// What is made in a folder does not take over its default ACL.
+	// A copy does not inherit its folder's default ACL.
 	for _, dir := range []string{n.path("heirs"), n.path("../heirs")} {
 		if err := errors.Join(os.Mkdir(dir, 0o755), unix.Setxattr(dir, "system.posix_acl_default", acl(7), 0)); err != nil {
 			t.Fatal(err)
@@ -127,21 +128,22 @@ func TestCopyAttributes(t *testing.T) {
 	n.ok("cp", "-r", "wakefs:/src", n.path("../heirs"))
 	sameAttributes(t, src, n.path("../heirs/src"))
 
-	// Where there are no ACLs, the group does not get what the mask allows to others, and one line says so.
+	// On a file system without ACLs, the group must not gain what the mask allows, and one line
+	// warns of it.
 	poor := n.path("../poor")
 	if err := errors.Join(os.Mkdir(poor, 0o755), unix.Mount("none", poor, "ramfs", 0, "")); err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(poor, 0) // it holds nothing else
-	_, said, code := n.run("cp", "-r", "wakefs:/src", poor)
-	if st, err := os.Stat(filepath.Join(poor, "src/small")); code != 0 || err != nil || st.Mode() != 0o740 || strings.Count(said, "\n") != 1 {
-		t.Errorf("exit code %d, %v, %v:\n%s", code, st.Mode(), err, said)
+	_, output, code := n.run("cp", "-r", "wakefs:/src", poor)
+	if st, err := os.Stat(filepath.Join(poor, "src/small")); code != 0 || err != nil || st.Mode() != 0o740 || strings.Count(output, "\n") != 1 {
+		t.Errorf("exit code %d, %v, %v:\n%s", code, st.Mode(), err, output)
 	}
 	n.stop()
 }
 
-// TestCopyHardLinks: a file with several names is one file with as many names after a copy, also if an earlier copy had got only as far as the first, or
-// had made several files.
+// TestCopyHardLinks checks that hard links are preserved, even if an earlier copy stopped after the
+// first name or created separate files.
 func TestCopyHardLinks(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -187,8 +189,8 @@ func TestCopyHardLinks(t *testing.T) {
 	n.stop()
 }
 
-// TestCopyChangedAttributes: what a repeated copy finds there already gets the modes, owners and attributes that its source has now. A file that was made
-// private must not stay readable in its copy.
+// TestCopyChangedAttributes checks that a repeated copy updates modes, owners and attributes. A
+// file that was made private must not stay readable in its copy.
 func TestCopyChangedAttributes(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root changes owners")
@@ -225,18 +227,19 @@ func TestCopyChangedAttributes(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	for _, said := range []string{"; 7 only got a new mode", "; 8 unchanged"} {
+	for _, output := range []string{"; 7 only got a new mode", "; 8 unchanged"} {
 		in, back := copied()
 		for _, text := range []string{in, back} {
-			if !strings.HasPrefix(text, "0 files") || !strings.Contains(text, said) {
-				t.Errorf("not %q: %s", said, text)
+			if !strings.HasPrefix(text, "0 files") || !strings.Contains(text, output) {
+				t.Errorf("not %q: %s", output, text)
 			}
 		}
 	}
 	n.stop()
 }
 
-// TestCopyIntoSetGID: what root copies into a setgid folder keeps its own group, also that of root, and folders do not become setgid.
+// TestCopyIntoSetGID checks that what root copies into a setgid folder keeps its own group, and
+// that folders do not become setgid.
 func TestCopyIntoSetGID(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root keeps owners")
@@ -268,8 +271,8 @@ func TestCopyIntoSetGID(t *testing.T) {
 	n.stop()
 }
 
-// TestCopyAttributesOfUser: what others than root copy has its attributes too, also if its mode or ACL forbids to write it; and in a setgid folder all of it
-// has that folder's group.
+// TestCopyAttributesOfUser checks that an ordinary user's copy keeps attributes even on read-only
+// files, and takes the group of a setgid folder.
 func TestCopyAttributesOfUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can be another user")

@@ -17,10 +17,11 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
 )
 
-// TestCopyTree: a tree with all that people have goes in and out again as it was, each file in it wakes functions once, and a second copy has nothing to do.
+// TestCopyTree copies a varied tree in and out unchanged. Each file must wake functions once, and a
+// second copy must do nothing.
 func TestCopyTree(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--mount", "mnt") // in the node's directory, which is not that of the commands
+	n := startNode(t, "--mount", "mnt") // relative to the node's directory, not the command's
 	src := n.path("../my photos")
 	rng := rand.NewChaCha8([32]byte{})
 	noise := func(size int) []byte {
@@ -60,7 +61,8 @@ import "github.com/wakefs/wakefs/triggers/wake"
 
 func Handle(*wake.Context, wake.Event) error { return nil }
 `)
-	if out := n.ok("cp", "-r", src, "wakefs:/in"); !strings.Contains(out, fmt.Sprintf("%d files", files+2)) { // links too
+	// links too
+	if out := n.ok("cp", "-r", src, "wakefs:/in"); !strings.Contains(out, fmt.Sprintf("%d files", files+2)) {
 		t.Errorf("copied %d files: %s", files, out)
 	}
 	same(t, src, n.path("in"))
@@ -72,7 +74,8 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 		t.Errorf("the function saw %d of %d files", saw, files)
 	}
 
-	// What has changed is copied again, in place, and directories get what an interrupted copy did not give them.
+	// Changed files are copied again, and directories get the attributes that an interrupted copy
+	// left out.
 	if err := os.Chmod(n.path("in/2024"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +100,7 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 		t.Errorf("a sparse file has %d blocks, %v", st.Blocks, err)
 	}
 
-	// What cannot be copied is told, and the rest is.
+	// What cannot be copied is reported, and the rest is copied.
 	if err := unix.Mkfifo(filepath.Join(src, "pipe"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +122,8 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 	n.stop()
 }
 
-// TestCopyRepeated: the examples of the help go on where they were when they are repeated, and put nothing into what they made before.
+// TestCopyRepeated runs each example of the help twice. The second run must not nest a copy in the
+// first.
 func TestCopyRepeated(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -159,7 +163,7 @@ func TestCopyRepeated(t *testing.T) {
 	same(t, logs, n.path("logs"))
 	same(t, logs, n.path("old"))
 
-	// Otherwise a directory goes into one that is there, as with cp.
+	// Otherwise a directory is copied into an existing one, as with cp.
 	copied("", "wakefs cp -r logs wakefs:/old")
 	same(t, logs, n.path("old/logs"))
 	copied("photos", "wakefs cp -r wakefs:/photos .")
@@ -176,7 +180,8 @@ func TestCopyRepeated(t *testing.T) {
 	n.stop()
 }
 
-// TestCopyRefused: a destination with a slash at its end is a directory, and what is none is neither made nor overwritten.
+// TestCopyRefused checks that a destination with a trailing slash must be a directory, and is
+// otherwise neither created nor overwritten.
 func TestCopyRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -192,8 +197,8 @@ func TestCopyRefused(t *testing.T) {
 		{"wakefs:/dir/file", out + "/newdir/", "there is not a directory " + out + "/newdir"},
 		{"wakefs:/dir/file", out + "/file/", out + "/file is not a directory"},
 	} {
-		if _, said, code := n.run("cp", c[0], c[1]); code != exitFailed || said != "wakefs: "+c[2]+"\n" {
-			t.Errorf("%s to %s: exit code %d: %s", c[0], c[1], code, said)
+		if _, output, code := n.run("cp", c[0], c[1]); code != exitFailed || output != "wakefs: "+c[2]+"\n" {
+			t.Errorf("%s to %s: exit code %d: %s", c[0], c[1], code, output)
 		}
 	}
 	n.expect("dir/file", "kept")
@@ -207,7 +212,8 @@ func TestCopyRefused(t *testing.T) {
 	n.stop()
 }
 
-// TestCopyInterrupted: a copy that is interrupted says so in one line, and what that says goes on.
+// TestCopyInterrupted checks that an interrupted copy prints one line, and that following its
+// advice resumes it.
 func TestCopyInterrupted(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -221,9 +227,9 @@ func TestCopyInterrupted(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ from, to, made string }{{src, "wakefs:/copy", n.path("copy")}, {"wakefs:/copy", n.path("../back"), n.path("../back")}} {
-		var said bytes.Buffer
+		var output bytes.Buffer
 		cmd := wakefsCommand(t.Context(), "cp", "-r", c.from, c.to, "--data", n.data)
-		cmd.Stdout, cmd.Stderr = &said, &said
+		cmd.Stdout, cmd.Stderr = &output, &output
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -231,8 +237,8 @@ func TestCopyInterrupted(t *testing.T) {
 		if err := errors.Join(cmd.Process.Signal(os.Interrupt)); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); err == nil || said.String() != "wakefs: interrupted: run the same command again with -T to resume\n" {
-			t.Errorf("%v:\n%s", err, said.String())
+		if err := cmd.Wait(); err == nil || output.String() != "wakefs: interrupted: run the same command again with -T to resume\n" {
+			t.Errorf("%v:\n%s", err, output.String())
 		}
 		n.ok("cp", "-rT", c.from, c.to)
 		same(t, src, c.made)
@@ -240,7 +246,8 @@ func TestCopyInterrupted(t *testing.T) {
 	n.stop()
 }
 
-// TestCopyToFullDisk: a file for which there is no room is told in one line, however many pieces it has.
+// TestCopyToFullDisk checks that a file that does not fit is reported once, however many stripes it
+// has.
 func TestCopyToFullDisk(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -260,20 +267,20 @@ func TestCopyToFullDisk(t *testing.T) {
 	if err := os.WriteFile(n.path("../film"), noise, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	_, said, code := n.run("cp", n.path("../film"), "wakefs:/")
-	why, rest, _ := strings.Cut(said, "\n")
+	_, output, code := n.run("cp", n.path("../film"), "wakefs:/")
+	why, rest, _ := strings.Cut(output, "\n")
 	if code != exitFailed || !strings.Contains(why, "film: ") || !strings.Contains(why, "no space left") || !strings.HasSuffix(rest, "wakefs: 1 file was not copied\n") {
-		t.Errorf("exit code %d:\n%s", code, said)
+		t.Errorf("exit code %d:\n%s", code, output)
 	}
-	if strings.Count(said, "store stripe") > 1 {
-		t.Errorf("it is told again and again:\n%s", said)
+	if strings.Count(output, "store stripe") > 1 {
+		t.Errorf("it is told again and again:\n%s", output)
 	}
 	if _, err := os.Stat(n.path("film")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a part of the file stays: %v", err)
 	}
 }
 
-// same compares two trees by what GNU find and sha256sum say of them.
+// same compares two trees with GNU find and sha256sum.
 func same(t *testing.T, a, b string) {
 	t.Helper()
 	list := func(dir string) []byte {

@@ -15,11 +15,11 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// block is file content that is too large for the metadata, different for each name.
+// block returns content that is too large to be inline, and differs for each name.
 func block(name string) string { return strings.Repeat(name+"\n", 30_000/len(name)) }
 
-// TestOlderMetadata: an older data directory is put back. What is written from then on is what is read, nothing is deleted from the disks
-// for a week, and the newer data directory can still come back.
+// TestOlderMetadata puts back an older data directory. New writes must read back correctly, nothing
+// may be deleted from the disks for a week, and the newer directory must still be usable.
 func TestOlderMetadata(t *testing.T) {
 	n, _ := diskNode(t)
 	n.start()
@@ -76,7 +76,8 @@ func TestOlderMetadata(t *testing.T) {
 	n.stop()
 }
 
-// TestLostMetadata: the disk of the data directory is lost, and everything comes back from the data disks; from a backup, what was there then.
+// TestLostMetadata loses the data directory. The copies on the data disks must restore everything,
+// and a backup what existed when it was made.
 func TestLostMetadata(t *testing.T) {
 	n, disks := diskNode(t)
 	at := testkit.Addr(t)
@@ -139,7 +140,8 @@ func TestLostMetadata(t *testing.T) {
 	}
 }
 
-// TestRestoreWithoutDisks: restore takes a mistyped or incomplete list of disks only from who says how many are lost. What the others bear is whole then.
+// TestRestoreWithoutDisks checks that restore accepts an incomplete list of disks only with --lost,
+// and then rebuilds what parity covers.
 func TestRestoreWithoutDisks(t *testing.T) {
 	n, disks := diskNode(t)
 	n.start()
@@ -187,9 +189,9 @@ func TestRestoreWithoutDisks(t *testing.T) {
 	n.stop()
 }
 
-// TestLostFiles: a file that was deleted after a backup is listed again when that is restored, and its data is gone. Reading it is an I/O error with a line in the
-// log, fsck names it and no other, the status does not say that all is whole, and
-// others are still rebuilt.
+// TestLostFiles restores a backup that lists a file whose data has been deleted since. Reading it
+// must give a logged I/O error, fsck and status must report it, and other stripes must still be
+// repaired.
 func TestLostFiles(t *testing.T) {
 	n, disks := diskNode(t)
 	n.flags = append(n.flags, "--keep-deleted", "0")

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestDiskVanishes: a disk's folder goes away while the node runs; neither reads nor writes fail, and
-// when it comes back everything is made whole again.
+// TestDiskVanishes removes a disk's folder under a running node. Neither reads nor writes may fail,
+// and all stripes must be repaired when it returns.
 func TestDiskVanishes(t *testing.T) {
 	detectRaces(t)
 	n := startNode(t)
@@ -69,7 +69,7 @@ func TestDiskVanishes(t *testing.T) {
 	n.stop()
 }
 
-// TestDiskReplaced: a disk is lost for good and an empty folder takes its place.
+// TestDiskReplaced replaces a lost disk with an empty folder.
 func TestDiskReplaced(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -95,7 +95,7 @@ func TestDiskReplaced(t *testing.T) {
 		}
 		return nil
 	})
-	// Now another one may go.
+	// Now another disk may fail.
 	if err := os.RemoveAll(filepath.Join(n.data, "disks/0")); err != nil {
 		t.Fatal(err)
 	}
@@ -106,8 +106,8 @@ func TestDiskReplaced(t *testing.T) {
 	n.stop()
 }
 
-// TestReplaceTooMany: two of three disks are not mounted, and --replace-disks is given. That must not cost the files on them: only who says of each
-// disk that it is gone for good gives them up.
+// TestReplaceTooMany gives --replace-disks while two of three disks are not mounted. Their files
+// may be given up only with --wipe for each disk.
 func TestReplaceTooMany(t *testing.T) {
 	n, disks := diskNode(t)
 	n.start()
@@ -119,15 +119,15 @@ func TestReplaceTooMany(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	said := n.refused("--replace-disks")
+	output := n.refused("--replace-disks")
 	gone := []string{"--replace-disks", "--wipe", disks[1], "--wipe", disks[2]}
 	for _, want := range []string{"2 of this node's 3 disks are missing", "lose", "bring the disks back", strings.Join(gone, " ")} {
-		if !strings.Contains(said, want) {
-			t.Errorf("it does not say %q:\n%s", want, said)
+		if !strings.Contains(output, want) {
+			t.Errorf("it does not say %q:\n%s", want, output)
 		}
 	}
-	if said := n.refused(gone[:3]...); !strings.Contains(said, "would lose") {
-		t.Errorf("with one of the two given up: %s", said)
+	if output := n.refused(gone[:3]...); !strings.Contains(output, "would lose") {
+		t.Errorf("with one of the two given up: %s", output)
 	}
 	n.start() // without them
 	if log := n.log.String(); !strings.Contains(log, "more disks are missing than files bear") || strings.Contains(log, "--replace-disks") {
@@ -143,8 +143,8 @@ func TestReplaceTooMany(t *testing.T) {
 		}
 		mustMove(t, foreign[i], d)
 	}
-	if said := n.refused(gone[1:]...); !strings.Contains(said, "would lose") {
-		t.Errorf("with foreign disks that may be wiped: %s", said)
+	if output := n.refused(gone[1:]...); !strings.Contains(output, "would lose") {
+		t.Errorf("with foreign disks that may be wiped: %s", output)
 	}
 	for _, d := range disks[1:] {
 		if err := os.RemoveAll(d); err != nil {
@@ -168,8 +168,9 @@ func TestReplaceTooMany(t *testing.T) {
 	n.stop()
 }
 
-// TestRot: flipped bits on a disk are never returned, are found by fsck, and are repaired.
-func TestRot(t *testing.T) {
+// TestCorruptShards checks that flipped bits on a disk are never returned, are found by fsck, and
+// are repaired.
+func TestCorruptShards(t *testing.T) {
 	detectRaces(t)
 	n := startNode(t)
 	big := bytes.Repeat([]byte("rot-rot-"), 1<<20)
@@ -231,8 +232,8 @@ func flip(t *testing.T, path string, pattern []byte) int {
 	return n
 }
 
-// TestDiskFull: a full disk is ENOSPC at the close or before, never half a file that claims to be whole; reads
-// go on, and room made is room again.
+// TestDiskFull checks that a full disk gives ENOSPC no later than the close, that reads still work,
+// and that freed space can be written again.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -302,8 +303,9 @@ func dropCaches(t *testing.T) {
 	}
 }
 
-// TestIndexRot: rot in the index of one disk stops nothing, and is mended by itself.
-func TestIndexRot(t *testing.T) {
+// TestCorruptIndex checks that a corrupt index on one disk stops nothing and is repaired
+// automatically.
+func TestCorruptIndex(t *testing.T) {
 	n, disks := diskNode(t)
 	n.start()
 	for i := range 40 {

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestMetadataDiskFull: the disk of the data directory is full, by others or by metadata. Reading goes on, deleting works and makes room.
+// TestMetadataDiskFull fills the data directory's disk, with other files and with metadata. Reads
+// and deletes must work, and deletes must free space.
 func TestMetadataDiskFull(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -28,7 +29,7 @@ func TestMetadataDiskFull(t *testing.T) {
 	n.data = small + "/data"
 	n.start()
 	t.Cleanup(n.kill)              // before the disk goes
-	random := make([]byte, 12_000) // so that it does not shrink on the disk
+	random := make([]byte, 12_000) // incompressible
 	rand.NewChaCha8([32]byte{1}).Read(random)
 	content := string(random)
 	for i := range 100 {
@@ -78,7 +79,7 @@ func TestMetadataDiskFull(t *testing.T) {
 	}
 	n.eventually("there is room again", func() error { return os.WriteFile(n.path("again"), []byte(content), 0o644) })
 
-	// Now the metadata takes what others have left.
+	// Now the metadata fills the rest.
 	made, err := 0, error(nil)
 	for ; made < 30_000 && err == nil; made++ {
 		err = os.WriteFile(n.path(fmt.Sprint("g", made)), []byte(content), 0o644)

@@ -44,7 +44,7 @@ func mustMove(t *testing.T, from, to string) {
 	}
 }
 
-// layout is what the data directory says of itself.
+// layout reads the data directory's node.json.
 func (n *testNode) layout() (l struct {
 	System     fs.SystemID `json:"system"`
 	SweepAfter time.Time   `json:"sweep_after"`
@@ -63,7 +63,8 @@ func (n *testNode) layout() (l struct {
 // system is the ID that the data directory has.
 func (n *testNode) system() string { return string(n.layout().System) }
 
-// TestWrongDataDirectory: a mistyped --data, or one whose disk is not mounted, changes nothing on the disks.
+// TestWrongDataDirectory: a mistyped --data, or one whose disk is not mounted, changes nothing on
+// the disks.
 func TestWrongDataDirectory(t *testing.T) {
 	n, disks := diskNode(t)
 	n.start()
@@ -72,10 +73,10 @@ func TestWrongDataDirectory(t *testing.T) {
 	system := n.system()
 	right := n.data
 	n.data += ".typo"
-	said := n.refused()
+	output := n.refused()
 	for _, want := range append([]string{system, "wakefs restore", "--wipe " + disks[1]}, disks...) {
-		if !strings.Contains(said, want) {
-			t.Errorf("it does not say %q:\n%s", want, said)
+		if !strings.Contains(output, want) {
+			t.Errorf("it does not say %q:\n%s", want, output)
 		}
 	}
 	if _, err := os.Stat(n.data); !errors.Is(err, os.ErrNotExist) {
@@ -88,10 +89,10 @@ func TestWrongDataDirectory(t *testing.T) {
 
 	// The metadata alone is gone.
 	mustMove(t, filepath.Join(n.data, "meta"), n.dir+"/away")
-	if said := n.refused(); !strings.Contains(said, system) {
-		t.Errorf("without metadata: %s", said)
+	if output := n.refused(); !strings.Contains(output, system) {
+		t.Errorf("without metadata: %s", output)
 	}
-	// Whoever says that the disks may go begins anew.
+	// With --wipe for each disk, it starts a new file system.
 	n.flags = append(n.flags, "--wipe", disks[0], "--wipe", disks[1], "--wipe", disks[2])
 	n.start()
 	if _, err := os.Stat(n.path("f")); !errors.Is(err, os.ErrNotExist) {
@@ -118,13 +119,13 @@ func TestForeignDisk(t *testing.T) {
 	}
 	mustMove(t, disksA[1], a.dir+"/mine")
 	mustMove(t, disksB[1], disksA[1])
-	said := a.refused()
+	output := a.refused()
 	for _, want := range []string{a.system(), b.system(), "--wipe " + disksA[1]} {
-		if !strings.Contains(said, want) {
-			t.Errorf("it does not say %q:\n%s", want, said)
+		if !strings.Contains(output, want) {
+			t.Errorf("it does not say %q:\n%s", want, output)
 		}
 	}
-	// Put right again, in another order, under other names: the disks know what they are.
+	// Disks identify themselves, so their order and paths may change.
 	mustMove(t, disksA[1], disksB[1])
 	mustMove(t, a.dir+"/mine", disksA[1])
 	mustMove(t, disksA[2], a.dir+"/moved")
@@ -141,13 +142,13 @@ func TestForeignDisk(t *testing.T) {
 	if err := os.CopyFS(a.dir+"/copy", os.DirFS(disksA[0])); err != nil {
 		t.Fatal(err)
 	}
-	if said := a.refused("--disk", a.dir+"/copy"); !strings.Contains(said, "copies of one another") {
-		t.Error(said)
+	if output := a.refused("--disk", a.dir+"/copy"); !strings.Contains(output, "copies of one another") {
+		t.Error(output)
 	}
 	// One that is forgotten on the command line.
 	a.flags = a.flags[2:]
-	if said := a.refused(); !strings.Contains(said, "give all of them") {
-		t.Error(said)
+	if output := a.refused(); !strings.Contains(output, "give all of them") {
+		t.Error(output)
 	}
 }
 

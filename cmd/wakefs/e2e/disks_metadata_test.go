@@ -25,7 +25,7 @@ func (n *testNode) fsck(flags ...string) (r admin.CheckReport, code int) {
 	return r, code
 }
 
-// waitForReplicas waits until so many nodes have the same metadata, and of three that all vote.
+// waitForReplicas waits until count nodes have the same metadata and, if there are three, all vote.
 func (n *testNode) waitForReplicas(count int) {
 	n.t.Helper()
 	n.eventually("the same metadata on all nodes", func() error {
@@ -41,7 +41,7 @@ func (n *testNode) waitForReplicas(count int) {
 	})
 }
 
-// loseName deletes a directory entry from a stopped node's store, as a hole in the log did.
+// loseName deletes a directory entry from a stopped node's store, as a hole in the log would.
 func (n *testNode) loseName(name string) {
 	n.t.Helper()
 	store, err := kv.OpenPebble(filepath.Join(n.data, "meta/state"), kv.Options{})
@@ -98,7 +98,7 @@ func TestFsckRepairsMetadata(t *testing.T) {
 // TestFsckReplacesDivergedMetadata works whichever node leads: the other two outvote it.
 func TestFsckReplacesDivergedMetadata(t *testing.T) {
 	t.Parallel()
-	nodes, files := trio(t, testkit.Addr(t))
+	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[0].waitForReplicas(3)
 	bad := nodes[2]
 	bad.stop()
@@ -118,7 +118,7 @@ func TestFsckReplacesDivergedMetadata(t *testing.T) {
 	if !strings.Contains(bad.log.String(), "differs from the other members'") {
 		t.Errorf("the node does not say that it is replaced:\n%s", bad.log)
 	}
-	whole(t, nodes, files)
+	checkIntact(t, nodes, files)
 }
 
 // TestRestoreNamesFilesWithoutData puts back metadata that is newer than the disks.

@@ -36,7 +36,7 @@ func (d *slowDisk) Fsync(ctx context.Context, f gofuse.FileHandle, flags uint32)
 	return 0 // a directory
 }
 
-// mountSlowDisk returns the mount point of one.
+// mountSlowDisk mounts a slowDisk and returns its mount point and delay.
 func mountSlowDisk(t *testing.T, dir string) (string, *atomic.Int64) {
 	t.Helper()
 	behind, at := filepath.Join(dir, "behind"), filepath.Join(dir, "slow")
@@ -83,11 +83,11 @@ func slowDiskNode(t *testing.T) (*testNode, *atomic.Int64) {
 	return n, delay
 }
 
-// TestSlowDisk: one of three disks stops completing its syncs, and files are still written.
-// TestSlowDiskLatency has how long they take.
+// TestSlowDisk checks that files are still written when one of three disks stops completing its
+// syncs. TestSlowDiskLatency measures how long they take.
 func TestSlowDisk(t *testing.T) {
 	n, delay := slowDiskNode(t)
-	content := make([]byte, 200_000) // too much for the metadata
+	content := make([]byte, 200_000) // too large to be inline
 	n.write("before", string(content))
 	delay.Store(int64(time.Hour))
 	defer delay.Store(0)
@@ -105,7 +105,7 @@ func TestSlowDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Fatal("the files wait for the slow disk")
 	}
 	delay.Store(0)

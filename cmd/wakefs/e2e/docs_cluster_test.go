@@ -33,7 +33,7 @@ func TestClusterTutorial(t *testing.T) {
 	if err := errors.Join(err, os.Symlink(exe, filepath.Join(bin, "wakefs"))); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*timeout)
 	defer cancel()
 	var out logBuffer
 	sh := exec.CommandContext(ctx, "bash", "-e", "-c", script.String())

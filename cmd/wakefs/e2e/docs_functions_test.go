@@ -17,11 +17,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// The tests of docs/TUTORIAL.md and docs/FUNCTIONS.md: their scripts compile, their commands print what they
-// say, in one folder and in this order, and the lists of the reference are complete.
+// These tests check docs/TUTORIAL.md and docs/FUNCTIONS.md: their scripts compile, their commands
+// print what they show when run in order in one folder, and the reference's lists are complete.
 //
-// A comment <!-- NAME.go --> before a block of Go names its file; <!-- by hand --> before a block for the
-// console leaves that out.
+// A comment <!-- NAME.go --> before a Go block names its file. <!-- by hand --> before a console
+// block skips it.
 
 const (
 	tutorialDoc  = "../../../docs/TUTORIAL.md"
@@ -34,7 +34,7 @@ type docBlock struct {
 	line                  int // of its first line
 }
 
-// docBlocks are the blocks of both documents, as somebody reads them.
+// docBlocks returns the blocks of both documents, in reading order.
 func docBlocks(t *testing.T) []docBlock {
 	t.Helper()
 	return append(blocksOf(t, tutorialDoc), blocksOf(t, functionsDoc)...)
@@ -71,7 +71,7 @@ func blocksOf(t *testing.T, doc string) []docBlock {
 	return blocks
 }
 
-// docFiles are the files of Go that the documents have, by name.
+// docFiles returns the documents' Go files, by name.
 func docFiles(t *testing.T) map[string]string {
 	t.Helper()
 	files := make(map[string]string)
@@ -145,8 +145,8 @@ func TestFunctionsDocLists(t *testing.T) {
 	}
 }
 
-// TestFunctionsDocConsole types what the documents say into a shell beside a running node, and
-// compares what is printed, but for times, sizes and the like.
+// TestFunctionsDocConsole runs the documents' commands against a node and compares the output,
+// except for times, sizes and the like.
 func TestFunctionsDocConsole(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -165,7 +165,7 @@ func TestFunctionsDocConsole(t *testing.T) {
 		t.Fatal(err)
 	}
 	shell := func(line string) string {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, "sh", "-c", line)
 		cmd.Dir = n.dir
@@ -204,28 +204,28 @@ func consoleCommands(b docBlock) []consoleCommand {
 	return out
 }
 
-// looks are the commands that show a call's log entry or statistics. Those are recorded just after
-// its commit, which is what `trigger wait` waits for, so the test polls them. All other commands
-// run once, as when they are pasted.
-var looks = regexp.MustCompile(`^wakefs trigger (list|show|logs)\b`)
+// polled matches the commands that show a call's log entry or statistics. Those are recorded just
+// after its commit, which is what `trigger wait` waits for, so the test polls them. All other
+// commands run once, as when they are pasted.
+var polled = regexp.MustCompile(`^wakefs trigger (list|show|logs)\b`)
 
 func typeIn(t *testing.T, shell func(string) string, c consoleCommand) {
 	t.Helper()
 	want := normal(c.output)
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for {
 		got := shell(c.typed)
 		if normal(got) == want {
 			return
 		}
-		if !looks.MatchString(c.typed) || time.Now().After(deadline) {
+		if !polled.MatchString(c.typed) || time.Now().After(deadline) {
 			t.Fatalf("%s:%d: $ %s\nprinted\n%s\nwhich is\n%s\nthe document has\n%s", c.doc, c.line, c.typed, got, normal(got), want)
 		}
-		time.Sleep(50 * time.Millisecond) // between two looks
+		time.Sleep(50 * time.Millisecond) // poll interval
 	}
 }
 
-// varying is what is another at each run.
+// varying matches output that differs from run to run.
 var varying = []struct {
 	re *regexp.Regexp
 	by string

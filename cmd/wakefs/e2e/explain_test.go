@@ -8,7 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// TestExplain: a disk and a node are found by what people call them, and the terms make up the score.
+// TestExplain checks that disks and nodes are found by name, and that the terms multiply to the
+// score.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "--disks", "2")

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestMountHelper: what mount(8) does for a line of /etc/fstab, through a link called mount.wakefs.
+// TestMountHelper runs the mount.wakefs link as mount(8) does for a line of /etc/fstab.
 func TestMountHelper(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root mounts from /etc/fstab")
@@ -42,7 +42,7 @@ func TestMountHelper(t *testing.T) {
 	if out, code := mount("durability=never"); code != mountFailed || !strings.Contains(out, "--durability never") {
 		t.Errorf("what `wakefs mount` refuses: exit %d, %s", code, out)
 	}
-	defer unix.Unmount(dir, unix.MNT_DETACH) // if it is still there
+	defer unix.Unmount(dir, unix.MNT_DETACH) // if it is still mounted
 	for range 2 {                            // `mount -a` asks for what is mounted, too
 		if out, code := mount("ro,_netdev,x-systemd.automount,patience=1m"); code != 0 || out != "" {
 			t.Fatalf("exit %d, %s", code, out)
@@ -67,7 +67,7 @@ func TestMountHelper(t *testing.T) {
 	n.stop()
 }
 
-// TestMountWaits: machines that start together come up in any order. A mount asks until its node answers, if it is told to.
+// TestMountWaits checks that a mount with --wait retries until its node is up.
 func TestMountWaits(t *testing.T) {
 	t.Parallel()
 	at, m := testkit.Addr(t), newNode(t)

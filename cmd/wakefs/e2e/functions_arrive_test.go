@@ -31,8 +31,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// TestArrivals: a function is there for a file from the moment it was saved; a file arrives when its last writer has let go, once; one
-// that was taken back before its turn is no failure.
+// TestArrivals checks that a function gets every file that arrives after its save, once, when the
+// last writer has closed it. A file that is removed before its turn is not a failure.
 func TestArrivals(t *testing.T) {
 	n := startNode(t)
 	if err := os.Mkdir(n.path("in"), 0o755); err != nil {
@@ -56,7 +56,8 @@ func TestArrivals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 3 { // each of these closes a descriptor of its own, as in for …; do echo …; done > loop
+	// each of these closes a descriptor of its own, as in for …; do echo …; done > loop
+	for range 3 {
 		cmd := exec.Command("echo", "-n", "x")
 		cmd.Stdout = f
 		if err := cmd.Run(); err != nil {
@@ -87,10 +88,11 @@ func TestArrivals(t *testing.T) {
 	n.stop()
 }
 
-// TestMovedFolder: a folder that is moved in wakes a function for each file in it, once, also if the node dies meanwhile.
+// TestMovedFolder: a folder that is moved in wakes a function for each file in it, once, also if
+// the node dies meanwhile.
 func TestMovedFolder(t *testing.T) {
 	n := startNode(t)
-	const files = 700 // more than have their events in one transaction
+	const files = 700 // more than one Unfold handles
 	for i := range files {
 		dir := fmt.Sprintf("trip/day %d", i%3)
 		if i < 3 {
@@ -160,7 +162,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	n.stop()
 }
 
-// TestFilesComeAndGo: a function that looks at a folder where files come and go does not fail over those that are gone when it opens them.
+// TestFilesComeAndGo: a function that looks at a folder where files come and go does not fail over
+// those that are gone when it opens them.
 func TestFilesComeAndGo(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -199,7 +202,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	n.stop()
 }
 
-// TestArriveInTemporaryFolder: programs as unison fill a folder under another name. Its files arrive once, when it has its own.
+// TestArriveInTemporaryFolder fills a folder under a temporary name, as Unison does. Its files must
+// arrive once, when it gets its real name.
 func TestArriveInTemporaryFolder(t *testing.T) {
 	n := startNode(t)
 	n.deploy("upper", strings.Replace(upperScript, "*.txt", "*.txt !temporary", 1))

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestIndexOfBusyFolder: a function that lists a folder, and reads a log, comes to its end while files arrive, lines are written and
-// another function reads its result without a pause.
+// TestIndexOfBusyFolder checks that a function which lists a folder and reads a log completes while
+// both keep changing and another function keeps reading its result.
 func TestIndexOfBusyFolder(t *testing.T) {
 	n := startNode(t)
 	n.write("run.log", "")
@@ -107,7 +107,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err := log.Close(); err != nil {
 		t.Error(err)
 	}
-	n.write("run/last", "") // lines alone wake nobody
+	n.write("run/last", "") // lines alone wake no function
 	n.expect("index", fmt.Sprintln(files+added+1, lines))
 	if f := n.triggers()["index"]; f.Failed > 0 || f.Dead > 0 {
 		t.Errorf("%d attempts failed, %d events are dead letters", f.Failed, f.Dead)

@@ -23,8 +23,9 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// campaign drops files into the folders of functions that count, append, move, fan out and read what others change, while workers and the
-// node are killed and the functions fail in six ways of their own.
+// campaign drops files into the folders of functions that count, append, move, fan out and read
+// what others change, while workers and the node are killed and the functions fail in six ways of
+// their own.
 type campaign struct {
 	n     *testNode
 	files int
@@ -34,14 +35,14 @@ type campaign struct {
 	rng   *rand.Rand
 	next  int
 	sure  map[string]map[string]bool // by kind: names whose close returned
-	doubt map[string]map[string]bool // a kill came between
+	doubt map[string]map[string]bool // a kill interrupted the write
 
 	nodeKills   int
 	workerKills atomic.Int64
 }
 
-// TestCampaign: whatever is killed and fails, each effect is there once, by a count that asks none of the functions'
-// own counters; the lost update and write skew do not happen.
+// TestCampaign checks that each effect happens once under kills and failures, without lost updates
+// or write skew. It counts independently of the functions' own counters.
 func TestCampaign(t *testing.T) {
 	t.Parallel()
 	runCampaign(t, 400)
@@ -86,7 +87,7 @@ func runCampaign(t *testing.T, files int) {
 	c.n.stop()
 }
 
-// round drops files until there are as many as told, and kills the node while more are being written.
+// round drops files until there are upTo, and kills the node while more are being written.
 func (c *campaign) round(upTo int) {
 	stopKiller := c.killWorkers()
 	var wg sync.WaitGroup
@@ -106,7 +107,7 @@ func (c *campaign) round(upTo int) {
 	c.mu.Lock()
 	pause := time.Duration(c.rng.IntN(200)) * time.Millisecond
 	c.mu.Unlock()
-	time.Sleep(pause) // files are written and functions run, until the power goes
+	time.Sleep(pause) // files are written and functions run until the kill
 	stopKiller()
 	c.n.kill()
 	c.nodeKills++
@@ -142,7 +143,8 @@ func (c *campaign) drop() bool {
 	return write("a"+name, "") && write("b"+name, "")
 }
 
-// killWorkers kills a worker of the node every now and then, until the function that it returns is called.
+// killWorkers kills a worker of the node every now and then, until the function that it returns is
+// called.
 func (c *campaign) killWorkers() (stop func()) {
 	node := c.n.cmd.Process.Pid
 	done := make(chan struct{})
@@ -187,9 +189,9 @@ func children(pid int) []int {
 	return list
 }
 
-// drain waits until nothing waits any more, for as long as there is progress.
+// drain waits until the queue is empty, as long as it makes progress.
 func (c *campaign) drain() {
-	// On a machine so busy that a call takes longer than a worker lives no call would ever end.
+	// On a very busy machine, a call can take longer than its worker lives, and would never finish.
 	stopKiller := sync.OnceFunc(c.killWorkers())
 	defer stopKiller()
 	mercy := time.AfterFunc(time.Minute, stopKiller)
@@ -209,16 +211,16 @@ func (c *campaign) drain() {
 		if sum != done {
 			done, since = sum, time.Now()
 		}
-		if time.Since(since) > 2*patience { // a retry can be a minute away
-			c.n.t.Errorf("nothing has happened for %v, and %d invocations wait", 2*patience, backlog)
+		if time.Since(since) > 2*timeout { // a retry can be a minute away
+			c.n.t.Errorf("nothing has happened for %v, and %d invocations wait", 2*timeout, backlog)
 			return
 		}
-		time.Sleep(100 * time.Millisecond) // between two looks
+		time.Sleep(100 * time.Millisecond) // poll interval
 	}
 }
 
-// unannounced tells whether there are files whose close returned and whose event is still to come: empty ones that the last kill
-// left, which are announced when the dead session ends.
+// unannounced reports whether a closed file still awaits its event. These are empty files left by
+// the last kill, which are announced when the dead session expires.
 func (c *campaign) unannounced() bool {
 	for _, kind := range c.kinds {
 		for _, name := range c.names("in", kind) {
@@ -256,7 +258,8 @@ func (c *campaign) number(elem ...string) int {
 	return n
 }
 
-// exactly checks that every sure file took effect once, and of those in doubt none more than once.
+// exactly checks that every acknowledged file took effect once, and every file in doubt at most
+// once.
 func (c *campaign) exactly(kind string, effects []string) {
 	slices.Sort(effects)
 	once := slices.Compact(slices.Clone(effects))
@@ -280,7 +283,7 @@ func (c *campaign) exactly(kind string, effects []string) {
 	}
 }
 
-// check counts anew, from the names of files alone.
+// check recounts the effects from the file names alone.
 func (c *campaign) check() {
 	t := c.n.t
 	tallied := c.names("done", "tally")
@@ -354,7 +357,7 @@ func (c *campaign) check() {
 	}
 }
 
-// report says what the campaign went through.
+// report logs the faults that the campaign went through.
 func (c *campaign) report() {
 	sure, doubt := 0, 0
 	for _, kind := range c.kinds {

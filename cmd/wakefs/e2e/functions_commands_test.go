@@ -42,7 +42,8 @@ func TestTriggerTest(t *testing.T) {
 	}
 }
 
-// TestLogsFollow: -f prints what comes, other flags pick entries; and two more commands for every day, on the same node.
+// TestLogsFollow checks -f and the filters of `trigger logs`, and two other commands on the same
+// node.
 func TestLogsFollow(t *testing.T) {
 	detectRaces(t)
 	n := startNode(t)
@@ -103,7 +104,7 @@ func TestLogsFollow(t *testing.T) {
 	}
 }
 
-// watchStatus: status --watch goes on until ^C.
+// watchStatus checks that status --watch runs until ^C.
 func watchStatus(t *testing.T, n *testNode) {
 	t.Helper()
 	cmd := wakefsCommand(t.Context(), "status", "--watch=1ms", "--json", "--data", n.data)
@@ -123,7 +124,7 @@ func watchStatus(t *testing.T, n *testNode) {
 	}
 }
 
-// TestRunOver: a function runs over what was there before it.
+// TestRunOver backfills a function over existing files.
 func TestRunOver(t *testing.T) {
 	detectRaces(t)
 	n := startNode(t)
@@ -143,7 +144,7 @@ func TestRunOver(t *testing.T) {
 	if r := n.triggers()["upper"]; r.Queued != 0 {
 		t.Errorf("a dry run has queued something: %+v", r)
 	}
-	// What it would do, file by file; nothing of it is done.
+	// A dry run shows the effects and commits nothing.
 	if out := n.ok("trigger", "run", "upper", "--over", "/old/0/{1,2}.txt", "--dry-run", "--effects"); !strings.Contains(out, "/old/0/1.txt  done") ||
 		!strings.Contains(out, "    got 2.txt\n    create out\n    create 2.txt\n    write 1 bytes\n") {
 		t.Errorf("effects of a dry run: %s", out)
@@ -172,7 +173,7 @@ func TestRunOver(t *testing.T) {
 	if r := run("/old/0/*.txt"); r.Queued != files || r.Waiting != 0 {
 		t.Errorf("one folder: %+v", r)
 	}
-	// Started again it goes on: what waits is left out.
+	// A repeated run skips the waiting files.
 	if r := run("/old/**/*.txt", "--after", "/old/4/9.txt"); r.Matched != files {
 		t.Errorf("behind a path: %+v", r)
 	}
@@ -209,8 +210,8 @@ func TestRunOver(t *testing.T) {
 	n.stop()
 }
 
-// TestPathsOfTheMachine: who writes where the file system is mounted is told what to write.
-func TestPathsOfTheMachine(t *testing.T) {
+// TestHostPathHint checks the hint for a glob that starts with the mount point.
+func TestHostPathHint(t *testing.T) {
 	n := startNode(t)
 	n.write("old/a.txt", "x")
 	n.write("triggers/upper.go", strings.Replace(upperScript, "/inbox/**", n.path("old"), 1))
@@ -261,7 +262,7 @@ func TestTriggerDiff(t *testing.T) {
 	if out := n.ok("trigger", "diff", "upper", first[:8]); !strings.Contains(out, "--- upper.go@"+first[:10]) || !strings.Contains(out, "ToUpper") {
 		t.Errorf("against the first version:\n%s", out)
 	}
-	// What a shell offers, and what is said of a slip.
+	// Completion, and the suggestion for a typo.
 	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "trigger", "diff", ""); out != "upper\n:4\n" {
 		t.Errorf("functions to complete: %q %s", out, stderr)
 	}
@@ -274,7 +275,7 @@ func TestTriggerDiff(t *testing.T) {
 	n.stop()
 }
 
-// TestTriggerRemove: what is removed is gone with its script and with what waited.
+// TestTriggerRemove checks that a removed function takes its script and waiting events along.
 func TestTriggerRemove(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
@@ -303,7 +304,7 @@ func TestTriggerRemove(t *testing.T) {
 	if _, stderr, code := n.run("trigger", "waiting", "nobody"); code == 0 || !strings.Contains(stderr, "wakefs trigger list") {
 		t.Errorf("trigger waiting nobody: exit %d, %s", code, stderr)
 	}
-	// Of those, one and then the other is dropped; more than are dropped at once come after them.
+	// Drop them one by one. More than one batch of drops follows.
 	for _, q := range []struct {
 		args []string
 		code int
@@ -329,7 +330,7 @@ func TestTriggerRemove(t *testing.T) {
 	}
 	n.ok("trigger", "resume", "upper")
 	n.write("inbox/after.txt", "x")
-	n.expect("outbox/after.txt", "X") // and it does nothing of what was dropped
+	n.expect("outbox/after.txt", "X") // and no dropped event runs
 	if list, err := os.ReadDir(n.path("outbox")); err != nil || len(list) != 2 {
 		t.Errorf("in the outbox: %v, %v", list, err)
 	}
@@ -362,7 +363,8 @@ func TestTriggerRemove(t *testing.T) {
 	n.stop()
 }
 
-// TestTriggerNew: the scaffold is a script that runs, with a test that passes, and nothing is overwritten.
+// TestTriggerNew: the scaffold is a script that runs, with a test that passes, and nothing is
+// overwritten.
 func TestTriggerNew(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
@@ -403,7 +405,8 @@ func TestTriggerTestEvery(t *testing.T) {
 	}
 }
 
-// TestRollback: without a version each rollback goes one save further back, whatever was live in between.
+// TestRollback checks that each rollback without a version goes back one more save, whatever was
+// live in between.
 func TestRollback(t *testing.T) {
 	n := startNode(t)
 	var saved []string
@@ -442,8 +445,8 @@ func TestRollback(t *testing.T) {
 	n.stop()
 }
 
-// TestRunSinceVersion: what a version may have handled is found again: what had waited for it, what it was run over, and all that came
-// whenever it was live.
+// TestRunSinceVersion checks that --since VERSION finds all that the version may have handled:
+// events that waited for it, backfills, and files that arrived whenever it was live.
 func TestRunSinceVersion(t *testing.T) {
 	n := startNode(t)
 	n.write("inbox/before.txt", "x")
@@ -489,8 +492,9 @@ func TestRunSinceVersion(t *testing.T) {
 	n.stop()
 }
 
-// TestRunLeavesOut: a run over a folder has no results of the function's own in it, if its rules leave them out.
-func TestRunLeavesOut(t *testing.T) {
+// TestRunSkipsExcludedFiles checks that a backfill skips the results that the function's rules
+// exclude.
+func TestRunSkipsExcludedFiles(t *testing.T) {
 	n := startNode(t)
 	n.write("photos/a.txt", "x")
 	n.write("photos/thumbs/a.txt", "x")
@@ -502,7 +506,7 @@ func TestRunLeavesOut(t *testing.T) {
 	}
 }
 
-// TestWhy: a person who misses a result hears what became of the file.
+// TestWhy checks that `trigger why` explains each reason for a missing result.
 func TestWhy(t *testing.T) {
 	n := startNode(t)
 	n.write("inbox/old.txt", "x")

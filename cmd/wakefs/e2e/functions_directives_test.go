@@ -40,7 +40,8 @@ const (
 	many = "HandleBatch(c *wake.Context, events []wake.Event)"
 )
 
-// TestSettleJourney: a file that is written again and again wakes its function when it has been quiet.
+// TestSettleJourney: a file that is written again and again wakes its function when it has been
+// quiet.
 func TestSettleJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("calm", scriptOf("//wake:on arrive /in/*\n//wake:settle 1s", one, `
@@ -66,7 +67,8 @@ func TestSettleJourney(t *testing.T) {
 	n.stop()
 }
 
-// TestEveryJourney: a schedule wakes a function that nothing else wakes, goes on after a restart, and rests while paused.
+// TestEveryJourney checks that a schedule wakes a function, continues after a restart, and pauses
+// while the function is disabled.
 func TestEveryJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("tick", scriptOf("//wake:every @every 1s", one, `
@@ -113,7 +115,7 @@ func TestEveryJourney(t *testing.T) {
 	n.stop()
 }
 
-// byHand: what a schedule wakes is run when somebody says so, as at its time.
+// byHand checks that a scheduled function can be run on demand.
 func byHand(t *testing.T, n *testNode) {
 	t.Helper()
 	yearly := scriptOf("//wake:every @yearly\n//wake:on arrive /years/*.in", one, `
@@ -149,7 +151,8 @@ func byHand(t *testing.T, n *testNode) {
 	}
 }
 
-// TestBatchJourney: many events are one call, and one that fails holds up no other for good.
+// TestBatchJourney checks that many events make one call, and that a failing event does not block
+// the others.
 func TestBatchJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("bulk", scriptOf("//wake:on arrive /in/*\n//wake:batch 5 1h\n//wake:retry 2", many, `
@@ -162,7 +165,9 @@ func TestBatchJourney(t *testing.T) {
 	}
 	c.Log("batch of", len(events))
 	return c.WriteFile("/out/"+names[0], []byte(strings.Join(names, " ")))`))
-	n.ok("trigger", "wait") // until nobody looks any more for what arrived while it was saved: a file found so, too, takes a place in a batch
+	// Wait for the deployer's catch-up scan, since a file that it finds also takes a place in a
+	// batch.
+	n.ok("trigger", "wait")
 	for i := range 10 {
 		n.write(fmt.Sprintf("in/%d", i), "x")
 	}
@@ -198,8 +203,8 @@ func TestBatchJourney(t *testing.T) {
 	n.stop()
 }
 
-// TestDirectivesSurviveKill: what settles, what gathers for a batch and what is retried goes on after a power cut, and
-// each event is handled exactly once.
+// TestDirectivesSurviveKill checks that settling, batching and retried events survive a kill, and
+// are handled exactly once.
 func TestDirectivesSurviveKill(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -255,7 +260,8 @@ func TestDirectivesSurviveKill(t *testing.T) {
 	n.stop()
 }
 
-// TestOrderJourney: with order trigger a function that appends to one file never conflicts with itself.
+// TestOrderJourney: with order trigger a function that appends to one file never conflicts with
+// itself.
 func TestOrderJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("append", scriptOf("//wake:on arrive /in/*\n//wake:order trigger", one, `
@@ -291,7 +297,7 @@ func TestOrderJourney(t *testing.T) {
 	n.stop()
 }
 
-// TestRefusedDirectives: what cannot be followed is refused where a person looks, with its place.
+// TestRefusedDirectives checks that invalid directives are refused visibly, with their position.
 func TestRefusedDirectives(t *testing.T) {
 	n := startNode(t)
 	for name, tt := range map[string]struct{ directives, want string }{
@@ -323,8 +329,8 @@ func TestRefusedDirectives(t *testing.T) {
 	n.stop()
 }
 
-// TestNamespaces: a folder in the folder of scripts is a namespace; what is in it deploys, and goes, like the rest, whether it is
-// saved in the mount or in a folder of the host.
+// TestNamespaces checks that scripts in subfolders are deployed and removed like others, from the
+// mount and from a host folder.
 func TestNamespaces(t *testing.T) {
 	host := t.TempDir()
 	n := startNode(t, "--triggers", host)
@@ -355,7 +361,8 @@ func TestNamespaces(t *testing.T) {
 	state("deep.er.lower", true)
 	n.write("inbox/b.txt", "Y")
 	n.expect("low/b.txt", "y")
-	save("deep/er/lower.go", strings.NewReplacer("ToUpper", "ToLower", "outbox", "lower").Replace(upperScript)) // the folder is watched
+	// the folder is watched
+	save("deep/er/lower.go", strings.NewReplacer("ToUpper", "ToLower", "outbox", "lower").Replace(upperScript))
 	n.eventually("the second version", func() error {
 		n.write("inbox/b.txt", "Z")
 		_, err := os.Stat(n.path("lower/b.txt"))
@@ -375,7 +382,8 @@ func TestNamespaces(t *testing.T) {
 	n.stop()
 }
 
-// TestLimitJourney: a function's calls wait for its limit, and an owner's functions for theirs; others do not.
+// TestLimitJourney checks that calls wait for their function's and their owner's rate limit, and
+// that other functions do not.
 func TestLimitJourney(t *testing.T) {
 	n := startNode(t, "--owner-limit", "calls=3/1h")
 	n.deploy("few", strings.ReplaceAll(strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1), "/outbox/", "/few/"))

@@ -27,8 +27,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// TestLogFolder: the log of a function is a file of the file system, for its owner; it wakes nothing, follows no link that
-// somebody laid, and is rotated.
+// TestLogFolder checks a function's log file: its owner can read it, it wakes nothing, it follows
+// no planted link, and it rotates.
 func TestLogFolder(t *testing.T) {
 	n := startNode(t)
 	n.deploy("watcher", strings.Replace(chattyScript, "/inbox/**", "/**", 1))
@@ -53,7 +53,7 @@ func TestLogFolder(t *testing.T) {
 		t.Errorf("a function of all paths was woken by %d events, want the two files", r.Queued)
 	}
 
-	// A link in the place of a log is replaced by nothing: what it leads to stays as it is.
+	// A link in the log's place must not change its target.
 	n.write("precious", "mine")
 	if err := os.Remove(log); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestLogFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// A file that is full is put aside.
+	// A full file is rotated.
 	if err := os.WriteFile(log, []byte(strings.Repeat("an old line\n", 87_381)), 0o640); err != nil {
 		t.Fatal(err)
 	}

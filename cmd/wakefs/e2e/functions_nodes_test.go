@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// calls are a function's log entries as a node tells them, in the order in which the calls began.
+// calls returns a function's log entries from a node, ordered by start time.
 func (n *testNode) calls(function string) (list []admin.Entry) {
 	n.t.Helper()
 	lines := bufio.NewScanner(strings.NewReader(n.ok("trigger", "logs", function, "--json", "--last", "0")))
@@ -67,8 +67,9 @@ func without(nodes []*testNode, one *testNode) []*testNode {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool { return n == one })
 }
 
-// company starts three nodes of one file system, the first at an address, which all have a part in the metadata and take calls.
-func company(t *testing.T, at string, flags ...string) [3]*testNode {
+// threeNodes starts a cluster whose first node listens on at, and waits until all replicate the
+// metadata and take calls.
+func threeNodes(t *testing.T, at string, flags ...string) [3]*testNode {
 	t.Helper()
 	a := startNode(t, append(flags, "--disks", "1", "--listen", at)...)
 	b := a.join(at, flags...)
@@ -85,7 +86,7 @@ const filesOnAllNodes = 300
 // the calls.
 func callOnAllNodes(t *testing.T) (nodes [3]*testNode, term uint64) {
 	t.Helper()
-	nodes = company(t, testkit.Addr(t))
+	nodes = threeNodes(t, testkit.Addr(t))
 	a := nodes[0]
 	for _, dir := range []string{"in", "out"} {
 		if err := os.Mkdir(a.path(dir), 0o777); err != nil {
@@ -133,7 +134,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return err
 }
 `)
-	a.ok("trigger", "disable", "mark") // so that there is more to do at once than one node can
+	a.ok("trigger", "disable", "mark") // builds a backlog that one node cannot run at once
 	term = a.status().Term
 	const files = filesOnAllNodes
 	written := make(chan error)
@@ -152,7 +153,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 	}
 	a.ok("trigger", "enable", "mark")
-	a.ok("trigger", "wait", "--timeout", patience.String())
+	a.ok("trigger", "wait", "--timeout", timeout.String())
 
 	for i := range files {
 		if got, err := os.ReadFile(a.path("out", fmt.Sprint(i))); err != nil || string(got) != "x" {
@@ -196,13 +197,14 @@ func TestFunctionsOnAllNodes(t *testing.T) {
 	}
 }
 
-// listen is the address where a node listens that was started with one.
+// listen returns the node's --listen address.
 func (n *testNode) listen() string { return n.flags[slices.Index(n.flags, "--listen")+1] }
 
-// TestRunningNodeLost: a node freezes, and another is killed, while functions run there. Others take the calls over, and each has its effects once.
+// TestRunningNodeLost freezes one node and kills another while they run functions. Other nodes must
+// take the calls over, and each must take effect once.
 func TestRunningNodeLost(t *testing.T) {
 	t.Parallel()
-	nodes := company(t, testkit.Addr(t), "--workers", "2")
+	nodes := threeNodes(t, testkit.Addr(t), "--workers", "2")
 	a := nodes[0]
 	for _, dir := range []string{"in", "out"} {
 		if err := os.Mkdir(a.path(dir), 0o777); err != nil {
@@ -235,7 +237,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return err
 }
 `)
-	// Two calls run on each node. The one that leads stays.
+	// Two calls run on each node. The leader is spared.
 	lose := func(round string, how syscall.Signal, others int) *testNode {
 		t.Helper()
 		for i := range 2 + 2*others {
@@ -294,10 +296,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 			t.Errorf("%+v", e)
 		}
 	}
-	if moved == 0 && alive.status().Term == term { // else it was the lead that was taken over
+	if moved == 0 && alive.status().Term == term { // unless the leader changed instead
 		t.Error("the log has no call that was taken over")
 	}
-	alive.ok("trigger", "wait", "--timeout", patience.String())
+	alive.ok("trigger", "wait", "--timeout", timeout.String())
 	if r := alive.triggers()["held"]; r.Done != 12 || r.Failed != 0 || r.Dead != 0 {
 		t.Errorf("%+v", r)
 	}

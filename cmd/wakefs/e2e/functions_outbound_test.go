@@ -15,8 +15,8 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// TestOutboundJourney: a function posts what arrives, signed by a secret that nobody else sees; it is refused what its
-// script or its node does not allow.
+// TestOutboundJourney posts arriving files, signed with a secret that must stay hidden. Requests
+// that the script or the node does not allow must be refused.
 func TestOutboundJourney(t *testing.T) {
 	detectRaces(t)
 	const value = "s3cret-of-the-hook"
@@ -138,8 +138,8 @@ func TestOutboundJourney(t *testing.T) {
 		t.Error(out)
 	}
 
-	// Nothing that anybody reads has the value or the query.
-	told := n.ok("trigger", "show", "hook") + n.ok("trigger", "logs", "--json", "-n", "0") + n.ok("trigger", "dead", "--json") + n.ok("status", "--json") +
+	// No output contains the secret or the query.
+	output := n.ok("trigger", "show", "hook") + n.ok("trigger", "logs", "--json", "-n", "0") + n.ok("trigger", "dead", "--json") + n.ok("status", "--json") +
 		n.ok("secret", "list", "--json") + n.log.String()
 	err := filepath.WalkDir(n.data, func(path string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -151,11 +151,11 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil || strings.Contains(told, value) || strings.Contains(told, "hush") {
-		t.Errorf("the secret or the query is told: %v\n%s", err, told)
+	if err != nil || strings.Contains(output, value) || strings.Contains(output, "hush") {
+		t.Errorf("the secret or the query is told: %v\n%s", err, output)
 	}
 
-	// After a restart it is still there; removed it is not.
+	// The secret survives a restart, but not its removal.
 	n.stop()
 	n.start()
 	n.write("in/b", "hello")
@@ -167,7 +167,8 @@ func TestOutboundJourney(t *testing.T) {
 	n.stop()
 }
 
-// TestOutboundIsOff: a node sends nothing unless it was told to; `trigger test` sends nothing at all.
+// TestOutboundIsOff checks that a node sends nothing without --allow-http, and `trigger test` never
+// does.
 func TestOutboundIsOff(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s %s arrived", r.Method, r.URL) }))
 	defer srv.Close()

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestSaveIsTried: a save that compiles but cannot be loaded is refused, with the line, and the version before it stays live.
+// TestSaveIsTried: a save that compiles but cannot be loaded is refused, with the line, and the
+// version before it stays live.
 func TestSaveIsTried(t *testing.T) {
 	const script = "//wake:on arrive /inbox/*\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\n" +
 		"var table = load(%s)\n\nfunc load(m map[string]int) int {\n\tm[\"a\"] = 1\n\treturn len(m)\n}\n\n" +
@@ -32,8 +33,8 @@ func TestSaveIsTried(t *testing.T) {
 	n.expect("outbox/a", "1")
 }
 
-// TestRenamedScript: a function whose script is renamed is the same one: disabled if it was, with the events that wait for it, and without
-// those that it has handled.
+// TestRenamedScript checks that a renamed function stays disabled, keeps its waiting events, and
+// does not repeat handled ones.
 func TestRenamedScript(t *testing.T) {
 	n := startNode(t)
 	rename := func(from, to string) {
@@ -98,7 +99,7 @@ func TestRenamedScript(t *testing.T) {
 	rename("fourth", "third")
 	is("third", "live", 0, 0)
 
-	// Put aside for another: both stay as they are.
+	// Moved aside for a new script: both keep their state.
 	n.ok("trigger", "disable", "third")
 	rename("third", "aside")
 	n.write("triggers/third.go", strings.ReplaceAll(upperScript, "/outbox/", "/new/"))

@@ -34,8 +34,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	"testdata/in.txt": "a",
 }
 
-// TestSeveralFiles: a folder with a file of its own name is one function, which is copied there, refused, rolled back and removed
-// as one.
+// TestSeveralFiles: a folder with a file of its own name is one function, which is copied there,
+// refused, rolled back and removed as one.
 func TestSeveralFiles(t *testing.T) {
 	host, local := t.TempDir(), filepath.Join(t.TempDir(), "stamp")
 	for name, src := range stampFiles {

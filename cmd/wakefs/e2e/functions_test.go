@@ -153,7 +153,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		return nil
 	})
-	// What is left of a removed function can only be forgotten, and that is what is said.
+	// The dead letters of a removed function can only be dropped, and the output says so.
 	if err := os.Remove(n.path("permit")); err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func TestPublish(t *testing.T) {
 	n.eventually("upper is live", live("upper"))
 	n.write("inbox/a.txt", "hello")
 	n.expect("outbox/a.txt", "HELLO")
-	// An editor's way to save: write beside, rename over.
+	// Save as an editor does: write a temporary file, then rename it.
 	if err := os.WriteFile(filepath.Join(host, ".new"), []byte(strings.ReplaceAll(upperScript, "outbox", "elsewhere")), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -71,8 +71,8 @@ func envInt(t *testing.T, name string, def int) int {
 	return n
 }
 
-// patience is how long anything may take on a busy machine with the race detector.
-const patience = testkit.Patience
+// timeout is how long anything may take on a busy machine with the race detector.
+const timeout = testkit.Patience
 
 // testNode is a running node.
 type testNode struct {
@@ -81,7 +81,7 @@ type testNode struct {
 	mnt     string
 	data    string
 	flags   []string
-	at      string // it is a mount of the file system of the node there, not a node
+	at      string // if set, this is only a mount of the node at that address
 	service bool   // it has no terminal
 	bin     string // empty: this test binary
 	net     *netns // nil: the network of the test
@@ -208,7 +208,7 @@ func (n *testNode) mountAt(addr string, flags ...string) *testNode {
 	return m
 }
 
-// stop ends the node as ^C does and checks that it ended well.
+// stop stops the node as ^C does, and checks that it exits cleanly.
 func (n *testNode) stop() {
 	n.t.Helper()
 	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -220,13 +220,13 @@ func (n *testNode) stop() {
 		if err != nil {
 			n.t.Fatalf("the node ended with %v\n%s", err, n.log)
 		}
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		n.t.Fatalf("the node does not end\n%s", n.log)
 	}
 	n.checkRaces()
 }
 
-// kill ends the node as a power cut does.
+// kill stops the node with SIGKILL.
 func (n *testNode) kill() {
 	if n.cmd == nil {
 		return
@@ -234,7 +234,7 @@ func (n *testNode) kill() {
 	_ = n.cmd.Process.Kill() // it may have ended
 	select {
 	case <-n.ended:
-	case <-time.After(patience): // a thread waits for its own mount; report that instead of hanging
+	case <-time.After(timeout): // a thread waits for its own mount; report that instead of hanging
 		n.t.Errorf("the killed node does not end; aborting its mount: %v", unix.Unmount(n.mnt, unix.MNT_FORCE))
 		<-n.ended
 	}
@@ -308,7 +308,7 @@ func (n *testNode) waiting() []admin.Invocation {
 	return l.Invocations
 }
 
-// status is the answer of status.
+// status returns the node's status.
 func (n *testNode) status() (st admin.Status) {
 	n.t.Helper()
 	if err := json.Unmarshal([]byte(n.ok("status", "--json")), &st); err != nil {
@@ -317,13 +317,13 @@ func (n *testNode) status() (st admin.Status) {
 	return st
 }
 
-// triggers returns the answer of trigger list by name. It asks as the command does, without starting one:
-// tests ask often.
+// triggers returns the functions by name. It calls the admin socket directly, because tests poll it
+// often.
 func (n *testNode) triggers() map[string]admin.Function {
 	n.t.Helper()
 	node := admin.Dial(admin.Socket(n.data))
 	defer node.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	rows, err := admin.Call[[]admin.Function](ctx, node, "trigger.list", nil)
 	if err != nil {
@@ -355,7 +355,7 @@ func (n *testNode) deploy(name, src string) {
 
 func runWakefs(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	cmd := wakefsCommand(ctx, args...)
 	var out, errs bytes.Buffer
@@ -371,7 +371,9 @@ func runWakefs(t *testing.T, args ...string) (stdout, stderr string, code int) {
 func wakefsCommand(ctx context.Context, args ...string) *exec.Cmd {
 	exe := "/proc/self/exe"
 	if bin := os.Getenv("WAKEFS_BIN"); bin != "" && args[0] != "up" && args[0] != "mount" {
-		exe = bin // a command starts several times as fast without the race detector, and the node is what has threads
+		// Commands start several times faster without the race detector, and only nodes are
+		// concurrent.
+		exe = bin
 	}
 	cmd := exec.CommandContext(ctx, exe, args...)
 	cmd.Env = append(os.Environ(), beWakefs+"=1", "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))

@@ -368,7 +368,7 @@ type relay struct {
 
 type relayLink struct {
 	mount, node net.Conn
-	silent      atomic.Bool // the node is not to notice the end
+	silent      atomic.Bool // hide the disconnect from the node
 }
 
 func startRelay(t *testing.T, n *testNode) *relay {

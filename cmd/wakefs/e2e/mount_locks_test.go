@@ -42,7 +42,8 @@ func countUp(f *os.File, off int64) (uint64, error) {
 	return n, err
 }
 
-// TestMountsShareOpenFiles: programs on two mounts keep a file open and take turns with it. None misses what the other has written.
+// TestMountsShareOpenFiles has programs on two mounts take turns with an open file. Neither may
+// miss the other's writes.
 func TestMountsShareOpenFiles(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -109,10 +110,11 @@ func TestMountsShareOpenFiles(t *testing.T) {
 	})
 }
 
-// TestLockHolderEndsInOutage: to close a file lets go of its locks, and that is not to keep a program that is killed, or has no more patience. The lock
-// is free when the node is back.
+// TestLockHolderEndsInOutage checks that releasing locks at close does not block a program that is
+// killed or times out during an outage. The lock must be free when the node returns.
 func TestLockHolderEndsInOutage(t *testing.T) {
-	// Not beside others: each process that they start closes these files, and would wait for the node.
+	// Not parallel: each process that another test starts would close these files, and wait for the
+	// node.
 	n := startNode(t)
 	m := n.mount("--patience", "1s")
 	files := openOnBoth(t, "locked", 8, n, m)
@@ -126,7 +128,7 @@ func TestLockHolderEndsInOutage(t *testing.T) {
 	defer n.cmd.Process.Signal(unix.SIGCONT)
 	var closed atomic.Bool
 	go func() {
-		_ = files[1].Close() // it may tell of the outage
+		_ = files[1].Close() // it may report the outage
 		closed.Store(true)
 	}()
 	testkit.Until(t, "the close returns", closed.Load)
@@ -136,7 +138,8 @@ func TestLockHolderEndsInOutage(t *testing.T) {
 	n.eventually("the lock is free", func() error { return lock(files[0]) })
 }
 
-// TestLockRenewsMapping: a leader does not know what mounts had of the one before, so it recalls nothing of that. A lock brings the new content anyway.
+// TestLockRenewsMapping checks that a lock refreshes a mapping after a change of leader, although
+// the new leader does not know what the mount has cached.
 func TestLockRenewsMapping(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)

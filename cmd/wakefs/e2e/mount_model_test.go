@@ -19,8 +19,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestMountsLikeADisk does what programs do, now on this mount and now on that, and the same on the local disk: each step must end alike there and here, and
-// whichever mount is looked at must show the same files.
+// TestMountsLikeADisk runs random operations on alternating mounts and on a local disk. Each must
+// have the same result, and every mount must show the same files.
 func TestMountsLikeADisk(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -62,7 +62,8 @@ func TestMountsLikeADisk(t *testing.T) {
 	n.stop()
 }
 
-// TestMountsPassFoldersOn: machines hand jobs on by renaming folders that they all know by former names, without looking first.
+// TestMountsPassFoldersOn hands jobs between mounts by renaming folders that all have cached under
+// earlier names.
 func TestMountsPassFoldersOn(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -123,7 +124,8 @@ func randomStep(r *rand.Rand) (name string, do func(dir string) error) {
 	return makeStep(r, a)
 }
 
-// makeStep writes a file as tar, cp, install and editors do: several things between open and close, in any order.
+// makeStep writes a file as tar, cp, install and editors do: several things between open and close,
+// in any order.
 func makeStep(r *rand.Rand, a string) (name string, do func(dir string) error) {
 	flags := unix.O_RDWR | unix.O_CREAT | []int{0, unix.O_EXCL, unix.O_TRUNC, unix.O_APPEND}[r.IntN(4)]
 	mode := []uint32{0o600, 0o600, 0o644}[r.IntN(3)]

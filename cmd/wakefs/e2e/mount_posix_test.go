@@ -17,8 +17,9 @@ func TestPosix(t *testing.T) {
 	n.stop()
 }
 
-// TestPosixElsewhere is TestPosix on a mount in another process: without what makes thousands of files, unless WAKEFS_BIG is 1.
-func TestPosixElsewhere(t *testing.T) {
+// TestPosixOnRemoteMount runs the suite on a mount in another process. It skips the cases with
+// thousands of files unless WAKEFS_BIG is 1.
+func TestPosixOnRemoteMount(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	n.start()

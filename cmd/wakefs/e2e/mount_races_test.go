@@ -51,7 +51,8 @@ func TestMountsSeeEachChangeAtOnce(t *testing.T) {
 		}
 	})
 	round := func(i int) error {
-		content, mode := bytes.Repeat([]byte{byte(i)}, i/2+1), os.FileMode(0o600|i%2*0o44) // each size twice
+		// each size twice
+		content, mode := bytes.Repeat([]byte{byte(i)}, i/2+1), os.FileMode(0o600|i%2*0o44)
 		_, err := w.WriteAt(content, 0)
 		err = errors.Join(err, w.Sync(), w.Chmod(mode), unix.UtimesNano(n.path("f"), []unix.Timespec{{}, {Sec: 1}}))
 		if err != nil {

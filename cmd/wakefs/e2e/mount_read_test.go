@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestSmallFilesAreNew: a kernel gets small files before it asks for them. Who opens one while it is written, here or on another mount, reads a whole version, and none from before the
-// last one that was acknowledged.
-func TestSmallFilesAreNew(t *testing.T) {
+// TestSmallFilesAreFresh covers small files, which are pushed to the kernel on open. A reader on
+// any mount must get a whole version, no older than the last acknowledged one.
+func TestSmallFilesAreFresh(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	mounts := []*testNode{n, n.mount()}
@@ -78,7 +78,8 @@ func overwrite(path string, content []byte) (err error) {
 	return err
 }
 
-// TestReadersLocksEnd: the lock of a reader is over when it closes its descriptor, though a process that it has started still has that.
+// TestReadersLocksEnd checks that a reader's close releases its lock, even if a child process still
+// has the descriptor.
 func TestReadersLocksEnd(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestRootDirectory: with --suid and --dev the mount serves as somebody's root directory: for a chroot, and as the upper
-// layer of containers.
+// TestRootDirectory checks that with --suid and --dev the mount works as a chroot and as an
+// overlay's upper layer.
 func TestRootDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root may mount so")
@@ -34,7 +34,7 @@ func TestRootDirectory(t *testing.T) {
 	if err := os.Chmod(n.path("id"), 0o755|os.ModeSetuid); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(n.dir, 0o755); err != nil { // another user is to get there
+	if err := os.Chmod(n.dir, 0o755); err != nil { // another user must reach it
 		t.Fatal(err)
 	}
 	cmd := exec.Command(n.path("id"), "-u")
@@ -53,7 +53,8 @@ func TestRootDirectory(t *testing.T) {
 	n.stop()
 }
 
-// checkOverlay uses a directory as the upper layer of an overlay and replaces what the lower one has.
+// checkOverlay uses a directory as the upper layer of an overlay and replaces what the lower one
+// has.
 func checkOverlay(t *testing.T, dir string) {
 	for _, d := range []string{"lower", "upper", "work", "merged"} {
 		if err := os.MkdirAll(filepath.Join(dir, d), 0o755); err != nil {

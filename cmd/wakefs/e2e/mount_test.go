@@ -20,7 +20,8 @@ import (
 	"github.com/wakefs/wakefs/fs/trust"
 )
 
-// TestMountsAgree: what one mount has acknowledged is what the very next look from another one shows, in both directions.
+// TestMountsAgree checks that what one mount has acknowledged is visible at once on another, in
+// both directions.
 func TestMountsAgree(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -93,9 +94,9 @@ func TestMountsAgree(t *testing.T) {
 	n.stop()
 }
 
-// TestMountsTakeNamesBack: a kernel uses names that it has just seen without asking. When another mount has changed one it must not, also where both change
-// names of one directory at a time.
-func TestMountsTakeNamesBack(t *testing.T) {
+// TestMountsInvalidateNames checks that a kernel's cached name is invalidated when another mount
+// changes it, even if both change one directory at once.
+func TestMountsInvalidateNames(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	mounts := []*testNode{n, n.mount()}
@@ -105,7 +106,8 @@ func TestMountsTakeNamesBack(t *testing.T) {
 	}
 	for i := range rounds {
 		here, there := mounts[i%2], mounts[1-i%2]
-		dir := fmt.Sprint("round", i) // in one where others have changed names lately none are used so
+		// names are not cached in a directory that others changed recently
+		dir := fmt.Sprint("round", i)
 		at := func(m *testNode, name string) string { return m.path(dir, name) }
 		for _, name := range []string{"replaced", "removed", "moved", "folder/f", "mine0", "mine1", "mine2"} {
 			here.write(filepath.Join(dir, name), name)
@@ -150,7 +152,8 @@ func TestMountsTakeNamesBack(t *testing.T) {
 	n.stop()
 }
 
-// TestFilesArriveFromMounts: a file written on a mount of another process wakes functions when its last writer has closed it.
+// TestFilesArriveFromMounts: a file written on a mount of another process wakes functions when its
+// last writer has closed it.
 func TestFilesArriveFromMounts(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -171,7 +174,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err := os.Mkdir(m.path("in"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	script := `for i in 1 2 3 4 5; do echo $i; /bin/echo child $i; sleep 0.1; done > "$1"` // each child closes the file too
+	// each child closes the file too
+	script := `for i in 1 2 3 4 5; do echo $i; /bin/echo child $i; sleep 0.1; done > "$1"`
 	if out, err := exec.Command("sh", "-c", script, "sh", m.path("in/f")).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -188,16 +192,16 @@ func Handle(c *wake.Context, e wake.Event) error {
 	n.stop()
 }
 
-// TestMountOutlastsNode: while the node is away programs wait, and none gets an error; who is killed ends at once. It comes back by kill -9
-// and restart, and from being frozen.
+// TestMountOutlastsNode checks that programs block without errors while the node is killed or
+// frozen, and can be killed meanwhile.
 func TestMountOutlastsNode(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
-	// What writes is in processes of its own: one that has written files open cannot start others while the node is away, since
-	// each of those closes them.
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	// Writers run in their own processes. A process with written files open cannot start others
+	// during the outage, since each child would close those files.
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	writer := func(name string) (*exec.Cmd, io.WriteCloser) {
 		t.Helper()
@@ -272,7 +276,7 @@ func TestMountOutlastsNode(t *testing.T) {
 		_, err := os.ReadFile(m.path("copy"))
 		read <- err
 	}()
-	time.Sleep(5 * time.Second) // longer than the mount takes to find out
+	time.Sleep(5 * time.Second) // longer than the mount takes to notice
 	if err := n.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
@@ -285,8 +289,8 @@ func TestMountOutlastsNode(t *testing.T) {
 	n.stop()
 }
 
-// TestMountImpatient: with --patience a program gets an error when the node is away for longer.
-func TestMountImpatient(t *testing.T) {
+// TestMountTimeout checks that with --patience a program gets an error during a longer outage.
+func TestMountTimeout(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	m := n.mount("--patience", "300ms")
@@ -306,8 +310,8 @@ func TestMountImpatient(t *testing.T) {
 	n.stop()
 }
 
-// TestMountsAppend: programs on several mounts append to one file, some opening it for each record, some keeping it open. Each record is
-// there once and whole.
+// TestMountsAppend: programs on several mounts append to one file, some opening it for each record,
+// some keeping it open. Each record is there once and whole.
 func TestMountsAppend(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -379,7 +383,8 @@ func TestMountsAppend(t *testing.T) {
 	n.stop()
 }
 
-// TestMountWithToken: another machine is let in by a token, comes back without it, and is shut out when it is revoked.
+// TestMountWithToken checks that a token admits a machine, which can return without it until it is
+// revoked.
 func TestMountWithToken(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()

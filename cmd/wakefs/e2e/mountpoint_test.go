@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestOrdinaryUser: who may not mount, or use a data directory, is told why and what to do, whatever is missing on this machine.
+// TestOrdinaryUser checks that a user who may not mount or use a data directory gets the reason and
+// a remedy.
 func TestOrdinaryUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to be another user")
@@ -22,10 +23,10 @@ func TestOrdinaryUser(t *testing.T) {
 	}
 	defer os.RemoveAll(dir)
 	home, roots, empty := filepath.Join(dir, "home"), filepath.Join(dir, "root"), filepath.Join(dir, "empty")
-	lent := filepath.Join(home, "lent") // the user's, where root ran a node once
+	taken := filepath.Join(home, "lent") // the user's, where root ran a node once
 	err = errors.Join(os.Chmod(dir, 0o755), os.Mkdir(home, 0o755), os.Chown(home, user, user), os.Mkdir(roots, 0o755), os.Mkdir(empty, 0o755),
 		os.WriteFile(filepath.Join(roots, "node.json"), []byte(`{"version": 1}`), 0o600),
-		os.Mkdir(lent, 0o700), os.Chown(lent, user, user), os.WriteFile(filepath.Join(lent, "node.json"), []byte(`{"version": 1}`), 0o600))
+		os.Mkdir(taken, 0o700), os.Chown(taken, user, user), os.WriteFile(filepath.Join(taken, "node.json"), []byte(`{"version": 1}`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,7 @@ func TestOrdinaryUser(t *testing.T) {
 		want  []string // one of them
 	}{
 		{[]string{"--data", filepath.Join(home, "data"), "--mount", roots}, []string{"`chmod 666 /dev/fuse`", "install the package fuse3", "`chown` it", "there is no /dev/fuse"}},
-		{[]string{"--data", lent}, []string{"`sudo chown -R 20001 " + lent + "`"}},
+		{[]string{"--data", taken}, []string{"`sudo chown -R 20001 " + taken + "`"}},
 		{[]string{"--data", roots}, []string{"belongs to another user: run this as that user"}},
 		{[]string{"--data", filepath.Join(home, "data"), "--disk", empty}, []string{"belongs to another user: `chown` it"}},
 	} {
@@ -45,11 +46,11 @@ func TestOrdinaryUser(t *testing.T) {
 		if exit := new(exec.ExitError); !errors.As(err, &exit) || exit.ExitCode() != exitFailed {
 			t.Errorf("up %s: %v\n%s", c.flags, err, out)
 		}
-		told := false
+		output := false
 		for _, want := range c.want {
-			told = told || strings.Contains(string(out), want)
+			output = output || strings.Contains(string(out), want)
 		}
-		if !told {
+		if !output {
 			t.Errorf("up %s says %s", c.flags, out)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// content is what file i of a writer has: its length and bytes follow from the number.
+// content returns the content of a writer's file i, derived from i.
 func content(i int) []byte {
 	sizes := []int{0, 10, 4096, 16 << 10, 16<<10 + 1, 300_000, 5 << 20}
 	b := make([]byte, sizes[i%len(sizes)])
@@ -28,8 +28,8 @@ func content(i int) []byte {
 	return b
 }
 
-// TestKillWhileWriting: after kill -9 every file whose close returned is there and whole, and the rest of
-// the tree is sound.
+// TestKillWhileWriting checks that after kill -9 every file whose close returned is intact, and the
+// rest of the tree is consistent.
 func TestKillWhileWriting(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -72,7 +72,7 @@ func TestKillWhileWriting(t *testing.T) {
 			defer mu.Unlock()
 			return len(closed) >= before+10
 		})
-		time.Sleep(time.Duration(rng.IntN(700)) * time.Millisecond) // writing, until the power goes
+		time.Sleep(time.Duration(rng.IntN(700)) * time.Millisecond) // write until the kill
 		n.kill()
 		close(stop)
 		wg.Wait()
@@ -91,8 +91,8 @@ func TestKillWhileWriting(t *testing.T) {
 	n.stop()
 }
 
-// TestSyncedWrites: what a write with O_SYNC, O_DSYNC or RWF_DSYNC has returned is there after kill -9, though the
-// file was never closed.
+// TestSyncedWrites: what a write with O_SYNC, O_DSYNC or RWF_DSYNC has returned is there after kill
+// -9, though the file was never closed.
 func TestSyncedWrites(t *testing.T) {
 	n := startNode(t)
 	const rwfDsync = 2
@@ -149,7 +149,7 @@ func TestSQLite(t *testing.T) {
 			t.Fatal(err)
 		}
 		testkit.Until(t, "rows are acknowledged", func() bool { return acked() > before })
-		time.Sleep(2 * time.Second) // inserting, until the power goes
+		time.Sleep(2 * time.Second) // insert until the kill
 		n.kill()
 		cancel()
 		_ = load.Stop() // the writers end with the errors of a dead mount

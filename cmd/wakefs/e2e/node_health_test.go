@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// get asks a node at the address of its metrics.
+// get sends an HTTP request to the node's metrics address.
 func (n *testNode) get(path string) (code int, body string) {
 	n.t.Helper()
 	_, url, _ := strings.Cut(n.log.String(), "metrics")
@@ -24,7 +24,7 @@ func (n *testNode) get(path string) (code int, body string) {
 	if !ok {
 		n.t.Fatalf("the node does not say where its figures are:\n%s", n.log)
 	}
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: timeout}
 	res, err := client.Get(base + path)
 	if err != nil {
 		n.t.Fatal(err)
@@ -37,8 +37,9 @@ func (n *testNode) get(path string) (code int, body string) {
 	return res.StatusCode, string(b)
 }
 
-// TestHealth: a node that lost its leader says that it is of no use now, and that a new start would not help. It says so although its mount
-// hangs, and is ready again when the leader is back. Systemd is told of the beginning and the end.
+// TestHealth checks that a node without a leader reports itself as live but not ready, even though
+// its mount hangs, and is ready again when the leader returns. It also checks the notifications to
+// systemd.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
@@ -78,14 +79,14 @@ func TestHealth(t *testing.T) {
 	if _, stderr, code := b.run("status", "--ready"); code != exitNoNode || !strings.Contains(stderr, "not ready: metadata: ") {
 		t.Errorf("status --ready: exit %d, %s", code, stderr)
 	}
-	status, said := wakefsCommand(t.Context(), "status", "--data", b.data), &logBuffer{}
-	status.Stderr = said
+	status, output := wakefsCommand(t.Context(), "status", "--data", b.data), &logBuffer{}
+	status.Stderr = output
 	if err := status.Start(); err != nil {
 		t.Fatal(err)
 	}
 	b.eventually("status says what it waits for", func() error {
-		if !strings.Contains(said.String(), "waiting because the node is not ready: metadata: ") {
-			return errors.New(said.String())
+		if !strings.Contains(output.String(), "waiting because the node is not ready: metadata: ") {
+			return errors.New(output.String())
 		}
 		return nil
 	})
@@ -96,14 +97,14 @@ func TestHealth(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := status.Wait(); err != nil {
-		t.Errorf("status, when there is a leader again: %v %s", err, said)
+		t.Errorf("status, when there is a leader again: %v %s", err, output)
 	}
 	b.eventually("it is ready again", ready)
 	b.stop()
 	a.stop()
 }
 
-// TestNotify: systemd is told when the mount answers, and when it ends.
+// TestNotify checks that systemd is notified when the mount is ready and when it stops.
 func TestNotify(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

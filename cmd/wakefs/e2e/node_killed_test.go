@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// beKilled makes the test binary hold the lock of a data directory, as what is left of a killed node that hangs in the kernel: its main thread has ended, another
-// has not yet.
+// beKilled makes the test binary hold a data directory's lock like a killed node that hangs in the
+// kernel: its main thread has exited, but another has not.
 const beKilled = "WAKEFS_TEST_AS_KILLED"
 
 func init() { // on the main thread
@@ -36,8 +36,9 @@ func init() { // on the main thread
 	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0) // of this thread alone
 }
 
-// TestHangsKilled: a node starts though the one before was killed and holds its data directory a little longer.
-func TestHangsKilled(t *testing.T) {
+// TestStartWaitsForLockOfKilledNode checks that a node starts although its killed predecessor still
+// holds the data directory for a while.
+func TestStartWaitsForLockOfKilledNode(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	n.write("a", "kept")

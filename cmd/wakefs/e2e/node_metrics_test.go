@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestMetrics: what a function did is in the figures for Prometheus and in the columns of the list.
+// TestMetrics checks that a function's activity appears in the metrics and in `trigger list`.
 func TestMetrics(t *testing.T) {
 	n := startNode(t, "--metrics", "127.0.0.1:0")
 	n.deploy("upper", upperScript)
@@ -29,7 +29,7 @@ func TestMetrics(t *testing.T) {
 		}
 		defer res.Body.Close()
 		b, err := io.ReadAll(res.Body)
-		if err == nil && res.StatusCode != http.StatusOK { // such as for a figure that is there twice
+		if err == nil && res.StatusCode != http.StatusOK { // for example, a duplicate metric
 			err = errors.New(res.Status)
 		}
 		if err != nil {

@@ -15,8 +15,8 @@ var (
 	queried = regexp.MustCompile(`\b((?:wakefs|process|go)_\w+)(?:\{([^}]*)\})?`)
 )
 
-// checkMonitoring holds the alert rules and the Grafana board against what a node serves: each metric that they ask for is there, with the
-// labels, and each alert names a part of the manual that is there.
+// checkMonitoring checks the alert rules and the Grafana dashboard against a node's metrics. Every
+// metric and label that they use must exist, and so must each alert's section of the manual.
 func checkMonitoring(t *testing.T, served string) {
 	t.Helper()
 	labels := map[string][]string{} // of each metric

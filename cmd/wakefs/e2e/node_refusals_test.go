@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestRefusals: bad input is refused in words, with the exit code of the help, and nothing is lost.
+// TestRefusals checks that bad input is refused with a clear message and the documented exit code,
+// and that nothing is lost.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -29,7 +30,7 @@ func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		code int
-		want string // in what it says
+		want string // a substring of the message
 	}{
 		{[]string{"up", "--data", n.data}, exitFailed, fmt.Sprint(n.cmd.Process.Pid)},
 		{[]string{"up", "--data", fresh, "--mount", filepath.Join(other, "none", "mnt")}, exitFailed, "mkdir -p"},
@@ -64,13 +65,13 @@ func TestRefusals(t *testing.T) {
 	}
 	n.expect("keep", "kept")
 	n.stop()
-	// A directory that a disk of another node is on.
+	// A directory that is another node's disk.
 	if _, stderr, code := runWakefs(t, "up", "--data", fresh, "--disk", filepath.Join(n.data, "meta")); code == 0 {
 		t.Errorf("a folder with foreign files was taken as a disk: %s", stderr)
 	}
 }
 
-// TestContainerLacks: a node says what the container that it is in lacks.
+// TestContainerLacks checks that a node names what its container lacks.
 func TestContainerLacks(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to take things away")

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newTerminal makes a terminal: what its window has, and what programs in it have. The first is closed with the window.
+// newTerminal opens a pseudo-terminal and returns its master and slave sides.
 func newTerminal(t *testing.T) (screen, terminal *os.File) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
@@ -33,7 +33,8 @@ func newTerminal(t *testing.T) (screen, terminal *os.File) {
 	return screen, terminal
 }
 
-// TestServiceHangup: SIGHUP is what services are sent when their log was rotated. A node that is one goes on.
+// TestServiceHangup checks that a node without a terminal survives SIGHUP, which log rotation
+// sends.
 func TestServiceHangup(t *testing.T) {
 	n := newNode(t, "--disks", "1")
 	n.service = true
@@ -46,9 +47,9 @@ func TestServiceHangup(t *testing.T) {
 	n.stop()
 }
 
-// TestNothingBeneath: what is written to the mount point of a service while nothing is mounted there would be hidden by the mount, and keep the
-// node from starting. So it is refused, to root too.
-func TestNothingBeneath(t *testing.T) {
+// TestMountPointIsSealed checks that even root cannot write to a service's mount point while
+// nothing is mounted. Such files would be hidden, and would keep the node from starting.
+func TestMountPointIsSealed(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root makes folders immutable")
 	}
@@ -64,7 +65,8 @@ func TestNothingBeneath(t *testing.T) {
 	}
 	n.stop()
 	unseal(n.mnt)
-	if err := os.WriteFile(n.path("stray"), nil, 0o644); err != nil { // before the node was a service
+	// before the node was a service
+	if err := os.WriteFile(n.path("stray"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	n.start()
@@ -78,7 +80,8 @@ func TestNothingBeneath(t *testing.T) {
 // unseal makes a mount point an ordinary folder again.
 func unseal(dir string) {
 	if f, err := os.Open(dir); err == nil {
-		_ = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, 0) // it may never have been sealed
+		// it may never have been sealed
+		_ = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, 0)
 		_ = f.Close()
 	}
 }

@@ -17,31 +17,32 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// soak drops files into a node while one harm after another comes to it, and knows what must be there.
+// soak writes files to a node while it injects faults, and tracks what must exist.
 type soak struct {
 	*testNode
 	rng  *rand.Rand
 	disk func(i int) string
 
 	mu    sync.Mutex
-	files map[string]*kept
+	files map[string]*fileState
 }
 
-// kept is what is known of one name.
-type kept struct {
-	version  int          // the newest that was written; 0: none
-	possible map[int]bool // the versions that may be there, 0 for none: one, unless the node ended in the middle of a change
+// fileState is what is known about one name.
+type fileState struct {
+	version int // the newest that was written; 0: none
+	// the versions that may exist, 0 for none; several after a kill during a change
+	possible map[int]bool
 	all      map[int]bool // those that metadata of any age may have
 }
 
-// A soak has that many names, each changed by one goroutine of so many.
+// The number of names in a soak, and of the goroutines that share them.
 const (
 	soakNames   = 60
 	soakWriters = 4
 )
 
-// TestSoak: whatever a node and its disks meet, short of losing more disks than the data bears, an acknowledged change is
-// there, and no file ever has another's content. Each round injects one fault.
+// TestSoak injects one fault per round, never more than parity covers. Every acknowledged change
+// must survive, and no file may ever have another's content.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	runSoak(t, 8)
@@ -50,30 +51,30 @@ func TestSoak(t *testing.T) {
 func runSoak(t *testing.T, rounds int) {
 	// With hours of dead stripes on the disks, corruption would hardly ever hit live data.
 	n := newNode(t, "--keep-deleted", "2s")
-	s := &soak{testNode: n, rng: testkit.Rand(t), files: map[string]*kept{}}
+	s := &soak{testNode: n, rng: testkit.Rand(t), files: map[string]*fileState{}}
 	s.disk = func(i int) string { return filepath.Join(n.dir, fmt.Sprint("disk", i)) }
-	for i := range 3 { // beside the data directory, which may be lost
+	for i := range 3 { // outside the data directory, which may be lost
 		if err := os.Mkdir(s.disk(i), 0o755); err != nil {
 			t.Fatal(err)
 		}
 		n.flags = append(n.flags, "--disk", s.disk(i))
 	}
 	for i := range soakNames {
-		s.files[fmt.Sprintf("f%02d", i)] = &kept{possible: map[int]bool{0: true}, all: map[int]bool{0: true}}
+		s.files[fmt.Sprintf("f%02d", i)] = &fileState{possible: map[int]bool{0: true}, all: map[int]bool{0: true}}
 	}
-	harms := []struct {
+	faultKinds := []struct {
 		name string
 		do   func()
 	}{
 		{"killed", s.killed}, {"killed again at its start", s.killedTwice}, {"stopped", s.stopped}, {"disk away for a while", s.diskAway},
-		{"disk lost and replaced", s.diskLost}, {"rot on a disk", s.rot}, {"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
+		{"disk lost and replaced", s.diskLost}, {"rot on a disk", s.corrupt}, {"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
 	}
 	n.start()
 	count := map[string]int{}
 	for round := range rounds {
-		harm := harms[round%len(harms)]
-		if round >= len(harms) {
-			harm = harms[s.rng.IntN(len(harms))]
+		harm := faultKinds[round%len(faultKinds)]
+		if round >= len(faultKinds) {
+			harm = faultKinds[s.rng.IntN(len(faultKinds))]
 		}
 		harm.do()
 		count[harm.name]++
@@ -86,7 +87,7 @@ func runSoak(t *testing.T, rounds int) {
 	t.Logf("%d rounds: %v", rounds, count)
 }
 
-// soakContent is what version v of a file has. Every byte tells whose it is.
+// soakContent returns version v of a file. Every byte identifies the file and version.
 func soakContent(name string, v int) []byte {
 	h := fnv.New64a()
 	fmt.Fprint(h, name, v)
@@ -146,7 +147,7 @@ func (s *soak) change(name string, remove bool) error {
 	return err
 }
 
-// replace does what careful programs do: write beside, rename, sync the directory.
+// replace writes a temporary file, renames it, and syncs the directory.
 func (s *soak) replace(name string, v int) error {
 	if v == 0 {
 		if err := os.Remove(s.path(name)); err != nil && !errors.Is(err, iofs.ErrNotExist) {
@@ -167,13 +168,13 @@ func (s *soak) replace(name string, v int) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// busy has writers at work while f runs.
+// busy runs writers while f runs.
 func (s *soak) busy(f func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	seed := s.rng.Uint64()
 	wg.Go(func() { s.write(seed, done) })
-	time.Sleep(time.Duration(s.rng.IntN(400)) * time.Millisecond) // the moment of the harm
+	time.Sleep(time.Duration(s.rng.IntN(400)) * time.Millisecond) // a random moment for the fault
 	f()
 	close(done)
 	wg.Wait()
@@ -202,7 +203,8 @@ func (s *soak) stopped() {
 	s.start()
 }
 
-// diskAway takes a disk from under the node, and kills the node half of the times before it is back.
+// diskAway removes a disk under the node, and half of the time kills the node before the disk
+// returns.
 func (s *soak) diskAway() {
 	disk := s.disk(s.rng.IntN(3))
 	kill := s.rng.IntN(2) == 0
@@ -218,7 +220,7 @@ func (s *soak) diskAway() {
 	if kill {
 		s.start()
 	}
-	s.whole()
+	s.awaitRepaired()
 }
 
 func (s *soak) diskLost() {
@@ -231,11 +233,11 @@ func (s *soak) diskLost() {
 	s.flags = append(flags[:len(flags):len(flags)], "--replace-disks")
 	s.start()
 	s.flags = flags
-	s.whole()
+	s.awaitRepaired()
 }
 
-// rot flips bits in the data of a disk.
-func (s *soak) rot() {
+// corrupt flips bits in the data of a disk.
+func (s *soak) corrupt() {
 	s.busy(func() {})
 	segments, err := filepath.Glob(filepath.Join(s.disk(s.rng.IntN(3)), "*.seg"))
 	if err != nil || len(segments) == 0 {
@@ -271,7 +273,8 @@ func (s *soak) rot() {
 	})
 }
 
-// metadataLost: the data directory is gone, and the copies that a clean stop left on the disks bring it back.
+// metadataLost deletes the data directory after a clean stop, and restores it from the copies on
+// the disks.
 func (s *soak) metadataLost() {
 	s.busy(func() {})
 	s.stop()
@@ -282,8 +285,8 @@ func (s *soak) metadataLost() {
 	s.start()
 }
 
-// olderMetadata puts back a data directory of before some changes. What is there then may be of any time, but each file has content of
-// its own or none.
+// olderMetadata puts back an earlier data directory. Files may then be of any age, but each has its
+// own content or none.
 func (s *soak) olderMetadata() {
 	s.stop()
 	saved := filepath.Join(s.dir, "saved")
@@ -307,7 +310,7 @@ func (s *soak) olderMetadata() {
 		k.possible = k.all
 	}
 	s.mu.Unlock()
-	s.busy(func() {}) // new files beside old data that the metadata does not know
+	s.busy(func() {}) // new files next to old data that the metadata does not know
 	for name := range s.files {
 		if err := os.Remove(s.path("new-" + name)); err != nil && !errors.Is(err, iofs.ErrNotExist) {
 			s.t.Error(err)
@@ -346,8 +349,8 @@ func (s *soak) rename(from, to string) {
 	}
 }
 
-// whole waits until nothing is missing on any disk.
-func (s *soak) whole() {
+// awaitRepaired waits until no shard is missing.
+func (s *soak) awaitRepaired() {
 	s.t.Helper()
 	s.eventually("everything is whole again", func() error {
 		out, _, code := s.run("fsck")
@@ -358,7 +361,8 @@ func (s *soak) whole() {
 	})
 }
 
-// look returns which version of a file is there. An error says that it cannot be read; foreign content ends the test.
+// look returns the stored version of a file, or an error if it is unreadable. Foreign content fails
+// the test.
 func (s *soak) look(name string) (int, error) {
 	b, err := os.ReadFile(s.path(name))
 	if errors.Is(err, iofs.ErrNotExist) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// healthy is what Prometheus has of a node that is well: each series with its values, one a minute, in promtool's notation.
+// healthy holds the series of a healthy node, with one value per minute, in promtool's notation.
 var healthy = map[string]string{
 	`up{job="wakefs",instance="a"}`:                                          `1+0x3000`,
 	`wakefs_ready{instance="a"}`:                                             `1+0x3000`,
@@ -36,7 +36,7 @@ var healthy = map[string]string{
 	`wakefs_trigger_backlog{instance="a",trigger="f"}`:                       `5+0x3000`,
 }
 
-// faults are what each alert is for: the one series that is another then.
+// faults holds, for each alert, the one series that differs when it should fire.
 var faults = map[string][2]string{
 	"WakefsDown":             {`up{job="wakefs",instance="a"}`, `0+0x3000`},
 	"WakefsNotReady":         {`wakefs_ready{instance="a"}`, `0+0x3000`},
@@ -59,7 +59,7 @@ var faults = map[string][2]string{
 	"WakefsBacklog":          {`wakefs_trigger_backlog{instance="a",trigger="f"}`, `500+0x3000`},
 }
 
-// TestAlerts: Prometheus is silent about a node that is well, and each fault makes its own alert fire and no other.
+// TestAlerts checks that no alert fires for a healthy node, and that each fault fires only its own.
 func TestAlerts(t *testing.T) {
 	t.Parallel()
 	rules, err := filepath.Abs("../dist/monitoring/wakefs.rules.yml")

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// TestMetadataDiskDies: a node whose data directory's disk has failed says that it has to be started again, and ends when it is told to.
+// TestMetadataDiskDies checks that a node whose data directory's disk has failed asks for a
+// restart, and stops on a signal.
 func TestMetadataDiskDies(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestMountPointFirst: a node that could not mount says so before it makes a file system, or waits for other nodes.
+// TestMountPointFirst checks that a bad mount point is reported before a node creates a file system
+// or waits for other nodes.
 func TestMountPointFirst(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "--disks", "1")

@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// mountOf is what n reports of another node's mount, or nil. A status has no mounts at all when the
-// leader does not answer at once, so it waits for one that has n's own.
+// mountOf returns what n reports about another node's mount, or nil. A status has no mounts if the
+// leader does not respond at once, so it waits for one that has n's own.
 func (n *testNode) mountOf(other *testNode) *admin.Mount {
 	n.t.Helper()
 	var mounts []admin.Mount
@@ -33,7 +33,7 @@ func (n *testNode) mountOf(other *testNode) *admin.Mount {
 	return find(other)
 }
 
-// TestMountsAreSeen: every node tells which machine's mount does not answer, and says so to people.
+// TestMountsAreSeen checks that every node reports an unresponsive mount, in JSON and in text.
 func TestMountsAreSeen(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
@@ -71,10 +71,11 @@ func TestMountsAreSeen(t *testing.T) {
 	a.stop()
 }
 
-// TestLeaderStops: the node that leads hands that over when it is told to end, and says that its mount has ended too. So nobody waits for what is not there.
+// TestLeaderStops checks that a stopping leader transfers leadership and closes its mount's
+// session, so that no change waits for it.
 func TestLeaderStops(t *testing.T) {
 	t.Parallel()
-	nodes := company(t, testkit.Addr(t))
+	nodes := threeNodes(t, testkit.Addr(t))
 	leader := nodes[0].leader(nodes[:]...)
 	others := without(nodes[:], leader)
 	other := others[0]

@@ -8,10 +8,11 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestAllMoved: all nodes have other addresses than before, so that none knows where another is. Each but one is told where that is, once.
+// TestAllMoved changes the addresses of all nodes at once. Each but one is then given that one's
+// address, once.
 func TestAllMoved(t *testing.T) {
 	t.Parallel()
-	nodes := company(t, testkit.Addr(t))
+	nodes := threeNodes(t, testkit.Addr(t))
 	nodes[0].write("f", "x")
 	for _, n := range nodes {
 		n.kill()
@@ -28,7 +29,7 @@ func TestAllMoved(t *testing.T) {
 		}
 		return nil
 	})
-	for _, n := range nodes[:2] { // also the one that began the file system
+	for _, n := range nodes[:2] { // including the founding node
 		start(n, "--listen", testkit.Addr(t), "--join", at)
 	}
 	for _, n := range nodes {

@@ -7,8 +7,9 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestWatchElsewhere: a command that watch runs finds the file where its own machine has it, also if another node leads, or this machine has none.
-func TestWatchElsewhere(t *testing.T) {
+// TestWatchOnOtherMachines checks that a command run by watch gets the file's local path, on a
+// follower and on a machine without a node.
+func TestWatchOnOtherMachines(t *testing.T) {
 	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)

@@ -18,10 +18,13 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
 )
 
-// What a release offered stays: its commands and flags, exit codes, keys of JSON and metrics are in testdata/released/COMMIT, and what was
-// written for them goes on working. (What scripts may use is compared in triggers/wake, directives in triggers/script.)
+// testdata/released/COMMIT lists the commands, flags, JSON keys and metrics of each release, which
+// must keep working. The API of scripts is compared in triggers/wake, and directives in
+// triggers/script.
 //
-// The lists of a release are written by go test ./cmd/wakefs/e2e -run 'ReleasedCommands|FailingFunction|Metrics' -release COMMIT.
+// To record a release:
+//
+//	go test ./cmd/wakefs/e2e -run 'ReleasedCommands|FailingFunction|Metrics' -release COMMIT
 var release = flag.String("release", "", "write what is offered now to testdata/released/COMMIT")
 
 func keepReleased(t *testing.T, name string, lines []string) {
@@ -83,8 +86,8 @@ var printed = []string{
 	"trigger waiting NAME", "trigger why /in/x", "version",
 }
 
-// compareKeys asks the node for everything that is printed as JSON, and looks for the keys of each release. It needs a function that was
-// called and printed something, has a dead letter for /in/x, and has an event waiting.
+// compareKeys checks that every command's JSON still has the keys of each release. It needs a
+// function that has printed something, has a dead letter for /in/x, and has a waiting event.
 func (n *testNode) compareKeys(function string) {
 	n.t.Helper()
 	var now []string
@@ -98,7 +101,7 @@ func (n *testNode) compareKeys(function string) {
 			} else if err != nil {
 				n.t.Fatalf("wakefs %s --json: %v\n%s", output, err, out)
 			}
-			if output == "trigger logs" { // an object a line
+			if output == "trigger logs" { // one object per line
 				v = []any{v}
 			}
 			keysOf("", v, keys)
@@ -123,7 +126,8 @@ func keysOf(at string, v any, to map[string]bool) {
 			keysOf(at+"[]", e, to)
 		}
 	case map[string]any:
-		if strings.HasSuffix(at, ".files") || strings.HasSuffix(at, ".used.calls") { // their keys are names of files and results
+		// their keys are names of files and results
+		if strings.HasSuffix(at, ".files") || strings.HasSuffix(at, ".used.calls") {
 			return
 		}
 		for k, e := range v {
@@ -158,10 +162,11 @@ func compareMetrics(t *testing.T, served string) {
 	}
 }
 
-// flagUsage is the first column of a flag's help: its names and its type, without how many bits that has.
+// flagUsage matches the first column of a flag's help: its names and its type, without the bit
+// size.
 var flagUsage = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: [a-zA-Z]+)?)\d*  `)
 
-// commandList is every command, behind "== ", and below it its other names and flags.
+// commandList lists every command after "== ", followed by its aliases and flags.
 func commandList(cmd *cobra.Command) []string {
 	cmd.InitDefaultHelpFlag()
 	list := []string{"== " + cmd.CommandPath()}

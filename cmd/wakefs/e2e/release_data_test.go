@@ -20,11 +20,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// released is what a data directory of a release held when it was saved. Names are escaped as in URLs.
+// released is what a data directory of a release held when it was saved. Names are escaped as in
+// URLs.
 type released struct {
 	Files   map[string]map[string]any
-	Later   []string   // made since by functions that were waiting
-	Same    [][]string // names of one file
+	Later   []string   // written later by functions that were waiting
+	Same    [][]string // hard links
 	Effects *struct {
 		File  string
 		Lines []string
@@ -70,8 +71,8 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-// releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster has its
-// addresses in its metadata, so it gets a network namespace where they are free.
+// releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster's addresses
+// are in its metadata, so it gets a network namespace where they are free.
 func releasedNodes(t *testing.T, archive string) []*testNode {
 	t.Helper()
 	if filepath.Base(archive) != "cluster.tar.zst" {
@@ -269,7 +270,8 @@ func canonical(v any) string {
 	return string(b)
 }
 
-// compareTriggers compares functions, what waits for them, and what those did that were live when the node ended.
+// compareTriggers compares the functions, their waiting events, and the results of those that were
+// live when the node stopped.
 func (r *released) compareTriggers(t *testing.T, n *testNode) {
 	t.Helper()
 	same := func(what string, want []map[string]any, now any, keys ...string) {
@@ -298,7 +300,7 @@ func (r *released) compareTriggers(t *testing.T, n *testNode) {
 			t.Errorf("the effects of functions that were waiting: %v, %v", got, err)
 		}
 	}
-	for _, f := range r.Triggers.List { // the first release wrote there what refused says
+	for _, f := range r.Triggers.List { // the first release put the refusal in the state
 		state, _, _ := strings.Cut(fmt.Sprint(f["state"]), " (")
 		f["state"] = state
 	}
@@ -314,7 +316,7 @@ func (r *released) compareTriggers(t *testing.T, n *testNode) {
 	}
 }
 
-// only is some keys of each of the maps, in order.
+// only returns the given keys of each map, in order.
 func only(list []map[string]any, keys []string) (out []string) {
 	for _, m := range list {
 		part := map[string]any{}

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestPackage makes the Debian package, with a small program in the place of wakefs, and looks at what it would install: settings that `up`
-// takes, a unit that starts what is there, and links for mount(8).
+// TestPackage builds the Debian package around a stand-in binary and checks its contents: valid
+// settings, a working unit, links for mount(8), the manual with its link targets, and the licenses.
 func TestPackage(t *testing.T) {
 	bin := os.Getenv("WAKEFS_BIN")
 	if bin == "" {

@@ -172,7 +172,7 @@ func (m *rightsModel) randomCalls() (calls []userCall) {
 	return calls
 }
 
-// on makes the call below root and returns what it tells, as callsScript does.
+// on makes the call below root and returns its result, as callsScript does.
 func (c userCall) on(root string) (string, error) {
 	p := root + c[1]
 	number, _ := strconv.Atoi(c[2]) // 0 for a verb that has none
@@ -193,15 +193,15 @@ func (c userCall) on(root string) (string, error) {
 		return "", os.Truncate(p, 0)
 	case "list":
 		entries, err := os.ReadDir(p)
-		told := ""
+		output := ""
 		for _, e := range entries {
 			size := int64(0)
 			if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
 				size = info.Size()
 			}
-			told += fmt.Sprint(e.Name(), size, ";")
+			output += fmt.Sprint(e.Name(), size, ";")
 		}
-		return told, err
+		return output, err
 	case "stat":
 		info, err := os.Stat(p)
 		if err != nil {
@@ -321,7 +321,7 @@ func (m *rightsModel) callsOnMount() {
 	m.sameTrees()
 }
 
-// runFunction gives a function lines to work on, and returns a line of its answers for each.
+// runFunction passes lines to a function, and returns one line of results for each.
 func (m *rightsModel) runFunction(folder string, lines []string) []string {
 	name := fmt.Sprint(folder, m.round)
 	m.n.write(folder+"/"+name, strings.Join(lines, "\n")+"\n")
@@ -393,7 +393,7 @@ func (m *rightsModel) survey(root string) map[string]inodeState {
 }
 
 func (m *rightsModel) sameTrees() {
-	// The kernel hears of a function's changes a moment after they are committed.
+	// The kernel's cache is invalidated a moment after a function's changes commit.
 	m.n.eventually("the mount has what the disk has", func() error {
 		got, want := m.survey(m.n.mnt), m.survey(m.local)
 		for _, p := range slices.Concat(slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(want))) {

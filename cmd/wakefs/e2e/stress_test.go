@@ -18,8 +18,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// TestIdleJourney: while something else keeps the machine busy, work for idle times waits and other
-// work does not.
+// TestIdleJourney checks that on a busy machine idle functions wait and others do not.
 func TestIdleJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("lazy", scriptOf("//wake:on arrive /in/*\n//wake:idle", one, "	return nil"))
@@ -35,7 +34,8 @@ func TestIdleJourney(t *testing.T) {
 	end := func() { stop.Store(true); burners.Wait() }
 	defer end()
 	wrote := 0
-	for deadline := time.Now().Add(patience / 2); ; time.Sleep(20 * time.Millisecond) { // between two looks
+	// poll interval
+	for deadline := time.Now().Add(timeout / 2); ; time.Sleep(20 * time.Millisecond) {
 		n.write(fmt.Sprintf("in/%d", wrote), "x")
 		wrote++
 		rows := n.triggers()
@@ -51,7 +51,8 @@ func TestIdleJourney(t *testing.T) {
 	if out := n.ok("trigger", "show", "lazy"); !strings.Contains(out, ", idle") {
 		t.Error(out)
 	}
-	for deadline := time.Now().Add(patience / 4); ; time.Sleep(20 * time.Millisecond) { // between two looks
+	// poll interval
+	for deadline := time.Now().Add(timeout / 4); ; time.Sleep(20 * time.Millisecond) {
 		l := n.triggers()["lazy"]
 		if l.Backlog == 0 && l.Done == uint64(wrote) {
 			break
@@ -67,7 +68,7 @@ func TestIdleJourney(t *testing.T) {
 // seconds most files no longer wait for it.
 func TestSlowDiskLatency(t *testing.T) {
 	n, delay := slowDiskNode(t)
-	content := string(make([]byte, 200_000)) // too much for the metadata
+	content := string(make([]byte, 200_000)) // too large to be inline
 	write := func(name string) time.Duration {
 		began := time.Now()
 		n.write(name, content)
@@ -103,7 +104,7 @@ func TestCallLogOnAllNodes(t *testing.T) {
 	if now := a.status().Term; now != term {
 		t.Fatalf("there was an election without a fault: term %d, then %d", term, now)
 	}
-	for _, n := range nodes { // each tells the same
+	for _, n := range nodes { // all must agree
 		on := make(map[string]int)
 		seen := make(map[string]bool)
 		for _, e := range n.calls("mark") {
@@ -134,7 +135,7 @@ func TestCallLogOnAllNodes(t *testing.T) {
 		t.Errorf("what runs alone and in order wrote %d lines, %v, other than the log has them", bytes.Count(got, []byte("\n")), err)
 	}
 
-	// Another node leads, which has not called any of them.
+	// Now a node leads that dispatched none of them.
 	first := a.leader(nodes[:]...)
 	others := without(nodes[:], first)
 	other := others[0]
@@ -151,5 +152,5 @@ func TestCallLogOnAllNodes(t *testing.T) {
 		}
 		return nil
 	})
-	other.stop() // the rest have a majority without it
+	other.stop() // the rest have a quorum without it
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 )
 
-// TestUmountWaits: when `wakefs umount` returns, who served the mount has ended, so that it can be started again at once.
+// TestUmountWaits checks that `wakefs umount` returns only after the serving process has exited, so
+// that it can be restarted at once.
 func TestUmountWaits(t *testing.T) {
 	t.Parallel()
-	var names []net.Listener // of all devices, as processes have them that are still ending
+	var names []net.Listener // held for all devices, as by exiting processes
 	for device := range 500 {
 		if l, err := net.Listen("unix", fmt.Sprintf("@wakefs-mount-0:%d", device)); err == nil {
 			names = append(names, l)
@@ -36,7 +37,7 @@ func TestUmountWaits(t *testing.T) {
 		})
 	}
 	for _, x := range []*testNode{m, n} {
-		x.write("f", strings.Repeat(block("f"), 1000)) // enough that memory is collected meanwhile
+		x.write("f", strings.Repeat(block("f"), 1000)) // enough to trigger a garbage collection
 		pid := x.cmd.Process.Pid
 		n.ok("umount", x.mnt)
 		if b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && !strings.Contains(string(b), ") Z ") {

@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// TestWatch: a program outside follows what happens to files. A watch with a name misses nothing, also while nobody looks and the node is
-// restarted; it tells each event until its command was successful.
+// TestWatch follows file events from outside. A named watch must miss nothing while it is not
+// running or the node restarts, and must redeliver each event until its command succeeds.
 func TestWatch(t *testing.T) {
 	n := startNode(t)
 	rule := []string{"watch", "--name", "w", "--once", "--on", "arrive,remove,folder", "/in/**", "!/in/**/*.part"}
@@ -54,7 +54,7 @@ func TestWatch(t *testing.T) {
 	got = append(got, first.Type+":"+first.Path+":1")
 	slices.Sort(got)
 	want := []string{"arrive:/in/loop:6", "arrive:/in/old/sub/there:1", "arrive:/in/x:1", "remove:/in/x:0"}
-	if i := slices.Index(got, "arrive:/in/x:0"); i >= 0 { // it was told after the file had gone
+	if i := slices.Index(got, "arrive:/in/x:0"); i >= 0 { // delivered after the file was removed
 		got[i] = "arrive:/in/x:1"
 	}
 	if !slices.Equal(got, want) {
@@ -71,7 +71,8 @@ func TestWatch(t *testing.T) {
 	n.stop()
 }
 
-// TestWatchCommands: what a command has done is not done again, even if the watch is killed during the next one, and a file that it always fails for keeps no others waiting.
+// TestWatchCommands checks that a completed command does not run again if the watch is killed
+// during the next, and that a file which always fails does not block others.
 func TestWatchCommands(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -98,18 +99,18 @@ func TestWatchCommands(t *testing.T) {
 	n.stop()
 }
 
-// TestWatchOutlastsNode: a watch with a name goes on when its node was away.
+// TestWatchOutlastsNode checks that a named watch survives an outage of its node.
 func TestWatchOutlastsNode(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	cmd := wakefsCommand(t.Context(), "watch", "--data", n.data, "--name", "w", "--on", "arrive", "/*.txt")
-	said := &logBuffer{}
-	cmd.Stdout, cmd.Stderr = said, said
+	output := &logBuffer{}
+	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	n.eventually("the watch tells", func() error {
-		if !said.hasLine("arrive /a.txt") {
+		if !output.hasLine("arrive /a.txt") {
 			n.write("a.txt", "x") // until it has begun
 			return errors.New("nothing yet")
 		}
@@ -119,13 +120,13 @@ func TestWatchOutlastsNode(t *testing.T) {
 	n.start()
 	n.write("b.txt", "x")
 	n.eventually("b.txt is told", func() error {
-		if !said.hasLine("arrive /b.txt") {
+		if !output.hasLine("arrive /b.txt") {
 			return errors.New("it is not")
 		}
 		return nil
 	})
 	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
-		t.Errorf("%v\n%s", err, said)
+		t.Errorf("%v\n%s", err, output)
 	}
 	n.stop()
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestBeliefsEnd: a mount that was alone has let its kernel believe names, attributes and that there is nothing for long. All of it ends when another mount
-// comes, and when a function changes something.
-func TestBeliefsEnd(t *testing.T) {
+// TestLongTTLsAreInvalidated checks that the names, attributes and negative entries that a single
+// mount's kernel caches for long are invalidated when a second mount appears or a function changes
+// them.
+func TestLongTTLsAreInvalidated(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	const files = 300

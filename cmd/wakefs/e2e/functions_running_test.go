@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestRunningIsListed: what a function is working on now can be seen, and since when.
+// TestRunningIsListed checks that running events are listed with their start time.
 func TestRunningIsListed(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)

@@ -6,10 +6,11 @@ import (
 	"testing"
 )
 
-// TestBesideNode: commands that use files by the node's data directory work on each machine, and not only where the node leads.
-func TestBesideNode(t *testing.T) {
+// TestCommandsOnFollower checks that commands which access files through the data directory also
+// work on a node that does not lead.
+func TestCommandsOnFollower(t *testing.T) {
 	t.Parallel()
-	boxes, _ := cabled(t, 2)
+	boxes, _ := bridgedBoxes(t, 2)
 	boxes[0].up("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --listen 10.0.0.1:7400")
 	token := strings.TrimSpace(boxes[0].ok("wakefs token --role node --data /srv/wakefs"))
 	boxes[1].up(fmt.Sprintf("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --join 10.0.0.1:7400 --token %s", token))

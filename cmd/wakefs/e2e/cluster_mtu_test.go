@@ -5,19 +5,20 @@ import (
 	"testing"
 )
 
-// TestNarrowWay: a way between two machines that loses large packets, and tells nobody, is used with small ones.
-func TestNarrowWay(t *testing.T) {
+// TestMTUBlackHole checks that a path which silently drops large packets is used with small ones.
+func TestMTUBlackHole(t *testing.T) {
 	t.Parallel()
-	boxes, link := cabled(t, 2)
+	boxes, link := bridgedBoxes(t, 2)
 	for i, b := range boxes {
-		b.ok("ip link set eth0 gso_max_segs 1") // segments leave one by one, or the bridge would take many for one and let them pass
+		// without this, the bridge would pass merged segments
+		b.ok("ip link set eth0 gso_max_segs 1")
 		link("ip link set p%d mtu 1300", i)
 	}
 	boxes[0].up("wakefs up --data /srv/node --mount /mnt/wakefs --disk /disk1 --listen 10.0.0.1:7400")
 	token := strings.TrimSpace(boxes[0].ok("wakefs token --data /srv/node"))
 	boxes[1].up("wakefs mount 10.0.0.1:7400 /mnt/wakefs --state /srv/state --token " + token)
 	boxes[1].ok("wakefs umount /mnt/wakefs")
-	boxes[1].up("wakefs mount 10.0.0.1:7400 /mnt/wakefs --state /srv/state") // it was let in
+	boxes[1].up("wakefs mount 10.0.0.1:7400 /mnt/wakefs --state /srv/state") // already admitted
 	sum := boxes[1].ok("head -c 300000 /dev/urandom > /mnt/wakefs/large && sha256sum < /mnt/wakefs/large")
 	if got := boxes[0].ok("sha256sum < /mnt/wakefs/large"); got != sum {
 		t.Errorf("the file arrived as %s, not %s", got, sum)

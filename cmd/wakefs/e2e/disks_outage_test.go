@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// TestDisksComeBack: two of three disks are away for a moment, which is more than the data bears. When they are back, all is as it was,
-// without a restart.
+// TestDisksComeBack briefly removes two of three disks, more than parity covers. Everything must
+// work again when they return, without a restart.
 func TestDisksComeBack(t *testing.T) {
 	n := startNode(t)
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
@@ -66,9 +66,10 @@ func TestDisksComeBack(t *testing.T) {
 	n.stop()
 }
 
-// TestListenersGo: whoever reads the node's output goes, and its terminal closes. The first is no reason to end, the second is one to
-// unmount; and a mount that a killed node left is found behind a link with a space in it.
-func TestListenersGo(t *testing.T) {
+// TestClosedOutputAndTerminal checks that a node survives a closed output pipe, and unmounts when
+// its terminal closes. It must also find a killed node's stale mount behind a symlink with a space
+// in it.
+func TestClosedOutputAndTerminal(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // under nohup the node would ignore it, as it should
 	defer signal.Stop(hangups)
@@ -107,7 +108,8 @@ func TestListenersGo(t *testing.T) {
 	}
 }
 
-// TestDataDeleted: who deletes the data directory of a running node is told to save the files, which its mount still has.
+// TestDataDeleted checks that a node whose data directory is deleted logs a warning and keeps
+// serving its files.
 func TestDataDeleted(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
