@@ -12,28 +12,28 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftgate"
 )
 
-// gatedLinks is the transport that raft is given: requests from other members pass the gate.
-type gatedLinks struct {
-	*links
+// gatedTransport is the transport that raft is given: requests from other members pass the gate.
+type gatedTransport struct {
+	*transport
 	gate *raftgate.Gate
 }
 
 // Consumer implements raft.Transport.
-func (g gatedLinks) Consumer() <-chan raft.RPC { return g.gate.Consumer() }
+func (g gatedTransport) Consumer() <-chan raft.RPC { return g.gate.Consumer() }
 
 // SetHeartbeatHandler implements raft.Transport.
-func (g gatedLinks) SetHeartbeatHandler(f func(raft.RPC)) { g.gate.SetHeartbeatHandler(f) }
+func (g gatedTransport) SetHeartbeatHandler(f func(raft.RPC)) { g.gate.SetHeartbeatHandler(f) }
 
 // admission checks a leader's requests before raft acts on them. It implements raftgate.Host.
 type admission struct {
 	l *raftLog
-	// takeEntries is until when a diverged member takes entries although it wants a snapshot.
-	takeEntries time.Time
+	// acceptEntriesUntil is until when a diverged member takes entries although it wants a snapshot.
+	acceptEntriesUntil time.Time
 }
 
 // Follows implements raftgate.Host.
 func (a *admission) Follows(term uint64) bool {
-	r := a.l.links.raft.Load()
+	r := a.l.transport.raft.Load()
 	return r != nil && r.CurrentTerm() == term && r.State() == raft.Follower
 }
 
@@ -58,12 +58,12 @@ func (a *admission) admitEntries(rpc raft.RPC, q *raft.AppendEntriesRequest) boo
 		go l.n.fatal(err)
 		return false
 	}
-	if l.diverged.Load() && q.Term == l.term.Load() && !time.Now().Before(a.takeEntries) {
+	if l.diverged.Load() && q.Term == l.term.Load() && !time.Now().Before(a.acceptEntriesUntil) {
 		if q.PrevLogEntry > 0 { // claim to have no log, and the leader sends a snapshot
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: q.Term}, nil)
 			return false
 		}
-		a.takeEntries = time.Now().Add(time.Minute) // a leader of release 10a41b0 replays its log
+		a.acceptEntriesUntil = time.Now().Add(time.Minute) // a leader of release 10a41b0 replays its log
 	}
 	// A leader that missed the response to the first entries after a snapshot sends them again.
 	// Raft looks for their predecessor in the log alone, and would refuse them for ever.
@@ -89,7 +89,7 @@ func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) 
 		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", q.LastLogIndex)
 	}
 	// The leader may need this member to commit the entries that the next snapshot must have.
-	a.takeEntries = time.Now().Add(l.n.o.Election)
+	a.acceptEntriesUntil = time.Now().Add(l.n.opts.Election)
 	go func() {
 		_, unread := io.Copy(io.Discard, rpc.Reader)
 		response := &raft.InstallSnapshotResponse{RPCHeader: raftHeader, Term: q.Term, Success: has}
@@ -112,7 +112,7 @@ func (l *raftLog) hasEntry(index, term uint64) bool {
 	if l.wal.GetLog(index, &e) == nil {
 		return e.Term == term
 	}
-	_, err := l.snaps.record(snapshotID(index, term))
+	_, err := l.snaps.Record(snapshotID(index, term))
 	return err == nil
 }
 

@@ -107,7 +107,7 @@ func TestNewMemberStartsFromSnapshot(t *testing.T) {
 		}
 		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {
 			var a raft.AppendEntriesResponse
-			err := leader.links.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
+			err := leader.transport.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
 				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr)},
 				Term:      leader.raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
 			}, &a)

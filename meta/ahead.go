@@ -9,17 +9,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// ahead is what a lone voter has written to its log before raft was told: what is on its disk is a majority's. Raft gives the entries the same
+// directWrites is what a lone voter has written to its log before raft was told: what is on its disk is a majority's. Raft gives the entries the same
 // places, since it hears of them in the same order and of nothing between. The only other things that it writes while a node leads are changes of the members;
 // those are made while nothing is ahead, see raftLog.change. After a crash raft finds such entries at the end of the log, as any others.
-type ahead struct {
+type directWrites struct {
 	mu      sync.Mutex
 	entries []*raft.Log // that raft has not stored yet, in order
-	held    bool        // nothing may be written ahead
+	paused  bool        // nothing may be written ahead
 }
 
 // adopt takes away the entries that are there already.
-func (a *ahead) adopt(logs []*raft.Log) ([]*raft.Log, error) {
+func (a *directWrites) adopt(logs []*raft.Log) ([]*raft.Log, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for len(a.entries) > 0 && len(logs) > 0 {
@@ -32,70 +32,70 @@ func (a *ahead) adopt(logs []*raft.Log) ([]*raft.Log, error) {
 	return logs, nil
 }
 
-func (a *ahead) add(e *raft.Log) {
+func (a *directWrites) add(e *raft.Log) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.entries = append(a.entries, e)
 }
 
-func (a *ahead) len() int {
+func (a *directWrites) len() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.entries)
 }
 
-func (a *ahead) hold(on bool) (was bool) {
+func (a *directWrites) setPaused(on bool) (was bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	was, a.held = a.held, on
+	was, a.paused = a.paused, on
 	return was
 }
 
-// held implements entryLog.
-func (l *raftLog) held() bool {
-	l.ahead.mu.Lock()
-	defer l.ahead.mu.Unlock()
-	return l.ahead.held
+// DirectWritesPaused implements entryLog.
+func (l *raftLog) DirectWritesPaused() bool {
+	l.direct.mu.Lock()
+	defer l.direct.mu.Unlock()
+	return l.direct.paused
 }
 
-// store implements entryLog.
-func (l *raftLog) store(term uint64, data []byte) error {
+// WriteDirect implements entryLog.
+func (l *raftLog) WriteDirect(term uint64, data []byte) error {
 	last, err := l.wal.LastIndex()
 	if err != nil {
 		return err
 	}
 	e := &raft.Log{Index: last + 1, Term: term, Type: raft.LogCommand, Data: data, AppendedAt: time.Now()}
 	if err := l.write([]*raft.Log{e}, true); err != nil {
-		l.caughtUp() // raft is going to fail with this one: not with those before it too
+		l.awaitAdoption() // raft is going to fail with this one: not with those before it too
 		return err
 	}
-	l.ahead.add(e)
+	l.direct.add(e)
 	return nil
 }
 
-// caughtUp waits until raft has all that was written ahead.
-func (l *raftLog) caughtUp() {
-	for l.ahead.len() > 0 && l.ctx.Err() == nil {
+// awaitAdoption waits until raft has all that was written ahead.
+func (l *raftLog) awaitAdoption() {
+	for l.direct.len() > 0 && l.ctx.Err() == nil {
 		time.Sleep(100 * time.Microsecond)
 	}
 }
 
-// change changes the members, by f. Raft writes that to the log, so nothing may be ahead until it has.
-func (l *raftLog) change(f func() raft.IndexFuture) error {
-	l.changing.Lock()
-	defer l.changing.Unlock()
-	if l.lone() {
-		l.ahead.hold(true)
-		defer l.release() // StoreLogs has done it, unless nothing came of it
-		l.n.prop.settled()
-		l.caughtUp()
+// reconfigure changes the members, by f. Raft writes that to the log, so nothing may be ahead until it has.
+func (l *raftLog) reconfigure(f func() raft.IndexFuture) error {
+	l.reconfiguring.Lock()
+	defer l.reconfiguring.Unlock()
+	if l.SoleVoter() {
+		l.direct.setPaused(true)
+		defer l.resumeDirectWrites() // StoreLogs has done it, unless nothing came of it
+		l.n.proposer.awaitDirectWrites()
+		l.awaitAdoption()
 	}
 	return l.await(f())
 }
 
-// release lets entries be written again.
-func (l *raftLog) release() {
-	if l.ahead.hold(false) {
-		l.n.prop.kick()
+// resumeDirectWrites lets entries be written again.
+func (l *raftLog) resumeDirectWrites() {
+	if l.direct.setPaused(false) {
+		l.n.proposer.resume()
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestMembersChangeWhileWriting: a lone voter writes its log before raft hears of it, and raft writes changes of the members there too.
-func TestMembersChangeWhileWriting(t *testing.T) {
+// TestReconfigureDuringDirectWrites: a lone voter writes its log before raft hears of it, and raft writes changes of the members there too.
+func TestReconfigureDuringDirectWrites(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir, nil)
@@ -50,7 +50,7 @@ func TestMembersChangeWhileWriting(t *testing.T) {
 			func() raft.IndexFuture { return l.raft.AddNonvoter("copy", "nowhere", 0, 0) },
 			func() raft.IndexFuture { return l.raft.RemoveServer("copy", 0, 0) },
 		} {
-			if err := l.change(f); err != nil {
+			if err := l.reconfigure(f); err != nil {
 				t.Fatal(err)
 			}
 		}

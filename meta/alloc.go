@@ -77,7 +77,7 @@ func (a *allocator) refill(reserve func(context.Context) (allocRange, error), do
 
 // reserve proposes an Alloc. It must be committed before a number is used: a stripe's shards are
 // on disks before the Tx that names it.
-func (b *bound) reserve(ctx context.Context) (allocRange, error) {
+func (b *service) reserve(ctx context.Context) (allocRange, error) {
 	res, err := b.n.propose(ctx, b, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: allocBlock, Stripes: allocBlock}}}, fs.Committed)
 	if err != nil {
 		return allocRange{}, err

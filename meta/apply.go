@@ -11,8 +11,8 @@ import (
 
 // logged is an entry at its place in the log.
 type logged struct {
-	index, term uint64
-	data        []byte
+	Index, Term uint64
+	Data        []byte
 }
 
 // apply brings committed entries into the store, in one write. It is called by the log's
@@ -22,15 +22,15 @@ type logged struct {
 // voting, so that the others can do without one of them, and leaves it to them to lead. A newer release that opens the directory goes on
 // where this one stopped.
 func (n *Node) apply(batch []logged) {
-	for len(batch) > 0 && n.failure.Load() == nil && n.behind.Load() == nil {
+	for len(batch) > 0 && n.failure.Load() == nil && n.stalled.Load() == nil {
 		batch = n.applyUpToMark(batch)
 	}
 }
 
 // applyUpToMark applies entries up to the first that asks for a digest, and returns the others.
 func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
-	changes := n.store.begin()
-	last, id := n.applied.Load(), n.last
+	changes := n.store.Begin()
+	last, id := n.applied.Load(), n.lastEntry
 	var landed []*entry
 	var done []accepted
 	for i, l := range batch {
@@ -38,34 +38,34 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 			rest = batch[i:]
 			break
 		}
-		if l.index <= last {
+		if l.Index <= last {
 			n.stats.skipped.Add(1)
 			continue
 		}
-		last = l.index
-		d, err := decodeEntry(l.data)
+		last = l.Index
+		d, err := decodeEntry(l.Data)
 		if err != nil {
-			n.puzzled(l.index, err)
+			n.puzzled(l.Index, err)
 			return nil
 		}
-		if d.term != l.term {
+		if d.term != l.Term {
 			n.stats.stale.Add(1)
 			continue
 		}
 		next := entryID{d.term, d.number}
 		if !next.follows(id) {
 			n.stats.stale.Add(1)
-			n.o.Logger.Error("a log entry is skipped because the entry before it is missing",
-				"index", l.index, "term", d.term, "number", d.number)
+			n.opts.Logger.Error("a log entry is skipped because the entry before it is missing",
+				"index", l.Index, "term", d.term, "number", d.number)
 			continue
 		}
 		id = next
 		n.stats.applied.Add(1)
 		// The leader validated its own entries of this term one after another on the very state that precedes
 		// them, so what they change is known. Everyone else finds it in them, or executes them.
-		if e := n.prop.own(d.term, d.number, len(landed)); e != nil {
+		if e := n.proposer.ownEntry(d.term, d.number, len(landed)); e != nil {
 			n.stats.reused.Add(1)
-			e.settle(nil) // those who only want it safe need not wait for the store
+			e.resolveDurable(nil) // those who only want it safe need not wait for the store
 			for i := range e.txs {
 				changes.Adopt(e.txs[i].delta)
 			}
@@ -74,15 +74,15 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 			continue
 		}
 		if d.changes {
-			if err := storeChanges(&d.rest, changes); err != nil {
-				n.puzzled(l.index, err)
+			if err := decodeChanges(&d.rest, changes); err != nil {
+				n.puzzled(l.Index, err)
 				return nil
 			}
 			continue // whom it concerns is with the leader
 		}
 		executed, err := n.execute(changes, &d)
 		if err != nil {
-			n.puzzled(l.index, err)
+			n.puzzled(l.Index, err)
 			return nil
 		}
 		done = append(done, executed...)
@@ -96,13 +96,13 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 		n.fatal(err)
 		return nil
 	}
-	n.last = id
+	n.lastEntry = id
 	if marked {
 		n.startDigest()
 	}
-	n.announce(done)
+	n.notifyApplied(done)
 	for _, e := range landed {
-		n.prop.landed(e)
+		n.proposer.entryApplied(e)
 	}
 	return rest
 }
@@ -110,13 +110,13 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 // puzzled takes note that an entry cannot be applied.
 func (n *Node) puzzled(index uint64, err error) {
 	err = fmt.Errorf("log entry %d: %w", index, err)
-	if n.log.lone() || errors.Is(err, kv.ErrIO) {
+	if n.log.SoleVoter() || errors.Is(err, kv.ErrIO) {
 		n.fatal(err)
 		return
 	}
-	err = fs.E("metadata", fs.KindUnavailable, n.o.Name, fmt.Errorf("%w; run the release on this node that the others run", err))
-	n.behind.Store(&err)
-	n.o.Logger.Error("this node does not understand what the others wrote: it follows no longer, and votes on", "err", err)
+	err = fs.E("metadata", fs.KindUnavailable, n.opts.Name, fmt.Errorf("%w; run the release on this node that the others run", err))
+	n.stalled.Store(&err)
+	n.opts.Logger.Error("this node does not understand what the others wrote: it follows no longer, and votes on", "err", err)
 }
 
 // execute runs an entry's Txs.
@@ -168,14 +168,14 @@ func (n *Node) dropPending(txs []accepted) {
 		return
 	}
 	for i := range txs {
-		n.mu.pending.drop(txs[i].delta, txs[i].gen)
+		n.mu.pending.Drop(txs[i].delta, txs[i].gen)
 	}
 }
 
 func (n *Node) writeStore(index uint64) error {
-	n.base.Lock()
-	defer n.base.Unlock()
-	if !n.store.concurrent() {
+	n.storeMu.Lock()
+	defer n.storeMu.Unlock()
+	if !n.store.ConcurrentReads() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 	}
@@ -186,12 +186,12 @@ func (n *Node) writeStore(index uint64) error {
 	return nil
 }
 
-// announce tells what Txs did to those who wait for it.
-func (n *Node) announce(txs []accepted) {
+// notifyApplied tells what Txs did to those who wait for it.
+func (n *Node) notifyApplied(txs []accepted) {
 	queued, sum := 0, state.Effects{}
 	for i := range txs {
 		t := &txs[i]
-		n.feed.add(t.session, t.effects.Changes)
+		n.feed.Add(t.session, t.effects.Changes)
 		queued += t.effects.Queued
 		sum.Orphans = append(sum.Orphans, t.effects.Orphans...)
 		sum.Dead += t.effects.Dead
@@ -199,48 +199,48 @@ func (n *Node) announce(txs []accepted) {
 		sum.Missing += t.effects.Missing
 	}
 	if queued > 0 {
-		n.queue.wake()
+		n.invocations.wake()
 	}
 	if len(sum.Orphans) > 0 {
-		n.reaper.orphaned(sum.Orphans)
+		n.reaper.Add(sum.Orphans)
 	}
 	if sum.Dead > 0 {
-		n.collector.kick()
+		n.collector.Kick()
 	}
 	if sum.Map {
-		n.placer.kick()
+		n.placer.Kick()
 	}
 }
 
 // lead makes this node serve: everything before its term is applied.
 func (n *Node) lead(term uint64) error {
-	n.feed.lose()
-	n.locks.reset(errNotLeading)
+	n.feed.Reset()
+	n.locks.Reset(errNotLeading)
 	if err := n.recover(); err != nil {
 		return err
 	}
-	n.locks.open()
-	opening, err := n.opening()
+	n.locks.Open()
+	opening, err := n.openingTx()
 	if err != nil {
 		return err
 	}
-	if err := n.prop.begin(term, opening); err != nil {
+	if err := n.proposer.begin(term, opening); err != nil {
 		return err
 	}
-	n.queue.wake()
-	n.reaper.kick()
-	n.collector.kick()
-	n.placer.lead()
+	n.invocations.wake()
+	n.reaper.Kick()
+	n.collector.Kick()
+	n.placer.Lead()
 	return nil
 }
 
 // resign ends serving.
 func (n *Node) resign(cause error) {
-	n.prop.end(cause)
-	n.locks.reset(cause)
-	n.keepers.resign()
-	n.queue.wake()
-	n.feed.lose()
+	n.proposer.end(cause)
+	n.locks.Reset(cause)
+	n.leases.Resign()
+	n.invocations.wake()
+	n.feed.Reset()
 }
 
 var errNotLeading = fs.E("metadata", fs.KindUnavailable, "", errors.New("the leader has changed"))
@@ -253,7 +253,7 @@ func (n *Node) recover() error {
 	if err != nil {
 		return err
 	}
-	n.sessions.reset(sessions, n.o.Clock())
-	n.keepers.lead(sessions, n.log.led())
-	return n.reaper.recover(n.store, n.sessions.ids())
+	n.sessions.reset(sessions, n.opts.Clock())
+	n.leases.Lead(sessions, n.log.PreviousLeaderEnd())
+	return n.reaper.Recover(n.store, n.sessions.ids())
 }

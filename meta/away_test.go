@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestServerAway: a server that stays away loses its places to others; one that is back soon keeps them.
-func TestServerAway(t *testing.T) {
+// TestUnreachableServerIsDrained: a server that stays away loses its places to others; one that is back soon keeps them.
+func TestUnreachableServerIsDrained(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(time.Now().UnixNano())
 	n, err := Memory(Options{Clock: clock.Load})

@@ -25,8 +25,8 @@ import (
 
 // Backup writes the metadata as it is now. It is never whole in memory.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
-	return n.checkpointed(func(dir string, c Copy) error {
-		files, _, err := streamFiles(n.dir.disk, dir)
+	return n.withCheckpoint(func(dir string, c Copy) error {
+		files, _, err := streamFiles(n.dir.FS, dir)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (f *Found) Restore(dir string) error {
 	return install(dir, f.Copy, func(w io.Writer) error {
 		files := make([]streamEntry, 0, len(f.records[0].Files))
 		for i := range f.records[0].Files {
-			e, err := f.whole(&f.records[0].Files[i])
+			e, err := f.findIntact(&f.records[0].Files[i])
 			if err != nil {
 				return err
 			}
@@ -104,13 +104,13 @@ func (f *Found) Restore(dir string) error {
 	})
 }
 
-// whole finds a disk on which a file has its checksum.
-func (f *Found) whole(file *copiedFile) (streamEntry, error) {
+// findIntact finds a disk on which a file has its checksum.
+func (f *Found) findIntact(file *copiedFile) (streamEntry, error) {
 	for i, d := range f.disks {
 		name := path.Join(f.records[i].dir, file.Name)
 		sum := crc32.New(castagnoli)
 		if err := copyFileTo(sum, d, name, file.Size); err == nil && sum.Sum32() == file.CRC {
-			return streamEntry{name: file.Name, size: file.Size, disk: d, path: name}, nil
+			return streamEntry{Name: file.Name, Size: file.Size, Disk: d, Path: name}, nil
 		}
 	}
 	return streamEntry{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is damaged on every disk", f.Taken)
@@ -190,7 +190,7 @@ func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error)
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, aloneFormat))
+	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, singleNodeFormat))
 }
 
 // RestoredServers returns the chunk servers that metadata knows which was restored to a directory and not opened yet.
@@ -212,7 +212,7 @@ func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path s
 		}
 		last := fs.Ino(0)
 		for from := (fs.Spot{}); ; {
-			files, next, err := state.FilesOn(r, func(id fs.StripeID) bool { return gone[id] }, from, listChunk)
+			files, next, err := state.FilesOn(r, func(id fs.StripeID) bool { return gone[id] }, from, listBatch)
 			if err != nil {
 				return err
 			}
@@ -241,7 +241,7 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 	}
 	pgs, picked := byID(list), map[fs.StripeID]bool{}
 	for after := fs.StripeID(0); ; {
-		stripes, err := state.Stripes(r, fs.AllStripes, after, listChunk)
+		stripes, err := state.Stripes(r, fs.AllStripes, after, listBatch)
 		if err != nil || len(stripes) == 0 {
 			return picked, err
 		}
@@ -265,7 +265,7 @@ func readRestored(dir string, read func(kv.Reader) error) (err error) {
 	if err != nil {
 		return err
 	}
-	records, err := snaps.records()
+	records, err := snaps.Records()
 	if err != nil {
 		return err
 	}

@@ -16,8 +16,8 @@ import (
 type ballast struct {
 	disk disk.FS
 
-	mu   sync.Mutex
-	held bool
+	mu        sync.Mutex
+	allocated bool
 }
 
 const ballastFile = "ballast"
@@ -25,14 +25,14 @@ const ballastFile = "ballast"
 // newBallast takes over what an earlier life has left.
 func newBallast(d disk.FS) *ballast {
 	_, err := d.Stat(ballastFile)
-	return &ballast{disk: d, held: err == nil}
+	return &ballast{disk: d, allocated: err == nil}
 }
 
-// hold takes the space, unless it has it.
-func (b *ballast) hold(size int64) error {
+// Allocate takes the space, unless it has it.
+func (b *ballast) Allocate(size int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.held {
+	if b.allocated {
 		return nil
 	}
 	f, err := b.disk.OpenFile(ballastFile, disk.ReadWrite|disk.Create)
@@ -43,60 +43,60 @@ func (b *ballast) hold(size int64) error {
 	if err != nil {
 		return errors.Join(err, b.disk.Remove(ballastFile))
 	}
-	b.held = true
+	b.allocated = true
 	return nil
 }
 
-func (b *ballast) holds() bool {
+func (b *ballast) Allocated() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.held
+	return b.allocated
 }
 
-// release gives the space up and tells whether there was any.
-func (b *ballast) release() bool {
+// Release gives the space up and tells whether there was any.
+func (b *ballast) Release() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.held {
+	if !b.allocated {
 		return false
 	}
-	b.held = false
+	b.allocated = false
 	return b.disk.Remove(ballastFile) == nil
 }
 
-// tidyEvery is the pause between two attempts to make room on a full disk; on one that is nearly full it is tidyCalmly.
+// reclaimWhenFull is the pause between two attempts to make room on a full disk; on one that is nearly full it is reclaimWhenLow.
 const (
-	tidyEvery  = 5 * time.Second
-	tidyCalmly = time.Minute
+	reclaimWhenFull = 5 * time.Second
+	reclaimWhenLow  = time.Minute
 )
 
-// tidy makes room on a full disk by all that can be done without: log that a snapshot covers, older snapshots, and what was deleted and is
+// reclaimSpace makes room on a full disk by all that can be done without: log that a snapshot covers, older snapshots, and what was deleted and is
 // still in the store's tables.
-func (l *raftLog) tidy(ctx context.Context) {
+func (l *raftLog) reclaimSpace(ctx context.Context) {
 	applied := l.n.applied.Load()
-	if !l.low.Load() || applied == l.tidied || !l.n.full.Load() && time.Since(l.tidiedAt) < tidyCalmly {
+	if !l.lowSpace.Load() || applied == l.reclaimedIndex || !l.n.full.Load() && time.Since(l.reclaimedAt) < reclaimWhenLow {
 		return
 	}
-	l.tidied, l.tidiedAt = applied, time.Now()
-	steps := []func() error{l.snapshotAlone, l.wal.DropSpares, func() error { return l.compactStore(ctx) }, l.snapshotAlone}
+	l.reclaimedIndex, l.reclaimedAt = applied, time.Now()
+	steps := []func() error{l.snapshotAndPrune, l.wal.DropSpares, func() error { return l.compactStore(ctx) }, l.snapshotAndPrune}
 	for _, step := range steps {
 		err := step()
-		if errors.Is(err, fs.KindNoSpace) && l.ballast.release() {
+		if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {
 			err = step()
 		}
 		if err != nil && ctx.Err() == nil {
-			l.n.o.Logger.Warn("making room on the metadata disk", "err", err)
+			l.n.opts.Logger.Warn("making room on the metadata disk", "err", err)
 		}
 	}
 	l.checkSpace()
 }
 
-// snapshotAlone takes a snapshot and removes the others, which hold on to old tables.
-func (l *raftLog) snapshotAlone() error {
+// snapshotAndPrune takes a snapshot and removes the others, which hold on to old tables.
+func (l *raftLog) snapshotAndPrune() error {
 	if err := l.snapshot(); err != nil {
 		return err
 	}
-	records, err := l.snaps.records()
+	records, err := l.snaps.Records()
 	for i := 1; i < len(records) && err == nil; i++ {
 		err = disk.RemoveAll(l.snaps.disk, path.Join(l.snaps.dir, records[i].ID))
 	}

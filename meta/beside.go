@@ -14,10 +14,10 @@ import (
 //
 // Changes of the members and the first entry of a term are stored as raft expects it.
 
-// besides tells whether entries that raft is about to store are this leader's own, and the others get them next.
-func (l *raftLog) besides(logs []*raft.Log) bool {
+// canSyncAsync tells whether entries that raft is about to store are this leader's own, and the others get them next.
+func (l *raftLog) canSyncAsync(logs []*raft.Log) bool {
 	term := l.term.Load()
-	if l.lone() || l.office.Load() != term {
+	if l.SoleVoter() || l.servedTerm.Load() != term {
 		return false
 	}
 	for _, e := range logs {
@@ -33,10 +33,10 @@ func (l *raftLog) sync(index uint64) error {
 	if l.wal.Durable() >= index {
 		return nil
 	}
-	l.disk.begin()
-	defer l.disk.end()
-	l.n.o.beforeSync()
-	err := l.disk.flushed(l.wal.Sync)
+	l.watchdog.begin()
+	defer l.watchdog.end()
+	l.n.opts.beforeSync()
+	err := l.watchdog.timeSync(l.wal.Sync)
 	if err != nil {
 		go l.n.fatal(fmt.Errorf("the log can't be written: %w", err))
 	}

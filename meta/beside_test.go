@@ -41,14 +41,14 @@ func (g *gate) open() {
 	}
 }
 
-// TestLeadersDiskIsLast: the others have an entry before the leader's disk does. Nobody may act on it until then, for with the leader's power
+// TestCommitWaitsForLeaderFsync: the others have an entry before the leader's disk does. Nobody may act on it until then, for with the leader's power
 // it can be gone from a majority.
-func TestLeadersDiskIsLast(t *testing.T) {
+func TestCommitWaitsForLeaderFsync(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateLeadersDiskIsLast)
+	testkit.Simulate(t, simulateCommitWaitsForLeaderFsync)
 }
 
-func simulateLeadersDiskIsLast(t *testing.T) {
+func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	gates, disks := map[*gridNode]*gate{}, map[*gridNode]*disk.Mem{}
@@ -69,7 +69,7 @@ func simulateLeadersDiskIsLast(t *testing.T) {
 	g.converged()
 
 	// One of the others is away: so the leader and the last one are the majority.
-	others[0].part(true)
+	others[0].partition(true)
 	gates[lead].close()
 	defer gates[lead].open()
 	tx := createTx(t, s, fs.RootIno, "late")
@@ -81,7 +81,7 @@ func simulateLeadersDiskIsLast(t *testing.T) {
 	has := func(x *gridNode) uint64 { return x.node.log.(*raftLog).wal.Durable() }
 	until(t, "the entry on the other node's disk", func() bool { return has(others[1]) > has(lead) })
 	until(t, "raft to count it as committed", func() bool {
-		_, commit := lead.node.log.position()
+		_, commit := lead.node.log.Position()
 		return commit > has(lead)
 	})
 	time.Sleep(300 * time.Millisecond) // more than raft's CommitTimeout
@@ -98,12 +98,12 @@ func simulateLeadersDiskIsLast(t *testing.T) {
 
 	// The leader loses power, and what its disk did not have.
 	crashed := disks[lead].Crashed(testkit.Rand(t))
-	lead.part(true)
+	lead.partition(true)
 	gates[lead].open()
 	lead.stop()
 	disks[lead] = crashed
-	others[0].part(false)
-	lead.part(false)
+	others[0].partition(false)
+	lead.partition(false)
 	lead.start()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()

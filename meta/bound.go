@@ -10,55 +10,55 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// bound is the service as one session sees it: it implements fs.Meta.
-type bound struct {
-	n      *Node
-	losses uint64 // of the node when it was made; immutable
-	cur    atomic.Pointer[session]
-	closed atomic.Bool
+// service is the service as one session sees it: it implements fs.Meta.
+type service struct {
+	n       *Node
+	losses  uint64 // of the node when it was made; immutable
+	current atomic.Pointer[session]
+	closed  atomic.Bool
 }
 
-func bind(n *Node, s *session) *bound {
-	b := &bound{n: n, losses: n.Losses()}
-	b.cur.Store(s)
+func newService(n *Node, s *session) *service {
+	b := &service{n: n, losses: n.Losses()}
+	b.current.Store(s)
 	return b
 }
 
-// s is the session now: see KeepAlive.
-func (b *bound) s() *session { return b.cur.Load() }
+// session is the session now: see KeepAlive.
+func (b *service) session() *session { return b.current.Load() }
 
 // Session implements fs.Meta.
-func (b *bound) Session() fs.SessionID { return b.s().id }
+func (b *service) Session() fs.SessionID { return b.session().id }
 
 // LastSeq is the last Seq that the session gave a Tx, its reservations of numbers included.
-func (b *bound) LastSeq() fs.Seq {
-	b.n.prop.Lock()
-	defer b.n.prop.Unlock()
-	return b.s().seq
+func (b *service) LastSeq() fs.Seq {
+	b.n.proposer.Lock()
+	defer b.n.proposer.Unlock()
+	return b.session().seq
 }
 
 // Propose implements fs.Meta.
-func (b *bound) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+func (b *service) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	return b.n.propose(ctx, b, tx, wait)
 }
 
 // Sync implements fs.Meta.
-func (b *bound) Sync(ctx context.Context) error {
-	if err := b.s().alive(); err != nil {
+func (b *service) Sync(ctx context.Context) error {
+	if err := b.session().alive(); err != nil {
 		return err
 	}
-	p := &b.n.prop
+	p := &b.n.proposer
 	p.Lock()
-	if err := b.whole(); err != nil {
+	if err := b.checkNoLoss(); err != nil {
 		p.Unlock()
 		return err
 	}
-	e, lost := b.s().last, b.s().lost
+	e, lost := b.session().last, b.session().lost
 	if p.leading && e != nil {
-		p.hurry(e, needDurable)
+		p.addWaiterLocked(e, needDurable)
 	}
 	if lost != nil {
-		b.s().lost, b.s().last = nil, nil // told now, and once
+		b.session().lost, b.session().last = nil, nil // told now, and once
 	}
 	p.Unlock()
 	if lost != nil || e == nil {
@@ -67,9 +67,9 @@ func (b *bound) Sync(ctx context.Context) error {
 	err := e.waitDurable(ctx)
 	if err != nil && err == e.failed() {
 		p.Lock()
-		b.s().lost = nil
-		if b.s().last == e {
-			b.s().last = nil
+		b.session().lost = nil
+		if b.session().last == e {
+			b.session().last = nil
 		}
 		p.Unlock()
 	}
@@ -79,75 +79,75 @@ func (b *bound) Sync(ctx context.Context) error {
 // Losses tells how often this node has lost what it had accepted, of any session.
 func (n *Node) Losses() uint64 { return n.losses.Load() }
 
-// whole refuses to go on after a loss, though this node may lead again: what comes next may rest on what is gone. Whoever has the session attaches to
+// checkNoLoss refuses to go on after a loss, though this node may lead again: what comes next may rest on what is gone. Whoever has the session attaches to
 // it anew, here or where the lead is, and proposes again what he was promised. A node alone tells by Sync, once.
-func (b *bound) whole() error {
-	if b.losses == b.n.Losses() || b.n.log.lone() {
+func (b *service) checkNoLoss() error {
+	if b.losses == b.n.Losses() || b.n.log.SoleVoter() {
 		return nil
 	}
-	return fs.Errorf("metadata", fs.KindUnavailable, b.n.o.Name, "the lead was lost meanwhile, and perhaps what was accepted")
+	return fs.Errorf("metadata", fs.KindUnavailable, b.n.opts.Name, "the lead was lost meanwhile, and perhaps what was accepted")
 }
 
 // Alloc implements fs.Meta.
-func (b *bound) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
-	if err := b.s().alive(); err != nil {
+func (b *service) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
+	if err := b.session().alive(); err != nil {
 		return 0, 0, err
 	}
-	return b.s().alloc.take(ctx, b.reserve)
+	return b.session().alloc.take(ctx, b.reserve)
 }
 
 // KeepAlive implements fs.Meta. Who speaks again after his session has ended, and has not ended it himself, gets another in its place. What
 // the old one held is gone: locks, and files without a name.
-func (b *bound) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
-	if err := b.s().alive(); err != nil {
+func (b *service) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
+	if err := b.session().alive(); err != nil {
 		if b.closed.Load() {
 			return nil, err
 		}
-		s, err := b.n.newSession(ctx, b.s().name)
+		s, err := b.n.newSession(ctx, b.session().name)
 		if err != nil {
 			return nil, err
 		}
-		b.n.o.Logger.Warn("a session that had ended is opened again; its locks are gone", "name", s.name, "old", b.s().id, "new", s.id)
-		b.cur.Store(s)
+		b.n.opts.Logger.Warn("a session that had ended is opened again; its locks are gone", "name", s.name, "old", b.session().id, "new", s.id)
+		b.current.Store(s)
 		released = nil
 	}
 	if !b.n.leads() {
 		return nil, b.n.notLeading()
 	}
-	b.s().heard(b.n.o.Clock())
-	return b.n.reaper.answer(b.s().id, released), nil
+	b.session().touch(b.n.opts.Clock())
+	return b.n.reaper.Release(b.session().id, released), nil
 }
 
 // Lock implements fs.Meta.
-func (b *bound) Lock(ctx context.Context, l fs.Lock) error {
+func (b *service) Lock(ctx context.Context, l fs.Lock) error {
 	if err := b.ready(ctx); err != nil {
 		return err
 	}
 	if !l.Again && l.Type != fs.Unlock {
-		if err := b.n.keepers.locked(ctx); err != nil {
+		if err := b.n.leases.AwaitLockReclaim(ctx); err != nil {
 			return err
 		}
 	}
-	return b.n.locks.set(ctx, b.s().id, l)
+	return b.n.locks.Set(ctx, b.session().id, l)
 }
 
 // TestLock implements fs.Meta.
-func (b *bound) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) {
+func (b *service) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) {
 	if err := b.ready(ctx); err != nil {
 		return fs.Lock{}, err
 	}
-	return b.n.locks.test(b.s().id, l)
+	return b.n.locks.Test(b.session().id, l)
 }
 
 // ready checks that the session lives and the node leads.
-func (b *bound) ready(ctx context.Context) error {
-	if err := b.s().alive(); err != nil {
+func (b *service) ready(ctx context.Context) error {
+	if err := b.session().alive(); err != nil {
 		return err
 	}
-	if err := b.n.verifier.check(ctx); err != nil {
+	if err := b.n.leaderCheck.check(ctx); err != nil {
 		return err
 	}
-	if err := b.whole(); err != nil {
+	if err := b.checkNoLoss(); err != nil {
 		return err
 	}
 	if !b.n.leads() {
@@ -157,87 +157,89 @@ func (b *bound) ready(ctx context.Context) error {
 }
 
 // Changes implements fs.Meta.
-func (b *bound) Changes(ctx context.Context, after uint64) ([]fs.Change, uint64, error) {
-	if err := b.s().alive(); err != nil {
+func (b *service) Changes(ctx context.Context, after uint64) ([]fs.Change, uint64, error) {
+	if err := b.session().alive(); err != nil {
 		return nil, 0, err
 	}
 	if !b.n.leads() { // else it would wait for changes that another node knows of
 		return nil, 0, b.n.notLeading()
 	}
-	return b.n.feed.read(ctx, b.s().id, after)
+	return b.n.feed.Read(ctx, b.session().id, after)
 }
 
 // Recalls implements fs.Meta.
-func (b *bound) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
-	if err := b.s().alive(); err != nil {
+func (b *service) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
+	if err := b.session().alive(); err != nil {
 		return nil, 0, err
 	}
 	if !b.n.leads() {
 		return nil, 0, b.n.notLeading()
 	}
-	b.s().keeps.Store(true)
-	return b.n.keepers.read(ctx, b.s().id, done)
+	b.session().caching.Store(true)
+	return b.n.leases.Poll(ctx, b.session().id, done)
 }
 
 // Lease implements fs.Meta.
-func (b *bound) Lease(ctx context.Context) (uint64, error) {
-	at := b.n.keepers.lease(b.s().id)
+func (b *service) Lease(ctx context.Context) (uint64, error) {
+	at := b.n.leases.Renew(b.session().id)
 	return at, b.ready(ctx) // after it: whoever leads next waits for all that this node answered while it led
 }
 
 // Speculate implements fs.Meta.
-func (b *bound) Speculate(o fs.SpeculateOptions) fs.Speculation { return newSpeculation(b, o) }
+func (b *service) Speculate(o fs.SpeculateOptions) fs.Speculation { return newSpeculation(b, o) }
 
 // Close implements fs.Meta.
-func (b *bound) Close(ctx context.Context) error {
+func (b *service) Close(ctx context.Context) error {
 	b.closed.Store(true)
-	if b.s().gone.Load() {
+	if b.session().ended.Load() {
 		return nil
 	}
-	return b.n.endSession(ctx, b.s().id)
+	return b.n.endSession(ctx, b.session().id)
 }
 
 // Lookup implements fs.Namespace.
-func (b *bound) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	return kept(ctx, b, func(r kv.Reader) (fs.Attr, error) { return state.Lookup(r, dir, name) },
-		func(a *fs.Attr) []uint64 { return []uint64{b.n.keepers.entry(dir, name), b.n.keepers.inode(a.Ino)} })
+func (b *service) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	return readCached(ctx, b, func(r kv.Reader) (fs.Attr, error) { return state.Lookup(r, dir, name) },
+		func(a *fs.Attr) []uint64 {
+			return []uint64{b.n.leases.DentryKey(dir, name), b.n.leases.InodeKey(a.Ino)}
+		})
 }
 
 // GetAttr implements fs.Namespace.
-func (b *bound) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	return kept(ctx, b, func(r kv.Reader) (fs.Attr, error) { return state.GetAttr(r, ino) },
-		func(*fs.Attr) []uint64 { return []uint64{b.n.keepers.inode(ino)} })
+func (b *service) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	return readCached(ctx, b, func(r kv.Reader) (fs.Attr, error) { return state.GetAttr(r, ino) },
+		func(*fs.Attr) []uint64 { return []uint64{b.n.leases.InodeKey(ino)} })
 }
 
 // ReadDir implements fs.Namespace.
-func (b *bound) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return kept(ctx, b, func(r kv.Reader) ([]fs.Dirent, error) { return state.ReadDir(r, dir, after, limit) },
+func (b *service) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	return readCached(ctx, b, func(r kv.Reader) ([]fs.Dirent, error) { return state.ReadDir(r, dir, after, limit) },
 		func(list *[]fs.Dirent) []uint64 {
 			keys := make([]uint64, 0, 2*len(*list)+1)
 			for i := range *list {
-				keys = append(keys, b.n.keepers.entry(dir, (*list)[i].Name), b.n.keepers.inode((*list)[i].Attr.Ino))
+				keys = append(keys, b.n.leases.DentryKey(dir, (*list)[i].Name), b.n.leases.InodeKey((*list)[i].Attr.Ino))
 			}
-			return append(keys, b.n.keepers.inode(dir)) // also of an empty one
+			return append(keys, b.n.leases.InodeKey(dir)) // also of an empty one
 		})
 }
 
 // Names implements fs.Namespace.
-func (b *bound) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+func (b *service) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	return read(ctx, b, func(r kv.Reader) ([]fs.Dirent, error) { return state.Names(r, dir, after, limit) })
 }
 
 // Readlink implements fs.Namespace.
-func (b *bound) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
+func (b *service) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
 	return read(ctx, b, func(r kv.Reader) (string, error) { return state.Readlink(r, ino) })
 }
 
 // GetXattr implements fs.Namespace.
-func (b *bound) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+func (b *service) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
 	return read(ctx, b, func(r kv.Reader) ([]byte, error) { return state.GetXattr(r, ino, name) })
 }
 
 // ListXattr implements fs.Namespace.
-func (b *bound) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
+func (b *service) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
 	return read(ctx, b, func(r kv.Reader) ([]string, error) { return state.ListXattr(r, ino) })
 }
 
@@ -248,7 +250,7 @@ type fileExtents struct {
 }
 
 // Extents implements fs.Namespace.
-func (b *bound) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+func (b *service) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
 	out, err := read(ctx, b, func(r kv.Reader) (fileExtents, error) {
 		a, e, err := state.Extents(r, ino, off, length)
 		return fileExtents{a, e}, err
@@ -257,29 +259,29 @@ func (b *bound) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.
 }
 
 // Path implements fs.Namespace.
-func (b *bound) Path(ctx context.Context, ino fs.Ino) (string, error) {
+func (b *service) Path(ctx context.Context, ino fs.Ino) (string, error) {
 	return read(ctx, b, func(r kv.Reader) (string, error) { return state.Path(r, ino) })
 }
 
 // Triggers implements fs.Invocations.
-func (b *bound) Triggers(ctx context.Context) ([]fs.Trigger, error) {
+func (b *service) Triggers(ctx context.Context) ([]fs.Trigger, error) {
 	return read(ctx, b, state.Triggers)
 }
 
 // TriggerVersions implements fs.Invocations.
-func (b *bound) TriggerVersions(ctx context.Context, name string) ([]fs.TriggerVersion, error) {
+func (b *service) TriggerVersions(ctx context.Context, name string) ([]fs.TriggerVersion, error) {
 	return read(ctx, b, func(r kv.Reader) ([]fs.TriggerVersion, error) { return state.TriggerVersions(r, name) })
 }
 
 // TriggerSource implements fs.Invocations.
-func (b *bound) TriggerSource(ctx context.Context, name, version string) ([]byte, error) {
+func (b *service) TriggerSource(ctx context.Context, name, version string) ([]byte, error) {
 	return read(ctx, b, func(r kv.Reader) ([]byte, error) { return state.TriggerSource(r, name, version) })
 }
 
 // Waiting implements fs.Invocations.
-func (b *bound) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+func (b *service) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
 	for {
-		news := b.n.queue.wait()
+		news := b.n.invocations.wait()
 		out, err := readOwn(ctx, b, func(r kv.Reader) ([]fs.Invocation, error) { return state.Waiting(r, trigger, after, limit) })
 		if err != nil || len(out) > 0 || !wait || limit <= 0 {
 			return out, err
@@ -293,26 +295,26 @@ func (b *bound) Waiting(ctx context.Context, trigger string, after fs.Invocation
 }
 
 // DeadLetters implements fs.Invocations.
-func (b *bound) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
+func (b *service) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
 	return read(ctx, b, func(r kv.Reader) ([]fs.Invocation, error) { return state.DeadLetters(r, trigger, after, limit) })
 }
 
 // Invocation implements fs.Invocations.
-func (b *bound) Invocation(ctx context.Context, id fs.InvocationID) (fs.Invocation, error) {
+func (b *service) Invocation(ctx context.Context, id fs.InvocationID) (fs.Invocation, error) {
 	return read(ctx, b, func(r kv.Reader) (fs.Invocation, error) { return state.GetInvocation(r, id) })
 }
 
 // Stripe implements fs.Maintenance.
-func (b *bound) Stripe(ctx context.Context, id fs.StripeID) (fs.Stripe, error) {
+func (b *service) Stripe(ctx context.Context, id fs.StripeID) (fs.Stripe, error) {
 	return read(ctx, b, func(r kv.Reader) (fs.Stripe, error) { return state.GetStripe(r, id) })
 }
 
-// listChunk is how many records one read visits while it keeps changes out.
-const listChunk = 1024
+// listBatch is how many records one read visits while it keeps changes out.
+const listBatch = 1024
 
 // Stripes implements fs.Maintenance. A long list is of several moments.
-func (b *bound) Stripes(ctx context.Context, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
-	return inChunks(limit, func(max int, last *fs.Stripe) ([]fs.Stripe, error) {
+func (b *service) Stripes(ctx context.Context, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
+	return inBatches(limit, func(max int, last *fs.Stripe) ([]fs.Stripe, error) {
 		if last != nil {
 			after = last.ID
 		}
@@ -321,8 +323,8 @@ func (b *bound) Stripes(ctx context.Context, want fs.StripeFilter, after fs.Stri
 }
 
 // Inodes implements fs.Maintenance. A long list is of several moments.
-func (b *bound) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.Attr, error) {
-	return inChunks(limit, func(max int, last *fs.Attr) ([]fs.Attr, error) {
+func (b *service) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.Attr, error) {
+	return inBatches(limit, func(max int, last *fs.Attr) ([]fs.Attr, error) {
 		if last != nil {
 			after = last.Ino
 		}
@@ -331,15 +333,15 @@ func (b *bound) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.Attr,
 }
 
 // Misplaced implements fs.Maintenance.
-func (b *bound) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spot) (out fs.Misplaced, err error) {
+func (b *service) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spot) (out fs.Misplaced, err error) {
 	for range 32 {
-		part, err := read(ctx, b, func(r kv.Reader) (fs.Misplaced, error) { return state.Misplaced(r, what, from, listChunk) })
+		part, err := read(ctx, b, func(r kv.Reader) (fs.Misplaced, error) { return state.Misplaced(r, what, from, listBatch) })
 		if err != nil {
 			return fs.Misplaced{}, err
 		}
 		from = part.Next
 		out = fs.Misplaced{Files: append(out.Files, part.Files...), Looked: out.Looked + part.Looked, Next: part.Next}
-		if from == (fs.Spot{}) || len(out.Files) >= listChunk {
+		if from == (fs.Spot{}) || len(out.Files) >= listBatch {
 			break
 		}
 	}
@@ -347,11 +349,11 @@ func (b *bound) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spo
 	return out, nil
 }
 
-func inChunks[T any](limit int, next func(max int, last *T) ([]T, error)) ([]T, error) {
+func inBatches[T any](limit int, next func(max int, last *T) ([]T, error)) ([]T, error) {
 	var out []T
 	var last *T
 	for len(out) < limit {
-		want := min(limit-len(out), listChunk)
+		want := min(limit-len(out), listBatch)
 		part, err := next(want, last)
 		if err != nil {
 			return nil, err

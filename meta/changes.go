@@ -36,9 +36,9 @@ func newChangeFeed(size int, base uint64) *changeFeed {
 	return &changeFeed{ring: make([]feedEntry, size), first: base, next: base}
 }
 
-// add appends changes that the session made and wakes the others. Nobody is woken
+// Add appends changes that the session made and wakes the others. Nobody is woken
 // for its own changes: that would cost a lone writer more than its write.
-func (f *changeFeed) add(session fs.SessionID, changes []fs.Change) {
+func (f *changeFeed) Add(session fs.SessionID, changes []fs.Change) {
 	if len(changes) == 0 {
 		return
 	}
@@ -63,8 +63,8 @@ func (f *changeFeed) add(session fs.SessionID, changes []fs.Change) {
 	})
 }
 
-// lose makes every reader believe that anything may have changed.
-func (f *changeFeed) lose() {
+// Reset makes every reader believe that anything may have changed.
+func (f *changeFeed) Reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next++
@@ -79,8 +79,8 @@ func (f *changeFeed) lose() {
 // maxChanges bounds one answer.
 const maxChanges = 4096
 
-// read implements fs.Meta.Changes.
-func (f *changeFeed) read(ctx context.Context, session fs.SessionID, after uint64) ([]fs.Change, uint64, error) {
+// Read implements fs.Meta.Changes.
+func (f *changeFeed) Read(ctx context.Context, session fs.SessionID, after uint64) ([]fs.Change, uint64, error) {
 	for {
 		f.mu.Lock()
 		if after == 0 {

@@ -24,9 +24,9 @@ const maxRepairSteps = 32
 func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error) {
 	n.repairing.Lock()
 	defer n.repairing.Unlock()
-	term, err := n.prop.servedTerm()
+	term, err := n.proposer.servedTerm()
 	if err == nil {
-		err = n.prop.drain(ctx) // a repair whose caller gave up may be in line
+		err = n.proposer.drain(ctx) // a repair whose caller gave up may be in line
 	}
 	if err != nil {
 		return r, err
@@ -42,15 +42,15 @@ func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error
 		if !repair || f.Count == 0 || step == maxRepairSteps {
 			return r, nil
 		}
-		e, changes, err := n.prop.submitRepair(term, f)
+		e, changes, err := n.proposer.submitRepair(term, f)
 		if err != nil || e == nil {
-			return r, guard(n, err)
+			return r, checkStoreError(n, err)
 		}
-		invalidated := n.keepers.recall(0, changes)
+		invalidated := n.leases.Invalidate(0, changes)
 		if err := e.wait(ctx); err != nil {
 			return r, err
 		}
-		invalidated.wait(ctx)
+		invalidated.Wait(ctx)
 	}
 }
 
@@ -60,10 +60,10 @@ func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
 		return nil, err
 	}
 	f, err := state.Inspect(s)
-	if interrupted := s.interrupted(); interrupted != nil {
+	if interrupted := s.Interrupted(); interrupted != nil {
 		err = interrupted // which is no fault of the store
 	}
-	return f, guard(n, errors.Join(err, n.endScan(s)))
+	return f, checkStoreError(n, errors.Join(err, n.endScan(s)))
 }
 
 // servedTerm returns the term in which the proposer accepts Txs.
@@ -81,7 +81,7 @@ func (p *proposer) servedTerm() (uint64, error) {
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
 	if n.dir != nil {
-		if err := raiseFormat(n.dir.disk); err != nil {
+		if err := raiseFormat(n.dir.FS); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -92,13 +92,13 @@ func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Ch
 	}
 	n.mu.RLock()
 	delta := kv.NewOverlay(&view{p: n.mu.pending, base: n.store})
-	effects, err := p.machine.Repair(delta, f, n.o.Clock())
+	effects, err := p.machine.Repair(delta, f, n.opts.Clock())
 	n.mu.RUnlock()
 	if err != nil || delta.Len() == 0 {
 		return nil, nil, err
 	}
-	e := p.enqueue(&fs.Tx{}, delta, effects)
-	e.changes, e.news = true, true
-	p.hurry(e, needApplied)
+	e := p.enqueueLocked(&fs.Tx{}, delta, effects)
+	e.changesOnly, e.public = true, true
+	p.addWaiterLocked(e, needApplied)
 	return e, effects.Changes, nil
 }

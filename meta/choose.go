@@ -8,25 +8,25 @@ import (
 // This file decides who is a member of the metadata service, and who of them votes. It knows no raft and no time; voters.go carries out what it says.
 
 const (
-	mostVoters = 5 // more would make every commit slower, and two may be lost already
-	// mostMembers leaves room for a copy that takes over the place of a voter at once.
-	mostMembers = mostVoters + 1
+	maxVoters = 5 // more would make every commit slower, and two may be lost already
+	// maxMembers leaves room for a copy that takes over the place of a voter at once.
+	maxMembers = maxVoters + 1
 )
 
 // member is a node that takes part, or could.
 type member struct {
-	name, addr string
-	host, zone string
-	self       bool // this node, which leads
+	Name, Addr string
+	Host, Zone string
+	Self       bool // this node, which leads
 
-	in      bool   // it is in raft's configuration, there with the address
-	known   string // the address in the configuration
-	voter   bool   // it votes
-	listed  bool   // the node that asks us to choose knows it: it is expected to come back
-	up      bool   // it answers now
-	ready   bool   // it has been up for long enough, and has the whole log
-	lost    bool   // it has been away for long enough to be replaced
-	leaving bool   // it is being taken out
+	InConfig   bool   // it is in raft's configuration, there with the address
+	ConfigAddr string // the address in the configuration
+	Voter      bool   // it votes
+	Listed     bool   // the node that asks us to choose knows it: it is expected to come back
+	Up         bool   // it answers now
+	Ready      bool   // it has been up for long enough, and has the whole log
+	Lost       bool   // it has been away for long enough to be replaced
+	Leaving    bool   // it is being taken out
 }
 
 // stepKind is a change of raft's configuration.
@@ -45,30 +45,30 @@ func (k stepKind) String() string {
 }
 
 type step struct {
-	kind stepKind
-	name string
-	addr string // for stepMove and stepInvite
+	Kind stepKind
+	Name string
+	Addr string // for stepMove and stepInvite
 }
 
 // quorum is how many of n voters must agree.
 func quorum(n int) int { return n/2 + 1 }
 
-// spare is how many more voters may fail now; negative: nothing can be decided.
-func spare(voters []*member) int {
+// faultTolerance is how many more voters may fail now; negative: nothing can be decided.
+func faultTolerance(voters []*member) int {
 	up := 0
 	for _, m := range voters {
-		if m.up {
+		if m.Up {
 			up++
 		}
 	}
 	return up - quorum(len(voters))
 }
 
-// oddFor is how many voters there are on so many hosts. Two are worse than one: either's loss would stop both.
-func oddFor(hosts int) int {
+// votersFor is how many voters there are on so many hosts. Two are worse than one: either's loss would stop both.
+func votersFor(hosts int) int {
 	switch {
 	case hosts >= 5:
-		return mostVoters
+		return maxVoters
 	case hosts >= 3:
 		return 3
 	}
@@ -77,40 +77,40 @@ func oddFor(hosts int) int {
 
 // reform returns the next changes, to be made one right after the other. There are none when all is as it should be.
 func reform(all []*member) []step {
-	disown(all)
-	if s := addresses(all); len(s) > 0 {
+	dropStaleAddresses(all)
+	if s := updateAddresses(all); len(s) > 0 {
 		return s
 	}
 	var now []*member
 	for _, m := range all {
-		if m.voter {
+		if m.Voter {
 			now = append(now, m)
 		}
 	}
-	if s := exchange(now, chosen(all, now)); len(s) > 0 {
+	if s := changeVoters(now, chooseVoters(all, now)); len(s) > 0 {
 		return s
 	}
-	return copies(all)
+	return changeNonVoters(all)
 }
 
-// disown forgets the address of a node that another one has too, which is there: the machine was set up anew.
-func disown(all []*member) {
+// dropStaleAddresses forgets the address of a node that another one has too, which is there: the machine was set up anew.
+func dropStaleAddresses(all []*member) {
 	for _, m := range all {
-		if !m.up && slices.ContainsFunc(all, func(o *member) bool { return o != m && o.up && o.addr == m.addr }) {
-			m.addr = ""
+		if !m.Up && slices.ContainsFunc(all, func(o *member) bool { return o != m && o.Up && o.Addr == m.Addr }) {
+			m.Addr = ""
 		}
 	}
 }
 
-// addresses takes over those that have changed. An address belongs to who has it now: who had it before is gone, and until it is replaced it keeps
+// updateAddresses takes over those that have changed. An address belongs to who has it now: who had it before is gone, and until it is replaced it keeps
 // its vote under one that leads nowhere.
-func addresses(all []*member) []step {
+func updateAddresses(all []*member) []step {
 	var out []step
 	for _, m := range all {
-		if !m.in || m.addr == "" || m.addr == m.known {
+		if !m.InConfig || m.Addr == "" || m.Addr == m.ConfigAddr {
 			continue
 		}
-		out = append(append(out, evict(all, m)...), step{stepMove, m.name, m.addr})
+		out = append(append(out, evict(all, m)...), step{stepMove, m.Name, m.Addr})
 	}
 	return out
 }
@@ -121,49 +121,49 @@ func nowhere(name string) string { return "nowhere:" + name }
 // evict frees m's address.
 func evict(all []*member, m *member) []step {
 	for _, o := range all {
-		if o == m || !o.in || o.known != m.addr {
+		if o == m || !o.InConfig || o.ConfigAddr != m.Addr {
 			continue
 		}
-		if o.voter {
-			return []step{{stepMove, o.name, nowhere(o.name)}}
+		if o.Voter {
+			return []step{{stepMove, o.Name, nowhere(o.Name)}}
 		}
-		return []step{{stepDismiss, o.name, ""}}
+		return []step{{stepDismiss, o.Name, ""}}
 	}
 	return nil
 }
 
-// chosen returns who should vote: this node, and others on hosts of their own, spread over zones. Who votes already is
+// chooseVoters returns who should vote: this node, and others on hosts of their own, spread over zones. Who votes already is
 // preferred.
-func chosen(all, now []*member) []*member {
+func chooseVoters(all, now []*member) []*member {
 	hosts, zones := map[string]bool{}, map[string]int{}
 	var fit, out []*member
 	for _, m := range all {
-		if !m.leaving && (m.self || m.voter && !m.lost || m.in && m.ready) {
+		if !m.Leaving && (m.Self || m.Voter && !m.Lost || m.InConfig && m.Ready) {
 			fit = append(fit, m)
-			hosts[m.host] = true
+			hosts[m.Host] = true
 		}
 	}
 	if len(fit) == 0 { // this node is to go, and nobody can take over yet
 		return now
 	}
-	want := oddFor(len(hosts))
+	want := votersFor(len(hosts))
 	clear(hosts)
 	for len(out) < want {
 		next := slices.MinFunc(fit, func(a, b *member) int {
 			return cmp.Or(
-				-compareBool(a.self, b.self),
-				compareBool(hosts[a.host], hosts[b.host]),
-				cmp.Compare(zones[a.zone], zones[b.zone]),
-				-compareBool(a.voter, b.voter),
-				cmp.Compare(a.name, b.name),
+				-compareBool(a.Self, b.Self),
+				compareBool(hosts[a.Host], hosts[b.Host]),
+				cmp.Compare(zones[a.Zone], zones[b.Zone]),
+				-compareBool(a.Voter, b.Voter),
+				cmp.Compare(a.Name, b.Name),
 			)
 		})
 		fit = slices.DeleteFunc(fit, func(m *member) bool { return m == next })
 		out = append(out, next)
-		hosts[next.host] = true
-		zones[next.zone]++
+		hosts[next.Host] = true
+		zones[next.Zone]++
 	}
-	if len(out) < len(now) && len(now)%2 == 1 && spare(out) <= spare(now) && expected(now) {
+	if len(out) < len(now) && len(now)%2 == 1 && faultTolerance(out) <= faultTolerance(now) && allExpectedBack(now) {
 		return now // who is away comes back one day, and until then fewer would not bear more
 	}
 	return out
@@ -179,56 +179,56 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// expected tells whether all voters are known and each has a host of its own.
-func expected(voters []*member) bool {
+// allExpectedBack tells whether all voters are known and each has a host of its own.
+func allExpectedBack(voters []*member) bool {
 	hosts := map[string]bool{}
 	for _, m := range voters {
-		if !m.listed || hosts[m.host] {
+		if !m.Listed || hosts[m.Host] {
 			return false
 		}
-		hosts[m.host] = true
+		hosts[m.Host] = true
 	}
 	return true
 }
 
-// exchange returns the way from some voters to others on which, at each step, as many may fail as can be.
-func exchange(now, then []*member) []step {
+// changeVoters returns the way from some voters to others on which, at each step, as many may fail as can be.
+func changeVoters(now, then []*member) []step {
 	var lost, promote, demote []step
 	for _, m := range now {
 		switch {
 		case slices.Contains(then, m):
-		case m.up:
-			demote = append(demote, step{stepDemote, m.name, ""})
+		case m.Up:
+			demote = append(demote, step{stepDemote, m.Name, ""})
 		default:
-			lost = append(lost, step{stepDemote, m.name, ""})
+			lost = append(lost, step{stepDemote, m.Name, ""})
 		}
 	}
 	for _, m := range then {
-		if !m.voter {
-			promote = append(promote, step{stepPromote, m.name, ""})
+		if !m.Voter {
+			promote = append(promote, step{stepPromote, m.Name, ""})
 		}
 	}
 	return slices.Concat(lost, promote, demote)
 }
 
-// copies gives copies to nodes that may vote later, on hosts that have none, and takes them from who is gone.
-func copies(all []*member) []step {
+// changeNonVoters gives copies to nodes that may vote later, on hosts that have none, and takes them from who is gone.
+func changeNonVoters(all []*member) []step {
 	hosts, n := map[string]bool{}, 0
 	var out []step
 	for _, m := range all {
-		if m.in && !m.voter && m.lost {
-			out = append(out, step{stepDismiss, m.name, ""})
-		} else if m.in && !m.lost {
-			hosts[m.host] = true
+		if m.InConfig && !m.Voter && m.Lost {
+			out = append(out, step{stepDismiss, m.Name, ""})
+		} else if m.InConfig && !m.Lost {
+			hosts[m.Host] = true
 			n++
 		}
 	}
 	for _, m := range all {
-		if m.in || !m.up || m.addr == "" || hosts[m.host] || n >= mostMembers {
+		if m.InConfig || !m.Up || m.Addr == "" || hosts[m.Host] || n >= maxMembers {
 			continue
 		}
-		out = append(append(out, evict(all, m)...), step{stepInvite, m.name, m.addr})
-		hosts[m.host] = true
+		out = append(append(out, evict(all, m)...), step{stepInvite, m.Name, m.Addr})
+		hosts[m.Host] = true
 		n++
 	}
 	return out

@@ -17,7 +17,7 @@ type world struct {
 
 func (w *world) find(name string) *member {
 	for _, m := range w.all {
-		if m.name == name {
+		if m.Name == name {
 			return m
 		}
 	}
@@ -25,35 +25,35 @@ func (w *world) find(name string) *member {
 }
 
 func (w *world) voters() []*member {
-	return slices.DeleteFunc(slices.Clone(w.all), func(m *member) bool { return !m.voter })
+	return slices.DeleteFunc(slices.Clone(w.all), func(m *member) bool { return !m.Voter })
 }
 
-// take does what raft would.
-func (w *world) take(s step) error {
-	m := w.find(s.name)
+// apply does what raft would.
+func (w *world) apply(s step) error {
+	m := w.find(s.Name)
 	if m == nil {
 		return fmt.Errorf("%v of nobody", s)
 	}
-	if s.kind == stepMove || s.kind == stepInvite {
+	if s.Kind == stepMove || s.Kind == stepInvite {
 		for _, o := range w.all {
-			if o != m && o.in && o.known == s.addr {
-				return fmt.Errorf("%v: %s has that address", s, o.name)
+			if o != m && o.InConfig && o.ConfigAddr == s.Addr {
+				return fmt.Errorf("%v: %s has that address", s, o.Name)
 			}
 		}
-		m.known = s.addr
+		m.ConfigAddr = s.Addr
 	}
-	switch s.kind {
+	switch s.Kind {
 	case stepInvite:
-		m.in, m.voter = true, false
+		m.InConfig, m.Voter = true, false
 	case stepPromote:
-		m.voter = true
+		m.Voter = true
 	case stepDemote:
-		m.voter = false
+		m.Voter = false
 	case stepDismiss:
-		if m.voter {
+		if m.Voter {
 			return fmt.Errorf("%v of a voter", s)
 		}
-		m.in, m.known = false, ""
+		m.InConfig, m.ConfigAddr = false, ""
 	}
 	return nil
 }
@@ -66,8 +66,8 @@ func (w *world) String() string {
 	return b.String()
 }
 
-// settle lets the leader change the members until it is content, and returns the steps. Each leaves a majority that answers if there was one before.
-func (w *world) settle(t *testing.T) (all []step) {
+// converge lets the leader change the members until it is content, and returns the steps. Each leaves a majority that answers if there was one before.
+func (w *world) converge(t *testing.T) (all []step) {
 	t.Helper()
 	for range 20 {
 		steps := reform(w.all)
@@ -76,38 +76,38 @@ func (w *world) settle(t *testing.T) (all []step) {
 		}
 		for _, s := range steps {
 			before := w.String()
-			if err := w.take(s); err != nil {
+			if err := w.apply(s); err != nil {
 				t.Fatalf("%v, with%s", err, before)
 			}
-			if spare(w.voters()) < 0 {
+			if faultTolerance(w.voters()) < 0 {
 				t.Fatalf("%v ends the quorum, with%s", s, before)
 			}
 			all = append(all, s)
 		}
 		for _, m := range w.all { // what is invited catches up
-			m.ready = m.in && m.up
+			m.Ready = m.InConfig && m.Up
 		}
 	}
 	t.Fatalf("it never ends: %v%s", all, w)
 	return nil
 }
 
-// TestReform has a table of what a person sees happen.
-func TestReform(t *testing.T) {
+// TestPlan has a table of what a person sees happen.
+func TestPlan(t *testing.T) {
 	node := func(name string) *member {
-		return &member{name: name, addr: name + ":1", host: name, listed: true, up: true}
+		return &member{Name: name, Addr: name + ":1", Host: name, Listed: true, Up: true}
 	}
 	founder := func() *member {
 		m := node("a")
-		m.self, m.in, m.voter, m.ready, m.known = true, true, true, true, m.addr
+		m.Self, m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, true, m.Addr
 		return m
 	}
 	voter := func(name string) *member {
 		m := node(name)
-		m.in, m.voter, m.ready, m.known = true, true, true, m.addr
+		m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, m.Addr
 		return m
 	}
-	away := func(m *member) *member { m.up, m.ready, m.lost = false, false, true; return m }
+	away := func(m *member) *member { m.Up, m.Ready, m.Lost = false, false, true; return m }
 	for _, c := range []struct {
 		name  string
 		nodes []*member
@@ -125,18 +125,18 @@ func TestReform(t *testing.T) {
 		{"one of five is away", []*member{founder(), voter("b"), voter("c"), voter("d"), away(voter("e"))}, "abcde"},
 		{"a leader died between the first promotion and the second", []*member{founder(), voter("b")}, "a"},
 		{"and there is a third", []*member{founder(), voter("b"), node("c")}, "abc"},
-		{"one was taken away for good", []*member{founder(), voter("b"), func() *member { m := away(voter("c")); m.listed = false; return m }()}, "a"},
-		{"two on one host", []*member{founder(), node("b"), func() *member { m := node("c"); m.host = "b"; return m }()}, "a"},
-		{"a machine was set up anew", []*member{founder(), voter("b"), away(voter("c")), func() *member { m := node("d"); m.addr = "c:1"; return m }()}, "abd"},
-		{"the only voter is to go", []*member{func() *member { m := founder(); m.leaving = true; return m }(), node("b")}, "b"},
-		{"the only node is to go", []*member{func() *member { m := founder(); m.leaving = true; return m }()}, "a"},
-		{"zones are spread over", []*member{founder(), node("b"), node("c"), func() *member { m := node("d"); m.zone = "far"; return m }()}, "abd"},
+		{"one was taken away for good", []*member{founder(), voter("b"), func() *member { m := away(voter("c")); m.Listed = false; return m }()}, "a"},
+		{"two on one host", []*member{founder(), node("b"), func() *member { m := node("c"); m.Host = "b"; return m }()}, "a"},
+		{"a machine was set up anew", []*member{founder(), voter("b"), away(voter("c")), func() *member { m := node("d"); m.Addr = "c:1"; return m }()}, "abd"},
+		{"the only voter is to go", []*member{func() *member { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
+		{"the only node is to go", []*member{func() *member { m := founder(); m.Leaving = true; return m }()}, "a"},
+		{"zones are spread over", []*member{founder(), node("b"), node("c"), func() *member { m := node("d"); m.Zone = "far"; return m }()}, "abd"},
 	} {
 		w := &world{all: c.nodes}
-		steps := w.settle(t)
+		steps := w.converge(t)
 		got := ""
 		for _, m := range w.voters() {
-			got += m.name
+			got += m.Name
 		}
 		if got != c.want {
 			t.Errorf("%s: %s vote, want %s; steps %v", c.name, got, c.want, steps)
@@ -144,24 +144,24 @@ func TestReform(t *testing.T) {
 	}
 }
 
-// TestReformAtRandom has nodes come, go and move, and checks that in the end as many may fail as can be.
-func TestReformAtRandom(t *testing.T) {
+// TestPlanUnderRandomChurn has nodes come, go and move, and checks that in the end as many may fail as can be.
+func TestPlanUnderRandomChurn(t *testing.T) {
 	rng := testkit.Rand(t)
 	for range 300 {
 		w := randomWorld(rng)
 		for range 30 {
-			w.happen(rng)
-			steps := w.settle(t)
+			w.randomEvent(rng)
+			steps := w.converge(t)
 			voters := w.voters()
 			hosts := map[string]bool{}
 			for _, m := range w.all {
-				if m.up {
-					hosts[m.host] = true
+				if m.Up {
+					hosts[m.Host] = true
 				}
 			}
-			best := oddFor(len(hosts))
-			if len(voters)%2 == 0 || spare(voters) < best-quorum(best) {
-				t.Fatalf("%d voters of which %d may fail, on %d hosts that are up; after %v%s", len(voters), spare(voters), len(hosts), steps, w)
+			best := votersFor(len(hosts))
+			if len(voters)%2 == 0 || faultTolerance(voters) < best-quorum(best) {
+				t.Fatalf("%d voters of which %d may fail, on %d hosts that are up; after %v%s", len(voters), faultTolerance(voters), len(hosts), steps, w)
 			}
 		}
 	}
@@ -171,33 +171,33 @@ func randomWorld(rng *rand.Rand) *world {
 	w := &world{}
 	for i := range 1 + rng.IntN(9) {
 		name := fmt.Sprint("n", i)
-		m := &member{name: name, addr: name, host: fmt.Sprint("h", rng.IntN(9)), zone: fmt.Sprint("z", rng.IntN(3)), listed: true, up: true}
+		m := &member{Name: name, Addr: name, Host: fmt.Sprint("h", rng.IntN(9)), Zone: fmt.Sprint("z", rng.IntN(3)), Listed: true, Up: true}
 		if i == 0 {
-			m.self, m.in, m.voter, m.ready, m.known = true, true, true, true, name
+			m.Self, m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, true, name
 		}
 		w.all = append(w.all, m)
 	}
 	return w
 }
 
-// happen lets one thing happen that leaves a majority.
-func (w *world) happen(rng *rand.Rand) {
+// randomEvent lets one thing happen that leaves a majority.
+func (w *world) randomEvent(rng *rand.Rand) {
 	m := w.all[rng.IntN(len(w.all))]
 	switch rng.IntN(4) {
 	case 0:
-		m.addr = fmt.Sprint(m.name, ":", rng.IntN(100))
+		m.Addr = fmt.Sprint(m.Name, ":", rng.IntN(100))
 	case 1:
-		if m.self || m.voter && m.up && spare(w.voters()) == 0 {
+		if m.Self || m.Voter && m.Up && faultTolerance(w.voters()) == 0 {
 			return
 		}
-		m.up, m.ready, m.lost = false, false, true
-		m.listed = rng.IntN(4) > 0
+		m.Up, m.Ready, m.Lost = false, false, true
+		m.Listed = rng.IntN(4) > 0
 	case 2:
-		m.up, m.ready, m.lost, m.listed = true, m.in, false, true
+		m.Up, m.Ready, m.Lost, m.Listed = true, m.InConfig, false, true
 	case 3: // another leads
-		if m.voter && m.up {
+		if m.Voter && m.Up {
 			for _, o := range w.all {
-				o.self = o == m
+				o.Self = o == m
 			}
 		}
 	}

@@ -117,7 +117,7 @@ func (c *cluster) leader() *Node {
 	defer cancel()
 	for ctx.Err() == nil {
 		for i := range c.nodes {
-			if n := c.node(i); n != nil && n.leads() && n.verifier.check(ctx) == nil {
+			if n := c.node(i); n != nil && n.leads() && n.leaderCheck.check(ctx) == nil {
 				return n
 			}
 		}
@@ -145,8 +145,8 @@ func (c *cluster) converge() {
 		if time.Now().After(deadline) {
 			for i := range c.nodes {
 				if n := c.node(i); n != nil {
-					term, commit := n.log.position()
-					name, _ := n.log.leader()
+					term, commit := n.log.Position()
+					name, _ := n.log.Leader()
 					c.t.Logf("n%d: applied %d, committed %d, term %d, leads %v, leader %q, failed %v, state %x",
 						i, n.applied.Load(), commit, term, n.leads(), name, n.failure.Load(), storeSum(c.t, n))
 				}
@@ -162,7 +162,7 @@ func (c *cluster) converge() {
 // last transaction would count as converged.
 func storeSum(t testing.TB, n *Node) uint32 {
 	t.Helper()
-	_ = n.prop.drain(t.Context()) // fails on a node that does not lead
+	_ = n.proposer.drain(t.Context()) // fails on a node that does not lead
 	_, sum, err := n.Digest()
 	if err != nil {
 		t.Fatal(err)
@@ -320,7 +320,7 @@ func TestLinearizable(t *testing.T) {
 			}
 		})
 	}
-	c.torment(rng, 8, &completed)
+	c.injectFaults(rng, 8, &completed)
 	stop()
 	wg.Wait()
 	checkHistory(t, history)
@@ -356,14 +356,14 @@ func checkHistory(t *testing.T, history []porcupine.Operation) {
 	}
 }
 
-// torment isolates or restarts a node so many times, while clients count their operations in
+// injectFaults isolates or restarts a node so many times, while clients count their operations in
 // completed. Every other fault hits the leader.
-func (c *cluster) torment(rng *rand.Rand, faults int, completed *atomic.Int64) {
+func (c *cluster) injectFaults(rng *rand.Rand, faults int, completed *atomic.Int64) {
 	for fault := range faults {
 		progress(c.t, completed)
 		i := rng.IntN(len(c.peers))
 		if fault%2 == 0 {
-			name := c.leader().o.Name
+			name := c.leader().opts.Name
 			i = slices.IndexFunc(c.peers, func(p Peer) bool { return p.Name == name })
 		}
 		switch rng.IntN(3) {
@@ -380,8 +380,8 @@ func (c *cluster) torment(rng *rand.Rand, faults int, completed *atomic.Int64) {
 	progress(c.t, completed)
 }
 
-// TestOnceAcrossLeaders creates files, each exactly once however often it is proposed, while leaders change.
-func TestOnceAcrossLeaders(t *testing.T) {
+// TestExactlyOnceAcrossFailovers creates files, each exactly once however often it is proposed, while leaders change.
+func TestExactlyOnceAcrossFailovers(t *testing.T) {
 	t.Parallel()
 	rng := testkit.Rand(t)
 	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true }) // converge compares what executing them comes to
@@ -409,7 +409,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			}
 		}
 	}()
-	c.torment(rng, 4, &completed)
+	c.injectFaults(rng, 4, &completed)
 	stop()
 	<-done
 	made := int(completed.Load())
@@ -438,7 +438,7 @@ func TestSnapshotInstall(t *testing.T) {
 		}
 	}
 	for i := range 2 { // the second is not the newest store's only link
-		if err := lead.prop.drain(t.Context()); err != nil {
+		if err := lead.proposer.drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if err := lead.log.(*raftLog).raft.Snapshot().Error(); err != nil {
@@ -494,13 +494,13 @@ func TestSnapshotInstall(t *testing.T) {
 	}
 }
 
-// TestFollowerRefuses asks the wrong node.
-func TestFollowerRefuses(t *testing.T) {
+// TestFollowerRedirects asks the wrong node.
+func TestFollowerRedirects(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateFollowerRefuses)
+	testkit.Simulate(t, simulateFollowerRedirects)
 }
 
-func simulateFollowerRefuses(t *testing.T) {
+func simulateFollowerRedirects(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	m := openSession(t, lead, "a")
@@ -511,7 +511,7 @@ func simulateFollowerRefuses(t *testing.T) {
 		}
 		testkit.Eventually(t, "a follower names the leader", func() error {
 			_, err := n.Attach(t.Context(), m.Session())
-			if e := new(fs.Error); errors.As(err, &e) && e.Kind == fs.KindNotLeader && e.Path == lead.o.Name {
+			if e := new(fs.Error); errors.As(err, &e) && e.Kind == fs.KindNotLeader && e.Path == lead.opts.Name {
 				return nil
 			}
 			return fmt.Errorf("it answers %v", err)
@@ -519,14 +519,14 @@ func simulateFollowerRefuses(t *testing.T) {
 	}
 }
 
-// TestLostAccepted cuts a leader off with accepted Txs: Sync tells that they are lost, nobody sees them, and
+// TestAcceptedTxLostInFailover cuts a leader off with accepted Txs: Sync tells that they are lost, nobody sees them, and
 // proposed again to the new leader they are applied.
-func TestLostAccepted(t *testing.T) {
+func TestAcceptedTxLostInFailover(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateLostAccepted)
+	testkit.Simulate(t, simulateAcceptedTxLostInFailover)
 }
 
-func simulateLostAccepted(t *testing.T) {
+func simulateAcceptedTxLostInFailover(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	m := openSession(t, lead, "a")
@@ -571,7 +571,7 @@ func simulateLostAccepted(t *testing.T) {
 	}
 	until(t, "the old one leads again", func() bool {
 		if l := c.leader(); l != lead {
-			_ = l.log.(*raftLog).raft.LeadershipTransferToServer(raft.ServerID(lead.o.Name), raft.ServerAddress(lead.o.Addr)).Error()
+			_ = l.log.(*raftLog).raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name), raft.ServerAddress(lead.opts.Addr)).Error()
 		}
 		return lead.leads()
 	})

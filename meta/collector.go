@@ -14,8 +14,8 @@ import (
 const (
 	deadBatch     = 512 // stripes that are deleted together
 	deleteTimeout = 10 * time.Second
-	// collectEvery is how often retained stripes are weighed against the free space.
-	collectEvery = time.Second
+	// collectInterval is how often retained stripes are weighed against the free space.
+	collectInterval = time.Second
 	// minRetainFree is the free space that a disk has at least before it retains anything: more than
 	// is written between two looks. A disk of over 20 GiB keeps a tenth of its size free instead.
 	minRetainFree = 2 << 30
@@ -38,15 +38,15 @@ func (c *collector) init(n *Node) {
 	c.retained.Store(&map[fs.ServerID]int64{})
 }
 
-func (c *collector) kick() {
+func (c *collector) Kick() {
 	select {
 	case c.work <- struct{}{}:
 	default:
 	}
 }
 
-// asFree returns a server's status with the shards that it retains counted as free space.
-func (c *collector) asFree(s fs.ServerStatus) fs.ServerStatus {
+// CountAsFree returns a server's status with the shards that it retains counted as free space.
+func (c *collector) CountAsFree(s fs.ServerStatus) fs.ServerStatus {
 	bytes := min(uint64((*c.retained.Load())[s.ID]), s.LiveBytes)
 	s.Free, s.LiveBytes = min(s.Free+bytes, max(s.Capacity, s.Free)), s.LiveBytes-bytes
 	return s
@@ -57,7 +57,7 @@ func (c *collector) asFree(s fs.ServerStatus) fs.ServerStatus {
 func (c *collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64 {
 	excess := map[fs.ServerID]int64{}
 	for id, bytes := range retained {
-		s := c.n.placer.last(id)
+		s := c.n.placer.Status(id)
 		spare := int64(s.Free) - int64(max(s.Capacity/10, minRetainFree))
 		if over := (bytes - spare + 1) / 2; s.Failed == "" && over > 0 {
 			excess[id] = over
@@ -66,10 +66,10 @@ func (c *collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64
 	return excess
 }
 
-// run works until the node closes. A pass reads all dead stripes, so while some are retained the
+// Run works until the node closes. A pass reads all dead stripes, so while some are retained the
 // passes take at most a tenth of the time, unless space is short.
-func (c *collector) run() {
-	if c.n.o.Servers == nil {
+func (c *collector) Run() {
+	if c.n.opts.Servers == nil {
 		return
 	}
 	ctx := c.n.ctx
@@ -77,7 +77,7 @@ func (c *collector) run() {
 	for {
 		var look <-chan time.Time
 		if !due.IsZero() {
-			look = time.After(collectEvery)
+			look = time.After(collectInterval)
 		}
 		select {
 		case <-c.work:
@@ -98,11 +98,11 @@ func (c *collector) run() {
 		scanned, err := c.collect(ctx)
 		due, rested = time.Time{}, time.Time{}
 		if len(*c.retained.Load()) > 0 {
-			due, rested = time.Now().Add(c.n.o.KeepDead/32), time.Now().Add(9*scanned)
+			due, rested = time.Now().Add(c.n.opts.KeepDead/32), time.Now().Add(9*scanned)
 		}
 		if err != nil && ctx.Err() == nil {
-			c.n.o.Logger.Debug("deleting dead stripes failed, and will be retried", "err", err)
-			due = time.Now().Add(reaperRetry)
+			c.n.opts.Logger.Debug("deleting dead stripes failed, and will be retried", "err", err)
+			due = time.Now().Add(retryDelay)
 		}
 	}
 }
@@ -111,9 +111,9 @@ func (c *collector) run() {
 // that were written first. It returns how long it took to read the dead stripes.
 func (c *collector) collect(ctx context.Context) (scanned time.Duration, err error) {
 	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
-	now := c.n.o.Clock()
+	now := c.n.opts.Clock()
 	err = p.sweep(ctx, func(s *state.DeadStripe, _ *fs.PG) bool {
-		return time.Duration(now-s.Died).Abs() >= c.n.o.KeepDead // a writer's clock may be ahead
+		return time.Duration(now-s.Died).Abs() >= c.n.opts.KeepDead // a writer's clock may be ahead
 	})
 	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
 		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
@@ -167,7 +167,7 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 			return state.DeadStripes(v, after, deadBatch)
 		})
 		if err != nil {
-			return guard(n, err)
+			return checkStoreError(n, err)
 		}
 		p.scanned += time.Since(began)
 		var picked []fs.Stripe
@@ -219,7 +219,7 @@ func (p *pass) deleteShards(ctx context.Context, dead []fs.Stripe, pgs map[fs.PG
 }
 
 func (c *collector) deleteAt(ctx context.Context, id fs.ServerID, addrs []fs.ShardAddr) error {
-	store, err := c.n.o.Servers.Server(id)
+	store, err := c.n.opts.Servers.Server(id)
 	if err != nil {
 		return err
 	}

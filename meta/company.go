@@ -9,15 +9,15 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// company is what a node knows of the other members from raft's configurations. A configuration counts from the moment in which it is stored, not
+// configTracker is what a node knows of the other members from raft's configurations. A configuration counts from the moment in which it is stored, not
 // from when it is committed or applied: if others vote from then on, what this node has on its disk alone is no longer safe.
-type company struct {
+type configTracker struct {
 	disk  disk.FS
 	name  string // this node's
-	lease lease
+	lease leaderLease
 
-	alone  atomic.Bool // this node is the only voter
-	single atomic.Bool // nor has anybody else a copy
+	soleVoter  atomic.Bool // this node is the only voter
+	soleMember atomic.Bool // nor has anybody else a copy
 
 	mu     sync.Mutex
 	stored uint64 // index of the newest configuration in the log
@@ -28,17 +28,17 @@ type company struct {
 // mend its log by itself: nobody counts on what is lost of it.
 const sharedMark = "shared"
 
-func openCompany(d disk.FS, name string) *company {
+func openConfigTracker(d disk.FS, name string) *configTracker {
 	_, err := d.Stat(sharedMark)
-	c := &company{disk: d, name: name, shared: err == nil}
+	c := &configTracker{disk: d, name: name, shared: err == nil}
 	c.lease.self = raft.ServerID(name)
-	c.alone.Store(!c.shared)
-	c.single.Store(!c.shared)
+	c.soleVoter.Store(!c.shared)
+	c.soleMember.Store(!c.shared)
 	return c
 }
 
-// onlyVoter tells whether nobody else votes.
-func (c *company) onlyVoter(conf raft.Configuration) bool {
+// isSoleVoter tells whether nobody else votes.
+func (c *configTracker) isSoleVoter(conf raft.Configuration) bool {
 	self := false
 	for _, s := range conf.Servers {
 		if s.Suffrage == raft.Voter {
@@ -51,8 +51,8 @@ func (c *company) onlyVoter(conf raft.Configuration) bool {
 	return self
 }
 
-// mark says on the disk that others vote, or will. c.mu is held, or nobody else has c yet.
-func (c *company) mark() error {
+// markSharedLocked says on the disk that others vote, or will. c.mu is held, or nobody else has c yet.
+func (c *configTracker) markSharedLocked() error {
 	if c.shared {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (c *company) mark() error {
 }
 
 // storing takes note of a configuration that is about to be in the log.
-func (c *company) storing(index uint64, conf raft.Configuration) error {
+func (c *configTracker) storing(index uint64, conf raft.Configuration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stored = index
@@ -76,17 +76,17 @@ func (c *company) storing(index uint64, conf raft.Configuration) error {
 		if err := raiseFormat(c.disk); err != nil {
 			return err
 		}
-		c.single.Store(false)
+		c.soleMember.Store(false)
 	}
-	if c.onlyVoter(conf) {
+	if c.isSoleVoter(conf) {
 		return nil // others may vote until it is committed
 	}
-	c.alone.Store(false)
-	return c.mark()
+	c.soleVoter.Store(false)
+	return c.markSharedLocked()
 }
 
-// removed takes note that the end of the log is gone, or was never written.
-func (c *company) removed(from uint64) {
+// truncated takes note that the end of the log is gone, or was never written.
+func (c *configTracker) truncated(from uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stored >= from {
@@ -95,7 +95,7 @@ func (c *company) removed(from uint64) {
 }
 
 // committed takes note of a configuration that nothing can undo.
-func (c *company) committed(index uint64, conf raft.Configuration) {
+func (c *configTracker) committed(index uint64, conf raft.Configuration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if index < c.stored {
@@ -105,29 +105,29 @@ func (c *company) committed(index uint64, conf raft.Configuration) {
 		c.stored = index
 		c.lease.configure(conf)
 	}
-	c.counts(conf)
+	c.activateLocked(conf)
 }
 
-// counts makes a configuration the one that counts. c.mu is held.
-func (c *company) counts(conf raft.Configuration) {
-	c.alone.Store(c.onlyVoter(conf))
-	c.single.Store(len(conf.Servers) == 1)
+// activateLocked makes a configuration the one that counts. c.mu is held.
+func (c *configTracker) activateLocked(conf raft.Configuration) {
+	c.soleVoter.Store(c.isSoleVoter(conf))
+	c.soleMember.Store(len(conf.Servers) == 1)
 }
 
-// office takes note that this node leads, with a configuration that is committed unless a newer one is in the log by now.
-func (c *company) office(conf raft.Configuration) error {
+// elected takes note that this node leads, with a configuration that is committed unless a newer one is in the log by now.
+func (c *configTracker) elected(conf raft.Configuration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stored == 0 {
 		c.lease.configure(conf)
-		c.counts(conf)
+		c.activateLocked(conf)
 	}
 	if len(conf.Servers) > 1 {
 		if err := raiseFormat(c.disk); err != nil {
 			return err
 		}
 	}
-	if !c.alone.Load() || !c.shared {
+	if !c.soleVoter.Load() || !c.shared {
 		return nil
 	}
 	if err := c.disk.Remove(sharedMark); err != nil {

@@ -77,15 +77,15 @@ type position struct {
 	Seen    time.Time `json:"seen"`
 }
 
-// checkpointed calls use with a directory of the store's files as they are now. They do not change, and are gone afterwards.
-func (n *Node) checkpointed(use func(dir string, c Copy) error) error {
+// withCheckpoint calls use with a directory of the store's files as they are now. They do not change, and are gone afterwards.
+func (n *Node) withCheckpoint(use func(dir string, c Copy) error) error {
 	const dir = "export"
 	if n.dir == nil {
 		return fs.Errorf("copy metadata", fs.KindUnsupported, "", "this node keeps it in memory")
 	}
 	n.exporting.Lock()
 	defer n.exporting.Unlock()
-	if err := n.prop.drain(n.ctx); err != nil { // what was acknowledged may not be in the store yet
+	if err := n.proposer.drain(n.ctx); err != nil { // what was acknowledged may not be in the store yet
 		return err
 	}
 	st, err := n.Status()
@@ -96,23 +96,23 @@ func (n *Node) checkpointed(use func(dir string, c Copy) error) error {
 	if err != nil {
 		return err
 	}
-	if err := disk.RemoveAll(n.dir.disk, dir); err != nil {
+	if err := disk.RemoveAll(n.dir.FS, dir); err != nil {
 		return err
 	}
-	c := Copy{System: system, Taken: time.Unix(0, n.o.Clock()).UTC(), Inodes: st.Inodes}
+	c := Copy{System: system, Taken: time.Unix(0, n.opts.Clock()).UTC(), Inodes: st.Inodes}
 	if c.Applied, err = n.checkpoint(dir); err == nil {
 		err = use(dir, c)
 	}
-	return errors.Join(err, disk.RemoveAll(n.dir.disk, dir))
+	return errors.Join(err, disk.RemoveAll(n.dir.FS, dir))
 }
 
 // SaveCopies puts a copy of the metadata on each of the disks, at up to rate bytes a second (0: as fast as it goes), and removes old ones.
 // The errors are in the order of the disks; KindNoSpace where a copy would leave too little for files.
 func (n *Node) SaveCopies(ctx context.Context, disks []disk.FS, rate int64) []error {
 	errs := make([]error, len(disks))
-	err := n.checkpointed(func(dir string, c Copy) error {
+	err := n.withCheckpoint(func(dir string, c Copy) error {
 		for i, to := range disks {
-			s := copier{ctx: ctx, from: n.dir.disk, dir: dir, to: to, rate: rate}
+			s := copier{ctx: ctx, from: n.dir.FS, dir: dir, to: to, rate: rate}
 			errs[i] = s.save(c)
 		}
 		return nil
@@ -149,12 +149,12 @@ func (s *copier) save(c Copy) error {
 	need := int64(1 << 20)
 	for _, f := range files {
 		if i := slices.IndexFunc(old, func(r copyRecord) bool { return r.has(f) }); i >= 0 && c.Applied >= old[i].Applied {
-			have[f.name] = i
+			have[f.Name] = i
 		} else {
-			need += f.size
+			need += f.Size
 		}
 	}
-	if err := s.room(need, old); err != nil {
+	if err := s.makeRoom(need, old); err != nil {
 		return err
 	}
 	name := path.Join(copiesDir, fmt.Sprintf("%020d", c.Applied))
@@ -166,11 +166,11 @@ func (s *copier) save(c Copy) error {
 	}
 	r := copyRecord{Format: copyFormat, Version: copyVersion, Copy: c}
 	for _, f := range files {
-		to := path.Join(name+".tmp", f.name)
-		got := copiedFile{Name: f.name, Size: f.size}
-		if i, ok := have[f.name]; ok && s.to.Link(path.Join(old[i].dir, f.name), to) == nil {
-			got.CRC = old[i].file(f.name).CRC
-		} else if got.CRC, err = s.copy(path.Join(s.dir, f.name), to, f.size); err != nil {
+		to := path.Join(name+".tmp", f.Name)
+		got := copiedFile{Name: f.Name, Size: f.Size}
+		if i, ok := have[f.Name]; ok && s.to.Link(path.Join(old[i].dir, f.Name), to) == nil {
+			got.CRC = old[i].file(f.Name).CRC
+		} else if got.CRC, err = s.copy(path.Join(s.dir, f.Name), to, f.Size); err != nil {
 			return errors.Join(err, disk.RemoveAll(s.to, name+".tmp"))
 		}
 		r.Files = append(r.Files, got)
@@ -194,8 +194,8 @@ func (s *copier) save(c Copy) error {
 	return pruneCopies(s.to, keepCopies)
 }
 
-// room makes sure that a copy leaves a twentieth of the disk free, if need be without older copies.
-func (s *copier) room(need int64, old []copyRecord) error {
+// makeRoom makes sure that a copy leaves a twentieth of the disk free, if need be without older copies.
+func (s *copier) makeRoom(need int64, old []copyRecord) error {
 	for _, keep := range []int{len(old), 1} {
 		if err := pruneCopies(s.to, keep); err != nil {
 			return err
@@ -213,8 +213,8 @@ func (s *copier) room(need int64, old []copyRecord) error {
 
 // has tells whether a copy has a file that cannot differ from f: tables never change.
 func (r *copyRecord) has(f streamEntry) bool {
-	x := r.file(f.name)
-	return x != nil && x.Size == f.size && (strings.HasSuffix(f.name, ".sst") || strings.HasSuffix(f.name, ".blob"))
+	x := r.file(f.Name)
+	return x != nil && x.Size == f.Size && (strings.HasSuffix(f.Name, ".sst") || strings.HasSuffix(f.Name, ".blob"))
 }
 
 func (r *copyRecord) file(name string) *copiedFile {
@@ -247,7 +247,7 @@ func (s *copier) copy(from, to string, size int64) (crc uint32, err error) {
 		crc = crc32.Update(crc, castagnoli, b)
 		off += int64(len(b))
 		if err == nil {
-			err = s.pause(len(b))
+			err = s.throttle(len(b))
 		}
 	}
 	if err == nil {
@@ -256,7 +256,7 @@ func (s *copier) copy(from, to string, size int64) (crc uint32, err error) {
 	return crc, errors.Join(err, dst.Close())
 }
 
-func (s *copier) pause(n int) error {
+func (s *copier) throttle(n int) error {
 	if s.rate <= 0 {
 		return s.ctx.Err()
 	}
@@ -322,7 +322,7 @@ func (n *Node) NotePosition(d disk.FS) error {
 	if err := d.MkdirAll(copiesDir); err != nil {
 		return err
 	}
-	b, err := json.Marshal(position{Applied: n.applied.Load(), Seen: time.Unix(0, n.o.Clock()).UTC()})
+	b, err := json.Marshal(position{Applied: n.applied.Load(), Seen: time.Unix(0, n.opts.Clock()).UTC()})
 	if err != nil {
 		return err
 	}

@@ -165,8 +165,8 @@ func sharesFiles(t testing.TB, d disk.FS) bool {
 	})
 }
 
-// TestBehind: older metadata is known by what the disks have seen, and the newer copies stay.
-func TestBehind(t *testing.T) {
+// TestBehindDetectsOldMetadata: older metadata is known by what the disks have seen, and the newer copies stay.
+func TestBehindDetectsOldMetadata(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
@@ -224,8 +224,8 @@ func TestBehind(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestCopiesLeaveRoom: a full disk gets no copy, and one without anything half done.
-func TestCopiesLeaveRoom(t *testing.T) {
+// TestCopiesRespectFreeSpace: a full disk gets no copy, and one without anything half done.
+func TestCopiesRespectFreeSpace(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	makeFiles(t, n, "one")
 	d := disk.NewMem()

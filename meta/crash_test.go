@@ -69,7 +69,7 @@ func TestKill(t *testing.T) {
 		n := openTest(t, dir, func(o *Options) { o.SnapshotBytes = 64 << 10 })
 		retryAfterKill(t, n, session, try, want)
 		// The victim and this node have each won an election, in a term that bbolt kept.
-		term, _ := n.log.position()
+		term, _ := n.log.Position()
 		if term < lastTerm+2 {
 			t.Errorf("life %d: term %d, and %d before the victim's", life, term, lastTerm)
 		}
@@ -194,7 +194,7 @@ func TestRestartReplaysLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.prop.drain(t.Context()); err != nil { // what is committed may not be applied yet
+	if err := n.proposer.drain(t.Context()); err != nil { // what is committed may not be applied yet
 		t.Fatal(err)
 	}
 	if got := n.stats.reused.Load(); got < 300 {
@@ -295,7 +295,7 @@ func TestDirectoryInUse(t *testing.T) {
 
 func TestNewerFormat(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(dir+"/FORMAT", fmt.Appendln(nil, dirFormat+1), 0o600); err != nil {
+	if err := os.WriteFile(dir+"/FORMAT", fmt.Appendln(nil, newestFormat+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, fs.KindInvalid) {

@@ -44,10 +44,10 @@ type digest struct {
 func (n *Node) MarkDigest(ctx context.Context) (mark string, err error) {
 	old, err := readApplied(n, func(r kv.Reader) ([]byte, error) { return state.Note(r, digestMark) })
 	if err != nil {
-		return "", guard(n, err)
+		return "", checkStoreError(n, err)
 	}
 	var random [8]byte
-	if _, err := io.ReadFull(n.o.Random, random[:]); err != nil {
+	if _, err := io.ReadFull(n.opts.Random, random[:]); err != nil {
 		return "", err
 	}
 	mark = hex.EncodeToString(random[:])
@@ -65,21 +65,21 @@ func (n *Node) DigestAt(ctx context.Context, mark string) (string, error) {
 	d := n.digests.latest
 	n.digests.mu.Unlock()
 	if d == nil || d.mark != mark {
-		return "", fs.Errorf("digest", fs.KindNotFound, n.o.Name, "the member is not at mark %s", mark)
+		return "", fs.Errorf("digest", fs.KindNotFound, n.opts.Name, "the member is not at mark %s", mark)
 	}
 	select {
 	case <-d.done:
 		return d.sum, d.err
 	case <-ctx.Done():
-		return "", fs.E("digest", fs.KindOf(ctx.Err()), n.o.Name, ctx.Err())
+		return "", fs.E("digest", fs.KindOf(ctx.Err()), n.opts.Name, ctx.Err())
 	}
 }
 
-// missDigest records that a store which was just opened has a mark that no digest will follow.
-func (n *Node) missDigest() error {
+// markDigestMissed records that a store which was just opened has a mark that no digest will follow.
+func (n *Node) markDigestMissed() error {
 	mark, err := state.Note(n.store, digestMark)
 	d := &digest{mark: string(mark), cancel: func() {}, done: make(chan struct{})}
-	d.err = fs.Errorf("digest", fs.KindStale, n.o.Name, "the member has passed mark %s", mark)
+	d.err = fs.Errorf("digest", fs.KindStale, n.opts.Name, "the member has passed mark %s", mark)
 	close(d.done)
 	n.digests.mu.Lock()
 	defer n.digests.mu.Unlock()

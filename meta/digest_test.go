@@ -17,8 +17,8 @@ import (
 // tamper changes a node's store behind raft's back.
 func tamper(t *testing.T, n *Node, change func(kv.View)) {
 	t.Helper()
-	n.base.Lock()
-	defer n.base.Unlock()
+	n.storeMu.Lock()
+	defer n.storeMu.Unlock()
 	b := n.store.(*pebbleStore).NewBatch()
 	change(b)
 	if err := n.store.(*pebbleStore).Commit(b); err != nil {
@@ -85,14 +85,14 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 				case "follower that a quorum needs":
 					third.stop()
 				case "restarted follower":
-					bad.part(true)
+					bad.partition(true)
 				}
 				if err := bad.node.Resync(); err != nil {
 					t.Fatal(err)
 				}
 				if role == "restarted follower" {
 					bad.stop()
-					bad.part(false)
+					bad.partition(false)
 					bad.start()
 				}
 				until(t, "the snapshot", func() bool { return !bad.raftLog().diverged.Load() })

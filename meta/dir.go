@@ -30,13 +30,13 @@ import (
 // Format 1 had no Txs that begin a term; a node that reads only that must not meet them in the log. Format 3 may have entries with changes:
 // a directory becomes one when it has other members, or is repaired.
 const (
-	dirFormat   = 3
-	aloneFormat = 2
+	newestFormat     = 3
+	singleNodeFormat = 2
 )
 
 // dataDir is a locked directory.
 type dataDir struct {
-	disk disk.FS
+	FS   disk.FS
 	path string // of it, for what opens its files itself; empty: it is no real one
 	lock io.Closer
 }
@@ -55,32 +55,32 @@ func Exists(path string) bool {
 // openDir makes or opens a directory for this process alone. Errors: KindInvalid (of a newer version),
 // KindUnavailable (in use; it says by whom). With other it is the root of that.
 func openDir(path string, other disk.FS) (*dataDir, error) {
-	d := &dataDir{disk: other}
+	d := &dataDir{FS: other}
 	if other == nil {
 		real, err := disk.MakeReal(path)
 		if err != nil {
 			return nil, fs.E("open metadata", fs.KindOf(err), path, err)
 		}
-		d.disk, d.path = real, real.Dir()
+		d.FS, d.path = real, real.Dir()
 	}
 	var err error
-	if d.lock, err = d.disk.Lock("LOCK"); err != nil {
+	if d.lock, err = d.FS.Lock("LOCK"); err != nil {
 		kind := fs.KindOf(err)
 		if kind == fs.KindWouldBlock {
 			kind = fs.KindUnavailable
 		}
-		return nil, errors.Join(fs.E("open metadata", kind, path, err), closeFolder(d.disk))
+		return nil, errors.Join(fs.E("open metadata", kind, path, err), closeFolder(d.FS))
 	}
 	if err := d.checkFormat(); err != nil {
-		return nil, errors.Join(err, d.close())
+		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
 func (d *dataDir) checkFormat() error {
-	b, err := disk.ReadFile(d.disk, "FORMAT", 100)
+	b, err := disk.ReadFile(d.FS, "FORMAT", 100)
 	if fs.KindOf(err) == fs.KindNotFound || err == nil && strings.TrimSpace(string(b)) == "1" {
-		err = disk.WriteFile(d.disk, "FORMAT", fmt.Appendln(nil, aloneFormat))
+		err = disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, singleNodeFormat))
 		if err != nil {
 			return fs.E("format metadata", fs.KindOf(err), d.path, err)
 		}
@@ -91,11 +91,11 @@ func (d *dataDir) checkFormat() error {
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
 	if err != nil { // damaged: what it says of is told by the rest
-		return disk.WriteFile(d.disk, "FORMAT", fmt.Appendln(nil, dirFormat))
+		return disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, newestFormat))
 	}
-	if v > dirFormat {
+	if v > newestFormat {
 		return fs.Errorf("open metadata", fs.KindInvalid, d.path,
-			"has format %d, this version reads %d; use the version of wakefs that wrote it", v, dirFormat)
+			"has format %d, this version reads %d; use the version of wakefs that wrote it", v, newestFormat)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func hasDirFormat(d disk.FS) (bool, error) {
 	if fs.KindOf(err) == fs.KindNotFound {
 		return false, nil
 	}
-	return strings.TrimSpace(string(b)) == strconv.Itoa(dirFormat), err
+	return strings.TrimSpace(string(b)) == strconv.Itoa(newestFormat), err
 }
 
 // raiseFormat records that the log may have entries with changes.
@@ -114,12 +114,12 @@ func raiseFormat(d disk.FS) error {
 	if has, err := hasDirFormat(d); has || err != nil {
 		return err
 	}
-	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, dirFormat))
+	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, newestFormat))
 }
 
-// name returns the node's name, which a new directory gets.
-func (d *dataDir) name(wanted string) (string, error) {
-	b, err := disk.ReadFile(d.disk, "NAME", 300)
+// NodeName returns the node's name, which a new directory gets.
+func (d *dataDir) NodeName(wanted string) (string, error) {
+	b, err := disk.ReadFile(d.FS, "NAME", 300)
 	if err == nil && len(b) > 0 {
 		return strings.TrimSpace(string(b)), nil
 	}
@@ -127,23 +127,23 @@ func (d *dataDir) name(wanted string) (string, error) {
 		return "", err
 	}
 	for _, old := range []string{"raft.db", "snapshots"} { // of the first release, or put back from a copy
-		if _, err := d.disk.Stat(old); err == nil {
+		if _, err := d.FS.Stat(old); err == nil {
 			return firstName, nil
 		}
 	}
-	return wanted, disk.WriteFile(d.disk, "NAME", []byte(wanted+"\n"))
+	return wanted, disk.WriteFile(d.FS, "NAME", []byte(wanted+"\n"))
 }
 
-func (d *dataDir) real() bool { return d.path != "" }
+func (d *dataDir) IsReal() bool { return d.path != "" }
 
-func (d *dataDir) sub(name string) string { return filepath.Join(d.path, name) }
+func (d *dataDir) Path(name string) string { return filepath.Join(d.path, name) }
 
-// folder opens a directory in it, which is made if it is missing. closeFolder closes it.
-func (d *dataDir) folder(name string) (disk.FS, error) {
-	if !d.real() {
-		return disk.Sub(d.disk, name), errors.Join(d.disk.MkdirAll(name), d.disk.SyncDir("."))
+// OpenSub opens a directory in it, which is made if it is missing. closeFolder closes it.
+func (d *dataDir) OpenSub(name string) (disk.FS, error) {
+	if !d.IsReal() {
+		return disk.Sub(d.FS, name), errors.Join(d.FS.MkdirAll(name), d.FS.SyncDir("."))
 	}
-	f, err := disk.MakeReal(d.sub(name))
+	f, err := disk.MakeReal(d.Path(name))
 	if err != nil {
 		return nil, err
 	}
@@ -157,16 +157,16 @@ func closeFolder(f disk.FS) error {
 	return nil
 }
 
-// vfs is where Pebble finds it; nil: where the machine's files are.
-func (d *dataDir) vfs() vfs.FS {
-	if d.real() {
+// VFS is where Pebble finds it; nil: where the machine's files are.
+func (d *dataDir) VFS() vfs.FS {
+	if d.IsReal() {
 		return nil
 	}
-	return pebblefs.New(d.disk)
+	return pebblefs.New(d.FS)
 }
 
-// close lets others use the directory.
-func (d *dataDir) close() error { return errors.Join(d.lock.Close(), closeFolder(d.disk)) }
+// Close lets others use the directory.
+func (d *dataDir) Close() error { return errors.Join(d.lock.Close(), closeFolder(d.FS)) }
 
 // settleState completes or undoes a restore that a crash interrupted: state.new is complete only
 // once it has been renamed, since state is moved out of its way last.

@@ -17,8 +17,8 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// lay writes files into a directory, durably but for the directory's own name.
-func lay(d disk.FS, dir string, files map[string]string) error {
+// writeFiles writes files into a directory, durably but for the directory's own name.
+func writeFiles(d disk.FS, dir string, files map[string]string) error {
 	if err := d.MkdirAll(dir); err != nil {
 		return err
 	}
@@ -30,8 +30,8 @@ func lay(d disk.FS, dir string, files map[string]string) error {
 	return nil
 }
 
-// laid returns what lay has laid.
-func laid(t testing.TB, d disk.FS, dir string) map[string]string {
+// readFiles returns what lay has laid.
+func readFiles(t testing.TB, d disk.FS, dir string) map[string]string {
 	t.Helper()
 	list, err := d.ReadDir(dir)
 	if err != nil {
@@ -52,7 +52,7 @@ func laid(t testing.TB, d disk.FS, dir string) map[string]string {
 func streamOf(t testing.TB, files map[string]string, applied uint64) []byte {
 	t.Helper()
 	d := disk.NewMem()
-	if err := lay(d, "dir", files); err != nil {
+	if err := writeFiles(d, "dir", files); err != nil {
 		t.Fatal(err)
 	}
 	list, size, err := streamFiles(d, "dir")
@@ -101,7 +101,7 @@ func TestRestoreCrash(t *testing.T) {
 	stream := streamOf(t, newer, 7)
 	kept, replaced := 0, 0
 	powerCuts(t, func(d disk.FS) error {
-		return errors.Join(lay(d, "state", older), d.SyncDir("."))
+		return errors.Join(writeFiles(d, "state", older), d.SyncDir("."))
 	}, func(d disk.FS) error {
 		if _, err := readStream(bytes.NewReader(stream), d, "state.new"); err != nil {
 			return err
@@ -112,7 +112,7 @@ func TestRestoreCrash(t *testing.T) {
 			if err := settleState(d); err != nil {
 				t.Fatal(err)
 			}
-			switch got := laid(t, d, "state"); {
+			switch got := readFiles(t, d, "state"); {
 			case maps.Equal(got, newer):
 				replaced++
 			case !done && maps.Equal(got, older):
@@ -148,8 +148,8 @@ func TestSnapshotCrash(t *testing.T) {
 			return err
 		}
 		if !received {
-			err = sink.(*snapshotSink).checkpoint(func(dir string) (uint64, error) {
-				return index, errors.Join(lay(d, dir, files(index)), d.SyncDir(path.Dir(dir)))
+			err = sink.(*snapshotSink).Checkpoint(func(dir string) (uint64, error) {
+				return index, errors.Join(writeFiles(d, dir, files(index)), d.SyncDir(path.Dir(dir)))
 			})
 		} else {
 			for b := streamOf(t, files(index), index); len(b) > 0 && err == nil; b = b[min(len(b), 50):] {
@@ -193,8 +193,8 @@ func TestSnapshotCrash(t *testing.T) {
 				}
 				scratch := disk.NewMem()
 				applied, err := readStream(bytes.NewReader(b), scratch, "state")
-				if err != nil || applied != m.Index || !maps.Equal(laid(t, scratch, "state"), files(m.Index)) {
-					t.Fatalf("snapshot %d has applied %d, %v: %v", m.Index, applied, laid(t, scratch, "state"), err)
+				if err != nil || applied != m.Index || !maps.Equal(readFiles(t, scratch, "state"), files(m.Index)) {
+					t.Fatalf("snapshot %d has applied %d, %v: %v", m.Index, applied, readFiles(t, scratch, "state"), err)
 				}
 			}
 			if dirs, err := d.ReadDir("snapshots"); err != nil || len(dirs) != len(list) {
@@ -207,8 +207,8 @@ func TestSnapshotCrash(t *testing.T) {
 	}
 }
 
-// TestSnapshotStall: raft waits for a stream without end, so somebody is told when it does not go on.
-func TestSnapshotStall(t *testing.T) {
+// TestStalledStreamIsReported: raft waits for a stream without end, so somebody is told when it does not go on.
+func TestStalledStreamIsReported(t *testing.T) {
 	d, err := disk.MakeReal(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -219,7 +219,7 @@ func TestSnapshotStall(t *testing.T) {
 		t.Fatal(err)
 	}
 	stalled := make(chan bool, 10)
-	s.stalled, s.stall = func() { stalled <- true }, 10*time.Millisecond
+	s.OnStall, s.stallTimeout = func() { stalled <- true }, 10*time.Millisecond
 	for _, begun := range []bool{false, true} {
 		sink, err := s.Create(1, 5, 1, raft.Configuration{}, 0, nil)
 		if err != nil {
@@ -248,8 +248,8 @@ func TestReceivedConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := openCompany(d, "b")
-	s.received = c.committed
+	c := openConfigTracker(d, "b")
+	s.OnReceive = c.committed
 	conf := raft.Configuration{Servers: []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "d"}}}
 	sink, err := s.Create(1, 9, 1, conf, 7, nil)
 	if err != nil {
@@ -261,7 +261,7 @@ func TestReceivedConfiguration(t *testing.T) {
 	if err := sink.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if c.alone.Load() || len(c.lease.voters) != 3 {
-		t.Errorf("alone %v, voters %v", c.alone.Load(), c.lease.voters)
+	if c.soleVoter.Load() || len(c.lease.voters) != 3 {
+		t.Errorf("alone %v, voters %v", c.soleVoter.Load(), c.lease.voters)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-func TestGathering(t *testing.T) {
+func TestGroupCommit(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		what            string
@@ -24,19 +24,19 @@ func TestGathering(t *testing.T) {
 		{"sixteen, of which few are there", 12, 4, ms, ms, 11, 2 * ms},
 		{"sixteen, of which most are there", 12, 4, ms, ms, 12, 0},
 		{"one, after sixteen have ended", 12, 4, ms, 3 * ms, 1, 0},
-		{"a disk that stalled", 12, 4, time.Minute, 0, 4, mostGathering},
+		{"a disk that stalled", 12, 4, time.Minute, 0, 4, maxGroupDelay},
 	} {
-		var g gathering
+		var g groupCommit
 		at := time.Now()
 		g.committed(c.waiters, c.behind, at.Add(-c.took), at)
-		if left := g.left(c.now, at.Add(c.ago)); left != c.left {
+		if left := g.remaining(c.now, at.Add(c.ago)); left != c.left {
 			t.Errorf("%s: the entry waits for %v, want %v", c.what, left, c.left)
 		}
 	}
 }
 
-// TestAppliedLater: what a lone mount has committed waits to be applied, but not for long, and nobody waits for that. Time passes here only when all wait.
-func TestAppliedLater(t *testing.T) {
+// TestDeferredApply: what a lone mount has committed waits to be applied, but not for long, and nobody waits for that. Time passes here only when all wait.
+func TestDeferredApply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memory(t, Options{})
 		open := func(name string) fs.Meta {
@@ -52,13 +52,13 @@ func TestAppliedLater(t *testing.T) {
 		}
 		mount, other := open(fs.MountSession+"here"), open("function")
 		began := time.Now()
-		for i := range 3*maxStored + 1 {
+		for i := range 3*maxUnapplied + 1 {
 			mustCreate(t, mount, fmt.Sprint(i), fs.Committed)
 		}
 		if unapplied() == 0 {
 			t.Error("each entry is applied by itself")
 		}
-		if _, err := other.Lookup(t.Context(), fs.RootIno, fmt.Sprint(3*maxStored)); err != nil {
+		if _, err := other.Lookup(t.Context(), fs.RootIno, fmt.Sprint(3*maxUnapplied)); err != nil {
 			t.Errorf("another session does not see what is committed: %v", err)
 		}
 		if mustCreate(t, other, "result", fs.Committed); unapplied() > 0 {
@@ -70,18 +70,18 @@ func TestAppliedLater(t *testing.T) {
 
 		mustCreate(t, mount, "last", fs.Accepted)
 		before := n.applied.Load()
-		if time.Sleep(2 * lingerAlone); unapplied() > 0 || n.applied.Load() == before {
+		if time.Sleep(2 * privateBatchDelay); unapplied() > 0 || n.applied.Load() == before {
 			t.Error("what nobody waits for is never applied")
 		}
 
-		n.prop.Lock()
-		n.prop.gathering.committed(100, 0, began, time.Now())
-		n.prop.Unlock()
+		n.proposer.Lock()
+		n.proposer.group.committed(100, 0, began, time.Now())
+		n.proposer.Unlock()
 		began = time.Now()
 		mustCreate(t, mount, "after many", fs.Committed)
 		mustCreate(t, mount, "alone again", fs.Committed)
-		if took := time.Since(began); took != mostGathering {
-			t.Errorf("the last of many writers has waited for the others for %v, want once for %v", took, mostGathering)
+		if took := time.Since(began); took != maxGroupDelay {
+			t.Errorf("the last of many writers has waited for the others for %v, want once for %v", took, maxGroupDelay)
 		}
 	})
 }

@@ -41,25 +41,25 @@ type entry struct {
 	data   []byte // as entryTxs until it is sent off
 	size   int    // bytes of the Txs in data
 	txs    []accepted
-	// changes says that no Tx expresses some of what it changes, as with a repair.
-	changes bool
+	// changesOnly says that no Tx expresses some of what it changes, as with a repair.
+	changesOnly bool
 
 	// Guarded by Node.prop for good.
-	made, sent time.Time
-	waiters    int  // for it to be durable
-	urgent     bool // somebody waits for it, or one behind it, to be applied
-	woke       bool // a function
-	news       bool // others than a lone mount that made it are to hear of it at once
+	created, sent    time.Time
+	waiters          int  // for it to be durable
+	urgent           bool // somebody waits for it, or one behind it, to be applied
+	queuedInvocation bool // a function
+	public           bool // others than a lone mount that made it are to hear of it at once
 
 	// done is closed when the entry is applied, or lost with err, which is set before.
 	done chan struct{}
 	err  error
 	// durable is closed when nothing can lose the entry any more, or it is lost with durableErr, which is set
 	// before. On a lone voter that is when the log has it on disk, before it is applied.
-	durable    chan struct{}
-	durableErr error
-	settled    sync.Once // closes durable
-	stored     bool      // the log has it; guarded by Node.prop
+	durable     chan struct{}
+	durableErr  error
+	durableOnce sync.Once // closes durable
+	written     bool      // the log has it; guarded by Node.prop
 }
 
 // accepted is a Tx that was validated on the leader.
@@ -71,15 +71,15 @@ type accepted struct {
 }
 
 func newEntry(term, number uint64) *entry {
-	e := &entry{term: term, number: number, made: time.Now(), done: make(chan struct{}), durable: make(chan struct{})}
+	e := &entry{term: term, number: number, created: time.Now(), done: make(chan struct{}), durable: make(chan struct{})}
 	e.data = append(e.data, entryTxs)
 	e.data = fs.AppendUint(e.data, term)
 	e.data = fs.AppendUint(e.data, number)
 	return e
 }
 
-// forOthers makes the entry one that other members can take.
-func (e *entry) forOthers() {
+// encodeAsChanges makes the entry one that other members can take.
+func (e *entry) encodeAsChanges() {
 	all := kv.NewOverlay(nil)
 	for i := range e.txs {
 		all.Adopt(e.txs[i].delta)
@@ -110,8 +110,8 @@ func appendChanges(b []byte, changes *kv.Overlay) []byte {
 	return b
 }
 
-// storeChanges writes what appendChanges encoded into a view.
-func storeChanges(d *fs.Decoder, into kv.View) error {
+// decodeChanges writes what appendChanges encoded into a view.
+func decodeChanges(d *fs.Decoder, into kv.View) error {
 	var key []byte
 	for len(d.B) > 0 && d.Err == nil {
 		same, rest, set := d.Uint(), d.Bytes(), d.Uint()
@@ -147,14 +147,14 @@ func (e *entry) failed() error {
 
 // finish tells all who wait how it ended.
 func (e *entry) finish(err error) {
-	e.settle(err)
+	e.resolveDurable(err)
 	e.err = err
 	close(e.done)
 }
 
-// settle tells those who wait for no more than that the entry is safe, or lost.
-func (e *entry) settle(err error) {
-	e.settled.Do(func() {
+// resolveDurable tells those who wait for no more than that the entry is safe, or lost.
+func (e *entry) resolveDurable(err error) {
+	e.durableOnce.Do(func() {
 		e.durableErr = err
 		close(e.durable)
 	})

@@ -13,7 +13,7 @@ import (
 func changesOf(b []byte) (*kv.Overlay, error) {
 	o := kv.NewOverlay(nil)
 	d := fs.Decoder{B: b}
-	return o, storeChanges(&d, o)
+	return o, decodeChanges(&d, o)
 }
 
 func dump(o *kv.Overlay) string {
@@ -35,7 +35,7 @@ func TestEntryChanges(t *testing.T) {
 	second.Set([]byte("name"), nil)
 	e := newEntry(7, 300)
 	e.txs = []accepted{{delta: first}, {delta: second}}
-	e.forOthers()
+	e.encodeAsChanges()
 	const golden = "\x02\x07\xac\x02" +
 		"\x00\x07inode 1\x01\x03new" +
 		"\x07\x012\x01\x04file" +

@@ -16,7 +16,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 	t.Helper()
 	rng := testkit.Rand(t)
 	now := int64(time.Hour)
-	n := &Node{o: Options{Clock: func() int64 { return now }, ServerTTL: 10 * time.Second}}
+	n := &Node{opts: Options{Clock: func() int64 { return now }, ServerTTL: 10 * time.Second}}
 	n.placer.init(n)
 	m := fs.ClusterMap{}
 	free := make([]uint64, len(room))

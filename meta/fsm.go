@@ -28,22 +28,22 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			batch = append(batch, logged{log.Index, log.Term, log.Data})
 			bytes += len(log.Data)
 		case raft.LogConfiguration:
-			f.l.company.committed(log.Index, raft.DecodeConfiguration(log.Data))
+			f.l.members.committed(log.Index, raft.DecodeConfiguration(log.Data))
 		}
 	}
-	if len(batch) > 0 && f.l.sync(batch[len(batch)-1].index) == nil {
+	if len(batch) > 0 && f.l.sync(batch[len(batch)-1].Index) == nil {
 		f.l.n.apply(batch)
-		f.l.wrote(bytes)
+		f.l.countApplied(bytes)
 	}
 	return make([]any, len(logs))
 }
 
 // Snapshot implements raft.FSM. The work is done in Persist, while entries go on being applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if failed := cmp.Or(f.l.n.failure.Load(), f.l.n.behind.Load()); failed != nil {
+	if failed := cmp.Or(f.l.n.failure.Load(), f.l.n.stalled.Load()); failed != nil {
 		return nil, *failed
 	}
-	if f.l.diverged.Load() && !f.l.lone() {
+	if f.l.diverged.Load() && !f.l.SoleVoter() {
 		return nil, errDiverged
 	}
 	return &checkpoint{f.l.n}, nil
@@ -72,12 +72,12 @@ func (c *checkpoint) Persist(sink raft.SnapshotSink) error {
 		return fmt.Errorf("snapshot sink is a %T", sink)
 	}
 	c.n.stats.snapshots.Add(1)
-	return k.checkpoint(func(dir string) (uint64, error) {
+	return k.Checkpoint(func(dir string) (uint64, error) {
 		index, err := c.n.checkpoint(dir)
 		if err != nil {
 			return 0, err
 		}
-		return index, c.n.dir.disk.SyncDir(path.Dir(dir))
+		return index, c.n.dir.FS.SyncDir(path.Dir(dir))
 	})
 }
 
@@ -94,28 +94,28 @@ func (n *Node) checkpoint(dir string) (index uint64, err error) {
 		return 0, errors.New("the store has no checkpoints")
 	}
 	index = n.applied.Load()
-	return index, p.Checkpoint(n.dir.sub(dir))
+	return index, p.Checkpoint(n.dir.Path(dir))
 }
 
 // restore replaces the store by what a snapshot's stream holds.
 func (n *Node) restore(r io.Reader) error {
 	n.restoring.Lock()
 	defer n.restoring.Unlock()
-	if _, err := readStream(r, n.dir.disk, "state.new"); err != nil {
-		return errors.Join(err, disk.RemoveAll(n.dir.disk, "state.new"))
+	if _, err := readStream(r, n.dir.FS, "state.new"); err != nil {
+		return errors.Join(err, disk.RemoveAll(n.dir.FS, "state.new"))
 	}
-	n.base.Lock()
-	defer n.base.Unlock()
+	n.storeMu.Lock()
+	defer n.storeMu.Unlock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.scans.abort()
+	n.scans.Abort()
 	if err := n.store.close(); err != nil {
 		return err
 	}
-	if err := swapState(n.dir.disk); err != nil {
+	if err := swapState(n.dir.FS); err != nil {
 		return err
 	}
-	s, err := openPebbleStore(n.dir, &n.o)
+	s, err := openPebbleStore(n.dir, &n.opts)
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// numbersSince is when stripe numbers that are made of the time begin. It must not change.
-var numbersSince = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+// stripeEpoch is when stripe numbers that are made of the time begin. It must not change.
+var stripeEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 
 // The parts of such a number: seconds, a random part, and what sessions reserve at once.
 const (
@@ -25,27 +25,27 @@ const (
 // beyond all numbers that were reserved earlier, in whichever copy of the metadata: a second has room for 16,384 reservations. The random
 // part keeps two copies apart that start in the same second, as cloned machines do.
 func firstStripe(now int64, random uint64) fs.StripeID {
-	seconds := now/int64(time.Second) - numbersSince
+	seconds := now/int64(time.Second) - stripeEpoch
 	if seconds <= 0 { // the clock is not set; the numbers go on from the last one
 		return 0
 	}
 	return fs.StripeID(uint64(seconds)<<secondShift | random<<blockShift&(1<<secondShift-1))
 }
 
-// opening is the first Tx of a term. It gives a file system that has none its ID.
-func (n *Node) opening() (*fs.Tx, error) {
+// openingTx is the first Tx of a term. It gives a file system that has none its ID.
+func (n *Node) openingTx() (*fs.Tx, error) {
 	c, err := state.GetCounters(n.store)
 	if err != nil {
 		return nil, err
 	}
 	n.firstStripe.Store(uint64(c.NextStripe))
 	var b [24]byte
-	if _, err := io.ReadFull(n.o.Random, b[:]); err != nil {
+	if _, err := io.ReadFull(n.opts.Random, b[:]); err != nil {
 		return nil, err
 	}
 	return &fs.Tx{Ops: []fs.Op{&fs.Begin{
 		System: fs.SystemID(hex.EncodeToString(b[:16])),
-		Stripe: firstStripe(n.o.Clock(), binary.BigEndian.Uint64(b[16:])),
+		Stripe: firstStripe(n.opts.Clock(), binary.BigEndian.Uint64(b[16:])),
 	}}}, nil
 }
 
@@ -55,14 +55,14 @@ func (n *Node) FirstStripe() fs.StripeID { return fs.StripeID(n.firstStripe.Load
 
 // System returns the file system's ID, which is durable then. It has one as soon as there was a leader.
 func (n *Node) System(ctx context.Context) (fs.SystemID, error) {
-	if err := n.prop.drain(ctx); err != nil {
+	if err := n.proposer.drain(ctx); err != nil {
 		return "", err
 	}
 	if failed := n.failure.Load(); failed != nil {
 		return "", *failed
 	}
-	n.base.RLock()
-	defer n.base.RUnlock()
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
 	id, err := state.System(n.store)
-	return id, guard(n, err)
+	return id, checkStoreError(n, err)
 }

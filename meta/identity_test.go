@@ -7,8 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestStripeNumbersNeverReturn: metadata that was put back counts on beyond the numbers that were used after it was saved.
-func TestStripeNumbersNeverReturn(t *testing.T) {
+// TestStripeIDsAreNotReusedAfterRestore: metadata that was put back counts on beyond the numbers that were used after it was saved.
+func TestStripeIDsAreNotReusedAfterRestore(t *testing.T) {
 	dir := t.TempDir()
 	clock := time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC).UnixNano()
 	var last fs.StripeID
@@ -55,7 +55,7 @@ func TestStripeNumbersNeverReturn(t *testing.T) {
 }
 
 func TestFirstStripe(t *testing.T) {
-	at := func(s int64) int64 { return (numbersSince + s) * int64(time.Second) }
+	at := func(s int64) int64 { return (stripeEpoch + s) * int64(time.Second) }
 	for _, c := range []struct {
 		now    int64
 		random uint64

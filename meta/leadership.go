@@ -27,7 +27,7 @@ func (l *raftLog) followLeadership() {
 		select {
 		case leading := <-l.notify:
 			if leading {
-				l.links.lead()
+				l.transport.resetFollowers()
 				l.beginTerm()
 			} else {
 				l.n.resign(errNotLeading)
@@ -47,38 +47,38 @@ func (l *raftLog) beginTerm() {
 		return // a late notification; the next one says so
 	}
 	err := l.barrier()
-	if err != nil || l.raft.CurrentTerm() != term || l.office.Load() == term {
-		l.n.o.Logger.Info("elected, but cannot serve this term; stepping down", "term", term, "err", err)
+	if err != nil || l.raft.CurrentTerm() != term || l.servedTerm.Load() == term {
+		l.n.opts.Logger.Info("elected, but cannot serve this term; stepping down", "term", term, "err", err)
 		l.gate.StepDown(term)
 		return
 	}
-	if err := l.company.office(l.raft.GetConfiguration().Configuration()); err != nil {
+	if err := l.members.elected(l.raft.GetConfiguration().Configuration()); err != nil {
 		l.n.fatal(err)
 		return
 	}
-	if l.n.behind.Load() != nil || l.diverged.Load() && !l.lone() {
+	if l.n.stalled.Load() != nil || l.diverged.Load() && !l.SoleVoter() {
 		err := l.transfer()
-		l.n.o.Logger.Warn("this node's metadata is unfit to serve; another node must lead", "transfer", err)
+		l.n.opts.Logger.Warn("this node's metadata is unfit to serve; another node must lead", "transfer", err)
 		return
 	}
-	l.office.Store(term)
+	l.servedTerm.Store(term)
 	if err := l.n.lead(term); err != nil {
 		l.n.fatal(err)
 		return
 	}
-	l.n.o.Logger.Info("metadata leader", "node", l.n.o.Name, "term", term)
+	l.n.opts.Logger.Info("metadata leader", "node", l.n.opts.Name, "term", term)
 }
 
 // barrier waits until all earlier entries are applied. Raft refuses it as long as a transfer of an
 // earlier term waits for a member that does not answer. It is retried for one election timeout, in
 // which the other voters also get this node's log and so become able to replace it.
 func (l *raftLog) barrier() error {
-	for deadline := time.Now().Add(l.n.o.Election); ; {
+	for deadline := time.Now().Add(l.n.opts.Election); ; {
 		err := l.await(l.raft.Barrier(0))
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) || time.Now().After(deadline) {
 			return err
 		}
-		if err := fs.Sleep(l.ctx, l.n.o.Election/10); err != nil {
+		if err := fs.Sleep(l.ctx, l.n.opts.Election/10); err != nil {
 			return err
 		}
 	}
@@ -97,12 +97,12 @@ func (l *raftLog) await(f raft.Future) error {
 	}
 }
 
-// append implements entryLog. An entry that raft refuses or loses ends the term.
-func (l *raftLog) append(data []byte) {
-	term, f := l.office.Load(), l.raft.Apply(data, 0)
+// Append implements entryLog. An entry that raft refuses or loses ends the term.
+func (l *raftLog) Append(data []byte) {
+	term, f := l.servedTerm.Load(), l.raft.Apply(data, 0)
 	go func() {
 		if err := f.Error(); err != nil {
-			l.n.o.Logger.Debug("raft did not commit an entry", "term", term, "err", err)
+			l.n.opts.Logger.Debug("raft did not commit an entry", "term", term, "err", err)
 			l.gate.StepDown(term)
 		}
 	}()
@@ -112,13 +112,13 @@ func (l *raftLog) append(data []byte) {
 // this node, unless no other member votes.
 func (l *raftLog) transfer() error {
 	term := l.raft.CurrentTerm()
-	if l.raft.State() != raft.Leader || l.lone() {
+	if l.raft.State() != raft.Leader || l.SoleVoter() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, l.n.o.Election)
+	ctx, cancel := context.WithTimeout(l.ctx, l.n.opts.Election)
 	defer cancel()
-	if err := l.n.prop.drain(ctx); err != nil {
-		l.n.o.Logger.Debug("sessions will replay their last changes to the next leader", "err", err)
+	if err := l.n.proposer.drain(ctx); err != nil {
+		l.n.opts.Logger.Debug("sessions will replay their last changes to the next leader", "err", err)
 	}
 	l.n.resign(errNotLeading)
 	err := l.await(l.raft.LeadershipTransfer())
@@ -128,8 +128,8 @@ func (l *raftLog) transfer() error {
 	return err
 }
 
-// handOver has followLeadership carry out a transfer, and returns its outcome.
-func (l *raftLog) handOver() error {
+// requestTransfer has followLeadership carry out a transfer, and returns its outcome.
+func (l *raftLog) requestTransfer() error {
 	done := make(chan error, 1)
 	select {
 	case l.transfers <- done:
@@ -142,7 +142,7 @@ func (l *raftLog) handOver() error {
 // hasSuccessor reports whether this node is raft's leader and another voter answers.
 func (l *raftLog) hasSuccessor() bool {
 	fit := func(s raft.Server) bool {
-		return s.Suffrage == raft.Voter && string(s.ID) != l.n.o.Name && l.answers(s.ID)
+		return s.Suffrage == raft.Voter && string(s.ID) != l.n.opts.Name && l.responsive(s.ID)
 	}
 	return l.raft.State() == raft.Leader &&
 		slices.ContainsFunc(l.raft.GetConfiguration().Configuration().Servers, fit)
@@ -155,18 +155,18 @@ func (n *Node) HandOver() {
 	if !ok || !l.hasSuccessor() {
 		return
 	}
-	if err := l.handOver(); err != nil {
-		n.o.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
+	if err := l.requestTransfer(); err != nil {
+		n.opts.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
 	}
 }
 
-// verify implements entryLog. VerifyLeader only serves to send heartbeats at once: its own verdict
+// VerifyLeader implements entryLog. VerifyLeader only serves to send heartbeats at once: its own verdict
 // counts non-voters, and responses to requests that were sent before the check began.
-func (l *raftLog) verify(ctx context.Context) error {
-	begun, term := time.Now(), l.office.Load()
-	for l.n.leads() && l.office.Load() == term && l.await(l.raft.VerifyLeader()) == nil {
-		wait, cancel := context.WithTimeout(ctx, l.n.o.Election/10)
-		confirmed := l.company.lease.confirm(wait, term, begun)
+func (l *raftLog) VerifyLeader(ctx context.Context) error {
+	begun, term := time.Now(), l.servedTerm.Load()
+	for l.n.leads() && l.servedTerm.Load() == term && l.await(l.raft.VerifyLeader()) == nil {
+		wait, cancel := context.WithTimeout(ctx, l.n.opts.Election/10)
+		confirmed := l.members.lease.confirm(wait, term, begun)
 		cancel()
 		if confirmed || ctx.Err() != nil {
 			return ctx.Err()
@@ -175,13 +175,13 @@ func (l *raftLog) verify(ctx context.Context) error {
 	return l.n.notLeading()
 }
 
-func (l *raftLog) single() bool { return l.company.single.Load() }
+func (l *raftLog) SoleMember() bool { return l.members.soleMember.Load() }
 
-func (l *raftLog) lone() bool { return l.company.alone.Load() }
+func (l *raftLog) SoleVoter() bool { return l.members.soleVoter.Load() }
 
-func (l *raftLog) sure() bool { return l.lone() || l.company.lease.valid() }
+func (l *raftLog) HasLease() bool { return l.SoleVoter() || l.members.lease.valid() }
 
-func (l *raftLog) leader() (Peer, []string) {
+func (l *raftLog) Leader() (Peer, []string) {
 	addr, id := l.raft.LeaderWithID()
 	var peers []string
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
@@ -190,20 +190,20 @@ func (l *raftLog) leader() (Peer, []string) {
 	return Peer{string(id), string(addr)}, peers
 }
 
-// led implements entryLog. A leader that others no longer hear is not heard by the majority that has elected this node, for as long as an election
+// PreviousLeaderEnd implements entryLog. A leader that others no longer hear is not heard by the majority that has elected this node, for as long as an election
 // takes; one that has handed over the lead was heard a moment ago.
-func (l *raftLog) led() time.Time {
+func (l *raftLog) PreviousLeaderEnd() time.Time {
 	last, now := l.raft.LastContact(), time.Now()
 	if last.IsZero() {
 		return l.opened
 	}
-	if old := now.Add(-l.n.o.Election); last.Before(old) {
+	if old := now.Add(-l.n.opts.Election); last.Before(old) {
 		return old
 	}
 	return now
 }
 
-func (l *raftLog) position() (term, commit uint64) { return l.raft.CurrentTerm(), l.raft.CommitIndex() }
+func (l *raftLog) Position() (term, commit uint64) { return l.raft.CurrentTerm(), l.raft.CommitIndex() }
 
 // WaitLeader returns when this node or another one leads.
 func (n *Node) WaitLeader(ctx context.Context) error {
@@ -214,11 +214,11 @@ func (n *Node) WaitLeader(ctx context.Context) error {
 		if failed := n.failure.Load(); failed != nil {
 			return *failed
 		}
-		if l, _ := n.log.leader(); l.Name != "" && l.Name != n.o.Name {
+		if l, _ := n.log.Leader(); l.Name != "" && l.Name != n.opts.Name {
 			return nil
 		}
 		if err := fs.Sleep(ctx, 2*time.Millisecond); err != nil {
-			return fs.Errorf("metadata", fs.KindUnavailable, n.o.Name, "no leader was elected: %w", err)
+			return fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "no leader was elected: %w", err)
 		}
 	}
 }

@@ -54,9 +54,9 @@ func (g *grid) checkStores() {
 	g.t.Helper()
 	g.converged()
 	for _, x := range g.up() {
-		x.node.base.RLock()
+		x.node.storeMu.RLock()
 		problems, err := state.Check(x.node.store)
-		x.node.base.RUnlock()
+		x.node.storeMu.RUnlock()
 		if err != nil || len(problems) > 0 {
 			g.t.Errorf("the store of %s: %q, %v", x.name, problems, err)
 		}
@@ -112,14 +112,14 @@ func TestElectedWhileTransferHangs(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			lead := g.leader(3)
 			others, r := g.otherVoters(lead), lead.raftLog().raft
-			others[0].part(true)
+			others[0].partition(true)
 			r.LeadershipTransfer()
 			time.Sleep(20 * time.Millisecond)
 			g.net.Partition(lead.addr, others[1].addr, true)
 			until(t, "the end of the term", func() bool { return r.State() != raft.Leader })
 			g.net.Partition(lead.addr, others[1].addr, false)
 			g.leader(3)
-			others[0].part(false)
+			others[0].partition(false)
 		}
 	})
 }
@@ -131,8 +131,8 @@ func TestNonVoterConfirmsNoLeadership(t *testing.T) {
 		for _, x := range g.otherVoters(lead) {
 			g.net.Partition(lead.addr, x.addr, true)
 		}
-		time.Sleep(2 * lead.raftLog().company.lease.length)
-		if err := lead.node.verifier.check(t.Context()); err == nil {
+		time.Sleep(2 * lead.raftLog().members.lease.length)
+		if err := lead.node.leaderCheck.check(t.Context()); err == nil {
 			t.Error("no other voter has answered, and the leader serves a read")
 		}
 	})
@@ -156,7 +156,7 @@ func TestReplicationAloneConfirmsLeadership(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		defer context.AfterFunc(ctx, lead.node.stop)() // or the check never ends
-		if err := lead.node.verifier.check(ctx); err != nil {
+		if err := lead.node.leaderCheck.check(ctx); err != nil {
 			t.Error(err)
 		}
 	})
@@ -180,14 +180,14 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 	} {
 		key := []byte{'n', byte(i)}
 		e := newEntry(c.term, c.number)
-		e.txs = []accepted{{delta: newMemStore().begin()}}
+		e.txs = []accepted{{delta: newMemStore().Begin()}}
 		e.txs[0].delta.Set(key, []byte("x"))
-		e.forOthers()
+		e.encodeAsChanges()
 		n.apply([]logged{{uint64(i + 1), c.term, e.data}})
 		if _, applied, _ := n.store.Get(key); applied != c.applied {
 			t.Errorf("entry %d of term %d is applied: %v", c.number, c.term, applied)
 		}
-		n.last = entryID{}
+		n.lastEntry = entryID{}
 		if err := n.loadPosition(); err != nil {
 			t.Fatal(err)
 		}

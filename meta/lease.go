@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lease is a time in which nobody else can lead, so that a leader need not ask the others before each read. A member that answers a heartbeat gives
+// leaderLease is a time in which nobody else can lead, so that a leader need not ask the others before each read. A member that answers a heartbeat gives
 // no vote to anybody else for Options.Election from then on: raft refuses it as long as it knows a leader, and one that was started again, and
 // knows none, takes no calls for as long (see streamLayer). So when a majority has answered what was sent at some time, no other node can be elected
 // for that long, unless this one votes for it: before it does, it adopts a newer term, and the lease ends with the old one.
@@ -20,7 +20,7 @@ import (
 // it may tell what is no longer true. A read that finds none asks, and that begins the next one.
 //
 // All members must have the same Options.Election.
-type lease struct {
+type leaderLease struct {
 	length time.Duration             // 0: there are none
 	until  atomic.Pointer[time.Time] // nil: there is none
 
@@ -28,14 +28,14 @@ type lease struct {
 	self   raft.ServerID
 	voters []raft.ServerID             // of the newest configuration in the log
 	term   uint64                      // that this node has adopted
-	sent   map[raft.ServerID]time.Time // when the last call to a member was begun that it answered in this term; nil: there is no lease
+	acked  map[raft.ServerID]time.Time // when the last call to a member was begun that it answered in this term; nil: there is no lease
 	// confirmed is the latest time after which a quorum is known to have followed in this term.
 	confirmed time.Time
 	advanced  chan struct{} // closed when confirmed advances; nil: no caller waits
 }
 
 // valid asks both clocks: the one that is never set stands still while the machine sleeps.
-func (l *lease) valid() bool {
+func (l *leaderLease) valid() bool {
 	until := l.until.Load()
 	if until == nil {
 		return false
@@ -45,7 +45,7 @@ func (l *lease) valid() bool {
 }
 
 // configure begins anew with other voters.
-func (l *lease) configure(conf raft.Configuration) {
+func (l *leaderLease) configure(conf raft.Configuration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.voters = l.voters[:0]
@@ -57,39 +57,39 @@ func (l *lease) configure(conf raft.Configuration) {
 	l.revokeLocked()
 }
 
-func (l *lease) revokeLocked() {
+func (l *leaderLease) revokeLocked() {
 	l.confirmed = time.Time{}
 	l.until.Store(nil)
 }
 
-// adopt ends what was promised in earlier terms.
-func (l *lease) adopt(term uint64) {
+// setTerm ends what was promised in earlier terms.
+func (l *leaderLease) setTerm(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.term, l.sent = term, map[raft.ServerID]time.Time{}
+	l.term, l.acked = term, map[raft.ServerID]time.Time{}
 	l.revokeLocked()
 }
 
 // waive ends the lease for the rest of the term: a member is asked to take over, and then the others vote for it though they know a leader.
-func (l *lease) waive() {
+func (l *leaderLease) waive() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sent = nil
+	l.acked = nil
 	l.revokeLocked()
 }
 
-// heard takes note that a member followed this node in a term at some time after a call to it was begun.
-func (l *lease) heard(id raft.ServerID, term uint64, begun time.Time) {
+// acknowledge takes note that a member followed this node in a term at some time after a call to it was begun.
+func (l *leaderLease) acknowledge(id raft.ServerID, term uint64, begun time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if term != l.term || l.sent == nil || !slices.Contains(l.voters, l.self) {
+	if term != l.term || l.acked == nil || !slices.Contains(l.voters, l.self) {
 		return
 	}
-	l.sent[id] = latest(l.sent[id], begun)
+	l.acked[id] = latest(l.acked[id], begun)
 	var others []time.Time
 	for _, v := range l.voters {
 		if v != l.self {
-			others = append(others, l.sent[v])
+			others = append(others, l.acked[v])
 		}
 	}
 	need := quorum(len(l.voters)) - 1
@@ -114,7 +114,7 @@ func (l *lease) heard(id raft.ServerID, term uint64, begun time.Time) {
 
 // confirm waits until a quorum of voters has answered requests of a term that were sent at or after
 // a time. It returns false if ctx ends first.
-func (l *lease) confirm(ctx context.Context, term uint64, since time.Time) bool {
+func (l *leaderLease) confirm(ctx context.Context, term uint64, since time.Time) bool {
 	for {
 		l.mu.Lock()
 		alone := len(l.voters) == 1 && l.voters[0] == l.self
@@ -137,7 +137,7 @@ func (l *lease) confirm(ctx context.Context, term uint64, since time.Time) bool 
 
 // termStore is raft's stable store, which raft tells of a term before it does anything in it.
 type termStore struct {
-	stable
+	stableStore
 	l *raftLog
 }
 
@@ -151,8 +151,8 @@ func (s termStore) SetUint64(key []byte, v uint64) error {
 		if err != nil {
 			return err
 		}
-		s.l.company.lease.adopt(v)
+		s.l.members.lease.setTerm(v)
 		s.l.term.Store(v)
 	}
-	return s.stable.SetUint64(key, v)
+	return s.stableStore.SetUint64(key, v)
 }

@@ -29,28 +29,28 @@ type Transport interface {
 	raft.WithPreVote
 }
 
-// dialPatience is how long connecting to another member may take.
-const dialPatience = 3 * time.Second
+// dialTimeout is how long connecting to another member may take.
+const dialTimeout = 3 * time.Second
 
 // streamLayer implements raft.StreamLayer. Each connection begins with the name of the member that it is for, after its length in one byte: at an
 // address there may be another node by now, which must not answer in the name of the one that was there, for it has not promised what that one has.
 type streamLayer struct {
 	net.Listener
-	s     Streams
-	name  string    // this member's
-	ready time.Time // before that it takes no calls, see lease
+	streams    Streams
+	name       string    // this member's
+	acceptFrom time.Time // before that it takes no calls, see lease
 
-	mu    sync.Mutex
-	conns map[*memberConn]struct{} // that are open
-	mute  bool                     // there are to be none
+	mu       sync.Mutex
+	conns    map[*memberConn]struct{} // that are open
+	isolated bool                     // there are to be none
 }
 
 func newStreamLayer(s Streams, name string) *streamLayer {
-	return &streamLayer{Listener: s, s: s, name: name, conns: map[*memberConn]struct{}{}}
+	return &streamLayer{Listener: s, streams: s, name: name, conns: map[*memberConn]struct{}{}}
 }
 
-// named is an address that tells streamLayer.Dial whom it is of. A name has no bar, see Options.validate.
-func named(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+// namedAddress is an address that tells streamLayer.Dial whom it is of. A name has no bar, see Options.validate.
+func namedAddress(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "|" + addr
 }
 
@@ -59,21 +59,21 @@ func (l *streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	name, to, _ := strings.Cut(string(addr), "|")
-	nc, err := l.s.Dial(ctx, to)
+	nc, err := l.streams.Dial(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := nc.Write(append([]byte{byte(len(name))}, name...)); err != nil {
 		return nil, errors.Join(err, nc.Close())
 	}
-	return l.add(&memberConn{Conn: nc, l: l, begun: true})
+	return l.add(&memberConn{Conn: nc, layer: l, verified: true})
 }
 
 // add takes note of an open connection.
 func (l *streamLayer) add(c *memberConn) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mute {
+	if l.isolated {
 		return nil, errors.Join(errDiskHangs, c.Conn.Close())
 	}
 	l.conns[c] = struct{}{}
@@ -82,19 +82,19 @@ func (l *streamLayer) add(c *memberConn) (net.Conn, error) {
 
 // Accept implements net.Listener.
 func (l *streamLayer) Accept() (net.Conn, error) {
-	time.Sleep(time.Until(l.ready))
-	nc, err := l.s.Accept()
+	time.Sleep(time.Until(l.acceptFrom))
+	nc, err := l.streams.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return l.add(&memberConn{Conn: nc, l: l})
+	return l.add(&memberConn{Conn: nc, layer: l})
 }
 
-// hangUp ends all connections; with mute there will be no others until it is called without.
-func (l *streamLayer) hangUp(mute bool) {
+// disconnect ends all connections; with mute there will be no others until it is called without.
+func (l *streamLayer) disconnect(mute bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mute = mute
+	l.isolated = mute
 	for c := range l.conns {
 		_ = c.Conn.Close() // whoever uses it hears of it, and makes a new one
 	}
@@ -103,13 +103,13 @@ func (l *streamLayer) hangUp(mute bool) {
 // memberConn is a connection with another member.
 type memberConn struct {
 	net.Conn
-	l     *streamLayer
-	begun bool // nothing of the name is still to be read; for the reader
+	layer    *streamLayer
+	verified bool // nothing of the name is still to be read; for the reader
 }
 
 // Read implements net.Conn.
 func (c *memberConn) Read(p []byte) (int, error) {
-	if !c.begun {
+	if !c.verified {
 		b := make([]byte, 256)
 		if _, err := io.ReadFull(c.Conn, b[:1]); err != nil {
 			return 0, err
@@ -118,111 +118,111 @@ func (c *memberConn) Read(p []byte) (int, error) {
 		if _, err := io.ReadFull(c.Conn, name); err != nil {
 			return 0, err
 		}
-		if string(name) != c.l.name {
-			return 0, fmt.Errorf("the connection is for %q, this is %q", name, c.l.name)
+		if string(name) != c.layer.name {
+			return 0, fmt.Errorf("the connection is for %q, this is %q", name, c.layer.name)
 		}
-		c.begun = true
+		c.verified = true
 	}
 	return c.Conn.Read(p)
 }
 
 // Close implements net.Conn.
 func (c *memberConn) Close() error {
-	c.l.mu.Lock()
-	delete(c.l.conns, c)
-	c.l.mu.Unlock()
+	c.layer.mu.Lock()
+	delete(c.layer.conns, c)
+	c.layer.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// links is the transport that raft sees. It sends what is for a member to the address that this has today, and takes note of how the others
+// transport is the transport that raft sees. It sends what is for a member to the address that this has today, and takes note of how the others
 // are when they answer the leader: raft itself does not tell.
-type links struct {
+type transport struct {
 	Transport
-	layer   *streamLayer  // beneath Transport; nil: it has its own way
-	lease   *lease        // that answers prolong
-	durable func() uint64 // the last entry that is safe on this node
-	alone   func() bool   // nobody else votes
-	gap     time.Duration // a silence that counts as one, see follower.since
+	layer      *streamLayer  // beneath Transport; nil: it has its own way
+	lease      *leaderLease  // that answers prolong
+	durable    func() uint64 // the last entry that is safe on this node
+	soleVoter  func() bool   // nobody else votes
+	maxSilence time.Duration // a silence that counts as one, see follower.since
 
-	// emptyMember is called before raft learns that a member has no log, and sends it a snapshot.
-	emptyMember func() error
-	// laterTerm is called when a member responds to a sole voter with a later term than the voter's.
-	laterTerm func(term uint64)
+	// onEmptyMember is called before raft learns that a member has no log, and sends it a snapshot.
+	onEmptyMember func() error
+	// onLaterTerm is called when a member responds to a sole voter with a later term than the voter's.
+	onLaterTerm func(term uint64)
 
 	raft atomic.Pointer[raft.Raft] // that uses this; nil: it is being started
 
-	mu        sync.Mutex
-	addresses map[raft.ServerID]raft.ServerAddress // that are known better than from raft's configuration
-	followers map[raft.ServerID]*follower
-	preVotes  map[raft.ServerID]int // requests under way
-	began     time.Time             // of leading
+	mu          sync.Mutex
+	addresses   map[raft.ServerID]raft.ServerAddress // that are known better than from raft's configuration
+	followers   map[raft.ServerID]*follower
+	preVotes    map[raft.ServerID]int // requests under way
+	leaderSince time.Time             // of leading
 }
 
 // follower is what the leader knows of another member.
 type follower struct {
-	since time.Time // it has answered again and again since then; zero: it never did
-	last  time.Time // it answered last
-	log   uint64    // the index of the last entry that it had then
-	sent  uint64    // the index of the snapshot that is on its way to it; 0: none is
+	responsiveSince time.Time // it has answered again and again since then; zero: it never did
+	lastResponse    time.Time // it answered last
+	lastIndex       uint64    // the index of the last entry that it had then
+	sendingSnapshot uint64    // the index of the snapshot that is on its way to it; 0: none is
 }
 
-// newLinks makes the transport of a node as its options have it. A lone voter needs none.
-func newLinks(o *Options, company *company, durable func() uint64, log hclog.Logger) *links {
-	l := &links{Transport: o.Transport, durable: durable, alone: company.alone.Load, lease: &company.lease, gap: 4 * o.Election, followers: map[raft.ServerID]*follower{}, began: time.Now()}
-	l.preVotes, l.emptyMember = map[raft.ServerID]int{}, func() error { return nil }
-	l.laterTerm = func(uint64) {}
+// newTransport makes the transport of a node as its options have it. A lone voter needs none.
+func newTransport(o *Options, company *configTracker, durable func() uint64, log hclog.Logger) *transport {
+	l := &transport{Transport: o.Transport, durable: durable, soleVoter: company.soleVoter.Load, lease: &company.lease, maxSilence: 4 * o.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now()}
+	l.preVotes, l.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
+	l.onLaterTerm = func(uint64) {}
 	switch {
 	case o.Streams != nil:
 		l.layer = newStreamLayer(o.Streams, o.Name)
 		if company.shared {
-			l.layer.ready = time.Now().Add(o.Election)
+			l.layer.acceptFrom = time.Now().Add(o.Election)
 		}
 		l.lease.length = o.Election / 5
-		l.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: l.layer, MaxPool: maxPool, Timeout: dialPatience, Logger: log})
+		l.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: l.layer, MaxPool: maxPool, Timeout: dialTimeout, Logger: log})
 	case o.Transport == nil:
 		_, l.Transport = raft.NewInmemTransport(raft.ServerAddress(o.Addr))
 	}
 	return l
 }
 
-// resolve sets today's addresses.
-func (l *links) resolve(addresses map[raft.ServerID]raft.ServerAddress) {
+// setAddresses sets today's addresses.
+func (l *transport) setAddresses(addresses map[raft.ServerID]raft.ServerAddress) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.addresses = addresses
 }
 
-func (l *links) address(id raft.ServerID, known raft.ServerAddress) raft.ServerAddress {
+func (l *transport) address(id raft.ServerID, known raft.ServerAddress) raft.ServerAddress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a := l.addresses[id]; a != "" {
 		known = a
 	}
 	if l.layer != nil {
-		return named(id, known)
+		return namedAddress(id, known)
 	}
 	return known
 }
 
-// lead begins to take notes anew.
-func (l *links) lead() {
+// resetFollowers begins to take notes anew.
+func (l *transport) resetFollowers() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.followers)
-	l.began = time.Now()
+	l.leaderSince = time.Now()
 }
 
 // follower returns what is known of a member, and since when this node could know.
-func (l *links) follower(id raft.ServerID) (f follower, began time.Time) {
+func (l *transport) follower(id raft.ServerID) (f follower, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.followers[id]; p != nil {
 		f = *p
 	}
-	return f, l.began
+	return f, l.leaderSince
 }
 
-func (l *links) change(id raft.ServerID, note func(f *follower)) {
+func (l *transport) updateFollower(id raft.ServerID, note func(f *follower)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.followers[id]
@@ -233,16 +233,16 @@ func (l *links) change(id raft.ServerID, note func(f *follower)) {
 	note(f)
 }
 
-// needed is the first index that some member will ask for who answers, or is being sent a snapshot; 0: none will.
-func (l *links) needed() uint64 {
+// firstNeeded is the first index that some member will ask for who answers, or is being sent a snapshot; 0: none will.
+func (l *transport) firstNeeded() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	first := uint64(0)
 	for _, f := range l.followers {
-		next := f.log + 1
-		if f.sent > 0 {
-			next = f.sent + 1
-		} else if time.Since(f.last) > l.gap {
+		next := f.lastIndex + 1
+		if f.sendingSnapshot > 0 {
+			next = f.sendingSnapshot + 1
+		} else if time.Since(f.lastResponse) > l.maxSilence {
 			continue
 		}
 		if first == 0 || next < first {
@@ -253,48 +253,48 @@ func (l *links) needed() uint64 {
 }
 
 // AppendEntries implements raft.Transport. Heartbeats come this way, and their answers tell how long the peer's log is.
-func (l *links) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (l *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	begun := time.Now()
 	capped := *q // raft uses q again, and an answer that came too late may be about it still
 	capped.LeaderCommitIndex = min(q.LeaderCommitIndex, l.durable())
 	err := l.Transport.AppendEntries(id, l.address(id, to), &capped, a)
 	if err == nil {
 		if a.Success && a.Term == q.Term {
-			l.lease.heard(id, q.Term, begun)
+			l.lease.acknowledge(id, q.Term, begun)
 		}
 		now := time.Now()
-		l.change(id, func(f *follower) {
-			if f.since.IsZero() || now.Sub(f.last) > l.gap {
-				f.since = now
+		l.updateFollower(id, func(f *follower) {
+			if f.responsiveSince.IsZero() || now.Sub(f.lastResponse) > l.maxSilence {
+				f.responsiveSince = now
 			}
-			f.last, f.log = now, a.LastLog
+			f.lastResponse, f.lastIndex = now, a.LastLog
 		})
 		switch {
-		case a.Term > q.Term && l.alone():
+		case a.Term > q.Term && l.soleVoter():
 			// Raft steps down without adopting the term. A sole voter asks for no votes, so it
 			// would never learn it, and be elected and deposed once for each term in between.
-			l.laterTerm(a.Term)
+			l.onLaterTerm(a.Term)
 		case a.Term <= q.Term && !a.Success && a.LastLog == 0:
-			return l.emptyMember()
+			return l.onEmptyMember()
 		}
 	}
 	return err
 }
 
 // AppendEntriesPipeline implements raft.Transport.
-func (l *links) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+func (l *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
 	p, err := l.Transport.AppendEntriesPipeline(id, l.address(id, to))
 	if err != nil {
 		return nil, err
 	}
 	// Raft stays the leader on these responses alone, so they must confirm its reads too.
-	followed := func(term uint64, sent time.Time) { l.lease.heard(id, term, sent) }
+	followed := func(term uint64, sent time.Time) { l.lease.acknowledge(id, term, sent) }
 	return newPipeline(p, l.durable, l.spread, followed), nil
 }
 
 // spread is the last entry that a majority of several voters has, as far as raft has heard. What a lone voter has committed its copies need at once.
-func (l *links) spread() uint64 {
-	if r := l.raft.Load(); r != nil && !l.alone() {
+func (l *transport) spread() uint64 {
+	if r := l.raft.Load(); r != nil && !l.soleVoter() {
 		return r.CommitIndex()
 	}
 	return 0
@@ -303,9 +303,9 @@ func (l *links) spread() uint64 {
 // maxPool is how many connections to a member raft keeps for later.
 const maxPool = 3
 
-// ask makes a call that may be made twice. Raft keeps connections, and does not see that the peer was started again since: then the call
+// retryStaleConns makes a call that may be made twice. Raft keeps connections, and does not see that the peer was started again since: then the call
 // fails at once, and with it an election would.
-func ask(call func() error) error {
+func retryStaleConns(call func() error) error {
 	var err error
 	for begun, i := time.Now(), 0; i <= maxPool && time.Since(begun) < 100*time.Millisecond; i++ {
 		if err = call(); err == nil {
@@ -316,24 +316,24 @@ func ask(call func() error) error {
 }
 
 // RequestVote implements raft.Transport.
-func (l *links) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return ask(func() error { return l.Transport.RequestVote(id, l.address(id, to), q, a) })
+func (l *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+	return retryStaleConns(func() error { return l.Transport.RequestVote(id, l.address(id, to), q, a) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (l *links) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+func (l *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
 	defer l.countPreVotes(id, -1)
 	if l.countPreVotes(id, 1) > maxPreVotes {
 		return errors.New("the member has not answered the last pre-vote requests yet")
 	}
-	return ask(func() error { return l.Transport.RequestPreVote(id, l.address(id, to), q, a) })
+	return retryStaleConns(func() error { return l.Transport.RequestPreVote(id, l.address(id, to), q, a) })
 }
 
 // maxPreVotes bounds the pre-vote requests that wait for one member. Raft begins a round whether or
 // not the earlier ones have ended, so on an overloaded machine they would pile up.
 const maxPreVotes = 4
 
-func (l *links) countPreVotes(id raft.ServerID, by int) int {
+func (l *transport) countPreVotes(id raft.ServerID, by int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.preVotes[id] += by
@@ -341,40 +341,40 @@ func (l *links) countPreVotes(id raft.ServerID, by int) int {
 }
 
 // TimeoutNow implements raft.Transport.
-func (l *links) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+func (l *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
 	l.lease.waive()
-	return ask(func() error { return l.Transport.TimeoutNow(id, l.address(id, to), q, a) })
+	return retryStaleConns(func() error { return l.Transport.TimeoutNow(id, l.address(id, to), q, a) })
 }
 
 // InstallSnapshot implements raft.Transport. The log behind the snapshot is kept until the member has it.
-func (l *links) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
-	l.change(id, func(f *follower) { f.sent = q.LastLogIndex })
+func (l *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+	l.updateFollower(id, func(f *follower) { f.sendingSnapshot = q.LastLogIndex })
 	err := l.Transport.InstallSnapshot(id, l.address(id, to), q, a, data)
-	l.change(id, func(f *follower) {
-		f.sent = 0
+	l.updateFollower(id, func(f *follower) {
+		f.sendingSnapshot = 0
 		if err == nil && a.Success {
-			f.log = max(f.log, q.LastLogIndex)
+			f.lastIndex = max(f.lastIndex, q.LastLogIndex)
 		}
 	})
 	return err
 }
 
-// hangUp ends what is under way: see snapshotStore.stalled.
-func (l *links) hangUp() { l.silence(false) }
+// disconnect ends what is under way: see snapshotStore.stalled.
+func (l *transport) disconnect() { l.isolate(false) }
 
-// silence cuts this node off from the others, or no longer.
-func (l *links) silence(on bool) {
+// isolate cuts this node off from the others, or no longer.
+func (l *transport) isolate(on bool) {
 	if l.layer != nil {
-		l.layer.hangUp(on)
+		l.layer.disconnect(on)
 	}
 }
 
 // Close implements raft.WithClose. It may be called twice.
-func (l *links) Close() error {
+func (l *transport) Close() error {
 	if t, ok := l.Transport.(*raft.NetworkTransport); ok {
 		t.CloseStreams()
 	}
-	defer l.hangUp()
+	defer l.disconnect()
 	if c, ok := l.Transport.(raft.WithClose); ok {
 		return c.Close()
 	}

@@ -54,8 +54,8 @@ func newLockTable() *lockTable {
 	return &lockTable{files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}}
 }
 
-// set takes or releases a lock for a session, as fs.Meta.Lock says.
-func (t *lockTable) set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
+// Set takes or releases a lock for a session, as fs.Meta.Lock says.
+func (t *lockTable) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
 	key, want, err := lockRequest("lock", session, l)
 	if err != nil {
 		return err
@@ -105,12 +105,12 @@ func (t *lockTable) set(ctx context.Context, session fs.SessionID, l fs.Lock) er
 		return err
 	default:
 	}
-	t.forgetWaiterLocked(w)
+	t.cancelWaiterLocked(w)
 	return fs.E("lock", fs.KindInterrupted, "", ctx.Err())
 }
 
-// test returns a lock that would block l, or one with type Unlock.
-func (t *lockTable) test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
+// Test returns a lock that would block l, or one with type Unlock.
+func (t *lockTable) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	key, want, err := lockRequest("test lock", session, l)
 	if err != nil {
 		return fs.Lock{}, err
@@ -126,14 +126,14 @@ func (t *lockTable) test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	return l, nil
 }
 
-// release drops all locks and waits of a session.
-func (t *lockTable) release(session fs.SessionID) {
+// ReleaseSession drops all locks and waits of a session.
+func (t *lockTable) ReleaseSession(session fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, f := range t.files {
 		for _, w := range slices.Clone(f.waiters) {
 			if w.want.session == session {
-				t.forgetWaiterLocked(w)
+				t.cancelWaiterLocked(w)
 				w.granted <- fs.E("lock", fs.KindStale, "", nil)
 			}
 		}
@@ -142,15 +142,15 @@ func (t *lockTable) release(session fs.SessionID) {
 	}
 }
 
-// open begins to take locks.
-func (t *lockTable) open() {
+// Open begins to take locks.
+func (t *lockTable) Open() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cause = nil
 }
 
-// reset drops everything and takes no more locks: this node leads no longer.
-func (t *lockTable) reset(cause error) {
+// Reset drops everything and takes no more locks: this node leads no longer.
+func (t *lockTable) Reset(cause error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cause = cause
@@ -268,7 +268,7 @@ func (t *lockTable) dropWaiterLocked(f *fileLocks, w *lockWaiter) {
 	}
 }
 
-func (t *lockTable) forgetWaiterLocked(w *lockWaiter) {
+func (t *lockTable) cancelWaiterLocked(w *lockWaiter) {
 	if f := t.files[w.key]; f != nil {
 		t.dropWaiterLocked(f, w)
 		t.grantLocked(w.key, f)

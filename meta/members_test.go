@@ -43,9 +43,9 @@ type gridNode struct {
 	adjust     func(*Options) // may be nil
 
 	// Guarded by grid.mu.
-	node   *Node // nil: it is down
-	server *wire.Server
-	away   bool // as others see it
+	node        *Node // nil: it is down
+	server      *wire.Server
+	unreachable bool // as others see it
 }
 
 func newGrid(t testing.TB) *grid {
@@ -62,7 +62,7 @@ func newGrid(t testing.TB) *grid {
 func (g *grid) add(name string, join bool) *gridNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	x := &gridNode{g: g, name: name, addr: fmt.Sprintf("10.0.0.%d:7400", len(g.nodes)+1), dir: filepath.Join(g.dir, name), join: join, away: true}
+	x := &gridNode{g: g, name: name, addr: fmt.Sprintf("10.0.0.%d:7400", len(g.nodes)+1), dir: filepath.Join(g.dir, name), join: join, unreachable: true}
 	g.nodes = append(g.nodes, x)
 	return x
 }
@@ -72,7 +72,7 @@ func (g *grid) candidates() []Candidate {
 	defer g.mu.Unlock()
 	var out []Candidate
 	for _, x := range g.nodes {
-		out = append(out, Candidate{Name: x.name, Addr: x.addr, Alive: !x.away})
+		out = append(out, Candidate{Name: x.name, Addr: x.addr, Alive: !x.unreachable})
 	}
 	return out
 }
@@ -102,14 +102,14 @@ func (x *gridNode) start() {
 	go s.Serve(l) //nolint:errcheck // always ErrServerClosed
 	x.g.mu.Lock()
 	defer x.g.mu.Unlock()
-	x.node, x.server, x.away, x.name = n, s, false, n.Name()
+	x.node, x.server, x.unreachable, x.name = n, s, false, n.Name()
 }
 
 // stop is what a signal does.
 func (x *gridNode) stop() {
 	x.g.mu.Lock()
 	n, s := x.node, x.server
-	x.node, x.away = nil, true
+	x.node, x.unreachable = nil, true
 	x.g.mu.Unlock()
 	if n == nil {
 		return
@@ -125,14 +125,14 @@ func (x *gridNode) stop() {
 // cutOff holds back everything between a node and all others, clients too, as when it freezes or loses its network.
 func (x *gridNode) cutOff(on bool) {
 	x.g.net.Partition(x.addr, "client", on)
-	x.part(on)
+	x.partition(on)
 }
 
-// part holds back everything between a node and the others. Clients still reach them all.
-func (x *gridNode) part(on bool) {
+// partition holds back everything between a node and the others. Clients still reach them all.
+func (x *gridNode) partition(on bool) {
 	x.g.mu.Lock()
 	defer x.g.mu.Unlock()
-	x.away = on
+	x.unreachable = on
 	for _, o := range x.g.nodes {
 		if o != x {
 			x.g.net.Partition(x.addr, o.addr, on)
@@ -144,7 +144,7 @@ func (x *gridNode) part(on bool) {
 func (g *grid) up() []*gridNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(g.nodes), func(x *gridNode) bool { return x.node == nil || x.away })
+	return slices.DeleteFunc(slices.Clone(g.nodes), func(x *gridNode) bool { return x.node == nil || x.unreachable })
 }
 
 func until(t testing.TB, what string, f func() bool) {
@@ -163,7 +163,7 @@ func (g *grid) leader(voters int) (lead *gridNode) {
 					n++
 				}
 			}
-			if n == voters && x.node.leads() && x.node.verifier.check(g.t.Context()) == nil {
+			if n == voters && x.node.leads() && x.node.leaderCheck.check(g.t.Context()) == nil {
 				lead = x
 				return true
 			}
@@ -297,9 +297,9 @@ func simulateGrow(t *testing.T) {
 	g.converged()
 }
 
-// TestNoCommitAlone gives a vote to a node that cannot be reached, while the entry that does it is not applied yet: nothing that comes
+// TestNoDirectCommitAfterAddingVoter gives a vote to a node that cannot be reached, while the entry that does it is not applied yet: nothing that comes
 // behind it is committed, for it lies on one disk of two.
-func TestNoCommitAlone(t *testing.T) {
+func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	t.Parallel()
 	_, trans := raft.NewInmemTransport("a")
 	n := openTest(t, t.TempDir(), func(o *Options) { o.Name, o.Transport, o.Election = "a", trans, time.Second })
@@ -307,7 +307,7 @@ func TestNoCommitAlone(t *testing.T) {
 	m := openSession(t, n, "w")
 	before := createTx(t, m, fs.RootIno, "before")
 	behind := createTx(t, m, fs.RootIno, "behind")
-	n.base.RLock() // nothing is applied from now on
+	n.storeMu.RLock() // nothing is applied from now on
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
 		t.Error(err) // the log has it, which is enough
 	}
@@ -318,7 +318,7 @@ func TestNoCommitAlone(t *testing.T) {
 	if _, err := m.Propose(ctx, behind, fs.Committed); err == nil {
 		t.Error("a Tx is committed that one of two voters has")
 	}
-	n.base.RUnlock()
+	n.storeMu.RUnlock()
 	if err := added.Error(); err != nil { // by the old majority: so raft is, and why election.take asks first
 		t.Error(err)
 	}
@@ -388,13 +388,13 @@ func simulateFirstRelease(t *testing.T) {
 	g.converged()
 }
 
-// TestSetUpAnew has a voter lose its disk and come back at the same address: as somebody else, for it has forgotten what it promised.
-func TestSetUpAnew(t *testing.T) {
+// TestReinstalledVoterJoinsAsNewMember has a voter lose its disk and come back at the same address: as somebody else, for it has forgotten what it promised.
+func TestReinstalledVoterJoinsAsNewMember(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateSetUpAnew)
+	testkit.Simulate(t, simulateReinstalledVoter)
 }
 
-func simulateSetUpAnew(t *testing.T) {
+func simulateReinstalledVoter(t *testing.T) {
 	g := newGrid(t)
 	first, second, third := g.add("n1", false), g.add("n2", true), g.add("n3", true)
 	first.start()
@@ -422,13 +422,13 @@ func simulateSetUpAnew(t *testing.T) {
 	g.converged()
 }
 
-// TestPuzzledMember has a member that does not understand an entry, as of an older release: it votes on, and does not lead.
-func TestPuzzledMember(t *testing.T) {
+// TestMemberThatCannotApplyKeepsVoting has a member that does not understand an entry, as of an older release: it votes on, and does not lead.
+func TestMemberThatCannotApplyKeepsVoting(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulatePuzzledMember)
+	testkit.Simulate(t, simulateMemberThatCannotApply)
 }
 
-func simulatePuzzledMember(t *testing.T) {
+func simulateMemberThatCannotApply(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -540,9 +540,9 @@ func TestLinearizableMounts(t *testing.T) {
 			time.Sleep(pause)
 			x.cutOff(false)
 		default: // the old leader is asked on while there is a new one
-			x.part(true)
+			x.partition(true)
 			time.Sleep(pause)
-			x.part(false)
+			x.partition(false)
 		}
 	}
 	progress(t, &completed)
@@ -640,7 +640,7 @@ func simulateUnreachableCandidate(t *testing.T) {
 	first.start()
 	second.start()
 	g.mu.Lock()
-	third.away = false
+	third.unreachable = false
 	g.mu.Unlock()
 	time.Sleep(2500 * time.Millisecond) // more than Away, and a hundred looks
 	until(t, "both are members", func() bool { return len(first.node.Members()) >= 2 })
@@ -683,13 +683,13 @@ func BenchmarkMembersLookup(b *testing.B) {
 	}
 }
 
-// TestListNotKnown: a leader who is told of nobody dismisses nobody.
-func TestListNotKnown(t *testing.T) {
+// TestEmptyPeerListRemovesNoMember: a leader who is told of nobody dismisses nobody.
+func TestEmptyPeerListRemovesNoMember(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateListNotKnown)
+	testkit.Simulate(t, simulateEmptyPeerList)
 }
 
-func simulateListNotKnown(t *testing.T) {
+func simulateEmptyPeerList(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -710,13 +710,13 @@ func simulateListNotKnown(t *testing.T) {
 	g.leader(3)
 }
 
-// TestMoved has all nodes come back at other addresses at once: nobody is where raft's configuration says.
-func TestMoved(t *testing.T) {
+// TestAllAddressesChange has all nodes come back at other addresses at once: nobody is where raft's configuration says.
+func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateMoved)
+	testkit.Simulate(t, simulateAllAddressesChange)
 }
 
-func simulateMoved(t *testing.T) {
+func simulateAllAddressesChange(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -746,8 +746,8 @@ func simulateMoved(t *testing.T) {
 	g.converged()
 }
 
-// TestDiskHangs: a leader whose disk hangs does not hold up the others.
-func TestDiskHangs(t *testing.T) {
+// TestFailoverWhenLeaderDiskHangs: a leader whose disk hangs does not hold up the others.
+func TestFailoverWhenLeaderDiskHangs(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateDiskHangs)
 }
@@ -758,7 +758,7 @@ func simulateDiskHangs(t *testing.T) {
 	var hangs [3]atomic.Pointer[chan struct{}]
 	for i, x := range nodes {
 		x.adjust = func(o *Options) {
-			o.diskPatience = 500 * time.Millisecond
+			o.diskTimeout = 500 * time.Millisecond
 			o.beforeSync = func() {
 				if c := hangs[i].Load(); c != nil {
 					<-*c

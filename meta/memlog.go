@@ -14,7 +14,7 @@ type memLog struct {
 }
 
 func newMemLog(n *Node) *memLog {
-	l := &memLog{n: n, in: make(chan []byte, maxStored)}
+	l := &memLog{n: n, in: make(chan []byte, maxUnapplied)}
 	l.done.Go(l.run)
 	return l
 }
@@ -27,23 +27,25 @@ func (l *memLog) run() {
 	}
 }
 
-func (l *memLog) append(data []byte)           { l.in <- data }
-func (l *memLog) store(uint64, []byte) error   { return nil }
-func (l *memLog) held() bool                   { return false }
-func (l *memLog) verify(context.Context) error { return nil }
-func (l *memLog) lone() bool                   { return true }
-func (l *memLog) single() bool                 { return true }
-func (l *memLog) sure() bool                   { return true }
-func (l *memLog) leader() (Peer, []string)     { return Peer{l.n.o.Name, l.n.o.Addr}, []string{l.n.o.Name} }
-func (l *memLog) position() (term, commit uint64) {
+func (l *memLog) Append(data []byte)                 { l.in <- data }
+func (l *memLog) WriteDirect(uint64, []byte) error   { return nil }
+func (l *memLog) DirectWritesPaused() bool           { return false }
+func (l *memLog) VerifyLeader(context.Context) error { return nil }
+func (l *memLog) SoleVoter() bool                    { return true }
+func (l *memLog) SoleMember() bool                   { return true }
+func (l *memLog) HasLease() bool                     { return true }
+func (l *memLog) Leader() (Peer, []string) {
+	return Peer{l.n.opts.Name, l.n.opts.Addr}, []string{l.n.opts.Name}
+}
+func (l *memLog) Position() (term, commit uint64) {
 	return 1, l.n.applied.Load()
 }
 
-func (l *memLog) led() time.Time { return time.Time{} }
+func (l *memLog) PreviousLeaderEnd() time.Time { return time.Time{} }
 
-func (l *memLog) halt() {}
+func (l *memLog) Halt() {}
 
-func (l *memLog) close() error {
+func (l *memLog) Close() error {
 	close(l.in)
 	l.done.Wait()
 	return nil

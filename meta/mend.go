@@ -19,10 +19,10 @@ import (
 // Damage of the store is mended from copies on other disks. Damage of the log, a lone voter mends; members of a larger partition must not: they may
 // have promised what is lost.
 
-// mendTable overwrites what is damaged in a table of the store by what a copy of it has. The file stays the same one, so those who have it open
+// repairTable overwrites what is damaged in a table of the store by what a copy of it has. The file stays the same one, so those who have it open
 // and snapshots that share it are mended too.
-func mendTable(o *Options, dir *dataDir, file string) bool {
-	store, err := dir.folder("state")
+func repairTable(o *Options, dir *dataDir, file string) bool {
+	store, err := dir.OpenSub("state")
 	if err != nil {
 		return false
 	}
@@ -36,7 +36,7 @@ func mendTable(o *Options, dir *dataDir, file string) bool {
 			if records[i].file(file) == nil {
 				continue
 			}
-			n, err := mendFile(store, file, d, &records[i])
+			n, err := repairFile(store, file, d, &records[i])
 			if err == nil {
 				o.Logger.Warn("damaged metadata was mended from its copy on a data disk", "file", file, "blocks", n)
 				return true
@@ -48,12 +48,12 @@ func mendTable(o *Options, dir *dataDir, file string) bool {
 }
 
 const (
-	mendBlock = 4096
-	maxMended = 16 // blocks: a file that differs in more is another one
+	repairBlock       = 4096
+	maxRepairedBlocks = 16 // blocks: a file that differs in more is another one
 )
 
-// mendFile makes a file like its copy and returns how many blocks differed.
-func mendFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, error) {
+// repairFile makes a file like its copy and returns how many blocks differed.
+func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, error) {
 	want := r.file(name)
 	source := path.Join(r.dir, name)
 	sum := crc32.New(castagnoli)
@@ -74,15 +74,15 @@ func mendFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, err
 		return 0, errors.Join(errors.New("it has another length"), err)
 	}
 	good := make(map[int64][]byte)
-	for off := int64(0); off < want.Size; off += mendBlock {
-		a, b := make([]byte, min(mendBlock, want.Size-off)), make([]byte, min(mendBlock, want.Size-off))
+	for off := int64(0); off < want.Size; off += repairBlock {
+		a, b := make([]byte, min(repairBlock, want.Size-off)), make([]byte, min(repairBlock, want.Size-off))
 		if err := src.ReadV([][]byte{a}, off); err != nil {
 			return 0, err
 		}
 		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) { // what cannot be read may be written
 			continue
 		}
-		if good[off] = a; len(good) > maxMended {
+		if good[off] = a; len(good) > maxRepairedBlocks {
 			return 0, errors.New("it is another file")
 		}
 	}
@@ -99,7 +99,7 @@ const damagedMark = "state.damaged"
 
 // openStore opens the state store. One that is damaged beyond mending is begun anew, and made again from the last snapshot and the log.
 func openStore(dir *dataDir, o *Options) (*pebbleStore, error) {
-	_, err := dir.disk.Stat(damagedMark)
+	_, err := dir.FS.Stat(damagedMark)
 	marked := err == nil
 	if !marked {
 		s, err := openPebbleStore(dir, o)
@@ -109,10 +109,10 @@ func openStore(dir *dataDir, o *Options) (*pebbleStore, error) {
 		o.Logger.Error("the metadata store is damaged", "err", err)
 	}
 	o.Logger.Warn("the metadata store is made again from its last snapshot and the log")
-	if err := disk.RemoveAll(dir.disk, "state"); err != nil {
+	if err := disk.RemoveAll(dir.FS, "state"); err != nil {
 		return nil, err
 	}
-	if err := disk.RemoveAll(dir.disk, damagedMark); err != nil {
+	if err := disk.RemoveAll(dir.FS, damagedMark); err != nil {
 		return nil, err
 	}
 	return openPebbleStore(dir, o)
@@ -125,7 +125,7 @@ func (l *raftLog) checkGap(dir *dataDir) error {
 	if err != nil || first <= l.n.applied.Load()+1 {
 		return err
 	}
-	records, err := l.snaps.records()
+	records, err := l.snaps.Records()
 	if err != nil || len(records) > 0 && first <= records[0].Index+1 {
 		return err
 	}
@@ -137,7 +137,7 @@ var termKey = []byte("CurrentTerm")
 
 // storedTerm reads raft's term; 0 if it has stored none.
 func (l *raftLog) storedTerm() (uint64, error) {
-	term, err := l.bolt.GetUint64(termKey)
+	term, err := l.stable.GetUint64(termKey)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return 0, nil
 	}
@@ -158,48 +158,48 @@ func settleWAL(d disk.FS) error {
 	return errors.Join(disk.RemoveAll(d, "wal.new"), disk.RemoveAll(d, "wal.old"))
 }
 
-// mendLog replaces a damaged log by what is whole of it, if the store has all the rest.
-func (l *raftLog) mendLog(dir *dataDir, damage error) error {
+// repairWAL replaces a damaged log by what is whole of it, if the store has all the rest.
+func (l *raftLog) repairWAL(dir *dataDir, damage error) error {
 	applied := l.n.applied.Load()
-	entries, err := wal.Salvage(l.files, applied)
+	entries, err := wal.Salvage(l.walDir, applied)
 	if err != nil {
 		return fmt.Errorf("%w; what it lost is in no snapshot (%w): move %s away and bring back the newest copy with `wakefs restore`", damage, err, dir.path)
 	}
-	term, err := l.bolt.GetUint64(termKey)
+	term, err := l.stable.GetUint64(termKey)
 	if err != nil {
 		return err
 	}
 	if len(entries) > 0 {
 		term = entries[0].Term
 	}
-	if err := l.rebase(term); err != nil {
+	if err := l.snapshotOffline(term); err != nil {
 		return err
 	}
 	if err := l.writeLog(dir, "wal.new", entries); err != nil {
 		return err
 	}
-	if err := closeFolder(l.files); err != nil {
+	if err := closeFolder(l.walDir); err != nil {
 		return err
 	}
 	for _, names := range [][2]string{{"wal", "wal.old"}, {"wal.new", "wal"}} {
-		if err := dir.disk.Rename(names[0], names[1]); err != nil {
+		if err := dir.FS.Rename(names[0], names[1]); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(dir.disk.SyncDir("."), disk.RemoveAll(dir.disk, "wal.old")); err != nil {
+	if err := errors.Join(dir.FS.SyncDir("."), disk.RemoveAll(dir.FS, "wal.old")); err != nil {
 		return err
 	}
-	if l.files, err = dir.folder("wal"); err != nil {
+	if l.walDir, err = dir.OpenSub("wal"); err != nil {
 		return err
 	}
-	l.n.o.Logger.Warn("the metadata log was damaged where nothing needs it any more; it is mended", "damage", damage, "kept", len(entries))
-	l.wal, err = wal.Open(l.files, wal.Options{})
+	l.n.opts.Logger.Warn("the metadata log was damaged where nothing needs it any more; it is mended", "damage", damage, "kept", len(entries))
+	l.wal, err = wal.Open(l.walDir, wal.Options{})
 	return err
 }
 
 // writeLog makes a log of entries in a directory.
 func (l *raftLog) writeLog(dir *dataDir, name string, entries []*raft.Log) error {
-	d, err := dir.folder(name)
+	d, err := dir.OpenSub(name)
 	if err != nil {
 		return err
 	}
@@ -215,9 +215,9 @@ func (l *raftLog) writeLog(dir *dataDir, name string, entries []*raft.Log) error
 	return errors.Join(err, w.Close(), closeFolder(d))
 }
 
-// rebase makes a snapshot for raft of the store as it is, so that no entry before is needed.
-func (l *raftLog) rebase(term uint64) error {
-	conf := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(l.n.o.Name), Address: raft.ServerAddress(l.n.o.Addr)}}}
+// snapshotOffline makes a snapshot for raft of the store as it is, so that no entry before is needed.
+func (l *raftLog) snapshotOffline(term uint64) error {
+	conf := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(l.n.opts.Name), Address: raft.ServerAddress(l.n.opts.Addr)}}}
 	sink, err := l.snaps.Create(raft.SnapshotVersionMax, l.n.applied.Load(), max(term, 1), conf, 1, nil)
 	if err != nil {
 		return err
@@ -236,7 +236,7 @@ func (l *raftLog) coverStore() error {
 	if err != nil || last >= applied {
 		return err
 	}
-	records, err := l.snaps.records()
+	records, err := l.snaps.Records()
 	if err != nil || len(records) > 0 && records[0].Index >= applied {
 		return err
 	}
@@ -244,6 +244,6 @@ func (l *raftLog) coverStore() error {
 	if err != nil {
 		return err
 	}
-	l.n.o.Logger.Warn("the metadata log ends before the store; it begins anew", "log", last, "store", applied)
-	return l.rebase(term)
+	l.n.opts.Logger.Warn("the metadata log ends before the store; it begins anew", "log", last, "store", applied)
+	return l.snapshotOffline(term)
 }

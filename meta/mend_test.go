@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// rotFile flips a bit of a file.
-func rotFile(t testing.TB, name string, at int64) {
+// flipBit flips a bit of a file.
+func flipBit(t testing.TB, name string, at int64) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -30,8 +30,8 @@ func rotFile(t testing.TB, name string, at int64) {
 	}
 }
 
-// TestLogRot: after a clean end the store has everything, so whatever happens to the log loses nothing, and what comes later is kept too.
-func TestLogRot(t *testing.T) {
+// TestCorruptLogIsRepaired: after a clean end the store has everything, so whatever happens to the log loses nothing, and what comes later is kept too.
+func TestCorruptLogIsRepaired(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
@@ -56,7 +56,7 @@ func TestLogRot(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else {
-			rotFile(t, name, r.Int64N(12_000))
+			flipBit(t, name, r.Int64N(12_000))
 		}
 		for life := range 2 {
 			n := openTest(t, c, nil)
@@ -71,8 +71,8 @@ func TestLogRot(t *testing.T) {
 	}
 }
 
-// TestLogRotLoses: damage of what only the log had is refused with a way out, not passed over.
-func TestLogRotLoses(t *testing.T) {
+// TestCorruptLogWithUnappliedEntriesIsRefused: damage of what only the log had is refused with a way out, not passed over.
+func TestCorruptLogWithUnappliedEntriesIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
 	makeFiles(t, n, "one", "two", "three", "four")
@@ -82,7 +82,7 @@ func TestLogRotLoses(t *testing.T) {
 	if err != nil || len(logs) != 1 {
 		t.Fatal(logs, err)
 	}
-	rotFile(t, logs[0], 600)
+	flipBit(t, logs[0], 600)
 	_, err = Open(Options{Dir: dir + "/killed"})
 	if fs.KindOf(err) != fs.KindCorrupt || !strings.Contains(err.Error(), "wakefs restore") {
 		t.Errorf("opened: %v", err)
@@ -99,8 +99,8 @@ func tables(t testing.TB, dir string) []string {
 	return list
 }
 
-// TestStoreRot: what is rotten in the store is mended from a copy on another disk while it is read, or made again from snapshot and log.
-func TestStoreRot(t *testing.T) {
+// TestCorruptStoreIsRepaired: what is rotten in the store is mended from a copy on another disk while it is read, or made again from snapshot and log.
+func TestCorruptStoreIsRepaired(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
@@ -131,7 +131,7 @@ func TestStoreRot(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := r.Int64N(info.Size())
-		rotFile(t, name, at)
+		flipBit(t, name, at)
 		withCopies := i%2 == 0
 		open := func() (*Node, error) {
 			o := Options{Dir: c, Logger: testLogger()}

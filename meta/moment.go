@@ -23,30 +23,30 @@ import (
 // So whatever two functions have in common, they had it in the order in which they count. What programs read is in no Tx: to them it only looks
 // as if the function had taken its time.
 
-// patience is how often in a row a function is overtaken before it gets a moment.
-const patience = 3
+// conflictsBeforeView is how often in a row a function is overtaken before it gets a moment.
+const conflictsBeforeView = 3
 
-// preMoment is the precondition, always the first, by which a speculation tells what moment its Tx counts as of. Only the node that has the
+// preReadView is the precondition, always the first, by which a speculation tells what moment its Tx counts as of. Only the node that has the
 // moment understands it; none is ever in the log.
-const preMoment fs.PreKind = 0xff
+const preReadView fs.PreKind = 0xff
 
-// moments are those that are open. The proposer's lock guards them.
-type moments struct {
-	open map[fs.Version]*moment
-	// overtaken counts the Txs of a function that a moment would have saved, since the last that needed none.
-	overtaken map[string]int
+// readViews are those that are open. The proposer's lock guards them.
+type readViews struct {
+	open map[fs.Version]*readView
+	// conflicts counts the Txs of a function that a moment would have saved, since the last that needed none.
+	conflicts map[string]int
 }
 
-// moment is the state as it was, and what was done since.
-type moment struct {
-	number fs.Version // random: another leader has no such moment
+// readView is the state as it was, and what was done since.
+type readView struct {
+	id fs.Version // random: another leader has no such moment
 
 	// What accepted Txs have read since, and what those of them that count as of a moment have changed. The proposer's lock guards these.
-	read, bent map[spot]bool
-	over       bool // there was too much of it: no Tx counts as of this moment any more
+	read, backdated map[item]bool
+	overflowed      bool // there was too much of it: no Tx counts as of this moment any more
 
 	mu     sync.RWMutex // held for reading while the state is read
-	past   frozen       // nil: there is none yet, or none any more
+	state  frozen       // nil: there is none yet, or none any more
 	closed bool
 }
 
@@ -56,24 +56,24 @@ type frozen interface {
 	Close() error
 }
 
-// spot is what a precondition is about: a name in a directory, or with the name empty an inode and, of a directory, its listing.
-type spot struct {
+// item is what a precondition is about: a name in a directory, or with the name empty an inode and, of a directory, its listing.
+type item struct {
 	ino  fs.Ino
 	name string
 }
 
-func spotOf(p *fs.Pre) spot { return spot{p.Ino, p.Name} }
+func itemOf(p *fs.Pre) item { return item{p.Ino, p.Name} }
 
-// moment opens one for a function that has been overtaken often; else it is nil.
-func (n *Node) moment(ctx context.Context, chain []string) (*moment, error) {
-	p := &n.prop
+// openReadView opens one for a function that has been overtaken often; else it is nil.
+func (n *Node) openReadView(ctx context.Context, chain []string) (*readView, error) {
+	p := &n.proposer
 	p.Lock()
-	if len(chain) == 0 || p.moments.overtaken[chain[len(chain)-1]] < patience {
+	if len(chain) == 0 || p.views.conflicts[chain[len(chain)-1]] < conflictsBeforeView {
 		p.Unlock()
 		return nil, nil
 	}
-	m := &moment{number: fs.Version(rand.Uint64()), read: map[spot]bool{}, bent: map[spot]bool{}}
-	p.moments.open[m.number] = m // from here on it is told of all Txs: of some too many, which the state below has already
+	m := &readView{id: fs.Version(rand.Uint64()), read: map[item]bool{}, backdated: map[item]bool{}}
+	p.views.open[m.id] = m // from here on it is told of all Txs: of some too many, which the state below has already
 	p.Unlock()
 	e, err := p.flush()
 	if err == nil && e != nil {
@@ -83,89 +83,89 @@ func (n *Node) moment(ctx context.Context, chain []string) (*moment, error) {
 		err = m.freeze(n)
 	}
 	if err != nil {
-		n.forgetMoment(m)
+		n.closeReadView(m)
 		return nil, err
 	}
 	return m, nil
 }
 
 // freeze takes the state of now. All that was accepted before the moment was opened is applied.
-func (m *moment) freeze(n *Node) (err error) {
+func (m *readView) freeze(n *Node) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
 		return n.notLeading()
 	}
-	m.past, err = readApplied(n, func(kv.Reader) (frozen, error) { return n.store.freeze(), nil })
+	m.state, err = readApplied(n, func(kv.Reader) (frozen, error) { return n.store.Freeze(), nil })
 	return err
 }
 
-// forgetMoment closes a moment; again, if that was done before.
-func (n *Node) forgetMoment(m *moment) {
-	n.prop.Lock()
-	delete(n.prop.moments.open, m.number)
-	n.prop.Unlock()
+// closeReadView closes a moment; again, if that was done before.
+func (n *Node) closeReadView(m *readView) {
+	n.proposer.Lock()
+	delete(n.proposer.views.open, m.id)
+	n.proposer.Unlock()
 	m.close()
 }
 
-func (m *moment) close() {
+func (m *readView) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.closed = true
-	if m.past != nil {
-		_ = m.past.Close() // it was only read
-		m.past = nil
+	if m.state != nil {
+		_ = m.state.Close() // it was only read
+		m.state = nil
 	}
 }
 
-// readThen is read on the state of a speculation's moment, if it has one.
-func readThen[T any](ctx context.Context, s *speculation, f func(r kv.Reader) (T, error)) (T, error) {
+// readSpeculative is read on the state of a speculation's moment, if it has one.
+func readSpeculative[T any](ctx context.Context, s *speculation, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
 	if !s.begun {
-		m, err := s.b.n.moment(ctx, s.o.Chain)
+		m, err := s.svc.n.openReadView(ctx, s.opts.Chain)
 		if err != nil {
 			return zero, err
 		}
 		s.begun = true
 		if m != nil {
-			s.moment = m
-			s.tx.Pre = append(s.tx.Pre, fs.Pre{Kind: preMoment, Version: m.number})
-			runtime.AddCleanup(s, s.b.n.forgetMoment, m) // not everybody says that he is done with a speculation
+			s.view = m
+			s.tx.Pre = append(s.tx.Pre, fs.Pre{Kind: preReadView, Version: m.id})
+			runtime.AddCleanup(s, s.svc.n.closeReadView, m) // not everybody says that he is done with a speculation
 		}
 	}
-	m := s.moment
+	m := s.view
 	if m == nil {
-		return read(ctx, s.b, f)
+		return read(ctx, s.svc, f)
 	}
-	if err := s.b.s().alive(); err != nil {
+	if err := s.svc.session().alive(); err != nil {
 		return zero, err
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.past == nil {
-		return zero, s.b.n.notLeading() // only the end of leading closes what is in use
+	if m.state == nil {
+		return zero, s.svc.n.notLeading() // only the end of leading closes what is in use
 	}
-	out, err := f(m.past)
-	return out, guard(s.b.n, err)
+	out, err := f(m.state)
+	return out, checkStoreError(s.svc.n, err)
 }
 
 // reset forgets all moments, and returns those that are to be closed.
-func (s *moments) reset() map[fs.Version]*moment {
+func (s *readViews) reset() map[fs.Version]*readView {
 	open := s.open
-	s.open, s.overtaken = map[fs.Version]*moment{}, map[string]int{}
+	s.open, s.conflicts = map[fs.Version]*readView{}, map[string]int{}
 	return open
 }
 
-// check validates a Tx, and returns it as it is to be in the log: without preconditions that it does not need, as it counts as of its moment. p is locked.
-func (p *proposer) check(tx *fs.Tx) (*fs.Tx, verdict, error) {
-	var m *moment
-	if len(tx.Pre) > 0 && tx.Pre[0].Kind == preMoment {
-		m = p.moments.open[tx.Pre[0].Version]
+// validateLocked validates a Tx, and returns it as it is to be in the log: without preconditions that it does not need, as it counts as of its moment. p is locked.
+func (p *proposer) validateLocked(tx *fs.Tx) (*fs.Tx, outcome, error) {
+	var m *readView
+	if len(tx.Pre) > 0 && tx.Pre[0].Kind == preReadView {
+		m = p.views.open[tx.Pre[0].Version]
 		now := *tx
 		now.Pre = tx.Pre[1:]
 		tx = &now
 	}
-	v, err := p.validate(tx)
+	v, err := p.run(tx)
 	if len(tx.Pre) == 0 {
 		return tx, v, err
 	}
@@ -174,8 +174,8 @@ func (p *proposer) check(tx *fs.Tx) (*fs.Tx, verdict, error) {
 		trigger = tx.Chain[n-1]
 	}
 	if err == nil {
-		delete(p.moments.overtaken, trigger)
-		p.moments.note(tx, nil)
+		delete(p.views.conflicts, trigger)
+		p.views.record(tx, nil)
 	}
 	if trigger == "" || fs.KindOf(err) != fs.KindConflict {
 		return tx, v, err
@@ -187,44 +187,44 @@ func (p *proposer) check(tx *fs.Tx) (*fs.Tx, verdict, error) {
 	then := *tx
 	then.Pre = nil
 	for i := range tx.Pre {
-		if changes[spotOf(&tx.Pre[i])] {
+		if changes[itemOf(&tx.Pre[i])] {
 			then.Pre = append(then.Pre, tx.Pre[i])
 		}
 	}
-	atMoment, no := p.validate(&then)
+	atMoment, no := p.run(&then)
 	if no != nil {
 		return tx, v, err
 	}
 	if m == nil {
-		p.moments.overtaken[trigger]++
+		p.views.conflicts[trigger]++
 		return tx, v, err
 	}
-	p.moments.note(tx, changes)
+	p.views.record(tx, changes)
 	return &then, atMoment, nil
 }
 
-// note tells the open moments of a Tx that is accepted. bent is what it changes if it counts as of a moment, else nil.
-func (s *moments) note(tx *fs.Tx, bent map[spot]bool) {
+// record tells the open moments of a Tx that is accepted. bent is what it changes if it counts as of a moment, else nil.
+func (s *readViews) record(tx *fs.Tx, bent map[item]bool) {
 	for _, m := range s.open {
-		if len(m.read)+len(m.bent) > maxSpots {
-			m.over = true
+		if len(m.read)+len(m.backdated) > maxItems {
+			m.overflowed = true
 			continue
 		}
 		for i := range tx.Pre {
-			m.read[spotOf(&tx.Pre[i])] = true
+			m.read[itemOf(&tx.Pre[i])] = true
 		}
 		for at := range bent {
-			m.bent[at] = true
+			m.backdated[at] = true
 		}
 	}
 }
 
-// maxSpots bounds what a moment is told of, some 100 bytes each. A function that runs for hours beside busy ones has none in the end.
-const maxSpots = 1 << 20
+// maxItems bounds what a moment is told of, some 100 bytes each. A function that runs for hours beside busy ones has none in the end.
+const maxItems = 1 << 20
 
 // allows tells whether a Tx may count as of the moment, as far as other Txs are concerned.
-func (m *moment) allows(tx *fs.Tx, changes map[spot]bool) bool {
-	if m.over {
+func (m *readView) allows(tx *fs.Tx, changes map[item]bool) bool {
+	if m.overflowed {
 		return false
 	}
 	for at := range changes {
@@ -233,7 +233,7 @@ func (m *moment) allows(tx *fs.Tx, changes map[spot]bool) bool {
 		}
 	}
 	for i := range tx.Pre {
-		if m.bent[spotOf(&tx.Pre[i])] {
+		if m.backdated[itemOf(&tx.Pre[i])] {
 			return false
 		}
 	}
@@ -242,11 +242,11 @@ func (m *moment) allows(tx *fs.Tx, changes map[spot]bool) bool {
 
 // changedBy returns what a function's Tx changes, and whether all of its operations are known here. What is false there, the listings of directories in which
 // it makes and removes names, may be changed by others as well: different names are in nobody's way.
-func changedBy(tx *fs.Tx) (changes map[spot]bool, known bool) {
-	changes = map[spot]bool{}
+func changedBy(tx *fs.Tx) (changes map[item]bool, known bool) {
+	changes = map[item]bool{}
 	named := func(dir fs.Ino, name string) {
-		changes[spot{dir, name}] = true
-		if listing := (spot{ino: dir}); !changes[listing] {
+		changes[item{dir, name}] = true
+		if listing := (item{ino: dir}); !changes[listing] {
 			changes[listing] = false
 		}
 	}
@@ -256,28 +256,28 @@ func changedBy(tx *fs.Tx) (changes map[spot]bool, known bool) {
 			named(o.Parent, o.Name)
 		case *fs.Link:
 			named(o.Parent, o.Name)
-			changes[spot{ino: o.Ino}] = true
+			changes[item{ino: o.Ino}] = true
 		case *fs.Unlink:
 			named(o.Parent, o.Name)
 		case *fs.Rename:
 			named(o.Parent, o.Name)
 			named(o.NewParent, o.NewName)
 		case *fs.SetAttr:
-			changes[spot{ino: o.Ino}] = true
+			changes[item{ino: o.Ino}] = true
 		case *fs.SetXattr:
-			changes[spot{ino: o.Ino}] = true
+			changes[item{ino: o.Ino}] = true
 		case *fs.Commit:
-			changes[spot{ino: o.Ino}] = true
+			changes[item{ino: o.Ino}] = true
 		case *fs.Punch:
-			changes[spot{ino: o.Ino}] = true
+			changes[item{ino: o.Ino}] = true
 		case *fs.Ack:
 		default:
 			return nil, false
 		}
 	}
 	for i := range tx.Pre { // what had a name that goes to another, or goes
-		if p := &tx.Pre[i]; p.Child != 0 && changes[spotOf(p)] {
-			changes[spot{ino: p.Child}] = true
+		if p := &tx.Pre[i]; p.Child != 0 && changes[itemOf(p)] {
+			changes[item{ino: p.Child}] = true
 		}
 	}
 	return changes, true

@@ -13,16 +13,16 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// town is a file system for functions that read and change its files, which are of 16 bytes each.
-type town struct {
+// viewFixture is a file system for functions that read and change its files, which are of 16 bytes each.
+type viewFixture struct {
 	testing.TB
 	n    *Node
 	m    fs.Meta
 	dirs [2]fs.Ino
 }
 
-func newTown(t testing.TB) *town {
-	w := &town{TB: t, n: memory(t, Options{})}
+func newViewFixture(t testing.TB) *viewFixture {
+	w := &viewFixture{TB: t, n: memory(t, Options{})}
 	w.m = openSession(t, w.n, "functions")
 	for i := range w.dirs {
 		tx := createTx(t, w.m, fs.RootIno, fmt.Sprint("dir", i))
@@ -37,18 +37,18 @@ func newTown(t testing.TB) *town {
 }
 
 // call begins a call of a function that was overtaken often, or of one that never was.
-func (w *town) call(often bool) fs.Speculation {
-	w.n.prop.Lock()
-	defer w.n.prop.Unlock()
-	w.n.prop.moments.overtaken["f"] = 0
+func (w *viewFixture) call(often bool) fs.Speculation {
+	w.n.proposer.Lock()
+	defer w.n.proposer.Unlock()
+	w.n.proposer.views.conflicts["f"] = 0
 	if often {
-		w.n.prop.moments.overtaken["f"] = patience
+		w.n.proposer.views.conflicts["f"] = conflictsBeforeView
 	}
 	return w.m.Speculate(fs.SpeculateOptions{Chain: []string{"f"}, Time: 1})
 }
 
 // list returns the names in a directory.
-func (w *town) list(m fs.Meta, dir int) string {
+func (w *viewFixture) list(m fs.Meta, dir int) string {
 	list, err := m.ReadDir(w.Context(), w.dirs[dir], "", 100)
 	if err != nil {
 		w.Fatal(err)
@@ -61,7 +61,7 @@ func (w *town) list(m fs.Meta, dir int) string {
 }
 
 // read returns what a file has, "" if there is none.
-func (w *town) read(m fs.Meta, dir int, name string) string {
+func (w *viewFixture) read(m fs.Meta, dir int, name string) string {
 	a, err := m.Lookup(w.Context(), w.dirs[dir], name)
 	if errors.Is(err, fs.KindNotFound) {
 		return ""
@@ -77,7 +77,7 @@ func (w *town) read(m fs.Meta, dir int, name string) string {
 }
 
 // write replaces what a file has, and makes it if need be.
-func (w *town) write(m fs.Meta, dir int, name string, what uint64) {
+func (w *viewFixture) write(m fs.Meta, dir int, name string, what uint64) {
 	data := fs.Extent{Len: 16, Inline: fmt.Appendf(nil, "%016x", what)}
 	tx := &fs.Tx{Time: 1}
 	a, err := m.Lookup(w.Context(), w.dirs[dir], name)
@@ -94,76 +94,76 @@ func (w *town) write(m fs.Meta, dir int, name string, what uint64) {
 	}
 }
 
-func (w *town) do(m fs.Meta, op fs.Op) {
+func (w *viewFixture) do(m fs.Meta, op fs.Op) {
 	if _, err := m.Propose(w.Context(), &fs.Tx{Time: 1, Ops: []fs.Op{op}}, fs.Accepted); err != nil {
 		w.Fatal(err)
 	}
 }
 
-// TestMoment: a function that was overtaken often comes to its end though what it has read was changed, if nobody can tell that from its having run before.
-func TestMoment(t *testing.T) {
+// TestReadView: a function that was overtaken often comes to its end though what it has read was changed, if nobody can tell that from its having run before.
+func TestReadView(t *testing.T) {
 	for _, test := range []struct {
 		name      string
-		call      func(w *town, s fs.Speculation)
-		meanwhile func(w *town)
+		call      func(w *viewFixture, s fs.Speculation)
+		meanwhile func(w *viewFixture)
 		conflict  bool
 	}{
-		{"an index of a folder that grows", func(w *town, s fs.Speculation) {
+		{"an index of a folder that grows", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.write(s, 1, "index", 1)
-		}, func(w *town) { w.write(w.m, 0, "more", 2) }, false},
-		{"one that is made there", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.write(w.m, 0, "more", 2) }, false},
+		{"one that is made there", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.write(s, 0, "index", 1)
-		}, func(w *town) { w.write(w.m, 0, "more", 2) }, false},
-		{"a summary of a file that grows", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.write(w.m, 0, "more", 2) }, false},
+		{"a summary of a file that grows", func(w *viewFixture, s fs.Speculation) {
 			w.read(s, 0, "a")
 			w.write(s, 1, "sum", 1)
-		}, func(w *town) { w.write(w.m, 0, "a", 2) }, false},
-		{"a file that was looked at and is gone", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.write(w.m, 0, "a", 2) }, false},
+		{"a file that was looked at and is gone", func(w *viewFixture, s fs.Speculation) {
 			w.read(s, 0, "a")
 			w.write(s, 1, "sum", 1)
-		}, func(w *town) { w.do(w.m, &fs.Unlink{Parent: w.dirs[0], Name: "a"}) }, false},
-		{"a counter", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.do(w.m, &fs.Unlink{Parent: w.dirs[0], Name: "a"}) }, false},
+		{"a counter", func(w *viewFixture, s fs.Speculation) {
 			w.read(s, 0, "a")
 			w.write(s, 0, "a", 1)
-		}, func(w *town) { w.write(w.m, 0, "a", 2) }, true},
-		{"a file that is replaced unseen", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.write(w.m, 0, "a", 2) }, true},
+		{"a file that is replaced unseen", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.write(s, 1, "new", 1)
 			w.do(s, &fs.Rename{Parent: w.dirs[1], Name: "new", NewParent: w.dirs[0], NewName: "a"})
-		}, func(w *town) { w.write(w.m, 0, "a", 2) }, true},
-		{"a file that is removed unseen", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.write(w.m, 0, "a", 2) }, true},
+		{"a file that is removed unseen", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.do(s, &fs.Unlink{Parent: w.dirs[0], Name: "a"})
-		}, func(w *town) { w.write(w.m, 0, "a", 2) }, true},
-		{"a mode that somebody else changes", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.write(w.m, 0, "a", 2) }, true},
+		{"a mode that somebody else changes", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.do(s, &fs.SetAttr{Ino: w.dirs[0], Set: fs.SetMode, Mode: 0o700})
-		}, func(w *town) { w.do(w.m, &fs.SetAttr{Ino: w.dirs[0], Set: fs.SetMode, Mode: 0o500}) }, true},
-		{"write skew", func(w *town, s fs.Speculation) {
+		}, func(w *viewFixture) { w.do(w.m, &fs.SetAttr{Ino: w.dirs[0], Set: fs.SetMode, Mode: 0o500}) }, true},
+		{"write skew", func(w *viewFixture, s fs.Speculation) {
 			w.read(s, 0, "a")
 			w.write(s, 0, "b", 1)
-		}, func(w *town) {
+		}, func(w *viewFixture) {
 			other := w.call(false)
 			w.read(other, 0, "b")
 			w.write(other, 0, "a", 1)
 			w.propose(other, false)
 		}, true},
-		{"write skew by names", func(w *town, s fs.Speculation) {
+		{"write skew by names", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.write(s, 1, "new", 1)
-		}, func(w *town) {
+		}, func(w *viewFixture) {
 			other := w.call(false)
 			w.list(other, 1)
 			w.write(other, 0, "new", 1)
 			w.propose(other, false)
 		}, true},
-		{"a function that read the same", func(w *town, s fs.Speculation) {
+		{"a function that read the same", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.read(s, 0, "a")
 			w.write(s, 1, "index", 1)
-		}, func(w *town) {
+		}, func(w *viewFixture) {
 			other := w.call(false)
 			w.read(other, 0, "a")
 			w.write(other, 0, "c", 1)
@@ -171,37 +171,37 @@ func TestMoment(t *testing.T) {
 		}, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			w := newTown(t)
+			w := newViewFixture(t)
 			w.write(w.m, 0, "a", 0)
 			w.write(w.m, 0, "b", 0)
 			s := w.call(true)
 			test.call(w, s)
 			test.meanwhile(w)
 			w.propose(s, test.conflict)
-			if s.Close(t.Context()) != nil || len(w.n.prop.moments.open) != 0 {
-				t.Errorf("%d moments are left", len(w.n.prop.moments.open))
+			if s.Close(t.Context()) != nil || len(w.n.proposer.views.open) != 0 {
+				t.Errorf("%d moments are left", len(w.n.proposer.views.open))
 			}
 		})
 	}
 }
 
-func (w *town) propose(s fs.Speculation, conflict bool) {
+func (w *viewFixture) propose(s fs.Speculation, conflict bool) {
 	w.Helper()
 	if _, err := w.m.Propose(w.Context(), s.Tx(), fs.Committed); conflict != errors.Is(err, fs.KindConflict) || !conflict && err != nil {
 		w.Errorf("conflict: %v; %v", conflict, err)
 	}
 }
 
-// TestMomentLeft: a Tx of a speculation that had a moment is of now if that is not among its preconditions, or is over.
-func TestMomentLeft(t *testing.T) {
+// TestTxWithoutReadViewConflicts: a Tx of a speculation that had a moment is of now if that is not among its preconditions, or is over.
+func TestTxWithoutReadViewConflicts(t *testing.T) {
 	for _, over := range []bool{false, true} {
-		w := newTown(t)
+		w := newViewFixture(t)
 		s := w.call(true)
 		w.list(s, 0)
 		w.write(s, 1, "index", 1)
 		w.write(w.m, 0, "more", 2)
 		if over {
-			w.n.forgetMoment(s.(*speculation).moment)
+			w.n.closeReadView(s.(*speculation).view)
 		} else {
 			s.Tx().Pre = s.Tx().Pre[1:]
 		}
@@ -209,9 +209,9 @@ func TestMomentLeft(t *testing.T) {
 	}
 }
 
-// TestMomentIsForThoseInNeed: a function gets one when it was overtaken a few times, none over what it changes itself, and none any more when it gets along.
-func TestMomentIsForThoseInNeed(t *testing.T) {
-	w := newTown(t)
+// TestReadViewOnlyAfterRepeatedConflicts: a function gets one when it was overtaken a few times, none over what it changes itself, and none any more when it gets along.
+func TestReadViewOnlyAfterRepeatedConflicts(t *testing.T) {
+	w := newViewFixture(t)
 	w.write(w.m, 0, "a", 0)
 	index := func(grow bool) error {
 		s := w.m.Speculate(fs.SpeculateOptions{Chain: []string{"index"}, Time: 1})
@@ -224,7 +224,7 @@ func TestMomentIsForThoseInNeed(t *testing.T) {
 		return err
 	}
 	for round := range 2 {
-		for i := range patience {
+		for i := range conflictsBeforeView {
 			if err := index(true); !errors.Is(err, fs.KindConflict) {
 				t.Fatalf("round %d, call %d: %v", round, i, err)
 			}
@@ -238,33 +238,33 @@ func TestMomentIsForThoseInNeed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 2 * patience {
+	for range 2 * conflictsBeforeView {
 		s := w.m.Speculate(fs.SpeculateOptions{Chain: []string{"count"}, Time: 1})
 		w.read(s, 0, "a")
 		w.write(s, 0, "a", 1)
 		w.write(w.m, 0, "a", 2)
 		w.propose(s, true)
 	}
-	if n := w.n.prop.moments.overtaken["count"]; n != 0 {
+	if n := w.n.proposer.views.conflicts["count"]; n != 0 {
 		t.Errorf("a counter would have been saved %d times", n)
 	}
 }
 
-// deed is what a function or a program does, the same whenever it sees the same.
-type deed struct {
+// script is what a function or a program does, the same whenever it sees the same.
+type script struct {
 	rng  *rand.Rand
 	seen uint64
 }
 
-func newDeed(seed uint64) *deed { return &deed{rng: rand.New(rand.NewPCG(seed, 1)), seen: seed} }
+func newScript(seed uint64) *script { return &script{rng: rand.New(rand.NewPCG(seed, 1)), seen: seed} }
 
-func (d *deed) see(s string) {
+func (d *script) see(s string) {
 	h := fnv.New64a()
 	fmt.Fprint(h, d.seen, s)
 	d.seen = h.Sum64()
 }
 
-func (d *deed) step(w *town, m fs.Meta) {
+func (d *script) step(w *viewFixture, m fs.Meta) {
 	dir, name := d.rng.IntN(2), string('a'+rune(d.rng.IntN(5)))
 	toDir, toName := d.rng.IntN(2), string('a'+rune(d.rng.IntN(5)))
 	switch d.rng.IntN(8) {
@@ -286,9 +286,9 @@ func (d *deed) step(w *town, m fs.Meta) {
 	}
 }
 
-// TestMomentsAreSerializable runs functions side by side, some of them as of a moment, between programs that write. What they have seen and done is what they see and
+// TestReadViewsAreSerializable runs functions side by side, some of them as of a moment, between programs that write. What they have seen and done is what they see and
 // do one after the other, in the order in which they count.
-func TestMomentsAreSerializable(t *testing.T) {
+func TestReadViewsAreSerializable(t *testing.T) {
 	rng := testkit.Rand(t)
 	type record struct {
 		at      float64
@@ -299,13 +299,13 @@ func TestMomentsAreSerializable(t *testing.T) {
 	}
 	type call struct {
 		record
-		d    *deed
+		d    *script
 		s    fs.Speculation
 		left int
 	}
 	past, refused := 0, 0
 	for range 150 {
-		w := newTown(t)
+		w := newViewFixture(t)
 		var done []record
 		var calls []*call
 		for range 150 {
@@ -317,7 +317,7 @@ func TestMomentsAreSerializable(t *testing.T) {
 			case i >= len(calls):
 				c := &call{s: w.call(rng.IntN(3) > 0)}
 				c.seed, c.steps = rng.Uint64(), 1+rng.IntN(5)
-				c.d, c.left, c.at = newDeed(c.seed), c.steps, float64(len(done))+0.5
+				c.d, c.left, c.at = newScript(c.seed), c.steps, float64(len(done))+0.5
 				w.list(c.s, 0) // the moment is that of the first read
 				calls = append(calls, c)
 			case calls[i].left > 0:
@@ -328,12 +328,12 @@ func TestMomentsAreSerializable(t *testing.T) {
 				calls = slices.Delete(calls, i, i+1)
 				tx := *c.s.Tx()
 				now := tx
-				if now.Pre[0].Kind == preMoment {
+				if now.Pre[0].Kind == preReadView {
 					now.Pre = now.Pre[1:]
 				}
-				w.n.prop.Lock()
-				_, strict := w.n.prop.validate(&now)
-				w.n.prop.Unlock()
+				w.n.proposer.Lock()
+				_, strict := w.n.proposer.run(&now)
+				w.n.proposer.Unlock()
 				if _, err := w.m.Propose(t.Context(), &tx, fs.Committed); err != nil {
 					refused++
 				} else {
@@ -348,14 +348,14 @@ func TestMomentsAreSerializable(t *testing.T) {
 				_ = c.s.Close(t.Context())
 			}
 		}
-		again := newTown(t)
+		again := newViewFixture(t)
 		slices.SortStableFunc(done, func(a, b record) int { return cmp.Compare(a.at, b.at) })
 		for _, r := range done {
 			if r.program {
 				again.write(again.m, int(r.seed%2), string('a'+rune(r.seed/2%5)), r.seed)
 				continue
 			}
-			d, s := newDeed(r.seed), again.call(false)
+			d, s := newScript(r.seed), again.call(false)
 			again.list(s, 0)
 			for range r.steps {
 				d.step(again, s)

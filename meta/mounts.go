@@ -16,26 +16,26 @@ type Mount struct {
 	Waited time.Duration // that changes have waited for it in all, since it came to this leader
 }
 
-// goneFor is how long a mount that has gone without a word is remembered, unless it comes back.
-const goneFor = 24 * time.Hour
+// expiredMountTTL is how long a mount that has gone without a word is remembered, unless it comes back.
+const expiredMountTTL = 24 * time.Hour
 
 // Mounts tells of all mounts that this node has heard of since it leads.
 func (n *Node) Mounts() []Mount {
-	now := n.o.Clock()
+	now := n.opts.Clock()
 	var out []Mount
 	t := &n.sessions
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, s := range t.byID {
 		if name, ok := strings.CutPrefix(s.name, fs.MountSession); ok {
-			m := Mount{Name: name, Heard: time.Unix(0, s.seen.Load())}
-			m.Wait, m.Waited = n.keepers.waited(id)
+			m := Mount{Name: name, Heard: time.Unix(0, s.lastSeen.Load())}
+			m.Wait, m.Waited = n.leases.Delays(id)
 			out = append(out, m)
 		}
 	}
-	for name, seen := range t.gone {
-		if now-seen > int64(goneFor) {
-			delete(t.gone, name)
+	for name, seen := range t.expired {
+		if now-seen > int64(expiredMountTTL) {
+			delete(t.expired, name)
 		} else if name, ok := strings.CutPrefix(name, fs.MountSession); ok {
 			out = append(out, Mount{Name: name, Heard: time.Unix(0, seen), Gone: true})
 		}
@@ -43,20 +43,20 @@ func (n *Node) Mounts() []Mount {
 	return out
 }
 
-// waits is how long changes have waited for a session to let go of what it kept.
-type waits struct {
-	all   time.Duration
+// delays is how long changes have waited for a session to let go of what it kept.
+type delays struct {
+	total time.Duration
 	worst [2]time.Duration // in this minute and the one before
 	began time.Time        // when this minute did
 }
 
-func (w *waits) add(d time.Duration, now time.Time) {
-	w.turn(now)
-	w.all += d
+func (w *delays) add(d time.Duration, now time.Time) {
+	w.rotate(now)
+	w.total += d
 	w.worst[0] = max(w.worst[0], d)
 }
 
-func (w *waits) turn(now time.Time) {
+func (w *delays) rotate(now time.Time) {
 	switch past := now.Sub(w.began); {
 	case past >= 2*time.Minute:
 		w.worst, w.began = [2]time.Duration{}, now
@@ -65,14 +65,14 @@ func (w *waits) turn(now time.Time) {
 	}
 }
 
-// waited tells how long a change has waited for a session at most in the last minute or two, and all together.
-func (k *keepers) waited(id fs.SessionID) (worst, all time.Duration) {
+// Delays tells how long a change has waited for a session at most in the last minute or two, and all together.
+func (k *keepers) Delays(id fs.SessionID) (worst, all time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s := k.by[id]
+	s := k.holders[id]
 	if s == nil {
 		return 0, 0
 	}
-	s.waits.turn(k.now())
-	return max(s.waits.worst[0], s.waits.worst[1]), s.waits.all
+	s.delays.rotate(k.now())
+	return max(s.delays.worst[0], s.delays.worst[1]), s.delays.total
 }

@@ -8,29 +8,29 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestMountsThatSlowOthers: that a change waited for a mount is told for a minute or two, and the sum for good.
-func TestMountsThatSlowOthers(t *testing.T) { synctest.Test(t, simulateMountsThatSlowOthers) }
+// TestDelaysAreReported: that a change waited for a mount is told for a minute or two, and the sum for good.
+func TestDelaysAreReported(t *testing.T) { synctest.Test(t, simulateDelaysAreReported) }
 
-func simulateMountsThatSlowOthers(t *testing.T) {
+func simulateDelaysAreReported(t *testing.T) {
 	const slow, other = fs.SessionID(1), fs.SessionID(2)
 	k := &keepers{}
 	k.init(time.Now)
-	k.begin(slow)
-	k.note(slow, k.position(), []uint64{k.inode(7)})
-	r := k.recall(other, []fs.Change{{Ino: 7}})
+	k.register(slow)
+	k.trackIfUnchanged(slow, k.position(), []uint64{k.InodeKey(7)})
+	r := k.Invalidate(other, []fs.Change{{Ino: 7}})
 	go func() {
 		time.Sleep(300 * time.Millisecond)
-		_, _, _ = k.read(t.Context(), slow, r.asked[0].upTo) // it has forgotten it, and is told nothing more until the test ends
+		_, _, _ = k.Poll(t.Context(), slow, r.acks[0].upTo) // it has forgotten it, and is told nothing more until the test ends
 	}()
-	r.wait(t.Context())
-	if worst, all := k.waited(slow); worst != 300*time.Millisecond || all != worst {
+	r.Wait(t.Context())
+	if worst, all := k.Delays(slow); worst != 300*time.Millisecond || all != worst {
 		t.Errorf("a change waited for it for %v, %v in all", worst, all)
 	}
-	if worst, all := k.waited(other); worst != 0 || all != 0 {
+	if worst, all := k.Delays(other); worst != 0 || all != 0 {
 		t.Errorf("a change waited for who made it: %v, %v", worst, all)
 	}
 	time.Sleep(2 * time.Minute)
-	if worst, all := k.waited(slow); worst != 0 || all != 300*time.Millisecond {
+	if worst, all := k.Delays(slow); worst != 0 || all != 300*time.Millisecond {
 		t.Errorf("two minutes later: %v, %v in all", worst, all)
 	}
 }

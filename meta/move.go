@@ -10,10 +10,10 @@ import (
 // maxMoving bounds the groups whose members move at a time.
 const maxMoving = 4
 
-// move says where a group's members are to go, in Next. It tells whether they are where they should be.
-func (p *planner) move(pg *fs.PG) (settled bool) {
+// rebalance says where a group's members are to go, in Next. It tells whether they are where they should be.
+func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 	if len(pg.Next) > 0 {
-		if p.still(pg) {
+		if p.movePossible(pg) {
 			return false
 		}
 		pg.Next = nil
@@ -42,7 +42,7 @@ func (p *planner) move(pg *fs.PG) (settled bool) {
 		}
 	}
 	next = append(next, fresh...)
-	if !grow && p.bearable(target) == target && !p.spread(next, target) {
+	if !grow && p.hostTolerantScheme(target) == target && !p.spreadOverHosts(next, target) {
 		return true // it would be moved again and again
 	}
 	pg.Next = next
@@ -50,10 +50,10 @@ func (p *planner) move(pg *fs.PG) (settled bool) {
 	return false
 }
 
-// still tells whether a move that has begun is still possible.
-func (p *planner) still(pg *fs.PG) bool {
+// movePossible tells whether a move that has begun is still possible.
+func (p *planner) movePossible(pg *fs.PG) bool {
 	for i, m := range pg.Next {
-		c := p.by[m]
+		c := p.byID[m]
 		if c == nil || c.Info.Lost || i < len(pg.Members) && m != pg.Members[i] && c.Info.Draining || slices.Index(pg.Next, m) != i {
 			return false
 		}
@@ -63,13 +63,13 @@ func (p *planner) still(pg *fs.PG) bool {
 
 // inPlace returns the members that may stay where they are, and the scheme that the group needs so that any host may be lost.
 func (p *planner) inPlace(pg *fs.PG) (keep []fs.ServerID, scheme fs.Scheme) {
-	if p.safe(pg) {
+	if p.toleratesHostLoss(pg) {
 		return pg.Members, pg.Scheme
 	}
-	scheme = p.bearable(pg.Scheme)
+	scheme = p.hostTolerantScheme(pg.Scheme)
 	on := map[string]int{}
 	for _, m := range pg.Members {
-		c := p.by[m]
+		c := p.byID[m]
 		if c == nil || c.Info.Lost { // to be replaced, not moved
 			return pg.Members, pg.Scheme
 		}
@@ -86,20 +86,20 @@ func (p *planner) inPlace(pg *fs.PG) (keep []fs.ServerID, scheme fs.Scheme) {
 	return keep, scheme
 }
 
-// safe tells whether a group bears the loss of any host as it is. Hosts that are full or away count: what they have is still theirs, and copies
+// toleratesHostLoss tells whether a group bears the loss of any host as it is. Hosts that are full or away count: what they have is still theirs, and copies
 // made for the time being would take the others' room.
-func (p *planner) safe(pg *fs.PG) bool {
+func (p *planner) toleratesHostLoss(pg *fs.PG) bool {
 	for _, m := range pg.Members {
-		if c := p.by[m]; c == nil || c.Info.Lost || c.Info.Draining {
+		if c := p.byID[m]; c == nil || c.Info.Lost || c.Info.Draining {
 			return false
 		}
 	}
-	return p.spread(pg.Members, pg.Scheme)
+	return p.spreadOverHosts(pg.Members, pg.Scheme)
 }
 
-// bearable is the scheme with the least parity, but no less than there is, whose stripes survive the loss of any host; zero if there
+// hostTolerantScheme is the scheme with the least parity, but no less than there is, whose stripes survive the loss of any host; zero if there
 // are too few hosts or disks for that.
-func (p *planner) bearable(s fs.Scheme) fs.Scheme {
+func (p *planner) hostTolerantScheme(s fs.Scheme) fs.Scheme {
 	if len(p.hosts) < 2 {
 		return fs.Scheme{}
 	}
@@ -111,8 +111,8 @@ func (p *planner) bearable(s fs.Scheme) fs.Scheme {
 	}
 	possible, known := p.possible[s]
 	if !known {
-		placed, err := conscience.Place(p.well, s, p.rng)
-		possible = err == nil && p.spread(placed, s)
+		placed, err := conscience.Place(p.healthy, s, p.rng)
+		possible = err == nil && p.spreadOverHosts(placed, s)
 		p.possible[s] = possible
 	}
 	if !possible {
@@ -121,11 +121,11 @@ func (p *planner) bearable(s fs.Scheme) fs.Scheme {
 	return s
 }
 
-// spread tells whether the loss of any host leaves enough of the members.
-func (p *planner) spread(members []fs.ServerID, s fs.Scheme) bool {
+// spreadOverHosts tells whether the loss of any host leaves enough of the members.
+func (p *planner) spreadOverHosts(members []fs.ServerID, s fs.Scheme) bool {
 	on := map[string]int{}
 	for _, m := range members {
-		host := hostOf(p.by[m].Info.Domain)
+		host := hostOf(p.byID[m].Info.Domain)
 		if on[host]++; on[host] > int(s.M) {
 			return false
 		}

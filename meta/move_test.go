@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// boxes makes candidates: so many disks on each host.
-func boxes(disks ...int) []conscience.Candidate {
+// hostsWithDisks makes candidates: so many disks on each host.
+func hostsWithDisks(disks ...int) []conscience.Candidate {
 	var out []conscience.Candidate
 	for host, n := range disks {
 		for disk := range n {
@@ -68,8 +68,8 @@ func endangered(pgs []fs.PG, servers []conscience.Candidate) (n int) {
 	return n
 }
 
-// TestBoxesJoin: what one box had survives the loss of any box as soon as there are others with room for it.
-func TestBoxesJoin(t *testing.T) {
+// TestRebalanceAfterHostsJoin: what one box had survives the loss of any box as soon as there are others with room for it.
+func TestRebalanceAfterHostsJoin(t *testing.T) {
 	rng := testkit.Rand(t)
 	for _, c := range []struct{ before, after []int }{
 		{[]int{1}, []int{1, 1}},
@@ -82,16 +82,16 @@ func TestBoxesJoin(t *testing.T) {
 		{[]int{5, 5}, []int{5, 5, 1}},
 		{[]int{2, 2}, []int{2, 2, 2, 2}},
 	} {
-		pgs := settle(t, nil, boxes(c.before...), rng)
-		pgs = settle(t, pgs, boxes(c.after...), rng)
-		if n := endangered(pgs, boxes(c.after...)); n > 0 {
+		pgs := settle(t, nil, hostsWithDisks(c.before...), rng)
+		pgs = settle(t, pgs, hostsWithDisks(c.after...), rng)
+		if n := endangered(pgs, hostsWithDisks(c.after...)); n > 0 {
 			t.Errorf("%v, then %v: %d groups would lose data with a box: %+v", c.before, c.after, n, pgs)
 		}
 		if len(writable(pgs)) == 0 {
 			t.Errorf("%v, then %v: nothing can be written", c.before, c.after)
 		}
 	}
-	pgs := settle(t, settle(t, nil, boxes(3), rng), boxes(3, 1), rng)
+	pgs := settle(t, settle(t, nil, hostsWithDisks(3), rng), hostsWithDisks(3, 1), rng)
 	if len(writable(pgs)) == 0 || slices.ContainsFunc(pgs, func(p fs.PG) bool { return len(p.Next) > 0 }) {
 		t.Errorf("three disks and one, which has no room for two shards of each stripe: %+v", pgs)
 	}
@@ -101,7 +101,7 @@ func TestBoxesJoin(t *testing.T) {
 func TestDrain(t *testing.T) {
 	rng := testkit.Rand(t)
 	for _, disks := range [][]int{{1, 1, 1, 1}, {3, 3, 3}, {4}} {
-		servers := boxes(disks...)
+		servers := hostsWithDisks(disks...)
 		pgs := settle(t, nil, servers, rng)
 		gone := servers[0].Info.Domain
 		for i := range servers {
@@ -119,12 +119,12 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// TestFullOrAwayMovesNothing: groups that would survive the loss of any host stay as they are while a host is full or away. More parity for what
+// TestFullOrUnreachableHostMovesNothing: groups that would survive the loss of any host stay as they are while a host is full or away. More parity for what
 // it has would be copied to where room is short, and be of no use when it is back.
-func TestFullOrAwayMovesNothing(t *testing.T) {
+func TestFullOrUnreachableHostMovesNothing(t *testing.T) {
 	rng := testkit.Rand(t)
 	for _, disks := range [][]int{{1, 1, 1}, {5, 5, 5}, {1, 5, 5}, {4, 4, 4, 4}} {
-		servers := boxes(disks...)
+		servers := hostsWithDisks(disks...)
 		pgs := settle(t, nil, servers, rng)
 		for i := range disks[0] {
 			servers[i].Score = 0

@@ -17,22 +17,22 @@ import (
 // Node is a member of a partition's metadata service: raft around the state machine. It implements
 // fs.MetaService; while it leads, it serves. All methods may be called concurrently.
 type Node struct {
-	o       Options
-	log     entryLog
-	dir     *dataDir // nil for Memory
-	locks   *lockTable
-	feed    *changeFeed
-	keepers keepers    // who may have kept what it read
-	queue   *waitQueue // who waits for invocations
-	stats   counters
+	opts        Options
+	log         entryLog
+	dir         *dataDir // nil for Memory
+	locks       *lockTable
+	feed        *changeFeed
+	leases      keepers    // who may have kept what it read
+	invocations *waitQueue // who waits for invocations
+	stats       counters
 	// machine executes entries of other leaders, for the applying goroutine.
 	machine *state.Machine
 
 	// store is the applied state. It is exchanged, by a restore, while base and mu are held for writing.
 	store store
-	// base is held for writing while the store is written, for reading by those who read the
+	// storeMu is held for writing while the store is written, for reading by those who read the
 	// applied state alone. It comes before mu.
-	base sync.RWMutex
+	storeMu sync.RWMutex
 	// mu is held for writing while what is pending over the store changes, for reading while one
 	// read or one validation runs: what they see is of one moment.
 	mu struct {
@@ -45,14 +45,14 @@ type Node struct {
 	// exporting is held while a checkpoint is copied out. It comes before restoring.
 	exporting sync.Mutex
 
-	prop      proposer
-	sessions  sessionTable
-	verifier  verifier
-	reaper    reaper
-	collector collector
-	placer    placer
-	scans     scans
-	digests   digests
+	proposer    proposer
+	sessions    sessionTable
+	leaderCheck leaderCheck
+	reaper      reaper
+	collector   collector
+	placer      placer
+	scans       scans
+	digests     digests
 
 	repairing sync.Mutex // held by Check; it comes before all other locks
 
@@ -60,13 +60,13 @@ type Node struct {
 	losses atomic.Uint64
 	// applied is the raft index of the last entry in the store. It is written by the applying goroutine.
 	applied atomic.Uint64
-	// last is the last entry that was applied; for the applying goroutine.
-	last entryID
+	// lastEntry is the last entry that was applied; for the applying goroutine.
+	lastEntry entryID
 	// firstStripe is the stripe number that was next before this node's term.
 	firstStripe atomic.Uint64
 	full        atomic.Bool           // the disk is nearly full
 	failure     atomic.Pointer[error] // what stopped the node for good
-	behind      atomic.Pointer[error] // why it applies no more, see apply
+	stalled     atomic.Pointer[error] // why it applies no more, see apply
 
 	background sync.WaitGroup
 	stop       context.CancelFunc // ends background
@@ -77,45 +77,45 @@ type Node struct {
 
 // entryLog carries entries to every replica's Node.apply, in one order.
 type entryLog interface {
-	// append puts an entry in line. It does not wait. The outcome is a call of apply, or the end of leading.
-	append(data []byte)
-	// store puts the next entry on the disk of a lone voter. It is called before append, of one entry at a time, and may take
+	// Append puts an entry in line. It does not wait. The outcome is a call of apply, or the end of leading.
+	Append(data []byte)
+	// WriteDirect puts the next entry on the disk of a lone voter. It is called before append, of one entry at a time, and may take
 	// as long as a disk does. After an error append makes the log fail as well, which ends the term.
-	store(term uint64, data []byte) error
-	// held tells that a lone voter may store nothing at the moment. Proposer.kick follows.
-	held() bool
-	// verify returns nil if no other node can have led since the call began.
-	verify(ctx context.Context) error
-	// lone tells whether what this log has is committed: nobody else votes.
-	lone() bool
-	// single reports whether no other member reads this log.
-	single() bool
-	// sure tells whether verify need not be asked: no other node can lead now.
-	sure() bool
-	// leader tells who leads, if that is known, and names the members.
-	leader() (leader Peer, members []string)
-	// led is when another leader, or this node's process before, can have answered anybody at the latest.
-	led() time.Time
-	// position tells the term and the committed index.
-	position() (term, commit uint64)
-	// halt ends it in the background, for good.
-	halt()
-	// close ends it; apply is not called afterwards.
-	close() error
+	WriteDirect(term uint64, data []byte) error
+	// DirectWritesPaused tells that a lone voter may store nothing at the moment. Proposer.kick follows.
+	DirectWritesPaused() bool
+	// VerifyLeader returns nil if no other node can have led since the call began.
+	VerifyLeader(ctx context.Context) error
+	// SoleVoter tells whether what this log has is committed: nobody else votes.
+	SoleVoter() bool
+	// SoleMember reports whether no other member reads this log.
+	SoleMember() bool
+	// HasLease tells whether verify need not be asked: no other node can lead now.
+	HasLease() bool
+	// Leader tells who leads, if that is known, and names the members.
+	Leader() (leader Peer, members []string)
+	// PreviousLeaderEnd is when another leader, or this node's process before, can have answered anybody at the latest.
+	PreviousLeaderEnd() time.Time
+	// Position tells the term and the committed index.
+	Position() (term, commit uint64)
+	// Halt ends it in the background, for good.
+	Halt()
+	// Close ends it; apply is not called afterwards.
+	Close() error
 }
 
 // counters are what tests and an operator want to know about a node's life.
 type counters struct {
-	applied    atomic.Uint64 // entries executed or taken over from the leader's validation
-	reused     atomic.Uint64 // of these, taken over
-	skipped    atomic.Uint64 // entries that were in the store already
-	stale      atomic.Uint64 // entries of another term than their position's, or behind a missing one
-	entries    atomic.Uint64 // proposed
-	txs        atomic.Uint64 // accepted
-	snapshots  atomic.Uint64 // taken
-	restored   atomic.Uint64 // snapshots received and restored
-	verifies   atomic.Uint64 // rounds of asking the others
-	foreignHit atomic.Uint64 // reads that waited for another session's Tx
+	applied      atomic.Uint64 // entries executed or taken over from the leader's validation
+	reused       atomic.Uint64 // of these, taken over
+	skipped      atomic.Uint64 // entries that were in the store already
+	stale        atomic.Uint64 // entries of another term than their position's, or behind a missing one
+	entries      atomic.Uint64 // proposed
+	txs          atomic.Uint64 // accepted
+	snapshots    atomic.Uint64 // taken
+	restored     atomic.Uint64 // snapshots received and restored
+	leaderChecks atomic.Uint64 // rounds of asking the others
+	foreignReads atomic.Uint64 // reads that waited for another session's Tx
 }
 
 // Memory returns a node that keeps everything in memory, without raft: what is applied is
@@ -138,17 +138,17 @@ func Memory(o Options) (*Node, error) {
 
 func newNode(o Options, s store) *Node {
 	n := &Node{
-		o: o, locks: newLockTable(),
+		opts: o, locks: newLockTable(),
 		// A feed's positions begin at the clock: greater than those of the feed before it.
-		feed:  newChangeFeed(64<<10, uint64(max(o.Clock(), 1))),
-		queue: newWaitQueue(), machine: state.NewMachine(),
+		feed:        newChangeFeed(64<<10, uint64(max(o.Clock(), 1))),
+		invocations: newWaitQueue(), machine: state.NewMachine(),
 	}
 	n.store, n.mu.pending = s, newPending()
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	n.prop.init(n)
+	n.proposer.init(n)
 	n.sessions.init()
-	n.keepers.init(time.Now)
-	n.verifier.n = n
+	n.leases.init(time.Now)
+	n.leaderCheck.n = n
 	n.reaper.init(n)
 	n.collector.init(n)
 	n.placer.init(n)
@@ -157,7 +157,7 @@ func newNode(o Options, s store) *Node {
 
 // format makes the state of a new partition, the same on every replica.
 func (n *Node) format() error {
-	b := n.store.begin()
+	b := n.store.Begin()
 	err := state.Format(b, 0)
 	if errors.Is(err, fs.KindExists) {
 		return nil
@@ -170,10 +170,10 @@ func (n *Node) format() error {
 
 // startBackground starts what a leader does on its own.
 func (n *Node) startBackground() {
-	n.every(func() time.Duration { return n.o.SessionTTL / sessionLooks }, n.expireSessions)
-	n.background.Go(n.reaper.run)
-	n.background.Go(n.collector.run)
-	n.background.Go(n.placer.run)
+	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, n.expireSessions)
+	n.background.Go(n.reaper.Run)
+	n.background.Go(n.collector.Run)
+	n.background.Go(n.placer.Run)
 }
 
 // every calls f again and again until the node closes.
@@ -194,17 +194,17 @@ func (n *Node) every(interval func() time.Duration, f func(ctx context.Context))
 
 // fatal stops the node for good: its store can't be trusted any more.
 func (n *Node) fatal(err error) {
-	err = fs.E("metadata node", fs.KindUnavailable, n.o.Name, fmt.Errorf("stopped: %w", err))
+	err = fs.E("metadata node", fs.KindUnavailable, n.opts.Name, fmt.Errorf("stopped: %w", err))
 	if n.dir != nil && kv.Damaged(err) {
-		if e := disk.WriteFile(n.dir.disk, damagedMark, nil); e == nil {
+		if e := disk.WriteFile(n.dir.FS, damagedMark, nil); e == nil {
 			err = fmt.Errorf("%w; start the node again: the metadata is then made anew from its last snapshot and the log, and if that has the damage too, `wakefs restore` brings back a copy", err)
 		}
 	}
 	if n.failure.CompareAndSwap(nil, &err) {
-		n.o.Logger.Error("metadata node stopped; restart it when the cause is removed", "err", err)
+		n.opts.Logger.Error("metadata node stopped; restart it when the cause is removed", "err", err)
 	}
 	n.resign(err)
-	n.log.halt()
+	n.log.Halt()
 }
 
 // Close stops the node. What was committed is in the store or the log; what was only accepted and
@@ -212,25 +212,25 @@ func (n *Node) fatal(err error) {
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		drained := n.prop.drain(ctx) // no more than what a crash may lose is lost without
+		drained := n.proposer.drain(ctx) // no more than what a crash may lose is lost without
 		cancel()
 		if drained != nil {
-			n.o.Logger.Warn("closing with accepted changes not committed", "err", drained)
+			n.opts.Logger.Warn("closing with accepted changes not committed", "err", drained)
 		}
 		n.stop()
 		n.background.Wait()
-		n.resign(fs.E("metadata", fs.KindUnavailable, n.o.Name, errors.New("the node is closing")))
-		err := n.log.close()
-		closed := fs.Errorf("metadata", fs.KindUnavailable, n.o.Name, "the node is closed")
+		n.resign(fs.E("metadata", fs.KindUnavailable, n.opts.Name, errors.New("the node is closing")))
+		err := n.log.Close()
+		closed := fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "the node is closed")
 		n.failure.CompareAndSwap(nil, &closed)
-		n.base.Lock()
+		n.storeMu.Lock()
 		n.mu.Lock()
-		n.scans.abort()
+		n.scans.Abort()
 		err = errors.Join(err, n.store.close())
 		n.mu.Unlock()
-		n.base.Unlock()
+		n.storeMu.Unlock()
 		if n.dir != nil {
-			err = errors.Join(err, n.dir.close())
+			err = errors.Join(err, n.dir.Close())
 		}
 		n.closeErr = err
 	})

@@ -91,8 +91,8 @@ type Options struct {
 	noSpace func() // told that the store finds no room; nil: nobody is
 	sendTxs bool   // the others execute Txs, for tests that compare what that comes to
 
-	diskPatience time.Duration // see stall.go
-	beforeSync   func()        // called before the log is synced; nil: nothing is
+	diskTimeout time.Duration // see stall.go
+	beforeSync  func()        // called before the log is synced; nil: nothing is
 }
 
 // Peer is a voter.
@@ -130,7 +130,7 @@ func (o Options) withDefaults() Options {
 	def(&o.Election, 500*time.Millisecond)
 	def(&o.Stable, 10*time.Second)
 	def(&o.Away, time.Minute)
-	def(&o.diskPatience, diskPatience)
+	def(&o.diskTimeout, defaultDiskTimeout)
 	if o.beforeSync == nil {
 		o.beforeSync = func() {}
 	}

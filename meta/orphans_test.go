@@ -13,7 +13,7 @@ import (
 func TestOrphanModel(t *testing.T) {
 	rng := testkit.Rand(t)
 	for round := range 200 {
-		var o orphanage
+		var o orphanTable
 		o.reset(uint64(round))
 		sessions := []fs.SessionID{1, 2, 3}
 		held := map[fs.SessionID]map[fs.Ino]bool{1: {}, 2: {}, 3: {}}
@@ -34,7 +34,7 @@ func TestOrphanModel(t *testing.T) {
 			}
 		}
 		tell := func(s fs.SessionID, of []fs.Orphan) {
-			asked, _ := o.answer(s, of)
+			asked, _ := o.release(s, of)
 			release := slices.DeleteFunc(asked, func(a fs.Orphan) bool { return held[s][a.Ino] })
 			if len(release) > 0 {
 				late = append(late, answer{s, release})
@@ -77,9 +77,9 @@ func TestOrphanModel(t *testing.T) {
 		}
 		for range 10 {
 			for _, s := range sessions {
-				asked, _ := o.answer(s, nil)
+				asked, _ := o.release(s, nil)
 				for len(asked) > 0 {
-					asked, _ = o.answer(s, asked)
+					asked, _ = o.release(s, asked)
 				}
 			}
 		}
@@ -90,18 +90,18 @@ func TestOrphanModel(t *testing.T) {
 	}
 }
 
-// TestOrphanAskedInTurns: who holds more orphans than one question has is asked about the others as well.
-func TestOrphanAskedInTurns(t *testing.T) {
-	var o orphanage
+// TestOrphansAreOfferedInBatches: who holds more orphans than one question has is asked about the others as well.
+func TestOrphansAreOfferedInBatches(t *testing.T) {
+	var o orphanTable
 	o.reset(1)
 	var inos []fs.Ino
-	for i := range 3*maxAsked + 5 {
+	for i := range 3*maxCandidates + 5 {
 		inos = append(inos, fs.Ino(i+1))
 	}
 	o.add(inos, []fs.SessionID{1})
 	seen := map[fs.Ino]bool{}
 	for range 4 {
-		asked, _ := o.answer(1, nil)
+		asked, _ := o.release(1, nil)
 		for _, a := range asked {
 			seen[a.Ino] = true
 		}
@@ -109,10 +109,10 @@ func TestOrphanAskedInTurns(t *testing.T) {
 	if len(seen) != len(inos) {
 		t.Errorf("asked about %d of %d", len(seen), len(inos))
 	}
-	if again, _ := o.answer(1, []fs.Orphan{{Ino: 1, Mark: 2}}); len(again) != 0 {
+	if again, _ := o.release(1, []fs.Orphan{{Ino: 1, Mark: 2}}); len(again) != 0 {
 		t.Errorf("who releases one is asked about %d others that were asked about before", len(again))
 	}
-	if again, _ := o.answer(1, nil); len(again) != maxAsked {
+	if again, _ := o.release(1, nil); len(again) != maxCandidates {
 		t.Errorf("the next heartbeat asks about %d", len(again))
 	}
 }

@@ -26,7 +26,7 @@ type pending struct {
 // pendingValue is the newest value of a key.
 type pendingValue struct {
 	val     []byte
-	dead    bool
+	deleted bool
 	gen     gen          // of the Tx that wrote it
 	session fs.SessionID // of that Tx
 	// other is the last gen at which another session wrote the key; 0: none, as
@@ -38,10 +38,10 @@ func newPending() *pending {
 	return &pending{keys: btreemap.New[[]byte, pendingValue](32, bytes.Compare)}
 }
 
-// add puts a Tx's changes over all before it. It keeps their keys and values.
-func (p *pending) add(delta *kv.Overlay, g gen, session fs.SessionID) {
+// Add puts a Tx's changes over all before it. It keeps their keys and values.
+func (p *pending) Add(delta *kv.Overlay, g gen, session fs.SessionID) {
 	delta.Changes(func(k, v []byte, deleted bool) bool {
-		n := pendingValue{val: v, dead: deleted, gen: g, session: session}
+		n := pendingValue{val: v, deleted: deleted, gen: g, session: session}
 		_, old, ok := p.keys.ReplaceOrInsert(k, n)
 		if n.other = old.other; ok && old.session != session {
 			n.other = old.gen
@@ -53,9 +53,9 @@ func (p *pending) add(delta *kv.Overlay, g gen, session fs.SessionID) {
 	})
 }
 
-// drop forgets the changes of a Tx that has been applied, except where a later one
+// Drop forgets the changes of a Tx that has been applied, except where a later one
 // has overwritten them.
-func (p *pending) drop(delta *kv.Overlay, g gen) {
+func (p *pending) Drop(delta *kv.Overlay, g gen) {
 	delta.Changes(func(k, _ []byte, _ bool) bool {
 		if _, v, ok := p.keys.Get(k); ok && v.gen <= g {
 			p.keys.Delete(k)
@@ -86,8 +86,8 @@ type view struct {
 	ownOnly bool
 }
 
-// saw notes that a key's pending value was read, and tells whether the view shows it.
-func (v *view) saw(key []byte, pv *pendingValue) bool {
+// observe notes that a key's pending value was read, and tells whether the view shows it.
+func (v *view) observe(key []byte, pv *pendingValue) bool {
 	if v.ownOnly {
 		return pv.session == v.session
 	}
@@ -108,8 +108,8 @@ func (v *view) saw(key []byte, pv *pendingValue) bool {
 func (v *view) Get(key []byte) ([]byte, bool, error) {
 	if v.p.keys.Len() > 0 {
 		if _, pv, ok := v.p.keys.Get(key); ok {
-			if v.saw(key, &pv) {
-				return pv.val, !pv.dead, nil
+			if v.observe(key, &pv) {
+				return pv.val, !pv.deleted, nil
 			}
 		}
 	}
@@ -140,13 +140,13 @@ func (v *view) within(lo, hi []byte) (*kv.Overlay, bool) {
 	}
 	var over *kv.Overlay
 	for k, pv := range v.p.keys.Ascend(from, to) {
-		if !v.saw(k, &pv) {
+		if !v.observe(k, &pv) {
 			continue
 		}
 		if over == nil {
 			over = kv.NewOverlay(v.base)
 		}
-		if pv.dead {
+		if pv.deleted {
 			over.Delete(k)
 		} else {
 			over.Set(k, pv.val)

@@ -13,40 +13,40 @@ import (
 type pipeline struct {
 	raft.AppendPipeline
 	durable, spread func() uint64                     // see links
-	followed        func(term uint64, sent time.Time) // is told of each request that the member accepts
+	onAck           func(term uint64, sent time.Time) // is told of each request that the member accepts
 	thrift          thrift
-	answers         chan raft.AppendFuture
+	responses       chan raft.AppendFuture
 	once            sync.Once
 	closed          chan struct{}
 
 	// What the member was last told to be committed; for the goroutine that sends.
-	told   uint64
-	toldAt time.Time
+	sentCommit   uint64
+	sentCommitAt time.Time
 }
 
-// tellMembersEvery is how often a member that gets entry after entry hears which are committed. Nobody reads its store, and to apply many
+// commitIndexInterval is how often a member that gets entry after entry hears which are committed. Nobody reads its store, and to apply many
 // at once costs a fraction.
-const tellMembersEvery = 20 * time.Millisecond
+const commitIndexInterval = 20 * time.Millisecond
 
 func newPipeline(p raft.AppendPipeline, durable, spread func() uint64, followed func(uint64, time.Time)) *pipeline {
-	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, followed: followed, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
-	go l.pass()
+	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, onAck: followed, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	go l.forwardResponses()
 	return l
 }
 
-// pass passes the answers on, in their order. Those that nobody reads are few: raft soon closes the pipeline.
-func (l *pipeline) pass() {
+// forwardResponses passes the answers on, in their order. Those that nobody reads are few: raft soon closes the pipeline.
+func (l *pipeline) forwardResponses() {
 	var waiting []raft.AppendFuture
 	for {
 		var to chan raft.AppendFuture
 		var next raft.AppendFuture
 		if len(waiting) > 0 {
-			to, next = l.answers, waiting[0]
+			to, next = l.responses, waiting[0]
 		}
 		select {
 		case f := <-l.AppendPipeline.Consumer():
 			if q, a := f.Request(), f.Response(); a.Success && a.Term == q.Term {
-				l.followed(q.Term, f.Start())
+				l.onAck(q.Term, f.Start())
 			}
 			if sent := f.Request().Entries; len(sent) > 0 {
 				l.thrift.answered(sent[0].Index > l.spread())
@@ -63,10 +63,10 @@ func (l *pipeline) pass() {
 // AppendEntries implements raft.AppendPipeline.
 func (l *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	now := time.Now()
-	if len(q.Entries) == 0 || q.LeaderCommitIndex >= l.told+mostUntold || now.Sub(l.toldAt) > tellMembersEvery {
-		l.told, l.toldAt = min(q.LeaderCommitIndex, l.durable()), now
+	if len(q.Entries) == 0 || q.LeaderCommitIndex >= l.sentCommit+maxDeferred || now.Sub(l.sentCommitAt) > commitIndexInterval {
+		l.sentCommit, l.sentCommitAt = min(q.LeaderCommitIndex, l.durable()), now
 	}
-	q.LeaderCommitIndex = l.told
+	q.LeaderCommitIndex = l.sentCommit
 	catchesUp := len(q.Entries) == maxAppend
 	pause := len(q.Entries) > 0 && !catchesUp && l.thrift.pauses(now)
 	f, err := l.AppendPipeline.AppendEntries(q, a)
@@ -77,7 +77,7 @@ func (l *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 }
 
 // Consumer implements raft.AppendPipeline.
-func (l *pipeline) Consumer() <-chan raft.AppendFuture { return l.answers }
+func (l *pipeline) Consumer() <-chan raft.AppendFuture { return l.responses }
 
 // Close implements raft.AppendPipeline.
 func (l *pipeline) Close() error {

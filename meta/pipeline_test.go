@@ -23,22 +23,22 @@ func (s plainStreams) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return s.dial(ctx, addr)
 }
 
-func plainLinks(t *testing.T, m *wire.Memory, name string) *links {
+func plainTransport(t *testing.T, m *wire.Memory, name string) *transport {
 	t.Helper()
 	l, err := m.Listen(name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := Options{Name: name, Streams: plainStreams{l, m.DialFrom(name)}}.withDefaults()
-	links := newLinks(&o, openCompany(disk.NewMem(), name), func() uint64 { return 0 }, hclog.NewNullLogger())
+	links := newTransport(&o, openConfigTracker(disk.NewMem(), name), func() uint64 { return 0 }, hclog.NewNullLogger())
 	t.Cleanup(func() { _ = links.Close() })
 	return links
 }
 
-// TestPipelineRefused sends on when the other side has refused and nobody reads answers, as raft may do: it must not wait for ever.
-func TestPipelineRefused(t *testing.T) {
+// TestPipelineSendDoesNotBlockAfterRejection sends on when the other side has refused and nobody reads answers, as raft may do: it must not wait for ever.
+func TestPipelineSendDoesNotBlockAfterRejection(t *testing.T) {
 	m := wire.NewMemory()
-	a, b := plainLinks(t, m, "a"), plainLinks(t, m, "b")
+	a, b := plainTransport(t, m, "a"), plainTransport(t, m, "b")
 	go func() {
 		for term := uint64(1); ; term++ {
 			select {

@@ -29,49 +29,49 @@ type placer struct {
 	tracker *conscience.Tracker
 	work    chan struct{}
 
-	mu     sync.Mutex
-	status map[fs.ServerID]report
-	asked  map[fs.ServerID]bool // by ask, which has no answer yet
-	since  int64                // ns, when this node began to lead
+	mu      sync.Mutex
+	reports map[fs.ServerID]report
+	probing map[fs.ServerID]bool // by ask, which has no answer yet
+	since   int64                // ns, when this node began to lead
 }
 
 // report is the last word of a server.
 type report struct {
 	fs.ServerStatus
-	at   int64 // ns
-	well int64 // ns, when it last was
+	at        int64 // ns
+	healthyAt int64 // ns, when it last was
 }
 
 func (p *placer) init(n *Node) {
 	p.n = n
 	p.tracker = conscience.NewTracker(conscience.Options{})
 	p.work = make(chan struct{}, 1)
-	p.status = map[fs.ServerID]report{}
-	p.asked = map[fs.ServerID]bool{}
+	p.reports = map[fs.ServerID]report{}
+	p.probing = map[fs.ServerID]bool{}
 }
 
-// lead begins anew: nothing is known yet.
-func (p *placer) lead() {
+// Lead begins anew: nothing is known yet.
+func (p *placer) Lead() {
 	p.mu.Lock()
-	clear(p.status)
-	p.since = p.n.o.Clock()
+	clear(p.reports)
+	p.since = p.n.opts.Clock()
 	p.mu.Unlock()
-	p.kick()
+	p.Kick()
 }
 
-// heard returns the servers that have reported.
-func (p *placer) heard() map[fs.ServerID]report {
+// snapshotReports returns the servers that have reported.
+func (p *placer) snapshotReports() map[fs.ServerID]report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return maps.Clone(p.status)
+	return maps.Clone(p.reports)
 }
 
-// waits tells whether to wait for first reports: a leader that has just begun must not take silence
+// awaitsFirstReports tells whether to wait for first reports: a leader that has just begun must not take silence
 // for sickness. Heard was asked for before the map was read, so that the map has whoever reported together with those.
-func (p *placer) waits(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
+func (p *placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.n.o.Clock()-p.since >= int64(p.n.o.ServerTTL) {
+	if p.n.opts.Clock()-p.since >= int64(p.n.opts.ServerTTL) {
 		return false
 	}
 	for _, s := range m.Servers {
@@ -82,12 +82,12 @@ func (p *placer) waits(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
 	return false
 }
 
-// hear takes in reports. That a server fails or is slow may be the word of a writer whose own connection is bad, so the server is asked.
-func (p *placer) hear(status []fs.ServerStatus) {
+// Report takes in reports. That a server fails or is slow may be the word of a writer whose own connection is bad, so the server is asked.
+func (p *placer) Report(status []fs.ServerStatus) {
 	own := make([]fs.ServerStatus, 0, len(status))
 	for _, s := range status {
-		if s.Capacity == 0 && p.n.o.Servers != nil {
-			p.ask(s.ID)
+		if s.Capacity == 0 && p.n.opts.Servers != nil {
+			p.probe(s.ID)
 		} else {
 			own = append(own, s)
 		}
@@ -95,27 +95,27 @@ func (p *placer) hear(status []fs.ServerStatus) {
 	p.observe(own)
 }
 
-// askWithin is how long a server may take to say how it is.
-const askWithin = time.Second
+// probeTimeout is how long a server may take to say how it is.
+const probeTimeout = time.Second
 
-// ask takes in what a server says of itself, or that it says nothing. It returns at once.
-func (p *placer) ask(id fs.ServerID) {
+// probe takes in what a server says of itself, or that it says nothing. It returns at once.
+func (p *placer) probe(id fs.ServerID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.asked[id] {
+	if p.probing[id] {
 		return
 	}
-	p.asked[id] = true
+	p.probing[id] = true
 	go func() {
-		ctx, cancel := context.WithTimeout(p.n.ctx, askWithin)
+		ctx, cancel := context.WithTimeout(p.n.ctx, probeTimeout)
 		defer cancel()
 		var st fs.ServerStatus
-		store, err := p.n.o.Servers.Server(id)
+		store, err := p.n.opts.Servers.Server(id)
 		if err == nil {
 			st, err = store.Status(ctx)
 		}
 		p.mu.Lock()
-		delete(p.asked, id)
+		delete(p.probing, id)
 		p.mu.Unlock()
 		if p.n.ctx.Err() != nil {
 			return
@@ -130,32 +130,32 @@ func (p *placer) ask(id fs.ServerID) {
 
 // observe takes in what servers say, or what is known of them. One that fell sick or recovered is acted on at once.
 func (p *placer) observe(status []fs.ServerStatus) {
-	now := p.n.o.Clock()
+	now := p.n.opts.Clock()
 	turned := false
 	p.mu.Lock()
 	slow := p.slowLocked(now)
 	for _, s := range status {
-		was := p.wellLocked(s.ID, now)
-		old, known := p.status[s.ID]
-		r := report{s, now, old.well}
+		was := p.healthyLocked(s.ID, now)
+		old, known := p.reports[s.ID]
+		r := report{s, now, old.healthyAt}
 		if s.Failed == "" {
-			r.well = now
+			r.healthyAt = now
 		}
-		p.status[s.ID] = r
+		p.reports[s.ID] = r
 		p.tracker.Observe(time.Unix(0, now), s)
-		turned = turned || !known || was != p.wellLocked(s.ID, now)
+		turned = turned || !known || was != p.healthyLocked(s.ID, now)
 	}
 	turned = turned || !maps.Equal(slow, p.slowLocked(now))
 	p.mu.Unlock()
 	if turned {
-		p.kick()
+		p.Kick()
 	}
 }
 
-// wellLocked tells whether new data may go to a server.
-func (p *placer) wellLocked(id fs.ServerID, now int64) bool {
-	r, ok := p.status[id]
-	return ok && r.Failed == "" && r.Free > 0 && now-r.at < int64(p.n.o.ServerTTL)
+// healthyLocked tells whether new data may go to a server.
+func (p *placer) healthyLocked(id fs.ServerID, now int64) bool {
+	r, ok := p.reports[id]
+	return ok && r.Failed == "" && r.Free > 0 && now-r.at < int64(p.n.opts.ServerTTL)
 }
 
 // A server is slow if a write takes it that many seconds, and that many times what it takes the median server.
@@ -168,8 +168,8 @@ const (
 // others.
 func (p *placer) slowLocked(now int64) map[fs.ServerID]bool {
 	var all []float64
-	for id, r := range p.status {
-		if p.wellLocked(id, now) {
+	for id, r := range p.reports {
+		if p.healthyLocked(id, now) {
 			all = append(all, r.Latency)
 		}
 	}
@@ -179,8 +179,8 @@ func (p *placer) slowLocked(now int64) map[fs.ServerID]bool {
 	slices.Sort(all)
 	bound := max(slowLatency, slowFactor*all[(len(all)-1)/2])
 	slow := map[fs.ServerID]bool{}
-	for id, r := range p.status {
-		if r.Latency > bound && p.wellLocked(id, now) && len(all)-len(slow) > 2 {
+	for id, r := range p.reports {
+		if r.Latency > bound && p.healthyLocked(id, now) && len(all)-len(slow) > 2 {
 			slow[id] = true
 		}
 	}
@@ -190,53 +190,53 @@ func (p *placer) slowLocked(now int64) map[fs.ServerID]bool {
 // Unheard is why a server counts as failed that has not come to this leader yet.
 const Unheard = "nothing was heard of it"
 
-// last is what a server said last.
-func (p *placer) last(id fs.ServerID) fs.ServerStatus {
-	now := p.n.o.Clock()
+// Status is what a server said last.
+func (p *placer) Status(id fs.ServerID) fs.ServerStatus {
+	now := p.n.opts.Clock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, ok := p.status[id]
+	r, ok := p.reports[id]
 	switch {
 	case !ok:
 		return fs.ServerStatus{ID: id, Failed: Unheard}
-	case now-r.at >= int64(p.n.o.ServerTTL) && r.Failed == "":
+	case now-r.at >= int64(p.n.opts.ServerTTL) && r.Failed == "":
 		r.Failed = fmt.Sprintf("silent for %v", time.Duration(now-r.at).Round(time.Second))
 	}
 	return r.ServerStatus
 }
 
-func (p *placer) score(id fs.ServerID) float64 {
-	return p.tracker.Score(time.Unix(0, p.n.o.Clock()), id)
+func (p *placer) Score(id fs.ServerID) float64 {
+	return p.tracker.Score(time.Unix(0, p.n.opts.Clock()), id)
 }
 
-// space is the user data that fits on the servers, and that still fits.
-func (p *placer) space(m *fs.ClusterMap) (capacity, free uint64) {
-	now := p.n.o.Clock()
+// Space is the user data that fits on the servers, and that still fits.
+func (p *placer) Space(m *fs.ClusterMap) (capacity, free uint64) {
+	now := p.n.opts.Clock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	hosts := map[string]bool{}
 	var size, room []uint64
 	for _, s := range m.Servers {
-		r, ok := p.status[s.ID]
-		if !ok || s.Lost || r.Failed != "" || now-r.at >= int64(p.n.o.ServerTTL) {
+		r, ok := p.reports[s.ID]
+		if !ok || s.Lost || r.Failed != "" || now-r.at >= int64(p.n.opts.ServerTTL) {
 			continue
 		}
 		hosts[hostOf(s.Domain)] = true
-		size, room = append(size, r.Capacity), append(room, p.n.collector.asFree(r.ServerStatus).Free)
+		size, room = append(size, r.Capacity), append(room, p.n.collector.CountAsFree(r.ServerStatus).Free)
 	}
 	return conscience.Usable(size, len(hosts)), conscience.Usable(room, len(hosts))
 }
 
-func (p *placer) kick() {
+func (p *placer) Kick() {
 	select {
 	case p.work <- struct{}{}:
 	default:
 	}
 }
 
-// run looks at the map when something turned, and from time to time because silence makes no event.
-func (p *placer) run() {
-	if p.n.o.FixedPlacement {
+// Run looks at the map when something turned, and from time to time because silence makes no event.
+func (p *placer) Run() {
+	if p.n.opts.FixedPlacement {
 		return
 	}
 	tick := time.NewTicker(placeInterval)
@@ -252,19 +252,19 @@ func (p *placer) run() {
 			continue
 		}
 		if err := p.place(p.n.ctx); err != nil && p.n.ctx.Err() == nil {
-			p.n.o.Logger.Warn("placement will retry", "err", err)
+			p.n.opts.Logger.Warn("placement will retry", "err", err)
 		}
 	}
 }
 
 // place brings the groups to what the plan wants.
 func (p *placer) place(ctx context.Context) error {
-	heard := p.heard()
+	heard := p.snapshotReports()
 	m, err := readApplied(p.n, clusterMap)
 	if err != nil {
-		return guard(p.n, err)
+		return checkStoreError(p.n, err)
 	}
-	if len(m.Servers) == 0 || p.waits(&m, heard) {
+	if len(m.Servers) == 0 || p.awaitsFirstReports(&m, heard) {
 		return nil
 	}
 	c := p.candidates(&m)
@@ -279,18 +279,18 @@ func (p *placer) place(ctx context.Context) error {
 
 // candidates are all servers of the map with how they feel; score 0 if nothing new may go there.
 func (p *placer) candidates(m *fs.ClusterMap) []conscience.Candidate {
-	now := p.n.o.Clock()
+	now := p.n.opts.Clock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []conscience.Candidate
 	slow := p.slowLocked(now)
 	for _, s := range m.Servers {
-		c := conscience.Candidate{Info: s, Size: p.status[s.ID].Capacity}
-		if p.wellLocked(s.ID, now) && !slow[s.ID] && !s.Lost && !s.Draining {
+		c := conscience.Candidate{Info: s, Size: p.reports[s.ID].Capacity}
+		if p.healthyLocked(s.ID, now) && !slow[s.ID] && !s.Lost && !s.Draining {
 			// A server that just recovered has a low score for a while, but may be written.
 			c.Score = max(p.tracker.Score(time.Unix(0, now), s.ID), 1)
 		}
-		if away := int64(p.n.o.ServerAway); away > 0 && !s.Lost && now-max(p.status[s.ID].well, p.since) >= away {
+		if away := int64(p.n.opts.ServerAway); away > 0 && !s.Lost && now-max(p.reports[s.ID].healthyAt, p.since) >= away {
 			c.Info.Draining = true // what it has is moved as from one that is drained; its shards are computed from the others
 		}
 		out = append(out, c)
@@ -310,7 +310,7 @@ func (p *placer) put(ctx context.Context, pg fs.PG, old []fs.PG) error {
 			}
 		}
 		if bits != 0 {
-			p.n.o.Logger.Info("placement group gets a new member", "pg", pg.ID, "members", pg.Members)
+			p.n.opts.Logger.Info("placement group gets a new member", "pg", pg.ID, "members", pg.Members)
 			if err := p.markMissing(ctx, pg.ID, bits); err != nil {
 				return err
 			}
@@ -327,7 +327,7 @@ func (p *placer) markMissing(ctx context.Context, pg fs.PGID, bits uint32) error
 			return state.Stripes(r, fs.AllStripes, after, missingBatch)
 		})
 		if err != nil {
-			return guard(p.n, err)
+			return checkStoreError(p.n, err)
 		}
 		tx := &fs.Tx{}
 		for _, s := range list {

@@ -22,16 +22,16 @@ import (
 //
 // Servers with score 0 get nothing new. It is pure but for rng.
 func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
-	p := planner{servers: servers, rng: rng, by: map[fs.ServerID]*conscience.Candidate{}, possible: map[fs.Scheme]bool{}}
+	p := planner{servers: servers, rng: rng, byID: map[fs.ServerID]*conscience.Candidate{}, possible: map[fs.Scheme]bool{}}
 	hosts, registered := map[string]int{}, 0
 	for i := range servers {
 		c := &servers[i]
-		p.by[c.Info.ID] = c
+		p.byID[c.Info.ID] = c
 		if !c.Info.Lost && !c.Info.Draining { // who drains all others wants the last one to go on
 			registered++
 		}
 		if c.Score > 0 {
-			p.well = append(p.well, *c)
+			p.healthy = append(p.healthy, *c)
 			hosts[hostOf(c.Info.Domain)]++
 		}
 	}
@@ -42,7 +42,7 @@ func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 		}
 	}
 	p.scheme = conscience.PolicyOn(p.hosts)
-	if len(p.well) == 0 || p.scheme.M == 0 && registered > 1 {
+	if len(p.healthy) == 0 || p.scheme.M == 0 && registered > 1 {
 		p.scheme = fs.Scheme{} // nothing is better than what loses data with the next server
 	}
 	var all []fs.PG
@@ -52,7 +52,7 @@ func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 		}
 		all = append(all, pg)
 	}
-	all = p.spares(append(all, p.create()...))
+	all = p.addSpares(append(all, p.create()...))
 	var out []fs.PG
 	for i := range all {
 		if i >= len(pgs) {
@@ -67,8 +67,8 @@ func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 
 type planner struct {
 	servers  []conscience.Candidate
-	by       map[fs.ServerID]*conscience.Candidate
-	well     []conscience.Candidate
+	byID     map[fs.ServerID]*conscience.Candidate
+	healthy  []conscience.Candidate
 	scheme   fs.Scheme // for new stripes; zero: none
 	writable []fs.PG
 	rng      *rand.Rand
@@ -89,11 +89,11 @@ func hostOf(domain string) string {
 // revise is what an existing group should be.
 func (p *planner) revise(pg fs.PG) fs.PG {
 	pg.Members = p.replaceLost(pg)
-	settled := p.move(&pg)
+	settled := p.rebalance(&pg)
 	var scores []float64
 	for _, m := range pg.Members {
 		score := 0.0
-		if c := p.by[m]; c != nil {
+		if c := p.byID[m]; c != nil {
 			score = c.Score
 		}
 		scores = append(scores, score)
@@ -111,7 +111,7 @@ func (p *planner) revise(pg fs.PG) fs.PG {
 func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 	var keep []fs.ServerID
 	for _, m := range pg.Members {
-		if c := p.by[m]; c == nil || !c.Info.Lost {
+		if c := p.byID[m]; c == nil || !c.Info.Lost {
 			keep = append(keep, m)
 		}
 	}
@@ -126,7 +126,7 @@ func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 	fresh := placed[len(keep):]
 	out := slices.Clone(pg.Members)
 	for i, m := range out {
-		if c := p.by[m]; c != nil && c.Info.Lost {
+		if c := p.byID[m]; c != nil && c.Info.Lost {
 			out[i], fresh = fresh[0], fresh[1:]
 		}
 	}
@@ -143,7 +143,7 @@ func (p *planner) create() []fs.PG {
 	if p.scheme.K == 0 {
 		return nil
 	}
-	groups := conscience.NewGroups(p.well, p.scheme, p.writable)
+	groups := conscience.NewGroups(p.healthy, p.scheme, p.writable)
 	add := func(members []fs.ServerID) {
 		groups.Add(members)
 		pg := fs.PG{Epoch: 1, Scheme: p.scheme, Members: members, Weight: 1}
@@ -151,15 +151,15 @@ func (p *planner) create() []fs.PG {
 		p.writable = append(p.writable, pg)
 		out = append(out, pg)
 	}
-	want := conscience.GroupsFor(len(p.well), p.scheme)
+	want := conscience.GroupsFor(len(p.healthy), p.scheme)
 	for len(p.writable) < want {
-		members, ok := p.fresh(groups)
+		members, ok := p.newMembers(groups)
 		if !ok {
 			break
 		}
 		add(members)
 	}
-	for _, c := range p.well {
+	for _, c := range p.healthy {
 		if groups.Has(c.Info.ID) {
 			continue
 		}
@@ -173,12 +173,12 @@ func (p *planner) create() []fs.PG {
 	return out
 }
 
-// fresh finds members in an order that no writable group has. When every server is in every group, the
+// newMembers finds members in an order that no writable group has. When every server is in every group, the
 // orders are rotations: each server is each shard's once.
-func (p *planner) fresh(groups *conscience.Groups) ([]fs.ServerID, bool) {
-	if len(p.well) == p.scheme.Shards() {
+func (p *planner) newMembers(groups *conscience.Groups) ([]fs.ServerID, bool) {
+	if len(p.healthy) == p.scheme.Shards() {
 		var ids []fs.ServerID
-		for _, c := range p.well {
+		for _, c := range p.healthy {
 			ids = append(ids, c.Info.ID)
 		}
 		slices.Sort(ids)

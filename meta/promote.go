@@ -15,21 +15,21 @@ import (
 // taken for committed, whether it was or not. None of the lost ones may ever come back with its old directory: there would be two file systems that say they
 // are the same. Errors: KindUnavailable (it is in use), KindNotFound (there is no metadata in it), KindCorrupt.
 func Promote(o Options) error {
-	return withClosedDir("promote metadata", o, (*raftLog).forsake)
+	return withClosedDir("promote metadata", o, (*raftLog).recoverAsSoleVoter)
 }
 
-// forsake brings the store up to the end of the log and leaves a snapshot of it whose configuration has this node alone.
-func (l *raftLog) forsake(o *Options) error {
-	l.links = newLinks(o, l.company, l.wal.Durable, nil)
+// recoverAsSoleVoter brings the store up to the end of the log and leaves a snapshot of it whose configuration has this node alone.
+func (l *raftLog) recoverAsSoleVoter(o *Options) error {
+	l.transport = newTransport(o, l.members, l.wal.Durable, nil)
 	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(o.Name), Address: raft.ServerAddress(o.Addr)}}}
-	err := raft.RecoverCluster(l.config(o), &fsm{l}, careful{l.wal, l}, l.bolt, l.snaps, l.links, alone)
+	err := raft.RecoverCluster(l.raftConfig(o), &fsm{l}, logStore{l.wal, l}, l.stable, l.snaps, l.transport, alone)
 	if failed := l.n.failure.Load(); failed != nil {
 		err = *failed
-	} else if behind := l.n.behind.Load(); behind != nil {
+	} else if behind := l.n.stalled.Load(); behind != nil {
 		err = *behind
 	}
 	if err == nil {
-		err = disk.RemoveAll(l.n.dir.disk, divergedMark) // there is no better state any more
+		err = disk.RemoveAll(l.n.dir.FS, divergedMark) // there is no better state any more
 	}
-	return errors.Join(err, l.links.Close())
+	return errors.Join(err, l.transport.Close())
 }

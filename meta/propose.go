@@ -32,57 +32,57 @@ type proposer struct {
 	inFlight []*entry // in the log, oldest first
 	bytes    int      // of both
 	room     chan struct{}
-	untold   []*entry // of inFlight: on the disk of a lone voter, and raft has not heard of them
+	deferred []*entry // of inFlight: on the disk of a lone voter, and raft has not heard of them
 
-	gathering gathering
-	lastSize  int         // of the entry that was sent last: the next is likely to be as large
-	timer     *time.Timer // for what is due later
-	due       time.Time   // that timer is set for; zero: it is not
+	group    groupCommit
+	lastSize int         // of the entry that was sent last: the next is likely to be as large
+	timer    *time.Timer // for what is due later
+	due      time.Time   // that timer is set for; zero: it is not
 
-	moments moments
+	views readViews
 
 	// Of the goroutine that holds the lock: whether it will write an entry to the log if there is one to be written, and which.
-	writes bool
-	write  *entry
+	canWrite bool
+	toWrite  *entry
 }
 
 func (p *proposer) init(n *Node) {
 	p.n = n
 	p.machine = state.NewMachine()
-	p.moments.reset()
+	p.views.reset()
 	p.room = make(chan struct{})
-	p.timer = time.AfterFunc(time.Hour, p.ring)
+	p.timer = time.AfterFunc(time.Hour, p.onTimer)
 	p.timer.Stop()
 }
 
-// promise is what a caller of submit may wait for.
-type promise struct {
+// receipt is what a caller of submit may wait for.
+type receipt struct {
 	result   fs.Result
 	entry    *entry      // nil: nothing to wait for
-	wait     bool        // the result depends on what others were only promised
+	foreign  bool        // the result depends on what others were only promised
 	apply    bool        // whoever waits wants it applied: others read it beneath what is pending
 	changes  []fs.Change // that others may have to forget what they know of
-	repeated bool        // the Tx may have been applied before, under another leader
+	replayed bool        // the Tx may have been applied before, under another leader
 	write    *entry      // the caller is to write to the log
 }
 
 // propose applies a Tx in a session, or (b nil) as the service's own.
-func (n *Node) propose(ctx context.Context, b *bound, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
-	if err := n.prop.admit(ctx); err != nil {
+func (n *Node) propose(ctx context.Context, b *service, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if err := n.proposer.admit(ctx); err != nil {
 		return fs.Result{}, err
 	}
-	if b != nil && b.s().keeps.Load() {
-		n.keepers.answering(b.s().id, tx)
+	if b != nil && b.session().caching.Load() {
+		n.leases.TrackTx(b.session().id, tx)
 	}
-	pr, err := n.prop.submit(b, tx, wait == fs.Committed)
-	asked := n.keepers.recall(tx.Session, pr.changes)
-	if pr.repeated {
-		n.keepers.awaitOldLeases(&asked)
+	pr, err := n.proposer.submit(b, tx, wait == fs.Committed)
+	asked := n.leases.Invalidate(tx.Session, pr.changes)
+	if pr.replayed {
+		n.leases.IncludeOldLeases(&asked)
 	}
 	if pr.write != nil {
-		n.prop.store(pr.write, false)
+		n.proposer.writeDirect(pr.write, false)
 	}
-	if pr.entry != nil && (pr.wait || wait == fs.Committed) {
+	if pr.entry != nil && (pr.foreign || wait == fs.Committed) {
 		await := pr.entry.waitDurable
 		if pr.apply || b == nil {
 			await = pr.entry.wait
@@ -91,7 +91,7 @@ func (n *Node) propose(ctx context.Context, b *bound, tx *fs.Tx, wait fs.Wait) (
 			return fs.Result{}, lost
 		}
 	}
-	asked.wait(ctx)
+	asked.Wait(ctx)
 	return pr.result, err
 }
 
@@ -119,7 +119,7 @@ func (e *entry) waitDurable(ctx context.Context) error {
 func (p *proposer) admit(ctx context.Context) error {
 	for {
 		p.Lock()
-		if p.bytes < p.n.o.Queue || !p.leading {
+		if p.bytes < p.n.opts.Queue || !p.leading {
 			p.Unlock()
 			return nil
 		}
@@ -135,41 +135,41 @@ func (p *proposer) admit(ctx context.Context) error {
 
 // submit validates a Tx on everything accepted before it and puts it in line. Besides an error of the Tx
 // itself the promise may name an entry that the caller must wait for before it may tell the error.
-func (p *proposer) submit(b *bound, tx *fs.Tx, urgent bool) (promise, error) {
+func (p *proposer) submit(b *service, tx *fs.Tx, urgent bool) (receipt, error) {
 	p.Lock()
 	defer p.Unlock()
 	var s *session
 	if b != nil {
-		s = b.s()
-		if err := b.whole(); err != nil {
-			return promise{}, err
+		s = b.session()
+		if err := b.checkNoLoss(); err != nil {
+			return receipt{}, err
 		}
 	}
-	p.writes = urgent // it would only wait for somebody else who does
+	p.canWrite = urgent // it would only wait for somebody else who does
 	pr, err := p.submitLocked(s, tx, urgent)
-	pr.write = p.written()
+	pr.write = p.takeWriteLocked()
 	return pr, err
 }
 
-// written returns the entry that the goroutine which holds the lock is to write, if any.
-func (p *proposer) written() *entry {
-	e := p.write
-	p.writes, p.write = false, nil
+// takeWriteLocked returns the entry that the goroutine which holds the lock is to write, if any.
+func (p *proposer) takeWriteLocked() *entry {
+	e := p.toWrite
+	p.canWrite, p.toWrite = false, nil
 	return e
 }
 
-func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (promise, error) {
+func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, error) {
 	if !p.leading {
-		return promise{}, p.n.notLeading()
+		return receipt{}, p.n.notLeading()
 	}
 	if err := p.n.checkRoom(tx); err != nil {
-		return promise{}, err
+		return receipt{}, err
 	}
-	assigned, err := p.n.sessions.stamp(s, tx, p.n.o.Clock())
+	assigned, err := p.n.sessions.stampLocked(s, tx, p.n.opts.Clock())
 	if err != nil {
-		return promise{}, err
+		return receipt{}, err
 	}
-	logged, v, err := p.check(tx)
+	logged, v, err := p.validateLocked(tx)
 	if err != nil {
 		if errors.Is(err, kv.ErrIO) {
 			go p.n.fatal(err)
@@ -179,32 +179,32 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (promise, er
 			tx.Seq = 0
 		}
 		// A refusal may rest on what another session was only promised.
-		e := p.entryOf(v.foreign)
-		p.hurry(e, needApplied)
-		return promise{entry: e, wait: true}, err
+		e := p.entryOfLocked(v.foreign)
+		p.addWaiterLocked(e, needApplied)
+		return receipt{entry: e, foreign: true}, err
 	}
 	if assigned {
-		p.n.sessions.advance(s, tx.Seq)
+		p.n.sessions.advanceLocked(s, tx.Seq)
 	}
 	if v.delta.Len() == 0 { // a retry of what is in line or applied, or nothing to do
-		pr := promise{result: v.result, entry: p.entryOf(p.gen), repeated: s != nil}
-		p.hurry(pr.entry, pr.need(s, urgent))
+		pr := receipt{result: v.result, entry: p.entryOfLocked(p.gen), replayed: s != nil}
+		p.addWaiterLocked(pr.entry, pr.need(s, urgent))
 		return pr, nil
 	}
-	e := p.enqueue(logged, v.delta, v.effects)
+	e := p.enqueueLocked(logged, v.delta, v.effects)
 	eff := &v.effects
-	pr := promise{result: v.result, entry: e, wait: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
-	p.n.sessions.note(s, e)
-	e.news = e.news || eff.Queued > 0 || s == nil || !strings.HasPrefix(s.name, fs.MountSession) || p.n.keepers.count.Load() > 0
-	e.woke = e.woke || eff.Queued > 0
-	p.hurry(e, pr.need(s, urgent))
+	pr := receipt{result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
+	p.n.sessions.setLastEntryLocked(s, e)
+	e.public = e.public || eff.Queued > 0 || s == nil || !strings.HasPrefix(s.name, fs.MountSession) || p.n.leases.active.Load() > 0
+	e.queuedInvocation = e.queuedInvocation || eff.Queued > 0
+	p.addWaiterLocked(e, pr.need(s, urgent))
 	return pr, nil
 }
 
 // need is what the caller is going to wait for.
-func (pr *promise) need(s *session, urgent bool) need {
+func (pr *receipt) need(s *session, urgent bool) need {
 	switch {
-	case pr.wait || urgent && (pr.apply || s == nil):
+	case pr.foreign || urgent && (pr.apply || s == nil):
 		return needApplied
 	case urgent:
 		return needDurable
@@ -212,27 +212,27 @@ func (pr *promise) need(s *session, urgent bool) need {
 	return needNothing
 }
 
-// verdict is what a Tx would do.
-type verdict struct {
+// outcome is what a Tx would do.
+type outcome struct {
 	delta   *kv.Overlay
 	result  fs.Result
 	effects state.Effects
 	foreign gen // see view
 }
 
-// validate runs a Tx on the accepted state.
-func (p *proposer) validate(tx *fs.Tx) (verdict, error) {
+// run runs a Tx on the accepted state.
+func (p *proposer) run(tx *fs.Tx) (outcome, error) {
 	n := p.n
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	v := &view{p: n.mu.pending, base: n.store, session: tx.Session}
 	delta := kv.NewOverlay(v)
 	result, effects, err := p.machine.Run(delta, tx)
-	return verdict{delta, result, effects, v.foreign}, err
+	return outcome{delta, result, effects, v.foreign}, err
 }
 
-// enqueue adds a validated Tx to the last entry in line. p is locked.
-func (p *proposer) enqueue(tx *fs.Tx, delta *kv.Overlay, effects state.Effects) *entry {
+// enqueueLocked adds a validated Tx to the last entry in line. p is locked.
+func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Effects) *entry {
 	var e *entry
 	if len(p.queue) > 0 {
 		e = p.queue[len(p.queue)-1]
@@ -252,13 +252,13 @@ func (p *proposer) enqueue(tx *fs.Tx, delta *kv.Overlay, effects state.Effects) 
 	p.n.stats.txs.Add(1)
 
 	p.n.mu.Lock()
-	p.n.mu.pending.add(delta, p.gen, tx.Session)
+	p.n.mu.pending.Add(delta, p.gen, tx.Session)
 	p.n.mu.Unlock()
 	return e
 }
 
-// entryOf finds the entry that holds a Tx; nil if it is applied. p is locked.
-func (p *proposer) entryOf(g gen) *entry {
+// entryOfLocked finds the entry that holds a Tx; nil if it is applied. p is locked.
+func (p *proposer) entryOfLocked(g gen) *entry {
 	if g == 0 {
 		return nil
 	}
@@ -272,9 +272,9 @@ func (p *proposer) entryOf(g gen) *entry {
 	return nil
 }
 
-// own returns the entry with this number of this term, if this node validated it itself, which it
+// ownEntry returns the entry with this number of this term, if this node validated it itself, which it
 // expects behind the first landing entries in flight, which land with it.
-func (p *proposer) own(term, number uint64, landing int) *entry {
+func (p *proposer) ownEntry(term, number uint64, landing int) *entry {
 	p.Lock()
 	defer p.Unlock()
 	if p.leading && term == p.term && len(p.inFlight) > landing && p.inFlight[landing].number == number {
@@ -283,8 +283,8 @@ func (p *proposer) own(term, number uint64, landing int) *entry {
 	return nil
 }
 
-// landed takes an applied entry out of flight, sends off the next, and wakes who waits.
-func (p *proposer) landed(e *entry) {
+// entryApplied takes an applied entry out of flight, sends off the next, and wakes who waits.
+func (p *proposer) entryApplied(e *entry) {
 	p.Lock()
 	if len(p.inFlight) == 0 || p.inFlight[0] != e { // leading has ended meanwhile
 		p.Unlock()
@@ -294,10 +294,10 @@ func (p *proposer) landed(e *entry) {
 	p.bytes -= e.size
 	close(p.room)
 	p.room = make(chan struct{})
-	if !e.stored {
-		p.committed(e)
+	if !e.written {
+		p.committedLocked(e)
 	}
-	p.dispatch()
+	p.dispatchLocked()
 	p.Unlock()
 	e.finish(nil)
 }
@@ -309,8 +309,8 @@ func (p *proposer) flush() (*entry, error) {
 	if !p.leading {
 		return nil, p.n.notLeading()
 	}
-	e := p.entryOf(p.gen)
-	p.hurry(e, needApplied)
+	e := p.entryOfLocked(p.gen)
+	p.addWaiterLocked(e, needApplied)
 	return e, nil
 }
 
@@ -340,16 +340,16 @@ func (p *proposer) begin(term uint64, opening *fs.Tx) error {
 func (p *proposer) end(cause error) {
 	p.Lock()
 	p.leading = false
-	p.tell()
+	p.appendDeferredLocked()
 	lost := append(p.inFlight, p.queue...)
 	if len(lost) > 0 {
 		p.n.losses.Add(1) // before a Sync can tell
 	}
 	for _, e := range lost {
-		p.n.sessions.lose(e, cause)
+		p.n.sessions.markLostLocked(e, cause)
 	}
 	p.inFlight, p.queue, p.bytes = nil, nil, 0
-	moments := p.moments.reset()
+	moments := p.views.reset()
 	close(p.room)
 	p.room = make(chan struct{})
 	p.timer.Stop()

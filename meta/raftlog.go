@@ -18,45 +18,45 @@ import (
 
 // raftLog is the entryLog over hashicorp/raft.
 type raftLog struct {
-	n     *Node
-	raft  *raft.Raft
-	bolt  stable  // term and vote
-	files disk.FS // of wal
-	wal   *wal.Log
-	snaps *snapshotStore
+	n      *Node
+	raft   *raft.Raft
+	stable stableStore // term and vote
+	walDir disk.FS     // of wal
+	wal    *wal.Log
+	snaps  *snapshotStore
 
-	ahead    ahead
-	changing sync.Mutex // held by change
+	direct        directWrites
+	reconfiguring sync.Mutex // held by change
 
-	ballast *ballast
-	low     atomic.Bool // the disk is nearly full
+	ballast  *ballast
+	lowSpace atomic.Bool // the disk is nearly full
 
-	tidied   uint64    // applied index at the last tidy; for that goroutine
-	tidiedAt time.Time // and its time
+	reclaimedIndex uint64    // applied index at the last tidy; for that goroutine
+	reclaimedAt    time.Time // and its time
 
-	opened  time.Time // this process had no lead before
-	links   *links
-	gate    *raftgate.Gate
-	company *company
-	tail    logTail
-	disk    diskWatch
+	opened    time.Time // this process had no lead before
+	transport *transport
+	gate      *raftgate.Gate
+	members   *configTracker
+	tail      logTail
+	watchdog  diskWatchdog
 
-	term   atomic.Uint64 // that raft has adopted in this process
-	office atomic.Uint64 // in which this node served last
+	term       atomic.Uint64 // that raft has adopted in this process
+	servedTerm atomic.Uint64 // in which this node served last
 
 	diverged atomic.Bool // the store differs from the leader's, see resync.go
 
-	sinceSnap  atomic.Int64 // bytes of entries applied since the last snapshot was asked for
-	written    int64        // bytes of entries applied; for the applying goroutine
-	snapshotCh chan struct{}
-	notify     chan bool         // raft's word on leading
-	transfers  chan chan<- error // requests of handOver
-	halted     chan struct{}     // closed when raft is shut down
-	stopped    raft.Future       // of that shutdown
-	haltOnce   sync.Once
-	done       sync.WaitGroup
-	ctx        context.Context
-	stop       context.CancelFunc
+	sinceSnap    atomic.Int64 // bytes of entries applied since the last snapshot was asked for
+	appliedBytes int64        // bytes of entries applied; for the applying goroutine
+	snapshotCh   chan struct{}
+	notify       chan bool         // raft's word on leading
+	transfers    chan chan<- error // requests of requestTransfer
+	halted       chan struct{}     // closed when raft is shut down
+	stopped      raft.Future       // of that shutdown
+	haltOnce     sync.Once
+	done         sync.WaitGroup
+	ctx          context.Context
+	stop         context.CancelFunc
 }
 
 // Open opens or makes the node whose directory is o.Dir, and returns while it looks for a leader; a lone voter
@@ -73,12 +73,12 @@ func Open(o Options) (*Node, error) {
 	}
 	n, err := openNode(o, dir, (*raftLog).start)
 	if kv.Damaged(err) {
-		if err = disk.WriteFile(dir.disk, damagedMark, nil); err == nil {
+		if err = disk.WriteFile(dir.FS, damagedMark, nil); err == nil {
 			n, err = openNode(o, dir, (*raftLog).start)
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fs.E("open metadata", kindOf(err), o.Dir, err), dir.close())
+		return nil, errors.Join(fs.E("open metadata", kindOf(err), o.Dir, err), dir.Close())
 	}
 	n.startBackground()
 	return n, nil
@@ -94,18 +94,18 @@ func kindOf(err error) fs.Kind {
 
 // openNode opens all that a node stands on and then starts it.
 func openNode(o Options, dir *dataDir, start func(*raftLog, *Options) error) (_ *Node, err error) {
-	if err := settleState(dir.disk); err != nil {
+	if err := settleState(dir.FS); err != nil {
 		return nil, err
 	}
-	if o.Name, err = dir.name(o.Name); err != nil {
+	if o.Name, err = dir.NodeName(o.Name); err != nil {
 		return nil, err
 	}
-	snaps, err := newSnapshotStore(dir.disk, "snapshots")
+	snaps, err := newSnapshotStore(dir.FS, "snapshots")
 	if err != nil {
 		return nil, err
 	}
-	spare := newBallast(dir.disk)
-	o.noSpace = func() { spare.release() }
+	spare := newBallast(dir.FS)
+	o.noSpace = func() { spare.Release() }
 	store, err := openStore(dir, &o)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func openNode(o Options, dir *dataDir, start func(*raftLog, *Options) error) (_ 
 	n.dir = dir
 	l := &raftLog{n: n, snaps: snaps, ballast: spare, snapshotCh: make(chan struct{}, 1), notify: make(chan bool, 64), opened: time.Now()}
 	l.transfers, l.halted = make(chan chan<- error), make(chan struct{})
-	l.company = openCompany(dir.disk, o.Name)
+	l.members = openConfigTracker(dir.FS, o.Name)
 	l.tail.grain = max(o.RetainBytes/tailMarks, 1)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	n.log = l
@@ -126,13 +126,13 @@ func openNode(o Options, dir *dataDir, start func(*raftLog, *Options) error) (_ 
 
 // open brings the store up to the newest snapshot and starts raft.
 func (l *raftLog) open(o *Options, dir *dataDir, start func(*raftLog, *Options) error) (err error) {
-	if err := l.catchUp(); err != nil {
+	if err := l.CatchUp(); err != nil {
 		return err
 	}
 	if err := l.n.format(); err != nil {
 		return err
 	}
-	if l.bolt, err = dir.openStable(); err != nil {
+	if l.stable, err = dir.openStable(); err != nil {
 		return err
 	}
 	if err = l.openWAL(dir); err == nil {
@@ -145,15 +145,15 @@ func (l *raftLog) open(o *Options, dir *dataDir, start func(*raftLog, *Options) 
 }
 
 func (l *raftLog) openWAL(dir *dataDir) (err error) {
-	lone := !l.company.shared
-	if err := settleWAL(dir.disk); err != nil {
+	lone := !l.members.shared
+	if err := settleWAL(dir.FS); err != nil {
 		return err
 	}
-	if l.files, err = dir.folder("wal"); err != nil {
+	if l.walDir, err = dir.OpenSub("wal"); err != nil {
 		return err
 	}
-	if l.wal, err = wal.Open(l.files, wal.Options{}); fs.KindOf(err) == fs.KindCorrupt && lone {
-		err = l.mendLog(dir, err)
+	if l.wal, err = wal.Open(l.walDir, wal.Options{}); fs.KindOf(err) == fs.KindCorrupt && lone {
+		err = l.repairWAL(dir, err)
 	}
 	if err == nil && lone {
 		err = l.coverStore()
@@ -174,7 +174,7 @@ func (l *raftLog) dropCovered() error {
 	if err != nil || last == 0 {
 		return err
 	}
-	records, err := l.snaps.records()
+	records, err := l.snaps.Records()
 	if err != nil || len(records) == 0 || records[0].Index <= last {
 		return err
 	}
@@ -182,55 +182,55 @@ func (l *raftLog) dropCovered() error {
 }
 
 func (l *raftLog) closeStores() error {
-	err := l.bolt.Close()
+	err := l.stable.Close()
 	if l.wal != nil {
 		err = errors.Join(err, l.wal.Close())
 	}
-	return errors.Join(err, closeFolder(l.files))
+	return errors.Join(err, closeFolder(l.walDir))
 }
 
 // maxAppend is how many entries raft sends a member at once, and how many may wait for it to take them.
 const maxAppend = 64
 
-// config is how raft is to be.
-func (l *raftLog) config(o *Options) *raft.Config {
+// raftConfig is how raft is to be.
+func (l *raftLog) raftConfig(o *Options) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(o.Name)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = o.Election+time.Millisecond, o.Election+time.Millisecond
 	conf.LeaderLeaseTimeout = o.Election
 	conf.CommitTimeout = o.Election / 4 // members that do not lead need not know at once what is committed
 	conf.MaxAppendEntries = maxAppend
-	conf.BatchApplyCh = true // append never waits: there are never more than maxStored
+	conf.BatchApplyCh = true // append never waits: there are never more than maxUnapplied
 	conf.NoSnapshotRestoreOnStart = true
 	conf.SnapshotThreshold = 8192
 	conf.TrailingLogs = o.Retention
 	conf.NotifyCh = l.notify
 	conf.ShutdownOnRemove = false // who is out may come back
-	conf.Logger = newRaftLogger(o.Logger, l.company.alone.Load)
+	conf.Logger = newRaftLogger(o.Logger, l.members.soleVoter.Load)
 	return conf
 }
 
 func (l *raftLog) start(o *Options) error {
-	conf := l.config(o)
+	conf := l.raftConfig(o)
 	// No raft.LogCache before it: that counts entries, not bytes, and the kernel has what was just written.
-	logs := careful{l.wal, l}
-	known, err := raft.HasExistingState(logs, l.bolt, l.snaps)
+	logs := logStore{l.wal, l}
+	known, err := raft.HasExistingState(logs, l.stable, l.snaps)
 	if err != nil {
 		return err
 	}
 	if !known && o.Join {
-		if err := l.company.mark(); err != nil {
+		if err := l.members.markSharedLocked(); err != nil {
 			return err
 		}
-		l.company.alone.Store(false)
+		l.members.soleVoter.Store(false)
 	}
-	if records, err := l.snaps.records(); err != nil {
+	if records, err := l.snaps.Records(); err != nil {
 		return err
 	} else if len(records) > 0 {
-		l.company.committed(records[0].ConfigurationIndex, records[0].Configuration)
+		l.members.committed(records[0].ConfigurationIndex, records[0].Configuration)
 		l.snaps.covered.Store(records[0].Index)
 	}
-	if known && !l.company.shared {
+	if known && !l.members.shared {
 		if err := l.guardSoleVoter(o); err != nil {
 			return err
 		}
@@ -238,27 +238,27 @@ func (l *raftLog) start(o *Options) error {
 	if err := l.loadDiverged(); err != nil {
 		return err
 	}
-	l.links = newLinks(o, l.company, l.wal.Durable, conf.Logger)
-	l.gate = raftgate.New(l.links, &admission{l: l})
-	l.links.emptyMember, l.links.laterTerm = l.snapshot, l.gate.StepDown
-	l.snaps.stalled, l.snaps.received = l.links.hangUp, l.company.committed
+	l.transport = newTransport(o, l.members, l.wal.Durable, conf.Logger)
+	l.gate = raftgate.New(l.transport, &admission{l: l})
+	l.transport.onEmptyMember, l.transport.onLaterTerm = l.snapshot, l.gate.StepDown
+	l.snaps.OnStall, l.snaps.OnReceive = l.transport.disconnect, l.members.committed
 	if err := l.startRaft(o, conf, logs, known); err != nil {
 		l.gate.Close()
 		l.gate.Wait()
-		return errors.Join(err, l.links.Close())
+		return errors.Join(err, l.transport.Close())
 	}
 	l.done.Go(l.followLeadership)
 	l.done.Go(l.takeSnapshots)
 	l.checkSpace()
 	l.watchSpace()
-	l.n.every(func() time.Duration { return o.diskPatience / 5 }, l.watchDisk)
+	l.n.every(func() time.Duration { return o.diskTimeout / 5 }, l.watchDisk)
 	if o.Peers != nil {
-		l.n.every(l.n.o.everyElection, (&election{l: l}).look)
+		l.n.every(l.n.opts.reconfigureInterval, (&reconfigurer{l: l}).reconcile)
 	}
 	return nil
 }
 
-func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs careful, known bool) (err error) {
+func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs logStore, known bool) (err error) {
 	if !known && !o.Join {
 		founders := o.Bootstrap
 		if founders == nil {
@@ -268,15 +268,15 @@ func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs careful, known b
 		for _, p := range founders {
 			peers.Servers = append(peers.Servers, raft.Server{ID: raft.ServerID(p.Name), Address: raft.ServerAddress(p.Addr)})
 		}
-		if err := raft.BootstrapCluster(conf, logs, l.bolt, l.snaps, l.links, peers); err != nil {
+		if err := raft.BootstrapCluster(conf, logs, l.stable, l.snaps, l.transport, peers); err != nil {
 			return err
 		}
 	}
-	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.bolt, l}, l.snaps, gatedLinks{l.links, l.gate}); err != nil {
+	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.stable, l}, l.snaps, gatedTransport{l.transport, l.gate}); err != nil {
 		return err
 	}
-	l.links.raft.Store(l.raft)
-	if !l.company.onlyVoter(l.raft.GetConfiguration().Configuration()) {
+	l.transport.raft.Store(l.raft)
+	if !l.members.isSoleVoter(l.raft.GetConfiguration().Configuration()) {
 		return nil
 	}
 	// There is nobody to wait for. A timeout that becomes shorter makes raft look at once whether there is a leader, and so elect this node.
@@ -285,17 +285,17 @@ func (l *raftLog) startRaft(o *Options, conf *raft.Config, logs careful, known b
 	return l.raft.ReloadConfig(soon)
 }
 
-// catchUp restores the newest snapshot if the store is older than what is in it: a crash came between
+// CatchUp restores the newest snapshot if the store is older than what is in it: a crash came between
 // receiving a snapshot and restoring it. It sets Node.applied.
 //
 // A snapshot of our own never needs that: it is a checkpoint of the store, flushed before. Its index may
 // be greater than the index in it, by entries that do not reach the store, as configurations do.
-func (l *raftLog) catchUp() error {
+func (l *raftLog) CatchUp() error {
 	if err := l.n.loadPosition(); err != nil {
 		return err
 	}
 	index := l.n.applied.Load()
-	records, err := l.snaps.records()
+	records, err := l.snaps.Records()
 	if err != nil || len(records) == 0 || records[0].Applied <= index {
 		return err
 	}
@@ -316,22 +316,22 @@ func (l *raftLog) shutdown() raft.Future {
 	return l.stopped
 }
 
-// halt stops raft without waiting: it would go on electing this node, which can't serve.
-func (l *raftLog) halt() {
-	if l.links.raft.Load() == nil {
+// Halt stops raft without waiting: it would go on electing this node, which can't serve.
+func (l *raftLog) Halt() {
+	if l.transport.raft.Load() == nil {
 		return // the directory is open without raft
 	}
 	l.shutdown()
-	go l.links.Close() //nolint:errcheck // others notice at once
+	go l.transport.Close() //nolint:errcheck // others notice at once
 }
 
-func (l *raftLog) close() error {
+func (l *raftLog) Close() error {
 	l.n.HandOver()
 	err := l.shutdown().Error()
 	l.stop()
 	l.done.Wait()
 	l.gate.Wait()
-	return errors.Join(err, l.links.Close(), l.closeStores())
+	return errors.Join(err, l.transport.Close(), l.closeStores())
 }
 
 // snapshot takes a raft snapshot of all that is applied.
@@ -349,7 +349,7 @@ func (l *raftLog) takeSnapshots() {
 		select {
 		case <-l.snapshotCh:
 			if err := l.snapshot(); err != nil && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-				l.n.o.Logger.Warn("metadata snapshot", "err", err)
+				l.n.opts.Logger.Warn("metadata snapshot", "err", err)
 			}
 		case <-l.ctx.Done():
 			return
@@ -357,13 +357,13 @@ func (l *raftLog) takeSnapshots() {
 	}
 }
 
-// wrote counts log that a restart would have to read.
-func (l *raftLog) wrote(bytes int) {
-	if before := l.written; before/spaceStep != (before+int64(bytes))/spaceStep {
+// countApplied counts log that a restart would have to read.
+func (l *raftLog) countApplied(bytes int) {
+	if before := l.appliedBytes; before/spaceStep != (before+int64(bytes))/spaceStep {
 		l.checkSpace()
 	}
-	l.written += int64(bytes)
-	if l.sinceSnap.Add(int64(bytes)) < l.n.o.SnapshotBytes {
+	l.appliedBytes += int64(bytes)
+	if l.sinceSnap.Add(int64(bytes)) < l.n.opts.SnapshotBytes {
 		return
 	}
 	l.sinceSnap.Store(0)

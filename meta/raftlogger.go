@@ -19,33 +19,33 @@ import (
 // else it says again and again an operator hears once a minute.
 func newRaftLogger(to *slog.Logger, lone func() bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
-	l.RegisterSink(&raftSink{to: to, lone: lone, told: map[string]time.Time{}})
+	l.RegisterSink(&raftSink{to: to, soleVoter: lone, lastLogged: map[string]time.Time{}})
 	return l
 }
 
 type raftSink struct {
-	to   *slog.Logger
-	lone func() bool
+	to        *slog.Logger
+	soleVoter func() bool
 
-	mu   sync.Mutex
-	told map[string]time.Time // when a message was last passed on; raft has some dozens
+	mu         sync.Mutex
+	lastLogged map[string]time.Time // when a message was last passed on; raft has some dozens
 }
 
-// absence is parts of the messages that come when members are stopped, cut off or started.
-var absence = []string{
+// routineMessages is parts of the messages that come when members are stopped, cut off or started.
+var routineMessages = []string{
 	"decode incoming command", "heartbeat", "appendEntries", "requestVote", "pre-vote", "pipeline", "contact", "lection", "no known peers",
 	"previous log", "have a leader", "accept connection", "flush response", "newer term", "new leader", "vote request", "log suffix",
 }
 
-// first tells whether a message was not passed on in the last minute.
-func (s *raftSink) first(msg string) bool {
+// allow tells whether a message was not passed on in the last minute.
+func (s *raftSink) allow(msg string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if last, ok := s.told[msg]; ok && now.Sub(last) < time.Minute {
+	if last, ok := s.lastLogged[msg]; ok && now.Sub(last) < time.Minute {
 		return false
 	}
-	s.told[msg] = now
+	s.lastLogged[msg] = now
 	return true
 }
 
@@ -54,13 +54,13 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 	to := slog.LevelDebug
 	switch level {
 	case hclog.Warn:
-		if !s.lone() {
+		if !s.soleVoter() {
 			to = slog.LevelWarn
 		}
 	case hclog.Error:
 		to = slog.LevelError
 	}
-	for _, m := range absence {
+	for _, m := range routineMessages {
 		if strings.Contains(msg, m) {
 			to = slog.LevelDebug
 		}
@@ -69,7 +69,7 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 		slices.Contains(args, any(raft.ErrLeadershipTransferInProgress)) { // what it keeps from happens later
 		to = slog.LevelDebug
 	}
-	if to > slog.LevelDebug && !s.first(msg) {
+	if to > slog.LevelDebug && !s.allow(msg) {
 		to = slog.LevelDebug
 	}
 	if s.to.Enabled(context.Background(), to) {

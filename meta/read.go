@@ -10,27 +10,27 @@ import (
 
 // read runs f on what the session sees now, in the caller's goroutine. f may run twice, and
 // must only return what it read.
-func read[T any](ctx context.Context, b *bound, f func(r kv.Reader) (T, error)) (T, error) {
+func read[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
 	n := b.n
-	if err := b.s().alive(); err != nil {
+	if err := b.session().alive(); err != nil {
 		return zero, err
 	}
-	if err := n.verifier.check(ctx); err != nil {
+	if err := n.leaderCheck.check(ctx); err != nil {
 		return zero, err
 	}
-	if err := b.whole(); err != nil {
+	if err := b.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	v := view{session: b.s().id}
-	out, err := readView(n, &v, f)
+	v := view{session: b.session().id}
+	out, err := readPending(n, &v, f)
 	if v.foreign == 0 || err != nil && v.p == nil {
-		return out, guard(n, err)
+		return out, checkStoreError(n, err)
 	}
 	// The read met what other sessions were only promised. Everything accepted until now gets
 	// committed; then the applied state alone has all that this read must see, and nothing it must not.
-	n.stats.foreignHit.Add(1)
-	e, err := n.prop.flush()
+	n.stats.foreignReads.Add(1)
+	e, err := n.proposer.flush()
 	if err == nil && e != nil {
 		err = e.wait(ctx)
 	}
@@ -38,10 +38,10 @@ func read[T any](ctx context.Context, b *bound, f func(r kv.Reader) (T, error)) 
 		return zero, err
 	}
 	out, err = readApplied(n, f)
-	return out, guard(n, err)
+	return out, checkStoreError(n, err)
 }
 
-func readView[T any](n *Node, v *view, f func(r kv.Reader) (T, error)) (T, error) {
+func readPending[T any](n *Node, v *view, f func(r kv.Reader) (T, error)) (T, error) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	if !n.mu.pending.live {
@@ -54,8 +54,8 @@ func readView[T any](n *Node, v *view, f func(r kv.Reader) (T, error)) (T, error
 
 // readApplied runs f on the applied state.
 func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
-	n.base.RLock()
-	defer n.base.RUnlock()
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	if !n.mu.pending.live {
@@ -67,29 +67,29 @@ func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 
 // readOwn runs f on the applied state and what the session was promised itself. It does not
 // wait for what others were promised: for queues, whose readers are told of news.
-func readOwn[T any](ctx context.Context, b *bound, f func(r kv.Reader) (T, error)) (T, error) {
+func readOwn[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
-	if err := b.s().alive(); err != nil {
+	if err := b.session().alive(); err != nil {
 		return zero, err
 	}
-	if err := b.n.verifier.check(ctx); err != nil {
+	if err := b.n.leaderCheck.check(ctx); err != nil {
 		return zero, err
 	}
-	if err := b.whole(); err != nil {
+	if err := b.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	b.n.base.RLock() // it reads beneath what is pending
-	defer b.n.base.RUnlock()
-	v := view{session: b.s().id, ownOnly: true}
-	out, err := readView(b.n, &v, f)
-	return out, guard(b.n, err)
+	b.n.storeMu.RLock() // it reads beneath what is pending
+	defer b.n.storeMu.RUnlock()
+	v := view{session: b.session().id, ownOnly: true}
+	out, err := readPending(b.n, &v, f)
+	return out, checkStoreError(b.n, err)
 }
 
-// guard stops the node when its store fails.
-func guard(n *Node, err error) error {
+// checkStoreError stops the node when its store fails.
+func checkStoreError(n *Node, err error) error {
 	if err != nil && errors.Is(err, kv.ErrIO) {
 		go n.fatal(err)
-		return fs.E("read", fs.KindUnavailable, n.o.Name, err)
+		return fs.E("read", fs.KindUnavailable, n.opts.Name, err)
 	}
 	return err
 }
@@ -99,8 +99,8 @@ func (n *Node) notLeading() error {
 	if f := n.failure.Load(); f != nil {
 		return *f
 	}
-	if l, _ := n.log.leader(); l.Name != "" && l.Name != n.o.Name {
+	if l, _ := n.log.Leader(); l.Name != "" && l.Name != n.opts.Name {
 		return fs.E("metadata", fs.KindNotLeader, l.Addr, nil)
 	}
-	return fs.Errorf("metadata", fs.KindUnavailable, n.o.Name, "no leader is known; retry, or see wakefs status")
+	return fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "no leader is known; retry, or see wakefs status")
 }

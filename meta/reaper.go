@@ -12,65 +12,65 @@ import (
 const (
 	reapExtents = 512 // of an orphan that one Tx deletes
 	reapFiles   = 256 // that one Tx deletes, when they are small
-	reaperRetry = 5 * time.Second
+	retryDelay  = 5 * time.Second
 )
 
 // reaper deletes orphans that no session holds open, on the leader. Their index is written by the
 // Txs that make them; nothing scans. The collector then deletes their stripes.
 type reaper struct {
 	n       *Node
-	orphans orphanage
+	orphans orphanTable
 	work    chan struct{} // something may be to do
 }
 
 func (r *reaper) init(n *Node) {
 	r.n = n
-	r.orphans.reset(uint64(max(n.o.Clock(), 1)))
+	r.orphans.reset(uint64(max(n.opts.Clock(), 1)))
 	r.work = make(chan struct{}, 1)
 }
 
-// recover begins anew from the state: each orphan may be held by each session. Node.mu is held.
-func (r *reaper) recover(from kv.Reader, sessions []fs.SessionID) error {
-	r.orphans.reset(uint64(max(r.n.o.Clock(), 1)))
+// Recover begins anew from the state: each orphan may be held by each session. Node.mu is held.
+func (r *reaper) Recover(from kv.Reader, sessions []fs.SessionID) error {
+	r.orphans.reset(uint64(max(r.n.opts.Clock(), 1)))
 	after := fs.Ino(0)
 	for {
-		inos, err := state.Orphans(from, after, listChunk)
+		inos, err := state.Orphans(from, after, listBatch)
 		if err != nil {
 			return err
 		}
 		r.orphans.add(inos, sessions)
-		if len(inos) < listChunk {
+		if len(inos) < listBatch {
 			return nil
 		}
 		after = inos[len(inos)-1]
 	}
 }
 
-func (r *reaper) orphaned(inos []fs.Ino) { r.kickIf(r.orphans.add(inos, r.n.sessions.ids())) }
+func (r *reaper) Add(inos []fs.Ino) { r.kickIf(r.orphans.add(inos, r.n.sessions.ids())) }
 
-func (r *reaper) sessionEnded(id fs.SessionID) { r.kickIf(r.orphans.ended(id)) }
+func (r *reaper) SessionEnded(id fs.SessionID) { r.kickIf(r.orphans.sessionEnded(id)) }
 
-func (r *reaper) answer(id fs.SessionID, released []fs.Orphan) []fs.Orphan {
-	next, ready := r.orphans.answer(id, released)
+func (r *reaper) Release(id fs.SessionID, released []fs.Orphan) []fs.Orphan {
+	next, ready := r.orphans.release(id, released)
 	r.kickIf(ready)
 	return next
 }
 
 func (r *reaper) kickIf(ready bool) {
 	if ready {
-		r.kick()
+		r.Kick()
 	}
 }
 
-func (r *reaper) kick() {
+func (r *reaper) Kick() {
 	select {
 	case r.work <- struct{}{}:
 	default:
 	}
 }
 
-// run works until the node closes. What failed is tried again after a while.
-func (r *reaper) run() {
+// Run works until the node closes. What failed is tried again after a while.
+func (r *reaper) Run() {
 	ctx := r.n.ctx
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
@@ -85,8 +85,8 @@ func (r *reaper) run() {
 			continue
 		}
 		if err := r.reapOrphans(ctx); err != nil && ctx.Err() == nil {
-			r.n.o.Logger.Debug("reaper will retry", "err", err)
-			retry.Reset(reaperRetry)
+			r.n.opts.Logger.Debug("reaper will retry", "err", err)
+			retry.Reset(retryDelay)
 		}
 	}
 }

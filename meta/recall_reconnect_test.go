@@ -18,18 +18,18 @@ const (
 func cachingMount(inodes ...fs.Ino) (*keepers, uint64) {
 	k := &keepers{}
 	k.init(time.Now)
-	at := k.begin(cachingSession)
+	at := k.register(cachingSession)
 	for _, ino := range inodes {
-		k.hold(cachingSession, []uint64{k.inode(ino)})
+		k.track(cachingSession, []uint64{k.InodeKey(ino)})
 	}
 	return k, at
 }
 
-// pollRecalls starts a poll and returns when it waits or has ended.
-func pollRecalls(t *testing.T, k *keepers, at uint64) <-chan []fs.Change {
+// startPoll starts a poll and returns when it waits or has ended.
+func startPoll(t *testing.T, k *keepers, at uint64) <-chan []fs.Change {
 	got := make(chan []fs.Change, 1)
 	go func() {
-		if changes, _, err := k.read(t.Context(), cachingSession, at); err == nil {
+		if changes, _, err := k.Poll(t.Context(), cachingSession, at); err == nil {
 			got <- changes
 		}
 	}()
@@ -37,7 +37,7 @@ func pollRecalls(t *testing.T, k *keepers, at uint64) <-chan []fs.Change {
 	return got
 }
 
-func wantRecalls(t *testing.T, got <-chan []fs.Change, want []fs.Change) {
+func wantInvalidations(t *testing.T, got <-chan []fs.Change, want []fs.Change) {
 	t.Helper()
 	synctest.Wait()
 	select {
@@ -53,29 +53,29 @@ func wantRecalls(t *testing.T, got <-chan []fs.Change, want []fs.Change) {
 func TestPollOfDeadConnectionTakesNoInvalidation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, at := cachingMount(7)
-		pollRecalls(t, k, at) // its response is lost
-		live := pollRecalls(t, k, at)
-		k.recall(writingSession, []fs.Change{{Ino: 7}})
-		wantRecalls(t, live, []fs.Change{{Ino: 7}})
+		startPoll(t, k, at) // its response is lost
+		live := startPoll(t, k, at)
+		k.Invalidate(writingSession, []fs.Change{{Ino: 7}})
+		wantInvalidations(t, live, []fs.Change{{Ino: 7}})
 	})
 }
 
 func TestLateRestartOfDeadConnectionRestartsLivePoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, at := cachingMount(7)
-		live := pollRecalls(t, k, at)
-		k.begin(cachingSession)
-		wantRecalls(t, live, []fs.Change{{}})
+		live := startPoll(t, k, at)
+		k.register(cachingSession)
+		wantInvalidations(t, live, []fs.Change{{}})
 	})
 }
 
 func TestResentTxWaitsForInvalidations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, at := cachingMount(7)
-		k.recall(writingSession, []fs.Change{{Ino: 7}})
-		resent, acknowledged := k.recall(writingSession, nil), make(chan struct{})
+		k.Invalidate(writingSession, []fs.Change{{Ino: 7}})
+		resent, acknowledged := k.Invalidate(writingSession, nil), make(chan struct{})
 		go func() {
-			resent.wait(t.Context())
+			resent.Wait(t.Context())
 			close(acknowledged)
 		}()
 		synctest.Wait()
@@ -85,7 +85,7 @@ func TestResentTxWaitsForInvalidations(t *testing.T) {
 		default:
 		}
 		began := time.Now()
-		pollRecalls(t, k, at+1)
+		startPoll(t, k, at+1)
 		if <-acknowledged; time.Since(began) > 0 {
 			t.Errorf("acknowledged %v after the invalidation was confirmed", time.Since(began))
 		}
@@ -101,7 +101,7 @@ func TestTxResentToNewLeaderWaitsForOldLeases(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		n.keepers.lead([]fs.SessionInfo{{ID: 99, Name: fs.MountSession + "box:/mnt"}}, began)
+		n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.MountSession + "box:/mnt"}}, began)
 		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
 			t.Fatal(err)
 		}

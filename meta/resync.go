@@ -21,20 +21,20 @@ var errDiverged = errors.New("this node's metadata differs from the other member
 // other member votes), those of the disk.
 func (n *Node) Resync() error {
 	l, ok := n.log.(*raftLog)
-	if !ok || l.lone() {
-		return fs.Errorf("resync", fs.KindUnsupported, n.o.Name, "no other voter can send a snapshot")
+	if !ok || l.SoleVoter() {
+		return fs.Errorf("resync", fs.KindUnsupported, n.opts.Name, "no other voter can send a snapshot")
 	}
-	if err := disk.WriteFile(n.dir.disk, divergedMark, nil); err != nil {
+	if err := disk.WriteFile(n.dir.FS, divergedMark, nil); err != nil {
 		return err
 	}
 	l.diverged.Store(true)
-	n.o.Logger.Error(errDiverged.Error() + "; a raft snapshot from the leader will replace it")
+	n.opts.Logger.Error(errDiverged.Error() + "; a raft snapshot from the leader will replace it")
 	n.HandOver()
 	return nil
 }
 
 func (l *raftLog) loadDiverged() error {
-	_, err := l.n.dir.disk.Stat(divergedMark)
+	_, err := l.n.dir.FS.Stat(divergedMark)
 	if fs.KindOf(err) == fs.KindNotFound {
 		return nil
 	}
@@ -44,14 +44,14 @@ func (l *raftLog) loadDiverged() error {
 
 // resynced records that a snapshot has replaced the store.
 func (l *raftLog) resynced() error {
-	l.n.behind.Store(nil) // the entry that this release could not apply may be in the snapshot
+	l.n.stalled.Store(nil) // the entry that this release could not apply may be in the snapshot
 	if !l.diverged.Load() {
 		return nil
 	}
-	if err := disk.RemoveAll(l.n.dir.disk, divergedMark); err != nil {
+	if err := disk.RemoveAll(l.n.dir.FS, divergedMark); err != nil {
 		return err
 	}
 	l.diverged.Store(false)
-	l.n.o.Logger.Warn("a raft snapshot from the leader has replaced this node's metadata")
-	return l.n.dir.disk.SyncDir(".")
+	l.n.opts.Logger.Warn("a raft snapshot from the leader has replaced this node's metadata")
+	return l.n.dir.FS.SyncDir(".")
 }

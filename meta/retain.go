@@ -11,19 +11,19 @@ import (
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
-// careful is the log as raft sees it: a failure that is not just a full disk stops the node, and what other members will ask for stays.
-type careful struct {
+// logStore is the log as raft sees it: a failure that is not just a full disk stops the node, and what other members will ask for stays.
+type logStore struct {
 	*wal.Log
 	l *raftLog
 }
 
 // StoreLog implements raft.LogStore.
-func (c careful) StoreLog(log *raft.Log) error { return c.StoreLogs([]*raft.Log{log}) }
+func (c logStore) StoreLog(log *raft.Log) error { return c.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. What a lone voter has written ahead is there already.
-func (c careful) StoreLogs(logs []*raft.Log) error {
+func (c logStore) StoreLogs(logs []*raft.Log) error {
 	l := c.l
-	logs, err := l.ahead.adopt(logs)
+	logs, err := l.direct.adopt(logs)
 	if err != nil {
 		go l.n.fatal(err)
 	}
@@ -35,22 +35,22 @@ func (c careful) StoreLogs(logs []*raft.Log) error {
 		if e.Type != raft.LogConfiguration {
 			continue
 		}
-		if err := l.company.storing(e.Index, raft.DecodeConfiguration(e.Data)); err != nil {
-			l.company.removed(e.Index)
+		if err := l.members.storing(e.Index, raft.DecodeConfiguration(e.Data)); err != nil {
+			l.members.truncated(e.Index)
 			return err
 		}
 		changed = true
 	}
-	besides := l.besides(logs)
+	besides := l.canSyncAsync(logs)
 	if err := l.write(logs, !besides); err != nil {
-		l.company.removed(logs[0].Index)
+		l.members.truncated(logs[0].Index)
 		if !errors.Is(err, fs.KindNoSpace) {
 			go l.n.fatal(fmt.Errorf("the log can't be written: %w", err))
 		}
 		return err
 	}
 	if changed {
-		l.release()
+		l.resumeDirectWrites()
 	}
 	if besides {
 		l.done.Go(func() { _ = l.sync(logs[len(logs)-1].Index) }) // an error ends the node
@@ -61,12 +61,12 @@ func (c careful) StoreLogs(logs []*raft.Log) error {
 // GetLog implements raft.LogStore. A leader does not find the first entry, nor entries with Txs,
 // once a snapshot covers them, so raft sends that snapshot instead. The outcome of a Tx depends on
 // the release that executes it, and a log may be from any earlier one.
-func (c careful) GetLog(index uint64, log *raft.Log) error {
+func (c logStore) GetLog(index uint64, log *raft.Log) error {
 	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.covered.Load() {
 		return err
 	}
 	txs := log.Type == raft.LogCommand && len(log.Data) > 0 && log.Data[0] == entryTxs
-	if r := c.l.links.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
+	if r := c.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
 		return raft.ErrLogNotFound
 	}
 	return nil
@@ -74,15 +74,15 @@ func (c careful) GetLog(index uint64, log *raft.Log) error {
 
 // write puts entries into the log, and waits for the disk if it shall.
 func (l *raftLog) write(logs []*raft.Log, wait bool) error {
-	l.disk.begin()
-	defer l.disk.end()
+	l.watchdog.begin()
+	defer l.watchdog.end()
 	err := l.wal.Write(logs)
-	if errors.Is(err, fs.KindNoSpace) && l.ballast.release() { // an error would end this node's lead, and with it all reads
+	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() { // an error would end this node's lead, and with it all reads
 		err = l.wal.Write(logs)
 	}
 	if err == nil && wait {
-		l.n.o.beforeSync()
-		err = l.disk.flushed(l.wal.Sync)
+		l.n.opts.beforeSync()
+		err = l.watchdog.timeSync(l.wal.Sync)
 	}
 	if err != nil {
 		return err
@@ -96,30 +96,30 @@ func (l *raftLog) write(logs []*raft.Log, wait bool) error {
 }
 
 // DeleteRange implements raft.LogStore. Raft drops what a snapshot covers, up to a number of entries; members that are late need more.
-func (c careful) DeleteRange(first, last uint64) error {
+func (c logStore) DeleteRange(first, last uint64) error {
 	end, err := c.Log.LastIndex()
 	if err != nil {
 		return err
 	}
 	if last < end { // it is the log's beginning
-		if last = min(last, c.l.unneeded()); last < first {
+		if last = min(last, c.l.lastUnneeded()); last < first {
 			return nil
 		}
 	} else {
-		c.l.company.removed(first)
+		c.l.members.truncated(first)
 	}
 	return c.Log.DeleteRange(first, last)
 }
 
-// unneeded is the index of the last entry that no other member will ask for, as far as it may matter.
-func (l *raftLog) unneeded() uint64 {
+// lastUnneeded is the index of the last entry that no other member will ask for, as far as it may matter.
+func (l *raftLog) lastUnneeded() uint64 {
 	const all = ^uint64(0)
-	if l.company.single.Load() || l.low.Load() {
+	if l.members.soleMember.Load() || l.lowSpace.Load() {
 		return all
 	}
-	keep := l.tail.from(l.n.o.RetainBytes)
-	if need := l.links.needed(); need > 0 {
-		keep = min(keep, max(need, l.tail.from(mostRetained*l.n.o.RetainBytes)))
+	keep := l.tail.from(l.n.opts.RetainBytes)
+	if need := l.transport.firstNeeded(); need > 0 {
+		keep = min(keep, max(need, l.tail.from(maxRetainFactor*l.n.opts.RetainBytes)))
 	}
 	if keep == 0 {
 		return 0
@@ -127,8 +127,8 @@ func (l *raftLog) unneeded() uint64 {
 	return keep - 1
 }
 
-// mostRetained is how many times Options.RetainBytes stay for who needs them.
-const mostRetained = 16
+// maxRetainFactor is how many times Options.RetainBytes stay for who needs them.
+const maxRetainFactor = 16
 
 // logTail knows how long the log's end is, in bytes.
 type logTail struct {
@@ -153,7 +153,7 @@ func (t *logTail) add(index uint64, bytes int) {
 	defer t.mu.Unlock()
 	if n := len(t.marks); n == 0 || t.total-t.marks[n-1].before >= t.grain {
 		t.marks = append(t.marks, tailMark{index, t.total})
-		if n > 2*tailMarks*mostRetained {
+		if n > 2*tailMarks*maxRetainFactor {
 			t.marks = append([]tailMark(nil), t.marks[n/2:]...)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// TestUnneeded: who is alone keeps nothing, others' members get what they will ask for, and nobody fills the disk.
-func TestUnneeded(t *testing.T) {
+// TestLogRetention: who is alone keeps nothing, others' members get what they will ask for, and nobody fills the disk.
+func TestLogRetention(t *testing.T) {
 	const all = ^uint64(0)
-	l := &raftLog{n: &Node{o: Options{RetainBytes: 160}}, company: &company{}, links: &links{gap: time.Hour, followers: map[raft.ServerID]*follower{}}}
+	l := &raftLog{n: &Node{opts: Options{RetainBytes: 160}}, members: &configTracker{}, transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}}}
 	l.tail.grain = 160 / tailMarks
 	want := func(what string, last uint64) {
 		t.Helper()
-		if got := l.unneeded(); got != last {
+		if got := l.lastUnneeded(); got != last {
 			t.Errorf("%s: entries up to %d may go, not %d", what, got, last)
 		}
 	}
@@ -24,25 +24,25 @@ func TestUnneeded(t *testing.T) {
 		l.tail.add(i, 10)
 	}
 	want("members that are away", 84) // 16 entries stay
-	l.company.single.Store(true)
+	l.members.soleMember.Store(true)
 	want("alone", all)
-	l.company.single.Store(false)
-	l.links.change("b", func(f *follower) { f.last, f.log = time.Now(), 50 })
+	l.members.soleMember.Store(false)
+	l.transport.updateFollower("b", func(f *follower) { f.lastResponse, f.lastIndex = time.Now(), 50 })
 	want("a member that is behind", 50)
-	l.links.change("c", func(f *follower) { f.sent = 30 })
+	l.transport.updateFollower("c", func(f *follower) { f.sendingSnapshot = 30 })
 	want("a member that is being sent a snapshot", 30)
-	l.links.change("d", func(f *follower) { f.log = 2 })
+	l.transport.updateFollower("d", func(f *follower) { f.lastIndex = 2 })
 	want("a member that was never heard", 30)
 	for i := uint64(101); i <= 1000; i++ {
 		l.tail.add(i, 10)
 	}
 	want("a member that is too far behind", 744) // 16 times 16 stay
-	l.low.Store(true)
+	l.lowSpace.Store(true)
 	want("a disk that is nearly full", all)
 }
 
-// TestCompany: others count from when a configuration is written, and no longer when it could not be.
-func TestCompany(t *testing.T) {
+// TestConfigTracker: others count from when a configuration is written, and no longer when it could not be.
+func TestConfigTracker(t *testing.T) {
 	d, err := disk.MakeReal(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -50,10 +50,10 @@ func TestCompany(t *testing.T) {
 	defer d.Close()
 	one := raft.Configuration{Servers: []raft.Server{{ID: "a"}}}
 	two := raft.Configuration{Servers: []raft.Server{{ID: "a"}, {ID: "b"}}}
-	c := openCompany(d, "a")
+	c := openConfigTracker(d, "a")
 	want := func(what string, alone bool) {
 		t.Helper()
-		if c.alone.Load() != alone {
+		if c.soleVoter.Load() != alone {
 			t.Errorf("%s: alone %v", what, !alone)
 		}
 	}
@@ -65,15 +65,15 @@ func TestCompany(t *testing.T) {
 	want("another votes as soon as it is written", false)
 	c.committed(1, one)
 	want("an older configuration is committed", false)
-	if again := openCompany(d, "a"); again.alone.Load() {
+	if again := openConfigTracker(d, "a"); again.soleVoter.Load() {
 		t.Error("after a restart it believes to be alone")
 	}
-	c.removed(5)
-	if err := c.office(one); err != nil {
+	c.truncated(5)
+	if err := c.elected(one); err != nil {
 		t.Fatal(err)
 	}
 	want("the entry was not written", true)
-	if again := openCompany(d, "a"); !again.alone.Load() {
+	if again := openConfigTracker(d, "a"); !again.soleVoter.Load() {
 		t.Error("after another restart it believes to have company")
 	}
 	if err := c.storing(6, two); err != nil {

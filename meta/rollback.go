@@ -58,7 +58,7 @@ func (l *raftLog) guardSoleVoter(o *Options) error {
 			return &RollbackError{Peer: addr, Own: own, Peers: index}
 		}
 	}
-	if hadMembers, err := hasDirFormat(l.n.dir.disk); !hadMembers || err != nil {
+	if hadMembers, err := hasDirFormat(l.n.dir.FS); !hadMembers || err != nil {
 		return err
 	}
 	term, err := l.storedTerm()
@@ -69,7 +69,7 @@ func (l *raftLog) guardSoleVoter(o *Options) error {
 	if _, err := io.ReadFull(o.Random, random[:]); err != nil {
 		return err
 	}
-	return l.bolt.SetUint64(termKey, term+binary.BigEndian.Uint64(random[:])%maxTermJump)
+	return l.stable.SetUint64(termKey, term+binary.BigEndian.Uint64(random[:])%maxTermJump)
 }
 
 // LastChange returns when the newest entry in the directory o.Dir was made, by its leader's clock;
@@ -101,9 +101,9 @@ func withClosedDir(op string, o Options, use func(*raftLog, *Options) error) err
 	}
 	n, err := openNode(o, dir, use)
 	if err != nil {
-		return errors.Join(fs.E(op, kindOf(err), o.Dir, err), dir.close())
+		return errors.Join(fs.E(op, kindOf(err), o.Dir, err), dir.Close())
 	}
 	n.stop()
-	n.scans.abort()
-	return errors.Join(n.log.(*raftLog).closeStores(), n.store.close(), dir.close())
+	n.scans.Abort()
+	return errors.Join(n.log.(*raftLog).closeStores(), n.store.close(), dir.Close())
 }

@@ -25,12 +25,12 @@ type scan struct {
 
 // beginScan freezes the applied state. The caller ends the scan with endScan.
 func (n *Node) beginScan(ctx context.Context) (*scan, error) {
-	n.base.RLock()
-	defer n.base.RUnlock()
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
 	if err := n.Stopped(); err != nil {
 		return nil, err
 	}
-	s := &scan{store: n.store.freeze(), closed: make(chan struct{})}
+	s := &scan{store: n.store.Freeze(), closed: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	n.scans.mu.Lock()
 	defer n.scans.mu.Unlock()
@@ -51,8 +51,8 @@ func (n *Node) endScan(s *scan) error {
 	return err
 }
 
-// abort cancels all scans and waits for their end. Node.base is held for writing.
-func (t *scans) abort() {
+// Abort cancels all scans and waits for their end. Node.base is held for writing.
+func (t *scans) Abort() {
 	t.mu.Lock()
 	running := t.running
 	t.running = nil
@@ -67,7 +67,7 @@ var _ kv.Reader = (*scan)(nil)
 
 // Get implements kv.Reader.
 func (s *scan) Get(key []byte) ([]byte, bool, error) {
-	if err := s.interrupted(); err != nil {
+	if err := s.Interrupted(); err != nil {
 		return nil, false, err
 	}
 	return s.store.Get(key)
@@ -79,10 +79,10 @@ func (s *scan) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) erro
 	if err != nil {
 		return err
 	}
-	return s.interrupted()
+	return s.Interrupted()
 }
 
-func (s *scan) interrupted() error {
+func (s *scan) Interrupted() error {
 	if s.ctx.Err() == nil {
 		return nil
 	}

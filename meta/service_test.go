@@ -43,9 +43,9 @@ func TestSessionExpires(t *testing.T) {
 	}
 	got := make(chan error, 1)
 	go func() { got <- awake.Lock(t.Context(), fs.Lock{Ino: 1, Flock: true, Type: fs.LockWrite, Wait: true}) }()
-	for i := range sessionLooks + 1 {
+	for i := range expiryChecks + 1 {
 		if _, err := quiet.GetAttr(t.Context(), fs.RootIno); err != nil {
-			t.Fatalf("after %d of %d looks: %v", i, sessionLooks, err)
+			t.Fatalf("after %d of %d looks: %v", i, expiryChecks, err)
 		}
 		clock.Add(int64(time.Duration(1-2*(i%2)) * 24 * time.Hour))
 		if _, err := awake.KeepAlive(t.Context(), nil); err != nil {
@@ -171,7 +171,7 @@ func TestDeadStripes(t *testing.T) {
 	servers.mu.Lock()
 	servers.down[3] = false
 	servers.mu.Unlock()
-	n.collector.kick()
+	n.collector.Kick()
 	until(t, "all records are gone", func() bool {
 		list, err := m.Stripes(t.Context(), fs.AllStripes, 0, 10)
 		if err != nil {
@@ -210,11 +210,11 @@ func TestBackpressure(t *testing.T) {
 		if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprint(i)), fs.Accepted); err != nil {
 			t.Fatal(err)
 		}
-		n.prop.Lock()
-		if bytes := n.prop.bytes; bytes > 5<<10 {
+		n.proposer.Lock()
+		if bytes := n.proposer.bytes; bytes > 5<<10 {
 			t.Fatalf("%d bytes are accepted and not applied", bytes)
 		}
-		n.prop.Unlock()
+		n.proposer.Unlock()
 	}
 	if err := m.Sync(t.Context()); err != nil {
 		t.Fatal(err)
@@ -224,9 +224,9 @@ func TestBackpressure(t *testing.T) {
 	}
 }
 
-// TestPacking counts entries: Txs that nobody waits for share them, and a read by another session does
+// TestTxsShareEntries counts entries: Txs that nobody waits for share them, and a read by another session does
 // not wait for a timer.
-func TestPacking(t *testing.T) {
+func TestTxsShareEntries(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	defer n.Close()
 	a, b := openSession(t, n, "a"), openSession(t, n, "b")
@@ -251,8 +251,8 @@ func TestPacking(t *testing.T) {
 	}
 }
 
-// TestCloseWakes closes a node under those who wait for something: they get what they can act on.
-func TestCloseWakes(t *testing.T) {
+// TestCloseWakesWaiters closes a node under those who wait for something: they get what they can act on.
+func TestCloseWakesWaiters(t *testing.T) {
 	n, err := Memory(Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -291,8 +291,8 @@ func TestCloseWakes(t *testing.T) {
 	}
 }
 
-// TestDroppedWaitsNoMore: who reads the queue after invocations were dropped does not get them, as a dispatcher that is told to forget them.
-func TestDroppedWaitsNoMore(t *testing.T) {
+// TestDroppedInvocationIsNotListed: who reads the queue after invocations were dropped does not get them, as a dispatcher that is told to forget them.
+func TestDroppedInvocationIsNotListed(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	defer closeNode(t, n)
 	m, dispatcher := openSession(t, n, "admin"), openSession(t, n, "functions")

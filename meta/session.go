@@ -14,14 +14,14 @@ import (
 // session is what this node keeps in memory of a session. It lives on when the node loses and
 // regains the lead.
 type session struct {
-	id   fs.SessionID
-	name string
-	seen atomic.Int64 // ns, of the last KeepAlive or Tx, for people
-	gone atomic.Bool  // closed or expired
-	// keeps tells that it may keep what it reads, see recall.go.
-	keeps atomic.Bool
-	// silence is how often expireSessions has looked since the session was last heard of.
-	silence atomic.Int32
+	id       fs.SessionID
+	name     string
+	lastSeen atomic.Int64 // ns, of the last KeepAlive or Tx, for people
+	ended    atomic.Bool  // closed or expired
+	// caching tells that it may keep what it reads, see recall.go.
+	caching atomic.Bool
+	// missedChecks is how often expireSessions has looked since the session was last heard of.
+	missedChecks atomic.Int32
 
 	// Guarded by the proposer.
 	seq  fs.Seq // of the last Tx
@@ -33,27 +33,27 @@ type session struct {
 
 // alive is KindStale when the session has ended.
 func (s *session) alive() error {
-	if s.gone.Load() {
+	if s.ended.Load() {
 		return fs.Errorf("session", fs.KindStale, s.name, "the session has ended")
 	}
 	return nil
 }
 
-// heard notes that the session lives.
-func (s *session) heard(now int64) {
-	s.seen.Store(now)
-	s.silence.Store(0)
+// touch notes that the session lives.
+func (s *session) touch(now int64) {
+	s.lastSeen.Store(now)
+	s.missedChecks.Store(0)
 }
 
 // sessionTable knows the sessions.
 type sessionTable struct {
-	mu   sync.Mutex
-	byID map[fs.SessionID]*session
-	gone map[string]int64 // by name, those that have ended by silence, and did not come back: when they were last heard of, ns
+	mu      sync.Mutex
+	byID    map[fs.SessionID]*session
+	expired map[string]int64 // by name, those that have ended by silence, and did not come back: when they were last heard of, ns
 }
 
 func (t *sessionTable) init() {
-	t.byID, t.gone = map[fs.SessionID]*session{}, map[string]int64{}
+	t.byID, t.expired = map[fs.SessionID]*session{}, map[string]int64{}
 }
 
 // reset makes the table agree with the state. Everybody counts as seen now: a new leader
@@ -67,12 +67,12 @@ func (t *sessionTable) reset(infos []fs.SessionInfo, now int64) {
 		if s == nil {
 			s = &session{id: i.ID, name: i.Name}
 		}
-		s.heard(now)
+		s.touch(now)
 		live[i.ID] = s
 	}
 	for id, s := range t.byID {
 		if live[id] == nil {
-			s.gone.Store(true)
+			s.ended.Store(true)
 		}
 	}
 	t.byID = live
@@ -88,7 +88,7 @@ func (t *sessionTable) add(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.byID[s.id] = s
-	delete(t.gone, s.name)
+	delete(t.expired, s.name)
 }
 
 // addOnce adds a session unless it is known, and returns the one that is.
@@ -106,16 +106,16 @@ func (t *sessionTable) remove(id fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := t.byID[id]; s != nil {
-		s.gone.Store(true)
+		s.ended.Store(true)
 		delete(t.byID, id)
 	}
 }
 
-// vanish remembers a session that has ended by silence.
-func (t *sessionTable) vanish(s *session) {
+// recordExpiry remembers a session that has ended by silence.
+func (t *sessionTable) recordExpiry(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.gone[s.name] = s.seen.Load()
+	t.expired[s.name] = s.lastSeen.Load()
 }
 
 // ids returns the live sessions.
@@ -129,21 +129,21 @@ func (t *sessionTable) ids() []fs.SessionID {
 	return out
 }
 
-// silent returns the sessions that were not heard of at so many looks, this one included.
-func (t *sessionTable) silent(looks int32) []*session {
+// tick returns the sessions that were not heard of at so many looks, this one included.
+func (t *sessionTable) tick(looks int32) []*session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []*session
 	for _, s := range t.byID {
-		if s.silence.Add(1) > looks {
+		if s.missedChecks.Add(1) > looks {
 			out = append(out, s)
 		}
 	}
 	return out
 }
 
-// stamp fills in what a Tx lacks and tells whether it gave it a sequence number. The proposer is locked.
-func (t *sessionTable) stamp(s *session, tx *fs.Tx, now int64) (assigned bool, err error) {
+// stampLocked fills in what a Tx lacks and tells whether it gave it a sequence number. The proposer is locked.
+func (t *sessionTable) stampLocked(s *session, tx *fs.Tx, now int64) (assigned bool, err error) {
 	if tx.Time == 0 {
 		tx.Time = now
 	}
@@ -154,7 +154,7 @@ func (t *sessionTable) stamp(s *session, tx *fs.Tx, now int64) (assigned bool, e
 	if err := s.alive(); err != nil {
 		return false, err
 	}
-	s.heard(now)
+	s.touch(now)
 	tx.Session = s.id
 	if tx.Seq == 0 {
 		tx.Seq = s.seq + 1
@@ -164,22 +164,22 @@ func (t *sessionTable) stamp(s *session, tx *fs.Tx, now int64) (assigned bool, e
 	return false, nil
 }
 
-// advance takes a sequence number for good. The proposer is locked.
-func (t *sessionTable) advance(s *session, seq fs.Seq) {
+// advanceLocked takes a sequence number for good. The proposer is locked.
+func (t *sessionTable) advanceLocked(s *session, seq fs.Seq) {
 	if s != nil {
 		s.seq = max(s.seq, seq)
 	}
 }
 
-// note remembers which entry a session's last Tx is in. The proposer is locked.
-func (t *sessionTable) note(s *session, e *entry) {
+// setLastEntryLocked remembers which entry a session's last Tx is in. The proposer is locked.
+func (t *sessionTable) setLastEntryLocked(s *session, e *entry) {
 	if s != nil {
 		s.last = e
 	}
 }
 
-// lose notes that an entry's Txs are lost. The proposer is locked.
-func (t *sessionTable) lose(e *entry, cause error) {
+// markLostLocked notes that an entry's Txs are lost. The proposer is locked.
+func (t *sessionTable) markLostLocked(e *entry, cause error) {
 	for i := range e.txs {
 		if s := t.get(e.txs[i].session); s != nil {
 			s.lost = cause
@@ -193,7 +193,7 @@ func (n *Node) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
 	if err != nil {
 		return nil, err
 	}
-	return bind(n, s), nil
+	return newService(n, s), nil
 }
 
 func (n *Node) newSession(ctx context.Context, name string) (*session, error) {
@@ -202,16 +202,16 @@ func (n *Node) newSession(ctx context.Context, name string) (*session, error) {
 		return nil, err
 	}
 	s := &session{id: fs.SessionID(res.Ops[0].ID), name: name}
-	s.heard(n.o.Clock())
+	s.touch(n.opts.Clock())
 	n.sessions.add(s)
-	n.keepers.opened(name)
+	n.leases.SessionOpened(name)
 	return s, nil
 }
 
 // Attach returns the service as an existing session sees it: for a client that comes to this node
 // because it leads now. Errors: KindStale (no such session), KindNotLeader, KindUnavailable.
 func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
-	if err := n.verifier.check(ctx); err != nil {
+	if err := n.leaderCheck.check(ctx); err != nil {
 		return nil, err
 	}
 	s, err := readApplied(n, func(r kv.Reader) (*session, error) {
@@ -226,10 +226,10 @@ func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 		return nil, fs.E("attach", fs.KindStale, "", err)
 	}
 	if err != nil {
-		return nil, guard(n, err)
+		return nil, checkStoreError(n, err)
 	}
-	s.heard(n.o.Clock())
-	return bind(n, n.sessions.addOnce(s)), nil
+	s.touch(n.opts.Clock())
+	return newService(n, n.sessions.addOnce(s)), nil
 }
 
 // endSession closes a session in the state, and forgets what is kept of it in memory.
@@ -239,28 +239,28 @@ func (n *Node) endSession(ctx context.Context, id fs.SessionID) error {
 		return err
 	}
 	n.sessions.remove(id)
-	n.locks.release(id)
-	n.keepers.end(id)
-	n.reaper.sessionEnded(id)
+	n.locks.ReleaseSession(id)
+	n.leases.SessionEnded(id)
+	n.reaper.SessionEnded(id)
 	return nil
 }
 
-// sessionLooks is how often a session is looked at in the time that a silent one lives.
-const sessionLooks = 8
+// expiryChecks is how often a session is looked at in the time that a silent one lives.
+const expiryChecks = 8
 
 // expireSessions looks at every session and ends those that have been silent for too long. It counts its own looks and not the
 // time: a node that was stopped for a while, or whose clock was set, has not listened meanwhile.
 func (n *Node) expireSessions(ctx context.Context) {
-	for _, s := range n.sessions.silent(sessionLooks) {
+	for _, s := range n.sessions.tick(expiryChecks) {
 		if !n.leads() {
 			return
 		}
-		n.o.Logger.Info("session expired", "session", s.id, "name", s.name)
+		n.opts.Logger.Info("session expired", "session", s.id, "name", s.name)
 		if err := n.endSession(ctx, s.id); err != nil {
-			n.o.Logger.Warn("session not closed; retrying", "session", s.id, "err", err)
+			n.opts.Logger.Warn("session not closed; retrying", "session", s.id, "err", err)
 			return
 		}
-		n.sessions.vanish(s)
+		n.sessions.recordExpiry(s)
 	}
 }
 

@@ -29,17 +29,17 @@ import (
 type snapshotStore struct {
 	disk disk.FS
 	dir  string // on it
-	// stalled is called when a stream that is being received does not go on: raft waits for it without end, and does nothing else.
-	stalled func()
-	stall   time.Duration // that a stream may pause
-	// received is told of the configuration that came with a stream, for which there is no entry in the log.
-	received func(index uint64, conf raft.Configuration)
+	// OnStall is called when a stream that is being received does not go on: raft waits for it without end, and does nothing else.
+	OnStall      func()
+	stallTimeout time.Duration // that a stream may pause
+	// OnReceive is told of the configuration that came with a stream, for which there is no entry in the log.
+	OnReceive func(index uint64, conf raft.Configuration)
 
 	covered atomic.Uint64 // index of the newest snapshot
 }
 
-// snapshotStall is the usual one: others may wait for this node's vote.
-const snapshotStall = 5 * time.Second
+// stallTimeout is the usual one: others may wait for this node's vote.
+const stallTimeout = 5 * time.Second
 
 // snapshotRecord is the file meta.
 type snapshotRecord struct {
@@ -70,11 +70,11 @@ func newSnapshotStore(d disk.FS, dir string) (*snapshotStore, error) {
 			}
 		}
 	}
-	return &snapshotStore{disk: d, dir: dir, stalled: func() {}, stall: snapshotStall, received: func(uint64, raft.Configuration) {}}, nil
+	return &snapshotStore{disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout, OnReceive: func(uint64, raft.Configuration) {}}, nil
 }
 
-// records returns the snapshots, the newest first.
-func (s *snapshotStore) records() ([]snapshotRecord, error) {
+// Records returns the snapshots, the newest first.
+func (s *snapshotStore) Records() ([]snapshotRecord, error) {
 	entries, err := s.disk.ReadDir(s.dir)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (s *snapshotStore) records() ([]snapshotRecord, error) {
 		if strings.HasSuffix(e.Name, ".tmp") {
 			continue
 		}
-		r, err := s.record(e.Name)
+		r, err := s.Record(e.Name)
 		if fs.KindOf(err) == fs.KindNotFound {
 			continue // removed meanwhile
 		}
@@ -99,7 +99,7 @@ func (s *snapshotStore) records() ([]snapshotRecord, error) {
 	return out, nil
 }
 
-func (s *snapshotStore) record(id string) (snapshotRecord, error) {
+func (s *snapshotStore) Record(id string) (snapshotRecord, error) {
 	var r snapshotRecord
 	b, err := disk.ReadFile(s.disk, path.Join(s.dir, id, "meta"), maxRecord)
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *snapshotStore) record(id string) (snapshotRecord, error) {
 
 // List implements raft.SnapshotStore.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
-	records, err := s.records()
+	records, err := s.Records()
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // Open implements raft.SnapshotStore.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	r, err := s.record(id)
+	r, err := s.Record(id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -163,7 +163,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 		Configuration: conf, ConfigurationIndex: confIndex,
 	}}
 	k := &snapshotSink{store: s, r: r, dir: path.Join(s.dir, r.ID+".tmp")}
-	k.watch = time.AfterFunc(s.stall, s.stalled)
+	k.stallTimer = time.AfterFunc(s.stallTimeout, s.OnStall)
 	if err := disk.RemoveAll(s.disk, k.dir); err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 
 // reap removes all but the newest snapshots.
 func (s *snapshotStore) reap() error {
-	records, err := s.records()
+	records, err := s.Records()
 	if err != nil {
 		return err
 	}
@@ -186,21 +186,21 @@ func (s *snapshotStore) reap() error {
 
 // snapshotSink implements raft.SnapshotSink, for a checkpoint or for a stream.
 type snapshotSink struct {
-	store  *snapshotStore
-	r      snapshotRecord
-	dir    string
-	stream disk.File // nil for a checkpoint
-	size   int64
-	done   bool
-	watch  *time.Timer // runs while a piece of a stream may come
+	store      *snapshotStore
+	r          snapshotRecord
+	dir        string
+	stream     disk.File // nil for a checkpoint
+	size       int64
+	done       bool
+	stallTimer *time.Timer // runs while a piece of a stream may come
 }
 
 // ID implements raft.SnapshotSink.
 func (k *snapshotSink) ID() string { return k.r.ID }
 
-// checkpoint makes the snapshot of a directory that write makes, which returns its applied index.
-func (k *snapshotSink) checkpoint(write func(dir string) (uint64, error)) error {
-	k.watch.Stop()
+// Checkpoint makes the snapshot of a directory that write makes, which returns its applied index.
+func (k *snapshotSink) Checkpoint(write func(dir string) (uint64, error)) error {
+	k.stallTimer.Stop()
 	dir := path.Join(k.dir, "checkpoint")
 	applied, err := write(dir)
 	if err != nil {
@@ -213,8 +213,8 @@ func (k *snapshotSink) checkpoint(write func(dir string) (uint64, error)) error 
 
 // Write implements io.Writer: a piece of a stream from the leader.
 func (k *snapshotSink) Write(b []byte) (int, error) {
-	k.watch.Stop()
-	defer k.watch.Reset(k.store.stall)
+	k.stallTimer.Stop()
+	defer k.stallTimer.Reset(k.store.stallTimeout)
 	if k.stream == nil {
 		f, err := k.store.disk.OpenFile(path.Join(k.dir, "stream"), disk.ReadWrite|disk.Create|disk.Exclusive)
 		if err != nil {
@@ -229,7 +229,7 @@ func (k *snapshotSink) Write(b []byte) (int, error) {
 
 // Close completes the snapshot.
 func (k *snapshotSink) Close() error {
-	k.watch.Stop()
+	k.stallTimer.Stop()
 	if k.done {
 		return nil
 	}
@@ -238,7 +238,7 @@ func (k *snapshotSink) Close() error {
 		return errors.Join(err, k.Cancel())
 	}
 	if received {
-		k.store.received(k.r.ConfigurationIndex, k.r.Configuration)
+		k.store.OnReceive(k.r.ConfigurationIndex, k.r.Configuration)
 	}
 	k.done = true
 	k.store.covered.Store(max(k.r.Index, k.store.covered.Load()))
@@ -278,7 +278,7 @@ func (k *snapshotSink) finish() error {
 
 // Cancel implements raft.SnapshotSink.
 func (k *snapshotSink) Cancel() error {
-	k.watch.Stop()
+	k.stallTimer.Stop()
 	if k.done {
 		return nil
 	}

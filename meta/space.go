@@ -19,28 +19,28 @@ const (
 // watchSpace looks at the disk from time to time.
 func (l *raftLog) watchSpace() {
 	l.n.every(func() time.Duration { return spaceInterval }, func(context.Context) { l.checkSpace() })
-	l.n.every(func() time.Duration { return tidyEvery }, l.tidy)
+	l.n.every(func() time.Duration { return reclaimWhenFull }, l.reclaimSpace)
 }
 
 // checkSpace finds out whether the disk is full: there is less than the reserve, or the ballast was given up and there is no room for it.
 func (l *raftLog) checkSpace() {
-	s, err := l.files.Space()
+	s, err := l.walDir.Space()
 	if err != nil {
-		l.n.o.Logger.Warn("free space of the metadata disk is not known", "err", err)
+		l.n.opts.Logger.Warn("free space of the metadata disk is not known", "err", err)
 		return
 	}
-	keep := reserve(l.n.o.Reserve, s)
-	l.low.Store(s.Free < 4*keep)
+	keep := reserve(l.n.opts.Reserve, s)
+	l.lowSpace.Store(s.Free < 4*keep)
 	full := s.Free < keep
-	if !l.ballast.holds() {
-		full = s.Free < 2*keep || l.ballast.hold(int64(keep)) != nil
+	if !l.ballast.Allocated() {
+		full = s.Free < 2*keep || l.ballast.Allocate(int64(keep)) != nil
 	}
 	if full != l.n.full.Swap(full) {
 		what := "there is room on the metadata disk again"
 		if full {
 			what = "the metadata disk is full: new files are refused until there is room on it"
 		}
-		l.n.o.Logger.Warn(what, "full", full, "free", s.Free)
+		l.n.opts.Logger.Warn(what, "full", full, "free", s.Free)
 	}
 }
 
@@ -71,7 +71,7 @@ func (n *Node) checkRoom(tx *fs.Tx) error {
 		default:
 			continue
 		}
-		return fs.Errorf("propose", fs.KindNoSpace, n.o.Name, "the metadata disk is full; delete files, or make room on it")
+		return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name, "the metadata disk is full; delete files, or make room on it")
 	}
 	return nil
 }

@@ -8,17 +8,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// spares sees to it that some writable group leaves out any one host, or any one disk where all are on one host: whoever cannot reach that one writes there at
+// addSpares sees to it that some writable group leaves out any one host, or any one disk where all are on one host: whoever cannot reach that one writes there at
 // once and without asking, and it stays in use for all others. Where every group has it, as with three disks, that takes groups of a smaller scheme. They
 // have weight 0, which is for those who have no other. It gets the groups as they will be, and returns them with spares among and behind them.
-func (p *planner) spares(groups []fs.PG) []fs.PG {
+func (p *planner) addSpares(groups []fs.PG) []fs.PG {
 	// in counts the writable groups that a part has members of.
 	in, writable := map[string]int{}, 0
 	count := func(pg *fs.PG) {
 		writable++
 		seen := make([]string, 0, len(pg.Members))
 		for _, m := range pg.Members {
-			if s := p.part(m); !slices.Contains(seen, s) {
+			if s := p.faultDomain(m); !slices.Contains(seen, s) {
 				seen = append(seen, s)
 				in[s]++
 			}
@@ -29,9 +29,9 @@ func (p *planner) spares(groups []fs.PG) []fs.PG {
 			count(&groups[i])
 		}
 	}
-	for _, c := range p.well {
-		if out := p.part(c.Info.ID); writable > 0 && in[out] == writable {
-			if i, pg := p.without(out, groups); i < len(groups) {
+	for _, c := range p.healthy {
+		if out := p.faultDomain(c.Info.ID); writable > 0 && in[out] == writable {
+			if i, pg := p.spareWithout(out, groups); i < len(groups) {
 				groups[i] = pg
 				count(&pg)
 			} else if pg.Writable {
@@ -46,26 +46,26 @@ func (p *planner) spares(groups []fs.PG) []fs.PG {
 // isSpare tells whether a group is one for ever. The others are drawn so that each server has its share.
 func isSpare(pg *fs.PG) bool { return pg.Weight == 0 }
 
-// part is what fails together: a host, or a disk if there is one host only.
-func (p *planner) part(id fs.ServerID) string {
-	if c := p.by[id]; c != nil && len(p.hosts) > 1 {
+// faultDomain is what fails together: a host, or a disk if there is one host only.
+func (p *planner) faultDomain(id fs.ServerID) string {
+	if c := p.byID[id]; c != nil && len(p.hosts) > 1 {
 		return hostOf(c.Info.Domain)
 	}
 	return strconv.FormatUint(uint64(id), 10)
 }
 
 func (p *planner) usable(id fs.ServerID) bool {
-	c := p.by[id]
+	c := p.byID[id]
 	return c != nil && c.Score > 0
 }
 
-// without finds a spare group that leaves out a part of the servers: one of groups, or, with index len(groups), a new one. It is not writable if there is none that
+// spareWithout finds a spare group that leaves out a part of the servers: one of groups, or, with index len(groups), a new one. It is not writable if there is none that
 // bears the loss of another.
-func (p *planner) without(out string, groups []fs.PG) (int, fs.PG) {
+func (p *planner) spareWithout(out string, groups []fs.PG) (int, fs.PG) {
 	var left []conscience.Candidate
 	on := map[string]int{}
-	for _, c := range p.well {
-		if p.part(c.Info.ID) != out {
+	for _, c := range p.healthy {
+		if p.faultDomain(c.Info.ID) != out {
 			left = append(left, c)
 			on[hostOf(c.Info.Domain)]++
 		}
@@ -76,8 +76,8 @@ func (p *planner) without(out string, groups []fs.PG) (int, fs.PG) {
 	}
 	scheme := conscience.PolicyOn(hosts)
 	fit := func(pg *fs.PG) bool {
-		return pg.Scheme == scheme && len(pg.Next) == 0 && (len(p.hosts) < 2 || p.spread(pg.Members, scheme)) &&
-			!slices.ContainsFunc(pg.Members, func(id fs.ServerID) bool { return p.part(id) == out || !p.usable(id) })
+		return pg.Scheme == scheme && len(pg.Next) == 0 && (len(p.hosts) < 2 || p.spreadOverHosts(pg.Members, scheme)) &&
+			!slices.ContainsFunc(pg.Members, func(id fs.ServerID) bool { return p.faultDomain(id) == out || !p.usable(id) })
 	}
 	if scheme.M == 0 {
 		return len(groups), fs.PG{}

@@ -12,19 +12,21 @@ import (
 // The reads of a speculation, and what it does not do.
 
 // Session implements fs.Meta.
-func (s *speculation) Session() fs.SessionID { return s.b.s().id }
+func (s *speculation) Session() fs.SessionID { return s.svc.session().id }
 
 // Sync implements fs.Meta: there is nothing to wait for.
 func (s *speculation) Sync(context.Context) error { return nil }
 
 // Alloc implements fs.Meta, from the session's numbers.
-func (s *speculation) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) { return s.b.Alloc(ctx) }
+func (s *speculation) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
+	return s.svc.Alloc(ctx)
+}
 
 // Close implements fs.Meta: it forgets the view.
 func (s *speculation) Close(context.Context) error {
 	s.changes.Reset()
-	if s.moment != nil {
-		s.b.n.forgetMoment(s.moment)
+	if s.view != nil {
+		s.svc.n.closeReadView(s.view)
 	}
 	return nil
 }
@@ -56,8 +58,8 @@ func (s *speculation) Speculate(fs.SpeculateOptions) fs.Speculation { return nil
 
 // Lookup implements fs.Namespace.
 func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	return spec(ctx, s, func(w *witness) (fs.Attr, error) {
-		if err := w.may(dir, state.MayExec); err != nil {
+	return track(ctx, s, func(w *readSet) (fs.Attr, error) {
+		if err := w.checkAccess(dir, state.MayExec); err != nil {
 			return fs.Attr{}, err
 		}
 		w.entry(dir, name)
@@ -71,7 +73,7 @@ func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.A
 
 // GetAttr implements fs.Namespace.
 func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	return spec(ctx, s, func(w *witness) (fs.Attr, error) {
+	return track(ctx, s, func(w *readSet) (fs.Attr, error) {
 		a, err := state.GetAttr(w.view, ino)
 		if err == nil && !a.IsDir() {
 			w.version(ino)
@@ -82,8 +84,8 @@ func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 
 // ReadDir implements fs.Namespace.
 func (s *speculation) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(w *witness) ([]fs.Dirent, error) {
-		err := w.may(dir, state.MayExec)
+	return s.list(ctx, dir, func(w *readSet) ([]fs.Dirent, error) {
+		err := w.checkAccess(dir, state.MayExec)
 		if fs.KindOf(err) == fs.KindAccess { // stat(2) of the entries would fail: names and types only
 			return state.Names(w.view, dir, after, limit)
 		}
@@ -96,12 +98,12 @@ func (s *speculation) ReadDir(ctx context.Context, dir fs.Ino, after string, lim
 
 // Names implements fs.Namespace.
 func (s *speculation) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(w *witness) ([]fs.Dirent, error) { return state.Names(w.view, dir, after, limit) })
+	return s.list(ctx, dir, func(w *readSet) ([]fs.Dirent, error) { return state.Names(w.view, dir, after, limit) })
 }
 
-func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*witness) ([]fs.Dirent, error)) ([]fs.Dirent, error) {
-	return spec(ctx, s, func(w *witness) ([]fs.Dirent, error) {
-		if err := w.may(dir, state.MayRead); err != nil {
+func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*readSet) ([]fs.Dirent, error)) ([]fs.Dirent, error) {
+	return track(ctx, s, func(w *readSet) ([]fs.Dirent, error) {
+		if err := w.checkAccess(dir, state.MayRead); err != nil {
 			return nil, err
 		}
 		w.version(dir)
@@ -111,13 +113,13 @@ func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*witness) 
 
 // Readlink implements fs.Namespace. A link's target never changes.
 func (s *speculation) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
-	return spec(ctx, s, func(w *witness) (string, error) { return state.Readlink(w.view, ino) })
+	return track(ctx, s, func(w *readSet) (string, error) { return state.Readlink(w.view, ino) })
 }
 
 // GetXattr implements fs.Namespace.
 func (s *speculation) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
-	return spec(ctx, s, func(w *witness) ([]byte, error) {
-		if err := w.may(ino, state.MayRead); err != nil {
+	return track(ctx, s, func(w *readSet) ([]byte, error) {
+		if err := w.checkAccess(ino, state.MayRead); err != nil {
 			return nil, err
 		}
 		w.version(ino)
@@ -129,13 +131,13 @@ func (s *speculation) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]
 }
 
 // hides reports whether an extended attribute is for root alone, and the caller is not root.
-func (w *witness) hides(xattr string) bool {
+func (w *readSet) hides(xattr string) bool {
 	return w.cred.UID != 0 && strings.HasPrefix(xattr, "trusted.")
 }
 
 // ListXattr implements fs.Namespace.
 func (s *speculation) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
-	return spec(ctx, s, func(w *witness) ([]string, error) {
+	return track(ctx, s, func(w *readSet) ([]string, error) {
 		w.version(ino)
 		names, err := state.ListXattr(w.view, ino)
 		return slices.DeleteFunc(names, w.hides), err
@@ -144,8 +146,8 @@ func (s *speculation) ListXattr(ctx context.Context, ino fs.Ino) ([]string, erro
 
 // Extents implements fs.Namespace.
 func (s *speculation) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
-	out, err := spec(ctx, s, func(w *witness) (fileExtents, error) {
-		if err := w.may(ino, state.MayRead); err != nil {
+	out, err := track(ctx, s, func(w *readSet) (fileExtents, error) {
+		if err := w.checkAccess(ino, state.MayRead); err != nil {
 			return fileExtents{}, err
 		}
 		w.data(ino)
@@ -157,40 +159,40 @@ func (s *speculation) Extents(ctx context.Context, ino fs.Ino, off, length int64
 
 // Path implements fs.Namespace. It is for messages and makes no precondition.
 func (s *speculation) Path(ctx context.Context, ino fs.Ino) (string, error) {
-	return spec(ctx, s, func(w *witness) (string, error) { return state.Path(w.view, ino) })
+	return track(ctx, s, func(w *readSet) (string, error) { return state.Path(w.view, ino) })
 }
 
 // StatFS implements fs.Namespace.
-func (s *speculation) StatFS(ctx context.Context) (fs.StatFS, error) { return s.b.StatFS(ctx) }
+func (s *speculation) StatFS(ctx context.Context) (fs.StatFS, error) { return s.svc.StatFS(ctx) }
 
 // The queue and the cluster are not files: a speculation sees them as its session does.
 
 // Triggers implements fs.Invocations.
-func (s *speculation) Triggers(ctx context.Context) ([]fs.Trigger, error) { return s.b.Triggers(ctx) }
+func (s *speculation) Triggers(ctx context.Context) ([]fs.Trigger, error) { return s.svc.Triggers(ctx) }
 
 // TriggerVersions implements fs.Invocations.
 func (s *speculation) TriggerVersions(ctx context.Context, name string) ([]fs.TriggerVersion, error) {
-	return s.b.TriggerVersions(ctx, name)
+	return s.svc.TriggerVersions(ctx, name)
 }
 
 // TriggerSource implements fs.Invocations.
 func (s *speculation) TriggerSource(ctx context.Context, name, version string) ([]byte, error) {
-	return s.b.TriggerSource(ctx, name, version)
+	return s.svc.TriggerSource(ctx, name, version)
 }
 
 // Waiting implements fs.Invocations.
 func (s *speculation) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
-	return s.b.Waiting(ctx, trigger, after, limit, wait)
+	return s.svc.Waiting(ctx, trigger, after, limit, wait)
 }
 
 // DeadLetters implements fs.Invocations.
 func (s *speculation) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
-	return s.b.DeadLetters(ctx, trigger, after, limit)
+	return s.svc.DeadLetters(ctx, trigger, after, limit)
 }
 
 // Invocation implements fs.Invocations.
 func (s *speculation) Invocation(ctx context.Context, id fs.InvocationID) (fs.Invocation, error) {
-	return s.b.Invocation(ctx, id)
+	return s.svc.Invocation(ctx, id)
 }
 
 // ReportStatus implements fs.Maintenance: KindUnsupported.
@@ -200,27 +202,27 @@ func (s *speculation) ReportStatus(context.Context, []fs.ServerStatus) (fs.Clust
 
 // ClusterMap implements fs.Maintenance.
 func (s *speculation) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	return s.b.ClusterMap(ctx)
+	return s.svc.ClusterMap(ctx)
 }
 
 // Stripes implements fs.Maintenance.
 func (s *speculation) Stripes(ctx context.Context, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
-	return s.b.Stripes(ctx, want, after, limit)
+	return s.svc.Stripes(ctx, want, after, limit)
 }
 
 // Stripe implements fs.Maintenance.
 func (s *speculation) Stripe(ctx context.Context, id fs.StripeID) (fs.Stripe, error) {
-	return s.b.Stripe(ctx, id)
+	return s.svc.Stripe(ctx, id)
 }
 
 // Inodes implements fs.Maintenance.
 func (s *speculation) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.Attr, error) {
-	return s.b.Inodes(ctx, after, limit)
+	return s.svc.Inodes(ctx, after, limit)
 }
 
 // Misplaced implements fs.Maintenance.
 func (s *speculation) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spot) (fs.Misplaced, error) {
-	return s.b.Misplaced(ctx, what, from)
+	return s.svc.Misplaced(ctx, what, from)
 }
 
 // Recalls implements fs.Meta: KindUnsupported.
@@ -233,11 +235,11 @@ func (s *speculation) Lease(context.Context) (uint64, error) { return 0, unsuppo
 
 // Note implements fs.Maintenance.
 func (s *speculation) Note(ctx context.Context, name string) ([]byte, error) {
-	return s.b.Note(ctx, name)
+	return s.svc.Note(ctx, name)
 }
 
 // Members implements fs.Maintenance.
-func (s *speculation) Members(ctx context.Context) ([]fs.Member, error) { return s.b.Members(ctx) }
+func (s *speculation) Members(ctx context.Context) ([]fs.Member, error) { return s.svc.Members(ctx) }
 
 // Status implements fs.Maintenance.
-func (s *speculation) Status(ctx context.Context) (fs.MetaStatus, error) { return s.b.Status(ctx) }
+func (s *speculation) Status(ctx context.Context) (fs.MetaStatus, error) { return s.svc.Status(ctx) }

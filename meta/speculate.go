@@ -25,15 +25,15 @@ import (
 //
 // So two functions that create different files in one directory do not meet.
 type speculation struct {
-	b       *bound
-	o       fs.SpeculateOptions
+	svc     *service
+	opts    fs.SpeculateOptions
 	base    switchable
 	changes *kv.Overlay
 	machine *state.Machine
 	tx      fs.Tx
 	seen    map[preKey]bool
-	begun   bool    // something was read
-	moment  *moment // that all reads are of; nil: each is of its own
+	begun   bool      // something was read
+	view    *readView // that all reads are of; nil: each is of its own
 }
 
 type preKey struct {
@@ -45,8 +45,8 @@ type preKey struct {
 // switchable is a reader whose target is set for the time of one call.
 type switchable struct{ kv.Reader }
 
-func newSpeculation(b *bound, o fs.SpeculateOptions) *speculation {
-	s := &speculation{b: b, o: o, machine: state.NewMachine(), seen: map[preKey]bool{}}
+func newSpeculation(b *service, o fs.SpeculateOptions) *speculation {
+	s := &speculation{svc: b, opts: o, machine: state.NewMachine(), seen: map[preKey]bool{}}
 	s.machine.NoEvents = true
 	s.changes = kv.NewOverlay(&s.base)
 	s.tx = fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain}
@@ -56,29 +56,29 @@ func newSpeculation(b *bound, o fs.SpeculateOptions) *speculation {
 // Tx implements fs.Speculation.
 func (s *speculation) Tx() *fs.Tx { return &s.tx }
 
-// sight is what a call read, and what it saw of others' state.
-type sight[T any] struct {
+// observation is what a call read, and what it saw of others' state.
+type observation[T any] struct {
 	value T
 	pre   []fs.Pre
 }
 
-// spec runs f on the speculation's view and records what it saw, of an error too: a function that goes
+// track runs f on the speculation's view and records what it saw, of an error too: a function that goes
 // another way because a name is missing relies on that. f may run twice.
-func spec[T any](ctx context.Context, s *speculation, f func(w *witness) (T, error)) (T, error) {
+func track[T any](ctx context.Context, s *speculation, f func(w *readSet) (T, error)) (T, error) {
 	var failed error
-	out, err := readThen(ctx, s, func(r kv.Reader) (sight[T], error) {
+	out, err := readSpeculative(ctx, s, func(r kv.Reader) (observation[T], error) {
 		s.base.Reader = r
 		defer func() { s.base.Reader = nil }()
-		w := witness{base: r, view: s.changes, cred: &s.o.Cred, strict: s.moment != nil}
+		w := readSet{base: r, view: s.changes, cred: &s.opts.Cred, strict: s.view != nil}
 		v, err := f(&w)
 		if err == nil {
 			err = w.err
 		}
 		if err != nil && errors.Is(err, kv.ErrIO) {
-			return sight[T]{}, err
+			return observation[T]{}, err
 		}
 		failed = err
-		return sight[T]{v, w.pre}, nil
+		return observation[T]{v, w.pre}, nil
 	})
 	if err != nil {
 		return out.value, err
@@ -92,8 +92,8 @@ func spec[T any](ctx context.Context, s *speculation, f func(w *witness) (T, err
 	return out.value, failed
 }
 
-// witness notes preconditions during one call.
-type witness struct {
+// readSet notes preconditions during one call.
+type readSet struct {
 	base kv.Reader // what others see
 	view kv.Reader // with the speculation's changes over it
 	cred *fs.Cred
@@ -103,7 +103,7 @@ type witness struct {
 	strict bool
 }
 
-func (w *witness) attr(ino fs.Ino) (fs.Attr, bool) {
+func (w *readSet) attr(ino fs.Ino) (fs.Attr, bool) {
 	a, err := state.GetAttr(w.base, ino)
 	if err != nil && !errors.Is(err, fs.KindNotFound) && w.err == nil {
 		w.err = err
@@ -112,21 +112,21 @@ func (w *witness) attr(ino fs.Ino) (fs.Attr, bool) {
 }
 
 // version notes an inode's version.
-func (w *witness) version(ino fs.Ino) {
+func (w *readSet) version(ino fs.Ino) {
 	if a, ok := w.attr(ino); ok {
 		w.pre = append(w.pre, fs.Pre{Kind: fs.PreVersion, Ino: ino, Version: a.Version})
 	}
 }
 
 // data notes the version of an inode's content.
-func (w *witness) data(ino fs.Ino) {
+func (w *readSet) data(ino fs.Ino) {
 	if a, ok := w.attr(ino); ok {
 		w.pre = append(w.pre, fs.Pre{Kind: fs.PreData, Ino: ino, Version: a.DataVersion})
 	}
 }
 
 // entry notes what a directory has under a name. A directory of the speculation's own has nothing.
-func (w *witness) entry(dir fs.Ino, name string) {
+func (w *readSet) entry(dir fs.Ino, name string) {
 	if name == "" {
 		return
 	}
@@ -142,8 +142,8 @@ func (w *witness) entry(dir fs.Ino, name string) {
 	}
 }
 
-// may checks a permission on an inode as the speculation sees it.
-func (w *witness) may(ino fs.Ino, mask uint32) error {
+// checkAccess checks a permission on an inode as the speculation sees it.
+func (w *readSet) checkAccess(ino fs.Ino, mask uint32) error {
 	a, err := state.GetAttr(w.view, ino)
 	if err != nil {
 		return err
@@ -154,10 +154,10 @@ func (w *witness) may(ino fs.Ino, mask uint32) error {
 // Propose implements fs.Meta: on this view only.
 func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Result, error) {
 	try := *tx
-	try.Session, try.Seq = s.b.s().id, 0
-	try.Time, try.Cred, try.Check, try.Chain = s.o.Time, s.o.Cred, true, s.o.Chain
+	try.Session, try.Seq = s.svc.session().id, 0
+	try.Time, try.Cred, try.Check, try.Chain = s.opts.Time, s.opts.Cred, true, s.opts.Chain
 	var delta *kv.Overlay
-	res, err := spec(ctx, s, func(w *witness) (fs.Result, error) {
+	res, err := track(ctx, s, func(w *readSet) (fs.Result, error) {
 		w.preconditions(try.Pre)
 		for _, op := range try.Ops {
 			w.targets(op)
@@ -170,7 +170,7 @@ func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Res
 		return fs.Result{}, err
 	}
 	delta.Flush(s.changes)
-	kept, err := detached(tx.Ops)
+	kept, err := cloneOps(tx.Ops)
 	if err != nil {
 		return fs.Result{}, err
 	}
@@ -178,9 +178,9 @@ func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Res
 	return res, nil
 }
 
-// detached copies operations with all their bytes: they are proposed for real long after
+// cloneOps copies operations with all their bytes: they are proposed for real long after
 // their maker has used its buffers for something else.
-func detached(ops []fs.Op) ([]fs.Op, error) {
+func cloneOps(ops []fs.Op) ([]fs.Op, error) {
 	d := fs.Decoder{B: (&fs.Tx{Ops: ops}).Append(nil)}
 	var tx fs.Tx
 	tx.Decode(&d)
@@ -189,7 +189,7 @@ func detached(ops []fs.Op) ([]fs.Op, error) {
 
 // preconditions notes what an inner Tx says it saw, as it is outside: inside, where they are checked, an
 // inode may have been changed or made.
-func (w *witness) preconditions(list []fs.Pre) {
+func (w *readSet) preconditions(list []fs.Pre) {
 	for i := range list {
 		switch p := &list[i]; p.Kind {
 		case fs.PreVersion:
@@ -203,7 +203,7 @@ func (w *witness) preconditions(list []fs.Pre) {
 }
 
 // targets notes the names that an operation makes or removes.
-func (w *witness) targets(op fs.Op) {
+func (w *readSet) targets(op fs.Op) {
 	switch o := op.(type) {
 	case *fs.Create:
 		w.entry(o.Parent, o.Name)
@@ -227,7 +227,7 @@ func (w *witness) targets(op fs.Op) {
 }
 
 // changed notes what an operation changes, where that matters.
-func (w *witness) changed(ino fs.Ino) {
+func (w *readSet) changed(ino fs.Ino) {
 	if w.strict {
 		w.version(ino)
 	}

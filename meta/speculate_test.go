@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestSpeculationKeepsCopies: what a speculation will propose does not change with the buffers of its maker.
-func TestSpeculationKeepsCopies(t *testing.T) {
+// TestSpeculationCopiesBuffers: what a speculation will propose does not change with the buffers of its maker.
+func TestSpeculationCopiesBuffers(t *testing.T) {
 	m := openSession(t, memory(t, Options{}), "test")
 	s := m.Speculate(fs.SpeculateOptions{Time: 1})
 	ino, _, err := s.Alloc(t.Context())

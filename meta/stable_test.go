@@ -21,11 +21,11 @@ func TestStableStoresAgree(t *testing.T) {
 			copyTree(t, d.path, to)
 			return &dataDir{path: to}
 		}},
-		"file": {&dataDir{disk: disk.NewMem()}, func(d *dataDir) *dataDir {
-			return &dataDir{disk: d.disk.(*disk.Mem).Crashed(testkit.Rand(t))}
+		"file": {&dataDir{FS: disk.NewMem()}, func(d *dataDir) *dataDir {
+			return &dataDir{FS: d.FS.(*disk.Mem).Crashed(testkit.Rand(t))}
 		}},
 	} {
-		open := func() stable {
+		open := func() stableStore {
 			s, err := c.dir.openStable()
 			if err != nil {
 				t.Fatal(name, err)

@@ -10,36 +10,36 @@ import (
 )
 
 // A disk that hangs holds up raft's main loop and not its heartbeats: the others would follow a leader for ever who commits nothing. So one whose
-// log has waited for its disk for longer than diskPatience falls silent, as if it were dead, and refuses what it is asked. When the disk goes on, somebody else
+// log has waited for its disk for longer than defaultDiskTimeout falls silent, as if it were dead, and refuses what it is asked. When the disk goes on, somebody else
 // leads; if not, this node asks for it.
 
-// diskPatience is how long a leader waits for its disk: longer than the pauses that cheap memory cards make.
-const diskPatience = 5 * time.Second
+// defaultDiskTimeout is how long a leader waits for its disk: longer than the pauses that cheap memory cards make.
+const defaultDiskTimeout = 5 * time.Second
 
 var errDiskHangs = errors.New("the disk of this node's metadata hangs; another node takes over")
 
-// diskWatch knows for how long the log has waited for its disk and got nothing from it.
-type diskWatch struct {
+// diskWatchdog knows for how long the log has waited for its disk and got nothing from it.
+type diskWatchdog struct {
 	mu      sync.Mutex
 	waiting int       // calls
 	since   time.Time // the first of them began, or another ended
 
-	flush time.Duration // that one takes, on average over the last ones
+	syncTime time.Duration // that one takes, on average over the last ones
 
-	mute bool // this node has fallen silent; for the goroutine that looks
+	isolated bool // this node has fallen silent; for the goroutine that looks
 }
 
-// flushed measures a flush of the disk.
-func (w *diskWatch) flushed(flush func() error) error {
+// timeSync measures a flush of the disk.
+func (w *diskWatchdog) timeSync(flush func() error) error {
 	began := time.Now()
 	err := flush()
 	took := time.Since(began)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.flush == 0 {
-		w.flush = took
+	if w.syncTime == 0 {
+		w.syncTime = took
 	}
-	w.flush += (took - w.flush) / 16
+	w.syncTime += (took - w.syncTime) / 16
 	return err
 }
 
@@ -49,15 +49,15 @@ func (n *Node) FlushTime() time.Duration {
 	if !ok {
 		return 0
 	}
-	l.disk.mu.Lock()
-	defer l.disk.mu.Unlock()
-	return l.disk.flush
+	l.watchdog.mu.Lock()
+	defer l.watchdog.mu.Unlock()
+	return l.watchdog.syncTime
 }
 
-func (w *diskWatch) begin() { w.change(1) }
-func (w *diskWatch) end()   { w.change(-1) }
+func (w *diskWatchdog) begin() { w.addWaiting(1) }
+func (w *diskWatchdog) end()   { w.addWaiting(-1) }
 
-func (w *diskWatch) change(calls int) {
+func (w *diskWatchdog) addWaiting(calls int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == 0 || calls < 0 {
@@ -66,7 +66,7 @@ func (w *diskWatch) change(calls int) {
 	w.waiting += calls
 }
 
-func (w *diskWatch) waits() time.Duration {
+func (w *diskWatchdog) stalledFor() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == 0 {
@@ -77,19 +77,19 @@ func (w *diskWatch) waits() time.Duration {
 
 // watchDisk is called again and again.
 func (l *raftLog) watchDisk(context.Context) {
-	waits := l.disk.waits()
-	hangs := waits > l.n.o.diskPatience
+	waits := l.watchdog.stalledFor()
+	hangs := waits > l.n.opts.diskTimeout
 	switch {
-	case hangs && !l.disk.mute && !l.lone() && l.n.leads():
-		l.disk.mute = true
-		l.n.o.Logger.Error("the disk of this node's metadata hangs: another node is to lead", "for", waits)
-		l.links.silence(true)
-		l.n.resign(fs.E("metadata", fs.KindUnavailable, l.n.o.Name, errDiskHangs))
-	case !hangs && l.disk.mute:
-		l.disk.mute = false
-		l.links.silence(false)
-		if err := l.handOver(); err != nil {
-			l.n.o.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
+	case hangs && !l.watchdog.isolated && !l.SoleVoter() && l.n.leads():
+		l.watchdog.isolated = true
+		l.n.opts.Logger.Error("the disk of this node's metadata hangs: another node is to lead", "for", waits)
+		l.transport.isolate(true)
+		l.n.resign(fs.E("metadata", fs.KindUnavailable, l.n.opts.Name, errDiskHangs))
+	case !hangs && l.watchdog.isolated:
+		l.watchdog.isolated = false
+		l.transport.isolate(false)
+		if err := l.requestTransfer(); err != nil {
+			l.n.opts.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
 		}
 	}
 }

@@ -10,11 +10,11 @@ import (
 )
 
 // Status implements fs.Maintenance.
-func (b *bound) Status(ctx context.Context) (fs.MetaStatus, error) {
+func (b *service) Status(ctx context.Context) (fs.MetaStatus, error) {
 	if err := b.ready(ctx); err != nil {
 		return fs.MetaStatus{}, err
 	}
-	if err := b.n.prop.drain(ctx); err != nil { // the counters are of what is applied
+	if err := b.n.proposer.drain(ctx); err != nil { // the counters are of what is applied
 		return fs.MetaStatus{}, err
 	}
 	return b.n.Status()
@@ -33,14 +33,14 @@ func (n *Node) Stopped() error {
 
 // Status tells about this node, leader or not.
 func (n *Node) Status() (fs.MetaStatus, error) {
-	st := fs.MetaStatus{Node: n.o.Name, Applied: n.applied.Load()}
-	leader, members := n.log.leader()
+	st := fs.MetaStatus{Node: n.opts.Name, Applied: n.applied.Load()}
+	leader, members := n.log.Leader()
 	st.Leader, st.Peers = leader.Name, members
-	st.Term, st.Commit = n.log.position()
+	st.Term, st.Commit = n.log.Position()
 	if failed := n.failure.Load(); failed != nil { // the store may be closed
 		return st, *failed
 	}
-	n.base.RLock()
+	n.storeMu.RLock()
 	c, err := state.GetCounters(n.store)
 	if err == nil {
 		st.Sessions, err = state.Sessions(n.store)
@@ -48,13 +48,13 @@ func (n *Node) Status() (fs.MetaStatus, error) {
 	if err == nil {
 		st.System, err = state.System(n.store)
 	}
-	n.base.RUnlock()
+	n.storeMu.RUnlock()
 	if err != nil {
-		return st, guard(n, err)
+		return st, checkStoreError(n, err)
 	}
 	for i := range st.Sessions {
 		if s := n.sessions.get(st.Sessions[i].ID); s != nil {
-			st.Sessions[i].Seen = s.seen.Load()
+			st.Sessions[i].Seen = s.lastSeen.Load()
 		}
 	}
 	st.Inodes, st.Stripes, st.Orphans = c.Inodes, c.Stripes, c.Orphans
@@ -66,11 +66,11 @@ func (n *Node) Status() (fs.MetaStatus, error) {
 func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs.Ino) (more bool)) error {
 	last := fs.Ino(0)
 	for from := (fs.Spot{}); ; {
-		n.base.RLock()
-		files, next, err := state.FilesOn(n.store, on, from, listChunk)
-		n.base.RUnlock()
+		n.storeMu.RLock()
+		files, next, err := state.FilesOn(n.store, on, from, listBatch)
+		n.storeMu.RUnlock()
 		if err != nil {
-			return guard(n, err)
+			return checkStoreError(n, err)
 		}
 		for _, ino := range files {
 			if ino != last && !f(ino) {
@@ -89,8 +89,8 @@ func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs
 
 // Digest is a checksum of this node's state as of the entry with an index: that of any other member is the same there.
 func (n *Node) Digest() (applied uint64, sum uint32, err error) {
-	n.base.RLock() // nothing is applied meanwhile
-	defer n.base.RUnlock()
+	n.storeMu.RLock() // nothing is applied meanwhile
+	defer n.storeMu.RUnlock()
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	h := crc32.New(castagnoli)
@@ -99,26 +99,26 @@ func (n *Node) Digest() (applied uint64, sum uint32, err error) {
 }
 
 // Note implements fs.Maintenance.
-func (b *bound) Note(ctx context.Context, name string) ([]byte, error) {
+func (b *service) Note(ctx context.Context, name string) ([]byte, error) {
 	return read(ctx, b, func(r kv.Reader) ([]byte, error) { return state.Note(r, name) })
 }
 
 // Members implements fs.Maintenance.
-func (b *bound) Members(ctx context.Context) ([]fs.Member, error) {
+func (b *service) Members(ctx context.Context) ([]fs.Member, error) {
 	return read(ctx, b, state.Members)
 }
 
 // ReportStatus implements fs.Maintenance.
-func (b *bound) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
+func (b *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
 	if err := b.ready(ctx); err != nil {
 		return fs.ClusterMap{}, err
 	}
-	b.n.placer.hear(status)
+	b.n.placer.Report(status)
 	return b.ClusterMap(ctx)
 }
 
 // ClusterMap implements fs.Maintenance.
-func (b *bound) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+func (b *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	m, err := read(ctx, b, clusterMap)
 	if err != nil {
 		return fs.ClusterMap{}, err
@@ -126,8 +126,8 @@ func (b *bound) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	m.Scores = make([]float64, len(m.Servers))
 	m.Status = make([]fs.ServerStatus, len(m.Servers))
 	for i := range m.Servers {
-		m.Scores[i] = b.n.placer.score(m.Servers[i].ID)
-		m.Status[i] = b.n.collector.asFree(b.n.placer.last(m.Servers[i].ID))
+		m.Scores[i] = b.n.placer.Score(m.Servers[i].ID)
+		m.Status[i] = b.n.collector.CountAsFree(b.n.placer.Status(m.Servers[i].ID))
 	}
 	return m, nil
 }
@@ -148,7 +148,7 @@ func clusterMap(r kv.Reader) (m fs.ClusterMap, err error) {
 
 // StatFS implements fs.Namespace. It does not wait for what others were promised: sizes are
 // of some moment anyway.
-func (b *bound) StatFS(ctx context.Context) (fs.StatFS, error) {
+func (b *service) StatFS(ctx context.Context) (fs.StatFS, error) {
 	type sizes struct {
 		c state.Counters
 		m fs.ClusterMap
@@ -162,6 +162,6 @@ func (b *bound) StatFS(ctx context.Context) (fs.StatFS, error) {
 	if err != nil {
 		return fs.StatFS{}, err
 	}
-	capacity, free := b.n.placer.space(&s.m)
+	capacity, free := b.n.placer.Space(&s.m)
 	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
 }

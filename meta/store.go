@@ -19,14 +19,14 @@ import (
 // Reads may run concurrently; begin and commit are for the applying goroutine.
 type store interface {
 	kv.Reader
-	// begin returns a view of changes over the store, empty. There is one at a time.
-	begin() *kv.Overlay
-	// concurrent tells whether reads may go on during a commit; what it writes they see then whole or not.
-	concurrent() bool
+	// Begin returns a view of changes over the store, empty. There is one at a time.
+	Begin() *kv.Overlay
+	// ConcurrentReads tells whether reads may go on during a commit; what it writes they see then whole or not.
+	ConcurrentReads() bool
 	// commit writes the changes of what begin returned, all at once, and empties it.
 	commit() error
-	// freeze returns the state of now, to be read by many and to be closed. It may be called like a read.
-	freeze() frozen
+	// Freeze returns the state of now, to be read by many and to be closed. It may be called like a read.
+	Freeze() frozen
 	close() error
 }
 
@@ -36,13 +36,13 @@ type pebbleStore struct {
 }
 
 func openPebbleStore(dir *dataDir, o *Options) (*pebbleStore, error) {
-	p, err := kv.OpenPebble(dir.sub("state"), kv.Options{
-		FS:         dir.vfs(),
+	p, err := kv.OpenPebble(dir.Path("state"), kv.Options{
+		FS:         dir.VFS(),
 		BlockCache: o.BlockCache,
 		Rising:     state.Rising,
 		Apart:      state.Apart,
 		Values:     o.Cache,
-		Mend:       func(file string) bool { return mendTable(o, dir, file) },
+		Mend:       func(file string) bool { return repairTable(o, dir, file) },
 		OnError:    o.storeErrors(),
 	})
 	if err != nil {
@@ -61,22 +61,22 @@ func (o *Options) storeErrors() func(error) {
 		} else if now, last := time.Now().UnixNano(), told.Load(); now-last > int64(time.Minute) && told.CompareAndSwap(last, now) {
 			o.Logger.Error("the metadata store cannot write, and tries again", "err", err)
 		}
-		time.Sleep(storePause)
+		time.Sleep(retryPause)
 	}
 }
 
-// storePause is how long the store waits before it tries again.
-const storePause = 100 * time.Millisecond
+// retryPause is how long the store waits before it tries again.
+const retryPause = 100 * time.Millisecond
 
-func (s *pebbleStore) begin() *kv.Overlay {
+func (s *pebbleStore) Begin() *kv.Overlay {
 	s.b.Reset()
 	return &s.b.Overlay
 }
 
-func (s *pebbleStore) commit() error    { return s.Commit(s.b) }
-func (s *pebbleStore) concurrent() bool { return true }
+func (s *pebbleStore) commit() error         { return s.Commit(s.b) }
+func (s *pebbleStore) ConcurrentReads() bool { return true }
 
-func (s *pebbleStore) freeze() frozen { return s.Snapshot() }
+func (s *pebbleStore) Freeze() frozen { return s.Snapshot() }
 
 func (s *pebbleStore) close() error { return s.Close() }
 
@@ -90,7 +90,7 @@ func newMemStore() *memStore {
 	return &memStore{m, kv.NewOverlay(m)}
 }
 
-func (s *memStore) begin() *kv.Overlay {
+func (s *memStore) Begin() *kv.Overlay {
 	s.b.Reset()
 	return s.b
 }
@@ -101,9 +101,9 @@ func (s *memStore) commit() error {
 	return nil
 }
 
-func (s *memStore) concurrent() bool { return false }
+func (s *memStore) ConcurrentReads() bool { return false }
 
-func (s *memStore) freeze() frozen {
+func (s *memStore) Freeze() frozen {
 	m := kv.NewMem()
 	_ = s.Scan(nil, nil, false, func(k, v []byte) bool { // memory does not fail
 		m.Set(k, v)
@@ -165,6 +165,6 @@ func (n *Node) loadPosition() error {
 		id = entryID{}
 	}
 	n.applied.Store(index)
-	n.last = id
-	return n.missDigest()
+	n.lastEntry = id
+	return n.markDigestMissed()
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// TestStoreCannotWrite: a store whose directory is taken away tries again at leisure, and says so once.
-func TestStoreCannotWrite(t *testing.T) {
+// TestWriteErrorsBackOff: a store whose directory is taken away tries again at leisure, and says so once.
+func TestWriteErrorsBackOff(t *testing.T) {
 	t.Parallel()
 	data := &dataDir{path: t.TempDir()}
-	dir := data.sub("state")
+	dir := data.Path("state")
 	var log bytes.Buffer // written by the store's background only, which has ended when it is read
 	o := Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	s, err := openPebbleStore(data, &o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.begin().Set([]byte("a"), []byte("b"))
+	s.Begin().Set([]byte("a"), []byte("b"))
 	if err := s.commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestStoreCannotWrite(t *testing.T) {
 	select {
 	case err := <-flushed:
 		t.Fatalf("what cannot be written was: %v", err)
-	case <-time.After(10 * storePause):
+	case <-time.After(10 * retryPause):
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -52,19 +52,19 @@ func TestStoreCannotWrite(t *testing.T) {
 	}
 }
 
-// TestStoreEnds: a store whose directory is taken away can be closed, though there is something that it could not write.
-func TestStoreEnds(t *testing.T) {
+// TestCloseAfterWriteError: a store whose directory is taken away can be closed, though there is something that it could not write.
+func TestCloseAfterWriteError(t *testing.T) {
 	t.Parallel()
 	data := &dataDir{path: t.TempDir()}
 	s, err := openPebbleStore(data, &Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.begin().Set([]byte("a"), []byte("b"))
+	s.Begin().Set([]byte("a"), []byte("b"))
 	if err := s.commit(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.RemoveAll(data.sub("state")); err != nil {
+	if err := os.RemoveAll(data.Path("state")); err != nil {
 		t.Fatal(err)
 	}
 	closed := make(chan error, 1)

@@ -23,19 +23,19 @@ import (
 // Integers are big-endian. Files lie in one directory.
 
 const (
-	streamMagic   = "WKMS"
-	streamVersion = 1
-	streamHead    = 4 + 4 + 8 + 4
-	streamFile    = 4 + 8
+	streamMagic     = "WKMS"
+	streamVersion   = 1
+	streamHeaderLen = 4 + 4 + 8 + 4
+	fileHeaderLen   = 4 + 8
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type streamEntry struct {
-	name string
-	size int64
-	disk disk.FS // where the file is
-	path string
+	Name string
+	Size int64
+	Disk disk.FS // where the file is
+	Path string
 }
 
 // streamFiles lists a directory's files and tells the stream's length.
@@ -44,14 +44,14 @@ func streamFiles(d disk.FS, dir string) ([]streamEntry, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	total := int64(streamHead + 4)
+	total := int64(streamHeaderLen + 4)
 	var out []streamEntry
 	for _, e := range entries {
 		if e.Dir {
 			return nil, 0, fmt.Errorf("state store has %s, which is no file", e.Name)
 		}
 		out = append(out, streamEntry{e.Name, e.Size, d, path.Join(dir, e.Name)})
-		total += streamFile + int64(len(e.Name)) + e.Size
+		total += fileHeaderLen + int64(len(e.Name)) + e.Size
 	}
 	return out, total, nil
 }
@@ -69,12 +69,12 @@ func writeStream(to io.Writer, files []streamEntry, applied uint64) error {
 		return err
 	}
 	for _, f := range files {
-		b := binary.BigEndian.AppendUint32(nil, uint32(len(f.name)))
-		b = binary.BigEndian.AppendUint64(b, uint64(f.size))
-		if _, err := w.Write(append(b, f.name...)); err != nil {
+		b := binary.BigEndian.AppendUint32(nil, uint32(len(f.Name)))
+		b = binary.BigEndian.AppendUint64(b, uint64(f.Size))
+		if _, err := w.Write(append(b, f.Name...)); err != nil {
 			return err
 		}
-		if err := copyFileTo(w, f.disk, f.path, f.size); err != nil {
+		if err := copyFileTo(w, f.Disk, f.Path, f.Size); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func copyFileTo(w io.Writer, d disk.FS, name string, size int64) error {
 
 // streamApplied reads the applied index of a stream's state.
 func streamApplied(r io.Reader) (uint64, error) {
-	var head [streamHead]byte
+	var head [streamHeaderLen]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return 0, fmt.Errorf("snapshot stream: %w", err)
 	}
@@ -121,7 +121,7 @@ func readStream(r io.Reader, d disk.FS, dir string) (applied uint64, err error) 
 	plain := bufio.NewReaderSize(r, 256<<10)
 	s := io.TeeReader(plain, sum)
 	// The count of files follows what streamApplied checks.
-	head := make([]byte, streamHead)
+	head := make([]byte, streamHeaderLen)
 	if _, err := io.ReadFull(s, head); err != nil {
 		return 0, fmt.Errorf("snapshot stream: %w", err)
 	}
@@ -141,7 +141,7 @@ func readStream(r io.Reader, d disk.FS, dir string) (applied uint64, err error) 
 }
 
 func readStreamFile(r io.Reader, d disk.FS, dir string) error {
-	var head [streamFile]byte
+	var head [fileHeaderLen]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return err
 	}

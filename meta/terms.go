@@ -14,37 +14,37 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// stable keeps raft's term and vote: bolt does, which wants a real file, or terms on any other disk.
-type stable interface {
+// stableStore keeps raft's term and vote: bolt does, which wants a real file, or terms on any other disk.
+type stableStore interface {
 	raft.StableStore
 	Close() error
 }
 
-func (d *dataDir) openStable() (stable, error) {
-	if !d.real() {
-		return openTerms(d.disk)
+func (d *dataDir) openStable() (stableStore, error) {
+	if !d.IsReal() {
+		return openFileStableStore(d.FS)
 	}
 	return raftboltdb.New(raftboltdb.Options{
-		Path: d.sub("raft.db"),
+		Path: d.Path("raft.db"),
 		BoltOptions: &bbolt.Options{
 			Timeout: time.Second, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
 		},
 	})
 }
 
-// terms is a file that is written anew for each change.
-type terms struct {
+// fileStableStore is a file that is written anew for each change.
+type fileStableStore struct {
 	disk disk.FS
 
 	mu     sync.Mutex
 	values map[string][]byte
 }
 
-const termsFile = "terms"
+const stableFile = "terms"
 
-func openTerms(d disk.FS) (*terms, error) {
-	t := &terms{disk: d, values: make(map[string][]byte)}
-	b, err := disk.ReadFile(d, termsFile, 1<<16)
+func openFileStableStore(d disk.FS) (*fileStableStore, error) {
+	t := &fileStableStore{disk: d, values: make(map[string][]byte)}
+	b, err := disk.ReadFile(d, stableFile, 1<<16)
 	if fs.KindOf(err) == fs.KindNotFound {
 		return t, nil
 	}
@@ -55,7 +55,7 @@ func openTerms(d disk.FS) (*terms, error) {
 }
 
 // Get implements raft.StableStore.
-func (t *terms) Get(key []byte) ([]byte, error) {
+func (t *fileStableStore) Get(key []byte) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if v, ok := t.values[string(key)]; ok {
@@ -65,7 +65,7 @@ func (t *terms) Get(key []byte) ([]byte, error) {
 }
 
 // Set implements raft.StableStore.
-func (t *terms) Set(key, v []byte) error {
+func (t *fileStableStore) Set(key, v []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.values[string(key)] = v
@@ -73,11 +73,11 @@ func (t *terms) Set(key, v []byte) error {
 	if err != nil {
 		return err
 	}
-	return disk.WriteFile(t.disk, termsFile, b)
+	return disk.WriteFile(t.disk, stableFile, b)
 }
 
 // GetUint64 implements raft.StableStore.
-func (t *terms) GetUint64(key []byte) (uint64, error) {
+func (t *fileStableStore) GetUint64(key []byte) (uint64, error) {
 	v, err := t.Get(key)
 	if err != nil {
 		return 0, err
@@ -86,9 +86,9 @@ func (t *terms) GetUint64(key []byte) (uint64, error) {
 }
 
 // SetUint64 implements raft.StableStore.
-func (t *terms) SetUint64(key []byte, v uint64) error {
+func (t *fileStableStore) SetUint64(key []byte, v uint64) error {
 	return t.Set(key, binary.BigEndian.AppendUint64(nil, v))
 }
 
 // Close implements stable.
-func (t *terms) Close() error { return nil }
+func (t *fileStableStore) Close() error { return nil }

@@ -139,8 +139,8 @@ func TestPlanReplacesLost(t *testing.T) {
 	}
 }
 
-// TestViewSeesWhat holds a view to what each session may see of pending keys.
-func TestViewSeesWhat(t *testing.T) {
+// TestViewVisibility holds a view to what each session may see of pending keys.
+func TestViewVisibility(t *testing.T) {
 	base := kv.NewMem()
 	for _, k := range []string{"a", "b", "d", "g"} {
 		base.Set([]byte(k), []byte("base"))
@@ -154,7 +154,7 @@ func TestViewSeesWhat(t *testing.T) {
 		for _, k := range del {
 			o.Delete([]byte(string(k)))
 		}
-		p.add(o, g, s)
+		p.Add(o, g, s)
 		return o
 	}
 	first := add(1, 1, "ax", "")
@@ -186,7 +186,7 @@ func TestViewSeesWhat(t *testing.T) {
 		t.Errorf("what session 2 was promised is %v", got)
 	}
 	first.Flush(base)
-	p.drop(first, 1)
+	p.Drop(first, 1)
 	if got := scan(&view{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
 		t.Errorf("with the first applied it is %v", got)
 	}
@@ -195,16 +195,16 @@ func TestViewSeesWhat(t *testing.T) {
 	}
 }
 
-// TestFeedOwnChangesDoNotPushOut lets a session that waits make more changes than the feed keeps.
-func TestFeedOwnChangesDoNotPushOut(t *testing.T) {
+// TestOwnChangesDoNotEvictWaiter lets a session that waits make more changes than the feed keeps.
+func TestOwnChangesDoNotEvictWaiter(t *testing.T) {
 	f := newChangeFeed(8, 100)
-	_, at, err := f.read(t.Context(), 1, 0)
+	_, at, err := f.Read(t.Context(), 1, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := make(chan []fs.Change, 1)
 	go func() {
-		list, _, err := f.read(context.Background(), 1, at)
+		list, _, err := f.Read(context.Background(), 1, at)
 		if err != nil {
 			t.Error(err)
 		}
@@ -216,16 +216,16 @@ func TestFeedOwnChangesDoNotPushOut(t *testing.T) {
 		return len(f.waiting) == 1
 	})
 	for i := range 50 {
-		f.add(1, []fs.Change{{Ino: fs.Ino(i + 1)}})
+		f.Add(1, []fs.Change{{Ino: fs.Ino(i + 1)}})
 	}
-	f.add(2, []fs.Change{{Ino: 777}})
+	f.Add(2, []fs.Change{{Ino: 777}})
 	if list := <-got; !slices.Equal(list, []fs.Change{{Ino: 777}}) {
 		t.Errorf("it got %+v", list)
 	}
 	for i := range 9 {
-		f.add(2, []fs.Change{{Ino: fs.Ino(i + 1)}})
+		f.Add(2, []fs.Change{{Ino: fs.Ino(i + 1)}})
 	}
-	if list, _, err := f.read(t.Context(), 1, at); err != nil || !slices.Equal(list, []fs.Change{{}}) {
+	if list, _, err := f.Read(t.Context(), 1, at); err != nil || !slices.Equal(list, []fs.Change{{}}) {
 		t.Errorf("too far behind it got %+v, %v", list, err)
 	}
 }

@@ -7,30 +7,30 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// verifier makes sure that this node still leads before a read. One round of asking the others
+// leaderCheck makes sure that this node still leads before a read. One round of asking the others
 // serves all readers that came before it began.
-type verifier struct {
+type leaderCheck struct {
 	n       *Node
 	mu      sync.Mutex
 	running bool
-	next    *verifyRound // not begun: takes more readers
+	next    *checkRound // not begun: takes more readers
 }
 
-type verifyRound struct {
+type checkRound struct {
 	done chan struct{}
 	err  error // valid when done is closed
 }
 
 // check returns nil if the node led at some moment since the call began.
-func (v *verifier) check(ctx context.Context) error {
-	if v.n.log.sure() {
+func (v *leaderCheck) check(ctx context.Context) error {
+	if v.n.log.HasLease() {
 		return nil
 	}
 	v.mu.Lock()
 	r := v.next
 	first := r == nil
 	if first {
-		r = &verifyRound{done: make(chan struct{})}
+		r = &checkRound{done: make(chan struct{})}
 		v.next = r
 	}
 	run := first && !v.running
@@ -50,9 +50,9 @@ func (v *verifier) check(ctx context.Context) error {
 }
 
 // run asks, and sends the next round off.
-func (v *verifier) run(r *verifyRound) {
-	v.n.stats.verifies.Add(1)
-	r.err = v.n.log.verify(v.n.ctx)
+func (v *leaderCheck) run(r *checkRound) {
+	v.n.stats.leaderChecks.Add(1)
+	r.err = v.n.log.VerifyLeader(v.n.ctx)
 	close(r.done)
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -35,8 +35,8 @@ type Member struct {
 	Heard time.Time
 }
 
-// election is what keeps the members as choose.go would have them. It is for one goroutine.
-type election struct {
+// reconfigurer is what keeps the members as choose.go would have them. It is for one goroutine.
+type reconfigurer struct {
 	l *raftLog
 
 	unlisted map[string]time.Time // since when a member is in no list
@@ -46,51 +46,51 @@ type election struct {
 	marked     time.Time
 }
 
-// everyElection is how often the members are looked at: often enough that Options.Stable is kept to a tenth.
-func (o *Options) everyElection() time.Duration {
+// reconfigureInterval is how often the members are looked at: often enough that Options.Stable is kept to a tenth.
+func (o *Options) reconfigureInterval() time.Duration {
 	return min(max(o.Stable/10, 10*time.Millisecond), time.Second)
 }
 
-// look asks who there is, and makes the next changes if this node leads.
-func (e *election) look(context.Context) {
+// reconcile asks who there is, and makes the next changes if this node leads.
+func (e *reconfigurer) reconcile(context.Context) {
 	l := e.l
-	list := l.n.o.Peers()
+	list := l.n.opts.Peers()
 	today := map[raft.ServerID]raft.ServerAddress{}
 	for _, c := range list {
 		if c.Addr != "" {
 			today[raft.ServerID(c.Name)] = raft.ServerAddress(c.Addr)
 		}
 	}
-	l.links.resolve(today)
-	self := slices.ContainsFunc(list, func(c Candidate) bool { return c.Name == l.n.o.Name })
+	l.transport.setAddresses(today)
+	self := slices.ContainsFunc(list, func(c Candidate) bool { return c.Name == l.n.opts.Name })
 	if !self || !l.n.leads() { // a list without this node is none: who made it does not know yet
-		*e = election{l: l}
+		*e = reconfigurer{l: l}
 		return
 	}
 	all := e.members(list)
-	leaves := slices.ContainsFunc(all, func(m *member) bool { return m.self && m.leaving })
+	leaves := slices.ContainsFunc(all, func(m *member) bool { return m.Self && m.Leaving })
 	for _, s := range reform(all) {
-		if leaves && s.name == l.n.o.Name {
+		if leaves && s.Name == l.n.opts.Name {
 			continue // the next leader does it
 		}
-		if err := e.take(s); err != nil {
-			l.n.o.Logger.Warn("a change of the metadata's members failed; it is tried again", "change", s.kind.String(), "node", s.name, "err", err)
+		if err := e.apply(s); err != nil {
+			l.n.opts.Logger.Warn("a change of the metadata's members failed; it is tried again", "change", s.Kind.String(), "node", s.Name, "err", err)
 			return
 		}
 	}
 	if !leaves || !l.hasSuccessor() {
 		return // a copy that is to take over may have to catch up
 	}
-	if err := l.handOver(); err != nil {
-		l.n.o.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
+	if err := l.requestTransfer(); err != nil {
+		l.n.opts.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
 	}
 }
 
 // members puts together what the list, the configuration and the links say.
-func (e *election) members(list []Candidate) []*member {
+func (e *reconfigurer) members(list []Candidate) []*member {
 	l, now := e.l, time.Now()
 	commit := l.raft.CommitIndex()
-	if now.Sub(e.marked) > l.links.gap {
+	if now.Sub(e.marked) > l.transport.maxSilence {
 		e.mark, e.next, e.marked = e.next, commit, now
 		if e.mark == 0 {
 			e.mark = commit
@@ -101,56 +101,56 @@ func (e *election) members(list []Candidate) []*member {
 	}
 	var out []*member
 	for _, c := range list {
-		if c.Name != "" && !slices.ContainsFunc(out, func(m *member) bool { return m.name == c.Name }) {
+		if c.Name != "" && !slices.ContainsFunc(out, func(m *member) bool { return m.Name == c.Name }) {
 			// Who was invited and never answered is not asked again at once.
-			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.n.o.Away
-			out = append(out, &member{name: c.Name, addr: c.Addr, host: c.Host, zone: c.Zone, listed: !c.Leaving, leaving: c.Leaving, up: up})
+			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.n.opts.Away
+			out = append(out, &member{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
 		}
 	}
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
-		i := slices.IndexFunc(out, func(m *member) bool { return m.name == string(s.ID) })
+		i := slices.IndexFunc(out, func(m *member) bool { return m.Name == string(s.ID) })
 		if i < 0 {
 			i = len(out)
-			out = append(out, &member{name: string(s.ID)})
+			out = append(out, &member{Name: string(s.ID)})
 		}
-		e.judge(out[i], s, now)
+		e.assess(out[i], s, now)
 	}
 	for _, m := range out {
-		if m.host == "" {
-			m.host = m.name
+		if m.Host == "" {
+			m.Host = m.Name
 		}
 	}
 	return out
 }
 
-// judge fills in what raft knows of a member.
-func (e *election) judge(m *member, s raft.Server, now time.Time) {
-	o := &e.l.n.o
-	m.in, m.known, m.voter = true, string(s.Address), s.Suffrage == raft.Voter
-	if m.self = m.name == o.Name; m.self {
-		m.addr, m.up, m.ready, m.listed = o.Addr, true, true, true
+// assess fills in what raft knows of a member.
+func (e *reconfigurer) assess(m *member, s raft.Server, now time.Time) {
+	o := &e.l.n.opts
+	m.InConfig, m.ConfigAddr, m.Voter = true, string(s.Address), s.Suffrage == raft.Voter
+	if m.Self = m.Name == o.Name; m.Self {
+		m.Addr, m.Up, m.Ready, m.Listed = o.Addr, true, true, true
 		return
 	}
-	f, began := e.l.links.follower(s.ID)
-	m.up = now.Sub(f.last) <= o.Election
-	m.ready = m.up && now.Sub(f.since) >= o.Stable && f.log >= e.mark
-	m.lost = now.Sub(latest(f.last, latest(began, e.invited[m.name]))) >= o.Away
-	if m.leaving {
-		m.lost, m.ready = true, false
+	f, began := e.l.transport.follower(s.ID)
+	m.Up = now.Sub(f.lastResponse) <= o.Election
+	m.Ready = m.Up && now.Sub(f.responsiveSince) >= o.Stable && f.lastIndex >= e.mark
+	m.Lost = now.Sub(latest(f.lastResponse, latest(began, e.invited[m.Name]))) >= o.Away
+	if m.Leaving {
+		m.Lost, m.Ready = true, false
 		return
 	}
-	if m.listed {
-		delete(e.unlisted, m.name)
+	if m.Listed {
+		delete(e.unlisted, m.Name)
 		return
 	}
-	since, ok := e.unlisted[m.name]
+	since, ok := e.unlisted[m.Name]
 	if !ok {
-		since, e.unlisted[m.name] = now, now
+		since, e.unlisted[m.Name] = now, now
 	}
 	if now.Sub(since) < o.Away {
-		m.listed = true // lists may be late
+		m.Listed = true // lists may be late
 	} else {
-		m.lost, m.ready = true, false
+		m.Lost, m.Ready = true, false
 	}
 }
 
@@ -161,67 +161,67 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// errTooFew is why a change waits.
-var errTooFew = errors.New("too few voters answer at the moment")
+// errNoQuorum is why a change waits.
+var errNoQuorum = errors.New("too few voters answer at the moment")
 
-// take makes one change, unless those who must agree to it do not answer: raft would make it and then end the leader's term.
-func (e *election) take(s step) error {
+// apply makes one change, unless those who must agree to it do not answer: raft would make it and then end the leader's term.
+func (e *reconfigurer) apply(s step) error {
 	l := e.l
 	servers := l.raft.GetConfiguration().Configuration().Servers
-	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == s.name })
+	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == s.Name })
 	switch {
-	case s.kind == stepInvite:
+	case s.Kind == stepInvite:
 	case i < 0:
 		return nil // it has been done
-	case s.kind == stepPromote:
+	case s.Kind == stepPromote:
 		servers = slices.Clone(servers)
 		servers[i].Suffrage = raft.Voter
-	case s.kind == stepDemote:
+	case s.Kind == stepDemote:
 		servers = slices.Clone(servers)
 		servers[i].Suffrage = raft.Nonvoter
 	}
-	if !l.agree(servers) || s.kind == stepPromote && !l.answers(servers[i].ID) {
-		return errTooFew
+	if !l.quorumResponds(servers) || s.Kind == stepPromote && !l.responsive(servers[i].ID) {
+		return errNoQuorum
 	}
-	l.n.o.Logger.Info("the metadata's members change", "change", s.kind.String(), "node", s.name, "addr", s.addr)
-	if s.kind == stepInvite {
-		e.invited[s.name] = time.Now()
+	l.n.opts.Logger.Info("the metadata's members change", "change", s.Kind.String(), "node", s.Name, "addr", s.Addr)
+	if s.Kind == stepInvite {
+		e.invited[s.Name] = time.Now()
 	}
-	id, addr := raft.ServerID(s.name), raft.ServerAddress(s.addr)
-	if s.kind == stepPromote {
+	id, addr := raft.ServerID(s.Name), raft.ServerAddress(s.Addr)
+	if s.Kind == stepPromote {
 		addr = servers[i].Address
 	}
-	return l.change(func() raft.IndexFuture {
+	return l.reconfigure(func() raft.IndexFuture {
 		switch {
-		case s.kind == stepPromote, s.kind == stepMove && servers[i].Suffrage == raft.Voter:
+		case s.Kind == stepPromote, s.Kind == stepMove && servers[i].Suffrage == raft.Voter:
 			return l.raft.AddVoter(id, addr, 0, 0)
-		case s.kind == stepInvite, s.kind == stepMove:
+		case s.Kind == stepInvite, s.Kind == stepMove:
 			return l.raft.AddNonvoter(id, addr, 0, 0)
-		case s.kind == stepDemote:
+		case s.Kind == stepDemote:
 			return l.raft.DemoteVoter(id, 0, 0)
 		}
 		return l.raft.RemoveServer(id, 0, 0)
 	})
 }
 
-// answers tells whether a member has answered just now.
-func (l *raftLog) answers(id raft.ServerID) bool {
-	if string(id) == l.n.o.Name {
+// responsive tells whether a member has answered just now.
+func (l *raftLog) responsive(id raft.ServerID) bool {
+	if string(id) == l.n.opts.Name {
 		return true
 	}
-	f, _ := l.links.follower(id)
-	return time.Since(f.last) <= l.n.o.Election
+	f, _ := l.transport.follower(id)
+	return time.Since(f.lastResponse) <= l.n.opts.Election
 }
 
-// agree tells whether a majority of the voters among some servers answers.
-func (l *raftLog) agree(servers []raft.Server) bool {
+// quorumResponds tells whether a majority of the voters among some servers answers.
+func (l *raftLog) quorumResponds(servers []raft.Server) bool {
 	voters, up := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if l.answers(s.ID) {
+		if l.responsive(s.ID) {
 			up++
 		}
 	}
@@ -237,10 +237,10 @@ func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 		return fs.Errorf(op, fs.KindUnsupported, p.Name, "this node has no raft")
 	}
 	id, addr := raft.ServerID(p.Name), raft.ServerAddress(p.Addr)
-	err := l.change(func() raft.IndexFuture { return l.raft.AddNonvoter(id, addr, 0, 0) })
+	err := l.reconfigure(func() raft.IndexFuture { return l.raft.AddNonvoter(id, addr, 0, 0) })
 	for goal := l.raft.CommitIndex(); err == nil; {
-		if f, _ := l.links.follower(id); f.log >= goal && l.answers(id) {
-			err = l.change(func() raft.IndexFuture { return l.raft.AddVoter(id, addr, 0, 0) })
+		if f, _ := l.transport.follower(id); f.lastIndex >= goal && l.responsive(id) {
+			err = l.reconfigure(func() raft.IndexFuture { return l.raft.AddVoter(id, addr, 0, 0) })
 			break
 		}
 		if err := fs.Sleep(ctx, 5*time.Millisecond); err != nil {
@@ -260,21 +260,21 @@ func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 }
 
 // Name is the node's name among the members. It is given once, with the directory.
-func (n *Node) Name() string { return n.o.Name }
+func (n *Node) Name() string { return n.opts.Name }
 
 // Members tells who takes part, by name. A node that is not the leader may be behind.
 func (n *Node) Members() []Member {
 	l, ok := n.log.(*raftLog)
 	if !ok {
-		return []Member{{Name: n.o.Name, Addr: n.o.Addr, Voter: true, Leader: true}}
+		return []Member{{Name: n.opts.Name, Addr: n.opts.Addr, Voter: true, Leader: true}}
 	}
 	_, leader := l.raft.LeaderWithID()
 	var out []Member
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
 		m := Member{Name: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader}
-		if string(leader) == n.o.Name {
-			f, _ := l.links.follower(s.ID)
-			m.Heard = f.last
+		if string(leader) == n.opts.Name {
+			f, _ := l.transport.follower(s.ID)
+			m.Heard = f.lastResponse
 		}
 		out = append(out, m)
 	}
