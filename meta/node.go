@@ -10,6 +10,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/feed"
+	"github.com/wakefs/wakefs/meta/internal/locks"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -20,8 +22,8 @@ type Node struct {
 	opts        Options
 	log         entryLog
 	dir         *dataDir // nil for Memory
-	locks       *lockTable
-	feed        *changeFeed
+	locks       *locks.Table
+	feed        *feed.Feed
 	leases      keepers    // who may have kept what it read
 	invocations *waitQueue // who waits for invocations
 	stats       counters
@@ -138,9 +140,9 @@ func Memory(o Options) (*Node, error) {
 
 func newNode(o Options, s store) *Node {
 	n := &Node{
-		opts: o, locks: newLockTable(),
+		opts: o, locks: locks.New(),
 		// A feed's positions begin at the clock: greater than those of the feed before it.
-		feed:        newChangeFeed(64<<10, uint64(max(o.Clock(), 1))),
+		feed:        feed.New(64<<10, uint64(max(o.Clock(), 1))),
 		invocations: newWaitQueue(), machine: state.NewMachine(),
 	}
 	n.store, n.mu.pending = s, newPending()

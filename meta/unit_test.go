@@ -2,7 +2,6 @@ package meta
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -192,41 +191,6 @@ func TestViewVisibility(t *testing.T) {
 	}
 	if p.keys.Len() != 3 {
 		t.Errorf("%d keys are pending", p.keys.Len())
-	}
-}
-
-// TestOwnChangesDoNotEvictWaiter lets a session that waits make more changes than the feed keeps.
-func TestOwnChangesDoNotEvictWaiter(t *testing.T) {
-	f := newChangeFeed(8, 100)
-	_, at, err := f.Read(t.Context(), 1, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := make(chan []fs.Change, 1)
-	go func() {
-		list, _, err := f.Read(context.Background(), 1, at)
-		if err != nil {
-			t.Error(err)
-		}
-		got <- list
-	}()
-	until(t, "it waits", func() bool {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		return len(f.waiting) == 1
-	})
-	for i := range 50 {
-		f.Add(1, []fs.Change{{Ino: fs.Ino(i + 1)}})
-	}
-	f.Add(2, []fs.Change{{Ino: 777}})
-	if list := <-got; !slices.Equal(list, []fs.Change{{Ino: 777}}) {
-		t.Errorf("it got %+v", list)
-	}
-	for i := range 9 {
-		f.Add(2, []fs.Change{{Ino: fs.Ino(i + 1)}})
-	}
-	if list, _, err := f.Read(t.Context(), 1, at); err != nil || !slices.Equal(list, []fs.Change{{}}) {
-		t.Errorf("too far behind it got %+v, %v", list, err)
 	}
 }
 

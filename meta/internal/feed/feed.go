@@ -1,4 +1,13 @@
-package meta
+// Package feed is the change feed: a ring buffer of the inodes and dentries that recent Txs have
+// changed. Sessions long-poll it (fs.Meta.Changes) to invalidate their caches and to notice new
+// scripts.
+//
+// Unlike package leases, the feed never delays a writer. A reader that falls too far behind, or
+// whose position is from another leader, receives the zero fs.Change, which means that anything may
+// have changed.
+//
+// A Feed has one mutex, under which no other lock is taken.
+package feed
 
 import (
 	"context"
@@ -10,20 +19,20 @@ import (
 
 // changeFeed keeps the last changes that committed Txs made, so that other sessions can
 // drop what they and their kernels have cached. Positions grow by one with each change.
-type changeFeed struct {
+type Feed struct {
 	mu      sync.Mutex
-	ring    []feedEntry // entry of position p at p % len
-	first   uint64      // position of the oldest entry that is kept
-	next    uint64      // position of the next entry
-	waiting []*feedWaiter
+	ring    []entry // entry of position p at p % len
+	first   uint64  // position of the oldest entry that is kept
+	next    uint64  // position of the next entry
+	waiting []*waiter
 }
 
-type feedEntry struct {
+type entry struct {
 	session fs.SessionID // that made the change
 	change  fs.Change
 }
 
-type feedWaiter struct {
+type waiter struct {
 	session fs.SessionID // that waits for changes of others
 	after   uint64       // all before it is the session's own, or seen
 	wake    chan struct{}
@@ -31,14 +40,14 @@ type feedWaiter struct {
 
 // newChangeFeed keeps size changes. Positions begin at base, which must be greater than those
 // of feeds before it, so that a reader of an earlier feed is found out.
-func newChangeFeed(size int, base uint64) *changeFeed {
+func New(size int, base uint64) *Feed {
 	base = max(base, 1)
-	return &changeFeed{ring: make([]feedEntry, size), first: base, next: base}
+	return &Feed{ring: make([]entry, size), first: base, next: base}
 }
 
 // Add appends changes that the session made and wakes the others. Nobody is woken
 // for its own changes: that would cost a lone writer more than its write.
-func (f *changeFeed) Add(session fs.SessionID, changes []fs.Change) {
+func (f *Feed) Add(session fs.SessionID, changes []fs.Change) {
 	if len(changes) == 0 {
 		return
 	}
@@ -46,13 +55,13 @@ func (f *changeFeed) Add(session fs.SessionID, changes []fs.Change) {
 	defer f.mu.Unlock()
 	before := f.next
 	for _, c := range changes {
-		f.ring[f.next%uint64(len(f.ring))] = feedEntry{session, c}
+		f.ring[f.next%uint64(len(f.ring))] = entry{session, c}
 		f.next++
 	}
 	if n := uint64(len(f.ring)); f.next-f.first > n {
 		f.first = f.next - n
 	}
-	f.waiting = slices.DeleteFunc(f.waiting, func(w *feedWaiter) bool {
+	f.waiting = slices.DeleteFunc(f.waiting, func(w *waiter) bool {
 		if w.session == session {
 			w.after = f.next // else its own changes would push it out of the ring
 			return false
@@ -64,7 +73,7 @@ func (f *changeFeed) Add(session fs.SessionID, changes []fs.Change) {
 }
 
 // Reset makes every reader believe that anything may have changed.
-func (f *changeFeed) Reset() {
+func (f *Feed) Reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next++
@@ -80,7 +89,7 @@ func (f *changeFeed) Reset() {
 const maxChanges = 4096
 
 // Read implements fs.Meta.Changes.
-func (f *changeFeed) Read(ctx context.Context, session fs.SessionID, after uint64) ([]fs.Change, uint64, error) {
+func (f *Feed) Read(ctx context.Context, session fs.SessionID, after uint64) ([]fs.Change, uint64, error) {
 	for {
 		f.mu.Lock()
 		if after == 0 {
@@ -101,7 +110,7 @@ func (f *changeFeed) Read(ctx context.Context, session fs.SessionID, after uint6
 			f.mu.Unlock()
 			return out, after, nil
 		}
-		w := &feedWaiter{session, after, make(chan struct{})}
+		w := &waiter{session, after, make(chan struct{})}
 		f.waiting = append(f.waiting, w)
 		f.mu.Unlock()
 		select {
@@ -109,7 +118,7 @@ func (f *changeFeed) Read(ctx context.Context, session fs.SessionID, after uint6
 			after = w.after
 		case <-ctx.Done():
 			f.mu.Lock()
-			f.waiting = slices.DeleteFunc(f.waiting, func(x *feedWaiter) bool { return x == w })
+			f.waiting = slices.DeleteFunc(f.waiting, func(x *waiter) bool { return x == w })
 			f.mu.Unlock()
 			return nil, after, fs.E("changes", fs.KindOf(ctx.Err()), "", ctx.Err())
 		}

@@ -1,4 +1,12 @@
-package meta
+// Package locks is the leader's table of advisory file locks: flock(2) and POSIX record locks.
+//
+// Locks live in memory only, because databases take several per transaction and a raft entry for
+// each would be too slow. They are lost with the leadership, and sessions reclaim them at the next
+// leader. Blocked requests are granted in order of arrival. A POSIX request that would deadlock is
+// refused.
+//
+// A Table has one mutex, under which no other lock is taken.
+package locks
 
 import (
 	"context"
@@ -10,7 +18,7 @@ import (
 
 // lockTable keeps flock(2) and POSIX record locks in the leader's memory: no Tx
 // each, since databases take several per transaction. It is lost with the leader.
-type lockTable struct {
+type Table struct {
 	mu    sync.Mutex
 	cause error // why it takes no locks; nil: this node leads
 	files map[lockKey]*fileLocks
@@ -50,12 +58,12 @@ type lockWaiter struct {
 	granted chan error // buffered
 }
 
-func newLockTable() *lockTable {
-	return &lockTable{files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}}
+func New() *Table {
+	return &Table{files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}}
 }
 
 // Set takes or releases a lock for a session, as fs.Meta.Lock says.
-func (t *lockTable) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
+func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
 	key, want, err := lockRequest("lock", session, l)
 	if err != nil {
 		return err
@@ -110,7 +118,7 @@ func (t *lockTable) Set(ctx context.Context, session fs.SessionID, l fs.Lock) er
 }
 
 // Test returns a lock that would block l, or one with type Unlock.
-func (t *lockTable) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
+func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	key, want, err := lockRequest("test lock", session, l)
 	if err != nil {
 		return fs.Lock{}, err
@@ -127,7 +135,7 @@ func (t *lockTable) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 }
 
 // ReleaseSession drops all locks and waits of a session.
-func (t *lockTable) ReleaseSession(session fs.SessionID) {
+func (t *Table) ReleaseSession(session fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, f := range t.files {
@@ -143,14 +151,14 @@ func (t *lockTable) ReleaseSession(session fs.SessionID) {
 }
 
 // Open begins to take locks.
-func (t *lockTable) Open() {
+func (t *Table) Open() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cause = nil
 }
 
 // Reset drops everything and takes no more locks: this node leads no longer.
-func (t *lockTable) Reset(cause error) {
+func (t *Table) Reset(cause error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cause = cause
@@ -241,7 +249,7 @@ func (f *fileLocks) put(n heldLock) {
 
 // grantLocked lets in the waiters that nothing excludes any more, the oldest first, and
 // forgets a file without locks.
-func (t *lockTable) grantLocked(key lockKey, f *fileLocks) {
+func (t *Table) grantLocked(key lockKey, f *fileLocks) {
 	for again := true; again; {
 		again = false
 		for _, w := range f.waiters {
@@ -259,7 +267,7 @@ func (t *lockTable) grantLocked(key lockKey, f *fileLocks) {
 	}
 }
 
-func (t *lockTable) dropWaiterLocked(f *fileLocks, w *lockWaiter) {
+func (t *Table) dropWaiterLocked(f *fileLocks, w *lockWaiter) {
 	f.waiters = slices.DeleteFunc(f.waiters, func(x *lockWaiter) bool { return x == w })
 	o := w.want.lockOwner
 	t.blocked[o] = slices.DeleteFunc(t.blocked[o], func(x *lockWaiter) bool { return x == w })
@@ -268,7 +276,7 @@ func (t *lockTable) dropWaiterLocked(f *fileLocks, w *lockWaiter) {
 	}
 }
 
-func (t *lockTable) cancelWaiterLocked(w *lockWaiter) {
+func (t *Table) cancelWaiterLocked(w *lockWaiter) {
 	if f := t.files[w.key]; f != nil {
 		t.dropWaiterLocked(f, w)
 		t.grantLocked(w.key, f)
@@ -277,7 +285,7 @@ func (t *lockTable) cancelWaiterLocked(w *lockWaiter) {
 
 // deadlockLocked tells whether waiting for want would close a cycle: whether one of the owners
 // it waits for waits, directly or through others, for want's owner.
-func (t *lockTable) deadlockLocked(key lockKey, want heldLock) bool {
+func (t *Table) deadlockLocked(key lockKey, want heldLock) bool {
 	seen := map[lockOwner]bool{}
 	var reaches func(key lockKey, w heldLock) bool
 	reaches = func(key lockKey, w heldLock) bool {

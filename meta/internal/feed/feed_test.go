@@ -1,0 +1,45 @@
+package feed
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// TestOwnChangesDoNotEvictWaiter lets a session that waits make more changes than the feed keeps.
+func TestOwnChangesDoNotEvictWaiter(t *testing.T) {
+	f := New(8, 100)
+	_, at, err := f.Read(t.Context(), 1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := make(chan []fs.Change, 1)
+	go func() {
+		list, _, err := f.Read(context.Background(), 1, at)
+		if err != nil {
+			t.Error(err)
+		}
+		got <- list
+	}()
+	testkit.Until(t, "it waits", func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return len(f.waiting) == 1
+	})
+	for i := range 50 {
+		f.Add(1, []fs.Change{{Ino: fs.Ino(i + 1)}})
+	}
+	f.Add(2, []fs.Change{{Ino: 777}})
+	if list := <-got; !slices.Equal(list, []fs.Change{{Ino: 777}}) {
+		t.Errorf("it got %+v", list)
+	}
+	for i := range 9 {
+		f.Add(2, []fs.Change{{Ino: fs.Ino(i + 1)}})
+	}
+	if list, _, err := f.Read(t.Context(), 1, at); err != nil || !slices.Equal(list, []fs.Change{{}}) {
+		t.Errorf("too far behind it got %+v, %v", list, err)
+	}
+}
