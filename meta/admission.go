@@ -67,7 +67,7 @@ func (a *admission) admitEntries(rpc raft.RPC, q *raft.AppendEntriesRequest) boo
 	}
 	// A leader that missed the response to the first entries after a snapshot sends them again.
 	// Raft looks for their predecessor in the log alone, and would refuse them for ever.
-	if q.PrevLogEntry == l.snaps.covered.Load() && l.hasEntry(q.PrevLogEntry, q.PrevLogTerm) {
+	if q.PrevLogEntry == l.snaps.LastIndex() && l.hasEntry(q.PrevLogEntry, q.PrevLogTerm) {
 		q.PrevLogEntry, q.PrevLogTerm = 0, 0
 	}
 	return true
@@ -83,7 +83,7 @@ func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) 
 	}
 	has := l.hasEntry(q.LastLogIndex, q.LastLogTerm)
 	if err == nil && !has {
-		if l.snaps.covered.Load() <= q.LastLogIndex {
+		if l.snaps.LastIndex() <= q.LastLogIndex {
 			return true // the end of the log is a former leader's
 		}
 		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", q.LastLogIndex)
@@ -103,7 +103,7 @@ var raftHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 // lastIndex is the index of the last entry in the log or in a snapshot.
 func (l *raftLog) lastIndex() (uint64, error) {
 	last, err := l.wal.LastIndex()
-	return max(last, l.snaps.covered.Load()), err
+	return max(last, l.snaps.LastIndex()), err
 }
 
 // hasEntry reports whether an entry is known to be in the log or to be the last of a snapshot.
@@ -112,8 +112,7 @@ func (l *raftLog) hasEntry(index, term uint64) bool {
 	if l.wal.GetLog(index, &e) == nil {
 		return e.Term == term
 	}
-	_, err := l.snaps.Record(snapshotID(index, term))
-	return err == nil
+	return l.snaps.Has(index, term)
 }
 
 // checkHistory compares a leader's entries with those that this member has at the same indexes.

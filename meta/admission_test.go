@@ -10,13 +10,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
 // memLogOf is a raft log with entries of term 2 from first to last, behind a snapshot up to covered.
 func memLogOf(t *testing.T, covered, first, last uint64) *raftLog {
 	t.Helper()
-	snaps, err := newSnapshotStore(disk.NewMem(), "snapshots")
+	snaps, err := raftsnap.NewStore(disk.NewMem(), "snapshots")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +79,7 @@ func TestLogMayBeginAfterSnapshot(t *testing.T) {
 	for first, gap := range map[uint64]bool{9: false, 11: false, 12: true} {
 		l := memLogOf(t, 10, first, 20)
 		l.n.applied.Store(8)
-		if err := l.checkGap(&dataDir{}); (err != nil) != gap {
+		if err := l.checkGap(&datadir.Dir{}); (err != nil) != gap {
 			t.Errorf("a log from %d on: %v", first, err)
 		}
 	}
@@ -97,7 +99,7 @@ func TestNewMemberStartsFromSnapshot(t *testing.T) {
 			t.Fatal("the new member has replayed the log")
 		}
 
-		leader, snapshot := lead.raftLog(), member.raftLog().snaps.covered.Load()
+		leader, snapshot := lead.raftLog(), member.raftLog().snaps.LastIndex()
 		var last, next raft.Log
 		if err := errors.Join(leader.wal.GetLog(snapshot, &last), leader.wal.GetLog(snapshot+1, &next)); err != nil {
 			t.Fatal(err)

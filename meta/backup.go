@@ -17,6 +17,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -26,7 +28,7 @@ import (
 // Backup writes the metadata as it is now. It is never whole in memory.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	return n.withCheckpoint(func(dir string, c Copy) error {
-		files, _, err := streamFiles(n.dir.FS, dir)
+		files, _, err := raftsnap.ListFiles(n.dir.FS, dir)
 		if err != nil {
 			return err
 		}
@@ -34,7 +36,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	})
 }
 
-func writeBackup(w io.Writer, c Copy, files []streamEntry) error {
+func writeBackup(w io.Writer, c Copy, files []raftsnap.File) error {
 	b, err := json.Marshal(copyRecord{Format: copyFormat, Version: copyVersion, Copy: c})
 	if err != nil {
 		return err
@@ -42,7 +44,7 @@ func writeBackup(w io.Writer, c Copy, files []streamEntry) error {
 	if _, err := w.Write(append(b, '\n')); err != nil {
 		return err
 	}
-	return writeStream(w, files, c.Applied)
+	return raftsnap.WriteStream(w, files, c.Applied)
 }
 
 type contextWriter struct {
@@ -92,7 +94,7 @@ func FindCopies(disks []disk.FS) ([]Found, error) {
 // directory is there, KindCorrupt if a file is whole on none.
 func (f *Found) Restore(dir string) error {
 	return install(dir, f.Copy, func(w io.Writer) error {
-		files := make([]streamEntry, 0, len(f.records[0].Files))
+		files := make([]raftsnap.File, 0, len(f.records[0].Files))
 		for i := range f.records[0].Files {
 			e, err := f.findIntact(&f.records[0].Files[i])
 			if err != nil {
@@ -100,20 +102,20 @@ func (f *Found) Restore(dir string) error {
 			}
 			files = append(files, e)
 		}
-		return writeStream(w, files, f.Applied)
+		return raftsnap.WriteStream(w, files, f.Applied)
 	})
 }
 
 // findIntact finds a disk on which a file has its checksum.
-func (f *Found) findIntact(file *copiedFile) (streamEntry, error) {
+func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 	for i, d := range f.disks {
 		name := path.Join(f.records[i].dir, file.Name)
 		sum := crc32.New(castagnoli)
-		if err := copyFileTo(sum, d, name, file.Size); err == nil && sum.Sum32() == file.CRC {
-			return streamEntry{Name: file.Name, Size: file.Size, Disk: d, Path: name}, nil
+		if err := raftsnap.CopyFileTo(sum, d, name, file.Size); err == nil && sum.Sum32() == file.CRC {
+			return raftsnap.File{Name: file.Name, Size: file.Size, Disk: d, Path: name}, nil
 		}
 	}
-	return streamEntry{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is damaged on every disk", f.Taken)
+	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is damaged on every disk", f.Taken)
 }
 
 // RestoreBackup makes a metadata directory of what Backup wrote. KindExists if it is there, KindCorrupt.
@@ -168,7 +170,7 @@ func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error)
 	if err := parent.MkdirAll(tmp); err != nil {
 		return err
 	}
-	snaps, err := newSnapshotStore(parent, path.Join(tmp, "snapshots"))
+	snaps, err := raftsnap.NewStore(parent, path.Join(tmp, "snapshots"))
 	if err != nil {
 		return err
 	}
@@ -190,7 +192,7 @@ func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error)
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, singleNodeFormat))
+	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, datadir.SingleNodeFormat))
 }
 
 // RestoredServers returns the chunk servers that metadata knows which was restored to a directory and not opened yet.
@@ -261,7 +263,7 @@ func readRestored(dir string, read func(kv.Reader) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, disk.RemoveAll(real, look), real.Close()) }()
-	snaps, err := newSnapshotStore(real, "snapshots")
+	snaps, err := raftsnap.NewStore(real, "snapshots")
 	if err != nil {
 		return err
 	}
@@ -276,7 +278,7 @@ func readRestored(dir string, read func(kv.Reader) error) (err error) {
 	if err != nil {
 		return err
 	}
-	_, err = readStream(stream, real, look)
+	_, err = raftsnap.ReadStream(stream, real, look)
 	if err = errors.Join(err, stream.Close()); err != nil {
 		return err
 	}

@@ -3,66 +3,10 @@ package meta
 import (
 	"context"
 	"errors"
-	"path"
-	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 )
-
-// ballast is a file that only takes up space. When the disk is full, by whomever, it is given up: then deleting
-// goes on, and the store can tidy up.
-type ballast struct {
-	disk disk.FS
-
-	mu        sync.Mutex
-	allocated bool
-}
-
-const ballastFile = "ballast"
-
-// newBallast takes over what an earlier life has left.
-func newBallast(d disk.FS) *ballast {
-	_, err := d.Stat(ballastFile)
-	return &ballast{disk: d, allocated: err == nil}
-}
-
-// Allocate takes the space, unless it has it.
-func (b *ballast) Allocate(size int64) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.allocated {
-		return nil
-	}
-	f, err := b.disk.OpenFile(ballastFile, disk.ReadWrite|disk.Create)
-	if err != nil {
-		return err
-	}
-	err = errors.Join(f.Preallocate(0, size), f.Close())
-	if err != nil {
-		return errors.Join(err, b.disk.Remove(ballastFile))
-	}
-	b.allocated = true
-	return nil
-}
-
-func (b *ballast) Allocated() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.allocated
-}
-
-// Release gives the space up and tells whether there was any.
-func (b *ballast) Release() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.allocated {
-		return false
-	}
-	b.allocated = false
-	return b.disk.Remove(ballastFile) == nil
-}
 
 // reclaimWhenFull is the pause between two attempts to make room on a full disk; on one that is nearly full it is reclaimWhenLow.
 const (
@@ -96,11 +40,7 @@ func (l *raftLog) snapshotAndPrune() error {
 	if err := l.snapshot(); err != nil {
 		return err
 	}
-	records, err := l.snaps.Records()
-	for i := 1; i < len(records) && err == nil; i++ {
-		err = disk.RemoveAll(l.snaps.disk, path.Join(l.snaps.dir, records[i].ID))
-	}
-	return err
+	return l.snaps.Prune(1)
 }
 
 func (l *raftLog) compactStore(ctx context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -81,7 +82,7 @@ func (p *proposer) servedTerm() (uint64, error) {
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
 	if n.dir != nil {
-		if err := raiseFormat(n.dir.FS); err != nil {
+		if err := datadir.RaiseFormat(n.dir.FS); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // configTracker is what a node knows of the other members from raft's configurations. A configuration counts from the moment in which it is stored, not
@@ -24,12 +25,8 @@ type configTracker struct {
 	shared bool   // there is a sharedMark
 }
 
-// sharedMark is a file that says that others vote, or did when the node was last opened. Where it is not, the node may
-// mend its log by itself: nobody counts on what is lost of it.
-const sharedMark = "shared"
-
 func openConfigTracker(d disk.FS, name string) *configTracker {
-	_, err := d.Stat(sharedMark)
+	_, err := d.Stat(datadir.SharedMarker)
 	c := &configTracker{disk: d, name: name, shared: err == nil}
 	c.lease.self = raft.ServerID(name)
 	c.soleVoter.Store(!c.shared)
@@ -56,10 +53,10 @@ func (c *configTracker) markSharedLocked() error {
 	if c.shared {
 		return nil
 	}
-	if err := raiseFormat(c.disk); err != nil {
+	if err := datadir.RaiseFormat(c.disk); err != nil {
 		return err
 	}
-	if err := disk.WriteFile(c.disk, sharedMark, nil); err != nil {
+	if err := disk.WriteFile(c.disk, datadir.SharedMarker, nil); err != nil {
 		return err
 	}
 	c.shared = true
@@ -73,7 +70,7 @@ func (c *configTracker) storing(index uint64, conf raft.Configuration) error {
 	c.stored = index
 	c.lease.configure(conf)
 	if len(conf.Servers) > 1 {
-		if err := raiseFormat(c.disk); err != nil {
+		if err := datadir.RaiseFormat(c.disk); err != nil {
 			return err
 		}
 		c.soleMember.Store(false)
@@ -123,14 +120,14 @@ func (c *configTracker) elected(conf raft.Configuration) error {
 		c.activateLocked(conf)
 	}
 	if len(conf.Servers) > 1 {
-		if err := raiseFormat(c.disk); err != nil {
+		if err := datadir.RaiseFormat(c.disk); err != nil {
 			return err
 		}
 	}
 	if !c.soleVoter.Load() || !c.shared {
 		return nil
 	}
-	if err := c.disk.Remove(sharedMark); err != nil {
+	if err := c.disk.Remove(datadir.SharedMarker); err != nil {
 		return err
 	}
 	c.shared = false

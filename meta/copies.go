@@ -14,6 +14,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
 // Copies of the metadata lie on the data disks, for the day on which its own disk is lost:
@@ -134,7 +135,7 @@ type copier struct {
 }
 
 func (s *copier) save(c Copy) error {
-	files, _, err := streamFiles(s.from, s.dir)
+	files, _, err := raftsnap.ListFiles(s.from, s.dir)
 	if err != nil {
 		return err
 	}
@@ -212,7 +213,7 @@ func (s *copier) makeRoom(need int64, old []copyRecord) error {
 }
 
 // has tells whether a copy has a file that cannot differ from f: tables never change.
-func (r *copyRecord) has(f streamEntry) bool {
+func (r *copyRecord) has(f raftsnap.File) bool {
 	x := r.file(f.Name)
 	return x != nil && x.Size == f.Size && (strings.HasSuffix(f.Name, ".sst") || strings.HasSuffix(f.Name, ".blob"))
 }
@@ -360,3 +361,5 @@ func Ahead(d disk.FS, applied uint64) (seen time.Time, err error) {
 	}
 	return seen, nil
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

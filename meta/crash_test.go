@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -295,7 +296,7 @@ func TestDirectoryInUse(t *testing.T) {
 
 func TestNewerFormat(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(dir+"/FORMAT", fmt.Appendln(nil, newestFormat+1), 0o600); err != nil {
+	if err := os.WriteFile(dir+"/FORMAT", fmt.Appendln(nil, datadir.NewestFormat+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, fs.KindInvalid) {

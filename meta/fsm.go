@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
 // fsm implements raft.BatchingFSM for a Node.
@@ -67,7 +69,7 @@ type checkpoint struct{ n *Node }
 
 // Persist implements raft.FSMSnapshot.
 func (c *checkpoint) Persist(sink raft.SnapshotSink) error {
-	k, ok := sink.(*snapshotSink)
+	k, ok := sink.(*raftsnap.Sink)
 	if !ok {
 		return fmt.Errorf("snapshot sink is a %T", sink)
 	}
@@ -101,7 +103,7 @@ func (n *Node) checkpoint(dir string) (index uint64, err error) {
 func (n *Node) restore(r io.Reader) error {
 	n.restoring.Lock()
 	defer n.restoring.Unlock()
-	if _, err := readStream(r, n.dir.FS, "state.new"); err != nil {
+	if _, err := raftsnap.ReadStream(r, n.dir.FS, "state.new"); err != nil {
 		return errors.Join(err, disk.RemoveAll(n.dir.FS, "state.new"))
 	}
 	n.storeMu.Lock()
@@ -112,7 +114,7 @@ func (n *Node) restore(r io.Reader) error {
 	if err := n.store.close(); err != nil {
 		return err
 	}
-	if err := swapState(n.dir.FS); err != nil {
+	if err := datadir.Replace(n.dir.FS, "state"); err != nil {
 		return err
 	}
 	s, err := openPebbleStore(n.dir, &n.opts)

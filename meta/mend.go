@@ -12,6 +12,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/wal"
 )
@@ -21,12 +23,12 @@ import (
 
 // repairTable overwrites what is damaged in a table of the store by what a copy of it has. The file stays the same one, so those who have it open
 // and snapshots that share it are mended too.
-func repairTable(o *Options, dir *dataDir, file string) bool {
+func repairTable(o *Options, dir *datadir.Dir, file string) bool {
 	store, err := dir.OpenSub("state")
 	if err != nil {
 		return false
 	}
-	defer closeFolder(store) //nolint:errcheck // the file is synced
+	defer datadir.CloseSub(store) //nolint:errcheck // the file is synced
 	for _, d := range o.Copies {
 		records, err := copyRecords(d, true)
 		if err != nil {
@@ -57,7 +59,7 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 	want := r.file(name)
 	source := path.Join(r.dir, name)
 	sum := crc32.New(castagnoli)
-	if err := copyFileTo(sum, from, source, want.Size); err != nil || sum.Sum32() != want.CRC {
+	if err := raftsnap.CopyFileTo(sum, from, source, want.Size); err != nil || sum.Sum32() != want.CRC {
 		return 0, errors.Join(errors.New("the copy is damaged too"), err)
 	}
 	src, err := disk.Open(from, source)
@@ -94,12 +96,9 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 	return len(good), dst.Sync()
 }
 
-// damagedMark is a file that says that the store has damage that nothing could mend.
-const damagedMark = "state.damaged"
-
 // openStore opens the state store. One that is damaged beyond mending is begun anew, and made again from the last snapshot and the log.
-func openStore(dir *dataDir, o *Options) (*pebbleStore, error) {
-	_, err := dir.FS.Stat(damagedMark)
+func openStore(dir *datadir.Dir, o *Options) (*pebbleStore, error) {
+	_, err := dir.FS.Stat(datadir.DamagedMarker)
 	marked := err == nil
 	if !marked {
 		s, err := openPebbleStore(dir, o)
@@ -112,7 +111,7 @@ func openStore(dir *dataDir, o *Options) (*pebbleStore, error) {
 	if err := disk.RemoveAll(dir.FS, "state"); err != nil {
 		return nil, err
 	}
-	if err := disk.RemoveAll(dir.FS, damagedMark); err != nil {
+	if err := disk.RemoveAll(dir.FS, datadir.DamagedMarker); err != nil {
 		return nil, err
 	}
 	return openPebbleStore(dir, o)
@@ -120,7 +119,7 @@ func openStore(dir *dataDir, o *Options) (*pebbleStore, error) {
 
 // checkGap refuses a log that begins after what the store has. The store has all of the newest
 // snapshot, whose last entries may be ones that never reach a store, such as configurations.
-func (l *raftLog) checkGap(dir *dataDir) error {
+func (l *raftLog) checkGap(dir *datadir.Dir) error {
 	first, err := l.wal.FirstIndex()
 	if err != nil || first <= l.n.applied.Load()+1 {
 		return err
@@ -129,7 +128,7 @@ func (l *raftLog) checkGap(dir *dataDir) error {
 	if err != nil || len(records) > 0 && first <= records[0].Index+1 {
 		return err
 	}
-	return fs.Errorf("open metadata", fs.KindCorrupt, dir.path, "the store is lost, and the log does not reach back to its last snapshot: move the directory away and bring back the newest copy with `wakefs restore`")
+	return fs.Errorf("open metadata", fs.KindCorrupt, dir.Path(""), "the store is lost, and the log does not reach back to its last snapshot: move the directory away and bring back the newest copy with `wakefs restore`")
 }
 
 // termKey is where raft keeps its term in the stable store.
@@ -144,26 +143,12 @@ func (l *raftLog) storedTerm() (uint64, error) {
 	return term, err
 }
 
-// settleWAL completes or undoes an exchange of the log that a crash interrupted.
-func settleWAL(d disk.FS) error {
-	_, err := d.Stat("wal")
-	if fs.KindOf(err) == fs.KindNotFound {
-		if err = d.Rename("wal.new", "wal"); fs.KindOf(err) == fs.KindNotFound {
-			err = nil // a new directory
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(disk.RemoveAll(d, "wal.new"), disk.RemoveAll(d, "wal.old"))
-}
-
 // repairWAL replaces a damaged log by what is whole of it, if the store has all the rest.
-func (l *raftLog) repairWAL(dir *dataDir, damage error) error {
+func (l *raftLog) repairWAL(dir *datadir.Dir, damage error) error {
 	applied := l.n.applied.Load()
 	entries, err := wal.Salvage(l.walDir, applied)
 	if err != nil {
-		return fmt.Errorf("%w; what it lost is in no snapshot (%w): move %s away and bring back the newest copy with `wakefs restore`", damage, err, dir.path)
+		return fmt.Errorf("%w; what it lost is in no snapshot (%w): move %s away and bring back the newest copy with `wakefs restore`", damage, err, dir.Path(""))
 	}
 	term, err := l.stable.GetUint64(termKey)
 	if err != nil {
@@ -178,15 +163,10 @@ func (l *raftLog) repairWAL(dir *dataDir, damage error) error {
 	if err := l.writeLog(dir, "wal.new", entries); err != nil {
 		return err
 	}
-	if err := closeFolder(l.walDir); err != nil {
+	if err := datadir.CloseSub(l.walDir); err != nil {
 		return err
 	}
-	for _, names := range [][2]string{{"wal", "wal.old"}, {"wal.new", "wal"}} {
-		if err := dir.FS.Rename(names[0], names[1]); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(dir.FS.SyncDir("."), disk.RemoveAll(dir.FS, "wal.old")); err != nil {
+	if err := datadir.Replace(dir.FS, "wal"); err != nil {
 		return err
 	}
 	if l.walDir, err = dir.OpenSub("wal"); err != nil {
@@ -198,21 +178,21 @@ func (l *raftLog) repairWAL(dir *dataDir, damage error) error {
 }
 
 // writeLog makes a log of entries in a directory.
-func (l *raftLog) writeLog(dir *dataDir, name string, entries []*raft.Log) error {
+func (l *raftLog) writeLog(dir *datadir.Dir, name string, entries []*raft.Log) error {
 	d, err := dir.OpenSub(name)
 	if err != nil {
 		return err
 	}
 	w, err := wal.Open(d, wal.Options{})
 	if err != nil {
-		return errors.Join(err, closeFolder(d))
+		return errors.Join(err, datadir.CloseSub(d))
 	}
 	for len(entries) > 0 && err == nil {
 		n := min(len(entries), 64)
 		err = w.StoreLogs(entries[:n])
 		entries = entries[n:]
 	}
-	return errors.Join(err, w.Close(), closeFolder(d))
+	return errors.Join(err, w.Close(), datadir.CloseSub(d))
 }
 
 // snapshotOffline makes a snapshot for raft of the store as it is, so that no entry before is needed.

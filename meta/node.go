@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/feed"
 	"github.com/wakefs/wakefs/meta/internal/locks"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -21,7 +22,7 @@ import (
 type Node struct {
 	opts        Options
 	log         entryLog
-	dir         *dataDir // nil for Memory
+	dir         *datadir.Dir // nil for Memory
 	locks       *locks.Table
 	feed        *feed.Feed
 	leases      keepers    // who may have kept what it read
@@ -198,7 +199,7 @@ func (n *Node) every(interval func() time.Duration, f func(ctx context.Context))
 func (n *Node) fatal(err error) {
 	err = fs.E("metadata node", fs.KindUnavailable, n.opts.Name, fmt.Errorf("stopped: %w", err))
 	if n.dir != nil && kv.Damaged(err) {
-		if e := disk.WriteFile(n.dir.FS, damagedMark, nil); e == nil {
+		if e := disk.WriteFile(n.dir.FS, datadir.DamagedMarker, nil); e == nil {
 			err = fmt.Errorf("%w; start the node again: the metadata is then made anew from its last snapshot and the log, and if that has the damage too, `wakefs restore` brings back a copy", err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // Options configure a Node. Zero fields get the defaults that the comments name.
@@ -103,7 +104,7 @@ type Peer struct {
 
 // defaultOption values are explained at the fields.
 func (o Options) withDefaults() Options {
-	def(&o.Name, firstName)
+	def(&o.Name, datadir.DefaultName)
 	if o.Streams != nil {
 		def(&o.Addr, o.Streams.Addr().String())
 	}
@@ -150,13 +151,10 @@ func (o *Options) validate() error {
 		return errors.New("meta: Options.Dir is empty")
 	case o.Transport == nil && o.Streams == nil && (o.Join || len(o.Bootstrap) > 1):
 		return errors.New("meta: several voters need Options.Streams")
-	case o.Join && o.Name == firstName:
+	case o.Join && o.Name == datadir.DefaultName:
 		return errors.New("meta: a node that joins needs a name of its own in Options.Name")
 	case len(o.Name) > 255 || strings.Contains(o.Name, "|"):
 		return fmt.Errorf("meta: the name %q is too long or has a bar", o.Name)
 	}
 	return nil
 }
-
-// firstName is the name of every node that founded a cluster in the first release.
-const firstName = "meta"

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // Promote makes a node the only member there is, for the day on which the majority of the voters is lost for good: of two nodes the one that
@@ -29,7 +30,7 @@ func (l *raftLog) recoverAsSoleVoter(o *Options) error {
 		err = *behind
 	}
 	if err == nil {
-		err = disk.RemoveAll(l.n.dir.FS, divergedMark) // there is no better state any more
+		err = disk.RemoveAll(l.n.dir.FS, datadir.DivergedMarker) // there is no better state any more
 	}
 	return errors.Join(err, l.transport.Close())
 }

@@ -11,7 +11,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftgate"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/wal"
 )
@@ -23,12 +25,12 @@ type raftLog struct {
 	stable stableStore // term and vote
 	walDir disk.FS     // of wal
 	wal    *wal.Log
-	snaps  *snapshotStore
+	snaps  *raftsnap.Store
 
 	direct        directWrites
 	reconfiguring sync.Mutex // held by change
 
-	ballast  *ballast
+	ballast  *datadir.Ballast
 	lowSpace atomic.Bool // the disk is nearly full
 
 	reclaimedIndex uint64    // applied index at the last tidy; for that goroutine
@@ -67,13 +69,13 @@ func Open(o Options) (*Node, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	dir, err := openDir(o.Dir, o.Disk)
+	dir, err := datadir.Open(o.Dir, o.Disk)
 	if err != nil {
 		return nil, err
 	}
 	n, err := openNode(o, dir, (*raftLog).start)
 	if kv.Damaged(err) {
-		if err = disk.WriteFile(dir.FS, damagedMark, nil); err == nil {
+		if err = disk.WriteFile(dir.FS, datadir.DamagedMarker, nil); err == nil {
 			n, err = openNode(o, dir, (*raftLog).start)
 		}
 	}
@@ -93,18 +95,18 @@ func kindOf(err error) fs.Kind {
 }
 
 // openNode opens all that a node stands on and then starts it.
-func openNode(o Options, dir *dataDir, start func(*raftLog, *Options) error) (_ *Node, err error) {
-	if err := settleState(dir.FS); err != nil {
+func openNode(o Options, dir *datadir.Dir, start func(*raftLog, *Options) error) (_ *Node, err error) {
+	if err := datadir.RecoverReplace(dir.FS, "state"); err != nil {
 		return nil, err
 	}
 	if o.Name, err = dir.NodeName(o.Name); err != nil {
 		return nil, err
 	}
-	snaps, err := newSnapshotStore(dir.FS, "snapshots")
+	snaps, err := raftsnap.NewStore(dir.FS, "snapshots")
 	if err != nil {
 		return nil, err
 	}
-	spare := newBallast(dir.FS)
+	spare := datadir.OpenBallast(dir.FS)
 	o.noSpace = func() { spare.Release() }
 	store, err := openStore(dir, &o)
 	if err != nil {
@@ -125,14 +127,14 @@ func openNode(o Options, dir *dataDir, start func(*raftLog, *Options) error) (_ 
 }
 
 // open brings the store up to the newest snapshot and starts raft.
-func (l *raftLog) open(o *Options, dir *dataDir, start func(*raftLog, *Options) error) (err error) {
+func (l *raftLog) open(o *Options, dir *datadir.Dir, start func(*raftLog, *Options) error) (err error) {
 	if err := l.CatchUp(); err != nil {
 		return err
 	}
 	if err := l.n.format(); err != nil {
 		return err
 	}
-	if l.stable, err = dir.openStable(); err != nil {
+	if l.stable, err = openStable(dir); err != nil {
 		return err
 	}
 	if err = l.openWAL(dir); err == nil {
@@ -144,9 +146,9 @@ func (l *raftLog) open(o *Options, dir *dataDir, start func(*raftLog, *Options) 
 	return nil
 }
 
-func (l *raftLog) openWAL(dir *dataDir) (err error) {
+func (l *raftLog) openWAL(dir *datadir.Dir) (err error) {
 	lone := !l.members.shared
-	if err := settleWAL(dir.FS); err != nil {
+	if err := datadir.RecoverReplace(dir.FS, "wal"); err != nil {
 		return err
 	}
 	if l.walDir, err = dir.OpenSub("wal"); err != nil {
@@ -186,7 +188,7 @@ func (l *raftLog) closeStores() error {
 	if l.wal != nil {
 		err = errors.Join(err, l.wal.Close())
 	}
-	return errors.Join(err, closeFolder(l.walDir))
+	return errors.Join(err, datadir.CloseSub(l.walDir))
 }
 
 // maxAppend is how many entries raft sends a member at once, and how many may wait for it to take them.
@@ -224,11 +226,10 @@ func (l *raftLog) start(o *Options) error {
 		}
 		l.members.soleVoter.Store(false)
 	}
-	if records, err := l.snaps.Records(); err != nil {
+	if newest, err := l.snaps.LoadNewest(); err != nil {
 		return err
-	} else if len(records) > 0 {
-		l.members.committed(records[0].ConfigurationIndex, records[0].Configuration)
-		l.snaps.covered.Store(records[0].Index)
+	} else if newest != nil {
+		l.members.committed(newest.ConfigurationIndex, newest.Configuration)
 	}
 	if known && !l.members.shared {
 		if err := l.guardSoleVoter(o); err != nil {
@@ -372,3 +373,6 @@ func (l *raftLog) countApplied(bytes int) {
 	default:
 	}
 }
+
+// Exists reports whether a directory holds metadata, in whatever condition.
+func Exists(path string) bool { return datadir.Exists(path) }

@@ -5,14 +5,12 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // A member whose store differs from the others' has diverged. Its log is sound, so it keeps its
 // vote, but it does not lead, and it refuses entries until the leader has sent it a raft snapshot
 // that covers all of its log (see admission).
-
-// divergedMark is a file that keeps this state across restarts.
-const divergedMark = "diverged"
 
 var errDiverged = errors.New("this node's metadata differs from the other members'")
 
@@ -24,7 +22,7 @@ func (n *Node) Resync() error {
 	if !ok || l.SoleVoter() {
 		return fs.Errorf("resync", fs.KindUnsupported, n.opts.Name, "no other voter can send a snapshot")
 	}
-	if err := disk.WriteFile(n.dir.FS, divergedMark, nil); err != nil {
+	if err := disk.WriteFile(n.dir.FS, datadir.DivergedMarker, nil); err != nil {
 		return err
 	}
 	l.diverged.Store(true)
@@ -34,7 +32,7 @@ func (n *Node) Resync() error {
 }
 
 func (l *raftLog) loadDiverged() error {
-	_, err := l.n.dir.FS.Stat(divergedMark)
+	_, err := l.n.dir.FS.Stat(datadir.DivergedMarker)
 	if fs.KindOf(err) == fs.KindNotFound {
 		return nil
 	}
@@ -48,7 +46,7 @@ func (l *raftLog) resynced() error {
 	if !l.diverged.Load() {
 		return nil
 	}
-	if err := disk.RemoveAll(l.n.dir.FS, divergedMark); err != nil {
+	if err := disk.RemoveAll(l.n.dir.FS, datadir.DivergedMarker); err != nil {
 		return err
 	}
 	l.diverged.Store(false)

@@ -62,7 +62,7 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 // once a snapshot covers them, so raft sends that snapshot instead. The outcome of a Tx depends on
 // the release that executes it, and a log may be from any earlier one.
 func (c logStore) GetLog(index uint64, log *raft.Log) error {
-	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.covered.Load() {
+	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.LastIndex() {
 		return err
 	}
 	txs := log.Type == raft.LogCommand && len(log.Data) > 0 && log.Data[0] == entryTxs

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
 // TestLogRetention: who is alone keeps nothing, others' members get what they will ask for, and nobody fills the disk.
@@ -92,4 +93,33 @@ func (t *logTail) length() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.total
+}
+
+// TestReceivedConfiguration: who votes may be known from a snapshot alone.
+func TestReceivedConfiguration(t *testing.T) {
+	d, err := disk.MakeReal(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	s, err := raftsnap.NewStore(d, "snapshots")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := openConfigTracker(d, "b")
+	s.OnReceive = c.committed
+	conf := raft.Configuration{Servers: []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "d"}}}
+	sink, err := s.Create(1, 9, 1, conf, 7, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := raftsnap.WriteStream(sink, nil, 9); err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if c.soleVoter.Load() || len(c.lease.voters) != 3 {
+		t.Errorf("alone %v, voters %v", c.soleVoter.Load(), c.lease.voters)
+	}
 }

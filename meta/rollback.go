@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // Raft assumes that a member never forgets its term or its log; a machine that is restored from an
@@ -58,7 +59,7 @@ func (l *raftLog) guardSoleVoter(o *Options) error {
 			return &RollbackError{Peer: addr, Own: own, Peers: index}
 		}
 	}
-	if hadMembers, err := hasDirFormat(l.n.dir.FS); !hadMembers || err != nil {
+	if hadMembers, err := datadir.HasNewestFormat(l.n.dir.FS); !hadMembers || err != nil {
 		return err
 	}
 	term, err := l.storedTerm()
@@ -95,7 +96,7 @@ func withClosedDir(op string, o Options, use func(*raftLog, *Options) error) err
 	if !Exists(o.Dir) {
 		return fs.Errorf(op, fs.KindNotFound, o.Dir, "there is no metadata")
 	}
-	dir, err := openDir(o.Dir, nil)
+	dir, err := datadir.Open(o.Dir, nil)
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,12 @@ package meta
 
 import (
 	"bytes"
+	"os"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // TestStableStoresAgree holds both stores of raft's term and vote to one contract: bbolt, which the
@@ -13,20 +15,22 @@ import (
 // from is there after a crash, without Close.
 func TestStableStoresAgree(t *testing.T) {
 	for name, c := range map[string]struct {
-		dir   *dataDir
-		crash func(*dataDir) *dataDir
+		dir   *datadir.Dir
+		crash func(*datadir.Dir) *datadir.Dir
 	}{
-		"bbolt": {&dataDir{path: t.TempDir()}, func(d *dataDir) *dataDir {
+		"bbolt": {openDir(t, t.TempDir(), nil), func(d *datadir.Dir) *datadir.Dir {
 			to := t.TempDir() + "/copy"
-			copyTree(t, d.path, to)
-			return &dataDir{path: to}
+			if err := os.CopyFS(to, os.DirFS(d.Path(""))); err != nil {
+				t.Fatal(err)
+			}
+			return openDir(t, to, nil)
 		}},
-		"file": {&dataDir{FS: disk.NewMem()}, func(d *dataDir) *dataDir {
-			return &dataDir{FS: d.FS.(*disk.Mem).Crashed(testkit.Rand(t))}
+		"file": {openDir(t, "", disk.NewMem()), func(d *datadir.Dir) *datadir.Dir {
+			return openDir(t, "", d.FS.(*disk.Mem).Crashed(testkit.Rand(t)))
 		}},
 	} {
 		open := func() stableStore {
-			s, err := c.dir.openStable()
+			s, err := openStable(c.dir)
 			if err != nil {
 				t.Fatal(name, err)
 			}
@@ -57,4 +61,15 @@ func TestStableStoresAgree(t *testing.T) {
 			}
 		}
 	}
+}
+
+// openDir opens a data directory until the test ends.
+func openDir(t *testing.T, path string, other disk.FS) *datadir.Dir {
+	t.Helper()
+	d, err := datadir.Open(path, other)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = d.Close() })
+	return d
 }

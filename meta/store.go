@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -35,7 +36,7 @@ type pebbleStore struct {
 	b *kv.Batch
 }
 
-func openPebbleStore(dir *dataDir, o *Options) (*pebbleStore, error) {
+func openPebbleStore(dir *datadir.Dir, o *Options) (*pebbleStore, error) {
 	p, err := kv.OpenPebble(dir.Path("state"), kv.Options{
 		FS:         dir.VFS(),
 		BlockCache: o.BlockCache,

@@ -16,7 +16,7 @@ import (
 // TestWriteErrorsBackOff: a store whose directory is taken away tries again at leisure, and says so once.
 func TestWriteErrorsBackOff(t *testing.T) {
 	t.Parallel()
-	data := &dataDir{path: t.TempDir()}
+	data := openDir(t, t.TempDir(), nil)
 	dir := data.Path("state")
 	var log bytes.Buffer // written by the store's background only, which has ended when it is read
 	o := Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
@@ -55,7 +55,7 @@ func TestWriteErrorsBackOff(t *testing.T) {
 // TestCloseAfterWriteError: a store whose directory is taken away can be closed, though there is something that it could not write.
 func TestCloseAfterWriteError(t *testing.T) {
 	t.Parallel()
-	data := &dataDir{path: t.TempDir()}
+	data := openDir(t, t.TempDir(), nil)
 	s, err := openPebbleStore(data, &Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // stableStore keeps raft's term and vote: bolt does, which wants a real file, or terms on any other disk.
@@ -20,7 +21,7 @@ type stableStore interface {
 	Close() error
 }
 
-func (d *dataDir) openStable() (stableStore, error) {
+func openStable(d *datadir.Dir) (stableStore, error) {
 	if !d.IsReal() {
 		return openFileStableStore(d.FS)
 	}

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
@@ -192,23 +190,4 @@ func TestViewVisibility(t *testing.T) {
 	if p.keys.Len() != 3 {
 		t.Errorf("%d keys are pending", p.keys.Len())
 	}
-}
-
-// FuzzStream unpacks arbitrary bytes: it fails or unpacks, and writes nothing outside its directory.
-func FuzzStream(f *testing.F) {
-	good := streamOf(f, map[string]string{"000001.sst": "table", "MANIFEST-1": ""}, 42)
-	f.Add(good)
-	f.Add(good[:30])
-	f.Add(bytes.Replace(good, []byte("000001.sst"), []byte("../escaped"), 1))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		outer := disk.NewMem()
-		applied, err := readStream(bytes.NewReader(b), outer, "state")
-		if bytes.Equal(b, good) && (err != nil || applied != 42) {
-			t.Fatalf("a good stream: %d, %v", applied, err)
-		}
-		list, err := outer.ReadDir(".")
-		if err != nil || len(list) > 1 {
-			t.Fatalf("it left %v, %v", list, err)
-		}
-	})
 }

@@ -1,4 +1,4 @@
-package meta
+package raftsnap
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // writeFiles writes files into a directory, durably but for the directory's own name.
@@ -55,12 +56,12 @@ func streamOf(t testing.TB, files map[string]string, applied uint64) []byte {
 	if err := writeFiles(d, "dir", files); err != nil {
 		t.Fatal(err)
 	}
-	list, size, err := streamFiles(d, "dir")
+	list, size, err := ListFiles(d, "dir")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	if err := writeStream(&b, list, applied); err != nil {
+	if err := WriteStream(&b, list, applied); err != nil {
 		t.Fatal(err)
 	}
 	if int64(b.Len()) != size {
@@ -103,13 +104,13 @@ func TestRestoreCrash(t *testing.T) {
 	powerCuts(t, func(d disk.FS) error {
 		return errors.Join(writeFiles(d, "state", older), d.SyncDir("."))
 	}, func(d disk.FS) error {
-		if _, err := readStream(bytes.NewReader(stream), d, "state.new"); err != nil {
+		if _, err := ReadStream(bytes.NewReader(stream), d, "state.new"); err != nil {
 			return err
 		}
-		return swapState(d)
+		return datadir.Replace(d, "state")
 	}, func(t *testing.T, d disk.FS, done bool) {
 		for range 2 { // a crash of the start that settles it changes nothing
-			if err := settleState(d); err != nil {
+			if err := datadir.RecoverReplace(d, "state"); err != nil {
 				t.Fatal(err)
 			}
 			switch got := readFiles(t, d, "state"); {
@@ -139,7 +140,7 @@ func TestSnapshotCrash(t *testing.T) {
 		return map[string]string{"MANIFEST": fmt.Sprint(index), "1.sst": fmt.Sprint("content ", index)}
 	}
 	take := func(d disk.FS, index uint64, received bool) error {
-		s, err := newSnapshotStore(d, "snapshots")
+		s, err := NewStore(d, "snapshots")
 		if err != nil {
 			return err
 		}
@@ -148,7 +149,7 @@ func TestSnapshotCrash(t *testing.T) {
 			return err
 		}
 		if !received {
-			err = sink.(*snapshotSink).Checkpoint(func(dir string) (uint64, error) {
+			err = sink.(*Sink).Checkpoint(func(dir string) (uint64, error) {
 				return index, errors.Join(writeFiles(d, dir, files(index)), d.SyncDir(path.Dir(dir)))
 			})
 		} else {
@@ -166,7 +167,7 @@ func TestSnapshotCrash(t *testing.T) {
 		powerCuts(t, func(d disk.FS) error { return errors.Join(take(d, 5, received), d.SyncDir(".")) }, func(d disk.FS) error {
 			return take(d, 9, received)
 		}, func(t *testing.T, d disk.FS, done bool) {
-			s, err := newSnapshotStore(d, "snapshots")
+			s, err := NewStore(d, "snapshots")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -192,7 +193,7 @@ func TestSnapshotCrash(t *testing.T) {
 					t.Fatalf("snapshot %d: %d bytes of %d, %v", m.Index, len(b), meta.Size, err)
 				}
 				scratch := disk.NewMem()
-				applied, err := readStream(bytes.NewReader(b), scratch, "state")
+				applied, err := ReadStream(bytes.NewReader(b), scratch, "state")
 				if err != nil || applied != m.Index || !maps.Equal(readFiles(t, scratch, "state"), files(m.Index)) {
 					t.Fatalf("snapshot %d has applied %d, %v: %v", m.Index, applied, readFiles(t, scratch, "state"), err)
 				}
@@ -214,7 +215,7 @@ func TestStalledStreamIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	s, err := newSnapshotStore(d, "snapshots")
+	s, err := NewStore(d, "snapshots")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,31 +238,21 @@ func TestStalledStreamIsReported(t *testing.T) {
 	}
 }
 
-// TestReceivedConfiguration: who votes may be known from a snapshot alone.
-func TestReceivedConfiguration(t *testing.T) {
-	d, err := disk.MakeReal(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer d.Close()
-	s, err := newSnapshotStore(d, "snapshots")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := openConfigTracker(d, "b")
-	s.OnReceive = c.committed
-	conf := raft.Configuration{Servers: []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "d"}}}
-	sink, err := s.Create(1, 9, 1, conf, 7, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := sink.Write(streamOf(t, map[string]string{"MANIFEST": "x"}, 9)); err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if c.soleVoter.Load() || len(c.lease.voters) != 3 {
-		t.Errorf("alone %v, voters %v", c.soleVoter.Load(), c.lease.voters)
-	}
+// FuzzStream unpacks arbitrary bytes: it fails or unpacks, and writes nothing outside its directory.
+func FuzzStream(f *testing.F) {
+	good := streamOf(f, map[string]string{"000001.sst": "table", "MANIFEST-1": ""}, 42)
+	f.Add(good)
+	f.Add(good[:30])
+	f.Add(bytes.Replace(good, []byte("000001.sst"), []byte("../escaped"), 1))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		outer := disk.NewMem()
+		applied, err := ReadStream(bytes.NewReader(b), outer, "state")
+		if bytes.Equal(b, good) && (err != nil || applied != 42) {
+			t.Fatalf("a good stream: %d, %v", applied, err)
+		}
+		list, err := outer.ReadDir(".")
+		if err != nil || len(list) > 1 {
+			t.Fatalf("it left %v, %v", list, err)
+		}
+	})
 }

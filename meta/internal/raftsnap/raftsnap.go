@@ -1,4 +1,17 @@
-package meta
+// Package raftsnap stores raft snapshots of the state store, and defines the stream in which a
+// store is sent to another member or written to a backup.
+//
+// A local snapshot is a checkpoint of the store: hard links, made in milliseconds. It is turned
+// into a stream only when a follower needs it. A snapshot received from the leader is kept as the
+// stream in which it arrived.
+//
+//	DIR/ID/meta        the Record, as JSON
+//	DIR/ID/checkpoint  a directory of the store's files, or
+//	DIR/ID/stream      a stream; see stream.go
+//
+// A snapshot is built in DIR/ID.tmp and renamed once it is durable, so after a crash it is either
+// complete or absent.
+package raftsnap
 
 import (
 	"encoding/json"
@@ -17,32 +30,45 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// snapshotStore implements raft.SnapshotStore. A snapshot of our own is a checkpoint of the state
-// store, hard links made in milliseconds; it becomes a stream only when a
-// follower needs it. A snapshot that came from the leader is kept as the stream it came as.
-//
-//	DIR/ID/meta        raft's record of it and the applied index inside, JSON
-//	DIR/ID/checkpoint  a directory, or
-//	DIR/ID/stream      see stream.go
-//
-// A directory whose name ends in .tmp was never completed.
-type snapshotStore struct {
-	disk disk.FS
-	dir  string // on it
-	// OnStall is called when a stream that is being received does not go on: raft waits for it without end, and does nothing else.
-	OnStall      func()
-	stallTimeout time.Duration // that a stream may pause
-	// OnReceive is told of the configuration that came with a stream, for which there is no entry in the log.
+// Store implements raft.SnapshotStore. Set the callbacks before raft uses it.
+type Store struct {
+	// OnStall is called when an incoming stream stops making progress. Raft would wait for it
+	// forever and do nothing else meanwhile.
+	OnStall func()
+	// OnReceive is called with the configuration of an incoming snapshot, which has no log entry.
 	OnReceive func(index uint64, conf raft.Configuration)
 
-	covered atomic.Uint64 // index of the newest snapshot
+	disk         disk.FS
+	dir          string // on disk
+	stallTimeout time.Duration
+	lastIndex    atomic.Uint64
+}
+
+// LastIndex returns the index of the last entry that the newest snapshot covers, or 0 if there is
+// no snapshot. It is valid after LoadNewest.
+func (s *Store) LastIndex() uint64 { return s.lastIndex.Load() }
+
+// LoadNewest returns the newest snapshot, or nil if there is none, and initializes LastIndex.
+func (s *Store) LoadNewest() (*Record, error) {
+	records, err := s.Records()
+	if err != nil || len(records) == 0 {
+		return nil, err
+	}
+	s.lastIndex.Store(records[0].Index)
+	return &records[0], nil
+}
+
+// Has reports whether there is a snapshot whose last entry has this index and term.
+func (s *Store) Has(index, term uint64) bool {
+	_, err := s.record(snapshotID(index, term))
+	return err == nil
 }
 
 // stallTimeout is the usual one: others may wait for this node's vote.
 const stallTimeout = 5 * time.Second
 
 // snapshotRecord is the file meta.
-type snapshotRecord struct {
+type Record struct {
 	raft.SnapshotMeta
 	// Applied is the applied index that the state inside has: at least Index, for
 	// entries that came after it may already be in.
@@ -55,7 +81,7 @@ const keepSnapshots = 2
 // maxRecord bounds the file meta, in bytes. Raft's configuration is in it.
 const maxRecord = 1 << 20
 
-func newSnapshotStore(d disk.FS, dir string) (*snapshotStore, error) {
+func NewStore(d disk.FS, dir string) (*Store, error) {
 	if err := d.MkdirAll(dir); err != nil {
 		return nil, err
 	}
@@ -70,21 +96,21 @@ func newSnapshotStore(d disk.FS, dir string) (*snapshotStore, error) {
 			}
 		}
 	}
-	return &snapshotStore{disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout, OnReceive: func(uint64, raft.Configuration) {}}, nil
+	return &Store{disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout, OnReceive: func(uint64, raft.Configuration) {}}, nil
 }
 
 // Records returns the snapshots, the newest first.
-func (s *snapshotStore) Records() ([]snapshotRecord, error) {
+func (s *Store) Records() ([]Record, error) {
 	entries, err := s.disk.ReadDir(s.dir)
 	if err != nil {
 		return nil, err
 	}
-	var out []snapshotRecord
+	var out []Record
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name, ".tmp") {
 			continue
 		}
-		r, err := s.Record(e.Name)
+		r, err := s.record(e.Name)
 		if fs.KindOf(err) == fs.KindNotFound {
 			continue // removed meanwhile
 		}
@@ -93,14 +119,14 @@ func (s *snapshotStore) Records() ([]snapshotRecord, error) {
 		}
 		out = append(out, r)
 	}
-	slices.SortFunc(out, func(a, b snapshotRecord) int {
+	slices.SortFunc(out, func(a, b Record) int {
 		return strings.Compare(b.ID, a.ID)
 	})
 	return out, nil
 }
 
-func (s *snapshotStore) Record(id string) (snapshotRecord, error) {
-	var r snapshotRecord
+func (s *Store) record(id string) (Record, error) {
+	var r Record
 	b, err := disk.ReadFile(s.disk, path.Join(s.dir, id, "meta"), maxRecord)
 	if err != nil {
 		return r, err
@@ -112,7 +138,7 @@ func (s *snapshotStore) Record(id string) (snapshotRecord, error) {
 }
 
 // List implements raft.SnapshotStore.
-func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
+func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	records, err := s.Records()
 	if err != nil {
 		return nil, err
@@ -125,8 +151,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 }
 
 // Open implements raft.SnapshotStore.
-func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	r, err := s.Record(id)
+func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	r, err := s.record(id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -136,13 +162,13 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		return nil, nil, err
 	}
 	dir := path.Join(s.dir, id, "checkpoint")
-	files, size, err := streamFiles(s.disk, dir)
+	files, size, err := ListFiles(s.disk, dir)
 	if err != nil {
 		return nil, nil, err
 	}
 	r.Size = size
 	pr, pw := io.Pipe()
-	go func() { pw.CloseWithError(writeStream(pw, files, r.Applied)) }()
+	go func() { pw.CloseWithError(WriteStream(pw, files, r.Applied)) }()
 	return &r.SnapshotMeta, pr, nil
 }
 
@@ -156,13 +182,13 @@ type storedStream struct {
 func snapshotID(index, term uint64) string { return fmt.Sprintf("%020d-%020d", index, term) }
 
 // Create implements raft.SnapshotStore.
-func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
+func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
 	confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	r := snapshotRecord{SnapshotMeta: raft.SnapshotMeta{
+	r := Record{SnapshotMeta: raft.SnapshotMeta{
 		Version: version, ID: snapshotID(index, term), Index: index, Term: term,
 		Configuration: conf, ConfigurationIndex: confIndex,
 	}}
-	k := &snapshotSink{store: s, r: r, dir: path.Join(s.dir, r.ID+".tmp")}
+	k := &Sink{store: s, r: r, dir: path.Join(s.dir, r.ID+".tmp")}
 	k.stallTimer = time.AfterFunc(s.stallTimeout, s.OnStall)
 	if err := disk.RemoveAll(s.disk, k.dir); err != nil {
 		return nil, err
@@ -170,13 +196,13 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	return k, s.disk.MkdirAll(k.dir)
 }
 
-// reap removes all but the newest snapshots.
-func (s *snapshotStore) reap() error {
+// Prune removes all but the newest keep snapshots.
+func (s *Store) Prune(keep int) error {
 	records, err := s.Records()
 	if err != nil {
 		return err
 	}
-	for _, r := range records[min(keepSnapshots, len(records)):] {
+	for _, r := range records[min(keep, len(records)):] {
 		if err := disk.RemoveAll(s.disk, path.Join(s.dir, r.ID)); err != nil {
 			return err
 		}
@@ -185,9 +211,9 @@ func (s *snapshotStore) reap() error {
 }
 
 // snapshotSink implements raft.SnapshotSink, for a checkpoint or for a stream.
-type snapshotSink struct {
-	store      *snapshotStore
-	r          snapshotRecord
+type Sink struct {
+	store      *Store
+	r          Record
 	dir        string
 	stream     disk.File // nil for a checkpoint
 	size       int64
@@ -196,10 +222,10 @@ type snapshotSink struct {
 }
 
 // ID implements raft.SnapshotSink.
-func (k *snapshotSink) ID() string { return k.r.ID }
+func (k *Sink) ID() string { return k.r.ID }
 
 // Checkpoint makes the snapshot of a directory that write makes, which returns its applied index.
-func (k *snapshotSink) Checkpoint(write func(dir string) (uint64, error)) error {
+func (k *Sink) Checkpoint(write func(dir string) (uint64, error)) error {
 	k.stallTimer.Stop()
 	dir := path.Join(k.dir, "checkpoint")
 	applied, err := write(dir)
@@ -207,12 +233,12 @@ func (k *snapshotSink) Checkpoint(write func(dir string) (uint64, error)) error 
 		return err
 	}
 	k.r.Applied = applied
-	_, k.size, err = streamFiles(k.store.disk, dir)
+	_, k.size, err = ListFiles(k.store.disk, dir)
 	return err
 }
 
 // Write implements io.Writer: a piece of a stream from the leader.
-func (k *snapshotSink) Write(b []byte) (int, error) {
+func (k *Sink) Write(b []byte) (int, error) {
 	k.stallTimer.Stop()
 	defer k.stallTimer.Reset(k.store.stallTimeout)
 	if k.stream == nil {
@@ -228,7 +254,7 @@ func (k *snapshotSink) Write(b []byte) (int, error) {
 }
 
 // Close completes the snapshot.
-func (k *snapshotSink) Close() error {
+func (k *Sink) Close() error {
 	k.stallTimer.Stop()
 	if k.done {
 		return nil
@@ -241,11 +267,11 @@ func (k *snapshotSink) Close() error {
 		k.store.OnReceive(k.r.ConfigurationIndex, k.r.Configuration)
 	}
 	k.done = true
-	k.store.covered.Store(max(k.r.Index, k.store.covered.Load()))
-	return k.store.reap()
+	k.store.lastIndex.Store(max(k.r.Index, k.store.lastIndex.Load()))
+	return k.store.Prune(keepSnapshots)
 }
 
-func (k *snapshotSink) finish() error {
+func (k *Sink) finish() error {
 	if k.stream != nil {
 		applied, err := streamApplied(io.NewSectionReader(k.stream, 0, k.size))
 		if err != nil {
@@ -277,7 +303,7 @@ func (k *snapshotSink) finish() error {
 }
 
 // Cancel implements raft.SnapshotSink.
-func (k *snapshotSink) Cancel() error {
+func (k *Sink) Cancel() error {
 	k.stallTimer.Stop()
 	if k.done {
 		return nil

@@ -1,4 +1,20 @@
-package meta
+// Package datadir manages the directory of a metadata node: its lock, its format version, its
+// marker files, and the crash-safe replacement of a subdirectory.
+//
+//	FORMAT         the version of this layout, in decimal
+//	LOCK           locked while a process uses the directory; holds its pid
+//	NAME           the node's name among the members; DefaultName if it is missing
+//	shared         see SharedMarker
+//	diverged       see DivergedMarker
+//	state.damaged  see DamagedMarker
+//	ballast        see Ballast
+//	raft.db        raft's term and vote
+//	wal/           the raft log
+//	state/         the state store
+//	snapshots/     raft snapshots; see package raftsnap
+//
+// A Dir is either a real directory or, in tests that simulate crashes, any disk.FS.
+package datadir
 
 import (
 	"errors"
@@ -15,27 +31,32 @@ import (
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 )
 
-// A node's directory:
-//
-//	FORMAT      the version of all this, in decimal
-//	LOCK        locked while a process uses the directory; holds its pid
-//	NAME        the node's name among the members; where it is missing, it is firstName
-//	shared      is there if others vote too, see company
-//	diverged    is there if the store must be replaced by a raft snapshot, see resync.go
-//	raft.db     term, vote
-//	wal/        the raft log
-//	state/      the state store
-//	snapshots/  raft's snapshots, see snapshot.go
-//
-// Format 1 had no Txs that begin a term; a node that reads only that must not meet them in the log. Format 3 may have entries with changes:
-// a directory becomes one when it has other members, or is repaired.
+// Versions of the directory's format, as stored in FORMAT. Format 1 had no Tx that begins a term,
+// and a release that reads only format 1 must not find one in the log.
 const (
-	newestFormat     = 3
-	singleNodeFormat = 2
+	// SingleNodeFormat is the format of a new directory.
+	SingleNodeFormat = 2
+	// NewestFormat allows log entries that hold changes instead of Txs. A directory is raised to it
+	// when the node gets other members, or when its state is repaired.
+	NewestFormat = 3
 )
 
+// Names of the marker files. Only their presence matters.
+const (
+	// SharedMarker exists if other members vote, or did when the node was last opened. Without it
+	// the node may repair its log by itself, because no other member relies on the lost entries.
+	SharedMarker = "shared"
+	// DivergedMarker exists until a raft snapshot from the leader has replaced the store.
+	DivergedMarker = "diverged"
+	// DamagedMarker exists if the store has corruption that could not be repaired in place.
+	DamagedMarker = "state.damaged"
+)
+
+// DefaultName is the name of every node that founded a cluster under the first release.
+const DefaultName = "meta"
+
 // dataDir is a locked directory.
-type dataDir struct {
+type Dir struct {
 	FS   disk.FS
 	path string // of it, for what opens its files itself; empty: it is no real one
 	lock io.Closer
@@ -54,8 +75,8 @@ func Exists(path string) bool {
 
 // openDir makes or opens a directory for this process alone. Errors: KindInvalid (of a newer version),
 // KindUnavailable (in use; it says by whom). With other it is the root of that.
-func openDir(path string, other disk.FS) (*dataDir, error) {
-	d := &dataDir{FS: other}
+func Open(path string, other disk.FS) (*Dir, error) {
+	d := &Dir{FS: other}
 	if other == nil {
 		real, err := disk.MakeReal(path)
 		if err != nil {
@@ -69,7 +90,7 @@ func openDir(path string, other disk.FS) (*dataDir, error) {
 		if kind == fs.KindWouldBlock {
 			kind = fs.KindUnavailable
 		}
-		return nil, errors.Join(fs.E("open metadata", kind, path, err), closeFolder(d.FS))
+		return nil, errors.Join(fs.E("open metadata", kind, path, err), CloseSub(d.FS))
 	}
 	if err := d.checkFormat(); err != nil {
 		return nil, errors.Join(err, d.Close())
@@ -77,10 +98,10 @@ func openDir(path string, other disk.FS) (*dataDir, error) {
 	return d, nil
 }
 
-func (d *dataDir) checkFormat() error {
+func (d *Dir) checkFormat() error {
 	b, err := disk.ReadFile(d.FS, "FORMAT", 100)
 	if fs.KindOf(err) == fs.KindNotFound || err == nil && strings.TrimSpace(string(b)) == "1" {
-		err = disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, singleNodeFormat))
+		err = disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, SingleNodeFormat))
 		if err != nil {
 			return fs.E("format metadata", fs.KindOf(err), d.path, err)
 		}
@@ -91,34 +112,34 @@ func (d *dataDir) checkFormat() error {
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
 	if err != nil { // damaged: what it says of is told by the rest
-		return disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, newestFormat))
+		return disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, NewestFormat))
 	}
-	if v > newestFormat {
+	if v > NewestFormat {
 		return fs.Errorf("open metadata", fs.KindInvalid, d.path,
-			"has format %d, this version reads %d; use the version of wakefs that wrote it", v, newestFormat)
+			"has format %d, this version reads %d; use the version of wakefs that wrote it", v, NewestFormat)
 	}
 	return nil
 }
 
 // hasDirFormat reports whether a directory has the newest format.
-func hasDirFormat(d disk.FS) (bool, error) {
+func HasNewestFormat(d disk.FS) (bool, error) {
 	b, err := disk.ReadFile(d, "FORMAT", 100)
 	if fs.KindOf(err) == fs.KindNotFound {
 		return false, nil
 	}
-	return strings.TrimSpace(string(b)) == strconv.Itoa(newestFormat), err
+	return strings.TrimSpace(string(b)) == strconv.Itoa(NewestFormat), err
 }
 
 // raiseFormat records that the log may have entries with changes.
-func raiseFormat(d disk.FS) error {
-	if has, err := hasDirFormat(d); has || err != nil {
+func RaiseFormat(d disk.FS) error {
+	if has, err := HasNewestFormat(d); has || err != nil {
 		return err
 	}
-	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, newestFormat))
+	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, NewestFormat))
 }
 
 // NodeName returns the node's name, which a new directory gets.
-func (d *dataDir) NodeName(wanted string) (string, error) {
+func (d *Dir) NodeName(wanted string) (string, error) {
 	b, err := disk.ReadFile(d.FS, "NAME", 300)
 	if err == nil && len(b) > 0 {
 		return strings.TrimSpace(string(b)), nil
@@ -128,18 +149,18 @@ func (d *dataDir) NodeName(wanted string) (string, error) {
 	}
 	for _, old := range []string{"raft.db", "snapshots"} { // of the first release, or put back from a copy
 		if _, err := d.FS.Stat(old); err == nil {
-			return firstName, nil
+			return DefaultName, nil
 		}
 	}
 	return wanted, disk.WriteFile(d.FS, "NAME", []byte(wanted+"\n"))
 }
 
-func (d *dataDir) IsReal() bool { return d.path != "" }
+func (d *Dir) IsReal() bool { return d.path != "" }
 
-func (d *dataDir) Path(name string) string { return filepath.Join(d.path, name) }
+func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 
 // OpenSub opens a directory in it, which is made if it is missing. closeFolder closes it.
-func (d *dataDir) OpenSub(name string) (disk.FS, error) {
+func (d *Dir) OpenSub(name string) (disk.FS, error) {
 	if !d.IsReal() {
 		return disk.Sub(d.FS, name), errors.Join(d.FS.MkdirAll(name), d.FS.SyncDir("."))
 	}
@@ -150,7 +171,7 @@ func (d *dataDir) OpenSub(name string) (disk.FS, error) {
 	return f, nil
 }
 
-func closeFolder(f disk.FS) error {
+func CloseSub(f disk.FS) error {
 	if c, ok := f.(io.Closer); ok {
 		return c.Close()
 	}
@@ -158,7 +179,7 @@ func closeFolder(f disk.FS) error {
 }
 
 // VFS is where Pebble finds it; nil: where the machine's files are.
-func (d *dataDir) VFS() vfs.FS {
+func (d *Dir) VFS() vfs.FS {
 	if d.IsReal() {
 		return nil
 	}
@@ -166,39 +187,4 @@ func (d *dataDir) VFS() vfs.FS {
 }
 
 // Close lets others use the directory.
-func (d *dataDir) Close() error { return errors.Join(d.lock.Close(), closeFolder(d.FS)) }
-
-// settleState completes or undoes a restore that a crash interrupted: state.new is complete only
-// once it has been renamed, since state is moved out of its way last.
-func settleState(d disk.FS) error {
-	_, err := d.Stat("state")
-	if fs.KindOf(err) == fs.KindNotFound {
-		err = d.Rename("state.new", "state")
-		if fs.KindOf(err) == fs.KindNotFound {
-			err = nil // a new directory
-		}
-	}
-	if err != nil {
-		return err
-	}
-	for _, rest := range []string{"state.new", "state.old"} {
-		if err := disk.RemoveAll(d, rest); err != nil {
-			return fmt.Errorf("remove %s: %w", rest, err)
-		}
-	}
-	return nil
-}
-
-// swapState puts state.new, which is complete and durable, in state's place. Neither is open.
-func swapState(d disk.FS) error {
-	if err := d.Rename("state", "state.old"); err != nil && fs.KindOf(err) != fs.KindNotFound {
-		return err
-	}
-	if err := d.Rename("state.new", "state"); err != nil {
-		return err
-	}
-	if err := d.SyncDir("."); err != nil {
-		return err
-	}
-	return disk.RemoveAll(d, "state.old")
-}
+func (d *Dir) Close() error { return errors.Join(d.lock.Close(), CloseSub(d.FS)) }

@@ -1,4 +1,4 @@
-package meta
+package raftsnap
 
 import (
 	"bufio"
@@ -31,7 +31,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-type streamEntry struct {
+type File struct {
 	Name string
 	Size int64
 	Disk disk.FS // where the file is
@@ -39,25 +39,25 @@ type streamEntry struct {
 }
 
 // streamFiles lists a directory's files and tells the stream's length.
-func streamFiles(d disk.FS, dir string) ([]streamEntry, int64, error) {
+func ListFiles(d disk.FS, dir string) ([]File, int64, error) {
 	entries, err := d.ReadDir(dir)
 	if err != nil {
 		return nil, 0, err
 	}
 	total := int64(streamHeaderLen + 4)
-	var out []streamEntry
+	var out []File
 	for _, e := range entries {
 		if e.Dir {
 			return nil, 0, fmt.Errorf("state store has %s, which is no file", e.Name)
 		}
-		out = append(out, streamEntry{e.Name, e.Size, d, path.Join(dir, e.Name)})
+		out = append(out, File{e.Name, e.Size, d, path.Join(dir, e.Name)})
 		total += fileHeaderLen + int64(len(e.Name)) + e.Size
 	}
 	return out, total, nil
 }
 
 // writeStream writes files of a checkpoint, which no longer change.
-func writeStream(to io.Writer, files []streamEntry, applied uint64) error {
+func WriteStream(to io.Writer, files []File, applied uint64) error {
 	sum := crc32.New(castagnoli)
 	buf := bufio.NewWriterSize(to, 256<<10)
 	w := io.MultiWriter(buf, sum)
@@ -74,7 +74,7 @@ func writeStream(to io.Writer, files []streamEntry, applied uint64) error {
 		if _, err := w.Write(append(b, f.Name...)); err != nil {
 			return err
 		}
-		if err := copyFileTo(w, f.Disk, f.Path, f.Size); err != nil {
+		if err := CopyFileTo(w, f.Disk, f.Path, f.Size); err != nil {
 			return err
 		}
 	}
@@ -84,7 +84,7 @@ func writeStream(to io.Writer, files []streamEntry, applied uint64) error {
 	return buf.Flush()
 }
 
-func copyFileTo(w io.Writer, d disk.FS, name string, size int64) error {
+func CopyFileTo(w io.Writer, d disk.FS, name string, size int64) error {
 	f, err := disk.Open(d, name)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func streamApplied(r io.Reader) (uint64, error) {
 }
 
 // readStream unpacks a stream into dir, which it makes anew, and makes it durable.
-func readStream(r io.Reader, d disk.FS, dir string) (applied uint64, err error) {
+func ReadStream(r io.Reader, d disk.FS, dir string) (applied uint64, err error) {
 	if err := disk.RemoveAll(d, dir); err != nil { // what a failed try left
 		return 0, err
 	}
