@@ -42,37 +42,3 @@ func (n *Node) Mounts() []Mount {
 	}
 	return out
 }
-
-// delays is how long changes have waited for a session to let go of what it kept.
-type delays struct {
-	total time.Duration
-	worst [2]time.Duration // in this minute and the one before
-	began time.Time        // when this minute did
-}
-
-func (w *delays) add(d time.Duration, now time.Time) {
-	w.rotate(now)
-	w.total += d
-	w.worst[0] = max(w.worst[0], d)
-}
-
-func (w *delays) rotate(now time.Time) {
-	switch past := now.Sub(w.began); {
-	case past >= 2*time.Minute:
-		w.worst, w.began = [2]time.Duration{}, now
-	case past >= time.Minute:
-		w.worst, w.began = [2]time.Duration{0, w.worst[0]}, now
-	}
-}
-
-// Delays tells how long a change has waited for a session at most in the last minute or two, and all together.
-func (k *keepers) Delays(id fs.SessionID) (worst, all time.Duration) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s := k.holders[id]
-	if s == nil {
-		return 0, 0
-	}
-	s.delays.rotate(k.now())
-	return max(s.delays.worst[0], s.delays.worst[1]), s.delays.total
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/feed"
+	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/internal/locks"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -25,8 +26,8 @@ type Node struct {
 	dir         *datadir.Dir // nil for Memory
 	locks       *locks.Table
 	feed        *feed.Feed
-	leases      keepers    // who may have kept what it read
-	invocations *waitQueue // who waits for invocations
+	leases      *leases.Table // who may have kept what it read
+	invocations *waitQueue    // who waits for invocations
 	stats       counters
 	// machine executes entries of other leaders, for the applying goroutine.
 	machine *state.Machine
@@ -150,7 +151,7 @@ func newNode(o Options, s store) *Node {
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.proposer.init(n)
 	n.sessions.init()
-	n.leases.init(time.Now)
+	n.leases = leases.New()
 	n.leaderCheck.n = n
 	n.reaper.init(n)
 	n.collector.init(n)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -103,4 +104,13 @@ func (n *Node) notLeading() error {
 		return fs.E("metadata", fs.KindNotLeader, l.Addr, nil)
 	}
 	return fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "no leader is known; retry, or see wakefs status")
+}
+
+// readCached is like read for a response that the session may cache. keys returns the lease keys of
+// the items in the response.
+func readCached[T any](ctx context.Context, b *service, f func(kv.Reader) (T, error), keys func(*T) []uint64) (T, error) {
+	if !b.session().caching.Load() {
+		return read(ctx, b, f)
+	}
+	return leases.Read(b.n.leases, b.session().id, func() (T, error) { return read(ctx, b, f) }, keys)
 }

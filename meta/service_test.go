@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -312,4 +313,23 @@ func TestDroppedInvocationIsNotListed(t *testing.T) {
 			t.Fatalf("%d wait, %v", len(list), err)
 		}
 	}
+}
+
+func TestTxResentToNewLeaderWaitsForOldLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := memory(t, Options{})
+		m := openSession(t, n, "writer")
+		tx := createTx(t, m, fs.RootIno, "f")
+		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.MountSession + "box:/mnt"}}, began)
+		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
+			t.Fatal(err)
+		}
+		if waited := time.Since(began); waited != fs.KeptFor {
+			t.Errorf("acknowledged after %v, and a mount may cache the old state for %v", waited, fs.KeptFor)
+		}
+	})
 }

@@ -1,4 +1,4 @@
-package meta
+package leases
 
 import (
 	"slices"
@@ -15,9 +15,8 @@ const (
 )
 
 // cachingMount returns a table in which cachingSession has cached some inodes, and its position.
-func cachingMount(inodes ...fs.Ino) (*keepers, uint64) {
-	k := &keepers{}
-	k.init(time.Now)
+func cachingMount(inodes ...fs.Ino) (*Table, uint64) {
+	k := New()
 	at := k.register(cachingSession)
 	for _, ino := range inodes {
 		k.track(cachingSession, []uint64{k.InodeKey(ino)})
@@ -26,7 +25,7 @@ func cachingMount(inodes ...fs.Ino) (*keepers, uint64) {
 }
 
 // startPoll starts a poll and returns when it waits or has ended.
-func startPoll(t *testing.T, k *keepers, at uint64) <-chan []fs.Change {
+func startPoll(t *testing.T, k *Table, at uint64) <-chan []fs.Change {
 	got := make(chan []fs.Change, 1)
 	go func() {
 		if changes, _, err := k.Poll(t.Context(), cachingSession, at); err == nil {
@@ -88,25 +87,6 @@ func TestResentTxWaitsForInvalidations(t *testing.T) {
 		startPoll(t, k, at+1)
 		if <-acknowledged; time.Since(began) > 0 {
 			t.Errorf("acknowledged %v after the invalidation was confirmed", time.Since(began))
-		}
-	})
-}
-
-func TestTxResentToNewLeaderWaitsForOldLeases(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := memory(t, Options{})
-		m := openSession(t, n, "writer")
-		tx := createTx(t, m, fs.RootIno, "f")
-		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
-			t.Fatal(err)
-		}
-		began := time.Now()
-		n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.MountSession + "box:/mnt"}}, began)
-		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
-			t.Fatal(err)
-		}
-		if waited := time.Since(began); waited != fs.KeptFor {
-			t.Errorf("acknowledged after %v, and a mount may cache the old state for %v", waited, fs.KeptFor)
 		}
 	})
 }

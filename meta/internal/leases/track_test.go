@@ -1,8 +1,7 @@
-package meta
+package leases
 
 import (
 	"testing"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -14,29 +13,28 @@ func TestHolderIsInvalidated(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		keep bool // the answer
-		do   func(k *keepers, key []uint64) bool
+		do   func(k *Table, key []uint64) bool
 	}{
-		{"a read", true, func(k *keepers, key []uint64) bool { return k.trackIfUnchanged(mine, k.position(), key) }},
-		{"a read that a change overtook", false, func(k *keepers, key []uint64) bool {
+		{"a read", true, func(k *Table, key []uint64) bool { return k.trackIfUnchanged(mine, k.position(), key) }},
+		{"a read that a change overtook", false, func(k *Table, key []uint64) bool {
 			since := k.position()
 			k.Invalidate(other, change)
 			return k.trackIfUnchanged(mine, since, key)
 		}},
-		{"that, while another read goes on", false, func(k *keepers, key []uint64) bool {
+		{"that, while another read goes on", false, func(k *Table, key []uint64) bool {
 			since := k.position()
 			k.Invalidate(other, change)
 			defer k.trackAll(mine)()
 			return k.trackIfUnchanged(mine, since, key)
 		}},
-		{"a Tx after a change", true, func(k *keepers, _ []uint64) bool {
+		{"a Tx after a change", true, func(k *Table, _ []uint64) bool {
 			k.Invalidate(other, change)
 			k.TrackTx(mine, &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: 7}}})
 			return true
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			k := &keepers{}
-			k.init(time.Now)
+			k := New()
 			k.register(mine)
 			if got := tt.do(k, []uint64{k.InodeKey(7)}); got != tt.keep {
 				t.Errorf("it may keep the answer: %v, want %v", got, tt.keep)
@@ -46,8 +44,7 @@ func TestHolderIsInvalidated(t *testing.T) {
 			}
 		})
 	}
-	k := &keepers{}
-	k.init(time.Now)
+	k := New()
 	k.register(mine)
 	done := k.trackAll(mine)
 	k.Resign()

@@ -1,4 +1,4 @@
-package meta
+package leases
 
 import (
 	"testing"
@@ -13,8 +13,7 @@ func TestDelaysAreReported(t *testing.T) { synctest.Test(t, simulateDelaysAreRep
 
 func simulateDelaysAreReported(t *testing.T) {
 	const slow, other = fs.SessionID(1), fs.SessionID(2)
-	k := &keepers{}
-	k.init(time.Now)
+	k := New()
 	k.register(slow)
 	k.trackIfUnchanged(slow, k.position(), []uint64{k.InodeKey(7)})
 	r := k.Invalidate(other, []fs.Change{{Ino: 7}})

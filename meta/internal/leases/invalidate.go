@@ -1,0 +1,160 @@
+package leases
+
+import (
+	"context"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// recalled is what has to come before a change is acknowledged.
+type Pending struct {
+	table     *Table
+	acks      []ack
+	deadline  time.Time
+	oldLeases bool
+}
+
+type ack struct {
+	holder *holder
+	upTo   uint64
+}
+
+// Invalidate asks all who may have kept what a session has changed to forget it. The change is visible to readers already.
+func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
+	if t.active.Load() == 0 {
+		return p
+	}
+	now := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p.table, p.deadline = t, now
+	if len(changes) == 0 {
+		// It may be a Tx that is sent again after a reconnect. That changes nothing, but must not
+		// be acknowledged before the invalidations of its first attempt are.
+		for _, h := range t.holders {
+			if at, ok := h.awaitedBy[own]; ok && now.Before(h.leaseEnd) {
+				p.await(h, at)
+			}
+		}
+		return p
+	}
+	if len(t.unclaimed) > 0 {
+		if p.oldLeases = now.Before(t.oldLeasesEnd); p.oldLeases {
+			p.deadline = t.oldLeasesEnd
+		} else if now.After(t.lockGraceEnd) {
+			t.unclaimed = nil
+			t.countLocked()
+		}
+	}
+	for _, c := range changes {
+		key := t.InodeKey(c.Ino)
+		if c.Parent != 0 {
+			key = t.DentryKey(c.Parent, c.Name)
+		}
+		t.recent[t.nextChange%uint64(len(t.recent))] = key
+		t.nextChange++
+		for _, h := range t.holders {
+			if h.id == own {
+				continue
+			}
+			if _, held := h.cached[key]; held || h.overflowed || h.openReads > 0 {
+				delete(h.cached, key)
+				h.enqueue(c)
+				h.invalidated[key] = h.next
+			}
+			if at := h.invalidated[key]; at > h.confirmed && now.Before(h.leaseEnd) {
+				p.await(h, at)
+				h.awaitedBy[own] = max(h.awaitedBy[own], at)
+			}
+		}
+	}
+	return p
+}
+
+// IncludeOldLeases makes a Tx that is sent again wait for the leases of the former leader, which may
+// have committed it and ended before its invalidations were confirmed.
+func (t *Table) IncludeOldLeases(p *Pending) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.unclaimed) > 0 && time.Now().Before(t.oldLeasesEnd) {
+		p.table, p.oldLeases = t, true
+		if t.oldLeasesEnd.After(p.deadline) {
+			p.deadline = t.oldLeasesEnd
+		}
+	}
+}
+
+// await adds that a session has to have forgotten all before a position.
+func (p *Pending) await(h *holder, upTo uint64) {
+	if p.deadline.Before(h.leaseEnd) {
+		p.deadline = h.leaseEnd
+	}
+	for i := range p.acks {
+		if p.acks[i].holder == h {
+			p.acks[i].upTo = max(p.acks[i].upTo, upTo)
+			return
+		}
+	}
+	p.acks = append(p.acks, ack{h, upTo})
+}
+
+// Wait returns when all have forgotten it, or have had to.
+func (p *Pending) Wait(ctx context.Context) {
+	if len(p.acks) == 0 && !p.oldLeases {
+		return
+	}
+	late := time.NewTimer(time.Until(p.deadline))
+	defer late.Stop()
+	for _, a := range p.acks {
+		from := time.Now()
+		goOn := p.waitFor(ctx, a, late.C)
+		p.table.mu.Lock()
+		now := time.Now()
+		a.holder.delays.add(now.Sub(from), now)
+		p.table.mu.Unlock()
+		if !goOn {
+			return
+		}
+	}
+	for p.oldLeases {
+		p.table.mu.Lock()
+		p.oldLeases = len(p.table.unclaimed) > 0
+		p.table.mu.Unlock()
+		look := time.NewTimer(5 * time.Millisecond)
+		select {
+		case <-look.C:
+		case <-late.C:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// waitFor returns when a session has forgotten it; false: nobody is to be waited for any more.
+func (p *Pending) waitFor(ctx context.Context, a ack, late <-chan time.Time) bool {
+	for {
+		p.table.mu.Lock()
+		settled, done := a.holder.progress, a.holder.confirmed >= a.upTo
+		p.table.mu.Unlock()
+		if done {
+			return true
+		}
+		select {
+		case <-settled:
+		case <-a.holder.removed:
+			p.table.mu.Lock()
+			done := a.holder.confirmed >= a.upTo
+			p.table.mu.Unlock()
+			if !done { // this node leads no longer, so nobody can ask it here
+				<-late
+				return false
+			}
+		case <-late:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
