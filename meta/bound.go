@@ -103,7 +103,7 @@ func (b *service) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orp
 		if b.closed.Load() {
 			return nil, err
 		}
-		s, err := b.n.newSession(ctx, b.session().name)
+		s, err := b.n.beginSession(ctx, b.session().name)
 		if err != nil {
 			return nil, err
 		}

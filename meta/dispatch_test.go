@@ -50,7 +50,7 @@ func TestDeferredApply(t *testing.T) {
 			synctest.Wait()
 			return n.stats.entries.Load() - n.stats.applied.Load()
 		}
-		mount, other := open(fs.MountSession+"here"), open("function")
+		mount, other := open(fs.SessionMount.Name("here")), open("function")
 		began := time.Now()
 		for i := range 3*maxUnapplied + 1 {
 			mustCreate(t, mount, fmt.Sprint(i), fs.Committed)

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -27,8 +26,9 @@ func (n *Node) Mounts() []Mount {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, s := range t.byID {
-		if name, ok := strings.CutPrefix(s.name, fs.MountSession); ok {
-			m := Mount{Name: name, Heard: time.Unix(0, s.lastSeen.Load())}
+		if s.kind == fs.SessionMount {
+			_, label := fs.ParseSessionName(s.name)
+			m := Mount{Name: label, Heard: time.Unix(0, s.lastSeen.Load())}
 			m.Wait, m.Waited = n.leases.Delays(id)
 			out = append(out, m)
 		}
@@ -36,8 +36,8 @@ func (n *Node) Mounts() []Mount {
 	for name, seen := range t.expired {
 		if now-seen > int64(expiredMountTTL) {
 			delete(t.expired, name)
-		} else if name, ok := strings.CutPrefix(name, fs.MountSession); ok {
-			out = append(out, Mount{Name: name, Heard: time.Unix(0, seen), Gone: true})
+		} else if kind, label := fs.ParseSessionName(name); kind == fs.SessionMount {
+			out = append(out, Mount{Name: label, Heard: time.Unix(0, seen), Gone: true})
 		}
 	}
 	return out

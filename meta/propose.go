@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -195,7 +194,7 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, er
 	eff := &v.effects
 	pr := receipt{result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
 	p.n.sessions.setLastEntryLocked(s, e)
-	e.public = e.public || eff.Queued > 0 || s == nil || !strings.HasPrefix(s.name, fs.MountSession) || p.n.leases.Active()
+	e.public = e.public || eff.Queued > 0 || s == nil || s.kind != fs.SessionMount || p.n.leases.Active()
 	e.queuedInvocation = e.queuedInvocation || eff.Queued > 0
 	p.addWaiterLocked(e, pr.need(s, urgent))
 	return pr, nil

@@ -324,7 +324,7 @@ func TestTxResentToNewLeaderWaitsForOldLeases(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.MountSession + "box:/mnt"}}, began)
+		n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.SessionMount.Name("box:/mnt")}}, began)
 		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
 			t.Fatal(err)
 		}

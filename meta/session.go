@@ -15,7 +15,8 @@ import (
 // regains the lead.
 type session struct {
 	id       fs.SessionID
-	name     string
+	name     string // encodes the kind and a label; see fs.SessionKind.Name
+	kind     fs.SessionKind
 	lastSeen atomic.Int64 // ns, of the last KeepAlive or Tx, for people
 	ended    atomic.Bool  // closed or expired
 	// caching tells that it may keep what it reads, see recall.go.
@@ -29,6 +30,11 @@ type session struct {
 	lost error  // an accepted Tx was lost; until Sync has told it
 
 	alloc allocator
+}
+
+func newSession(id fs.SessionID, name string) *session {
+	kind, _ := fs.ParseSessionName(name)
+	return &session{id: id, name: name, kind: kind}
 }
 
 // alive is KindStale when the session has ended.
@@ -65,7 +71,7 @@ func (t *sessionTable) reset(infos []fs.SessionInfo, now int64) {
 	for _, i := range infos {
 		s := t.byID[i.ID]
 		if s == nil {
-			s = &session{id: i.ID, name: i.Name}
+			s = newSession(i.ID, i.Name)
 		}
 		s.touch(now)
 		live[i.ID] = s
@@ -189,19 +195,19 @@ func (t *sessionTable) markLostLocked(e *entry, cause error) {
 
 // OpenSession implements fs.MetaService.
 func (n *Node) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
-	s, err := n.newSession(ctx, name)
+	s, err := n.beginSession(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	return newService(n, s), nil
 }
 
-func (n *Node) newSession(ctx context.Context, name string) (*session, error) {
+func (n *Node) beginSession(ctx context.Context, name string) (*session, error) {
 	res, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.OpenSession{Name: name}}}, fs.Committed)
 	if err != nil {
 		return nil, err
 	}
-	s := &session{id: fs.SessionID(res.Ops[0].ID), name: name}
+	s := newSession(fs.SessionID(res.Ops[0].ID), name)
 	s.touch(n.opts.Clock())
 	n.sessions.add(s)
 	n.leases.SessionOpened(name)
@@ -219,8 +225,9 @@ func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 		if err != nil {
 			return nil, err
 		}
-		last, err := state.LastSeq(r, id)
-		return &session{id: id, name: info.Name, seq: last}, err
+		s := newSession(id, info.Name)
+		s.seq, err = state.LastSeq(r, id)
+		return s, err
 	})
 	if errors.Is(err, fs.KindNotFound) {
 		return nil, fs.E("attach", fs.KindStale, "", err)
