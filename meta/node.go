@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/feed"
 	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/internal/locks"
+	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -54,7 +55,7 @@ type Node struct {
 	leaderCheck leaderCheck
 	reaper      reaper
 	collector   collector
-	placer      placer
+	placer      *placement.Placer
 	scans       scans
 	digests     digests
 
@@ -153,9 +154,11 @@ func newNode(o Options, s store) *Node {
 	n.sessions.init()
 	n.leases = leases.New()
 	n.leaderCheck.n = n
+	n.placer = placement.New(n.ctx, backgroundHost{n}, placement.Config{
+		Servers: o.Servers, ReportTTL: o.ServerTTL, DrainAfter: o.ServerAway, Clock: o.Clock, Logger: o.Logger,
+	})
 	n.reaper.init(n)
 	n.collector.init(n)
-	n.placer.init(n)
 	return n
 }
 
@@ -170,14 +173,6 @@ func (n *Node) format() error {
 		return err
 	}
 	return n.store.commit()
-}
-
-// startBackground starts what a leader does on its own.
-func (n *Node) startBackground() {
-	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, n.expireSessions)
-	n.background.Go(n.reaper.Run)
-	n.background.Go(n.collector.Run)
-	n.background.Go(n.placer.Run)
 }
 
 // every calls f again and again until the node closes.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"hash/crc32"
 
+	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -119,7 +121,7 @@ func (b *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) (f
 
 // ClusterMap implements fs.Maintenance.
 func (b *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	m, err := read(ctx, b, clusterMap)
+	m, err := read(ctx, b, placement.ReadMap)
 	if err != nil {
 		return fs.ClusterMap{}, err
 	}
@@ -132,20 +134,6 @@ func (b *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	return m, nil
 }
 
-// clusterMap reads the map without scores.
-func clusterMap(r kv.Reader) (m fs.ClusterMap, err error) {
-	c, err := state.GetCounters(r)
-	if err != nil {
-		return m, err
-	}
-	m.Index = c.MapIndex
-	if m.Servers, err = state.Servers(r); err != nil {
-		return m, err
-	}
-	m.PGs, err = state.PGs(r)
-	return m, err
-}
-
 // StatFS implements fs.Namespace. It does not wait for what others were promised: sizes are
 // of some moment anyway.
 func (b *service) StatFS(ctx context.Context) (fs.StatFS, error) {
@@ -155,13 +143,22 @@ func (b *service) StatFS(ctx context.Context) (fs.StatFS, error) {
 	}
 	s, err := readOwn(ctx, b, func(r kv.Reader) (s sizes, err error) {
 		if s.c, err = state.GetCounters(r); err == nil {
-			s.m, err = clusterMap(r)
+			s.m, err = placement.ReadMap(r)
 		}
 		return s, err
 	})
 	if err != nil {
 		return fs.StatFS{}, err
 	}
-	capacity, free := b.n.placer.Space(&s.m)
+	capacity, free := b.n.placer.Space(&s.m, b.n.collector.CountAsFree)
 	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
+}
+
+// Unheard is the failure reason of a chunk server that has not reported to this leader yet.
+const Unheard = placement.Unheard
+
+// Explain returns the reason for a chunk server's score, and whether it gets no new data because it
+// is slow. Only the leader receives reports; known is false if the server has not sent any.
+func (n *Node) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
+	return n.placer.Explain(id)
 }

@@ -1,4 +1,4 @@
-package meta
+package placement
 
 import (
 	"fmt"
@@ -16,8 +16,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 	t.Helper()
 	rng := testkit.Rand(t)
 	now := int64(time.Hour)
-	n := &Node{opts: Options{Clock: func() int64 { return now }, ServerTTL: 10 * time.Second}}
-	n.placer.init(n)
+	p := New(t.Context(), nil, Config{Clock: func() int64 { return now }, ReportTTL: 10 * time.Second})
 	m := fs.ClusterMap{}
 	free := make([]uint64, len(room))
 	for i := range room {
@@ -25,7 +24,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 		free[i] = room[i]
 	}
 	replan := func() {
-		for _, pg := range plan(n.placer.candidates(&m), m.PGs, rng) {
+		for _, pg := range plan(p.candidates(&m), m.PGs, rng) {
 			if pg.ID == 0 {
 				pg.ID = fs.PGID(len(m.PGs) + 1)
 				m.PGs = append(m.PGs, pg)
@@ -39,7 +38,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 		now += int64(time.Second)
 		if second%2 == 0 {
 			for i := range room {
-				n.placer.observe([]fs.ServerStatus{{ID: fs.ServerID(i + 1), Capacity: room[i], Free: free[i], CPUIdle: 1}})
+				p.observe([]fs.ServerStatus{{ID: fs.ServerID(i + 1), Capacity: room[i], Free: free[i], CPUIdle: 1}})
 			}
 		}
 		replan()
@@ -54,7 +53,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 			shard := uint64(pg.Scheme.ShardLen(fs.MaxStripe))
 			for _, id := range pg.Members {
 				if free[id-1] < shard {
-					n.placer.observe([]fs.ServerStatus{{ID: id, Failed: "no space"}})
+					p.observe([]fs.ServerStatus{{ID: id, Failed: "no space"}})
 					replan()
 					continue writes
 				}

@@ -1,0 +1,34 @@
+package meta
+
+import (
+	"context"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// startBackground starts the work that a leader does on its own. It runs until the node closes.
+func (n *Node) startBackground() {
+	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, n.expireSessions)
+	n.background.Go(n.reaper.Run)
+	n.background.Go(n.collector.Run)
+	if !n.opts.FixedPlacement {
+		n.background.Go(n.placer.Run)
+	}
+}
+
+// backgroundHost is the node as garbage collection and placement see it. It implements gc.Host and
+// placement.Host.
+type backgroundHost struct{ n *Node }
+
+func (h backgroundHost) Leads() bool { return h.n.leads() }
+
+func (h backgroundHost) Read(f func(kv.Reader) error) error {
+	_, err := readApplied(h.n, func(r kv.Reader) (struct{}, error) { return struct{}{}, f(r) })
+	return checkStoreError(h.n, err)
+}
+
+func (h backgroundHost) Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error) {
+	return h.n.propose(ctx, nil, tx, fs.Committed)
+}

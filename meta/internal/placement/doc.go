@@ -1,0 +1,14 @@
+// Package placement maintains the placement groups of a cluster, on the leader.
+//
+// A Placer collects the status reports of chunk servers (health.go). When a server's health changes,
+// and once a second, it computes which groups to create, close, repair or move, and commits the
+// changes (placer.go). The computation is the pure function plan (plan.go, rebalance.go, spare.go).
+//
+// Invariants:
+//
+//  1. Only groups whose members are all healthy are writable.
+//  2. A lost member's shards are marked missing before another server takes its place.
+//  3. A new leader changes nothing until every server has reported, or Config.ReportTTL has passed.
+//
+// A Placer has one mutex. It is never held while the Host is called.
+package placement

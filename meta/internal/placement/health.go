@@ -1,0 +1,197 @@
+package placement
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// report is the last word of a server.
+type report struct {
+	fs.ServerStatus
+	at        int64 // ns
+	healthyAt int64 // ns, when it last was
+}
+
+// snapshotReports returns the servers that have reported.
+func (p *Placer) snapshotReports() map[fs.ServerID]report {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.reports)
+}
+
+// awaitsFirstReports tells whether to wait for first reports: a leader that has just begun must not take silence
+// for sickness. Heard was asked for before the map was read, so that the map has whoever reported together with those.
+func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.cfg.Clock()-p.since >= int64(p.cfg.ReportTTL) {
+		return false
+	}
+	for _, s := range m.Servers {
+		if _, ok := heard[s.ID]; !ok && !s.Lost {
+			return true
+		}
+	}
+	return false
+}
+
+// Report takes in reports. That a server fails or is slow may be the word of a writer whose own connection is bad, so the server is asked.
+func (p *Placer) Report(status []fs.ServerStatus) {
+	own := make([]fs.ServerStatus, 0, len(status))
+	for _, s := range status {
+		if s.Capacity == 0 && p.cfg.Servers != nil {
+			p.probe(s.ID)
+		} else {
+			own = append(own, s)
+		}
+	}
+	p.observe(own)
+}
+
+// probeTimeout is how long a server may take to say how it is.
+const probeTimeout = time.Second
+
+// probe takes in what a server says of itself, or that it says nothing. It returns at once.
+func (p *Placer) probe(id fs.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.probing[id] {
+		return
+	}
+	p.probing[id] = true
+	go func() {
+		ctx, cancel := context.WithTimeout(p.ctx, probeTimeout)
+		defer cancel()
+		var st fs.ServerStatus
+		store, err := p.cfg.Servers.Server(id)
+		if err == nil {
+			st, err = store.Status(ctx)
+		}
+		p.mu.Lock()
+		delete(p.probing, id)
+		p.mu.Unlock()
+		if p.ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			st = fs.ServerStatus{Failed: err.Error()}
+		}
+		st.ID = id
+		p.observe([]fs.ServerStatus{st})
+	}()
+}
+
+// observe takes in what servers say, or what is known of them. One that fell sick or recovered is acted on at once.
+func (p *Placer) observe(status []fs.ServerStatus) {
+	now := p.cfg.Clock()
+	turned := false
+	p.mu.Lock()
+	slow := p.slowLocked(now)
+	for _, s := range status {
+		was := p.healthyLocked(s.ID, now)
+		old, known := p.reports[s.ID]
+		r := report{s, now, old.healthyAt}
+		if s.Failed == "" {
+			r.healthyAt = now
+		}
+		p.reports[s.ID] = r
+		p.tracker.Observe(time.Unix(0, now), s)
+		turned = turned || !known || was != p.healthyLocked(s.ID, now)
+	}
+	turned = turned || !maps.Equal(slow, p.slowLocked(now))
+	p.mu.Unlock()
+	if turned {
+		p.Kick()
+	}
+}
+
+// healthyLocked tells whether new data may go to a server.
+func (p *Placer) healthyLocked(id fs.ServerID, now int64) bool {
+	r, ok := p.reports[id]
+	return ok && r.Failed == "" && r.Free > 0 && now-r.at < int64(p.cfg.ReportTTL)
+}
+
+// A server is slow if a write takes it that many seconds, and that many times what it takes the median server.
+const (
+	slowLatency = 0.25
+	slowFactor  = 8
+)
+
+// slowLocked returns the servers that are well but slow. Every stripe would wait for them, so they get nothing new, as long as there are two
+// others.
+func (p *Placer) slowLocked(now int64) map[fs.ServerID]bool {
+	var all []float64
+	for id, r := range p.reports {
+		if p.healthyLocked(id, now) {
+			all = append(all, r.Latency)
+		}
+	}
+	if len(all) < 3 {
+		return nil
+	}
+	slices.Sort(all)
+	bound := max(slowLatency, slowFactor*all[(len(all)-1)/2])
+	slow := map[fs.ServerID]bool{}
+	for id, r := range p.reports {
+		if r.Latency > bound && p.healthyLocked(id, now) && len(all)-len(slow) > 2 {
+			slow[id] = true
+		}
+	}
+	return slow
+}
+
+// Unheard is why a server counts as failed that has not come to this leader yet.
+const Unheard = "nothing was heard of it"
+
+// Status is what a server said last.
+func (p *Placer) Status(id fs.ServerID) fs.ServerStatus {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r, ok := p.reports[id]
+	switch {
+	case !ok:
+		return fs.ServerStatus{ID: id, Failed: Unheard}
+	case now-r.at >= int64(p.cfg.ReportTTL) && r.Failed == "":
+		r.Failed = fmt.Sprintf("silent for %v", time.Duration(now-r.at).Round(time.Second))
+	}
+	return r.ServerStatus
+}
+
+func (p *Placer) Score(id fs.ServerID) float64 {
+	return p.tracker.Score(time.Unix(0, p.cfg.Clock()), id)
+}
+
+// Space is the user data that fits on the servers, and that still fits.
+func (p *Placer) Space(m *fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerStatus) (capacity, free uint64) {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	hosts := map[string]bool{}
+	var size, room []uint64
+	for _, s := range m.Servers {
+		r, ok := p.reports[s.ID]
+		if !ok || s.Lost || r.Failed != "" || now-r.at >= int64(p.cfg.ReportTTL) {
+			continue
+		}
+		hosts[hostOf(s.Domain)] = true
+		size, room = append(size, r.Capacity), append(room, adjust(r.ServerStatus).Free)
+	}
+	return conscience.Usable(size, len(hosts)), conscience.Usable(room, len(hosts))
+}
+
+// Explain returns the reason for a server's score, and whether it gets no new data because it is
+// slow. known is false if the server has never reported.
+func (p *Placer) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r, known = p.tracker.Explain(time.Unix(0, now), id)
+	return r, p.slowLocked(now)[id], known
+}

@@ -1,0 +1,220 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+const (
+	placeInterval = time.Second
+	missingBatch  = 256 // stripes of a lost server that one Tx marks
+)
+
+// Host is what a Placer needs from the metadata node.
+type Host interface {
+	// Leads reports whether the node is the serving leader.
+	Leads() bool
+	// Read calls f with the applied state. It fails if the node does not lead.
+	Read(f func(kv.Reader) error) error
+	// Commit proposes a Tx and waits until it is applied.
+	Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error)
+}
+
+// Config configures a Placer. Only Servers is optional.
+type Config struct {
+	// Servers is used to probe a server that a client reports as failed. If it is nil, such reports
+	// are trusted.
+	Servers fs.Servers
+	// ReportTTL is how long a server counts as healthy after its last report.
+	ReportTTL time.Duration
+	// DrainAfter is how long a server may be unhealthy before its shards move to other servers.
+	DrainAfter time.Duration
+	Clock      func() int64 // ns since the Unix epoch
+	Logger     *slog.Logger
+}
+
+// Placer tracks the health of chunk servers and keeps the placement groups as plan wants them. Its
+// methods may be called concurrently.
+type Placer struct {
+	ctx     context.Context
+	host    Host
+	cfg     Config
+	tracker *conscience.Tracker
+	work    chan struct{}
+
+	mu      sync.Mutex
+	reports map[fs.ServerID]report
+	probing map[fs.ServerID]bool // servers with a probe in flight
+	since   int64                // when this node became the leader, in ns
+}
+
+// New returns a Placer that works until ctx ends.
+func New(ctx context.Context, host Host, cfg Config) *Placer {
+	return &Placer{
+		ctx: ctx, host: host, cfg: cfg,
+		tracker: conscience.NewTracker(conscience.Options{}),
+		work:    make(chan struct{}, 1),
+		reports: map[fs.ServerID]report{},
+		probing: map[fs.ServerID]bool{},
+	}
+}
+
+// Lead begins anew: nothing is known yet.
+func (p *Placer) Lead() {
+	p.mu.Lock()
+	clear(p.reports)
+	p.since = p.cfg.Clock()
+	p.mu.Unlock()
+	p.Kick()
+}
+
+func (p *Placer) Kick() {
+	select {
+	case p.work <- struct{}{}:
+	default:
+	}
+}
+
+// Run looks at the map when something turned, and from time to time because silence makes no event.
+func (p *Placer) Run() {
+	tick := time.NewTicker(placeInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-p.work:
+		case <-tick.C:
+		case <-p.ctx.Done():
+			return
+		}
+		if !p.host.Leads() {
+			continue
+		}
+		if err := p.place(p.ctx); err != nil && p.ctx.Err() == nil {
+			p.cfg.Logger.Warn("placement will retry", "err", err)
+		}
+	}
+}
+
+// place brings the groups to what the plan wants.
+func (p *Placer) place(ctx context.Context) error {
+	heard := p.snapshotReports()
+	var m fs.ClusterMap
+	err := p.host.Read(func(r kv.Reader) (err error) {
+		m, err = ReadMap(r)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(m.Servers) == 0 || p.awaitsFirstReports(&m, heard) {
+		return nil
+	}
+	c := p.candidates(&m)
+	changes := plan(c, m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
+	for _, pg := range changes {
+		if err := p.put(ctx, pg, m.PGs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// candidates are all servers of the map with how they feel; score 0 if nothing new may go there.
+func (p *Placer) candidates(m *fs.ClusterMap) []conscience.Candidate {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var out []conscience.Candidate
+	slow := p.slowLocked(now)
+	for _, s := range m.Servers {
+		c := conscience.Candidate{Info: s, Size: p.reports[s.ID].Capacity}
+		if p.healthyLocked(s.ID, now) && !slow[s.ID] && !s.Lost && !s.Draining {
+			// A server that just recovered has a low score for a while, but may be written.
+			c.Score = max(p.tracker.Score(time.Unix(0, now), s.ID), 1)
+		}
+		if away := int64(p.cfg.DrainAfter); away > 0 && !s.Lost && now-max(p.reports[s.ID].healthyAt, p.since) >= away {
+			c.Info.Draining = true // what it has is moved as from one that is drained; its shards are computed from the others
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// put proposes a group. Before a new member takes a lost one's place, its shards are marked missing: if
+// this is interrupted, it begins again with the group as it was.
+func (p *Placer) put(ctx context.Context, pg fs.PG, old []fs.PG) error {
+	i := slices.IndexFunc(old, func(o fs.PG) bool { return o.ID == pg.ID })
+	if pg.ID != 0 && i >= 0 {
+		var bits uint32
+		for m := range pg.Members {
+			if pg.Members[m] != old[i].Members[m] {
+				bits |= 1 << m
+			}
+		}
+		if bits != 0 {
+			p.cfg.Logger.Info("placement group gets a new member", "pg", pg.ID, "members", pg.Members)
+			if err := p.markMissing(ctx, pg.ID, bits); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := p.host.Commit(ctx, &fs.Tx{Ops: []fs.Op{&fs.PutPG{PG: pg}}})
+	return err
+}
+
+// markMissing marks shards of all stripes of a group as missing.
+func (p *Placer) markMissing(ctx context.Context, pg fs.PGID, bits uint32) error {
+	for after := fs.StripeID(0); ; {
+		var list []fs.Stripe
+		err := p.host.Read(func(r kv.Reader) (err error) {
+			list, err = state.Stripes(r, fs.AllStripes, after, missingBatch)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		tx := &fs.Tx{}
+		for _, s := range list {
+			if s.PG == pg && s.Live > 0 && s.Missing&bits != bits {
+				tx.Ops = append(tx.Ops, &fs.Missing{Stripe: s.ID, From: s.Missing, Set: s.Missing | bits})
+			}
+		}
+		if len(tx.Ops) > 0 {
+			_, err := p.host.Commit(ctx, tx)
+			if errors.Is(err, fs.KindConflict) {
+				continue // something changed since they were read: read them again
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if len(list) < missingBatch {
+			return nil
+		}
+		after = list[len(list)-1].ID
+	}
+}
+
+// clusterMap reads the map without scores.
+func ReadMap(r kv.Reader) (m fs.ClusterMap, err error) {
+	c, err := state.GetCounters(r)
+	if err != nil {
+		return m, err
+	}
+	m.Index = c.MapIndex
+	if m.Servers, err = state.Servers(r); err != nil {
+		return m, err
+	}
+	m.PGs, err = state.PGs(r)
+	return m, err
+}
