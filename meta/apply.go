@@ -202,7 +202,7 @@ func (n *Node) notifyApplied(txs []accepted) {
 		n.invocations.wake()
 	}
 	if len(sum.Orphans) > 0 {
-		n.reaper.Add(sum.Orphans)
+		n.reaper.Add(sum.Orphans, n.sessions.ids())
 	}
 	if sum.Dead > 0 {
 		n.collector.Kick()

@@ -11,8 +11,8 @@ import (
 // startBackground starts the work that a leader does on its own. It runs until the node closes.
 func (n *Node) startBackground() {
 	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, n.expireSessions)
-	n.background.Go(n.reaper.Run)
-	n.background.Go(n.collector.Run)
+	n.background.Go(func() { n.reaper.Run(n.ctx) })
+	n.background.Go(func() { n.collector.Run(n.ctx) })
 	if !n.opts.FixedPlacement {
 		n.background.Go(n.placer.Run)
 	}

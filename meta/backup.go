@@ -241,7 +241,10 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 	if err != nil {
 		return nil, err
 	}
-	pgs, picked := byID(list), map[fs.StripeID]bool{}
+	pgs, picked := map[fs.PGID]fs.PG{}, map[fs.StripeID]bool{}
+	for _, pg := range list {
+		pgs[pg.ID] = pg
+	}
 	for after := fs.StripeID(0); ; {
 		stripes, err := state.Stripes(r, fs.AllStripes, after, listBatch)
 		if err != nil || len(stripes) == 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/feed"
+	"github.com/wakefs/wakefs/meta/internal/gc"
 	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/internal/locks"
 	"github.com/wakefs/wakefs/meta/internal/placement"
@@ -53,8 +54,8 @@ type Node struct {
 	proposer    proposer
 	sessions    sessionTable
 	leaderCheck leaderCheck
-	reaper      reaper
-	collector   collector
+	reaper      *gc.Reaper
+	collector   *gc.Collector
 	placer      *placement.Placer
 	scans       scans
 	digests     digests
@@ -157,8 +158,11 @@ func newNode(o Options, s store) *Node {
 	n.placer = placement.New(n.ctx, backgroundHost{n}, placement.Config{
 		Servers: o.Servers, ReportTTL: o.ServerTTL, DrainAfter: o.ServerAway, Clock: o.Clock, Logger: o.Logger,
 	})
-	n.reaper.init(n)
-	n.collector.init(n)
+	garbage := gc.Config{
+		Servers: o.Servers, ServerStatus: n.placer.Status, KeepDead: o.KeepDead, Clock: o.Clock, Logger: o.Logger,
+	}
+	n.reaper = gc.NewReaper(backgroundHost{n}, garbage)
+	n.collector = gc.NewCollector(backgroundHost{n}, garbage)
 	return n
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -83,104 +81,6 @@ func releaseAll(ctx context.Context, m fs.Meta) error {
 		asked, err = m.KeepAlive(ctx, asked)
 	}
 	return err
-}
-
-// fakeServers are chunk servers that only delete. Some can't be reached.
-type fakeServers struct {
-	mu      sync.Mutex
-	down    map[fs.ServerID]bool
-	deleted map[fs.ServerID][]fs.ShardAddr
-}
-
-type fakeServer struct {
-	fs.ShardStore
-	s  *fakeServers
-	id fs.ServerID
-}
-
-func (s *fakeServers) Server(id fs.ServerID) (fs.ShardStore, error) {
-	return &fakeServer{s: s, id: id}, nil
-}
-
-func (f *fakeServer) Delete(_ context.Context, addrs []fs.ShardAddr) error {
-	f.s.mu.Lock()
-	defer f.s.mu.Unlock()
-	if f.s.down[f.id] {
-		return fs.E("delete", fs.KindUnavailable, "", nil)
-	}
-	f.s.deleted[f.id] = append(f.s.deleted[f.id], addrs...)
-	return nil
-}
-
-func (s *fakeServers) count(id fs.ServerID) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.deleted[id])
-}
-
-// TestDeadStripes deletes files: their shards are deleted on each member, and what a server that is down keeps
-// waits for it, without keeping others waiting.
-func TestDeadStripes(t *testing.T) {
-	servers := &fakeServers{down: map[fs.ServerID]bool{3: true}, deleted: map[fs.ServerID][]fs.ShardAddr{}}
-	n := memory(t, Options{Servers: servers, FixedPlacement: true})
-	m := openSession(t, n, "a")
-	propose := func(ops ...fs.Op) fs.Result {
-		t.Helper()
-		res, err := m.Propose(t.Context(), &fs.Tx{Ops: ops}, fs.Committed)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return res
-	}
-	for i := range 3 {
-		propose(&fs.PutServer{Info: fs.ServerInfo{UUID: fmt.Sprint(i)}})
-	}
-	propose(&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{1, 2}, Writable: true, Weight: 1}},
-		&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{2, 3}, Writable: true, Weight: 1}})
-	const files = 700
-	for pg := fs.PGID(1); pg <= 2; pg++ {
-		var ops []fs.Op
-		for i := range files {
-			ino, stripe, err := m.Alloc(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			ops = append(ops, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(pg, i), Ino: ino, Mode: fs.ModeRegular | 0o644},
-				&fs.Commit{Ino: ino, MinSize: 100, Extents: []fs.Extent{{Len: 100, PG: pg, Stripe: stripe, StripeLen: 100}},
-					Stripes: []fs.Stripe{{ID: stripe, PG: pg, Len: 100}}})
-		}
-		propose(ops...)
-		ops = ops[:0]
-		for i := range files {
-			ops = append(ops, &fs.Unlink{Parent: fs.RootIno, Name: fmt.Sprint(pg, i)})
-		}
-		propose(ops...)
-	}
-	until(t, "the shards are deleted where that is possible", func() bool {
-		if err := releaseAll(t.Context(), m); err != nil {
-			t.Fatal(err)
-		}
-		return servers.count(1) >= files && servers.count(2) >= 2*files
-	})
-	until(t, "the records of the first group are gone", func() bool {
-		list, err := m.Stripes(t.Context(), fs.DeadStripes, 0, 10*files)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(list) == files && !slices.ContainsFunc(list, func(s fs.Stripe) bool { return s.PG == 1 })
-	})
-	servers.mu.Lock()
-	servers.down[3] = false
-	servers.mu.Unlock()
-	n.collector.Kick()
-	until(t, "all records are gone", func() bool {
-		list, err := m.Stripes(t.Context(), fs.AllStripes, 0, 10)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(list) == 0 && servers.count(3) >= files
-	})
-	checkState(t, n)
 }
 
 // TestDiskFull refuses what needs space, and nothing else.

@@ -1,4 +1,4 @@
-package meta
+package gc
 
 import (
 	"context"
@@ -10,59 +10,66 @@ import (
 )
 
 const (
-	reapExtents = 512 // of an orphan that one Tx deletes
-	reapFiles   = 256 // that one Tx deletes, when they are small
-	retryDelay  = 5 * time.Second
+	reapExtents  = 512  // of an orphan that one Tx deletes
+	reapFiles    = 256  // that one Tx deletes, when they are small
+	recoverBatch = 1024 // orphans per read in Recover
 )
 
 // reaper deletes orphans that no session holds open, on the leader. Their index is written by the
 // Txs that make them; nothing scans. The collector then deletes their stripes.
-type reaper struct {
-	n       *Node
+type Reaper struct {
+	host    Host
+	cfg     Config
 	orphans orphanTable
 	work    chan struct{} // something may be to do
 }
 
-func (r *reaper) init(n *Node) {
-	r.n = n
-	r.orphans.reset(uint64(max(n.opts.Clock(), 1)))
-	r.work = make(chan struct{}, 1)
+// NewReaper returns a Reaper. It deletes nothing until Run is called.
+func NewReaper(host Host, cfg Config) *Reaper {
+	r := &Reaper{host: host, cfg: cfg, work: make(chan struct{}, 1)}
+	r.orphans.reset(uint64(max(cfg.Clock(), 1)))
+	return r
 }
 
 // Recover begins anew from the state: each orphan may be held by each session. Node.mu is held.
-func (r *reaper) Recover(from kv.Reader, sessions []fs.SessionID) error {
-	r.orphans.reset(uint64(max(r.n.opts.Clock(), 1)))
+func (r *Reaper) Recover(from kv.Reader, sessions []fs.SessionID) error {
+	r.orphans.reset(uint64(max(r.cfg.Clock(), 1)))
 	after := fs.Ino(0)
 	for {
-		inos, err := state.Orphans(from, after, listBatch)
+		inos, err := state.Orphans(from, after, recoverBatch)
 		if err != nil {
 			return err
 		}
 		r.orphans.add(inos, sessions)
-		if len(inos) < listBatch {
+		if len(inos) < recoverBatch {
 			return nil
 		}
 		after = inos[len(inos)-1]
 	}
 }
 
-func (r *reaper) Add(inos []fs.Ino) { r.kickIf(r.orphans.add(inos, r.n.sessions.ids())) }
+// Add registers new orphans, which any of the given sessions may have open.
+func (r *Reaper) Add(inos []fs.Ino, sessions []fs.SessionID) { r.kickIf(r.orphans.add(inos, sessions)) }
 
-func (r *reaper) SessionEnded(id fs.SessionID) { r.kickIf(r.orphans.sessionEnded(id)) }
+// SessionEnded releases every orphan that a session may have had open.
+func (r *Reaper) SessionEnded(id fs.SessionID) { r.kickIf(r.orphans.sessionEnded(id)) }
 
-func (r *reaper) Release(id fs.SessionID, released []fs.Orphan) []fs.Orphan {
+// Release records that a session does not have some orphans open, and returns the next orphans for
+// it to check. It implements that part of fs.Meta.KeepAlive.
+func (r *Reaper) Release(id fs.SessionID, released []fs.Orphan) []fs.Orphan {
 	next, ready := r.orphans.release(id, released)
 	r.kickIf(ready)
 	return next
 }
 
-func (r *reaper) kickIf(ready bool) {
+func (r *Reaper) kickIf(ready bool) {
 	if ready {
 		r.Kick()
 	}
 }
 
-func (r *reaper) Kick() {
+// Kick wakes Run.
+func (r *Reaper) Kick() {
 	select {
 	case r.work <- struct{}{}:
 	default:
@@ -70,8 +77,7 @@ func (r *reaper) Kick() {
 }
 
 // Run works until the node closes. What failed is tried again after a while.
-func (r *reaper) Run() {
-	ctx := r.n.ctx
+func (r *Reaper) Run(ctx context.Context) {
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	for {
@@ -81,18 +87,18 @@ func (r *reaper) Run() {
 		case <-ctx.Done():
 			return
 		}
-		if !r.n.leads() {
+		if !r.host.Leads() {
 			continue
 		}
 		if err := r.reapOrphans(ctx); err != nil && ctx.Err() == nil {
-			r.n.opts.Logger.Debug("reaper will retry", "err", err)
+			r.cfg.Logger.Debug("reaper will retry", "err", err)
 			retry.Reset(retryDelay)
 		}
 	}
 }
 
 // reapOrphans deletes the orphans that are ready, small ones many at a time.
-func (r *reaper) reapOrphans(ctx context.Context) error {
+func (r *Reaper) reapOrphans(ctx context.Context) error {
 	for {
 		inos := r.orphans.take()
 		if len(inos) == 0 {
@@ -111,13 +117,13 @@ func (r *reaper) reapOrphans(ctx context.Context) error {
 }
 
 // reap deletes a part of each orphan and returns those that have more.
-func (r *reaper) reap(ctx context.Context, inos []fs.Ino) ([]fs.Ino, error) {
+func (r *Reaper) reap(ctx context.Context, inos []fs.Ino) ([]fs.Ino, error) {
 	tx := &fs.Tx{}
 	each := max(reapExtents/len(inos), 8)
 	for _, ino := range inos {
 		tx.Ops = append(tx.Ops, &fs.Reap{Ino: ino, Max: each})
 	}
-	res, err := r.n.propose(ctx, nil, tx, fs.Committed)
+	res, err := r.host.Commit(ctx, tx)
 	if err != nil {
 		return nil, err
 	}

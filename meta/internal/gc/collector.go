@@ -1,4 +1,4 @@
-package meta
+package gc
 
 import (
 	"context"
@@ -26,19 +26,23 @@ const (
 // A copy of the metadata may still refer to a dead stripe, even for a file that no user has
 // touched: compaction and packing move bytes to new stripes. So dead stripes are retained for
 // Options.KeepDead. They count as free space, and give way when a disk gets short of it.
-type collector struct {
-	n    *Node
+type Collector struct {
+	host Host
+	cfg  Config
 	work chan struct{} // stripes have died
 	// retained is the bytes of dead shards that stay on each server, as of the last pass.
 	retained atomic.Pointer[map[fs.ServerID]int64]
 }
 
-func (c *collector) init(n *Node) {
-	c.n, c.work = n, make(chan struct{}, 1)
+// NewCollector returns a Collector. It deletes nothing until Run is called.
+func NewCollector(host Host, cfg Config) *Collector {
+	c := &Collector{host: host, cfg: cfg, work: make(chan struct{}, 1)}
 	c.retained.Store(&map[fs.ServerID]int64{})
+	return c
 }
 
-func (c *collector) Kick() {
+// Kick notifies Run that stripes have died.
+func (c *Collector) Kick() {
 	select {
 	case c.work <- struct{}{}:
 	default:
@@ -46,7 +50,7 @@ func (c *collector) Kick() {
 }
 
 // CountAsFree returns a server's status with the shards that it retains counted as free space.
-func (c *collector) CountAsFree(s fs.ServerStatus) fs.ServerStatus {
+func (c *Collector) CountAsFree(s fs.ServerStatus) fs.ServerStatus {
 	bytes := min(uint64((*c.retained.Load())[s.ID]), s.LiveBytes)
 	s.Free, s.LiveBytes = min(s.Free+bytes, max(s.Capacity, s.Free)), s.LiveBytes-bytes
 	return s
@@ -54,10 +58,10 @@ func (c *collector) CountAsFree(s fs.ServerStatus) fs.ServerStatus {
 
 // excess is how many retained bytes each server must give up. A server retains at most as much as
 // it has free beyond its reserve.
-func (c *collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64 {
+func (c *Collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64 {
 	excess := map[fs.ServerID]int64{}
 	for id, bytes := range retained {
-		s := c.n.placer.Status(id)
+		s := c.cfg.ServerStatus(id)
 		spare := int64(s.Free) - int64(max(s.Capacity/10, minRetainFree))
 		if over := (bytes - spare + 1) / 2; s.Failed == "" && over > 0 {
 			excess[id] = over
@@ -68,11 +72,10 @@ func (c *collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64
 
 // Run works until the node closes. A pass reads all dead stripes, so while some are retained the
 // passes take at most a tenth of the time, unless space is short.
-func (c *collector) Run() {
-	if c.n.opts.Servers == nil {
+func (c *Collector) Run(ctx context.Context) {
+	if c.cfg.Servers == nil {
 		return
 	}
-	ctx := c.n.ctx
 	var due, rested time.Time // zero due: nothing is to be done
 	for {
 		var look <-chan time.Time
@@ -86,7 +89,7 @@ func (c *collector) Run() {
 		case <-ctx.Done():
 			return
 		}
-		if !c.n.leads() {
+		if !c.host.Leads() {
 			due = time.Time{}
 			continue
 		}
@@ -98,10 +101,10 @@ func (c *collector) Run() {
 		scanned, err := c.collect(ctx)
 		due, rested = time.Time{}, time.Time{}
 		if len(*c.retained.Load()) > 0 {
-			due, rested = time.Now().Add(c.n.opts.KeepDead/32), time.Now().Add(9*scanned)
+			due, rested = time.Now().Add(c.cfg.KeepDead/32), time.Now().Add(9*scanned)
 		}
 		if err != nil && ctx.Err() == nil {
-			c.n.opts.Logger.Debug("deleting dead stripes failed, and will be retried", "err", err)
+			c.cfg.Logger.Debug("deleting dead stripes failed, and will be retried", "err", err)
 			due = time.Now().Add(retryDelay)
 		}
 	}
@@ -109,11 +112,11 @@ func (c *collector) Run() {
 
 // collect deletes the stripes whose time is over, and then as many others as space demands, those
 // that were written first. It returns how long it took to read the dead stripes.
-func (c *collector) collect(ctx context.Context) (scanned time.Duration, err error) {
+func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err error) {
 	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
-	now := c.n.opts.Clock()
+	now := c.cfg.Clock()
 	err = p.sweep(ctx, func(s *state.DeadStripe, _ *fs.PG) bool {
-		return time.Duration(now-s.Died).Abs() >= c.n.opts.KeepDead // a writer's clock may be ahead
+		return time.Duration(now-s.Died).Abs() >= c.cfg.KeepDead // a writer's clock may be ahead
 	})
 	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
 		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
@@ -146,7 +149,7 @@ func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
 
 // pass is one round of the collector. A server that fails keeps only its own stripes waiting.
 type pass struct {
-	c           *collector
+	c           *Collector
 	unreachable map[fs.ServerID]bool
 	failed      error // of the last of them
 	scanned     time.Duration
@@ -154,20 +157,22 @@ type pass struct {
 
 // sweep deletes the dead stripes that doomed picks, and records what the others take.
 func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG) bool) error {
-	n, retained := p.c.n, map[fs.ServerID]int64{}
+	host, retained := p.c.host, map[fs.ServerID]int64{}
 	for after := fs.StripeID(0); ; {
 		began := time.Now()
 		var pgs map[fs.PGID]fs.PG
-		dead, err := readApplied(n, func(v kv.Reader) ([]state.DeadStripe, error) {
+		var dead []state.DeadStripe
+		err := host.Read(func(v kv.Reader) error {
 			list, err := state.PGs(v)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			pgs = byID(list)
-			return state.DeadStripes(v, after, deadBatch)
+			dead, err = state.DeadStripes(v, after, deadBatch)
+			return err
 		})
 		if err != nil {
-			return checkStoreError(n, err)
+			return err
 		}
 		p.scanned += time.Since(began)
 		var picked []fs.Stripe
@@ -183,7 +188,7 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 		}
 		if gone := p.deleteShards(ctx, picked, pgs); len(gone) > 0 {
 			forget := &fs.Tx{Ops: []fs.Op{&fs.Forget{Stripes: gone}}}
-			if _, err := n.propose(ctx, nil, forget, fs.Committed); err != nil {
+			if _, err := host.Commit(ctx, forget); err != nil {
 				return err
 			}
 		}
@@ -218,8 +223,8 @@ func (p *pass) deleteShards(ctx context.Context, dead []fs.Stripe, pgs map[fs.PG
 	return gone
 }
 
-func (c *collector) deleteAt(ctx context.Context, id fs.ServerID, addrs []fs.ShardAddr) error {
-	store, err := c.n.opts.Servers.Server(id)
+func (c *Collector) deleteAt(ctx context.Context, id fs.ServerID, addrs []fs.ShardAddr) error {
+	store, err := c.cfg.Servers.Server(id)
 	if err != nil {
 		return err
 	}
