@@ -1,11 +1,8 @@
 package meta
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"path"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -13,88 +10,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
-	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
 // Damage of the store is mended from copies on other disks. Damage of the log, a lone voter mends; members of a larger partition must not: they may
 // have promised what is lost.
-
-// repairTable overwrites what is damaged in a table of the store by what a copy of it has. The file stays the same one, so those who have it open
-// and snapshots that share it are mended too.
-func repairTable(o *Options, dir *datadir.Dir, file string) bool {
-	store, err := dir.OpenSub("state")
-	if err != nil {
-		return false
-	}
-	defer datadir.CloseSub(store) //nolint:errcheck // the file is synced
-	for _, d := range o.Copies {
-		records, err := copyRecords(d, true)
-		if err != nil {
-			continue
-		}
-		for i := range records {
-			if records[i].file(file) == nil {
-				continue
-			}
-			n, err := repairFile(store, file, d, &records[i])
-			if err == nil {
-				o.Logger.Warn("damaged metadata was mended from its copy on a data disk", "file", file, "blocks", n)
-				return true
-			}
-			o.Logger.Info("a copy cannot mend damaged metadata", "file", file, "err", err)
-		}
-	}
-	return false
-}
-
-const (
-	repairBlock       = 4096
-	maxRepairedBlocks = 16 // blocks: a file that differs in more is another one
-)
-
-// repairFile makes a file like its copy and returns how many blocks differed.
-func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, error) {
-	want := r.file(name)
-	source := path.Join(r.dir, name)
-	sum := crc32.New(castagnoli)
-	if err := raftsnap.CopyFileTo(sum, from, source, want.Size); err != nil || sum.Sum32() != want.CRC {
-		return 0, errors.Join(errors.New("the copy is damaged too"), err)
-	}
-	src, err := disk.Open(from, source)
-	if err != nil {
-		return 0, err
-	}
-	defer src.Close()
-	dst, err := store.OpenFile(name, disk.ReadWrite)
-	if err != nil {
-		return 0, err
-	}
-	defer dst.Close()
-	if info, err := dst.Stat(); err != nil || info.Size != want.Size {
-		return 0, errors.Join(errors.New("it has another length"), err)
-	}
-	good := make(map[int64][]byte)
-	for off := int64(0); off < want.Size; off += repairBlock {
-		a, b := make([]byte, min(repairBlock, want.Size-off)), make([]byte, min(repairBlock, want.Size-off))
-		if err := src.ReadV([][]byte{a}, off); err != nil {
-			return 0, err
-		}
-		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) { // what cannot be read may be written
-			continue
-		}
-		if good[off] = a; len(good) > maxRepairedBlocks {
-			return 0, errors.New("it is another file")
-		}
-	}
-	for off, b := range good {
-		if _, err := dst.WriteAt(b, off); err != nil {
-			return 0, err
-		}
-	}
-	return len(good), dst.Sync()
-}
 
 // openStore opens the state store. One that is damaged beyond mending is begun anew, and made again from the last snapshot and the log.
 func openStore(dir *datadir.Dir, o *Options) (*pebbleStore, error) {

@@ -95,7 +95,7 @@ func (n *Node) Digest() (applied uint64, sum uint32, err error) {
 	defer n.storeMu.RUnlock()
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	h := crc32.New(castagnoli)
+	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	err = hashState(h, n.store)
 	return n.applied.Load(), h.Sum32(), err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/archive"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -43,8 +44,15 @@ func openPebbleStore(dir *datadir.Dir, o *Options) (*pebbleStore, error) {
 		Rising:     state.Rising,
 		Apart:      state.Apart,
 		Values:     o.Cache,
-		Mend:       func(file string) bool { return repairTable(o, dir, file) },
-		OnError:    o.storeErrors(),
+		Mend: func(file string) bool {
+			store, err := dir.OpenSub("state")
+			if err != nil {
+				return false
+			}
+			defer datadir.CloseSub(store) // RepairTable syncs what it writes
+			return archive.RepairTable(store, file, o.Copies, o.Logger)
+		},
+		OnError: o.storeErrors(),
 	})
 	if err != nil {
 		return nil, err

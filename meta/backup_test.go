@@ -21,6 +21,25 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
+// keepCopies is how many copies stay on a data disk.
+const keepCopies = 3
+
+// copyFiles returns the paths of the non-empty store files of a copy.
+func copyFiles(t testing.TB, d disk.FS, c Copy) (paths []string) {
+	t.Helper()
+	dir := fmt.Sprintf("metadata/%020d", c.Applied)
+	list, err := d.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range list {
+		if e.Size > 0 && e.Name != "copy.json" {
+			paths = append(paths, path.Join(dir, e.Name))
+		}
+	}
+	return paths
+}
+
 // makeFiles makes files in the root, each with its name as content.
 func makeFiles(t testing.TB, n *Node, names ...string) {
 	t.Helper()
@@ -103,10 +122,9 @@ func TestCopies(t *testing.T) {
 	closeNode(t, n)
 
 	// Each disk has another file rotten; between them all are whole.
-	full := slices.DeleteFunc(slices.Clone(found[0].records[0].Files), func(f copiedFile) bool { return f.Size == 0 })
+	full := copyFiles(t, disks[0], found[0].Copy)
 	for i, d := range disks {
-		f := full[i]
-		name := path.Join(found[0].records[i].dir, f.Name)
+		name := full[i]
 		b, err := disk.ReadFile(d, name, 1<<20)
 		if err != nil {
 			t.Fatal(err)
@@ -136,8 +154,8 @@ func TestCopies(t *testing.T) {
 		closeNode(t, n)
 	}
 	// Rotten everywhere: it says so, and leaves nothing half done.
-	for i, d := range disks {
-		if err := disk.WriteFile(d, path.Join(found[0].records[i].dir, full[0].Name), nil); err != nil {
+	for _, d := range disks {
+		if err := disk.WriteFile(d, full[0], nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -152,12 +170,12 @@ func TestCopies(t *testing.T) {
 // sharesFiles tells whether a file of the newest copy has a second name, in the copy before.
 func sharesFiles(t testing.TB, d disk.FS) bool {
 	t.Helper()
-	records, err := copyRecords(d, false)
+	found, err := FindCopies([]disk.FS{d})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return slices.ContainsFunc(records[0].Files, func(f copiedFile) bool {
-		info, err := d.Stat(path.Join(records[0].dir, f.Name))
+	return slices.ContainsFunc(copyFiles(t, d, found[0].Copy), func(name string) bool {
+		info, err := d.Stat(name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -197,7 +215,7 @@ func TestBehindDetectsOldMetadata(t *testing.T) {
 	n = openTest(t, dir+"/a", nil)
 	saveCopies(t, n, d)
 	closeNode(t, n)
-	if err := d.Remove(positionFile); err != nil {
+	if err := d.Remove("metadata/position.json"); err != nil {
 		t.Fatal(err)
 	}
 	n = openTest(t, dir+"/old2", nil)
@@ -234,7 +252,7 @@ func TestCopiesRespectFreeSpace(t *testing.T) {
 	if err := n.SaveCopies(t.Context(), []disk.FS{f}, 0)[0]; fs.KindOf(err) != fs.KindNoSpace {
 		t.Errorf("on a full disk: %v", err)
 	}
-	if list, err := d.ReadDir(copiesDir); err != nil || len(list) != 0 {
+	if list, err := d.ReadDir("metadata"); err != nil || len(list) != 0 {
 		t.Errorf("left behind: %v, %v", list, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -1,4 +1,4 @@
-package meta
+package archive
 
 import (
 	"context"
@@ -17,16 +17,6 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
-// Copies of the metadata lie on the data disks, for the day on which its own disk is lost:
-//
-//	metadata/position.json     how far the metadata was when it was last seen to live, about a minute ago at most
-//	metadata/APPLIED/          a copy, named by its applied index in 20 digits
-//	metadata/APPLIED/copy.json what it is, with the length and the CRC32C of each file
-//	metadata/APPLIED/…         the files of the state store, as a checkpoint has them
-//	metadata/APPLIED.ahead/    one that is newer than the metadata that was found later
-//
-// Tables never change, so a copy shares those of the one before by hard links: it costs what has changed.
-// A directory whose name ends in .tmp was never completed.
 const (
 	copiesDir     = "metadata" // as chunks/segment leaves it to us
 	copyFile      = "copy.json"
@@ -72,56 +62,18 @@ func (r *copyRecord) check() error {
 	return nil
 }
 
-// position is the file position.json.
-type position struct {
-	Applied uint64    `json:"applied"`
-	Seen    time.Time `json:"seen"`
+// Checkpoint is a directory with the files of a state store, which do not change while it is used.
+type Checkpoint struct {
+	Copy
+	Disk disk.FS
+	Dir  string // on Disk
 }
 
-// withCheckpoint calls use with a directory of the store's files as they are now. They do not change, and are gone afterwards.
-func (n *Node) withCheckpoint(use func(dir string, c Copy) error) error {
-	const dir = "export"
-	if n.dir == nil {
-		return fs.Errorf("copy metadata", fs.KindUnsupported, "", "this node keeps it in memory")
-	}
-	n.exporting.Lock()
-	defer n.exporting.Unlock()
-	if err := n.proposer.drain(n.ctx); err != nil { // what was acknowledged may not be in the store yet
-		return err
-	}
-	st, err := n.Status()
-	if err != nil {
-		return err
-	}
-	system, err := n.System(n.ctx)
-	if err != nil {
-		return err
-	}
-	if err := disk.RemoveAll(n.dir.FS, dir); err != nil {
-		return err
-	}
-	c := Copy{System: system, Taken: time.Unix(0, n.opts.Clock()).UTC(), Inodes: st.Inodes}
-	if c.Applied, err = n.checkpoint(dir); err == nil {
-		err = use(dir, c)
-	}
-	return errors.Join(err, disk.RemoveAll(n.dir.FS, dir))
-}
-
-// SaveCopies puts a copy of the metadata on each of the disks, at up to rate bytes a second (0: as fast as it goes), and removes old ones.
-// The errors are in the order of the disks; KindNoSpace where a copy would leave too little for files.
-func (n *Node) SaveCopies(ctx context.Context, disks []disk.FS, rate int64) []error {
-	errs := make([]error, len(disks))
-	err := n.withCheckpoint(func(dir string, c Copy) error {
-		for i, to := range disks {
-			s := copier{ctx: ctx, from: n.dir.FS, dir: dir, to: to, rate: rate}
-			errs[i] = s.save(c)
-		}
-		return nil
-	})
-	for i := range errs {
-		errs[i] = errors.Join(errs[i], err)
-	}
-	return errs
+// Save copies the checkpoint to a data disk, at up to rate bytes per second (0 is unlimited), and
+// prunes old copies. It returns KindNoSpace if the copy would leave too little space for files.
+func (c *Checkpoint) Save(ctx context.Context, to disk.FS, rate int64) error {
+	s := copier{ctx: ctx, from: c.Disk, dir: c.Dir, to: to, rate: rate}
+	return s.save(c.Copy)
 }
 
 // copier copies a checkpoint to one disk.
@@ -316,50 +268,6 @@ func pruneCopies(d disk.FS, keep int) error {
 		}
 	}
 	return nil
-}
-
-// NotePosition tells a disk how far the metadata is.
-func (n *Node) NotePosition(d disk.FS) error {
-	if err := d.MkdirAll(copiesDir); err != nil {
-		return err
-	}
-	b, err := json.Marshal(position{Applied: n.applied.Load(), Seen: time.Unix(0, n.opts.Clock()).UTC()})
-	if err != nil {
-		return err
-	}
-	return disk.WriteFile(d, positionFile, b)
-}
-
-// Behind tells whether the metadata is older than what a disk has seen, that is, an older one was put back, and when the newer one
-// was last seen; zero: it is not. Copies of the newer one are set aside, so that they stay.
-func (n *Node) Behind(d disk.FS) (seen time.Time, err error) { return Ahead(d, n.applied.Load()) }
-
-// Ahead is Behind for metadata that has so many entries applied.
-func Ahead(d disk.FS, applied uint64) (seen time.Time, err error) {
-	var p position
-	b, err := disk.ReadFile(d, positionFile, 4096)
-	if err == nil && json.Unmarshal(b, &p) == nil && p.Applied > applied { // a damaged one tells nothing
-		seen = p.Seen
-	}
-	records, err := copyRecords(d, false)
-	if err != nil {
-		return seen, err
-	}
-	for _, r := range records {
-		if r.Applied <= applied {
-			continue
-		}
-		if r.Taken.After(seen) {
-			seen = r.Taken
-		}
-		if err := disk.RemoveAll(d, r.dir+aheadSuffix); err != nil {
-			return seen, err
-		}
-		if err := d.Rename(r.dir, r.dir+aheadSuffix); err != nil {
-			return seen, err
-		}
-	}
-	return seen, nil
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

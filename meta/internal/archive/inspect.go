@@ -1,0 +1,112 @@
+package archive
+
+import (
+	"errors"
+	"path/filepath"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// readBatch is how many records are read from a restored store at a time.
+const readBatch = 1024
+
+// RestoredServers returns the chunk servers that metadata knows which was restored to a directory and not opened yet.
+func RestoredServers(dir string) (list []fs.ServerInfo, err error) {
+	err = readRestored(dir, func(r kv.Reader) (err error) {
+		list, err = state.Servers(r)
+		return err
+	})
+	return list, err
+}
+
+// RestoredFilesOn calls f with the path of each file of a restored directory that has data in a
+// stripe of which lost is true. Nothing has that directory open.
+func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path string)) error {
+	return readRestored(dir, func(r kv.Reader) error {
+		gone, err := pickStripes(r, lost)
+		if err != nil || len(gone) == 0 {
+			return err
+		}
+		last := fs.Ino(0)
+		for from := (fs.Spot{}); ; {
+			files, next, err := state.FilesOn(r, func(id fs.StripeID) bool { return gone[id] }, from, readBatch)
+			if err != nil {
+				return err
+			}
+			for _, ino := range files {
+				path, err := state.Path(r, ino)
+				if err != nil && fs.KindOf(err) != fs.KindNotFound {
+					return err
+				}
+				if path != "" && ino != last {
+					f(path)
+				}
+				last = ino
+			}
+			if from = next; from == (fs.Spot{}) {
+				return nil
+			}
+		}
+	})
+}
+
+// pickStripes returns the live stripes of which pick is true.
+func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID]bool, error) {
+	list, err := state.PGs(r)
+	if err != nil {
+		return nil, err
+	}
+	pgs, picked := map[fs.PGID]fs.PG{}, map[fs.StripeID]bool{}
+	for _, pg := range list {
+		pgs[pg.ID] = pg
+	}
+	for after := fs.StripeID(0); ; {
+		stripes, err := state.Stripes(r, fs.AllStripes, after, readBatch)
+		if err != nil || len(stripes) == 0 {
+			return picked, err
+		}
+		for _, s := range stripes {
+			if after = s.ID; s.Live > 0 && pick(s, pgs[s.PG]) {
+				picked[s.ID] = true
+			}
+		}
+	}
+}
+
+// readRestored calls read with the state in a restored directory.
+func readRestored(dir string, read func(kv.Reader) error) (err error) {
+	const look = "look"
+	real, err := disk.OpenReal(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, disk.RemoveAll(real, look), real.Close()) }()
+	snaps, err := raftsnap.NewStore(real, "snapshots")
+	if err != nil {
+		return err
+	}
+	records, err := snaps.Records()
+	if err != nil {
+		return err
+	}
+	if len(records) == 0 {
+		return fs.Errorf("look into metadata", fs.KindCorrupt, dir, "there is no snapshot")
+	}
+	_, stream, err := snaps.Open(records[0].ID)
+	if err != nil {
+		return err
+	}
+	_, err = raftsnap.ReadStream(stream, real, look)
+	if err = errors.Join(err, stream.Close()); err != nil {
+		return err
+	}
+	store, err := kv.OpenPebble(filepath.Join(real.Dir(), look), kv.Options{Rising: state.Rising})
+	if err != nil {
+		return err
+	}
+	return errors.Join(read(store), store.Close())
+}

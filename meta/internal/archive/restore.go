@@ -1,0 +1,158 @@
+package archive
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+)
+
+// Found is a copy of the metadata that lies on data disks.
+type Found struct {
+	Copy
+	Where []int // the disks that have it, by their places in the list that was searched
+
+	records []copyRecord // of each
+	disks   []disk.FS
+}
+
+// FindCopies looks for copies on disks, the newest first.
+func FindCopies(disks []disk.FS) ([]Found, error) {
+	var out []Found
+	for i, d := range disks {
+		records, err := copyRecords(d, true)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			j := slices.IndexFunc(out, func(f Found) bool { return f.Copy == r.Copy })
+			if j < 0 {
+				j = len(out)
+				out = append(out, Found{Copy: r.Copy})
+			}
+			f := &out[j]
+			f.Where, f.records, f.disks = append(f.Where, i), append(f.records, r), append(f.disks, d)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Found) int { return b.Taken.Compare(a.Taken) })
+	return out, nil
+}
+
+// Restore makes a metadata directory of a copy. A file that is damaged on one disk is taken from another. KindExists if the
+// directory is there, KindCorrupt if a file is whole on none.
+func (f *Found) Restore(dir string) error {
+	return install(dir, f.Copy, func(w io.Writer) error {
+		files := make([]raftsnap.File, 0, len(f.records[0].Files))
+		for i := range f.records[0].Files {
+			e, err := f.findIntact(&f.records[0].Files[i])
+			if err != nil {
+				return err
+			}
+			files = append(files, e)
+		}
+		return raftsnap.WriteStream(w, files, f.Applied)
+	})
+}
+
+// findIntact finds a disk on which a file has its checksum.
+func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
+	for i, d := range f.disks {
+		name := path.Join(f.records[i].dir, file.Name)
+		sum := crc32.New(castagnoli)
+		if err := raftsnap.CopyFileTo(sum, d, name, file.Size); err == nil && sum.Sum32() == file.CRC {
+			return raftsnap.File{Name: file.Name, Size: file.Size, Disk: d, Path: name}, nil
+		}
+	}
+	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is damaged on every disk", f.Taken)
+}
+
+// install makes a metadata directory in which there is nothing but a snapshot for raft, of what stream writes. The node that opens it
+// unpacks that and goes on from there.
+func install(dir string, c Copy, stream func(io.Writer) error) error {
+	parent, err := disk.MakeReal(filepath.Dir(dir))
+	if err != nil {
+		return err
+	}
+	defer parent.Close() //nolint:errcheck // what was written is synced
+	name := filepath.Base(dir)
+	tmp := name + ".restoring"
+	if _, err := parent.Stat(name); fs.KindOf(err) != fs.KindNotFound || err == nil {
+		if err == nil {
+			err = fs.Errorf("restore metadata", fs.KindExists, dir, "there is metadata already: move it away first")
+		}
+		return err
+	}
+	if err := disk.RemoveAll(parent, tmp); err != nil {
+		return err
+	}
+	if err := installIn(parent, tmp, c, stream); err != nil {
+		return errors.Join(err, disk.RemoveAll(parent, tmp))
+	}
+	if err := parent.Rename(tmp, name); err != nil {
+		return err
+	}
+	return parent.SyncDir(".")
+}
+
+func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error) error {
+	if err := parent.MkdirAll(tmp); err != nil {
+		return err
+	}
+	snaps, err := raftsnap.NewStore(parent, path.Join(tmp, "snapshots"))
+	if err != nil {
+		return err
+	}
+	conf := raft.Configuration{Servers: []raft.Server{{ID: datadir.DefaultName, Address: datadir.DefaultName}}}
+	// Terms begin anew, with the first one: the snapshot is the only thing there that has one.
+	sink, err := snaps.Create(raft.SnapshotVersionMax, c.Applied, 1, conf, 1, nil)
+	if err != nil {
+		return err
+	}
+	sum := &trailingSum{w: sink}
+	err = stream(sum)
+	if err == nil {
+		err = sum.check()
+	}
+	if err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, datadir.SingleNodeFormat))
+}
+
+// trailingSum passes a stream on and compares its last four bytes with the checksum of all before.
+type trailingSum struct {
+	w    io.Writer
+	sum  uint32
+	tail []byte // not in sum yet: four bytes at most
+}
+
+func (t *trailingSum) Write(b []byte) (int, error) {
+	n, err := t.w.Write(b)
+	t.tail = append(t.tail, b[:n]...)
+	if body := len(t.tail) - 4; body > 0 {
+		t.sum = crc32.Update(t.sum, castagnoli, t.tail[:body])
+		t.tail = append(t.tail[:0], t.tail[body:]...)
+	}
+	return n, err
+}
+
+func (t *trailingSum) check() error {
+	if len(t.tail) < 4 || binary.BigEndian.Uint32(t.tail) != t.sum {
+		return fs.Errorf("restore metadata", fs.KindCorrupt, "", "the backup is damaged or cut off: its checksum differs")
+	}
+	return nil
+}
