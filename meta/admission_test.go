@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
@@ -38,7 +39,7 @@ func memLogOf(t *testing.T, covered, first, last uint64) *raftLog {
 			t.Fatal(err)
 		}
 	}
-	return &raftLog{n: newNode(Options{}.withDefaults(), newMemStore()), wal: log, snaps: snaps}
+	return &raftLog{n: newNode(Options{}.withDefaults(), statestore.NewMem()), wal: log, snaps: snaps}
 }
 
 // TestSnapshotNeverDropsAcknowledgedEntries: a snapshot may come late, from a leader that gave up.

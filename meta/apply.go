@@ -164,7 +164,7 @@ const dropChunk = 64
 func (n *Node) dropPending(txs []accepted) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.mu.pending.live {
+	if !n.mu.serving {
 		return
 	}
 	for i := range txs {
@@ -179,7 +179,7 @@ func (n *Node) writeStore(index uint64) error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 	}
-	if err := n.store.commit(); err != nil {
+	if err := n.store.Commit(); err != nil {
 		return err
 	}
 	n.applied.Store(index)

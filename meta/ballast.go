@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 )
 
 // reclaimWhenFull is the pause between two attempts to make room on a full disk; on one that is nearly full it is reclaimWhenLow.
@@ -46,7 +47,7 @@ func (l *raftLog) snapshotAndPrune() error {
 func (l *raftLog) compactStore(ctx context.Context) error {
 	l.n.restoring.Lock()
 	defer l.n.restoring.Unlock()
-	if s, ok := l.n.store.(*pebbleStore); ok {
+	if s, ok := l.n.store.(*statestore.Pebble); ok {
 		return s.Compact(ctx)
 	}
 	return nil

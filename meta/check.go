@@ -64,7 +64,7 @@ func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
 	if interrupted := s.Interrupted(); interrupted != nil {
 		err = interrupted // which is no fault of the store
 	}
-	return f, checkStoreError(n, errors.Join(err, n.endScan(s)))
+	return f, checkStoreError(n, errors.Join(err, s.Close()))
 }
 
 // servedTerm returns the term in which the proposer accepts Txs.
@@ -92,7 +92,7 @@ func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Ch
 		return nil, nil, errNotLeading
 	}
 	n.mu.RLock()
-	delta := kv.NewOverlay(&view{p: n.mu.pending, base: n.store})
+	delta := kv.NewOverlay(n.mu.pending.View(n.store, 0))
 	effects, err := p.machine.Repair(delta, f, n.opts.Clock())
 	n.mu.RUnlock()
 	if err != nil || delta.Len() == 0 {

@@ -98,7 +98,7 @@ func (n *Node) startDigest() {
 	if err != nil {
 		return // the node has stopped, and has logged why
 	}
-	d := &digest{mark: string(mark), cancel: s.cancel, done: make(chan struct{})}
+	d := &digest{mark: string(mark), cancel: s.Cancel, done: make(chan struct{})}
 	n.digests.mu.Lock()
 	defer n.digests.mu.Unlock()
 	if previous := n.digests.latest; previous != nil {
@@ -109,7 +109,7 @@ func (n *Node) startDigest() {
 		defer close(d.done)
 		h := sha256.New()
 		err := hashState(h, s)
-		d.sum, d.err = hex.EncodeToString(h.Sum(nil)), errors.Join(err, n.endScan(s))
+		d.sum, d.err = hex.EncodeToString(h.Sum(nil)), errors.Join(err, s.Close())
 	}()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -19,9 +20,9 @@ func tamper(t *testing.T, n *Node, change func(kv.View)) {
 	t.Helper()
 	n.storeMu.Lock()
 	defer n.storeMu.Unlock()
-	b := n.store.(*pebbleStore).NewBatch()
+	b := n.store.(*statestore.Pebble).NewBatch()
 	change(b)
-	if err := n.store.(*pebbleStore).Commit(b); err != nil {
+	if err := n.store.(*statestore.Pebble).Pebble.Commit(b); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -64,7 +65,7 @@ type entry struct {
 
 // accepted is a Tx that was validated on the leader.
 type accepted struct {
-	gen     gen
+	gen     pending.Gen
 	session fs.SessionID
 	delta   *kv.Overlay // what it changes
 	effects state.Effects
@@ -133,7 +134,7 @@ func decodeChanges(d *fs.Decoder, into kv.View) error {
 	return d.Err
 }
 
-func (e *entry) lastGen() gen { return e.txs[len(e.txs)-1].gen }
+func (e *entry) lastGen() pending.Gen { return e.txs[len(e.txs)-1].gen }
 
 // failed returns what lost the entry, if it is known by now.
 func (e *entry) failed() error {

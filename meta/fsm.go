@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 )
 
 // fsm implements raft.BatchingFSM for a Node.
@@ -91,7 +92,7 @@ func (c *checkpoint) Release() {}
 func (n *Node) checkpoint(dir string) (index uint64, err error) {
 	n.restoring.Lock() // a restore exchanges the store at any time
 	defer n.restoring.Unlock()
-	p, ok := n.store.(*pebbleStore)
+	p, ok := n.store.(*statestore.Pebble)
 	if !ok {
 		return 0, errors.New("the store has no checkpoints")
 	}
@@ -111,13 +112,13 @@ func (n *Node) restore(r io.Reader) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.scans.Abort()
-	if err := n.store.close(); err != nil {
+	if err := n.store.Close(); err != nil {
 		return err
 	}
 	if err := datadir.Replace(n.dir.FS, "state"); err != nil {
 		return err
 	}
-	s, err := openPebbleStore(n.dir, &n.opts)
+	s, err := statestore.OpenPebble(n.dir, n.storeConfig)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
@@ -164,7 +165,7 @@ func TestReplicationAloneConfirmsLeadership(t *testing.T) {
 
 // TestApplySkipsEntriesBehindHole also reopens the store between any two entries.
 func TestApplySkipsEntriesBehindHole(t *testing.T) {
-	n := newNode(Options{}.withDefaults(), newMemStore())
+	n := newNode(Options{}.withDefaults(), statestore.NewMem())
 	for i, c := range []struct {
 		term, number uint64
 		applied      bool
@@ -180,7 +181,7 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 	} {
 		key := []byte{'n', byte(i)}
 		e := newEntry(c.term, c.number)
-		e.txs = []accepted{{delta: newMemStore().Begin()}}
+		e.txs = []accepted{{delta: statestore.NewMem().Begin()}}
 		e.txs[0].delta.Set(key, []byte("x"))
 		e.encodeAsChanges()
 		n.apply([]logged{{uint64(i + 1), c.term, e.data}})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/meta/internal/membership"
 )
 
 // leaderLease is a time in which nobody else can lead, so that a leader need not ask the others before each read. A member that answers a heartbeat gives
@@ -92,7 +94,7 @@ func (l *leaderLease) acknowledge(id raft.ServerID, term uint64, begun time.Time
 			others = append(others, l.acked[v])
 		}
 	}
-	need := quorum(len(l.voters)) - 1
+	need := membership.Quorum(len(l.voters)) - 1
 	if need == 0 {
 		return
 	}

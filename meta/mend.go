@@ -8,35 +8,12 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
-	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
 // Damage of the store is mended from copies on other disks. Damage of the log, a lone voter mends; members of a larger partition must not: they may
 // have promised what is lost.
-
-// openStore opens the state store. One that is damaged beyond mending is begun anew, and made again from the last snapshot and the log.
-func openStore(dir *datadir.Dir, o *Options) (*pebbleStore, error) {
-	_, err := dir.FS.Stat(datadir.DamagedMarker)
-	marked := err == nil
-	if !marked {
-		s, err := openPebbleStore(dir, o)
-		if err == nil || !kv.Damaged(err) {
-			return s, err
-		}
-		o.Logger.Error("the metadata store is damaged", "err", err)
-	}
-	o.Logger.Warn("the metadata store is made again from its last snapshot and the log")
-	if err := disk.RemoveAll(dir.FS, "state"); err != nil {
-		return nil, err
-	}
-	if err := disk.RemoveAll(dir.FS, datadir.DamagedMarker); err != nil {
-		return nil, err
-	}
-	return openPebbleStore(dir, o)
-}
 
 // checkGap refuses a log that begins after what the store has. The store has all of the newest
 // snapshot, whose last entries may be ones that never reach a store, such as configurations.

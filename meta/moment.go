@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -45,15 +46,9 @@ type readView struct {
 	read, backdated map[item]bool
 	overflowed      bool // there was too much of it: no Tx counts as of this moment any more
 
-	mu     sync.RWMutex // held for reading while the state is read
-	state  frozen       // nil: there is none yet, or none any more
+	mu     sync.RWMutex      // held for reading while the state is read
+	state  statestore.Frozen // nil: there is none yet, or none any more
 	closed bool
-}
-
-// frozen is the state of a store at one moment.
-type frozen interface {
-	kv.Reader
-	Close() error
 }
 
 // item is what a precondition is about: a name in a directory, or with the name empty an inode and, of a directory, its listing.
@@ -96,7 +91,7 @@ func (m *readView) freeze(n *Node) (err error) {
 	if m.closed {
 		return n.notLeading()
 	}
-	m.state, err = readApplied(n, func(kv.Reader) (frozen, error) { return n.store.Freeze(), nil })
+	m.state, err = readApplied(n, func(kv.Reader) (statestore.Frozen, error) { return n.store.Freeze(), nil })
 	return err
 }
 

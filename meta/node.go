@@ -15,7 +15,9 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/gc"
 	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/internal/locks"
+	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -35,7 +37,8 @@ type Node struct {
 	machine *state.Machine
 
 	// store is the applied state. It is exchanged, by a restore, while base and mu are held for writing.
-	store store
+	store       statestore.Store
+	storeConfig statestore.Config
 	// storeMu is held for writing while the store is written, for reading by those who read the
 	// applied state alone. It comes before mu.
 	storeMu sync.RWMutex
@@ -43,7 +46,8 @@ type Node struct {
 	// read or one validation runs: what they see is of one moment.
 	mu struct {
 		sync.RWMutex
-		pending *pending
+		pending *pending.Writes
+		serving bool // this node is the leader, and the store with pending is the whole state
 	}
 
 	// restoring is held while the store is exchanged or copied. It comes before mu.
@@ -57,7 +61,7 @@ type Node struct {
 	reaper      *gc.Reaper
 	collector   *gc.Collector
 	placer      *placement.Placer
-	scans       scans
+	scans       statestore.Scans
 	digests     digests
 
 	repairing sync.Mutex // held by Check; it comes before all other locks
@@ -130,7 +134,7 @@ func Memory(o Options) (*Node, error) {
 	if o.SessionTTL == 0 {
 		o.SessionTTL = 24 * time.Hour // who uses it is in this process: his silence says nothing
 	}
-	n := newNode(o.withDefaults(), newMemStore())
+	n := newNode(o.withDefaults(), statestore.NewMem())
 	if err := n.format(); err != nil {
 		return nil, err
 	}
@@ -142,14 +146,14 @@ func Memory(o Options) (*Node, error) {
 	return n, nil
 }
 
-func newNode(o Options, s store) *Node {
+func newNode(o Options, s statestore.Store) *Node {
 	n := &Node{
 		opts: o, locks: locks.New(),
 		// A feed's positions begin at the clock: greater than those of the feed before it.
 		feed:        feed.New(64<<10, uint64(max(o.Clock(), 1))),
 		invocations: newWaitQueue(), machine: state.NewMachine(),
 	}
-	n.store, n.mu.pending = s, newPending()
+	n.store, n.mu.pending = s, pending.New()
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.proposer.init(n)
 	n.sessions.init()
@@ -176,7 +180,7 @@ func (n *Node) format() error {
 	if err != nil {
 		return err
 	}
-	return n.store.commit()
+	return n.store.Commit()
 }
 
 // every calls f again and again until the node closes.
@@ -229,7 +233,7 @@ func (n *Node) Close() error {
 		n.storeMu.Lock()
 		n.mu.Lock()
 		n.scans.Abort()
-		err = errors.Join(err, n.store.close())
+		err = errors.Join(err, n.store.Close())
 		n.mu.Unlock()
 		n.storeMu.Unlock()
 		if n.dir != nil {

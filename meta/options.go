@@ -89,8 +89,7 @@ type Options struct {
 	// Away is how long a voter must have been away before another takes its place; 1 min.
 	Away time.Duration
 
-	noSpace func() // told that the store finds no room; nil: nobody is
-	sendTxs bool   // the others execute Txs, for tests that compare what that comes to
+	sendTxs bool // the others execute Txs, for tests that compare what that comes to
 
 	diskTimeout time.Duration // see stall.go
 	beforeSync  func()        // called before the log is synced; nil: nothing is

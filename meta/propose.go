@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -24,8 +25,8 @@ type proposer struct {
 
 	leading bool
 	term    uint64
-	gen     gen    // of the last accepted Tx
-	number  uint64 // of the last entry
+	gen     pending.Gen // of the last accepted Tx
+	number  uint64      // of the last entry
 
 	queue    []*entry // not in the log yet; the last one takes more
 	inFlight []*entry // in the log, oldest first
@@ -216,7 +217,7 @@ type outcome struct {
 	delta   *kv.Overlay
 	result  fs.Result
 	effects state.Effects
-	foreign gen // see view
+	foreign pending.Gen // see view
 }
 
 // run runs a Tx on the accepted state.
@@ -224,10 +225,10 @@ func (p *proposer) run(tx *fs.Tx) (outcome, error) {
 	n := p.n
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	v := &view{p: n.mu.pending, base: n.store, session: tx.Session}
+	v := n.mu.pending.View(n.store, tx.Session)
 	delta := kv.NewOverlay(v)
 	result, effects, err := p.machine.Run(delta, tx)
-	return outcome{delta, result, effects, v.foreign}, err
+	return outcome{delta, result, effects, v.Foreign()}, err
 }
 
 // enqueueLocked adds a validated Tx to the last entry in line. p is locked.
@@ -257,7 +258,7 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 }
 
 // entryOfLocked finds the entry that holds a Tx; nil if it is applied. p is locked.
-func (p *proposer) entryOfLocked(g gen) *entry {
+func (p *proposer) entryOfLocked(g pending.Gen) *entry {
 	if g == 0 {
 		return nil
 	}
@@ -329,7 +330,8 @@ func (p *proposer) begin(term uint64, opening *fs.Tx) error {
 	p.leading = true
 	p.term, p.gen, p.number = term, 0, 0
 	p.n.mu.Lock()
-	p.n.mu.pending.reset(true)
+	p.n.mu.pending.Reset()
+	p.n.mu.serving = true
 	p.n.mu.Unlock()
 	_, err := p.submitLocked(nil, opening, false)
 	return err
@@ -354,7 +356,8 @@ func (p *proposer) end(cause error) {
 	p.timer.Stop()
 	p.due = time.Time{}
 	p.n.mu.Lock()
-	p.n.mu.pending.reset(false)
+	p.n.mu.pending.Reset()
+	p.n.mu.serving = false
 	p.n.mu.Unlock()
 	p.Unlock()
 	for _, m := range moments {

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftgate"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/wal"
 )
@@ -107,13 +108,16 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftLog, *Options) error)
 		return nil, err
 	}
 	spare := datadir.OpenBallast(dir.FS)
-	o.noSpace = func() { spare.Release() }
-	store, err := openStore(dir, &o)
+	storeConfig := statestore.Config{
+		BlockCache: o.BlockCache, Cache: o.Cache, Copies: o.Copies, Logger: o.Logger,
+		OnNoSpace: func() { spare.Release() },
+	}
+	store, err := statestore.Open(dir, storeConfig)
 	if err != nil {
 		return nil, err
 	}
 	n := newNode(o, store)
-	n.dir = dir
+	n.dir, n.storeConfig = dir, storeConfig
 	l := &raftLog{n: n, snaps: snaps, ballast: spare, snapshotCh: make(chan struct{}, 1), notify: make(chan bool, 64), opened: time.Now()}
 	l.transfers, l.halted = make(chan chan<- error), make(chan struct{})
 	l.members = openConfigTracker(dir.FS, o.Name)
@@ -121,7 +125,7 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftLog, *Options) error)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	n.log = l
 	if err := l.open(&o, dir, start); err != nil {
-		return nil, errors.Join(err, n.store.close()) // which a restore may have exchanged
+		return nil, errors.Join(err, n.store.Close()) // which a restore may have exchanged
 	}
 	return n, nil
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/leases"
+	"github.com/wakefs/wakefs/meta/internal/pending"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -23,9 +25,8 @@ func read[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, error)
 	if err := b.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	v := view{session: b.session().id}
-	out, err := readPending(n, &v, f)
-	if v.foreign == 0 || err != nil && v.p == nil {
+	out, foreign, err := readPending(n, func() *pending.View { return n.mu.pending.View(n.store, b.session().id) }, f)
+	if foreign == 0 {
 		return out, checkStoreError(n, err)
 	}
 	// The read met what other sessions were only promised. Everything accepted until now gets
@@ -42,15 +43,17 @@ func read[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, error)
 	return out, checkStoreError(n, err)
 }
 
-func readPending[T any](n *Node, v *view, f func(r kv.Reader) (T, error)) (T, error) {
+// readPending runs f on the view that newView returns, and returns the view's Foreign.
+func readPending[T any](n *Node, newView func() *pending.View, f func(kv.Reader) (T, error)) (T, pending.Gen, error) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if !n.mu.pending.live {
+	if !n.mu.serving {
 		var zero T
-		return zero, n.notLeading()
+		return zero, 0, n.notLeading()
 	}
-	v.p, v.base = n.mu.pending, n.store
-	return f(v)
+	v := newView()
+	out, err := f(v)
+	return out, v.Foreign(), err
 }
 
 // readApplied runs f on the applied state.
@@ -59,7 +62,7 @@ func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 	defer n.storeMu.RUnlock()
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if !n.mu.pending.live {
+	if !n.mu.serving {
 		var zero T
 		return zero, n.notLeading()
 	}
@@ -81,8 +84,7 @@ func readOwn[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, err
 	}
 	b.n.storeMu.RLock() // it reads beneath what is pending
 	defer b.n.storeMu.RUnlock()
-	v := view{session: b.session().id, ownOnly: true}
-	out, err := readPending(b.n, &v, f)
+	out, _, err := readPending(b.n, func() *pending.View { return b.n.mu.pending.OwnView(b.n.store, b.session().id) }, f)
 	return out, checkStoreError(b.n, err)
 }
 
@@ -113,4 +115,14 @@ func readCached[T any](ctx context.Context, b *service, f func(kv.Reader) (T, er
 		return read(ctx, b, f)
 	}
 	return leases.Read(b.n.leases, b.session().id, func() (T, error) { return read(ctx, b, f) }, keys)
+}
+
+// beginScan freezes the applied state for a long read. The caller must close the scan.
+func (n *Node) beginScan(ctx context.Context) (*statestore.Scan, error) {
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
+	if err := n.Stopped(); err != nil {
+		return nil, err
+	}
+	return n.scans.Begin(ctx, n.store), nil
 }

@@ -106,5 +106,5 @@ func withClosedDir(op string, o Options, use func(*raftLog, *Options) error) err
 	}
 	n.stop()
 	n.scans.Abort()
-	return errors.Join(n.log.(*raftLog).closeStores(), n.store.close(), dir.Close())
+	return errors.Join(n.log.(*raftLog).closeStores(), n.store.Close(), dir.Close())
 }

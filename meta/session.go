@@ -275,5 +275,5 @@ func (n *Node) expireSessions(ctx context.Context) {
 func (n *Node) leads() bool {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	return n.mu.pending.live
+	return n.mu.serving
 }

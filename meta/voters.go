@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/membership"
 )
 
 // Candidate is a node that may take part in the metadata service.
@@ -68,8 +69,8 @@ func (e *reconfigurer) reconcile(context.Context) {
 		return
 	}
 	all := e.members(list)
-	leaves := slices.ContainsFunc(all, func(m *member) bool { return m.Self && m.Leaving })
-	for _, s := range reform(all) {
+	leaves := slices.ContainsFunc(all, func(m *membership.Node) bool { return m.Self && m.Leaving })
+	for _, s := range membership.Plan(all) {
 		if leaves && s.Name == l.n.opts.Name {
 			continue // the next leader does it
 		}
@@ -87,7 +88,7 @@ func (e *reconfigurer) reconcile(context.Context) {
 }
 
 // members puts together what the list, the configuration and the links say.
-func (e *reconfigurer) members(list []Candidate) []*member {
+func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 	l, now := e.l, time.Now()
 	commit := l.raft.CommitIndex()
 	if now.Sub(e.marked) > l.transport.maxSilence {
@@ -99,19 +100,19 @@ func (e *reconfigurer) members(list []Candidate) []*member {
 	if e.unlisted == nil {
 		e.unlisted, e.invited = map[string]time.Time{}, map[string]time.Time{}
 	}
-	var out []*member
+	var out []*membership.Node
 	for _, c := range list {
-		if c.Name != "" && !slices.ContainsFunc(out, func(m *member) bool { return m.Name == c.Name }) {
+		if c.Name != "" && !slices.ContainsFunc(out, func(m *membership.Node) bool { return m.Name == c.Name }) {
 			// Who was invited and never answered is not asked again at once.
 			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.n.opts.Away
-			out = append(out, &member{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
+			out = append(out, &membership.Node{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
 		}
 	}
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
-		i := slices.IndexFunc(out, func(m *member) bool { return m.Name == string(s.ID) })
+		i := slices.IndexFunc(out, func(m *membership.Node) bool { return m.Name == string(s.ID) })
 		if i < 0 {
 			i = len(out)
-			out = append(out, &member{Name: string(s.ID)})
+			out = append(out, &membership.Node{Name: string(s.ID)})
 		}
 		e.assess(out[i], s, now)
 	}
@@ -124,7 +125,7 @@ func (e *reconfigurer) members(list []Candidate) []*member {
 }
 
 // assess fills in what raft knows of a member.
-func (e *reconfigurer) assess(m *member, s raft.Server, now time.Time) {
+func (e *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) {
 	o := &e.l.n.opts
 	m.InConfig, m.ConfigAddr, m.Voter = true, string(s.Address), s.Suffrage == raft.Voter
 	if m.Self = m.Name == o.Name; m.Self {
@@ -165,39 +166,39 @@ func latest(a, b time.Time) time.Time {
 var errNoQuorum = errors.New("too few voters answer at the moment")
 
 // apply makes one change, unless those who must agree to it do not answer: raft would make it and then end the leader's term.
-func (e *reconfigurer) apply(s step) error {
+func (e *reconfigurer) apply(s membership.Step) error {
 	l := e.l
 	servers := l.raft.GetConfiguration().Configuration().Servers
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == s.Name })
 	switch {
-	case s.Kind == stepInvite:
+	case s.Kind == membership.AddNonVoter:
 	case i < 0:
 		return nil // it has been done
-	case s.Kind == stepPromote:
+	case s.Kind == membership.Promote:
 		servers = slices.Clone(servers)
 		servers[i].Suffrage = raft.Voter
-	case s.Kind == stepDemote:
+	case s.Kind == membership.Demote:
 		servers = slices.Clone(servers)
 		servers[i].Suffrage = raft.Nonvoter
 	}
-	if !l.quorumResponds(servers) || s.Kind == stepPromote && !l.responsive(servers[i].ID) {
+	if !l.quorumResponds(servers) || s.Kind == membership.Promote && !l.responsive(servers[i].ID) {
 		return errNoQuorum
 	}
 	l.n.opts.Logger.Info("the metadata's members change", "change", s.Kind.String(), "node", s.Name, "addr", s.Addr)
-	if s.Kind == stepInvite {
+	if s.Kind == membership.AddNonVoter {
 		e.invited[s.Name] = time.Now()
 	}
 	id, addr := raft.ServerID(s.Name), raft.ServerAddress(s.Addr)
-	if s.Kind == stepPromote {
+	if s.Kind == membership.Promote {
 		addr = servers[i].Address
 	}
 	return l.reconfigure(func() raft.IndexFuture {
 		switch {
-		case s.Kind == stepPromote, s.Kind == stepMove && servers[i].Suffrage == raft.Voter:
+		case s.Kind == membership.Promote, s.Kind == membership.SetAddress && servers[i].Suffrage == raft.Voter:
 			return l.raft.AddVoter(id, addr, 0, 0)
-		case s.Kind == stepInvite, s.Kind == stepMove:
+		case s.Kind == membership.AddNonVoter, s.Kind == membership.SetAddress:
 			return l.raft.AddNonvoter(id, addr, 0, 0)
-		case s.Kind == stepDemote:
+		case s.Kind == membership.Demote:
 			return l.raft.DemoteVoter(id, 0, 0)
 		}
 		return l.raft.RemoveServer(id, 0, 0)
@@ -225,7 +226,7 @@ func (l *raftLog) quorumResponds(servers []raft.Server) bool {
 			up++
 		}
 	}
-	return up >= quorum(voters)
+	return up >= membership.Quorum(voters)
 }
 
 // AddVoter makes a node a voter of the partition; it was opened with Join, or is one already. It gets a copy first, and a vote when it has

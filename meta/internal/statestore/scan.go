@@ -1,4 +1,4 @@
-package meta
+package statestore
 
 import (
 	"context"
@@ -10,49 +10,50 @@ import (
 
 // scans tracks long reads of a frozen store, which must end before the store is closed. They take
 // none of the node's locks, so the node goes on serving meanwhile.
-type scans struct {
+type Scans struct {
 	mu      sync.Mutex
-	running map[*scan]struct{}
+	running map[*Scan]struct{}
 }
 
 // scan reads the applied state of one moment until its context ends. It implements kv.Reader.
-type scan struct {
-	store  frozen
+type Scan struct {
+	owner  *Scans
+	store  Frozen
 	ctx    context.Context
 	cancel context.CancelFunc
 	closed chan struct{}
 }
 
-// beginScan freezes the applied state. The caller ends the scan with endScan.
-func (n *Node) beginScan(ctx context.Context) (*scan, error) {
-	n.storeMu.RLock()
-	defer n.storeMu.RUnlock()
-	if err := n.Stopped(); err != nil {
-		return nil, err
-	}
-	s := &scan{store: n.store.Freeze(), closed: make(chan struct{})}
+// Begin freezes the state of a store and returns a reader for it, which the caller must close. Begin
+// must not run concurrently with Abort.
+func (t *Scans) Begin(ctx context.Context, store Store) *Scan {
+	s := &Scan{owner: t, store: store.Freeze(), closed: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(ctx)
-	n.scans.mu.Lock()
-	defer n.scans.mu.Unlock()
-	if n.scans.running == nil {
-		n.scans.running = map[*scan]struct{}{}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.running == nil {
+		t.running = map[*Scan]struct{}{}
 	}
-	n.scans.running[s] = struct{}{}
-	return s, nil
+	t.running[s] = struct{}{}
+	return s
 }
 
-func (n *Node) endScan(s *scan) error {
+// Cancel makes the scan's reads fail. It may be called by any goroutine.
+func (s *Scan) Cancel() { s.cancel() }
+
+// Close releases the frozen state.
+func (s *Scan) Close() error {
 	s.cancel()
 	err := s.store.Close()
 	close(s.closed)
-	n.scans.mu.Lock()
-	defer n.scans.mu.Unlock()
-	delete(n.scans.running, s)
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	delete(s.owner.running, s)
 	return err
 }
 
 // Abort cancels all scans and waits for their end. Node.base is held for writing.
-func (t *scans) Abort() {
+func (t *Scans) Abort() {
 	t.mu.Lock()
 	running := t.running
 	t.running = nil
@@ -63,10 +64,10 @@ func (t *scans) Abort() {
 	}
 }
 
-var _ kv.Reader = (*scan)(nil)
+var _ kv.Reader = (*Scan)(nil)
 
 // Get implements kv.Reader.
-func (s *scan) Get(key []byte) ([]byte, bool, error) {
+func (s *Scan) Get(key []byte) ([]byte, bool, error) {
 	if err := s.Interrupted(); err != nil {
 		return nil, false, err
 	}
@@ -74,7 +75,7 @@ func (s *scan) Get(key []byte) ([]byte, bool, error) {
 }
 
 // Scan implements kv.Reader.
-func (s *scan) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
+func (s *Scan) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
 	err := s.store.Scan(lo, hi, reverse, func(k, v []byte) bool { return s.ctx.Err() == nil && fn(k, v) })
 	if err != nil {
 		return err
@@ -82,7 +83,8 @@ func (s *scan) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) erro
 	return s.Interrupted()
 }
 
-func (s *scan) Interrupted() error {
+// Interrupted returns KindUnavailable if the scan has been cancelled.
+func (s *Scan) Interrupted() error {
 	if s.ctx.Err() == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package meta
+package pending
 
 import (
 	"fmt"
@@ -15,8 +15,8 @@ func TestViewVisibility(t *testing.T) {
 	for _, k := range []string{"a", "b", "d", "g"} {
 		base.Set([]byte(k), []byte("base"))
 	}
-	p := newPending()
-	add := func(g gen, s fs.SessionID, set string, del string) *kv.Overlay {
+	p := New()
+	add := func(g Gen, s fs.SessionID, set string, del string) *kv.Overlay {
 		o := kv.NewOverlay(base)
 		for _, k := range set {
 			o.Set([]byte(string(k)), fmt.Append(nil, s, ".", g))
@@ -30,7 +30,7 @@ func TestViewVisibility(t *testing.T) {
 	first := add(1, 1, "ax", "")
 	add(2, 2, "b", "g")
 	add(3, 1, "bx", "")
-	scan := func(v *view) (out []string) {
+	scan := func(v *View) (out []string) {
 		if err := v.Scan(nil, nil, false, func(k, val []byte) bool {
 			out = append(out, string(k)+"="+string(val))
 			return true
@@ -42,22 +42,22 @@ func TestViewVisibility(t *testing.T) {
 	for _, c := range []struct {
 		session fs.SessionID
 		key     string
-		foreign gen
+		foreign Gen
 	}{{1, "a", 0}, {2, "a", 1}, {1, "b", 2}, {2, "b", 3}, {1, "g", 2}, {2, "g", 0}, {1, "d", 0}, {3, "x", 3}, {1, "x", 0}} {
-		v := &view{p: p, base: base, session: c.session}
+		v := &View{p: p, base: base, session: c.session}
 		if _, _, err := v.Get([]byte(c.key)); err != nil || v.foreign != c.foreign {
 			t.Errorf("session %d reading %s waits for %d, want %d, %v", c.session, c.key, v.foreign, c.foreign, err)
 		}
 	}
-	if got := scan(&view{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
+	if got := scan(&View{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
 		t.Errorf("everything accepted is %v", got)
 	}
-	if got := scan(&view{p: p, base: base, session: 2, ownOnly: true}); !slices.Equal(got, []string{"a=base", "b=base", "d=base"}) {
+	if got := scan(&View{p: p, base: base, session: 2, ownOnly: true}); !slices.Equal(got, []string{"a=base", "b=base", "d=base"}) {
 		t.Errorf("what session 2 was promised is %v", got)
 	}
 	first.Flush(base)
 	p.Drop(first, 1)
-	if got := scan(&view{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
+	if got := scan(&View{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
 		t.Errorf("with the first applied it is %v", got)
 	}
 	if p.keys.Len() != 3 {

@@ -1,4 +1,4 @@
-package meta
+package membership
 
 import (
 	"fmt"
@@ -12,10 +12,10 @@ import (
 
 // world is some nodes and raft's configuration, as reform sees them.
 type world struct {
-	all []*member
+	all []*Node
 }
 
-func (w *world) find(name string) *member {
+func (w *world) find(name string) *Node {
 	for _, m := range w.all {
 		if m.Name == name {
 			return m
@@ -24,17 +24,17 @@ func (w *world) find(name string) *member {
 	return nil
 }
 
-func (w *world) voters() []*member {
-	return slices.DeleteFunc(slices.Clone(w.all), func(m *member) bool { return !m.Voter })
+func (w *world) voters() []*Node {
+	return slices.DeleteFunc(slices.Clone(w.all), func(m *Node) bool { return !m.Voter })
 }
 
 // apply does what raft would.
-func (w *world) apply(s step) error {
+func (w *world) apply(s Step) error {
 	m := w.find(s.Name)
 	if m == nil {
 		return fmt.Errorf("%v of nobody", s)
 	}
-	if s.Kind == stepMove || s.Kind == stepInvite {
+	if s.Kind == SetAddress || s.Kind == AddNonVoter {
 		for _, o := range w.all {
 			if o != m && o.InConfig && o.ConfigAddr == s.Addr {
 				return fmt.Errorf("%v: %s has that address", s, o.Name)
@@ -43,13 +43,13 @@ func (w *world) apply(s step) error {
 		m.ConfigAddr = s.Addr
 	}
 	switch s.Kind {
-	case stepInvite:
+	case AddNonVoter:
 		m.InConfig, m.Voter = true, false
-	case stepPromote:
+	case Promote:
 		m.Voter = true
-	case stepDemote:
+	case Demote:
 		m.Voter = false
-	case stepDismiss:
+	case Remove:
 		if m.Voter {
 			return fmt.Errorf("%v of a voter", s)
 		}
@@ -67,10 +67,10 @@ func (w *world) String() string {
 }
 
 // converge lets the leader change the members until it is content, and returns the steps. Each leaves a majority that answers if there was one before.
-func (w *world) converge(t *testing.T) (all []step) {
+func (w *world) converge(t *testing.T) (all []Step) {
 	t.Helper()
 	for range 20 {
-		steps := reform(w.all)
+		steps := Plan(w.all)
 		if len(steps) == 0 {
 			return all
 		}
@@ -94,43 +94,43 @@ func (w *world) converge(t *testing.T) (all []step) {
 
 // TestPlan has a table of what a person sees happen.
 func TestPlan(t *testing.T) {
-	node := func(name string) *member {
-		return &member{Name: name, Addr: name + ":1", Host: name, Listed: true, Up: true}
+	node := func(name string) *Node {
+		return &Node{Name: name, Addr: name + ":1", Host: name, Listed: true, Up: true}
 	}
-	founder := func() *member {
+	founder := func() *Node {
 		m := node("a")
 		m.Self, m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, true, m.Addr
 		return m
 	}
-	voter := func(name string) *member {
+	voter := func(name string) *Node {
 		m := node(name)
 		m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, m.Addr
 		return m
 	}
-	away := func(m *member) *member { m.Up, m.Ready, m.Lost = false, false, true; return m }
+	away := func(m *Node) *Node { m.Up, m.Ready, m.Lost = false, false, true; return m }
 	for _, c := range []struct {
 		name  string
-		nodes []*member
+		nodes []*Node
 		want  string // voters
 	}{
-		{"alone", []*member{founder()}, "a"},
-		{"two are one and a copy", []*member{founder(), node("b")}, "a"},
-		{"three", []*member{founder(), node("b"), node("c")}, "abc"},
-		{"four are three and a copy", []*member{founder(), node("b"), node("c"), node("d")}, "abc"},
-		{"five", []*member{founder(), node("b"), node("c"), node("d"), node("e")}, "abcde"},
-		{"eight", []*member{founder(), node("b"), node("c"), node("d"), node("e"), node("f"), node("g"), node("h")}, "abcde"},
-		{"one is away and nobody else is there", []*member{founder(), voter("b"), away(voter("c"))}, "abc"},
-		{"one is away and is replaced", []*member{founder(), voter("b"), away(voter("c")), node("d")}, "abd"},
-		{"two of five are away", []*member{founder(), voter("b"), voter("c"), away(voter("d")), away(voter("e"))}, "abc"},
-		{"one of five is away", []*member{founder(), voter("b"), voter("c"), voter("d"), away(voter("e"))}, "abcde"},
-		{"a leader died between the first promotion and the second", []*member{founder(), voter("b")}, "a"},
-		{"and there is a third", []*member{founder(), voter("b"), node("c")}, "abc"},
-		{"one was taken away for good", []*member{founder(), voter("b"), func() *member { m := away(voter("c")); m.Listed = false; return m }()}, "a"},
-		{"two on one host", []*member{founder(), node("b"), func() *member { m := node("c"); m.Host = "b"; return m }()}, "a"},
-		{"a machine was set up anew", []*member{founder(), voter("b"), away(voter("c")), func() *member { m := node("d"); m.Addr = "c:1"; return m }()}, "abd"},
-		{"the only voter is to go", []*member{func() *member { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
-		{"the only node is to go", []*member{func() *member { m := founder(); m.Leaving = true; return m }()}, "a"},
-		{"zones are spread over", []*member{founder(), node("b"), node("c"), func() *member { m := node("d"); m.Zone = "far"; return m }()}, "abd"},
+		{"alone", []*Node{founder()}, "a"},
+		{"two are one and a copy", []*Node{founder(), node("b")}, "a"},
+		{"three", []*Node{founder(), node("b"), node("c")}, "abc"},
+		{"four are three and a copy", []*Node{founder(), node("b"), node("c"), node("d")}, "abc"},
+		{"five", []*Node{founder(), node("b"), node("c"), node("d"), node("e")}, "abcde"},
+		{"eight", []*Node{founder(), node("b"), node("c"), node("d"), node("e"), node("f"), node("g"), node("h")}, "abcde"},
+		{"one is away and nobody else is there", []*Node{founder(), voter("b"), away(voter("c"))}, "abc"},
+		{"one is away and is replaced", []*Node{founder(), voter("b"), away(voter("c")), node("d")}, "abd"},
+		{"two of five are away", []*Node{founder(), voter("b"), voter("c"), away(voter("d")), away(voter("e"))}, "abc"},
+		{"one of five is away", []*Node{founder(), voter("b"), voter("c"), voter("d"), away(voter("e"))}, "abcde"},
+		{"a leader died between the first promotion and the second", []*Node{founder(), voter("b")}, "a"},
+		{"and there is a third", []*Node{founder(), voter("b"), node("c")}, "abc"},
+		{"one was taken away for good", []*Node{founder(), voter("b"), func() *Node { m := away(voter("c")); m.Listed = false; return m }()}, "a"},
+		{"two on one host", []*Node{founder(), node("b"), func() *Node { m := node("c"); m.Host = "b"; return m }()}, "a"},
+		{"a machine was set up anew", []*Node{founder(), voter("b"), away(voter("c")), func() *Node { m := node("d"); m.Addr = "c:1"; return m }()}, "abd"},
+		{"the only voter is to go", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
+		{"the only node is to go", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }()}, "a"},
+		{"zones are spread over", []*Node{founder(), node("b"), node("c"), func() *Node { m := node("d"); m.Zone = "far"; return m }()}, "abd"},
 	} {
 		w := &world{all: c.nodes}
 		steps := w.converge(t)
@@ -160,7 +160,7 @@ func TestPlanUnderRandomChurn(t *testing.T) {
 				}
 			}
 			best := votersFor(len(hosts))
-			if len(voters)%2 == 0 || faultTolerance(voters) < best-quorum(best) {
+			if len(voters)%2 == 0 || faultTolerance(voters) < best-Quorum(best) {
 				t.Fatalf("%d voters of which %d may fail, on %d hosts that are up; after %v%s", len(voters), faultTolerance(voters), len(hosts), steps, w)
 			}
 		}
@@ -171,7 +171,7 @@ func randomWorld(rng *rand.Rand) *world {
 	w := &world{}
 	for i := range 1 + rng.IntN(9) {
 		name := fmt.Sprint("n", i)
-		m := &member{Name: name, Addr: name, Host: fmt.Sprint("h", rng.IntN(9)), Zone: fmt.Sprint("z", rng.IntN(3)), Listed: true, Up: true}
+		m := &Node{Name: name, Addr: name, Host: fmt.Sprint("h", rng.IntN(9)), Zone: fmt.Sprint("z", rng.IntN(3)), Listed: true, Up: true}
 		if i == 0 {
 			m.Self, m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, true, name
 		}

@@ -1,11 +1,18 @@
-package meta
+// Package membership decides which nodes belong to the raft configuration, and which of them vote.
+//
+// Plan takes what the leader knows about every node and returns the next configuration changes. It
+// is pure: it knows neither raft nor the time. Package raftlog gathers its input and carries out the
+// steps. The goals are:
+//
+//   - one, three or five voters, each on its own host and spread over zones;
+//   - non-voters on further hosts, ready to replace a voter at once;
+//   - a reachable quorum after every single step.
+package membership
 
 import (
 	"cmp"
 	"slices"
 )
-
-// This file decides who is a member of the metadata service, and who of them votes. It knows no raft and no time; voters.go carries out what it says.
 
 const (
 	maxVoters = 5 // more would make every commit slower, and two may be lost already
@@ -14,7 +21,7 @@ const (
 )
 
 // member is a node that takes part, or could.
-type member struct {
+type Node struct {
 	Name, Addr string
 	Host, Zone string
 	Self       bool // this node, which leads
@@ -30,38 +37,38 @@ type member struct {
 }
 
 // stepKind is a change of raft's configuration.
-type stepKind uint8
+type StepKind uint8
 
 const (
-	stepMove    stepKind = iota // it has another address
-	stepInvite                  // it gets a copy
-	stepPromote                 // it votes
-	stepDemote                  // it votes no longer
-	stepDismiss                 // it gets nothing any more
+	SetAddress  StepKind = iota // it has another address
+	AddNonVoter                 // it gets a copy
+	Promote                     // it votes
+	Demote                      // it votes no longer
+	Remove                      // it gets nothing any more
 )
 
-func (k stepKind) String() string {
+func (k StepKind) String() string {
 	return [...]string{"move", "invite", "promote", "demote", "dismiss"}[k]
 }
 
-type step struct {
-	Kind stepKind
+type Step struct {
+	Kind StepKind
 	Name string
 	Addr string // for stepMove and stepInvite
 }
 
 // quorum is how many of n voters must agree.
-func quorum(n int) int { return n/2 + 1 }
+func Quorum(n int) int { return n/2 + 1 }
 
 // faultTolerance is how many more voters may fail now; negative: nothing can be decided.
-func faultTolerance(voters []*member) int {
+func faultTolerance(voters []*Node) int {
 	up := 0
 	for _, m := range voters {
 		if m.Up {
 			up++
 		}
 	}
-	return up - quorum(len(voters))
+	return up - Quorum(len(voters))
 }
 
 // votersFor is how many voters there are on so many hosts. Two are worse than one: either's loss would stop both.
@@ -76,12 +83,12 @@ func votersFor(hosts int) int {
 }
 
 // reform returns the next changes, to be made one right after the other. There are none when all is as it should be.
-func reform(all []*member) []step {
+func Plan(all []*Node) []Step {
 	dropStaleAddresses(all)
 	if s := updateAddresses(all); len(s) > 0 {
 		return s
 	}
-	var now []*member
+	var now []*Node
 	for _, m := range all {
 		if m.Voter {
 			now = append(now, m)
@@ -94,9 +101,9 @@ func reform(all []*member) []step {
 }
 
 // dropStaleAddresses forgets the address of a node that another one has too, which is there: the machine was set up anew.
-func dropStaleAddresses(all []*member) {
+func dropStaleAddresses(all []*Node) {
 	for _, m := range all {
-		if !m.Up && slices.ContainsFunc(all, func(o *member) bool { return o != m && o.Up && o.Addr == m.Addr }) {
+		if !m.Up && slices.ContainsFunc(all, func(o *Node) bool { return o != m && o.Up && o.Addr == m.Addr }) {
 			m.Addr = ""
 		}
 	}
@@ -104,13 +111,13 @@ func dropStaleAddresses(all []*member) {
 
 // updateAddresses takes over those that have changed. An address belongs to who has it now: who had it before is gone, and until it is replaced it keeps
 // its vote under one that leads nowhere.
-func updateAddresses(all []*member) []step {
-	var out []step
+func updateAddresses(all []*Node) []Step {
+	var out []Step
 	for _, m := range all {
 		if !m.InConfig || m.Addr == "" || m.Addr == m.ConfigAddr {
 			continue
 		}
-		out = append(append(out, evict(all, m)...), step{stepMove, m.Name, m.Addr})
+		out = append(append(out, evict(all, m)...), Step{SetAddress, m.Name, m.Addr})
 	}
 	return out
 }
@@ -119,24 +126,24 @@ func updateAddresses(all []*member) []step {
 func nowhere(name string) string { return "nowhere:" + name }
 
 // evict frees m's address.
-func evict(all []*member, m *member) []step {
+func evict(all []*Node, m *Node) []Step {
 	for _, o := range all {
 		if o == m || !o.InConfig || o.ConfigAddr != m.Addr {
 			continue
 		}
 		if o.Voter {
-			return []step{{stepMove, o.Name, nowhere(o.Name)}}
+			return []Step{{SetAddress, o.Name, nowhere(o.Name)}}
 		}
-		return []step{{stepDismiss, o.Name, ""}}
+		return []Step{{Remove, o.Name, ""}}
 	}
 	return nil
 }
 
 // chooseVoters returns who should vote: this node, and others on hosts of their own, spread over zones. Who votes already is
 // preferred.
-func chooseVoters(all, now []*member) []*member {
+func chooseVoters(all, now []*Node) []*Node {
 	hosts, zones := map[string]bool{}, map[string]int{}
-	var fit, out []*member
+	var fit, out []*Node
 	for _, m := range all {
 		if !m.Leaving && (m.Self || m.Voter && !m.Lost || m.InConfig && m.Ready) {
 			fit = append(fit, m)
@@ -149,7 +156,7 @@ func chooseVoters(all, now []*member) []*member {
 	want := votersFor(len(hosts))
 	clear(hosts)
 	for len(out) < want {
-		next := slices.MinFunc(fit, func(a, b *member) int {
+		next := slices.MinFunc(fit, func(a, b *Node) int {
 			return cmp.Or(
 				-compareBool(a.Self, b.Self),
 				compareBool(hosts[a.Host], hosts[b.Host]),
@@ -158,7 +165,7 @@ func chooseVoters(all, now []*member) []*member {
 				cmp.Compare(a.Name, b.Name),
 			)
 		})
-		fit = slices.DeleteFunc(fit, func(m *member) bool { return m == next })
+		fit = slices.DeleteFunc(fit, func(m *Node) bool { return m == next })
 		out = append(out, next)
 		hosts[next.Host] = true
 		zones[next.Zone]++
@@ -180,7 +187,7 @@ func compareBool(a, b bool) int {
 }
 
 // allExpectedBack tells whether all voters are known and each has a host of its own.
-func allExpectedBack(voters []*member) bool {
+func allExpectedBack(voters []*Node) bool {
 	hosts := map[string]bool{}
 	for _, m := range voters {
 		if !m.Listed || hosts[m.Host] {
@@ -192,32 +199,32 @@ func allExpectedBack(voters []*member) bool {
 }
 
 // changeVoters returns the way from some voters to others on which, at each step, as many may fail as can be.
-func changeVoters(now, then []*member) []step {
-	var lost, promote, demote []step
+func changeVoters(now, then []*Node) []Step {
+	var lost, promote, demote []Step
 	for _, m := range now {
 		switch {
 		case slices.Contains(then, m):
 		case m.Up:
-			demote = append(demote, step{stepDemote, m.Name, ""})
+			demote = append(demote, Step{Demote, m.Name, ""})
 		default:
-			lost = append(lost, step{stepDemote, m.Name, ""})
+			lost = append(lost, Step{Demote, m.Name, ""})
 		}
 	}
 	for _, m := range then {
 		if !m.Voter {
-			promote = append(promote, step{stepPromote, m.Name, ""})
+			promote = append(promote, Step{Promote, m.Name, ""})
 		}
 	}
 	return slices.Concat(lost, promote, demote)
 }
 
 // changeNonVoters gives copies to nodes that may vote later, on hosts that have none, and takes them from who is gone.
-func changeNonVoters(all []*member) []step {
+func changeNonVoters(all []*Node) []Step {
 	hosts, n := map[string]bool{}, 0
-	var out []step
+	var out []Step
 	for _, m := range all {
 		if m.InConfig && !m.Voter && m.Lost {
-			out = append(out, step{stepDismiss, m.Name, ""})
+			out = append(out, Step{Remove, m.Name, ""})
 		} else if m.InConfig && !m.Lost {
 			hosts[m.Host] = true
 			n++
@@ -227,7 +234,7 @@ func changeNonVoters(all []*member) []step {
 		if m.InConfig || !m.Up || m.Addr == "" || hosts[m.Host] || n >= maxMembers {
 			continue
 		}
-		out = append(append(out, evict(all, m)...), step{stepInvite, m.Name, m.Addr})
+		out = append(append(out, evict(all, m)...), Step{AddNonVoter, m.Name, m.Addr})
 		hosts[m.Host] = true
 		n++
 	}

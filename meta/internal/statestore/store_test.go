@@ -1,4 +1,4 @@
-package meta
+package statestore
 
 import (
 	"bytes"
@@ -10,22 +10,23 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // TestWriteErrorsBackOff: a store whose directory is taken away tries again at leisure, and says so once.
 func TestWriteErrorsBackOff(t *testing.T) {
 	t.Parallel()
-	data := openDir(t, t.TempDir(), nil)
+	data := openDir(t)
 	dir := data.Path("state")
 	var log bytes.Buffer // written by the store's background only, which has ended when it is read
-	o := Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
-	s, err := openPebbleStore(data, &o)
+	o := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	s, err := OpenPebble(data, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Begin().Set([]byte("a"), []byte("b"))
-	if err := s.commit(); err != nil {
+	if err := s.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
@@ -44,7 +45,7 @@ func TestWriteErrorsBackOff(t *testing.T) {
 	if err := <-flushed; err != nil {
 		t.Fatal(err)
 	}
-	if err := s.close(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {
@@ -55,20 +56,20 @@ func TestWriteErrorsBackOff(t *testing.T) {
 // TestCloseAfterWriteError: a store whose directory is taken away can be closed, though there is something that it could not write.
 func TestCloseAfterWriteError(t *testing.T) {
 	t.Parallel()
-	data := openDir(t, t.TempDir(), nil)
-	s, err := openPebbleStore(data, &Options{Logger: slog.New(slog.DiscardHandler)})
+	data := openDir(t)
+	s, err := OpenPebble(data, Config{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Begin().Set([]byte("a"), []byte("b"))
-	if err := s.commit(); err != nil {
+	if err := s.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.RemoveAll(data.Path("state")); err != nil {
 		t.Fatal(err)
 	}
 	closed := make(chan error, 1)
-	go func() { closed <- s.close() }()
+	go func() { closed <- s.Close() }()
 	select {
 	case err := <-closed:
 		if !errors.Is(err, kv.ErrIO) {
@@ -77,4 +78,15 @@ func TestCloseAfterWriteError(t *testing.T) {
 	case <-time.After(testkit.Patience):
 		t.Fatal("it waits for the directory to come back")
 	}
+}
+
+// openDir opens a new data directory until the test ends.
+func openDir(t *testing.T) *datadir.Dir {
+	t.Helper()
+	d, err := datadir.Open(t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = d.Close() })
+	return d
 }

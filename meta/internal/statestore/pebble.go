@@ -1,0 +1,113 @@
+package statestore
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/archive"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// Pebble is a Store on disk. It has no write-ahead log of its own: after a crash, raft replays the
+// entries that were not flushed.
+type Pebble struct {
+	*kv.Pebble
+	b *kv.Batch
+}
+
+// Config configures a Pebble store.
+type Config struct {
+	BlockCache int64     // memory for blocks, in bytes
+	Cache      int64     // memory for hot records, in bytes
+	Copies     []disk.FS // data disks with copies from which a corrupt table can be repaired
+	OnNoSpace  func()    // called each time a background write finds the disk full
+	Logger     *slog.Logger
+}
+
+// openStore opens the state store. One that is damaged beyond mending is begun anew, and made again from the last snapshot and the log.
+func Open(dir *datadir.Dir, cfg Config) (*Pebble, error) {
+	_, err := dir.FS.Stat(datadir.DamagedMarker)
+	marked := err == nil
+	if !marked {
+		s, err := OpenPebble(dir, cfg)
+		if err == nil || !kv.Damaged(err) {
+			return s, err
+		}
+		cfg.Logger.Error("the metadata store is damaged", "err", err)
+	}
+	cfg.Logger.Warn("the metadata store is made again from its last snapshot and the log")
+	if err := disk.RemoveAll(dir.FS, "state"); err != nil {
+		return nil, err
+	}
+	if err := disk.RemoveAll(dir.FS, datadir.DamagedMarker); err != nil {
+		return nil, err
+	}
+	return OpenPebble(dir, cfg)
+}
+
+// OpenPebble opens or creates the store in a data directory. Unlike Open, it fails if the store is
+// corrupt.
+func OpenPebble(dir *datadir.Dir, cfg Config) (*Pebble, error) {
+	p, err := kv.OpenPebble(dir.Path("state"), kv.Options{
+		FS:         dir.VFS(),
+		BlockCache: cfg.BlockCache,
+		Rising:     state.Rising,
+		Apart:      state.Apart,
+		Values:     cfg.Cache,
+		Mend:       func(file string) bool { return repairTable(dir, &cfg, file) },
+		OnError:    backgroundErrorHandler(&cfg),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Pebble{p, p.NewBatch()}, nil
+}
+
+func repairTable(dir *datadir.Dir, cfg *Config, file string) bool {
+	store, err := dir.OpenSub("state")
+	if err != nil {
+		return false
+	}
+	defer datadir.CloseSub(store) // RepairTable syncs what it writes
+	return archive.RepairTable(store, file, cfg.Copies, cfg.Logger)
+}
+
+// storeErrors returns what is told of errors in the store's background. Pebble tries again at once and for ever, so it is held up here, and
+// the log is told now and then.
+func backgroundErrorHandler(cfg *Config) func(error) {
+	var lastLogged atomic.Int64 // ns
+	return func(err error) {
+		if errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
+			cfg.OnNoSpace() // which the log tells once
+		} else if now, last := time.Now().UnixNano(), lastLogged.Load(); now-last > int64(time.Minute) && lastLogged.CompareAndSwap(last, now) {
+			cfg.Logger.Error("the metadata store cannot write, and tries again", "err", err)
+		}
+		time.Sleep(retryPause)
+	}
+}
+
+// retryPause is how long the store waits before it tries again.
+const retryPause = 100 * time.Millisecond
+
+// Begin implements Store.
+func (s *Pebble) Begin() *kv.Overlay {
+	s.b.Reset()
+	return &s.b.Overlay
+}
+
+// Commit implements Store.
+func (s *Pebble) Commit() error { return s.Pebble.Commit(s.b) }
+
+// ConcurrentReads implements Store.
+func (s *Pebble) ConcurrentReads() bool { return true }
+
+// Freeze implements Store.
+func (s *Pebble) Freeze() Frozen { return s.Snapshot() }
