@@ -15,7 +15,7 @@ func TestReconfigureDuringDirectWrites(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir, nil)
-	l := n.log.(*raftLog)
+	l := n.raft.Internals()
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	var made [4]int
@@ -47,10 +47,10 @@ func TestReconfigureDuringDirectWrites(t *testing.T) {
 	writing.Wait()
 	for range 20 {
 		for _, f := range []func() raft.IndexFuture{
-			func() raft.IndexFuture { return l.raft.AddNonvoter("copy", "nowhere", 0, 0) },
-			func() raft.IndexFuture { return l.raft.RemoveServer("copy", 0, 0) },
+			func() raft.IndexFuture { return l.Raft.AddNonvoter("copy", "nowhere", 0, 0) },
+			func() raft.IndexFuture { return l.Raft.RemoveServer("copy", 0, 0) },
 		} {
-			if err := l.reconfigure(f); err != nil {
+			if err := l.Reconfigure(f); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -5,30 +5,27 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// logged is an entry at its place in the log.
-type logged struct {
-	Index, Term uint64
-	Data        []byte
-}
-
-// apply brings committed entries into the store, in one write. It is called by the log's
-// goroutine, in order. Entries that are in the store already are skipped.
-//
-// One of several members that does not understand an entry, because a newer release made it, applies no more. It goes on keeping the log and
-// voting, so that the others can do without one of them, and leaves it to them to lead. A newer release that opens the directory goes on
-// where this one stopped.
-func (n *Node) apply(batch []logged) {
-	for len(batch) > 0 && n.failure.Load() == nil && n.stalled.Load() == nil {
-		batch = n.applyUpToMark(batch)
+// apply writes committed entries to the store, and skips those that it already has. The log calls
+// it from one goroutine, in log order. It returns an error if it cannot make sense of an entry. An
+// I/O error stops the node instead.
+func (n *Node) apply(batch []raftlog.Entry) (err error) {
+	for len(batch) > 0 && err == nil && n.failure.Load() == nil {
+		batch, err = n.applyUpToMark(batch)
 	}
+	if errors.Is(err, kv.ErrIO) {
+		n.fatal(err)
+		return nil
+	}
+	return err
 }
 
 // applyUpToMark applies entries up to the first that asks for a digest, and returns the others.
-func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
+func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ error) {
 	changes := n.store.Begin()
 	last, id := n.applied.Load(), n.lastEntry
 	var landed []*entry
@@ -45,8 +42,7 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 		last = l.Index
 		d, err := decodeEntry(l.Data)
 		if err != nil {
-			n.puzzled(l.Index, err)
-			return nil
+			return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 		}
 		if d.term != l.Term {
 			n.stats.stale.Add(1)
@@ -75,26 +71,24 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 		}
 		if d.changes {
 			if err := decodeChanges(&d.rest, changes); err != nil {
-				n.puzzled(l.Index, err)
-				return nil
+				return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 			}
 			continue // whom it concerns is with the leader
 		}
 		executed, err := n.execute(changes, &d)
 		if err != nil {
-			n.puzzled(l.Index, err)
-			return nil
+			return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 		}
 		done = append(done, executed...)
 	}
 	if last == n.applied.Load() {
-		return nil
+		return nil, nil
 	}
 	marked := changes.Changed(digestMarkKey)
 	putEntryID(changes, last, id)
 	if err := n.commitApplied(changes, last, landed); err != nil {
 		n.fatal(err)
-		return nil
+		return nil, nil
 	}
 	n.lastEntry = id
 	if marked {
@@ -104,19 +98,7 @@ func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
 	for _, e := range landed {
 		n.proposer.entryApplied(e)
 	}
-	return rest
-}
-
-// puzzled takes note that an entry cannot be applied.
-func (n *Node) puzzled(index uint64, err error) {
-	err = fmt.Errorf("log entry %d: %w", index, err)
-	if n.log.SoleVoter() || errors.Is(err, kv.ErrIO) {
-		n.fatal(err)
-		return
-	}
-	err = fs.E("metadata", fs.KindUnavailable, n.opts.Name, fmt.Errorf("%w; run the release on this node that the others run", err))
-	n.stalled.Store(&err)
-	n.opts.Logger.Error("this node does not understand what the others wrote: it follows no longer, and votes on", "err", err)
+	return rest, nil
 }
 
 // execute runs an entry's Txs.
@@ -210,50 +192,4 @@ func (n *Node) notifyApplied(txs []accepted) {
 	if sum.Map {
 		n.placer.Kick()
 	}
-}
-
-// lead makes this node serve: everything before its term is applied.
-func (n *Node) lead(term uint64) error {
-	n.feed.Reset()
-	n.locks.Reset(errNotLeading)
-	if err := n.recover(); err != nil {
-		return err
-	}
-	n.locks.Open()
-	opening, err := n.openingTx()
-	if err != nil {
-		return err
-	}
-	if err := n.proposer.begin(term, opening); err != nil {
-		return err
-	}
-	n.invocations.wake()
-	n.reaper.Kick()
-	n.collector.Kick()
-	n.placer.Lead()
-	return nil
-}
-
-// resign ends serving.
-func (n *Node) resign(cause error) {
-	n.proposer.end(cause)
-	n.locks.Reset(cause)
-	n.leases.Resign()
-	n.invocations.wake()
-	n.feed.Reset()
-}
-
-var errNotLeading = fs.E("metadata", fs.KindUnavailable, "", errors.New("the leader has changed"))
-
-// recover makes what a leader keeps in memory from the state.
-func (n *Node) recover() error {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	sessions, err := state.Sessions(n.store)
-	if err != nil {
-		return err
-	}
-	n.sessions.reset(sessions, n.opts.Clock())
-	n.leases.Lead(sessions, n.log.PreviousLeaderEnd())
-	return n.reaper.Recover(n.store, n.sessions.ids())
 }

@@ -78,7 +78,7 @@ func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 		_, err := s.Propose(t.Context(), tx, fs.Committed)
 		answered <- err
 	}()
-	has := func(x *gridNode) uint64 { return x.node.log.(*raftLog).wal.Durable() }
+	has := func(x *gridNode) uint64 { return x.node.raft.Internals().WAL.Durable() }
 	until(t, "the entry on the other node's disk", func() bool { return has(others[1]) > has(lead) })
 	until(t, "raft to count it as committed", func() bool {
 		_, commit := lead.node.log.Position()

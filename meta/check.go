@@ -6,6 +6,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -89,7 +90,7 @@ func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Ch
 	p.Lock()
 	defer p.Unlock()
 	if !p.leading || p.term != term {
-		return nil, nil, errNotLeading
+		return nil, nil, raftlog.ErrLeaderChanged
 	}
 	n.mu.RLock()
 	delta := kv.NewOverlay(n.mu.pending.View(n.store, 0))

@@ -441,7 +441,7 @@ func TestSnapshotInstall(t *testing.T) {
 		if err := lead.proposer.drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := lead.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+		if err := lead.raft.Internals().Raft.Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprint("after", i)), fs.Committed); err != nil {
@@ -463,7 +463,7 @@ func TestSnapshotInstall(t *testing.T) {
 			}
 		}
 	}()
-	if err := lead.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+	if err := lead.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.mu.Lock()
@@ -571,7 +571,7 @@ func simulateAcceptedTxLostInFailover(t *testing.T) {
 	}
 	until(t, "the old one leads again", func() bool {
 		if l := c.leader(); l != lead {
-			_ = l.log.(*raftLog).raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name), raft.ServerAddress(lead.opts.Addr)).Error()
+			_ = l.raft.Internals().Raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name), raft.ServerAddress(lead.opts.Addr)).Error()
 		}
 		return lead.leads()
 	})

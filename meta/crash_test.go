@@ -201,7 +201,7 @@ func TestRestartReplaysLittle(t *testing.T) {
 	if got := n.stats.reused.Load(); got < 300 {
 		t.Errorf("the leader took over %d of its own entries", got)
 	}
-	if err := n.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+	if err := n.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 20 {
@@ -253,7 +253,7 @@ func TestLogBehindSnapshot(t *testing.T) {
 	for i := range 50 {
 		write(fmt.Sprint(i))
 	}
-	if err := n.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+	if err := n.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Close(); err != nil {

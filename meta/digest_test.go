@@ -96,7 +96,7 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 					bad.partition(false)
 					bad.start()
 				}
-				until(t, "the snapshot", func() bool { return !bad.raftLog().diverged.Load() })
+				until(t, "the snapshot", func() bool { return !bad.raftLog().Diverged })
 				if got := g.differing(sound); len(got) > 0 {
 					t.Errorf("%v still differ", got)
 				}

@@ -180,3 +180,7 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 	e.rest = d
 	return e, d.Err
 }
+
+// holdsTxs reports whether an encoded entry holds Txs. What a Tx does depends on the release that
+// executes it, so such an entry should not be sent to another member.
+func holdsTxs(data []byte) bool { return len(data) > 0 && data[0] == entryTxs }

@@ -3,207 +3,66 @@ package meta
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/state"
 )
 
-// A node serves a term at most once, and only while raft takes its entries. Each entry is validated
-// on those before it, so none may be missing from the log; but raft refuses entries during a
-// leadership transfer, and goes on in the same term if the transfer fails. Hence:
-//
-//  1. The node stops serving before a transfer begins.
-//  2. If a transfer fails, or raft refuses an entry or the first barrier, the node steps down.
-//  3. One goroutine, followLeadership, starts serving and starts transfers.
-//
-// Node.apply is the second line of defence: it skips an entry whose predecessor is missing.
-
-// followLeadership starts and stops serving as raft says, and carries out transfers.
-func (l *raftLog) followLeadership() {
-	for {
-		select {
-		case leading := <-l.notify:
-			if leading {
-				l.transport.resetFollowers()
-				l.beginTerm()
-			} else {
-				l.n.resign(errNotLeading)
-			}
-		case done := <-l.transfers:
-			done <- l.transfer()
-		case <-l.ctx.Done():
-			return
-		}
-	}
-}
-
-// beginTerm starts serving once all entries of earlier terms are applied.
-func (l *raftLog) beginTerm() {
-	term := l.raft.CurrentTerm()
-	if l.raft.State() != raft.Leader {
-		return // a late notification; the next one says so
-	}
-	err := l.barrier()
-	if err != nil || l.raft.CurrentTerm() != term || l.servedTerm.Load() == term {
-		l.n.opts.Logger.Info("elected, but cannot serve this term; stepping down", "term", term, "err", err)
-		l.gate.StepDown(term)
-		return
-	}
-	if err := l.members.elected(l.raft.GetConfiguration().Configuration()); err != nil {
-		l.n.fatal(err)
-		return
-	}
-	if l.n.stalled.Load() != nil || l.diverged.Load() && !l.SoleVoter() {
-		err := l.transfer()
-		l.n.opts.Logger.Warn("this node's metadata is unfit to serve; another node must lead", "transfer", err)
-		return
-	}
-	l.servedTerm.Store(term)
-	if err := l.n.lead(term); err != nil {
-		l.n.fatal(err)
-		return
-	}
-	l.n.opts.Logger.Info("metadata leader", "node", l.n.opts.Name, "term", term)
-}
-
-// barrier waits until all earlier entries are applied. Raft refuses it as long as a transfer of an
-// earlier term waits for a member that does not answer. It is retried for one election timeout, in
-// which the other voters also get this node's log and so become able to replace it.
-func (l *raftLog) barrier() error {
-	for deadline := time.Now().Add(l.n.opts.Election); ; {
-		err := l.await(l.raft.Barrier(0))
-		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) || time.Now().After(deadline) {
-			return err
-		}
-		if err := fs.Sleep(l.ctx, l.n.opts.Election/10); err != nil {
-			return err
-		}
-	}
-}
-
-// await returns the outcome of a future. Raft never resolves one that it has queued when it is
-// shut down.
-func (l *raftLog) await(f raft.Future) error {
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }()
-	select {
-	case err := <-done:
+// lead makes this node serve: everything before its term is applied.
+func (n *Node) lead(term uint64) error {
+	n.feed.Reset()
+	n.locks.Reset(raftlog.ErrLeaderChanged)
+	if err := n.recover(); err != nil {
 		return err
-	case <-l.halted:
-		return raft.ErrRaftShutdown
 	}
-}
-
-// Append implements entryLog. An entry that raft refuses or loses ends the term.
-func (l *raftLog) Append(data []byte) {
-	term, f := l.servedTerm.Load(), l.raft.Apply(data, 0)
-	go func() {
-		if err := f.Error(); err != nil {
-			l.n.opts.Logger.Debug("raft did not commit an entry", "term", term, "err", err)
-			l.gate.StepDown(term)
-		}
-	}()
-}
-
-// transfer stops serving and asks another voter to lead. Whatever it returns, the term is over for
-// this node, unless no other member votes.
-func (l *raftLog) transfer() error {
-	term := l.raft.CurrentTerm()
-	if l.raft.State() != raft.Leader || l.SoleVoter() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(l.ctx, l.n.opts.Election)
-	defer cancel()
-	if err := l.n.proposer.drain(ctx); err != nil {
-		l.n.opts.Logger.Debug("sessions will replay their last changes to the next leader", "err", err)
-	}
-	l.n.resign(errNotLeading)
-	err := l.await(l.raft.LeadershipTransfer())
+	n.locks.Open()
+	opening, err := n.openingTx()
 	if err != nil {
-		l.gate.StepDown(term)
+		return err
 	}
-	return err
+	if err := n.proposer.begin(term, opening); err != nil {
+		return err
+	}
+	n.invocations.wake()
+	n.reaper.Kick()
+	n.collector.Kick()
+	n.placer.Lead()
+	return nil
 }
 
-// requestTransfer has followLeadership carry out a transfer, and returns its outcome.
-func (l *raftLog) requestTransfer() error {
-	done := make(chan error, 1)
-	select {
-	case l.transfers <- done:
-		return <-done
-	case <-l.halted:
-		return raft.ErrRaftShutdown
-	}
+// resign ends serving.
+func (n *Node) resign(cause error) {
+	n.proposer.end(cause)
+	n.locks.Reset(cause)
+	n.leases.Resign()
+	n.invocations.wake()
+	n.feed.Reset()
 }
 
-// hasSuccessor reports whether this node is raft's leader and another voter answers.
-func (l *raftLog) hasSuccessor() bool {
-	fit := func(s raft.Server) bool {
-		return s.Suffrage == raft.Voter && string(s.ID) != l.n.opts.Name && l.responsive(s.ID)
+// recover makes what a leader keeps in memory from the state.
+func (n *Node) recover() error {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	sessions, err := state.Sessions(n.store)
+	if err != nil {
+		return err
 	}
-	return l.raft.State() == raft.Leader &&
-		slices.ContainsFunc(l.raft.GetConfiguration().Configuration().Servers, fit)
+	n.sessions.reset(sessions, n.opts.Clock())
+	n.leases.Lead(sessions, n.log.PreviousLeaderEnd())
+	return n.reaper.Recover(n.store, n.sessions.ids())
 }
 
-// HandOver transfers the leadership, if this node has it and another voter answers. Calling it
-// before a node stops spares the others an election timeout.
-func (n *Node) HandOver() {
-	l, ok := n.log.(*raftLog)
-	if !ok || !l.hasSuccessor() {
-		return
-	}
-	if err := l.requestTransfer(); err != nil {
-		n.opts.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
-	}
+// leads tells whether this node serves. By the time the answer is used it may be wrong.
+func (n *Node) leads() bool {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	return n.mu.serving
 }
 
-// VerifyLeader implements entryLog. VerifyLeader only serves to send heartbeats at once: its own verdict
-// counts non-voters, and responses to requests that were sent before the check began.
-func (l *raftLog) VerifyLeader(ctx context.Context) error {
-	begun, term := time.Now(), l.servedTerm.Load()
-	for l.n.leads() && l.servedTerm.Load() == term && l.await(l.raft.VerifyLeader()) == nil {
-		wait, cancel := context.WithTimeout(ctx, l.n.opts.Election/10)
-		confirmed := l.members.lease.confirm(wait, term, begun)
-		cancel()
-		if confirmed || ctx.Err() != nil {
-			return ctx.Err()
-		}
-	}
-	return l.n.notLeading()
-}
-
-func (l *raftLog) SoleMember() bool { return l.members.soleMember.Load() }
-
-func (l *raftLog) SoleVoter() bool { return l.members.soleVoter.Load() }
-
-func (l *raftLog) HasLease() bool { return l.SoleVoter() || l.members.lease.valid() }
-
-func (l *raftLog) Leader() (Peer, []string) {
-	addr, id := l.raft.LeaderWithID()
-	var peers []string
-	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
-		peers = append(peers, string(s.ID))
-	}
-	return Peer{string(id), string(addr)}, peers
-}
-
-// PreviousLeaderEnd implements entryLog. A leader that others no longer hear is not heard by the majority that has elected this node, for as long as an election
-// takes; one that has handed over the lead was heard a moment ago.
-func (l *raftLog) PreviousLeaderEnd() time.Time {
-	last, now := l.raft.LastContact(), time.Now()
-	if last.IsZero() {
-		return l.opened
-	}
-	if old := now.Add(-l.n.opts.Election); last.Before(old) {
-		return old
-	}
-	return now
-}
-
-func (l *raftLog) Position() (term, commit uint64) { return l.raft.CurrentTerm(), l.raft.CommitIndex() }
+// Leads tells whether this node serves. By the time the answer is used it may be wrong.
+func (n *Node) Leads() bool { return n.leads() }
 
 // WaitLeader returns when this node or another one leads.
 func (n *Node) WaitLeader(ctx context.Context) error {
@@ -221,4 +80,23 @@ func (n *Node) WaitLeader(ctx context.Context) error {
 			return fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "no leader was elected: %w", err)
 		}
 	}
+}
+
+// notLeading says whom to ask instead, by the address.
+func (n *Node) notLeading() error {
+	if f := n.failure.Load(); f != nil {
+		return *f
+	}
+	if l, _ := n.log.Leader(); l.Name != "" && l.Name != n.opts.Name {
+		return fs.E("metadata", fs.KindNotLeader, l.Addr, nil)
+	}
+	return fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "no leader is known; retry, or see wakefs status")
+}
+
+// redirect replaces raftlog.ErrNotLeader with the error of notLeading.
+func (n *Node) redirect(err error) error {
+	if errors.Is(err, raftlog.ErrNotLeader) {
+		return n.notLeading()
+	}
+	return err
 }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -37,11 +39,11 @@ func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
 	return g, lead
 }
 
-func (x *gridNode) raftLog() *raftLog { return x.node.log.(*raftLog) }
+func (x *gridNode) raftLog() raftlog.Internals { return x.node.raft.Internals() }
 
 // otherVoters lists the voters but a leader, in the order in which raft picks a successor.
 func (g *grid) otherVoters(lead *gridNode) (others []*gridNode) {
-	for _, s := range lead.raftLog().raft.GetConfiguration().Configuration().Servers {
+	for _, s := range lead.raftLog().Raft.GetConfiguration().Configuration().Servers {
 		i := slices.IndexFunc(g.nodes, func(x *gridNode) bool { return x.name == string(s.ID) })
 		if s.Suffrage == raft.Voter && g.nodes[i] != lead {
 			others = append(others, g.nodes[i])
@@ -70,7 +72,7 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 	t.Parallel()
 	for name, transfer := range map[string]func(*gridNode){
 		"HandOver":        func(x *gridNode) { go x.node.HandOver() },
-		"behind its back": func(x *gridNode) { x.raftLog().raft.LeadershipTransfer() },
+		"behind its back": func(x *gridNode) { x.raftLog().Raft.LeadershipTransfer() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {
@@ -112,7 +114,7 @@ func TestElectedWhileTransferHangs(t *testing.T) {
 		for range 10 { // each round has the former leader elected by a chance of a half
 			time.Sleep(5 * time.Second)
 			lead := g.leader(3)
-			others, r := g.otherVoters(lead), lead.raftLog().raft
+			others, r := g.otherVoters(lead), lead.raftLog().Raft
 			others[0].partition(true)
 			r.LeadershipTransfer()
 			time.Sleep(20 * time.Millisecond)
@@ -132,7 +134,7 @@ func TestNonVoterConfirmsNoLeadership(t *testing.T) {
 		for _, x := range g.otherVoters(lead) {
 			g.net.Partition(lead.addr, x.addr, true)
 		}
-		time.Sleep(2 * lead.raftLog().members.lease.length)
+		time.Sleep(2 * lead.raftLog().LeaseLength)
 		if err := lead.node.leaderCheck.check(t.Context()); err == nil {
 			t.Error("no other voter has answered, and the leader serves a read")
 		}
@@ -184,7 +186,9 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 		e.txs = []accepted{{delta: statestore.NewMem().Begin()}}
 		e.txs[0].delta.Set(key, []byte("x"))
 		e.encodeAsChanges()
-		n.apply([]logged{{uint64(i + 1), c.term, e.data}})
+		if err := n.apply([]raftlog.Entry{{Index: uint64(i + 1), Term: c.term, Data: e.data}}); err != nil {
+			t.Fatal(err)
+		}
 		if _, applied, _ := n.store.Get(key); applied != c.applied {
 			t.Errorf("entry %d of term %d is applied: %v", c.number, c.term, applied)
 		}
@@ -193,4 +197,39 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// TestNewMemberStartsFromSnapshot also sends it the first entry twice, as a leader does that has
+// missed the response.
+func TestNewMemberStartsFromSnapshot(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 2)
+		member := g.nodes[1]
+		_, s := g.client()
+		mustCreate(t, s, "f", fs.Committed)
+		g.converged()
+		if n := member.node.stats.restored.Load(); n == 0 {
+			t.Fatal("the new member has replayed the log")
+		}
+
+		leader, snapshot := lead.raftLog(), member.raftLog().SnapshotIndex
+		var last, next raft.Log
+		if err := errors.Join(leader.WAL.GetLog(snapshot, &last), leader.WAL.GetLog(snapshot+1, &next)); err != nil {
+			t.Fatal(err)
+		}
+		if next.Data[0] != entryChanges {
+			t.Error("the new member is sent Txs to execute")
+		}
+		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {
+			var a raft.AppendEntriesResponse
+			err := leader.Transport.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr)},
+				Term:      leader.Raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
+			}, &a)
+			if err != nil || a.Success != want {
+				t.Errorf("an entry after one of term %d is taken: %v, %v", term, a.Success, err)
+			}
+		}
+	})
 }

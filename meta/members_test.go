@@ -311,7 +311,7 @@ func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
 		t.Error(err) // the log has it, which is enough
 	}
-	added := n.log.(*raftLog).raft.AddVoter("b", "nowhere", 0, 0)
+	added := n.raft.Internals().Raft.AddVoter("b", "nowhere", 0, 0)
 	until(t, "the configuration is stored", func() bool { return len(n.Members()) == 2 })
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -438,7 +438,7 @@ func simulateMemberThatCannotApply(t *testing.T) {
 	lead := g.leader(3)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(x *gridNode) bool { return x == lead })
 	old, other := others[0], others[1]
-	old.node.puzzled(1, errors.New("unknown operation"))
+	old.raftLog().FailApply(errors.New("unknown operation"))
 	mustCreate(t, s, "all", fs.Committed)
 	other.stop()
 	mustCreate(t, s, "with the vote of the old one", fs.Committed)
@@ -564,8 +564,7 @@ func BenchmarkMembers(b *testing.B) {
 				}
 				n := g.leader(members).node
 				m := openSession(b, n, "bench")
-				tail := &n.log.(*raftLog).tail
-				before := tail.length()
+				before := n.raft.Internals().BytesWritten
 				b.ResetTimer()
 				var next atomic.Int64
 				var wg sync.WaitGroup
@@ -581,7 +580,7 @@ func BenchmarkMembers(b *testing.B) {
 				}
 				wg.Wait()
 				b.StopTimer()
-				b.ReportMetric(float64(tail.length()-before)/float64(b.N), "log-B/op")
+				b.ReportMetric(float64(n.raft.Internals().BytesWritten-before)/float64(b.N), "log-B/op")
 			})
 		}
 	}
@@ -645,7 +644,7 @@ func simulateUnreachableCandidate(t *testing.T) {
 	time.Sleep(2500 * time.Millisecond) // more than Away, and a hundred looks
 	until(t, "both are members", func() bool { return len(first.node.Members()) >= 2 })
 	g.leader(1)
-	if last := first.node.log.(*raftLog).raft.LastIndex(); last > 15 {
+	if last := first.node.raft.Internals().Raft.LastIndex(); last > 15 {
 		t.Errorf("the log has %d entries", last)
 	}
 }

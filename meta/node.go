@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/locks"
 	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -27,6 +28,7 @@ import (
 type Node struct {
 	opts        Options
 	log         entryLog
+	raft        *raftlog.Log // the same as log; nil for Memory
 	dir         *datadir.Dir // nil for Memory
 	locks       *locks.Table
 	feed        *feed.Feed
@@ -74,9 +76,7 @@ type Node struct {
 	lastEntry entryID
 	// firstStripe is the stripe number that was next before this node's term.
 	firstStripe atomic.Uint64
-	full        atomic.Bool           // the disk is nearly full
 	failure     atomic.Pointer[error] // what stopped the node for good
-	stalled     atomic.Pointer[error] // why it applies no more, see apply
 
 	background sync.WaitGroup
 	stop       context.CancelFunc // ends background
@@ -110,6 +110,8 @@ type entryLog interface {
 	Position() (term, commit uint64)
 	// Halt ends it in the background, for good.
 	Halt()
+	// DiskFull reports whether Txs that make the state grow must be refused.
+	DiskFull() bool
 	// Close ends it; apply is not called afterwards.
 	Close() error
 }

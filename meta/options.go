@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 )
 
 // Options configure a Node. Zero fields get the defaults that the comments name.
@@ -95,12 +96,6 @@ type Options struct {
 	beforeSync  func()        // called before the log is synced; nil: nothing is
 }
 
-// Peer is a voter.
-type Peer struct {
-	Name string
-	Addr string
-}
-
 // defaultOption values are explained at the fields.
 func (o Options) withDefaults() Options {
 	def(&o.Name, datadir.DefaultName)
@@ -157,3 +152,19 @@ func (o *Options) validate() error {
 	}
 	return nil
 }
+
+// raftConfig returns the options that concern the raft log.
+func (o *Options) raftConfig() raftlog.Config {
+	return raftlog.Config{
+		Name: o.Name, Addr: o.Addr, Streams: o.Streams, Transport: o.Transport,
+		Peers: o.Peers, Bootstrap: o.Bootstrap, Join: o.Join, Furthest: o.Furthest,
+		Election: o.Election, Stable: o.Stable, Away: o.Away, DiskTimeout: o.diskTimeout,
+		Retention: o.Retention, RetainBytes: o.RetainBytes, SnapshotBytes: o.SnapshotBytes, Reserve: o.Reserve,
+		LocalOnly: holdsTxs, BeforeSync: o.beforeSync, Random: o.Random, Logger: o.Logger,
+	}
+}
+
+// defaultDiskTimeout is how long a leader waits for its disk: longer than the pauses that cheap memory cards make.
+const defaultDiskTimeout = 5 * time.Second
+
+const defaultReserve = 64 << 20

@@ -367,3 +367,27 @@ func (p *proposer) end(cause error) {
 		e.finish(cause)
 	}
 }
+
+// checkRoom refuses a Tx that makes the state grow while the disk is full. Errors: KindNoSpace.
+func (n *Node) checkRoom(tx *fs.Tx) error {
+	if !n.log.DiskFull() {
+		return nil
+	}
+	for _, op := range tx.Ops {
+		switch o := op.(type) {
+		case *fs.Create, *fs.Link, *fs.Commit, *fs.Clone, *fs.PutTrigger:
+		case *fs.SetAttr: // who empties a file to write it anew would be left with nothing
+			if o.Set&(fs.SetSize|fs.SetClose) != fs.SetSize || o.Size > 0 {
+				continue
+			}
+		case *fs.SetXattr:
+			if o.Flags&fs.XattrRemove != 0 {
+				continue
+			}
+		default:
+			continue
+		}
+		return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name, "the metadata disk is full; delete files, or make room on it")
+	}
+	return nil
+}

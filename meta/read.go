@@ -97,17 +97,6 @@ func checkStoreError(n *Node, err error) error {
 	return err
 }
 
-// notLeading says whom to ask instead, by the address.
-func (n *Node) notLeading() error {
-	if f := n.failure.Load(); f != nil {
-		return *f
-	}
-	if l, _ := n.log.Leader(); l.Name != "" && l.Name != n.opts.Name {
-		return fs.E("metadata", fs.KindNotLeader, l.Addr, nil)
-	}
-	return fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "no leader is known; retry, or see wakefs status")
-}
-
 // readCached is like read for a response that the session may cache. keys returns the lease keys of
 // the items in the response.
 func readCached[T any](ctx context.Context, b *service, f func(kv.Reader) (T, error), keys func(*T) []uint64) (T, error) {

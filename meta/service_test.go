@@ -91,7 +91,7 @@ func TestDiskFull(t *testing.T) {
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
 		t.Fatal(err)
 	}
-	n.full.Store(true)
+	n.log.(*memLog).full.Store(true)
 	if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, "more"), fs.Committed); !errors.Is(err, fs.KindNoSpace) {
 		t.Errorf("creating on a full disk: %v", err)
 	}

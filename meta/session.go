@@ -270,10 +270,3 @@ func (n *Node) expireSessions(ctx context.Context) {
 		n.sessions.recordExpiry(s)
 	}
 }
-
-// leads tells whether this node serves. By the time the answer is used it may be wrong.
-func (n *Node) leads() bool {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	return n.mu.serving
-}

@@ -3,10 +3,13 @@ package meta
 import (
 	"context"
 	"hash/crc32"
+	"time"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -21,9 +24,6 @@ func (b *service) Status(ctx context.Context) (fs.MetaStatus, error) {
 	}
 	return b.n.Status()
 }
-
-// Leads tells whether this node serves. By the time the answer is used it may be wrong.
-func (n *Node) Leads() bool { return n.leads() }
 
 // Stopped is what has stopped this node for good, such as an error of its disk, until it is opened anew; nil: nothing.
 func (n *Node) Stopped() error {
@@ -162,3 +162,19 @@ const Unheard = placement.Unheard
 func (n *Node) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
 	return n.placer.Explain(id)
 }
+
+// Position is the index of the last entry that this node has applied.
+func (n *Node) Position() uint64 { return n.applied.Load() }
+
+// FlushTime returns a moving average of how long an fsync of the log takes. Closing a file waits for
+// one.
+func (n *Node) FlushTime() time.Duration {
+	if n.raft == nil {
+		return 0
+	}
+	return n.raft.SyncTime()
+}
+
+// Low reports whether the disk of a node's directory is full, or soon will be, with the default
+// Options.Reserve.
+func Low(s disk.Space) bool { return raftlog.Low(defaultReserve, s) }

@@ -52,7 +52,7 @@ func (v *leaderCheck) check(ctx context.Context) error {
 // run asks, and sends the next round off.
 func (v *leaderCheck) run(r *checkRound) {
 	v.n.stats.leaderChecks.Add(1)
-	r.err = v.n.log.VerifyLeader(v.n.ctx)
+	r.err = v.n.redirect(v.n.log.VerifyLeader(v.n.ctx))
 	close(r.done)
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"context"
@@ -38,7 +38,7 @@ type Member struct {
 
 // reconfigurer is what keeps the members as choose.go would have them. It is for one goroutine.
 type reconfigurer struct {
-	l *raftLog
+	l *Log
 
 	unlisted map[string]time.Time // since when a member is in no list
 	invited  map[string]time.Time // when a node was last given a copy
@@ -48,14 +48,14 @@ type reconfigurer struct {
 }
 
 // reconfigureInterval is how often the members are looked at: often enough that Options.Stable is kept to a tenth.
-func (o *Options) reconfigureInterval() time.Duration {
+func (o *Config) reconfigureInterval() time.Duration {
 	return min(max(o.Stable/10, 10*time.Millisecond), time.Second)
 }
 
 // reconcile asks who there is, and makes the next changes if this node leads.
-func (e *reconfigurer) reconcile(context.Context) {
+func (e *reconfigurer) reconcile() {
 	l := e.l
-	list := l.n.opts.Peers()
+	list := l.cfg.Peers()
 	today := map[raft.ServerID]raft.ServerAddress{}
 	for _, c := range list {
 		if c.Addr != "" {
@@ -63,19 +63,19 @@ func (e *reconfigurer) reconcile(context.Context) {
 		}
 	}
 	l.transport.setAddresses(today)
-	self := slices.ContainsFunc(list, func(c Candidate) bool { return c.Name == l.n.opts.Name })
-	if !self || !l.n.leads() { // a list without this node is none: who made it does not know yet
+	self := slices.ContainsFunc(list, func(c Candidate) bool { return c.Name == l.cfg.Name })
+	if !self || !l.host.Leads() { // a list without this node is none: who made it does not know yet
 		*e = reconfigurer{l: l}
 		return
 	}
 	all := e.members(list)
 	leaves := slices.ContainsFunc(all, func(m *membership.Node) bool { return m.Self && m.Leaving })
 	for _, s := range membership.Plan(all) {
-		if leaves && s.Name == l.n.opts.Name {
+		if leaves && s.Name == l.cfg.Name {
 			continue // the next leader does it
 		}
 		if err := e.apply(s); err != nil {
-			l.n.opts.Logger.Warn("a change of the metadata's members failed; it is tried again", "change", s.Kind.String(), "node", s.Name, "err", err)
+			l.cfg.Logger.Warn("a change of the metadata's members failed; it is tried again", "change", s.Kind.String(), "node", s.Name, "err", err)
 			return
 		}
 	}
@@ -83,7 +83,7 @@ func (e *reconfigurer) reconcile(context.Context) {
 		return // a copy that is to take over may have to catch up
 	}
 	if err := l.requestTransfer(); err != nil {
-		l.n.opts.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
+		l.cfg.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
 	}
 }
 
@@ -104,7 +104,7 @@ func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 	for _, c := range list {
 		if c.Name != "" && !slices.ContainsFunc(out, func(m *membership.Node) bool { return m.Name == c.Name }) {
 			// Who was invited and never answered is not asked again at once.
-			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.n.opts.Away
+			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.cfg.Away
 			out = append(out, &membership.Node{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
 		}
 	}
@@ -126,7 +126,7 @@ func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 
 // assess fills in what raft knows of a member.
 func (e *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) {
-	o := &e.l.n.opts
+	o := &e.l.cfg
 	m.InConfig, m.ConfigAddr, m.Voter = true, string(s.Address), s.Suffrage == raft.Voter
 	if m.Self = m.Name == o.Name; m.Self {
 		m.Addr, m.Up, m.Ready, m.Listed = o.Addr, true, true, true
@@ -184,7 +184,7 @@ func (e *reconfigurer) apply(s membership.Step) error {
 	if !l.quorumResponds(servers) || s.Kind == membership.Promote && !l.responsive(servers[i].ID) {
 		return errNoQuorum
 	}
-	l.n.opts.Logger.Info("the metadata's members change", "change", s.Kind.String(), "node", s.Name, "addr", s.Addr)
+	l.cfg.Logger.Info("the metadata's members change", "change", s.Kind.String(), "node", s.Name, "addr", s.Addr)
 	if s.Kind == membership.AddNonVoter {
 		e.invited[s.Name] = time.Now()
 	}
@@ -206,16 +206,16 @@ func (e *reconfigurer) apply(s membership.Step) error {
 }
 
 // responsive tells whether a member has answered just now.
-func (l *raftLog) responsive(id raft.ServerID) bool {
-	if string(id) == l.n.opts.Name {
+func (l *Log) responsive(id raft.ServerID) bool {
+	if string(id) == l.cfg.Name {
 		return true
 	}
 	f, _ := l.transport.follower(id)
-	return time.Since(f.lastResponse) <= l.n.opts.Election
+	return time.Since(f.lastResponse) <= l.cfg.Election
 }
 
 // quorumResponds tells whether a majority of the voters among some servers answers.
-func (l *raftLog) quorumResponds(servers []raft.Server) bool {
+func (l *Log) quorumResponds(servers []raft.Server) bool {
 	voters, up := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -231,12 +231,8 @@ func (l *raftLog) quorumResponds(servers []raft.Server) bool {
 
 // AddVoter makes a node a voter of the partition; it was opened with Join, or is one already. It gets a copy first, and a vote when it has
 // caught up: a node that cannot be reached changes nothing. Errors: KindNotLeader, KindUnavailable, those of ctx.
-func (n *Node) AddVoter(ctx context.Context, p Peer) error {
+func (l *Log) AddVoter(ctx context.Context, p Peer) error {
 	const op = "add voter"
-	l, ok := n.log.(*raftLog)
-	if !ok {
-		return fs.Errorf(op, fs.KindUnsupported, p.Name, "this node has no raft")
-	}
 	id, addr := raft.ServerID(p.Name), raft.ServerAddress(p.Addr)
 	err := l.reconfigure(func() raft.IndexFuture { return l.raft.AddNonvoter(id, addr, 0, 0) })
 	for goal := l.raft.CommitIndex(); err == nil; {
@@ -247,12 +243,12 @@ func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 		if err := fs.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return fs.Errorf(op, fs.KindOf(err), p.Name, "it has not caught up and has no vote yet: %w", err)
 		}
-		if !n.leads() {
+		if !l.host.Leads() {
 			err = raft.ErrNotLeader
 		}
 	}
 	if errors.Is(err, raft.ErrNotLeader) {
-		return n.notLeading()
+		return ErrNotLeader
 	}
 	if err != nil {
 		return fs.E(op, fs.KindUnavailable, p.Name, err)
@@ -260,20 +256,13 @@ func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 	return nil
 }
 
-// Name is the node's name among the members. It is given once, with the directory.
-func (n *Node) Name() string { return n.opts.Name }
-
 // Members tells who takes part, by name. A node that is not the leader may be behind.
-func (n *Node) Members() []Member {
-	l, ok := n.log.(*raftLog)
-	if !ok {
-		return []Member{{Name: n.opts.Name, Addr: n.opts.Addr, Voter: true, Leader: true}}
-	}
+func (l *Log) Members() []Member {
 	_, leader := l.raft.LeaderWithID()
 	var out []Member
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
 		m := Member{Name: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader}
-		if string(leader) == n.opts.Name {
+		if string(leader) == l.cfg.Name {
 			f, _ := l.transport.follower(s.ID)
 			m.Heard = f.lastResponse
 		}
@@ -281,4 +270,10 @@ func (n *Node) Members() []Member {
 	}
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+// Peer is a voter.
+type Peer struct {
+	Name string
+	Addr string
 }

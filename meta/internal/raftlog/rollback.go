@@ -1,15 +1,10 @@
-package meta
+package raftlog
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
-	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
@@ -40,26 +35,23 @@ func (e *ForkError) Error() string {
 		e.Leader, e.Index)
 }
 
-// Position is the index of the last entry that this node has applied.
-func (n *Node) Position() uint64 { return n.applied.Load() }
-
 // maxTermJump bounds how many terms a sole voter skips.
 const maxTermJump = 1 << 20
 
 // guardSoleVoter refuses to start if another member has entries that this log lacks. Otherwise it
 // skips a random number of terms: if the directory was rolled back after all, the next term may
 // have been used, and the members would take this node's new entries for those that they have.
-func (l *raftLog) guardSoleVoter(o *Options) error {
+func (l *Log) guardSoleVoter() error {
 	own, err := l.lastIndex()
 	if err != nil {
 		return err
 	}
-	if o.Furthest != nil {
-		if index, addr := o.Furthest(); index > own {
+	if l.cfg.Furthest != nil {
+		if index, addr := l.cfg.Furthest(); index > own {
 			return &RollbackError{Peer: addr, Own: own, Peers: index}
 		}
 	}
-	if hadMembers, err := datadir.HasNewestFormat(l.n.dir.FS); !hadMembers || err != nil {
+	if hadMembers, err := datadir.HasNewestFormat(l.dir.FS); !hadMembers || err != nil {
 		return err
 	}
 	term, err := l.storedTerm()
@@ -67,44 +59,8 @@ func (l *raftLog) guardSoleVoter(o *Options) error {
 		return err
 	}
 	var random [8]byte
-	if _, err := io.ReadFull(o.Random, random[:]); err != nil {
+	if _, err := io.ReadFull(l.cfg.Random, random[:]); err != nil {
 		return err
 	}
 	return l.stable.SetUint64(termKey, term+binary.BigEndian.Uint64(random[:])%maxTermJump)
-}
-
-// LastChange returns when the newest entry in the directory o.Dir was made, by its leader's clock;
-// zero if the log is empty. Errors are those of Promote.
-func LastChange(o Options) (at time.Time, err error) {
-	err = withClosedDir("inspect metadata", o, func(l *raftLog, _ *Options) error {
-		last, err := l.wal.LastIndex()
-		if err != nil || last == 0 {
-			return err
-		}
-		var e raft.Log
-		err = l.wal.GetLog(last, &e)
-		at = e.AppendedAt
-		return err
-	})
-	return at, err
-}
-
-// withClosedDir opens a directory that no node uses, without raft, and calls use.
-func withClosedDir(op string, o Options, use func(*raftLog, *Options) error) error {
-	o.Streams, o.Transport, o.Join = nil, nil, false
-	o = o.withDefaults()
-	if !Exists(o.Dir) {
-		return fs.Errorf(op, fs.KindNotFound, o.Dir, "there is no metadata")
-	}
-	dir, err := datadir.Open(o.Dir, nil)
-	if err != nil {
-		return err
-	}
-	n, err := openNode(o, dir, use)
-	if err != nil {
-		return errors.Join(fs.E(op, kindOf(err), o.Dir, err), dir.Close())
-	}
-	n.stop()
-	n.scans.Abort()
-	return errors.Join(n.log.(*raftLog).closeStores(), n.store.Close(), dir.Close())
 }

@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"bytes"
@@ -26,7 +26,7 @@ func (g gatedTransport) SetHeartbeatHandler(f func(raft.RPC)) { g.gate.SetHeartb
 
 // admission checks a leader's requests before raft acts on them. It implements raftgate.Host.
 type admission struct {
-	l *raftLog
+	l *Log
 	// acceptEntriesUntil is until when a diverged member takes entries although it wants a snapshot.
 	acceptEntriesUntil time.Time
 }
@@ -55,7 +55,7 @@ func (a *admission) admitEntries(rpc raft.RPC, q *raft.AppendEntriesRequest) boo
 	}
 	if err := l.checkHistory(q); err != nil {
 		rpc.Respond(&raft.AppendEntriesResponse{}, err)
-		go l.n.fatal(err)
+		go l.host.Fail(err)
 		return false
 	}
 	if l.diverged.Load() && q.Term == l.term.Load() && !time.Now().Before(a.acceptEntriesUntil) {
@@ -89,7 +89,7 @@ func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) 
 		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", q.LastLogIndex)
 	}
 	// The leader may need this member to commit the entries that the next snapshot must have.
-	a.acceptEntriesUntil = time.Now().Add(l.n.opts.Election)
+	a.acceptEntriesUntil = time.Now().Add(l.cfg.Election)
 	go func() {
 		_, unread := io.Copy(io.Discard, rpc.Reader)
 		response := &raft.InstallSnapshotResponse{RPCHeader: raftHeader, Term: q.Term, Success: has}
@@ -101,13 +101,13 @@ func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) 
 var raftHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 
 // lastIndex is the index of the last entry in the log or in a snapshot.
-func (l *raftLog) lastIndex() (uint64, error) {
+func (l *Log) lastIndex() (uint64, error) {
 	last, err := l.wal.LastIndex()
 	return max(last, l.snaps.LastIndex()), err
 }
 
 // hasEntry reports whether an entry is known to be in the log or to be the last of a snapshot.
-func (l *raftLog) hasEntry(index, term uint64) bool {
+func (l *Log) hasEntry(index, term uint64) bool {
 	var e raft.Log
 	if l.wal.GetLog(index, &e) == nil {
 		return e.Term == term
@@ -118,7 +118,7 @@ func (l *raftLog) hasEntry(index, term uint64) bool {
 // checkHistory compares a leader's entries with those that this member has at the same indexes.
 // Raft guarantees that a leader has every committed entry, and that an index and a term identify an
 // entry, but only as long as no member forgets what it has stored.
-func (l *raftLog) checkHistory(q *raft.AppendEntriesRequest) error {
+func (l *Log) checkHistory(q *raft.AppendEntriesRequest) error {
 	last, err := l.wal.LastIndex()
 	for _, theirs := range q.Entries {
 		if err != nil || theirs.Index > last {
@@ -128,7 +128,7 @@ func (l *raftLog) checkHistory(q *raft.AppendEntriesRequest) error {
 		if l.wal.GetLog(theirs.Index, &ours) != nil {
 			continue // raft comes upon the same error
 		}
-		forked := theirs.Index <= l.n.applied.Load()
+		forked := theirs.Index <= l.host.Applied()
 		if ours.Term == theirs.Term {
 			forked = ours.Type != theirs.Type || !bytes.Equal(ours.Data, theirs.Data)
 		}

@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 // Changes of the members and the first entry of a term are stored as raft expects it.
 
 // canSyncAsync tells whether entries that raft is about to store are this leader's own, and the others get them next.
-func (l *raftLog) canSyncAsync(logs []*raft.Log) bool {
+func (l *Log) canSyncAsync(logs []*raft.Log) bool {
 	term := l.term.Load()
 	if l.SoleVoter() || l.servedTerm.Load() != term {
 		return false
@@ -29,16 +29,16 @@ func (l *raftLog) canSyncAsync(logs []*raft.Log) bool {
 }
 
 // sync makes the log durable up to an entry.
-func (l *raftLog) sync(index uint64) error {
+func (l *Log) sync(index uint64) error {
 	if l.wal.Durable() >= index {
 		return nil
 	}
 	l.watchdog.begin()
 	defer l.watchdog.end()
-	l.n.opts.beforeSync()
+	l.cfg.BeforeSync()
 	err := l.watchdog.timeSync(l.wal.Sync)
 	if err != nil {
-		go l.n.fatal(fmt.Errorf("the log can't be written: %w", err))
+		go l.host.Fail(fmt.Errorf("the log can't be written: %w", err))
 	}
 	return err
 }

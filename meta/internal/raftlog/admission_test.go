@@ -1,23 +1,27 @@
-package meta
+package raftlog
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
-	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
-	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
+// appliedHost is a Host that can only report its applied index.
+type appliedHost struct {
+	Host
+	applied uint64
+}
+
+func (h appliedHost) Applied() uint64 { return h.applied }
+
 // memLogOf is a raft log with entries of term 2 from first to last, behind a snapshot up to covered.
-func memLogOf(t *testing.T, covered, first, last uint64) *raftLog {
+func memLogOf(t *testing.T, covered, first, last uint64) *Log {
 	t.Helper()
 	snaps, err := raftsnap.NewStore(disk.NewMem(), "snapshots")
 	if err != nil {
@@ -39,7 +43,7 @@ func memLogOf(t *testing.T, covered, first, last uint64) *raftLog {
 			t.Fatal(err)
 		}
 	}
-	return &raftLog{n: newNode(Options{}.withDefaults(), statestore.NewMem()), wal: log, snaps: snaps}
+	return &Log{dir: &datadir.Dir{}, wal: log, snaps: snaps}
 }
 
 // TestSnapshotNeverDropsAcknowledgedEntries: a snapshot may come late, from a leader that gave up.
@@ -79,44 +83,9 @@ func TestSnapshotNeverDropsAcknowledgedEntries(t *testing.T) {
 func TestLogMayBeginAfterSnapshot(t *testing.T) {
 	for first, gap := range map[uint64]bool{9: false, 11: false, 12: true} {
 		l := memLogOf(t, 10, first, 20)
-		l.n.applied.Store(8)
-		if err := l.checkGap(&datadir.Dir{}); (err != nil) != gap {
+		l.host = appliedHost{applied: 8}
+		if err := l.checkGap(); (err != nil) != gap {
 			t.Errorf("a log from %d on: %v", first, err)
 		}
 	}
-}
-
-// TestNewMemberStartsFromSnapshot also sends it the first entry twice, as a leader does that has
-// missed the response.
-func TestNewMemberStartsFromSnapshot(t *testing.T) {
-	t.Parallel()
-	testkit.Simulate(t, func(t *testing.T) {
-		g, lead := steadyGrid(t, 2)
-		member := g.nodes[1]
-		_, s := g.client()
-		mustCreate(t, s, "f", fs.Committed)
-		g.converged()
-		if n := member.node.stats.restored.Load(); n == 0 {
-			t.Fatal("the new member has replayed the log")
-		}
-
-		leader, snapshot := lead.raftLog(), member.raftLog().snaps.LastIndex()
-		var last, next raft.Log
-		if err := errors.Join(leader.wal.GetLog(snapshot, &last), leader.wal.GetLog(snapshot+1, &next)); err != nil {
-			t.Fatal(err)
-		}
-		if next.Data[0] != entryChanges {
-			t.Error("the new member is sent Txs to execute")
-		}
-		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {
-			var a raft.AppendEntriesResponse
-			err := leader.transport.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr)},
-				Term:      leader.raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
-			}, &a)
-			if err != nil || a.Success != want {
-				t.Errorf("an entry after one of term %d is taken: %v, %v", term, a.Success, err)
-			}
-		}
-	})
 }

@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ import (
 // logStore is the log as raft sees it: a failure that is not just a full disk stops the node, and what other members will ask for stays.
 type logStore struct {
 	*wal.Log
-	l *raftLog
+	l *Log
 }
 
 // StoreLog implements raft.LogStore.
@@ -25,7 +25,7 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 	l := c.l
 	logs, err := l.direct.adopt(logs)
 	if err != nil {
-		go l.n.fatal(err)
+		go l.host.Fail(err)
 	}
 	if err != nil || len(logs) == 0 {
 		return err
@@ -45,7 +45,7 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 	if err := l.write(logs, !besides); err != nil {
 		l.members.truncated(logs[0].Index)
 		if !errors.Is(err, fs.KindNoSpace) {
-			go l.n.fatal(fmt.Errorf("the log can't be written: %w", err))
+			go l.host.Fail(fmt.Errorf("the log can't be written: %w", err))
 		}
 		return err
 	}
@@ -65,7 +65,7 @@ func (c logStore) GetLog(index uint64, log *raft.Log) error {
 	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.LastIndex() {
 		return err
 	}
-	txs := log.Type == raft.LogCommand && len(log.Data) > 0 && log.Data[0] == entryTxs
+	txs := log.Type == raft.LogCommand && c.l.cfg.LocalOnly(log.Data)
 	if r := c.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
 		return raft.ErrLogNotFound
 	}
@@ -73,7 +73,7 @@ func (c logStore) GetLog(index uint64, log *raft.Log) error {
 }
 
 // write puts entries into the log, and waits for the disk if it shall.
-func (l *raftLog) write(logs []*raft.Log, wait bool) error {
+func (l *Log) write(logs []*raft.Log, wait bool) error {
 	l.watchdog.begin()
 	defer l.watchdog.end()
 	err := l.wal.Write(logs)
@@ -81,7 +81,7 @@ func (l *raftLog) write(logs []*raft.Log, wait bool) error {
 		err = l.wal.Write(logs)
 	}
 	if err == nil && wait {
-		l.n.opts.beforeSync()
+		l.cfg.BeforeSync()
 		err = l.watchdog.timeSync(l.wal.Sync)
 	}
 	if err != nil {
@@ -112,14 +112,14 @@ func (c logStore) DeleteRange(first, last uint64) error {
 }
 
 // lastUnneeded is the index of the last entry that no other member will ask for, as far as it may matter.
-func (l *raftLog) lastUnneeded() uint64 {
+func (l *Log) lastUnneeded() uint64 {
 	const all = ^uint64(0)
 	if l.members.soleMember.Load() || l.lowSpace.Load() {
 		return all
 	}
-	keep := l.tail.from(l.n.opts.RetainBytes)
+	keep := l.tail.from(l.cfg.RetainBytes)
 	if need := l.transport.firstNeeded(); need > 0 {
-		keep = min(keep, max(need, l.tail.from(maxRetainFactor*l.n.opts.RetainBytes)))
+		keep = min(keep, max(need, l.tail.from(maxRetainFactor*l.cfg.RetainBytes)))
 	}
 	if keep == 0 {
 		return 0

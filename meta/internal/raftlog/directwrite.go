@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"sync"
@@ -52,14 +52,14 @@ func (a *directWrites) setPaused(on bool) (was bool) {
 }
 
 // DirectWritesPaused implements entryLog.
-func (l *raftLog) DirectWritesPaused() bool {
+func (l *Log) DirectWritesPaused() bool {
 	l.direct.mu.Lock()
 	defer l.direct.mu.Unlock()
 	return l.direct.paused
 }
 
 // WriteDirect implements entryLog.
-func (l *raftLog) WriteDirect(term uint64, data []byte) error {
+func (l *Log) WriteDirect(term uint64, data []byte) error {
 	last, err := l.wal.LastIndex()
 	if err != nil {
 		return err
@@ -74,28 +74,28 @@ func (l *raftLog) WriteDirect(term uint64, data []byte) error {
 }
 
 // awaitAdoption waits until raft has all that was written ahead.
-func (l *raftLog) awaitAdoption() {
+func (l *Log) awaitAdoption() {
 	for l.direct.len() > 0 && l.ctx.Err() == nil {
 		time.Sleep(100 * time.Microsecond)
 	}
 }
 
 // reconfigure changes the members, by f. Raft writes that to the log, so nothing may be ahead until it has.
-func (l *raftLog) reconfigure(f func() raft.IndexFuture) error {
+func (l *Log) reconfigure(f func() raft.IndexFuture) error {
 	l.reconfiguring.Lock()
 	defer l.reconfiguring.Unlock()
 	if l.SoleVoter() {
 		l.direct.setPaused(true)
 		defer l.resumeDirectWrites() // StoreLogs has done it, unless nothing came of it
-		l.n.proposer.awaitDirectWrites()
+		l.host.AwaitDirectWrites()
 		l.awaitAdoption()
 	}
 	return l.await(f())
 }
 
 // resumeDirectWrites lets entries be written again.
-func (l *raftLog) resumeDirectWrites() {
+func (l *Log) resumeDirectWrites() {
 	if l.direct.setPaused(false) {
-		l.n.proposer.resume()
+		l.host.Resume()
 	}
 }

@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"sync"
@@ -27,6 +27,10 @@ type pipeline struct {
 // commitIndexInterval is how often a member that gets entry after entry hears which are committed. Nobody reads its store, and to apply many
 // at once costs a fraction.
 const commitIndexInterval = 20 * time.Millisecond
+
+// commitIndexLag is how many entries may be committed before the member is sent the commit index,
+// even if commitIndexInterval has not passed.
+const commitIndexLag = 16
 
 func newPipeline(p raft.AppendPipeline, durable, spread func() uint64, followed func(uint64, time.Time)) *pipeline {
 	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, onAck: followed, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
@@ -63,7 +67,7 @@ func (l *pipeline) forwardResponses() {
 // AppendEntries implements raft.AppendPipeline.
 func (l *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	now := time.Now()
-	if len(q.Entries) == 0 || q.LeaderCommitIndex >= l.sentCommit+maxDeferred || now.Sub(l.sentCommitAt) > commitIndexInterval {
+	if len(q.Entries) == 0 || q.LeaderCommitIndex >= l.sentCommit+commitIndexLag || now.Sub(l.sentCommitAt) > commitIndexInterval {
 		l.sentCommit, l.sentCommitAt = min(q.LeaderCommitIndex, l.durable()), now
 	}
 	q.LeaderCommitIndex = l.sentCommit

@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"errors"
@@ -17,22 +17,18 @@ var errDiverged = errors.New("this node's metadata differs from the other member
 // Resync has this member's store replaced by a raft snapshot from the leader, and returns before
 // that is done. If the member leads, it transfers the leadership first. Errors: KindUnsupported (no
 // other member votes), those of the disk.
-func (n *Node) Resync() error {
-	l, ok := n.log.(*raftLog)
-	if !ok || l.SoleVoter() {
-		return fs.Errorf("resync", fs.KindUnsupported, n.opts.Name, "no other voter can send a snapshot")
-	}
-	if err := disk.WriteFile(n.dir.FS, datadir.DivergedMarker, nil); err != nil {
+func (l *Log) Resync() error {
+	if err := disk.WriteFile(l.dir.FS, datadir.DivergedMarker, nil); err != nil {
 		return err
 	}
 	l.diverged.Store(true)
-	n.opts.Logger.Error(errDiverged.Error() + "; a raft snapshot from the leader will replace it")
-	n.HandOver()
+	l.cfg.Logger.Error(errDiverged.Error() + "; a raft snapshot from the leader will replace it")
+	l.HandOver()
 	return nil
 }
 
-func (l *raftLog) loadDiverged() error {
-	_, err := l.n.dir.FS.Stat(datadir.DivergedMarker)
+func (l *Log) loadDiverged() error {
+	_, err := l.dir.FS.Stat(datadir.DivergedMarker)
 	if fs.KindOf(err) == fs.KindNotFound {
 		return nil
 	}
@@ -41,15 +37,15 @@ func (l *raftLog) loadDiverged() error {
 }
 
 // resynced records that a snapshot has replaced the store.
-func (l *raftLog) resynced() error {
-	l.n.stalled.Store(nil) // the entry that this release could not apply may be in the snapshot
+func (l *Log) resynced() error {
+	l.stalled.Store(nil) // the entry that this release could not apply may be in the snapshot
 	if !l.diverged.Load() {
 		return nil
 	}
-	if err := disk.RemoveAll(l.n.dir.FS, datadir.DivergedMarker); err != nil {
+	if err := disk.RemoveAll(l.dir.FS, datadir.DivergedMarker); err != nil {
 		return err
 	}
 	l.diverged.Store(false)
-	l.n.opts.Logger.Warn("a raft snapshot from the leader has replaced this node's metadata")
-	return l.n.dir.FS.SyncDir(".")
+	l.cfg.Logger.Warn("a raft snapshot from the leader has replaced this node's metadata")
+	return l.dir.FS.SyncDir(".")
 }

@@ -1,8 +1,10 @@
-package meta
+package raftlog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"sync"
 	"time"
 
@@ -93,3 +95,37 @@ func (t *fileStableStore) SetUint64(key []byte, v uint64) error {
 
 // Close implements stable.
 func (t *fileStableStore) Close() error { return nil }
+
+// termStore is raft's stable store, which raft tells of a term before it does anything in it.
+type termStore struct {
+	stableStore
+	l *Log
+}
+
+// SetUint64 implements raft.StableStore.
+func (s termStore) SetUint64(key []byte, v uint64) error {
+	if bytes.Equal(key, termKey) {
+		last, err := s.l.wal.LastIndex()
+		if err == nil {
+			err = s.l.sync(last) // see beside.go
+		}
+		if err != nil {
+			return err
+		}
+		s.l.members.lease.setTerm(v)
+		s.l.term.Store(v)
+	}
+	return s.stableStore.SetUint64(key, v)
+}
+
+// termKey is where raft keeps its term in the stable store.
+var termKey = []byte("CurrentTerm")
+
+// storedTerm reads raft's term; 0 if it has stored none.
+func (l *Log) storedTerm() (uint64, error) {
+	term, err := l.stable.GetUint64(termKey)
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return 0, nil
+	}
+	return term, err
+}

@@ -1,7 +1,6 @@
-package meta
+package raftlog
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -135,26 +134,4 @@ func (l *leaderLease) confirm(ctx context.Context, term uint64, since time.Time)
 			return false
 		}
 	}
-}
-
-// termStore is raft's stable store, which raft tells of a term before it does anything in it.
-type termStore struct {
-	stableStore
-	l *raftLog
-}
-
-// SetUint64 implements raft.StableStore.
-func (s termStore) SetUint64(key []byte, v uint64) error {
-	if bytes.Equal(key, termKey) {
-		last, err := s.l.wal.LastIndex()
-		if err == nil {
-			err = s.l.sync(last) // see beside.go
-		}
-		if err != nil {
-			return err
-		}
-		s.l.members.lease.setTerm(v)
-		s.l.term.Store(v)
-	}
-	return s.stableStore.SetUint64(key, v)
 }

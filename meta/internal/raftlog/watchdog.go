@@ -1,7 +1,6 @@
-package meta
+package raftlog
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"time"
@@ -12,9 +11,6 @@ import (
 // A disk that hangs holds up raft's main loop and not its heartbeats: the others would follow a leader for ever who commits nothing. So one whose
 // log has waited for its disk for longer than defaultDiskTimeout falls silent, as if it were dead, and refuses what it is asked. When the disk goes on, somebody else
 // leads; if not, this node asks for it.
-
-// defaultDiskTimeout is how long a leader waits for its disk: longer than the pauses that cheap memory cards make.
-const defaultDiskTimeout = 5 * time.Second
 
 var errDiskHangs = errors.New("the disk of this node's metadata hangs; another node takes over")
 
@@ -43,12 +39,8 @@ func (w *diskWatchdog) timeSync(flush func() error) error {
 	return err
 }
 
-// FlushTime is how long the disk of this node's directory takes for a flush, on average over the last ones: whoever closes a file waits for that.
-func (n *Node) FlushTime() time.Duration {
-	l, ok := n.log.(*raftLog)
-	if !ok {
-		return 0
-	}
+// SyncTime returns a moving average of how long an fsync of the log takes.
+func (l *Log) SyncTime() time.Duration {
 	l.watchdog.mu.Lock()
 	defer l.watchdog.mu.Unlock()
 	return l.watchdog.syncTime
@@ -76,20 +68,20 @@ func (w *diskWatchdog) stalledFor() time.Duration {
 }
 
 // watchDisk is called again and again.
-func (l *raftLog) watchDisk(context.Context) {
+func (l *Log) watchDisk() {
 	waits := l.watchdog.stalledFor()
-	hangs := waits > l.n.opts.diskTimeout
+	hangs := waits > l.cfg.DiskTimeout
 	switch {
-	case hangs && !l.watchdog.isolated && !l.SoleVoter() && l.n.leads():
+	case hangs && !l.watchdog.isolated && !l.SoleVoter() && l.host.Leads():
 		l.watchdog.isolated = true
-		l.n.opts.Logger.Error("the disk of this node's metadata hangs: another node is to lead", "for", waits)
+		l.cfg.Logger.Error("the disk of this node's metadata hangs: another node is to lead", "for", waits)
 		l.transport.isolate(true)
-		l.n.resign(fs.E("metadata", fs.KindUnavailable, l.n.opts.Name, errDiskHangs))
+		l.host.Resign(fs.E("metadata", fs.KindUnavailable, l.cfg.Name, errDiskHangs))
 	case !hangs && l.watchdog.isolated:
 		l.watchdog.isolated = false
 		l.transport.isolate(false)
 		if err := l.requestTransfer(); err != nil {
-			l.n.opts.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
+			l.cfg.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
 		}
 	}
 }

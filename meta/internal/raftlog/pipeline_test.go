@@ -1,4 +1,4 @@
-package meta
+package raftlog
 
 import (
 	"context"
@@ -29,7 +29,7 @@ func plainTransport(t *testing.T, m *wire.Memory, name string) *transport {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Name: name, Streams: plainStreams{l, m.DialFrom(name)}}.withDefaults()
+	o := Config{Name: name, Streams: plainStreams{l, m.DialFrom(name)}, Election: 500 * time.Millisecond}
 	links := newTransport(&o, openConfigTracker(disk.NewMem(), name), func() uint64 { return 0 }, hclog.NewNullLogger())
 	t.Cleanup(func() { _ = links.Close() })
 	return links

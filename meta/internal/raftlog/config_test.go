@@ -1,46 +1,13 @@
-package meta
+package raftlog
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
-
-// TestLogRetention: who is alone keeps nothing, others' members get what they will ask for, and nobody fills the disk.
-func TestLogRetention(t *testing.T) {
-	const all = ^uint64(0)
-	l := &raftLog{n: &Node{opts: Options{RetainBytes: 160}}, members: &configTracker{}, transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}}}
-	l.tail.grain = 160 / tailMarks
-	want := func(what string, last uint64) {
-		t.Helper()
-		if got := l.lastUnneeded(); got != last {
-			t.Errorf("%s: entries up to %d may go, not %d", what, got, last)
-		}
-	}
-	for i := uint64(1); i <= 100; i++ {
-		l.tail.add(i, 10)
-	}
-	want("members that are away", 84) // 16 entries stay
-	l.members.soleMember.Store(true)
-	want("alone", all)
-	l.members.soleMember.Store(false)
-	l.transport.updateFollower("b", func(f *follower) { f.lastResponse, f.lastIndex = time.Now(), 50 })
-	want("a member that is behind", 50)
-	l.transport.updateFollower("c", func(f *follower) { f.sendingSnapshot = 30 })
-	want("a member that is being sent a snapshot", 30)
-	l.transport.updateFollower("d", func(f *follower) { f.lastIndex = 2 })
-	want("a member that was never heard", 30)
-	for i := uint64(101); i <= 1000; i++ {
-		l.tail.add(i, 10)
-	}
-	want("a member that is too far behind", 744) // 16 times 16 stay
-	l.lowSpace.Store(true)
-	want("a disk that is nearly full", all)
-}
 
 // TestConfigTracker: others count from when a configuration is written, and no longer when it could not be.
 func TestConfigTracker(t *testing.T) {
@@ -86,13 +53,6 @@ func TestConfigTracker(t *testing.T) {
 	want("the other one votes until it is committed that it does not", false)
 	c.committed(7, one)
 	want("then", true)
-}
-
-// length is how many bytes were written since the node was opened.
-func (t *logTail) length() int64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.total
 }
 
 // TestReceivedConfiguration: who votes may be known from a snapshot alone.

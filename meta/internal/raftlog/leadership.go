@@ -1,0 +1,205 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// A node serves a term at most once, and only while raft takes its entries. Each entry is validated
+// on those before it, so none may be missing from the log; but raft refuses entries during a
+// leadership transfer, and goes on in the same term if the transfer fails. Hence:
+//
+//  1. The node stops serving before a transfer begins.
+//  2. If a transfer fails, or raft refuses an entry or the first barrier, the node steps down.
+//  3. One goroutine, followLeadership, starts serving and starts transfers.
+//
+// Node.apply is the second line of defence: it skips an entry whose predecessor is missing.
+
+// followLeadership starts and stops serving as raft says, and carries out transfers.
+func (l *Log) followLeadership() {
+	for {
+		select {
+		case leading := <-l.notify:
+			if leading {
+				l.transport.resetFollowers()
+				l.beginTerm()
+			} else {
+				l.host.Resign(ErrLeaderChanged)
+			}
+		case done := <-l.transfers:
+			done <- l.transfer()
+		case <-l.ctx.Done():
+			return
+		}
+	}
+}
+
+// beginTerm starts serving once all entries of earlier terms are applied.
+func (l *Log) beginTerm() {
+	term := l.raft.CurrentTerm()
+	if l.raft.State() != raft.Leader {
+		return // a late notification; the next one says so
+	}
+	err := l.barrier()
+	if err != nil || l.raft.CurrentTerm() != term || l.servedTerm.Load() == term {
+		l.cfg.Logger.Info("elected, but cannot serve this term; stepping down", "term", term, "err", err)
+		l.gate.StepDown(term)
+		return
+	}
+	if err := l.members.elected(l.raft.GetConfiguration().Configuration()); err != nil {
+		l.host.Fail(err)
+		return
+	}
+	if l.stalled.Load() != nil || l.diverged.Load() && !l.SoleVoter() {
+		err := l.transfer()
+		l.cfg.Logger.Warn("this node's metadata is unfit to serve; another node must lead", "transfer", err)
+		return
+	}
+	l.servedTerm.Store(term)
+	if err := l.host.Lead(term); err != nil {
+		l.host.Fail(err)
+		return
+	}
+	l.cfg.Logger.Info("metadata leader", "node", l.cfg.Name, "term", term)
+}
+
+// barrier waits until all earlier entries are applied. Raft refuses it as long as a transfer of an
+// earlier term waits for a member that does not answer. It is retried for one election timeout, in
+// which the other voters also get this node's log and so become able to replace it.
+func (l *Log) barrier() error {
+	for deadline := time.Now().Add(l.cfg.Election); ; {
+		err := l.await(l.raft.Barrier(0))
+		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) || time.Now().After(deadline) {
+			return err
+		}
+		if err := fs.Sleep(l.ctx, l.cfg.Election/10); err != nil {
+			return err
+		}
+	}
+}
+
+// await returns the outcome of a future. Raft never resolves one that it has queued when it is
+// shut down.
+func (l *Log) await(f raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- f.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-l.halted:
+		return raft.ErrRaftShutdown
+	}
+}
+
+// Append implements entryLog. An entry that raft refuses or loses ends the term.
+func (l *Log) Append(data []byte) {
+	term, f := l.servedTerm.Load(), l.raft.Apply(data, 0)
+	go func() {
+		if err := f.Error(); err != nil {
+			l.cfg.Logger.Debug("raft did not commit an entry", "term", term, "err", err)
+			l.gate.StepDown(term)
+		}
+	}()
+}
+
+// transfer stops serving and asks another voter to lead. Whatever it returns, the term is over for
+// this node, unless no other member votes.
+func (l *Log) transfer() error {
+	term := l.raft.CurrentTerm()
+	if l.raft.State() != raft.Leader || l.SoleVoter() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.Election)
+	defer cancel()
+	if err := l.host.Drain(ctx); err != nil {
+		l.cfg.Logger.Debug("sessions will replay their last changes to the next leader", "err", err)
+	}
+	l.host.Resign(ErrLeaderChanged)
+	err := l.await(l.raft.LeadershipTransfer())
+	if err != nil {
+		l.gate.StepDown(term)
+	}
+	return err
+}
+
+// requestTransfer has followLeadership carry out a transfer, and returns its outcome.
+func (l *Log) requestTransfer() error {
+	done := make(chan error, 1)
+	select {
+	case l.transfers <- done:
+		return <-done
+	case <-l.halted:
+		return raft.ErrRaftShutdown
+	}
+}
+
+// hasSuccessor reports whether this node is raft's leader and another voter answers.
+func (l *Log) hasSuccessor() bool {
+	fit := func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && string(s.ID) != l.cfg.Name && l.responsive(s.ID)
+	}
+	return l.raft.State() == raft.Leader &&
+		slices.ContainsFunc(l.raft.GetConfiguration().Configuration().Servers, fit)
+}
+
+// HandOver transfers the leadership, if this node has it and another voter answers. Calling it
+// before a node stops spares the others an election timeout.
+func (l *Log) HandOver() {
+	if !l.hasSuccessor() {
+		return
+	}
+	if err := l.requestTransfer(); err != nil {
+		l.cfg.Logger.Info("the leadership transfer failed; the voters hold an election", "err", err)
+	}
+}
+
+// VerifyLeader implements entryLog. VerifyLeader only serves to send heartbeats at once: its own verdict
+// counts non-voters, and responses to requests that were sent before the check began.
+func (l *Log) VerifyLeader(ctx context.Context) error {
+	begun, term := time.Now(), l.servedTerm.Load()
+	for l.host.Leads() && l.servedTerm.Load() == term && l.await(l.raft.VerifyLeader()) == nil {
+		wait, cancel := context.WithTimeout(ctx, l.cfg.Election/10)
+		confirmed := l.members.lease.confirm(wait, term, begun)
+		cancel()
+		if confirmed || ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return ErrNotLeader
+}
+
+func (l *Log) SoleMember() bool { return l.members.soleMember.Load() }
+
+func (l *Log) SoleVoter() bool { return l.members.soleVoter.Load() }
+
+func (l *Log) HasLease() bool { return l.SoleVoter() || l.members.lease.valid() }
+
+func (l *Log) Leader() (Peer, []string) {
+	addr, id := l.raft.LeaderWithID()
+	var peers []string
+	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
+		peers = append(peers, string(s.ID))
+	}
+	return Peer{string(id), string(addr)}, peers
+}
+
+// PreviousLeaderEnd implements entryLog. A leader that others no longer hear is not heard by the majority that has elected this node, for as long as an election
+// takes; one that has handed over the lead was heard a moment ago.
+func (l *Log) PreviousLeaderEnd() time.Time {
+	last, now := l.raft.LastContact(), time.Now()
+	if last.IsZero() {
+		return l.opened
+	}
+	if old := now.Add(-l.cfg.Election); last.Before(old) {
+		return old
+	}
+	return now
+}
+
+func (l *Log) Position() (term, commit uint64) { return l.raft.CurrentTerm(), l.raft.CommitIndex() }

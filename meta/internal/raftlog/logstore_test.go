@@ -1,0 +1,40 @@
+package raftlog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// TestLogRetention: who is alone keeps nothing, others' members get what they will ask for, and nobody fills the disk.
+func TestLogRetention(t *testing.T) {
+	const all = ^uint64(0)
+	l := &Log{cfg: Config{RetainBytes: 160}, members: &configTracker{}, transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}}}
+	l.tail.grain = 160 / tailMarks
+	want := func(what string, last uint64) {
+		t.Helper()
+		if got := l.lastUnneeded(); got != last {
+			t.Errorf("%s: entries up to %d may go, not %d", what, got, last)
+		}
+	}
+	for i := uint64(1); i <= 100; i++ {
+		l.tail.add(i, 10)
+	}
+	want("members that are away", 84) // 16 entries stay
+	l.members.soleMember.Store(true)
+	want("alone", all)
+	l.members.soleMember.Store(false)
+	l.transport.updateFollower("b", func(f *follower) { f.lastResponse, f.lastIndex = time.Now(), 50 })
+	want("a member that is behind", 50)
+	l.transport.updateFollower("c", func(f *follower) { f.sendingSnapshot = 30 })
+	want("a member that is being sent a snapshot", 30)
+	l.transport.updateFollower("d", func(f *follower) { f.lastIndex = 2 })
+	want("a member that was never heard", 30)
+	for i := uint64(101); i <= 1000; i++ {
+		l.tail.add(i, 10)
+	}
+	want("a member that is too far behind", 744) // 16 times 16 stay
+	l.lowSpace.Store(true)
+	want("a disk that is nearly full", all)
+}

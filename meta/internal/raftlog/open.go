@@ -1,0 +1,171 @@
+package raftlog
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftgate"
+	"github.com/wakefs/wakefs/meta/wal"
+)
+
+// Start opens the log and starts raft. The caller then calls Run, and finally Close. If Start fails,
+// the Log is closed.
+func (l *Log) Start() error {
+	if err := l.openStores(); err != nil {
+		return err
+	}
+	if err := l.start(); err != nil {
+		return errors.Join(err, l.closeStores())
+	}
+	return nil
+}
+
+// openStores opens raft's stable store and the write-ahead log, or neither.
+func (l *Log) openStores() (err error) {
+	if l.stable, err = openStable(l.dir); err != nil {
+		return err
+	}
+	if err := l.openWAL(); err != nil {
+		return errors.Join(err, l.closeStores())
+	}
+	return nil
+}
+
+func (l *Log) openWAL() (err error) {
+	lone := !l.members.shared
+	if err := datadir.RecoverReplace(l.dir.FS, "wal"); err != nil {
+		return err
+	}
+	if l.walDir, err = l.dir.OpenSub("wal"); err != nil {
+		return err
+	}
+	if l.wal, err = wal.Open(l.walDir, wal.Options{}); fs.KindOf(err) == fs.KindCorrupt && lone {
+		err = l.repairWAL(err)
+	}
+	if err == nil && lone {
+		err = l.coverStore()
+	}
+	if err == nil {
+		err = l.checkGap()
+	}
+	if err != nil {
+		return err
+	}
+	return l.dropCovered()
+}
+
+// dropCovered drops a log that ends before the newest snapshot: a crash came between receiving that and dropping
+// it. Raft will go on behind the snapshot, and a log has no gaps.
+func (l *Log) dropCovered() error {
+	last, err := l.wal.LastIndex()
+	if err != nil || last == 0 {
+		return err
+	}
+	records, err := l.snaps.Records()
+	if err != nil || len(records) == 0 || records[0].Index <= last {
+		return err
+	}
+	return l.wal.DeleteRange(0, last)
+}
+
+func (l *Log) closeStores() error {
+	err := l.stable.Close()
+	if l.wal != nil {
+		err = errors.Join(err, l.wal.Close())
+	}
+	return errors.Join(err, datadir.CloseSub(l.walDir))
+}
+
+// maxAppend is how many entries raft sends a member at once, and how many may wait for it to take them.
+const maxAppend = 64
+
+// raftConfig is how raft is to be.
+func (l *Log) raftConfig() *raft.Config {
+	conf := raft.DefaultConfig()
+	conf.LocalID = raft.ServerID(l.cfg.Name)
+	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election+time.Millisecond, l.cfg.Election+time.Millisecond
+	conf.LeaderLeaseTimeout = l.cfg.Election
+	conf.CommitTimeout = l.cfg.Election / 4 // members that do not lead need not know at once what is committed
+	conf.MaxAppendEntries = maxAppend
+	conf.BatchApplyCh = true // append never waits: there are never more than maxUnapplied
+	conf.NoSnapshotRestoreOnStart = true
+	conf.SnapshotThreshold = 8192
+	conf.TrailingLogs = l.cfg.Retention
+	conf.NotifyCh = l.notify
+	conf.ShutdownOnRemove = false // who is out may come back
+	conf.Logger = newRaftLogger(l.cfg.Logger, l.members.soleVoter.Load)
+	return conf
+}
+
+func (l *Log) start() error {
+	conf := l.raftConfig()
+	// No raft.LogCache before it: that counts entries, not bytes, and the kernel has what was just written.
+	logs := logStore{l.wal, l}
+	known, err := raft.HasExistingState(logs, l.stable, l.snaps)
+	if err != nil {
+		return err
+	}
+	if !known && l.cfg.Join {
+		if err := l.members.markSharedLocked(); err != nil {
+			return err
+		}
+		l.members.soleVoter.Store(false)
+	}
+	if newest, err := l.snaps.LoadNewest(); err != nil {
+		return err
+	} else if newest != nil {
+		l.members.committed(newest.ConfigurationIndex, newest.Configuration)
+	}
+	if known && !l.members.shared {
+		if err := l.guardSoleVoter(); err != nil {
+			return err
+		}
+	}
+	if err := l.loadDiverged(); err != nil {
+		return err
+	}
+	l.transport = newTransport(&l.cfg, l.members, l.wal.Durable, conf.Logger)
+	l.gate = raftgate.New(l.transport, &admission{l: l})
+	l.transport.onEmptyMember, l.transport.onLaterTerm = l.snapshot, l.gate.StepDown
+	l.snaps.OnStall, l.snaps.OnReceive = l.transport.disconnect, l.members.committed
+	if err := l.startRaft(conf, logs, known); err != nil {
+		l.gate.Close()
+		l.gate.Wait()
+		return errors.Join(err, l.transport.Close())
+	}
+	l.done.Go(l.followLeadership)
+	l.done.Go(l.takeSnapshots)
+	l.checkSpace()
+	return nil
+}
+
+func (l *Log) startRaft(conf *raft.Config, logs logStore, known bool) (err error) {
+	if !known && !l.cfg.Join {
+		founders := l.cfg.Bootstrap
+		if founders == nil {
+			founders = []Peer{{l.cfg.Name, l.cfg.Addr}}
+		}
+		var peers raft.Configuration
+		for _, p := range founders {
+			peers.Servers = append(peers.Servers, raft.Server{ID: raft.ServerID(p.Name), Address: raft.ServerAddress(p.Addr)})
+		}
+		if err := raft.BootstrapCluster(conf, logs, l.stable, l.snaps, l.transport, peers); err != nil {
+			return err
+		}
+	}
+	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.stable, l}, l.snaps, gatedTransport{l.transport, l.gate}); err != nil {
+		return err
+	}
+	l.transport.raft.Store(l.raft)
+	if !l.members.isSoleVoter(l.raft.GetConfiguration().Configuration()) {
+		return nil
+	}
+	// There is nobody to wait for. A timeout that becomes shorter makes raft look at once whether there is a leader, and so elect this node.
+	soon := l.raft.ReloadableConfig()
+	soon.HeartbeatTimeout, soon.ElectionTimeout = l.cfg.Election, l.cfg.Election
+	return l.raft.ReloadConfig(soon)
+}

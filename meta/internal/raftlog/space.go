@@ -1,0 +1,84 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+)
+
+// When the node's disk is nearly full, Txs that need more of it are refused before anything is written, while
+// those that free some, and all reads, go on. What is kept back is for them, and for the store to
+// tidy up with.
+const (
+	spaceInterval = time.Second
+	spaceStep     = 4 << 20 // bytes of log after which to look again
+)
+
+// checkSpace finds out whether the disk is full: there is less than the reserve, or the ballast was given up and there is no room for it.
+func (l *Log) checkSpace() {
+	s, err := l.walDir.Space()
+	if err != nil {
+		l.cfg.Logger.Warn("free space of the metadata disk is not known", "err", err)
+		return
+	}
+	keep := reserve(l.cfg.Reserve, s)
+	l.lowSpace.Store(s.Free < 4*keep)
+	full := s.Free < keep
+	if !l.ballast.Allocated() {
+		full = s.Free < 2*keep || l.ballast.Allocate(int64(keep)) != nil
+	}
+	if full != l.full.Swap(full) {
+		what := "there is room on the metadata disk again"
+		if full {
+			what = "the metadata disk is full: new files are refused until there is room on it"
+		}
+		l.cfg.Logger.Warn(what, "full", full, "free", s.Free)
+	}
+}
+
+// reserve is the space to keep back, less on a small disk.
+func reserve(want int64, s disk.Space) uint64 { return min(uint64(want), s.Total/16) }
+
+// Low reports whether a disk is full, or soon will be, for a node with the given Config.Reserve.
+func Low(want int64, s disk.Space) bool { return s.Free < 2*reserve(want, s) }
+
+// DiskFull reports whether the host should refuse Txs that make the state grow.
+func (l *Log) DiskFull() bool { return l.full.Load() }
+
+// reclaimWhenFull is the pause between two attempts to make room on a full disk; on one that is nearly full it is reclaimWhenLow.
+const (
+	reclaimWhenFull = 5 * time.Second
+	reclaimWhenLow  = time.Minute
+)
+
+// reclaimSpace makes room on a full disk by all that can be done without: log that a snapshot covers, older snapshots, and what was deleted and is
+// still in the store's tables.
+func (l *Log) reclaimSpace(ctx context.Context) {
+	applied := l.host.Applied()
+	if !l.lowSpace.Load() || applied == l.reclaimedIndex || !l.full.Load() && time.Since(l.reclaimedAt) < reclaimWhenLow {
+		return
+	}
+	l.reclaimedIndex, l.reclaimedAt = applied, time.Now()
+	steps := []func() error{l.snapshotAndPrune, l.wal.DropSpares, func() error { return l.host.Compact(ctx) }, l.snapshotAndPrune}
+	for _, step := range steps {
+		err := step()
+		if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {
+			err = step()
+		}
+		if err != nil && ctx.Err() == nil {
+			l.cfg.Logger.Warn("making room on the metadata disk", "err", err)
+		}
+	}
+	l.checkSpace()
+}
+
+// snapshotAndPrune takes a snapshot and removes the others, which hold on to old tables.
+func (l *Log) snapshotAndPrune() error {
+	if err := l.snapshot(); err != nil {
+		return err
+	}
+	return l.snaps.Prune(1)
+}

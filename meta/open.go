@@ -1,0 +1,124 @@
+package meta
+
+import (
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// Open opens or makes the node whose directory is o.Dir, and returns while it looks for a leader; a lone voter
+// leads within a moment (see WaitLeader). Errors: KindUnavailable (the directory is in use), KindInvalid
+// (it is of a newer version), KindCorrupt.
+func Open(o Options) (*Node, error) {
+	o = o.withDefaults()
+	if err := o.validate(); err != nil {
+		return nil, err
+	}
+	dir, err := datadir.Open(o.Dir, o.Disk)
+	if err != nil {
+		return nil, err
+	}
+	n, err := openNode(o, dir, (*raftlog.Log).Start)
+	if kv.Damaged(err) {
+		if err = disk.WriteFile(dir.FS, datadir.DamagedMarker, nil); err == nil {
+			n, err = openNode(o, dir, (*raftlog.Log).Start)
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(fs.E("open metadata", kindOf(err), o.Dir, err), dir.Close())
+	}
+	n.background.Go(func() { n.raft.Run(n.ctx) })
+	n.startBackground()
+	return n, nil
+}
+
+func kindOf(err error) fs.Kind {
+	var e *fs.Error
+	if errors.As(err, &e) {
+		return e.Kind
+	}
+	return fs.KindOther
+}
+
+// Exists reports whether a directory holds metadata, in whatever condition.
+func Exists(path string) bool { return datadir.Exists(path) }
+
+// Promote makes a node the only member there is, for the day on which the majority of the voters is lost for good: of two nodes the one that
+// votes, of three any two. Its directory is o.Dir, which nobody has open; opened again afterwards it serves, and others may join it.
+//
+// What the lost ones had committed a moment before their end may be missing: a copy follows them by milliseconds. Whatever this node has is
+// taken for committed, whether it was or not. None of the lost ones may ever come back with its old directory: there would be two file systems that say they
+// are the same. Errors: KindUnavailable (it is in use), KindNotFound (there is no metadata in it), KindCorrupt.
+func Promote(o Options) error {
+	return withClosedDir("promote metadata", o, (*raftlog.Log).RecoverAsSoleVoter)
+}
+
+// LastChange returns when the newest entry in the directory o.Dir was made, by its leader's clock,
+// or the zero time if the log is empty. It has the same errors as Promote.
+func LastChange(o Options) (at time.Time, err error) {
+	err = withClosedDir("inspect metadata", o, func(l *raftlog.Log) (err error) {
+		at, err = l.LastAppendTime()
+		return err
+	})
+	return at, err
+}
+
+// withClosedDir opens the directory of a node that is not running, and calls use with its log.
+func withClosedDir(op string, o Options, use func(*raftlog.Log) error) error {
+	o.Streams, o.Transport, o.Join = nil, nil, false
+	o = o.withDefaults()
+	if !Exists(o.Dir) {
+		return fs.Errorf(op, fs.KindNotFound, o.Dir, "there is no metadata")
+	}
+	dir, err := datadir.Open(o.Dir, nil)
+	if err != nil {
+		return err
+	}
+	n, err := openNode(o, dir, use)
+	if err != nil {
+		return errors.Join(fs.E(op, kindOf(err), o.Dir, err), dir.Close())
+	}
+	n.stop()
+	n.scans.Abort()
+	return errors.Join(n.store.Close(), dir.Close())
+}
+
+// openNode opens the store, brings it up to the newest raft snapshot, and calls start with the log.
+func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *Node, err error) {
+	if err := datadir.RecoverReplace(dir.FS, "state"); err != nil {
+		return nil, err
+	}
+	if o.Name, err = dir.NodeName(o.Name); err != nil {
+		return nil, err
+	}
+	snaps, err := raftsnap.NewStore(dir.FS, "snapshots")
+	if err != nil {
+		return nil, err
+	}
+	ballast := datadir.OpenBallast(dir.FS)
+	storeConfig := statestore.Config{
+		BlockCache: o.BlockCache, Cache: o.Cache, Copies: o.Copies, Logger: o.Logger,
+		OnNoSpace: func() { ballast.Release() },
+	}
+	store, err := statestore.Open(dir, storeConfig)
+	if err != nil {
+		return nil, err
+	}
+	n := newNode(o, store)
+	n.dir, n.storeConfig = dir, storeConfig
+	n.raft = raftlog.New(o.raftConfig(), raftHost{n}, dir, snaps, ballast)
+	n.log = n.raft
+	for _, step := range []func() error{n.loadPosition, n.raft.CatchUp, n.format, func() error { return start(n.raft) }} {
+		if err := step(); err != nil {
+			return nil, errors.Join(err, n.store.Close()) // not store: a restore may have replaced it
+		}
+	}
+	return n, nil
+}
