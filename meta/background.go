@@ -32,3 +32,19 @@ func (h backgroundHost) Read(f func(kv.Reader) error) error {
 func (h backgroundHost) Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error) {
 	return h.n.propose(ctx, nil, tx, fs.Committed)
 }
+
+// every calls f again and again until the node closes.
+func (n *Node) every(interval func() time.Duration, f func(ctx context.Context)) {
+	n.background.Go(func() {
+		for {
+			t := time.NewTimer(interval())
+			select {
+			case <-t.C:
+				f(n.ctx)
+			case <-n.ctx.Done():
+				t.Stop()
+				return
+			}
+		}
+	})
+}

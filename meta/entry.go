@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -184,3 +185,23 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 // holdsTxs reports whether an encoded entry holds Txs. What a Tx does depends on the release that
 // executes it, so such an entry should not be sent to another member.
 func holdsTxs(data []byte) bool { return len(data) > 0 && data[0] == entryTxs }
+
+// wait returns when the entry is applied, or with the error that lost it.
+func (e *entry) wait(ctx context.Context) error {
+	select {
+	case <-e.done:
+		return e.err
+	case <-ctx.Done():
+		return fs.E("propose", fs.KindOf(ctx.Err()), "", ctx.Err())
+	}
+}
+
+// waitDurable returns when nothing can lose the entry any more, or with the error that lost it.
+func (e *entry) waitDurable(ctx context.Context) error {
+	select {
+	case <-e.durable:
+		return e.durableErr
+	case <-ctx.Done():
+		return fs.E("propose", fs.KindOf(ctx.Err()), "", ctx.Err())
+	}
+}

@@ -3,7 +3,6 @@ package meta
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -14,57 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
-	"github.com/wakefs/wakefs/meta/state"
 )
-
-// steadyGrid starts nodes that keep their places however long they are away, and waits until all
-// are members.
-func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
-	t.Helper()
-	g = newGrid(t)
-	for i := range nodes {
-		x := g.add(fmt.Sprint("n", i+1), i > 0)
-		x.adjust = func(o *Options) { o.Away = time.Hour }
-		x.start()
-	}
-	voters := min(nodes, 3)
-	if nodes == 2 {
-		voters = 1
-	}
-	until(t, "all nodes to be members", func() bool {
-		lead = g.leader(voters)
-		return len(lead.node.Members()) == nodes
-	})
-	g.converged()
-	return g, lead
-}
-
-func (x *gridNode) raftLog() raftlog.Internals { return x.node.raft.Internals() }
-
-// otherVoters lists the voters but a leader, in the order in which raft picks a successor.
-func (g *grid) otherVoters(lead *gridNode) (others []*gridNode) {
-	for _, s := range lead.raftLog().Raft.GetConfiguration().Configuration().Servers {
-		i := slices.IndexFunc(g.nodes, func(x *gridNode) bool { return x.name == string(s.ID) })
-		if s.Suffrage == raft.Voter && g.nodes[i] != lead {
-			others = append(others, g.nodes[i])
-		}
-	}
-	return others
-}
-
-// checkStores checks the invariants on all nodes that are up, once they agree.
-func (g *grid) checkStores() {
-	g.t.Helper()
-	g.converged()
-	for _, x := range g.up() {
-		x.node.storeMu.RLock()
-		problems, err := state.Check(x.node.store)
-		x.node.storeMu.RUnlock()
-		if err != nil || len(problems) > 0 {
-			g.t.Errorf("the store of %s: %q, %v", x.name, problems, err)
-		}
-	}
-}
 
 // TestRefusedEntryLeavesNoHole makes a directory while raft refuses entries, and a file in it after
 // the transfer has timed out.

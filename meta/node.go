@@ -85,37 +85,6 @@ type Node struct {
 	closeErr   error
 }
 
-// entryLog carries entries to every replica's Node.apply, in one order.
-type entryLog interface {
-	// Append puts an entry in line. It does not wait. The outcome is a call of apply, or the end of leading.
-	Append(data []byte)
-	// WriteDirect puts the next entry on the disk of a lone voter. It is called before append, of one entry at a time, and may take
-	// as long as a disk does. After an error append makes the log fail as well, which ends the term.
-	WriteDirect(term uint64, data []byte) error
-	// DirectWritesPaused tells that a lone voter may store nothing at the moment. Proposer.kick follows.
-	DirectWritesPaused() bool
-	// VerifyLeader returns nil if no other node can have led since the call began.
-	VerifyLeader(ctx context.Context) error
-	// SoleVoter tells whether what this log has is committed: nobody else votes.
-	SoleVoter() bool
-	// SoleMember reports whether no other member reads this log.
-	SoleMember() bool
-	// HasLease tells whether verify need not be asked: no other node can lead now.
-	HasLease() bool
-	// Leader tells who leads, if that is known, and names the members.
-	Leader() (leader Peer, members []string)
-	// PreviousLeaderEnd is when another leader, or this node's process before, can have answered anybody at the latest.
-	PreviousLeaderEnd() time.Time
-	// Position tells the term and the committed index.
-	Position() (term, commit uint64)
-	// Halt ends it in the background, for good.
-	Halt()
-	// DiskFull reports whether Txs that make the state grow must be refused.
-	DiskFull() bool
-	// Close ends it; apply is not called afterwards.
-	Close() error
-}
-
 // counters are what tests and an operator want to know about a node's life.
 type counters struct {
 	applied      atomic.Uint64 // entries executed or taken over from the leader's validation
@@ -183,22 +152,6 @@ func (n *Node) format() error {
 		return err
 	}
 	return n.store.Commit()
-}
-
-// every calls f again and again until the node closes.
-func (n *Node) every(interval func() time.Duration, f func(ctx context.Context)) {
-	n.background.Go(func() {
-		for {
-			t := time.NewTimer(interval())
-			select {
-			case <-t.C:
-				f(n.ctx)
-			case <-n.ctx.Done():
-				t.Stop()
-				return
-			}
-		}
-	})
 }
 
 // fatal stops the node for good: its store can't be trusted any more.

@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // testLogger is silent unless WAKEFS_LOG is set.
@@ -156,4 +158,31 @@ func BenchmarkLookup(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func until(t testing.TB, what string, f func() bool) {
+	t.Helper()
+	testkit.Until(t, what, f)
+}
+
+func mustCreate(t *testing.T, s fs.Meta, name string, wait fs.Wait) {
+	t.Helper()
+	if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, name), wait); err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+func names(t *testing.T, s fs.Meta) []string {
+	t.Helper()
+	var out []string
+	until(t, "a listing", func() bool {
+		list, err := s.ReadDir(t.Context(), fs.RootIno, "", 1<<20)
+		out = out[:0]
+		for _, d := range list {
+			out = append(out, d.Name)
+		}
+		return err == nil
+	})
+	slices.Sort(out)
+	return out
 }

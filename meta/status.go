@@ -10,20 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
-	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
-
-// Status implements fs.Maintenance.
-func (b *service) Status(ctx context.Context) (fs.MetaStatus, error) {
-	if err := b.ready(ctx); err != nil {
-		return fs.MetaStatus{}, err
-	}
-	if err := b.n.proposer.drain(ctx); err != nil { // the counters are of what is applied
-		return fs.MetaStatus{}, err
-	}
-	return b.n.Status()
-}
 
 // Stopped is what has stopped this node for good, such as an error of its disk, until it is opened anew; nil: nothing.
 func (n *Node) Stopped() error {
@@ -98,60 +86,6 @@ func (n *Node) Digest() (applied uint64, sum uint32, err error) {
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	err = hashState(h, n.store)
 	return n.applied.Load(), h.Sum32(), err
-}
-
-// Note implements fs.Maintenance.
-func (b *service) Note(ctx context.Context, name string) ([]byte, error) {
-	return read(ctx, b, func(r kv.Reader) ([]byte, error) { return state.Note(r, name) })
-}
-
-// Members implements fs.Maintenance.
-func (b *service) Members(ctx context.Context) ([]fs.Member, error) {
-	return read(ctx, b, state.Members)
-}
-
-// ReportStatus implements fs.Maintenance.
-func (b *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
-	if err := b.ready(ctx); err != nil {
-		return fs.ClusterMap{}, err
-	}
-	b.n.placer.Report(status)
-	return b.ClusterMap(ctx)
-}
-
-// ClusterMap implements fs.Maintenance.
-func (b *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	m, err := read(ctx, b, placement.ReadMap)
-	if err != nil {
-		return fs.ClusterMap{}, err
-	}
-	m.Scores = make([]float64, len(m.Servers))
-	m.Status = make([]fs.ServerStatus, len(m.Servers))
-	for i := range m.Servers {
-		m.Scores[i] = b.n.placer.Score(m.Servers[i].ID)
-		m.Status[i] = b.n.collector.CountAsFree(b.n.placer.Status(m.Servers[i].ID))
-	}
-	return m, nil
-}
-
-// StatFS implements fs.Namespace. It does not wait for what others were promised: sizes are
-// of some moment anyway.
-func (b *service) StatFS(ctx context.Context) (fs.StatFS, error) {
-	type sizes struct {
-		c state.Counters
-		m fs.ClusterMap
-	}
-	s, err := readOwn(ctx, b, func(r kv.Reader) (s sizes, err error) {
-		if s.c, err = state.GetCounters(r); err == nil {
-			s.m, err = placement.ReadMap(r)
-		}
-		return s, err
-	})
-	if err != nil {
-		return fs.StatFS{}, err
-	}
-	capacity, free := b.n.placer.Space(&s.m, b.n.collector.CountAsFree)
-	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
 }
 
 // Unheard is the failure reason of a chunk server that has not reported to this leader yet.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -365,4 +366,69 @@ func inBatches[T any](limit int, next func(max int, last *T) ([]T, error)) ([]T,
 		last = &part[len(part)-1]
 	}
 	return out, nil
+}
+
+// Status implements fs.Maintenance.
+func (b *service) Status(ctx context.Context) (fs.MetaStatus, error) {
+	if err := b.ready(ctx); err != nil {
+		return fs.MetaStatus{}, err
+	}
+	if err := b.n.proposer.drain(ctx); err != nil { // the counters are of what is applied
+		return fs.MetaStatus{}, err
+	}
+	return b.n.Status()
+}
+
+// Note implements fs.Maintenance.
+func (b *service) Note(ctx context.Context, name string) ([]byte, error) {
+	return read(ctx, b, func(r kv.Reader) ([]byte, error) { return state.Note(r, name) })
+}
+
+// Members implements fs.Maintenance.
+func (b *service) Members(ctx context.Context) ([]fs.Member, error) {
+	return read(ctx, b, state.Members)
+}
+
+// ReportStatus implements fs.Maintenance.
+func (b *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
+	if err := b.ready(ctx); err != nil {
+		return fs.ClusterMap{}, err
+	}
+	b.n.placer.Report(status)
+	return b.ClusterMap(ctx)
+}
+
+// ClusterMap implements fs.Maintenance.
+func (b *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+	m, err := read(ctx, b, placement.ReadMap)
+	if err != nil {
+		return fs.ClusterMap{}, err
+	}
+	m.Scores = make([]float64, len(m.Servers))
+	m.Status = make([]fs.ServerStatus, len(m.Servers))
+	for i := range m.Servers {
+		m.Scores[i] = b.n.placer.Score(m.Servers[i].ID)
+		m.Status[i] = b.n.collector.CountAsFree(b.n.placer.Status(m.Servers[i].ID))
+	}
+	return m, nil
+}
+
+// StatFS implements fs.Namespace. It does not wait for what others were promised: sizes are
+// of some moment anyway.
+func (b *service) StatFS(ctx context.Context) (fs.StatFS, error) {
+	type sizes struct {
+		c state.Counters
+		m fs.ClusterMap
+	}
+	s, err := readOwn(ctx, b, func(r kv.Reader) (s sizes, err error) {
+		if s.c, err = state.GetCounters(r); err == nil {
+			s.m, err = placement.ReadMap(r)
+		}
+		return s, err
+	})
+	if err != nil {
+		return fs.StatFS{}, err
+	}
+	capacity, free := b.n.placer.Space(&s.m, b.n.collector.CountAsFree)
+	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
 }

@@ -1,9 +1,6 @@
 package meta
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // This file has when the proposer's entries go into the log, and who writes them there.
 
@@ -19,6 +16,34 @@ const (
 	privateBatchDelay = 10 * time.Millisecond
 	maxDeferred       = maxUnapplied / 2
 )
+
+// groupCommit decides for how many writers an entry waits. An entry costs the same syncs and messages whatever is in it, and writers that come one after the
+// other, as the kernel lets them into a directory, would each have one of their own however many they are.
+//
+// Those of the last entry and those who came while it was on its way are all that are known. The next one waits for three quarters of them, so that the others
+// have work meanwhile. So one or two writers never wait, the number falls as soon as nobody comes during a commit, and at a steady
+// rate to gather takes no longer than three commits. Guarded by Node.prop.
+type groupCommit struct {
+	want  int
+	until time.Time // then it waits for nobody any more
+}
+
+// maxGroupDelay is the longest that an entry waits for more writers.
+const maxGroupDelay = 10 * time.Millisecond
+
+// committed takes note of an entry for which some waited, and of how many wait behind it.
+func (g *groupCommit) committed(waiters, behind int, sent, now time.Time) {
+	g.want = (waiters + behind) * 3 / 4
+	g.until = now.Add(min(3*now.Sub(sent), maxGroupDelay))
+}
+
+// remaining is for how long an entry with so many waiters is to wait for more.
+func (g *groupCommit) remaining(waiters int, now time.Time) time.Duration {
+	if waiters >= g.want {
+		return 0
+	}
+	return max(g.until.Sub(now), 0)
+}
 
 // need is what somebody waits for of an entry.
 type need uint8
@@ -93,24 +118,6 @@ func (p *proposer) batchDelayLocked(e *entry, now time.Time) time.Duration {
 	return max(e.created.Add(batchDelay).Sub(now), p.group.remaining(1, now))
 }
 
-// applyDelayLocked is for how long raft need not hear of what a lone voter has stored. To have an entry applied takes three goroutines and a write of
-// the store, and a mount that is alone reads its own changes from what is pending. p is locked.
-func (p *proposer) applyDelayLocked(now time.Time) time.Duration {
-	if len(p.deferred) >= maxDeferred || p.bytes >= min(maxEntry, p.n.opts.Queue) || slices.ContainsFunc(p.deferred, func(e *entry) bool { return e.urgent || e.public }) {
-		return 0
-	}
-	return p.deferred[0].sent.Add(privateBatchDelay).Sub(now)
-}
-
-// appendDeferredLocked hands raft what is stored. p is locked.
-func (p *proposer) appendDeferredLocked() {
-	for _, e := range p.deferred {
-		p.n.log.Append(e.data)
-	}
-	clear(p.deferred)
-	p.deferred = p.deferred[:0]
-}
-
 // scheduleLocked tells whether there is time left for something, and sees to a dispatch when it is over. p is locked.
 func (p *proposer) scheduleLocked(now time.Time, left time.Duration) bool {
 	if at := now.Add(left); left > 0 && (p.due.IsZero() || at.Before(p.due)) {
@@ -130,36 +137,6 @@ func (p *proposer) onTimer() {
 	p.writeDirect(e, true)
 }
 
-// resume sends off what had to wait for the log.
-func (p *proposer) resume() {
-	p.Lock()
-	defer p.Unlock()
-	p.dispatchLocked()
-}
-
-// writeDirect writes an entry to the log of a lone voter. Then it is committed: who waits is told, and raft, which has it applied, hears of it
-// afterwards. So a lone writer's commit crosses no other goroutine. What comes while it writes is for the next one: that one goes on for
-// as long as there is something.
-func (p *proposer) writeDirect(e *entry, goOn bool) {
-	for e != nil {
-		err := p.n.log.WriteDirect(e.term, e.data)
-		p.Lock()
-		if err == nil {
-			e.resolveDurable(nil)
-		}
-		p.deferred = append(p.deferred, e)
-		if err == nil && p.leading && e.term == p.term {
-			e.written, p.canWrite = true, goOn
-			p.committedLocked(e)
-			p.dispatchLocked()
-		} else {
-			p.appendDeferredLocked()
-		}
-		e = p.takeWriteLocked()
-		p.Unlock()
-	}
-}
-
 // committedLocked takes note that those who waited for an entry go on. p is locked.
 func (p *proposer) committedLocked(e *entry) {
 	behind := 0
@@ -171,17 +148,4 @@ func (p *proposer) committedLocked(e *entry) {
 		}
 	}
 	p.group.committed(e.waiters, behind, e.sent, time.Now())
-}
-
-// awaitDirectWrites waits until nobody writes to the log of a lone voter.
-func (p *proposer) awaitDirectWrites() {
-	for busy := true; busy; {
-		p.Lock()
-		n := len(p.inFlight)
-		busy = n > 0 && !p.inFlight[n-1].written
-		p.Unlock()
-		if busy {
-			time.Sleep(100 * time.Microsecond)
-		}
-	}
 }

@@ -1,0 +1,241 @@
+package meta
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// grid is some nodes as the product has them: each serves metadata and raft on one listener, and all know of each other.
+type grid struct {
+	t   testing.TB
+	net *wire.Memory
+	dir string // of all
+
+	mu    sync.Mutex
+	nodes []*gridNode
+}
+
+type gridNode struct {
+	g          *grid
+	name, addr string
+	dir        string
+	join       bool
+	adjust     func(*Options) // may be nil
+
+	// Guarded by grid.mu.
+	node        *Node // nil: it is down
+	server      *wire.Server
+	unreachable bool // as others see it
+}
+
+func newGrid(t testing.TB) *grid {
+	g := &grid{t: t, net: wire.NewMemory(), dir: t.TempDir()}
+	t.Cleanup(func() {
+		for _, x := range g.nodes {
+			x.stop()
+		}
+	})
+	return g
+}
+
+// add makes a node, which is down.
+func (g *grid) add(name string, join bool) *gridNode {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	x := &gridNode{g: g, name: name, addr: fmt.Sprintf("10.0.0.%d:7400", len(g.nodes)+1), dir: filepath.Join(g.dir, name), join: join, unreachable: true}
+	g.nodes = append(g.nodes, x)
+	return x
+}
+
+func (g *grid) candidates() []Candidate {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var out []Candidate
+	for _, x := range g.nodes {
+		out = append(out, Candidate{Name: x.name, Addr: x.addr, Alive: !x.unreachable})
+	}
+	return out
+}
+
+func (x *gridNode) start() {
+	t := x.g.t
+	t.Helper()
+	layer := wire.NewRaftLayer(x.g.net.DialFrom(x.addr), x.addr)
+	o := Options{
+		Dir: x.dir, Name: x.name, Join: x.join, Streams: layer, Peers: x.g.candidates, Logger: testLogger(),
+		FixedPlacement: true, SessionTTL: time.Hour, Stable: 200 * time.Millisecond, Away: 2 * time.Second,
+	}
+	if x.adjust != nil {
+		x.adjust(&o)
+	}
+	n, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := x.g.net.Listen(x.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := wire.NewServer(wire.ServerOptions{SessionKey: []byte("of the cluster"), Log: slog.New(slog.DiscardHandler)})
+	s.ServeMeta(n)
+	s.ServeRaft(layer)
+	go s.Serve(l) //nolint:errcheck // always ErrServerClosed
+	x.g.mu.Lock()
+	defer x.g.mu.Unlock()
+	x.node, x.server, x.unreachable, x.name = n, s, false, n.Name()
+}
+
+// stop is what a signal does.
+func (x *gridNode) stop() {
+	x.g.mu.Lock()
+	n, s := x.node, x.server
+	x.node, x.unreachable = nil, true
+	x.g.mu.Unlock()
+	if n == nil {
+		return
+	}
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = s.Close(now) // by force
+	if err := n.Close(); err != nil {
+		x.g.t.Error(err)
+	}
+}
+
+// cutOff holds back everything between a node and all others, clients too, as when it freezes or loses its network.
+func (x *gridNode) cutOff(on bool) {
+	x.g.net.Partition(x.addr, "client", on)
+	x.partition(on)
+}
+
+// partition holds back everything between a node and the others. Clients still reach them all.
+func (x *gridNode) partition(on bool) {
+	x.g.mu.Lock()
+	defer x.g.mu.Unlock()
+	x.unreachable = on
+	for _, o := range x.g.nodes {
+		if o != x {
+			x.g.net.Partition(x.addr, o.addr, on)
+		}
+	}
+}
+
+// up is the nodes that are up and not cut off.
+func (g *grid) up() []*gridNode {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(g.nodes), func(x *gridNode) bool { return x.node == nil || x.unreachable })
+}
+
+// leader waits for a node that leads with so many voters.
+func (g *grid) leader(voters int) (lead *gridNode) {
+	g.t.Helper()
+	until(g.t, fmt.Sprintf("a leader of %d voters", voters), func() bool {
+		for _, x := range g.up() {
+			n := 0
+			for _, m := range x.node.Members() {
+				if m.Voter {
+					n++
+				}
+			}
+			if n == voters && x.node.leads() && x.node.leaderCheck.check(g.t.Context()) == nil {
+				lead = x
+				return true
+			}
+		}
+		return false
+	})
+	return lead
+}
+
+// client is a mount's way to all nodes.
+func (g *grid) client() (*wire.MetaClient, fs.Meta) {
+	g.t.Helper()
+	var addrs []string
+	for _, x := range g.nodes {
+		addrs = append(addrs, x.addr)
+	}
+	c := wire.NewMetaClient(wire.ClientOptions{Dial: g.net.DialFrom("client")}, addrs...)
+	g.t.Cleanup(c.Close)
+	var s fs.Meta
+	until(g.t, "a session", func() (ok bool) {
+		var err error
+		s, err = c.OpenSession(g.t.Context(), "mount")
+		return err == nil
+	})
+	return c, s
+}
+
+// converged waits until all nodes that are up have the same state.
+func (g *grid) converged() {
+	g.t.Helper()
+	until(g.t, "the same state on all nodes", func() bool {
+		sums := map[uint32]bool{}
+		for _, x := range g.up() {
+			sums[storeSum(g.t, x.node)] = true
+		}
+		return len(sums) == 1
+	})
+}
+
+// steadyGrid starts nodes that keep their places however long they are away, and waits until all
+// are members.
+func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
+	t.Helper()
+	g = newGrid(t)
+	for i := range nodes {
+		x := g.add(fmt.Sprint("n", i+1), i > 0)
+		x.adjust = func(o *Options) { o.Away = time.Hour }
+		x.start()
+	}
+	voters := min(nodes, 3)
+	if nodes == 2 {
+		voters = 1
+	}
+	until(t, "all nodes to be members", func() bool {
+		lead = g.leader(voters)
+		return len(lead.node.Members()) == nodes
+	})
+	g.converged()
+	return g, lead
+}
+
+func (x *gridNode) raftLog() raftlog.Internals { return x.node.raft.Internals() }
+
+// otherVoters lists the voters but a leader, in the order in which raft picks a successor.
+func (g *grid) otherVoters(lead *gridNode) (others []*gridNode) {
+	for _, s := range lead.raftLog().Raft.GetConfiguration().Configuration().Servers {
+		i := slices.IndexFunc(g.nodes, func(x *gridNode) bool { return x.name == string(s.ID) })
+		if s.Suffrage == raft.Voter && g.nodes[i] != lead {
+			others = append(others, g.nodes[i])
+		}
+	}
+	return others
+}
+
+// checkStores checks the invariants on all nodes that are up, once they agree.
+func (g *grid) checkStores() {
+	g.t.Helper()
+	g.converged()
+	for _, x := range g.up() {
+		x.node.storeMu.RLock()
+		problems, err := state.Check(x.node.store)
+		x.node.storeMu.RUnlock()
+		if err != nil || len(problems) > 0 {
+			g.t.Errorf("the store of %s: %q, %v", x.name, problems, err)
+		}
+	}
+}
