@@ -28,7 +28,8 @@ func (c *Checkpoint) WriteBackup(ctx context.Context, w io.Writer) error {
 	return raftsnap.WriteStream(w, files, c.Applied)
 }
 
-// RestoreBackup makes a metadata directory of what Backup wrote. KindExists if it is there, KindCorrupt.
+// RestoreBackup creates a metadata directory from the output of WriteBackup. Errors: KindExists,
+// KindCorrupt, KindUnsupported (the backup is from a newer release).
 func RestoreBackup(dir string, r io.Reader) (Copy, error) {
 	var rec copyRecord
 	b := bufio.NewReaderSize(r, 1<<20)

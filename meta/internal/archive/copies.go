@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	copiesDir     = "metadata" // as chunks/segment leaves it to us
+	copiesDir     = "metadata" // chunks/segment reserves this name
 	copyFile      = "copy.json"
 	positionFile  = copiesDir + "/position.json"
 	aheadSuffix   = ".ahead"
 	copyFormat    = "wakefs metadata"
 	copyVersion   = 1
 	keepCopies    = 3
-	maxCopyRecord = 64 << 20 // bytes of copy.json: some 500,000 tables
+	maxCopyRecord = 64 << 20 // bytes of copy.json, enough for about 500,000 tables
 )
 
 // Copy describes a copy of the metadata.
@@ -36,14 +36,14 @@ type Copy struct {
 	Inodes  uint64      `json:"inodes"`
 }
 
-// copyRecord is the file copy.json, and without Files the first line of a backup.
+// copyRecord is the content of copy.json. Without Files, it is the first line of a backup.
 type copyRecord struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
 	Copy
 	Files []copiedFile `json:"files,omitempty"`
 
-	dir string // on its disk
+	dir string // the copy's directory on its disk
 }
 
 type copiedFile struct {
@@ -98,7 +98,7 @@ func (s *copier) save(c Copy) error {
 	if err != nil {
 		return err
 	}
-	have := make(map[string]int) // name → the copy that has the same file
+	have := make(map[string]int) // file name → index in old of a copy that has the file
 	need := int64(1 << 20)
 	for _, f := range files {
 		if i := slices.IndexFunc(old, func(r copyRecord) bool { return r.has(f) }); i >= 0 && c.Applied >= old[i].Applied {
@@ -135,7 +135,7 @@ func (s *copier) save(c Copy) error {
 	if err := disk.WriteFile(s.to, path.Join(name+".tmp", copyFile), b); err != nil {
 		return err
 	}
-	if err := disk.RemoveAll(s.to, name); err != nil { // one of the same state
+	if err := disk.RemoveAll(s.to, name); err != nil { // an earlier copy of the same state
 		return err
 	}
 	if err := s.to.Rename(name+".tmp", name); err != nil {
@@ -147,7 +147,7 @@ func (s *copier) save(c Copy) error {
 	return pruneCopies(s.to, keepCopies)
 }
 
-// makeRoom makes sure that a copy leaves a twentieth of the disk free, if need be without older copies.
+// makeRoom checks that a new copy leaves 5 % of the disk free, and prunes older copies if it must.
 func (s *copier) makeRoom(need int64, old []copyRecord) error {
 	for _, keep := range []int{len(old), 1} {
 		if err := pruneCopies(s.to, keep); err != nil {
@@ -164,7 +164,7 @@ func (s *copier) makeRoom(need int64, old []copyRecord) error {
 	return fs.Errorf("copy metadata", fs.KindNoSpace, "", "a copy of %d MiB would leave too little of the disk", need>>20)
 }
 
-// has tells whether a copy has a file that cannot differ from f: tables never change.
+// has reports whether the copy already contains f. Only tables count, because they are immutable.
 func (r *copyRecord) has(f raftsnap.File) bool {
 	x := r.file(f.Name)
 	return x != nil && x.Size == f.Size && (strings.HasSuffix(f.Name, ".sst") || strings.HasSuffix(f.Name, ".blob"))
@@ -178,7 +178,7 @@ func (r *copyRecord) file(name string) *copiedFile {
 	return &r.Files[i]
 }
 
-// copy copies a file durably, no faster than it should.
+// copy copies a file durably, within the rate limit, and returns its checksum.
 func (s *copier) copy(from, to string, size int64) (crc uint32, err error) {
 	src, err := disk.Open(s.from, from)
 	if err != nil {
@@ -216,8 +216,8 @@ func (s *copier) throttle(n int) error {
 	return fs.Sleep(s.ctx, time.Duration(int64(n)*int64(time.Second)/s.rate))
 }
 
-// copyRecords reads what the copies on a disk say of themselves, the newest first, with or without those that were set aside. One that
-// cannot be read is as good as none.
+// copyRecords returns the records of the copies on a disk, newest first. With aside, it includes
+// those that were set aside. It skips a copy whose record is unreadable.
 func copyRecords(d disk.FS, aside bool) ([]copyRecord, error) {
 	list, err := d.ReadDir(copiesDir)
 	if fs.KindOf(err) == fs.KindNotFound {
@@ -241,14 +241,14 @@ func copyRecords(d disk.FS, aside bool) ([]copyRecord, error) {
 	return out, nil
 }
 
-// pruneCopies removes all but the newest copies, and what was never completed.
+// pruneCopies removes incomplete copies, and all complete ones but the newest keep.
 func pruneCopies(d disk.FS, keep int) error {
 	records, err := copyRecords(d, true)
 	if err != nil {
 		return err
 	}
 	stay := make(map[string]bool)
-	left := map[bool]int{false: keep, true: 1} // one of those set aside
+	left := map[bool]int{false: keep, true: 1} // keep one copy that was set aside
 	for _, r := range records {
 		aside := strings.HasSuffix(r.dir, aheadSuffix)
 		if left[aside] > 0 {

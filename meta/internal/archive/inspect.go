@@ -14,7 +14,8 @@ import (
 // readBatch is how many records are read from a restored store at a time.
 const readBatch = 1024
 
-// RestoredServers returns the chunk servers that metadata knows which was restored to a directory and not opened yet.
+// RestoredServers returns the chunk servers that are registered in a restored directory, which no
+// node has opened yet.
 func RestoredServers(dir string) (list []fs.ServerInfo, err error) {
 	err = readRestored(dir, func(r kv.Reader) (err error) {
 		list, err = state.Servers(r)
@@ -23,8 +24,8 @@ func RestoredServers(dir string) (list []fs.ServerInfo, err error) {
 	return list, err
 }
 
-// RestoredFilesOn calls f with the path of each file of a restored directory that has data in a
-// stripe of which lost is true. Nothing has that directory open.
+// RestoredFilesOn calls f with the path of each file in a restored directory that has data in a
+// stripe for which lost returns true. No node may have the directory open.
 func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path string)) error {
 	return readRestored(dir, func(r kv.Reader) error {
 		gone, err := pickStripes(r, lost)
@@ -54,7 +55,7 @@ func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path s
 	})
 }
 
-// pickStripes returns the live stripes of which pick is true.
+// pickStripes returns the live stripes for which pick returns true.
 func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID]bool, error) {
 	list, err := state.PGs(r)
 	if err != nil {
@@ -77,7 +78,8 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 	}
 }
 
-// readRestored calls read with the state in a restored directory.
+// readRestored unpacks the raft snapshot of a restored directory temporarily, and calls read with
+// it.
 func readRestored(dir string, read func(kv.Reader) error) (err error) {
 	const look = "look"
 	real, err := disk.OpenReal(dir)

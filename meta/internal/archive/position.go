@@ -7,13 +7,13 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// position is the file position.json.
+// position is the content of position.json.
 type position struct {
 	Applied uint64    `json:"applied"`
 	Seen    time.Time `json:"seen"`
 }
 
-// NotePosition tells a disk how far the metadata is.
+// WritePosition records an applied index on a data disk, for Ahead.
 func WritePosition(d disk.FS, applied uint64, now time.Time) error {
 	if err := d.MkdirAll(copiesDir); err != nil {
 		return err
@@ -25,11 +25,13 @@ func WritePosition(d disk.FS, applied uint64, now time.Time) error {
 	return disk.WriteFile(d, positionFile, b)
 }
 
-// Ahead is Behind for metadata that has so many entries applied.
+// Ahead checks whether a data disk has seen metadata beyond an applied index. It returns when it
+// last did, or the zero time. Copies of the newer metadata are set aside, so that they are not
+// pruned.
 func Ahead(d disk.FS, applied uint64) (seen time.Time, err error) {
 	var p position
 	b, err := disk.ReadFile(d, positionFile, 4096)
-	if err == nil && json.Unmarshal(b, &p) == nil && p.Applied > applied { // a damaged one tells nothing
+	if err == nil && json.Unmarshal(b, &p) == nil && p.Applied > applied { // ignore a corrupt file
 		seen = p.Seen
 	}
 	records, err := copyRecords(d, false)

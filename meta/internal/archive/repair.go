@@ -11,8 +11,9 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
-// repairTable overwrites what is damaged in a table of the store by what a copy of it has. The file stays the same one, so those who have it open
-// and snapshots that share it are mended too.
+// RepairTable overwrites the corrupt blocks of a store's table from a copy, and reports whether it
+// succeeded. It repairs the file in place, so open handles and the raft snapshots that share the
+// file by hard link are repaired too.
 func RepairTable(store disk.FS, file string, copies []disk.FS, log *slog.Logger) bool {
 	for _, d := range copies {
 		records, err := copyRecords(d, true)
@@ -36,10 +37,10 @@ func RepairTable(store disk.FS, file string, copies []disk.FS, log *slog.Logger)
 
 const (
 	repairBlock       = 4096
-	maxRepairedBlocks = 16 // blocks: a file that differs in more is another one
+	maxRepairedBlocks = 16 // a file that differs in more blocks is a different file
 )
 
-// repairFile makes a file like its copy and returns how many blocks differed.
+// repairFile makes a file equal to its copy, and returns the number of blocks that differed.
 func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, error) {
 	want := r.file(name)
 	source := path.Join(r.dir, name)
@@ -66,7 +67,7 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 		if err := src.ReadV([][]byte{a}, off); err != nil {
 			return 0, err
 		}
-		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) { // what cannot be read may be written
+		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) { // an unreadable block is rewritten
 			continue
 		}
 		if good[off] = a; len(good) > maxRepairedBlocks {

@@ -18,16 +18,16 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
-// Found is a copy of the metadata that lies on data disks.
+// Found is a copy of the metadata on one or more data disks.
 type Found struct {
 	Copy
-	Where []int // the disks that have it, by their places in the list that was searched
+	Where []int // the disks that have it, as indexes into the argument of FindCopies
 
-	records []copyRecord // of each
+	records []copyRecord // one per disk
 	disks   []disk.FS
 }
 
-// FindCopies looks for copies on disks, the newest first.
+// FindCopies returns the copies on some data disks, newest first.
 func FindCopies(disks []disk.FS) ([]Found, error) {
 	var out []Found
 	for i, d := range disks {
@@ -49,8 +49,8 @@ func FindCopies(disks []disk.FS) ([]Found, error) {
 	return out, nil
 }
 
-// Restore makes a metadata directory of a copy. A file that is damaged on one disk is taken from another. KindExists if the
-// directory is there, KindCorrupt if a file is whole on none.
+// Restore creates a metadata directory from the copy. A file that is corrupt on one disk is read
+// from another. Errors: KindExists, KindCorrupt (a file is corrupt on every disk).
 func (f *Found) Restore(dir string) error {
 	return install(dir, f.Copy, func(w io.Writer) error {
 		files := make([]raftsnap.File, 0, len(f.records[0].Files))
@@ -65,7 +65,7 @@ func (f *Found) Restore(dir string) error {
 	})
 }
 
-// findIntact finds a disk on which a file has its checksum.
+// findIntact finds a disk on which a file matches its checksum.
 func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 	for i, d := range f.disks {
 		name := path.Join(f.records[i].dir, file.Name)
@@ -77,8 +77,8 @@ func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is damaged on every disk", f.Taken)
 }
 
-// install makes a metadata directory in which there is nothing but a snapshot for raft, of what stream writes. The node that opens it
-// unpacks that and goes on from there.
+// install atomically creates a metadata directory that holds only a raft snapshot, whose content
+// stream writes. A node that opens the directory restores its store from that snapshot.
 func install(dir string, c Copy, stream func(io.Writer) error) error {
 	parent, err := disk.MakeReal(filepath.Dir(dir))
 	if err != nil {
@@ -114,7 +114,7 @@ func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error)
 		return err
 	}
 	conf := raft.Configuration{Servers: []raft.Server{{ID: datadir.DefaultName, Address: datadir.DefaultName}}}
-	// Terms begin anew, with the first one: the snapshot is the only thing there that has one.
+	// Terms restart at 1, which is safe because nothing else in the directory has a term.
 	sink, err := snaps.Create(raft.SnapshotVersionMax, c.Applied, 1, conf, 1, nil)
 	if err != nil {
 		return err
@@ -133,11 +133,11 @@ func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error)
 	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, datadir.SingleNodeFormat))
 }
 
-// trailingSum passes a stream on and compares its last four bytes with the checksum of all before.
+// trailingSum forwards a stream, and compares its last four bytes with the checksum of the rest.
 type trailingSum struct {
 	w    io.Writer
 	sum  uint32
-	tail []byte // not in sum yet: four bytes at most
+	tail []byte // the last bytes, at most four, which are not in sum yet
 }
 
 func (t *trailingSum) Write(b []byte) (int, error) {

@@ -7,8 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// ballast is a file that only takes up space. When the disk is full, by whomever, it is given up: then deleting
-// goes on, and the store can tidy up.
+// Ballast is a file that only reserves disk space. It is released when the disk is full, whatever
+// filled it, so that deletions still commit and the store can compact.
 type Ballast struct {
 	disk disk.FS
 
@@ -18,13 +18,13 @@ type Ballast struct {
 
 const ballastFile = "ballast"
 
-// newBallast takes over what an earlier life has left.
+// OpenBallast returns the ballast of a directory. An earlier process may have allocated it.
 func OpenBallast(d disk.FS) *Ballast {
 	_, err := d.Stat(ballastFile)
 	return &Ballast{disk: d, allocated: err == nil}
 }
 
-// Allocate takes the space, unless it has it.
+// Allocate reserves size bytes, unless the ballast is already allocated.
 func (b *Ballast) Allocate(size int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -49,7 +49,7 @@ func (b *Ballast) Allocated() bool {
 	return b.allocated
 }
 
-// Release gives the space up and tells whether there was any.
+// Release frees the reserved space, and reports whether there was any.
 func (b *Ballast) Release() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

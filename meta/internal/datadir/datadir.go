@@ -55,14 +55,14 @@ const (
 // DefaultName is the name of every node that founded a cluster under the first release.
 const DefaultName = "meta"
 
-// dataDir is a locked directory.
+// Dir is an open and locked data directory.
 type Dir struct {
 	FS   disk.FS
-	path string // of it, for what opens its files itself; empty: it is no real one
+	path string // for libraries that open files themselves; empty on a simulated disk
 	lock io.Closer
 }
 
-// Exists tells whether there is metadata in a directory, in whatever state.
+// Exists reports whether a directory holds metadata, in whatever condition.
 func Exists(path string) bool {
 	real, err := disk.OpenReal(path)
 	if err != nil {
@@ -73,8 +73,9 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// openDir makes or opens a directory for this process alone. Errors: KindInvalid (of a newer version),
-// KindUnavailable (in use; it says by whom). With other it is the root of that.
+// Open creates or opens a directory and locks it. If other is not nil, its root is used instead of
+// path. Errors: KindInvalid (written by a newer release), KindUnavailable (in use; the error names
+// the process).
 func Open(path string, other disk.FS) (*Dir, error) {
 	d := &Dir{FS: other}
 	if other == nil {
@@ -111,7 +112,7 @@ func (d *Dir) checkFormat() error {
 		return fs.E("open metadata", fs.KindOf(err), d.path, err)
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil { // damaged: what it says of is told by the rest
+	if err != nil { // the file is corrupt; the newest format covers whatever the directory holds
 		return disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, NewestFormat))
 	}
 	if v > NewestFormat {
@@ -121,7 +122,7 @@ func (d *Dir) checkFormat() error {
 	return nil
 }
 
-// hasDirFormat reports whether a directory has the newest format.
+// HasNewestFormat reports whether a directory has NewestFormat.
 func HasNewestFormat(d disk.FS) (bool, error) {
 	b, err := disk.ReadFile(d, "FORMAT", 100)
 	if fs.KindOf(err) == fs.KindNotFound {
@@ -130,7 +131,7 @@ func HasNewestFormat(d disk.FS) (bool, error) {
 	return strings.TrimSpace(string(b)) == strconv.Itoa(NewestFormat), err
 }
 
-// raiseFormat records that the log may have entries with changes.
+// RaiseFormat sets a directory's format to NewestFormat.
 func RaiseFormat(d disk.FS) error {
 	if has, err := HasNewestFormat(d); has || err != nil {
 		return err
@@ -138,7 +139,7 @@ func RaiseFormat(d disk.FS) error {
 	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, NewestFormat))
 }
 
-// NodeName returns the node's name, which a new directory gets.
+// NodeName returns the node's name. A new directory is given the name wanted.
 func (d *Dir) NodeName(wanted string) (string, error) {
 	b, err := disk.ReadFile(d.FS, "NAME", 300)
 	if err == nil && len(b) > 0 {
@@ -147,7 +148,7 @@ func (d *Dir) NodeName(wanted string) (string, error) {
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return "", err
 	}
-	for _, old := range []string{"raft.db", "snapshots"} { // of the first release, or put back from a copy
+	for _, old := range []string{"raft.db", "snapshots"} { // written by the first release, or restored
 		if _, err := d.FS.Stat(old); err == nil {
 			return DefaultName, nil
 		}
@@ -159,7 +160,7 @@ func (d *Dir) IsReal() bool { return d.path != "" }
 
 func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 
-// OpenSub opens a directory in it, which is made if it is missing. closeFolder closes it.
+// OpenSub opens a subdirectory, and creates it if it is missing. Close it with CloseSub.
 func (d *Dir) OpenSub(name string) (disk.FS, error) {
 	if !d.IsReal() {
 		return disk.Sub(d.FS, name), errors.Join(d.FS.MkdirAll(name), d.FS.SyncDir("."))
@@ -178,7 +179,7 @@ func CloseSub(f disk.FS) error {
 	return nil
 }
 
-// VFS is where Pebble finds it; nil: where the machine's files are.
+// VFS returns the file system for Pebble, or nil for that of the operating system.
 func (d *Dir) VFS() vfs.FS {
 	if d.IsReal() {
 		return nil
@@ -186,5 +187,5 @@ func (d *Dir) VFS() vfs.FS {
 	return pebblefs.New(d.FS)
 }
 
-// Close lets others use the directory.
+// Close unlocks the directory.
 func (d *Dir) Close() error { return errors.Join(d.lock.Close(), CloseSub(d.FS)) }

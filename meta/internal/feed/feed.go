@@ -17,36 +17,36 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// changeFeed keeps the last changes that committed Txs made, so that other sessions can
-// drop what they and their kernels have cached. Positions grow by one with each change.
+// Feed holds the most recent changes of committed Txs. Each change has a position, one greater than
+// that of the previous change. Its methods may be called concurrently.
 type Feed struct {
 	mu      sync.Mutex
-	ring    []entry // entry of position p at p % len
-	first   uint64  // position of the oldest entry that is kept
+	ring    []entry // position p is at index p % len(ring)
+	first   uint64  // position of the oldest entry in the ring
 	next    uint64  // position of the next entry
 	waiting []*waiter
 }
 
 type entry struct {
-	session fs.SessionID // that made the change
+	session fs.SessionID // the session that made the change
 	change  fs.Change
 }
 
 type waiter struct {
-	session fs.SessionID // that waits for changes of others
-	after   uint64       // all before it is the session's own, or seen
+	session fs.SessionID // the session that waits for the changes of others
+	after   uint64       // it has seen, or made, every change before this position
 	wake    chan struct{}
 }
 
-// newChangeFeed keeps size changes. Positions begin at base, which must be greater than those
-// of feeds before it, so that a reader of an earlier feed is found out.
+// New returns a feed that holds size changes. Positions start at base, which must exceed all
+// positions of earlier feeds, so that a reader of an earlier feed is detected.
 func New(size int, base uint64) *Feed {
 	base = max(base, 1)
 	return &Feed{ring: make([]entry, size), first: base, next: base}
 }
 
-// Add appends changes that the session made and wakes the others. Nobody is woken
-// for its own changes: that would cost a lone writer more than its write.
+// Add appends a session's changes and wakes the other sessions. A session is not woken by its own
+// changes, which would cost a single writer more than the write itself.
 func (f *Feed) Add(session fs.SessionID, changes []fs.Change) {
 	if len(changes) == 0 {
 		return
@@ -63,7 +63,7 @@ func (f *Feed) Add(session fs.SessionID, changes []fs.Change) {
 	}
 	f.waiting = slices.DeleteFunc(f.waiting, func(w *waiter) bool {
 		if w.session == session {
-			w.after = f.next // else its own changes would push it out of the ring
+			w.after = f.next // or its own changes would push its position out of the ring
 			return false
 		}
 		w.after = before
@@ -72,7 +72,7 @@ func (f *Feed) Add(session fs.SessionID, changes []fs.Change) {
 	})
 }
 
-// Reset makes every reader believe that anything may have changed.
+// Reset empties the feed, and notifies every reader that anything may have changed.
 func (f *Feed) Reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,7 +85,7 @@ func (f *Feed) Reset() {
 	f.waiting = nil
 }
 
-// maxChanges bounds one answer.
+// maxChanges limits the changes in one response.
 const maxChanges = 4096
 
 // Read implements fs.Meta.Changes.
@@ -114,7 +114,7 @@ func (f *Feed) Read(ctx context.Context, session fs.SessionID, after uint64) ([]
 		f.waiting = append(f.waiting, w)
 		f.mu.Unlock()
 		select {
-		case <-w.wake: // which f no longer knows, so its position is ours
+		case <-w.wake: // f has dropped w, so w.after can be read without the lock
 			after = w.after
 		case <-ctx.Done():
 			f.mu.Lock()

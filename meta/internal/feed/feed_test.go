@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestOwnChangesDoNotEvictWaiter lets a session that waits make more changes than the feed keeps.
+// TestOwnChangesDoNotEvictWaiter has a waiting session make more changes than the feed holds.
 func TestOwnChangesDoNotEvictWaiter(t *testing.T) {
 	f := New(8, 100)
 	_, at, err := f.Read(t.Context(), 1, 0)

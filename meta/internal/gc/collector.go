@@ -12,25 +12,26 @@ import (
 )
 
 const (
-	deadBatch     = 512 // stripes that are deleted together
+	deadBatch     = 512 // stripes per batch of deletions
 	deleteTimeout = 10 * time.Second
-	// collectInterval is how often retained stripes are weighed against the free space.
+	// collectInterval is how often the retained stripes are checked against the free space.
 	collectInterval = time.Second
-	// minRetainFree is the free space that a disk has at least before it retains anything: more than
-	// is written between two looks. A disk of over 20 GiB keeps a tenth of its size free instead.
+	// minRetainFree is the free space below which a disk retains nothing. It exceeds what can be
+	// written between two checks. A disk larger than 20 GiB keeps a tenth of its size free instead.
 	minRetainFree = 2 << 30
 )
 
-// collector deletes dead stripes, on the leader: first their shards, then their records.
+// Collector deletes dead stripes: first their shards, then their records.
 //
 // A copy of the metadata may still refer to a dead stripe, even for a file that no user has
-// touched: compaction and packing move bytes to new stripes. So dead stripes are retained for
-// Options.KeepDead. They count as free space, and give way when a disk gets short of it.
+// touched, because compaction and packing move bytes to new stripes. Dead stripes are therefore
+// retained for Config.KeepDead. They count as free space, and are evicted when a disk runs short of
+// it.
 type Collector struct {
 	host Host
 	cfg  Config
-	work chan struct{} // stripes have died
-	// retained is the bytes of dead shards that stay on each server, as of the last pass.
+	work chan struct{} // signalled by Kick
+	// retained holds the bytes of dead shards on each server, as of the last pass.
 	retained atomic.Pointer[map[fs.ServerID]int64]
 }
 
@@ -56,7 +57,7 @@ func (c *Collector) CountAsFree(s fs.ServerStatus) fs.ServerStatus {
 	return s
 }
 
-// excess is how many retained bytes each server must give up. A server retains at most as much as
+// excess returns how many retained bytes each server must free. A server retains at most as much as
 // it has free beyond its reserve.
 func (c *Collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64 {
 	excess := map[fs.ServerID]int64{}
@@ -70,13 +71,13 @@ func (c *Collector) excess(retained map[fs.ServerID]int64) map[fs.ServerID]int64
 	return excess
 }
 
-// Run works until the node closes. A pass reads all dead stripes, so while some are retained the
-// passes take at most a tenth of the time, unless space is short.
+// Run collects until ctx ends. A pass reads all dead stripes, so while some are retained, passes
+// are spaced to take at most a tenth of the time, unless space is short.
 func (c *Collector) Run(ctx context.Context) {
 	if c.cfg.Servers == nil {
 		return
 	}
-	var due, rested time.Time // zero due: nothing is to be done
+	var due, rested time.Time // due is zero if there is no work
 	for {
 		var look <-chan time.Time
 		if !due.IsZero() {
@@ -110,8 +111,8 @@ func (c *Collector) Run(ctx context.Context) {
 	}
 }
 
-// collect deletes the stripes whose time is over, and then as many others as space demands, those
-// that were written first. It returns how long it took to read the dead stripes.
+// collect deletes the stripes whose retention has expired. If space is short, it then evicts
+// others, oldest first. It returns how long reading the dead stripes took.
 func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err error) {
 	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
 	now := c.cfg.Clock()
@@ -137,8 +138,8 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 	return p.scanned, err
 }
 
-// shardBytes is what a shard of a stripe takes on its disk: a header, the data and a checksum for each
-// block, padded to a multiple of the header's size (chunks/segment/FORMAT.md).
+// shardBytes returns the disk space of one shard of a stripe: a header, the data and a checksum for
+// each block, padded to a multiple of the header's size (chunks/segment/FORMAT.md).
 func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
 	const header, block, checksum = 64, 16 << 10, 4
 	k := max(int64(pg.Scheme.K), 1)
@@ -147,15 +148,15 @@ func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
 	return (record + header - 1) / header * header
 }
 
-// pass is one round of the collector. A server that fails keeps only its own stripes waiting.
+// pass is one round of the Collector. An unreachable server delays only its own stripes.
 type pass struct {
 	c           *Collector
 	unreachable map[fs.ServerID]bool
-	failed      error // of the last of them
+	failed      error // the error of the last unreachable server
 	scanned     time.Duration
 }
 
-// sweep deletes the dead stripes that doomed picks, and records what the others take.
+// sweep deletes the dead stripes that doomed selects, and records the space of the others.
 func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG) bool) error {
 	host, retained := p.c.host, map[fs.ServerID]int64{}
 	for after := fs.StripeID(0); ; {
@@ -199,7 +200,7 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 	}
 }
 
-// deleteShards deletes shards server by server, and returns the stripes of which none is left.
+// deleteShards deletes shards server by server, and returns the stripes that have no shard left.
 func (p *pass) deleteShards(ctx context.Context, dead []fs.Stripe, pgs map[fs.PGID]fs.PG) (gone []fs.StripeID) {
 	byServer := map[fs.ServerID][]fs.ShardAddr{}
 	for _, s := range dead {

@@ -7,30 +7,30 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// orphanTable knows the inodes without a name, and who may still hold them open. An orphan may be
-// deleted when every session that lived when it lost its name has said, since, that it does
-// not hold it; later sessions can't get at it.
+// orphanTable tracks the orphans and the sessions that may have them open. An orphan may be deleted
+// once every session that was alive when it lost its last name has since released it. Later
+// sessions cannot open it.
 //
-// Each loss of a last name has a mark of its own, which questions carry and answers repeat: a late answer is
-// one to its own question, whatever was asked since.
+// Each time an inode becomes an orphan it gets a new mark, which a session repeats when it releases
+// it. A delayed release therefore never applies to a later orphaning of the same inode.
 type orphanTable struct {
 	mu      sync.Mutex
 	orphans map[fs.Ino]*orphan
-	ready   []fs.Ino // to be deleted
-	mark    uint64   // of the newest orphan
-	// order is all orphans in the order in which they came, and some that are gone since. Each session is asked about them in that
-	// order, from its place on.
+	ready   []fs.Ino // released by all sessions
+	mark    uint64   // the mark of the newest orphan
+	// order lists the orphans, oldest first, including some that have since been deleted. Each
+	// session is offered them in this order, starting at its cursor.
 	order   []fs.Orphan
 	cursors map[fs.SessionID]int
 }
 
 type orphan struct {
 	mark uint64
-	// holders are the sessions that have not let go of it.
+	// holders are the sessions that have not released the orphan yet.
 	holders []fs.SessionID
 }
 
-// release takes a session from those waited for and tells whether it was one.
+// release removes a session from the holders, and reports whether it was one.
 func (n *orphan) release(session fs.SessionID) bool {
 	i := slices.Index(n.holders, session)
 	if i < 0 {
@@ -42,7 +42,7 @@ func (n *orphan) release(session fs.SessionID) bool {
 	return true
 }
 
-// reset forgets all. Marks go on from seed, which is greater than those of the leader before.
+// reset empties the table. Marks continue from seed, which exceeds those of the previous leader.
 func (o *orphanTable) reset(seed uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -51,7 +51,8 @@ func (o *orphanTable) reset(seed uint64) {
 	o.mark = max(o.mark, seed)
 }
 
-// add takes in new orphans. Sessions are those alive.
+// add registers new orphans, which any of the sessions may hold. It reports whether an orphan is
+// ready for deletion.
 func (o *orphanTable) add(inos []fs.Ino, sessions []fs.SessionID) (ready bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,11 +69,12 @@ func (o *orphanTable) add(inos []fs.Ino, sessions []fs.SessionID) (ready bool) {
 	return len(o.ready) > 0
 }
 
-// maxCandidates bounds what one answer of KeepAlive asks about.
+// maxCandidates limits the orphans in one response to KeepAlive.
 const maxCandidates = 4096
 
-// release takes a session's word that it has let go of orphans it was asked about, and returns those to ask about next. Who
-// has let go of nothing and was asked about all is asked anew, about what it still held the last time.
+// release records that a session has released some orphans, and returns the next ones for it to
+// check. A session that has been offered all orphans and releases none starts over with those that
+// it still holds.
 func (o *orphanTable) release(session fs.SessionID, released []fs.Orphan) (next []fs.Orphan, ready bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -94,7 +96,7 @@ func (o *orphanTable) release(session fs.SessionID, released []fs.Orphan) (next 
 	return next, len(o.ready) > 0
 }
 
-// sessionEnded lets go of everything that a session held.
+// sessionEnded releases all orphans on behalf of a session.
 func (o *orphanTable) sessionEnded(session fs.SessionID) (ready bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -113,7 +115,7 @@ func (o *orphanTable) checkReadyLocked(ino fs.Ino, n *orphan) {
 	}
 }
 
-// take returns the orphans to delete and forgets them. Those that got a name meanwhile are among them.
+// take removes and returns the orphans that are ready. Some of them may have been linked again.
 func (o *orphanTable) take() []fs.Ino {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -133,10 +135,10 @@ func (o *orphanTable) liveLocked(a fs.Orphan) bool {
 	return n != nil && n.mark == a.Mark
 }
 
-// compactLocked drops the orphans that are gone from the order of questions. Every session keeps its place.
+// compactLocked removes deleted orphans from order, and adjusts the cursors.
 func (o *orphanTable) compactLocked() {
 	kept := make([]fs.Orphan, 0, len(o.orphans))
-	before := make([]int32, len(o.order)+1) // how many are kept of those before each place
+	before := make([]int32, len(o.order)+1) // the number of live orphans before each index
 	for i, a := range o.order {
 		if o.liveLocked(a) {
 			kept = append(kept, a)

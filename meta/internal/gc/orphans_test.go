@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestOrphanModel lets sessions open, close and answer at random, with answers that come late, twice or never. An orphan that
-// somebody holds is never deleted, and in the end each that nobody holds is.
+// TestOrphanModel has sessions open, close and release orphans at random, with releases that are
+// delayed, duplicated or lost. An open orphan is never deleted, and all others eventually are.
 func TestOrphanModel(t *testing.T) {
 	rng := testkit.Rand(t)
 	for round := range 200 {
@@ -43,7 +43,7 @@ func TestOrphanModel(t *testing.T) {
 		for range 300 {
 			s := sessions[rng.IntN(len(sessions))]
 			switch rng.IntN(6) {
-			case 0: // a file loses its last name while some hold it; it may have been an orphan before
+			case 0: // a file, perhaps open, loses its last name; it may have been an orphan before
 				ino := fs.Ino(rng.IntN(50) + 1)
 				if !live[ino] {
 					live[ino] = true
@@ -59,7 +59,7 @@ func TestOrphanModel(t *testing.T) {
 				}
 			case 2, 3:
 				tell(s, nil)
-			case 4: // an answer arrives, perhaps not for the last time
+			case 4: // a release arrives, and may arrive again
 				if len(late) > 0 {
 					i := rng.IntN(len(late))
 					a := late[i]
@@ -90,7 +90,8 @@ func TestOrphanModel(t *testing.T) {
 	}
 }
 
-// TestOrphansAreOfferedInBatches: who holds more orphans than one question has is asked about the others as well.
+// TestOrphansAreOfferedInBatches checks that a session that holds more orphans than fit in one
+// response is offered the others too.
 func TestOrphansAreOfferedInBatches(t *testing.T) {
 	var o orphanTable
 	o.reset(1)

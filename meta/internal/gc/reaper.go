@@ -10,18 +10,17 @@ import (
 )
 
 const (
-	reapExtents  = 512  // of an orphan that one Tx deletes
-	reapFiles    = 256  // that one Tx deletes, when they are small
+	reapExtents  = 512  // extents that one Tx deletes
+	reapFiles    = 256  // small files that one Tx deletes
 	recoverBatch = 1024 // orphans per read in Recover
 )
 
-// reaper deletes orphans that no session holds open, on the leader. Their index is written by the
-// Txs that make them; nothing scans. The collector then deletes their stripes.
+// Reaper deletes the orphans that no session has open. Its methods may be called concurrently.
 type Reaper struct {
 	host    Host
 	cfg     Config
 	orphans orphanTable
-	work    chan struct{} // something may be to do
+	work    chan struct{} // signalled by Kick
 }
 
 // NewReaper returns a Reaper. It deletes nothing until Run is called.
@@ -31,7 +30,8 @@ func NewReaper(host Host, cfg Config) *Reaper {
 	return r
 }
 
-// Recover begins anew from the state: each orphan may be held by each session. Node.mu is held.
+// Recover reloads the orphans when the node becomes the leader. Any of the sessions may have any of
+// them open. The state must not change during the call.
 func (r *Reaper) Recover(from kv.Reader, sessions []fs.SessionID) error {
 	r.orphans.reset(uint64(max(r.cfg.Clock(), 1)))
 	after := fs.Ino(0)
@@ -76,7 +76,7 @@ func (r *Reaper) Kick() {
 	}
 }
 
-// Run works until the node closes. What failed is tried again after a while.
+// Run deletes orphans until ctx ends. After a failure it waits for retryDelay and tries again.
 func (r *Reaper) Run(ctx context.Context) {
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
@@ -97,7 +97,7 @@ func (r *Reaper) Run(ctx context.Context) {
 	}
 }
 
-// reapOrphans deletes the orphans that are ready, small ones many at a time.
+// reapOrphans deletes the orphans that are ready, in batches.
 func (r *Reaper) reapOrphans(ctx context.Context) error {
 	for {
 		inos := r.orphans.take()
@@ -108,7 +108,7 @@ func (r *Reaper) reapOrphans(ctx context.Context) error {
 			k := min(len(inos), reapFiles)
 			left, err := r.reap(ctx, inos[:k])
 			if err != nil {
-				r.orphans.add(inos, nil) // nobody holds them: ready again
+				r.orphans.add(inos, nil) // without holders they are ready again at once
 				return err
 			}
 			inos = append(left, inos[k:]...)
@@ -116,7 +116,7 @@ func (r *Reaper) reapOrphans(ctx context.Context) error {
 	}
 }
 
-// reap deletes a part of each orphan and returns those that have more.
+// reap deletes some extents of each orphan, and returns the orphans that have more.
 func (r *Reaper) reap(ctx context.Context, inos []fs.Ino) ([]fs.Ino, error) {
 	tx := &fs.Tx{}
 	each := max(reapExtents/len(inos), 8)

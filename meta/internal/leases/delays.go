@@ -6,11 +6,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// delays is how long changes have waited for a session to let go of what it kept.
+// delays records how long changes have waited for a holder to confirm invalidations.
 type delays struct {
 	total time.Duration
-	worst [2]time.Duration // in this minute and the one before
-	began time.Time        // when this minute did
+	worst [2]time.Duration // the longest wait in this minute and in the previous one
+	began time.Time        // the start of this minute
 }
 
 func (w *delays) add(d time.Duration, now time.Time) {
@@ -28,7 +28,8 @@ func (w *delays) rotate(now time.Time) {
 	}
 }
 
-// Delays tells how long a change has waited for a session at most in the last minute or two, and all together.
+// Delays returns the longest time that a change has waited for a session in the last one to two
+// minutes, and the total of all waits.
 func (t *Table) Delays(id fs.SessionID) (worst, all time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,7 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestDelaysAreReported: that a change waited for a mount is told for a minute or two, and the sum for good.
+// TestDelaysAreReported checks that the longest delay expires after two minutes, and the total
+// never does.
 func TestDelaysAreReported(t *testing.T) { synctest.Test(t, simulateDelaysAreReported) }
 
 func simulateDelaysAreReported(t *testing.T) {
@@ -19,7 +20,7 @@ func simulateDelaysAreReported(t *testing.T) {
 	r := k.Invalidate(other, []fs.Change{{Ino: 7}})
 	go func() {
 		time.Sleep(300 * time.Millisecond)
-		_, _, _ = k.Poll(t.Context(), slow, r.acks[0].upTo) // it has forgotten it, and is told nothing more until the test ends
+		_, _, _ = k.Poll(t.Context(), slow, r.acks[0].upTo) // confirms, then blocks until the test ends
 	}()
 	r.Wait(t.Context())
 	if worst, all := k.Delays(slow); worst != 300*time.Millisecond || all != worst {

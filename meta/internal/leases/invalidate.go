@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// recalled is what has to come before a change is acknowledged.
+// Pending is what must happen before a change may be acknowledged. The zero value waits for
+// nothing.
 type Pending struct {
 	table     *Table
 	acks      []ack
@@ -20,7 +21,8 @@ type ack struct {
 	upTo   uint64
 }
 
-// Invalidate asks all who may have kept what a session has changed to forget it. The change is visible to readers already.
+// Invalidate queues invalidations for every session but own that may have cached a changed item.
+// The changes must already be visible to readers.
 func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 	if t.active.Load() == 0 {
 		return p
@@ -30,8 +32,8 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 	defer t.mu.Unlock()
 	p.table, p.deadline = t, now
 	if len(changes) == 0 {
-		// It may be a Tx that is sent again after a reconnect. That changes nothing, but must not
-		// be acknowledged before the invalidations of its first attempt are.
+		// This may be a Tx that is replayed after a reconnect. It changes nothing, but must not be
+		// acknowledged before the invalidations of its first attempt are confirmed.
 		for _, h := range t.holders {
 			if at, ok := h.awaitedBy[own]; ok && now.Before(h.leaseEnd) {
 				p.await(h, at)
@@ -72,8 +74,8 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 	return p
 }
 
-// IncludeOldLeases makes a Tx that is sent again wait for the leases of the former leader, which may
-// have committed it and ended before its invalidations were confirmed.
+// IncludeOldLeases makes a replayed Tx wait for the leases of the previous leader, which may have
+// committed the Tx and failed before its invalidations were confirmed.
 func (t *Table) IncludeOldLeases(p *Pending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,7 +87,7 @@ func (t *Table) IncludeOldLeases(p *Pending) {
 	}
 }
 
-// await adds that a session has to have forgotten all before a position.
+// await adds the condition that a holder has confirmed all invalidations before upTo.
 func (p *Pending) await(h *holder, upTo uint64) {
 	if p.deadline.Before(h.leaseEnd) {
 		p.deadline = h.leaseEnd
@@ -99,7 +101,8 @@ func (p *Pending) await(h *holder, upTo uint64) {
 	p.acks = append(p.acks, ack{h, upTo})
 }
 
-// Wait returns when all have forgotten it, or have had to.
+// Wait blocks until every holder has confirmed its invalidations or its lease has expired, or until
+// ctx ends.
 func (p *Pending) Wait(ctx context.Context) {
 	if len(p.acks) == 0 && !p.oldLeases {
 		return
@@ -132,7 +135,8 @@ func (p *Pending) Wait(ctx context.Context) {
 	}
 }
 
-// waitFor returns when a session has forgotten it; false: nobody is to be waited for any more.
+// waitFor waits for one holder's confirmation. It returns false if the deadline has passed or ctx
+// has ended, so that the remaining holders need not be waited for.
 func (p *Pending) waitFor(ctx context.Context, a ack, late <-chan time.Time) bool {
 	for {
 		p.table.mu.Lock()
@@ -147,7 +151,7 @@ func (p *Pending) waitFor(ctx context.Context, a ack, late <-chan time.Time) boo
 			p.table.mu.Lock()
 			done := a.holder.confirmed >= a.upTo
 			p.table.mu.Unlock()
-			if !done { // this node leads no longer, so nobody can ask it here
+			if !done { // the node has resigned, so no confirmation can arrive
 				<-late
 				return false
 			}

@@ -24,7 +24,7 @@ func cachingMount(inodes ...fs.Ino) (*Table, uint64) {
 	return k, at
 }
 
-// startPoll starts a poll and returns when it waits or has ended.
+// startPoll starts a poll, and returns once it blocks or has ended.
 func startPoll(t *testing.T, k *Table, at uint64) <-chan []fs.Change {
 	got := make(chan []fs.Change, 1)
 	go func() {

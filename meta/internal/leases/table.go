@@ -12,42 +12,41 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// keepers knows which sessions may have kept what they read, so that a change by another one is acknowledged only when they have let go of it, or
-// their lease is over. It is the leader's, in memory.
+// Table tracks which sessions may have cached which items. Its methods may be called concurrently.
 type Table struct {
 	seed   maphash.Seed
-	active atomic.Int32 // sessions that keep
+	active atomic.Int32 // len(holders) + len(unclaimed), for reading without mu
 
 	mu           sync.Mutex
 	holders      map[fs.SessionID]*holder
-	recent       [256]uint64             // keys of what changed last: that at position p at p % len
-	nextChange   uint64                  // position of the next
-	unclaimed    map[fs.SessionID]string // names; they kept under the leader before, and have not come here yet
-	oldLeasesEnd time.Time               // when that does not matter any more
-	lockGraceEnd time.Time               // until then they may still say which locks they had
+	recent       [256]uint64             // keys of the latest changes; position p is at p % len
+	nextChange   uint64                  // position of the next change
+	unclaimed    map[fs.SessionID]string // names of caching sessions that have not registered yet
+	oldLeasesEnd time.Time               // when the previous leader's leases have expired
+	lockGraceEnd time.Time               // until when unclaimed sessions may reclaim their locks
 }
 
-// holder is a session that keeps what it reads.
+// holder is a session that caches metadata under a lease. Table.mu guards its fields.
 type holder struct {
 	id          fs.SessionID
-	cached      map[uint64]struct{} // what it may have kept, by key: see inode and entry
-	invalidated map[uint64]uint64   // what it was told to forget and may not have yet, and the position behind that
-	overflowed  bool                // it may have kept anything
-	openReads   int                 // reads of which nobody knows yet what they tell: while there are any, it may keep anything
-	leaseEnd    time.Time           // its lease: when it stops to use what it keeps, unless it asks before
-	delays      delays              // of changes, for it
+	cached      map[uint64]struct{} // keys of the items that it may have cached
+	invalidated map[uint64]uint64   // by key, the position after each unconfirmed invalidation
+	overflowed  bool                // too much to track: it may have cached anything
+	openReads   int                 // reads in trackAll; it may cache anything meanwhile
+	leaseEnd    time.Time           // when it stops using its cache, unless it renews
+	delays      delays
 
-	awaitedBy map[fs.SessionID]uint64 // the position that a session's changes wait for, until done reaches it
+	awaitedBy map[fs.SessionID]uint64 // by writer, the unconfirmed position that its changes wait for
 
-	queue     []fs.Change   // changes from position done on; a response may be lost, so they stay
-	next      uint64        // position behind queue
-	confirmed uint64        // all before it is forgotten there
-	queued    chan struct{} // closed when next grows; nil: no poll waits
-	progress  chan struct{} // closed when done grows
-	removed   chan struct{} // closed when it is not a keeper here any more
+	queue     []fs.Change   // invalidations from position confirmed on
+	next      uint64        // the position after the queue
+	confirmed uint64        // it has confirmed all invalidations before this position
+	queued    chan struct{} // closed when next advances; nil if no poll waits
+	progress  chan struct{} // closed when confirmed advances
+	removed   chan struct{} // closed when it is removed from the table
 }
 
-// maxTracked bounds what is known of a session. Mounts begin anew long before.
+// maxTracked limits the keys per holder. Mounts clear their caches long before they reach it.
 const maxTracked = 4 * fs.MostKept
 
 // New returns an empty table.
@@ -58,8 +57,8 @@ func New() *Table {
 // Active reports whether any session may be caching metadata.
 func (t *Table) Active() bool { return t.active.Load() > 0 }
 
-// Lead begins anew: those who kept things under the leader before, who answered nobody after since, have to come, or their time to end, before
-// anything changes.
+// Lead starts a term with the given sessions. The previous leader granted no lease after since. No
+// change is acknowledged until every caching session has registered or those leases have expired.
 func (t *Table) Lead(sessions []fs.SessionInfo, since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,10 +70,10 @@ func (t *Table) Lead(sessions []fs.SessionInfo, since time.Time) {
 			t.unclaimed[s.ID] = s.Name
 		}
 	}
-	t.active.Store(int32(len(t.unclaimed))) // until the first change after that finds out
+	t.active.Store(int32(len(t.unclaimed))) // Invalidate drops those that never register
 }
 
-// Resign ends what is kept under this leader: who waits to be told of changes must ask the next one.
+// Resign removes all holders. Their polls end, and they must register with the next leader.
 func (t *Table) Resign() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +88,8 @@ func (t *Table) resignLocked() {
 	t.countLocked()
 }
 
-// SessionOpened hears of a new session: one of the same mount is of an earlier life of it.
+// SessionOpened is called for each new session. An unclaimed session with the same name belonged to
+// an earlier process of that mount, and is no longer waited for.
 func (t *Table) SessionOpened(name string) {
 	if t.active.Load() == 0 {
 		return
@@ -104,14 +104,14 @@ func (t *Table) SessionOpened(name string) {
 	t.countLocked()
 }
 
-// SessionEnded forgets a session.
+// SessionEnded removes a session.
 func (t *Table) SessionEnded(id fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.unclaimed, id)
 	if h := t.holders[id]; h != nil {
 		delete(t.holders, id)
-		h.confirmed = h.next // it keeps nothing any more
+		h.confirmed = h.next // it has no cache any more
 		close(h.removed)
 		t.countLocked()
 	}
@@ -119,7 +119,7 @@ func (t *Table) SessionEnded(id fs.SessionID) {
 
 func (t *Table) countLocked() { t.active.Store(int32(len(t.holders) + len(t.unclaimed))) }
 
-// register takes in a session that has kept nothing yet.
+// register adds or resets a holder with an empty cache, and returns its position.
 func (t *Table) register(id fs.SessionID) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,8 +131,8 @@ func (t *Table) register(id fs.SessionID) uint64 {
 		t.countLocked()
 	}
 	h.cached, h.invalidated, h.overflowed, h.queue = map[uint64]struct{}{}, map[uint64]uint64{}, false, nil
-	// The request may be a late one from a dead connection. A new position makes the live poll
-	// begin anew too, since nothing that it has cached is tracked any more.
+	// This may be a delayed request from a dead connection. A new position makes the live poll
+	// start over too, since nothing that it has cached is tracked any more.
 	h.advance()
 	t.confirmLocked(h, h.next)
 	return h.next
@@ -148,8 +148,9 @@ func (t *Table) confirmLocked(h *holder, done uint64) {
 	}
 }
 
-// Poll implements fs.Meta.Recalls. After a reconnect the poll of the dead connection may still be
-// waiting beside the live one, so a response consumes nothing: only the next done does.
+// Poll implements fs.Meta.Recalls: it confirms the invalidations before done, and waits for more.
+// After a reconnect the dead connection's poll may still be waiting beside the live one, so a
+// response consumes nothing. Only the next confirmation does.
 func (t *Table) Poll(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Change, uint64, error) {
 	if done == 0 {
 		return nil, t.register(id), nil
@@ -178,10 +179,11 @@ func (t *Table) Poll(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Ch
 			return nil, done, fs.E("recalls", fs.KindOf(err), "", err)
 		}
 	}
-	return []fs.Change{{}}, 0, nil // it has to begin anew
+	return []fs.Change{{}}, 0, nil // it must clear its cache and register again
 }
 
-// Renew lets a session use what it keeps for a while, once it has forgotten all that it is told before a position. 0: it keeps nothing here.
+// Renew extends a session's lease. The lease is valid once the session has processed all
+// invalidations before the returned position. It returns 0 if the session is not registered.
 func (t *Table) Renew(id fs.SessionID) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -193,10 +195,11 @@ func (t *Table) Renew(id fs.SessionID) uint64 {
 	return h.next
 }
 
-// lockGrace is how long sessions that a new leader does not know yet have to tell it of their locks.
+// lockGrace is how long sessions have to reclaim their file locks at a new leader.
 const lockGrace = 2 * time.Second
 
-// AwaitLockReclaim returns when nobody can have a lock any more that is not known here.
+// AwaitLockReclaim waits until no session can hold a file lock that this leader does not know
+// about.
 func (t *Table) AwaitLockReclaim(ctx context.Context) error {
 	for t.active.Load() > 0 {
 		t.mu.Lock()
@@ -212,7 +215,7 @@ func (t *Table) AwaitLockReclaim(ctx context.Context) error {
 	return nil
 }
 
-// enqueue puts a change in line for a session.
+// enqueue queues an invalidation.
 func (h *holder) enqueue(c fs.Change) {
 	h.queue = append(h.queue, c)
 	h.advance()

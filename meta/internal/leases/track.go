@@ -30,15 +30,15 @@ func (t *Table) DentryKey(dir fs.Ino, name string) uint64 {
 	return maphash.String(t.seed, name) ^ t.InodeKey(dir)
 }
 
-// position is where the changes are that come from now on.
+// position returns the position of the next change.
 func (t *Table) position() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.nextChange
 }
 
-// trackIfUnchanged remembers that a session may keep some things that it read since a position. It returns false if one of them has changed meanwhile: whoever
-// made that change did not know.
+// trackIfUnchanged tracks items that a session has read since a position. It returns false if one
+// of them has changed in the meantime, because the writer did not know to invalidate it.
 func (t *Table) trackIfUnchanged(id fs.SessionID, since uint64, keys []uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,7 +58,7 @@ func (t *Table) trackIfUnchanged(id fs.SessionID, since uint64, keys []uint64) b
 	return true
 }
 
-// track remembers that a session may keep some things, whatever happens to them from now on.
+// track records that a session may cache some items.
 func (t *Table) track(id fs.SessionID, keys []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,7 +68,7 @@ func (t *Table) track(id fs.SessionID, keys []uint64) {
 }
 
 func (t *Table) trackLocked(h *holder, keys []uint64) {
-	h.leaseEnd = time.Now().Add(fs.KeptFor) // of the answer too, without a lease
+	h.leaseEnd = time.Now().Add(fs.KeptFor) // a response may be cached even without a lease
 	if h.overflowed = h.overflowed || len(h.cached)+len(keys) > maxTracked; h.overflowed {
 		return
 	}
@@ -77,7 +77,7 @@ func (t *Table) trackLocked(h *holder, keys []uint64) {
 	}
 }
 
-// TrackTx remembers that a session may keep what it is about to be answered to a Tx.
+// TrackTx tracks the items that a session may cache from the result of its Tx.
 func (t *Table) TrackTx(id fs.SessionID, tx *fs.Tx) {
 	var keys []uint64
 	inode := func(ino fs.Ino) { keys = append(keys, t.InodeKey(ino)) }
@@ -89,7 +89,7 @@ func (t *Table) TrackTx(id fs.SessionID, tx *fs.Tx) {
 		case *fs.Link:
 			inode(op.Ino)
 			keys = append(keys, t.DentryKey(op.Parent, op.Name))
-		case *fs.Rename: // it has the inodes from before
+		case *fs.Rename: // its inodes are tracked already
 			keys = append(keys, t.DentryKey(op.Parent, op.Name), t.DentryKey(op.NewParent, op.NewName))
 		case *fs.SetAttr:
 			inode(op.Ino)
@@ -102,7 +102,8 @@ func (t *Table) TrackTx(id fs.SessionID, tx *fs.Tx) {
 	t.track(id, keys)
 }
 
-// trackAll says that a session may keep anything, until it is known what a read tells it: then done is called.
+// trackAll treats a session as if it cached everything, until the caller has tracked the result of
+// a read and calls done.
 func (t *Table) trackAll(id fs.SessionID) (done func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

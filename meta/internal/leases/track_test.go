@@ -6,13 +6,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestHolderIsInvalidated: whoever may keep something is told of its next change, also when changes come while it is answered.
+// TestHolderIsInvalidated checks that a session that may cache an item is sent its next change,
+// even if the item changes while the session reads it.
 func TestHolderIsInvalidated(t *testing.T) {
 	const mine, other = fs.SessionID(1), fs.SessionID(2)
 	change := []fs.Change{{Ino: 7}}
 	for _, tt := range []struct {
 		name string
-		keep bool // the answer
+		keep bool // whether the response may be cached
 		do   func(k *Table, key []uint64) bool
 	}{
 		{"a read", true, func(k *Table, key []uint64) bool { return k.trackIfUnchanged(mine, k.position(), key) }},

@@ -16,18 +16,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// lockTable keeps flock(2) and POSIX record locks in the leader's memory: no Tx
-// each, since databases take several per transaction. It is lost with the leader.
+// Table holds the locks of all sessions. Its methods may be called concurrently.
 type Table struct {
 	mu    sync.Mutex
-	cause error // why it takes no locks; nil: this node leads
+	cause error // why requests are refused; nil while this node leads
 	files map[lockKey]*fileLocks
-	// blocked counts the waiting requests of an owner's, to find deadlocks without
-	// looking at every file.
+	// blocked indexes the waiting requests by owner, so that deadlock detection need not visit
+	// every file.
 	blocked map[lockOwner][]*lockWaiter
 }
 
-// lockKey tells one inode's two kinds of lock apart: they do not meet.
+// lockKey separates an inode's flock locks from its POSIX locks. The two kinds never conflict.
 type lockKey struct {
 	ino   fs.Ino
 	flock bool
@@ -46,7 +45,7 @@ type heldLock struct {
 	pid        uint32
 }
 
-// fileLocks are sorted by start; waiters are in the order of their arrival.
+// fileLocks holds the locks of one file, sorted by start, and its waiters in order of arrival.
 type fileLocks struct {
 	held    []heldLock
 	waiters []*lockWaiter
@@ -62,7 +61,7 @@ func New() *Table {
 	return &Table{files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}}
 }
 
-// Set takes or releases a lock for a session, as fs.Meta.Lock says.
+// Set implements fs.Meta.Lock: it acquires or releases a lock for a session.
 func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
 	key, want, err := lockRequest("lock", session, l)
 	if err != nil {
@@ -80,7 +79,7 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	}
 	if _, blocked := f.conflict(want); !blocked {
 		f.put(want)
-		t.grantLocked(key, f) // an unlock or a downgrade may let others in
+		t.grantLocked(key, f) // an unlock or a downgrade may unblock waiters
 		t.mu.Unlock()
 		return nil
 	}
@@ -92,7 +91,7 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 		t.mu.Unlock()
 		return fs.E("lock", fs.KindDeadlock, "", nil)
 	}
-	if key.flock { // flock(2) gives up the old lock when a conversion has to wait
+	if key.flock { // flock(2) releases the old lock when a conversion has to wait
 		f.put(heldLock{lockOwner: want.lockOwner, typ: fs.Unlock, start: want.start, end: want.end})
 		t.grantLocked(key, f)
 	}
@@ -109,7 +108,7 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	select {
-	case err := <-w.granted: // granted just now
+	case err := <-w.granted: // granted in the meantime
 		return err
 	default:
 	}
@@ -134,7 +133,7 @@ func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	return l, nil
 }
 
-// ReleaseSession drops all locks and waits of a session.
+// ReleaseSession releases a session's locks and fails its waiting requests.
 func (t *Table) ReleaseSession(session fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,14 +149,15 @@ func (t *Table) ReleaseSession(session fs.SessionID) {
 	}
 }
 
-// Open begins to take locks.
+// Open makes the table accept requests again after Reset.
 func (t *Table) Open() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cause = nil
 }
 
-// Reset drops everything and takes no more locks: this node leads no longer.
+// Reset releases all locks, and fails waiting and future requests with cause. It is called when the
+// leadership changes.
 func (t *Table) Reset(cause error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -182,7 +182,7 @@ func lockRequest(op string, session fs.SessionID, l fs.Lock) (lockKey, heldLock,
 	return lockKey{l.Ino, l.Flock}, h, nil
 }
 
-// conflict finds a lock of another owner that excludes want.
+// conflict finds another owner's lock that conflicts with want.
 func (f *fileLocks) conflict(want heldLock) (heldLock, bool) {
 	if want.typ == fs.Unlock {
 		return heldLock{}, false
@@ -203,8 +203,8 @@ func (h *heldLock) excludes(w *heldLock) bool {
 		(h.typ == fs.LockWrite || w.typ == fs.LockWrite)
 }
 
-// put makes the range the owner's with the new type: what the owner had there is cut
-// away or split, and neighbours of the same type are merged.
+// put sets the owner's lock type for a range. The owner's existing locks there are trimmed or
+// split, and adjacent locks of the same type are merged.
 func (f *fileLocks) put(n heldLock) {
 	out := make([]heldLock, 0, len(f.held)+2)
 	for _, h := range f.held {
@@ -214,7 +214,7 @@ func (f *fileLocks) put(n heldLock) {
 		}
 		same := h.typ == n.typ
 		if h.end < n.start && !(same && h.end+1 == n.start) || h.start > n.end && !(same && n.end+1 == h.start) {
-			out = append(out, h) // elsewhere
+			out = append(out, h) // neither overlapping nor mergeable
 			continue
 		}
 		if same {
@@ -247,8 +247,8 @@ func (f *fileLocks) put(n heldLock) {
 	f.held = out
 }
 
-// grantLocked lets in the waiters that nothing excludes any more, the oldest first, and
-// forgets a file without locks.
+// grantLocked grants the waiting requests that no longer conflict, oldest first, and removes a file
+// that has no locks left.
 func (t *Table) grantLocked(key lockKey, f *fileLocks) {
 	for again := true; again; {
 		again = false
@@ -283,8 +283,8 @@ func (t *Table) cancelWaiterLocked(w *lockWaiter) {
 	}
 }
 
-// deadlockLocked tells whether waiting for want would close a cycle: whether one of the owners
-// it waits for waits, directly or through others, for want's owner.
+// deadlockLocked reports whether waiting for want would close a cycle, because an owner that blocks
+// it is waiting, directly or indirectly, for want's owner.
 func (t *Table) deadlockLocked(key lockKey, want heldLock) bool {
 	seen := map[lockOwner]bool{}
 	var reaches func(key lockKey, w heldLock) bool

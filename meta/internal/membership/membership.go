@@ -15,36 +15,36 @@ import (
 )
 
 const (
-	maxVoters = 5 // more would make every commit slower, and two may be lost already
-	// maxMembers leaves room for a copy that takes over the place of a voter at once.
+	maxVoters = 5 // five tolerate two failures; more would slow every commit
+	// maxMembers leaves room for a non-voter that can replace a voter at once.
 	maxMembers = maxVoters + 1
 )
 
-// member is a node that takes part, or could.
+// Node is what the leader knows about a member, or about a node that could become one.
 type Node struct {
 	Name, Addr string
 	Host, Zone string
-	Self       bool // this node, which leads
+	Self       bool // it is the leader itself
 
-	InConfig   bool   // it is in raft's configuration, there with the address
-	ConfigAddr string // the address in the configuration
+	InConfig   bool   // it is in the raft configuration
+	ConfigAddr string // its address in the configuration
 	Voter      bool   // it votes
-	Listed     bool   // the node that asks us to choose knows it: it is expected to come back
-	Up         bool   // it answers now
-	Ready      bool   // it has been up for long enough, and has the whole log
-	Lost       bool   // it has been away for long enough to be replaced
-	Leaving    bool   // it is being taken out
+	Listed     bool   // it is in the list of candidates, so it is expected back if it is down
+	Up         bool   // it is reachable now
+	Ready      bool   // it has been up long enough to vote, and has caught up
+	Lost       bool   // it has been down long enough to be replaced
+	Leaving    bool   // it is being removed from the cluster
 }
 
-// stepKind is a change of raft's configuration.
+// StepKind is a kind of configuration change.
 type StepKind uint8
 
 const (
-	SetAddress  StepKind = iota // it has another address
-	AddNonVoter                 // it gets a copy
+	SetAddress  StepKind = iota // update a member's address
+	AddNonVoter                 // add a member that replicates but does not vote
 	Promote                     // it votes
-	Demote                      // it votes no longer
-	Remove                      // it gets nothing any more
+	Demote
+	Remove // remove a non-voter
 )
 
 func (k StepKind) String() string {
@@ -54,13 +54,13 @@ func (k StepKind) String() string {
 type Step struct {
 	Kind StepKind
 	Name string
-	Addr string // for stepMove and stepInvite
+	Addr string // for SetAddress and AddNonVoter
 }
 
-// quorum is how many of n voters must agree.
+// Quorum returns the size of a majority of n voters.
 func Quorum(n int) int { return n/2 + 1 }
 
-// faultTolerance is how many more voters may fail now; negative: nothing can be decided.
+// faultTolerance returns how many more voters may fail. It is negative if there is no quorum.
 func faultTolerance(voters []*Node) int {
 	up := 0
 	for _, m := range voters {
@@ -71,7 +71,8 @@ func faultTolerance(voters []*Node) int {
 	return up - Quorum(len(voters))
 }
 
-// votersFor is how many voters there are on so many hosts. Two are worse than one: either's loss would stop both.
+// votersFor returns the number of voters for a number of hosts. It is odd: two voters are worse
+// than one, because the loss of either stops both.
 func votersFor(hosts int) int {
 	switch {
 	case hosts >= 5:
@@ -82,7 +83,8 @@ func votersFor(hosts int) int {
 	return 1
 }
 
-// reform returns the next changes, to be made one right after the other. There are none when all is as it should be.
+// Plan returns the next changes, to be made one after another without a pause. It returns none if
+// the configuration is as it should be. It may clear the Addr of nodes in all.
 func Plan(all []*Node) []Step {
 	dropStaleAddresses(all)
 	if s := updateAddresses(all); len(s) > 0 {
@@ -100,7 +102,8 @@ func Plan(all []*Node) []Step {
 	return changeNonVoters(all)
 }
 
-// dropStaleAddresses forgets the address of a node that another one has too, which is there: the machine was set up anew.
+// dropStaleAddresses clears the address of an unreachable node if a reachable one has the same
+// address, which means that the machine was reinstalled.
 func dropStaleAddresses(all []*Node) {
 	for _, m := range all {
 		if !m.Up && slices.ContainsFunc(all, func(o *Node) bool { return o != m && o.Up && o.Addr == m.Addr }) {
@@ -109,8 +112,9 @@ func dropStaleAddresses(all []*Node) {
 	}
 }
 
-// updateAddresses takes over those that have changed. An address belongs to who has it now: who had it before is gone, and until it is replaced it keeps
-// its vote under one that leads nowhere.
+// updateAddresses returns the steps that bring changed addresses into the configuration. A voter
+// whose address now belongs to another node keeps its vote under a dummy address until it is
+// replaced.
 func updateAddresses(all []*Node) []Step {
 	var out []Step
 	for _, m := range all {
@@ -122,10 +126,10 @@ func updateAddresses(all []*Node) []Step {
 	return out
 }
 
-// nowhere is the address of a voter whose address another node has.
+// nowhere returns the dummy address for a voter.
 func nowhere(name string) string { return "nowhere:" + name }
 
-// evict frees m's address.
+// evict returns the step that frees m's address, if another member has it.
 func evict(all []*Node, m *Node) []Step {
 	for _, o := range all {
 		if o == m || !o.InConfig || o.ConfigAddr != m.Addr {
@@ -139,8 +143,8 @@ func evict(all []*Node, m *Node) []Step {
 	return nil
 }
 
-// chooseVoters returns who should vote: this node, and others on hosts of their own, spread over zones. Who votes already is
-// preferred.
+// chooseVoters returns the nodes that should vote: the leader, and others on separate hosts, spread
+// over zones. It prefers current voters.
 func chooseVoters(all, now []*Node) []*Node {
 	hosts, zones := map[string]bool{}, map[string]int{}
 	var fit, out []*Node
@@ -150,7 +154,7 @@ func chooseVoters(all, now []*Node) []*Node {
 			hosts[m.Host] = true
 		}
 	}
-	if len(fit) == 0 { // this node is to go, and nobody can take over yet
+	if len(fit) == 0 { // the leader is leaving, and no node can take over yet
 		return now
 	}
 	want := votersFor(len(hosts))
@@ -171,7 +175,7 @@ func chooseVoters(all, now []*Node) []*Node {
 		zones[next.Zone]++
 	}
 	if len(out) < len(now) && len(now)%2 == 1 && faultTolerance(out) <= faultTolerance(now) && allExpectedBack(now) {
-		return now // who is away comes back one day, and until then fewer would not bear more
+		return now // the missing voters will return, and fewer would tolerate no more failures
 	}
 	return out
 }
@@ -186,7 +190,7 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// allExpectedBack tells whether all voters are known and each has a host of its own.
+// allExpectedBack reports whether all voters are listed and on separate hosts.
 func allExpectedBack(voters []*Node) bool {
 	hosts := map[string]bool{}
 	for _, m := range voters {
@@ -198,7 +202,8 @@ func allExpectedBack(voters []*Node) bool {
 	return true
 }
 
-// changeVoters returns the way from some voters to others on which, at each step, as many may fail as can be.
+// changeVoters returns the steps from one set of voters to another, ordered so that fault tolerance
+// is as high as possible after each.
 func changeVoters(now, then []*Node) []Step {
 	var lost, promote, demote []Step
 	for _, m := range now {
@@ -218,7 +223,7 @@ func changeVoters(now, then []*Node) []Step {
 	return slices.Concat(lost, promote, demote)
 }
 
-// changeNonVoters gives copies to nodes that may vote later, on hosts that have none, and takes them from who is gone.
+// changeNonVoters removes lost non-voters, and adds new ones on hosts that have no member.
 func changeNonVoters(all []*Node) []Step {
 	hosts, n := map[string]bool{}, 0
 	var out []Step

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// world is some nodes and raft's configuration, as reform sees them.
+// world is a set of nodes and their raft configuration, as Plan sees them.
 type world struct {
 	all []*Node
 }
@@ -28,7 +28,7 @@ func (w *world) voters() []*Node {
 	return slices.DeleteFunc(slices.Clone(w.all), func(m *Node) bool { return !m.Voter })
 }
 
-// apply does what raft would.
+// apply carries out a step as raft would.
 func (w *world) apply(s Step) error {
 	m := w.find(s.Name)
 	if m == nil {
@@ -66,7 +66,8 @@ func (w *world) String() string {
 	return b.String()
 }
 
-// converge lets the leader change the members until it is content, and returns the steps. Each leaves a majority that answers if there was one before.
+// converge applies Plan until it returns nothing, and returns all steps. It checks that each step
+// leaves a reachable quorum.
 func (w *world) converge(t *testing.T) (all []Step) {
 	t.Helper()
 	for range 20 {
@@ -84,7 +85,7 @@ func (w *world) converge(t *testing.T) (all []Step) {
 			}
 			all = append(all, s)
 		}
-		for _, m := range w.all { // what is invited catches up
+		for _, m := range w.all { // new members catch up
 			m.Ready = m.InConfig && m.Up
 		}
 	}
@@ -92,7 +93,7 @@ func (w *world) converge(t *testing.T) (all []Step) {
 	return nil
 }
 
-// TestPlan has a table of what a person sees happen.
+// TestPlan checks which nodes vote in typical situations.
 func TestPlan(t *testing.T) {
 	node := func(name string) *Node {
 		return &Node{Name: name, Addr: name + ":1", Host: name, Listed: true, Up: true}
@@ -111,7 +112,7 @@ func TestPlan(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		nodes []*Node
-		want  string // voters
+		want  string // names of the voters
 	}{
 		{"alone", []*Node{founder()}, "a"},
 		{"two are one and a copy", []*Node{founder(), node("b")}, "a"},
@@ -144,7 +145,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestPlanUnderRandomChurn has nodes come, go and move, and checks that in the end as many may fail as can be.
+// TestPlanUnderRandomChurn has nodes join, fail and change addresses, and checks that fault
+// tolerance always returns to its maximum.
 func TestPlanUnderRandomChurn(t *testing.T) {
 	rng := testkit.Rand(t)
 	for range 300 {
@@ -180,7 +182,7 @@ func randomWorld(rng *rand.Rand) *world {
 	return w
 }
 
-// randomEvent lets one thing happen that leaves a majority.
+// randomEvent applies one random event that preserves the quorum.
 func (w *world) randomEvent(rng *rand.Rand) {
 	m := w.all[rng.IntN(len(w.all))]
 	switch rng.IntN(4) {
@@ -194,7 +196,7 @@ func (w *world) randomEvent(rng *rand.Rand) {
 		m.Listed = rng.IntN(4) > 0
 	case 2:
 		m.Up, m.Ready, m.Lost, m.Listed = true, m.InConfig, false, true
-	case 3: // another leads
+	case 3: // the leader changes
 		if m.Voter && m.Up {
 			for _, o := range w.all {
 				o.Self = o == m

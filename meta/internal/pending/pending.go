@@ -20,26 +20,24 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// gen numbers the Txs that a leader accepted, from 1 in each term of leading. What is accepted
-// is applied in this order.
+// Gen numbers the Txs that a leader accepts, starting at 1 in each term. They are applied in this
+// order.
 type Gen uint64
 
-// pending holds what accepted Txs changed that are not applied yet, over the applied
-// state. Each key remembers who wrote it, so that a read can tell its own session's
-// promises from those made to others. Guarded by Node.mu.
+// Writes holds the latest pending write of each key.
 type Writes struct {
 	keys    *btreemap.BTreeMap[[]byte, value]
-	applied Gen // the last Tx that is in the store
+	applied Gen // the last Tx that has been applied to the store
 }
 
-// pendingValue is the newest value of a key.
+// value is the latest pending write of a key.
 type value struct {
 	val     []byte
 	deleted bool
-	gen     Gen          // of the Tx that wrote it
-	session fs.SessionID // of that Tx
-	// other is the last gen at which another session wrote the key; 0: none, as
-	// far as is known.
+	gen     Gen          // the Tx that wrote it
+	session fs.SessionID // the session of that Tx
+	// other is the last Tx of another session that wrote the key, or 0 if none is known to be
+	// pending.
 	other Gen
 }
 
@@ -48,7 +46,7 @@ func New() *Writes {
 	return &Writes{keys: btreemap.New[[]byte, value](32, bytes.Compare)}
 }
 
-// Add puts a Tx's changes over all before it. It keeps their keys and values.
+// Add lays the changes of a Tx over all earlier ones. It retains their keys and values.
 func (p *Writes) Add(delta *kv.Overlay, g Gen, session fs.SessionID) {
 	delta.Changes(func(k, v []byte, deleted bool) bool {
 		n := value{val: v, deleted: deleted, gen: g, session: session}
@@ -56,15 +54,14 @@ func (p *Writes) Add(delta *kv.Overlay, g Gen, session fs.SessionID) {
 		if n.other = old.other; ok && old.session != session {
 			n.other = old.gen
 		}
-		if n.other > p.applied { // rare, and else of no account
+		if n.other > p.applied { // rare; otherwise other is irrelevant
 			p.keys.ReplaceOrInsert(k, n)
 		}
 		return true
 	})
 }
 
-// Drop forgets the changes of a Tx that has been applied, except where a later one
-// has overwritten them.
+// Drop removes the writes of a Tx that has been applied, unless a later Tx has overwritten them.
 func (p *Writes) Drop(delta *kv.Overlay, g Gen) {
 	delta.Changes(func(k, _ []byte, _ bool) bool {
 		if _, v, ok := p.keys.Get(k); ok && v.gen <= g {
@@ -75,23 +72,20 @@ func (p *Writes) Drop(delta *kv.Overlay, g Gen) {
 	p.applied = g
 }
 
-// reset forgets everything: leading begins or ends.
+// Reset removes all writes. It is called when a term begins or ends.
 func (p *Writes) Reset() {
 	p.keys = btreemap.New[[]byte, value](32, bytes.Compare)
 	p.applied = 0
 }
 
-// view is what one session sees: accepted Txs over the applied state. It notes what it
-// saw that others were only promised. For one goroutine, while Node.mu is held at least for reading.
+// View is the state as one session sees it. It implements kv.Reader.
 type View struct {
 	p       *Writes
 	base    kv.Reader
 	session fs.SessionID
-	// foreign is the last gen that must be committed before what was read may be told to the
-	// session; 0: nothing.
 	foreign Gen
-	// ownOnly hides what other sessions were promised instead of noting it, with what the session itself
-	// was promised of the same keys before.
+	// ownOnly hides a key's pending writes if the latest one is another session's. That includes
+	// the session's own earlier writes of the key.
 	ownOnly bool
 }
 
@@ -110,7 +104,7 @@ func (p *Writes) OwnView(base kv.Reader, session fs.SessionID) *View {
 // Tx must be committed before the result of the reads is returned to the session.
 func (v *View) Foreign() Gen { return v.foreign }
 
-// observe notes that a key's pending value was read, and tells whether the view shows it.
+// observe records that a key's pending value was read, and reports whether the view shows it.
 func (v *View) observe(key []byte, pv *value) bool {
 	if v.ownOnly {
 		return pv.session == v.session
@@ -149,8 +143,8 @@ func (v *View) Scan(lo, hi []byte, reverse bool, fn func(k, val []byte) bool) er
 	return over.Scan(lo, hi, reverse, fn)
 }
 
-// within copies the pending changes of a range into an overlay over the base. Ranges are
-// small: an inode's extents, a directory's entries not yet committed.
+// within copies the pending writes in a range into an overlay over the base. Such ranges are small:
+// one inode's extents, or a directory's uncommitted entries.
 func (v *View) within(lo, hi []byte) (*kv.Overlay, bool) {
 	if v.p.keys.Len() == 0 {
 		return nil, false

@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// TestViewVisibility holds a view to what each session may see of pending keys.
+// TestViewVisibility checks which pending writes each session sees, and which it must wait for.
 func TestViewVisibility(t *testing.T) {
 	base := kv.NewMem()
 	for _, k := range []string{"a", "b", "d", "g"} {

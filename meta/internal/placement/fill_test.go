@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// fill writes to servers of so many bytes, one on each host, until nothing can be written for some time, as clients and the leader do
-// it. It returns how much data that was.
+// fill simulates clients and a leader that write to servers of the given sizes, one per host, until
+// writes keep failing. It returns the number of user bytes written.
 func fill(t *testing.T, room []uint64) (data uint64) {
 	t.Helper()
 	rng := testkit.Rand(t)
@@ -71,17 +71,18 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 	return data
 }
 
-// TestUnequalDisks: servers of different sizes take as much as theory allows.
+// TestUnequalDisks checks that servers of different sizes are filled to nearly the theoretical
+// limit.
 func TestUnequalDisks(t *testing.T) {
 	for _, c := range []struct {
 		sizes []uint64
-		least float64 // of what theory allows
+		least float64 // fraction of the theoretical limit
 	}{
 		{[]uint64{1, 2, 4}, 0.99}, // 2+1 over all, then 1+1
 		{[]uint64{1, 1, 2, 4}, 0.99},
 		{[]uint64{4, 4, 4, 4}, 0.99},
 		{[]uint64{1, 2, 3, 4, 5}, 0.99},
-		{[]uint64{1, 2, 3, 4, 5, 6}, 0.94}, // 4+2 over all: few groups of so many members leave somebody out
+		{[]uint64{1, 2, 3, 4, 5, 6}, 0.94}, // 4+2 over all: few groups that wide leave out a server
 		{[]uint64{1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 4}, 0.99},
 	} {
 		room := make([]uint64, len(c.sizes))

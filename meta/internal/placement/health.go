@@ -11,22 +11,23 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// report is the last word of a server.
+// report is the latest status of a server.
 type report struct {
 	fs.ServerStatus
 	at        int64 // ns
-	healthyAt int64 // ns, when it last was
+	healthyAt int64 // when it last reported no failure, in ns
 }
 
-// snapshotReports returns the servers that have reported.
+// snapshotReports returns a copy of the latest reports.
 func (p *Placer) snapshotReports() map[fs.ServerID]report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.reports)
 }
 
-// awaitsFirstReports tells whether to wait for first reports: a leader that has just begun must not take silence
-// for sickness. Heard was asked for before the map was read, so that the map has whoever reported together with those.
+// awaitsFirstReports reports whether planning must wait, because a new leader must not mistake
+// silence for failure. The caller takes heard before it reads m, so that m has every server that
+// reported together with those in heard.
 func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -41,7 +42,8 @@ func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]repo
 	return false
 }
 
-// Report takes in reports. That a server fails or is slow may be the word of a writer whose own connection is bad, so the server is asked.
+// Report records status reports. One without a capacity is a client's complaint about a server. The
+// fault may be in the client's own link, so the server is probed instead.
 func (p *Placer) Report(status []fs.ServerStatus) {
 	own := make([]fs.ServerStatus, 0, len(status))
 	for _, s := range status {
@@ -54,10 +56,10 @@ func (p *Placer) Report(status []fs.ServerStatus) {
 	p.observe(own)
 }
 
-// probeTimeout is how long a server may take to say how it is.
+// probeTimeout is how long a server may take to respond to a probe.
 const probeTimeout = time.Second
 
-// probe takes in what a server says of itself, or that it says nothing. It returns at once.
+// probe asks a server for its status in the background, and records the response or the failure.
 func (p *Placer) probe(id fs.ServerID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,7 +89,7 @@ func (p *Placer) probe(id fs.ServerID) {
 	}()
 }
 
-// observe takes in what servers say, or what is known of them. One that fell sick or recovered is acted on at once.
+// observe records trusted reports. If a server's health has changed, it wakes Run.
 func (p *Placer) observe(status []fs.ServerStatus) {
 	now := p.cfg.Clock()
 	turned := false
@@ -111,20 +113,21 @@ func (p *Placer) observe(status []fs.ServerStatus) {
 	}
 }
 
-// healthyLocked tells whether new data may go to a server.
+// healthyLocked reports whether a server can take new data.
 func (p *Placer) healthyLocked(id fs.ServerID, now int64) bool {
 	r, ok := p.reports[id]
 	return ok && r.Failed == "" && r.Free > 0 && now-r.at < int64(p.cfg.ReportTTL)
 }
 
-// A server is slow if a write takes it that many seconds, and that many times what it takes the median server.
+// A server is slow if its write latency exceeds both slowLatency seconds and slowFactor times the
+// median.
 const (
 	slowLatency = 0.25
 	slowFactor  = 8
 )
 
-// slowLocked returns the servers that are well but slow. Every stripe would wait for them, so they get nothing new, as long as there are two
-// others.
+// slowLocked returns the servers that are healthy but slow. Every stripe would wait for such a
+// straggler, so it gets no new data as long as two other servers remain.
 func (p *Placer) slowLocked(now int64) map[fs.ServerID]bool {
 	var all []float64
 	for id, r := range p.reports {
@@ -146,10 +149,10 @@ func (p *Placer) slowLocked(now int64) map[fs.ServerID]bool {
 	return slow
 }
 
-// Unheard is why a server counts as failed that has not come to this leader yet.
+// Unheard is the failure reason of a server that has not reported to this leader yet.
 const Unheard = "nothing was heard of it"
 
-// Status is what a server said last.
+// Status returns a server's latest report, marked as failed if it is missing or stale.
 func (p *Placer) Status(id fs.ServerID) fs.ServerStatus {
 	now := p.cfg.Clock()
 	p.mu.Lock()
@@ -168,7 +171,8 @@ func (p *Placer) Score(id fs.ServerID) float64 {
 	return p.tracker.Score(time.Unix(0, p.cfg.Clock()), id)
 }
 
-// Space is the user data that fits on the servers, and that still fits.
+// Space returns the total and the free capacity of the healthy servers, in bytes of user data. Each
+// report passes through adjust before its free space is counted.
 func (p *Placer) Space(m *fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerStatus) (capacity, free uint64) {
 	now := p.cfg.Clock()
 	p.mu.Lock()

@@ -17,7 +17,7 @@ import (
 
 const (
 	placeInterval = time.Second
-	missingBatch  = 256 // stripes of a lost server that one Tx marks
+	missingBatch  = 256 // stripes per Tx in markMissing
 )
 
 // Host is what a Placer needs from the metadata node.
@@ -69,7 +69,7 @@ func New(ctx context.Context, host Host, cfg Config) *Placer {
 	}
 }
 
-// Lead begins anew: nothing is known yet.
+// Lead discards all reports. It is called when the node becomes the leader.
 func (p *Placer) Lead() {
 	p.mu.Lock()
 	clear(p.reports)
@@ -85,7 +85,8 @@ func (p *Placer) Kick() {
 	}
 }
 
-// Run looks at the map when something turned, and from time to time because silence makes no event.
+// Run plans until the Placer's context ends: when it is kicked, and periodically, because a server
+// that falls silent causes no event.
 func (p *Placer) Run() {
 	tick := time.NewTicker(placeInterval)
 	defer tick.Stop()
@@ -105,7 +106,7 @@ func (p *Placer) Run() {
 	}
 }
 
-// place brings the groups to what the plan wants.
+// place computes a plan and commits it.
 func (p *Placer) place(ctx context.Context) error {
 	heard := p.snapshotReports()
 	var m fs.ClusterMap
@@ -129,7 +130,8 @@ func (p *Placer) place(ctx context.Context) error {
 	return nil
 }
 
-// candidates are all servers of the map with how they feel; score 0 if nothing new may go there.
+// candidates returns all servers in the map with their scores. A server that must get no new data
+// has the score 0.
 func (p *Placer) candidates(m *fs.ClusterMap) []conscience.Candidate {
 	now := p.cfg.Clock()
 	p.mu.Lock()
@@ -139,19 +141,19 @@ func (p *Placer) candidates(m *fs.ClusterMap) []conscience.Candidate {
 	for _, s := range m.Servers {
 		c := conscience.Candidate{Info: s, Size: p.reports[s.ID].Capacity}
 		if p.healthyLocked(s.ID, now) && !slow[s.ID] && !s.Lost && !s.Draining {
-			// A server that just recovered has a low score for a while, but may be written.
+			// A server that has just recovered has a low score for a while, but is writable.
 			c.Score = max(p.tracker.Score(time.Unix(0, now), s.ID), 1)
 		}
 		if away := int64(p.cfg.DrainAfter); away > 0 && !s.Lost && now-max(p.reports[s.ID].healthyAt, p.since) >= away {
-			c.Info.Draining = true // what it has is moved as from one that is drained; its shards are computed from the others
+			c.Info.Draining = true // its shards are rebuilt elsewhere, from the other members
 		}
 		out = append(out, c)
 	}
 	return out
 }
 
-// put proposes a group. Before a new member takes a lost one's place, its shards are marked missing: if
-// this is interrupted, it begins again with the group as it was.
+// put commits a group. If a member is replaced, its shards are marked missing first, so that an
+// interruption leaves the old group and the next pass starts over.
 func (p *Placer) put(ctx context.Context, pg fs.PG, old []fs.PG) error {
 	i := slices.IndexFunc(old, func(o fs.PG) bool { return o.ID == pg.ID })
 	if pg.ID != 0 && i >= 0 {
@@ -172,7 +174,7 @@ func (p *Placer) put(ctx context.Context, pg fs.PG, old []fs.PG) error {
 	return err
 }
 
-// markMissing marks shards of all stripes of a group as missing.
+// markMissing marks the shards in bits as missing, in all live stripes of a group.
 func (p *Placer) markMissing(ctx context.Context, pg fs.PGID, bits uint32) error {
 	for after := fs.StripeID(0); ; {
 		var list []fs.Stripe
@@ -192,7 +194,7 @@ func (p *Placer) markMissing(ctx context.Context, pg fs.PGID, bits uint32) error
 		if len(tx.Ops) > 0 {
 			_, err := p.host.Commit(ctx, tx)
 			if errors.Is(err, fs.KindConflict) {
-				continue // something changed since they were read: read them again
+				continue // a stripe has changed since it was read; read the batch again
 			}
 			if err != nil {
 				return err
@@ -205,7 +207,7 @@ func (p *Placer) markMissing(ctx context.Context, pg fs.PGID, bits uint32) error
 	}
 }
 
-// clusterMap reads the map without scores.
+// ReadMap reads the cluster map, without scores and status.
 func ReadMap(r kv.Reader) (m fs.ClusterMap, err error) {
 	c, err := state.GetCounters(r)
 	if err != nil {

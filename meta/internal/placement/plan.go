@@ -10,24 +10,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// plan tells which placement groups to change or make, so that new stripes go to servers that are well, with
-// the redundancy that the number of servers promises:
+// plan returns the placement groups to change or create, so that new stripes go to healthy servers
+// with the redundancy that their number allows:
 //
-//   - A group is writable if its scheme is the one for as many servers as are well, and all its members
-//     are well. When a server falls sick, groups of a smaller scheme over the others take over, until it is back.
-//   - There are about as many writable groups as servers, with data and parity in different orders, and spare ones (see spares).
-//   - A lost member is replaced by a server that is well and not in the group, if there is one.
-//   - No host has more members of a group than may be lost, and no disk that is drained has any: such members move, to
-//     servers that are well. A group with too little parity for that gets more.
+//   - A group is writable if all its members are healthy and its scheme suits the number of healthy
+//     servers. While a server is unhealthy, groups with a smaller scheme over the others take over.
+//   - There are about as many writable groups as servers, with data and parity in different orders,
+//     plus spare groups (see addSpares).
+//   - A lost member is replaced by a healthy server outside the group, if there is one.
+//   - No host has more members of a group than parity covers, and a draining disk has none. Such
+//     members move to healthy servers. A group that has too little parity for that gets more.
 //
-// Servers with score 0 get nothing new. It is pure but for rng.
+// Servers with the score 0 get nothing new. Apart from rng, plan is pure.
 func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	p := planner{servers: servers, rng: rng, byID: map[fs.ServerID]*conscience.Candidate{}, possible: map[fs.Scheme]bool{}}
 	hosts, registered := map[string]int{}, 0
 	for i := range servers {
 		c := &servers[i]
 		p.byID[c.Info.ID] = c
-		if !c.Info.Lost && !c.Info.Draining { // who drains all others wants the last one to go on
+		if !c.Info.Lost && !c.Info.Draining { // if all others are draining, the last one stays writable
 			registered++
 		}
 		if c.Score > 0 {
@@ -43,7 +44,7 @@ func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	}
 	p.scheme = conscience.PolicyOn(p.hosts)
 	if len(p.healthy) == 0 || p.scheme.M == 0 && registered > 1 {
-		p.scheme = fs.Scheme{} // nothing is better than what loses data with the next server
+		p.scheme = fs.Scheme{} // refuse writes rather than store them without redundancy
 	}
 	var all []fs.PG
 	for _, pg := range pgs {
@@ -69,15 +70,15 @@ type planner struct {
 	servers  []conscience.Candidate
 	byID     map[fs.ServerID]*conscience.Candidate
 	healthy  []conscience.Candidate
-	scheme   fs.Scheme // for new stripes; zero: none
+	scheme   fs.Scheme // for new stripes; zero if nothing is writable
 	writable []fs.PG
 	rng      *rand.Rand
-	hosts    []int              // servers that are well, of each host that has any
-	moving   int                // groups
-	possible map[fs.Scheme]bool // see bearable
+	hosts    []int              // the number of healthy servers on each host that has any
+	moving   int                // the number of groups being moved
+	possible map[fs.Scheme]bool // cache of hostTolerantScheme
 }
 
-// hostOf is a domain path without its last element, the disk.
+// hostOf returns a failure domain's path without its last element, the disk.
 func hostOf(domain string) string {
 	d := strings.Trim(domain, "/")
 	if i := strings.LastIndexByte(d, '/'); i >= 0 {
@@ -86,7 +87,7 @@ func hostOf(domain string) string {
 	return ""
 }
 
-// revise is what an existing group should be.
+// revise returns what an existing group should become.
 func (p *planner) revise(pg fs.PG) fs.PG {
 	pg.Members = p.replaceLost(pg)
 	settled := p.rebalance(&pg)
@@ -118,10 +119,10 @@ func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 	if len(keep) == len(pg.Members) || len(keep) == 0 {
 		return pg.Members
 	}
-	// Members that are sick but not lost stay, so all servers are candidates.
+	// Unhealthy members that are not lost stay, so all servers are candidates.
 	placed, err := conscience.Place(p.servers, pg.Scheme, p.rng, keep...)
 	if err != nil {
-		return pg.Members // nobody can take its place yet
+		return pg.Members // no server can replace it yet
 	}
 	fresh := placed[len(keep):]
 	out := slices.Clone(pg.Members)
@@ -137,7 +138,7 @@ func changed(a, b *fs.PG) bool {
 	return a.Writable != b.Writable || a.Weight != b.Weight || !slices.Equal(a.Members, b.Members) || !slices.Equal(a.Next, b.Next)
 }
 
-// create makes groups until there are enough and every server that is well is in one.
+// create returns new groups, until there are enough and every healthy server is in one.
 func (p *planner) create() []fs.PG {
 	var out []fs.PG
 	if p.scheme.K == 0 {
@@ -173,8 +174,8 @@ func (p *planner) create() []fs.PG {
 	return out
 }
 
-// newMembers finds members in an order that no writable group has. When every server is in every group, the
-// orders are rotations: each server is each shard's once.
+// newMembers returns a member list that no writable group has. If every server is in every group,
+// the lists are rotations, so that each server holds each shard index once.
 func (p *planner) newMembers(groups *conscience.Groups) ([]fs.ServerID, bool) {
 	if len(p.healthy) == p.scheme.Shards() {
 		var ids []fs.ServerID
@@ -190,7 +191,7 @@ func (p *planner) newMembers(groups *conscience.Groups) ([]fs.ServerID, bool) {
 		}
 		return nil, false
 	}
-	for range 8 { // a random order that exists already is unlikely
+	for range 8 { // a random list is unlikely to exist already
 		ids, err := groups.Draw(p.rng)
 		if err != nil {
 			return nil, false

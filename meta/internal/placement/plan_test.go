@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// scores makes candidates with IDs from 1; a negative score is a lost server.
+// scores returns candidates with IDs from 1. A negative score stands for a lost server.
 func scores(list ...float64) []conscience.Candidate {
 	var out []conscience.Candidate
 	for i, s := range list {
@@ -22,7 +22,7 @@ func scores(list ...float64) []conscience.Candidate {
 	return out
 }
 
-// evolve plans the groups once. Nothing is left to do then.
+// evolve applies one plan, and checks that a second plan is empty.
 func evolve(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {
 	t.Helper()
 	out := planned(t, pgs, servers, rng)
@@ -50,7 +50,7 @@ func planned(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *ran
 	return out
 }
 
-// writable are the groups that are written while all is well: no spare ones.
+// writable returns the writable groups, without spares.
 func writable(pgs []fs.PG) (out []fs.PG) {
 	for _, p := range pgs {
 		if p.Writable && p.Weight > 0 {

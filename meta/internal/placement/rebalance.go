@@ -7,10 +7,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxMoving bounds the groups whose members move at a time.
+// maxMoving limits how many groups are moved at a time.
 const maxMoving = 4
 
-// rebalance says where a group's members are to go, in Next. It tells whether they are where they should be.
+// rebalance sets pg.Next to the servers that the group's members must move to. It reports whether
+// they can stay where they are.
 func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 	if len(pg.Next) > 0 {
 		if p.movePossible(pg) {
@@ -27,12 +28,12 @@ func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 		return false
 	}
 	grow := target != pg.Scheme
-	if grow { // one more parity shard first; those in wrong places then have where to go
+	if grow { // add a parity shard first, which gives misplaced members somewhere to go
 		keep, target = pg.Members, fs.Scheme{K: pg.Scheme.K, M: pg.Scheme.M + 1}
 	}
 	placed, err := conscience.Place(p.servers, target, p.rng, keep...)
 	if err != nil {
-		return true // there is nowhere to go
+		return true // there is no better place
 	}
 	fresh := placed[len(keep):]
 	next := slices.Clone(pg.Members)
@@ -43,14 +44,14 @@ func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 	}
 	next = append(next, fresh...)
 	if !grow && p.hostTolerantScheme(target) == target && !p.spreadOverHosts(next, target) {
-		return true // it would be moved again and again
+		return true // the result would have to be moved again
 	}
 	pg.Next = next
 	p.moving++
 	return false
 }
 
-// movePossible tells whether a move that has begun is still possible.
+// movePossible reports whether a move in progress can still complete.
 func (p *planner) movePossible(pg *fs.PG) bool {
 	for i, m := range pg.Next {
 		c := p.byID[m]
@@ -61,7 +62,8 @@ func (p *planner) movePossible(pg *fs.PG) bool {
 	return true
 }
 
-// inPlace returns the members that may stay where they are, and the scheme that the group needs so that any host may be lost.
+// inPlace returns the members that may stay where they are, and the scheme that the group needs to
+// tolerate the loss of any host.
 func (p *planner) inPlace(pg *fs.PG) (keep []fs.ServerID, scheme fs.Scheme) {
 	if p.toleratesHostLoss(pg) {
 		return pg.Members, pg.Scheme
@@ -86,8 +88,9 @@ func (p *planner) inPlace(pg *fs.PG) (keep []fs.ServerID, scheme fs.Scheme) {
 	return keep, scheme
 }
 
-// toleratesHostLoss tells whether a group bears the loss of any host as it is. Hosts that are full or away count: what they have is still theirs, and copies
-// made for the time being would take the others' room.
+// toleratesHostLoss reports whether a group, as it is, survives the loss of any host. Full and
+// unreachable hosts count as members: they still have their shards, and temporary copies would use
+// up space on the others.
 func (p *planner) toleratesHostLoss(pg *fs.PG) bool {
 	for _, m := range pg.Members {
 		if c := p.byID[m]; c == nil || c.Info.Lost || c.Info.Draining {
@@ -97,15 +100,15 @@ func (p *planner) toleratesHostLoss(pg *fs.PG) bool {
 	return p.spreadOverHosts(pg.Members, pg.Scheme)
 }
 
-// hostTolerantScheme is the scheme with the least parity, but no less than there is, whose stripes survive the loss of any host; zero if there
-// are too few hosts or disks for that.
+// hostTolerantScheme returns s with the least added parity that survives the loss of any host. It
+// returns the zero scheme if there are too few hosts or disks for that.
 func (p *planner) hostTolerantScheme(s fs.Scheme) fs.Scheme {
 	if len(p.hosts) < 2 {
 		return fs.Scheme{}
 	}
 	for conscience.Room(p.hosts, int(s.M)) < s.Shards() {
 		if int(s.M) >= slices.Max(p.hosts) {
-			return fs.Scheme{} // more parity finds no more room
+			return fs.Scheme{} // more parity would not help
 		}
 		s.M++
 	}
@@ -121,7 +124,7 @@ func (p *planner) hostTolerantScheme(s fs.Scheme) fs.Scheme {
 	return s
 }
 
-// spreadOverHosts tells whether the loss of any host leaves enough of the members.
+// spreadOverHosts reports whether no host has more of the members than parity covers.
 func (p *planner) spreadOverHosts(members []fs.ServerID, s fs.Scheme) bool {
 	on := map[string]int{}
 	for _, m := range members {

@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// hostsWithDisks makes candidates: so many disks on each host.
+// hostsWithDisks returns candidates, with the given number of disks on each host.
 func hostsWithDisks(disks ...int) []conscience.Candidate {
 	var out []conscience.Candidate
 	for host, n := range disks {
@@ -23,7 +23,7 @@ func hostsWithDisks(disks ...int) []conscience.Candidate {
 	return out
 }
 
-// settle plans and moves until nothing is left to do, as the nodes would.
+// settle plans and completes moves, as the nodes would, until none is left.
 func settle(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {
 	t.Helper()
 	for range 1000 {
@@ -53,7 +53,7 @@ func settle(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand
 	return nil
 }
 
-// endangered tells how many groups would lose data with a host.
+// endangered counts the groups that would lose data if one host failed.
 func endangered(pgs []fs.PG, servers []conscience.Candidate) (n int) {
 	for _, pg := range pgs {
 		on := map[string]int{}
@@ -68,7 +68,8 @@ func endangered(pgs []fs.PG, servers []conscience.Candidate) (n int) {
 	return n
 }
 
-// TestRebalanceAfterHostsJoin: what one box had survives the loss of any box as soon as there are others with room for it.
+// TestRebalanceAfterHostsJoin checks that data written on one host comes to survive the loss of any
+// host, once other hosts have room for it.
 func TestRebalanceAfterHostsJoin(t *testing.T) {
 	rng := testkit.Rand(t)
 	for _, c := range []struct{ before, after []int }{
@@ -97,7 +98,7 @@ func TestRebalanceAfterHostsJoin(t *testing.T) {
 	}
 }
 
-// TestDrain: a host that is drained has no member in the end, if the others have room.
+// TestDrain checks that a draining host ends up in no group, if the others have room.
 func TestDrain(t *testing.T) {
 	rng := testkit.Rand(t)
 	for _, disks := range [][]int{{1, 1, 1, 1}, {3, 3, 3}, {4}} {
@@ -119,8 +120,9 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// TestFullOrUnreachableHostMovesNothing: groups that would survive the loss of any host stay as they are while a host is full or away. More parity for what
-// it has would be copied to where room is short, and be of no use when it is back.
+// TestFullOrUnreachableHostMovesNothing checks that groups that survive the loss of any host do not
+// change while a host is full or unreachable. Extra parity would go where space is short, and be
+// useless once the host is back.
 func TestFullOrUnreachableHostMovesNothing(t *testing.T) {
 	rng := testkit.Rand(t)
 	for _, disks := range [][]int{{1, 1, 1}, {5, 5, 5}, {1, 5, 5}, {4, 4, 4, 4}} {

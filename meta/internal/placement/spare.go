@@ -8,11 +8,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// addSpares sees to it that some writable group leaves out any one host, or any one disk where all are on one host: whoever cannot reach that one writes there at
-// once and without asking, and it stays in use for all others. Where every group has it, as with three disks, that takes groups of a smaller scheme. They
-// have weight 0, which is for those who have no other. It gets the groups as they will be, and returns them with spares among and behind them.
+// addSpares ensures that for every fault domain some writable group excludes it. A client that
+// cannot reach the domain then writes to that group at once, without asking the leader, and the
+// domain stays in use for other clients.
+//
+// If every regular group includes a domain, as with three disks, this takes a spare group with a
+// smaller scheme. Spares have the weight 0, so only clients without another choice use them.
+// addSpares takes the planned groups, and returns them with spares enabled or appended.
 func (p *planner) addSpares(groups []fs.PG) []fs.PG {
-	// in counts the writable groups that a part has members of.
+	// in counts, for each fault domain, the writable groups that have a member there.
 	in, writable := map[string]int{}, 0
 	count := func(pg *fs.PG) {
 		writable++
@@ -43,10 +47,12 @@ func (p *planner) addSpares(groups []fs.PG) []fs.PG {
 	return groups
 }
 
-// isSpare tells whether a group is one for ever. The others are drawn so that each server has its share.
+// isSpare reports whether a group is a spare, which it stays forever. Only the other groups are
+// drawn so that each server gets its share.
 func isSpare(pg *fs.PG) bool { return pg.Weight == 0 }
 
-// faultDomain is what fails together: a host, or a disk if there is one host only.
+// faultDomain returns the unit that fails together with a server: its host, or its disk if there is
+// only one host.
 func (p *planner) faultDomain(id fs.ServerID) string {
 	if c := p.byID[id]; c != nil && len(p.hosts) > 1 {
 		return hostOf(c.Info.Domain)
@@ -59,8 +65,9 @@ func (p *planner) usable(id fs.ServerID) bool {
 	return c != nil && c.Score > 0
 }
 
-// spareWithout finds a spare group that leaves out a part of the servers: one of groups, or, with index len(groups), a new one. It is not writable if there is none that
-// bears the loss of another.
+// spareWithout returns a spare group that excludes a fault domain, and its index in groups. The
+// index is len(groups) for a new group. The group is not writable if the remaining servers could
+// not tolerate another failure.
 func (p *planner) spareWithout(out string, groups []fs.PG) (int, fs.PG) {
 	var left []conscience.Candidate
 	on := map[string]int{}

@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestPlanSpares: wherever the others could take over from a host, or from a disk of the only host, a group leaves it out already.
+// TestPlanSpares checks that some group excludes each host, or each disk of the only host, whenever
+// the other servers could take over from it.
 func TestPlanSpares(t *testing.T) {
 	rng := testkit.Rand(t)
 	for range 300 {
@@ -21,7 +22,7 @@ func TestPlanSpares(t *testing.T) {
 			}
 		}
 		var pgs []fs.PG
-		for range 20 { // draws that gave a group that is there already are made up for
+		for range 20 { // repeat, because a draw may yield a group that already exists
 			pgs = planned(t, pgs, servers, rng)
 		}
 		if len(pgs) > 3*max(len(servers), 2) {
@@ -43,7 +44,7 @@ func TestPlanSpares(t *testing.T) {
 				}
 			}
 			if len(left) < 2 || hosts > 1 && len(perHost) < 2 {
-				continue // the others could not bear another loss
+				continue // the others could not tolerate another failure
 			}
 			found := false
 			for _, pg := range pgs {

@@ -1,12 +1,12 @@
-// Package raftgate stands between a raft transport and hashicorp/raft's main loop, and makes sure
-// that only the main loop changes a member's term and state.
+// Package raftgate stands between a raft transport and hashicorp/raft's main loop, and ensures that
+// only the main loop changes a member's term and state.
 //
-// Left alone, raft v1.7.3 handles a heartbeat in the goroutine of its connection, where it can
+// By default, raft v1.7.3 handles a heartbeat in the goroutine of its connection, where it can
 // change the term in the middle of an append or an election (hashicorp/raft issue 695). Sending
 // every heartbeat through the main loop is safe, but then a member that waits for its disk or
 // receives a snapshot looks dead. So a Gate sends heartbeats through the main loop, except while
 // that loop is busy with entries or a snapshot from the same leader. The loop cannot leave such a
-// request before the Gate takes its response, so term and state stand still meanwhile.
+// request before the Gate takes its response, so term and state cannot change meanwhile.
 //
 // A Gate also lets its host refuse requests, and gives a leader a way to step down.
 package raftgate
@@ -19,8 +19,8 @@ import (
 
 // Host is the member behind a Gate. Its methods are called by one goroutine.
 type Host interface {
-	// Admit sees each request from the transport but heartbeats, and may change it. If it returns
-	// false it has responded, or will, and raft does not get the request.
+	// Admit sees each request from the transport except heartbeats, and may modify it. If it
+	// returns false, it is responsible for the response, and raft does not get the request.
 	Admit(rpc raft.RPC) bool
 	// Follows reports whether the member is a follower in exactly this term.
 	Follows(term uint64) bool
@@ -53,19 +53,19 @@ func New(t raft.Transport, host Host) *Gate {
 	return g
 }
 
-// Consumer is raft.Transport's method of that name.
+// Consumer is the raft.Transport method of that name.
 func (g *Gate) Consumer() <-chan raft.RPC { return g.toRaft }
 
-// SetHeartbeatHandler is raft.Transport's method of that name.
+// SetHeartbeatHandler is the raft.Transport method of that name.
 func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fastPath = handle
 }
 
-// StepDown makes the member a follower in a term, and returns when it is one or the Gate is closed.
-// It does nothing to a member that has gone on to a later term. Raft has no call for this, but it
-// follows the sender of any heartbeat of its own or a later term; this one has no sender.
+// StepDown makes the member a follower in a term, and waits until it is one or the Gate is closed.
+// It has no effect on a member that is in a later term. Raft has no call for this, but it follows
+// the sender of any heartbeat of its own or a later term, so StepDown injects one without a sender.
 func (g *Gate) StepDown(term uint64) {
 	done := make(chan raft.RPCResponse, 1)
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
@@ -75,10 +75,10 @@ func (g *Gate) StepDown(term uint64) {
 	}
 }
 
-// Close ends the Gate. Requests that raft has not taken get no response.
+// Close stops the Gate. Requests that raft has not taken get no response.
 func (g *Gate) Close() { g.close() }
 
-// Wait returns after Close, when the Gate calls its host no more.
+// Wait waits until a closed Gate no longer calls its host.
 func (g *Gate) Wait() { g.running.Wait() }
 
 func (g *Gate) send(to chan<- raft.RPC, rpc raft.RPC) (sent bool) {
@@ -105,7 +105,7 @@ func (g *Gate) run(requests <-chan raft.RPC) {
 	}
 }
 
-// deliver hands a request to the main loop, and answers heartbeats while the loop writes it.
+// deliver passes a request to the main loop, and handles heartbeats while the loop writes it.
 func (g *Gate) deliver(rpc raft.RPC) {
 	term, writes := writesInTerm(rpc)
 	if !writes {
@@ -133,7 +133,8 @@ func (g *Gate) deliver(rpc raft.RPC) {
 	}
 }
 
-// answer handles a heartbeat beside the main loop if that changes neither term nor state.
+// tryFastPath handles a heartbeat outside the main loop if that changes neither term nor state, and
+// reports whether it did.
 func (g *Gate) answer(beat raft.RPC, term uint64) bool {
 	g.mu.Lock()
 	handle := g.fastPath
@@ -146,7 +147,7 @@ func (g *Gate) answer(beat raft.RPC, term uint64) bool {
 	return true
 }
 
-// writesInTerm reports whether a request makes raft wait for the disk, and its leader's term.
+// writesInTerm returns the term of a request, and whether it makes raft wait for the disk.
 func writesInTerm(rpc raft.RPC) (term uint64, writes bool) {
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:

@@ -77,7 +77,8 @@ func TestHeartbeatBypassesMainLoopOnlyIfHarmless(t *testing.T) {
 	}
 }
 
-// TestWaitOutlastsHost: the host closes its log after Wait, and Admit reads that.
+// TestWaitOutlastsHost checks that Wait blocks while Admit runs. The host closes its log after
+// Wait, and Admit reads the log.
 func TestWaitOutlastsHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &member{requests: make(chan raft.RPC), admitting: make(chan struct{})}

@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftgate"
 )
 
-// gatedTransport is the transport that raft is given: requests from other members pass the gate.
+// gatedTransport is the transport that raft is given. Requests from other members pass the gate.
 type gatedTransport struct {
 	*transport
 	gate *raftgate.Gate
@@ -27,7 +27,8 @@ func (g gatedTransport) SetHeartbeatHandler(f func(raft.RPC)) { g.gate.SetHeartb
 // admission checks a leader's requests before raft acts on them. It implements raftgate.Host.
 type admission struct {
 	l *Log
-	// acceptEntriesUntil is until when a diverged member takes entries although it wants a snapshot.
+	// acceptEntriesUntil is until when a diverged member accepts entries although it needs a
+	// snapshot.
 	acceptEntriesUntil time.Time
 }
 
@@ -59,22 +60,22 @@ func (a *admission) admitEntries(rpc raft.RPC, q *raft.AppendEntriesRequest) boo
 		return false
 	}
 	if l.diverged.Load() && q.Term == l.term.Load() && !time.Now().Before(a.acceptEntriesUntil) {
-		if q.PrevLogEntry > 0 { // claim to have no log, and the leader sends a snapshot
+		if q.PrevLogEntry > 0 { // claim to have no log, so that the leader sends a snapshot
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: q.Term}, nil)
 			return false
 		}
 		a.acceptEntriesUntil = time.Now().Add(time.Minute) // a leader of release 10a41b0 replays its log
 	}
 	// A leader that missed the response to the first entries after a snapshot sends them again.
-	// Raft looks for their predecessor in the log alone, and would refuse them for ever.
+	// Raft looks for their predecessor only in the log, and would reject them forever.
 	if q.PrevLogEntry == l.snaps.LastIndex() && l.hasEntry(q.PrevLogEntry, q.PrevLogTerm) {
 		q.PrevLogEntry, q.PrevLogTerm = 0, 0
 	}
 	return true
 }
 
-// admitSnapshot keeps a snapshot from raft if this member has entries beyond it. Raft would drop
-// those although it has acknowledged them, and panic when they are committed.
+// admitSnapshot withholds a snapshot from raft if this member has entries beyond it. Raft would
+// drop those although it has acknowledged them, and panic when they are committed.
 func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) bool {
 	l := a.l
 	last, err := l.lastIndex()
@@ -84,7 +85,7 @@ func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) 
 	has := l.hasEntry(q.LastLogIndex, q.LastLogTerm)
 	if err == nil && !has {
 		if l.snaps.LastIndex() <= q.LastLogIndex {
-			return true // the end of the log is a former leader's
+			return true // the rest of the log is from a deposed leader
 		}
 		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", q.LastLogIndex)
 	}
@@ -100,7 +101,7 @@ func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) 
 
 var raftHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 
-// lastIndex is the index of the last entry in the log or in a snapshot.
+// lastIndex returns the index of the last entry in the log or in a snapshot.
 func (l *Log) lastIndex() (uint64, error) {
 	last, err := l.wal.LastIndex()
 	return max(last, l.snaps.LastIndex()), err
@@ -126,7 +127,7 @@ func (l *Log) checkHistory(q *raft.AppendEntriesRequest) error {
 		}
 		var ours raft.Log
 		if l.wal.GetLog(theirs.Index, &ours) != nil {
-			continue // raft comes upon the same error
+			continue // raft will hit the same error
 		}
 		forked := theirs.Index <= l.host.Applied()
 		if ours.Term == theirs.Term {

@@ -20,7 +20,7 @@ type appliedHost struct {
 
 func (h appliedHost) Applied() uint64 { return h.applied }
 
-// memLogOf is a raft log with entries of term 2 from first to last, behind a snapshot up to covered.
+// memLogOf returns a Log with a snapshot up to covered, and entries of term 2 from first to last.
 func memLogOf(t *testing.T, covered, first, last uint64) *Log {
 	t.Helper()
 	snaps, err := raftsnap.NewStore(disk.NewMem(), "snapshots")
@@ -46,7 +46,8 @@ func memLogOf(t *testing.T, covered, first, last uint64) *Log {
 	return &Log{dir: &datadir.Dir{}, wal: log, snaps: snaps}
 }
 
-// TestSnapshotNeverDropsAcknowledgedEntries: a snapshot may come late, from a leader that gave up.
+// TestSnapshotNeverDropsAcknowledgedEntries delivers snapshots late, as from a leader that has
+// timed out on them.
 func TestSnapshotNeverDropsAcknowledgedEntries(t *testing.T) {
 	for _, c := range []struct {
 		name                 string
@@ -79,7 +80,7 @@ func TestSnapshotNeverDropsAcknowledgedEntries(t *testing.T) {
 	}
 }
 
-// TestLogMayBeginAfterSnapshot: the last entries of a snapshot may be ones that reach no store.
+// TestLogMayBeginAfterSnapshot covers snapshots that end with entries that never reach the store.
 func TestLogMayBeginAfterSnapshot(t *testing.T) {
 	for first, gap := range map[uint64]bool{9: false, 11: false, 12: true} {
 		l := memLogOf(t, 10, first, 20)

@@ -6,15 +6,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader's disk takes an entry while the others get it: a commit waits for the slower of the two, and not for both. Raft does not know of that, and counts the entry
-// as this node's as soon as it is written. So nobody may learn that it is committed before a sync has covered it here:
-//   - this node does not apply it, and answers nobody who waits for it (fsm.ApplyBatch);
-//   - the others are not told (links.AppendEntries, pipeline.AppendEntries);
-//   - before this node votes for another one, follows it, or is elected anew, it has everything on its disk: raft saves the term first (termStore).
+// With several voters, the leader's fsync runs in parallel with replication, so a commit waits for
+// the slower of the two instead of for their sum.
 //
-// Changes of the members and the first entry of a term are stored as raft expects it.
+// Raft does not know this, and counts the leader's copy as soon as it is written. So no one may
+// learn that an entry is committed before the leader's fsync has covered it:
+//
+//   - The leader neither applies nor acknowledges the entry (fsm.ApplyBatch).
+//   - The commit index that it sends is capped at its durable index (transport.AppendEntries,
+//     pipeline.AppendEntries).
+//   - It syncs its whole log before it votes, follows another leader or is elected again, because
+//     raft stores the new term first (termStore).
+//
+// Configuration changes and the first entry of a term are synced inline, as raft expects.
 
-// canSyncAsync tells whether entries that raft is about to store are this leader's own, and the others get them next.
+// canSyncAsync reports whether the entries that raft is storing are this leader's own commands,
+// which it is about to replicate.
 func (l *Log) canSyncAsync(logs []*raft.Log) bool {
 	term := l.term.Load()
 	if l.SoleVoter() || l.servedTerm.Load() != term {
@@ -28,7 +35,7 @@ func (l *Log) canSyncAsync(logs []*raft.Log) bool {
 	return true
 }
 
-// sync makes the log durable up to an entry.
+// sync makes the log durable up to an index. A failure stops the node.
 func (l *Log) sync(index uint64) error {
 	if l.wal.Durable() >= index {
 		return nil

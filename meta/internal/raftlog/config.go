@@ -10,19 +10,20 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
-// configTracker is what a node knows of the other members from raft's configurations. A configuration counts from the moment in which it is stored, not
-// from when it is committed or applied: if others vote from then on, what this node has on its disk alone is no longer safe.
+// configTracker follows the raft configuration. A configuration that adds a voter takes effect as
+// soon as it is stored, before it is committed or applied: from then on, an entry on this node's
+// disk alone is no longer committed.
 type configTracker struct {
 	disk  disk.FS
-	name  string // this node's
+	name  string // this node's name
 	lease leaderLease
 
 	soleVoter  atomic.Bool // this node is the only voter
-	soleMember atomic.Bool // nor has anybody else a copy
+	soleMember atomic.Bool // and the only member
 
 	mu     sync.Mutex
 	stored uint64 // index of the newest configuration in the log
-	shared bool   // there is a sharedMark
+	shared bool   // datadir.SharedMarker exists
 }
 
 func openConfigTracker(d disk.FS, name string) *configTracker {
@@ -34,7 +35,7 @@ func openConfigTracker(d disk.FS, name string) *configTracker {
 	return c
 }
 
-// isSoleVoter tells whether nobody else votes.
+// isSoleVoter reports whether this node is the only voter in conf.
 func (c *configTracker) isSoleVoter(conf raft.Configuration) bool {
 	self := false
 	for _, s := range conf.Servers {
@@ -48,7 +49,8 @@ func (c *configTracker) isSoleVoter(conf raft.Configuration) bool {
 	return self
 }
 
-// markSharedLocked says on the disk that others vote, or will. c.mu is held, or nobody else has c yet.
+// markSharedLocked records on disk that other members vote, or will. The caller holds c.mu, or has
+// not shared c yet.
 func (c *configTracker) markSharedLocked() error {
 	if c.shared {
 		return nil
@@ -63,7 +65,7 @@ func (c *configTracker) markSharedLocked() error {
 	return nil
 }
 
-// storing takes note of a configuration that is about to be in the log.
+// storing is called before a configuration is written to the log.
 func (c *configTracker) storing(index uint64, conf raft.Configuration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,22 +78,22 @@ func (c *configTracker) storing(index uint64, conf raft.Configuration) error {
 		c.soleMember.Store(false)
 	}
 	if c.isSoleVoter(conf) {
-		return nil // others may vote until it is committed
+		return nil // the others keep their votes until it is committed
 	}
 	c.soleVoter.Store(false)
 	return c.markSharedLocked()
 }
 
-// truncated takes note that the end of the log is gone, or was never written.
+// truncated is called when the entries from an index on are deleted, or could not be written.
 func (c *configTracker) truncated(from uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stored >= from {
-		c.stored = 0 // what is committed next counts, older or not, and what raft says when this node leads
+		c.stored = 0 // trust the next committed configuration, even an older one, or raft's on election
 	}
 }
 
-// committed takes note of a configuration that nothing can undo.
+// committed is called when a configuration is committed.
 func (c *configTracker) committed(index uint64, conf raft.Configuration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,13 +107,14 @@ func (c *configTracker) committed(index uint64, conf raft.Configuration) {
 	c.activateLocked(conf)
 }
 
-// activateLocked makes a configuration the one that counts. c.mu is held.
+// activateLocked makes conf the configuration in effect.
 func (c *configTracker) activateLocked(conf raft.Configuration) {
 	c.soleVoter.Store(c.isSoleVoter(conf))
 	c.soleMember.Store(len(conf.Servers) == 1)
 }
 
-// elected takes note that this node leads, with a configuration that is committed unless a newer one is in the log by now.
+// elected is called when this node begins a term. conf is committed, unless a newer configuration
+// has been stored in the meantime.
 func (c *configTracker) elected(conf raft.Configuration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
-// TestConfigTracker: others count from when a configuration is written, and no longer when it could not be.
+// TestConfigTracker checks that another voter counts as soon as its configuration is being written,
+// and stops counting if the write fails.
 func TestConfigTracker(t *testing.T) {
 	d, err := disk.MakeReal(t.TempDir())
 	if err != nil {
@@ -55,7 +56,7 @@ func TestConfigTracker(t *testing.T) {
 	want("then", true)
 }
 
-// TestReceivedConfiguration: who votes may be known from a snapshot alone.
+// TestReceivedConfiguration checks that a member learns the voters from a snapshot alone.
 func TestReceivedConfiguration(t *testing.T) {
 	d, err := disk.MakeReal(t.TempDir())
 	if err != nil {

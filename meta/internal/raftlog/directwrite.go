@@ -9,16 +9,21 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// directWrites is what a lone voter has written to its log before raft was told: what is on its disk is a majority's. Raft gives the entries the same
-// places, since it hears of them in the same order and of nothing between. The only other things that it writes while a node leads are changes of the members;
-// those are made while nothing is ahead, see raftLog.change. After a crash raft finds such entries at the end of the log, as any others.
+// directWrites holds the entries that a single voter has written to its log before raft knows about
+// them. Its own disk is a quorum, so such an entry is committed. This direct log write saves the
+// switches to raft's goroutines and back.
+//
+// Raft later assigns the same indexes, because it receives the entries in the same order and
+// nothing in between. The only other entries that it writes during a term are configuration
+// changes, and Log.reconfigure pauses direct writes for those. After a crash, raft finds the
+// entries at the end of the log like any others.
 type directWrites struct {
 	mu      sync.Mutex
-	entries []*raft.Log // that raft has not stored yet, in order
-	paused  bool        // nothing may be written ahead
+	entries []*raft.Log // written but not yet adopted by raft, in order
+	paused  bool
 }
 
-// adopt takes away the entries that are there already.
+// adopt matches the entries that raft is storing with those already written, and returns the rest.
 func (a *directWrites) adopt(logs []*raft.Log) ([]*raft.Log, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -66,34 +71,35 @@ func (l *Log) WriteDirect(term uint64, data []byte) error {
 	}
 	e := &raft.Log{Index: last + 1, Term: term, Type: raft.LogCommand, Data: data, AppendedAt: time.Now()}
 	if err := l.write([]*raft.Log{e}, true); err != nil {
-		l.awaitAdoption() // raft is going to fail with this one: not with those before it too
+		l.awaitAdoption() // raft will fail on this entry, and must not batch it with earlier ones
 		return err
 	}
 	l.direct.add(e)
 	return nil
 }
 
-// awaitAdoption waits until raft has all that was written ahead.
+// awaitAdoption waits until raft has adopted all direct writes.
 func (l *Log) awaitAdoption() {
 	for l.direct.len() > 0 && l.ctx.Err() == nil {
 		time.Sleep(100 * time.Microsecond)
 	}
 }
 
-// reconfigure changes the members, by f. Raft writes that to the log, so nothing may be ahead until it has.
+// reconfigure makes the configuration change f and waits for it. Raft writes the change to the log,
+// so direct writes are paused until it has.
 func (l *Log) reconfigure(f func() raft.IndexFuture) error {
 	l.reconfiguring.Lock()
 	defer l.reconfiguring.Unlock()
 	if l.SoleVoter() {
 		l.direct.setPaused(true)
-		defer l.resumeDirectWrites() // StoreLogs has done it, unless nothing came of it
+		defer l.resumeDirectWrites() // StoreLogs resumes earlier if the change is written
 		l.host.AwaitDirectWrites()
 		l.awaitAdoption()
 	}
 	return l.await(f())
 }
 
-// resumeDirectWrites lets entries be written again.
+// resumeDirectWrites ends a pause, and notifies the host.
 func (l *Log) resumeDirectWrites() {
 	if l.direct.setPaused(false) {
 		l.host.Resume()

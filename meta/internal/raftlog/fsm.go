@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
-// fsm implements raft.BatchingFSM for a Node.
+// fsm implements raft.BatchingFSM on top of the Host.
 type fsm struct{ l *Log }
 
 // Apply implements raft.FSM.
@@ -67,7 +67,7 @@ func (l *Log) applyError() error {
 	return nil
 }
 
-// Snapshot implements raft.FSM. The work is done in Persist, while entries go on being applied.
+// Snapshot implements raft.FSM. The work is done in Persist, while entries continue to be applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.l.applyError(); err != nil {
 		return nil, err
@@ -90,8 +90,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return err
 }
 
-// checkpoint implements raft.FSMSnapshot: the store as it is when it is persisted, which may have
-// entries after the snapshot's index. They are committed, and skipped when they come again.
+// checkpoint implements raft.FSMSnapshot. It captures the store when it is persisted, so it may
+// include entries after the snapshot's index. Those are committed, and are skipped when raft
+// replays them.
 type checkpoint struct{ l *Log }
 
 // Persist implements raft.FSMSnapshot.

@@ -12,30 +12,36 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/membership"
 )
 
-// leaderLease is a time in which nobody else can lead, so that a leader need not ask the others before each read. A member that answers a heartbeat gives
-// no vote to anybody else for Options.Election from then on: raft refuses it as long as it knows a leader, and one that was started again, and
-// knows none, takes no calls for as long (see streamLayer). So when a majority has answered what was sent at some time, no other node can be elected
-// for that long, unless this one votes for it: before it does, it adopts a newer term, and the lease ends with the old one.
+// leaderLease tracks the period in which no other node can be elected, so that the leader can serve
+// reads without a round trip.
 //
-// The lease is a fifth of that: the clock of a virtual machine that is halted stands still, and when it goes on the rest of the lease is a time in which
-// it may tell what is no longer true. A read that finds none asks, and that begins the next one.
+// A member that accepts a heartbeat grants no vote to another node for Config.Election. Raft
+// refuses votes while it knows a leader, and a restarted member, which knows none, accepts no
+// connections for that long (streamLayer.acceptFrom). So once a quorum has accepted requests sent
+// at time t, no other node can be elected before t+Election, unless the leader votes for it. To do
+// so it first adopts a new term, which ends the lease.
 //
-// All members must have the same Options.Election.
+// The lease lasts only a fifth of Election. The clock of a paused virtual machine stands still, so
+// after resuming, the leader may serve stale reads for the rest of its lease. A read that finds no
+// valid lease calls Log.VerifyLeader, which starts the next one.
+//
+// All members must have the same Config.Election.
 type leaderLease struct {
-	length time.Duration             // 0: there are none
-	until  atomic.Pointer[time.Time] // nil: there is none
+	length time.Duration             // 0 disables leases
+	until  atomic.Pointer[time.Time] // nil if there is no lease
 
 	mu     sync.Mutex
 	self   raft.ServerID
-	voters []raft.ServerID             // of the newest configuration in the log
-	term   uint64                      // that this node has adopted
-	acked  map[raft.ServerID]time.Time // when the last call to a member was begun that it answered in this term; nil: there is no lease
+	voters []raft.ServerID             // from the newest configuration in the log
+	term   uint64                      // the term that this node has adopted
+	acked  map[raft.ServerID]time.Time // acked holds, for each member, when the latest request that it accepted in this term was sent. It is nil if the lease is waived.
 	// confirmed is the latest time after which a quorum is known to have followed in this term.
 	confirmed time.Time
-	advanced  chan struct{} // closed when confirmed advances; nil: no caller waits
+	advanced  chan struct{} // closed when confirmed advances; nil if no caller waits
 }
 
-// valid asks both clocks: the one that is never set stands still while the machine sleeps.
+// valid reports whether the lease is in effect. It checks the wall clock too, because the monotonic
+// clock stands still while the machine is suspended.
 func (l *leaderLease) valid() bool {
 	until := l.until.Load()
 	if until == nil {
@@ -45,7 +51,7 @@ func (l *leaderLease) valid() bool {
 	return now.Before(*until) && now.Round(0).Before(until.Round(0))
 }
 
-// configure begins anew with other voters.
+// configure sets the voters, and revokes the lease.
 func (l *leaderLease) configure(conf raft.Configuration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,7 +69,7 @@ func (l *leaderLease) revokeLocked() {
 	l.until.Store(nil)
 }
 
-// setTerm ends what was promised in earlier terms.
+// setTerm adopts a term, and discards the acknowledgements of earlier ones.
 func (l *leaderLease) setTerm(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +77,8 @@ func (l *leaderLease) setTerm(term uint64) {
 	l.revokeLocked()
 }
 
-// waive ends the lease for the rest of the term: a member is asked to take over, and then the others vote for it though they know a leader.
+// waive revokes the lease for the rest of the term. It is called for a leadership transfer, in
+// which members vote for the successor although they know a leader.
 func (l *leaderLease) waive() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +86,7 @@ func (l *leaderLease) waive() {
 	l.revokeLocked()
 }
 
-// acknowledge takes note that a member followed this node in a term at some time after a call to it was begun.
+// acknowledge records that a member has accepted a request of a term that was sent at begun.
 func (l *leaderLease) acknowledge(id raft.ServerID, term uint64, begun time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,8 +120,8 @@ func (l *leaderLease) acknowledge(id raft.ServerID, term uint64, begun time.Time
 	}
 }
 
-// confirm waits until a quorum of voters has answered requests of a term that were sent at or after
-// a time. It returns false if ctx ends first.
+// confirm waits until a quorum has accepted requests of a term that were sent at or after since. It
+// returns false if ctx ends first.
 func (l *leaderLease) confirm(ctx context.Context, term uint64, since time.Time) bool {
 	for {
 		l.mu.Lock()

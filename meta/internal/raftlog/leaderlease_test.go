@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestLeaderLease: a lease lasts from when a majority was called that answered, in this term and of these voters.
+// TestLeaderLease checks that a lease counts from when a quorum's requests were sent, and only for
+// the current term and voters.
 func TestLeaderLease(t *testing.T) {
 	voters := func(names ...raft.ServerID) (c raft.Configuration) {
 		for _, n := range names {

@@ -11,17 +11,18 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A node serves a term at most once, and only while raft takes its entries. Each entry is validated
-// on those before it, so none may be missing from the log; but raft refuses entries during a
-// leadership transfer, and goes on in the same term if the transfer fails. Hence:
+// A node serves a term at most once, and only while raft accepts its entries. Each entry is
+// validated against its predecessors, so the log must have no holes. But raft refuses entries
+// during a leadership transfer, and continues in the same term if the transfer fails. Hence:
 //
 //  1. The node stops serving before a transfer begins.
 //  2. If a transfer fails, or raft refuses an entry or the first barrier, the node steps down.
-//  3. One goroutine, followLeadership, starts serving and starts transfers.
+//  3. A single goroutine, followLeadership, starts serving and starts transfers.
 //
-// Node.apply is the second line of defence: it skips an entry whose predecessor is missing.
+// As a second line of defence, the Host skips an entry whose predecessor is missing.
 
-// followLeadership starts and stops serving as raft says, and carries out transfers.
+// followLeadership starts and stops serving as raft's leadership changes, and carries out
+// transfers.
 func (l *Log) followLeadership() {
 	for {
 		select {
@@ -44,7 +45,7 @@ func (l *Log) followLeadership() {
 func (l *Log) beginTerm() {
 	term := l.raft.CurrentTerm()
 	if l.raft.State() != raft.Leader {
-		return // a late notification; the next one says so
+		return // a stale notification; the next one will say so
 	}
 	err := l.barrier()
 	if err != nil || l.raft.CurrentTerm() != term || l.servedTerm.Load() == term {
@@ -69,9 +70,9 @@ func (l *Log) beginTerm() {
 	l.cfg.Logger.Info("metadata leader", "node", l.cfg.Name, "term", term)
 }
 
-// barrier waits until all earlier entries are applied. Raft refuses it as long as a transfer of an
-// earlier term waits for a member that does not answer. It is retried for one election timeout, in
-// which the other voters also get this node's log and so become able to replace it.
+// barrier waits until all earlier entries are applied. Raft refuses a barrier while a transfer from
+// an earlier term still waits for an unreachable member. It is retried for one election timeout,
+// during which the other voters receive this node's log and so become able to replace it.
 func (l *Log) barrier() error {
 	for deadline := time.Now().Add(l.cfg.Election); ; {
 		err := l.await(l.raft.Barrier(0))
@@ -84,8 +85,8 @@ func (l *Log) barrier() error {
 	}
 }
 
-// await returns the outcome of a future. Raft never resolves one that it has queued when it is
-// shut down.
+// await returns the outcome of a future, or an error after shutdown. Raft never resolves a future
+// that is still queued when it shuts down.
 func (l *Log) await(f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
@@ -97,7 +98,8 @@ func (l *Log) await(f raft.Future) error {
 	}
 }
 
-// Append implements entryLog. An entry that raft refuses or loses ends the term.
+// Append passes an entry to raft without waiting. Either the entry reaches Host.Apply, or the term
+// ends.
 func (l *Log) Append(data []byte) {
 	term, f := l.servedTerm.Load(), l.raft.Apply(data, 0)
 	go func() {
@@ -139,7 +141,7 @@ func (l *Log) requestTransfer() error {
 	}
 }
 
-// hasSuccessor reports whether this node is raft's leader and another voter answers.
+// hasSuccessor reports whether this node is raft's leader and another voter is reachable.
 func (l *Log) hasSuccessor() bool {
 	fit := func(s raft.Server) bool {
 		return s.Suffrage == raft.Voter && string(s.ID) != l.cfg.Name && l.responsive(s.ID)
@@ -148,8 +150,7 @@ func (l *Log) hasSuccessor() bool {
 		slices.ContainsFunc(l.raft.GetConfiguration().Configuration().Servers, fit)
 }
 
-// HandOver transfers the leadership, if this node has it and another voter answers. Calling it
-// before a node stops spares the others an election timeout.
+// HandOver transfers the leadership, if this node has it and another voter is reachable.
 func (l *Log) HandOver() {
 	if !l.hasSuccessor() {
 		return
@@ -159,8 +160,11 @@ func (l *Log) HandOver() {
 	}
 }
 
-// VerifyLeader implements entryLog. VerifyLeader only serves to send heartbeats at once: its own verdict
-// counts non-voters, and responses to requests that were sent before the check began.
+// VerifyLeader returns nil if no other node can have led since the call began. Errors:
+// ErrNotLeader, those of ctx.
+//
+// Raft's VerifyLeader is used only to send heartbeats at once. Its own verdict counts non-voters,
+// and responses to requests that were sent before the check began.
 func (l *Log) VerifyLeader(ctx context.Context) error {
 	begun, term := time.Now(), l.servedTerm.Load()
 	for l.host.Leads() && l.servedTerm.Load() == term && l.await(l.raft.VerifyLeader()) == nil {
@@ -189,8 +193,9 @@ func (l *Log) Leader() (Peer, []string) {
 	return Peer{string(id), string(addr)}, peers
 }
 
-// PreviousLeaderEnd implements entryLog. A leader that others no longer hear is not heard by the majority that has elected this node, for as long as an election
-// takes; one that has handed over the lead was heard a moment ago.
+// PreviousLeaderEnd returns the latest time at which another leader, or an earlier process of this
+// node, can have served a request. A leader that failed has been out of contact with the electing
+// quorum for an election timeout. One that transferred its leadership served until just now.
 func (l *Log) PreviousLeaderEnd() time.Time {
 	last, now := l.raft.LastContact(), time.Now()
 	if last.IsZero() {

@@ -185,7 +185,7 @@ func (l *Log) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// shutdown stops raft and releases those who wait for it. Raft has ended when the future has.
+// shutdown stops raft and unblocks await. Raft has ended when the returned future resolves.
 func (l *Log) shutdown() raft.Future {
 	l.haltOnce.Do(func() {
 		l.stopped = l.raft.Shutdown()
@@ -195,10 +195,10 @@ func (l *Log) shutdown() raft.Future {
 	return l.stopped
 }
 
-// Halt stops raft without waiting: it would go on electing this node, which can't serve.
+// Halt stops raft without waiting, so that it does not keep electing a node that cannot serve.
 func (l *Log) Halt() {
 	if l.transport.raft.Load() == nil {
-		return // the directory is open without raft
+		return // raft was never started
 	}
 	l.shutdown()
 	go l.transport.Close() //nolint:errcheck // others notice at once

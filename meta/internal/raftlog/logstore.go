@@ -11,7 +11,8 @@ import (
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
-// logStore is the log as raft sees it: a failure that is not just a full disk stops the node, and what other members will ask for stays.
+// logStore is the log as raft sees it. Any write error except a full disk stops the node. Entries
+// that other members still need are retained.
 type logStore struct {
 	*wal.Log
 	l *Log
@@ -20,7 +21,7 @@ type logStore struct {
 // StoreLog implements raft.LogStore.
 func (c logStore) StoreLog(log *raft.Log) error { return c.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore. What a lone voter has written ahead is there already.
+// StoreLogs implements raft.LogStore. It skips the entries that were written directly.
 func (c logStore) StoreLogs(logs []*raft.Log) error {
 	l := c.l
 	logs, err := l.direct.adopt(logs)
@@ -53,14 +54,14 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 		l.resumeDirectWrites()
 	}
 	if besides {
-		l.done.Go(func() { _ = l.sync(logs[len(logs)-1].Index) }) // an error ends the node
+		l.done.Go(func() { _ = l.sync(logs[len(logs)-1].Index) }) // an error stops the node
 	}
 	return nil
 }
 
-// GetLog implements raft.LogStore. A leader does not find the first entry, nor entries with Txs,
-// once a snapshot covers them, so raft sends that snapshot instead. The outcome of a Tx depends on
-// the release that executes it, and a log may be from any earlier one.
+// GetLog implements raft.LogStore. On the leader it hides the first entry and Config.LocalOnly
+// entries once a snapshot covers them, so that raft sends the snapshot instead. The outcome of a Tx
+// depends on the release that executes it, and a log may be from any earlier release.
 func (c logStore) GetLog(index uint64, log *raft.Log) error {
 	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.LastIndex() {
 		return err
@@ -72,12 +73,12 @@ func (c logStore) GetLog(index uint64, log *raft.Log) error {
 	return nil
 }
 
-// write puts entries into the log, and waits for the disk if it shall.
+// write appends entries to the log. With wait, it also syncs them.
 func (l *Log) write(logs []*raft.Log, wait bool) error {
 	l.watchdog.begin()
 	defer l.watchdog.end()
 	err := l.wal.Write(logs)
-	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() { // an error would end this node's lead, and with it all reads
+	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() { // an error would end the term, and reads with it
 		err = l.wal.Write(logs)
 	}
 	if err == nil && wait {
@@ -95,13 +96,14 @@ func (l *Log) write(logs []*raft.Log, wait bool) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. Raft drops what a snapshot covers, up to a number of entries; members that are late need more.
+// DeleteRange implements raft.LogStore. Raft keeps only a fixed number of entries behind a
+// snapshot, so the range is shortened to retain those that lagging members need.
 func (c logStore) DeleteRange(first, last uint64) error {
 	end, err := c.Log.LastIndex()
 	if err != nil {
 		return err
 	}
-	if last < end { // it is the log's beginning
+	if last < end { // compaction, not truncation
 		if last = min(last, c.l.lastUnneeded()); last < first {
 			return nil
 		}
@@ -111,7 +113,7 @@ func (c logStore) DeleteRange(first, last uint64) error {
 	return c.Log.DeleteRange(first, last)
 }
 
-// lastUnneeded is the index of the last entry that no other member will ask for, as far as it may matter.
+// lastUnneeded returns the index of the last entry that need not be retained for other members.
 func (l *Log) lastUnneeded() uint64 {
 	const all = ^uint64(0)
 	if l.members.soleMember.Load() || l.lowSpace.Load() {
@@ -127,25 +129,26 @@ func (l *Log) lastUnneeded() uint64 {
 	return keep - 1
 }
 
-// maxRetainFactor is how many times Options.RetainBytes stay for who needs them.
+// maxRetainFactor limits the log retained for a reachable member, as a multiple of
+// Config.RetainBytes.
 const maxRetainFactor = 16
 
-// logTail knows how long the log's end is, in bytes.
+// logTail maps a number of bytes at the end of the log to an index.
 type logTail struct {
 	grain int64 // bytes between two marks
 
 	mu    sync.Mutex
-	total int64 // bytes since the node was opened
+	total int64 // bytes written since the log was opened
 	marks []tailMark
 }
 
-// tailMark says that there were so many bytes before an entry.
+// tailMark records how many bytes were written before an entry.
 type tailMark struct {
 	index  uint64
 	before int64
 }
 
-// tailMarks is how many marks there are for Options.RetainBytes.
+// tailMarks is the number of marks per Config.RetainBytes.
 const tailMarks = 16
 
 func (t *logTail) add(index uint64, bytes int) {
@@ -160,7 +163,7 @@ func (t *logTail) add(index uint64, bytes int) {
 	t.total += int64(bytes)
 }
 
-// from is the index of the entry from which the log has so many bytes; 0: all that there is.
+// from returns the index at which the last bytes of the log begin, or 0 if it is shorter.
 func (t *logTail) from(bytes int64) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

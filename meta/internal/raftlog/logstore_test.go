@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestLogRetention: who is alone keeps nothing, others' members get what they will ask for, and nobody fills the disk.
+// TestLogRetention checks that a single member retains nothing, that lagging members get what they
+// need, and that retention never fills the disk.
 func TestLogRetention(t *testing.T) {
 	const all = ^uint64(0)
 	l := &Log{cfg: Config{RetainBytes: 160}, members: &configTracker{}, transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}}}
@@ -21,7 +22,7 @@ func TestLogRetention(t *testing.T) {
 	for i := uint64(1); i <= 100; i++ {
 		l.tail.add(i, 10)
 	}
-	want("members that are away", 84) // 16 entries stay
+	want("members that are away", 84) // 16 entries are retained
 	l.members.soleMember.Store(true)
 	want("alone", all)
 	l.members.soleMember.Store(false)
@@ -34,7 +35,7 @@ func TestLogRetention(t *testing.T) {
 	for i := uint64(101); i <= 1000; i++ {
 		l.tail.add(i, 10)
 	}
-	want("a member that is too far behind", 744) // 16 times 16 stay
+	want("a member that is too far behind", 744) // 16 × 16 are retained
 	l.lowSpace.Store(true)
 	want("a disk that is nearly full", all)
 }

@@ -58,8 +58,9 @@ func (l *Log) openWAL() (err error) {
 	return l.dropCovered()
 }
 
-// dropCovered drops a log that ends before the newest snapshot: a crash came between receiving that and dropping
-// it. Raft will go on behind the snapshot, and a log has no gaps.
+// dropCovered deletes a log that ends before the newest snapshot. That happens after a crash
+// between receiving a snapshot and truncating the log. Raft continues after the snapshot, and the
+// log must not have a gap.
 func (l *Log) dropCovered() error {
 	last, err := l.wal.LastIndex()
 	if err != nil || last == 0 {
@@ -80,30 +81,31 @@ func (l *Log) closeStores() error {
 	return errors.Join(err, datadir.CloseSub(l.walDir))
 }
 
-// maxAppend is how many entries raft sends a member at once, and how many may wait for it to take them.
+// maxAppend is how many entries raft sends in one request, and the length of its queue for Apply.
 const maxAppend = 64
 
-// raftConfig is how raft is to be.
+// raftConfig returns the configuration for hashicorp/raft.
 func (l *Log) raftConfig() *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(l.cfg.Name)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election+time.Millisecond, l.cfg.Election+time.Millisecond
 	conf.LeaderLeaseTimeout = l.cfg.Election
-	conf.CommitTimeout = l.cfg.Election / 4 // members that do not lead need not know at once what is committed
+	conf.CommitTimeout = l.cfg.Election / 4 // followers need not learn the commit index at once
 	conf.MaxAppendEntries = maxAppend
-	conf.BatchApplyCh = true // append never waits: there are never more than maxUnapplied
+	conf.BatchApplyCh = true // Append never blocks: the host has fewer than maxAppend in flight
 	conf.NoSnapshotRestoreOnStart = true
 	conf.SnapshotThreshold = 8192
 	conf.TrailingLogs = l.cfg.Retention
 	conf.NotifyCh = l.notify
-	conf.ShutdownOnRemove = false // who is out may come back
+	conf.ShutdownOnRemove = false // a removed member may be added again
 	conf.Logger = newRaftLogger(l.cfg.Logger, l.members.soleVoter.Load)
 	return conf
 }
 
 func (l *Log) start() error {
 	conf := l.raftConfig()
-	// No raft.LogCache before it: that counts entries, not bytes, and the kernel has what was just written.
+	// No raft.LogCache: its limit is in entries, not bytes, and the page cache has the recent
+	// writes.
 	logs := logStore{l.wal, l}
 	known, err := raft.HasExistingState(logs, l.stable, l.snaps)
 	if err != nil {
@@ -164,7 +166,8 @@ func (l *Log) startRaft(conf *raft.Config, logs logStore, known bool) (err error
 	if !l.members.isSoleVoter(l.raft.GetConfiguration().Configuration()) {
 		return nil
 	}
-	// There is nobody to wait for. A timeout that becomes shorter makes raft look at once whether there is a leader, and so elect this node.
+	// A single voter need not wait for another leader. Shortening the timeout makes raft check for
+	// a leader at once, and so elect this node.
 	soon := l.raft.ReloadableConfig()
 	soon.HeartbeatTimeout, soon.ElectionTimeout = l.cfg.Election, l.cfg.Election
 	return l.raft.ReloadConfig(soon)

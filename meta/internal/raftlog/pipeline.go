@@ -7,25 +7,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline is raft's way to send entries without waiting for the answers. At the first refusal raft reads no answers any more, but it may send once more
-// before it notices that; with its own transport that waits for ever. The member then gets no entries as long as this node leads, though it has
-// heartbeats and nobody misses it, and this node does not end when it is told to. So the answers are taken here, whether or not somebody reads them.
+// pipeline wraps raft's pipelined replication, and consumes responses whether or not raft reads
+// them.
+//
+// After the first rejection raft stops reading responses, but it may send one more request before
+// it notices. With raft's own transport that send blocks forever. The member would then get
+// heartbeats but no entries for the rest of the term, and the leader could not shut down.
 type pipeline struct {
 	raft.AppendPipeline
-	durable, spread func() uint64                     // see links
-	onAck           func(term uint64, sent time.Time) // is told of each request that the member accepts
+	durable, spread func() uint64                     // see transport
+	onAck           func(term uint64, sent time.Time) // called for each request that the member accepts
 	thrift          thrift
 	responses       chan raft.AppendFuture
 	once            sync.Once
 	closed          chan struct{}
 
-	// What the member was last told to be committed; for the goroutine that sends.
+	// The commit index that was last sent, and when. Owned by the sending goroutine.
 	sentCommit   uint64
 	sentCommitAt time.Time
 }
 
-// commitIndexInterval is how often a member that gets entry after entry hears which are committed. Nobody reads its store, and to apply many
-// at once costs a fraction.
+// commitIndexInterval is how often a member that receives a steady flow of entries is sent a new
+// commit index. No client reads its store, and applying entries in batches is much cheaper.
 const commitIndexInterval = 20 * time.Millisecond
 
 // commitIndexLag is how many entries may be committed before the member is sent the commit index,
@@ -38,7 +41,8 @@ func newPipeline(p raft.AppendPipeline, durable, spread func() uint64, followed 
 	return l
 }
 
-// forwardResponses passes the answers on, in their order. Those that nobody reads are few: raft soon closes the pipeline.
+// forwardResponses forwards the responses in order. Few can pile up unread, because raft soon
+// closes a pipeline that it no longer reads.
 func (l *pipeline) forwardResponses() {
 	var waiting []raft.AppendFuture
 	for {

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// plainStreams are Streams without anything between them and the network.
+// plainStreams implements Streams directly on a network.
 type plainStreams struct {
 	net.Listener
 	dial wire.Dialer
@@ -35,7 +35,8 @@ func plainTransport(t *testing.T, m *wire.Memory, name string) *transport {
 	return links
 }
 
-// TestPipelineSendDoesNotBlockAfterRejection sends on when the other side has refused and nobody reads answers, as raft may do: it must not wait for ever.
+// TestPipelineSendDoesNotBlockAfterRejection keeps sending after a rejection without reading the
+// responses, as raft may do.
 func TestPipelineSendDoesNotBlockAfterRejection(t *testing.T) {
 	m := wire.NewMemory()
 	a, b := plainTransport(t, m, "a"), plainTransport(t, m, "b")

@@ -13,10 +13,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// newRaftLogger passes raft's messages on to an operator's log. Raft tells of each election at
-// its level Info, which for an operator is detail; for a lone voter, which elects itself at every
-// start, so are its warnings. That a member cannot be reached, which it says in a dozen ways, is detail too: who runs the nodes tells of that. What
-// else it says again and again an operator hears once a minute.
+// newRaftLogger forwards raft's messages to the operator's log, and demotes these to debug level:
+//
+//   - Info messages, which report every election;
+//   - the warnings of a single voter, which elects itself at every start;
+//   - raft's many messages about unreachable members, which the node reports in its own way;
+//   - repetitions of a message within a minute.
 func newRaftLogger(to *slog.Logger, lone func() bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
 	l.RegisterSink(&raftSink{to: to, soleVoter: lone, lastLogged: map[string]time.Time{}})
@@ -28,16 +30,17 @@ type raftSink struct {
 	soleVoter func() bool
 
 	mu         sync.Mutex
-	lastLogged map[string]time.Time // when a message was last passed on; raft has some dozens
+	lastLogged map[string]time.Time // by message; raft has only a few dozen
 }
 
-// routineMessages is parts of the messages that come when members are stopped, cut off or started.
+// routineMessages holds fragments of the messages that raft logs when members stop, start or are
+// partitioned.
 var routineMessages = []string{
 	"decode incoming command", "heartbeat", "appendEntries", "requestVote", "pre-vote", "pipeline", "contact", "lection", "no known peers",
 	"previous log", "have a leader", "accept connection", "flush response", "newer term", "new leader", "vote request", "log suffix",
 }
 
-// allow tells whether a message was not passed on in the last minute.
+// allow reports whether a message has not been logged in the last minute.
 func (s *raftSink) allow(msg string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,8 +68,8 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 			to = slog.LevelDebug
 		}
 	}
-	if slices.Contains(args, any(raft.ErrLogNotFound)) || // a member that joins, or comes back late, gets a snapshot instead
-		slices.Contains(args, any(raft.ErrLeadershipTransferInProgress)) { // what it keeps from happens later
+	if slices.Contains(args, any(raft.ErrLogNotFound)) || // a new or lagging member gets a snapshot instead
+		slices.Contains(args, any(raft.ErrLeadershipTransferInProgress)) { // the refused operation is retried
 		to = slog.LevelDebug
 	}
 	if to > slog.LevelDebug && !s.allow(msg) {

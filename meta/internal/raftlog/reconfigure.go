@@ -13,46 +13,52 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/membership"
 )
 
-// Candidate is a node that may take part in the metadata service.
+// Candidate is a node that may become a member.
 type Candidate struct {
-	Name string // of its meta node, see Node.Name
-	Addr string // by which the others reach it
-	// Host is what fails as a whole: no two voters are on one. Name if it is empty.
+	Name string // the name of its metadata node
+	Addr string // its address for the other members
+	// Host is its fault domain: no two voters share one. It defaults to Name.
 	Host string
-	// Zone is a larger part of the place, over which voters are spread; may be empty.
+	// Zone is a larger fault domain, over which voters are spread. It may be empty.
 	Zone string
-	// Alive tells whether the node works. Of one that takes part already raft knows better.
+	// Alive says whether the node is up. For members, the leader's own observations are used
+	// instead.
 	Alive bool
-	// Leaving is a node that is to have no part in it any more: it loses its place at once, and not when it has been away for long.
+	// Leaving marks a node that is being removed. It loses its membership at once, instead of after
+	// a long absence.
 	Leaving bool
 }
 
-// Member is a node that takes part in the metadata service.
+// Member is a node in the raft configuration.
 type Member struct {
 	Name, Addr string
-	Voter      bool // it counts for a majority; else it has a copy only
+	Voter      bool // it counts towards the quorum; a non-voter only replicates
 	Leader     bool
-	// Heard is when it last answered the leader, zero if it never did. Only the leader knows, and of itself it says nothing.
+	// Heard is when it last responded to the leader, or zero if it never has. It is set only on the
+	// leader, and not for the leader itself.
 	Heard time.Time
 }
 
-// reconfigurer is what keeps the members as choose.go would have them. It is for one goroutine.
+// reconfigurer keeps the raft configuration as membership.Plan wants it. One goroutine owns it.
 type reconfigurer struct {
 	l *Log
 
-	unlisted map[string]time.Time // since when a member is in no list
-	invited  map[string]time.Time // when a node was last given a copy
-	// Indexes that were committed a while ago: who has the later one has caught up.
+	unlisted map[string]time.Time // since when a member has been missing from Config.Peers
+	invited  map[string]time.Time // when a node was last added as a non-voter
+	// Recent commit indexes, sampled at marked. A member that has reached mark, the older of the
+	// two, has caught up.
 	mark, next uint64
 	marked     time.Time
 }
 
-// reconfigureInterval is how often the members are looked at: often enough that Options.Stable is kept to a tenth.
+// reconfigureInterval returns how often reconcile runs: often enough to observe Config.Stable to
+// within a tenth.
 func (o *Config) reconfigureInterval() time.Duration {
 	return min(max(o.Stable/10, 10*time.Millisecond), time.Second)
 }
 
-// reconcile asks who there is, and makes the next changes if this node leads.
+// reconcile updates the members' addresses from Config.Peers. On the leader it also makes the next
+// configuration changes.
 func (e *reconfigurer) reconcile() {
 	l := e.l
 	list := l.cfg.Peers()
@@ -64,7 +70,7 @@ func (e *reconfigurer) reconcile() {
 	}
 	l.transport.setAddresses(today)
 	self := slices.ContainsFunc(list, func(c Candidate) bool { return c.Name == l.cfg.Name })
-	if !self || !l.host.Leads() { // a list without this node is none: who made it does not know yet
+	if !self || !l.host.Leads() { // a list without this node is incomplete
 		*e = reconfigurer{l: l}
 		return
 	}
@@ -72,7 +78,7 @@ func (e *reconfigurer) reconcile() {
 	leaves := slices.ContainsFunc(all, func(m *membership.Node) bool { return m.Self && m.Leaving })
 	for _, s := range membership.Plan(all) {
 		if leaves && s.Name == l.cfg.Name {
-			continue // the next leader does it
+			continue // left to the next leader
 		}
 		if err := e.apply(s); err != nil {
 			l.cfg.Logger.Warn("a change of the metadata's members failed; it is tried again", "change", s.Kind.String(), "node", s.Name, "err", err)
@@ -80,14 +86,14 @@ func (e *reconfigurer) reconcile() {
 		}
 	}
 	if !leaves || !l.hasSuccessor() {
-		return // a copy that is to take over may have to catch up
+		return // the successor may still have to catch up
 	}
 	if err := l.requestTransfer(); err != nil {
 		l.cfg.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
 	}
 }
 
-// members puts together what the list, the configuration and the links say.
+// members combines the candidates, the configuration and the transport's observations.
 func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 	l, now := e.l, time.Now()
 	commit := l.raft.CommitIndex()
@@ -103,7 +109,7 @@ func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 	var out []*membership.Node
 	for _, c := range list {
 		if c.Name != "" && !slices.ContainsFunc(out, func(m *membership.Node) bool { return m.Name == c.Name }) {
-			// Who was invited and never answered is not asked again at once.
+			// A node that was added and never responded is not added again at once.
 			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.cfg.Away
 			out = append(out, &membership.Node{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
 		}
@@ -124,7 +130,7 @@ func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 	return out
 }
 
-// assess fills in what raft knows of a member.
+// assess fills in what the leader has observed of a member.
 func (e *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) {
 	o := &e.l.cfg
 	m.InConfig, m.ConfigAddr, m.Voter = true, string(s.Address), s.Suffrage == raft.Voter
@@ -149,7 +155,7 @@ func (e *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) 
 		since, e.unlisted[m.Name] = now, now
 	}
 	if now.Sub(since) < o.Away {
-		m.Listed = true // lists may be late
+		m.Listed = true // the list may be out of date
 	} else {
 		m.Lost, m.Ready = true, false
 	}
@@ -162,10 +168,11 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// errNoQuorum is why a change waits.
+// errNoQuorum postpones a configuration change.
 var errNoQuorum = errors.New("too few voters answer at the moment")
 
-// apply makes one change, unless those who must agree to it do not answer: raft would make it and then end the leader's term.
+// apply makes one change, unless the resulting configuration has no reachable quorum. Raft would
+// make such a change, and the leader would then lose its term.
 func (e *reconfigurer) apply(s membership.Step) error {
 	l := e.l
 	servers := l.raft.GetConfiguration().Configuration().Servers
@@ -173,7 +180,7 @@ func (e *reconfigurer) apply(s membership.Step) error {
 	switch {
 	case s.Kind == membership.AddNonVoter:
 	case i < 0:
-		return nil // it has been done
+		return nil // already removed
 	case s.Kind == membership.Promote:
 		servers = slices.Clone(servers)
 		servers[i].Suffrage = raft.Voter
@@ -205,7 +212,7 @@ func (e *reconfigurer) apply(s membership.Step) error {
 	})
 }
 
-// responsive tells whether a member has answered just now.
+// responsive reports whether a member has responded within the last election timeout.
 func (l *Log) responsive(id raft.ServerID) bool {
 	if string(id) == l.cfg.Name {
 		return true
@@ -214,7 +221,7 @@ func (l *Log) responsive(id raft.ServerID) bool {
 	return time.Since(f.lastResponse) <= l.cfg.Election
 }
 
-// quorumResponds tells whether a majority of the voters among some servers answers.
+// quorumResponds reports whether a quorum of the voters among servers is responsive.
 func (l *Log) quorumResponds(servers []raft.Server) bool {
 	voters, up := 0, 0
 	for _, s := range servers {
@@ -229,8 +236,8 @@ func (l *Log) quorumResponds(servers []raft.Server) bool {
 	return up >= membership.Quorum(voters)
 }
 
-// AddVoter makes a node a voter of the partition; it was opened with Join, or is one already. It gets a copy first, and a vote when it has
-// caught up: a node that cannot be reached changes nothing. Errors: KindNotLeader, KindUnavailable, those of ctx.
+// AddVoter adds a node as a non-voter, and promotes it once it has caught up. Errors: ErrNotLeader,
+// KindUnavailable, those of ctx.
 func (l *Log) AddVoter(ctx context.Context, p Peer) error {
 	const op = "add voter"
 	id, addr := raft.ServerID(p.Name), raft.ServerAddress(p.Addr)
@@ -256,7 +263,7 @@ func (l *Log) AddVoter(ctx context.Context, p Peer) error {
 	return nil
 }
 
-// Members tells who takes part, by name. A node that is not the leader may be behind.
+// Members returns the raft configuration, sorted by name. On a follower it may be out of date.
 func (l *Log) Members() []Member {
 	_, leader := l.raft.LeaderWithID()
 	var out []Member
@@ -272,7 +279,7 @@ func (l *Log) Members() []Member {
 	return out
 }
 
-// Peer is a voter.
+// Peer is the name and address of a voter.
 type Peer struct {
 	Name string
 	Addr string

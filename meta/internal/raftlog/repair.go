@@ -11,11 +11,12 @@ import (
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
-// Damage of the store is mended from copies on other disks. Damage of the log, a lone voter mends; members of a larger partition must not: they may
-// have promised what is lost.
+// Only a single voter repairs a corrupt log. One of several voters must not, because it may have
+// acknowledged the lost entries.
 
-// checkGap refuses a log that begins after what the store has. The store has all of the newest
-// snapshot, whose last entries may be ones that never reach a store, such as configurations.
+// checkGap refuses a log that begins after the store's applied index. It allows a gap that the
+// newest snapshot covers, whose last entries may be ones that never reach a store, such as
+// configurations.
 func (l *Log) checkGap() error {
 	first, err := l.wal.FirstIndex()
 	if err != nil || first <= l.host.Applied()+1 {
@@ -28,7 +29,7 @@ func (l *Log) checkGap() error {
 	return fs.Errorf("open metadata", fs.KindCorrupt, l.dir.Path(""), "the store is lost, and the log does not reach back to its last snapshot: move the directory away and bring back the newest copy with `wakefs restore`")
 }
 
-// repairWAL replaces a damaged log by what is whole of it, if the store has all the rest.
+// repairWAL replaces a corrupt log with its intact end, if the store has all earlier entries.
 func (l *Log) repairWAL(damage error) error {
 	applied := l.host.Applied()
 	entries, err := wal.Salvage(l.walDir, applied)
@@ -62,7 +63,7 @@ func (l *Log) repairWAL(damage error) error {
 	return err
 }
 
-// writeLog makes a log of entries in a directory.
+// writeLog creates a log with the given entries in a subdirectory.
 func (l *Log) writeLog(name string, entries []*raft.Log) error {
 	d, err := l.dir.OpenSub(name)
 	if err != nil {
@@ -80,7 +81,8 @@ func (l *Log) writeLog(name string, entries []*raft.Log) error {
 	return errors.Join(err, w.Close(), datadir.CloseSub(d))
 }
 
-// snapshotOffline makes a snapshot for raft of the store as it is, so that no entry before is needed.
+// snapshotOffline writes a raft snapshot of the store before raft is started, so that no earlier
+// entry is needed.
 func (l *Log) snapshotOffline(term uint64) error {
 	sink, err := l.snaps.Create(raft.SnapshotVersionMax, l.host.Applied(), max(term, 1), l.onlySelf(), 1, nil)
 	if err != nil {
@@ -92,8 +94,8 @@ func (l *Log) snapshotOffline(term uint64) error {
 	return sink.Close()
 }
 
-// coverStore makes a snapshot if the log ends before what the store has: it was removed. Otherwise raft would number new entries as
-// if the store had them already.
+// coverStore writes a snapshot if the log ends before the store's applied index, for example
+// because it was deleted. Otherwise raft would give new entries indexes that the store skips.
 func (l *Log) coverStore() error {
 	applied := l.host.Applied()
 	last, err := l.wal.LastIndex()

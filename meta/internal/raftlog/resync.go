@@ -9,14 +9,13 @@ import (
 )
 
 // A member whose store differs from the others' has diverged. Its log is sound, so it keeps its
-// vote, but it does not lead, and it refuses entries until the leader has sent it a raft snapshot
-// that covers all of its log (see admission).
+// vote. But it does not lead, and it rejects entries until the leader has sent it a raft snapshot
+// that covers its whole log (see admission).
 
 var errDiverged = errors.New("this node's metadata differs from the other members'")
 
-// Resync has this member's store replaced by a raft snapshot from the leader, and returns before
-// that is done. If the member leads, it transfers the leadership first. Errors: KindUnsupported (no
-// other member votes), those of the disk.
+// Resync marks this member as diverged, and transfers the leadership if it has it. It returns
+// before the store is replaced. Another member must vote.
 func (l *Log) Resync() error {
 	if err := disk.WriteFile(l.dir.FS, datadir.DivergedMarker, nil); err != nil {
 		return err

@@ -8,15 +8,17 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
-// Raft assumes that a member never forgets its term or its log; a machine that is restored from an
-// older image forgets both. Among several voters it cannot win an election, and catches up like any
-// late follower. A sole voter elects itself, so it asks the other members first (guardSoleVoter).
-// If none answers then, they notice later that its entries are not theirs (checkHistory).
+// Raft assumes that a member never forgets its term or its log, but a machine that is restored from
+// an old image forgets both. Among several voters it cannot win an election, and catches up like
+// any lagging follower. A single voter elects itself, so it needs fencing: it first asks the other
+// members how far they are (guardSoleVoter). If none is reachable then, they detect later that its
+// entries conflict with theirs (checkHistory).
 
-// RollbackError says that a sole voter's directory is older than what it has sent to other members.
+// RollbackError reports that a single voter's directory is older than what it has sent to other
+// members.
 type RollbackError struct {
 	Peer       string // address of the node that is ahead
-	Own, Peers uint64 // last index here and there
+	Own, Peers uint64 // the last index of this node, and of Peer
 }
 
 func (e *RollbackError) Error() string {
@@ -24,10 +26,10 @@ func (e *RollbackError) Error() string {
 		e.Peer, e.Own, e.Peers)
 }
 
-// ForkError stops a member whose log contradicts the leader's. Its directory stays as it is.
+// ForkError stops a member whose log contradicts the leader's. Its directory is left unchanged.
 type ForkError struct {
-	Leader string // address
-	Index  uint64 // of the first entry that was seen to differ
+	Leader string // the leader's address
+	Index  uint64 // the first entry that was seen to differ
 }
 
 func (e *ForkError) Error() string {
@@ -35,12 +37,12 @@ func (e *ForkError) Error() string {
 		e.Leader, e.Index)
 }
 
-// maxTermJump bounds how many terms a sole voter skips.
+// maxTermJump limits how many terms guardSoleVoter skips.
 const maxTermJump = 1 << 20
 
 // guardSoleVoter refuses to start if another member has entries that this log lacks. Otherwise it
 // skips a random number of terms: if the directory was rolled back after all, the next term may
-// have been used, and the members would take this node's new entries for those that they have.
+// have been used, and the members would mistake this node's new entries for ones that they have.
 func (l *Log) guardSoleVoter() error {
 	own, err := l.lastIndex()
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshot takes a raft snapshot of all that is applied.
+// snapshot takes a raft snapshot of everything that is applied.
 func (l *Log) snapshot() error {
 	if err := l.raft.Snapshot().Error(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
@@ -14,8 +14,8 @@ func (l *Log) snapshot() error {
 	return nil
 }
 
-// takeSnapshots takes one whenever enough log has been written. (Raft takes them by the
-// number of entries.)
+// takeSnapshots takes a raft snapshot after every Config.SnapshotBytes of log. Raft's own threshold
+// counts only entries.
 func (l *Log) takeSnapshots() {
 	for {
 		select {
@@ -29,7 +29,8 @@ func (l *Log) takeSnapshots() {
 	}
 }
 
-// countApplied counts log that a restart would have to read.
+// countApplied counts the bytes that a restart would have to replay, and triggers raft snapshots
+// and checks of the free space.
 func (l *Log) countApplied(bytes int) {
 	if before := l.appliedBytes; before/spaceStep != (before+int64(bytes))/spaceStep {
 		l.checkSpace()
@@ -45,11 +46,11 @@ func (l *Log) countApplied(bytes int) {
 	}
 }
 
-// CatchUp restores the newest snapshot if the store is older than what is in it: a crash came between
-// receiving a snapshot and restoring it. It sets Node.applied.
+// CatchUp restores the newest raft snapshot if the store is older than it. That happens after a
+// crash between receiving a snapshot and restoring it, and when the store was discarded or is new.
 //
-// A snapshot of our own never needs that: it is a checkpoint of the store, flushed before. Its index may
-// be greater than the index in it, by entries that do not reach the store, as configurations do.
+// It compares applied indexes. A snapshot's raft index may be greater than its applied index,
+// because entries such as configurations never reach the store.
 func (l *Log) CatchUp() error {
 	index := l.host.Applied()
 	records, err := l.snaps.Records()

@@ -9,15 +9,15 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// When the node's disk is nearly full, Txs that need more of it are refused before anything is written, while
-// those that free some, and all reads, go on. What is kept back is for them, and for the store to
-// tidy up with.
+// When the disk is nearly full, Txs that need space are refused before anything is written. Reads
+// and Txs that free space continue. The reserve is for those Txs, and for the store's compactions.
 const (
 	spaceInterval = time.Second
-	spaceStep     = 4 << 20 // bytes of log after which to look again
+	spaceStep     = 4 << 20 // bytes of log between two checks
 )
 
-// checkSpace finds out whether the disk is full: there is less than the reserve, or the ballast was given up and there is no room for it.
+// checkSpace updates lowSpace and full. The disk is full if less than the reserve is free, or if
+// the ballast was released and does not fit again.
 func (l *Log) checkSpace() {
 	s, err := l.walDir.Space()
 	if err != nil {
@@ -39,7 +39,7 @@ func (l *Log) checkSpace() {
 	}
 }
 
-// reserve is the space to keep back, less on a small disk.
+// reserve returns the space to keep free, which is less on a small disk.
 func reserve(want int64, s disk.Space) uint64 { return min(uint64(want), s.Total/16) }
 
 // Low reports whether a disk is full, or soon will be, for a node with the given Config.Reserve.
@@ -48,14 +48,14 @@ func Low(want int64, s disk.Space) bool { return s.Free < 2*reserve(want, s) }
 // DiskFull reports whether the host should refuse Txs that make the state grow.
 func (l *Log) DiskFull() bool { return l.full.Load() }
 
-// reclaimWhenFull is the pause between two attempts to make room on a full disk; on one that is nearly full it is reclaimWhenLow.
+// The intervals between two attempts to reclaim space, on a full disk and on a nearly full one.
 const (
 	reclaimWhenFull = 5 * time.Second
 	reclaimWhenLow  = time.Minute
 )
 
-// reclaimSpace makes room on a full disk by all that can be done without: log that a snapshot covers, older snapshots, and what was deleted and is
-// still in the store's tables.
+// reclaimSpace frees what a nearly full disk can do without: log that a snapshot covers, older
+// snapshots, and deleted records that are still in the store's tables.
 func (l *Log) reclaimSpace(ctx context.Context) {
 	applied := l.host.Applied()
 	if !l.lowSpace.Load() || applied == l.reclaimedIndex || !l.full.Load() && time.Since(l.reclaimedAt) < reclaimWhenLow {
@@ -75,7 +75,7 @@ func (l *Log) reclaimSpace(ctx context.Context) {
 	l.checkSpace()
 }
 
-// snapshotAndPrune takes a snapshot and removes the others, which hold on to old tables.
+// snapshotAndPrune takes a snapshot and removes the others, whose hard links pin old tables.
 func (l *Log) snapshotAndPrune() error {
 	if err := l.snapshot(); err != nil {
 		return err

@@ -17,7 +17,8 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
-// stableStore keeps raft's term and vote: bolt does, which wants a real file, or terms on any other disk.
+// stableStore holds raft's term and vote. It is bbolt, which needs a real file, or a
+// fileStableStore on a simulated disk.
 type stableStore interface {
 	raft.StableStore
 	Close() error
@@ -35,7 +36,7 @@ func openStable(d *datadir.Dir) (stableStore, error) {
 	})
 }
 
-// fileStableStore is a file that is written anew for each change.
+// fileStableStore is a stableStore in a JSON file, which is rewritten for each change.
 type fileStableStore struct {
 	disk disk.FS
 
@@ -64,7 +65,7 @@ func (t *fileStableStore) Get(key []byte) ([]byte, error) {
 	if v, ok := t.values[string(key)]; ok {
 		return v, nil
 	}
-	return nil, raftboltdb.ErrKeyNotFound // raft knows it by its words
+	return nil, raftboltdb.ErrKeyNotFound // raft recognizes it by its text
 }
 
 // Set implements raft.StableStore.
@@ -96,7 +97,8 @@ func (t *fileStableStore) SetUint64(key []byte, v uint64) error {
 // Close implements stable.
 func (t *fileStableStore) Close() error { return nil }
 
-// termStore is raft's stable store, which raft tells of a term before it does anything in it.
+// termStore wraps the stable store to observe term changes. Raft stores a term before it acts in
+// it.
 type termStore struct {
 	stableStore
 	l *Log
@@ -107,7 +109,7 @@ func (s termStore) SetUint64(key []byte, v uint64) error {
 	if bytes.Equal(key, termKey) {
 		last, err := s.l.wal.LastIndex()
 		if err == nil {
-			err = s.l.sync(last) // see beside.go
+			err = s.l.sync(last) // see asyncsync.go
 		}
 		if err != nil {
 			return err
@@ -121,7 +123,7 @@ func (s termStore) SetUint64(key []byte, v uint64) error {
 // termKey is where raft keeps its term in the stable store.
 var termKey = []byte("CurrentTerm")
 
-// storedTerm reads raft's term; 0 if it has stored none.
+// storedTerm returns raft's term, or 0 if none is stored.
 func (l *Log) storedTerm() (uint64, error) {
 	term, err := l.stable.GetUint64(termKey)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {

@@ -11,8 +11,8 @@ import (
 )
 
 // TestStableStoresAgree holds both stores of raft's term and vote to one contract: bbolt, which the
-// product uses, and the JSON file that stands in for it on a simulated disk. What Set has returned
-// from is there after a crash, without Close.
+// product uses, and the JSON file that stands in for it on a simulated disk. A value survives a
+// crash once Set has returned, without Close.
 func TestStableStoresAgree(t *testing.T) {
 	for name, c := range map[string]struct {
 		dir   *datadir.Dir
@@ -39,7 +39,7 @@ func TestStableStoresAgree(t *testing.T) {
 		}
 		termKey, voteKey := []byte("CurrentTerm"), []byte("LastVoteCand")
 		s := open()
-		// Raft tells a new store from a broken one by the text of the error.
+		// Raft distinguishes a new store from a broken one by the text of the error.
 		if _, err := s.GetUint64(termKey); err == nil || err.Error() != "not found" {
 			t.Errorf("%s: the term of a new store: %v", name, err)
 		}

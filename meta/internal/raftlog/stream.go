@@ -13,37 +13,39 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Streams connects a node with the other members, for raft: it accepts their connections and makes new ones. Addr tells by which address the
-// others reach this node.
+// Streams accepts and dials the raft connections between members. Addr returns this node's address
+// for the others.
 type Streams interface {
 	net.Listener
-	// Dial must return when ctx ends. What it returns must not wait for ever for a peer that takes nothing or owes an answer.
+	// Dial must return when ctx ends. The connection must time out if the peer stops reading or
+	// responding.
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// streamLayer implements raft.StreamLayer. Each connection begins with the name of the member that it is for, after its length in one byte: at an
-// address there may be another node by now, which must not answer in the name of the one that was there, for it has not promised what that one has.
+// streamLayer implements raft.StreamLayer. Each connection begins with the name of the intended
+// member, preceded by its length in one byte. Another node may have taken over the address, and
+// must not respond in place of a member whose log and vote it does not have.
 type streamLayer struct {
 	net.Listener
 	streams    Streams
-	name       string    // this member's
-	acceptFrom time.Time // before that it takes no calls, see lease
+	name       string    // this member's name
+	acceptFrom time.Time // no connection is accepted earlier; see leaderLease
 
 	mu       sync.Mutex
-	conns    map[*memberConn]struct{} // that are open
-	isolated bool                     // there are to be none
+	conns    map[*memberConn]struct{} // the open connections
+	isolated bool                     // new connections are refused
 }
 
 func newStreamLayer(s Streams, name string) *streamLayer {
 	return &streamLayer{Listener: s, streams: s, name: name, conns: map[*memberConn]struct{}{}}
 }
 
-// namedAddress is an address that tells streamLayer.Dial whom it is of. A name has no bar, see Options.validate.
+// namedAddress combines a member's name and address for streamLayer.Dial. Names contain no "|".
 func namedAddress(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "|" + addr
 }
 
-// Dial implements raft.StreamLayer, for addresses that named made.
+// Dial implements raft.StreamLayer. It takes a namedAddress.
 func (l *streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -58,7 +60,7 @@ func (l *streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.
 	return l.add(&memberConn{Conn: nc, layer: l, verified: true})
 }
 
-// add takes note of an open connection.
+// add registers an open connection, or closes it if the node is isolated.
 func (l *streamLayer) add(c *memberConn) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,13 +81,13 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 	return l.add(&memberConn{Conn: nc, layer: l})
 }
 
-// disconnect ends all connections; with mute there will be no others until it is called without.
+// disconnect closes all connections. With isolate, it also refuses new ones until the next call.
 func (l *streamLayer) disconnect(mute bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.isolated = mute
 	for c := range l.conns {
-		_ = c.Conn.Close() // whoever uses it hears of it, and makes a new one
+		_ = c.Conn.Close() // its user gets an error and reconnects
 	}
 }
 
@@ -93,7 +95,7 @@ func (l *streamLayer) disconnect(mute bool) {
 type memberConn struct {
 	net.Conn
 	layer    *streamLayer
-	verified bool // nothing of the name is still to be read; for the reader
+	verified bool // the name has been checked, or was sent by us; owned by the reader
 }
 
 // Read implements net.Conn.

@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Transport is a raft.Transport with pre-vote, without which a node that was away ends the leader's term when it comes back.
+// Transport is a raft.Transport with pre-vote. Without pre-vote, a member that returns from a
+// partition would end the leader's term.
 type Transport interface {
 	raft.Transport
 	raft.WithPreVote
@@ -20,39 +21,40 @@ type Transport interface {
 // dialTimeout is how long connecting to another member may take.
 const dialTimeout = 3 * time.Second
 
-// transport is the transport that raft sees. It sends what is for a member to the address that this has today, and takes note of how the others
-// are when they answer the leader: raft itself does not tell.
+// transport wraps a Transport. It sends requests to each member's current address, and records the
+// members' responses, which raft does not expose.
 type transport struct {
 	Transport
-	layer      *streamLayer  // beneath Transport; nil: it has its own way
-	lease      *leaderLease  // that answers prolong
-	durable    func() uint64 // the last entry that is safe on this node
-	soleVoter  func() bool   // nobody else votes
-	maxSilence time.Duration // a silence that counts as one, see follower.since
+	layer      *streamLayer  // beneath Transport; nil for a test's Transport
+	lease      *leaderLease  // extended by responses
+	durable    func() uint64 // returns the last index that is synced here
+	soleVoter  func() bool   // reports whether this node is the only voter
+	maxSilence time.Duration // a longer silence resets follower.responsiveSince
 
-	// onEmptyMember is called before raft learns that a member has no log, and sends it a snapshot.
+	// onEmptyMember is called before raft learns that a member has no log and sends it a snapshot.
 	onEmptyMember func() error
-	// onLaterTerm is called when a member responds to a sole voter with a later term than the voter's.
+	// onLaterTerm is called when a member responds to a single voter with a later term than the
+	// voter's.
 	onLaterTerm func(term uint64)
 
-	raft atomic.Pointer[raft.Raft] // that uses this; nil: it is being started
+	raft atomic.Pointer[raft.Raft] // nil until raft has started
 
 	mu          sync.Mutex
-	addresses   map[raft.ServerID]raft.ServerAddress // that are known better than from raft's configuration
+	addresses   map[raft.ServerID]raft.ServerAddress // override those in the configuration
 	followers   map[raft.ServerID]*follower
-	preVotes    map[raft.ServerID]int // requests under way
-	leaderSince time.Time             // of leading
+	preVotes    map[raft.ServerID]int // requests in flight
+	leaderSince time.Time             // when this node was last elected
 }
 
 // follower is what the leader knows of another member.
 type follower struct {
-	responsiveSince time.Time // it has answered again and again since then; zero: it never did
-	lastResponse    time.Time // it answered last
-	lastIndex       uint64    // the index of the last entry that it had then
-	sendingSnapshot uint64    // the index of the snapshot that is on its way to it; 0: none is
+	responsiveSince time.Time // it has responded without a gap since then; zero if never
+	lastResponse    time.Time
+	lastIndex       uint64 // its last log index, as of lastResponse
+	sendingSnapshot uint64 // the index of the snapshot being sent to it, or 0
 }
 
-// newTransport makes the transport of a node as its options have it. A lone voter needs none.
+// newTransport returns the transport that cfg asks for. Without one, the node has no network.
 func newTransport(o *Config, company *configTracker, durable func() uint64, log hclog.Logger) *transport {
 	l := &transport{Transport: o.Transport, durable: durable, soleVoter: company.soleVoter.Load, lease: &company.lease, maxSilence: 4 * o.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now()}
 	l.preVotes, l.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
@@ -71,7 +73,7 @@ func newTransport(o *Config, company *configTracker, durable func() uint64, log 
 	return l
 }
 
-// setAddresses sets today's addresses.
+// setAddresses sets the members' current addresses.
 func (l *transport) setAddresses(addresses map[raft.ServerID]raft.ServerAddress) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +92,7 @@ func (l *transport) address(id raft.ServerID, known raft.ServerAddress) raft.Ser
 	return known
 }
 
-// resetFollowers begins to take notes anew.
+// resetFollowers discards all observations. It is called on election.
 func (l *transport) resetFollowers() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +100,7 @@ func (l *transport) resetFollowers() {
 	l.leaderSince = time.Now()
 }
 
-// follower returns what is known of a member, and since when this node could know.
+// follower returns what is known about a member, and since when this node has been observing it.
 func (l *transport) follower(id raft.ServerID) (f follower, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +121,8 @@ func (l *transport) updateFollower(id raft.ServerID, note func(f *follower)) {
 	note(f)
 }
 
-// firstNeeded is the first index that some member will ask for who answers, or is being sent a snapshot; 0: none will.
+// firstNeeded returns the lowest index that a member needs which is responsive or is receiving a
+// snapshot. It returns 0 if there is no such member.
 func (l *transport) firstNeeded() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,10 +141,11 @@ func (l *transport) firstNeeded() uint64 {
 	return first
 }
 
-// AppendEntries implements raft.Transport. Heartbeats come this way, and their answers tell how long the peer's log is.
+// AppendEntries implements raft.Transport. Heartbeats take this path, and their responses carry the
+// length of the member's log.
 func (l *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	begun := time.Now()
-	capped := *q // raft uses q again, and an answer that came too late may be about it still
+	capped := *q // raft reuses q, and a request that has timed out may still refer to it
 	capped.LeaderCommitIndex = min(q.LeaderCommitIndex, l.durable())
 	err := l.Transport.AppendEntries(id, l.address(id, to), &capped, a)
 	if err == nil {
@@ -157,8 +161,9 @@ func (l *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 		})
 		switch {
 		case a.Term > q.Term && l.soleVoter():
-			// Raft steps down without adopting the term. A sole voter asks for no votes, so it
-			// would never learn it, and be elected and deposed once for each term in between.
+			// Raft steps down without adopting the term. A single voter asks for no votes, so it
+			// would never learn the term, and would be elected and deposed once for each term in
+			// between.
 			l.onLaterTerm(a.Term)
 		case a.Term <= q.Term && !a.Success && a.LastLog == 0:
 			return l.onEmptyMember()
@@ -173,7 +178,7 @@ func (l *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	if err != nil {
 		return nil, err
 	}
-	// Raft stays the leader on these responses alone, so they must confirm its reads too.
+	// Raft stays the leader on these responses alone, so they must extend the lease too.
 	followed := func(term uint64, sent time.Time) { l.lease.acknowledge(id, term, sent) }
 	return newPipeline(p, l.durable, l.spread, followed), nil
 }
@@ -186,11 +191,12 @@ func (l *transport) spread() uint64 {
 	return 0
 }
 
-// maxPool is how many connections to a member raft keeps for later.
+// maxPool is how many idle connections to a member raft keeps.
 const maxPool = 3
 
-// retryStaleConns makes a call that may be made twice. Raft keeps connections, and does not see that the peer was started again since: then the call
-// fails at once, and with it an election would.
+// retryStaleConns retries an idempotent call that fails at once. Raft pools connections, and does
+// not notice that the peer has restarted, so without retries a stale connection could fail an
+// election.
 func retryStaleConns(call func() error) error {
 	var err error
 	for begun, i := time.Now(), 0; i <= maxPool && time.Since(begun) < 100*time.Millisecond; i++ {
@@ -215,7 +221,7 @@ func (l *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *r
 	return retryStaleConns(func() error { return l.Transport.RequestPreVote(id, l.address(id, to), q, a) })
 }
 
-// maxPreVotes bounds the pre-vote requests that wait for one member. Raft begins a round whether or
+// maxPreVotes limits the pre-vote requests in flight to one member. Raft begins a round whether or
 // not the earlier ones have ended, so on an overloaded machine they would pile up.
 const maxPreVotes = 4
 
@@ -232,7 +238,8 @@ func (l *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.
 	return retryStaleConns(func() error { return l.Transport.TimeoutNow(id, l.address(id, to), q, a) })
 }
 
-// InstallSnapshot implements raft.Transport. The log behind the snapshot is kept until the member has it.
+// InstallSnapshot implements raft.Transport. The log after the snapshot is retained until the
+// member has the snapshot.
 func (l *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
 	l.updateFollower(id, func(f *follower) { f.sendingSnapshot = q.LastLogIndex })
 	err := l.Transport.InstallSnapshot(id, l.address(id, to), q, a, data)
@@ -245,10 +252,10 @@ func (l *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 	return err
 }
 
-// disconnect ends what is under way: see snapshotStore.stalled.
+// disconnect closes all connections, which aborts the transfers in progress.
 func (l *transport) disconnect() { l.isolate(false) }
 
-// isolate cuts this node off from the others, or no longer.
+// isolate cuts this node off from the other members, or reconnects it.
 func (l *transport) isolate(on bool) {
 	if l.layer != nil {
 		l.layer.disconnect(on)

@@ -8,24 +8,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A disk that hangs holds up raft's main loop and not its heartbeats: the others would follow a leader for ever who commits nothing. So one whose
-// log has waited for its disk for longer than defaultDiskTimeout falls silent, as if it were dead, and refuses what it is asked. When the disk goes on, somebody else
-// leads; if not, this node asks for it.
+// A hung disk blocks raft's main loop but not its heartbeats, so the followers would forever follow
+// a leader that commits nothing. A leader whose log has waited for longer than Config.DiskTimeout
+// therefore isolates itself, as if it were dead, and refuses requests. If no other node has been
+// elected when the disk recovers, it transfers the leadership.
 
 var errDiskHangs = errors.New("the disk of this node's metadata hangs; another node takes over")
 
-// diskWatchdog knows for how long the log has waited for its disk and got nothing from it.
+// diskWatchdog measures how long the log has been waiting for its disk without progress.
 type diskWatchdog struct {
 	mu      sync.Mutex
-	waiting int       // calls
-	since   time.Time // the first of them began, or another ended
+	waiting int       // calls in progress
+	since   time.Time // when the first of them began, or another one ended
 
-	syncTime time.Duration // that one takes, on average over the last ones
+	syncTime time.Duration // moving average of an fsync
 
-	isolated bool // this node has fallen silent; for the goroutine that looks
+	isolated bool // the node has isolated itself; owned by watchDisk
 }
 
-// timeSync measures a flush of the disk.
+// timeSync calls flush, and adds its duration to the average.
 func (w *diskWatchdog) timeSync(flush func() error) error {
 	began := time.Now()
 	err := flush()
@@ -67,7 +68,8 @@ func (w *diskWatchdog) stalledFor() time.Duration {
 	return time.Since(w.since)
 }
 
-// watchDisk is called again and again.
+// watchDisk isolates a leader whose disk hangs, and reconnects it when the disk recovers. It is
+// called periodically.
 func (l *Log) watchDisk() {
 	waits := l.watchdog.stalledFor()
 	hangs := waits > l.cfg.DiskTimeout

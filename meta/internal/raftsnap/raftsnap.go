@@ -64,21 +64,22 @@ func (s *Store) Has(index, term uint64) bool {
 	return err == nil
 }
 
-// stallTimeout is the usual one: others may wait for this node's vote.
+// stallTimeout is how long an incoming stream may pause. It is short because other members may be
+// waiting for this node's vote.
 const stallTimeout = 5 * time.Second
 
-// snapshotRecord is the file meta.
+// Record describes a snapshot.
 type Record struct {
 	raft.SnapshotMeta
-	// Applied is the applied index that the state inside has: at least Index, for
-	// entries that came after it may already be in.
+	// Applied is the applied index of the store in the snapshot. It may exceed Index, because
+	// entries are applied while the snapshot is taken.
 	Applied uint64
 }
 
-// keepSnapshots is how many stay: the newest, and one that a follower may be reading.
+// keepSnapshots is how many snapshots are kept: the newest, and one that a follower may be reading.
 const keepSnapshots = 2
 
-// maxRecord bounds the file meta, in bytes. Raft's configuration is in it.
+// maxRecord limits an encoded Record, which includes raft's configuration, in bytes.
 const maxRecord = 1 << 20
 
 func NewStore(d disk.FS, dir string) (*Store, error) {
@@ -99,7 +100,7 @@ func NewStore(d disk.FS, dir string) (*Store, error) {
 	return &Store{disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout, OnReceive: func(uint64, raft.Configuration) {}}, nil
 }
 
-// Records returns the snapshots, the newest first.
+// Records returns the snapshots, newest first.
 func (s *Store) Records() ([]Record, error) {
 	entries, err := s.disk.ReadDir(s.dir)
 	if err != nil {
@@ -172,7 +173,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return &r.SnapshotMeta, pr, nil
 }
 
-// storedStream reads a stream's file.
+// storedStream reads a stream from its file.
 type storedStream struct {
 	io.Reader
 	io.Closer
@@ -210,7 +211,7 @@ func (s *Store) Prune(keep int) error {
 	return nil
 }
 
-// snapshotSink implements raft.SnapshotSink, for a checkpoint or for a stream.
+// Sink implements raft.SnapshotSink. It is filled either by Checkpoint or by Write.
 type Sink struct {
 	store      *Store
 	r          Record
@@ -218,13 +219,13 @@ type Sink struct {
 	stream     disk.File // nil for a checkpoint
 	size       int64
 	done       bool
-	stallTimer *time.Timer // runs while a piece of a stream may come
+	stallTimer *time.Timer // runs while the next part of a stream is awaited
 }
 
 // ID implements raft.SnapshotSink.
 func (k *Sink) ID() string { return k.r.ID }
 
-// Checkpoint makes the snapshot of a directory that write makes, which returns its applied index.
+// Checkpoint fills the snapshot by calling write, which creates dir and returns its applied index.
 func (k *Sink) Checkpoint(write func(dir string) (uint64, error)) error {
 	k.stallTimer.Stop()
 	dir := path.Join(k.dir, "checkpoint")
@@ -237,7 +238,7 @@ func (k *Sink) Checkpoint(write func(dir string) (uint64, error)) error {
 	return err
 }
 
-// Write implements io.Writer: a piece of a stream from the leader.
+// Write implements io.Writer. It appends part of a stream.
 func (k *Sink) Write(b []byte) (int, error) {
 	k.stallTimer.Stop()
 	defer k.stallTimer.Reset(k.store.stallTimeout)
@@ -253,7 +254,7 @@ func (k *Sink) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close completes the snapshot.
+// Close makes the snapshot durable and visible, and prunes old ones.
 func (k *Sink) Close() error {
 	k.stallTimer.Stop()
 	if k.done {
@@ -293,7 +294,7 @@ func (k *Sink) finish() error {
 		return err
 	}
 	final := path.Join(k.store.dir, k.r.ID)
-	if err := disk.RemoveAll(d, final); err != nil { // of the same index and term: the same state
+	if err := disk.RemoveAll(d, final); err != nil { // same index and term, so the same state
 		return err
 	}
 	if err := d.Rename(k.dir, final); err != nil {
@@ -310,7 +311,7 @@ func (k *Sink) Cancel() error {
 	}
 	k.done = true
 	if k.stream != nil {
-		k.stream.Close() // what it holds is thrown away
+		k.stream.Close() // its content is discarded
 	}
 	return disk.RemoveAll(k.store.disk, k.dir)
 }

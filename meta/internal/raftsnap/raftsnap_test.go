@@ -18,7 +18,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
-// writeFiles writes files into a directory, durably but for the directory's own name.
+// writeFiles writes files durably into a directory. The directory's own name is not synced.
 func writeFiles(d disk.FS, dir string, files map[string]string) error {
 	if err := d.MkdirAll(dir); err != nil {
 		return err
@@ -31,7 +31,7 @@ func writeFiles(d disk.FS, dir string, files map[string]string) error {
 	return nil
 }
 
-// readFiles returns what lay has laid.
+// readFiles returns the files in a directory.
 func readFiles(t testing.TB, d disk.FS, dir string) map[string]string {
 	t.Helper()
 	list, err := d.ReadDir(dir)
@@ -49,7 +49,7 @@ func readFiles(t testing.TB, d disk.FS, dir string) map[string]string {
 	return files
 }
 
-// streamOf is the stream of files.
+// streamOf returns the stream of some files.
 func streamOf(t testing.TB, files map[string]string, applied uint64) []byte {
 	t.Helper()
 	d := disk.NewMem()
@@ -70,8 +70,9 @@ func streamOf(t testing.TB, files map[string]string, applied uint64) []byte {
 	return b.Bytes()
 }
 
-// powerCuts calls try with a disk that fails from its nth call on, for all n until it fails no more and several losses of
-// power each. try makes the calls, then crash is called, then check, which is told whether all had succeeded.
+// powerCuts runs try on a disk that fails from its nth call on, for each n until try no longer
+// fails, and simulates several power losses for each. After each loss it calls check, with whether
+// try had succeeded.
 func powerCuts(t *testing.T, before, try func(d disk.FS) error, check func(t *testing.T, d disk.FS, done bool)) {
 	t.Helper()
 	seed := uint64(1)
@@ -83,7 +84,7 @@ func powerCuts(t *testing.T, before, try func(d disk.FS) error, check func(t *te
 			if err := before(mem); err != nil {
 				t.Fatal(err)
 			}
-			mem.Crash(nil) // what is durable before
+			mem.Crash(nil) // keep only what before has made durable
 			faulty := disk.NewFaulty(mem)
 			faulty.Add(disk.Fault{Nth: n, Err: syscall.EIO})
 			err := try(faulty)
@@ -96,7 +97,8 @@ func powerCuts(t *testing.T, before, try func(d disk.FS) error, check func(t *te
 	}
 }
 
-// TestRestoreCrash: however the power goes while a state is replaced, the next start has the old one or the new one, whole.
+// TestRestoreCrash cuts the power while a store is replaced. The next start must find either the
+// old store or the new one, intact.
 func TestRestoreCrash(t *testing.T) {
 	older, newer := map[string]string{"MANIFEST": "1", "1.sst": "old", "2.sst": "older"}, map[string]string{"MANIFEST": "2", "1.sst": "new"}
 	stream := streamOf(t, newer, 7)
@@ -109,7 +111,7 @@ func TestRestoreCrash(t *testing.T) {
 		}
 		return datadir.Replace(d, "state")
 	}, func(t *testing.T, d disk.FS, done bool) {
-		for range 2 { // a crash of the start that settles it changes nothing
+		for range 2 { // a crash during recovery changes nothing
 			if err := datadir.RecoverReplace(d, "state"); err != nil {
 				t.Fatal(err)
 			}
@@ -132,8 +134,8 @@ func TestRestoreCrash(t *testing.T) {
 	}
 }
 
-// TestSnapshotCrash: however the power goes while a snapshot is taken or received, the next start has the one before, and the new
-// one whole or not at all.
+// TestSnapshotCrash cuts the power while a snapshot is taken or received. The next start must find
+// the previous snapshot, and the new one either intact or not at all.
 func TestSnapshotCrash(t *testing.T) {
 	t.Parallel()
 	files := func(index uint64) map[string]string {
@@ -208,7 +210,7 @@ func TestSnapshotCrash(t *testing.T) {
 	}
 }
 
-// TestStalledStreamIsReported: raft waits for a stream without end, so somebody is told when it does not go on.
+// TestStalledStreamIsReported checks that OnStall is called, both before and after the first write.
 func TestStalledStreamIsReported(t *testing.T) {
 	d, err := disk.MakeReal(t.TempDir())
 	if err != nil {
@@ -238,7 +240,7 @@ func TestStalledStreamIsReported(t *testing.T) {
 	}
 }
 
-// FuzzStream unpacks arbitrary bytes: it fails or unpacks, and writes nothing outside its directory.
+// FuzzStream checks that unpacking arbitrary bytes writes nothing outside the target directory.
 func FuzzStream(f *testing.F) {
 	good := streamOf(f, map[string]string{"000001.sst": "table", "MANIFEST-1": ""}, 42)
 	f.Add(good)

@@ -14,13 +14,13 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// A state store travels to a follower as a stream:
+// A state store is sent as a stream:
 //
 //	magic "WKMS", format version (4 bytes), applied index (8), number of files (4)
 //	for each file: length of its name (4), its length (8), the name, the bytes
-//	CRC32C of all before it (4)
+//	CRC32C of everything before it (4)
 //
-// Integers are big-endian. Files lie in one directory.
+// Integers are big-endian. All files are in one directory.
 
 const (
 	streamMagic     = "WKMS"
@@ -34,11 +34,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type File struct {
 	Name string
 	Size int64
-	Disk disk.FS // where the file is
+	Disk disk.FS // the disk on which Path is
 	Path string
 }
 
-// streamFiles lists a directory's files and tells the stream's length.
+// ListFiles returns the files in a directory, and the length of their stream in bytes.
 func ListFiles(d disk.FS, dir string) ([]File, int64, error) {
 	entries, err := d.ReadDir(dir)
 	if err != nil {
@@ -56,7 +56,7 @@ func ListFiles(d disk.FS, dir string) ([]File, int64, error) {
 	return out, total, nil
 }
 
-// writeStream writes files of a checkpoint, which no longer change.
+// WriteStream writes files as a stream. They must not change meanwhile.
 func WriteStream(to io.Writer, files []File, applied uint64) error {
 	sum := crc32.New(castagnoli)
 	buf := bufio.NewWriterSize(to, 256<<10)
@@ -94,7 +94,7 @@ func CopyFileTo(w io.Writer, d disk.FS, name string, size int64) error {
 	return err
 }
 
-// streamApplied reads the applied index of a stream's state.
+// streamApplied checks a stream's header, and returns its applied index.
 func streamApplied(r io.Reader) (uint64, error) {
 	var head [streamHeaderLen]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -109,9 +109,9 @@ func streamApplied(r io.Reader) (uint64, error) {
 	return binary.BigEndian.Uint64(head[8:]), nil
 }
 
-// readStream unpacks a stream into dir, which it makes anew, and makes it durable.
+// ReadStream unpacks a stream durably into dir, replacing whatever is there.
 func ReadStream(r io.Reader, d disk.FS, dir string) (applied uint64, err error) {
-	if err := disk.RemoveAll(d, dir); err != nil { // what a failed try left
+	if err := disk.RemoveAll(d, dir); err != nil { // left by a failed attempt
 		return 0, err
 	}
 	if err := d.MkdirAll(dir); err != nil {
@@ -120,7 +120,7 @@ func ReadStream(r io.Reader, d disk.FS, dir string) (applied uint64, err error) 
 	sum := crc32.New(castagnoli)
 	plain := bufio.NewReaderSize(r, 256<<10)
 	s := io.TeeReader(plain, sum)
-	// The count of files follows what streamApplied checks.
+	// The header ends with the number of files, which streamApplied does not return.
 	head := make([]byte, streamHeaderLen)
 	if _, err := io.ReadFull(s, head); err != nil {
 		return 0, fmt.Errorf("snapshot stream: %w", err)

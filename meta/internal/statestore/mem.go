@@ -33,7 +33,7 @@ func (s *Mem) ConcurrentReads() bool { return false }
 // Freeze implements Store.
 func (s *Mem) Freeze() Frozen {
 	m := kv.NewMem()
-	_ = s.Scan(nil, nil, false, func(k, v []byte) bool { // memory does not fail
+	_ = s.Scan(nil, nil, false, func(k, v []byte) bool { // a scan of memory cannot fail
 		m.Set(k, v)
 		return true
 	})

@@ -32,7 +32,8 @@ type Config struct {
 	Logger     *slog.Logger
 }
 
-// openStore opens the state store. One that is damaged beyond mending is begun anew, and made again from the last snapshot and the log.
+// Open opens or creates the store in a data directory. If the store is corrupt beyond repair, Open
+// replaces it with an empty one.
 func Open(dir *datadir.Dir, cfg Config) (*Pebble, error) {
 	_, err := dir.FS.Stat(datadir.DamagedMarker)
 	marked := err == nil
@@ -80,13 +81,13 @@ func repairTable(dir *datadir.Dir, cfg *Config, file string) bool {
 	return archive.RepairTable(store, file, cfg.Copies, cfg.Logger)
 }
 
-// storeErrors returns what is told of errors in the store's background. Pebble tries again at once and for ever, so it is held up here, and
-// the log is told now and then.
+// backgroundErrorHandler returns the handler for errors in Pebble's flushes and compactions. Pebble
+// retries at once and forever, so the handler adds a backoff, and logs at most once a minute.
 func backgroundErrorHandler(cfg *Config) func(error) {
 	var lastLogged atomic.Int64 // ns
 	return func(err error) {
 		if errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
-			cfg.OnNoSpace() // which the log tells once
+			cfg.OnNoSpace() // the node logs a full disk itself
 		} else if now, last := time.Now().UnixNano(), lastLogged.Load(); now-last > int64(time.Minute) && lastLogged.CompareAndSwap(last, now) {
 			cfg.Logger.Error("the metadata store cannot write, and tries again", "err", err)
 		}
@@ -94,7 +95,7 @@ func backgroundErrorHandler(cfg *Config) func(error) {
 	}
 }
 
-// retryPause is how long the store waits before it tries again.
+// retryPause is the backoff after a background error.
 const retryPause = 100 * time.Millisecond
 
 // Begin implements Store.

@@ -8,14 +8,14 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// scans tracks long reads of a frozen store, which must end before the store is closed. They take
-// none of the node's locks, so the node goes on serving meanwhile.
+// Scans tracks long reads of a frozen store, which must end before the store is closed. They hold
+// none of the node's locks, so the node keeps serving meanwhile. The zero value is ready to use.
 type Scans struct {
 	mu      sync.Mutex
 	running map[*Scan]struct{}
 }
 
-// scan reads the applied state of one moment until its context ends. It implements kv.Reader.
+// Scan reads a frozen state until its context ends. It implements kv.Reader.
 type Scan struct {
 	owner  *Scans
 	store  Frozen
@@ -52,7 +52,7 @@ func (s *Scan) Close() error {
 	return err
 }
 
-// Abort cancels all scans and waits for their end. Node.base is held for writing.
+// Abort cancels all scans, and waits until they are closed.
 func (t *Scans) Abort() {
 	t.mu.Lock()
 	running := t.running

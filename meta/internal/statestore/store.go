@@ -12,23 +12,24 @@ package statestore
 
 import "github.com/wakefs/wakefs/meta/kv"
 
-// store keeps the applied state: a Pebble database, or memory.
-//
-// Reads may run concurrently; begin and commit are for the applying goroutine.
+// Store holds the applied state. Reads may run concurrently. Only one goroutine calls Begin and
+// Commit.
 type Store interface {
 	kv.Reader
-	// Begin returns a view of changes over the store, empty. There is one at a time.
+	// Begin returns an empty overlay for changes to the store. It invalidates the previous one.
 	Begin() *kv.Overlay
-	// ConcurrentReads tells whether reads may go on during a commit; what it writes they see then whole or not.
+	// ConcurrentReads reports whether reads may run during Commit. If so, each sees all or none of
+	// it.
 	ConcurrentReads() bool
-	// commit writes the changes of what begin returned, all at once, and empties it.
+	// Commit writes the overlay from Begin atomically, and empties it.
 	Commit() error
-	// Freeze returns the state of now, to be read by many and to be closed. It may be called like a read.
+	// Freeze returns the current state, which the caller must close. It may be called whenever a
+	// read may.
 	Freeze() Frozen
 	Close() error
 }
 
-// frozen is the state of a store at one moment.
+// Frozen is the state of a Store at one point in time. It may be read concurrently.
 type Frozen interface {
 	kv.Reader
 	Close() error

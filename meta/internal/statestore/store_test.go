@@ -14,12 +14,12 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// TestWriteErrorsBackOff: a store whose directory is taken away tries again at leisure, and says so once.
+// TestWriteErrorsBackOff removes a store's directory. The store retries slowly, and logs once.
 func TestWriteErrorsBackOff(t *testing.T) {
 	t.Parallel()
 	data := openDir(t)
 	dir := data.Path("state")
-	var log bytes.Buffer // written by the store's background only, which has ended when it is read
+	var log bytes.Buffer // written only by the store's goroutines, and read after they have ended
 	o := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	s, err := OpenPebble(data, o)
 	if err != nil {
@@ -53,7 +53,8 @@ func TestWriteErrorsBackOff(t *testing.T) {
 	}
 }
 
-// TestCloseAfterWriteError: a store whose directory is taken away can be closed, though there is something that it could not write.
+// TestCloseAfterWriteError checks that a store whose directory was removed can be closed, although
+// it has unwritten changes.
 func TestCloseAfterWriteError(t *testing.T) {
 	t.Parallel()
 	data := openDir(t)
