@@ -14,7 +14,6 @@ const (
 	// long a lone voter leaves such entries to be applied together, up to maxDeferred.
 	batchDelay        = 2 * time.Millisecond
 	privateBatchDelay = 10 * time.Millisecond
-	maxDeferred       = maxUnapplied / 2
 )
 
 // groupCommit decides for how many writers an entry waits. An entry costs the same syncs and messages whatever is in it, and writers that come one after the
@@ -79,9 +78,6 @@ func (p *proposer) canSendLocked() bool {
 // dispatchLocked does what is due: it tells raft of entries, and sends others into the log while there is room. p is locked.
 func (p *proposer) dispatchLocked() {
 	now := time.Now()
-	if len(p.deferred) > 0 && !p.scheduleLocked(now, p.applyDelayLocked(now)) {
-		p.appendDeferredLocked()
-	}
 	for len(p.queue) > 0 && p.canSendLocked() {
 		e := p.queue[0]
 		if p.scheduleLocked(now, p.batchDelayLocked(e, now)) {

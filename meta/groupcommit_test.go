@@ -36,7 +36,7 @@ func TestGroupCommit(t *testing.T) {
 }
 
 // TestDeferredApply: what a lone mount has committed waits to be applied, but not for long, and nobody waits for that. Time passes here only when all wait.
-func TestDeferredApply(t *testing.T) {
+func TestBatchDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memory(t, Options{})
 		open := func(name string) fs.Meta {
@@ -55,8 +55,8 @@ func TestDeferredApply(t *testing.T) {
 		for i := range 3*maxUnapplied + 1 {
 			mustCreate(t, mount, fmt.Sprint(i), fs.Committed)
 		}
-		if unapplied() == 0 {
-			t.Error("each entry is applied by itself")
+		if unapplied() > 0 {
+			t.Error("a committed entry is not applied at once")
 		}
 		if _, err := other.Lookup(t.Context(), fs.RootIno, fmt.Sprint(3*maxUnapplied)); err != nil {
 			t.Errorf("another session does not see what is committed: %v", err)

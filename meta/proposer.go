@@ -31,7 +31,6 @@ type proposer struct {
 	inFlight []*entry // in the log, oldest first
 	bytes    int      // of both
 	room     chan struct{}
-	deferred []*entry // of inFlight: on the disk of a lone voter, and raft has not heard of them
 
 	group    groupCommit
 	lastSize int         // of the entry that was sent last: the next is likely to be as large
@@ -183,7 +182,6 @@ func (p *proposer) begin(term uint64, opening *fs.Tx) error {
 func (p *proposer) end(cause error) {
 	p.Lock()
 	p.leading = false
-	p.appendDeferredLocked()
 	lost := append(p.inFlight, p.queue...)
 	if len(lost) > 0 {
 		p.n.losses.Add(1) // before a Sync can tell
