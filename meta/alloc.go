@@ -7,17 +7,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// allocBlock is how many numbers a session reserves at once. What a session does not use is lost,
-// which 48 bits of inodes bear: four thousand million sessions.
+// allocBlock is how many inode and stripe numbers a session reserves at once. Those that it does
+// not use are lost. With 48 bits of inode numbers, that is enough for four billion sessions.
 const allocBlock = 1 << 16
 
-// allocator hands out numbers from blocks that the session has reserved. The next block is
-// reserved when half of one is used, so that callers rarely wait.
+// allocator hands out numbers from the blocks that a session has reserved. It prefetches the next
+// block when half of one is used, so that callers rarely wait.
 type allocator struct {
 	mu      sync.Mutex
 	blocks  []allocRange
-	pending chan struct{} // a reservation is on its way; closed when it ended
-	err     error         // how the last reservation ended
+	pending chan struct{} // closed when the reservation in flight ends; nil if there is none
+	err     error         // the outcome of the last reservation
 }
 
 type allocRange struct {
@@ -26,7 +26,7 @@ type allocRange struct {
 	left   uint32
 }
 
-// take hands out the next numbers. The pair shares one countdown, which wastes numbers and nothing else.
+// take returns the next inode number and stripe ID. A caller that needs only one wastes the other.
 func (a *allocator) take(ctx context.Context, reserve func(context.Context) (allocRange, error)) (fs.Ino, fs.StripeID, error) {
 	for {
 		a.mu.Lock()
@@ -75,10 +75,10 @@ func (a *allocator) refill(reserve func(context.Context) (allocRange, error), do
 	close(done)
 }
 
-// reserve proposes an Alloc. It must be committed before a number is used: a stripe's shards are
-// on disks before the Tx that names it.
-func (b *service) reserve(ctx context.Context) (allocRange, error) {
-	res, err := b.n.propose(ctx, b, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: allocBlock, Stripes: allocBlock}}}, fs.Committed)
+// reserve commits an Alloc. It must be durable before a number is used, because a stripe's shards
+// reach the disks before the Tx that refers to them.
+func (svc *service) reserve(ctx context.Context) (allocRange, error) {
+	res, err := svc.n.propose(ctx, svc, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: allocBlock, Stripes: allocBlock}}}, fs.Committed)
 	if err != nil {
 		return allocRange{}, err
 	}

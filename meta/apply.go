@@ -24,11 +24,12 @@ func (n *Node) apply(batch []raftlog.Entry) (err error) {
 	return err
 }
 
-// applyUpToMark applies entries up to the first that asks for a digest, and returns the others.
+// applyUpToMark applies entries in one write of the store, up to and including the first that sets
+// a digest mark. It returns the remaining entries.
 func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ error) {
 	changes := n.store.Begin()
 	last, id := n.applied.Load(), n.lastEntry
-	var landed []*entry
+	var own []*entry
 	var done []accepted
 	for i, l := range batch {
 		if changes.Changed(digestMarkKey) {
@@ -57,15 +58,16 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 		}
 		id = next
 		n.stats.applied.Add(1)
-		// The leader validated its own entries of this term one after another on the very state that precedes
-		// them, so what they change is known. Everyone else finds it in them, or executes them.
-		if e := n.proposer.ownEntry(d.term, d.number, len(landed)); e != nil {
+		// The leader validated its own entries of this term on exactly the state that precedes
+		// them, so it reuses the changes that it computed then. Any other entry either holds its
+		// changes or is executed.
+		if e := n.proposer.ownEntry(d.term, d.number, len(own)); e != nil {
 			n.stats.reused.Add(1)
-			e.resolveDurable(nil) // those who only want it safe need not wait for the store
+			e.resolveDurable(nil) // durability need not wait for the store
 			for i := range e.txs {
 				changes.Adopt(e.txs[i].delta)
 			}
-			landed = append(landed, e)
+			own = append(own, e)
 			done = append(done, e.txs...)
 			continue
 		}
@@ -73,7 +75,7 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 			if err := decodeChanges(&d.rest, changes); err != nil {
 				return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 			}
-			continue // whom it concerns is with the leader
+			continue // no effects to announce: sessions wait at the leader
 		}
 		executed, err := n.execute(changes, &d)
 		if err != nil {
@@ -86,7 +88,7 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 	}
 	marked := changes.Changed(digestMarkKey)
 	putEntryID(changes, last, id)
-	if err := n.commitApplied(changes, last, landed); err != nil {
+	if err := n.commitApplied(changes, last, own); err != nil {
 		n.fatal(err)
 		return nil, nil
 	}
@@ -95,7 +97,7 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 		n.startDigest()
 	}
 	n.notifyApplied(done)
-	for _, e := range landed {
+	for _, e := range own {
 		n.proposer.entryApplied(e)
 	}
 	return rest, nil
@@ -113,7 +115,7 @@ func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error)
 		delta := kv.NewOverlay(changes)
 		_, effects, err := n.machine.Run(delta, &tx)
 		if err != nil {
-			return nil, fmt.Errorf("a Tx that its leader accepted fails here (session %d, seq %d): %w", tx.Session, tx.Seq, err)
+			return nil, fmt.Errorf("a Tx that the leader accepted fails on this member (session %d, seq %d): %w", tx.Session, tx.Seq, err)
 		}
 		changes.Adopt(delta)
 		out = append(out, accepted{session: tx.Session, effects: effects})
@@ -121,18 +123,18 @@ func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error)
 	return out, d.rest.Err
 }
 
-// commitApplied writes the changes and the index they bring the store to, and takes them out of what
-// is pending.
+// commitApplied writes changes to the store together with their index, and then drops them from the
+// pending writes.
 //
-// The store is written without Node.mu where it can be: on a leader all that is written is pending, so whoever reads
-// through what is pending does not look for it in the store. Those that read the applied state alone, key
-// by key, are kept out by Node.base.
-func (n *Node) commitApplied(changes *kv.Overlay, index uint64, landed []*entry) error {
+// If the store allows it, it is written without Node.mu. On the leader every key being written is
+// also pending, so a read through the pending writes does not look for it in the store. Reads of
+// the store alone are excluded by Node.storeMu.
+func (n *Node) commitApplied(changes *kv.Overlay, index uint64, own []*entry) error {
 	putIndex(changes, index)
 	if err := n.writeStore(index); err != nil {
 		return err
 	}
-	for _, e := range landed {
+	for _, e := range own {
 		for i := 0; i < len(e.txs); i += dropChunk {
 			n.dropPending(e.txs[i:min(i+dropChunk, len(e.txs))])
 		}
@@ -140,7 +142,7 @@ func (n *Node) commitApplied(changes *kv.Overlay, index uint64, landed []*entry)
 	return nil
 }
 
-// dropChunk is how many Txs are dropped from what is pending while readers wait.
+// dropChunk is how many Txs are dropped from the pending writes while readers are blocked.
 const dropChunk = 64
 
 func (n *Node) dropPending(txs []accepted) {
@@ -168,7 +170,7 @@ func (n *Node) writeStore(index uint64) error {
 	return nil
 }
 
-// notifyApplied tells what Txs did to those who wait for it.
+// notifyApplied passes the effects of applied Txs to the change feed and the background workers.
 func (n *Node) notifyApplied(txs []accepted) {
 	queued, sum := 0, state.Effects{}
 	for i := range txs {

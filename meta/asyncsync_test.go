@@ -11,10 +11,10 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// gate is where a node waits for its disk.
+// gate holds up a node's fsync while it is closed.
 type gate struct {
 	mu     sync.Mutex
-	closed chan struct{} // nil: it is open
+	closed chan struct{} // nil while it is open
 }
 
 func (g *gate) pass() {
@@ -41,8 +41,9 @@ func (g *gate) open() {
 	}
 }
 
-// TestCommitWaitsForLeaderFsync: the others have an entry before the leader's disk does. Nobody may act on it until then, for with the leader's power
-// it can be gone from a majority.
+// TestCommitWaitsForLeaderFsync lets a follower sync an entry before the leader does. No node may
+// act on the entry until the leader has synced too, because a power loss at the leader would leave
+// it on a minority.
 func TestCommitWaitsForLeaderFsync(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateCommitWaitsForLeaderFsync)
@@ -68,15 +69,15 @@ func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 	}
 	g.converged()
 
-	// One of the others is away: so the leader and the last one are the majority.
+	// With one follower partitioned, the leader and the other follower are the quorum.
 	others[0].partition(true)
 	gates[lead].close()
 	defer gates[lead].open()
 	tx := createTx(t, s, fs.RootIno, "late")
-	answered := make(chan error, 1)
+	responded := make(chan error, 1)
 	go func() {
 		_, err := s.Propose(t.Context(), tx, fs.Committed)
-		answered <- err
+		responded <- err
 	}()
 	has := func(x *gridNode) uint64 { return x.node.raft.Internals().WAL.Durable() }
 	until(t, "the entry on the other node's disk", func() bool { return has(others[1]) > has(lead) })
@@ -86,8 +87,8 @@ func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 	})
 	time.Sleep(300 * time.Millisecond) // more than raft's CommitTimeout
 	select {
-	case err := <-answered:
-		t.Errorf("the Tx was answered (%v), and the leader's disk does not have it", err)
+	case err := <-responded:
+		t.Errorf("the Tx was acknowledged (%v) before the leader synced it", err)
 	default:
 	}
 	for _, x := range []*gridNode{lead, others[1]} {
@@ -96,7 +97,7 @@ func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 		}
 	}
 
-	// The leader loses power, and what its disk did not have.
+	// The leader loses power, and with it everything that was not synced.
 	crashed := disks[lead].Crashed(testkit.Rand(t))
 	lead.partition(true)
 	gates[lead].open()
@@ -108,12 +109,12 @@ func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	select {
-	case err := <-answered: // whoever leads has it, or gets it once more
+	case err := <-responded: // the next leader has the Tx, or the client replays it
 		if err != nil {
 			t.Error(err)
 		}
 	case <-ctx.Done():
-		t.Fatal("no answer")
+		t.Fatal("no response")
 	}
 	g.leader(3)
 	g.converged()

@@ -33,7 +33,7 @@ func (h backgroundHost) Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error
 	return h.n.propose(ctx, nil, tx, fs.Committed)
 }
 
-// every calls f again and again until the node closes.
+// every calls f periodically until the node closes.
 func (n *Node) every(interval func() time.Duration, f func(ctx context.Context)) {
 	n.background.Go(func() {
 		for {

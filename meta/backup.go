@@ -18,15 +18,15 @@ type Copy = archive.Copy
 // creates a metadata directory from it.
 type Found = archive.Found
 
-// withCheckpoint calls use with a directory of the store's files as they are now. They do not change, and are gone afterwards.
+// withCheckpoint calls use with a temporary checkpoint of the current store.
 func (n *Node) withCheckpoint(use func(c *archive.Checkpoint) error) error {
 	const dir = "export"
 	if n.dir == nil {
-		return fs.Errorf("copy metadata", fs.KindUnsupported, "", "this node keeps it in memory")
+		return fs.Errorf("copy metadata", fs.KindUnsupported, "", "this node has no data directory")
 	}
 	n.exporting.Lock()
 	defer n.exporting.Unlock()
-	if err := n.proposer.drain(n.ctx); err != nil { // what was acknowledged may not be in the store yet
+	if err := n.proposer.drain(n.ctx); err != nil { // acknowledged Txs may not be in the store yet
 		return err
 	}
 	st, err := n.Status()
@@ -47,8 +47,9 @@ func (n *Node) withCheckpoint(use func(c *archive.Checkpoint) error) error {
 	return errors.Join(err, disk.RemoveAll(n.dir.FS, dir))
 }
 
-// SaveCopies puts a copy of the metadata on each of the disks, at up to rate bytes a second (0: as fast as it goes), and removes old ones.
-// The errors are in the order of the disks; KindNoSpace where a copy would leave too little for files.
+// SaveCopies saves a copy of the metadata on each of the data disks, at up to rate bytes per second
+// (0 is unlimited), and prunes old copies. It returns one error per disk: KindNoSpace if the copy
+// would leave too little space for files.
 func (n *Node) SaveCopies(ctx context.Context, disks []disk.FS, rate int64) []error {
 	errs := make([]error, len(disks))
 	err := n.withCheckpoint(func(c *archive.Checkpoint) error {

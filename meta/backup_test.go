@@ -19,7 +19,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 // keepCopies is how many copies stay on a data disk.
 const keepCopies = 3
@@ -40,7 +40,7 @@ func copyFiles(t testing.TB, d disk.FS, c Copy) (paths []string) {
 	return paths
 }
 
-// makeFiles makes files in the root, each with its name as content.
+// makeFiles creates files in the root directory, each with its name as content.
 func makeFiles(t testing.TB, n *Node, names ...string) {
 	t.Helper()
 	m := openSession(t, n, "files")
@@ -86,8 +86,8 @@ func closeNode(t testing.TB, n *Node) {
 	}
 }
 
-// TestCopies: copies on the data disks share what did not change, are few, and bring the metadata back, also if each disk has lost
-// something.
+// TestCopies checks that copies share unchanged files, are pruned, and can be restored even if
+// every disk has a corrupt file.
 func TestCopies(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -116,12 +116,12 @@ func TestCopies(t *testing.T) {
 		t.Fatalf("copies: %+v, %v", found, err)
 	}
 	if !shared {
-		t.Error("no copy shared anything with the one before")
+		t.Error("no copy shares a file with the previous one")
 	}
 	makeFiles(t, n, "later")
 	closeNode(t, n)
 
-	// Each disk has another file rotten; between them all are whole.
+	// Each disk has a different corrupt file, so together they have an intact copy.
 	full := copyFiles(t, disks[0], found[0].Copy)
 	for i, d := range disks {
 		name := full[i]
@@ -135,7 +135,7 @@ func TestCopies(t *testing.T) {
 		}
 	}
 	if err := found[0].Restore(filepath.Join(dir, "a")); fs.KindOf(err) != fs.KindExists {
-		t.Errorf("over metadata that is there: %v", err)
+		t.Errorf("restoring over existing metadata: %v", err)
 	}
 	if err := found[0].Restore(filepath.Join(dir, "b")); err != nil {
 		t.Fatal(err)
@@ -153,21 +153,21 @@ func TestCopies(t *testing.T) {
 		want = rootNames(t, n)
 		closeNode(t, n)
 	}
-	// Rotten everywhere: it says so, and leaves nothing half done.
+	// A file that is corrupt on every disk fails the restore, which leaves nothing behind.
 	for _, d := range disks {
 		if err := disk.WriteFile(d, full[0], nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := found[0].Restore(filepath.Join(dir, "c")); fs.KindOf(err) != fs.KindCorrupt || Exists(filepath.Join(dir, "c")) {
-		t.Errorf("of a copy that is damaged everywhere: %v", err)
+		t.Errorf("restoring a copy that is corrupt on every disk: %v", err)
 	}
 	if err := found[1].Restore(filepath.Join(dir, "c")); err != nil {
-		t.Errorf("of the copy before: %v", err)
+		t.Errorf("restoring the previous copy: %v", err)
 	}
 }
 
-// sharesFiles tells whether a file of the newest copy has a second name, in the copy before.
+// sharesFiles reports whether the newest copy shares a file with an older one by a hard link.
 func sharesFiles(t testing.TB, d disk.FS) bool {
 	t.Helper()
 	found, err := FindCopies([]disk.FS{d})
@@ -183,7 +183,7 @@ func sharesFiles(t testing.TB, d disk.FS) bool {
 	})
 }
 
-// TestBehindDetectsOldMetadata: older metadata is known by what the disks have seen, and the newer copies stay.
+// TestBehindDetectsOldMetadata also checks that the copies of the newer metadata are kept.
 func TestBehindDetectsOldMetadata(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -200,7 +200,8 @@ func TestBehindDetectsOldMetadata(t *testing.T) {
 	}
 	before := n.applied.Load()
 	makeFiles(t, n, "two", "three", "four", "five", "six", "seven")
-	until(t, "they are applied, each by an entry", func() bool { return n.applied.Load() >= before+6 }) // they are durable earlier
+	// they are durable before they are applied
+	until(t, "the six entries to be applied", func() bool { return n.applied.Load() >= before+6 })
 	if err := n.NotePosition(d); err != nil {
 		t.Fatal(err)
 	}
@@ -242,7 +243,7 @@ func TestBehindDetectsOldMetadata(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestCopiesRespectFreeSpace: a full disk gets no copy, and one without anything half done.
+// TestCopiesRespectFreeSpace checks that a full disk gets no copy, not even a partial one.
 func TestCopiesRespectFreeSpace(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	makeFiles(t, n, "one")
@@ -264,7 +265,8 @@ func TestCopiesRespectFreeSpace(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestBackup: what Backup writes comes back, damage is noticed, and files of the first version are read for good.
+// TestBackup checks that a backup can be restored, that corruption is detected, and that backups of
+// format 1 stay readable.
 func TestBackup(t *testing.T) {
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)

@@ -14,21 +14,21 @@ import (
 // CheckResult is what Check found.
 type CheckResult struct {
 	Found    uint64   // violations of the state's invariants
-	Left     uint64   // of them, after the repair
-	Problems []string // the first that were found, in words
+	Left     uint64   // violations that remain after the repair
+	Problems []string // descriptions of the first violations
 }
 
-// maxRepairSteps bounds one Check. Each step reads the whole state.
+// maxRepairSteps limits one Check. Each step reads the whole state.
 const maxRepairSteps = 32
 
-// Check tests the invariants of the committed state while the node goes on serving, and with repair
-// restores those that it can (see state.Machine.Repair). Errors: KindNotLeader, KindUnavailable.
+// Check verifies the invariants of the committed state while the node keeps serving. With repair,
+// it restores those that it can (see state.Machine.Repair). Errors: KindNotLeader, KindUnavailable.
 func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error) {
 	n.repairing.Lock()
 	defer n.repairing.Unlock()
 	term, err := n.proposer.servedTerm()
 	if err == nil {
-		err = n.proposer.drain(ctx) // a repair whose caller gave up may be in line
+		err = n.proposer.drain(ctx) // a repair whose caller gave up may still be queued
 	}
 	if err != nil {
 		return r, err
@@ -63,7 +63,7 @@ func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
 	}
 	f, err := state.Inspect(s)
 	if interrupted := s.Interrupted(); interrupted != nil {
-		err = interrupted // which is no fault of the store
+		err = interrupted // not a failure of the store
 	}
 	return f, checkStoreError(n, errors.Join(err, s.Close()))
 }
@@ -78,8 +78,9 @@ func (p *proposer) servedTerm() (uint64, error) {
 	return p.term, nil
 }
 
-// submitRepair puts one step of a repair in line, and returns its entry; nil if nothing could be
-// repaired. The findings must be of the same term: another leader may have repaired them.
+// submitRepair queues one step of a repair and returns its entry, or nil if nothing could be
+// repaired. The findings must be from the current term, because another leader may have repaired
+// them already.
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
 	if n.dir != nil {

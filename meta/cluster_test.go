@@ -17,7 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// cluster is some voters in this process, connected by memory.
+// cluster is a set of voters in this process, connected by in-memory transports.
 type cluster struct {
 	t      *testing.T
 	peers  []Peer
@@ -25,7 +25,7 @@ type cluster struct {
 	adjust func(*Options)
 
 	mu    sync.Mutex
-	nodes []*Node // nil: it is down
+	nodes []*Node // nil while it is down
 	trans []*raft.InmemTransport
 	cut   []bool
 }
@@ -67,7 +67,7 @@ func (c *cluster) start(i int) {
 	c.connectLocked()
 }
 
-// connectLocked connects all that are up and not cut off with each other.
+// connectLocked connects all nodes that are up and not isolated.
 func (c *cluster) connectLocked() {
 	for i, a := range c.trans {
 		for k, b := range c.trans {
@@ -126,8 +126,8 @@ func (c *cluster) leader() *Node {
 	return nil
 }
 
-// converge waits until all nodes that are up have applied the same, and checks that it made the same state:
-// the leader takes over what it validated, the others store it or, with Options.sendTxs, execute it.
+// converge waits until all nodes that are up have the same state. The leader reuses its validation,
+// while the others store the changes or, with Options.sendTxs, execute the Txs.
 func (c *cluster) converge() {
 	c.t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
@@ -156,9 +156,9 @@ func (c *cluster) converge() {
 	}
 }
 
-// storeSum is a checksum of all keys and values, the applied index included. A leader answers
-// before it applies, so it first applies what it has answered: otherwise stores that all lack the
-// last transaction would count as converged.
+// storeSum returns a checksum of all keys and values, including the applied index. A leader
+// acknowledges before it applies, so it is drained first. Otherwise stores that all lack the last
+// Tx would count as converged.
 func storeSum(t testing.TB, n *Node) uint32 {
 	t.Helper()
 	_ = n.proposer.drain(t.Context()) // fails on a node that does not lead
@@ -169,11 +169,12 @@ func storeSum(t testing.TB, n *Node) uint32 {
 	return sum
 }
 
-// client does what a remote client does: it looks for the leader, and proposes a Tx again until it is answered.
+// client behaves like a remote client: it finds the leader, and replays a Tx until it gets a
+// response.
 type client struct {
 	c  *cluster
 	id fs.SessionID
-	// seq is of the last Tx: the client numbers them itself.
+	// seq is the number of the last Tx. The client assigns them itself.
 	seq fs.Seq
 }
 
@@ -189,7 +190,7 @@ func (c *cluster) client(name string) *client {
 	return nil
 }
 
-// do calls f with each node's service until it answers.
+// do calls f with one node's service after another, until one responds.
 func (k *client) do(ctx context.Context, f func(ctx context.Context, m fs.Meta) error) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := k.c.node(i)
@@ -226,8 +227,8 @@ func (k *client) propose(ctx context.Context, ops ...fs.Op) (res fs.Result, err 
 	return res, err
 }
 
-// injectFaults isolates or restarts a node so many times, while clients count their operations in
-// completed. Every other fault hits the leader.
+// injectFaults isolates or restarts nodes, while clients count their operations in completed. Every
+// other fault hits the leader.
 func (c *cluster) injectFaults(rng *rand.Rand, faults int, completed *atomic.Int64) {
 	for fault := range faults {
 		progress(c.t, completed)
@@ -250,11 +251,13 @@ func (c *cluster) injectFaults(rng *rand.Rand, faults int, completed *atomic.Int
 	progress(c.t, completed)
 }
 
-// TestExactlyOnceAcrossFailovers creates files, each exactly once however often it is proposed, while leaders change.
+// TestExactlyOnceAcrossFailovers creates files while the leader changes. Each Tx is applied exactly
+// once, however often it is replayed.
 func TestExactlyOnceAcrossFailovers(t *testing.T) {
 	t.Parallel()
 	rng := testkit.Rand(t)
-	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true }) // converge compares what executing them comes to
+	// so that converge compares execution with validation
+	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true })
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	running, stop := context.WithCancel(ctx)
@@ -296,7 +299,7 @@ func TestExactlyOnceAcrossFailovers(t *testing.T) {
 	checkState(t, c.leader())
 }
 
-// TestSnapshotInstall starts a node that joins when the log's beginning is gone.
+// TestSnapshotInstall adds a node after the start of the log has been compacted.
 func TestSnapshotInstall(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(o *Options) { o.Retention = 4 })
@@ -307,7 +310,7 @@ func TestSnapshotInstall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 2 { // the second is not the newest store's only link
+	for i := range 2 { // twice, so that a snapshot shares files with an older one
 		if err := lead.proposer.drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -320,7 +323,7 @@ func TestSnapshotInstall(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	// Entries go on being applied while snapshots are taken and sent.
+	// Entries continue to be applied while snapshots are taken and sent.
 	writing, stop := context.WithCancel(ctx)
 	written := make(chan struct{})
 	k := c.client("busy")
@@ -349,14 +352,15 @@ func TestSnapshotInstall(t *testing.T) {
 	if _, err := c.client("c").propose(ctx, &fs.SetXattr{Ino: fs.RootIno, Name: "user.together", Value: []byte("x")}); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.node(1).stats.restored.Load(); got != 1 { // the log behind it stays until it is there
+	// the log after the snapshot is retained until it has arrived
+	if got := c.node(1).stats.restored.Load(); got != 1 {
 		t.Errorf("the new node restored %d snapshots", got)
 	}
 	stop()
 	<-written
 	c.converge()
 	checkState(t, c.leader())
-	c.stop(1) // and it opens again with what it was given
+	c.stop(1) // it reopens with the restored store
 	c.start(1)
 	c.converge()
 	if got := c.node(1).stats.restored.Load(); got != 0 {
@@ -364,7 +368,7 @@ func TestSnapshotInstall(t *testing.T) {
 	}
 }
 
-// TestFollowerRedirects asks the wrong node.
+// TestFollowerRedirects checks that a follower's error names the leader.
 func TestFollowerRedirects(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateFollowerRedirects)
@@ -384,13 +388,13 @@ func simulateFollowerRedirects(t *testing.T) {
 			if e := new(fs.Error); errors.As(err, &e) && e.Kind == fs.KindNotLeader && e.Path == lead.opts.Name {
 				return nil
 			}
-			return fmt.Errorf("it answers %v", err)
+			return fmt.Errorf("got %v", err)
 		})
 	}
 }
 
-// TestAcceptedTxLostInFailover cuts a leader off with accepted Txs: Sync tells that they are lost, nobody sees them, and
-// proposed again to the new leader they are applied.
+// TestAcceptedTxLostInFailover isolates a leader that has an accepted Tx. Sync reports the loss, no
+// session sees the Tx, and replaying it at the new leader applies it.
 func TestAcceptedTxLostInFailover(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateAcceptedTxLostInFailover)
@@ -424,7 +428,7 @@ func simulateAcceptedTxLostInFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := next.Lookup(ctx, fs.RootIno, "lost"); !errors.Is(err, fs.KindNotFound) {
-		t.Errorf("the lost file is there: %v", err)
+		t.Errorf("the lost file exists: %v", err)
 	}
 	if _, err := next.Propose(ctx, tx, fs.Committed); err != nil {
 		t.Errorf("proposing it again: %v", err)
@@ -433,13 +437,14 @@ func simulateAcceptedTxLostInFailover(t *testing.T) {
 		t.Errorf("proposed again: %v", err)
 	}
 
-	// Back in office the old leader does not go on as if nothing had happened: what comes next may rest on what is gone.
+	// When the old leader is elected again, it refuses the old attachment, whose next Tx might
+	// depend on the lost one.
 	for i := range c.peers {
 		if c.node(i) == lead {
 			c.isolate(i, false)
 		}
 	}
-	until(t, "the old one leads again", func() bool {
+	until(t, "the old leader to be elected again", func() bool {
 		if l := c.leader(); l != lead {
 			_ = l.raft.Internals().Raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name), raft.ServerAddress(lead.opts.Addr)).Error()
 		}
@@ -447,7 +452,7 @@ func simulateAcceptedTxLostInFailover(t *testing.T) {
 	})
 	for range 2 {
 		if err := m.Sync(ctx); fs.KindOf(err) != fs.KindUnavailable {
-			t.Errorf("Sync after the lead was lost and won: %v", err)
+			t.Errorf("Sync after the leadership was lost and regained: %v", err)
 		}
 	}
 	if _, err := m.Lookup(ctx, fs.RootIno, "first"); fs.KindOf(err) != fs.KindUnavailable {

@@ -8,50 +8,119 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// propose applies a Tx in a session, or (b nil) as the service's own.
-func (n *Node) propose(ctx context.Context, b *service, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+// The commit path
+//
+// Every change is a Tx, and takes these steps on the leader. Node.propose drives them.
+//
+//  1. Admit. The caller waits while too many bytes are accepted but not applied (proposer.admit).
+//
+//  2. Validate and accept. Under the proposer's lock, the state machine executes the Tx on the
+//     store overlaid with the pending writes of all earlier Txs. If it succeeds, its changes join
+//     the pending writes and the Tx joins the open entry (proposer.submit). It is now accepted: its
+//     result is known, but a failover can still lose it.
+//
+//  3. Invalidate. Without the lock, the caller queues invalidations for the other sessions that may
+//     have cached what the Tx changed (package leases).
+//
+//  4. Dispatch. The open entry goes to the log when it is full, when a caller needs it applied,
+//     when enough writers wait for it (group commit), or after a batch delay (groupcommit.go).
+//
+//  5. Commit.
+//
+//     With a single voter, one entry at a time is written and synced by a direct log write, if
+//     possible in the goroutine of a caller that waits for it. That commits the entry. Only then is it
+//     passed to raft, which finds it on disk (directwrite.go).
+//
+//     With several voters, the entry is passed to raft. The leader's fsync runs in parallel with
+//     replication, and the entry is committed when both the leader and a quorum have synced it. Up to
+//     maxInFlight entries overlap.
+//
+//  6. Apply. Raft's FSM goroutine writes a batch of committed entries to the store, together with
+//     the applied index, and drops their pending writes (apply.go). The leader reuses the changes
+//     from step 2 instead of executing the Txs again.
+//
+//  7. Acknowledge. A caller that asked for fs.Accepted skips waiting for steps 4 to 6, unless its
+//     result depends on another session's uncommitted Tx. One that asked for fs.Committed waits for
+//     step 5, or for step 6 if others will read the effect directly from the store (receipt.apply).
+//     Either way it then waits until the invalidations are confirmed or the leases have expired.
+//
+// Invariants:
+//
+//  1. Txs are applied in the order in which they were accepted.
+//  2. An entry is applied only to the state against which it was validated: its term must be that
+//     of its log position, and its number must follow that of the previous entry. All members skip
+//     any other entry. Reusing the validation is thus the same as executing, which tests verify.
+//  3. The store is the state after a prefix of the log, and records that prefix's last index in the
+//     same atomic write. Entries that are replayed after a crash are skipped.
+//  4. While the node serves, the store overlaid with the pending writes is the state after all
+//     accepted Txs. A write stays pending until it is in the store.
+//  5. A read sees every Tx that was accepted before it began, but no session learns of another's Tx
+//     before it is committed. A read or a validation that touches such a Tx waits for it.
+//  6. Neither a caller nor a follower learns that an entry is committed before the leader has
+//     synced it.
+//  7. When a term ends, every Tx that is not applied counts as lost, although the next leader may
+//     still commit it. Clients replay their unconfirmed Txs, and sequence numbers make each take
+//     effect exactly once.
+//
+// Locks:
+//
+//	step           goroutine             holds
+//	validate       caller                proposer, Node.mu for reading
+//	accept         caller                proposer, Node.mu for writing
+//	dispatch       any                   proposer
+//	direct write   caller, timer or new  nothing
+//	write store    FSM                   Node.storeMu for writing
+//	drop pending   FSM                   Node.mu for writing, dropChunk Txs at a time
+//	wait           caller                nothing
+//	read           caller                Node.mu for reading; storeMu too if it bypasses pending
+//
+// Neither the proposer's lock nor Node.mu is held during an fsync or a write of Pebble, so Txs are
+// validated and reads are served while earlier entries commit.
+
+// propose runs a Tx through the commit path, for a session or, if svc is nil, for the node itself.
+func (n *Node) propose(ctx context.Context, svc *service, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	if err := n.proposer.admit(ctx); err != nil {
 		return fs.Result{}, err
 	}
-	if b != nil && b.session().caching.Load() {
-		n.leases.TrackTx(b.session().id, tx)
+	if svc != nil && svc.session().caching.Load() {
+		n.leases.TrackTx(svc.session().id, tx)
 	}
-	pr, err := n.proposer.submit(b, tx, wait == fs.Committed)
-	asked := n.leases.Invalidate(tx.Session, pr.changes)
-	if pr.replayed {
-		n.leases.IncludeOldLeases(&asked)
+	rc, err := n.proposer.submit(svc, tx, wait == fs.Committed)
+	invalidations := n.leases.Invalidate(tx.Session, rc.changes)
+	if rc.replayed {
+		n.leases.IncludeOldLeases(&invalidations)
 	}
-	if pr.write != nil {
-		n.proposer.writeDirect(pr.write, false)
+	if rc.write != nil {
+		n.proposer.writeDirect(rc.write, false)
 	}
-	if pr.entry != nil && (pr.foreign || wait == fs.Committed) {
-		await := pr.entry.waitDurable
-		if pr.apply || b == nil {
-			await = pr.entry.wait
+	if rc.entry != nil && (rc.foreign || wait == fs.Committed) {
+		await := rc.entry.waitDurable
+		if rc.apply || svc == nil {
+			await = rc.entry.wait
 		}
 		if lost := await(ctx); lost != nil {
 			return fs.Result{}, lost
 		}
 	}
-	asked.Wait(ctx)
-	return pr.result, err
+	invalidations.Wait(ctx)
+	return rc.result, err
 }
 
-// receipt is what a caller of submit may wait for.
+// receipt tells the caller of submit what remains to be done before it may respond.
 type receipt struct {
 	result   fs.Result
-	entry    *entry      // nil: nothing to wait for
-	foreign  bool        // the result depends on what others were only promised
-	apply    bool        // whoever waits wants it applied: others read it beneath what is pending
-	changes  []fs.Change // that others may have to forget what they know of
-	replayed bool        // the Tx may have been applied before, under another leader
-	write    *entry      // the caller is to write to the log
+	entry    *entry      // nil if there is nothing to wait for
+	foreign  bool        // the result depends on another session's uncommitted Tx
+	apply    bool        // waiting means until applied: others read the effect from the store
+	changes  []fs.Change // to be invalidated in the caches of other sessions
+	replayed bool        // a previous leader may have committed the Tx
+	write    *entry      // an entry that the caller must pass to writeDirect
 }
 
-// need is what the caller is going to wait for.
-func (pr *receipt) need(s *session, urgent bool) need {
+// need returns the stage of the entry that the caller will wait for.
+func (rc *receipt) need(s *session, urgent bool) need {
 	switch {
-	case pr.foreign || urgent && (pr.apply || s == nil):
+	case rc.foreign || urgent && (rc.apply || s == nil):
 		return needApplied
 	case urgent:
 		return needDurable
@@ -59,7 +128,7 @@ func (pr *receipt) need(s *session, urgent bool) need {
 	return needNothing
 }
 
-// admit waits while too much is accepted and not applied.
+// admit applies backpressure: it waits while Options.Queue bytes are accepted but not applied.
 func (p *proposer) admit(ctx context.Context) error {
 	for {
 		p.Lock()
@@ -77,22 +146,22 @@ func (p *proposer) admit(ctx context.Context) error {
 	}
 }
 
-// submit validates a Tx on everything accepted before it and puts it in line. Besides an error of the Tx
-// itself the promise may name an entry that the caller must wait for before it may tell the error.
-func (p *proposer) submit(b *service, tx *fs.Tx, urgent bool) (receipt, error) {
+// submit validates a Tx against everything accepted before it, and queues it. If the Tx fails, the
+// receipt may name an entry that the caller must wait for before it returns the error.
+func (p *proposer) submit(svc *service, tx *fs.Tx, urgent bool) (receipt, error) {
 	p.Lock()
 	defer p.Unlock()
 	var s *session
-	if b != nil {
-		s = b.session()
-		if err := b.checkNoLoss(); err != nil {
+	if svc != nil {
+		s = svc.session()
+		if err := svc.checkNoLoss(); err != nil {
 			return receipt{}, err
 		}
 	}
-	p.canWrite = urgent // it would only wait for somebody else who does
-	pr, err := p.submitLocked(s, tx, urgent)
-	pr.write = p.takeWriteLocked()
-	return pr, err
+	p.canWrite = urgent // a caller that waits anyway may as well do the write
+	rc, err := p.submitLocked(s, tx, urgent)
+	rc.write = p.takeWriteLocked()
+	return rc, err
 }
 
 func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, error) {
@@ -115,7 +184,7 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, er
 		if assigned {
 			tx.Seq = 0
 		}
-		// A refusal may rest on what another session was only promised.
+		// The failure may depend on another session's uncommitted Tx.
 		e := p.entryOfLocked(v.foreign)
 		p.addWaiterLocked(e, needApplied)
 		return receipt{entry: e, foreign: true}, err
@@ -123,19 +192,19 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, er
 	if assigned {
 		p.n.sessions.advanceLocked(s, tx.Seq)
 	}
-	if v.delta.Len() == 0 { // a retry of what is in line or applied, or nothing to do
-		pr := receipt{result: v.result, entry: p.entryOfLocked(p.gen), replayed: s != nil}
-		p.addWaiterLocked(pr.entry, pr.need(s, urgent))
-		return pr, nil
+	if v.delta.Len() == 0 { // a replay of a queued or applied Tx, or a Tx without effect
+		rc := receipt{result: v.result, entry: p.entryOfLocked(p.gen), replayed: s != nil}
+		p.addWaiterLocked(rc.entry, rc.need(s, urgent))
+		return rc, nil
 	}
 	e := p.enqueueLocked(logged, v.delta, v.effects)
 	eff := &v.effects
-	pr := receipt{result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
+	rc := receipt{result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
 	p.n.sessions.setLastEntryLocked(s, e)
 	e.public = e.public || eff.Queued > 0 || s == nil || s.kind != fs.SessionMount || p.n.leases.Active()
 	e.queuedInvocation = e.queuedInvocation || eff.Queued > 0
-	p.addWaiterLocked(e, pr.need(s, urgent))
-	return pr, nil
+	p.addWaiterLocked(e, rc.need(s, urgent))
+	return rc, nil
 }
 
 // checkRoom refuses a Tx that makes the state grow while the disk is full. Errors: KindNoSpace.
@@ -146,7 +215,8 @@ func (n *Node) checkRoom(tx *fs.Tx) error {
 	for _, op := range tx.Ops {
 		switch o := op.(type) {
 		case *fs.Create, *fs.Link, *fs.Commit, *fs.Clone, *fs.PutTrigger:
-		case *fs.SetAttr: // who empties a file to write it anew would be left with nothing
+		case *fs.SetAttr:
+			// a program that truncates a file to rewrite it would be left with nothing
 			if o.Set&(fs.SetSize|fs.SetClose) != fs.SetSize || o.Size > 0 {
 				continue
 			}
@@ -157,7 +227,7 @@ func (n *Node) checkRoom(tx *fs.Tx) error {
 		default:
 			continue
 		}
-		return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name, "the metadata disk is full; delete files, or make room on it")
+		return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name, "the metadata disk is full; delete files, or free space on it")
 	}
 	return nil
 }

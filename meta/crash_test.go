@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// victim writes until it is killed, and tells what was committed: lines "session ID", "try NAME SEQ INO"
-// before and "done NAME" after each Tx.
+// victim writes until it is killed. It prints "session ID" once, "try NAME SEQ INO" before each Tx
+// and "done NAME" after it.
 func victim(dir string) {
 	n, err := Open(Options{Dir: dir, SnapshotBytes: 64 << 10})
 	check(err)
@@ -58,21 +58,21 @@ func check(err error) {
 	}
 }
 
-// TestKill kills a node again and again: every committed Tx is there, and the one that was not answered is
-// applied once when it is proposed again.
+// TestKill kills a node repeatedly. Every committed Tx survives, and the unacknowledged one is
+// applied exactly once when it is replayed.
 func TestKill(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	want := map[string]bool{}
 	var lastTerm uint64
-	for life := range 3 {
-		session, try := killAfter(t, dir, 150+100*life, want)
+	for run := range 3 {
+		session, try := killAfter(t, dir, 150+100*run, want)
 		n := openTest(t, dir, func(o *Options) { o.SnapshotBytes = 64 << 10 })
 		retryAfterKill(t, n, session, try, want)
 		// The victim and this node have each won an election, in a term that bbolt kept.
 		term, _ := n.log.Position()
 		if term < lastTerm+2 {
-			t.Errorf("life %d: term %d, and %d before the victim's", life, term, lastTerm)
+			t.Errorf("run %d: term %d, and %d before the victim's", run, term, lastTerm)
 		}
 		lastTerm = term
 		m := openSession(t, n, "check")
@@ -86,11 +86,11 @@ func TestKill(t *testing.T) {
 		}
 		for name := range want {
 			if !have[name] {
-				t.Errorf("life %d: committed %s is lost", life, name)
+				t.Errorf("run %d: committed %s is lost", run, name)
 			}
 		}
 		if len(list) != len(want) {
-			t.Errorf("life %d: %d files, %d were committed", life, len(list), len(want))
+			t.Errorf("run %d: %d files, %d were committed", run, len(list), len(want))
 		}
 		checkState(t, n)
 		if err := n.Close(); err != nil {
@@ -99,8 +99,8 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// killAfter runs a victim until it has committed some files, which it adds to want, and returns its session
-// and its last try.
+// killAfter kills a victim once it has committed some files, and adds those to want. It returns the
+// victim's session and its last Tx.
 func killAfter(t *testing.T, dir string, files int, want map[string]bool) (session fs.SessionID, try *fs.Tx) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
@@ -167,7 +167,7 @@ func retryAfterKill(t *testing.T, n *Node, id fs.SessionID, try *fs.Tx, want map
 		t.Fatal(err)
 	}
 	if fresh.Seq <= try.Seq {
-		t.Errorf("an attached session goes on with sequence %d after %d", fresh.Seq, try.Seq)
+		t.Errorf("an attached session continues with sequence %d after %d", fresh.Seq, try.Seq)
 	}
 	want[fresh.Ops[0].(*fs.Create).Name] = true
 }
@@ -184,7 +184,7 @@ func checkState(t *testing.T, n *Node) {
 	}
 }
 
-// TestRestartReplaysLittle counts what a restart has to do.
+// TestRestartReplaysLittle counts the entries that a restart reads and executes.
 func TestRestartReplaysLittle(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -195,11 +195,12 @@ func TestRestartReplaysLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.proposer.drain(t.Context()); err != nil { // what is committed may not be applied yet
+	// committed entries may not be applied yet
+	if err := n.proposer.drain(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := n.stats.reused.Load(); got < 300 {
-		t.Errorf("the leader took over %d of its own entries", got)
+		t.Errorf("the leader reused the validation of only %d entries", got)
 	}
 	if err := n.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
@@ -216,7 +217,7 @@ func TestRestartReplaysLittle(t *testing.T) {
 	}
 	for _, c := range []struct {
 		dir     string
-		applied uint64 // one entry of the service's own may come while it closes
+		applied uint64 // the node may add one entry of its own while it closes
 	}{{dir, 1}, {copied, 25}} {
 		n = openTest(t, c.dir, nil)
 		if got := n.stats.applied.Load(); got > c.applied {
@@ -235,8 +236,8 @@ func TestRestartReplaysLittle(t *testing.T) {
 	}
 }
 
-// TestLogBehindSnapshot opens a node as a crash leaves it after a snapshot was received and before the
-// log that it makes useless was dropped.
+// TestLogBehindSnapshot simulates a crash between receiving a snapshot and deleting the log that it
+// supersedes.
 func TestLogBehindSnapshot(t *testing.T) {
 	t.Parallel()
 	dir, old := t.TempDir(), t.TempDir()
@@ -263,12 +264,12 @@ func TestLogBehindSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	copyTree(t, old, dir+"/wal")
-	for life := range 2 {
+	for run := range 2 {
 		n = openTest(t, dir, nil)
 		m = openSession(t, n, "w")
-		write(fmt.Sprint("late", life))
-		if list, err := m.ReadDir(t.Context(), fs.RootIno, "", 1000); err != nil || len(list) != 52+life {
-			t.Errorf("life %d: %d files, %v", life, len(list), err)
+		write(fmt.Sprint("late", run))
+		if list, err := m.ReadDir(t.Context(), fs.RootIno, "", 1000); err != nil || len(list) != 52+run {
+			t.Errorf("run %d: %d files, %v", run, len(list), err)
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)

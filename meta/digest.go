@@ -16,9 +16,9 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Members are compared at one log index while they go on serving: the leader commits a mark, and
-// each member that applies it freezes its store right after that entry and hashes it in the
-// background. The mark is an ordinary note, which older releases store and ignore.
+// Members are compared at one log index while they keep serving. The leader commits a mark, and
+// each member freezes its store right after applying that entry and hashes it in the background.
+// The mark is an ordinary note, which older releases store and ignore.
 
 const digestMark = "digest"
 
@@ -27,7 +27,7 @@ var digestMarkKey = state.NoteKey(digestMark)
 // digests holds a member's digest for the latest mark.
 type digests struct {
 	mu     sync.Mutex
-	latest *digest // nil: it has applied no mark
+	latest *digest // nil if no mark has been applied
 }
 
 type digest struct {
@@ -39,8 +39,8 @@ type digest struct {
 }
 
 // MarkDigest commits a mark at which all members compute a digest, and returns its name. It cancels
-// the digests of the previous mark. Errors: KindNotLeader, KindUnavailable, KindConflict (another
-// call came between).
+// the digests of the previous mark. Errors: KindNotLeader, KindUnavailable, KindConflict (a
+// concurrent call won).
 func (n *Node) MarkDigest(ctx context.Context) (mark string, err error) {
 	old, err := readApplied(n, func(r kv.Reader) ([]byte, error) { return state.Note(r, digestMark) })
 	if err != nil {
@@ -75,7 +75,7 @@ func (n *Node) DigestAt(ctx context.Context, mark string) (string, error) {
 	}
 }
 
-// markDigestMissed records that a store which was just opened has a mark that no digest will follow.
+// markDigestMissed records that there will be no digest for the mark in a newly opened store.
 func (n *Node) markDigestMissed() error {
 	mark, err := state.Note(n.store, digestMark)
 	d := &digest{mark: string(mark), cancel: func() {}, done: make(chan struct{})}
@@ -87,7 +87,7 @@ func (n *Node) markDigestMissed() error {
 	return err
 }
 
-// startDigest is called by the applying goroutine when the store has just got a mark.
+// startDigest starts hashing the store. The applying goroutine calls it right after a mark.
 func (n *Node) startDigest() {
 	mark, err := state.Note(n.store, digestMark)
 	if err != nil {

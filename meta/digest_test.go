@@ -27,7 +27,7 @@ func tamper(t *testing.T, n *Node, change func(kv.View)) {
 	}
 }
 
-// differing returns the nodes whose digest at a new mark is not that of one.
+// differing returns the nodes whose digest at a new mark differs from that of from.
 func (g *grid) differing(from *gridNode) (names []string) {
 	g.t.Helper()
 	mark, err := g.leader(3).node.MarkDigest(g.t.Context())
@@ -103,7 +103,7 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 				stop()
 				writer.Wait()
 				if got := len(names(t, s)); got != written {
-					t.Errorf("%d of %d files are there", got, written)
+					t.Errorf("%d of %d files exist", got, written)
 				}
 				g.checkStores()
 			})
@@ -111,11 +111,12 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 	}
 }
 
-// dropEntries takes the names out of the root directory, as a hole in the log does.
+// dropEntries deletes the dentries of the root directory, as a hole in the log would.
 func dropEntries(v kv.View) {
 	var keys []string
 	prefix := []byte{'d', 0, 0, 0, 0, 0, 0, 0, byte(fs.RootIno)}
-	_ = v.Scan(prefix, kv.PrefixEnd(prefix), false, func(k, _ []byte) bool { // an error leaves no damage, and fails the test
+	// an error leaves no damage, and fails the test
+	_ = v.Scan(prefix, kv.PrefixEnd(prefix), false, func(k, _ []byte) bool {
 		keys = append(keys, string(k))
 		return true
 	})

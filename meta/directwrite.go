@@ -2,10 +2,13 @@ package meta
 
 import "time"
 
-// writeDirect writes an entry to the log of a lone voter. Then it is committed: who waits is told, and raft, which has it applied, hears of it
-// afterwards. So a lone writer's commit crosses no other goroutine. What comes while it writes is for the next one: that one goes on for
-// as long as there is something.
-func (p *proposer) writeDirect(e *entry, goOn bool) {
+// writeDirect writes an entry to a single voter's log, which commits it. It then wakes the waiters
+// and passes the entry to raft, which has it applied. A single writer's commit therefore involves
+// no other goroutine.
+//
+// Txs that arrive during the write form the next entry. With keepWriting, this goroutine writes
+// that one too, and so on until the queue is empty. Otherwise a new goroutine does.
+func (p *proposer) writeDirect(e *entry, keepWriting bool) {
 	for e != nil {
 		err := p.n.log.WriteDirect(e.term, e.data)
 		p.Lock()
@@ -14,7 +17,7 @@ func (p *proposer) writeDirect(e *entry, goOn bool) {
 		}
 		p.n.log.Append(e.data)
 		if err == nil && p.leading && e.term == p.term {
-			e.written, p.canWrite = true, goOn
+			e.written, p.canWrite = true, keepWriting
 			p.committedLocked(e)
 			p.dispatchLocked()
 		}
@@ -23,7 +26,7 @@ func (p *proposer) writeDirect(e *entry, goOn bool) {
 	}
 }
 
-// awaitDirectWrites waits until nobody writes to the log of a lone voter.
+// awaitDirectWrites waits until no direct write is in progress.
 func (p *proposer) awaitDirectWrites() {
 	for busy := true; busy; {
 		p.Lock()
@@ -36,14 +39,14 @@ func (p *proposer) awaitDirectWrites() {
 	}
 }
 
-// resume sends off what had to wait for the log.
+// resume dispatches the entries that were queued while direct writes were paused.
 func (p *proposer) resume() {
 	p.Lock()
 	defer p.Unlock()
 	p.dispatchLocked()
 }
 
-// takeWriteLocked returns the entry that the goroutine which holds the lock is to write, if any.
+// takeWriteLocked returns the entry that the holder of the lock must write, or nil.
 func (p *proposer) takeWriteLocked() *entry {
 	e := p.toWrite
 	p.canWrite, p.toWrite = false, nil

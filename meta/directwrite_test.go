@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestReconfigureDuringDirectWrites: a lone voter writes its log before raft hears of it, and raft writes changes of the members there too.
+// TestReconfigureDuringDirectWrites has raft write configuration changes to a single voter's log
+// while the voter writes entries there directly.
 func TestReconfigureDuringDirectWrites(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -19,7 +20,7 @@ func TestReconfigureDuringDirectWrites(t *testing.T) {
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	var made [4]int
-	var writing sync.WaitGroup // until each writer has made a file
+	var writing sync.WaitGroup // until each writer has created a file
 	for w := range made {
 		m := openSession(t, n, fmt.Sprint("writer ", w))
 		writing.Add(1)

@@ -16,55 +16,56 @@ import (
 // An entry of the raft log is a batch of Txs, encoded as
 //
 //	format (1 byte)
-//	term of the leader that validated them (varint)
-//	number of the entry among those of that leader's term (varint)
-//	entryTxs: the Txs, framed (see fs.Tx)
-//	entryChanges: what they change, all together, in the order of the keys. For each key
-//	    how many bytes it begins with that the one before it has too (varint)
-//	    the rest of it (length as varint, bytes)
+//	term of the leader that validated the Txs (varint)
+//	number of the entry within that term, from 1 (varint)
+//	for entryTxs: the Txs, framed (see fs.Tx)
+//	for entryChanges: their combined changes, in key order. For each key:
+//	    length of the prefix that it shares with the previous key (varint)
+//	    the rest of the key (length as varint, bytes)
 //	    0 if it is deleted, or 1 and its value (length as varint, bytes)
 //
-// An entry whose term is not that of its log position was validated by a leader on state that is
-// not what precedes it: it was queued when the leader lost and regained its office. Every replica skips it,
-// and also an entry whose number does not follow that of the one before.
+// If the term in an entry differs from the term of its log position, the entry was still queued
+// when its leader lost and regained the leadership, and was validated against the wrong state.
+// Every member skips it, and also any entry whose number does not follow that of the previous one.
 //
-// Members store changes and do not execute: two releases may judge differently, and would drift apart in silence, and what one does not know it could
-// not execute. The only member writes Txs: nobody but itself reads them, and they are a quarter as long.
+// If there are other members, entries hold changes. Two releases might execute a Tx differently and
+// diverge silently, and an older one could not execute a new operation at all. A single member
+// writes Txs, which are a quarter of the size.
 const (
 	entryTxs     = 1
 	entryChanges = 2
 )
 
-// entry is a batch of accepted Txs on its way into the log. All fields but done and err are guarded
-// by Node.prop until the entry is in flight, and immutable from then on.
+// entry is a batch of accepted Txs on its way into the log. The proposer's lock guards the first
+// group of fields until the entry is in flight. From then on they are immutable.
 type entry struct {
 	term   uint64
 	number uint64
-	data   []byte // as entryTxs until it is sent off
+	data   []byte // in the format entryTxs until it is dispatched
 	size   int    // bytes of the Txs in data
 	txs    []accepted
-	// changesOnly says that no Tx expresses some of what it changes, as with a repair.
+	// changesOnly is set if the entry has changes that no Tx expresses, as a repair does.
 	changesOnly bool
 
-	// Guarded by Node.prop for good.
+	// Always guarded by the proposer's lock.
 	created, sent    time.Time
-	waiters          int  // for it to be durable
-	urgent           bool // somebody waits for it, or one behind it, to be applied
-	queuedInvocation bool // a function
-	public           bool // others than a lone mount that made it are to hear of it at once
+	waiters          int  // callers that wait until it is durable
+	urgent           bool // a caller waits until it, or a later entry, is applied
+	queuedInvocation bool // it triggers a function
+	public           bool // more than the one mount that wrote it may be interested
 
-	// done is closed when the entry is applied, or lost with err, which is set before.
+	// done is closed when the entry is applied or lost. err is set first.
 	done chan struct{}
 	err  error
-	// durable is closed when nothing can lose the entry any more, or it is lost with durableErr, which is set
-	// before. On a lone voter that is when the log has it on disk, before it is applied.
+	// durable is closed when the entry is committed or lost. durableErr is set first. On a single
+	// voter that happens when the entry is synced, before it is applied.
 	durable     chan struct{}
 	durableErr  error
 	durableOnce sync.Once // closes durable
-	written     bool      // the log has it; guarded by Node.prop
+	written     bool      // its direct write is complete; guarded by the proposer's lock
 }
 
-// accepted is a Tx that was validated on the leader.
+// accepted is a Tx that the leader has validated.
 type accepted struct {
 	gen     pending.Gen
 	session fs.SessionID
@@ -80,7 +81,7 @@ func newEntry(term, number uint64) *entry {
 	return e
 }
 
-// encodeAsChanges makes the entry one that other members can take.
+// encodeAsChanges re-encodes the entry in the format entryChanges.
 func (e *entry) encodeAsChanges() {
 	all := kv.NewOverlay(nil)
 	for i := range e.txs {
@@ -112,7 +113,7 @@ func appendChanges(b []byte, changes *kv.Overlay) []byte {
 	return b
 }
 
-// decodeChanges writes what appendChanges encoded into a view.
+// decodeChanges decodes the output of appendChanges into a view.
 func decodeChanges(d *fs.Decoder, into kv.View) error {
 	var key []byte
 	for len(d.B) > 0 && d.Err == nil {
@@ -121,7 +122,7 @@ func decodeChanges(d *fs.Decoder, into kv.View) error {
 			break
 		}
 		if same > uint64(len(key)) || set > 1 {
-			return fmt.Errorf("a key with %d bytes of one of %d, a value of kind %d", same, len(key), set)
+			return fmt.Errorf("invalid change: prefix of %d bytes from a key of %d bytes, value tag %d", same, len(key), set)
 		}
 		key = append(key[:same], rest...)
 		if set == 0 {
@@ -137,7 +138,7 @@ func decodeChanges(d *fs.Decoder, into kv.View) error {
 
 func (e *entry) lastGen() pending.Gen { return e.txs[len(e.txs)-1].gen }
 
-// failed returns what lost the entry, if it is known by now.
+// failed returns the error with which the entry was lost, or nil if it has not been lost so far.
 func (e *entry) failed() error {
 	select {
 	case <-e.durable:
@@ -147,14 +148,14 @@ func (e *entry) failed() error {
 	}
 }
 
-// finish tells all who wait how it ended.
+// finish wakes all waiters: the entry is applied, or lost with err.
 func (e *entry) finish(err error) {
 	e.resolveDurable(err)
 	e.err = err
 	close(e.done)
 }
 
-// resolveDurable tells those who wait for no more than that the entry is safe, or lost.
+// resolveDurable wakes the callers of waitDurable: the entry is committed, or lost with err.
 func (e *entry) resolveDurable(err error) {
 	e.durableOnce.Do(func() {
 		e.durableErr = err
@@ -162,10 +163,10 @@ func (e *entry) resolveDurable(err error) {
 	})
 }
 
-// decodedEntry is an entry as a replica reads it.
+// decodedEntry is an entry whose header has been decoded.
 type decodedEntry struct {
 	term, number uint64
-	changes      bool       // rest has changes, not Txs
+	changes      bool       // rest holds changes, not Txs
 	rest         fs.Decoder // not decoded yet
 }
 
@@ -174,7 +175,7 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 		return decodedEntry{}, errors.New("log entry is empty")
 	}
 	if b[0] != entryTxs && b[0] != entryChanges {
-		return decodedEntry{}, fmt.Errorf("log entry has format %d, this version reads up to %d: made by a newer version", b[0], entryChanges)
+		return decodedEntry{}, fmt.Errorf("log entry has format %d, from a newer release; this one reads up to %d", b[0], entryChanges)
 	}
 	d := fs.Decoder{B: b[1:]}
 	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: b[0] == entryChanges}
@@ -186,7 +187,7 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 // executes it, so such an entry should not be sent to another member.
 func holdsTxs(data []byte) bool { return len(data) > 0 && data[0] == entryTxs }
 
-// wait returns when the entry is applied, or with the error that lost it.
+// wait waits until the entry is applied, or returns the error with which it was lost.
 func (e *entry) wait(ctx context.Context) error {
 	select {
 	case <-e.done:
@@ -196,7 +197,7 @@ func (e *entry) wait(ctx context.Context) error {
 	}
 }
 
-// waitDurable returns when nothing can lose the entry any more, or with the error that lost it.
+// waitDurable waits until the entry is committed, or returns the error with which it was lost.
 func (e *entry) waitDurable(ctx context.Context) error {
 	select {
 	case <-e.durable:

@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// changesOf applies encoded changes to nothing.
+// changesOf decodes changes into an empty overlay.
 func changesOf(b []byte) (*kv.Overlay, error) {
 	o := kv.NewOverlay(nil)
 	d := fs.Decoder{B: b}
@@ -25,7 +25,7 @@ func dump(o *kv.Overlay) string {
 	return b.String()
 }
 
-// TestEntryChanges: what is in logs keeps its meaning.
+// TestEntryChanges pins the format entryChanges, which existing logs contain.
 func TestEntryChanges(t *testing.T) {
 	first, second := kv.NewOverlay(nil), kv.NewOverlay(nil)
 	first.Set([]byte("inode 1"), []byte("old"))
@@ -62,7 +62,8 @@ func TestEntryChanges(t *testing.T) {
 	}
 }
 
-// FuzzEntry reads arbitrary bytes as an entry: it fails, or has changes that mean the same when they are written again.
+// FuzzEntry decodes arbitrary bytes as an entry. If that succeeds, its changes must survive a round
+// trip.
 func FuzzEntry(f *testing.F) {
 	f.Add([]byte("\x02\x07\xac\x02\x00\x07inode 1\x01\x03new\x07\x012\x00"))
 	f.Add([]byte("\x01\x01\x01"))

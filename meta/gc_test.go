@@ -12,7 +12,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestDeadStripesAreRetained: they stay for KeepDead, count as free, and give way to real data.
+// TestDeadStripesAreRetained checks that dead stripes stay for KeepDead, count as free space, and
+// are evicted when space is short.
 func TestDeadStripesAreRetained(t *testing.T) {
 	const files, size, capacity = 100, 1 << 20, 100 << 30
 	const stored = size + 64 + 4*size/(16<<10) // with header and checksums
@@ -22,10 +23,10 @@ func TestDeadStripesAreRetained(t *testing.T) {
 		wait time.Duration
 		left int
 	}{
-		{"room enough", 50 << 30, 170 * time.Minute, files},
-		{"their time is over", 50 << 30, 190 * time.Minute, 0},
-		{"little room", capacity/10 + 20*stored, 5 * time.Second, 60},
-		{"no room", 1 << 30, 5 * time.Second, 0},
+		{"enough space", 50 << 30, 170 * time.Minute, files},
+		{"retention expired", 50 << 30, 190 * time.Minute, 0},
+		{"little space", capacity/10 + 20*stored, 5 * time.Second, 60},
+		{"no space", 1 << 30, 5 * time.Second, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -38,7 +39,8 @@ func TestDeadStripesAreRetained(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				// run lets time pass while a disk reports that has so much free with all shards on it.
+				// run lets time pass while the disk reports its status. free is its free space
+				// before any shard is deleted.
 				run := func(d time.Duration, free uint64) (shown fs.ServerStatus) {
 					for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 						synctest.Wait()
@@ -82,7 +84,7 @@ func TestDeadStripesAreRetained(t *testing.T) {
 	}
 }
 
-// fakeServers are chunk servers that only delete. Some can't be reached.
+// fakeServers are chunk servers that only delete. Some may be unreachable.
 type fakeServers struct {
 	mu      sync.Mutex
 	down    map[fs.ServerID]bool
@@ -115,8 +117,8 @@ func (s *fakeServers) count(id fs.ServerID) int {
 	return len(s.deleted[id])
 }
 
-// TestDeadStripes deletes files: their shards are deleted on each member, and what a server that is down keeps
-// waits for it, without keeping others waiting.
+// TestDeadStripes checks that the shards of deleted files are deleted on every member, and that an
+// unreachable server delays only its own stripes.
 func TestDeadStripes(t *testing.T) {
 	servers := &fakeServers{down: map[fs.ServerID]bool{3: true}, deleted: map[fs.ServerID][]fs.ShardAddr{}}
 	n := memory(t, Options{Servers: servers, FixedPlacement: true})

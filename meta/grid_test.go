@@ -18,11 +18,12 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// grid is some nodes as the product has them: each serves metadata and raft on one listener, and all know of each other.
+// grid is a set of nodes wired as in the product: each serves metadata and raft on one listener,
+// and lists all others as candidates.
 type grid struct {
 	t   testing.TB
 	net *wire.Memory
-	dir string // of all
+	dir string // parent of the nodes' directories
 
 	mu    sync.Mutex
 	nodes []*gridNode
@@ -36,9 +37,9 @@ type gridNode struct {
 	adjust     func(*Options) // may be nil
 
 	// Guarded by grid.mu.
-	node        *Node // nil: it is down
+	node        *Node // nil while it is down
 	server      *wire.Server
-	unreachable bool // as others see it
+	unreachable bool // as listed in the candidates
 }
 
 func newGrid(t testing.TB) *grid {
@@ -51,7 +52,7 @@ func newGrid(t testing.TB) *grid {
 	return g
 }
 
-// add makes a node, which is down.
+// add adds a node without starting it.
 func (g *grid) add(name string, join bool) *gridNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -92,13 +93,13 @@ func (x *gridNode) start() {
 	s := wire.NewServer(wire.ServerOptions{SessionKey: []byte("of the cluster"), Log: slog.New(slog.DiscardHandler)})
 	s.ServeMeta(n)
 	s.ServeRaft(layer)
-	go s.Serve(l) //nolint:errcheck // always ErrServerClosed
+	go s.Serve(l) // always ErrServerClosed
 	x.g.mu.Lock()
 	defer x.g.mu.Unlock()
 	x.node, x.server, x.unreachable, x.name = n, s, false, n.Name()
 }
 
-// stop is what a signal does.
+// stop shuts the node down, as a signal would.
 func (x *gridNode) stop() {
 	x.g.mu.Lock()
 	n, s := x.node, x.server
@@ -109,19 +110,20 @@ func (x *gridNode) stop() {
 	}
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = s.Close(now) // by force
+	_ = s.Close(now) // without waiting for requests
 	if err := n.Close(); err != nil {
 		x.g.t.Error(err)
 	}
 }
 
-// cutOff holds back everything between a node and all others, clients too, as when it freezes or loses its network.
+// cutOff blocks all traffic of a node, including that of clients, as if it froze or lost its
+// network.
 func (x *gridNode) cutOff(on bool) {
 	x.g.net.Partition(x.addr, "client", on)
 	x.partition(on)
 }
 
-// partition holds back everything between a node and the others. Clients still reach them all.
+// partition blocks the traffic between a node and the other nodes. Clients still reach all of them.
 func (x *gridNode) partition(on bool) {
 	x.g.mu.Lock()
 	defer x.g.mu.Unlock()
@@ -133,14 +135,14 @@ func (x *gridNode) partition(on bool) {
 	}
 }
 
-// up is the nodes that are up and not cut off.
+// up returns the nodes that are running and reachable.
 func (g *grid) up() []*gridNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(g.nodes), func(x *gridNode) bool { return x.node == nil || x.unreachable })
 }
 
-// leader waits for a node that leads with so many voters.
+// leader waits for a leader whose configuration has the given number of voters.
 func (g *grid) leader(voters int) (lead *gridNode) {
 	g.t.Helper()
 	until(g.t, fmt.Sprintf("a leader of %d voters", voters), func() bool {
@@ -161,7 +163,7 @@ func (g *grid) leader(voters int) (lead *gridNode) {
 	return lead
 }
 
-// client is a mount's way to all nodes.
+// client opens a session that fails over between all nodes, as a mount's does.
 func (g *grid) client() (*wire.MetaClient, fs.Meta) {
 	g.t.Helper()
 	var addrs []string
@@ -191,7 +193,7 @@ func (g *grid) converged() {
 	})
 }
 
-// steadyGrid starts nodes that keep their places however long they are away, and waits until all
+// steadyGrid starts nodes that are never replaced, however long they are down, and waits until all
 // are members.
 func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
 	t.Helper()
@@ -215,7 +217,7 @@ func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
 
 func (x *gridNode) raftLog() raftlog.Internals { return x.node.raft.Internals() }
 
-// otherVoters lists the voters but a leader, in the order in which raft picks a successor.
+// otherVoters returns the voters other than lead, in the order in which raft picks a successor.
 func (g *grid) otherVoters(lead *gridNode) (others []*gridNode) {
 	for _, s := range lead.raftLog().Raft.GetConfiguration().Configuration().Servers {
 		i := slices.IndexFunc(g.nodes, func(x *gridNode) bool { return x.name == string(s.ID) })

@@ -13,16 +13,16 @@ func TestGroupCommit(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		what            string
-		waiters, behind int           // of the last entry
-		took, ago       time.Duration // its commit
-		now             int           // wait for the next
+		waiters, behind int           // waiters of the last entry, and of those behind it
+		took, ago       time.Duration // how long its commit took, and how long ago it ended
+		now             int           // waiters of the next entry
 		left            time.Duration
 	}{
 		{"one writer", 1, 0, ms, 0, 1, 0},
-		{"two in turns", 1, 1, ms, 0, 1, 0},
+		{"two alternating", 1, 1, ms, 0, 1, 0},
 		{"two together", 2, 0, ms, 0, 1, 0},
-		{"sixteen, of which few are there", 12, 4, ms, ms, 11, 2 * ms},
-		{"sixteen, of which most are there", 12, 4, ms, ms, 12, 0},
+		{"sixteen, few have arrived", 12, 4, ms, ms, 11, 2 * ms},
+		{"sixteen, most have arrived", 12, 4, ms, ms, 12, 0},
 		{"one, after sixteen have ended", 12, 4, ms, 3 * ms, 1, 0},
 		{"a disk that stalled", 12, 4, time.Minute, 0, 4, maxGroupDelay},
 	} {
@@ -35,7 +35,8 @@ func TestGroupCommit(t *testing.T) {
 	}
 }
 
-// TestDeferredApply: what a lone mount has committed waits to be applied, but not for long, and nobody waits for that. Time passes here only when all wait.
+// TestBatchDelays checks in simulated time which Txs wait for a timer: only those that no caller
+// waits for, and the first after many writers have left.
 func TestBatchDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memory(t, Options{})
@@ -62,16 +63,16 @@ func TestBatchDelays(t *testing.T) {
 			t.Errorf("another session does not see what is committed: %v", err)
 		}
 		if mustCreate(t, other, "result", fs.Committed); unapplied() > 0 {
-			t.Error("the mount does not hear at once what another session has changed")
+			t.Error("another session's change is not applied at once")
 		}
 		if took := time.Since(began); took > 0 {
-			t.Errorf("somebody has waited for a timer, %v", took)
+			t.Errorf("a caller waited %v for a timer", took)
 		}
 
 		mustCreate(t, mount, "last", fs.Accepted)
 		before := n.applied.Load()
 		if time.Sleep(2 * privateBatchDelay); unapplied() > 0 || n.applied.Load() == before {
-			t.Error("what nobody waits for is never applied")
+			t.Error("a Tx that no caller waits for is never applied")
 		}
 
 		n.proposer.Lock()

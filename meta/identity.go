@@ -11,28 +11,31 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// stripeEpoch is when stripe numbers that are made of the time begin. It must not change.
+// stripeEpoch is the origin of time-based stripe IDs, in Unix seconds. It must not change.
 var stripeEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 
-// The parts of such a number: seconds, a random part, and what sessions reserve at once.
+// From high to low, a time-based stripe ID has the seconds, a random part, and one allocBlock.
 const (
 	secondShift = 30
 	blockShift  = 16
 )
 
-// firstStripe is the number from which the stripes of a term are counted. Metadata that is put back knows nothing of the numbers
-// that were used after it was saved, and the disks that have them may be away. So each term begins at the time of day, which is
-// beyond all numbers that were reserved earlier, in whichever copy of the metadata: a second has room for 16,384 reservations. The random
-// part keeps two copies apart that start in the same second, as cloned machines do.
+// firstStripe returns the ID from which a term allocates stripes.
+//
+// Restored metadata does not know the IDs that were used after it was saved, and the disks that
+// have them may be unreachable. So each term starts at an ID derived from the time, which exceeds
+// all IDs reserved earlier by any copy of the metadata: one second has room for 16,384
+// reservations. The random part separates two copies that start in the same second, as cloned
+// machines do.
 func firstStripe(now int64, random uint64) fs.StripeID {
 	seconds := now/int64(time.Second) - stripeEpoch
-	if seconds <= 0 { // the clock is not set; the numbers go on from the last one
+	if seconds <= 0 { // the clock is not set; continue after the last ID
 		return 0
 	}
 	return fs.StripeID(uint64(seconds)<<secondShift | random<<blockShift&(1<<secondShift-1))
 }
 
-// openingTx is the first Tx of a term. It gives a file system that has none its ID.
+// openingTx returns the first Tx of a term. It also gives a new file system its ID.
 func (n *Node) openingTx() (*fs.Tx, error) {
 	c, err := state.GetCounters(n.store)
 	if err != nil {
@@ -49,11 +52,12 @@ func (n *Node) openingTx() (*fs.Tx, error) {
 	}}}, nil
 }
 
-// FirstStripe is the number from which this node would have counted when it began to lead: a stripe that is on a disk then and is not before
-// it was made by newer metadata.
+// FirstStripe returns the next unused stripe ID that this node knew of when it became the leader. A
+// stripe that was already on a disk then, with this ID or a higher one, was written under newer
+// metadata.
 func (n *Node) FirstStripe() fs.StripeID { return fs.StripeID(n.firstStripe.Load()) }
 
-// System returns the file system's ID, which is durable then. It has one as soon as there was a leader.
+// System returns the ID of the file system, once it is durable. The first leader assigns it.
 func (n *Node) System(ctx context.Context) (fs.SystemID, error) {
 	if err := n.proposer.drain(ctx); err != nil {
 		return "", err

@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestStripeIDsAreNotReusedAfterRestore: metadata that was put back counts on beyond the numbers that were used after it was saved.
+// TestStripeIDsAreNotReusedAfterRestore checks that restored metadata skips the IDs that were used
+// after it was saved.
 func TestStripeIDsAreNotReusedAfterRestore(t *testing.T) {
 	dir := t.TempDir()
 	clock := time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC).UnixNano()
@@ -19,7 +20,7 @@ func TestStripeIDsAreNotReusedAfterRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer n.Close() //nolint:errcheck // a failure would show at the next Open
+		defer n.Close() // a failure would show at the next Open
 		if err := n.WaitLeader(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +50,7 @@ func TestStripeIDsAreNotReusedAfterRestore(t *testing.T) {
 	}
 	clock += int64(time.Second)
 	use(dir + "/saved")
-	// A clock that is not set does no harm as long as the metadata is the newest.
+	// An unset clock is harmless as long as the metadata is the newest.
 	clock = 0
 	use(dir + "/saved")
 }

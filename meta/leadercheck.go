@@ -7,13 +7,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// leaderCheck makes sure that this node still leads before a read. One round of asking the others
-// serves all readers that came before it began.
+// leaderCheck confirms the leadership before a read, unless the leader lease is valid. One round of
+// heartbeats serves all readers that arrived before it began.
 type leaderCheck struct {
 	n       *Node
 	mu      sync.Mutex
 	running bool
-	next    *checkRound // not begun: takes more readers
+	next    *checkRound // the round that has not begun, which new readers join
 }
 
 type checkRound struct {
@@ -21,7 +21,7 @@ type checkRound struct {
 	err  error // valid when done is closed
 }
 
-// check returns nil if the node led at some moment since the call began.
+// check returns nil if the node was the leader at some point since the call began.
 func (v *leaderCheck) check(ctx context.Context) error {
 	if v.n.log.HasLease() {
 		return nil
@@ -49,7 +49,7 @@ func (v *leaderCheck) check(ctx context.Context) error {
 	}
 }
 
-// run asks, and sends the next round off.
+// run carries out a round, and starts the next one if readers wait for it.
 func (v *leaderCheck) run(r *checkRound) {
 	v.n.stats.leaderChecks.Add(1)
 	r.err = v.n.redirect(v.n.log.VerifyLeader(v.n.ctx))

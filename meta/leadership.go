@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// lead makes this node serve: everything before its term is applied.
+// lead starts serving a term. All entries of earlier terms have been applied.
 func (n *Node) lead(term uint64) error {
 	n.feed.Reset()
 	n.locks.Reset(raftlog.ErrLeaderChanged)
@@ -32,7 +32,7 @@ func (n *Node) lead(term uint64) error {
 	return nil
 }
 
-// resign ends serving.
+// resign stops serving, and fails everything that waits with cause.
 func (n *Node) resign(cause error) {
 	n.proposer.end(cause)
 	n.locks.Reset(cause)
@@ -41,7 +41,7 @@ func (n *Node) resign(cause error) {
 	n.feed.Reset()
 }
 
-// recover makes what a leader keeps in memory from the state.
+// recover rebuilds the leader's in-memory tables from the store.
 func (n *Node) recover() error {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
@@ -54,17 +54,17 @@ func (n *Node) recover() error {
 	return n.reaper.Recover(n.store, n.sessions.ids())
 }
 
-// leads tells whether this node serves. By the time the answer is used it may be wrong.
+// leads is Leads.
 func (n *Node) leads() bool {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	return n.mu.serving
 }
 
-// Leads tells whether this node serves. By the time the answer is used it may be wrong.
+// Leads reports whether this node is the serving leader. That may change at any time.
 func (n *Node) Leads() bool { return n.leads() }
 
-// WaitLeader returns when this node or another one leads.
+// WaitLeader waits until this node serves, or knows that another one leads.
 func (n *Node) WaitLeader(ctx context.Context) error {
 	for {
 		if n.leads() {
@@ -82,7 +82,8 @@ func (n *Node) WaitLeader(ctx context.Context) error {
 	}
 }
 
-// notLeading says whom to ask instead, by the address.
+// notLeading returns the error for a request to a node that does not serve. If the leader is known,
+// it is KindNotLeader with the leader's address.
 func (n *Node) notLeading() error {
 	if f := n.failure.Load(); f != nil {
 		return *f

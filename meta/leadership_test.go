@@ -15,13 +15,13 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/statestore"
 )
 
-// TestRefusedEntryLeavesNoHole makes a directory while raft refuses entries, and a file in it after
-// the transfer has timed out.
+// TestRefusedEntryLeavesNoHole creates a directory while raft refuses entries, and a file in it
+// after the transfer has timed out.
 func TestRefusedEntryLeavesNoHole(t *testing.T) {
 	t.Parallel()
 	for name, transfer := range map[string]func(*gridNode){
-		"HandOver":        func(x *gridNode) { go x.node.HandOver() },
-		"behind its back": func(x *gridNode) { x.raftLog().Raft.LeadershipTransfer() },
+		"HandOver":         func(x *gridNode) { go x.node.HandOver() },
+		"directly in raft": func(x *gridNode) { x.raftLog().Raft.LeadershipTransfer() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {
@@ -31,7 +31,8 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 				mkdir := dir.Ops[0].(*fs.Create)
 				mkdir.Mode, file.Ops[0].(*fs.Create).Parent = fs.ModeDir|0o755, mkdir.Ino
 				g.converged()
-				time.Sleep(time.Second) // raft picks the first of equally far voters
+				// raft picks the first of the voters that are equally up to date
+				time.Sleep(time.Second)
 
 				g.otherVoters(lead)[0].cutOff(true)
 				transfer(lead)
@@ -54,13 +55,13 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 	}
 }
 
-// TestElectedWhileTransferHangs: raft refuses the first barrier of a term as long as a transfer of
-// an earlier term waits. Whoever is elected, some node must come to serve.
+// TestElectedWhileTransferHangs covers raft refusing the first barrier of a term while a transfer
+// from an earlier term is pending. Whichever node is elected, one must end up serving.
 func TestElectedWhileTransferHangs(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		g, _ := steadyGrid(t, 3)
-		for range 10 { // each round has the former leader elected by a chance of a half
+		for range 10 { // each round re-elects the former leader with probability 1/2
 			time.Sleep(5 * time.Second)
 			lead := g.leader(3)
 			others, r := g.otherVoters(lead), lead.raftLog().Raft
@@ -85,13 +86,14 @@ func TestNonVoterConfirmsNoLeadership(t *testing.T) {
 		}
 		time.Sleep(2 * lead.raftLog().LeaseLength)
 		if err := lead.node.leaderCheck.check(t.Context()); err == nil {
-			t.Error("no other voter has answered, and the leader serves a read")
+			t.Error("the leader serves a read although no other voter has responded")
 		}
 	})
 }
 
-// TestReplicationAloneConfirmsLeadership: heartbeats go to outdated addresses, and the connections
-// for entries stay. Only by reading can the leader learn the right addresses.
+// TestReplicationAloneConfirmsLeadership sends heartbeats to outdated addresses while the
+// connections for entries stay open. The leader must still serve reads, because it learns the right
+// addresses only by reading.
 func TestReplicationAloneConfirmsLeadership(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
@@ -121,7 +123,7 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 		term, number uint64
 		applied      bool
 	}{
-		{2, 7, true}, // the store is of an older release, and does not know the entry before
+		{2, 7, true}, // a store from an older release does not record the previous entry
 		{2, 8, true},
 		{2, 10, false},
 		{2, 11, false},
@@ -148,7 +150,7 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 	}
 }
 
-// TestNewMemberStartsFromSnapshot also sends it the first entry twice, as a leader does that has
+// TestNewMemberStartsFromSnapshot also sends the first entry twice, as a leader does that has
 // missed the response.
 func TestNewMemberStartsFromSnapshot(t *testing.T) {
 	t.Parallel()

@@ -22,7 +22,7 @@ type registerInput struct {
 	value    int64
 }
 
-// registerModel is a register that is 0 at first; its output is what a read read.
+// registerModel is a register with the initial value 0. An operation's output is the value read.
 var registerModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		by := map[int][]porcupine.Operation{}
@@ -46,8 +46,8 @@ var registerModel = porcupine.Model{
 	},
 }
 
-// TestLinearizable has clients read and write some files' times while nodes are cut off and restarted, and
-// checks the history.
+// TestLinearizable has clients read and write the mtimes of some files while nodes are isolated and
+// restarted, and checks the history.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
 	rng := testkit.Rand(t)
@@ -87,7 +87,7 @@ func TestLinearizable(t *testing.T) {
 				op := porcupine.Operation{ClientId: id, Input: in, Call: time.Since(start).Nanoseconds(), Output: int64(0)}
 				var err error
 				if in.write {
-					// Once begun, a write is repeated until it is answered.
+					// Once begun, a write is replayed until it is acknowledged.
 					_, err = k.propose(ctx, &fs.SetAttr{Ino: inos[in.register], Set: fs.SetMtime, Mtime: in.value})
 				} else {
 					err = k.do(ctx, func(ctx context.Context, m fs.Meta) error {
@@ -144,7 +144,8 @@ func checkHistory(t *testing.T, history []porcupine.Operation) {
 	}
 }
 
-// TestLinearizableMounts is TestLinearizable as mounts see it: they write and read over the wire while nodes stop, freeze and are cut off.
+// TestLinearizableMounts is TestLinearizable as mounts see it: they write and read over the wire
+// while nodes stop, freeze and are partitioned.
 func TestLinearizableMounts(t *testing.T) {
 	t.Parallel()
 	rng := testkit.Rand(t)
@@ -181,7 +182,8 @@ func TestLinearizableMounts(t *testing.T) {
 				in := registerInput{register: rng.IntN(registers), write: rng.IntN(2) == 0, value: n*clients + int64(id)}
 				op := porcupine.Operation{ClientId: id, Input: in, Call: time.Since(start).Nanoseconds(), Output: int64(0)}
 				if in.write {
-					// A mount tells its user at once, and Sync that it is safe; a loss in between is made good.
+					// A mount may return once a Tx is accepted, and replays it if it is lost before
+					// Sync.
 					wait := fs.Wait(rng.IntN(2))
 					if _, err := s.Propose(t.Context(), &fs.Tx{Time: 1, Ops: []fs.Op{&fs.SetAttr{Ino: inos[in.register], Set: fs.SetMtime, Mtime: in.value}}}, wait); err != nil {
 						t.Errorf("client %d: %v", id, err)
@@ -221,7 +223,7 @@ func TestLinearizableMounts(t *testing.T) {
 			x.cutOff(true)
 			time.Sleep(pause)
 			x.cutOff(false)
-		default: // the old leader is asked on while there is a new one
+		default: // clients still reach the old leader while there is a new one
 			x.partition(true)
 			time.Sleep(pause)
 			x.partition(false)

@@ -9,41 +9,43 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 )
 
-// entryLog carries entries to every replica's Node.apply, in one order.
+// entryLog carries entries to Node.apply on every member, in one order. It is a raftlog.Log, which
+// documents the methods in detail, or a memLog.
 type entryLog interface {
-	// Append puts an entry in line. It does not wait. The outcome is a call of apply, or the end of leading.
+	// Append queues an entry without waiting. Either it reaches Node.apply, or the term ends.
 	Append(data []byte)
-	// WriteDirect puts the next entry on the disk of a lone voter. It is called before append, of one entry at a time, and may take
-	// as long as a disk does. After an error append makes the log fail as well, which ends the term.
+	// WriteDirect makes the next entry of a single voter durable. Append must follow, even after an
+	// error.
 	WriteDirect(term uint64, data []byte) error
-	// DirectWritesPaused tells that a lone voter may store nothing at the moment. Proposer.kick follows.
+	// DirectWritesPaused reports whether WriteDirect must not be called until proposer.resume.
 	DirectWritesPaused() bool
 	// VerifyLeader returns nil if no other node can have led since the call began.
 	VerifyLeader(ctx context.Context) error
-	// SoleVoter tells whether what this log has is committed: nobody else votes.
+	// SoleVoter reports whether this node is the only voter.
 	SoleVoter() bool
 	// SoleMember reports whether no other member reads this log.
 	SoleMember() bool
-	// HasLease tells whether verify need not be asked: no other node can lead now.
+	// HasLease reports whether no other node can lead now, so that VerifyLeader is unnecessary.
 	HasLease() bool
-	// Leader tells who leads, if that is known, and names the members.
+	// Leader returns the leader, if it is known, and the names of the members.
 	Leader() (leader Peer, members []string)
-	// PreviousLeaderEnd is when another leader, or this node's process before, can have answered anybody at the latest.
+	// PreviousLeaderEnd returns the latest time at which an earlier leader can have served a
+	// request.
 	PreviousLeaderEnd() time.Time
-	// Position tells the term and the committed index.
+	// Position returns the term and the commit index.
 	Position() (term, commit uint64)
-	// Halt ends it in the background, for good.
+	// Halt stops the log for good, without waiting.
 	Halt()
 	// DiskFull reports whether Txs that make the state grow must be refused.
 	DiskFull() bool
-	// Close ends it; apply is not called afterwards.
+	// Close stops the log. Node.apply is not called afterwards.
 	Close() error
 }
 
 // memLog is the entryLog of Memory: an entry is committed as soon as it is appended.
 type memLog struct {
 	n    *Node
-	in   chan []byte // room for all that may be in flight
+	in   chan []byte // has room for all entries in flight
 	done sync.WaitGroup
 	full atomic.Bool // set by tests
 }

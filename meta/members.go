@@ -19,13 +19,14 @@ type (
 	Streams = raftlog.Streams
 	// Transport is a raft transport that supports pre-vote.
 	Transport = raftlog.Transport
-	// RollbackError is returned by Open if a single voter's directory is older than another member's.
+	// RollbackError is returned by Open if a single voter's directory is older than another
+	// member's.
 	RollbackError = raftlog.RollbackError
 	// ForkError stops a member whose log contradicts the leader's.
 	ForkError = raftlog.ForkError
 )
 
-// Name is the node's name among the members. It is given once, with the directory.
+// Name returns the node's name among the members. It is fixed when the directory is created.
 func (n *Node) Name() string { return n.opts.Name }
 
 // Members returns the raft configuration, sorted by name. On a follower it may be out of date.

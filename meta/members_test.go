@@ -21,7 +21,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestGrow has a node of the first release become three while it serves a client, which then loses its leader in every way.
+// TestGrow grows a single node into three while it serves a client, and then fails the leader in
+// several ways.
 func TestGrow(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateGrow)
@@ -30,7 +31,7 @@ func TestGrow(t *testing.T) {
 func simulateGrow(t *testing.T) {
 	g := newGrid(t)
 	first := g.add("a-new-name", false)
-	n := openTest(t, first.dir, nil) // alone, as ever
+	n := openTest(t, first.dir, nil) // a single node without a network
 	m := openSession(t, n, "before")
 	mustCreate(t, m, "old", fs.Committed)
 	if err := n.Close(); err != nil {
@@ -50,7 +51,7 @@ func simulateGrow(t *testing.T) {
 	create("one", fs.Committed)
 
 	second.start()
-	until(t, "a copy on the second node", func() bool { return len(first.node.Members()) == 2 })
+	until(t, "the second node to be a non-voter", func() bool { return len(first.node.Members()) == 2 })
 	g.converged()
 	time.Sleep(500 * time.Millisecond) // more than Stable
 	if m := g.leader(1); m != first {
@@ -70,7 +71,7 @@ func simulateGrow(t *testing.T) {
 
 	for round, lose := range []string{"stopped", "cut off", "cut off", "stopped"} {
 		lead := g.leader(3)
-		for i := range 10 { // accepted by one leader, and perhaps lost with him
+		for i := range 10 { // accepted by one leader, and perhaps lost with it
 			create(fmt.Sprint("accepted", round, ".", i), fs.Accepted)
 		}
 		if lose == "stopped" {
@@ -93,8 +94,8 @@ func simulateGrow(t *testing.T) {
 	g.converged()
 }
 
-// TestNoDirectCommitAfterAddingVoter gives a vote to a node that cannot be reached, while the entry that does it is not applied yet: nothing that comes
-// behind it is committed, for it lies on one disk of two.
+// TestNoDirectCommitAfterAddingVoter adds an unreachable voter. Even before that configuration is
+// applied, no later entry may commit, because it is on only one of two disks.
 func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	t.Parallel()
 	_, trans := raft.NewInmemTransport("a")
@@ -105,22 +106,23 @@ func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	behind := createTx(t, m, fs.RootIno, "behind")
 	n.storeMu.RLock() // nothing is applied from now on
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
-		t.Error(err) // the log has it, which is enough
+		t.Error(err) // it need only be in the log
 	}
 	added := n.raft.Internals().Raft.AddVoter("b", "nowhere", 0, 0)
 	until(t, "the configuration is stored", func() bool { return len(n.Members()) == 2 })
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := m.Propose(ctx, behind, fs.Committed); err == nil {
-		t.Error("a Tx is committed that one of two voters has")
+		t.Error("a Tx is committed that only one of two voters has")
 	}
 	n.storeMu.RUnlock()
-	if err := added.Error(); err != nil { // by the old majority: so raft is, and why election.take asks first
+	// raft commits it with the old quorum, which is why raftlog checks the new one first
+	if err := added.Error(); err != nil {
 		t.Error(err)
 	}
 }
 
-// unpack makes a directory of a packed one.
+// unpack extracts a gzipped tar archive.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	f, err := os.Open(archive)
@@ -152,7 +154,8 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// TestFirstRelease gives company to a node of the first release, as it was left when it was killed: with its whole log still to be executed.
+// TestFirstRelease adds members to a node that was killed under the first release, with its whole
+// log still to be executed.
 func TestFirstRelease(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateFirstRelease)
@@ -184,7 +187,8 @@ func simulateFirstRelease(t *testing.T) {
 	g.converged()
 }
 
-// TestReinstalledVoterJoinsAsNewMember has a voter lose its disk and come back at the same address: as somebody else, for it has forgotten what it promised.
+// TestReinstalledVoterJoinsAsNewMember has a voter lose its disk and return at the same address. It
+// needs a new identity, because it has forgotten its log and its vote.
 func TestReinstalledVoterJoinsAsNewMember(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateReinstalledVoter)
@@ -218,7 +222,8 @@ func simulateReinstalledVoter(t *testing.T) {
 	g.converged()
 }
 
-// TestMemberThatCannotApplyKeepsVoting has a member that does not understand an entry, as of an older release: it votes on, and does not lead.
+// TestMemberThatCannotApplyKeepsVoting simulates a member of an older release that cannot decode an
+// entry. It keeps voting, and does not lead.
 func TestMemberThatCannotApplyKeepsVoting(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateMemberThatCannotApply)
@@ -243,10 +248,10 @@ func simulateMemberThatCannotApply(t *testing.T) {
 	lead.stop()
 	mustCreate(t, s, "led by the other one", fs.Committed)
 	if old.node.leads() {
-		t.Error("the old one leads")
+		t.Error("the stalled member leads")
 	}
 	if err := old.node.notLeading(); fs.KindOf(err) != fs.KindNotLeader {
-		t.Errorf("the old one answers %v", err)
+		t.Errorf("the stalled member returns %v", err)
 	}
 	lead.start()
 	old.stop()
@@ -258,7 +263,8 @@ func simulateMemberThatCannotApply(t *testing.T) {
 	}
 }
 
-// BenchmarkMembers creates files through one node alone and as one of three, and tells how long its log becomes with each.
+// BenchmarkMembers creates files on a single node and on the leader of three, and reports the bytes
+// of log per file.
 func BenchmarkMembers(b *testing.B) {
 	for _, members := range []int{1, 3} {
 		for _, workers := range []int{1, 64} {
@@ -291,7 +297,7 @@ func BenchmarkMembers(b *testing.B) {
 	}
 }
 
-// TestPromote loses the only voter of two nodes for good.
+// TestPromote recovers from losing the only voter of two nodes.
 func TestPromote(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulatePromote)
@@ -322,7 +328,7 @@ func simulatePromote(t *testing.T) {
 	if lead := g.leader(3); lead != second {
 		t.Errorf("%s leads", lead.name)
 	}
-	mustCreate(t, s, "after", fs.Committed) // the session outlives it all
+	mustCreate(t, s, "after", fs.Committed) // the session survives
 	if got := names(t, s); len(got) != 51 {
 		t.Errorf("%d files", len(got))
 	}
@@ -332,7 +338,8 @@ func simulatePromote(t *testing.T) {
 	}
 }
 
-// TestUnreachableCandidate: a node that is said to be there and does not answer gets no vote, and is not invited again and again.
+// TestUnreachableCandidate checks that a listed node that never responds gets no vote, and is not
+// added over and over.
 func TestUnreachableCandidate(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateUnreachableCandidate)
@@ -346,7 +353,7 @@ func simulateUnreachableCandidate(t *testing.T) {
 	g.mu.Lock()
 	third.unreachable = false
 	g.mu.Unlock()
-	time.Sleep(2500 * time.Millisecond) // more than Away, and a hundred looks
+	time.Sleep(2500 * time.Millisecond) // more than Away, and a hundred rounds of reconciling
 	until(t, "both are members", func() bool { return len(first.node.Members()) >= 2 })
 	g.leader(1)
 	if last := first.node.raft.Internals().Raft.LastIndex(); last > 15 {
@@ -354,7 +361,7 @@ func simulateUnreachableCandidate(t *testing.T) {
 	}
 }
 
-// BenchmarkMembersLookup reads from one node alone and from the leader of three.
+// BenchmarkMembersLookup reads from a single node and from the leader of three.
 func BenchmarkMembersLookup(b *testing.B) {
 	for _, members := range []int{1, 3} {
 		for _, workers := range []int{1, 16} {
@@ -387,7 +394,7 @@ func BenchmarkMembersLookup(b *testing.B) {
 	}
 }
 
-// TestEmptyPeerListRemovesNoMember: a leader who is told of nobody dismisses nobody.
+// TestEmptyPeerListRemovesNoMember checks that a leader ignores an empty list of candidates.
 func TestEmptyPeerListRemovesNoMember(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateEmptyPeerList)
@@ -402,7 +409,7 @@ func simulateEmptyPeerList(t *testing.T) {
 	lead := g.leader(3)
 	g.mu.Lock()
 	all := g.nodes
-	g.nodes = nil // as a node has it that was just started
+	g.nodes = nil // as on a node that has just started
 	g.mu.Unlock()
 	time.Sleep(3 * time.Second) // more than Away
 	if got := len(lead.node.Members()); got != 3 {
@@ -414,7 +421,8 @@ func simulateEmptyPeerList(t *testing.T) {
 	g.leader(3)
 }
 
-// TestAllAddressesChange has all nodes come back at other addresses at once: nobody is where raft's configuration says.
+// TestAllAddressesChange restarts all nodes at new addresses at once, so that every address in
+// raft's configuration is wrong.
 func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateAllAddressesChange)
@@ -450,7 +458,8 @@ func simulateAllAddressesChange(t *testing.T) {
 	g.converged()
 }
 
-// TestFailoverWhenLeaderDiskHangs: a leader whose disk hangs does not hold up the others.
+// TestFailoverWhenLeaderDiskHangs checks that the other voters take over from a leader whose disk
+// hangs.
 func TestFailoverWhenLeaderDiskHangs(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateDiskHangs)
@@ -480,7 +489,7 @@ func simulateDiskHangs(t *testing.T) {
 		mustCreate(t, s, fmt.Sprint("by another than ", start), fs.Committed)
 		t.Logf("the next commit took %v", time.Since(start))
 		if nodes[lead].node.leads() {
-			t.Error("the node leads whose disk hangs")
+			t.Error("the node whose disk hangs still leads")
 		}
 		hangs[lead].Store(nil)
 		close(disk)

@@ -6,19 +6,20 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Mount is a session of a mount, which keeps what it reads: others' changes of that wait until it has let go, see recall.go.
+// Mount describes the session of a mount. A mount caches metadata under a lease, so the changes of
+// other sessions wait until it has confirmed their invalidations.
 type Mount struct {
 	Name   string        // HOST:DIR
-	Heard  time.Time     // when it last said that it lives
-	Gone   bool          // it has been silent for so long that nobody waits for it any more
-	Wait   time.Duration // the longest that a change has waited for it, in the last minute or two
-	Waited time.Duration // that changes have waited for it in all, since it came to this leader
+	Heard  time.Time     // its last keep-alive or Tx
+	Gone   bool          // its session has expired, so no change waits for it
+	Wait   time.Duration // the longest wait of a change for it, in the last one to two minutes
+	Waited time.Duration // the sum of all such waits since it registered with this leader
 }
 
-// expiredMountTTL is how long a mount that has gone without a word is remembered, unless it comes back.
+// expiredMountTTL is how long a mount whose session has expired stays listed, unless it returns.
 const expiredMountTTL = 24 * time.Hour
 
-// Mounts tells of all mounts that this node has heard of since it leads.
+// Mounts returns the mounts that this node has seen since it became the leader.
 func (n *Node) Mounts() []Mount {
 	now := n.opts.Clock()
 	var out []Mount

@@ -23,8 +23,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Node is a member of a partition's metadata service: raft around the state machine. It implements
-// fs.MetaService; while it leads, it serves. All methods may be called concurrently.
+// Node is a member of a partition's metadata service. It implements fs.MetaService, and serves
+// requests while it is the leader. All methods may be called concurrently.
 type Node struct {
 	opts        Options
 	log         entryLog
@@ -32,29 +32,29 @@ type Node struct {
 	dir         *datadir.Dir // nil for Memory
 	locks       *locks.Table
 	feed        *feed.Feed
-	leases      *leases.Table // who may have kept what it read
-	invocations *waitQueue    // who waits for invocations
+	leases      *leases.Table
+	invocations *waitQueue // wakes the callers of Waiting
 	stats       counters
-	// machine executes entries of other leaders, for the applying goroutine.
+	// machine executes the entries that this node did not validate. The applying goroutine owns it.
 	machine *state.Machine
 
-	// store is the applied state. It is exchanged, by a restore, while base and mu are held for writing.
+	// store is the applied state. A restore replaces it, holding storeMu and mu for writing.
 	store       statestore.Store
 	storeConfig statestore.Config
-	// storeMu is held for writing while the store is written, for reading by those who read the
-	// applied state alone. It comes before mu.
+	// storeMu is held for writing while the store is written, and for reading by readers that
+	// bypass the pending writes.
 	storeMu sync.RWMutex
-	// mu is held for writing while what is pending over the store changes, for reading while one
-	// read or one validation runs: what they see is of one moment.
+	// mu is held for writing while the pending writes change, and for reading during one read or
+	// one validation, which therefore sees a consistent state.
 	mu struct {
 		sync.RWMutex
 		pending *pending.Writes
 		serving bool // this node is the leader, and the store with pending is the whole state
 	}
 
-	// restoring is held while the store is exchanged or copied. It comes before mu.
+	// restoring is held while the store is replaced, checkpointed or compacted.
 	restoring sync.Mutex
-	// exporting is held while a checkpoint is copied out. It comes before restoring.
+	// exporting is held while a checkpoint is saved as a copy or a backup.
 	exporting sync.Mutex
 
 	proposer    proposer
@@ -66,44 +66,45 @@ type Node struct {
 	scans       statestore.Scans
 	digests     digests
 
-	repairing sync.Mutex // held by Check; it comes before all other locks
+	repairing sync.Mutex // held by Check
 
-	// losses counts the ends of leading at which something was lost that had been accepted.
+	// losses counts the terms that ended with accepted Txs that were not applied.
 	losses atomic.Uint64
-	// applied is the raft index of the last entry in the store. It is written by the applying goroutine.
+	// applied is the raft index of the last entry in the store. The applying goroutine writes it.
 	applied atomic.Uint64
-	// lastEntry is the last entry that was applied; for the applying goroutine.
+	// lastEntry identifies the last applied entry. The applying goroutine owns it.
 	lastEntry entryID
-	// firstStripe is the stripe number that was next before this node's term.
+	// firstStripe is the next unused stripe ID as of the start of this node's term.
 	firstStripe atomic.Uint64
-	failure     atomic.Pointer[error] // what stopped the node for good
+	failure     atomic.Pointer[error] // why the node has stopped for good
 
 	background sync.WaitGroup
-	stop       context.CancelFunc // ends background
-	ctx        context.Context    // of background work
+	stop       context.CancelFunc // cancels ctx
+	ctx        context.Context    // for background work
 	closeOnce  sync.Once
 	closeErr   error
 }
 
-// counters are what tests and an operator want to know about a node's life.
+// counters count events since the node was opened, for tests and debugging.
 type counters struct {
-	applied      atomic.Uint64 // entries executed or taken over from the leader's validation
-	reused       atomic.Uint64 // of these, taken over
-	skipped      atomic.Uint64 // entries that were in the store already
-	stale        atomic.Uint64 // entries of another term than their position's, or behind a missing one
-	entries      atomic.Uint64 // proposed
-	txs          atomic.Uint64 // accepted
-	snapshots    atomic.Uint64 // taken
-	restored     atomic.Uint64 // snapshots received and restored
-	leaderChecks atomic.Uint64 // rounds of asking the others
+	applied      atomic.Uint64 // entries applied
+	reused       atomic.Uint64 // applied entries whose validation was reused
+	skipped      atomic.Uint64 // entries that the store already had
+	stale        atomic.Uint64 // entries skipped for a wrong term or a missing predecessor
+	entries      atomic.Uint64 // entries dispatched
+	txs          atomic.Uint64 // Txs accepted
+	snapshots    atomic.Uint64 // raft snapshots taken
+	restored     atomic.Uint64 // raft snapshots restored
+	leaderChecks atomic.Uint64 // rounds of heartbeats for reads
 	foreignReads atomic.Uint64 // reads that waited for another session's Tx
 }
 
-// Memory returns a node that keeps everything in memory, without raft: what is applied is
-// committed. For the tests of other packages.
+// Memory returns a node that holds everything in memory, without raft, for the tests of other
+// packages.
 func Memory(o Options) (*Node, error) {
 	if o.SessionTTL == 0 {
-		o.SessionTTL = 24 * time.Hour // who uses it is in this process: his silence says nothing
+		// its clients are in this process, so silence does not mean that they died
+		o.SessionTTL = 24 * time.Hour
 	}
 	n := newNode(o.withDefaults(), statestore.NewMem())
 	if err := n.format(); err != nil {
@@ -120,7 +121,7 @@ func Memory(o Options) (*Node, error) {
 func newNode(o Options, s statestore.Store) *Node {
 	n := &Node{
 		opts: o, locks: locks.New(),
-		// A feed's positions begin at the clock: greater than those of the feed before it.
+		// Positions start at the clock, so that they exceed those of any earlier feed.
 		feed:        feed.New(64<<10, uint64(max(o.Clock(), 1))),
 		invocations: newWaitQueue(), machine: state.NewMachine(),
 	}
@@ -141,7 +142,8 @@ func newNode(o Options, s statestore.Store) *Node {
 	return n
 }
 
-// format makes the state of a new partition, the same on every replica.
+// format writes the initial state of a partition, unless the store has one. It is the same on every
+// member.
 func (n *Node) format() error {
 	b := n.store.Begin()
 	err := state.Format(b, 0)
@@ -154,12 +156,12 @@ func (n *Node) format() error {
 	return n.store.Commit()
 }
 
-// fatal stops the node for good: its store can't be trusted any more.
+// fatal stops the node for good, because its store or its log can no longer be trusted.
 func (n *Node) fatal(err error) {
 	err = fs.E("metadata node", fs.KindUnavailable, n.opts.Name, fmt.Errorf("stopped: %w", err))
 	if n.dir != nil && kv.Damaged(err) {
 		if e := disk.WriteFile(n.dir.FS, datadir.DamagedMarker, nil); e == nil {
-			err = fmt.Errorf("%w; start the node again: the metadata is then made anew from its last snapshot and the log, and if that has the damage too, `wakefs restore` brings back a copy", err)
+			err = fmt.Errorf("%w; restart the node to rebuild the metadata from its last raft snapshot and the log; if those are corrupt too, restore a copy with `wakefs restore`", err)
 		}
 	}
 	if n.failure.CompareAndSwap(nil, &err) {
@@ -169,12 +171,11 @@ func (n *Node) fatal(err error) {
 	n.log.Halt()
 }
 
-// Close stops the node. What was committed is in the store or the log; what was only accepted and
-// is not committed yet is committed first.
+// Close commits the Txs that are only accepted so far, and stops the node.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		drained := n.proposer.drain(ctx) // no more than what a crash may lose is lost without
+		drained := n.proposer.drain(ctx) // a failure loses no more than a crash would
 		cancel()
 		if drained != nil {
 			n.opts.Logger.Warn("closing with accepted changes not committed", "err", drained)

@@ -115,7 +115,8 @@ func BenchmarkCommitted8(b *testing.B)  { benchCommitted(b, 8, fs.Committed) }
 func BenchmarkCommitted64(b *testing.B) { benchCommitted(b, 64, fs.Committed) }
 func BenchmarkAccepted(b *testing.B)    { benchCommitted(b, 1, fs.Accepted) }
 
-// BenchmarkSmallFile does what a small file costs the metadata: a name that is not there, the file, its bytes.
+// BenchmarkSmallFile does the metadata operations of a small file: a failed lookup, a create and a
+// commit with inline data.
 func BenchmarkSmallFile(b *testing.B) {
 	n := openTest(b, b.TempDir(), nil)
 	defer n.Close()

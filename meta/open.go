@@ -13,9 +13,9 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Open opens or makes the node whose directory is o.Dir, and returns while it looks for a leader; a lone voter
-// leads within a moment (see WaitLeader). Errors: KindUnavailable (the directory is in use), KindInvalid
-// (it is of a newer version), KindCorrupt.
+// Open opens or creates the node in o.Dir. It does not wait for a leader; a single voter elects
+// itself at once (see WaitLeader). Errors: KindUnavailable (the directory is in use), KindInvalid
+// (it was written by a newer release), KindCorrupt.
 func Open(o Options) (*Node, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
@@ -50,12 +50,16 @@ func kindOf(err error) fs.Kind {
 // Exists reports whether a directory holds metadata, in whatever condition.
 func Exists(path string) bool { return datadir.Exists(path) }
 
-// Promote makes a node the only member there is, for the day on which the majority of the voters is lost for good: of two nodes the one that
-// votes, of three any two. Its directory is o.Dir, which nobody has open; opened again afterwards it serves, and others may join it.
+// Promote makes the stopped node in o.Dir the only member of its partition. It is for when the
+// quorum is lost for good: the voter of two nodes, or any two of three. When the node is opened
+// again it serves, and others may join it.
 //
-// What the lost ones had committed a moment before their end may be missing: a copy follows them by milliseconds. Whatever this node has is
-// taken for committed, whether it was or not. None of the lost ones may ever come back with its old directory: there would be two file systems that say they
-// are the same. Errors: KindUnavailable (it is in use), KindNotFound (there is no metadata in it), KindCorrupt.
+// The last commits of the lost voters may be missing, because replication lags by milliseconds.
+// Every entry in this node's log is treated as committed, whether it was or not. No lost node may
+// ever return with its old directory, or there would be two file systems with the same ID.
+//
+// Errors: KindUnavailable (the directory is in use), KindNotFound (it has no metadata),
+// KindCorrupt.
 func Promote(o Options) error {
 	return withClosedDir("promote metadata", o, (*raftlog.Log).RecoverAsSoleVoter)
 }
@@ -117,7 +121,8 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	n.log = n.raft
 	for _, step := range []func() error{n.loadPosition, n.raft.CatchUp, n.format, func() error { return start(n.raft) }} {
 		if err := step(); err != nil {
-			return nil, errors.Join(err, n.store.Close()) // not store: a restore may have replaced it
+			// not store: a restore may have replaced it
+			return nil, errors.Join(err, n.store.Close())
 		}
 	}
 	return n, nil

@@ -15,88 +15,104 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 )
 
-// Options configure a Node. Zero fields get the defaults that the comments name.
+// Options configures a Node. Zero fields get the defaults that their comments state.
 type Options struct {
-	// Dir is the node's data directory; it is made if it does not exist. Not used by Memory.
+	// Dir is the node's data directory. It is created if it does not exist. Memory does not use it.
 	Dir string
-	// Disk has the data in Dir's place, for tests that crash it.
+	// Disk replaces Dir, for tests that simulate crashes.
 	Disk disk.FS
-	// Name is the node's name among the members; "meta". A node that joins needs one that nobody ever had. It is given once:
-	// a directory that has a name keeps it, and one of the first release has "meta". See Node.Name.
+	// Name is the node's name among the members. The default is "meta". A node that joins needs a
+	// name that no member has ever had. An existing directory keeps its name, which is "meta" for
+	// one from the first release; see Node.Name.
 	Name string
-	// Streams are the connections between the members, with which a node can become one of several. Nil: Transport.
+	// Streams connects the members, and lets a single node grow into a cluster. If it is nil,
+	// Transport is used.
 	Streams Streams
-	// Transport carries raft between nodes in tests; nil: nothing does, and the node stays alone.
+	// Transport connects the members in tests. If it is nil too, the node stays alone.
 	Transport Transport
-	// Addr is the node's address for the other members; that of Streams, or Name.
+	// Addr is the node's address for the other members. The default is that of Streams, or else
+	// Name.
 	Addr string
-	// Peers tells of all nodes that may be members, this one included. The leader chooses among them, see choose.go, and every node learns
-	// from it by which address to reach the others. It is asked about once a second, on every node, and must answer at once, without asking this
-	// node. As long as this node is not in the list, nothing changes. Nil: members change by AddVoter only.
+	// Peers lists all nodes that may be members, including this one. The leader chooses the members
+	// among them, and every node takes the others' current addresses from it. It is called about
+	// once a second on every node, and must return at once, without calling this node. A list
+	// without this node changes no membership. If Peers is nil, only AddVoter does.
 	Peers func() []Candidate
-	// Bootstrap are the voters of a new cluster. They are used once, when Dir is empty. Nil: this
-	// node alone. A node that shall join an existing cluster sets Join instead.
+	// Bootstrap lists the voters of a new cluster. It is used only when Dir is empty. The default
+	// is this node alone. A node that joins an existing cluster sets Join instead.
 	Bootstrap []Peer
-	// Join starts without a configuration and waits to be added by a leader.
+	// Join makes a new node start without a configuration, and wait for a leader to add it.
 	Join bool
 
-	// Furthest returns the highest Position among the other nodes that answer, and the address of
-	// that node. A sole voter asks once, when it is opened. Nil: it does not check.
+	// Furthest returns the highest Position among the other reachable nodes, and that node's
+	// address. A single voter calls it once, when it is opened, to detect that it was rolled back.
+	// If it is nil, the check is skipped.
 	Furthest func() (index uint64, addr string)
 
-	// Clock tells the time, ns since the epoch; time.Now.
+	// Clock returns the time in ns since the Unix epoch. The default is time.Now.
 	Clock func() int64
-	// Random is where random numbers come from; crypto/rand.
+	// Random is the source of random numbers. The default is crypto/rand.
 	Random io.Reader
-	// Logger is for an operator; none.
+	// Logger receives messages for an operator. By default they are discarded.
 	Logger *slog.Logger
-	// Copies are disks that may have copies of the metadata, see SaveCopies: what is damaged here is mended from there.
+	// Copies lists the data disks that may have copies of the metadata (see SaveCopies). Corruption
+	// in the store is repaired from them.
 	Copies []disk.FS
-	// Servers finds chunk servers to delete dead shards; nil: dead stripes stay.
+	// Servers is used to probe chunk servers and to delete dead shards. If it is nil, dead stripes
+	// are never deleted.
 	Servers fs.Servers
-	// KeepDead is how long the shards of a dead stripe stay, space permitting, so that older copies
-	// of the metadata remain usable; 0: they are deleted at once.
+	// KeepDead is how long the shards of a dead stripe are retained, space permitting, so that
+	// older copies of the metadata remain usable. By default they are deleted at once.
 	KeepDead time.Duration
-	// FixedPlacement leaves the placement groups alone: somebody else proposes them.
+	// FixedPlacement turns off the management of placement groups, so that the caller can propose
+	// them.
 	FixedPlacement bool
 
-	// Cache is the memory for hot records, bytes; 24 MiB.
+	// Cache is the memory for hot records, in bytes. The default is 24 MiB.
 	Cache int64
-	// BlockCache is the memory for blocks of the state store, bytes; 32 MiB.
+	// BlockCache is the memory for blocks of the store, in bytes. The default is 32 MiB.
 	BlockCache int64
-	// Queue bounds the Txs that are accepted and not applied, in bytes of their encoding; 16 MiB.
+	// Queue limits the encoded size of the Txs that are accepted but not applied, in bytes. The
+	// default is 16 MiB.
 	Queue int
-	// Retention is how many log entries stay behind a snapshot at least; 64.
+	// Retention is the minimum number of log entries kept behind a raft snapshot. The default is
+	// 64.
 	Retention uint64
-	// RetainBytes is how much log stays for members that are away for a while, bytes; 64 MiB. Who answers, or is being sent a snapshot, gets the
-	// log that he needs in any case, up to sixteen times as much.
+	// RetainBytes is how much log is kept for unreachable members, in bytes. The default is 64 MiB.
+	// For a member that is reachable or is receiving a raft snapshot, up to 16 times as much is
+	// kept.
 	RetainBytes int64
-	// SnapshotBytes is how much log is written between two snapshots, bytes; 64 MiB. It bounds what is
-	// replayed after a crash.
+	// SnapshotBytes is how much log is written between two raft snapshots, in bytes, and so limits
+	// what is replayed after a crash. The default is 64 MiB.
 	SnapshotBytes int64
-	// Reserve is the free space on Dir's disk below which nothing is added, bytes; 64 MiB, or a 16th of the disk.
+	// Reserve is the free space on Dir's disk below which the state may not grow, in bytes. The
+	// default is 64 MiB. At most 1/16 of the disk is reserved.
 	Reserve int64
-	// SessionTTL is how long a silent session lives; 30 s.
+	// SessionTTL is how long a session lives without a keep-alive or a Tx. The default is 30 s.
 	SessionTTL time.Duration
-	// ServerTTL is how long a chunk server that reports nothing counts as well; 10 s.
+	// ServerTTL is how long a chunk server counts as healthy after its last report. The default is
+	// 10 s.
 	ServerTTL time.Duration
-	// ServerAway is how long a chunk server may be away or fail before others take its places, where there are any; 10 min. A machine that is started anew is
-	// back by then, and nothing was copied for it.
+	// ServerAway is how long a chunk server may be unreachable or unhealthy before its shards move
+	// to other servers, if there are any. The default is 10 min, so that a reboot moves nothing.
 	ServerAway time.Duration
-	// Election is how long a leader may be silent before the others elect another; 500 ms. It takes up to twice as long.
+	// Election is the election timeout. After a leader falls silent, an election starts within one
+	// to two times this. The default is 500 ms.
 	Election time.Duration
-	// Stable is how long a node must have been a member without a break before it may vote; 10 s.
+	// Stable is how long a member must have been reachable without a break before it may vote. The
+	// default is 10 s.
 	Stable time.Duration
-	// Away is how long a voter must have been away before another takes its place; 1 min.
+	// Away is how long a voter must have been unreachable before it is replaced. The default is 1
+	// min.
 	Away time.Duration
 
-	sendTxs bool // the others execute Txs, for tests that compare what that comes to
+	sendTxs bool // for tests: replicate Txs instead of changes, so that members execute them
 
-	diskTimeout time.Duration // see stall.go
-	beforeSync  func()        // called before the log is synced; nil: nothing is
+	diskTimeout time.Duration // see raftlog.Config.DiskTimeout
+	beforeSync  func()        // see raftlog.Config.BeforeSync
 }
 
-// defaultOption values are explained at the fields.
+// withDefaults fills in the zero fields.
 func (o Options) withDefaults() Options {
 	def(&o.Name, datadir.DefaultName)
 	if o.Streams != nil {
@@ -148,7 +164,7 @@ func (o *Options) validate() error {
 	case o.Join && o.Name == datadir.DefaultName:
 		return errors.New("meta: a node that joins needs a name of its own in Options.Name")
 	case len(o.Name) > 255 || strings.Contains(o.Name, "|"):
-		return fmt.Errorf("meta: the name %q is too long or has a bar", o.Name)
+		return fmt.Errorf("meta: the name %q is longer than 255 bytes or contains '|'", o.Name)
 	}
 	return nil
 }
@@ -164,7 +180,8 @@ func (o *Options) raftConfig() raftlog.Config {
 	}
 }
 
-// defaultDiskTimeout is how long a leader waits for its disk: longer than the pauses that cheap memory cards make.
+// defaultDiskTimeout is how long a leader waits for its disk. It exceeds the pauses of cheap memory
+// cards.
 const defaultDiskTimeout = 5 * time.Second
 
 const defaultReserve = 64 << 20

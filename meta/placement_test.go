@@ -11,7 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestUnreachableServerIsDrained: a server that stays away loses its places to others; one that is back soon keeps them.
+// TestUnreachableServerIsDrained checks that a server's shards move after a long absence, but not
+// after a short one.
 func TestUnreachableServerIsDrained(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(time.Now().UnixNano())
@@ -19,7 +20,7 @@ func TestUnreachableServerIsDrained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer n.Close() //nolint:errcheck // nothing is kept
+	defer n.Close() // nothing is kept
 	s, err := n.OpenSession(t.Context(), "test")
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +34,7 @@ func TestUnreachableServerIsDrained(t *testing.T) {
 		status = append(status, fs.ServerStatus{ID: fs.ServerID(res.Ops[0].ID), Capacity: 1 << 40, Free: 1 << 40, CPUIdle: 1})
 	}
 	last := status[3].ID
-	// after waits until every group is as is says, while the others go on reporting.
+	// after advances the clock, and reports the servers in here until every group satisfies is.
 	after := func(what string, pass time.Duration, here []fs.ServerStatus, is func(fs.PG) bool) {
 		t.Helper()
 		clock.Add(int64(pass))
@@ -45,11 +46,11 @@ func TestUnreachableServerIsDrained(t *testing.T) {
 			return fmt.Errorf("the groups are %+v", m.PGs)
 		})
 	}
-	after("all are there", 0, status, func(pg fs.PG) bool { return pg.Writable })
-	after("one is away", time.Minute, status[:3], func(pg fs.PG) bool {
+	after("all servers report", 0, status, func(pg fs.PG) bool { return pg.Writable })
+	after("one is unreachable", time.Minute, status[:3], func(pg fs.PG) bool {
 		return pg.Writable != slices.Contains(pg.Members, last) && len(pg.Next) == 0
 	})
-	after("it is away for long", 10*time.Minute, status[:3], func(pg fs.PG) bool {
+	after("it stays unreachable", 10*time.Minute, status[:3], func(pg fs.PG) bool {
 		return !slices.Contains(pg.Members, last) || len(pg.Next) > 0 && !slices.Contains(pg.Next, last)
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// storedIndex is the raft index of the last entry that is in the store.
+// storedIndex returns the raft index of the last entry in the store.
 func storedIndex(r kv.Reader) (uint64, error) {
 	v, ok, err := r.Get(state.AppliedKey)
 	if err != nil || !ok {
@@ -25,22 +25,22 @@ func putIndex(v kv.View, index uint64) {
 	v.Set(state.AppliedKey, binary.BigEndian.AppendUint64(nil, index))
 }
 
-// entryID names an entry among those of all leaders. The zero value is an unknown entry.
+// entryID identifies an entry across all terms. The zero value is an unknown entry.
 type entryID struct{ term, number uint64 }
 
-// follows reports whether the entry was validated on the state that the previous one left. The
-// first entry that a leader makes was validated on all that precedes it in the log.
+// follows reports whether the entry was validated against the state that previous left. A leader's
+// first entry was validated against everything that precedes it in the log.
 func (e entryID) follows(previous entryID) bool {
 	return e.number == 1 || previous == entryID{} || e == entryID{previous.term, previous.number + 1}
 }
 
-// putEntryID records which entry was applied last. The record has the index too, because releases
-// that do not know it leave it as it is.
+// putEntryID records which entry was applied last. The record includes the index, so that it can be
+// recognized as stale after an older release has applied entries without updating it.
 func putEntryID(v kv.View, index uint64, id entryID) {
 	v.Set(state.LastEntryKey, fs.AppendUint(fs.AppendUint(fs.AppendUint(nil, index), id.term), id.number))
 }
 
-// loadPosition reads from the store how far the log is applied.
+// loadPosition reads the applied index and the last entry's ID from the store.
 func (n *Node) loadPosition() error {
 	index, err := storedIndex(n.store)
 	if err != nil {

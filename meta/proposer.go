@@ -12,11 +12,11 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// maxEntry closes an entry for more Txs, in bytes of its encoding.
+// maxEntry is the encoded size at which an entry takes no more Txs, in bytes.
 const maxEntry = 512 << 10
 
-// proposer validates Txs on the leader, in the order they come, and packs them into entries of
-// the log. The proposer's lock comes before Node.mu.
+// proposer validates Txs on the leader in order of arrival, and batches them into log entries. Its
+// mutex guards all fields but n. See commit.go.
 type proposer struct {
 	sync.Mutex
 	n       *Node
@@ -24,22 +24,23 @@ type proposer struct {
 
 	leading bool
 	term    uint64
-	gen     pending.Gen // of the last accepted Tx
-	number  uint64      // of the last entry
+	gen     pending.Gen // the last accepted Tx
+	number  uint64      // the last entry's number in this term
 
-	queue    []*entry // not in the log yet; the last one takes more
-	inFlight []*entry // in the log, oldest first
-	bytes    int      // of both
+	queue    []*entry // not dispatched yet; the last one is open for more Txs
+	inFlight []*entry // dispatched but not applied, oldest first
+	bytes    int      // size of the Txs in queue and inFlight
 	room     chan struct{}
 
 	group    groupCommit
-	lastSize int         // of the entry that was sent last: the next is likely to be as large
-	timer    *time.Timer // for what is due later
-	due      time.Time   // that timer is set for; zero: it is not
+	lastSize int         // size of the last dispatched entry, to preallocate the next
+	timer    *time.Timer // calls onTimer
+	due      time.Time   // when the timer fires; zero if it is not armed
 
 	views readViews
 
-	// Of the goroutine that holds the lock: whether it will write an entry to the log if there is one to be written, and which.
+	// The holder of the lock sets canWrite if it is willing to do a direct write after unlocking.
+	// dispatchLocked then leaves the entry in toWrite. takeWriteLocked clears both.
 	canWrite bool
 	toWrite  *entry
 }
@@ -58,10 +59,10 @@ type outcome struct {
 	delta   *kv.Overlay
 	result  fs.Result
 	effects state.Effects
-	foreign pending.Gen // see view
+	foreign pending.Gen // see pending.View.Foreign
 }
 
-// run runs a Tx on the accepted state.
+// run executes a Tx on a private overlay of the accepted state. The caller holds the lock.
 func (p *proposer) run(tx *fs.Tx) (outcome, error) {
 	n := p.n
 	n.mu.RLock()
@@ -72,7 +73,7 @@ func (p *proposer) run(tx *fs.Tx) (outcome, error) {
 	return outcome{delta, result, effects, v.Foreign()}, err
 }
 
-// enqueueLocked adds a validated Tx to the last entry in line. p is locked.
+// enqueueLocked adds a validated Tx to the open entry and to the pending writes.
 func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Effects) *entry {
 	var e *entry
 	if len(p.queue) > 0 {
@@ -98,7 +99,7 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 	return e
 }
 
-// entryOfLocked finds the entry that holds a Tx; nil if it is applied. p is locked.
+// entryOfLocked returns the entry that holds a Tx, or nil if the Tx has been applied.
 func (p *proposer) entryOfLocked(g pending.Gen) *entry {
 	if g == 0 {
 		return nil
@@ -113,21 +114,21 @@ func (p *proposer) entryOfLocked(g pending.Gen) *entry {
 	return nil
 }
 
-// ownEntry returns the entry with this number of this term, if this node validated it itself, which it
-// expects behind the first landing entries in flight, which land with it.
-func (p *proposer) ownEntry(term, number uint64, landing int) *entry {
+// ownEntry returns the in-flight entry with this term and number, or nil if this node has none. The
+// entry must directly follow the first skip entries in flight, which are being applied with it.
+func (p *proposer) ownEntry(term, number uint64, skip int) *entry {
 	p.Lock()
 	defer p.Unlock()
-	if p.leading && term == p.term && len(p.inFlight) > landing && p.inFlight[landing].number == number {
-		return p.inFlight[landing]
+	if p.leading && term == p.term && len(p.inFlight) > skip && p.inFlight[skip].number == number {
+		return p.inFlight[skip]
 	}
 	return nil
 }
 
-// entryApplied takes an applied entry out of flight, sends off the next, and wakes who waits.
+// entryApplied removes an applied entry from inFlight, dispatches the next, and wakes the waiters.
 func (p *proposer) entryApplied(e *entry) {
 	p.Lock()
-	if len(p.inFlight) == 0 || p.inFlight[0] != e { // leading has ended meanwhile
+	if len(p.inFlight) == 0 || p.inFlight[0] != e { // the term has ended meanwhile
 		p.Unlock()
 		return
 	}
@@ -143,7 +144,8 @@ func (p *proposer) entryApplied(e *entry) {
 	e.finish(nil)
 }
 
-// flush sends off everything accepted so far and returns the last entry; nil: all is applied.
+// flush dispatches all accepted Txs without delay. It returns their last entry, or nil if all are
+// applied.
 func (p *proposer) flush() (*entry, error) {
 	p.Lock()
 	defer p.Unlock()
@@ -155,16 +157,16 @@ func (p *proposer) flush() (*entry, error) {
 	return e, nil
 }
 
-// drain waits until everything accepted is committed.
+// drain waits until all accepted Txs are applied.
 func (p *proposer) drain(ctx context.Context) error {
 	e, err := p.flush()
 	if err != nil || e == nil {
-		return nil // not leading: nothing is promised
+		return nil // a node that does not lead has no accepted Txs
 	}
 	return e.wait(ctx)
 }
 
-// begin starts accepting Txs for a term, of which opening is the first.
+// begin starts accepting Txs for a term, with opening as the first.
 func (p *proposer) begin(term uint64, opening *fs.Tx) error {
 	p.Lock()
 	defer p.Unlock()
@@ -178,19 +180,19 @@ func (p *proposer) begin(term uint64, opening *fs.Tx) error {
 	return err
 }
 
-// end refuses Txs from now on, and loses those that are not applied, for cause.
+// end stops accepting Txs, and fails those that are not applied yet with cause.
 func (p *proposer) end(cause error) {
 	p.Lock()
 	p.leading = false
 	lost := append(p.inFlight, p.queue...)
 	if len(lost) > 0 {
-		p.n.losses.Add(1) // before a Sync can tell
+		p.n.losses.Add(1) // before any Sync can return
 	}
 	for _, e := range lost {
 		p.n.sessions.markLostLocked(e, cause)
 	}
 	p.inFlight, p.queue, p.bytes = nil, nil, 0
-	moments := p.views.reset()
+	views := p.views.reset()
 	close(p.room)
 	p.room = make(chan struct{})
 	p.timer.Stop()
@@ -200,8 +202,8 @@ func (p *proposer) end(cause error) {
 	p.n.mu.serving = false
 	p.n.mu.Unlock()
 	p.Unlock()
-	for _, m := range moments {
-		m.close()
+	for _, v := range views {
+		v.close()
 	}
 	for _, e := range lost {
 		e.finish(cause)

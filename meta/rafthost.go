@@ -41,10 +41,10 @@ func (h raftHost) Compact(ctx context.Context) error {
 	return nil
 }
 
-// checkpoint links the store's files into a directory. They have at least what was applied up to
-// the index that it returns.
+// checkpoint hard-links the store's files into a directory. They hold at least the entries up to
+// the returned index.
 func (n *Node) checkpoint(dir string) (index uint64, err error) {
-	n.restoring.Lock() // a restore exchanges the store at any time
+	n.restoring.Lock() // a restore may replace the store at any time
 	defer n.restoring.Unlock()
 	p, ok := n.store.(*statestore.Pebble)
 	if !ok {
@@ -54,7 +54,7 @@ func (n *Node) checkpoint(dir string) (index uint64, err error) {
 	return index, p.Checkpoint(n.dir.Path(dir))
 }
 
-// restore replaces the store by what a snapshot's stream holds.
+// restore replaces the store with the contents of a raft snapshot's stream.
 func (n *Node) restore(r io.Reader) error {
 	n.restoring.Lock()
 	defer n.restoring.Unlock()
@@ -78,5 +78,5 @@ func (n *Node) restore(r io.Reader) error {
 	}
 	n.store = s
 	n.stats.restored.Add(1)
-	return n.loadPosition() // at least what the stream promised
+	return n.loadPosition() // at least the index in the stream's header
 }

@@ -11,26 +11,27 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// read runs f on what the session sees now, in the caller's goroutine. f may run twice, and
-// must only return what it read.
-func read[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, error)) (T, error) {
+// read runs f on the session's view, in the caller's goroutine. The view has every Tx that was
+// accepted before the call. If f touches another session's uncommitted Tx, read waits for the
+// commit and runs f again, so f must have no side effects.
+func read[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
-	n := b.n
-	if err := b.session().alive(); err != nil {
+	n := svc.n
+	if err := svc.session().alive(); err != nil {
 		return zero, err
 	}
 	if err := n.leaderCheck.check(ctx); err != nil {
 		return zero, err
 	}
-	if err := b.checkNoLoss(); err != nil {
+	if err := svc.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	out, foreign, err := readPending(n, func() *pending.View { return n.mu.pending.View(n.store, b.session().id) }, f)
+	out, foreign, err := readPending(n, func() *pending.View { return n.mu.pending.View(n.store, svc.session().id) }, f)
 	if foreign == 0 {
 		return out, checkStoreError(n, err)
 	}
-	// The read met what other sessions were only promised. Everything accepted until now gets
-	// committed; then the applied state alone has all that this read must see, and nothing it must not.
+	// Once everything accepted so far is applied, the store alone has all that this read must see,
+	// and nothing uncommitted.
 	n.stats.foreignReads.Add(1)
 	e, err := n.proposer.flush()
 	if err == nil && e != nil {
@@ -56,7 +57,7 @@ func readPending[T any](n *Node, newView func() *pending.View, f func(kv.Reader)
 	return out, v.Foreign(), err
 }
 
-// readApplied runs f on the applied state.
+// readApplied runs f on the store alone. It fails if the node does not serve.
 func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 	n.storeMu.RLock()
 	defer n.storeMu.RUnlock()
@@ -69,26 +70,28 @@ func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 	return f(n.store)
 }
 
-// readOwn runs f on the applied state and what the session was promised itself. It does not
-// wait for what others were promised: for queues, whose readers are told of news.
-func readOwn[T any](ctx context.Context, b *service, f func(r kv.Reader) (T, error)) (T, error) {
+// readOwn runs f on the store and the session's own pending writes. It ignores the uncommitted Txs
+// of other sessions instead of waiting for them, which suits queues, whose readers are woken after
+// each commit.
+func readOwn[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
-	if err := b.session().alive(); err != nil {
+	if err := svc.session().alive(); err != nil {
 		return zero, err
 	}
-	if err := b.n.leaderCheck.check(ctx); err != nil {
+	if err := svc.n.leaderCheck.check(ctx); err != nil {
 		return zero, err
 	}
-	if err := b.checkNoLoss(); err != nil {
+	if err := svc.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	b.n.storeMu.RLock() // it reads beneath what is pending
-	defer b.n.storeMu.RUnlock()
-	out, _, err := readPending(b.n, func() *pending.View { return b.n.mu.pending.OwnView(b.n.store, b.session().id) }, f)
-	return out, checkStoreError(b.n, err)
+	svc.n.storeMu.RLock() // it reads the store beneath the pending writes of others
+	defer svc.n.storeMu.RUnlock()
+	out, _, err := readPending(svc.n, func() *pending.View { return svc.n.mu.pending.OwnView(svc.n.store, svc.session().id) }, f)
+	return out, checkStoreError(svc.n, err)
 }
 
-// checkStoreError stops the node when its store fails.
+// checkStoreError stops the node if err is an I/O error of the store. It returns the error for the
+// caller.
 func checkStoreError(n *Node, err error) error {
 	if err != nil && errors.Is(err, kv.ErrIO) {
 		go n.fatal(err)
@@ -99,11 +102,11 @@ func checkStoreError(n *Node, err error) error {
 
 // readCached is like read for a response that the session may cache. keys returns the lease keys of
 // the items in the response.
-func readCached[T any](ctx context.Context, b *service, f func(kv.Reader) (T, error), keys func(*T) []uint64) (T, error) {
-	if !b.session().caching.Load() {
-		return read(ctx, b, f)
+func readCached[T any](ctx context.Context, svc *service, f func(kv.Reader) (T, error), keys func(*T) []uint64) (T, error) {
+	if !svc.session().caching.Load() {
+		return read(ctx, svc, f)
 	}
-	return leases.Read(b.n.leases, b.session().id, func() (T, error) { return read(ctx, b, f) }, keys)
+	return leases.Read(svc.n.leases, svc.session().id, func() (T, error) { return read(ctx, svc, f) }, keys)
 }
 
 // beginScan freezes the applied state for a long read. The caller must close the scan.

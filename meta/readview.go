@@ -11,47 +11,52 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// A Tx of a function fails if what the function has read was changed meanwhile. A function that reads what never rests, as the listing of a folder into which
-// files come all the time, or a log, would never end. So when others have overtaken a function a few times, its speculations see the state of one moment, and
-// their Txs count as of that moment: as if all that was accepted since had come after them.
+// A function's Tx conflicts if something that the function has read has changed since. A function
+// that reads something that changes all the time, such as a log file or the listing of a busy
+// directory, would never commit. So after a few conflicts its speculations get a read view, a
+// frozen state, and their Txs are backdated: they are serialized at the time of the view, before
+// everything accepted since.
 //
-// That keeps functions serializable, for it is allowed only if
+// Functions remain serializable, because a Tx is backdated only if
 //
-//   - what the Tx changes is still as it was at the moment,
-//   - no Tx since the moment has read what it changes,
-//   - and none that counts as of a moment itself has changed what it has read.
+//   - the items that it writes are unchanged since the view,
+//   - no Tx since the view has read an item that it writes, and
+//   - no other backdated Tx has written an item that it has read.
 //
-// So whatever two functions have in common, they had it in the order in which they count. What programs read is in no Tx: to them it only looks
-// as if the function had taken its time.
+// Any two functions therefore access their common items in serialization order. The reads of
+// ordinary programs are in no Tx. To them it merely looks as if the function had been slow.
 
-// conflictsBeforeView is how often in a row a function is overtaken before it gets a moment.
+// conflictsBeforeView is how many consecutive conflicts give a function a read view.
 const conflictsBeforeView = 3
 
-// preReadView is the precondition, always the first, by which a speculation tells what moment its Tx counts as of. Only the node that has the
-// moment understands it; none is ever in the log.
+// preReadView is the precondition by which a speculation names its read view. It always comes
+// first. Only the node that has the view understands it, and it never reaches the log.
 const preReadView fs.PreKind = 0xff
 
-// readViews are those that are open. The proposer's lock guards them.
+// readViews holds the open read views. The proposer's lock guards it.
 type readViews struct {
 	open map[fs.Version]*readView
-	// conflicts counts the Txs of a function that a moment would have saved, since the last that needed none.
+	// conflicts counts, by function, the conflicts that a read view would have avoided, since the
+	// last Tx that needed none.
 	conflicts map[string]int
 }
 
-// readView is the state as it was, and what was done since.
+// readView is a frozen state, and a record of the Txs accepted since.
 type readView struct {
-	id fs.Version // random: another leader has no such moment
+	id fs.Version // random, so that no other leader has a view with this ID
 
-	// What accepted Txs have read since, and what those of them that count as of a moment have changed. The proposer's lock guards these.
+	// The items that Txs have read since the view was opened, and those that backdated Txs have
+	// written. The proposer's lock guards them.
 	read, backdated map[item]bool
-	overflowed      bool // there was too much of it: no Tx counts as of this moment any more
+	overflowed      bool // more than maxItems: no Tx can be backdated to this view
 
-	mu     sync.RWMutex      // held for reading while the state is read
-	state  statestore.Frozen // nil: there is none yet, or none any more
+	mu     sync.RWMutex      // held for reading while state is read
+	state  statestore.Frozen // nil before freeze and after close
 	closed bool
 }
 
-// item is what a precondition is about: a name in a directory, or with the name empty an inode and, of a directory, its listing.
+// item is the subject of a precondition: a dentry or, if name is empty, an inode. A directory's
+// inode includes its listing.
 type item struct {
 	ino  fs.Ino
 	name string
@@ -59,7 +64,7 @@ type item struct {
 
 func itemOf(p *fs.Pre) item { return item{p.Ino, p.Name} }
 
-// openReadView opens one for a function that has been overtaken often; else it is nil.
+// openReadView returns a read view if the function has had enough conflicts, and otherwise nil.
 func (n *Node) openReadView(ctx context.Context, chain []string) (*readView, error) {
 	p := &n.proposer
 	p.Lock()
@@ -67,95 +72,99 @@ func (n *Node) openReadView(ctx context.Context, chain []string) (*readView, err
 		p.Unlock()
 		return nil, nil
 	}
-	m := &readView{id: fs.Version(rand.Uint64()), read: map[item]bool{}, backdated: map[item]bool{}}
-	p.views.open[m.id] = m // from here on it is told of all Txs: of some too many, which the state below has already
+	view := &readView{id: fs.Version(rand.Uint64()), read: map[item]bool{}, backdated: map[item]bool{}}
+	// it records Txs from now on, including some that its state will have
+	p.views.open[view.id] = view
 	p.Unlock()
 	e, err := p.flush()
 	if err == nil && e != nil {
 		err = e.wait(ctx)
 	}
 	if err == nil {
-		err = m.freeze(n)
+		err = view.freeze(n)
 	}
 	if err != nil {
-		n.closeReadView(m)
+		n.closeReadView(view)
 		return nil, err
 	}
-	return m, nil
+	return view, nil
 }
 
-// freeze takes the state of now. All that was accepted before the moment was opened is applied.
-func (m *readView) freeze(n *Node) (err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.closed {
+// freeze captures the store. All Txs accepted before the view was opened have been applied.
+func (view *readView) freeze(n *Node) (err error) {
+	view.mu.Lock()
+	defer view.mu.Unlock()
+	if view.closed {
 		return n.notLeading()
 	}
-	m.state, err = readApplied(n, func(kv.Reader) (statestore.Frozen, error) { return n.store.Freeze(), nil })
+	view.state, err = readApplied(n, func(kv.Reader) (statestore.Frozen, error) { return n.store.Freeze(), nil })
 	return err
 }
 
-// closeReadView closes a moment; again, if that was done before.
-func (n *Node) closeReadView(m *readView) {
+// closeReadView closes a read view. It may be called more than once.
+func (n *Node) closeReadView(view *readView) {
 	n.proposer.Lock()
-	delete(n.proposer.views.open, m.id)
+	delete(n.proposer.views.open, view.id)
 	n.proposer.Unlock()
-	m.close()
+	view.close()
 }
 
-func (m *readView) close() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.closed = true
-	if m.state != nil {
-		_ = m.state.Close() // it was only read
-		m.state = nil
+func (view *readView) close() {
+	view.mu.Lock()
+	defer view.mu.Unlock()
+	view.closed = true
+	if view.state != nil {
+		_ = view.state.Close() // it was only read
+		view.state = nil
 	}
 }
 
-// readSpeculative is read on the state of a speculation's moment, if it has one.
+// readSpeculative is like read, but uses the speculation's read view if it has one. The first call
+// decides whether it does.
 func readSpeculative[T any](ctx context.Context, s *speculation, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
 	if !s.begun {
-		m, err := s.svc.n.openReadView(ctx, s.opts.Chain)
+		view, err := s.svc.n.openReadView(ctx, s.opts.Chain)
 		if err != nil {
 			return zero, err
 		}
 		s.begun = true
-		if m != nil {
-			s.view = m
-			s.tx.Pre = append(s.tx.Pre, fs.Pre{Kind: preReadView, Version: m.id})
-			runtime.AddCleanup(s, s.svc.n.closeReadView, m) // not everybody says that he is done with a speculation
+		if view != nil {
+			s.view = view
+			s.tx.Pre = append(s.tx.Pre, fs.Pre{Kind: preReadView, Version: view.id})
+			// not every caller closes its speculation
+			runtime.AddCleanup(s, s.svc.n.closeReadView, view)
 		}
 	}
-	m := s.view
-	if m == nil {
+	view := s.view
+	if view == nil {
 		return read(ctx, s.svc, f)
 	}
 	if err := s.svc.session().alive(); err != nil {
 		return zero, err
 	}
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.state == nil {
-		return zero, s.svc.n.notLeading() // only the end of leading closes what is in use
+	view.mu.RLock()
+	defer view.mu.RUnlock()
+	if view.state == nil {
+		return zero, s.svc.n.notLeading() // only the end of a term closes a view that is in use
 	}
-	out, err := f(m.state)
+	out, err := f(view.state)
 	return out, checkStoreError(s.svc.n, err)
 }
 
-// reset forgets all moments, and returns those that are to be closed.
+// reset forgets all read views, and returns them for the caller to close.
 func (s *readViews) reset() map[fs.Version]*readView {
 	open := s.open
 	s.open, s.conflicts = map[fs.Version]*readView{}, map[string]int{}
 	return open
 }
 
-// validateLocked validates a Tx, and returns it as it is to be in the log: without preconditions that it does not need, as it counts as of its moment. p is locked.
+// validateLocked validates a Tx, and returns it in the form in which it goes into the log. A
+// backdated Tx keeps only the preconditions on the items that it writes.
 func (p *proposer) validateLocked(tx *fs.Tx) (*fs.Tx, outcome, error) {
-	var m *readView
+	var view *readView
 	if len(tx.Pre) > 0 && tx.Pre[0].Kind == preReadView {
-		m = p.views.open[tx.Pre[0].Version]
+		view = p.views.open[tx.Pre[0].Version]
 		now := *tx
 		now.Pre = tx.Pre[1:]
 		tx = &now
@@ -176,67 +185,70 @@ func (p *proposer) validateLocked(tx *fs.Tx) (*fs.Tx, outcome, error) {
 		return tx, v, err
 	}
 	changes, known := changedBy(tx)
-	if !known || m != nil && !m.allows(tx, changes) {
+	if !known || view != nil && !view.allows(tx, changes) {
 		return tx, v, err
 	}
-	then := *tx
-	then.Pre = nil
+	past := *tx
+	past.Pre = nil
 	for i := range tx.Pre {
 		if changes[itemOf(&tx.Pre[i])] {
-			then.Pre = append(then.Pre, tx.Pre[i])
+			past.Pre = append(past.Pre, tx.Pre[i])
 		}
 	}
-	atMoment, no := p.run(&then)
-	if no != nil {
+	backdated, stillFails := p.run(&past)
+	if stillFails != nil {
 		return tx, v, err
 	}
-	if m == nil {
+	if view == nil {
 		p.views.conflicts[trigger]++
 		return tx, v, err
 	}
 	p.views.record(tx, changes)
-	return &then, atMoment, nil
+	return &past, backdated, nil
 }
 
-// record tells the open moments of a Tx that is accepted. bent is what it changes if it counts as of a moment, else nil.
-func (s *readViews) record(tx *fs.Tx, bent map[item]bool) {
-	for _, m := range s.open {
-		if len(m.read)+len(m.backdated) > maxItems {
-			m.overflowed = true
+// record adds an accepted Tx to all open views. written holds the items that it writes if it is
+// backdated, and is nil otherwise.
+func (s *readViews) record(tx *fs.Tx, written map[item]bool) {
+	for _, view := range s.open {
+		if len(view.read)+len(view.backdated) > maxItems {
+			view.overflowed = true
 			continue
 		}
 		for i := range tx.Pre {
-			m.read[itemOf(&tx.Pre[i])] = true
+			view.read[itemOf(&tx.Pre[i])] = true
 		}
-		for at := range bent {
-			m.backdated[at] = true
+		for at := range written {
+			view.backdated[at] = true
 		}
 	}
 }
 
-// maxItems bounds what a moment is told of, some 100 bytes each. A function that runs for hours beside busy ones has none in the end.
+// maxItems limits the items that a view records, at about 100 bytes each. A function that runs for
+// hours beside busy ones eventually loses the benefit of its view.
 const maxItems = 1 << 20
 
-// allows tells whether a Tx may count as of the moment, as far as other Txs are concerned.
-func (m *readView) allows(tx *fs.Tx, changes map[item]bool) bool {
-	if m.overflowed {
+// allows reports whether the Txs accepted since the view allow tx to be backdated to it.
+func (view *readView) allows(tx *fs.Tx, changes map[item]bool) bool {
+	if view.overflowed {
 		return false
 	}
 	for at := range changes {
-		if m.read[at] {
+		if view.read[at] {
 			return false
 		}
 	}
 	for i := range tx.Pre {
-		if m.backdated[itemOf(&tx.Pre[i])] {
+		if view.backdated[itemOf(&tx.Pre[i])] {
 			return false
 		}
 	}
 	return true
 }
 
-// changedBy returns what a function's Tx changes, and whether all of its operations are known here. What is false there, the listings of directories in which
-// it makes and removes names, may be changed by others as well: different names are in nobody's way.
+// changedBy returns the items that a function's Tx writes, and whether it knows all of the Tx's
+// operations. The listings of directories in which the Tx creates or removes names map to false:
+// others may change those too, because different names do not conflict.
 func changedBy(tx *fs.Tx) (changes map[item]bool, known bool) {
 	changes = map[item]bool{}
 	named := func(dir fs.Ino, name string) {
@@ -270,7 +282,7 @@ func changedBy(tx *fs.Tx) (changes map[item]bool, known bool) {
 			return nil, false
 		}
 	}
-	for i := range tx.Pre { // what had a name that goes to another, or goes
+	for i := range tx.Pre { // the inodes whose names are replaced or removed
 		if p := &tx.Pre[i]; p.Child != 0 && changes[itemOf(p)] {
 			changes[item{ino: p.Child}] = true
 		}

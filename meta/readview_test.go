@@ -13,7 +13,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// viewFixture is a file system for functions that read and change its files, which are of 16 bytes each.
+// viewFixture is a file system with two directories of 16-byte files, for functions to read and
+// write.
 type viewFixture struct {
 	testing.TB
 	n    *Node
@@ -36,7 +37,7 @@ func newViewFixture(t testing.TB) *viewFixture {
 	return w
 }
 
-// call begins a call of a function that was overtaken often, or of one that never was.
+// call begins an invocation of a function that has had either many conflicts or none.
 func (w *viewFixture) call(often bool) fs.Speculation {
 	w.n.proposer.Lock()
 	defer w.n.proposer.Unlock()
@@ -60,7 +61,7 @@ func (w *viewFixture) list(m fs.Meta, dir int) string {
 	return names
 }
 
-// read returns what a file has, "" if there is none.
+// read returns the content of a file, or "" if it does not exist.
 func (w *viewFixture) read(m fs.Meta, dir int, name string) string {
 	a, err := m.Lookup(w.Context(), w.dirs[dir], name)
 	if errors.Is(err, fs.KindNotFound) {
@@ -76,7 +77,7 @@ func (w *viewFixture) read(m fs.Meta, dir int, name string) string {
 	return string(x[0].Inline)
 }
 
-// write replaces what a file has, and makes it if need be.
+// write replaces the content of a file, and creates it if necessary.
 func (w *viewFixture) write(m fs.Meta, dir int, name string, what uint64) {
 	data := fs.Extent{Len: 16, Inline: fmt.Appendf(nil, "%016x", what)}
 	tx := &fs.Tx{Time: 1}
@@ -100,7 +101,8 @@ func (w *viewFixture) do(m fs.Meta, op fs.Op) {
 	}
 }
 
-// TestReadView: a function that was overtaken often comes to its end though what it has read was changed, if nobody can tell that from its having run before.
+// TestReadView checks that a function with a read view commits although its reads are stale,
+// exactly if that is indistinguishable from its having run earlier.
 func TestReadView(t *testing.T) {
 	for _, test := range []struct {
 		name      string
@@ -137,7 +139,7 @@ func TestReadView(t *testing.T) {
 			w.list(s, 0)
 			w.do(s, &fs.Unlink{Parent: w.dirs[0], Name: "a"})
 		}, func(w *viewFixture) { w.write(w.m, 0, "a", 2) }, true},
-		{"a mode that somebody else changes", func(w *viewFixture, s fs.Speculation) {
+		{"a mode that another session changes", func(w *viewFixture, s fs.Speculation) {
 			w.list(s, 0)
 			w.do(s, &fs.SetAttr{Ino: w.dirs[0], Set: fs.SetMode, Mode: 0o700})
 		}, func(w *viewFixture) { w.do(w.m, &fs.SetAttr{Ino: w.dirs[0], Set: fs.SetMode, Mode: 0o500}) }, true},
@@ -179,7 +181,7 @@ func TestReadView(t *testing.T) {
 			test.meanwhile(w)
 			w.propose(s, test.conflict)
 			if s.Close(t.Context()) != nil || len(w.n.proposer.views.open) != 0 {
-				t.Errorf("%d moments are left", len(w.n.proposer.views.open))
+				t.Errorf("%d read views are still open", len(w.n.proposer.views.open))
 			}
 		})
 	}
@@ -192,7 +194,8 @@ func (w *viewFixture) propose(s fs.Speculation, conflict bool) {
 	}
 }
 
-// TestTxWithoutReadViewConflicts: a Tx of a speculation that had a moment is of now if that is not among its preconditions, or is over.
+// TestTxWithoutReadViewConflicts checks that a Tx is not backdated if it does not name its view, or
+// if the view is closed.
 func TestTxWithoutReadViewConflicts(t *testing.T) {
 	for _, over := range []bool{false, true} {
 		w := newViewFixture(t)
@@ -209,7 +212,8 @@ func TestTxWithoutReadViewConflicts(t *testing.T) {
 	}
 }
 
-// TestReadViewOnlyAfterRepeatedConflicts: a function gets one when it was overtaken a few times, none over what it changes itself, and none any more when it gets along.
+// TestReadViewOnlyAfterRepeatedConflicts checks that a function gets a view after a few conflicts,
+// loses it when it commits without one, and gets none for conflicts on items that it writes.
 func TestReadViewOnlyAfterRepeatedConflicts(t *testing.T) {
 	w := newViewFixture(t)
 	w.write(w.m, 0, "a", 0)
@@ -246,11 +250,11 @@ func TestReadViewOnlyAfterRepeatedConflicts(t *testing.T) {
 		w.propose(s, true)
 	}
 	if n := w.n.proposer.views.conflicts["count"]; n != 0 {
-		t.Errorf("a counter would have been saved %d times", n)
+		t.Errorf("%d conflicts of a counter were counted as avoidable", n)
 	}
 }
 
-// script is what a function or a program does, the same whenever it sees the same.
+// script is the behaviour of a function: deterministic, given its seed and what it reads.
 type script struct {
 	rng  *rand.Rand
 	seen uint64
@@ -286,8 +290,9 @@ func (d *script) step(w *viewFixture, m fs.Meta) {
 	}
 }
 
-// TestReadViewsAreSerializable runs functions side by side, some of them as of a moment, between programs that write. What they have seen and done is what they see and
-// do one after the other, in the order in which they count.
+// TestReadViewsAreSerializable interleaves functions, some with read views, and programs that
+// write. Running them one at a time in serialization order must give the same reads and the same
+// files.
 func TestReadViewsAreSerializable(t *testing.T) {
 	rng := testkit.Rand(t)
 	type record struct {
@@ -318,7 +323,7 @@ func TestReadViewsAreSerializable(t *testing.T) {
 				c := &call{s: w.call(rng.IntN(3) > 0)}
 				c.seed, c.steps = rng.Uint64(), 1+rng.IntN(5)
 				c.d, c.left, c.at = newScript(c.seed), c.steps, float64(len(done))+0.5
-				w.list(c.s, 0) // the moment is that of the first read
+				w.list(c.s, 0) // the first read opens the view
 				calls = append(calls, c)
 			case calls[i].left > 0:
 				calls[i].left--
@@ -362,7 +367,7 @@ func TestReadViewsAreSerializable(t *testing.T) {
 			}
 			again.propose(s, false)
 			if d.seen != r.seen {
-				t.Fatalf("the function that counts as of %v saw something else", r.at)
+				t.Fatalf("the function serialized at %v read something else", r.at)
 			}
 		}
 		for dir := range w.dirs {
@@ -377,6 +382,6 @@ func TestReadViewsAreSerializable(t *testing.T) {
 		}
 	}
 	if past < 100 || refused < 100 {
-		t.Errorf("%d functions counted as of a moment, %d were refused: that tries little", past, refused)
+		t.Errorf("%d Txs were backdated and %d refused: too few cases were exercised", past, refused)
 	}
 }

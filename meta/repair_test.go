@@ -12,14 +12,14 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// flipBit flips a bit of a file.
+// flipBit corrupts one bit of a file.
 func flipBit(t testing.TB, name string, at int64) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close() //nolint:errcheck // the write is checked
+	defer f.Close() // the write is checked
 	var b [1]byte
 	if _, err := f.ReadAt(b[:], at); err != nil {
 		t.Fatal(err)
@@ -30,7 +30,8 @@ func flipBit(t testing.TB, name string, at int64) {
 	}
 }
 
-// TestCorruptLogIsRepaired: after a clean end the store has everything, so whatever happens to the log loses nothing, and what comes later is kept too.
+// TestCorruptLogIsRepaired corrupts the log after a clean shutdown. The store has every entry then,
+// so nothing is lost, and later changes survive too.
 func TestCorruptLogIsRepaired(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -58,12 +59,12 @@ func TestCorruptLogIsRepaired(t *testing.T) {
 		} else {
 			flipBit(t, name, r.Int64N(12_000))
 		}
-		for life := range 2 {
+		for run := range 2 {
 			n := openTest(t, c, nil)
-			if got := rootNames(t, n); got != want+strings.Repeat(" new", life) {
-				t.Errorf("damage %d, life %d: %s", i, life, got)
+			if got := rootNames(t, n); got != want+strings.Repeat(" new", run) {
+				t.Errorf("corruption %d, run %d: %s", i, run, got)
 			}
-			if life == 0 {
+			if run == 0 {
 				makeFiles(t, n, "new")
 			}
 			closeNode(t, n)
@@ -71,7 +72,8 @@ func TestCorruptLogIsRepaired(t *testing.T) {
 	}
 }
 
-// TestCorruptLogWithUnappliedEntriesIsRefused: damage of what only the log had is refused with a way out, not passed over.
+// TestCorruptLogWithUnappliedEntriesIsRefused checks that the loss of entries that only the log had
+// is an error that names the remedy.
 func TestCorruptLogWithUnappliedEntriesIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
@@ -89,7 +91,7 @@ func TestCorruptLogWithUnappliedEntriesIsRefused(t *testing.T) {
 	}
 }
 
-// tables are the tables of a node's store.
+// tables returns the table files of a node's store.
 func tables(t testing.TB, dir string) []string {
 	t.Helper()
 	list, err := filepath.Glob(dir + "/state/*.sst")
@@ -99,7 +101,8 @@ func tables(t testing.TB, dir string) []string {
 	return list
 }
 
-// TestCorruptStoreIsRepaired: what is rotten in the store is mended from a copy on another disk while it is read, or made again from snapshot and log.
+// TestCorruptStoreIsRepaired checks that a corrupt store is repaired from a copy while it is read,
+// or else rebuilt from the raft snapshot and the log.
 func TestCorruptStoreIsRepaired(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -112,7 +115,7 @@ func TestCorruptStoreIsRepaired(t *testing.T) {
 	d := disk.NewMem()
 	saveCopies(t, n, d)
 	want := rootNames(t, n)
-	copyTree(t, dir+"/a", dir+"/killed") // closing it would make other tables
+	copyTree(t, dir+"/a", dir+"/killed") // closing the node would write other tables
 	closeNode(t, n)
 	manifests, err := filepath.Glob(dir + "/killed/state/MANIFEST-*")
 	if err != nil || len(manifests) == 0 {
@@ -146,7 +149,8 @@ func TestCorruptStoreIsRepaired(t *testing.T) {
 		}
 		ok := false
 		var last error
-		for life := 0; life < 3 && !ok; life++ { // whoever meets damage that nothing mends must start again
+		// corruption that cannot be repaired in place takes a restart
+		for run := 0; run < 3 && !ok; run++ {
 			n, err := open()
 			if err == nil {
 				var list []fs.Dirent
@@ -161,7 +165,7 @@ func TestCorruptStoreIsRepaired(t *testing.T) {
 			}
 			last = err
 			if !ok && withCopies {
-				t.Errorf("%s, bit at %d, with copies, life %d: %v", filepath.Base(name), at, life, err)
+				t.Errorf("%s, bit at %d, with copies, run %d: %v", filepath.Base(name), at, run, err)
 			}
 		}
 		if !ok {

@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// image stops a node and saves its directory. The function that it returns stops the node and puts
-// that back.
+// image stops a node and saves its directory. The returned function stops the node and restores
+// that image.
 func (x *gridNode) image() (rollBack func()) {
 	t, saved := x.g.t, x.dir+".image"
 	x.stop()
@@ -35,8 +35,9 @@ func (g *grid) createSome(t *testing.T, voters int, prefix string, files int) {
 	}
 }
 
-// TestRolledBackSoleVoterStopsMember: the member is down while the voter starts from an older image.
-// It must not go on with a mixture of both histories, whatever the voter does in between.
+// TestRolledBackSoleVoterStopsMember starts the voter from an old image while the other member is
+// down. That member must not continue with a mixture of both histories, whatever the voter does in
+// between.
 func TestRolledBackSoleVoterStopsMember(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ files, restarts int }{
@@ -81,7 +82,7 @@ func TestRolledBackSoleVoterDoesNotStart(t *testing.T) {
 		furthest := func() (uint64, string) { return member.node.Position(), member.addr }
 		voter.adjust = func(o *Options) { o.Furthest = furthest }
 		rollBack := voter.image()
-		voter.start() // which is no rollback
+		voter.start() // a restart, not a rollback
 		g.createSome(t, 1, "between", 1)
 		g.converged()
 		rollBack()

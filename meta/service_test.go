@@ -27,11 +27,13 @@ func memory(t testing.TB, o Options) *Node {
 	return n
 }
 
-// TestSessionExpires: a session that is silent while the node looks goes, with its locks and orphans, however the clock jumps.
+// TestSessionExpires checks that a silent session expires with its locks and orphans, however the
+// clock jumps.
 func TestSessionExpires(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(1)
-	n := memory(t, Options{Clock: clock.Load, SessionTTL: time.Hour}) // looks are the test's
+	// the test calls expireSessions itself
+	n := memory(t, Options{Clock: clock.Load, SessionTTL: time.Hour})
 	quiet, awake := openSession(t, n, "quiet"), openSession(t, n, "awake")
 	tmp := createTx(t, quiet, fs.RootIno, "")
 	if _, err := quiet.Propose(t.Context(), tmp, fs.Committed); err != nil {
@@ -60,10 +62,10 @@ func TestSessionExpires(t *testing.T) {
 		return errors.Is(err, fs.KindStale)
 	})
 	if _, err := quiet.KeepAlive(t.Context(), nil); err != nil {
-		t.Errorf("who speaks again: %v", err)
+		t.Errorf("KeepAlive of an expired session: %v", err)
 	}
 	if _, err := quiet.GetAttr(t.Context(), fs.RootIno); err != nil {
-		t.Errorf("who has spoken again: %v", err)
+		t.Errorf("a read after the session was reopened: %v", err)
 	}
 	until(t, "its orphan is gone", func() bool {
 		if err := releaseAll(t.Context(), awake); err != nil {
@@ -74,7 +76,7 @@ func TestSessionExpires(t *testing.T) {
 	})
 }
 
-// releaseAll keeps a session alive that holds nothing open.
+// releaseAll sends keep-alives for a session that has no orphan open.
 func releaseAll(ctx context.Context, m fs.Meta) error {
 	asked, err := m.KeepAlive(ctx, nil)
 	for err == nil && len(asked) > 0 {
@@ -83,7 +85,7 @@ func releaseAll(ctx context.Context, m fs.Meta) error {
 	return err
 }
 
-// TestDiskFull refuses what needs space, and nothing else.
+// TestDiskFull checks that a full disk refuses only Txs that need space.
 func TestDiskFull(t *testing.T) {
 	n := memory(t, Options{})
 	m := openSession(t, n, "a")
@@ -103,7 +105,7 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// TestBackpressure accepts more than the queue holds: callers wait, and nothing is lost.
+// TestBackpressure proposes more than the queue holds. Callers wait, and nothing is lost.
 func TestBackpressure(t *testing.T) {
 	n := memory(t, Options{Queue: 4 << 10})
 	m := openSession(t, n, "a")
@@ -125,8 +127,8 @@ func TestBackpressure(t *testing.T) {
 	}
 }
 
-// TestTxsShareEntries counts entries: Txs that nobody waits for share them, and a read by another session does
-// not wait for a timer.
+// TestTxsShareEntries checks that Txs that no caller waits for are batched, and that another
+// session's read does not wait for a timer.
 func TestTxsShareEntries(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	defer n.Close()
@@ -152,7 +154,7 @@ func TestTxsShareEntries(t *testing.T) {
 	}
 }
 
-// TestCloseWakesWaiters closes a node under those who wait for something: they get what they can act on.
+// TestCloseWakesWaiters checks that blocked calls fail with KindUnavailable when the node closes.
 func TestCloseWakesWaiters(t *testing.T) {
 	n, err := Memory(Options{})
 	if err != nil {
@@ -192,7 +194,8 @@ func TestCloseWakesWaiters(t *testing.T) {
 	}
 }
 
-// TestDroppedInvocationIsNotListed: who reads the queue after invocations were dropped does not get them, as a dispatcher that is told to forget them.
+// TestDroppedInvocationIsNotListed checks that another session, such as the dispatcher's, no longer
+// sees an invocation once dropping it has been acknowledged.
 func TestDroppedInvocationIsNotListed(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	defer closeNode(t, n)

@@ -11,23 +11,24 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// session is what this node keeps in memory of a session. It lives on when the node loses and
-// regains the lead.
+// session is the in-memory state of a session. It survives when the node loses and regains the
+// leadership.
 type session struct {
 	id       fs.SessionID
 	name     string // encodes the kind and a label; see fs.SessionKind.Name
 	kind     fs.SessionKind
-	lastSeen atomic.Int64 // ns, of the last KeepAlive or Tx, for people
+	lastSeen atomic.Int64 // time of the last KeepAlive or Tx, in ns; only for display
 	ended    atomic.Bool  // closed or expired
-	// caching tells that it may keep what it reads, see recall.go.
+	// caching is set once the session has polled for invalidations. From then on its reads are
+	// tracked.
 	caching atomic.Bool
-	// missedChecks is how often expireSessions has looked since the session was last heard of.
+	// missedChecks counts the runs of expireSessions since the session was last seen.
 	missedChecks atomic.Int32
 
-	// Guarded by the proposer.
+	// Guarded by the proposer's lock.
 	seq  fs.Seq // of the last Tx
-	last *entry // with the last accepted Tx
-	lost error  // an accepted Tx was lost; until Sync has told it
+	last *entry // the entry with its last accepted Tx
+	lost error  // why an accepted Tx was lost, until Sync has reported it
 
 	alloc allocator
 }
@@ -37,7 +38,7 @@ func newSession(id fs.SessionID, name string) *session {
 	return &session{id: id, name: name, kind: kind}
 }
 
-// alive is KindStale when the session has ended.
+// alive returns KindStale if the session has ended.
 func (s *session) alive() error {
 	if s.ended.Load() {
 		return fs.Errorf("session", fs.KindStale, s.name, "the session has ended")
@@ -45,25 +46,26 @@ func (s *session) alive() error {
 	return nil
 }
 
-// touch notes that the session lives.
+// touch records a sign of life.
 func (s *session) touch(now int64) {
 	s.lastSeen.Store(now)
 	s.missedChecks.Store(0)
 }
 
-// sessionTable knows the sessions.
+// sessionTable holds the live sessions. Its methods that end in Locked need the proposer's lock.
 type sessionTable struct {
-	mu      sync.Mutex
-	byID    map[fs.SessionID]*session
-	expired map[string]int64 // by name, those that have ended by silence, and did not come back: when they were last heard of, ns
+	mu   sync.Mutex
+	byID map[fs.SessionID]*session
+	// by name, when sessions that expired and have not returned were last seen, in ns
+	expired map[string]int64
 }
 
 func (t *sessionTable) init() {
 	t.byID, t.expired = map[fs.SessionID]*session{}, map[string]int64{}
 }
 
-// reset makes the table agree with the state. Everybody counts as seen now: a new leader
-// cannot know better.
+// reset makes the table agree with the replicated state. Every session counts as seen now, because
+// a new leader has no better information.
 func (t *sessionTable) reset(infos []fs.SessionInfo, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -97,7 +99,7 @@ func (t *sessionTable) add(s *session) {
 	delete(t.expired, s.name)
 }
 
-// addOnce adds a session unless it is known, and returns the one that is.
+// addOnce adds a session unless the table has one with its ID, and returns the one in the table.
 func (t *sessionTable) addOnce(s *session) *session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,7 +119,7 @@ func (t *sessionTable) remove(id fs.SessionID) {
 	}
 }
 
-// recordExpiry remembers a session that has ended by silence.
+// recordExpiry remembers an expired session for Node.Mounts.
 func (t *sessionTable) recordExpiry(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,20 +137,21 @@ func (t *sessionTable) ids() []fs.SessionID {
 	return out
 }
 
-// tick returns the sessions that were not heard of at so many looks, this one included.
-func (t *sessionTable) tick(looks int32) []*session {
+// tick counts a missed check for every session, and returns those that have missed more than limit.
+func (t *sessionTable) tick(limit int32) []*session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []*session
 	for _, s := range t.byID {
-		if s.missedChecks.Add(1) > looks {
+		if s.missedChecks.Add(1) > limit {
 			out = append(out, s)
 		}
 	}
 	return out
 }
 
-// stampLocked fills in what a Tx lacks and tells whether it gave it a sequence number. The proposer is locked.
+// stampLocked fills in a Tx's time, session and sequence number, and reports whether it assigned
+// the sequence number.
 func (t *sessionTable) stampLocked(s *session, tx *fs.Tx, now int64) (assigned bool, err error) {
 	if tx.Time == 0 {
 		tx.Time = now
@@ -170,21 +173,21 @@ func (t *sessionTable) stampLocked(s *session, tx *fs.Tx, now int64) (assigned b
 	return false, nil
 }
 
-// advanceLocked takes a sequence number for good. The proposer is locked.
+// advanceLocked consumes a sequence number that stampLocked has assigned.
 func (t *sessionTable) advanceLocked(s *session, seq fs.Seq) {
 	if s != nil {
 		s.seq = max(s.seq, seq)
 	}
 }
 
-// setLastEntryLocked remembers which entry a session's last Tx is in. The proposer is locked.
+// setLastEntryLocked records the entry that holds a session's last Tx.
 func (t *sessionTable) setLastEntryLocked(s *session, e *entry) {
 	if s != nil {
 		s.last = e
 	}
 }
 
-// markLostLocked notes that an entry's Txs are lost. The proposer is locked.
+// markLostLocked records the loss of an entry in the sessions of its Txs.
 func (t *sessionTable) markLostLocked(e *entry, cause error) {
 	for i := range e.txs {
 		if s := t.get(e.txs[i].session); s != nil {
@@ -214,8 +217,8 @@ func (n *Node) beginSession(ctx context.Context, name string) (*session, error) 
 	return s, nil
 }
 
-// Attach returns the service as an existing session sees it: for a client that comes to this node
-// because it leads now. Errors: KindStale (no such session), KindNotLeader, KindUnavailable.
+// Attach returns the service for an existing session, when a client fails over to this node.
+// Errors: KindStale (no such session), KindNotLeader, KindUnavailable.
 func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	if err := n.leaderCheck.check(ctx); err != nil {
 		return nil, err
@@ -239,7 +242,7 @@ func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	return newService(n, n.sessions.addOnce(s)), nil
 }
 
-// endSession closes a session in the state, and forgets what is kept of it in memory.
+// endSession commits the end of a session, and releases its locks, its lease and its orphans.
 func (n *Node) endSession(ctx context.Context, id fs.SessionID) error {
 	_, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.CloseSession{ID: id}}}, fs.Committed)
 	if err != nil {
@@ -252,11 +255,11 @@ func (n *Node) endSession(ctx context.Context, id fs.SessionID) error {
 	return nil
 }
 
-// expiryChecks is how often a session is looked at in the time that a silent one lives.
+// expiryChecks is how often expireSessions runs per Options.SessionTTL.
 const expiryChecks = 8
 
-// expireSessions looks at every session and ends those that have been silent for too long. It counts its own looks and not the
-// time: a node that was stopped for a while, or whose clock was set, has not listened meanwhile.
+// expireSessions ends the sessions that have been silent for too long. It counts its own runs
+// instead of the time, so that a pause of this node or a jump of its clock expires nothing.
 func (n *Node) expireSessions(ctx context.Context) {
 	for _, s := range n.sessions.tick(expiryChecks) {
 		if !n.leads() {

@@ -9,21 +9,24 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// speculation is a private view with changes of its own: it implements fs.Speculation.
+// speculation is an optimistic transaction: a private view with its own uncommitted changes. It
+// implements fs.Speculation.
 //
-// Every read runs on the session's view of the moment, under the changes. What reads saw of that view becomes
-// preconditions; the first sight counts, so a read that sees another moment than one before it makes
-// the Tx fail, as it must. What is only in the changes is nobody else's, and no precondition.
+// Each read runs on the session's current view, overlaid with those changes. What it saw of the
+// session's view becomes a precondition of the Tx. The first observation of an item counts, so if a
+// later read sees another version, the Tx fails, as it must. Items that exist only in the private
+// changes need no precondition.
 //
-// Preconditions are the least that keeps functions serializable:
+// The preconditions are the weakest that keep functions serializable:
 //
-//   - looking a name up: the name, found or not; and unless it is a directory, the inode's version
-//   - attributes: the version; of a directory nothing, or every function that passes through one would meet
-//     every other one there. A directory's times and link count are not protected.
-//   - content: the data version. A listing: the directory's version
-//   - making or removing a name: the name as it was
+//   - Lookup: the dentry, present or not, and the inode's version unless it is a directory.
+//   - Attributes: the version, except for a directory, or all functions that pass through it would
+//     conflict. A directory's times and link count are therefore not protected.
+//   - Content: the data version.
+//   - Listing: the directory's version.
+//   - Creating or removing a name: the dentry as it was.
 //
-// So two functions that create different files in one directory do not meet.
+// Two functions that create different files in one directory thus do not conflict.
 type speculation struct {
 	svc     *service
 	opts    fs.SpeculateOptions
@@ -32,8 +35,8 @@ type speculation struct {
 	machine *state.Machine
 	tx      fs.Tx
 	seen    map[preKey]bool
-	begun   bool      // something was read
-	view    *readView // that all reads are of; nil: each is of its own
+	begun   bool      // the first read has happened
+	view    *readView // if nil, each read sees the latest state
 }
 
 type preKey struct {
@@ -42,11 +45,11 @@ type preKey struct {
 	name string
 }
 
-// switchable is a reader whose target is set for the time of one call.
+// switchable is a reader whose target is set for the duration of one call.
 type switchable struct{ kv.Reader }
 
-func newSpeculation(b *service, o fs.SpeculateOptions) *speculation {
-	s := &speculation{svc: b, opts: o, machine: state.NewMachine(), seen: map[preKey]bool{}}
+func newSpeculation(svc *service, o fs.SpeculateOptions) *speculation {
+	s := &speculation{svc: svc, opts: o, machine: state.NewMachine(), seen: map[preKey]bool{}}
 	s.machine.NoEvents = true
 	s.changes = kv.NewOverlay(&s.base)
 	s.tx = fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain}
@@ -56,29 +59,29 @@ func newSpeculation(b *service, o fs.SpeculateOptions) *speculation {
 // Tx implements fs.Speculation.
 func (s *speculation) Tx() *fs.Tx { return &s.tx }
 
-// observation is what a call read, and what it saw of others' state.
+// observation is the result of a read, and the preconditions that it depends on.
 type observation[T any] struct {
 	value T
 	pre   []fs.Pre
 }
 
-// track runs f on the speculation's view and records what it saw, of an error too: a function that goes
-// another way because a name is missing relies on that. f may run twice.
-func track[T any](ctx context.Context, s *speculation, f func(w *readSet) (T, error)) (T, error) {
+// track runs f on the speculation's view and adds its preconditions to the Tx. It does so even if f
+// fails, because a function may rely on a name being missing. f may run twice.
+func track[T any](ctx context.Context, s *speculation, f func(rs *readSet) (T, error)) (T, error) {
 	var failed error
 	out, err := readSpeculative(ctx, s, func(r kv.Reader) (observation[T], error) {
 		s.base.Reader = r
 		defer func() { s.base.Reader = nil }()
-		w := readSet{base: r, view: s.changes, cred: &s.opts.Cred, strict: s.view != nil}
-		v, err := f(&w)
+		rs := readSet{base: r, view: s.changes, cred: &s.opts.Cred, strict: s.view != nil}
+		v, err := f(&rs)
 		if err == nil {
-			err = w.err
+			err = rs.err
 		}
 		if err != nil && errors.Is(err, kv.ErrIO) {
 			return observation[T]{}, err
 		}
 		failed = err
-		return observation[T]{v, w.pre}, nil
+		return observation[T]{v, rs.pre}, nil
 	})
 	if err != nil {
 		return out.value, err
@@ -92,77 +95,77 @@ func track[T any](ctx context.Context, s *speculation, f func(w *readSet) (T, er
 	return out.value, failed
 }
 
-// readSet notes preconditions during one call.
+// readSet collects the preconditions of one call.
 type readSet struct {
-	base kv.Reader // what others see
-	view kv.Reader // with the speculation's changes over it
+	base kv.Reader // the shared state
+	view kv.Reader // base with the speculation's changes
 	cred *fs.Cred
 	pre  []fs.Pre
-	err  error // of the base, first
-	// strict also notes what is changed without having been read: see moment.
+	err  error // the first error from base
+	// strict also adds preconditions for blind writes, which backdating needs; see readview.go.
 	strict bool
 }
 
-func (w *readSet) attr(ino fs.Ino) (fs.Attr, bool) {
-	a, err := state.GetAttr(w.base, ino)
-	if err != nil && !errors.Is(err, fs.KindNotFound) && w.err == nil {
-		w.err = err
+func (rs *readSet) attr(ino fs.Ino) (fs.Attr, bool) {
+	a, err := state.GetAttr(rs.base, ino)
+	if err != nil && !errors.Is(err, fs.KindNotFound) && rs.err == nil {
+		rs.err = err
 	}
 	return a, err == nil
 }
 
-// version notes an inode's version.
-func (w *readSet) version(ino fs.Ino) {
-	if a, ok := w.attr(ino); ok {
-		w.pre = append(w.pre, fs.Pre{Kind: fs.PreVersion, Ino: ino, Version: a.Version})
+// version adds a precondition on an inode's version.
+func (rs *readSet) version(ino fs.Ino) {
+	if a, ok := rs.attr(ino); ok {
+		rs.pre = append(rs.pre, fs.Pre{Kind: fs.PreVersion, Ino: ino, Version: a.Version})
 	}
 }
 
-// data notes the version of an inode's content.
-func (w *readSet) data(ino fs.Ino) {
-	if a, ok := w.attr(ino); ok {
-		w.pre = append(w.pre, fs.Pre{Kind: fs.PreData, Ino: ino, Version: a.DataVersion})
+// data adds a precondition on the version of an inode's content.
+func (rs *readSet) data(ino fs.Ino) {
+	if a, ok := rs.attr(ino); ok {
+		rs.pre = append(rs.pre, fs.Pre{Kind: fs.PreData, Ino: ino, Version: a.DataVersion})
 	}
 }
 
-// entry notes what a directory has under a name. A directory of the speculation's own has nothing.
-func (w *readSet) entry(dir fs.Ino, name string) {
+// entry adds a precondition on a dentry, unless the speculation itself has created the directory.
+func (rs *readSet) entry(dir fs.Ino, name string) {
 	if name == "" {
 		return
 	}
-	if d, ok := w.attr(dir); !ok || !d.IsDir() {
+	if d, ok := rs.attr(dir); !ok || !d.IsDir() {
 		return
 	}
-	a, err := state.Lookup(w.base, dir, name)
+	a, err := state.Lookup(rs.base, dir, name)
 	if err == nil || errors.Is(err, fs.KindNotFound) {
-		w.pre = append(w.pre, fs.Pre{Kind: fs.PreEntry, Ino: dir, Name: name, Child: a.Ino})
+		rs.pre = append(rs.pre, fs.Pre{Kind: fs.PreEntry, Ino: dir, Name: name, Child: a.Ino})
 	}
 	if err == nil && !a.IsDir() {
-		w.changed(a.Ino) // a name that is taken away takes its file along
+		rs.changed(a.Ino) // removing a name changes its file too
 	}
 }
 
 // checkAccess checks a permission on an inode as the speculation sees it.
-func (w *readSet) checkAccess(ino fs.Ino, mask uint32) error {
-	a, err := state.GetAttr(w.view, ino)
+func (rs *readSet) checkAccess(ino fs.Ino, mask uint32) error {
+	a, err := state.GetAttr(rs.view, ino)
 	if err != nil {
 		return err
 	}
-	return state.Access(w.view, &a, w.cred, mask)
+	return state.Access(rs.view, &a, rs.cred, mask)
 }
 
-// Propose implements fs.Meta: on this view only.
+// Propose implements fs.Meta. It applies the Tx to this view only.
 func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Result, error) {
 	try := *tx
 	try.Session, try.Seq = s.svc.session().id, 0
 	try.Time, try.Cred, try.Check, try.Chain = s.opts.Time, s.opts.Cred, true, s.opts.Chain
 	var delta *kv.Overlay
-	res, err := track(ctx, s, func(w *readSet) (fs.Result, error) {
-		w.preconditions(try.Pre)
+	res, err := track(ctx, s, func(rs *readSet) (fs.Result, error) {
+		rs.preconditions(try.Pre)
 		for _, op := range try.Ops {
-			w.targets(op)
+			rs.targets(op)
 		}
-		delta = kv.NewOverlay(w.view)
+		delta = kv.NewOverlay(rs.view)
 		res, _, err := s.machine.Run(delta, &try)
 		return res, err
 	})
@@ -178,8 +181,8 @@ func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Res
 	return res, nil
 }
 
-// cloneOps copies operations with all their bytes: they are proposed for real long after
-// their maker has used its buffers for something else.
+// cloneOps makes a deep copy of operations, because they are committed long after the caller has
+// reused its buffers.
 func cloneOps(ops []fs.Op) ([]fs.Op, error) {
 	d := fs.Decoder{B: (&fs.Tx{Ops: ops}).Append(nil)}
 	var tx fs.Tx
@@ -187,48 +190,48 @@ func cloneOps(ops []fs.Op) ([]fs.Op, error) {
 	return tx.Ops, d.Err
 }
 
-// preconditions notes what an inner Tx says it saw, as it is outside: inside, where they are checked, an
-// inode may have been changed or made.
-func (w *readSet) preconditions(list []fs.Pre) {
+// preconditions adds the preconditions of an inner Tx, with the versions of the shared state. The
+// inner Tx is checked against the private view, where an inode may have been changed or created.
+func (rs *readSet) preconditions(list []fs.Pre) {
 	for i := range list {
 		switch p := &list[i]; p.Kind {
 		case fs.PreVersion:
-			w.version(p.Ino)
+			rs.version(p.Ino)
 		case fs.PreData:
-			w.data(p.Ino)
+			rs.data(p.Ino)
 		case fs.PreEntry:
-			w.entry(p.Ino, p.Name)
+			rs.entry(p.Ino, p.Name)
 		}
 	}
 }
 
-// targets notes the names that an operation makes or removes.
-func (w *readSet) targets(op fs.Op) {
+// targets adds preconditions for the items that an operation writes.
+func (rs *readSet) targets(op fs.Op) {
 	switch o := op.(type) {
 	case *fs.Create:
-		w.entry(o.Parent, o.Name)
+		rs.entry(o.Parent, o.Name)
 	case *fs.Link:
-		w.entry(o.Parent, o.Name)
-		w.changed(o.Ino)
+		rs.entry(o.Parent, o.Name)
+		rs.changed(o.Ino)
 	case *fs.Unlink:
-		w.entry(o.Parent, o.Name)
+		rs.entry(o.Parent, o.Name)
 	case *fs.Rename:
-		w.entry(o.Parent, o.Name)
-		w.entry(o.NewParent, o.NewName)
+		rs.entry(o.Parent, o.Name)
+		rs.entry(o.NewParent, o.NewName)
 	case *fs.SetAttr:
-		w.changed(o.Ino)
+		rs.changed(o.Ino)
 	case *fs.SetXattr:
-		w.changed(o.Ino)
+		rs.changed(o.Ino)
 	case *fs.Commit:
-		w.changed(o.Ino)
+		rs.changed(o.Ino)
 	case *fs.Punch:
-		w.changed(o.Ino)
+		rs.changed(o.Ino)
 	}
 }
 
-// changed notes what an operation changes, where that matters.
-func (w *readSet) changed(ino fs.Ino) {
-	if w.strict {
-		w.version(ino)
+// changed adds a precondition for an inode that is written, if the set is strict.
+func (rs *readSet) changed(ino fs.Ino) {
+	if rs.strict {
+		rs.version(ino)
 	}
 }

@@ -9,20 +9,20 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// The reads of a speculation, and what it does not do.
+// This file has the reads of a speculation, and the methods that it forwards or does not support.
 
 // Session implements fs.Meta.
 func (s *speculation) Session() fs.SessionID { return s.svc.session().id }
 
-// Sync implements fs.Meta: there is nothing to wait for.
+// Sync implements fs.Meta. There is nothing to wait for.
 func (s *speculation) Sync(context.Context) error { return nil }
 
-// Alloc implements fs.Meta, from the session's numbers.
+// Alloc implements fs.Meta with the session's numbers.
 func (s *speculation) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 	return s.svc.Alloc(ctx)
 }
 
-// Close implements fs.Meta: it forgets the view.
+// Close implements fs.Meta. It discards the changes and closes the read view.
 func (s *speculation) Close(context.Context) error {
 	s.changes.Reset()
 	if s.view != nil {
@@ -32,40 +32,40 @@ func (s *speculation) Close(context.Context) error {
 }
 
 func unsupported(op string) error {
-	return fs.Errorf(op, fs.KindUnsupported, "", "not inside a speculation")
+	return fs.Errorf(op, fs.KindUnsupported, "", "not supported in a speculation")
 }
 
-// KeepAlive implements fs.Meta: KindUnsupported.
+// KeepAlive is not supported in a speculation.
 func (s *speculation) KeepAlive(context.Context, []fs.Orphan) ([]fs.Orphan, error) {
 	return nil, unsupported("keep alive")
 }
 
-// Lock implements fs.Meta: KindUnsupported.
+// Lock is not supported in a speculation.
 func (s *speculation) Lock(context.Context, fs.Lock) error { return unsupported("lock") }
 
-// TestLock implements fs.Meta: KindUnsupported.
+// TestLock is not supported in a speculation.
 func (s *speculation) TestLock(context.Context, fs.Lock) (fs.Lock, error) {
 	return fs.Lock{}, unsupported("test lock")
 }
 
-// Changes implements fs.Meta: KindUnsupported.
+// Changes is not supported in a speculation.
 func (s *speculation) Changes(context.Context, uint64) ([]fs.Change, uint64, error) {
 	return nil, 0, unsupported("changes")
 }
 
-// Speculate implements fs.Meta: nil, for a view over a view would have nothing to propose to.
+// Speculate returns nil, because speculations do not nest.
 func (s *speculation) Speculate(fs.SpeculateOptions) fs.Speculation { return nil }
 
 // Lookup implements fs.Namespace.
 func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	return track(ctx, s, func(w *readSet) (fs.Attr, error) {
-		if err := w.checkAccess(dir, state.MayExec); err != nil {
+	return track(ctx, s, func(rs *readSet) (fs.Attr, error) {
+		if err := rs.checkAccess(dir, state.MayExec); err != nil {
 			return fs.Attr{}, err
 		}
-		w.entry(dir, name)
-		a, err := state.Lookup(w.view, dir, name)
+		rs.entry(dir, name)
+		a, err := state.Lookup(rs.view, dir, name)
 		if err == nil && !a.IsDir() {
-			w.version(a.Ino)
+			rs.version(a.Ino)
 		}
 		return a, err
 	})
@@ -73,10 +73,10 @@ func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.A
 
 // GetAttr implements fs.Namespace.
 func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	return track(ctx, s, func(w *readSet) (fs.Attr, error) {
-		a, err := state.GetAttr(w.view, ino)
+	return track(ctx, s, func(rs *readSet) (fs.Attr, error) {
+		a, err := state.GetAttr(rs.view, ino)
 		if err == nil && !a.IsDir() {
-			w.version(ino)
+			rs.version(ino)
 		}
 		return a, err
 	})
@@ -84,88 +84,89 @@ func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 
 // ReadDir implements fs.Namespace.
 func (s *speculation) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(w *readSet) ([]fs.Dirent, error) {
-		err := w.checkAccess(dir, state.MayExec)
-		if fs.KindOf(err) == fs.KindAccess { // stat(2) of the entries would fail: names and types only
-			return state.Names(w.view, dir, after, limit)
+	return s.list(ctx, dir, func(rs *readSet) ([]fs.Dirent, error) {
+		err := rs.checkAccess(dir, state.MayExec)
+		// stat(2) of the entries would fail: names and types only
+		if fs.KindOf(err) == fs.KindAccess {
+			return state.Names(rs.view, dir, after, limit)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return state.ReadDir(w.view, dir, after, limit)
+		return state.ReadDir(rs.view, dir, after, limit)
 	})
 }
 
 // Names implements fs.Namespace.
 func (s *speculation) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(w *readSet) ([]fs.Dirent, error) { return state.Names(w.view, dir, after, limit) })
+	return s.list(ctx, dir, func(rs *readSet) ([]fs.Dirent, error) { return state.Names(rs.view, dir, after, limit) })
 }
 
 func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*readSet) ([]fs.Dirent, error)) ([]fs.Dirent, error) {
-	return track(ctx, s, func(w *readSet) ([]fs.Dirent, error) {
-		if err := w.checkAccess(dir, state.MayRead); err != nil {
+	return track(ctx, s, func(rs *readSet) ([]fs.Dirent, error) {
+		if err := rs.checkAccess(dir, state.MayRead); err != nil {
 			return nil, err
 		}
-		w.version(dir)
-		return read(w)
+		rs.version(dir)
+		return read(rs)
 	})
 }
 
 // Readlink implements fs.Namespace. A link's target never changes.
 func (s *speculation) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
-	return track(ctx, s, func(w *readSet) (string, error) { return state.Readlink(w.view, ino) })
+	return track(ctx, s, func(rs *readSet) (string, error) { return state.Readlink(rs.view, ino) })
 }
 
 // GetXattr implements fs.Namespace.
 func (s *speculation) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
-	return track(ctx, s, func(w *readSet) ([]byte, error) {
-		if err := w.checkAccess(ino, state.MayRead); err != nil {
+	return track(ctx, s, func(rs *readSet) ([]byte, error) {
+		if err := rs.checkAccess(ino, state.MayRead); err != nil {
 			return nil, err
 		}
-		w.version(ino)
-		if w.hides(name) {
+		rs.version(ino)
+		if rs.hides(name) {
 			return nil, fs.E("getxattr", fs.KindNoAttr, name, nil)
 		}
-		return state.GetXattr(w.view, ino, name)
+		return state.GetXattr(rs.view, ino, name)
 	})
 }
 
-// hides reports whether an extended attribute is for root alone, and the caller is not root.
-func (w *readSet) hides(xattr string) bool {
-	return w.cred.UID != 0 && strings.HasPrefix(xattr, "trusted.")
+// hides reports whether an extended attribute is for root only, and the caller is not root.
+func (rs *readSet) hides(xattr string) bool {
+	return rs.cred.UID != 0 && strings.HasPrefix(xattr, "trusted.")
 }
 
 // ListXattr implements fs.Namespace.
 func (s *speculation) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
-	return track(ctx, s, func(w *readSet) ([]string, error) {
-		w.version(ino)
-		names, err := state.ListXattr(w.view, ino)
-		return slices.DeleteFunc(names, w.hides), err
+	return track(ctx, s, func(rs *readSet) ([]string, error) {
+		rs.version(ino)
+		names, err := state.ListXattr(rs.view, ino)
+		return slices.DeleteFunc(names, rs.hides), err
 	})
 }
 
 // Extents implements fs.Namespace.
 func (s *speculation) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
-	out, err := track(ctx, s, func(w *readSet) (fileExtents, error) {
-		if err := w.checkAccess(ino, state.MayRead); err != nil {
+	out, err := track(ctx, s, func(rs *readSet) (fileExtents, error) {
+		if err := rs.checkAccess(ino, state.MayRead); err != nil {
 			return fileExtents{}, err
 		}
-		w.data(ino)
-		a, e, err := state.Extents(w.view, ino, off, length)
+		rs.data(ino)
+		a, e, err := state.Extents(rs.view, ino, off, length)
 		return fileExtents{a, e}, err
 	})
 	return out.attr, out.extents, err
 }
 
-// Path implements fs.Namespace. It is for messages and makes no precondition.
+// Path implements fs.Namespace. It is meant for messages, and adds no precondition.
 func (s *speculation) Path(ctx context.Context, ino fs.Ino) (string, error) {
-	return track(ctx, s, func(w *readSet) (string, error) { return state.Path(w.view, ino) })
+	return track(ctx, s, func(rs *readSet) (string, error) { return state.Path(rs.view, ino) })
 }
 
 // StatFS implements fs.Namespace.
 func (s *speculation) StatFS(ctx context.Context) (fs.StatFS, error) { return s.svc.StatFS(ctx) }
 
-// The queue and the cluster are not files: a speculation sees them as its session does.
+// The queue and the cluster are not files, so a speculation sees them as its session does.
 
 // Triggers implements fs.Invocations.
 func (s *speculation) Triggers(ctx context.Context) ([]fs.Trigger, error) { return s.svc.Triggers(ctx) }
@@ -195,7 +196,7 @@ func (s *speculation) Invocation(ctx context.Context, id fs.InvocationID) (fs.In
 	return s.svc.Invocation(ctx, id)
 }
 
-// ReportStatus implements fs.Maintenance: KindUnsupported.
+// ReportStatus is not supported in a speculation.
 func (s *speculation) ReportStatus(context.Context, []fs.ServerStatus) (fs.ClusterMap, error) {
 	return fs.ClusterMap{}, unsupported("report status")
 }
@@ -225,12 +226,12 @@ func (s *speculation) Misplaced(ctx context.Context, what fs.Misplacement, from 
 	return s.svc.Misplaced(ctx, what, from)
 }
 
-// Recalls implements fs.Meta: KindUnsupported.
+// Recalls is not supported in a speculation.
 func (s *speculation) Recalls(context.Context, uint64) ([]fs.Change, uint64, error) {
 	return nil, 0, unsupported("recalls")
 }
 
-// Lease implements fs.Meta: KindUnsupported.
+// Lease is not supported in a speculation.
 func (s *speculation) Lease(context.Context) (uint64, error) { return 0, unsupported("lease") }
 
 // Note implements fs.Maintenance.

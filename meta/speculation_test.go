@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestSpeculationCopiesBuffers: what a speculation will propose does not change with the buffers of its maker.
+// TestSpeculationCopiesBuffers checks that a caller may reuse its buffers after Propose.
 func TestSpeculationCopiesBuffers(t *testing.T) {
 	m := openSession(t, memory(t, Options{}), "test")
 	s := m.Speculate(fs.SpeculateOptions{Time: 1})
@@ -34,13 +34,13 @@ func TestSpeculationCopiesBuffers(t *testing.T) {
 	}
 }
 
-// TestSpeculationOfManyFiles: a function may make more files than there were numbers reserved when it began.
+// TestSpeculationOfManyFiles allocates more inode numbers in one speculation than one block has.
 func TestSpeculationOfManyFiles(t *testing.T) {
 	m := openSession(t, memory(t, Options{}), "test")
 	s := m.Speculate(fs.SpeculateOptions{Time: 1})
 	for i := range allocBlock + 10 {
 		ino, _, err := s.Alloc(t.Context())
-		if err == nil && (i < 10 || i > allocBlock) { // the others are elsewhere
+		if err == nil && (i < 10 || i > allocBlock) { // creating all of them would take too long
 			_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644}}}, fs.Accepted)
 		}
 		if err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Stopped is what has stopped this node for good, such as an error of its disk, until it is opened anew; nil: nothing.
+// Stopped returns the error that has stopped this node until it is reopened, such as a disk
+// failure, or nil.
 func (n *Node) Stopped() error {
 	if failed := n.failure.Load(); failed != nil {
 		return *failed
@@ -21,7 +22,7 @@ func (n *Node) Stopped() error {
 	return nil
 }
 
-// Status tells about this node, leader or not.
+// Status describes this node, whether or not it is the leader.
 func (n *Node) Status() (fs.MetaStatus, error) {
 	st := fs.MetaStatus{Node: n.opts.Name, Applied: n.applied.Load()}
 	leader, members := n.log.Leader()
@@ -52,7 +53,8 @@ func (n *Node) Status() (fs.MetaStatus, error) {
 	return st, nil
 }
 
-// FilesOn calls f with each file that has something in certain stripes, as this node's copy of the metadata has it, until f says that it is enough.
+// FilesOn calls f with each file that has data in a stripe for which on returns true, until f
+// returns false. It reads this node's store, whether or not the node leads.
 func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs.Ino) (more bool)) error {
 	last := fs.Ino(0)
 	for from := (fs.Spot{}); ; {
@@ -77,7 +79,8 @@ func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs
 	}
 }
 
-// Digest is a checksum of this node's state as of the entry with an index: that of any other member is the same there.
+// Digest returns the applied index and a checksum of the store. All members have the same checksum
+// at the same index.
 func (n *Node) Digest() (applied uint64, sum uint32, err error) {
 	n.storeMu.RLock() // nothing is applied meanwhile
 	defer n.storeMu.RUnlock()
@@ -97,11 +100,11 @@ func (n *Node) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
 	return n.placer.Explain(id)
 }
 
-// Position is the index of the last entry that this node has applied.
+// Position returns the index of the last entry that this node has applied.
 func (n *Node) Position() uint64 { return n.applied.Load() }
 
-// FlushTime returns a moving average of how long an fsync of the log takes. Closing a file waits for
-// one.
+// FlushTime returns a moving average of how long an fsync of the log takes. Closing a file waits
+// for one.
 func (n *Node) FlushTime() time.Duration {
 	if n.raft == nil {
 		return 0

@@ -2,16 +2,15 @@ package meta
 
 import "sync"
 
-// waitQueue wakes those who wait for something to happen.
+// waitQueue wakes the goroutines that wait for an event.
 type waitQueue struct {
 	mu sync.Mutex
-	ch chan struct{} // nil while nobody waits
+	ch chan struct{} // nil while no goroutine waits
 }
 
 func newWaitQueue() *waitQueue { return &waitQueue{} }
 
-// wait returns a channel that the next wake closes. It is taken before looking whether the thing has
-// happened already.
+// wait returns a channel that the next wake closes. Call it before checking the condition.
 func (q *waitQueue) wait() <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -38,7 +38,7 @@ func RestoreBackup(dir string, r io.Reader) (Copy, error) {
 		err = json.Unmarshal(line, &rec)
 	}
 	if err != nil || rec.Format != copyFormat {
-		return Copy{}, fs.Errorf("restore metadata", fs.KindCorrupt, "", "this is no backup of a wakefs's metadata")
+		return Copy{}, fs.Errorf("restore metadata", fs.KindCorrupt, "", "this is not a wakefs metadata backup")
 	}
 	if err := rec.check(); err != nil {
 		return Copy{}, err

@@ -54,7 +54,7 @@ type copiedFile struct {
 
 func (r *copyRecord) check() error {
 	if r.Format != copyFormat {
-		return errors.New("it is no copy of a wakefs's metadata")
+		return errors.New("not a copy of wakefs metadata")
 	}
 	if r.Version > copyVersion {
 		return fs.Errorf("read copy", fs.KindUnsupported, "", "the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, copyVersion)
@@ -161,7 +161,7 @@ func (s *copier) makeRoom(need int64, old []copyRecord) error {
 			return nil
 		}
 	}
-	return fs.Errorf("copy metadata", fs.KindNoSpace, "", "a copy of %d MiB would leave too little of the disk", need>>20)
+	return fs.Errorf("copy metadata", fs.KindNoSpace, "", "a copy of %d MiB would leave too little free space on the disk", need>>20)
 }
 
 // has reports whether the copy already contains f. Only tables count, because they are immutable.

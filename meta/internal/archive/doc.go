@@ -1,7 +1,7 @@
-// Package archive saves and restores the metadata as a whole, in two forms. A copy is a directory on
-// a data disk, made regularly in case the metadata disk is lost. A backup is a single stream that an
-// operator stores elsewhere. Both are made from a Checkpoint. Restoring either creates a metadata
-// directory that holds only a raft snapshot.
+// Package archive saves and restores the metadata as a whole, in two forms. A copy is a directory
+// on a data disk, made regularly in case the metadata disk is lost. A backup is a single stream
+// that an operator stores elsewhere. Both are made from a Checkpoint. Restoring either creates a
+// metadata directory that holds only a raft snapshot.
 //
 // The layout on a data disk:
 //

@@ -82,12 +82,12 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 // it.
 func readRestored(dir string, read func(kv.Reader) error) (err error) {
 	const look = "look"
-	real, err := disk.OpenReal(dir)
+	root, err := disk.OpenReal(dir)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, disk.RemoveAll(real, look), real.Close()) }()
-	snaps, err := raftsnap.NewStore(real, "snapshots")
+	defer func() { err = errors.Join(err, disk.RemoveAll(root, look), root.Close()) }()
+	snaps, err := raftsnap.NewStore(root, "snapshots")
 	if err != nil {
 		return err
 	}
@@ -96,17 +96,17 @@ func readRestored(dir string, read func(kv.Reader) error) (err error) {
 		return err
 	}
 	if len(records) == 0 {
-		return fs.Errorf("look into metadata", fs.KindCorrupt, dir, "there is no snapshot")
+		return fs.Errorf("inspect metadata", fs.KindCorrupt, dir, "there is no snapshot")
 	}
 	_, stream, err := snaps.Open(records[0].ID)
 	if err != nil {
 		return err
 	}
-	_, err = raftsnap.ReadStream(stream, real, look)
+	_, err = raftsnap.ReadStream(stream, root, look)
 	if err = errors.Join(err, stream.Close()); err != nil {
 		return err
 	}
-	store, err := kv.OpenPebble(filepath.Join(real.Dir(), look), kv.Options{Rising: state.Rising})
+	store, err := kv.OpenPebble(filepath.Join(root.Dir(), look), kv.Options{Rising: state.Rising})
 	if err != nil {
 		return err
 	}

@@ -26,10 +26,10 @@ func RepairTable(store disk.FS, file string, copies []disk.FS, log *slog.Logger)
 			}
 			n, err := repairFile(store, file, d, &records[i])
 			if err == nil {
-				log.Warn("damaged metadata was mended from its copy on a data disk", "file", file, "blocks", n)
+				log.Warn("repaired corrupt metadata from a copy on a data disk", "file", file, "blocks", n)
 				return true
 			}
-			log.Info("a copy cannot mend damaged metadata", "file", file, "err", err)
+			log.Info("cannot repair corrupt metadata from this copy", "file", file, "err", err)
 		}
 	}
 	return false
@@ -46,7 +46,7 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 	source := path.Join(r.dir, name)
 	sum := crc32.New(castagnoli)
 	if err := raftsnap.CopyFileTo(sum, from, source, want.Size); err != nil || sum.Sum32() != want.CRC {
-		return 0, errors.Join(errors.New("the copy is damaged too"), err)
+		return 0, errors.Join(errors.New("the copy is corrupt too"), err)
 	}
 	src, err := disk.Open(from, source)
 	if err != nil {
@@ -59,7 +59,7 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 	}
 	defer dst.Close()
 	if info, err := dst.Stat(); err != nil || info.Size != want.Size {
-		return 0, errors.Join(errors.New("it has another length"), err)
+		return 0, errors.Join(errors.New("the copy has a different length"), err)
 	}
 	good := make(map[int64][]byte)
 	for off := int64(0); off < want.Size; off += repairBlock {
@@ -67,11 +67,12 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 		if err := src.ReadV([][]byte{a}, off); err != nil {
 			return 0, err
 		}
-		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) { // an unreadable block is rewritten
+		// an unreadable block is rewritten
+		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) {
 			continue
 		}
 		if good[off] = a; len(good) > maxRepairedBlocks {
-			return 0, errors.New("it is another file")
+			return 0, errors.New("the copy is of a different file")
 		}
 	}
 	for off, b := range good {

@@ -74,7 +74,7 @@ func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 			return raftsnap.File{Name: file.Name, Size: file.Size, Disk: d, Path: name}, nil
 		}
 	}
-	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is damaged on every disk", f.Taken)
+	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is corrupt on every disk", f.Taken)
 }
 
 // install atomically creates a metadata directory that holds only a raft snapshot, whose content
@@ -84,12 +84,12 @@ func install(dir string, c Copy, stream func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	defer parent.Close() //nolint:errcheck // what was written is synced
+	defer parent.Close() // what was written is synced
 	name := filepath.Base(dir)
 	tmp := name + ".restoring"
 	if _, err := parent.Stat(name); fs.KindOf(err) != fs.KindNotFound || err == nil {
 		if err == nil {
-			err = fs.Errorf("restore metadata", fs.KindExists, dir, "there is metadata already: move it away first")
+			err = fs.Errorf("restore metadata", fs.KindExists, dir, "the directory already exists; move it away first")
 		}
 		return err
 	}
@@ -152,7 +152,7 @@ func (t *trailingSum) Write(b []byte) (int, error) {
 
 func (t *trailingSum) check() error {
 	if len(t.tail) < 4 || binary.BigEndian.Uint32(t.tail) != t.sum {
-		return fs.Errorf("restore metadata", fs.KindCorrupt, "", "the backup is damaged or cut off: its checksum differs")
+		return fs.Errorf("restore metadata", fs.KindCorrupt, "", "the backup is corrupt or truncated: checksum mismatch")
 	}
 	return nil
 }

@@ -43,6 +43,7 @@ func (b *Ballast) Allocate(size int64) error {
 	return nil
 }
 
+// Allocated reports whether the space is reserved.
 func (b *Ballast) Allocated() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

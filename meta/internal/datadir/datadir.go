@@ -64,12 +64,12 @@ type Dir struct {
 
 // Exists reports whether a directory holds metadata, in whatever condition.
 func Exists(path string) bool {
-	real, err := disk.OpenReal(path)
+	root, err := disk.OpenReal(path)
 	if err != nil {
 		return false
 	}
-	defer real.Close() //nolint:errcheck // nothing was written
-	_, err = real.Stat("FORMAT")
+	defer root.Close() // nothing was written
+	_, err = root.Stat("FORMAT")
 	return err == nil
 }
 
@@ -79,11 +79,11 @@ func Exists(path string) bool {
 func Open(path string, other disk.FS) (*Dir, error) {
 	d := &Dir{FS: other}
 	if other == nil {
-		real, err := disk.MakeReal(path)
+		root, err := disk.MakeReal(path)
 		if err != nil {
 			return nil, fs.E("open metadata", fs.KindOf(err), path, err)
 		}
-		d.FS, d.path = real, real.Dir()
+		d.FS, d.path = root, root.Dir()
 	}
 	var err error
 	if d.lock, err = d.FS.Lock("LOCK"); err != nil {
@@ -148,7 +148,8 @@ func (d *Dir) NodeName(wanted string) (string, error) {
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return "", err
 	}
-	for _, old := range []string{"raft.db", "snapshots"} { // written by the first release, or restored
+	// written by the first release, or restored
+	for _, old := range []string{"raft.db", "snapshots"} {
 		if _, err := d.FS.Stat(old); err == nil {
 			return DefaultName, nil
 		}
@@ -156,8 +157,10 @@ func (d *Dir) NodeName(wanted string) (string, error) {
 	return wanted, disk.WriteFile(d.FS, "NAME", []byte(wanted+"\n"))
 }
 
+// IsReal reports whether the directory is on a real file system.
 func (d *Dir) IsReal() bool { return d.path != "" }
 
+// Path returns the path of a file in the directory, for libraries that open files themselves.
 func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 
 // OpenSub opens a subdirectory, and creates it if it is missing. Close it with CloseSub.
@@ -172,6 +175,7 @@ func (d *Dir) OpenSub(name string) (disk.FS, error) {
 	return f, nil
 }
 
+// CloseSub closes a subdirectory that OpenSub has returned.
 func CloseSub(f disk.FS) error {
 	if c, ok := f.(io.Closer); ok {
 		return c.Close()

@@ -24,7 +24,7 @@ func TestOwnChangesDoNotEvictWaiter(t *testing.T) {
 		}
 		got <- list
 	}()
-	testkit.Until(t, "it waits", func() bool {
+	testkit.Until(t, "the reader to block", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return len(f.waiting) == 1
@@ -34,12 +34,12 @@ func TestOwnChangesDoNotEvictWaiter(t *testing.T) {
 	}
 	f.Add(2, []fs.Change{{Ino: 777}})
 	if list := <-got; !slices.Equal(list, []fs.Change{{Ino: 777}}) {
-		t.Errorf("it got %+v", list)
+		t.Errorf("the reader got %+v", list)
 	}
 	for i := range 9 {
 		f.Add(2, []fs.Change{{Ino: fs.Ino(i + 1)}})
 	}
 	if list, _, err := f.Read(t.Context(), 1, at); err != nil || !slices.Equal(list, []fs.Change{{}}) {
-		t.Errorf("too far behind it got %+v, %v", list, err)
+		t.Errorf("a reader that is too far behind got %+v, %v", list, err)
 	}
 }

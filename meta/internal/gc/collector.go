@@ -77,16 +77,16 @@ func (c *Collector) Run(ctx context.Context) {
 	if c.cfg.Servers == nil {
 		return
 	}
-	var due, rested time.Time // due is zero if there is no work
+	var due, notBefore time.Time // due is zero if there is no work
 	for {
-		var look <-chan time.Time
+		var tick <-chan time.Time
 		if !due.IsZero() {
-			look = time.After(collectInterval)
+			tick = time.After(collectInterval)
 		}
 		select {
 		case <-c.work:
 			due = time.Now()
-		case <-look:
+		case <-tick:
 		case <-ctx.Done():
 			return
 		}
@@ -95,14 +95,14 @@ func (c *Collector) Run(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		waits := due.IsZero() || began.Before(due) || began.Before(rested)
-		if waits && len(c.excess(*c.retained.Load())) == 0 {
+		early := due.IsZero() || began.Before(due) || began.Before(notBefore)
+		if early && len(c.excess(*c.retained.Load())) == 0 {
 			continue
 		}
 		scanned, err := c.collect(ctx)
-		due, rested = time.Time{}, time.Time{}
+		due, notBefore = time.Time{}, time.Time{}
 		if len(*c.retained.Load()) > 0 {
-			due, rested = time.Now().Add(c.cfg.KeepDead/32), time.Now().Add(9*scanned)
+			due, notBefore = time.Now().Add(c.cfg.KeepDead/32), time.Now().Add(9*scanned)
 		}
 		if err != nil && ctx.Err() == nil {
 			c.cfg.Logger.Debug("deleting dead stripes failed, and will be retried", "err", err)

@@ -18,11 +18,11 @@ func TestOrphanModel(t *testing.T) {
 		sessions := []fs.SessionID{1, 2, 3}
 		held := map[fs.SessionID]map[fs.Ino]bool{1: {}, 2: {}, 3: {}}
 		live := map[fs.Ino]bool{}
-		type answer struct {
+		type reply struct {
 			from fs.SessionID
 			of   []fs.Orphan
 		}
-		var late []answer
+		var late []reply
 		take := func() {
 			for _, ino := range o.take() {
 				for _, s := range sessions {
@@ -33,11 +33,11 @@ func TestOrphanModel(t *testing.T) {
 				delete(live, ino)
 			}
 		}
-		tell := func(s fs.SessionID, of []fs.Orphan) {
-			asked, _ := o.release(s, of)
-			release := slices.DeleteFunc(asked, func(a fs.Orphan) bool { return held[s][a.Ino] })
+		keepAlive := func(s fs.SessionID, of []fs.Orphan) {
+			offered, _ := o.release(s, of)
+			release := slices.DeleteFunc(offered, func(a fs.Orphan) bool { return held[s][a.Ino] })
 			if len(release) > 0 {
-				late = append(late, answer{s, release})
+				late = append(late, reply{s, release})
 			}
 		}
 		for range 300 {
@@ -58,7 +58,7 @@ func TestOrphanModel(t *testing.T) {
 					break
 				}
 			case 2, 3:
-				tell(s, nil)
+				keepAlive(s, nil)
 			case 4: // a release arrives, and may arrive again
 				if len(late) > 0 {
 					i := rng.IntN(len(late))
@@ -66,7 +66,7 @@ func TestOrphanModel(t *testing.T) {
 					if rng.IntN(3) > 0 {
 						late = slices.Delete(late, i, i+1)
 					}
-					tell(a.from, a.of)
+					keepAlive(a.from, a.of)
 				}
 			case 5:
 				take()
@@ -77,15 +77,15 @@ func TestOrphanModel(t *testing.T) {
 		}
 		for range 10 {
 			for _, s := range sessions {
-				asked, _ := o.release(s, nil)
-				for len(asked) > 0 {
-					asked, _ = o.release(s, asked)
+				offered, _ := o.release(s, nil)
+				for len(offered) > 0 {
+					offered, _ = o.release(s, offered)
 				}
 			}
 		}
 		take()
 		if len(live) > 0 || len(o.orphans) > 0 {
-			t.Fatalf("round %d: %d orphans stay that nobody holds", round, len(live))
+			t.Fatalf("round %d: %d orphans remain that no session holds", round, len(live))
 		}
 	}
 }
@@ -102,18 +102,18 @@ func TestOrphansAreOfferedInBatches(t *testing.T) {
 	o.add(inos, []fs.SessionID{1})
 	seen := map[fs.Ino]bool{}
 	for range 4 {
-		asked, _ := o.release(1, nil)
-		for _, a := range asked {
+		offered, _ := o.release(1, nil)
+		for _, a := range offered {
 			seen[a.Ino] = true
 		}
 	}
 	if len(seen) != len(inos) {
-		t.Errorf("asked about %d of %d", len(seen), len(inos))
+		t.Errorf("%d of %d orphans were offered", len(seen), len(inos))
 	}
 	if again, _ := o.release(1, []fs.Orphan{{Ino: 1, Mark: 2}}); len(again) != 0 {
-		t.Errorf("who releases one is asked about %d others that were asked about before", len(again))
+		t.Errorf("after one release, %d orphans are offered again", len(again))
 	}
 	if again, _ := o.release(1, nil); len(again) != maxCandidates {
-		t.Errorf("the next heartbeat asks about %d", len(again))
+		t.Errorf("the next keep-alive is offered %d orphans", len(again))
 	}
 }

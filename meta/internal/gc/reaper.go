@@ -91,7 +91,7 @@ func (r *Reaper) Run(ctx context.Context) {
 			continue
 		}
 		if err := r.reapOrphans(ctx); err != nil && ctx.Err() == nil {
-			r.cfg.Logger.Debug("reaper will retry", "err", err)
+			r.cfg.Logger.Debug("deleting orphans failed, and will be retried", "err", err)
 			retry.Reset(retryDelay)
 		}
 	}

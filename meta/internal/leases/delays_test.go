@@ -20,17 +20,18 @@ func simulateDelaysAreReported(t *testing.T) {
 	r := k.Invalidate(other, []fs.Change{{Ino: 7}})
 	go func() {
 		time.Sleep(300 * time.Millisecond)
-		_, _, _ = k.Poll(t.Context(), slow, r.acks[0].upTo) // confirms, then blocks until the test ends
+		// confirms, then blocks until the test ends
+		_, _, _ = k.Poll(t.Context(), slow, r.acks[0].upTo)
 	}()
 	r.Wait(t.Context())
 	if worst, all := k.Delays(slow); worst != 300*time.Millisecond || all != worst {
-		t.Errorf("a change waited for it for %v, %v in all", worst, all)
+		t.Errorf("longest delay %v, total %v", worst, all)
 	}
 	if worst, all := k.Delays(other); worst != 0 || all != 0 {
-		t.Errorf("a change waited for who made it: %v, %v", worst, all)
+		t.Errorf("a change waited for its own session: %v, %v", worst, all)
 	}
 	time.Sleep(2 * time.Minute)
 	if worst, all := k.Delays(slow); worst != 0 || all != 300*time.Millisecond {
-		t.Errorf("two minutes later: %v, %v in all", worst, all)
+		t.Errorf("two minutes later: longest delay %v, total %v", worst, all)
 	}
 }

@@ -1,8 +1,9 @@
 // Package leases keeps the metadata caches of mounts coherent.
 //
-// A mount caches dentries and attributes under a lease of fs.KeptFor. The leader's Table tracks what
-// each lease holder may have cached. Before a change is acknowledged, the Table sends invalidations
-// to the other holders, and waits until each has confirmed them or its lease has expired.
+// A mount caches dentries and attributes under a lease of fs.KeptFor. The leader's Table tracks
+// what each lease holder may have cached. Before a change is acknowledged, the Table sends
+// invalidations to the other holders, and waits until each has confirmed them or its lease has
+// expired.
 //
 // A holder long-polls for invalidations (Table.Poll), renews its lease (Table.Renew) and reads
 // through Read. A writer calls Table.Invalidate once its change is visible, and then Pending.Wait.

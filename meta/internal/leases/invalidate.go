@@ -107,16 +107,16 @@ func (p *Pending) Wait(ctx context.Context) {
 	if len(p.acks) == 0 && !p.oldLeases {
 		return
 	}
-	late := time.NewTimer(time.Until(p.deadline))
-	defer late.Stop()
+	expired := time.NewTimer(time.Until(p.deadline))
+	defer expired.Stop()
 	for _, a := range p.acks {
 		from := time.Now()
-		goOn := p.waitFor(ctx, a, late.C)
+		more := p.waitFor(ctx, a, expired.C)
 		p.table.mu.Lock()
 		now := time.Now()
 		a.holder.delays.add(now.Sub(from), now)
 		p.table.mu.Unlock()
-		if !goOn {
+		if !more {
 			return
 		}
 	}
@@ -124,10 +124,10 @@ func (p *Pending) Wait(ctx context.Context) {
 		p.table.mu.Lock()
 		p.oldLeases = len(p.table.unclaimed) > 0
 		p.table.mu.Unlock()
-		look := time.NewTimer(5 * time.Millisecond)
+		poll := time.NewTimer(5 * time.Millisecond)
 		select {
-		case <-look.C:
-		case <-late.C:
+		case <-poll.C:
+		case <-expired.C:
 			return
 		case <-ctx.Done():
 			return
@@ -137,25 +137,25 @@ func (p *Pending) Wait(ctx context.Context) {
 
 // waitFor waits for one holder's confirmation. It returns false if the deadline has passed or ctx
 // has ended, so that the remaining holders need not be waited for.
-func (p *Pending) waitFor(ctx context.Context, a ack, late <-chan time.Time) bool {
+func (p *Pending) waitFor(ctx context.Context, a ack, expired <-chan time.Time) bool {
 	for {
 		p.table.mu.Lock()
-		settled, done := a.holder.progress, a.holder.confirmed >= a.upTo
+		progress, done := a.holder.progress, a.holder.confirmed >= a.upTo
 		p.table.mu.Unlock()
 		if done {
 			return true
 		}
 		select {
-		case <-settled:
+		case <-progress:
 		case <-a.holder.removed:
 			p.table.mu.Lock()
 			done := a.holder.confirmed >= a.upTo
 			p.table.mu.Unlock()
 			if !done { // the node has resigned, so no confirmation can arrive
-				<-late
+				<-expired
 				return false
 			}
-		case <-late:
+		case <-expired:
 			return false
 		case <-ctx.Done():
 			return false

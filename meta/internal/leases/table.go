@@ -36,7 +36,8 @@ type holder struct {
 	leaseEnd    time.Time           // when it stops using its cache, unless it renews
 	delays      delays
 
-	awaitedBy map[fs.SessionID]uint64 // by writer, the unconfirmed position that its changes wait for
+	// by writer, the unconfirmed position that its changes wait for
+	awaitedBy map[fs.SessionID]uint64
 
 	queue     []fs.Change   // invalidations from position confirmed on
 	next      uint64        // the position after the queue

@@ -24,8 +24,11 @@ func Read[T any](t *Table, id fs.SessionID, read func() (T, error), keys func(*T
 	return v, err
 }
 
+// InodeKey returns the key under which an inode's attributes are tracked.
 func (t *Table) InodeKey(ino fs.Ino) uint64 { return uint64(ino) * 0x9e3779b97f4a7c15 }
 
+// DentryKey returns the key under which a dentry is tracked. Keys may collide, which only causes
+// needless invalidations.
 func (t *Table) DentryKey(dir fs.Ino, name string) uint64 {
 	return maphash.String(t.seed, name) ^ t.InodeKey(dir)
 }

@@ -17,12 +17,12 @@ func TestHolderIsInvalidated(t *testing.T) {
 		do   func(k *Table, key []uint64) bool
 	}{
 		{"a read", true, func(k *Table, key []uint64) bool { return k.trackIfUnchanged(mine, k.position(), key) }},
-		{"a read that a change overtook", false, func(k *Table, key []uint64) bool {
+		{"a read that races with a change", false, func(k *Table, key []uint64) bool {
 			since := k.position()
 			k.Invalidate(other, change)
 			return k.trackIfUnchanged(mine, since, key)
 		}},
-		{"that, while another read goes on", false, func(k *Table, key []uint64) bool {
+		{"the same during another read", false, func(k *Table, key []uint64) bool {
 			since := k.position()
 			k.Invalidate(other, change)
 			defer k.trackAll(mine)()
@@ -38,10 +38,10 @@ func TestHolderIsInvalidated(t *testing.T) {
 			k := New()
 			k.register(mine)
 			if got := tt.do(k, []uint64{k.InodeKey(7)}); got != tt.keep {
-				t.Errorf("it may keep the answer: %v, want %v", got, tt.keep)
+				t.Errorf("the response may be cached: %v, want %v", got, tt.keep)
 			}
-			if told := k.Invalidate(other, change); tt.keep != (len(told.acks) == 1) {
-				t.Errorf("%d are told of the next change", len(told.acks))
+			if pending := k.Invalidate(other, change); tt.keep != (len(pending.acks) == 1) {
+				t.Errorf("the next change invalidates %d holders", len(pending.acks))
 			}
 		})
 	}
@@ -52,6 +52,6 @@ func TestHolderIsInvalidated(t *testing.T) {
 	k.register(mine)
 	done()
 	if reads := k.holders[mine].openReads; reads != 0 {
-		t.Errorf("a read of before the lead was lost counts as %d", reads)
+		t.Errorf("a read from the previous term leaves openReads at %d", reads)
 	}
 }

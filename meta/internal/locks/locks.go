@@ -57,6 +57,7 @@ type lockWaiter struct {
 	granted chan error // buffered
 }
 
+// New returns an empty table that accepts requests.
 func New() *Table {
 	return &Table{files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}}
 }
@@ -177,7 +178,7 @@ func lockRequest(op string, session fs.SessionID, l fs.Lock) (lockKey, heldLock,
 		h.start, h.end = 0, fs.MaxSize
 	}
 	if l.Type > fs.LockWrite || h.start < 0 || h.end < h.start {
-		return lockKey{}, h, fs.Errorf(op, fs.KindInvalid, "", "type %d of bytes %d to %d", l.Type, l.Start, l.End)
+		return lockKey{}, h, fs.Errorf(op, fs.KindInvalid, "", "invalid lock: type %d, bytes %d to %d", l.Type, l.Start, l.End)
 	}
 	return lockKey{l.Ino, l.Flock}, h, nil
 }

@@ -1,8 +1,8 @@
 // Package membership decides which nodes belong to the raft configuration, and which of them vote.
 //
 // Plan takes what the leader knows about every node and returns the next configuration changes. It
-// is pure: it knows neither raft nor the time. Package raftlog gathers its input and carries out the
-// steps. The goals are:
+// is pure: it knows neither raft nor the time. Package raftlog gathers its input and carries out
+// the steps. The goals are:
 //
 //   - one, three or five voters, each on its own host and spread over zones;
 //   - non-voters on further hosts, ready to replace a voter at once;
@@ -39,18 +39,20 @@ type Node struct {
 // StepKind is a kind of configuration change.
 type StepKind uint8
 
+// The kinds of step.
 const (
 	SetAddress  StepKind = iota // update a member's address
 	AddNonVoter                 // add a member that replicates but does not vote
-	Promote                     // it votes
-	Demote
-	Remove // remove a non-voter
+	Promote                     // make a non-voter a voter
+	Demote                      // make a voter a non-voter
+	Remove                      // remove a non-voter
 )
 
 func (k StepKind) String() string {
-	return [...]string{"move", "invite", "promote", "demote", "dismiss"}[k]
+	return [...]string{"set-address", "add-non-voter", "promote", "demote", "remove"}[k]
 }
 
+// Step is one configuration change.
 type Step struct {
 	Kind StepKind
 	Name string
@@ -90,13 +92,13 @@ func Plan(all []*Node) []Step {
 	if s := updateAddresses(all); len(s) > 0 {
 		return s
 	}
-	var now []*Node
+	var current []*Node
 	for _, m := range all {
 		if m.Voter {
-			now = append(now, m)
+			current = append(current, m)
 		}
 	}
-	if s := changeVoters(now, chooseVoters(all, now)); len(s) > 0 {
+	if s := changeVoters(current, chooseVoters(all, current)); len(s) > 0 {
 		return s
 	}
 	return changeNonVoters(all)
@@ -145,7 +147,7 @@ func evict(all []*Node, m *Node) []Step {
 
 // chooseVoters returns the nodes that should vote: the leader, and others on separate hosts, spread
 // over zones. It prefers current voters.
-func chooseVoters(all, now []*Node) []*Node {
+func chooseVoters(all, current []*Node) []*Node {
 	hosts, zones := map[string]bool{}, map[string]int{}
 	var fit, out []*Node
 	for _, m := range all {
@@ -155,7 +157,7 @@ func chooseVoters(all, now []*Node) []*Node {
 		}
 	}
 	if len(fit) == 0 { // the leader is leaving, and no node can take over yet
-		return now
+		return current
 	}
 	want := votersFor(len(hosts))
 	clear(hosts)
@@ -174,8 +176,8 @@ func chooseVoters(all, now []*Node) []*Node {
 		hosts[next.Host] = true
 		zones[next.Zone]++
 	}
-	if len(out) < len(now) && len(now)%2 == 1 && faultTolerance(out) <= faultTolerance(now) && allExpectedBack(now) {
-		return now // the missing voters will return, and fewer would tolerate no more failures
+	if len(out) < len(current) && len(current)%2 == 1 && faultTolerance(out) <= faultTolerance(current) && allExpectedBack(current) {
+		return current // the missing voters will return, and fewer would tolerate no more failures
 	}
 	return out
 }
@@ -204,18 +206,18 @@ func allExpectedBack(voters []*Node) bool {
 
 // changeVoters returns the steps from one set of voters to another, ordered so that fault tolerance
 // is as high as possible after each.
-func changeVoters(now, then []*Node) []Step {
+func changeVoters(current, target []*Node) []Step {
 	var lost, promote, demote []Step
-	for _, m := range now {
+	for _, m := range current {
 		switch {
-		case slices.Contains(then, m):
+		case slices.Contains(target, m):
 		case m.Up:
 			demote = append(demote, Step{Demote, m.Name, ""})
 		default:
 			lost = append(lost, Step{Demote, m.Name, ""})
 		}
 	}
-	for _, m := range then {
+	for _, m := range target {
 		if !m.Voter {
 			promote = append(promote, Step{Promote, m.Name, ""})
 		}

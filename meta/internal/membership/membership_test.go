@@ -32,7 +32,7 @@ func (w *world) voters() []*Node {
 func (w *world) apply(s Step) error {
 	m := w.find(s.Name)
 	if m == nil {
-		return fmt.Errorf("%v of nobody", s)
+		return fmt.Errorf("%v: no such node", s)
 	}
 	if s.Kind == SetAddress || s.Kind == AddNonVoter {
 		for _, o := range w.all {
@@ -51,7 +51,7 @@ func (w *world) apply(s Step) error {
 		m.Voter = false
 	case Remove:
 		if m.Voter {
-			return fmt.Errorf("%v of a voter", s)
+			return fmt.Errorf("%v: the node still votes", s)
 		}
 		m.InConfig, m.ConfigAddr = false, ""
 	}
@@ -89,7 +89,7 @@ func (w *world) converge(t *testing.T) (all []Step) {
 			m.Ready = m.InConfig && m.Up
 		}
 	}
-	t.Fatalf("it never ends: %v%s", all, w)
+	t.Fatalf("the plan does not converge: %v%s", all, w)
 	return nil
 }
 
@@ -108,30 +108,30 @@ func TestPlan(t *testing.T) {
 		m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, m.Addr
 		return m
 	}
-	away := func(m *Node) *Node { m.Up, m.Ready, m.Lost = false, false, true; return m }
+	lost := func(m *Node) *Node { m.Up, m.Ready, m.Lost = false, false, true; return m }
 	for _, c := range []struct {
 		name  string
 		nodes []*Node
 		want  string // names of the voters
 	}{
 		{"alone", []*Node{founder()}, "a"},
-		{"two are one and a copy", []*Node{founder(), node("b")}, "a"},
+		{"two nodes have one voter", []*Node{founder(), node("b")}, "a"},
 		{"three", []*Node{founder(), node("b"), node("c")}, "abc"},
-		{"four are three and a copy", []*Node{founder(), node("b"), node("c"), node("d")}, "abc"},
+		{"four nodes have three voters", []*Node{founder(), node("b"), node("c"), node("d")}, "abc"},
 		{"five", []*Node{founder(), node("b"), node("c"), node("d"), node("e")}, "abcde"},
 		{"eight", []*Node{founder(), node("b"), node("c"), node("d"), node("e"), node("f"), node("g"), node("h")}, "abcde"},
-		{"one is away and nobody else is there", []*Node{founder(), voter("b"), away(voter("c"))}, "abc"},
-		{"one is away and is replaced", []*Node{founder(), voter("b"), away(voter("c")), node("d")}, "abd"},
-		{"two of five are away", []*Node{founder(), voter("b"), voter("c"), away(voter("d")), away(voter("e"))}, "abc"},
-		{"one of five is away", []*Node{founder(), voter("b"), voter("c"), voter("d"), away(voter("e"))}, "abcde"},
+		{"one is lost, with no replacement", []*Node{founder(), voter("b"), lost(voter("c"))}, "abc"},
+		{"one is lost and is replaced", []*Node{founder(), voter("b"), lost(voter("c")), node("d")}, "abd"},
+		{"two of five are lost", []*Node{founder(), voter("b"), voter("c"), lost(voter("d")), lost(voter("e"))}, "abc"},
+		{"one of five is lost", []*Node{founder(), voter("b"), voter("c"), voter("d"), lost(voter("e"))}, "abcde"},
 		{"a leader died between the first promotion and the second", []*Node{founder(), voter("b")}, "a"},
-		{"and there is a third", []*Node{founder(), voter("b"), node("c")}, "abc"},
-		{"one was taken away for good", []*Node{founder(), voter("b"), func() *Node { m := away(voter("c")); m.Listed = false; return m }()}, "a"},
+		{"the same, with a third node", []*Node{founder(), voter("b"), node("c")}, "abc"},
+		{"one is lost and unlisted", []*Node{founder(), voter("b"), func() *Node { m := lost(voter("c")); m.Listed = false; return m }()}, "a"},
 		{"two on one host", []*Node{founder(), node("b"), func() *Node { m := node("c"); m.Host = "b"; return m }()}, "a"},
-		{"a machine was set up anew", []*Node{founder(), voter("b"), away(voter("c")), func() *Node { m := node("d"); m.Addr = "c:1"; return m }()}, "abd"},
-		{"the only voter is to go", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
-		{"the only node is to go", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }()}, "a"},
-		{"zones are spread over", []*Node{founder(), node("b"), node("c"), func() *Node { m := node("d"); m.Zone = "far"; return m }()}, "abd"},
+		{"a machine was reinstalled", []*Node{founder(), voter("b"), lost(voter("c")), func() *Node { m := node("d"); m.Addr = "c:1"; return m }()}, "abd"},
+		{"the only voter is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
+		{"the only node is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }()}, "a"},
+		{"voters are spread over zones", []*Node{founder(), node("b"), node("c"), func() *Node { m := node("d"); m.Zone = "far"; return m }()}, "abd"},
 	} {
 		w := &world{all: c.nodes}
 		steps := w.converge(t)

@@ -100,8 +100,8 @@ func (p *Writes) OwnView(base kv.Reader, session fs.SessionID) *View {
 	return &View{p: p, base: base, session: session, ownOnly: true}
 }
 
-// Foreign returns the last Tx of another session whose writes were read through the view, or 0. That
-// Tx must be committed before the result of the reads is returned to the session.
+// Foreign returns the last Tx of another session whose writes were read through the view, or 0.
+// That Tx must be committed before the result of the reads is returned to the session.
 func (v *View) Foreign() Gen { return v.foreign }
 
 // observe records that a key's pending value was read, and reports whether the view shows it.
@@ -136,8 +136,8 @@ func (v *View) Get(key []byte) ([]byte, bool, error) {
 
 // Scan implements kv.Reader.
 func (v *View) Scan(lo, hi []byte, reverse bool, fn func(k, val []byte) bool) error {
-	over, any := v.within(lo, hi)
-	if !any {
+	over, found := v.within(lo, hi)
+	if !found {
 		return v.base.Scan(lo, hi, reverse, fn)
 	}
 	return over.Scan(lo, hi, reverse, fn)

@@ -50,15 +50,15 @@ func TestViewVisibility(t *testing.T) {
 		}
 	}
 	if got := scan(&View{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
-		t.Errorf("everything accepted is %v", got)
+		t.Errorf("the full view has %v", got)
 	}
 	if got := scan(&View{p: p, base: base, session: 2, ownOnly: true}); !slices.Equal(got, []string{"a=base", "b=base", "d=base"}) {
-		t.Errorf("what session 2 was promised is %v", got)
+		t.Errorf("session 2's own view has %v", got)
 	}
 	first.Flush(base)
 	p.Drop(first, 1)
 	if got := scan(&View{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
-		t.Errorf("with the first applied it is %v", got)
+		t.Errorf("after the first Tx is applied, the view has %v", got)
 	}
 	if p.keys.Len() != 3 {
 		t.Errorf("%d keys are pending", p.keys.Len())

@@ -1,8 +1,9 @@
 // Package placement maintains the placement groups of a cluster, on the leader.
 //
-// A Placer collects the status reports of chunk servers (health.go). When a server's health changes,
-// and once a second, it computes which groups to create, close, repair or move, and commits the
-// changes (placer.go). The computation is the pure function plan (plan.go, rebalance.go, spare.go).
+// A Placer collects the status reports of chunk servers (health.go). When a server's health
+// changes, and once a second, it computes which groups to create, close, repair or move, and
+// commits the changes (placer.go). The computation is the pure function plan (plan.go,
+// rebalance.go, spare.go).
 //
 // Invariants:
 //

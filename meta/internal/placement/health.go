@@ -92,7 +92,7 @@ func (p *Placer) probe(id fs.ServerID) {
 // observe records trusted reports. If a server's health has changed, it wakes Run.
 func (p *Placer) observe(status []fs.ServerStatus) {
 	now := p.cfg.Clock()
-	turned := false
+	changed := false
 	p.mu.Lock()
 	slow := p.slowLocked(now)
 	for _, s := range status {
@@ -104,11 +104,11 @@ func (p *Placer) observe(status []fs.ServerStatus) {
 		}
 		p.reports[s.ID] = r
 		p.tracker.Observe(time.Unix(0, now), s)
-		turned = turned || !known || was != p.healthyLocked(s.ID, now)
+		changed = changed || !known || was != p.healthyLocked(s.ID, now)
 	}
-	turned = turned || !maps.Equal(slow, p.slowLocked(now))
+	changed = changed || !maps.Equal(slow, p.slowLocked(now))
 	p.mu.Unlock()
-	if turned {
+	if changed {
 		p.Kick()
 	}
 }
@@ -167,6 +167,7 @@ func (p *Placer) Status(id fs.ServerID) fs.ServerStatus {
 	return r.ServerStatus
 }
 
+// Score returns a server's health score, from 0 to 100.
 func (p *Placer) Score(id fs.ServerID) float64 {
 	return p.tracker.Score(time.Unix(0, p.cfg.Clock()), id)
 }

@@ -78,6 +78,7 @@ func (p *Placer) Lead() {
 	p.Kick()
 }
 
+// Kick wakes Run.
 func (p *Placer) Kick() {
 	select {
 	case p.work <- struct{}{}:
@@ -101,7 +102,7 @@ func (p *Placer) Run() {
 			continue
 		}
 		if err := p.place(p.ctx); err != nil && p.ctx.Err() == nil {
-			p.cfg.Logger.Warn("placement will retry", "err", err)
+			p.cfg.Logger.Warn("updating placement groups failed, and will be retried", "err", err)
 		}
 	}
 }
@@ -164,7 +165,7 @@ func (p *Placer) put(ctx context.Context, pg fs.PG, old []fs.PG) error {
 			}
 		}
 		if bits != 0 {
-			p.cfg.Logger.Info("placement group gets a new member", "pg", pg.ID, "members", pg.Members)
+			p.cfg.Logger.Info("replacing a member of a placement group", "pg", pg.ID, "members", pg.Members)
 			if err := p.markMissing(ctx, pg.ID, bits); err != nil {
 				return err
 			}

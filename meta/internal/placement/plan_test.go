@@ -95,11 +95,11 @@ func TestPlanFailureAndReturn(t *testing.T) {
 	pgs = evolve(t, pgs, scores(50, 0, 50), rng)
 	for _, p := range writable(pgs) {
 		if p.Scheme != (fs.Scheme{K: 1, M: 1}) || slices.Contains(p.Members, 2) {
-			t.Errorf("while 2 is sick: %+v", p)
+			t.Errorf("while 2 is unhealthy: %+v", p)
 		}
 	}
 	if len(writable(pgs)) != 2 {
-		t.Errorf("while 2 is sick there are %d groups", len(writable(pgs)))
+		t.Errorf("while 2 is unhealthy there are %d groups", len(writable(pgs)))
 	}
 	if got := writable(evolve(t, pgs, scores(50, 0, 0), rng)); len(got) != 0 {
 		t.Errorf("with one of three left, data would have no redundancy: %+v", got)
@@ -119,7 +119,7 @@ func TestPlanReplacesLost(t *testing.T) {
 	rng := testkit.Rand(t)
 	pgs := evolve(t, nil, scores(50, 50, 50), rng)
 	if got := evolve(t, pgs, scores(50, -1, 50), rng); !slices.ContainsFunc(got, func(p fs.PG) bool { return slices.Contains(p.Members, 2) }) {
-		t.Error("a lost member was dropped with nobody to take its place")
+		t.Error("a lost member was dropped without a replacement")
 	}
 	after := evolve(t, pgs, scores(50, -1, 50, 50), rng)
 	for i, p := range writable(pgs) {

@@ -35,7 +35,7 @@ func settle(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand
 				continue
 			}
 			if pg.Writable {
-				t.Errorf("group %d moves and is written: %+v", pg.ID, pg)
+				t.Errorf("group %d is writable while it moves: %+v", pg.ID, pg)
 			}
 			moving++
 			pg.Members, pg.Next = pg.Next, nil
@@ -49,7 +49,7 @@ func settle(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand
 			return pgs
 		}
 	}
-	t.Fatalf("the groups never come to rest: %+v", pgs)
+	t.Fatalf("the groups never stop moving: %+v", pgs)
 	return nil
 }
 
@@ -86,7 +86,7 @@ func TestRebalanceAfterHostsJoin(t *testing.T) {
 		pgs := settle(t, nil, hostsWithDisks(c.before...), rng)
 		pgs = settle(t, pgs, hostsWithDisks(c.after...), rng)
 		if n := endangered(pgs, hostsWithDisks(c.after...)); n > 0 {
-			t.Errorf("%v, then %v: %d groups would lose data with a box: %+v", c.before, c.after, n, pgs)
+			t.Errorf("%v, then %v: %d groups would lose data with one host: %+v", c.before, c.after, n, pgs)
 		}
 		if len(writable(pgs)) == 0 {
 			t.Errorf("%v, then %v: nothing can be written", c.before, c.after)
@@ -113,7 +113,7 @@ func TestDrain(t *testing.T) {
 		for _, pg := range settle(t, pgs, servers, rng) {
 			for _, m := range pg.Members {
 				if servers[m-1].Info.Draining {
-					t.Errorf("%v: group %+v is still on what is drained", disks, pg)
+					t.Errorf("%v: group %+v is still on a draining server", disks, pg)
 				}
 			}
 		}

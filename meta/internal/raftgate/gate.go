@@ -124,7 +124,7 @@ func (g *Gate) deliver(rpc raft.RPC) {
 			caller <- r
 			return
 		case beat := <-g.heartbeats:
-			if !g.answer(beat, term) {
+			if !g.tryFastPath(beat, term) {
 				caller <- <-response
 				g.send(g.toRaft, beat)
 				return
@@ -135,7 +135,7 @@ func (g *Gate) deliver(rpc raft.RPC) {
 
 // tryFastPath handles a heartbeat outside the main loop if that changes neither term nor state, and
 // reports whether it did.
-func (g *Gate) answer(beat raft.RPC, term uint64) bool {
+func (g *Gate) tryFastPath(beat raft.RPC, term uint64) bool {
 	g.mu.Lock()
 	handle := g.fastPath
 	g.mu.Unlock()

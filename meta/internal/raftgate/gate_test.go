@@ -59,17 +59,17 @@ func TestHeartbeatBypassesMainLoopOnlyIfHarmless(t *testing.T) {
 					m.requests <- write
 					write = <-g.Consumer()
 				}
-				beat, answered := request(c.beat, 0)
+				beat, responded := request(c.beat, 0)
 				go m.heartbeat(beat)
 				synctest.Wait()
-				if bypassed := len(answered) == 1; bypassed != c.bypasses {
-					t.Errorf("answered beside the main loop: %v, want %v", bypassed, c.bypasses)
+				if bypassed := len(responded) == 1; bypassed != c.bypasses {
+					t.Errorf("handled outside the main loop: %v, want %v", bypassed, c.bypasses)
 				}
 				if c.writing > 0 {
 					write.Respond(nil, nil)
 					<-written
 				}
-				if len(answered) == 0 && (<-g.Consumer()).Command != beat.Command {
+				if len(responded) == 0 && (<-g.Consumer()).Command != beat.Command {
 					t.Error("the main loop did not get the heartbeat")
 				}
 			})

@@ -40,60 +40,61 @@ func (a *admission) Follows(term uint64) bool {
 
 // Admit implements raftgate.Host. Requests of former leaders are left to raft, which refuses them.
 func (a *admission) Admit(rpc raft.RPC) bool {
-	switch q := rpc.Command.(type) {
+	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		return q.Term < a.l.term.Load() || a.admitEntries(rpc, q)
+		return req.Term < a.l.term.Load() || a.admitEntries(rpc, req)
 	case *raft.InstallSnapshotRequest:
-		return q.Term < a.l.term.Load() || a.admitSnapshot(rpc, q)
+		return req.Term < a.l.term.Load() || a.admitSnapshot(rpc, req)
 	}
 	return true
 }
 
-func (a *admission) admitEntries(rpc raft.RPC, q *raft.AppendEntriesRequest) bool {
+func (a *admission) admitEntries(rpc raft.RPC, req *raft.AppendEntriesRequest) bool {
 	l := a.l
-	if q.PrevLogEntry == 0 && len(q.Entries) == 0 {
+	if req.PrevLogEntry == 0 && len(req.Entries) == 0 {
 		return true // a heartbeat
 	}
-	if err := l.checkHistory(q); err != nil {
+	if err := l.checkHistory(req); err != nil {
 		rpc.Respond(&raft.AppendEntriesResponse{}, err)
 		go l.host.Fail(err)
 		return false
 	}
-	if l.diverged.Load() && q.Term == l.term.Load() && !time.Now().Before(a.acceptEntriesUntil) {
-		if q.PrevLogEntry > 0 { // claim to have no log, so that the leader sends a snapshot
-			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: q.Term}, nil)
+	if l.diverged.Load() && req.Term == l.term.Load() && !time.Now().Before(a.acceptEntriesUntil) {
+		if req.PrevLogEntry > 0 { // claim to have no log, so that the leader sends a snapshot
+			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: req.Term}, nil)
 			return false
 		}
-		a.acceptEntriesUntil = time.Now().Add(time.Minute) // a leader of release 10a41b0 replays its log
+		// a leader of release 10a41b0 replays its log
+		a.acceptEntriesUntil = time.Now().Add(time.Minute)
 	}
 	// A leader that missed the response to the first entries after a snapshot sends them again.
 	// Raft looks for their predecessor only in the log, and would reject them forever.
-	if q.PrevLogEntry == l.snaps.LastIndex() && l.hasEntry(q.PrevLogEntry, q.PrevLogTerm) {
-		q.PrevLogEntry, q.PrevLogTerm = 0, 0
+	if req.PrevLogEntry == l.snaps.LastIndex() && l.hasEntry(req.PrevLogEntry, req.PrevLogTerm) {
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0
 	}
 	return true
 }
 
 // admitSnapshot withholds a snapshot from raft if this member has entries beyond it. Raft would
 // drop those although it has acknowledged them, and panic when they are committed.
-func (a *admission) admitSnapshot(rpc raft.RPC, q *raft.InstallSnapshotRequest) bool {
+func (a *admission) admitSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) bool {
 	l := a.l
 	last, err := l.lastIndex()
-	if err == nil && last <= q.LastLogIndex {
+	if err == nil && last <= req.LastLogIndex {
 		return true
 	}
-	has := l.hasEntry(q.LastLogIndex, q.LastLogTerm)
+	has := l.hasEntry(req.LastLogIndex, req.LastLogTerm)
 	if err == nil && !has {
-		if l.snaps.LastIndex() <= q.LastLogIndex {
+		if l.snaps.LastIndex() <= req.LastLogIndex {
 			return true // the rest of the log is from a deposed leader
 		}
-		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", q.LastLogIndex)
+		err = fmt.Errorf("the snapshot ends at entry %d, and this node has a later one", req.LastLogIndex)
 	}
 	// The leader may need this member to commit the entries that the next snapshot must have.
 	a.acceptEntriesUntil = time.Now().Add(l.cfg.Election)
 	go func() {
 		_, unread := io.Copy(io.Discard, rpc.Reader)
-		response := &raft.InstallSnapshotResponse{RPCHeader: raftHeader, Term: q.Term, Success: has}
+		response := &raft.InstallSnapshotResponse{RPCHeader: raftHeader, Term: req.Term, Success: has}
 		rpc.Respond(response, errors.Join(err, unread))
 	}()
 	return false
@@ -119,9 +120,9 @@ func (l *Log) hasEntry(index, term uint64) bool {
 // checkHistory compares a leader's entries with those that this member has at the same indexes.
 // Raft guarantees that a leader has every committed entry, and that an index and a term identify an
 // entry, but only as long as no member forgets what it has stored.
-func (l *Log) checkHistory(q *raft.AppendEntriesRequest) error {
+func (l *Log) checkHistory(req *raft.AppendEntriesRequest) error {
 	last, err := l.wal.LastIndex()
-	for _, theirs := range q.Entries {
+	for _, theirs := range req.Entries {
 		if err != nil || theirs.Index > last {
 			break
 		}
@@ -134,7 +135,7 @@ func (l *Log) checkHistory(q *raft.AppendEntriesRequest) error {
 			forked = ours.Type != theirs.Type || !bytes.Equal(ours.Data, theirs.Data)
 		}
 		if forked {
-			return &ForkError{Leader: string(q.Addr), Index: theirs.Index}
+			return &ForkError{Leader: string(req.Addr), Index: theirs.Index}
 		}
 	}
 	return err

@@ -58,10 +58,10 @@ func TestSnapshotNeverDropsAcknowledgedEntries(t *testing.T) {
 		{"a new member", 0, 0, 0, 10, 2, "installed"},
 		{"the log ends before", 3, 4, 9, 10, 2, "installed"},
 		{"the log ends with it", 3, 4, 10, 10, 2, "installed"},
-		{"the log goes on", 3, 4, 11, 10, 2, "acknowledged"},
-		{"the log goes on as a former leader had it", 3, 4, 11, 10, 3, "installed"},
-		{"the same once more", 10, 0, 0, 10, 2, "installed"},
-		{"the same once more, after entries", 10, 11, 12, 10, 2, "acknowledged"},
+		{"the log continues", 3, 4, 11, 10, 2, "acknowledged"},
+		{"the log continues with a deposed leader's entries", 3, 4, 11, 10, 3, "installed"},
+		{"the same snapshot again", 10, 0, 0, 10, 2, "installed"},
+		{"the same snapshot again, after entries", 10, 11, 12, 10, 2, "acknowledged"},
 		{"an older one", 11, 0, 0, 10, 2, "refused"},
 	} {
 		a := &admission{l: memLogOf(t, c.covered, c.first, c.last)}

@@ -89,7 +89,8 @@ func (c *configTracker) truncated(from uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stored >= from {
-		c.stored = 0 // trust the next committed configuration, even an older one, or raft's on election
+		// trust the next committed configuration, even an older one, or raft's on election
+		c.stored = 0
 	}
 }
 

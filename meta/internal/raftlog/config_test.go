@@ -31,11 +31,11 @@ func TestConfigTracker(t *testing.T) {
 	if err := c.storing(5, two); err != nil {
 		t.Fatal(err)
 	}
-	want("another votes as soon as it is written", false)
+	want("a second voter is being written", false)
 	c.committed(1, one)
 	want("an older configuration is committed", false)
 	if again := openConfigTracker(d, "a"); again.soleVoter.Load() {
-		t.Error("after a restart it believes to be alone")
+		t.Error("after a restart it counts as the only voter")
 	}
 	c.truncated(5)
 	if err := c.elected(one); err != nil {
@@ -43,7 +43,7 @@ func TestConfigTracker(t *testing.T) {
 	}
 	want("the entry was not written", true)
 	if again := openConfigTracker(d, "a"); !again.soleVoter.Load() {
-		t.Error("after another restart it believes to have company")
+		t.Error("after another restart it does not count as the only voter")
 	}
 	if err := c.storing(6, two); err != nil {
 		t.Fatal(err)
@@ -51,9 +51,9 @@ func TestConfigTracker(t *testing.T) {
 	if err := c.storing(7, one); err != nil {
 		t.Fatal(err)
 	}
-	want("the other one votes until it is committed that it does not", false)
+	want("the removal of the second voter is not committed yet", false)
 	c.committed(7, one)
-	want("then", true)
+	want("the removal is committed", true)
 }
 
 // TestReceivedConfiguration checks that a member learns the voters from a snapshot alone.

@@ -44,16 +44,16 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // applyFailed handles an entry that the host cannot make sense of, presumably because a newer
 // release wrote it. A single voter stops. Any other member stalls: it applies nothing more and does
-// not lead, but it keeps its log and its vote, so that the cluster still tolerates a failure. A newer
-// release that opens the directory continues where this one stalled.
+// not lead, but it keeps its log and its vote, so that the cluster still tolerates a failure. A
+// newer release that opens the directory continues where this one stalled.
 func (l *Log) applyFailed(err error) {
 	if l.SoleVoter() {
 		l.host.Fail(err)
 		return
 	}
-	err = fs.E("metadata", fs.KindUnavailable, l.cfg.Name, fmt.Errorf("%w; run the release on this node that the others run", err))
+	err = fs.E("metadata", fs.KindUnavailable, l.cfg.Name, fmt.Errorf("%w; upgrade this node to the release that the other members run", err))
 	l.stalled.Store(&err)
-	l.cfg.Logger.Error("this node does not understand what the others wrote: it follows no longer, and votes on", "err", err)
+	l.cfg.Logger.Error("cannot apply a log entry; this node still votes, but applies nothing more and will not lead", "err", err)
 }
 
 // applyError returns why committed entries no longer reach the store, or nil if they do.
@@ -85,7 +85,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		err = f.l.resynced()
 	}
 	if err != nil {
-		f.l.host.Fail(fmt.Errorf("restoring a snapshot: %w", err)) // the store may be closed
+		f.l.host.Fail(fmt.Errorf("restoring a raft snapshot: %w", err)) // the store may be closed
 	}
 	return err
 }

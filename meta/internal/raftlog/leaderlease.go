@@ -32,9 +32,11 @@ type leaderLease struct {
 
 	mu     sync.Mutex
 	self   raft.ServerID
-	voters []raft.ServerID             // from the newest configuration in the log
-	term   uint64                      // the term that this node has adopted
-	acked  map[raft.ServerID]time.Time // acked holds, for each member, when the latest request that it accepted in this term was sent. It is nil if the lease is waived.
+	voters []raft.ServerID // from the newest configuration in the log
+	term   uint64          // the term that this node has adopted
+	// acked holds, for each member, when the latest request that it accepted in this term was sent.
+	// It is nil if the lease is waived.
+	acked map[raft.ServerID]time.Time
 	// confirmed is the latest time after which a quorum is known to have followed in this term.
 	confirmed time.Time
 	advanced  chan struct{} // closed when confirmed advances; nil if no caller waits

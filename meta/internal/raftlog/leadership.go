@@ -178,12 +178,16 @@ func (l *Log) VerifyLeader(ctx context.Context) error {
 	return ErrNotLeader
 }
 
+// SoleMember reports whether this node is the only member, so that no other node reads its log.
 func (l *Log) SoleMember() bool { return l.members.soleMember.Load() }
 
+// SoleVoter reports whether this node is the only voter, so that an entry on its disk is committed.
 func (l *Log) SoleVoter() bool { return l.members.soleVoter.Load() }
 
+// HasLease reports whether no other node can lead now, so that VerifyLeader is unnecessary.
 func (l *Log) HasLease() bool { return l.SoleVoter() || l.members.lease.valid() }
 
+// Leader returns the leader, if it is known, and the names of all members.
 func (l *Log) Leader() (Peer, []string) {
 	addr, id := l.raft.LeaderWithID()
 	var peers []string
@@ -207,4 +211,5 @@ func (l *Log) PreviousLeaderEnd() time.Time {
 	return now
 }
 
+// Position returns the current term and the commit index.
 func (l *Log) Position() (term, commit uint64) { return l.raft.CurrentTerm(), l.raft.CommitIndex() }

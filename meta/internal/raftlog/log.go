@@ -86,8 +86,8 @@ type Config struct {
 	Retention                           uint64
 	RetainBytes, SnapshotBytes, Reserve int64
 
-	// LocalOnly reports whether an entry is unfit for other members. Once a raft snapshot covers such
-	// an entry, they are sent the snapshot instead.
+	// LocalOnly reports whether an entry is unfit for other members. Once a raft snapshot covers
+	// such an entry, they are sent the snapshot instead.
 	LocalOnly func(data []byte) bool
 	// BeforeSync is called before each fsync of the log, so that tests can hold it up.
 	BeforeSync func()
@@ -201,9 +201,10 @@ func (l *Log) Halt() {
 		return // raft was never started
 	}
 	l.shutdown()
-	go l.transport.Close() //nolint:errcheck // others notice at once
+	go l.transport.Close() // others notice at once
 }
 
+// Close transfers the leadership if it can, and stops the log. The Host is not called afterwards.
 func (l *Log) Close() error {
 	l.HandOver()
 	err := l.shutdown().Error()

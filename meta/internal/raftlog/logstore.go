@@ -19,11 +19,11 @@ type logStore struct {
 }
 
 // StoreLog implements raft.LogStore.
-func (c logStore) StoreLog(log *raft.Log) error { return c.StoreLogs([]*raft.Log{log}) }
+func (s logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. It skips the entries that were written directly.
-func (c logStore) StoreLogs(logs []*raft.Log) error {
-	l := c.l
+func (s logStore) StoreLogs(logs []*raft.Log) error {
+	l := s.l
 	logs, err := l.direct.adopt(logs)
 	if err != nil {
 		go l.host.Fail(err)
@@ -42,8 +42,8 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 		}
 		changed = true
 	}
-	besides := l.canSyncAsync(logs)
-	if err := l.write(logs, !besides); err != nil {
+	async := l.canSyncAsync(logs)
+	if err := l.write(logs, !async); err != nil {
 		l.members.truncated(logs[0].Index)
 		if !errors.Is(err, fs.KindNoSpace) {
 			go l.host.Fail(fmt.Errorf("the log can't be written: %w", err))
@@ -53,7 +53,7 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 	if changed {
 		l.resumeDirectWrites()
 	}
-	if besides {
+	if async {
 		l.done.Go(func() { _ = l.sync(logs[len(logs)-1].Index) }) // an error stops the node
 	}
 	return nil
@@ -62,12 +62,12 @@ func (c logStore) StoreLogs(logs []*raft.Log) error {
 // GetLog implements raft.LogStore. On the leader it hides the first entry and Config.LocalOnly
 // entries once a snapshot covers them, so that raft sends the snapshot instead. The outcome of a Tx
 // depends on the release that executes it, and a log may be from any earlier release.
-func (c logStore) GetLog(index uint64, log *raft.Log) error {
-	if err := c.Log.GetLog(index, log); err != nil || index > c.l.snaps.LastIndex() {
+func (s logStore) GetLog(index uint64, log *raft.Log) error {
+	if err := s.Log.GetLog(index, log); err != nil || index > s.l.snaps.LastIndex() {
 		return err
 	}
-	txs := log.Type == raft.LogCommand && c.l.cfg.LocalOnly(log.Data)
-	if r := c.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
+	txs := log.Type == raft.LogCommand && s.l.cfg.LocalOnly(log.Data)
+	if r := s.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
 		return raft.ErrLogNotFound
 	}
 	return nil
@@ -78,7 +78,8 @@ func (l *Log) write(logs []*raft.Log, wait bool) error {
 	l.watchdog.begin()
 	defer l.watchdog.end()
 	err := l.wal.Write(logs)
-	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() { // an error would end the term, and reads with it
+	// an error would end the term, and reads with it
+	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {
 		err = l.wal.Write(logs)
 	}
 	if err == nil && wait {
@@ -98,19 +99,19 @@ func (l *Log) write(logs []*raft.Log, wait bool) error {
 
 // DeleteRange implements raft.LogStore. Raft keeps only a fixed number of entries behind a
 // snapshot, so the range is shortened to retain those that lagging members need.
-func (c logStore) DeleteRange(first, last uint64) error {
-	end, err := c.Log.LastIndex()
+func (s logStore) DeleteRange(first, last uint64) error {
+	end, err := s.Log.LastIndex()
 	if err != nil {
 		return err
 	}
 	if last < end { // compaction, not truncation
-		if last = min(last, c.l.lastUnneeded()); last < first {
+		if last = min(last, s.l.lastUnneeded()); last < first {
 			return nil
 		}
 	} else {
-		c.l.members.truncated(first)
+		s.l.members.truncated(first)
 	}
-	return c.Log.DeleteRange(first, last)
+	return s.Log.DeleteRange(first, last)
 }
 
 // lastUnneeded returns the index of the last entry that need not be retained for other members.

@@ -16,13 +16,13 @@ func TestLogRetention(t *testing.T) {
 	want := func(what string, last uint64) {
 		t.Helper()
 		if got := l.lastUnneeded(); got != last {
-			t.Errorf("%s: entries up to %d may go, not %d", what, got, last)
+			t.Errorf("%s: entries up to %d may be deleted, want %d", what, got, last)
 		}
 	}
 	for i := uint64(1); i <= 100; i++ {
 		l.tail.add(i, 10)
 	}
-	want("members that are away", 84) // 16 entries are retained
+	want("unreachable members", 84) // 16 entries are retained
 	l.members.soleMember.Store(true)
 	want("alone", all)
 	l.members.soleMember.Store(false)
@@ -31,7 +31,7 @@ func TestLogRetention(t *testing.T) {
 	l.transport.updateFollower("c", func(f *follower) { f.sendingSnapshot = 30 })
 	want("a member that is being sent a snapshot", 30)
 	l.transport.updateFollower("d", func(f *follower) { f.lastIndex = 2 })
-	want("a member that was never heard", 30)
+	want("a member that never responded", 30)
 	for i := uint64(101); i <= 1000; i++ {
 		l.tail.add(i, 10)
 	}

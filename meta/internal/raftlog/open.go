@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
-// Start opens the log and starts raft. The caller then calls Run, and finally Close. If Start fails,
-// the Log is closed.
+// Start opens the log and starts raft. The caller then calls Run, and finally Close. If Start
+// fails, the Log is closed.
 func (l *Log) Start() error {
 	if err := l.openStores(); err != nil {
 		return err
@@ -36,17 +36,17 @@ func (l *Log) openStores() (err error) {
 }
 
 func (l *Log) openWAL() (err error) {
-	lone := !l.members.shared
+	soleVoter := !l.members.shared
 	if err := datadir.RecoverReplace(l.dir.FS, "wal"); err != nil {
 		return err
 	}
 	if l.walDir, err = l.dir.OpenSub("wal"); err != nil {
 		return err
 	}
-	if l.wal, err = wal.Open(l.walDir, wal.Options{}); fs.KindOf(err) == fs.KindCorrupt && lone {
+	if l.wal, err = wal.Open(l.walDir, wal.Options{}); fs.KindOf(err) == fs.KindCorrupt && soleVoter {
 		err = l.repairWAL(err)
 	}
-	if err == nil && lone {
+	if err == nil && soleVoter {
 		err = l.coverStore()
 	}
 	if err == nil {

@@ -15,12 +15,13 @@ import (
 // heartbeats but no entries for the rest of the term, and the leader could not shut down.
 type pipeline struct {
 	raft.AppendPipeline
-	durable, spread func() uint64                     // see transport
-	onAck           func(term uint64, sent time.Time) // called for each request that the member accepts
-	thrift          thrift
-	responses       chan raft.AppendFuture
-	once            sync.Once
-	closed          chan struct{}
+	durable, quorumIndex func() uint64 // see transport
+	// called for each request that the member accepts
+	onAck     func(term uint64, sent time.Time)
+	throttle  throttle
+	responses chan raft.AppendFuture
+	once      sync.Once
+	closed    chan struct{}
 
 	// The commit index that was last sent, and when. Owned by the sending goroutine.
 	sentCommit   uint64
@@ -35,60 +36,60 @@ const commitIndexInterval = 20 * time.Millisecond
 // even if commitIndexInterval has not passed.
 const commitIndexLag = 16
 
-func newPipeline(p raft.AppendPipeline, durable, spread func() uint64, followed func(uint64, time.Time)) *pipeline {
-	l := &pipeline{AppendPipeline: p, durable: durable, spread: spread, onAck: followed, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
-	go l.forwardResponses()
-	return l
+func newPipeline(inner raft.AppendPipeline, durable, quorumIndex func() uint64, onAck func(uint64, time.Time)) *pipeline {
+	p := &pipeline{AppendPipeline: inner, durable: durable, quorumIndex: quorumIndex, onAck: onAck, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	go p.forwardResponses()
+	return p
 }
 
 // forwardResponses forwards the responses in order. Few can pile up unread, because raft soon
 // closes a pipeline that it no longer reads.
-func (l *pipeline) forwardResponses() {
+func (p *pipeline) forwardResponses() {
 	var waiting []raft.AppendFuture
 	for {
 		var to chan raft.AppendFuture
 		var next raft.AppendFuture
 		if len(waiting) > 0 {
-			to, next = l.responses, waiting[0]
+			to, next = p.responses, waiting[0]
 		}
 		select {
-		case f := <-l.AppendPipeline.Consumer():
-			if q, a := f.Request(), f.Response(); a.Success && a.Term == q.Term {
-				l.onAck(q.Term, f.Start())
+		case f := <-p.AppendPipeline.Consumer():
+			if req, resp := f.Request(), f.Response(); resp.Success && resp.Term == req.Term {
+				p.onAck(req.Term, f.Start())
 			}
 			if sent := f.Request().Entries; len(sent) > 0 {
-				l.thrift.answered(sent[0].Index > l.spread())
+				p.throttle.observe(sent[0].Index > p.quorumIndex())
 			}
 			waiting = append(waiting, f)
 		case to <- next:
 			waiting = waiting[1:]
-		case <-l.closed:
+		case <-p.closed:
 			return
 		}
 	}
 }
 
 // AppendEntries implements raft.AppendPipeline.
-func (l *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	now := time.Now()
-	if len(q.Entries) == 0 || q.LeaderCommitIndex >= l.sentCommit+commitIndexLag || now.Sub(l.sentCommitAt) > commitIndexInterval {
-		l.sentCommit, l.sentCommitAt = min(q.LeaderCommitIndex, l.durable()), now
+	if len(req.Entries) == 0 || req.LeaderCommitIndex >= p.sentCommit+commitIndexLag || now.Sub(p.sentCommitAt) > commitIndexInterval {
+		p.sentCommit, p.sentCommitAt = min(req.LeaderCommitIndex, p.durable()), now
 	}
-	q.LeaderCommitIndex = l.sentCommit
-	catchesUp := len(q.Entries) == maxAppend
-	pause := len(q.Entries) > 0 && !catchesUp && l.thrift.pauses(now)
-	f, err := l.AppendPipeline.AppendEntries(q, a)
-	if err == nil && pause { // raft puts the next request together after this
-		time.Sleep(thriftPause)
+	req.LeaderCommitIndex = p.sentCommit
+	catchingUp := len(req.Entries) == maxAppend
+	pause := len(req.Entries) > 0 && !catchingUp && p.throttle.shouldPause(now)
+	f, err := p.AppendPipeline.AppendEntries(req, resp)
+	if err == nil && pause { // raft assembles the next request after this returns
+		time.Sleep(throttlePause)
 	}
 	return f, err
 }
 
 // Consumer implements raft.AppendPipeline.
-func (l *pipeline) Consumer() <-chan raft.AppendFuture { return l.responses }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close implements raft.AppendPipeline.
-func (l *pipeline) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.AppendPipeline.Close()
+func (p *pipeline) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return p.AppendPipeline.Close()
 }

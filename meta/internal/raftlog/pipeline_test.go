@@ -71,11 +71,11 @@ func TestPipelineSendDoesNotBlockAfterRejection(t *testing.T) {
 			t.Fatal(err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("sending waits for somebody who reads the answers")
+		t.Fatal("sending blocks until the responses are read")
 	}
 	for i := range uint64(n) {
 		if f := <-p.Consumer(); f.Response().Term != i+1 {
-			t.Errorf("answer %d is that to request %d", i+1, f.Response().Term)
+			t.Errorf("response %d belongs to request %d", i+1, f.Response().Term)
 		}
 	}
 	if err := p.Close(); err != nil {

@@ -19,9 +19,9 @@ import (
 //   - the warnings of a single voter, which elects itself at every start;
 //   - raft's many messages about unreachable members, which the node reports in its own way;
 //   - repetitions of a message within a minute.
-func newRaftLogger(to *slog.Logger, lone func() bool) hclog.Logger {
+func newRaftLogger(to *slog.Logger, soleVoter func() bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
-	l.RegisterSink(&raftSink{to: to, soleVoter: lone, lastLogged: map[string]time.Time{}})
+	l.RegisterSink(&raftSink{to: to, soleVoter: soleVoter, lastLogged: map[string]time.Time{}})
 	return l
 }
 
@@ -68,8 +68,10 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 			to = slog.LevelDebug
 		}
 	}
-	if slices.Contains(args, any(raft.ErrLogNotFound)) || // a new or lagging member gets a snapshot instead
-		slices.Contains(args, any(raft.ErrLeadershipTransferInProgress)) { // the refused operation is retried
+	// a new or lagging member gets a snapshot instead
+	if slices.Contains(args, any(raft.ErrLogNotFound)) ||
+		// the refused operation is retried
+		slices.Contains(args, any(raft.ErrLeadershipTransferInProgress)) {
 		to = slog.LevelDebug
 	}
 	if to > slog.LevelDebug && !s.allow(msg) {

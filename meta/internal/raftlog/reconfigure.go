@@ -53,35 +53,35 @@ type reconfigurer struct {
 
 // reconfigureInterval returns how often reconcile runs: often enough to observe Config.Stable to
 // within a tenth.
-func (o *Config) reconfigureInterval() time.Duration {
-	return min(max(o.Stable/10, 10*time.Millisecond), time.Second)
+func (c *Config) reconfigureInterval() time.Duration {
+	return min(max(c.Stable/10, 10*time.Millisecond), time.Second)
 }
 
 // reconcile updates the members' addresses from Config.Peers. On the leader it also makes the next
 // configuration changes.
-func (e *reconfigurer) reconcile() {
-	l := e.l
+func (r *reconfigurer) reconcile() {
+	l := r.l
 	list := l.cfg.Peers()
-	today := map[raft.ServerID]raft.ServerAddress{}
+	addresses := map[raft.ServerID]raft.ServerAddress{}
 	for _, c := range list {
 		if c.Addr != "" {
-			today[raft.ServerID(c.Name)] = raft.ServerAddress(c.Addr)
+			addresses[raft.ServerID(c.Name)] = raft.ServerAddress(c.Addr)
 		}
 	}
-	l.transport.setAddresses(today)
+	l.transport.setAddresses(addresses)
 	self := slices.ContainsFunc(list, func(c Candidate) bool { return c.Name == l.cfg.Name })
 	if !self || !l.host.Leads() { // a list without this node is incomplete
-		*e = reconfigurer{l: l}
+		*r = reconfigurer{l: l}
 		return
 	}
-	all := e.members(list)
+	all := r.members(list)
 	leaves := slices.ContainsFunc(all, func(m *membership.Node) bool { return m.Self && m.Leaving })
 	for _, s := range membership.Plan(all) {
 		if leaves && s.Name == l.cfg.Name {
 			continue // left to the next leader
 		}
-		if err := e.apply(s); err != nil {
-			l.cfg.Logger.Warn("a change of the metadata's members failed; it is tried again", "change", s.Kind.String(), "node", s.Name, "err", err)
+		if err := r.apply(s); err != nil {
+			l.cfg.Logger.Warn("metadata membership change failed, and will be retried", "change", s.Kind.String(), "node", s.Name, "err", err)
 			return
 		}
 	}
@@ -89,28 +89,28 @@ func (e *reconfigurer) reconcile() {
 		return // the successor may still have to catch up
 	}
 	if err := l.requestTransfer(); err != nil {
-		l.cfg.Logger.Warn("this node is to be taken out and cannot hand over the lead; it is tried again", "err", err)
+		l.cfg.Logger.Warn("this node is being removed, but cannot transfer the leadership; it will retry", "err", err)
 	}
 }
 
 // members combines the candidates, the configuration and the transport's observations.
-func (e *reconfigurer) members(list []Candidate) []*membership.Node {
-	l, now := e.l, time.Now()
+func (r *reconfigurer) members(list []Candidate) []*membership.Node {
+	l, now := r.l, time.Now()
 	commit := l.raft.CommitIndex()
-	if now.Sub(e.marked) > l.transport.maxSilence {
-		e.mark, e.next, e.marked = e.next, commit, now
-		if e.mark == 0 {
-			e.mark = commit
+	if now.Sub(r.marked) > l.transport.maxSilence {
+		r.mark, r.next, r.marked = r.next, commit, now
+		if r.mark == 0 {
+			r.mark = commit
 		}
 	}
-	if e.unlisted == nil {
-		e.unlisted, e.invited = map[string]time.Time{}, map[string]time.Time{}
+	if r.unlisted == nil {
+		r.unlisted, r.invited = map[string]time.Time{}, map[string]time.Time{}
 	}
 	var out []*membership.Node
 	for _, c := range list {
 		if c.Name != "" && !slices.ContainsFunc(out, func(m *membership.Node) bool { return m.Name == c.Name }) {
 			// A node that was added and never responded is not added again at once.
-			up := c.Alive && !c.Leaving && now.Sub(e.invited[c.Name]) >= 2*l.cfg.Away
+			up := c.Alive && !c.Leaving && now.Sub(r.invited[c.Name]) >= 2*l.cfg.Away
 			out = append(out, &membership.Node{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
 		}
 	}
@@ -120,7 +120,7 @@ func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 			i = len(out)
 			out = append(out, &membership.Node{Name: string(s.ID)})
 		}
-		e.assess(out[i], s, now)
+		r.assess(out[i], s, now)
 	}
 	for _, m := range out {
 		if m.Host == "" {
@@ -131,30 +131,30 @@ func (e *reconfigurer) members(list []Candidate) []*membership.Node {
 }
 
 // assess fills in what the leader has observed of a member.
-func (e *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) {
-	o := &e.l.cfg
+func (r *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) {
+	cfg := &r.l.cfg
 	m.InConfig, m.ConfigAddr, m.Voter = true, string(s.Address), s.Suffrage == raft.Voter
-	if m.Self = m.Name == o.Name; m.Self {
-		m.Addr, m.Up, m.Ready, m.Listed = o.Addr, true, true, true
+	if m.Self = m.Name == cfg.Name; m.Self {
+		m.Addr, m.Up, m.Ready, m.Listed = cfg.Addr, true, true, true
 		return
 	}
-	f, began := e.l.transport.follower(s.ID)
-	m.Up = now.Sub(f.lastResponse) <= o.Election
-	m.Ready = m.Up && now.Sub(f.responsiveSince) >= o.Stable && f.lastIndex >= e.mark
-	m.Lost = now.Sub(latest(f.lastResponse, latest(began, e.invited[m.Name]))) >= o.Away
+	f, began := r.l.transport.follower(s.ID)
+	m.Up = now.Sub(f.lastResponse) <= cfg.Election
+	m.Ready = m.Up && now.Sub(f.responsiveSince) >= cfg.Stable && f.lastIndex >= r.mark
+	m.Lost = now.Sub(latest(f.lastResponse, latest(began, r.invited[m.Name]))) >= cfg.Away
 	if m.Leaving {
 		m.Lost, m.Ready = true, false
 		return
 	}
 	if m.Listed {
-		delete(e.unlisted, m.Name)
+		delete(r.unlisted, m.Name)
 		return
 	}
-	since, ok := e.unlisted[m.Name]
+	since, ok := r.unlisted[m.Name]
 	if !ok {
-		since, e.unlisted[m.Name] = now, now
+		since, r.unlisted[m.Name] = now, now
 	}
-	if now.Sub(since) < o.Away {
+	if now.Sub(since) < cfg.Away {
 		m.Listed = true // the list may be out of date
 	} else {
 		m.Lost, m.Ready = true, false
@@ -169,12 +169,12 @@ func latest(a, b time.Time) time.Time {
 }
 
 // errNoQuorum postpones a configuration change.
-var errNoQuorum = errors.New("too few voters answer at the moment")
+var errNoQuorum = errors.New("too few voters are reachable for a quorum")
 
 // apply makes one change, unless the resulting configuration has no reachable quorum. Raft would
 // make such a change, and the leader would then lose its term.
-func (e *reconfigurer) apply(s membership.Step) error {
-	l := e.l
+func (r *reconfigurer) apply(s membership.Step) error {
+	l := r.l
 	servers := l.raft.GetConfiguration().Configuration().Servers
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == s.Name })
 	switch {
@@ -191,9 +191,9 @@ func (e *reconfigurer) apply(s membership.Step) error {
 	if !l.quorumResponds(servers) || s.Kind == membership.Promote && !l.responsive(servers[i].ID) {
 		return errNoQuorum
 	}
-	l.cfg.Logger.Info("the metadata's members change", "change", s.Kind.String(), "node", s.Name, "addr", s.Addr)
+	l.cfg.Logger.Info("changing the metadata membership", "change", s.Kind.String(), "node", s.Name, "addr", s.Addr)
 	if s.Kind == membership.AddNonVoter {
-		e.invited[s.Name] = time.Now()
+		r.invited[s.Name] = time.Now()
 	}
 	id, addr := raft.ServerID(s.Name), raft.ServerAddress(s.Addr)
 	if s.Kind == membership.Promote {
@@ -248,7 +248,7 @@ func (l *Log) AddVoter(ctx context.Context, p Peer) error {
 			break
 		}
 		if err := fs.Sleep(ctx, 5*time.Millisecond); err != nil {
-			return fs.Errorf(op, fs.KindOf(err), p.Name, "it has not caught up and has no vote yet: %w", err)
+			return fs.Errorf(op, fs.KindOf(err), p.Name, "the node has not caught up, and is still a non-voter: %w", err)
 		}
 		if !l.host.Leads() {
 			err = raft.ErrNotLeader

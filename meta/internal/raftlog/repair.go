@@ -26,15 +26,15 @@ func (l *Log) checkGap() error {
 	if err != nil || len(records) > 0 && first <= records[0].Index+1 {
 		return err
 	}
-	return fs.Errorf("open metadata", fs.KindCorrupt, l.dir.Path(""), "the store is lost, and the log does not reach back to its last snapshot: move the directory away and bring back the newest copy with `wakefs restore`")
+	return fs.Errorf("open metadata", fs.KindCorrupt, l.dir.Path(""), "the store is lost, and the log does not reach back to the last raft snapshot; move the directory away and restore the newest copy with `wakefs restore`")
 }
 
 // repairWAL replaces a corrupt log with its intact end, if the store has all earlier entries.
-func (l *Log) repairWAL(damage error) error {
+func (l *Log) repairWAL(corruption error) error {
 	applied := l.host.Applied()
 	entries, err := wal.Salvage(l.walDir, applied)
 	if err != nil {
-		return fmt.Errorf("%w; what it lost is in no snapshot (%w): move %s away and bring back the newest copy with `wakefs restore`", damage, err, l.dir.Path(""))
+		return fmt.Errorf("%w; the lost entries are in no raft snapshot (%w); move %s away and restore the newest copy with `wakefs restore`", corruption, err, l.dir.Path(""))
 	}
 	term, err := l.stable.GetUint64(termKey)
 	if err != nil {
@@ -58,7 +58,7 @@ func (l *Log) repairWAL(damage error) error {
 	if l.walDir, err = l.dir.OpenSub("wal"); err != nil {
 		return err
 	}
-	l.cfg.Logger.Warn("the metadata log was damaged where nothing needs it any more; it is mended", "damage", damage, "kept", len(entries))
+	l.cfg.Logger.Warn("repaired the corrupt metadata log; no change was lost", "damage", corruption, "kept", len(entries))
 	l.wal, err = wal.Open(l.walDir, wal.Options{})
 	return err
 }
@@ -110,6 +110,6 @@ func (l *Log) coverStore() error {
 	if err != nil {
 		return err
 	}
-	l.cfg.Logger.Warn("the metadata log ends before the store; it begins anew", "log", last, "store", applied)
+	l.cfg.Logger.Warn("the metadata log ends before the store; starting a new log", "log", last, "store", applied)
 	return l.snapshotOffline(term)
 }

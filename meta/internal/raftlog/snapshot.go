@@ -21,7 +21,7 @@ func (l *Log) takeSnapshots() {
 		select {
 		case <-l.snapshotCh:
 			if err := l.snapshot(); err != nil && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-				l.cfg.Logger.Warn("metadata snapshot", "err", err)
+				l.cfg.Logger.Warn("taking a raft snapshot failed", "err", err)
 			}
 		case <-l.ctx.Done():
 			return

@@ -21,7 +21,7 @@ const (
 func (l *Log) checkSpace() {
 	s, err := l.walDir.Space()
 	if err != nil {
-		l.cfg.Logger.Warn("free space of the metadata disk is not known", "err", err)
+		l.cfg.Logger.Warn("cannot determine the free space of the metadata disk", "err", err)
 		return
 	}
 	keep := reserve(l.cfg.Reserve, s)
@@ -31,9 +31,9 @@ func (l *Log) checkSpace() {
 		full = s.Free < 2*keep || l.ballast.Allocate(int64(keep)) != nil
 	}
 	if full != l.full.Swap(full) {
-		what := "there is room on the metadata disk again"
+		what := "the metadata disk has free space again"
 		if full {
-			what = "the metadata disk is full: new files are refused until there is room on it"
+			what = "the metadata disk is full: new files are refused until space is freed"
 		}
 		l.cfg.Logger.Warn(what, "full", full, "free", s.Free)
 	}
@@ -69,7 +69,7 @@ func (l *Log) reclaimSpace(ctx context.Context) {
 			err = step()
 		}
 		if err != nil && ctx.Err() == nil {
-			l.cfg.Logger.Warn("making room on the metadata disk", "err", err)
+			l.cfg.Logger.Warn("reclaiming space on the metadata disk failed", "err", err)
 		}
 	}
 	l.checkSpace()

@@ -82,10 +82,10 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 }
 
 // disconnect closes all connections. With isolate, it also refuses new ones until the next call.
-func (l *streamLayer) disconnect(mute bool) {
+func (l *streamLayer) disconnect(isolate bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.isolated = mute
+	l.isolated = isolate
 	for c := range l.conns {
 		_ = c.Conn.Close() // its user gets an error and reconnects
 	}
@@ -110,7 +110,7 @@ func (c *memberConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 		if string(name) != c.layer.name {
-			return 0, fmt.Errorf("the connection is for %q, this is %q", name, c.layer.name)
+			return 0, fmt.Errorf("the connection is for member %q, but this is %q", name, c.layer.name)
 		}
 		c.verified = true
 	}

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-func TestThrift(t *testing.T) {
-	for answers, want := range map[string]bool{ // l: late, n: needed, _: a while passes
+func TestThrottle(t *testing.T) {
+	for responses, want := range map[string]bool{ // l: late, n: needed, _: time passes
 		"": false, "lllnlllnlll": false, "nllll": true, "llllllln": false, "llllll_": false, "llll_llll": true,
 	} {
 		now := time.Now()
-		th := thrift{since: now}
-		for _, a := range answers {
+		th := throttle{since: now}
+		for _, a := range responses {
 			if a == '_' {
-				now = now.Add(2 * thriftLasts)
+				now = now.Add(2 * throttleRetry)
 			} else {
-				th.answered(a == 'n')
+				th.observe(a == 'n')
 			}
-			th.pauses(now)
+			th.shouldPause(now)
 		}
-		if th.pauses(now) != want {
-			t.Errorf("after %q it pauses: %v", answers, !want)
+		if th.shouldPause(now) != want {
+			t.Errorf("after %q it pauses: %v", responses, !want)
 		}
 	}
 }

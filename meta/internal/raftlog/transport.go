@@ -55,83 +55,83 @@ type follower struct {
 }
 
 // newTransport returns the transport that cfg asks for. Without one, the node has no network.
-func newTransport(o *Config, company *configTracker, durable func() uint64, log hclog.Logger) *transport {
-	l := &transport{Transport: o.Transport, durable: durable, soleVoter: company.soleVoter.Load, lease: &company.lease, maxSilence: 4 * o.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now()}
-	l.preVotes, l.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
-	l.onLaterTerm = func(uint64) {}
+func newTransport(cfg *Config, members *configTracker, durable func() uint64, log hclog.Logger) *transport {
+	t := &transport{Transport: cfg.Transport, durable: durable, soleVoter: members.soleVoter.Load, lease: &members.lease, maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now()}
+	t.preVotes, t.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
+	t.onLaterTerm = func(uint64) {}
 	switch {
-	case o.Streams != nil:
-		l.layer = newStreamLayer(o.Streams, o.Name)
-		if company.shared {
-			l.layer.acceptFrom = time.Now().Add(o.Election)
+	case cfg.Streams != nil:
+		t.layer = newStreamLayer(cfg.Streams, cfg.Name)
+		if members.shared {
+			t.layer.acceptFrom = time.Now().Add(cfg.Election)
 		}
-		l.lease.length = o.Election / 5
-		l.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: l.layer, MaxPool: maxPool, Timeout: dialTimeout, Logger: log})
-	case o.Transport == nil:
-		_, l.Transport = raft.NewInmemTransport(raft.ServerAddress(o.Addr))
+		t.lease.length = cfg.Election / 5
+		t.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: t.layer, MaxPool: maxPool, Timeout: dialTimeout, Logger: log})
+	case cfg.Transport == nil:
+		_, t.Transport = raft.NewInmemTransport(raft.ServerAddress(cfg.Addr))
 	}
-	return l
+	return t
 }
 
 // setAddresses sets the members' current addresses.
-func (l *transport) setAddresses(addresses map[raft.ServerID]raft.ServerAddress) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.addresses = addresses
+func (t *transport) setAddresses(addresses map[raft.ServerID]raft.ServerAddress) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.addresses = addresses
 }
 
-func (l *transport) address(id raft.ServerID, known raft.ServerAddress) raft.ServerAddress {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if a := l.addresses[id]; a != "" {
-		known = a
+func (t *transport) address(id raft.ServerID, known raft.ServerAddress) raft.ServerAddress {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if current := t.addresses[id]; current != "" {
+		known = current
 	}
-	if l.layer != nil {
+	if t.layer != nil {
 		return namedAddress(id, known)
 	}
 	return known
 }
 
 // resetFollowers discards all observations. It is called on election.
-func (l *transport) resetFollowers() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	clear(l.followers)
-	l.leaderSince = time.Now()
+func (t *transport) resetFollowers() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	clear(t.followers)
+	t.leaderSince = time.Now()
 }
 
 // follower returns what is known about a member, and since when this node has been observing it.
-func (l *transport) follower(id raft.ServerID) (f follower, began time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if p := l.followers[id]; p != nil {
+func (t *transport) follower(id raft.ServerID) (f follower, began time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.followers[id]; p != nil {
 		f = *p
 	}
-	return f, l.leaderSince
+	return f, t.leaderSince
 }
 
-func (l *transport) updateFollower(id raft.ServerID, note func(f *follower)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f := l.followers[id]
+func (t *transport) updateFollower(id raft.ServerID, note func(f *follower)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.followers[id]
 	if f == nil {
 		f = &follower{}
-		l.followers[id] = f
+		t.followers[id] = f
 	}
 	note(f)
 }
 
 // firstNeeded returns the lowest index that a member needs which is responsive or is receiving a
 // snapshot. It returns 0 if there is no such member.
-func (l *transport) firstNeeded() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (t *transport) firstNeeded() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	first := uint64(0)
-	for _, f := range l.followers {
+	for _, f := range t.followers {
 		next := f.lastIndex + 1
 		if f.sendingSnapshot > 0 {
 			next = f.sendingSnapshot + 1
-		} else if time.Since(f.lastResponse) > l.maxSilence {
+		} else if time.Since(f.lastResponse) > t.maxSilence {
 			continue
 		}
 		if first == 0 || next < first {
@@ -143,49 +143,51 @@ func (l *transport) firstNeeded() uint64 {
 
 // AppendEntries implements raft.Transport. Heartbeats take this path, and their responses carry the
 // length of the member's log.
-func (l *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	begun := time.Now()
-	capped := *q // raft reuses q, and a request that has timed out may still refer to it
-	capped.LeaderCommitIndex = min(q.LeaderCommitIndex, l.durable())
-	err := l.Transport.AppendEntries(id, l.address(id, to), &capped, a)
+	capped := *req // raft reuses req, and a request that has timed out may still refer to it
+	capped.LeaderCommitIndex = min(req.LeaderCommitIndex, t.durable())
+	err := t.Transport.AppendEntries(id, t.address(id, to), &capped, resp)
 	if err == nil {
-		if a.Success && a.Term == q.Term {
-			l.lease.acknowledge(id, q.Term, begun)
+		if resp.Success && resp.Term == req.Term {
+			t.lease.acknowledge(id, req.Term, begun)
 		}
 		now := time.Now()
-		l.updateFollower(id, func(f *follower) {
-			if f.responsiveSince.IsZero() || now.Sub(f.lastResponse) > l.maxSilence {
+		t.updateFollower(id, func(f *follower) {
+			if f.responsiveSince.IsZero() || now.Sub(f.lastResponse) > t.maxSilence {
 				f.responsiveSince = now
 			}
-			f.lastResponse, f.lastIndex = now, a.LastLog
+			f.lastResponse, f.lastIndex = now, resp.LastLog
 		})
 		switch {
-		case a.Term > q.Term && l.soleVoter():
+		case resp.Term > req.Term && t.soleVoter():
 			// Raft steps down without adopting the term. A single voter asks for no votes, so it
 			// would never learn the term, and would be elected and deposed once for each term in
 			// between.
-			l.onLaterTerm(a.Term)
-		case a.Term <= q.Term && !a.Success && a.LastLog == 0:
-			return l.onEmptyMember()
+			t.onLaterTerm(resp.Term)
+		case resp.Term <= req.Term && !resp.Success && resp.LastLog == 0:
+			return t.onEmptyMember()
 		}
 	}
 	return err
 }
 
 // AppendEntriesPipeline implements raft.Transport.
-func (l *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := l.Transport.AppendEntriesPipeline(id, l.address(id, to))
+func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+	p, err := t.Transport.AppendEntriesPipeline(id, t.address(id, to))
 	if err != nil {
 		return nil, err
 	}
 	// Raft stays the leader on these responses alone, so they must extend the lease too.
-	followed := func(term uint64, sent time.Time) { l.lease.acknowledge(id, term, sent) }
-	return newPipeline(p, l.durable, l.spread, followed), nil
+	onAck := func(term uint64, sent time.Time) { t.lease.acknowledge(id, term, sent) }
+	return newPipeline(p, t.durable, t.quorumIndex, onAck), nil
 }
 
-// spread is the last entry that a majority of several voters has, as far as raft has heard. What a lone voter has committed its copies need at once.
-func (l *transport) spread() uint64 {
-	if r := l.raft.Load(); r != nil && !l.soleVoter() {
+// quorumIndex returns the last index that raft knows a quorum to have. For a single voter it
+// returns 0, so that its non-voters are never throttled: they have the only other copies of its
+// commits.
+func (t *transport) quorumIndex() uint64 {
+	if r := t.raft.Load(); r != nil && !t.soleVoter() {
 		return r.CommitIndex()
 	}
 	return 0
@@ -208,67 +210,67 @@ func retryStaleConns(call func() error) error {
 }
 
 // RequestVote implements raft.Transport.
-func (l *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return retryStaleConns(func() error { return l.Transport.RequestVote(id, l.address(id, to), q, a) })
+func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return retryStaleConns(func() error { return t.Transport.RequestVote(id, t.address(id, to), req, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (l *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	defer l.countPreVotes(id, -1)
-	if l.countPreVotes(id, 1) > maxPreVotes {
-		return errors.New("the member has not answered the last pre-vote requests yet")
+func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	defer t.countPreVotes(id, -1)
+	if t.countPreVotes(id, 1) > maxPreVotes {
+		return errors.New("the member has not responded to the previous pre-vote requests yet")
 	}
-	return retryStaleConns(func() error { return l.Transport.RequestPreVote(id, l.address(id, to), q, a) })
+	return retryStaleConns(func() error { return t.Transport.RequestPreVote(id, t.address(id, to), req, resp) })
 }
 
 // maxPreVotes limits the pre-vote requests in flight to one member. Raft begins a round whether or
 // not the earlier ones have ended, so on an overloaded machine they would pile up.
 const maxPreVotes = 4
 
-func (l *transport) countPreVotes(id raft.ServerID, by int) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.preVotes[id] += by
-	return l.preVotes[id]
+func (t *transport) countPreVotes(id raft.ServerID, by int) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.preVotes[id] += by
+	return t.preVotes[id]
 }
 
 // TimeoutNow implements raft.Transport.
-func (l *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	l.lease.waive()
-	return retryStaleConns(func() error { return l.Transport.TimeoutNow(id, l.address(id, to), q, a) })
+func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	t.lease.waive()
+	return retryStaleConns(func() error { return t.Transport.TimeoutNow(id, t.address(id, to), req, resp) })
 }
 
 // InstallSnapshot implements raft.Transport. The log after the snapshot is retained until the
 // member has the snapshot.
-func (l *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
-	l.updateFollower(id, func(f *follower) { f.sendingSnapshot = q.LastLogIndex })
-	err := l.Transport.InstallSnapshot(id, l.address(id, to), q, a, data)
-	l.updateFollower(id, func(f *follower) {
+func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	t.updateFollower(id, func(f *follower) { f.sendingSnapshot = req.LastLogIndex })
+	err := t.Transport.InstallSnapshot(id, t.address(id, to), req, resp, data)
+	t.updateFollower(id, func(f *follower) {
 		f.sendingSnapshot = 0
-		if err == nil && a.Success {
-			f.lastIndex = max(f.lastIndex, q.LastLogIndex)
+		if err == nil && resp.Success {
+			f.lastIndex = max(f.lastIndex, req.LastLogIndex)
 		}
 	})
 	return err
 }
 
 // disconnect closes all connections, which aborts the transfers in progress.
-func (l *transport) disconnect() { l.isolate(false) }
+func (t *transport) disconnect() { t.isolate(false) }
 
 // isolate cuts this node off from the other members, or reconnects it.
-func (l *transport) isolate(on bool) {
-	if l.layer != nil {
-		l.layer.disconnect(on)
+func (t *transport) isolate(on bool) {
+	if t.layer != nil {
+		t.layer.disconnect(on)
 	}
 }
 
 // Close implements raft.WithClose. It may be called twice.
-func (l *transport) Close() error {
-	if t, ok := l.Transport.(*raft.NetworkTransport); ok {
-		t.CloseStreams()
+func (t *transport) Close() error {
+	if nt, ok := t.Transport.(*raft.NetworkTransport); ok {
+		nt.CloseStreams()
 	}
-	defer l.disconnect()
-	if c, ok := l.Transport.(raft.WithClose); ok {
+	defer t.disconnect()
+	if c, ok := t.Transport.(raft.WithClose); ok {
 		return c.Close()
 	}
 	return nil

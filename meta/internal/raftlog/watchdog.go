@@ -13,7 +13,7 @@ import (
 // therefore isolates itself, as if it were dead, and refuses requests. If no other node has been
 // elected when the disk recovers, it transfers the leadership.
 
-var errDiskHangs = errors.New("the disk of this node's metadata hangs; another node takes over")
+var errDiskHangs = errors.New("this node's metadata disk hangs; another node will take over")
 
 // diskWatchdog measures how long the log has been waiting for its disk without progress.
 type diskWatchdog struct {
@@ -71,12 +71,12 @@ func (w *diskWatchdog) stalledFor() time.Duration {
 // watchDisk isolates a leader whose disk hangs, and reconnects it when the disk recovers. It is
 // called periodically.
 func (l *Log) watchDisk() {
-	waits := l.watchdog.stalledFor()
-	hangs := waits > l.cfg.DiskTimeout
+	stalled := l.watchdog.stalledFor()
+	hangs := stalled > l.cfg.DiskTimeout
 	switch {
 	case hangs && !l.watchdog.isolated && !l.SoleVoter() && l.host.Leads():
 		l.watchdog.isolated = true
-		l.cfg.Logger.Error("the disk of this node's metadata hangs: another node is to lead", "for", waits)
+		l.cfg.Logger.Error("this node's metadata disk hangs; giving up the leadership", "for", stalled)
 		l.transport.isolate(true)
 		l.host.Resign(fs.E("metadata", fs.KindUnavailable, l.cfg.Name, errDiskHangs))
 	case !hangs && l.watchdog.isolated:

@@ -82,6 +82,7 @@ const keepSnapshots = 2
 // maxRecord limits an encoded Record, which includes raft's configuration, in bytes.
 const maxRecord = 1 << 20
 
+// NewStore opens or creates the store in dir, and removes incomplete snapshots.
 func NewStore(d disk.FS, dir string) (*Store, error) {
 	if err := d.MkdirAll(dir); err != nil {
 		return nil, err

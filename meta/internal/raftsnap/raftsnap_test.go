@@ -65,7 +65,7 @@ func streamOf(t testing.TB, files map[string]string, applied uint64) []byte {
 		t.Fatal(err)
 	}
 	if int64(b.Len()) != size {
-		t.Fatalf("the stream has %d bytes, announced were %d", b.Len(), size)
+		t.Fatalf("the stream has %d bytes, want %d", b.Len(), size)
 	}
 	return b.Bytes()
 }
@@ -124,13 +124,13 @@ func TestRestoreCrash(t *testing.T) {
 				t.Fatalf("done %v: the state is %v", done, got)
 			}
 			if list, err := d.ReadDir("."); err != nil || len(list) != 1 {
-				t.Fatalf("beside it are %v, %v", list, err)
+				t.Fatalf("the directory has %v, %v", list, err)
 			}
 			d.(*disk.Mem).Crash(nil)
 		}
 	})
 	if kept < 10 || replaced < 10 {
-		t.Errorf("%d kept, %d replaced: the test tests little", kept, replaced)
+		t.Errorf("%d kept, %d replaced: too few cases were exercised", kept, replaced)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestSnapshotCrash(t *testing.T) {
 			case len(list) == 1 && list[0].Index == 5 && !done:
 				without++
 			default:
-				t.Fatalf("done %v: there are %+v", done, list)
+				t.Fatalf("done %v: the snapshots are %+v", done, list)
 			}
 			for _, m := range list {
 				meta, r, err := s.Open(m.ID)
@@ -201,11 +201,11 @@ func TestSnapshotCrash(t *testing.T) {
 				}
 			}
 			if dirs, err := d.ReadDir("snapshots"); err != nil || len(dirs) != len(list) {
-				t.Fatalf("there are %v, %v", dirs, err)
+				t.Fatalf("the directory has %v, %v", dirs, err)
 			}
 		})
 		if with < 5 || without < 10 {
-			t.Errorf("received %v: %d with the new one, %d without: the test tests little", received, with, without)
+			t.Errorf("received %v: %d with the new one, %d without: too few cases were exercised", received, with, without)
 		}
 	}
 }

@@ -31,6 +31,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// File is a file in a stream.
 type File struct {
 	Name string
 	Size int64
@@ -48,7 +49,7 @@ func ListFiles(d disk.FS, dir string) ([]File, int64, error) {
 	var out []File
 	for _, e := range entries {
 		if e.Dir {
-			return nil, 0, fmt.Errorf("state store has %s, which is no file", e.Name)
+			return nil, 0, fmt.Errorf("state store contains %s, which is not a file", e.Name)
 		}
 		out = append(out, File{e.Name, e.Size, d, path.Join(dir, e.Name)})
 		total += fileHeaderLen + int64(len(e.Name)) + e.Size
@@ -84,6 +85,7 @@ func WriteStream(to io.Writer, files []File, applied uint64) error {
 	return buf.Flush()
 }
 
+// CopyFileTo writes the first size bytes of a file to w.
 func CopyFileTo(w io.Writer, d disk.FS, name string, size int64) error {
 	f, err := disk.Open(d, name)
 	if err != nil {
@@ -101,7 +103,7 @@ func streamApplied(r io.Reader) (uint64, error) {
 		return 0, fmt.Errorf("snapshot stream: %w", err)
 	}
 	if string(head[:4]) != streamMagic {
-		return 0, errors.New("snapshot stream: no magic: it is something else")
+		return 0, errors.New("snapshot stream: bad magic number")
 	}
 	if v := binary.BigEndian.Uint32(head[4:]); v != streamVersion {
 		return 0, fmt.Errorf("snapshot stream: format %d, this version reads %d", v, streamVersion)
@@ -147,14 +149,14 @@ func readStreamFile(r io.Reader, d disk.FS, dir string) error {
 	}
 	n, size := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint64(head[4:])
 	if n == 0 || n > 255 || size > 1<<50 {
-		return fmt.Errorf("a name of %d bytes, a file of %d", n, size)
+		return fmt.Errorf("invalid file header: name of %d bytes, file of %d bytes", n, size)
 	}
 	name := make([]byte, n)
 	if _, err := io.ReadFull(r, name); err != nil {
 		return err
 	}
 	if base := path.Base(string(name)); base != string(name) || base == "." || base == ".." {
-		return fmt.Errorf("file name %q leaves the directory", name)
+		return fmt.Errorf("file name %q is outside the directory", name)
 	}
 	f, err := d.OpenFile(path.Join(dir, string(name)), disk.ReadWrite|disk.Create|disk.Exclusive)
 	if err != nil {
@@ -170,7 +172,7 @@ func checkStreamSum(r io.Reader, sum hash.Hash32) error {
 		return fmt.Errorf("snapshot stream: %w", err)
 	}
 	if binary.BigEndian.Uint32(want[:]) != sum.Sum32() {
-		return errors.New("snapshot stream: checksum differs")
+		return errors.New("snapshot stream: checksum mismatch")
 	}
 	return nil
 }

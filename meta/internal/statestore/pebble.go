@@ -42,9 +42,9 @@ func Open(dir *datadir.Dir, cfg Config) (*Pebble, error) {
 		if err == nil || !kv.Damaged(err) {
 			return s, err
 		}
-		cfg.Logger.Error("the metadata store is damaged", "err", err)
+		cfg.Logger.Error("the metadata store is corrupt", "err", err)
 	}
-	cfg.Logger.Warn("the metadata store is made again from its last snapshot and the log")
+	cfg.Logger.Warn("rebuilding the metadata store from the last raft snapshot and the log")
 	if err := disk.RemoveAll(dir.FS, "state"); err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func backgroundErrorHandler(cfg *Config) func(error) {
 		if errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 			cfg.OnNoSpace() // the node logs a full disk itself
 		} else if now, last := time.Now().UnixNano(), lastLogged.Load(); now-last > int64(time.Minute) && lastLogged.CompareAndSwap(last, now) {
-			cfg.Logger.Error("the metadata store cannot write, and tries again", "err", err)
+			cfg.Logger.Error("the metadata store cannot write, and will retry", "err", err)
 		}
 		time.Sleep(retryPause)
 	}

@@ -24,8 +24,8 @@ type Scan struct {
 	closed chan struct{}
 }
 
-// Begin freezes the state of a store and returns a reader for it, which the caller must close. Begin
-// must not run concurrently with Abort.
+// Begin freezes the state of a store and returns a reader for it, which the caller must close.
+// Begin must not run concurrently with Abort.
 func (t *Scans) Begin(ctx context.Context, store Store) *Scan {
 	s := &Scan{owner: t, store: store.Freeze(), closed: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(ctx)

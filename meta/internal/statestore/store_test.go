@@ -36,7 +36,7 @@ func TestWriteErrorsBackOff(t *testing.T) {
 	go func() { flushed <- s.Flush() }()
 	select {
 	case err := <-flushed:
-		t.Fatalf("what cannot be written was: %v", err)
+		t.Fatalf("Flush returned without a directory: %v", err)
 	case <-time.After(10 * retryPause):
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -74,10 +74,10 @@ func TestCloseAfterWriteError(t *testing.T) {
 	select {
 	case err := <-closed:
 		if !errors.Is(err, kv.ErrIO) {
-			t.Errorf("what was not written is not told of: %v", err)
+			t.Errorf("Close does not report the unwritten changes: %v", err)
 		}
 	case <-time.After(testkit.Patience):
-		t.Fatal("it waits for the directory to come back")
+		t.Fatal("Close blocks until the directory is back")
 	}
 }
 
