@@ -115,7 +115,8 @@ func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error)
 		delta := kv.NewOverlay(changes)
 		_, effects, err := n.machine.Run(delta, &tx)
 		if err != nil {
-			return nil, fmt.Errorf("a Tx that the leader accepted fails on this member (session %d, seq %d): %w", tx.Session, tx.Seq, err)
+			return nil, fmt.Errorf("a Tx that the leader accepted fails on this member (session %d, seq %d): %w",
+				tx.Session, tx.Seq, err)
 		}
 		changes.Adopt(delta)
 		out = append(out, accepted{session: tx.Session, effects: effects})

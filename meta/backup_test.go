@@ -112,7 +112,8 @@ func TestCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 	found, err := FindCopies(disks)
-	if err != nil || len(found) != keepCopies || !slices.Equal(found[0].Where, []int{0, 1}) || found[0].System != system || found[0].Inodes != 7 {
+	if err != nil || len(found) != keepCopies || !slices.Equal(found[0].Where, []int{0, 1}) ||
+		found[0].System != system || found[0].Inodes != 7 {
 		t.Fatalf("copies: %+v, %v", found, err)
 	}
 	if !shared {
@@ -288,12 +289,16 @@ func TestBackup(t *testing.T) {
 	}
 	for i, backup := range [][]byte{b.Bytes(), old} {
 		to := fmt.Sprint(dir, "/b", i)
-		for _, damaged := range [][]byte{nil, backup[:len(backup)/2], backup[:len(backup)-1], slices.Concat(backup[:len(backup)/2], []byte("x"), backup[len(backup)/2:])} {
+		for _, damaged := range [][]byte{
+			nil, backup[:len(backup)/2], backup[:len(backup)-1],
+			slices.Concat(backup[:len(backup)/2], []byte("x"), backup[len(backup)/2:]),
+		} {
 			if _, err := RestoreBackup(to, bytes.NewReader(damaged)); fs.KindOf(err) != fs.KindCorrupt || Exists(to) {
 				t.Errorf("backup %d, %d of %d bytes: %v", i, len(damaged), len(backup), err)
 			}
 		}
-		if _, err := RestoreBackup(to, bytes.NewReader(bytes.Replace(backup, []byte(`"version":1`), []byte(`"version":9`), 1))); fs.KindOf(err) != fs.KindUnsupported {
+		if _, err := RestoreBackup(to, bytes.NewReader(bytes.Replace(backup, []byte(`"version":1`),
+			[]byte(`"version":9`), 1))); fs.KindOf(err) != fs.KindUnsupported {
 			t.Errorf("a newer backup: %v", err)
 		}
 		c, err := RestoreBackup(to, bytes.NewReader(backup))

@@ -275,7 +275,10 @@ func TestExactlyOnceAcrossFailovers(t *testing.T) {
 		for ; running.Err() == nil; completed.Add(1) {
 			made := completed.Load()
 			time.Sleep(time.Millisecond)
-			op := &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(made), Ino: fs.Ino(first + uint64(made)), Mode: fs.ModeRegular | 0o644}
+			op := &fs.Create{
+				Parent: fs.RootIno, Name: fmt.Sprint(made), Ino: fs.Ino(first + uint64(made)),
+				Mode: fs.ModeRegular | 0o644,
+			}
 			if _, err := k.propose(ctx, op); err != nil {
 				t.Errorf("file %d: %v", made, err) // KindExists: it was applied twice
 				return
@@ -330,7 +333,9 @@ func TestSnapshotInstall(t *testing.T) {
 	go func() {
 		defer close(written)
 		for i := 0; writing.Err() == nil; i++ {
-			if _, err := k.propose(ctx, &fs.SetXattr{Ino: fs.RootIno, Name: "user.busy", Value: fmt.Append(nil, i)}); err != nil {
+			if _, err := k.propose(ctx, &fs.SetXattr{
+				Ino: fs.RootIno, Name: "user.busy", Value: fmt.Append(nil, i),
+			}); err != nil {
 				t.Error(err)
 				return
 			}
@@ -349,7 +354,9 @@ func TestSnapshotInstall(t *testing.T) {
 	if err := lead.AddVoter(t.Context(), c.peers[1]); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.client("c").propose(ctx, &fs.SetXattr{Ino: fs.RootIno, Name: "user.together", Value: []byte("x")}); err != nil {
+	if _, err := c.client("c").propose(ctx, &fs.SetXattr{
+		Ino: fs.RootIno, Name: "user.together", Value: []byte("x"),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	// the log after the snapshot is retained until it has arrived
@@ -446,7 +453,8 @@ func simulateAcceptedTxLostInFailover(t *testing.T) {
 	}
 	until(t, "the old leader to be elected again", func() bool {
 		if l := c.leader(); l != lead {
-			_ = l.raft.Internals().Raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name), raft.ServerAddress(lead.opts.Addr)).Error()
+			_ = l.raft.Internals().Raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name),
+				raft.ServerAddress(lead.opts.Addr)).Error()
 		}
 		return lead.leads()
 	})

@@ -199,7 +199,10 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, er
 	}
 	e := p.enqueueLocked(logged, v.delta, v.effects)
 	eff := &v.effects
-	rc := receipt{result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes, apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0}
+	rc := receipt{
+		result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes,
+		apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0,
+	}
 	p.n.sessions.setLastEntryLocked(s, e)
 	e.public = e.public || eff.Queued > 0 || s == nil || s.kind != fs.SessionMount || p.n.leases.Active()
 	e.queuedInvocation = e.queuedInvocation || eff.Queued > 0

@@ -42,7 +42,10 @@ func victim(dir string) {
 		name := fmt.Sprintf("%d-%d", m.Session(), i)
 		tx := &fs.Tx{Seq: fs.Seq(1000 + i), Ops: []fs.Op{
 			&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644},
-			&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat(name[:1], 500))}}, MinSize: 500, Close: true},
+			&fs.Commit{
+				Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat(name[:1], 500))}},
+				MinSize: 500, Close: true,
+			},
 		}}
 		fmt.Println("try", name, tx.Seq, uint64(ino))
 		_, err = m.Propose(ctx, tx, fs.Committed)
@@ -128,7 +131,10 @@ func killAfter(t *testing.T, dir string, files int, want map[string]bool) (sessi
 			fmt.Sscan(f[3], &ino)
 			try.Ops = []fs.Op{
 				&fs.Create{Parent: fs.RootIno, Name: f[1], Ino: ino, Mode: fs.ModeRegular | 0o644},
-				&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat("r", 500))}}, MinSize: 500, Close: true},
+				&fs.Commit{
+					Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat("r", 500))}},
+					MinSize: 500, Close: true,
+				},
 			}
 		case "done":
 			want[f[1]] = true

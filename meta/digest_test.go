@@ -68,7 +68,8 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 				written := 0
 				writer.Go(func() {
 					for ; fs.Sleep(ctx, 5*time.Millisecond) == nil; written++ {
-						if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, fmt.Sprint(written)), fs.Committed); err != nil {
+						if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, fmt.Sprint(written)),
+							fs.Committed); err != nil {
 							t.Error(err)
 							return
 						}

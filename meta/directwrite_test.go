@@ -36,7 +36,8 @@ func TestReconfigureDuringDirectWrites(t *testing.T) {
 					return
 				default:
 				}
-				if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprintf("%d-%d", w, made[w])), wait); err != nil {
+				if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprintf("%d-%d", w, made[w])),
+					wait); err != nil {
 					t.Error(err)
 					return
 				}

@@ -175,7 +175,8 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 		return decodedEntry{}, errors.New("log entry is empty")
 	}
 	if b[0] != entryTxs && b[0] != entryChanges {
-		return decodedEntry{}, fmt.Errorf("log entry has format %d, from a newer release; this one reads up to %d", b[0], entryChanges)
+		return decodedEntry{}, fmt.Errorf("log entry has format %d, from a newer release; this one reads up to %d",
+			b[0], entryChanges)
 	}
 	d := fs.Decoder{B: b[1:]}
 	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: b[0] == entryChanges}

@@ -45,7 +45,9 @@ func TestDeadStripesAreRetained(t *testing.T) {
 					for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 						synctest.Wait()
 						deleted := uint64(servers.count(1)) * stored
-						st := fs.ServerStatus{ID: 1, Capacity: capacity, Free: free + deleted, LiveBytes: files*stored - deleted}
+						st := fs.ServerStatus{
+							ID: 1, Capacity: capacity, Free: free + deleted, LiveBytes: files*stored - deleted,
+						}
 						cluster, err := m.ReportStatus(t.Context(), []fs.ServerStatus{st})
 						if err != nil {
 							t.Fatal(err)
@@ -63,7 +65,9 @@ func TestDeadStripesAreRetained(t *testing.T) {
 						t.Fatal(err)
 					}
 					propose(&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644},
-						&fs.Commit{Ino: ino, MinSize: size, Extents: []fs.Extent{{Len: size, PG: 1, Stripe: stripe, StripeLen: size}},
+						&fs.Commit{Ino: ino, MinSize: size, Extents: []fs.Extent{{
+							Len: size, PG: 1, Stripe: stripe, StripeLen: size,
+						}},
 							Stripes: []fs.Stripe{{ID: stripe, PG: 1, Len: size}}})
 					propose(&fs.Punch{Ino: ino, Len: size})
 				}

@@ -56,7 +56,10 @@ func newGrid(t testing.TB) *grid {
 func (g *grid) add(name string, join bool) *gridNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	x := &gridNode{g: g, name: name, addr: fmt.Sprintf("10.0.0.%d:7400", len(g.nodes)+1), dir: filepath.Join(g.dir, name), join: join, unreachable: true}
+	x := &gridNode{
+		g: g, name: name, addr: fmt.Sprintf("10.0.0.%d:7400", len(g.nodes)+1), dir: filepath.Join(g.dir, name),
+		join: join, unreachable: true,
+	}
 	g.nodes = append(g.nodes, x)
 	return x
 }

@@ -185,7 +185,10 @@ func TestLinearizableMounts(t *testing.T) {
 					// A mount may return once a Tx is accepted, and replays it if it is lost before
 					// Sync.
 					wait := fs.Wait(rng.IntN(2))
-					if _, err := s.Propose(t.Context(), &fs.Tx{Time: 1, Ops: []fs.Op{&fs.SetAttr{Ino: inos[in.register], Set: fs.SetMtime, Mtime: in.value}}}, wait); err != nil {
+					if _, err := s.Propose(t.Context(), &fs.Tx{
+						Time: 1,
+						Ops:  []fs.Op{&fs.SetAttr{Ino: inos[in.register], Set: fs.SetMtime, Mtime: in.value}},
+					}, wait); err != nil {
 						t.Errorf("client %d: %v", id, err)
 						return
 					}

@@ -282,7 +282,8 @@ func BenchmarkMembers(b *testing.B) {
 				for range workers {
 					wg.Go(func() {
 						for i := next.Add(1); i <= int64(b.N); i = next.Add(1) {
-							if _, err := m.Propose(context.Background(), createTx(b, m, fs.RootIno, fmt.Sprintf("file %d", i)), fs.Committed); err != nil {
+							if _, err := m.Propose(context.Background(),
+								createTx(b, m, fs.RootIno, fmt.Sprintf("file %d", i)), fs.Committed); err != nil {
 								b.Error(err)
 								return
 							}

@@ -161,7 +161,8 @@ func (n *Node) fatal(err error) {
 	err = fs.E("metadata node", fs.KindUnavailable, n.opts.Name, fmt.Errorf("stopped: %w", err))
 	if n.dir != nil && kv.Damaged(err) {
 		if e := disk.WriteFile(n.dir.FS, datadir.DamagedMarker, nil); e == nil {
-			err = fmt.Errorf("%w; restart the node to rebuild the metadata from its last raft snapshot and the log; if those are corrupt too, restore a copy with `wakefs restore`", err)
+			err = fmt.Errorf("%w; restart the node to rebuild the metadata from its last raft snapshot and the log; "+
+				"if those are corrupt too, restore a copy with `wakefs restore`", err)
 		}
 	}
 	if n.failure.CompareAndSwap(nil, &err) {

@@ -96,7 +96,8 @@ func benchCommitted(b *testing.B, workers int, wait fs.Wait) {
 				if i > int64(b.N) {
 					return
 				}
-				if _, err := m.Propose(context.Background(), createTx(b, m, fs.RootIno, fmt.Sprintf("w%d-%d", w, i)), wait); err != nil {
+				if _, err := m.Propose(context.Background(), createTx(b, m, fs.RootIno, fmt.Sprintf("w%d-%d", w, i)),
+					wait); err != nil {
 					b.Error(err)
 					return
 				}

@@ -27,7 +27,9 @@ func TestUnreachableServerIsDrained(t *testing.T) {
 	}
 	var status []fs.ServerStatus
 	for i := range 4 {
-		res, err := s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.PutServer{Info: fs.ServerInfo{UUID: fmt.Sprint(i), Domain: fmt.Sprintf("box%d/0", i)}}}}, fs.Committed)
+		res, err := s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.PutServer{Info: fs.ServerInfo{
+			UUID: fmt.Sprint(i), Domain: fmt.Sprintf("box%d/0", i),
+		}}}}, fs.Committed)
 		if err != nil {
 			t.Fatal(err)
 		}

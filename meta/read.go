@@ -86,7 +86,8 @@ func readOwn[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, e
 	}
 	svc.n.storeMu.RLock() // it reads the store beneath the pending writes of others
 	defer svc.n.storeMu.RUnlock()
-	out, _, err := readPending(svc.n, func() *pending.View { return svc.n.mu.pending.OwnView(svc.n.store, svc.session().id) }, f)
+	view := func() *pending.View { return svc.n.mu.pending.OwnView(svc.n.store, svc.session().id) }
+	out, _, err := readPending(svc.n, view, f)
 	return out, checkStoreError(svc.n, err)
 }
 

@@ -189,7 +189,8 @@ func TestReadView(t *testing.T) {
 
 func (w *viewFixture) propose(s fs.Speculation, conflict bool) {
 	w.Helper()
-	if _, err := w.m.Propose(w.Context(), s.Tx(), fs.Committed); conflict != errors.Is(err, fs.KindConflict) || !conflict && err != nil {
+	if _, err := w.m.Propose(w.Context(), s.Tx(), fs.Committed); conflict != errors.Is(err, fs.KindConflict) ||
+		!conflict && err != nil {
 		w.Errorf("conflict: %v; %v", conflict, err)
 	}
 }

@@ -90,7 +90,8 @@ func (svc *service) checkNoLoss() error {
 	if svc.losses == svc.n.Losses() || svc.n.log.SoleVoter() {
 		return nil
 	}
-	return fs.Errorf("metadata", fs.KindUnavailable, svc.n.opts.Name, "the leadership was lost meanwhile, and accepted changes may have been lost with it")
+	return fs.Errorf("metadata", fs.KindUnavailable, svc.n.opts.Name,
+		"the leadership was lost meanwhile, and accepted changes may have been lost with it")
 }
 
 // Alloc implements fs.Meta.
@@ -112,7 +113,8 @@ func (svc *service) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.O
 		if err != nil {
 			return nil, err
 		}
-		svc.n.opts.Logger.Warn("reopened an expired session; its locks are lost", "name", s.name, "old", svc.session().id, "new", s.id)
+		svc.n.opts.Logger.Warn("reopened an expired session; its locks are lost",
+			"name", s.name, "old", svc.session().id, "new", s.id)
 		svc.current.Store(s)
 		released = nil
 	}
@@ -285,10 +287,13 @@ func (svc *service) TriggerSource(ctx context.Context, name, version string) ([]
 }
 
 // Waiting implements fs.Invocations.
-func (svc *service) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+func (svc *service) Waiting(
+	ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool,
+) ([]fs.Invocation, error) {
 	for {
 		news := svc.n.invocations.wait()
-		out, err := readOwn(ctx, svc, func(r kv.Reader) ([]fs.Invocation, error) { return state.Waiting(r, trigger, after, limit) })
+		out, err := readOwn(ctx, svc,
+			func(r kv.Reader) ([]fs.Invocation, error) { return state.Waiting(r, trigger, after, limit) })
 		if err != nil || len(out) > 0 || !wait || limit <= 0 {
 			return out, err
 		}
@@ -301,7 +306,9 @@ func (svc *service) Waiting(ctx context.Context, trigger string, after fs.Invoca
 }
 
 // DeadLetters implements fs.Invocations.
-func (svc *service) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
+func (svc *service) DeadLetters(
+	ctx context.Context, trigger string, after fs.InvocationID, limit int,
+) ([]fs.Invocation, error) {
 	return read(ctx, svc, func(r kv.Reader) ([]fs.Invocation, error) { return state.DeadLetters(r, trigger, after, limit) })
 }
 
@@ -341,7 +348,8 @@ func (svc *service) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs.A
 // Misplaced implements fs.Maintenance.
 func (svc *service) Misplaced(ctx context.Context, what fs.Misplacement, from fs.Spot) (out fs.Misplaced, err error) {
 	for range 32 {
-		part, err := read(ctx, svc, func(r kv.Reader) (fs.Misplaced, error) { return state.Misplaced(r, what, from, listBatch) })
+		part, err := read(ctx, svc,
+			func(r kv.Reader) (fs.Misplaced, error) { return state.Misplaced(r, what, from, listBatch) })
 		if err != nil {
 			return fs.Misplaced{}, err
 		}

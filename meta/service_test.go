@@ -100,7 +100,9 @@ func TestDiskFull(t *testing.T) {
 	if _, err := m.Lookup(t.Context(), fs.RootIno, "before"); err != nil {
 		t.Errorf("reading on a full disk: %v", err)
 	}
-	if _, err := m.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "before"}}}, fs.Committed); err != nil {
+	if _, err := m.Propose(t.Context(), &fs.Tx{
+		Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "before"}},
+	}, fs.Committed); err != nil {
 		t.Errorf("deleting on a full disk: %v", err)
 	}
 }

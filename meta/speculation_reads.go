@@ -182,12 +182,16 @@ func (s *speculation) TriggerSource(ctx context.Context, name, version string) (
 }
 
 // Waiting implements fs.Invocations.
-func (s *speculation) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+func (s *speculation) Waiting(
+	ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool,
+) ([]fs.Invocation, error) {
 	return s.svc.Waiting(ctx, trigger, after, limit, wait)
 }
 
 // DeadLetters implements fs.Invocations.
-func (s *speculation) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
+func (s *speculation) DeadLetters(
+	ctx context.Context, trigger string, after fs.InvocationID, limit int,
+) ([]fs.Invocation, error) {
 	return s.svc.DeadLetters(ctx, trigger, after, limit)
 }
 

@@ -41,7 +41,9 @@ func TestSpeculationOfManyFiles(t *testing.T) {
 	for i := range allocBlock + 10 {
 		ino, _, err := s.Alloc(t.Context())
 		if err == nil && (i < 10 || i > allocBlock) { // creating all of them would take too long
-			_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644}}}, fs.Accepted)
+			_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Create{
+				Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644,
+			}}}, fs.Accepted)
 		}
 		if err != nil {
 			t.Fatalf("file %d: %v", i, err)

@@ -57,7 +57,8 @@ func (r *copyRecord) check() error {
 		return errors.New("not a copy of wakefs metadata")
 	}
 	if r.Version > copyVersion {
-		return fs.Errorf("read copy", fs.KindUnsupported, "", "the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, copyVersion)
+		return fs.Errorf("read copy", fs.KindUnsupported, "",
+			"the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, copyVersion)
 	}
 	return nil
 }
@@ -161,7 +162,8 @@ func (s *copier) makeRoom(need int64, old []copyRecord) error {
 			return nil
 		}
 	}
-	return fs.Errorf("copy metadata", fs.KindNoSpace, "", "a copy of %d MiB would leave too little free space on the disk", need>>20)
+	return fs.Errorf("copy metadata", fs.KindNoSpace, "",
+		"a copy of %d MiB would leave too little free space on the disk", need>>20)
 }
 
 // has reports whether the copy already contains f. Only tables count, because they are immutable.
@@ -171,7 +173,8 @@ func (r *copyRecord) has(f raftsnap.File) bool {
 }
 
 func (r *copyRecord) file(name string) *copiedFile {
-	i, ok := slices.BinarySearchFunc(r.Files, name, func(f copiedFile, name string) int { return strings.Compare(f.Name, name) })
+	i, ok := slices.BinarySearchFunc(r.Files, name,
+		func(f copiedFile, name string) int { return strings.Compare(f.Name, name) })
 	if !ok {
 		return nil
 	}

@@ -74,7 +74,8 @@ func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 			return raftsnap.File{Name: file.Name, Size: file.Size, Disk: d, Path: name}, nil
 		}
 	}
-	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name, "the copy of %v is corrupt on every disk", f.Taken)
+	return raftsnap.File{}, fs.Errorf("restore metadata", fs.KindCorrupt, file.Name,
+		"the copy of %v is corrupt on every disk", f.Taken)
 }
 
 // install atomically creates a metadata directory that holds only a raft snapshot, whose content

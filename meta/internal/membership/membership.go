@@ -176,7 +176,8 @@ func chooseVoters(all, current []*Node) []*Node {
 		hosts[next.Host] = true
 		zones[next.Zone]++
 	}
-	if len(out) < len(current) && len(current)%2 == 1 && faultTolerance(out) <= faultTolerance(current) && allExpectedBack(current) {
+	if len(out) < len(current) && len(current)%2 == 1 && faultTolerance(out) <= faultTolerance(current) &&
+		allExpectedBack(current) {
 		return current // the missing voters will return, and fewer would tolerate no more failures
 	}
 	return out

@@ -126,12 +126,24 @@ func TestPlan(t *testing.T) {
 		{"one of five is lost", []*Node{founder(), voter("b"), voter("c"), voter("d"), lost(voter("e"))}, "abcde"},
 		{"a leader died between the first promotion and the second", []*Node{founder(), voter("b")}, "a"},
 		{"the same, with a third node", []*Node{founder(), voter("b"), node("c")}, "abc"},
-		{"one is lost and unlisted", []*Node{founder(), voter("b"), func() *Node { m := lost(voter("c")); m.Listed = false; return m }()}, "a"},
+		{
+			"one is lost and unlisted",
+			[]*Node{founder(), voter("b"), func() *Node { m := lost(voter("c")); m.Listed = false; return m }()},
+			"a",
+		},
 		{"two on one host", []*Node{founder(), node("b"), func() *Node { m := node("c"); m.Host = "b"; return m }()}, "a"},
-		{"a machine was reinstalled", []*Node{founder(), voter("b"), lost(voter("c")), func() *Node { m := node("d"); m.Addr = "c:1"; return m }()}, "abd"},
+		{
+			"a machine was reinstalled",
+			[]*Node{founder(), voter("b"), lost(voter("c")), func() *Node { m := node("d"); m.Addr = "c:1"; return m }()},
+			"abd",
+		},
 		{"the only voter is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
 		{"the only node is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }()}, "a"},
-		{"voters are spread over zones", []*Node{founder(), node("b"), node("c"), func() *Node { m := node("d"); m.Zone = "far"; return m }()}, "abd"},
+		{
+			"voters are spread over zones",
+			[]*Node{founder(), node("b"), node("c"), func() *Node { m := node("d"); m.Zone = "far"; return m }()},
+			"abd",
+		},
 	} {
 		w := &world{all: c.nodes}
 		steps := w.converge(t)
@@ -163,7 +175,8 @@ func TestPlanUnderRandomChurn(t *testing.T) {
 			}
 			best := votersFor(len(hosts))
 			if len(voters)%2 == 0 || faultTolerance(voters) < best-Quorum(best) {
-				t.Fatalf("%d voters of which %d may fail, on %d hosts that are up; after %v%s", len(voters), faultTolerance(voters), len(hosts), steps, w)
+				t.Fatalf("%d voters of which %d may fail, on %d hosts that are up; after %v%s", len(voters),
+					faultTolerance(voters), len(hosts), steps, w)
 			}
 		}
 	}
@@ -173,7 +186,10 @@ func randomWorld(rng *rand.Rand) *world {
 	w := &world{}
 	for i := range 1 + rng.IntN(9) {
 		name := fmt.Sprint("n", i)
-		m := &Node{Name: name, Addr: name, Host: fmt.Sprint("h", rng.IntN(9)), Zone: fmt.Sprint("z", rng.IntN(3)), Listed: true, Up: true}
+		m := &Node{
+			Name: name, Addr: name, Host: fmt.Sprint("h", rng.IntN(9)), Zone: fmt.Sprint("z", rng.IntN(3)),
+			Listed: true, Up: true,
+		}
 		if i == 0 {
 			m.Self, m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, true, name
 		}

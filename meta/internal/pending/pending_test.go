@@ -52,7 +52,8 @@ func TestViewVisibility(t *testing.T) {
 	if got := scan(&View{p: p, base: base, session: 1}); !slices.Equal(got, []string{"a=1.1", "b=1.3", "d=base", "x=1.3"}) {
 		t.Errorf("the full view has %v", got)
 	}
-	if got := scan(&View{p: p, base: base, session: 2, ownOnly: true}); !slices.Equal(got, []string{"a=base", "b=base", "d=base"}) {
+	if got := scan(&View{p: p, base: base, session: 2, ownOnly: true}); !slices.Equal(got,
+		[]string{"a=base", "b=base", "d=base"}) {
 		t.Errorf("session 2's own view has %v", got)
 	}
 	first.Flush(base)

@@ -136,7 +136,8 @@ func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 }
 
 func changed(a, b *fs.PG) bool {
-	return a.Writable != b.Writable || a.Weight != b.Weight || !slices.Equal(a.Members, b.Members) || !slices.Equal(a.Next, b.Next)
+	return a.Writable != b.Writable || a.Weight != b.Weight || !slices.Equal(a.Members, b.Members) ||
+		!slices.Equal(a.Next, b.Next)
 }
 
 // create returns new groups, until there are enough and every healthy server is in one.

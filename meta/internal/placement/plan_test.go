@@ -15,7 +15,10 @@ import (
 func scores(list ...float64) []conscience.Candidate {
 	var out []conscience.Candidate
 	for i, s := range list {
-		c := conscience.Candidate{Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("host/%d", i)}, Score: max(s, 0), Size: 1}
+		c := conscience.Candidate{
+			Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("host/%d", i)}, Score: max(s, 0),
+			Size: 1,
+		}
 		c.Info.Lost = s < 0
 		out = append(out, c)
 	}
@@ -65,7 +68,10 @@ func TestPlanPolicy(t *testing.T) {
 	for _, c := range []struct {
 		servers int
 		scheme  fs.Scheme
-	}{{1, fs.Scheme{K: 1}}, {2, fs.Scheme{K: 1, M: 1}}, {3, fs.Scheme{K: 2, M: 1}}, {5, fs.Scheme{K: 2, M: 1}}, {6, fs.Scheme{K: 4, M: 2}}, {11, fs.Scheme{K: 8, M: 3}}, {30, fs.Scheme{K: 8, M: 3}}} {
+	}{
+		{1, fs.Scheme{K: 1}}, {2, fs.Scheme{K: 1, M: 1}}, {3, fs.Scheme{K: 2, M: 1}}, {5, fs.Scheme{K: 2, M: 1}},
+		{6, fs.Scheme{K: 4, M: 2}}, {11, fs.Scheme{K: 8, M: 3}}, {30, fs.Scheme{K: 8, M: 3}},
+	} {
 		list := make([]float64, c.servers)
 		for i := range list {
 			list[i] = 50
@@ -84,7 +90,8 @@ func TestPlanPolicy(t *testing.T) {
 			t.Errorf("%d servers: %d groups over %d", c.servers, len(pgs), len(covered))
 		}
 	}
-	if pgs := writable(evolve(t, nil, scores(50, 50, 50), rng)); len(pgs) != 3 || pgs[0].Members[0] == pgs[1].Members[0] || pgs[1].Members[0] == pgs[2].Members[0] {
+	if pgs := writable(evolve(t, nil, scores(50, 50, 50), rng)); len(pgs) != 3 ||
+		pgs[0].Members[0] == pgs[1].Members[0] || pgs[1].Members[0] == pgs[2].Members[0] {
 		t.Errorf("three disks: %+v", pgs)
 	}
 }
@@ -118,7 +125,8 @@ func TestPlanFailureAndReturn(t *testing.T) {
 func TestPlanReplacesLost(t *testing.T) {
 	rng := testkit.Rand(t)
 	pgs := evolve(t, nil, scores(50, 50, 50), rng)
-	if got := evolve(t, pgs, scores(50, -1, 50), rng); !slices.ContainsFunc(got, func(p fs.PG) bool { return slices.Contains(p.Members, 2) }) {
+	if got := evolve(t, pgs, scores(50, -1, 50), rng); !slices.ContainsFunc(got,
+		func(p fs.PG) bool { return slices.Contains(p.Members, 2) }) {
 		t.Error("a lost member was dropped without a replacement")
 	}
 	after := evolve(t, pgs, scores(50, -1, 50, 50), rng)

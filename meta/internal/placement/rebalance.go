@@ -55,7 +55,8 @@ func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 func (p *planner) movePossible(pg *fs.PG) bool {
 	for i, m := range pg.Next {
 		c := p.byID[m]
-		if c == nil || c.Info.Lost || i < len(pg.Members) && m != pg.Members[i] && c.Info.Draining || slices.Index(pg.Next, m) != i {
+		if c == nil || c.Info.Lost || i < len(pg.Members) && m != pg.Members[i] && c.Info.Draining ||
+			slices.Index(pg.Next, m) != i {
 			return false
 		}
 	}

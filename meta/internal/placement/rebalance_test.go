@@ -17,7 +17,9 @@ func hostsWithDisks(disks ...int) []conscience.Candidate {
 	for host, n := range disks {
 		for disk := range n {
 			id := fs.ServerID(len(out) + 1)
-			out = append(out, conscience.Candidate{Info: fs.ServerInfo{ID: id, Domain: fmt.Sprintf("box%d/%d", host, disk)}, Score: 50, Size: 1})
+			out = append(out, conscience.Candidate{
+				Info: fs.ServerInfo{ID: id, Domain: fmt.Sprintf("box%d/%d", host, disk)}, Score: 50, Size: 1,
+			})
 		}
 	}
 	return out
@@ -133,7 +135,8 @@ func TestFullOrUnreachableHostMovesNothing(t *testing.T) {
 		}
 		for _, pg := range settle(t, pgs, servers, rng)[:len(pgs)] {
 			if old := pgs[pg.ID-1]; pg.Scheme != old.Scheme || !slices.Equal(pg.Members, old.Members) {
-				t.Errorf("%v: group %d went from %v on %v to %v on %v", disks, pg.ID, old.Scheme, old.Members, pg.Scheme, pg.Members)
+				t.Errorf("%v: group %d went from %v on %v to %v on %v", disks, pg.ID, old.Scheme, old.Members, pg.Scheme,
+					pg.Members)
 			}
 		}
 	}

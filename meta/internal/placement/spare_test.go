@@ -18,7 +18,10 @@ func TestPlanSpares(t *testing.T) {
 		hosts := 1 + rng.IntN(5)
 		for h := range hosts {
 			for d := range 1 + rng.IntN(4) {
-				servers = append(servers, conscience.Candidate{Info: fs.ServerInfo{ID: fs.ServerID(len(servers) + 1), Domain: fmt.Sprintf("box%d/%d", h, d)}, Score: 1 + rng.Float64()*99, Size: 1 + rng.Uint64N(4)})
+				servers = append(servers, conscience.Candidate{
+					Info:  fs.ServerInfo{ID: fs.ServerID(len(servers) + 1), Domain: fmt.Sprintf("box%d/%d", h, d)},
+					Score: 1 + rng.Float64()*99, Size: 1 + rng.Uint64N(4),
+				})
 			}
 		}
 		var pgs []fs.PG

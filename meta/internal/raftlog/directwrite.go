@@ -31,7 +31,8 @@ func (d *directWrites) adopt(logs []*raft.Log) ([]*raft.Log, error) {
 	for len(d.entries) > 0 && len(logs) > 0 {
 		was, now := d.entries[0], logs[0]
 		if was.Index != now.Index || was.Term != now.Term || len(now.Data) == 0 || &was.Data[0] != &now.Data[0] {
-			return nil, fs.Errorf("store log", fs.KindOther, "", "entry %d differs from the one already in the log; restart the node", now.Index)
+			return nil, fs.Errorf("store log", fs.KindOther, "",
+				"entry %d differs from the one already in the log; restart the node", now.Index)
 		}
 		d.entries, logs = d.entries[1:], logs[1:]
 	}

@@ -51,9 +51,11 @@ func (l *Log) applyFailed(err error) {
 		l.host.Fail(err)
 		return
 	}
-	err = fs.E("metadata", fs.KindUnavailable, l.cfg.Name, fmt.Errorf("%w; upgrade this node to the release that the other members run", err))
+	err = fs.E("metadata", fs.KindUnavailable, l.cfg.Name,
+		fmt.Errorf("%w; upgrade this node to the release that the other members run", err))
 	l.stalled.Store(&err)
-	l.cfg.Logger.Error("cannot apply a log entry; this node still votes, but applies nothing more and will not lead", "err", err)
+	l.cfg.Logger.Error("cannot apply a log entry; this node still votes, but applies nothing more and will not lead",
+		"err", err)
 }
 
 // applyError returns why committed entries no longer reach the store, or nil if they do.

@@ -11,7 +11,10 @@ import (
 // need, and that retention never fills the disk.
 func TestLogRetention(t *testing.T) {
 	const all = ^uint64(0)
-	l := &Log{cfg: Config{RetainBytes: 160}, members: &configTracker{}, transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}}}
+	l := &Log{
+		cfg: Config{RetainBytes: 160}, members: &configTracker{},
+		transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}},
+	}
 	l.tail.grain = 160 / tailMarks
 	want := func(what string, last uint64) {
 		t.Helper()

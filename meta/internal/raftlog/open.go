@@ -159,7 +159,8 @@ func (l *Log) startRaft(conf *raft.Config, logs logStore, known bool) (err error
 			return err
 		}
 	}
-	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.stable, l}, l.snaps, gatedTransport{l.transport, l.gate}); err != nil {
+	gated := gatedTransport{l.transport, l.gate}
+	if l.raft, err = raft.NewRaft(conf, &fsm{l}, logs, termStore{l.stable, l}, l.snaps, gated); err != nil {
 		return err
 	}
 	l.transport.raft.Store(l.raft)

@@ -37,7 +37,10 @@ const commitIndexInterval = 20 * time.Millisecond
 const commitIndexLag = 16
 
 func newPipeline(inner raft.AppendPipeline, durable, quorumIndex func() uint64, onAck func(uint64, time.Time)) *pipeline {
-	p := &pipeline{AppendPipeline: inner, durable: durable, quorumIndex: quorumIndex, onAck: onAck, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &pipeline{
+		AppendPipeline: inner, durable: durable, quorumIndex: quorumIndex, onAck: onAck,
+		responses: make(chan raft.AppendFuture), closed: make(chan struct{}),
+	}
 	go p.forwardResponses()
 	return p
 }
@@ -72,7 +75,8 @@ func (p *pipeline) forwardResponses() {
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	now := time.Now()
-	if len(req.Entries) == 0 || req.LeaderCommitIndex >= p.sentCommit+commitIndexLag || now.Sub(p.sentCommitAt) > commitIndexInterval {
+	if len(req.Entries) == 0 || req.LeaderCommitIndex >= p.sentCommit+commitIndexLag ||
+		now.Sub(p.sentCommitAt) > commitIndexInterval {
 		p.sentCommit, p.sentCommitAt = min(req.LeaderCommitIndex, p.durable()), now
 	}
 	req.LeaderCommitIndex = p.sentCommit

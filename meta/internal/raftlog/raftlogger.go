@@ -36,8 +36,9 @@ type raftSink struct {
 // routineMessages holds fragments of the messages that raft logs when members stop, start or are
 // partitioned.
 var routineMessages = []string{
-	"decode incoming command", "heartbeat", "appendEntries", "requestVote", "pre-vote", "pipeline", "contact", "lection", "no known peers",
-	"previous log", "have a leader", "accept connection", "flush response", "newer term", "new leader", "vote request", "log suffix",
+	"decode incoming command", "heartbeat", "appendEntries", "requestVote", "pre-vote", "pipeline", "contact",
+	"lection", "no known peers", "previous log", "have a leader", "accept connection", "flush response",
+	"newer term", "new leader", "vote request", "log suffix",
 }
 
 // allow reports whether a message has not been logged in the last minute.

@@ -81,7 +81,8 @@ func (r *reconfigurer) reconcile() {
 			continue // left to the next leader
 		}
 		if err := r.apply(s); err != nil {
-			l.cfg.Logger.Warn("metadata membership change failed, and will be retried", "change", s.Kind.String(), "node", s.Name, "err", err)
+			l.cfg.Logger.Warn("metadata membership change failed, and will be retried",
+				"change", s.Kind.String(), "node", s.Name, "err", err)
 			return
 		}
 	}
@@ -111,7 +112,10 @@ func (r *reconfigurer) members(list []Candidate) []*membership.Node {
 		if c.Name != "" && !slices.ContainsFunc(out, func(m *membership.Node) bool { return m.Name == c.Name }) {
 			// A node that was added and never responded is not added again at once.
 			up := c.Alive && !c.Leaving && now.Sub(r.invited[c.Name]) >= 2*l.cfg.Away
-			out = append(out, &membership.Node{Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone, Listed: !c.Leaving, Leaving: c.Leaving, Up: up})
+			out = append(out, &membership.Node{
+				Name: c.Name, Addr: c.Addr, Host: c.Host, Zone: c.Zone,
+				Listed: !c.Leaving, Leaving: c.Leaving, Up: up,
+			})
 		}
 	}
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {

@@ -26,7 +26,9 @@ func (l *Log) checkGap() error {
 	if err != nil || len(records) > 0 && first <= records[0].Index+1 {
 		return err
 	}
-	return fs.Errorf("open metadata", fs.KindCorrupt, l.dir.Path(""), "the store is lost, and the log does not reach back to the last raft snapshot; move the directory away and restore the newest copy with `wakefs restore`")
+	return fs.Errorf("open metadata", fs.KindCorrupt, l.dir.Path(""),
+		"the store is lost, and the log does not reach back to the last raft snapshot; "+
+			"move the directory away and restore the newest copy with `wakefs restore`")
 }
 
 // repairWAL replaces a corrupt log with its intact end, if the store has all earlier entries.
@@ -34,7 +36,8 @@ func (l *Log) repairWAL(corruption error) error {
 	applied := l.host.Applied()
 	entries, err := wal.Salvage(l.walDir, applied)
 	if err != nil {
-		return fmt.Errorf("%w; the lost entries are in no raft snapshot (%w); move %s away and restore the newest copy with `wakefs restore`", corruption, err, l.dir.Path(""))
+		return fmt.Errorf("%w; the lost entries are in no raft snapshot (%w); "+
+			"move %s away and restore the newest copy with `wakefs restore`", corruption, err, l.dir.Path(""))
 	}
 	term, err := l.stable.GetUint64(termKey)
 	if err != nil {

@@ -62,7 +62,9 @@ func (l *Log) reclaimSpace(ctx context.Context) {
 		return
 	}
 	l.reclaimedIndex, l.reclaimedAt = applied, time.Now()
-	steps := []func() error{l.snapshotAndPrune, l.wal.DropSpares, func() error { return l.host.Compact(ctx) }, l.snapshotAndPrune}
+	steps := []func() error{
+		l.snapshotAndPrune, l.wal.DropSpares, func() error { return l.host.Compact(ctx) }, l.snapshotAndPrune,
+	}
 	for _, step := range steps {
 		err := step()
 		if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {

@@ -56,7 +56,10 @@ type follower struct {
 
 // newTransport returns the transport that cfg asks for. Without one, the node has no network.
 func newTransport(cfg *Config, members *configTracker, durable func() uint64, log hclog.Logger) *transport {
-	t := &transport{Transport: cfg.Transport, durable: durable, soleVoter: members.soleVoter.Load, lease: &members.lease, maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now()}
+	t := &transport{
+		Transport: cfg.Transport, durable: durable, soleVoter: members.soleVoter.Load, lease: &members.lease,
+		maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now(),
+	}
 	t.preVotes, t.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
 	t.onLaterTerm = func(uint64) {}
 	switch {
@@ -66,7 +69,9 @@ func newTransport(cfg *Config, members *configTracker, durable func() uint64, lo
 			t.layer.acceptFrom = time.Now().Add(cfg.Election)
 		}
 		t.lease.length = cfg.Election / 5
-		t.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: t.layer, MaxPool: maxPool, Timeout: dialTimeout, Logger: log})
+		t.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream: t.layer, MaxPool: maxPool, Timeout: dialTimeout, Logger: log,
+		})
 	case cfg.Transport == nil:
 		_, t.Transport = raft.NewInmemTransport(raft.ServerAddress(cfg.Addr))
 	}
@@ -143,7 +148,9 @@ func (t *transport) firstNeeded() uint64 {
 
 // AppendEntries implements raft.Transport. Heartbeats take this path, and their responses carry the
 // length of the member's log.
-func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	begun := time.Now()
 	capped := *req // raft reuses req, and a request that has timed out may still refer to it
 	capped.LeaderCommitIndex = min(req.LeaderCommitIndex, t.durable())
@@ -210,12 +217,16 @@ func retryStaleConns(call func() error) error {
 }
 
 // RequestVote implements raft.Transport.
-func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *transport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	return retryStaleConns(func() error { return t.Transport.RequestVote(id, t.address(id, to), req, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *transport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	defer t.countPreVotes(id, -1)
 	if t.countPreVotes(id, 1) > maxPreVotes {
 		return errors.New("the member has not responded to the previous pre-vote requests yet")
@@ -235,14 +246,19 @@ func (t *transport) countPreVotes(id raft.ServerID, by int) int {
 }
 
 // TimeoutNow implements raft.Transport.
-func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (t *transport) TimeoutNow(
+	id raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
 	t.lease.waive()
 	return retryStaleConns(func() error { return t.Transport.TimeoutNow(id, t.address(id, to), req, resp) })
 }
 
 // InstallSnapshot implements raft.Transport. The log after the snapshot is retained until the
 // member has the snapshot.
-func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *transport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	t.updateFollower(id, func(f *follower) { f.sendingSnapshot = req.LastLogIndex })
 	err := t.Transport.InstallSnapshot(id, t.address(id, to), req, resp, data)
 	t.updateFollower(id, func(f *follower) {

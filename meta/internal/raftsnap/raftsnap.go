@@ -98,7 +98,10 @@ func NewStore(d disk.FS, dir string) (*Store, error) {
 			}
 		}
 	}
-	return &Store{disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout, OnReceive: func(uint64, raft.Configuration) {}}, nil
+	return &Store{
+		disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout,
+		OnReceive: func(uint64, raft.Configuration) {},
+	}, nil
 }
 
 // Records returns the snapshots, newest first.

@@ -100,7 +100,9 @@ func powerCuts(t *testing.T, before, try func(d disk.FS) error, check func(t *te
 // TestRestoreCrash cuts the power while a store is replaced. The next start must find either the
 // old store or the new one, intact.
 func TestRestoreCrash(t *testing.T) {
-	older, newer := map[string]string{"MANIFEST": "1", "1.sst": "old", "2.sst": "older"}, map[string]string{"MANIFEST": "2", "1.sst": "new"}
+	older, newer := map[string]string{
+		"MANIFEST": "1", "1.sst": "old", "2.sst": "older",
+	}, map[string]string{"MANIFEST": "2", "1.sst": "new"}
 	stream := streamOf(t, newer, 7)
 	kept, replaced := 0, 0
 	powerCuts(t, func(d disk.FS) error {

@@ -86,9 +86,11 @@ func repairTable(dir *datadir.Dir, cfg *Config, file string) bool {
 func backgroundErrorHandler(cfg *Config) func(error) {
 	var lastLogged atomic.Int64 // ns
 	return func(err error) {
-		if errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
+		if errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) ||
+			strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 			cfg.OnNoSpace() // the node logs a full disk itself
-		} else if now, last := time.Now().UnixNano(), lastLogged.Load(); now-last > int64(time.Minute) && lastLogged.CompareAndSwap(last, now) {
+		} else if now, last := time.Now().UnixNano(), lastLogged.Load(); now-last > int64(time.Minute) &&
+			lastLogged.CompareAndSwap(last, now) {
 			cfg.Logger.Error("the metadata store cannot write, and will retry", "err", err)
 		}
 		time.Sleep(retryPause)
