@@ -22,7 +22,7 @@ func (n *Node) startBackground() {
 // placement.Host.
 type backgroundHost struct{ n *Node }
 
-func (h backgroundHost) Leads() bool { return h.n.leads() }
+func (h backgroundHost) Leads() bool { return h.n.Leads() }
 
 func (h backgroundHost) Read(f func(kv.Reader) error) error {
 	_, err := readApplied(h.n, func(r kv.Reader) (struct{}, error) { return struct{}{}, f(r) })

@@ -116,7 +116,7 @@ func (c *cluster) leader() *Node {
 	defer cancel()
 	for ctx.Err() == nil {
 		for i := range c.nodes {
-			if n := c.node(i); n != nil && n.leads() && n.leaderCheck.check(ctx) == nil {
+			if n := c.node(i); n != nil && n.Leads() && n.leaderCheck.check(ctx) == nil {
 				return n
 			}
 		}
@@ -147,7 +147,7 @@ func (c *cluster) converge() {
 					term, commit := n.log.Position()
 					name, _ := n.log.Leader()
 					c.t.Logf("n%d: applied %d, committed %d, term %d, leads %v, leader %q, failed %v, state %x",
-						i, n.applied.Load(), commit, term, n.leads(), name, n.failure.Load(), storeSum(c.t, n))
+						i, n.applied.Load(), commit, term, n.Leads(), name, n.failure.Load(), storeSum(c.t, n))
 				}
 			}
 			c.t.Fatalf("the nodes have different states: %v", sums)
@@ -194,7 +194,7 @@ func (c *cluster) client(name string) *client {
 func (k *client) do(ctx context.Context, f func(ctx context.Context, m fs.Meta) error) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := k.c.node(i)
-		if n == nil || !n.leads() {
+		if n == nil || !n.Leads() {
 			time.Sleep(time.Millisecond)
 			continue
 		}
@@ -456,7 +456,7 @@ func simulateAcceptedTxLostInFailover(t *testing.T) {
 			_ = l.raft.Internals().Raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name),
 				raft.ServerAddress(lead.opts.Addr)).Error()
 		}
-		return lead.leads()
+		return lead.Leads()
 	})
 	for range 2 {
 		if err := m.Sync(ctx); fs.KindOf(err) != fs.KindUnavailable {

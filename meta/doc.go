@@ -8,7 +8,7 @@
 //     proposer.go, groupcommit.go, directwrite.go and apply.go. entry.go has the format of an
 //     entry.
 //   - Reads: read.go, leadercheck.go.
-//   - Sessions: session.go, service.go (fs.Meta), alloc.go.
+//   - Sessions: session.go, service.go (fs.Meta).
 //   - Optimistic transactions of functions: speculation.go, readview.go.
 //   - Life cycle: open.go, node.go, leadership.go, members.go.
 //   - Verification: check.go (invariants), digest.go (comparison of members).
@@ -26,6 +26,7 @@
 //	leases      cache coherence for mounts
 //	feed        the change feed
 //	locks       flock and POSIX locks
+//	idalloc     inode numbers and stripe IDs
 //	gc          deletion of orphans and dead stripes
 //	placement   placement groups
 //	archive     copies and backups

@@ -156,7 +156,7 @@ func (g *grid) leader(voters int) (lead *gridNode) {
 					n++
 				}
 			}
-			if n == voters && x.node.leads() && x.node.leaderCheck.check(g.t.Context()) == nil {
+			if n == voters && x.node.Leads() && x.node.leaderCheck.check(g.t.Context()) == nil {
 				lead = x
 				return true
 			}

@@ -54,20 +54,17 @@ func (n *Node) recover() error {
 	return n.reaper.Recover(n.store, n.sessions.ids())
 }
 
-// leads is Leads.
-func (n *Node) leads() bool {
+// Leads reports whether this node is the serving leader. That may change at any time.
+func (n *Node) Leads() bool {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	return n.mu.serving
 }
 
-// Leads reports whether this node is the serving leader. That may change at any time.
-func (n *Node) Leads() bool { return n.leads() }
-
 // WaitLeader waits until this node serves, or knows that another one leads.
 func (n *Node) WaitLeader(ctx context.Context) error {
 	for {
-		if n.leads() {
+		if n.Leads() {
 			return nil
 		}
 		if failed := n.failure.Load(); failed != nil {

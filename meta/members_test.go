@@ -247,7 +247,7 @@ func simulateMemberThatCannotApply(t *testing.T) {
 	until(t, "the other one is back", func() bool { return storeSum(t, lead.node) == storeSum(t, other.node) })
 	lead.stop()
 	mustCreate(t, s, "led by the other one", fs.Committed)
-	if old.node.leads() {
+	if old.node.Leads() {
 		t.Error("the stalled member leads")
 	}
 	if err := old.node.notLeading(); fs.KindOf(err) != fs.KindNotLeader {
@@ -489,7 +489,7 @@ func simulateDiskHangs(t *testing.T) {
 		start := time.Now()
 		mustCreate(t, s, fmt.Sprint("by another than ", start), fs.Committed)
 		t.Logf("the next commit took %v", time.Since(start))
-		if nodes[lead].node.leads() {
+		if nodes[lead].node.Leads() {
 			t.Error("the node whose disk hangs still leads")
 		}
 		hangs[lead].Store(nil)

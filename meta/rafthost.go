@@ -22,7 +22,7 @@ func (h raftHost) Fail(err error)                    { h.n.fatal(err) }
 func (h raftHost) Stopped() error                    { return h.n.Stopped() }
 func (h raftHost) Lead(term uint64) error            { return h.n.lead(term) }
 func (h raftHost) Resign(cause error)                { h.n.resign(cause) }
-func (h raftHost) Leads() bool                       { return h.n.leads() }
+func (h raftHost) Leads() bool                       { return h.n.Leads() }
 func (h raftHost) Drain(ctx context.Context) error   { return h.n.proposer.drain(ctx) }
 func (h raftHost) AwaitDirectWrites()                { h.n.proposer.awaitDirectWrites() }
 func (h raftHost) Resume()                           { h.n.proposer.resume() }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/idalloc"
 	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -99,7 +100,7 @@ func (svc *service) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 	if err := svc.session().alive(); err != nil {
 		return 0, 0, err
 	}
-	return svc.session().alloc.take(ctx, svc.reserve)
+	return svc.session().alloc.Take(ctx, svc.reserve)
 }
 
 // KeepAlive implements fs.Meta. If the session has expired, rather than been closed, it is replaced
@@ -118,7 +119,7 @@ func (svc *service) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.O
 		svc.current.Store(s)
 		released = nil
 	}
-	if !svc.n.leads() {
+	if !svc.n.Leads() {
 		return nil, svc.n.notLeading()
 	}
 	svc.session().touch(svc.n.opts.Clock())
@@ -157,7 +158,7 @@ func (svc *service) ready(ctx context.Context) error {
 	if err := svc.checkNoLoss(); err != nil {
 		return err
 	}
-	if !svc.n.leads() {
+	if !svc.n.Leads() {
 		return svc.n.notLeading()
 	}
 	return nil
@@ -168,7 +169,7 @@ func (svc *service) Changes(ctx context.Context, after uint64) ([]fs.Change, uin
 	if err := svc.session().alive(); err != nil {
 		return nil, 0, err
 	}
-	if !svc.n.leads() { // a follower's feed would never deliver anything
+	if !svc.n.Leads() { // a follower's feed would never deliver anything
 		return nil, 0, svc.n.notLeading()
 	}
 	return svc.n.feed.Read(ctx, svc.session().id, after)
@@ -179,7 +180,7 @@ func (svc *service) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint
 	if err := svc.session().alive(); err != nil {
 		return nil, 0, err
 	}
-	if !svc.n.leads() {
+	if !svc.n.Leads() {
 		return nil, 0, svc.n.notLeading()
 	}
 	svc.session().caching.Store(true)
@@ -444,4 +445,14 @@ func (svc *service) StatFS(ctx context.Context) (fs.StatFS, error) {
 	}
 	capacity, free := svc.n.placer.Space(&s.m, svc.n.collector.CountAsFree)
 	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
+}
+
+// reserve commits an Alloc. It must be durable before a number is used, because a stripe's shards
+// reach the disks before the Tx that refers to them.
+func (svc *service) reserve(ctx context.Context) (idalloc.Range, error) {
+	res, err := svc.n.propose(ctx, svc, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: idalloc.BlockSize, Stripes: idalloc.BlockSize}}}, fs.Committed)
+	if err != nil {
+		return idalloc.Range{}, err
+	}
+	return idalloc.Range{Ino: fs.Ino(res.Ops[0].ID), Stripe: fs.StripeID(res.Ops[0].ID2), Len: idalloc.BlockSize}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/idalloc"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -30,7 +31,7 @@ type session struct {
 	last *entry // the entry with its last accepted Tx
 	lost error  // why an accepted Tx was lost, until Sync has reported it
 
-	alloc allocator
+	alloc idalloc.Allocator
 }
 
 func newSession(id fs.SessionID, name string) *session {
@@ -262,7 +263,7 @@ const expiryChecks = 8
 // instead of the time, so that a pause of this node or a jump of its clock expires nothing.
 func (n *Node) expireSessions(ctx context.Context) {
 	for _, s := range n.sessions.tick(expiryChecks) {
-		if !n.leads() {
+		if !n.Leads() {
 			return
 		}
 		n.opts.Logger.Info("session expired", "session", s.id, "name", s.name)

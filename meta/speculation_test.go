@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/idalloc"
 )
 
 // TestSpeculationCopiesBuffers checks that a caller may reuse its buffers after Propose.
@@ -38,9 +39,10 @@ func TestSpeculationCopiesBuffers(t *testing.T) {
 func TestSpeculationOfManyFiles(t *testing.T) {
 	m := openSession(t, memory(t, Options{}), "test")
 	s := m.Speculate(fs.SpeculateOptions{Time: 1})
-	for i := range allocBlock + 10 {
+	for i := range idalloc.BlockSize + 10 {
 		ino, _, err := s.Alloc(t.Context())
-		if err == nil && (i < 10 || i > allocBlock) { // creating all of them would take too long
+		// creating all of them would take too long
+		if err == nil && (i < 10 || i > idalloc.BlockSize) {
 			_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Create{
 				Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644,
 			}}}, fs.Accepted)
