@@ -201,7 +201,7 @@ func TestBehindDetectsOldMetadata(t *testing.T) {
 	}
 	before := n.applied.Load()
 	makeFiles(t, n, "two", "three", "four", "five", "six", "seven")
-	// they are durable before they are applied
+	// They are durable before they are applied.
 	until(t, "the six entries to be applied", func() bool { return n.applied.Load() >= before+6 })
 	if err := n.NotePosition(d); err != nil {
 		t.Fatal(err)

@@ -256,7 +256,7 @@ func (c *cluster) injectFaults(rng *rand.Rand, faults int, completed *atomic.Int
 func TestExactlyOnceAcrossFailovers(t *testing.T) {
 	t.Parallel()
 	rng := testkit.Rand(t)
-	// so that converge compares execution with validation
+	// So that converge compares execution with validation.
 	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true })
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
@@ -359,7 +359,7 @@ func TestSnapshotInstall(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	// the log after the snapshot is retained until it has arrived
+	// The log after the snapshot is retained until it has arrived.
 	if got := c.node(1).stats.restored.Load(); got != 1 {
 		t.Errorf("the new node restored %d snapshots", got)
 	}

@@ -28,12 +28,12 @@ import (
 //  5. Commit.
 //
 //     With a single voter, one entry at a time is written and synced by a direct log write, if
-//     possible in the goroutine of a caller that waits for it. That commits the entry. Only then is it
-//     passed to raft, which finds it on disk (directwrite.go).
+//     possible in the goroutine of a caller that waits for it. That commits the entry. Only then is
+//     it passed to raft, which finds it on disk (directwrite.go).
 //
 //     With several voters, the entry is passed to raft. The leader's fsync runs in parallel with
-//     replication, and the entry is committed when both the leader and a quorum have synced it. Up to
-//     maxInFlight entries overlap.
+//     replication, and the entry is committed when a quorum that includes the leader has synced it.
+//     Up to maxInFlight entries overlap.
 //
 //  6. Apply. Raft's FSM goroutine writes a batch of committed entries to the store, together with
 //     the applied index, and drops their pending writes (apply.go). The leader reuses the changes
@@ -68,10 +68,10 @@ import (
 //	validate       caller                proposer, Node.mu for reading
 //	accept         caller                proposer, Node.mu for writing
 //	dispatch       any                   proposer
-//	direct write   caller, timer or new  nothing
+//	direct write   caller, timer or new  none of these
 //	write store    FSM                   Node.storeMu for writing
 //	drop pending   FSM                   Node.mu for writing, dropChunk Txs at a time
-//	wait           caller                nothing
+//	wait           caller                none of these
 //	read           caller                Node.mu for reading; storeMu too if it bypasses pending
 //
 // Neither the proposer's lock nor Node.mu is held during an fsync or a write of Pebble, so Txs are
@@ -219,7 +219,7 @@ func (n *Node) checkRoom(tx *fs.Tx) error {
 		switch o := op.(type) {
 		case *fs.Create, *fs.Link, *fs.Commit, *fs.Clone, *fs.PutTrigger:
 		case *fs.SetAttr:
-			// a program that truncates a file to rewrite it would be left with nothing
+			// A program that truncates a file to rewrite it would be left with nothing.
 			if o.Set&(fs.SetSize|fs.SetClose) != fs.SetSize || o.Size > 0 {
 				continue
 			}

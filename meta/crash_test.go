@@ -201,7 +201,7 @@ func TestRestartReplaysLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// committed entries may not be applied yet
+	// Committed entries may not be applied yet.
 	if err := n.proposer.drain(t.Context()); err != nil {
 		t.Fatal(err)
 	}

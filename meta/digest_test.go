@@ -116,7 +116,7 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 func dropEntries(v kv.View) {
 	var keys []string
 	prefix := []byte{'d', 0, 0, 0, 0, 0, 0, 0, byte(fs.RootIno)}
-	// an error leaves no damage, and fails the test
+	// An error leaves no damage, and fails the test.
 	_ = v.Scan(prefix, kv.PrefixEnd(prefix), false, func(k, _ []byte) bool {
 		keys = append(keys, string(k))
 		return true

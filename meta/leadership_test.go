@@ -31,7 +31,7 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 				mkdir := dir.Ops[0].(*fs.Create)
 				mkdir.Mode, file.Ops[0].(*fs.Create).Parent = fs.ModeDir|0o755, mkdir.Ino
 				g.converged()
-				// raft picks the first of the voters that are equally up to date
+				// Raft picks the first of the voters that are equally up to date.
 				time.Sleep(time.Second)
 
 				g.otherVoters(lead)[0].cutOff(true)

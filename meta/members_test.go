@@ -116,7 +116,7 @@ func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 		t.Error("a Tx is committed that only one of two voters has")
 	}
 	n.storeMu.RUnlock()
-	// raft commits it with the old quorum, which is why raftlog checks the new one first
+	// Raft commits it with the old quorum, which is why raftlog checks the new one first.
 	if err := added.Error(); err != nil {
 		t.Error(err)
 	}

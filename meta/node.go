@@ -26,17 +26,11 @@ import (
 // Node is a member of a partition's metadata service. It implements fs.MetaService, and serves
 // requests while it is the leader. All methods may be called concurrently.
 type Node struct {
-	opts        Options
-	log         entryLog
-	raft        *raftlog.Log // the same as log; nil for Memory
-	dir         *datadir.Dir // nil for Memory
-	locks       *locks.Table
-	feed        *feed.Feed
-	leases      *leases.Table
-	invocations *waitQueue // wakes the callers of Waiting
-	stats       counters
-	// machine executes the entries that this node did not validate. The applying goroutine owns it.
-	machine *state.Machine
+	opts  Options
+	log   entryLog
+	raft  *raftlog.Log // the same as log; nil for Memory
+	dir   *datadir.Dir // nil for Memory
+	stats counters
 
 	// store is the applied state. A restore replaces it, holding storeMu and mu for writing.
 	store       statestore.Store
@@ -56,18 +50,27 @@ type Node struct {
 	restoring sync.Mutex
 	// exporting is held while a checkpoint is saved as a copy or a backup.
 	exporting sync.Mutex
+	// repairing is held by Check.
+	repairing sync.Mutex
 
+	// The parts that serve sessions. Each has its own lock.
 	proposer    proposer
-	sessions    sessionTable
 	leaderCheck leaderCheck
-	reaper      *gc.Reaper
-	collector   *gc.Collector
-	placer      *placement.Placer
-	scans       statestore.Scans
-	digests     digests
+	sessions    sessionTable
+	leases      *leases.Table
+	locks       *locks.Table
+	feed        *feed.Feed
+	invocations *waitQueue // wakes the callers of Waiting
 
-	repairing sync.Mutex // held by Check
+	// The parts that work in the background.
+	reaper    *gc.Reaper
+	collector *gc.Collector
+	placer    *placement.Placer
+	scans     statestore.Scans
+	digests   digests
 
+	// machine executes the entries that this node did not validate. The applying goroutine owns it.
+	machine *state.Machine
 	// losses counts the terms that ended with accepted Txs that were not applied.
 	losses atomic.Uint64
 	// applied is the raft index of the last entry in the store. The applying goroutine writes it.
@@ -103,7 +106,7 @@ type counters struct {
 // packages.
 func Memory(o Options) (*Node, error) {
 	if o.SessionTTL == 0 {
-		// its clients are in this process, so silence does not mean that they died
+		// Its clients are in this process, so silence does not mean that they died.
 		o.SessionTTL = 24 * time.Hour
 	}
 	n := newNode(o.withDefaults(), statestore.NewMem())

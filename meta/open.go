@@ -121,7 +121,7 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	n.log = n.raft
 	for _, step := range []func() error{n.loadPosition, n.raft.CatchUp, n.format, func() error { return start(n.raft) }} {
 		if err := step(); err != nil {
-			// not store: a restore may have replaced it
+			// Close n.store, because a restore may have replaced store.
 			return nil, errors.Join(err, n.store.Close())
 		}
 	}

@@ -73,7 +73,7 @@ func (n *Node) openReadView(ctx context.Context, chain []string) (*readView, err
 		return nil, nil
 	}
 	view := &readView{id: fs.Version(rand.Uint64()), read: map[item]bool{}, backdated: map[item]bool{}}
-	// it records Txs from now on, including some that its state will have
+	// The view records Txs from now on, including some that its frozen state will have.
 	p.views.open[view.id] = view
 	p.Unlock()
 	e, err := p.flush()
@@ -132,7 +132,7 @@ func readSpeculative[T any](ctx context.Context, s *speculation, f func(r kv.Rea
 		if view != nil {
 			s.view = view
 			s.tx.Pre = append(s.tx.Pre, fs.Pre{Kind: preReadView, Version: view.id})
-			// not every caller closes its speculation
+			// Not every caller closes its speculation.
 			runtime.AddCleanup(s, s.svc.n.closeReadView, view)
 		}
 	}

@@ -149,7 +149,7 @@ func TestCorruptStoreIsRepaired(t *testing.T) {
 		}
 		ok := false
 		var last error
-		// corruption that cannot be repaired in place takes a restart
+		// Corruption that cannot be repaired in place takes a restart.
 		for run := 0; run < 3 && !ok; run++ {
 			n, err := open()
 			if err == nil {

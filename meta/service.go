@@ -190,7 +190,7 @@ func (svc *service) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint
 // Lease implements fs.Meta.
 func (svc *service) Lease(ctx context.Context) (uint64, error) {
 	at := svc.n.leases.Renew(svc.session().id)
-	// checked after renewing, so that the next leader's wait covers this lease
+	// Checked after renewing, so that the next leader's wait covers this lease.
 	return at, svc.ready(ctx)
 }
 

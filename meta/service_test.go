@@ -32,7 +32,7 @@ func memory(t testing.TB, o Options) *Node {
 func TestSessionExpires(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(1)
-	// the test calls expireSessions itself
+	// The test calls expireSessions itself.
 	n := memory(t, Options{Clock: clock.Load, SessionTTL: time.Hour})
 	quiet, awake := openSession(t, n, "quiet"), openSession(t, n, "awake")
 	tmp := createTx(t, quiet, fs.RootIno, "")

@@ -57,7 +57,7 @@ func (s *session) touch(now int64) {
 type sessionTable struct {
 	mu   sync.Mutex
 	byID map[fs.SessionID]*session
-	// by name, when sessions that expired and have not returned were last seen, in ns
+	// By name, when sessions that expired and have not returned were last seen, in ns.
 	expired map[string]int64
 }
 

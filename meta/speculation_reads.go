@@ -86,7 +86,7 @@ func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 func (s *speculation) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	return s.list(ctx, dir, func(rs *readSet) ([]fs.Dirent, error) {
 		err := rs.checkAccess(dir, state.MayExec)
-		// stat(2) of the entries would fail: names and types only
+		// stat(2) of the entries would fail: names and types only.
 		if fs.KindOf(err) == fs.KindAccess {
 			return state.Names(rs.view, dir, after, limit)
 		}

@@ -41,7 +41,7 @@ func TestSpeculationOfManyFiles(t *testing.T) {
 	s := m.Speculate(fs.SpeculateOptions{Time: 1})
 	for i := range idalloc.BlockSize + 10 {
 		ino, _, err := s.Alloc(t.Context())
-		// creating all of them would take too long
+		// Creating all of them would take too long.
 		if err == nil && (i < 10 || i > idalloc.BlockSize) {
 			_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Create{
 				Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644,

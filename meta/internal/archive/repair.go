@@ -67,7 +67,7 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 		if err := src.ReadV([][]byte{a}, off); err != nil {
 			return 0, err
 		}
-		// an unreadable block is rewritten
+		// An unreadable block is rewritten.
 		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) {
 			continue
 		}

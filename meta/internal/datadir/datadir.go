@@ -148,7 +148,7 @@ func (d *Dir) NodeName(wanted string) (string, error) {
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return "", err
 	}
-	// written by the first release, or restored
+	// Written by the first release, or restored.
 	for _, old := range []string{"raft.db", "snapshots"} {
 		if _, err := d.FS.Stat(old); err == nil {
 			return DefaultName, nil

@@ -20,7 +20,7 @@ func simulateDelaysAreReported(t *testing.T) {
 	r := k.Invalidate(other, []fs.Change{{Ino: 7}})
 	go func() {
 		time.Sleep(300 * time.Millisecond)
-		// confirms, then blocks until the test ends
+		// Confirms, then blocks until the test ends.
 		_, _, _ = k.Poll(t.Context(), slow, r.acks[0].upTo)
 	}()
 	r.Wait(t.Context())

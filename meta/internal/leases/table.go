@@ -36,7 +36,7 @@ type holder struct {
 	leaseEnd    time.Time           // when it stops using its cache, unless it renews
 	delays      delays
 
-	// by writer, the unconfirmed position that its changes wait for
+	// By writer, the unconfirmed position that its changes wait for.
 	awaitedBy map[fs.SessionID]uint64
 
 	queue     []fs.Change   // invalidations from position confirmed on

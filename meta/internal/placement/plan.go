@@ -28,7 +28,7 @@ func plan(servers []conscience.Candidate, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	for i := range servers {
 		c := &servers[i]
 		p.byID[c.Info.ID] = c
-		// if all others are draining, the last one stays writable
+		// If all others are draining, the last one stays writable.
 		if !c.Info.Lost && !c.Info.Draining {
 			registered++
 		}

@@ -89,7 +89,7 @@ func (c *configTracker) truncated(from uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stored >= from {
-		// trust the next committed configuration, even an older one, or raft's on election
+		// Trust the next committed configuration, even an older one, or raft's on election.
 		c.stored = 0
 	}
 }

@@ -78,7 +78,7 @@ func (l *Log) write(logs []*raft.Log, wait bool) error {
 	l.watchdog.begin()
 	defer l.watchdog.end()
 	err := l.wal.Write(logs)
-	// an error would end the term, and reads with it
+	// An error would end the term, and reads with it.
 	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {
 		err = l.wal.Write(logs)
 	}

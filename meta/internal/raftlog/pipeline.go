@@ -16,7 +16,7 @@ import (
 type pipeline struct {
 	raft.AppendPipeline
 	durable, quorumIndex func() uint64 // see transport
-	// called for each request that the member accepts
+	// Called for each request that the member accepts.
 	onAck     func(term uint64, sent time.Time)
 	throttle  throttle
 	responses chan raft.AppendFuture

@@ -69,7 +69,7 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 			to = slog.LevelDebug
 		}
 	}
-	// a new or lagging member gets a snapshot instead
+	// A new or lagging member gets a snapshot instead.
 	if slices.Contains(args, any(raft.ErrLogNotFound)) ||
 		// the refused operation is retried
 		slices.Contains(args, any(raft.ErrLeadershipTransferInProgress)) {
