@@ -12,11 +12,24 @@ import (
 )
 
 // Copy describes a copy of the metadata.
-type Copy = archive.Copy
+type Copy struct {
+	System  fs.SystemID `json:"system"`
+	Applied uint64      `json:"applied"` // raft index
+	Taken   time.Time   `json:"taken"`
+	Inodes  uint64      `json:"inodes"`
+}
 
-// Found is a copy of the metadata that FindCopies has found on data disks. Its method Restore
-// creates a metadata directory from it.
-type Found = archive.Found
+// Found is a copy of the metadata that FindCopies has found on data disks.
+type Found struct {
+	Copy
+	Where []int // the disks that have it, as indexes into the argument of FindCopies
+
+	found archive.Found
+}
+
+// Restore creates a metadata directory from the copy. A file that is corrupt on one disk is read
+// from another. Errors: KindExists, KindCorrupt (a file is corrupt on every disk).
+func (f *Found) Restore(dir string) error { return f.found.Restore(dir) }
 
 // withCheckpoint calls use with a temporary checkpoint of the current store.
 func (n *Node) withCheckpoint(use func(c *archive.Checkpoint) error) error {
@@ -40,7 +53,7 @@ func (n *Node) withCheckpoint(use func(c *archive.Checkpoint) error) error {
 	if err := disk.RemoveAll(n.dir.FS, dir); err != nil {
 		return err
 	}
-	c := Copy{System: system, Taken: time.Unix(0, n.opts.Clock()).UTC(), Inodes: st.Inodes}
+	c := archive.Copy{System: system, Taken: time.Unix(0, n.opts.Clock()).UTC(), Inodes: st.Inodes}
 	if c.Applied, err = n.checkpoint(dir); err == nil {
 		err = use(&archive.Checkpoint{Copy: c, Disk: n.dir.FS, Dir: dir})
 	}
@@ -83,11 +96,21 @@ func (n *Node) Behind(d disk.FS) (seen time.Time, err error) { return Ahead(d, n
 func Ahead(d disk.FS, applied uint64) (seen time.Time, err error) { return archive.Ahead(d, applied) }
 
 // FindCopies returns the copies of the metadata on some data disks, newest first.
-func FindCopies(disks []disk.FS) ([]Found, error) { return archive.FindCopies(disks) }
+func FindCopies(disks []disk.FS) ([]Found, error) {
+	list, err := archive.FindCopies(disks)
+	var out []Found
+	for _, f := range list {
+		out = append(out, Found{Copy: Copy(f.Copy), Where: f.Where, found: f})
+	}
+	return out, err
+}
 
 // RestoreBackup creates a metadata directory from the output of Node.Backup. Errors: KindExists,
 // KindCorrupt, KindUnsupported (the backup is from a newer release).
-func RestoreBackup(dir string, r io.Reader) (Copy, error) { return archive.RestoreBackup(dir, r) }
+func RestoreBackup(dir string, r io.Reader) (Copy, error) {
+	c, err := archive.RestoreBackup(dir, r)
+	return Copy(c), err
+}
 
 // RestoredServers returns the chunk servers that are registered in a restored directory, which no
 // node has opened yet.

@@ -28,7 +28,7 @@ type entryLog interface {
 	// HasLease reports whether no other node can lead now, so that VerifyLeader is unnecessary.
 	HasLease() bool
 	// Leader returns the leader, if it is known, and the names of the members.
-	Leader() (leader Peer, members []string)
+	Leader() (leader raftlog.Peer, members []string)
 	// PreviousLeaderEnd returns the latest time at which an earlier leader can have served a
 	// request.
 	PreviousLeaderEnd() time.Time
@@ -73,8 +73,8 @@ func (l *memLog) VerifyLeader(context.Context) error { return nil }
 func (l *memLog) SoleVoter() bool                    { return true }
 func (l *memLog) SoleMember() bool                   { return true }
 func (l *memLog) HasLease() bool                     { return true }
-func (l *memLog) Leader() (Peer, []string) {
-	return Peer{Name: l.n.opts.Name, Addr: l.n.opts.Addr}, []string{l.n.opts.Name}
+func (l *memLog) Leader() (raftlog.Peer, []string) {
+	return raftlog.Peer{Name: l.n.opts.Name, Addr: l.n.opts.Addr}, []string{l.n.opts.Name}
 }
 func (l *memLog) Position() (term, commit uint64) {
 	return 1, l.n.applied.Load()

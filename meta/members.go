@@ -2,29 +2,68 @@ package meta
 
 import (
 	"context"
+	"net"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 )
 
-// The types that describe the members of a partition, and the connections between them.
-type (
-	// Peer is the name and address of a voter.
-	Peer = raftlog.Peer
-	// Candidate is a node that may become a member; see Options.Peers.
-	Candidate = raftlog.Candidate
-	// Member is a node in the raft configuration.
-	Member = raftlog.Member
-	// Streams accepts and dials the connections between members.
-	Streams = raftlog.Streams
-	// Transport is a raft transport that supports pre-vote.
-	Transport = raftlog.Transport
-	// RollbackError is returned by Open if a single voter's directory is older than another
-	// member's.
-	RollbackError = raftlog.RollbackError
-	// ForkError stops a member whose log contradicts the leader's.
-	ForkError = raftlog.ForkError
-)
+// Peer is the name and address of a voter.
+type Peer struct {
+	Name string
+	Addr string
+}
+
+// Candidate is a node that may become a member; see Options.Peers.
+type Candidate struct {
+	Name string // the name of its metadata node; see Node.Name
+	Addr string // its address for the other members
+	// Host is its fault domain: no two voters share one. It defaults to Name.
+	Host string
+	// Zone is a larger fault domain, over which voters are spread. It may be empty.
+	Zone string
+	// Alive says whether the node is up. For members, the leader's own observations are used
+	// instead.
+	Alive bool
+	// Leaving marks a node that is being removed. It loses its membership at once, instead of after
+	// a long absence.
+	Leaving bool
+}
+
+// Member is a node in the raft configuration.
+type Member struct {
+	Name, Addr string
+	Voter      bool // it counts towards the quorum; a non-voter only replicates
+	Leader     bool
+	// Heard is when it last responded to the leader, or zero if it never has. It is set only on the
+	// leader, and not for the leader itself.
+	Heard time.Time
+}
+
+// Streams accepts and dials the raft connections between members. Addr returns this node's address
+// for the others.
+type Streams interface {
+	net.Listener
+	// Dial must return when ctx ends. The connection must time out if the peer stops reading or
+	// responding.
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Transport is a raft.Transport with pre-vote. Without pre-vote, a member that returns from a
+// partition would end the leader's term.
+type Transport interface {
+	raft.Transport
+	raft.WithPreVote
+}
+
+// RollbackError is returned by Open if a single voter's directory is older than another member's.
+type RollbackError = raftlog.RollbackError
+
+// ForkError stops a member whose log contradicts the leader's.
+type ForkError = raftlog.ForkError
 
 // Name returns the node's name among the members. It is fixed when the directory is created.
 func (n *Node) Name() string { return n.opts.Name }
@@ -34,7 +73,11 @@ func (n *Node) Members() []Member {
 	if n.raft == nil {
 		return []Member{{Name: n.opts.Name, Addr: n.opts.Addr, Voter: true, Leader: true}}
 	}
-	return n.raft.Members()
+	var members []Member
+	for _, m := range n.raft.Members() {
+		members = append(members, Member(m))
+	}
+	return members
 }
 
 // AddVoter makes a node a voter. That node was opened with Options.Join, or is already a member. It
@@ -44,7 +87,7 @@ func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 	if n.raft == nil {
 		return fs.Errorf("add voter", fs.KindUnsupported, p.Name, "this node has no raft")
 	}
-	return n.redirect(n.raft.AddVoter(ctx, p))
+	return n.redirect(n.raft.AddVoter(ctx, raftlog.Peer(p)))
 }
 
 // HandOver transfers the leadership, if this node has it and another voter is reachable. Calling it

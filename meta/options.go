@@ -171,13 +171,28 @@ func (o *Options) validate() error {
 
 // raftConfig returns the options that concern the raft log.
 func (o *Options) raftConfig() raftlog.Config {
-	return raftlog.Config{
+	cfg := raftlog.Config{
 		Name: o.Name, Addr: o.Addr, Streams: o.Streams, Transport: o.Transport,
-		Peers: o.Peers, Bootstrap: o.Bootstrap, Join: o.Join, Furthest: o.Furthest,
+		Join: o.Join, Furthest: o.Furthest,
 		Election: o.Election, Stable: o.Stable, Away: o.Away, DiskTimeout: o.diskTimeout,
 		Retention: o.Retention, RetainBytes: o.RetainBytes, SnapshotBytes: o.SnapshotBytes, Reserve: o.Reserve,
 		LocalOnly: holdsTxs, BeforeSync: o.beforeSync, Random: o.Random, Logger: o.Logger,
 	}
+	if o.Bootstrap != nil {
+		cfg.Bootstrap = make([]raftlog.Peer, len(o.Bootstrap))
+		for i, p := range o.Bootstrap {
+			cfg.Bootstrap[i] = raftlog.Peer(p)
+		}
+	}
+	if peers := o.Peers; peers != nil {
+		cfg.Peers = func() (list []raftlog.Candidate) {
+			for _, c := range peers() {
+				list = append(list, raftlog.Candidate(c))
+			}
+			return list
+		}
+	}
+	return cfg
 }
 
 // defaultDiskTimeout is how long a leader waits for its disk. It exceeds the pauses of cheap memory

@@ -13,30 +13,22 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/membership"
 )
 
-// Candidate is a node that may become a member.
+// Candidate is a node that may become a member. Its fields are documented at meta.Candidate.
 type Candidate struct {
-	Name string // the name of its metadata node
-	Addr string // its address for the other members
-	// Host is its fault domain: no two voters share one. It defaults to Name.
-	Host string
-	// Zone is a larger fault domain, over which voters are spread. It may be empty.
-	Zone string
-	// Alive says whether the node is up. For members, the leader's own observations are used
-	// instead.
-	Alive bool
-	// Leaving marks a node that is being removed. It loses its membership at once, instead of after
-	// a long absence.
+	Name    string
+	Addr    string
+	Host    string
+	Zone    string
+	Alive   bool
 	Leaving bool
 }
 
-// Member is a node in the raft configuration.
+// Member is a node in the raft configuration. Its fields are documented at meta.Member.
 type Member struct {
 	Name, Addr string
-	Voter      bool // it counts towards the quorum; a non-voter only replicates
+	Voter      bool
 	Leader     bool
-	// Heard is when it last responded to the leader, or zero if it never has. It is set only on the
-	// leader, and not for the leader itself.
-	Heard time.Time
+	Heard      time.Time
 }
 
 // reconfigurer keeps the raft configuration as membership.Plan wants it. One goroutine owns it.
