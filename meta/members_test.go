@@ -204,6 +204,10 @@ func simulateReinstalledVoter(t *testing.T) {
 	_, s := g.client()
 	mustCreate(t, s, "a", fs.Committed)
 	third.stop()
+	// Reinstalling takes time, in which the leader's pipeline to the old node fails. Raft v1.7.3
+	// logs that failure with the peer's address, which it reads without its lock (pipelineSend), so
+	// a change of the address at the same instant would be a data race inside raft.
+	time.Sleep(time.Second)
 	again := g.add("n4", true)
 	g.mu.Lock()
 	again.addr = third.addr
