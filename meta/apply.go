@@ -5,118 +5,102 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// logged is an entry at its place in the log.
-type logged struct {
-	index, term uint64
-	data        []byte
-}
-
-// apply brings committed entries into the store, in one write. It is called by the log's
-// goroutine, in order. Entries that are in the store already are skipped.
-//
-// One of several members that does not understand an entry, because a newer release made it, applies no more. It goes on keeping the log and
-// voting, so that the others can do without one of them, and leaves it to them to lead. A newer release that opens the directory goes on
-// where this one stopped.
-func (n *Node) apply(batch []logged) {
-	for len(batch) > 0 && n.failure.Load() == nil && n.behind.Load() == nil {
-		batch = n.applyUpToMark(batch)
+// apply writes committed entries to the store, and skips those that it already has. The log calls
+// it from one goroutine, in log order. It returns an error if it cannot make sense of an entry. An
+// I/O error stops the node instead.
+func (n *Node) apply(batch []raftlog.Entry) (err error) {
+	for len(batch) > 0 && err == nil && n.failure.Load() == nil {
+		batch, err = n.applyUpToMark(batch)
 	}
+	if errors.Is(err, kv.ErrIO) {
+		n.fatal(err)
+		return nil
+	}
+	return err
 }
 
-// applyUpToMark applies entries up to the first that asks for a digest, and returns the others.
-func (n *Node) applyUpToMark(batch []logged) (rest []logged) {
-	changes := n.store.begin()
-	last, id := n.applied.Load(), n.last
-	var landed []*entry
+// applyUpToMark applies entries in one write of the store, up to and including the first that sets
+// a digest mark. It returns the remaining entries.
+func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ error) {
+	changes := n.store.Begin()
+	last, id := n.applied.Load(), n.lastEntry
+	var own []*entry
 	var done []accepted
 	for i, l := range batch {
 		if changes.Changed(digestMarkKey) {
 			rest = batch[i:]
 			break
 		}
-		if l.index <= last {
+		if l.Index <= last {
 			n.stats.skipped.Add(1)
 			continue
 		}
-		last = l.index
-		d, err := decodeEntry(l.data)
+		last = l.Index
+		d, err := decodeEntry(l.Data)
 		if err != nil {
-			n.puzzled(l.index, err)
-			return nil
+			return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 		}
-		if d.term != l.term {
+		if d.term != l.Term {
 			n.stats.stale.Add(1)
 			continue
 		}
 		next := entryID{d.term, d.number}
 		if !next.follows(id) {
 			n.stats.stale.Add(1)
-			n.o.Logger.Error("a log entry is skipped because the entry before it is missing",
-				"index", l.index, "term", d.term, "number", d.number)
+			n.opts.Logger.Error("a log entry is skipped because the entry before it is missing",
+				"index", l.Index, "term", d.term, "number", d.number)
 			continue
 		}
 		id = next
 		n.stats.applied.Add(1)
-		// The leader validated its own entries of this term one after another on the very state that precedes
-		// them, so what they change is known. Everyone else finds it in them, or executes them.
-		if e := n.prop.own(d.term, d.number, len(landed)); e != nil {
+		// The leader validated its own entries of this term on exactly the state that precedes
+		// them, so it reuses the changes that it computed then. Any other entry either holds its
+		// changes or is executed.
+		if e := n.proposer.ownEntry(d.term, d.number, len(own)); e != nil {
 			n.stats.reused.Add(1)
-			e.settle(nil) // those who only want it safe need not wait for the store
+			e.resolveDurable(nil) // durability need not wait for the store
 			for i := range e.txs {
 				changes.Adopt(e.txs[i].delta)
 			}
-			landed = append(landed, e)
+			own = append(own, e)
 			done = append(done, e.txs...)
 			continue
 		}
 		if d.changes {
-			if err := storeChanges(&d.rest, changes); err != nil {
-				n.puzzled(l.index, err)
-				return nil
+			if err := decodeChanges(&d.rest, changes); err != nil {
+				return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 			}
-			continue // whom it concerns is with the leader
+			continue // no effects to announce: sessions wait at the leader
 		}
 		executed, err := n.execute(changes, &d)
 		if err != nil {
-			n.puzzled(l.index, err)
-			return nil
+			return nil, fmt.Errorf("log entry %d: %w", l.Index, err)
 		}
 		done = append(done, executed...)
 	}
 	if last == n.applied.Load() {
-		return nil
+		return nil, nil
 	}
 	marked := changes.Changed(digestMarkKey)
 	putEntryID(changes, last, id)
-	if err := n.commitApplied(changes, last, landed); err != nil {
+	if err := n.commitApplied(changes, last, own); err != nil {
 		n.fatal(err)
-		return nil
+		return nil, nil
 	}
-	n.last = id
+	n.lastEntry = id
 	if marked {
 		n.startDigest()
 	}
-	n.announce(done)
-	for _, e := range landed {
-		n.prop.landed(e)
+	n.notifyApplied(done)
+	for _, e := range own {
+		n.proposer.entryApplied(e)
 	}
-	return rest
-}
-
-// puzzled takes note that an entry cannot be applied.
-func (n *Node) puzzled(index uint64, err error) {
-	err = fmt.Errorf("log entry %d: %w", index, err)
-	if n.log.lone() || errors.Is(err, kv.ErrIO) {
-		n.fatal(err)
-		return
-	}
-	err = fs.E("metadata", fs.KindUnavailable, n.o.Name, fmt.Errorf("%w; run the release on this node that the others run", err))
-	n.behind.Store(&err)
-	n.o.Logger.Error("this node does not understand what the others wrote: it follows no longer, and votes on", "err", err)
+	return rest, nil
 }
 
 // execute runs an entry's Txs.
@@ -131,7 +115,8 @@ func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error)
 		delta := kv.NewOverlay(changes)
 		_, effects, err := n.machine.Run(delta, &tx)
 		if err != nil {
-			return nil, fmt.Errorf("a Tx that its leader accepted fails here (session %d, seq %d): %w", tx.Session, tx.Seq, err)
+			return nil, fmt.Errorf("a Tx that the leader accepted fails on this member (session %d, seq %d): %w",
+				tx.Session, tx.Seq, err)
 		}
 		changes.Adopt(delta)
 		out = append(out, accepted{session: tx.Session, effects: effects})
@@ -139,18 +124,18 @@ func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error)
 	return out, d.rest.Err
 }
 
-// commitApplied writes the changes and the index they bring the store to, and takes them out of what
-// is pending.
+// commitApplied writes changes to the store together with their index, and then drops them from the
+// pending writes.
 //
-// The store is written without Node.mu where it can be: on a leader all that is written is pending, so whoever reads
-// through what is pending does not look for it in the store. Those that read the applied state alone, key
-// by key, are kept out by Node.base.
-func (n *Node) commitApplied(changes *kv.Overlay, index uint64, landed []*entry) error {
+// If the store allows it, it is written without Node.mu. On the leader every key being written is
+// also pending, so a read through the pending writes does not look for it in the store. Reads of
+// the store alone are excluded by Node.storeMu.
+func (n *Node) commitApplied(changes *kv.Overlay, index uint64, own []*entry) error {
 	putIndex(changes, index)
 	if err := n.writeStore(index); err != nil {
 		return err
 	}
-	for _, e := range landed {
+	for _, e := range own {
 		for i := 0; i < len(e.txs); i += dropChunk {
 			n.dropPending(e.txs[i:min(i+dropChunk, len(e.txs))])
 		}
@@ -158,40 +143,40 @@ func (n *Node) commitApplied(changes *kv.Overlay, index uint64, landed []*entry)
 	return nil
 }
 
-// dropChunk is how many Txs are dropped from what is pending while readers wait.
+// dropChunk is how many Txs are dropped from the pending writes while readers are blocked.
 const dropChunk = 64
 
 func (n *Node) dropPending(txs []accepted) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.mu.pending.live {
+	if !n.mu.serving {
 		return
 	}
 	for i := range txs {
-		n.mu.pending.drop(txs[i].delta, txs[i].gen)
+		n.mu.pending.Drop(txs[i].delta, txs[i].gen)
 	}
 }
 
 func (n *Node) writeStore(index uint64) error {
-	n.base.Lock()
-	defer n.base.Unlock()
-	if !n.store.concurrent() {
+	n.storeMu.Lock()
+	defer n.storeMu.Unlock()
+	if !n.store.ConcurrentReads() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 	}
-	if err := n.store.commit(); err != nil {
+	if err := n.store.Commit(); err != nil {
 		return err
 	}
 	n.applied.Store(index)
 	return nil
 }
 
-// announce tells what Txs did to those who wait for it.
-func (n *Node) announce(txs []accepted) {
+// notifyApplied passes the effects of applied Txs to the change feed and the background workers.
+func (n *Node) notifyApplied(txs []accepted) {
 	queued, sum := 0, state.Effects{}
 	for i := range txs {
 		t := &txs[i]
-		n.feed.add(t.session, t.effects.Changes)
+		n.feed.Add(t.session, t.effects.Changes)
 		queued += t.effects.Queued
 		sum.Orphans = append(sum.Orphans, t.effects.Orphans...)
 		sum.Dead += t.effects.Dead
@@ -199,61 +184,15 @@ func (n *Node) announce(txs []accepted) {
 		sum.Missing += t.effects.Missing
 	}
 	if queued > 0 {
-		n.queue.wake()
+		n.invocations.wake()
 	}
 	if len(sum.Orphans) > 0 {
-		n.reaper.orphaned(sum.Orphans)
+		n.reaper.Add(sum.Orphans, n.sessions.ids())
 	}
 	if sum.Dead > 0 {
-		n.collector.kick()
+		n.collector.Kick()
 	}
 	if sum.Map {
-		n.placer.kick()
+		n.placer.Kick()
 	}
-}
-
-// lead makes this node serve: everything before its term is applied.
-func (n *Node) lead(term uint64) error {
-	n.feed.lose()
-	n.locks.reset(errNotLeading)
-	if err := n.recover(); err != nil {
-		return err
-	}
-	n.locks.open()
-	opening, err := n.opening()
-	if err != nil {
-		return err
-	}
-	if err := n.prop.begin(term, opening); err != nil {
-		return err
-	}
-	n.queue.wake()
-	n.reaper.kick()
-	n.collector.kick()
-	n.placer.lead()
-	return nil
-}
-
-// resign ends serving.
-func (n *Node) resign(cause error) {
-	n.prop.end(cause)
-	n.locks.reset(cause)
-	n.keepers.resign()
-	n.queue.wake()
-	n.feed.lose()
-}
-
-var errNotLeading = fs.E("metadata", fs.KindUnavailable, "", errors.New("the leader has changed"))
-
-// recover makes what a leader keeps in memory from the state.
-func (n *Node) recover() error {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	sessions, err := state.Sessions(n.store)
-	if err != nil {
-		return err
-	}
-	n.sessions.reset(sessions, n.o.Clock())
-	n.keepers.lead(sessions, n.log.led())
-	return n.reaper.recover(n.store, n.sessions.ids())
 }

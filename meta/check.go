@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -12,21 +14,21 @@ import (
 // CheckResult is what Check found.
 type CheckResult struct {
 	Found    uint64   // violations of the state's invariants
-	Left     uint64   // of them, after the repair
-	Problems []string // the first that were found, in words
+	Left     uint64   // violations that remain after the repair
+	Problems []string // descriptions of the first violations
 }
 
-// maxRepairSteps bounds one Check. Each step reads the whole state.
+// maxRepairSteps limits one Check. Each step reads the whole state.
 const maxRepairSteps = 32
 
-// Check tests the invariants of the committed state while the node goes on serving, and with repair
-// restores those that it can (see state.Machine.Repair). Errors: KindNotLeader, KindUnavailable.
+// Check verifies the invariants of the committed state while the node keeps serving. With repair,
+// it restores those that it can (see state.Machine.Repair). Errors: KindNotLeader, KindUnavailable.
 func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error) {
 	n.repairing.Lock()
 	defer n.repairing.Unlock()
-	term, err := n.prop.servedTerm()
+	term, err := n.proposer.servedTerm()
 	if err == nil {
-		err = n.prop.drain(ctx) // a repair whose caller gave up may be in line
+		err = n.proposer.drain(ctx) // a repair whose caller gave up may still be queued
 	}
 	if err != nil {
 		return r, err
@@ -42,15 +44,15 @@ func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error
 		if !repair || f.Count == 0 || step == maxRepairSteps {
 			return r, nil
 		}
-		e, changes, err := n.prop.submitRepair(term, f)
+		e, changes, err := n.proposer.submitRepair(term, f)
 		if err != nil || e == nil {
-			return r, guard(n, err)
+			return r, checkStoreError(n, err)
 		}
-		invalidated := n.keepers.recall(0, changes)
+		invalidated := n.leases.Invalidate(0, changes)
 		if err := e.wait(ctx); err != nil {
 			return r, err
 		}
-		invalidated.wait(ctx)
+		invalidated.Wait(ctx)
 	}
 }
 
@@ -60,10 +62,10 @@ func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
 		return nil, err
 	}
 	f, err := state.Inspect(s)
-	if interrupted := s.interrupted(); interrupted != nil {
-		err = interrupted // which is no fault of the store
+	if interrupted := s.Interrupted(); interrupted != nil {
+		err = interrupted // not a failure of the store
 	}
-	return f, guard(n, errors.Join(err, n.endScan(s)))
+	return f, checkStoreError(n, errors.Join(err, s.Close()))
 }
 
 // servedTerm returns the term in which the proposer accepts Txs.
@@ -76,29 +78,30 @@ func (p *proposer) servedTerm() (uint64, error) {
 	return p.term, nil
 }
 
-// submitRepair puts one step of a repair in line, and returns its entry; nil if nothing could be
-// repaired. The findings must be of the same term: another leader may have repaired them.
+// submitRepair queues one step of a repair and returns its entry, or nil if nothing could be
+// repaired. The findings must be from the current term, because another leader may have repaired
+// them already.
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
 	if n.dir != nil {
-		if err := raiseFormat(n.dir.disk); err != nil {
+		if err := datadir.RaiseFormat(n.dir.FS); err != nil {
 			return nil, nil, err
 		}
 	}
 	p.Lock()
 	defer p.Unlock()
 	if !p.leading || p.term != term {
-		return nil, nil, errNotLeading
+		return nil, nil, raftlog.ErrLeaderChanged
 	}
 	n.mu.RLock()
-	delta := kv.NewOverlay(&view{p: n.mu.pending, base: n.store})
-	effects, err := p.machine.Repair(delta, f, n.o.Clock())
+	delta := kv.NewOverlay(n.mu.pending.View(n.store, 0))
+	effects, err := p.machine.Repair(delta, f, n.opts.Clock())
 	n.mu.RUnlock()
 	if err != nil || delta.Len() == 0 {
 		return nil, nil, err
 	}
-	e := p.enqueue(&fs.Tx{}, delta, effects)
-	e.changes, e.news = true, true
-	p.hurry(e, needApplied)
+	e := p.enqueueLocked(&fs.Tx{}, delta, effects)
+	e.changesOnly, e.public = true, true
+	p.addWaiterLocked(e, needApplied)
 	return e, effects.Changes, nil
 }

@@ -11,14 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// cluster is some voters in this process, connected by memory.
+// cluster is a set of voters in this process, connected by in-memory transports.
 type cluster struct {
 	t      *testing.T
 	peers  []Peer
@@ -26,7 +25,7 @@ type cluster struct {
 	adjust func(*Options)
 
 	mu    sync.Mutex
-	nodes []*Node // nil: it is down
+	nodes []*Node // nil while it is down
 	trans []*raft.InmemTransport
 	cut   []bool
 }
@@ -68,7 +67,7 @@ func (c *cluster) start(i int) {
 	c.connectLocked()
 }
 
-// connectLocked connects all that are up and not cut off with each other.
+// connectLocked connects all nodes that are up and not isolated.
 func (c *cluster) connectLocked() {
 	for i, a := range c.trans {
 		for k, b := range c.trans {
@@ -117,7 +116,7 @@ func (c *cluster) leader() *Node {
 	defer cancel()
 	for ctx.Err() == nil {
 		for i := range c.nodes {
-			if n := c.node(i); n != nil && n.leads() && n.verifier.check(ctx) == nil {
+			if n := c.node(i); n != nil && n.Leads() && n.leaderCheck.check(ctx) == nil {
 				return n
 			}
 		}
@@ -127,8 +126,8 @@ func (c *cluster) leader() *Node {
 	return nil
 }
 
-// converge waits until all nodes that are up have applied the same, and checks that it made the same state:
-// the leader takes over what it validated, the others store it or, with Options.sendTxs, execute it.
+// converge waits until all nodes that are up have the same state. The leader reuses its validation,
+// while the others store the changes or, with Options.sendTxs, execute the Txs.
 func (c *cluster) converge() {
 	c.t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
@@ -145,10 +144,10 @@ func (c *cluster) converge() {
 		if time.Now().After(deadline) {
 			for i := range c.nodes {
 				if n := c.node(i); n != nil {
-					term, commit := n.log.position()
-					name, _ := n.log.leader()
+					term, commit := n.log.Position()
+					name, _ := n.log.Leader()
 					c.t.Logf("n%d: applied %d, committed %d, term %d, leads %v, leader %q, failed %v, state %x",
-						i, n.applied.Load(), commit, term, n.leads(), name, n.failure.Load(), storeSum(c.t, n))
+						i, n.applied.Load(), commit, term, n.Leads(), name, n.failure.Load(), storeSum(c.t, n))
 				}
 			}
 			c.t.Fatalf("the nodes have different states: %v", sums)
@@ -157,12 +156,12 @@ func (c *cluster) converge() {
 	}
 }
 
-// storeSum is a checksum of all keys and values, the applied index included. A leader answers
-// before it applies, so it first applies what it has answered: otherwise stores that all lack the
-// last transaction would count as converged.
+// storeSum returns a checksum of all keys and values, including the applied index. A leader
+// acknowledges before it applies, so it is drained first. Otherwise stores that all lack the last
+// Tx would count as converged.
 func storeSum(t testing.TB, n *Node) uint32 {
 	t.Helper()
-	_ = n.prop.drain(t.Context()) // fails on a node that does not lead
+	_ = n.proposer.drain(t.Context()) // fails on a node that does not lead
 	_, sum, err := n.Digest()
 	if err != nil {
 		t.Fatal(err)
@@ -170,11 +169,12 @@ func storeSum(t testing.TB, n *Node) uint32 {
 	return sum
 }
 
-// client does what a remote client does: it looks for the leader, and proposes a Tx again until it is answered.
+// client behaves like a remote client: it finds the leader, and replays a Tx until it gets a
+// response.
 type client struct {
 	c  *cluster
 	id fs.SessionID
-	// seq is of the last Tx: the client numbers them itself.
+	// seq is the number of the last Tx. The client assigns them itself.
 	seq fs.Seq
 }
 
@@ -190,11 +190,11 @@ func (c *cluster) client(name string) *client {
 	return nil
 }
 
-// do calls f with each node's service until it answers.
+// do calls f with one node's service after another, until one responds.
 func (k *client) do(ctx context.Context, f func(ctx context.Context, m fs.Meta) error) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := k.c.node(i)
-		if n == nil || !n.leads() {
+		if n == nil || !n.Leads() {
 			time.Sleep(time.Millisecond)
 			continue
 		}
@@ -227,143 +227,14 @@ func (k *client) propose(ctx context.Context, ops ...fs.Op) (res fs.Result, err 
 	return res, err
 }
 
-// registerInput is an operation on one of several registers.
-type registerInput struct {
-	register int
-	write    bool
-	value    int64
-}
-
-// registerModel is a register that is 0 at first; its output is what a read read.
-var registerModel = porcupine.Model{
-	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
-		by := map[int][]porcupine.Operation{}
-		for _, op := range history {
-			r := op.Input.(registerInput).register
-			by[r] = append(by[r], op)
-		}
-		var out [][]porcupine.Operation
-		for _, ops := range by {
-			out = append(out, ops)
-		}
-		return out
-	},
-	Init: func() any { return int64(0) },
-	Step: func(state, input, output any) (bool, any) {
-		in := input.(registerInput)
-		if in.write {
-			return true, in.value
-		}
-		return output.(int64) == state.(int64), state
-	},
-}
-
-// TestLinearizable has clients read and write some files' times while nodes are cut off and restarted, and
-// checks the history.
-func TestLinearizable(t *testing.T) {
-	t.Parallel()
-	rng := testkit.Rand(t)
-	const registers, clients = 3, 4
-	c := newCluster(t, 3, func(o *Options) { o.SnapshotBytes, o.RetainBytes, o.Retention = 4<<10, 4<<10, 8 })
-	setup := c.client("setup")
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	defer cancel()
-	var inos []fs.Ino
-	for i := range registers {
-		res, err := setup.propose(ctx, &fs.Alloc{Inos: 1, Stripes: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ino := fs.Ino(res.Ops[0].ID)
-		inos = append(inos, ino)
-		_, err = setup.propose(ctx, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644},
-			&fs.SetAttr{Ino: ino, Set: fs.SetMtime, Mtime: 0})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	var mu sync.Mutex
-	var history []porcupine.Operation
-	var completed atomic.Int64
-	start := time.Now()
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	var wg sync.WaitGroup
-	for id := range clients {
-		k := c.client(fmt.Sprint("client", id))
-		rng := rand.New(rand.NewPCG(rng.Uint64(), uint64(id)))
-		wg.Go(func() {
-			for n := int64(1); running.Err() == nil; n++ {
-				think(rng)
-				in := registerInput{register: rng.IntN(registers), write: rng.IntN(2) == 0, value: n*clients + int64(id)}
-				op := porcupine.Operation{ClientId: id, Input: in, Call: time.Since(start).Nanoseconds(), Output: int64(0)}
-				var err error
-				if in.write {
-					// Once begun, a write is repeated until it is answered.
-					_, err = k.propose(ctx, &fs.SetAttr{Ino: inos[in.register], Set: fs.SetMtime, Mtime: in.value})
-				} else {
-					err = k.do(ctx, func(ctx context.Context, m fs.Meta) error {
-						a, err := m.GetAttr(ctx, inos[in.register])
-						op.Output = a.Mtime
-						return err
-					})
-				}
-				if err != nil {
-					t.Errorf("client %d: %v", id, err)
-					return
-				}
-				op.Return = time.Since(start).Nanoseconds()
-				mu.Lock()
-				history = append(history, op)
-				mu.Unlock()
-				completed.Add(1)
-			}
-		})
-	}
-	c.torment(rng, 8, &completed)
-	stop()
-	wg.Wait()
-	checkHistory(t, history)
-	c.converge()
-}
-
-// think pauses between two operations of a client, so that clients do not saturate the processor.
-func think(rng *rand.Rand) { time.Sleep(time.Duration(rng.IntN(4000)) * time.Microsecond) }
-
-// progress waits until the clients have completed 50 more operations. With it between two faults,
-// a slow machine takes longer but checks no less.
-func progress(t *testing.T, completed *atomic.Int64) {
-	t.Helper()
-	want := completed.Load() + 50
-	until(t, "the clients make progress", func() bool { return completed.Load() >= want || t.Failed() })
-}
-
-// checkHistory checks that a history is linearizable, and that reads in it saw writes.
-func checkHistory(t *testing.T, history []porcupine.Operation) {
-	t.Helper()
-	seen := make(map[int64]bool)
-	for _, op := range history {
-		if !op.Input.(registerInput).write {
-			seen[op.Output.(int64)] = true
-		}
-	}
-	t.Logf("%d operations; reads saw %d values", len(history), len(seen))
-	if len(seen) < 20 {
-		t.Errorf("reads saw only %d values, too few to check", len(seen))
-	}
-	if got := porcupine.CheckOperationsTimeout(registerModel, history, testkit.Patience); got != porcupine.Ok {
-		t.Errorf("the history of %d operations is %v", len(history), got)
-	}
-}
-
-// torment isolates or restarts a node so many times, while clients count their operations in
-// completed. Every other fault hits the leader.
-func (c *cluster) torment(rng *rand.Rand, faults int, completed *atomic.Int64) {
+// injectFaults isolates or restarts nodes, while clients count their operations in completed. Every
+// other fault hits the leader.
+func (c *cluster) injectFaults(rng *rand.Rand, faults int, completed *atomic.Int64) {
 	for fault := range faults {
 		progress(c.t, completed)
 		i := rng.IntN(len(c.peers))
 		if fault%2 == 0 {
-			name := c.leader().o.Name
+			name := c.leader().opts.Name
 			i = slices.IndexFunc(c.peers, func(p Peer) bool { return p.Name == name })
 		}
 		switch rng.IntN(3) {
@@ -380,11 +251,13 @@ func (c *cluster) torment(rng *rand.Rand, faults int, completed *atomic.Int64) {
 	progress(c.t, completed)
 }
 
-// TestOnceAcrossLeaders creates files, each exactly once however often it is proposed, while leaders change.
-func TestOnceAcrossLeaders(t *testing.T) {
+// TestExactlyOnceAcrossFailovers creates files while the leader changes. Each Tx is applied exactly
+// once, however often it is replayed.
+func TestExactlyOnceAcrossFailovers(t *testing.T) {
 	t.Parallel()
 	rng := testkit.Rand(t)
-	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true }) // converge compares what executing them comes to
+	// So that converge compares execution with validation.
+	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true })
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	running, stop := context.WithCancel(ctx)
@@ -402,14 +275,17 @@ func TestOnceAcrossLeaders(t *testing.T) {
 		for ; running.Err() == nil; completed.Add(1) {
 			made := completed.Load()
 			time.Sleep(time.Millisecond)
-			op := &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(made), Ino: fs.Ino(first + uint64(made)), Mode: fs.ModeRegular | 0o644}
+			op := &fs.Create{
+				Parent: fs.RootIno, Name: fmt.Sprint(made), Ino: fs.Ino(first + uint64(made)),
+				Mode: fs.ModeRegular | 0o644,
+			}
 			if _, err := k.propose(ctx, op); err != nil {
 				t.Errorf("file %d: %v", made, err) // KindExists: it was applied twice
 				return
 			}
 		}
 	}()
-	c.torment(rng, 4, &completed)
+	c.injectFaults(rng, 4, &completed)
 	stop()
 	<-done
 	made := int(completed.Load())
@@ -426,7 +302,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 	checkState(t, c.leader())
 }
 
-// TestSnapshotInstall starts a node that joins when the log's beginning is gone.
+// TestSnapshotInstall adds a node after the start of the log has been compacted.
 func TestSnapshotInstall(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(o *Options) { o.Retention = 4 })
@@ -437,11 +313,11 @@ func TestSnapshotInstall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 2 { // the second is not the newest store's only link
-		if err := lead.prop.drain(t.Context()); err != nil {
+	for i := range 2 { // twice, so that a snapshot shares files with an older one
+		if err := lead.proposer.drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := lead.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+		if err := lead.raft.Internals().Raft.Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprint("after", i)), fs.Committed); err != nil {
@@ -450,20 +326,22 @@ func TestSnapshotInstall(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	// Entries go on being applied while snapshots are taken and sent.
+	// Entries continue to be applied while snapshots are taken and sent.
 	writing, stop := context.WithCancel(ctx)
 	written := make(chan struct{})
 	k := c.client("busy")
 	go func() {
 		defer close(written)
 		for i := 0; writing.Err() == nil; i++ {
-			if _, err := k.propose(ctx, &fs.SetXattr{Ino: fs.RootIno, Name: "user.busy", Value: fmt.Append(nil, i)}); err != nil {
+			if _, err := k.propose(ctx, &fs.SetXattr{
+				Ino: fs.RootIno, Name: "user.busy", Value: fmt.Append(nil, i),
+			}); err != nil {
 				t.Error(err)
 				return
 			}
 		}
 	}()
-	if err := lead.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+	if err := lead.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.mu.Lock()
@@ -476,17 +354,20 @@ func TestSnapshotInstall(t *testing.T) {
 	if err := lead.AddVoter(t.Context(), c.peers[1]); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.client("c").propose(ctx, &fs.SetXattr{Ino: fs.RootIno, Name: "user.together", Value: []byte("x")}); err != nil {
+	if _, err := c.client("c").propose(ctx, &fs.SetXattr{
+		Ino: fs.RootIno, Name: "user.together", Value: []byte("x"),
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.node(1).stats.restored.Load(); got != 1 { // the log behind it stays until it is there
+	// The log after the snapshot is retained until it has arrived.
+	if got := c.node(1).stats.restored.Load(); got != 1 {
 		t.Errorf("the new node restored %d snapshots", got)
 	}
 	stop()
 	<-written
 	c.converge()
 	checkState(t, c.leader())
-	c.stop(1) // and it opens again with what it was given
+	c.stop(1) // it reopens with the restored store
 	c.start(1)
 	c.converge()
 	if got := c.node(1).stats.restored.Load(); got != 0 {
@@ -494,13 +375,13 @@ func TestSnapshotInstall(t *testing.T) {
 	}
 }
 
-// TestFollowerRefuses asks the wrong node.
-func TestFollowerRefuses(t *testing.T) {
+// TestFollowerRedirects checks that a follower's error names the leader.
+func TestFollowerRedirects(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateFollowerRefuses)
+	testkit.Simulate(t, simulateFollowerRedirects)
 }
 
-func simulateFollowerRefuses(t *testing.T) {
+func simulateFollowerRedirects(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	m := openSession(t, lead, "a")
@@ -511,22 +392,22 @@ func simulateFollowerRefuses(t *testing.T) {
 		}
 		testkit.Eventually(t, "a follower names the leader", func() error {
 			_, err := n.Attach(t.Context(), m.Session())
-			if e := new(fs.Error); errors.As(err, &e) && e.Kind == fs.KindNotLeader && e.Path == lead.o.Name {
+			if e := new(fs.Error); errors.As(err, &e) && e.Kind == fs.KindNotLeader && e.Path == lead.opts.Name {
 				return nil
 			}
-			return fmt.Errorf("it answers %v", err)
+			return fmt.Errorf("got %v", err)
 		})
 	}
 }
 
-// TestLostAccepted cuts a leader off with accepted Txs: Sync tells that they are lost, nobody sees them, and
-// proposed again to the new leader they are applied.
-func TestLostAccepted(t *testing.T) {
+// TestAcceptedTxLostInFailover isolates a leader that has an accepted Tx. Sync reports the loss, no
+// session sees the Tx, and replaying it at the new leader applies it.
+func TestAcceptedTxLostInFailover(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateLostAccepted)
+	testkit.Simulate(t, simulateAcceptedTxLostInFailover)
 }
 
-func simulateLostAccepted(t *testing.T) {
+func simulateAcceptedTxLostInFailover(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	m := openSession(t, lead, "a")
@@ -554,7 +435,7 @@ func simulateLostAccepted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := next.Lookup(ctx, fs.RootIno, "lost"); !errors.Is(err, fs.KindNotFound) {
-		t.Errorf("the lost file is there: %v", err)
+		t.Errorf("the lost file exists: %v", err)
 	}
 	if _, err := next.Propose(ctx, tx, fs.Committed); err != nil {
 		t.Errorf("proposing it again: %v", err)
@@ -563,21 +444,23 @@ func simulateLostAccepted(t *testing.T) {
 		t.Errorf("proposed again: %v", err)
 	}
 
-	// Back in office the old leader does not go on as if nothing had happened: what comes next may rest on what is gone.
+	// When the old leader is elected again, it refuses the old attachment, whose next Tx might
+	// depend on the lost one.
 	for i := range c.peers {
 		if c.node(i) == lead {
 			c.isolate(i, false)
 		}
 	}
-	until(t, "the old one leads again", func() bool {
+	until(t, "the old leader to be elected again", func() bool {
 		if l := c.leader(); l != lead {
-			_ = l.log.(*raftLog).raft.LeadershipTransferToServer(raft.ServerID(lead.o.Name), raft.ServerAddress(lead.o.Addr)).Error()
+			_ = l.raft.Internals().Raft.LeadershipTransferToServer(raft.ServerID(lead.opts.Name),
+				raft.ServerAddress(lead.opts.Addr)).Error()
 		}
-		return lead.leads()
+		return lead.Leads()
 	})
 	for range 2 {
 		if err := m.Sync(ctx); fs.KindOf(err) != fs.KindUnavailable {
-			t.Errorf("Sync after the lead was lost and won: %v", err)
+			t.Errorf("Sync after the leadership was lost and regained: %v", err)
 		}
 	}
 	if _, err := m.Lookup(ctx, fs.RootIno, "first"); fs.KindOf(err) != fs.KindUnavailable {

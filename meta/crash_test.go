@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -25,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// victim writes until it is killed, and tells what was committed: lines "session ID", "try NAME SEQ INO"
-// before and "done NAME" after each Tx.
+// victim writes until it is killed. It prints "session ID" once, "try NAME SEQ INO" before each Tx
+// and "done NAME" after it.
 func victim(dir string) {
 	n, err := Open(Options{Dir: dir, SnapshotBytes: 64 << 10})
 	check(err)
@@ -41,7 +42,10 @@ func victim(dir string) {
 		name := fmt.Sprintf("%d-%d", m.Session(), i)
 		tx := &fs.Tx{Seq: fs.Seq(1000 + i), Ops: []fs.Op{
 			&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644},
-			&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat(name[:1], 500))}}, MinSize: 500, Close: true},
+			&fs.Commit{
+				Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat(name[:1], 500))}},
+				MinSize: 500, Close: true,
+			},
 		}}
 		fmt.Println("try", name, tx.Seq, uint64(ino))
 		_, err = m.Propose(ctx, tx, fs.Committed)
@@ -57,21 +61,21 @@ func check(err error) {
 	}
 }
 
-// TestKill kills a node again and again: every committed Tx is there, and the one that was not answered is
-// applied once when it is proposed again.
+// TestKill kills a node repeatedly. Every committed Tx survives, and the unacknowledged one is
+// applied exactly once when it is replayed.
 func TestKill(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	want := map[string]bool{}
 	var lastTerm uint64
-	for life := range 3 {
-		session, try := killAfter(t, dir, 150+100*life, want)
+	for run := range 3 {
+		session, try := killAfter(t, dir, 150+100*run, want)
 		n := openTest(t, dir, func(o *Options) { o.SnapshotBytes = 64 << 10 })
 		retryAfterKill(t, n, session, try, want)
 		// The victim and this node have each won an election, in a term that bbolt kept.
-		term, _ := n.log.position()
+		term, _ := n.log.Position()
 		if term < lastTerm+2 {
-			t.Errorf("life %d: term %d, and %d before the victim's", life, term, lastTerm)
+			t.Errorf("run %d: term %d, and %d before the victim's", run, term, lastTerm)
 		}
 		lastTerm = term
 		m := openSession(t, n, "check")
@@ -85,11 +89,11 @@ func TestKill(t *testing.T) {
 		}
 		for name := range want {
 			if !have[name] {
-				t.Errorf("life %d: committed %s is lost", life, name)
+				t.Errorf("run %d: committed %s is lost", run, name)
 			}
 		}
 		if len(list) != len(want) {
-			t.Errorf("life %d: %d files, %d were committed", life, len(list), len(want))
+			t.Errorf("run %d: %d files, %d were committed", run, len(list), len(want))
 		}
 		checkState(t, n)
 		if err := n.Close(); err != nil {
@@ -98,8 +102,8 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// killAfter runs a victim until it has committed some files, which it adds to want, and returns its session
-// and its last try.
+// killAfter kills a victim once it has committed some files, and adds those to want. It returns the
+// victim's session and its last Tx.
 func killAfter(t *testing.T, dir string, files int, want map[string]bool) (session fs.SessionID, try *fs.Tx) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
@@ -127,7 +131,10 @@ func killAfter(t *testing.T, dir string, files int, want map[string]bool) (sessi
 			fmt.Sscan(f[3], &ino)
 			try.Ops = []fs.Op{
 				&fs.Create{Parent: fs.RootIno, Name: f[1], Ino: ino, Mode: fs.ModeRegular | 0o644},
-				&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat("r", 500))}}, MinSize: 500, Close: true},
+				&fs.Commit{
+					Ino: ino, Extents: []fs.Extent{{Len: 500, Inline: []byte(strings.Repeat("r", 500))}},
+					MinSize: 500, Close: true,
+				},
 			}
 		case "done":
 			want[f[1]] = true
@@ -166,7 +173,7 @@ func retryAfterKill(t *testing.T, n *Node, id fs.SessionID, try *fs.Tx, want map
 		t.Fatal(err)
 	}
 	if fresh.Seq <= try.Seq {
-		t.Errorf("an attached session goes on with sequence %d after %d", fresh.Seq, try.Seq)
+		t.Errorf("an attached session continues with sequence %d after %d", fresh.Seq, try.Seq)
 	}
 	want[fresh.Ops[0].(*fs.Create).Name] = true
 }
@@ -183,7 +190,7 @@ func checkState(t *testing.T, n *Node) {
 	}
 }
 
-// TestRestartReplaysLittle counts what a restart has to do.
+// TestRestartReplaysLittle counts the entries that a restart reads and executes.
 func TestRestartReplaysLittle(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -194,13 +201,14 @@ func TestRestartReplaysLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.prop.drain(t.Context()); err != nil { // what is committed may not be applied yet
+	// Committed entries may not be applied yet.
+	if err := n.proposer.drain(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := n.stats.reused.Load(); got < 300 {
-		t.Errorf("the leader took over %d of its own entries", got)
+		t.Errorf("the leader reused the validation of only %d entries", got)
 	}
-	if err := n.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+	if err := n.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 20 {
@@ -215,7 +223,7 @@ func TestRestartReplaysLittle(t *testing.T) {
 	}
 	for _, c := range []struct {
 		dir     string
-		applied uint64 // one entry of the service's own may come while it closes
+		applied uint64 // the node may add one entry of its own while it closes
 	}{{dir, 1}, {copied, 25}} {
 		n = openTest(t, c.dir, nil)
 		if got := n.stats.applied.Load(); got > c.applied {
@@ -234,8 +242,8 @@ func TestRestartReplaysLittle(t *testing.T) {
 	}
 }
 
-// TestLogBehindSnapshot opens a node as a crash leaves it after a snapshot was received and before the
-// log that it makes useless was dropped.
+// TestLogBehindSnapshot simulates a crash between receiving a snapshot and deleting the log that it
+// supersedes.
 func TestLogBehindSnapshot(t *testing.T) {
 	t.Parallel()
 	dir, old := t.TempDir(), t.TempDir()
@@ -252,7 +260,7 @@ func TestLogBehindSnapshot(t *testing.T) {
 	for i := range 50 {
 		write(fmt.Sprint(i))
 	}
-	if err := n.log.(*raftLog).raft.Snapshot().Error(); err != nil {
+	if err := n.raft.Internals().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Close(); err != nil {
@@ -262,12 +270,12 @@ func TestLogBehindSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	copyTree(t, old, dir+"/wal")
-	for life := range 2 {
+	for run := range 2 {
 		n = openTest(t, dir, nil)
 		m = openSession(t, n, "w")
-		write(fmt.Sprint("late", life))
-		if list, err := m.ReadDir(t.Context(), fs.RootIno, "", 1000); err != nil || len(list) != 52+life {
-			t.Errorf("life %d: %d files, %v", life, len(list), err)
+		write(fmt.Sprint("late", run))
+		if list, err := m.ReadDir(t.Context(), fs.RootIno, "", 1000); err != nil || len(list) != 52+run {
+			t.Errorf("run %d: %d files, %v", run, len(list), err)
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -295,7 +303,7 @@ func TestDirectoryInUse(t *testing.T) {
 
 func TestNewerFormat(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(dir+"/FORMAT", fmt.Appendln(nil, dirFormat+1), 0o600); err != nil {
+	if err := os.WriteFile(dir+"/FORMAT", fmt.Appendln(nil, datadir.NewestFormat+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, fs.KindInvalid) {

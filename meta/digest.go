@@ -16,9 +16,9 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Members are compared at one log index while they go on serving: the leader commits a mark, and
-// each member that applies it freezes its store right after that entry and hashes it in the
-// background. The mark is an ordinary note, which older releases store and ignore.
+// Members are compared at one log index while they keep serving. The leader commits a mark, and
+// each member freezes its store right after applying that entry and hashes it in the background.
+// The mark is an ordinary note, which older releases store and ignore.
 
 const digestMark = "digest"
 
@@ -27,7 +27,7 @@ var digestMarkKey = state.NoteKey(digestMark)
 // digests holds a member's digest for the latest mark.
 type digests struct {
 	mu     sync.Mutex
-	latest *digest // nil: it has applied no mark
+	latest *digest // nil if no mark has been applied
 }
 
 type digest struct {
@@ -39,15 +39,15 @@ type digest struct {
 }
 
 // MarkDigest commits a mark at which all members compute a digest, and returns its name. It cancels
-// the digests of the previous mark. Errors: KindNotLeader, KindUnavailable, KindConflict (another
-// call came between).
+// the digests of the previous mark. Errors: KindNotLeader, KindUnavailable, KindConflict (a
+// concurrent call won).
 func (n *Node) MarkDigest(ctx context.Context) (mark string, err error) {
 	old, err := readApplied(n, func(r kv.Reader) ([]byte, error) { return state.Note(r, digestMark) })
 	if err != nil {
-		return "", guard(n, err)
+		return "", checkStoreError(n, err)
 	}
 	var random [8]byte
-	if _, err := io.ReadFull(n.o.Random, random[:]); err != nil {
+	if _, err := io.ReadFull(n.opts.Random, random[:]); err != nil {
 		return "", err
 	}
 	mark = hex.EncodeToString(random[:])
@@ -65,21 +65,21 @@ func (n *Node) DigestAt(ctx context.Context, mark string) (string, error) {
 	d := n.digests.latest
 	n.digests.mu.Unlock()
 	if d == nil || d.mark != mark {
-		return "", fs.Errorf("digest", fs.KindNotFound, n.o.Name, "the member is not at mark %s", mark)
+		return "", fs.Errorf("digest", fs.KindNotFound, n.opts.Name, "the member is not at mark %s", mark)
 	}
 	select {
 	case <-d.done:
 		return d.sum, d.err
 	case <-ctx.Done():
-		return "", fs.E("digest", fs.KindOf(ctx.Err()), n.o.Name, ctx.Err())
+		return "", fs.E("digest", fs.KindOf(ctx.Err()), n.opts.Name, ctx.Err())
 	}
 }
 
-// missDigest records that a store which was just opened has a mark that no digest will follow.
-func (n *Node) missDigest() error {
+// markDigestMissed records that there will be no digest for the mark in a newly opened store.
+func (n *Node) markDigestMissed() error {
 	mark, err := state.Note(n.store, digestMark)
 	d := &digest{mark: string(mark), cancel: func() {}, done: make(chan struct{})}
-	d.err = fs.Errorf("digest", fs.KindStale, n.o.Name, "the member has passed mark %s", mark)
+	d.err = fs.Errorf("digest", fs.KindStale, n.opts.Name, "the member has passed mark %s", mark)
 	close(d.done)
 	n.digests.mu.Lock()
 	defer n.digests.mu.Unlock()
@@ -87,7 +87,7 @@ func (n *Node) missDigest() error {
 	return err
 }
 
-// startDigest is called by the applying goroutine when the store has just got a mark.
+// startDigest starts hashing the store. The applying goroutine calls it right after a mark.
 func (n *Node) startDigest() {
 	mark, err := state.Note(n.store, digestMark)
 	if err != nil {
@@ -98,7 +98,7 @@ func (n *Node) startDigest() {
 	if err != nil {
 		return // the node has stopped, and has logged why
 	}
-	d := &digest{mark: string(mark), cancel: s.cancel, done: make(chan struct{})}
+	d := &digest{mark: string(mark), cancel: s.Cancel, done: make(chan struct{})}
 	n.digests.mu.Lock()
 	defer n.digests.mu.Unlock()
 	if previous := n.digests.latest; previous != nil {
@@ -109,7 +109,7 @@ func (n *Node) startDigest() {
 		defer close(d.done)
 		h := sha256.New()
 		err := hashState(h, s)
-		d.sum, d.err = hex.EncodeToString(h.Sum(nil)), errors.Join(err, n.endScan(s))
+		d.sum, d.err = hex.EncodeToString(h.Sum(nil)), errors.Join(err, s.Close())
 	}()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -17,16 +18,16 @@ import (
 // tamper changes a node's store behind raft's back.
 func tamper(t *testing.T, n *Node, change func(kv.View)) {
 	t.Helper()
-	n.base.Lock()
-	defer n.base.Unlock()
-	b := n.store.(*pebbleStore).NewBatch()
+	n.storeMu.Lock()
+	defer n.storeMu.Unlock()
+	b := n.store.(*statestore.Pebble).NewBatch()
 	change(b)
-	if err := n.store.(*pebbleStore).Commit(b); err != nil {
+	if err := n.store.(*statestore.Pebble).Pebble.Commit(b); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// differing returns the nodes whose digest at a new mark is not that of one.
+// differing returns the nodes whose digest at a new mark differs from that of from.
 func (g *grid) differing(from *gridNode) (names []string) {
 	g.t.Helper()
 	mark, err := g.leader(3).node.MarkDigest(g.t.Context())
@@ -67,7 +68,8 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 				written := 0
 				writer.Go(func() {
 					for ; fs.Sleep(ctx, 5*time.Millisecond) == nil; written++ {
-						if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, fmt.Sprint(written)), fs.Committed); err != nil {
+						if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, fmt.Sprint(written)),
+							fs.Committed); err != nil {
 							t.Error(err)
 							return
 						}
@@ -85,24 +87,24 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 				case "follower that a quorum needs":
 					third.stop()
 				case "restarted follower":
-					bad.part(true)
+					bad.partition(true)
 				}
 				if err := bad.node.Resync(); err != nil {
 					t.Fatal(err)
 				}
 				if role == "restarted follower" {
 					bad.stop()
-					bad.part(false)
+					bad.partition(false)
 					bad.start()
 				}
-				until(t, "the snapshot", func() bool { return !bad.raftLog().diverged.Load() })
+				until(t, "the snapshot", func() bool { return !bad.raftLog().Diverged })
 				if got := g.differing(sound); len(got) > 0 {
 					t.Errorf("%v still differ", got)
 				}
 				stop()
 				writer.Wait()
 				if got := len(names(t, s)); got != written {
-					t.Errorf("%d of %d files are there", got, written)
+					t.Errorf("%d of %d files exist", got, written)
 				}
 				g.checkStores()
 			})
@@ -110,11 +112,12 @@ func TestDivergedMemberGetsSnapshot(t *testing.T) {
 	}
 }
 
-// dropEntries takes the names out of the root directory, as a hole in the log does.
+// dropEntries deletes the dentries of the root directory, as a hole in the log would.
 func dropEntries(v kv.View) {
 	var keys []string
 	prefix := []byte{'d', 0, 0, 0, 0, 0, 0, 0, byte(fs.RootIno)}
-	_ = v.Scan(prefix, kv.PrefixEnd(prefix), false, func(k, _ []byte) bool { // an error leaves no damage, and fails the test
+	// An error leaves no damage, and fails the test.
+	_ = v.Scan(prefix, kv.PrefixEnd(prefix), false, func(k, _ []byte) bool {
 		keys = append(keys, string(k))
 		return true
 	})

@@ -2,7 +2,7 @@ package meta
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -11,65 +11,17 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 )
 
-// steadyGrid starts nodes that keep their places however long they are away, and waits until all
-// are members.
-func steadyGrid(t *testing.T, nodes int) (g *grid, lead *gridNode) {
-	t.Helper()
-	g = newGrid(t)
-	for i := range nodes {
-		x := g.add(fmt.Sprint("n", i+1), i > 0)
-		x.adjust = func(o *Options) { o.Away = time.Hour }
-		x.start()
-	}
-	voters := min(nodes, 3)
-	if nodes == 2 {
-		voters = 1
-	}
-	until(t, "all nodes to be members", func() bool {
-		lead = g.leader(voters)
-		return len(lead.node.Members()) == nodes
-	})
-	g.converged()
-	return g, lead
-}
-
-func (x *gridNode) raftLog() *raftLog { return x.node.log.(*raftLog) }
-
-// otherVoters lists the voters but a leader, in the order in which raft picks a successor.
-func (g *grid) otherVoters(lead *gridNode) (others []*gridNode) {
-	for _, s := range lead.raftLog().raft.GetConfiguration().Configuration().Servers {
-		i := slices.IndexFunc(g.nodes, func(x *gridNode) bool { return x.name == string(s.ID) })
-		if s.Suffrage == raft.Voter && g.nodes[i] != lead {
-			others = append(others, g.nodes[i])
-		}
-	}
-	return others
-}
-
-// checkStores checks the invariants on all nodes that are up, once they agree.
-func (g *grid) checkStores() {
-	g.t.Helper()
-	g.converged()
-	for _, x := range g.up() {
-		x.node.base.RLock()
-		problems, err := state.Check(x.node.store)
-		x.node.base.RUnlock()
-		if err != nil || len(problems) > 0 {
-			g.t.Errorf("the store of %s: %q, %v", x.name, problems, err)
-		}
-	}
-}
-
-// TestRefusedEntryLeavesNoHole makes a directory while raft refuses entries, and a file in it after
-// the transfer has timed out.
+// TestRefusedEntryLeavesNoHole creates a directory while raft refuses entries, and a file in it
+// after the transfer has timed out.
 func TestRefusedEntryLeavesNoHole(t *testing.T) {
 	t.Parallel()
 	for name, transfer := range map[string]func(*gridNode){
-		"HandOver":        func(x *gridNode) { go x.node.HandOver() },
-		"behind its back": func(x *gridNode) { x.raftLog().raft.LeadershipTransfer() },
+		"HandOver":         func(x *gridNode) { go x.node.HandOver() },
+		"directly in raft": func(x *gridNode) { x.raftLog().Raft.LeadershipTransfer() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {
@@ -79,7 +31,8 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 				mkdir := dir.Ops[0].(*fs.Create)
 				mkdir.Mode, file.Ops[0].(*fs.Create).Parent = fs.ModeDir|0o755, mkdir.Ino
 				g.converged()
-				time.Sleep(time.Second) // raft picks the first of equally far voters
+				// Raft picks the first of the voters that are equally up to date.
+				time.Sleep(time.Second)
 
 				g.otherVoters(lead)[0].cutOff(true)
 				transfer(lead)
@@ -102,24 +55,24 @@ func TestRefusedEntryLeavesNoHole(t *testing.T) {
 	}
 }
 
-// TestElectedWhileTransferHangs: raft refuses the first barrier of a term as long as a transfer of
-// an earlier term waits. Whoever is elected, some node must come to serve.
+// TestElectedWhileTransferHangs covers raft refusing the first barrier of a term while a transfer
+// from an earlier term is pending. Whichever node is elected, one must end up serving.
 func TestElectedWhileTransferHangs(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		g, _ := steadyGrid(t, 3)
-		for range 10 { // each round has the former leader elected by a chance of a half
+		for range 10 { // each round re-elects the former leader with probability 1/2
 			time.Sleep(5 * time.Second)
 			lead := g.leader(3)
-			others, r := g.otherVoters(lead), lead.raftLog().raft
-			others[0].part(true)
+			others, r := g.otherVoters(lead), lead.raftLog().Raft
+			others[0].partition(true)
 			r.LeadershipTransfer()
 			time.Sleep(20 * time.Millisecond)
 			g.net.Partition(lead.addr, others[1].addr, true)
 			until(t, "the end of the term", func() bool { return r.State() != raft.Leader })
 			g.net.Partition(lead.addr, others[1].addr, false)
 			g.leader(3)
-			others[0].part(false)
+			others[0].partition(false)
 		}
 	})
 }
@@ -131,15 +84,16 @@ func TestNonVoterConfirmsNoLeadership(t *testing.T) {
 		for _, x := range g.otherVoters(lead) {
 			g.net.Partition(lead.addr, x.addr, true)
 		}
-		time.Sleep(2 * lead.raftLog().company.lease.length)
-		if err := lead.node.verifier.check(t.Context()); err == nil {
-			t.Error("no other voter has answered, and the leader serves a read")
+		time.Sleep(2 * lead.raftLog().LeaseLength)
+		if err := lead.node.leaderCheck.check(t.Context()); err == nil {
+			t.Error("the leader serves a read although no other voter has responded")
 		}
 	})
 }
 
-// TestReplicationAloneConfirmsLeadership: heartbeats go to outdated addresses, and the connections
-// for entries stay. Only by reading can the leader learn the right addresses.
+// TestReplicationAloneConfirmsLeadership sends heartbeats to outdated addresses while the
+// connections for entries stay open. The leader must still serve reads, because it learns the right
+// addresses only by reading.
 func TestReplicationAloneConfirmsLeadership(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
@@ -156,7 +110,7 @@ func TestReplicationAloneConfirmsLeadership(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		defer context.AfterFunc(ctx, lead.node.stop)() // or the check never ends
-		if err := lead.node.verifier.check(ctx); err != nil {
+		if err := lead.node.leaderCheck.check(ctx); err != nil {
 			t.Error(err)
 		}
 	})
@@ -164,12 +118,12 @@ func TestReplicationAloneConfirmsLeadership(t *testing.T) {
 
 // TestApplySkipsEntriesBehindHole also reopens the store between any two entries.
 func TestApplySkipsEntriesBehindHole(t *testing.T) {
-	n := newNode(Options{}.withDefaults(), newMemStore())
+	n := newNode(Options{}.withDefaults(), statestore.NewMem())
 	for i, c := range []struct {
 		term, number uint64
 		applied      bool
 	}{
-		{2, 7, true}, // the store is of an older release, and does not know the entry before
+		{2, 7, true}, // a store from an older release does not record the previous entry
 		{2, 8, true},
 		{2, 10, false},
 		{2, 11, false},
@@ -180,16 +134,53 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 	} {
 		key := []byte{'n', byte(i)}
 		e := newEntry(c.term, c.number)
-		e.txs = []accepted{{delta: newMemStore().begin()}}
+		e.txs = []accepted{{delta: statestore.NewMem().Begin()}}
 		e.txs[0].delta.Set(key, []byte("x"))
-		e.forOthers()
-		n.apply([]logged{{uint64(i + 1), c.term, e.data}})
+		e.encodeAsChanges()
+		if err := n.apply([]raftlog.Entry{{Index: uint64(i + 1), Term: c.term, Data: e.data}}); err != nil {
+			t.Fatal(err)
+		}
 		if _, applied, _ := n.store.Get(key); applied != c.applied {
 			t.Errorf("entry %d of term %d is applied: %v", c.number, c.term, applied)
 		}
-		n.last = entryID{}
+		n.lastEntry = entryID{}
 		if err := n.loadPosition(); err != nil {
 			t.Fatal(err)
 		}
 	}
+}
+
+// TestNewMemberStartsFromSnapshot also sends the first entry twice, as a leader does that has
+// missed the response.
+func TestNewMemberStartsFromSnapshot(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 2)
+		member := g.nodes[1]
+		_, s := g.client()
+		mustCreate(t, s, "f", fs.Committed)
+		g.converged()
+		if n := member.node.stats.restored.Load(); n == 0 {
+			t.Fatal("the new member has replayed the log")
+		}
+
+		leader, snapshot := lead.raftLog(), member.raftLog().SnapshotIndex
+		var last, next raft.Log
+		if err := errors.Join(leader.WAL.GetLog(snapshot, &last), leader.WAL.GetLog(snapshot+1, &next)); err != nil {
+			t.Fatal(err)
+		}
+		if next.Data[0] != entryChanges {
+			t.Error("the new member is sent Txs to execute")
+		}
+		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {
+			var a raft.AppendEntriesResponse
+			err := leader.Transport.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr)},
+				Term:      leader.Raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
+			}, &a)
+			if err != nil || a.Success != want {
+				t.Errorf("an entry after one of term %d is taken: %v, %v", term, a.Success, err)
+			}
+		}
+	})
 }

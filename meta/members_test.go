@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,215 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// grid is some nodes as the product has them: each serves metadata and raft on one listener, and all know of each other.
-type grid struct {
-	t   testing.TB
-	net *wire.Memory
-	dir string // of all
-
-	mu    sync.Mutex
-	nodes []*gridNode
-}
-
-type gridNode struct {
-	g          *grid
-	name, addr string
-	dir        string
-	join       bool
-	adjust     func(*Options) // may be nil
-
-	// Guarded by grid.mu.
-	node   *Node // nil: it is down
-	server *wire.Server
-	away   bool // as others see it
-}
-
-func newGrid(t testing.TB) *grid {
-	g := &grid{t: t, net: wire.NewMemory(), dir: t.TempDir()}
-	t.Cleanup(func() {
-		for _, x := range g.nodes {
-			x.stop()
-		}
-	})
-	return g
-}
-
-// add makes a node, which is down.
-func (g *grid) add(name string, join bool) *gridNode {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	x := &gridNode{g: g, name: name, addr: fmt.Sprintf("10.0.0.%d:7400", len(g.nodes)+1), dir: filepath.Join(g.dir, name), join: join, away: true}
-	g.nodes = append(g.nodes, x)
-	return x
-}
-
-func (g *grid) candidates() []Candidate {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var out []Candidate
-	for _, x := range g.nodes {
-		out = append(out, Candidate{Name: x.name, Addr: x.addr, Alive: !x.away})
-	}
-	return out
-}
-
-func (x *gridNode) start() {
-	t := x.g.t
-	t.Helper()
-	layer := wire.NewRaftLayer(x.g.net.DialFrom(x.addr), x.addr)
-	o := Options{
-		Dir: x.dir, Name: x.name, Join: x.join, Streams: layer, Peers: x.g.candidates, Logger: testLogger(),
-		FixedPlacement: true, SessionTTL: time.Hour, Stable: 200 * time.Millisecond, Away: 2 * time.Second,
-	}
-	if x.adjust != nil {
-		x.adjust(&o)
-	}
-	n, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := x.g.net.Listen(x.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := wire.NewServer(wire.ServerOptions{SessionKey: []byte("of the cluster"), Log: slog.New(slog.DiscardHandler)})
-	s.ServeMeta(n)
-	s.ServeRaft(layer)
-	go s.Serve(l) //nolint:errcheck // always ErrServerClosed
-	x.g.mu.Lock()
-	defer x.g.mu.Unlock()
-	x.node, x.server, x.away, x.name = n, s, false, n.Name()
-}
-
-// stop is what a signal does.
-func (x *gridNode) stop() {
-	x.g.mu.Lock()
-	n, s := x.node, x.server
-	x.node, x.away = nil, true
-	x.g.mu.Unlock()
-	if n == nil {
-		return
-	}
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	_ = s.Close(now) // by force
-	if err := n.Close(); err != nil {
-		x.g.t.Error(err)
-	}
-}
-
-// cutOff holds back everything between a node and all others, clients too, as when it freezes or loses its network.
-func (x *gridNode) cutOff(on bool) {
-	x.g.net.Partition(x.addr, "client", on)
-	x.part(on)
-}
-
-// part holds back everything between a node and the others. Clients still reach them all.
-func (x *gridNode) part(on bool) {
-	x.g.mu.Lock()
-	defer x.g.mu.Unlock()
-	x.away = on
-	for _, o := range x.g.nodes {
-		if o != x {
-			x.g.net.Partition(x.addr, o.addr, on)
-		}
-	}
-}
-
-// up is the nodes that are up and not cut off.
-func (g *grid) up() []*gridNode {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(g.nodes), func(x *gridNode) bool { return x.node == nil || x.away })
-}
-
-func until(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	testkit.Until(t, what, f)
-}
-
-// leader waits for a node that leads with so many voters.
-func (g *grid) leader(voters int) (lead *gridNode) {
-	g.t.Helper()
-	until(g.t, fmt.Sprintf("a leader of %d voters", voters), func() bool {
-		for _, x := range g.up() {
-			n := 0
-			for _, m := range x.node.Members() {
-				if m.Voter {
-					n++
-				}
-			}
-			if n == voters && x.node.leads() && x.node.verifier.check(g.t.Context()) == nil {
-				lead = x
-				return true
-			}
-		}
-		return false
-	})
-	return lead
-}
-
-// client is a mount's way to all nodes.
-func (g *grid) client() (*wire.MetaClient, fs.Meta) {
-	g.t.Helper()
-	var addrs []string
-	for _, x := range g.nodes {
-		addrs = append(addrs, x.addr)
-	}
-	c := wire.NewMetaClient(wire.ClientOptions{Dial: g.net.DialFrom("client")}, addrs...)
-	g.t.Cleanup(c.Close)
-	var s fs.Meta
-	until(g.t, "a session", func() (ok bool) {
-		var err error
-		s, err = c.OpenSession(g.t.Context(), "mount")
-		return err == nil
-	})
-	return c, s
-}
-
-// converged waits until all nodes that are up have the same state.
-func (g *grid) converged() {
-	g.t.Helper()
-	until(g.t, "the same state on all nodes", func() bool {
-		sums := map[uint32]bool{}
-		for _, x := range g.up() {
-			sums[storeSum(g.t, x.node)] = true
-		}
-		return len(sums) == 1
-	})
-}
-
-func mustCreate(t *testing.T, s fs.Meta, name string, wait fs.Wait) {
-	t.Helper()
-	if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, name), wait); err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-}
-
-func names(t *testing.T, s fs.Meta) []string {
-	t.Helper()
-	var out []string
-	until(t, "a listing", func() bool {
-		list, err := s.ReadDir(t.Context(), fs.RootIno, "", 1<<20)
-		out = out[:0]
-		for _, d := range list {
-			out = append(out, d.Name)
-		}
-		return err == nil
-	})
-	slices.Sort(out)
-	return out
-}
-
-// TestGrow has a node of the first release become three while it serves a client, which then loses its leader in every way.
+// TestGrow grows a single node into three while it serves a client, and then fails the leader in
+// several ways.
 func TestGrow(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateGrow)
@@ -234,7 +31,7 @@ func TestGrow(t *testing.T) {
 func simulateGrow(t *testing.T) {
 	g := newGrid(t)
 	first := g.add("a-new-name", false)
-	n := openTest(t, first.dir, nil) // alone, as ever
+	n := openTest(t, first.dir, nil) // a single node without a network
 	m := openSession(t, n, "before")
 	mustCreate(t, m, "old", fs.Committed)
 	if err := n.Close(); err != nil {
@@ -254,7 +51,7 @@ func simulateGrow(t *testing.T) {
 	create("one", fs.Committed)
 
 	second.start()
-	until(t, "a copy on the second node", func() bool { return len(first.node.Members()) == 2 })
+	until(t, "the second node to be a non-voter", func() bool { return len(first.node.Members()) == 2 })
 	g.converged()
 	time.Sleep(500 * time.Millisecond) // more than Stable
 	if m := g.leader(1); m != first {
@@ -274,7 +71,7 @@ func simulateGrow(t *testing.T) {
 
 	for round, lose := range []string{"stopped", "cut off", "cut off", "stopped"} {
 		lead := g.leader(3)
-		for i := range 10 { // accepted by one leader, and perhaps lost with him
+		for i := range 10 { // accepted by one leader, and perhaps lost with it
 			create(fmt.Sprint("accepted", round, ".", i), fs.Accepted)
 		}
 		if lose == "stopped" {
@@ -297,9 +94,9 @@ func simulateGrow(t *testing.T) {
 	g.converged()
 }
 
-// TestNoCommitAlone gives a vote to a node that cannot be reached, while the entry that does it is not applied yet: nothing that comes
-// behind it is committed, for it lies on one disk of two.
-func TestNoCommitAlone(t *testing.T) {
+// TestNoDirectCommitAfterAddingVoter adds an unreachable voter. Even before that configuration is
+// applied, no later entry may commit, because it is on only one of two disks.
+func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	t.Parallel()
 	_, trans := raft.NewInmemTransport("a")
 	n := openTest(t, t.TempDir(), func(o *Options) { o.Name, o.Transport, o.Election = "a", trans, time.Second })
@@ -307,24 +104,25 @@ func TestNoCommitAlone(t *testing.T) {
 	m := openSession(t, n, "w")
 	before := createTx(t, m, fs.RootIno, "before")
 	behind := createTx(t, m, fs.RootIno, "behind")
-	n.base.RLock() // nothing is applied from now on
+	n.storeMu.RLock() // nothing is applied from now on
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
-		t.Error(err) // the log has it, which is enough
+		t.Error(err) // it need only be in the log
 	}
-	added := n.log.(*raftLog).raft.AddVoter("b", "nowhere", 0, 0)
+	added := n.raft.Internals().Raft.AddVoter("b", "nowhere", 0, 0)
 	until(t, "the configuration is stored", func() bool { return len(n.Members()) == 2 })
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := m.Propose(ctx, behind, fs.Committed); err == nil {
-		t.Error("a Tx is committed that one of two voters has")
+		t.Error("a Tx is committed that only one of two voters has")
 	}
-	n.base.RUnlock()
-	if err := added.Error(); err != nil { // by the old majority: so raft is, and why election.take asks first
+	n.storeMu.RUnlock()
+	// Raft commits it with the old quorum, which is why raftlog checks the new one first.
+	if err := added.Error(); err != nil {
 		t.Error(err)
 	}
 }
 
-// unpack makes a directory of a packed one.
+// unpack extracts a gzipped tar archive.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	f, err := os.Open(archive)
@@ -356,7 +154,8 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// TestFirstRelease gives company to a node of the first release, as it was left when it was killed: with its whole log still to be executed.
+// TestFirstRelease adds members to a node that was killed under the first release, with its whole
+// log still to be executed.
 func TestFirstRelease(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateFirstRelease)
@@ -388,13 +187,14 @@ func simulateFirstRelease(t *testing.T) {
 	g.converged()
 }
 
-// TestSetUpAnew has a voter lose its disk and come back at the same address: as somebody else, for it has forgotten what it promised.
-func TestSetUpAnew(t *testing.T) {
+// TestReinstalledVoterJoinsAsNewMember has a voter lose its disk and return at the same address. It
+// needs a new identity, because it has forgotten its log and its vote.
+func TestReinstalledVoterJoinsAsNewMember(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateSetUpAnew)
+	testkit.Simulate(t, simulateReinstalledVoter)
 }
 
-func simulateSetUpAnew(t *testing.T) {
+func simulateReinstalledVoter(t *testing.T) {
 	g := newGrid(t)
 	first, second, third := g.add("n1", false), g.add("n2", true), g.add("n3", true)
 	first.start()
@@ -404,6 +204,10 @@ func simulateSetUpAnew(t *testing.T) {
 	_, s := g.client()
 	mustCreate(t, s, "a", fs.Committed)
 	third.stop()
+	// Reinstalling takes time, in which the leader's pipeline to the old node fails. Raft v1.7.3
+	// logs that failure with the peer's address, which it reads without its lock (pipelineSend), so
+	// a change of the address at the same instant would be a data race inside raft.
+	time.Sleep(time.Second)
 	again := g.add("n4", true)
 	g.mu.Lock()
 	again.addr = third.addr
@@ -422,13 +226,14 @@ func simulateSetUpAnew(t *testing.T) {
 	g.converged()
 }
 
-// TestPuzzledMember has a member that does not understand an entry, as of an older release: it votes on, and does not lead.
-func TestPuzzledMember(t *testing.T) {
+// TestMemberThatCannotApplyKeepsVoting simulates a member of an older release that cannot decode an
+// entry. It keeps voting, and does not lead.
+func TestMemberThatCannotApplyKeepsVoting(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulatePuzzledMember)
+	testkit.Simulate(t, simulateMemberThatCannotApply)
 }
 
-func simulatePuzzledMember(t *testing.T) {
+func simulateMemberThatCannotApply(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -438,7 +243,7 @@ func simulatePuzzledMember(t *testing.T) {
 	lead := g.leader(3)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(x *gridNode) bool { return x == lead })
 	old, other := others[0], others[1]
-	old.node.puzzled(1, errors.New("unknown operation"))
+	old.raftLog().FailApply(errors.New("unknown operation"))
 	mustCreate(t, s, "all", fs.Committed)
 	other.stop()
 	mustCreate(t, s, "with the vote of the old one", fs.Committed)
@@ -446,11 +251,11 @@ func simulatePuzzledMember(t *testing.T) {
 	until(t, "the other one is back", func() bool { return storeSum(t, lead.node) == storeSum(t, other.node) })
 	lead.stop()
 	mustCreate(t, s, "led by the other one", fs.Committed)
-	if old.node.leads() {
-		t.Error("the old one leads")
+	if old.node.Leads() {
+		t.Error("the stalled member leads")
 	}
 	if err := old.node.notLeading(); fs.KindOf(err) != fs.KindNotLeader {
-		t.Errorf("the old one answers %v", err)
+		t.Errorf("the stalled member returns %v", err)
 	}
 	lead.start()
 	old.stop()
@@ -462,98 +267,8 @@ func simulatePuzzledMember(t *testing.T) {
 	}
 }
 
-// TestLinearizableMounts is TestLinearizable as mounts see it: they write and read over the wire while nodes stop, freeze and are cut off.
-func TestLinearizableMounts(t *testing.T) {
-	t.Parallel()
-	rng := testkit.Rand(t)
-	const registers, clients = 3, 3
-	g := newGrid(t)
-	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
-	for _, x := range nodes {
-		x.start()
-	}
-	g.leader(3)
-	_, setup := g.client()
-	var inos []fs.Ino
-	for i := range registers {
-		tx := createTx(t, setup, fs.RootIno, fmt.Sprint(i))
-		inos = append(inos, tx.Ops[0].(*fs.Create).Ino)
-		tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: inos[i], Set: fs.SetMtime, Mtime: 0})
-		if _, err := setup.Propose(t.Context(), tx, fs.Committed); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var mu sync.Mutex
-	var history []porcupine.Operation
-	var completed atomic.Int64
-	start := time.Now()
-	running, stop := context.WithCancel(t.Context())
-	defer stop()
-	var wg sync.WaitGroup
-	for id := range clients {
-		_, s := g.client()
-		rng := rand.New(rand.NewPCG(rng.Uint64(), uint64(id)))
-		wg.Go(func() {
-			for n := int64(1); running.Err() == nil; n++ {
-				think(rng)
-				in := registerInput{register: rng.IntN(registers), write: rng.IntN(2) == 0, value: n*clients + int64(id)}
-				op := porcupine.Operation{ClientId: id, Input: in, Call: time.Since(start).Nanoseconds(), Output: int64(0)}
-				if in.write {
-					// A mount tells its user at once, and Sync that it is safe; a loss in between is made good.
-					wait := fs.Wait(rng.IntN(2))
-					if _, err := s.Propose(t.Context(), &fs.Tx{Time: 1, Ops: []fs.Op{&fs.SetAttr{Ino: inos[in.register], Set: fs.SetMtime, Mtime: in.value}}}, wait); err != nil {
-						t.Errorf("client %d: %v", id, err)
-						return
-					}
-					if err := s.Sync(t.Context()); err != nil {
-						t.Errorf("client %d: sync: %v", id, err)
-						return
-					}
-				} else {
-					until(t, "a read", func() bool {
-						a, err := s.GetAttr(t.Context(), inos[in.register])
-						op.Output = a.Mtime
-						return err == nil
-					})
-				}
-				op.Return = time.Since(start).Nanoseconds()
-				mu.Lock()
-				history = append(history, op)
-				mu.Unlock()
-				completed.Add(1)
-			}
-		})
-	}
-	for fault := range 6 {
-		progress(t, &completed)
-		x := nodes[rng.IntN(len(nodes))]
-		if fault%2 == 0 {
-			x = g.leader(3)
-		}
-		switch pause := time.Duration(rng.IntN(2500)) * time.Millisecond; rng.IntN(4) {
-		case 0:
-			x.stop()
-			time.Sleep(pause)
-			x.start()
-		case 1:
-			x.cutOff(true)
-			time.Sleep(pause)
-			x.cutOff(false)
-		default: // the old leader is asked on while there is a new one
-			x.part(true)
-			time.Sleep(pause)
-			x.part(false)
-		}
-	}
-	progress(t, &completed)
-	stop()
-	wg.Wait()
-	checkHistory(t, history)
-	g.leader(3)
-	g.converged()
-}
-
-// BenchmarkMembers creates files through one node alone and as one of three, and tells how long its log becomes with each.
+// BenchmarkMembers creates files on a single node and on the leader of three, and reports the bytes
+// of log per file.
 func BenchmarkMembers(b *testing.B) {
 	for _, members := range []int{1, 3} {
 		for _, workers := range []int{1, 64} {
@@ -564,15 +279,15 @@ func BenchmarkMembers(b *testing.B) {
 				}
 				n := g.leader(members).node
 				m := openSession(b, n, "bench")
-				tail := &n.log.(*raftLog).tail
-				before := tail.length()
+				before := n.raft.Internals().BytesWritten
 				b.ResetTimer()
 				var next atomic.Int64
 				var wg sync.WaitGroup
 				for range workers {
 					wg.Go(func() {
 						for i := next.Add(1); i <= int64(b.N); i = next.Add(1) {
-							if _, err := m.Propose(context.Background(), createTx(b, m, fs.RootIno, fmt.Sprintf("file %d", i)), fs.Committed); err != nil {
+							if _, err := m.Propose(context.Background(),
+								createTx(b, m, fs.RootIno, fmt.Sprintf("file %d", i)), fs.Committed); err != nil {
 								b.Error(err)
 								return
 							}
@@ -581,13 +296,13 @@ func BenchmarkMembers(b *testing.B) {
 				}
 				wg.Wait()
 				b.StopTimer()
-				b.ReportMetric(float64(tail.length()-before)/float64(b.N), "log-B/op")
+				b.ReportMetric(float64(n.raft.Internals().BytesWritten-before)/float64(b.N), "log-B/op")
 			})
 		}
 	}
 }
 
-// TestPromote loses the only voter of two nodes for good.
+// TestPromote recovers from losing the only voter of two nodes.
 func TestPromote(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulatePromote)
@@ -618,7 +333,7 @@ func simulatePromote(t *testing.T) {
 	if lead := g.leader(3); lead != second {
 		t.Errorf("%s leads", lead.name)
 	}
-	mustCreate(t, s, "after", fs.Committed) // the session outlives it all
+	mustCreate(t, s, "after", fs.Committed) // the session survives
 	if got := names(t, s); len(got) != 51 {
 		t.Errorf("%d files", len(got))
 	}
@@ -628,7 +343,8 @@ func simulatePromote(t *testing.T) {
 	}
 }
 
-// TestUnreachableCandidate: a node that is said to be there and does not answer gets no vote, and is not invited again and again.
+// TestUnreachableCandidate checks that a listed node that never responds gets no vote, and is not
+// added over and over.
 func TestUnreachableCandidate(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateUnreachableCandidate)
@@ -640,17 +356,17 @@ func simulateUnreachableCandidate(t *testing.T) {
 	first.start()
 	second.start()
 	g.mu.Lock()
-	third.away = false
+	third.unreachable = false
 	g.mu.Unlock()
-	time.Sleep(2500 * time.Millisecond) // more than Away, and a hundred looks
+	time.Sleep(2500 * time.Millisecond) // more than Away, and a hundred rounds of reconciling
 	until(t, "both are members", func() bool { return len(first.node.Members()) >= 2 })
 	g.leader(1)
-	if last := first.node.log.(*raftLog).raft.LastIndex(); last > 15 {
+	if last := first.node.raft.Internals().Raft.LastIndex(); last > 15 {
 		t.Errorf("the log has %d entries", last)
 	}
 }
 
-// BenchmarkMembersLookup reads from one node alone and from the leader of three.
+// BenchmarkMembersLookup reads from a single node and from the leader of three.
 func BenchmarkMembersLookup(b *testing.B) {
 	for _, members := range []int{1, 3} {
 		for _, workers := range []int{1, 16} {
@@ -683,13 +399,13 @@ func BenchmarkMembersLookup(b *testing.B) {
 	}
 }
 
-// TestListNotKnown: a leader who is told of nobody dismisses nobody.
-func TestListNotKnown(t *testing.T) {
+// TestEmptyPeerListRemovesNoMember checks that a leader ignores an empty list of candidates.
+func TestEmptyPeerListRemovesNoMember(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateListNotKnown)
+	testkit.Simulate(t, simulateEmptyPeerList)
 }
 
-func simulateListNotKnown(t *testing.T) {
+func simulateEmptyPeerList(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -698,7 +414,7 @@ func simulateListNotKnown(t *testing.T) {
 	lead := g.leader(3)
 	g.mu.Lock()
 	all := g.nodes
-	g.nodes = nil // as a node has it that was just started
+	g.nodes = nil // as on a node that has just started
 	g.mu.Unlock()
 	time.Sleep(3 * time.Second) // more than Away
 	if got := len(lead.node.Members()); got != 3 {
@@ -710,13 +426,14 @@ func simulateListNotKnown(t *testing.T) {
 	g.leader(3)
 }
 
-// TestMoved has all nodes come back at other addresses at once: nobody is where raft's configuration says.
-func TestMoved(t *testing.T) {
+// TestAllAddressesChange restarts all nodes at new addresses at once, so that every address in
+// raft's configuration is wrong.
+func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateMoved)
+	testkit.Simulate(t, simulateAllAddressesChange)
 }
 
-func simulateMoved(t *testing.T) {
+func simulateAllAddressesChange(t *testing.T) {
 	g := newGrid(t)
 	nodes := []*gridNode{g.add("n1", false), g.add("n2", true), g.add("n3", true)}
 	for _, x := range nodes {
@@ -746,8 +463,9 @@ func simulateMoved(t *testing.T) {
 	g.converged()
 }
 
-// TestDiskHangs: a leader whose disk hangs does not hold up the others.
-func TestDiskHangs(t *testing.T) {
+// TestFailoverWhenLeaderDiskHangs checks that the other voters take over from a leader whose disk
+// hangs.
+func TestFailoverWhenLeaderDiskHangs(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateDiskHangs)
 }
@@ -758,7 +476,7 @@ func simulateDiskHangs(t *testing.T) {
 	var hangs [3]atomic.Pointer[chan struct{}]
 	for i, x := range nodes {
 		x.adjust = func(o *Options) {
-			o.diskPatience = 500 * time.Millisecond
+			o.diskTimeout = 500 * time.Millisecond
 			o.beforeSync = func() {
 				if c := hangs[i].Load(); c != nil {
 					<-*c
@@ -775,8 +493,8 @@ func simulateDiskHangs(t *testing.T) {
 		start := time.Now()
 		mustCreate(t, s, fmt.Sprint("by another than ", start), fs.Committed)
 		t.Logf("the next commit took %v", time.Since(start))
-		if nodes[lead].node.leads() {
-			t.Error("the node leads whose disk hangs")
+		if nodes[lead].node.Leads() {
+			t.Error("the node whose disk hangs still leads")
 		}
 		hangs[lead].Store(nil)
 		close(disk)

@@ -10,121 +10,106 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/feed"
+	"github.com/wakefs/wakefs/meta/internal/gc"
+	"github.com/wakefs/wakefs/meta/internal/leases"
+	"github.com/wakefs/wakefs/meta/internal/locks"
+	"github.com/wakefs/wakefs/meta/internal/pending"
+	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Node is a member of a partition's metadata service: raft around the state machine. It implements
-// fs.MetaService; while it leads, it serves. All methods may be called concurrently.
+// Node is a member of a partition's metadata service. It implements fs.MetaService, and serves
+// requests while it is the leader. All methods may be called concurrently.
 type Node struct {
-	o       Options
-	log     entryLog
-	dir     *dataDir // nil for Memory
-	locks   *lockTable
-	feed    *changeFeed
-	keepers keepers    // who may have kept what it read
-	queue   *waitQueue // who waits for invocations
-	stats   counters
-	// machine executes entries of other leaders, for the applying goroutine.
-	machine *state.Machine
+	opts  Options
+	log   entryLog
+	raft  *raftlog.Log // the same as log; nil for Memory
+	dir   *datadir.Dir // nil for Memory
+	stats counters
 
-	// store is the applied state. It is exchanged, by a restore, while base and mu are held for writing.
-	store store
-	// base is held for writing while the store is written, for reading by those who read the
-	// applied state alone. It comes before mu.
-	base sync.RWMutex
-	// mu is held for writing while what is pending over the store changes, for reading while one
-	// read or one validation runs: what they see is of one moment.
+	// store is the applied state. A restore replaces it, holding storeMu and mu for writing.
+	store       statestore.Store
+	storeConfig statestore.Config
+	// storeMu is held for writing while the store is written, and for reading by readers that
+	// bypass the pending writes.
+	storeMu sync.RWMutex
+	// mu is held for writing while the pending writes change, and for reading during one read or
+	// one validation, which therefore sees a consistent state.
 	mu struct {
 		sync.RWMutex
-		pending *pending
+		pending *pending.Writes
+		serving bool // this node is the leader, and the store with pending is the whole state
 	}
 
-	// restoring is held while the store is exchanged or copied. It comes before mu.
+	// restoring is held while the store is replaced, checkpointed or compacted.
 	restoring sync.Mutex
-	// exporting is held while a checkpoint is copied out. It comes before restoring.
+	// exporting is held while a checkpoint is saved as a copy or a backup.
 	exporting sync.Mutex
+	// repairing is held by Check.
+	repairing sync.Mutex
 
-	prop      proposer
-	sessions  sessionTable
-	verifier  verifier
-	reaper    reaper
-	collector collector
-	placer    placer
-	scans     scans
+	// The parts that serve sessions. Each has its own lock.
+	proposer    proposer
+	leaderCheck leaderCheck
+	sessions    sessionTable
+	leases      *leases.Table
+	locks       *locks.Table
+	feed        *feed.Feed
+	invocations *waitQueue // wakes the callers of Waiting
+
+	// The parts that work in the background.
+	reaper    *gc.Reaper
+	collector *gc.Collector
+	placer    *placement.Placer
+	scans     statestore.Scans
 	digests   digests
 
-	repairing sync.Mutex // held by Check; it comes before all other locks
-
-	// losses counts the ends of leading at which something was lost that had been accepted.
+	// machine executes the entries that this node did not validate. The applying goroutine owns it.
+	machine *state.Machine
+	// losses counts the terms that ended with accepted Txs that were not applied.
 	losses atomic.Uint64
-	// applied is the raft index of the last entry in the store. It is written by the applying goroutine.
+	// applied is the raft index of the last entry in the store. The applying goroutine writes it.
 	applied atomic.Uint64
-	// last is the last entry that was applied; for the applying goroutine.
-	last entryID
-	// firstStripe is the stripe number that was next before this node's term.
+	// lastEntry identifies the last applied entry. The applying goroutine owns it.
+	lastEntry entryID
+	// firstStripe is the next unused stripe ID as of the start of this node's term.
 	firstStripe atomic.Uint64
-	full        atomic.Bool           // the disk is nearly full
-	failure     atomic.Pointer[error] // what stopped the node for good
-	behind      atomic.Pointer[error] // why it applies no more, see apply
+	failure     atomic.Pointer[error] // why the node has stopped for good
 
 	background sync.WaitGroup
-	stop       context.CancelFunc // ends background
-	ctx        context.Context    // of background work
+	stop       context.CancelFunc // cancels ctx
+	ctx        context.Context    // for background work
 	closeOnce  sync.Once
 	closeErr   error
 }
 
-// entryLog carries entries to every replica's Node.apply, in one order.
-type entryLog interface {
-	// append puts an entry in line. It does not wait. The outcome is a call of apply, or the end of leading.
-	append(data []byte)
-	// store puts the next entry on the disk of a lone voter. It is called before append, of one entry at a time, and may take
-	// as long as a disk does. After an error append makes the log fail as well, which ends the term.
-	store(term uint64, data []byte) error
-	// held tells that a lone voter may store nothing at the moment. Proposer.kick follows.
-	held() bool
-	// verify returns nil if no other node can have led since the call began.
-	verify(ctx context.Context) error
-	// lone tells whether what this log has is committed: nobody else votes.
-	lone() bool
-	// single reports whether no other member reads this log.
-	single() bool
-	// sure tells whether verify need not be asked: no other node can lead now.
-	sure() bool
-	// leader tells who leads, if that is known, and names the members.
-	leader() (leader Peer, members []string)
-	// led is when another leader, or this node's process before, can have answered anybody at the latest.
-	led() time.Time
-	// position tells the term and the committed index.
-	position() (term, commit uint64)
-	// halt ends it in the background, for good.
-	halt()
-	// close ends it; apply is not called afterwards.
-	close() error
-}
-
-// counters are what tests and an operator want to know about a node's life.
+// counters count events since the node was opened, for tests and debugging.
 type counters struct {
-	applied    atomic.Uint64 // entries executed or taken over from the leader's validation
-	reused     atomic.Uint64 // of these, taken over
-	skipped    atomic.Uint64 // entries that were in the store already
-	stale      atomic.Uint64 // entries of another term than their position's, or behind a missing one
-	entries    atomic.Uint64 // proposed
-	txs        atomic.Uint64 // accepted
-	snapshots  atomic.Uint64 // taken
-	restored   atomic.Uint64 // snapshots received and restored
-	verifies   atomic.Uint64 // rounds of asking the others
-	foreignHit atomic.Uint64 // reads that waited for another session's Tx
+	applied      atomic.Uint64 // entries applied
+	reused       atomic.Uint64 // applied entries whose validation was reused
+	skipped      atomic.Uint64 // entries that the store already had
+	stale        atomic.Uint64 // entries skipped for a wrong term or a missing predecessor
+	entries      atomic.Uint64 // entries dispatched
+	txs          atomic.Uint64 // Txs accepted
+	snapshots    atomic.Uint64 // raft snapshots taken
+	restored     atomic.Uint64 // raft snapshots restored
+	leaderChecks atomic.Uint64 // rounds of heartbeats for reads
+	foreignReads atomic.Uint64 // reads that waited for another session's Tx
 }
 
-// Memory returns a node that keeps everything in memory, without raft: what is applied is
-// committed. For the tests of other packages.
+// Memory returns a node that holds everything in memory, without raft, for the tests of other
+// packages.
 func Memory(o Options) (*Node, error) {
 	if o.SessionTTL == 0 {
-		o.SessionTTL = 24 * time.Hour // who uses it is in this process: his silence says nothing
+		// Its clients are in this process, so silence does not mean that they died.
+		o.SessionTTL = 24 * time.Hour
 	}
-	n := newNode(o.withDefaults(), newMemStore())
+	n := newNode(o.withDefaults(), statestore.NewMem())
 	if err := n.format(); err != nil {
 		return nil, err
 	}
@@ -136,28 +121,34 @@ func Memory(o Options) (*Node, error) {
 	return n, nil
 }
 
-func newNode(o Options, s store) *Node {
+func newNode(o Options, s statestore.Store) *Node {
 	n := &Node{
-		o: o, locks: newLockTable(),
-		// A feed's positions begin at the clock: greater than those of the feed before it.
-		feed:  newChangeFeed(64<<10, uint64(max(o.Clock(), 1))),
-		queue: newWaitQueue(), machine: state.NewMachine(),
+		opts: o, locks: locks.New(),
+		// Positions start at the clock, so that they exceed those of any earlier feed.
+		feed:        feed.New(64<<10, uint64(max(o.Clock(), 1))),
+		invocations: newWaitQueue(), machine: state.NewMachine(),
 	}
-	n.store, n.mu.pending = s, newPending()
+	n.store, n.mu.pending = s, pending.New()
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	n.prop.init(n)
+	n.proposer.init(n)
 	n.sessions.init()
-	n.keepers.init(time.Now)
-	n.verifier.n = n
-	n.reaper.init(n)
-	n.collector.init(n)
-	n.placer.init(n)
+	n.leases = leases.New()
+	n.leaderCheck.n = n
+	n.placer = placement.New(n.ctx, backgroundHost{n}, placement.Config{
+		Servers: o.Servers, ReportTTL: o.ServerTTL, DrainAfter: o.ServerAway, Clock: o.Clock, Logger: o.Logger,
+	})
+	garbage := gc.Config{
+		Servers: o.Servers, ServerStatus: n.placer.Status, KeepDead: o.KeepDead, Clock: o.Clock, Logger: o.Logger,
+	}
+	n.reaper = gc.NewReaper(backgroundHost{n}, garbage)
+	n.collector = gc.NewCollector(backgroundHost{n}, garbage)
 	return n
 }
 
-// format makes the state of a new partition, the same on every replica.
+// format writes the initial state of a partition, unless the store has one. It is the same on every
+// member.
 func (n *Node) format() error {
-	b := n.store.begin()
+	b := n.store.Begin()
 	err := state.Format(b, 0)
 	if errors.Is(err, fs.KindExists) {
 		return nil
@@ -165,72 +156,48 @@ func (n *Node) format() error {
 	if err != nil {
 		return err
 	}
-	return n.store.commit()
+	return n.store.Commit()
 }
 
-// startBackground starts what a leader does on its own.
-func (n *Node) startBackground() {
-	n.every(func() time.Duration { return n.o.SessionTTL / sessionLooks }, n.expireSessions)
-	n.background.Go(n.reaper.run)
-	n.background.Go(n.collector.run)
-	n.background.Go(n.placer.run)
-}
-
-// every calls f again and again until the node closes.
-func (n *Node) every(interval func() time.Duration, f func(ctx context.Context)) {
-	n.background.Go(func() {
-		for {
-			t := time.NewTimer(interval())
-			select {
-			case <-t.C:
-				f(n.ctx)
-			case <-n.ctx.Done():
-				t.Stop()
-				return
-			}
-		}
-	})
-}
-
-// fatal stops the node for good: its store can't be trusted any more.
+// fatal stops the node for good, because its store or its log can no longer be trusted.
 func (n *Node) fatal(err error) {
-	err = fs.E("metadata node", fs.KindUnavailable, n.o.Name, fmt.Errorf("stopped: %w", err))
+	err = fs.E("metadata node", fs.KindUnavailable, n.opts.Name, fmt.Errorf("stopped: %w", err))
 	if n.dir != nil && kv.Damaged(err) {
-		if e := disk.WriteFile(n.dir.disk, damagedMark, nil); e == nil {
-			err = fmt.Errorf("%w; start the node again: the metadata is then made anew from its last snapshot and the log, and if that has the damage too, `wakefs restore` brings back a copy", err)
+		if e := disk.WriteFile(n.dir.FS, datadir.DamagedMarker, nil); e == nil {
+			err = fmt.Errorf("%w; restart the node to rebuild the metadata from its last raft snapshot and the log; "+
+				"if those are corrupt too, restore a copy with `wakefs restore`", err)
 		}
 	}
 	if n.failure.CompareAndSwap(nil, &err) {
-		n.o.Logger.Error("metadata node stopped; restart it when the cause is removed", "err", err)
+		n.opts.Logger.Error("metadata node stopped; restart it when the cause is removed", "err", err)
 	}
 	n.resign(err)
-	n.log.halt()
+	n.log.Halt()
 }
 
-// Close stops the node. What was committed is in the store or the log; what was only accepted and
-// is not committed yet is committed first.
+// Close commits the Txs that are only accepted so far, and stops the node.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		drained := n.prop.drain(ctx) // no more than what a crash may lose is lost without
+		drained := n.proposer.drain(ctx) // a failure loses no more than a crash would
 		cancel()
 		if drained != nil {
-			n.o.Logger.Warn("closing with accepted changes not committed", "err", drained)
+			n.opts.Logger.Warn("closing with accepted changes not committed", "err", drained)
 		}
 		n.stop()
 		n.background.Wait()
-		n.resign(fs.E("metadata", fs.KindUnavailable, n.o.Name, errors.New("the node is closing")))
-		err := n.log.close()
-		closed := fs.Errorf("metadata", fs.KindUnavailable, n.o.Name, "the node is closed")
+		n.resign(fs.E("metadata", fs.KindUnavailable, n.opts.Name, errors.New("the node is closing")))
+		err := n.log.Close()
+		closed := fs.Errorf("metadata", fs.KindUnavailable, n.opts.Name, "the node is closed")
 		n.failure.CompareAndSwap(nil, &closed)
-		n.base.Lock()
+		n.storeMu.Lock()
 		n.mu.Lock()
-		n.scans.abort()
-		err = errors.Join(err, n.store.close())
+		n.scans.Abort()
+		err = errors.Join(err, n.store.Close())
 		n.mu.Unlock()
-		n.base.Unlock()
+		n.storeMu.Unlock()
 		if n.dir != nil {
-			err = errors.Join(err, n.dir.close())
+			err = errors.Join(err, n.dir.Close())
 		}
 		n.closeErr = err
 	})

@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // testLogger is silent unless WAKEFS_LOG is set.
@@ -94,7 +96,8 @@ func benchCommitted(b *testing.B, workers int, wait fs.Wait) {
 				if i > int64(b.N) {
 					return
 				}
-				if _, err := m.Propose(context.Background(), createTx(b, m, fs.RootIno, fmt.Sprintf("w%d-%d", w, i)), wait); err != nil {
+				if _, err := m.Propose(context.Background(), createTx(b, m, fs.RootIno, fmt.Sprintf("w%d-%d", w, i)),
+					wait); err != nil {
 					b.Error(err)
 					return
 				}
@@ -113,7 +116,8 @@ func BenchmarkCommitted8(b *testing.B)  { benchCommitted(b, 8, fs.Committed) }
 func BenchmarkCommitted64(b *testing.B) { benchCommitted(b, 64, fs.Committed) }
 func BenchmarkAccepted(b *testing.B)    { benchCommitted(b, 1, fs.Accepted) }
 
-// BenchmarkSmallFile does what a small file costs the metadata: a name that is not there, the file, its bytes.
+// BenchmarkSmallFile does the metadata operations of a small file: a failed lookup, a create and a
+// commit with inline data.
 func BenchmarkSmallFile(b *testing.B) {
 	n := openTest(b, b.TempDir(), nil)
 	defer n.Close()
@@ -156,4 +160,31 @@ func BenchmarkLookup(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func until(t testing.TB, what string, f func() bool) {
+	t.Helper()
+	testkit.Until(t, what, f)
+}
+
+func mustCreate(t *testing.T, s fs.Meta, name string, wait fs.Wait) {
+	t.Helper()
+	if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, name), wait); err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+func names(t *testing.T, s fs.Meta) []string {
+	t.Helper()
+	var out []string
+	until(t, "a listing", func() bool {
+		list, err := s.ReadDir(t.Context(), fs.RootIno, "", 1<<20)
+		out = out[:0]
+		for _, d := range list {
+			out = append(out, d.Name)
+		}
+		return err == nil
+	})
+	slices.Sort(out)
+	return out
 }

@@ -5,32 +5,35 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/leases"
+	"github.com/wakefs/wakefs/meta/internal/pending"
+	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// read runs f on what the session sees now, in the caller's goroutine. f may run twice, and
-// must only return what it read.
-func read[T any](ctx context.Context, b *bound, f func(r kv.Reader) (T, error)) (T, error) {
+// read runs f on the session's view, in the caller's goroutine. The view has every Tx that was
+// accepted before the call. If f touches another session's uncommitted Tx, read waits for the
+// commit and runs f again, so f must have no side effects.
+func read[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
-	n := b.n
-	if err := b.s().alive(); err != nil {
+	n := svc.n
+	if err := svc.session().alive(); err != nil {
 		return zero, err
 	}
-	if err := n.verifier.check(ctx); err != nil {
+	if err := n.leaderCheck.check(ctx); err != nil {
 		return zero, err
 	}
-	if err := b.whole(); err != nil {
+	if err := svc.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	v := view{session: b.s().id}
-	out, err := readView(n, &v, f)
-	if v.foreign == 0 || err != nil && v.p == nil {
-		return out, guard(n, err)
+	out, foreign, err := readPending(n, func() *pending.View { return n.mu.pending.View(n.store, svc.session().id) }, f)
+	if foreign == 0 {
+		return out, checkStoreError(n, err)
 	}
-	// The read met what other sessions were only promised. Everything accepted until now gets
-	// committed; then the applied state alone has all that this read must see, and nothing it must not.
-	n.stats.foreignHit.Add(1)
-	e, err := n.prop.flush()
+	// Once everything accepted so far is applied, the store alone has all that this read must see,
+	// and nothing uncommitted.
+	n.stats.foreignReads.Add(1)
+	e, err := n.proposer.flush()
 	if err == nil && e != nil {
 		err = e.wait(ctx)
 	}
@@ -38,69 +41,81 @@ func read[T any](ctx context.Context, b *bound, f func(r kv.Reader) (T, error)) 
 		return zero, err
 	}
 	out, err = readApplied(n, f)
-	return out, guard(n, err)
+	return out, checkStoreError(n, err)
 }
 
-func readView[T any](n *Node, v *view, f func(r kv.Reader) (T, error)) (T, error) {
+// readPending runs f on the view that newView returns, and returns the view's Foreign.
+func readPending[T any](n *Node, newView func() *pending.View, f func(kv.Reader) (T, error)) (T, pending.Gen, error) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if !n.mu.pending.live {
+	if !n.mu.serving {
 		var zero T
-		return zero, n.notLeading()
+		return zero, 0, n.notLeading()
 	}
-	v.p, v.base = n.mu.pending, n.store
-	return f(v)
+	v := newView()
+	out, err := f(v)
+	return out, v.Foreign(), err
 }
 
-// readApplied runs f on the applied state.
+// readApplied runs f on the store alone. It fails if the node does not serve.
 func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
-	n.base.RLock()
-	defer n.base.RUnlock()
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if !n.mu.pending.live {
+	if !n.mu.serving {
 		var zero T
 		return zero, n.notLeading()
 	}
 	return f(n.store)
 }
 
-// readOwn runs f on the applied state and what the session was promised itself. It does not
-// wait for what others were promised: for queues, whose readers are told of news.
-func readOwn[T any](ctx context.Context, b *bound, f func(r kv.Reader) (T, error)) (T, error) {
+// readOwn runs f on the store and the session's own pending writes. It ignores the uncommitted Txs
+// of other sessions instead of waiting for them, which suits queues, whose readers are woken after
+// each commit.
+func readOwn[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
-	if err := b.s().alive(); err != nil {
+	if err := svc.session().alive(); err != nil {
 		return zero, err
 	}
-	if err := b.n.verifier.check(ctx); err != nil {
+	if err := svc.n.leaderCheck.check(ctx); err != nil {
 		return zero, err
 	}
-	if err := b.whole(); err != nil {
+	if err := svc.checkNoLoss(); err != nil {
 		return zero, err
 	}
-	b.n.base.RLock() // it reads beneath what is pending
-	defer b.n.base.RUnlock()
-	v := view{session: b.s().id, ownOnly: true}
-	out, err := readView(b.n, &v, f)
-	return out, guard(b.n, err)
+	svc.n.storeMu.RLock() // it reads the store beneath the pending writes of others
+	defer svc.n.storeMu.RUnlock()
+	view := func() *pending.View { return svc.n.mu.pending.OwnView(svc.n.store, svc.session().id) }
+	out, _, err := readPending(svc.n, view, f)
+	return out, checkStoreError(svc.n, err)
 }
 
-// guard stops the node when its store fails.
-func guard(n *Node, err error) error {
+// checkStoreError stops the node if err is an I/O error of the store. It returns the error for the
+// caller.
+func checkStoreError(n *Node, err error) error {
 	if err != nil && errors.Is(err, kv.ErrIO) {
 		go n.fatal(err)
-		return fs.E("read", fs.KindUnavailable, n.o.Name, err)
+		return fs.E("read", fs.KindUnavailable, n.opts.Name, err)
 	}
 	return err
 }
 
-// notLeading says whom to ask instead, by the address.
-func (n *Node) notLeading() error {
-	if f := n.failure.Load(); f != nil {
-		return *f
+// readCached is like read for a response that the session may cache. keys returns the lease keys of
+// the items in the response.
+func readCached[T any](ctx context.Context, svc *service, f func(kv.Reader) (T, error), keys func(*T) []uint64) (T, error) {
+	if !svc.session().caching.Load() {
+		return read(ctx, svc, f)
 	}
-	if l, _ := n.log.leader(); l.Name != "" && l.Name != n.o.Name {
-		return fs.E("metadata", fs.KindNotLeader, l.Addr, nil)
+	return leases.Read(svc.n.leases, svc.session().id, func() (T, error) { return read(ctx, svc, f) }, keys)
+}
+
+// beginScan freezes the applied state for a long read. The caller must close the scan.
+func (n *Node) beginScan(ctx context.Context) (*statestore.Scan, error) {
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
+	if err := n.Stopped(); err != nil {
+		return nil, err
 	}
-	return fs.Errorf("metadata", fs.KindUnavailable, n.o.Name, "no leader is known; retry, or see wakefs status")
+	return n.scans.Begin(ctx, n.store), nil
 }

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -28,11 +27,13 @@ func memory(t testing.TB, o Options) *Node {
 	return n
 }
 
-// TestSessionExpires: a session that is silent while the node looks goes, with its locks and orphans, however the clock jumps.
+// TestSessionExpires checks that a silent session expires with its locks and orphans, however the
+// clock jumps.
 func TestSessionExpires(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(1)
-	n := memory(t, Options{Clock: clock.Load, SessionTTL: time.Hour}) // looks are the test's
+	// The test calls expireSessions itself.
+	n := memory(t, Options{Clock: clock.Load, SessionTTL: time.Hour})
 	quiet, awake := openSession(t, n, "quiet"), openSession(t, n, "awake")
 	tmp := createTx(t, quiet, fs.RootIno, "")
 	if _, err := quiet.Propose(t.Context(), tmp, fs.Committed); err != nil {
@@ -43,9 +44,9 @@ func TestSessionExpires(t *testing.T) {
 	}
 	got := make(chan error, 1)
 	go func() { got <- awake.Lock(t.Context(), fs.Lock{Ino: 1, Flock: true, Type: fs.LockWrite, Wait: true}) }()
-	for i := range sessionLooks + 1 {
+	for i := range expiryChecks + 1 {
 		if _, err := quiet.GetAttr(t.Context(), fs.RootIno); err != nil {
-			t.Fatalf("after %d of %d looks: %v", i, sessionLooks, err)
+			t.Fatalf("after %d of %d looks: %v", i, expiryChecks, err)
 		}
 		clock.Add(int64(time.Duration(1-2*(i%2)) * 24 * time.Hour))
 		if _, err := awake.KeepAlive(t.Context(), nil); err != nil {
@@ -61,10 +62,10 @@ func TestSessionExpires(t *testing.T) {
 		return errors.Is(err, fs.KindStale)
 	})
 	if _, err := quiet.KeepAlive(t.Context(), nil); err != nil {
-		t.Errorf("who speaks again: %v", err)
+		t.Errorf("KeepAlive of an expired session: %v", err)
 	}
 	if _, err := quiet.GetAttr(t.Context(), fs.RootIno); err != nil {
-		t.Errorf("who has spoken again: %v", err)
+		t.Errorf("a read after the session was reopened: %v", err)
 	}
 	until(t, "its orphan is gone", func() bool {
 		if err := releaseAll(t.Context(), awake); err != nil {
@@ -75,7 +76,7 @@ func TestSessionExpires(t *testing.T) {
 	})
 }
 
-// releaseAll keeps a session alive that holds nothing open.
+// releaseAll sends keep-alives for a session that has no orphan open.
 func releaseAll(ctx context.Context, m fs.Meta) error {
 	asked, err := m.KeepAlive(ctx, nil)
 	for err == nil && len(asked) > 0 {
@@ -84,105 +85,7 @@ func releaseAll(ctx context.Context, m fs.Meta) error {
 	return err
 }
 
-// fakeServers are chunk servers that only delete. Some can't be reached.
-type fakeServers struct {
-	mu      sync.Mutex
-	down    map[fs.ServerID]bool
-	deleted map[fs.ServerID][]fs.ShardAddr
-}
-
-type fakeServer struct {
-	fs.ShardStore
-	s  *fakeServers
-	id fs.ServerID
-}
-
-func (s *fakeServers) Server(id fs.ServerID) (fs.ShardStore, error) {
-	return &fakeServer{s: s, id: id}, nil
-}
-
-func (f *fakeServer) Delete(_ context.Context, addrs []fs.ShardAddr) error {
-	f.s.mu.Lock()
-	defer f.s.mu.Unlock()
-	if f.s.down[f.id] {
-		return fs.E("delete", fs.KindUnavailable, "", nil)
-	}
-	f.s.deleted[f.id] = append(f.s.deleted[f.id], addrs...)
-	return nil
-}
-
-func (s *fakeServers) count(id fs.ServerID) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.deleted[id])
-}
-
-// TestDeadStripes deletes files: their shards are deleted on each member, and what a server that is down keeps
-// waits for it, without keeping others waiting.
-func TestDeadStripes(t *testing.T) {
-	servers := &fakeServers{down: map[fs.ServerID]bool{3: true}, deleted: map[fs.ServerID][]fs.ShardAddr{}}
-	n := memory(t, Options{Servers: servers, FixedPlacement: true})
-	m := openSession(t, n, "a")
-	propose := func(ops ...fs.Op) fs.Result {
-		t.Helper()
-		res, err := m.Propose(t.Context(), &fs.Tx{Ops: ops}, fs.Committed)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return res
-	}
-	for i := range 3 {
-		propose(&fs.PutServer{Info: fs.ServerInfo{UUID: fmt.Sprint(i)}})
-	}
-	propose(&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{1, 2}, Writable: true, Weight: 1}},
-		&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{2, 3}, Writable: true, Weight: 1}})
-	const files = 700
-	for pg := fs.PGID(1); pg <= 2; pg++ {
-		var ops []fs.Op
-		for i := range files {
-			ino, stripe, err := m.Alloc(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			ops = append(ops, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(pg, i), Ino: ino, Mode: fs.ModeRegular | 0o644},
-				&fs.Commit{Ino: ino, MinSize: 100, Extents: []fs.Extent{{Len: 100, PG: pg, Stripe: stripe, StripeLen: 100}},
-					Stripes: []fs.Stripe{{ID: stripe, PG: pg, Len: 100}}})
-		}
-		propose(ops...)
-		ops = ops[:0]
-		for i := range files {
-			ops = append(ops, &fs.Unlink{Parent: fs.RootIno, Name: fmt.Sprint(pg, i)})
-		}
-		propose(ops...)
-	}
-	until(t, "the shards are deleted where that is possible", func() bool {
-		if err := releaseAll(t.Context(), m); err != nil {
-			t.Fatal(err)
-		}
-		return servers.count(1) >= files && servers.count(2) >= 2*files
-	})
-	until(t, "the records of the first group are gone", func() bool {
-		list, err := m.Stripes(t.Context(), fs.DeadStripes, 0, 10*files)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(list) == files && !slices.ContainsFunc(list, func(s fs.Stripe) bool { return s.PG == 1 })
-	})
-	servers.mu.Lock()
-	servers.down[3] = false
-	servers.mu.Unlock()
-	n.collector.kick()
-	until(t, "all records are gone", func() bool {
-		list, err := m.Stripes(t.Context(), fs.AllStripes, 0, 10)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(list) == 0 && servers.count(3) >= files
-	})
-	checkState(t, n)
-}
-
-// TestDiskFull refuses what needs space, and nothing else.
+// TestDiskFull checks that a full disk refuses only Txs that need space.
 func TestDiskFull(t *testing.T) {
 	n := memory(t, Options{})
 	m := openSession(t, n, "a")
@@ -190,19 +93,21 @@ func TestDiskFull(t *testing.T) {
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
 		t.Fatal(err)
 	}
-	n.full.Store(true)
+	n.log.(*memLog).full.Store(true)
 	if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, "more"), fs.Committed); !errors.Is(err, fs.KindNoSpace) {
 		t.Errorf("creating on a full disk: %v", err)
 	}
 	if _, err := m.Lookup(t.Context(), fs.RootIno, "before"); err != nil {
 		t.Errorf("reading on a full disk: %v", err)
 	}
-	if _, err := m.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "before"}}}, fs.Committed); err != nil {
+	if _, err := m.Propose(t.Context(), &fs.Tx{
+		Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "before"}},
+	}, fs.Committed); err != nil {
 		t.Errorf("deleting on a full disk: %v", err)
 	}
 }
 
-// TestBackpressure accepts more than the queue holds: callers wait, and nothing is lost.
+// TestBackpressure proposes more than the queue holds. Callers wait, and nothing is lost.
 func TestBackpressure(t *testing.T) {
 	n := memory(t, Options{Queue: 4 << 10})
 	m := openSession(t, n, "a")
@@ -210,11 +115,11 @@ func TestBackpressure(t *testing.T) {
 		if _, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, fmt.Sprint(i)), fs.Accepted); err != nil {
 			t.Fatal(err)
 		}
-		n.prop.Lock()
-		if bytes := n.prop.bytes; bytes > 5<<10 {
+		n.proposer.Lock()
+		if bytes := n.proposer.bytes; bytes > 5<<10 {
 			t.Fatalf("%d bytes are accepted and not applied", bytes)
 		}
-		n.prop.Unlock()
+		n.proposer.Unlock()
 	}
 	if err := m.Sync(t.Context()); err != nil {
 		t.Fatal(err)
@@ -224,9 +129,9 @@ func TestBackpressure(t *testing.T) {
 	}
 }
 
-// TestPacking counts entries: Txs that nobody waits for share them, and a read by another session does
-// not wait for a timer.
-func TestPacking(t *testing.T) {
+// TestTxsShareEntries checks that Txs that no caller waits for are batched, and that another
+// session's read does not wait for a timer.
+func TestTxsShareEntries(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	defer n.Close()
 	a, b := openSession(t, n, "a"), openSession(t, n, "b")
@@ -251,8 +156,8 @@ func TestPacking(t *testing.T) {
 	}
 }
 
-// TestCloseWakes closes a node under those who wait for something: they get what they can act on.
-func TestCloseWakes(t *testing.T) {
+// TestCloseWakesWaiters checks that blocked calls fail with KindUnavailable when the node closes.
+func TestCloseWakesWaiters(t *testing.T) {
 	n, err := Memory(Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -291,8 +196,9 @@ func TestCloseWakes(t *testing.T) {
 	}
 }
 
-// TestDroppedWaitsNoMore: who reads the queue after invocations were dropped does not get them, as a dispatcher that is told to forget them.
-func TestDroppedWaitsNoMore(t *testing.T) {
+// TestDroppedInvocationIsNotListed checks that another session, such as the dispatcher's, no longer
+// sees an invocation once dropping it has been acknowledged.
+func TestDroppedInvocationIsNotListed(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)
 	defer closeNode(t, n)
 	m, dispatcher := openSession(t, n, "admin"), openSession(t, n, "functions")
@@ -312,4 +218,23 @@ func TestDroppedWaitsNoMore(t *testing.T) {
 			t.Fatalf("%d wait, %v", len(list), err)
 		}
 	}
+}
+
+func TestTxResentToNewLeaderWaitsForOldLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := memory(t, Options{})
+		m := openSession(t, n, "writer")
+		tx := createTx(t, m, fs.RootIno, "f")
+		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.SessionMount.Name("box:/mnt")}}, began)
+		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
+			t.Fatal(err)
+		}
+		if waited := time.Since(began); waited != fs.KeptFor {
+			t.Errorf("acknowledged after %v, and a mount may cache the old state for %v", waited, fs.KeptFor)
+		}
+	})
 }

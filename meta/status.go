@@ -3,27 +3,18 @@ package meta
 import (
 	"context"
 	"hash/crc32"
+	"time"
 
+	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Status implements fs.Maintenance.
-func (b *bound) Status(ctx context.Context) (fs.MetaStatus, error) {
-	if err := b.ready(ctx); err != nil {
-		return fs.MetaStatus{}, err
-	}
-	if err := b.n.prop.drain(ctx); err != nil { // the counters are of what is applied
-		return fs.MetaStatus{}, err
-	}
-	return b.n.Status()
-}
-
-// Leads tells whether this node serves. By the time the answer is used it may be wrong.
-func (n *Node) Leads() bool { return n.leads() }
-
-// Stopped is what has stopped this node for good, such as an error of its disk, until it is opened anew; nil: nothing.
+// Stopped returns the error that has stopped this node until it is reopened, such as a disk
+// failure, or nil.
 func (n *Node) Stopped() error {
 	if failed := n.failure.Load(); failed != nil {
 		return *failed
@@ -31,16 +22,16 @@ func (n *Node) Stopped() error {
 	return nil
 }
 
-// Status tells about this node, leader or not.
+// Status describes this node, whether or not it is the leader.
 func (n *Node) Status() (fs.MetaStatus, error) {
-	st := fs.MetaStatus{Node: n.o.Name, Applied: n.applied.Load()}
-	leader, members := n.log.leader()
+	st := fs.MetaStatus{Node: n.opts.Name, Applied: n.applied.Load()}
+	leader, members := n.log.Leader()
 	st.Leader, st.Peers = leader.Name, members
-	st.Term, st.Commit = n.log.position()
+	st.Term, st.Commit = n.log.Position()
 	if failed := n.failure.Load(); failed != nil { // the store may be closed
 		return st, *failed
 	}
-	n.base.RLock()
+	n.storeMu.RLock()
 	c, err := state.GetCounters(n.store)
 	if err == nil {
 		st.Sessions, err = state.Sessions(n.store)
@@ -48,13 +39,13 @@ func (n *Node) Status() (fs.MetaStatus, error) {
 	if err == nil {
 		st.System, err = state.System(n.store)
 	}
-	n.base.RUnlock()
+	n.storeMu.RUnlock()
 	if err != nil {
-		return st, guard(n, err)
+		return st, checkStoreError(n, err)
 	}
 	for i := range st.Sessions {
 		if s := n.sessions.get(st.Sessions[i].ID); s != nil {
-			st.Sessions[i].Seen = s.seen.Load()
+			st.Sessions[i].Seen = s.lastSeen.Load()
 		}
 	}
 	st.Inodes, st.Stripes, st.Orphans = c.Inodes, c.Stripes, c.Orphans
@@ -62,15 +53,16 @@ func (n *Node) Status() (fs.MetaStatus, error) {
 	return st, nil
 }
 
-// FilesOn calls f with each file that has something in certain stripes, as this node's copy of the metadata has it, until f says that it is enough.
+// FilesOn calls f with each file that has data in a stripe for which on returns true, until f
+// returns false. It reads this node's store, whether or not the node leads.
 func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs.Ino) (more bool)) error {
 	last := fs.Ino(0)
 	for from := (fs.Spot{}); ; {
-		n.base.RLock()
-		files, next, err := state.FilesOn(n.store, on, from, listChunk)
-		n.base.RUnlock()
+		n.storeMu.RLock()
+		files, next, err := state.FilesOn(n.store, on, from, listBatch)
+		n.storeMu.RUnlock()
 		if err != nil {
-			return guard(n, err)
+			return checkStoreError(n, err)
 		}
 		for _, ino := range files {
 			if ino != last && !f(ino) {
@@ -87,81 +79,39 @@ func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs
 	}
 }
 
-// Digest is a checksum of this node's state as of the entry with an index: that of any other member is the same there.
+// Digest returns the applied index and a checksum of the store. All members have the same checksum
+// at the same index.
 func (n *Node) Digest() (applied uint64, sum uint32, err error) {
-	n.base.RLock() // nothing is applied meanwhile
-	defer n.base.RUnlock()
+	n.storeMu.RLock() // nothing is applied meanwhile
+	defer n.storeMu.RUnlock()
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	h := crc32.New(castagnoli)
+	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	err = hashState(h, n.store)
 	return n.applied.Load(), h.Sum32(), err
 }
 
-// Note implements fs.Maintenance.
-func (b *bound) Note(ctx context.Context, name string) ([]byte, error) {
-	return read(ctx, b, func(r kv.Reader) ([]byte, error) { return state.Note(r, name) })
+// Unheard is the failure reason of a chunk server that has not reported to this leader yet.
+const Unheard = placement.Unheard
+
+// Explain returns the reason for a chunk server's score, and whether it gets no new data because it
+// is slow. Only the leader receives reports; known is false if the server has not sent any.
+func (n *Node) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
+	return n.placer.Explain(id)
 }
 
-// Members implements fs.Maintenance.
-func (b *bound) Members(ctx context.Context) ([]fs.Member, error) {
-	return read(ctx, b, state.Members)
+// Position returns the index of the last entry that this node has applied.
+func (n *Node) Position() uint64 { return n.applied.Load() }
+
+// FlushTime returns a moving average of how long an fsync of the log takes. Closing a file waits
+// for one.
+func (n *Node) FlushTime() time.Duration {
+	if n.raft == nil {
+		return 0
+	}
+	return n.raft.SyncTime()
 }
 
-// ReportStatus implements fs.Maintenance.
-func (b *bound) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
-	if err := b.ready(ctx); err != nil {
-		return fs.ClusterMap{}, err
-	}
-	b.n.placer.hear(status)
-	return b.ClusterMap(ctx)
-}
-
-// ClusterMap implements fs.Maintenance.
-func (b *bound) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	m, err := read(ctx, b, clusterMap)
-	if err != nil {
-		return fs.ClusterMap{}, err
-	}
-	m.Scores = make([]float64, len(m.Servers))
-	m.Status = make([]fs.ServerStatus, len(m.Servers))
-	for i := range m.Servers {
-		m.Scores[i] = b.n.placer.score(m.Servers[i].ID)
-		m.Status[i] = b.n.collector.asFree(b.n.placer.last(m.Servers[i].ID))
-	}
-	return m, nil
-}
-
-// clusterMap reads the map without scores.
-func clusterMap(r kv.Reader) (m fs.ClusterMap, err error) {
-	c, err := state.GetCounters(r)
-	if err != nil {
-		return m, err
-	}
-	m.Index = c.MapIndex
-	if m.Servers, err = state.Servers(r); err != nil {
-		return m, err
-	}
-	m.PGs, err = state.PGs(r)
-	return m, err
-}
-
-// StatFS implements fs.Namespace. It does not wait for what others were promised: sizes are
-// of some moment anyway.
-func (b *bound) StatFS(ctx context.Context) (fs.StatFS, error) {
-	type sizes struct {
-		c state.Counters
-		m fs.ClusterMap
-	}
-	s, err := readOwn(ctx, b, func(r kv.Reader) (s sizes, err error) {
-		if s.c, err = state.GetCounters(r); err == nil {
-			s.m, err = clusterMap(r)
-		}
-		return s, err
-	})
-	if err != nil {
-		return fs.StatFS{}, err
-	}
-	capacity, free := b.n.placer.space(&s.m)
-	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
-}
+// Low reports whether the disk of a node's directory is full, or soon will be, with the default
+// Options.Reserve.
+func Low(s disk.Space) bool { return raftlog.Low(defaultReserve, s) }

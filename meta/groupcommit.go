@@ -1,0 +1,154 @@
+package meta
+
+import "time"
+
+// This file decides when a queued entry is dispatched to the log, and which goroutine writes it.
+
+const (
+	// maxInFlight limits the entries in flight with several voters: one is being replicated while
+	// the previous one is being applied.
+	maxInFlight = 2
+	// maxUnapplied limits the entries that a single voter has written but not applied.
+	maxUnapplied = 32
+	// batchDelay is how long an entry collects Txs if no caller waits for it. privateBatchDelay
+	// applies instead if the entry concerns only the one mount that wrote it.
+	batchDelay        = 2 * time.Millisecond
+	privateBatchDelay = 10 * time.Millisecond
+)
+
+// groupCommit delays an entry so that concurrent writers share one fsync and one round of
+// replication. Without it, writers that arrive one after another, as the kernel admits them to a
+// directory, would each get an entry of their own.
+//
+// An entry waits for 3/4 of the writers seen during the previous commit, so that the rest have work
+// meanwhile, for at most three commit latencies or maxGroupDelay. One or two writers never wait,
+// and the target falls as soon as no writer arrives during a commit. Waiting for all known writers
+// made 16 threads 15 % faster, but a fast writer beside slow ones up to 28 % slower.
+//
+// The proposer's lock guards it.
+type groupCommit struct {
+	want  int
+	until time.Time // the deadline for waiting
+}
+
+// maxGroupDelay is the longest that an entry waits for more writers.
+const maxGroupDelay = 10 * time.Millisecond
+
+// committed sets the target after a commit, from the entry's waiters and those queued behind it.
+func (g *groupCommit) committed(waiters, behind int, sent, now time.Time) {
+	g.want = (waiters + behind) * 3 / 4
+	g.until = now.Add(min(3*now.Sub(sent), maxGroupDelay))
+}
+
+// remaining returns how much longer an entry with this many waiters should wait for more.
+func (g *groupCommit) remaining(waiters int, now time.Time) time.Duration {
+	if waiters >= g.want {
+		return 0
+	}
+	return max(g.until.Sub(now), 0)
+}
+
+// need is the stage of an entry that a caller waits for.
+type need uint8
+
+const (
+	needNothing need = iota
+	needDurable      // subject to group commit
+	needApplied      // dispatched without delay
+)
+
+// addWaiterLocked registers a caller that waits for e, which may be nil, and dispatches what is
+// due.
+func (p *proposer) addWaiterLocked(e *entry, n need) {
+	switch {
+	case e == nil:
+	case n == needDurable:
+		e.waiters++
+	case n == needApplied:
+		e.urgent = true
+	}
+	p.dispatchLocked()
+}
+
+// canSendLocked reports whether another entry may be dispatched. A single voter writes one entry at
+// a time, so that all Txs that arrive during the write share the next one. It does not wait for
+// entries to be applied.
+func (p *proposer) canSendLocked() bool {
+	if !p.n.log.SoleVoter() {
+		return len(p.inFlight) < maxInFlight
+	}
+	n := len(p.inFlight)
+	return (n == 0 || p.inFlight[n-1].written && n < maxUnapplied) && !p.n.log.DirectWritesPaused()
+}
+
+// dispatchLocked sends queued entries to the log, as long as they are due and there is room.
+func (p *proposer) dispatchLocked() {
+	now := time.Now()
+	for len(p.queue) > 0 && p.canSendLocked() {
+		e := p.queue[0]
+		if p.scheduleLocked(now, p.batchDelayLocked(e, now)) {
+			return
+		}
+		p.queue = p.queue[1:]
+		p.inFlight = append(p.inFlight, e)
+		p.n.stats.entries.Add(1)
+		e.sent, p.lastSize = now, min(e.size, maxEntry)
+		if e.changesOnly || !p.n.log.SoleMember() && !p.n.opts.sendTxs {
+			e.encodeAsChanges()
+		}
+		switch {
+		case !p.n.log.SoleVoter():
+			p.n.log.Append(e.data)
+		case p.canWrite:
+			p.toWrite = e
+		default:
+			go p.writeDirect(e, true)
+		}
+	}
+}
+
+// batchDelayLocked returns how much longer an entry should collect Txs.
+func (p *proposer) batchDelayLocked(e *entry, now time.Time) time.Duration {
+	switch {
+	case e.urgent || len(e.data) >= maxEntry:
+		return 0
+	case e.waiters > 0 || e.queuedInvocation:
+		return p.group.remaining(max(e.waiters, 1), now)
+	case !e.public:
+		return e.created.Add(privateBatchDelay).Sub(now)
+	}
+	return max(e.created.Add(batchDelay).Sub(now), p.group.remaining(1, now))
+}
+
+// scheduleLocked reports whether any time is left. If so, it arms the timer to dispatch when it is
+// up.
+func (p *proposer) scheduleLocked(now time.Time, left time.Duration) bool {
+	if at := now.Add(left); left > 0 && (p.due.IsZero() || at.Before(p.due)) {
+		p.due = at
+		p.timer.Reset(left)
+	}
+	return left > 0
+}
+
+// onTimer dispatches the entries that have become due.
+func (p *proposer) onTimer() {
+	p.Lock()
+	p.due, p.canWrite = time.Time{}, true
+	p.dispatchLocked()
+	e := p.takeWriteLocked()
+	p.Unlock()
+	p.writeDirect(e, true)
+}
+
+// committedLocked updates the group commit after an entry's waiters have been released.
+func (p *proposer) committedLocked(e *entry) {
+	behind := 0
+	for _, list := range [...][]*entry{p.inFlight, p.queue} {
+		for _, o := range list {
+			if o.number > e.number {
+				behind += o.waiters
+			}
+		}
+	}
+	p.group.committed(e.waiters, behind, e.sent, time.Now())
+}

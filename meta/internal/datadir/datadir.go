@@ -1,0 +1,195 @@
+// Package datadir manages the directory of a metadata node: its lock, its format version, its
+// marker files, and the crash-safe replacement of a subdirectory.
+//
+//	FORMAT         the version of this layout, in decimal
+//	LOCK           locked while a process uses the directory; holds its pid
+//	NAME           the node's name among the members; DefaultName if it is missing
+//	shared         see SharedMarker
+//	diverged       see DivergedMarker
+//	state.damaged  see DamagedMarker
+//	ballast        see Ballast
+//	raft.db        raft's term and vote
+//	wal/           the raft log
+//	state/         the state store
+//	snapshots/     raft snapshots; see package raftsnap
+//
+// A Dir is either a real directory or, in tests that simulate crashes, any disk.FS.
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/disk/pebblefs"
+)
+
+// Versions of the directory's format, as stored in FORMAT. Format 1 had no Tx that begins a term,
+// and a release that reads only format 1 must not find one in the log.
+const (
+	// SingleNodeFormat is the format of a new directory.
+	SingleNodeFormat = 2
+	// NewestFormat allows log entries that hold changes instead of Txs. A directory is raised to it
+	// when the node gets other members, or when its state is repaired.
+	NewestFormat = 3
+)
+
+// Names of the marker files. Only their presence matters.
+const (
+	// SharedMarker exists if other members vote, or did when the node was last opened. Without it
+	// the node may repair its log by itself, because no other member relies on the lost entries.
+	SharedMarker = "shared"
+	// DivergedMarker exists until a raft snapshot from the leader has replaced the store.
+	DivergedMarker = "diverged"
+	// DamagedMarker exists if the store has corruption that could not be repaired in place.
+	DamagedMarker = "state.damaged"
+)
+
+// DefaultName is the name of every node that founded a cluster under the first release.
+const DefaultName = "meta"
+
+// Dir is an open and locked data directory.
+type Dir struct {
+	FS   disk.FS
+	path string // for libraries that open files themselves; empty on a simulated disk
+	lock io.Closer
+}
+
+// Exists reports whether a directory holds metadata, in whatever condition.
+func Exists(path string) bool {
+	root, err := disk.OpenReal(path)
+	if err != nil {
+		return false
+	}
+	defer root.Close() // nothing was written
+	_, err = root.Stat("FORMAT")
+	return err == nil
+}
+
+// Open creates or opens a directory and locks it. If other is not nil, its root is used instead of
+// path. Errors: KindInvalid (written by a newer release), KindUnavailable (in use; the error names
+// the process).
+func Open(path string, other disk.FS) (*Dir, error) {
+	d := &Dir{FS: other}
+	if other == nil {
+		root, err := disk.MakeReal(path)
+		if err != nil {
+			return nil, fs.E("open metadata", fs.KindOf(err), path, err)
+		}
+		d.FS, d.path = root, root.Dir()
+	}
+	var err error
+	if d.lock, err = d.FS.Lock("LOCK"); err != nil {
+		kind := fs.KindOf(err)
+		if kind == fs.KindWouldBlock {
+			kind = fs.KindUnavailable
+		}
+		return nil, errors.Join(fs.E("open metadata", kind, path, err), CloseSub(d.FS))
+	}
+	if err := d.checkFormat(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
+func (d *Dir) checkFormat() error {
+	b, err := disk.ReadFile(d.FS, "FORMAT", 100)
+	if fs.KindOf(err) == fs.KindNotFound || err == nil && strings.TrimSpace(string(b)) == "1" {
+		err = disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, SingleNodeFormat))
+		if err != nil {
+			return fs.E("format metadata", fs.KindOf(err), d.path, err)
+		}
+		return nil
+	}
+	if err != nil {
+		return fs.E("open metadata", fs.KindOf(err), d.path, err)
+	}
+	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
+	if err != nil { // the file is corrupt; the newest format covers whatever the directory holds
+		return disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, NewestFormat))
+	}
+	if v > NewestFormat {
+		return fs.Errorf("open metadata", fs.KindInvalid, d.path,
+			"has format %d, this version reads %d; use the version of wakefs that wrote it", v, NewestFormat)
+	}
+	return nil
+}
+
+// HasNewestFormat reports whether a directory has NewestFormat.
+func HasNewestFormat(d disk.FS) (bool, error) {
+	b, err := disk.ReadFile(d, "FORMAT", 100)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return false, nil
+	}
+	return strings.TrimSpace(string(b)) == strconv.Itoa(NewestFormat), err
+}
+
+// RaiseFormat sets a directory's format to NewestFormat.
+func RaiseFormat(d disk.FS) error {
+	if has, err := HasNewestFormat(d); has || err != nil {
+		return err
+	}
+	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, NewestFormat))
+}
+
+// NodeName returns the node's name. A new directory is given the name wanted.
+func (d *Dir) NodeName(wanted string) (string, error) {
+	b, err := disk.ReadFile(d.FS, "NAME", 300)
+	if err == nil && len(b) > 0 {
+		return strings.TrimSpace(string(b)), nil
+	}
+	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return "", err
+	}
+	// Written by the first release, or restored.
+	for _, old := range []string{"raft.db", "snapshots"} {
+		if _, err := d.FS.Stat(old); err == nil {
+			return DefaultName, nil
+		}
+	}
+	return wanted, disk.WriteFile(d.FS, "NAME", []byte(wanted+"\n"))
+}
+
+// IsReal reports whether the directory is on a real file system.
+func (d *Dir) IsReal() bool { return d.path != "" }
+
+// Path returns the path of a file in the directory, for libraries that open files themselves.
+func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
+
+// OpenSub opens a subdirectory, and creates it if it is missing. Close it with CloseSub.
+func (d *Dir) OpenSub(name string) (disk.FS, error) {
+	if !d.IsReal() {
+		return disk.Sub(d.FS, name), errors.Join(d.FS.MkdirAll(name), d.FS.SyncDir("."))
+	}
+	f, err := disk.MakeReal(d.Path(name))
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// CloseSub closes a subdirectory that OpenSub has returned.
+func CloseSub(f disk.FS) error {
+	if c, ok := f.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
+}
+
+// VFS returns the file system for Pebble, or nil for that of the operating system.
+func (d *Dir) VFS() vfs.FS {
+	if d.IsReal() {
+		return nil
+	}
+	return pebblefs.New(d.FS)
+}
+
+// Close unlocks the directory.
+func (d *Dir) Close() error { return errors.Join(d.lock.Close(), CloseSub(d.FS)) }

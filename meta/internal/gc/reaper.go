@@ -1,0 +1,137 @@
+package gc
+
+import (
+	"context"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+const (
+	reapExtents  = 512  // extents that one Tx deletes
+	reapFiles    = 256  // small files that one Tx deletes
+	recoverBatch = 1024 // orphans per read in Recover
+)
+
+// Reaper deletes the orphans that no session has open. Its methods may be called concurrently.
+type Reaper struct {
+	host    Host
+	cfg     Config
+	orphans orphanTable
+	work    chan struct{} // signalled by Kick
+}
+
+// NewReaper returns a Reaper. It deletes nothing until Run is called.
+func NewReaper(host Host, cfg Config) *Reaper {
+	r := &Reaper{host: host, cfg: cfg, work: make(chan struct{}, 1)}
+	r.orphans.reset(uint64(max(cfg.Clock(), 1)))
+	return r
+}
+
+// Recover reloads the orphans when the node becomes the leader. Any of the sessions may have any of
+// them open. The state must not change during the call.
+func (r *Reaper) Recover(from kv.Reader, sessions []fs.SessionID) error {
+	r.orphans.reset(uint64(max(r.cfg.Clock(), 1)))
+	after := fs.Ino(0)
+	for {
+		inos, err := state.Orphans(from, after, recoverBatch)
+		if err != nil {
+			return err
+		}
+		r.orphans.add(inos, sessions)
+		if len(inos) < recoverBatch {
+			return nil
+		}
+		after = inos[len(inos)-1]
+	}
+}
+
+// Add registers new orphans, which any of the given sessions may have open.
+func (r *Reaper) Add(inos []fs.Ino, sessions []fs.SessionID) { r.kickIf(r.orphans.add(inos, sessions)) }
+
+// SessionEnded releases every orphan that a session may have had open.
+func (r *Reaper) SessionEnded(id fs.SessionID) { r.kickIf(r.orphans.sessionEnded(id)) }
+
+// Release records that a session does not have some orphans open, and returns the next orphans for
+// it to check. It implements that part of fs.Meta.KeepAlive.
+func (r *Reaper) Release(id fs.SessionID, released []fs.Orphan) []fs.Orphan {
+	next, ready := r.orphans.release(id, released)
+	r.kickIf(ready)
+	return next
+}
+
+func (r *Reaper) kickIf(ready bool) {
+	if ready {
+		r.Kick()
+	}
+}
+
+// Kick wakes Run.
+func (r *Reaper) Kick() {
+	select {
+	case r.work <- struct{}{}:
+	default:
+	}
+}
+
+// Run deletes orphans until ctx ends. After a failure it waits for retryDelay and tries again.
+func (r *Reaper) Run(ctx context.Context) {
+	retry := time.NewTimer(time.Hour)
+	defer retry.Stop()
+	for {
+		select {
+		case <-r.work:
+		case <-retry.C:
+		case <-ctx.Done():
+			return
+		}
+		if !r.host.Leads() {
+			continue
+		}
+		if err := r.reapOrphans(ctx); err != nil && ctx.Err() == nil {
+			r.cfg.Logger.Debug("deleting orphans failed, and will be retried", "err", err)
+			retry.Reset(retryDelay)
+		}
+	}
+}
+
+// reapOrphans deletes the orphans that are ready, in batches.
+func (r *Reaper) reapOrphans(ctx context.Context) error {
+	for {
+		inos := r.orphans.take()
+		if len(inos) == 0 {
+			return nil
+		}
+		for len(inos) > 0 {
+			k := min(len(inos), reapFiles)
+			left, err := r.reap(ctx, inos[:k])
+			if err != nil {
+				r.orphans.add(inos, nil) // without holders they are ready again at once
+				return err
+			}
+			inos = append(left, inos[k:]...)
+		}
+	}
+}
+
+// reap deletes some extents of each orphan, and returns the orphans that have more.
+func (r *Reaper) reap(ctx context.Context, inos []fs.Ino) ([]fs.Ino, error) {
+	tx := &fs.Tx{}
+	each := max(reapExtents/len(inos), 8)
+	for _, ino := range inos {
+		tx.Ops = append(tx.Ops, &fs.Reap{Ino: ino, Max: each})
+	}
+	res, err := r.host.Commit(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	var left []fs.Ino
+	for i := range res.Ops {
+		if res.Ops[i].ID > 0 {
+			left = append(left, inos[i])
+		}
+	}
+	return left, nil
+}

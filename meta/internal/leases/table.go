@@ -1,0 +1,232 @@
+package leases
+
+import (
+	"context"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Table tracks which sessions may have cached which items. Its methods may be called concurrently.
+type Table struct {
+	seed   maphash.Seed
+	active atomic.Int32 // len(holders) + len(unclaimed), for reading without mu
+
+	mu           sync.Mutex
+	holders      map[fs.SessionID]*holder
+	recent       [256]uint64             // keys of the latest changes; position p is at p % len
+	nextChange   uint64                  // position of the next change
+	unclaimed    map[fs.SessionID]string // names of caching sessions that have not registered yet
+	oldLeasesEnd time.Time               // when the previous leader's leases have expired
+	lockGraceEnd time.Time               // until when unclaimed sessions may reclaim their locks
+}
+
+// holder is a session that caches metadata under a lease. Table.mu guards its fields.
+type holder struct {
+	id          fs.SessionID
+	cached      map[uint64]struct{} // keys of the items that it may have cached
+	invalidated map[uint64]uint64   // by key, the position after each unconfirmed invalidation
+	overflowed  bool                // too much to track: it may have cached anything
+	openReads   int                 // reads in trackAll; it may cache anything meanwhile
+	leaseEnd    time.Time           // when it stops using its cache, unless it renews
+	delays      delays
+
+	// By writer, the unconfirmed position that its changes wait for.
+	awaitedBy map[fs.SessionID]uint64
+
+	queue     []fs.Change   // invalidations from position confirmed on
+	next      uint64        // the position after the queue
+	confirmed uint64        // it has confirmed all invalidations before this position
+	queued    chan struct{} // closed when next advances; nil if no poll waits
+	progress  chan struct{} // closed when confirmed advances
+	removed   chan struct{} // closed when it is removed from the table
+}
+
+// maxTracked limits the keys per holder. Mounts clear their caches long before they reach it.
+const maxTracked = 4 * fs.MostKept
+
+// New returns an empty table.
+func New() *Table {
+	return &Table{seed: maphash.MakeSeed(), holders: map[fs.SessionID]*holder{}}
+}
+
+// Active reports whether any session may be caching metadata.
+func (t *Table) Active() bool { return t.active.Load() > 0 }
+
+// Lead starts a term with the given sessions. The previous leader granted no lease after since. No
+// change is acknowledged until every caching session has registered or those leases have expired.
+func (t *Table) Lead(sessions []fs.SessionInfo, since time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.resignLocked()
+	t.unclaimed, t.oldLeasesEnd = map[fs.SessionID]string{}, since.Add(fs.KeptFor)
+	t.lockGraceEnd = time.Now().Add(lockGrace)
+	for _, s := range sessions {
+		if s.Kind().Caches() {
+			t.unclaimed[s.ID] = s.Name
+		}
+	}
+	t.active.Store(int32(len(t.unclaimed))) // Invalidate drops those that never register
+}
+
+// Resign removes all holders. Their polls end, and they must register with the next leader.
+func (t *Table) Resign() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.resignLocked()
+}
+
+func (t *Table) resignLocked() {
+	for _, h := range t.holders {
+		close(h.removed)
+	}
+	t.holders, t.unclaimed = map[fs.SessionID]*holder{}, nil
+	t.countLocked()
+}
+
+// SessionOpened is called for each new session. An unclaimed session with the same name belonged to
+// an earlier process of that mount, and is no longer waited for.
+func (t *Table) SessionOpened(name string) {
+	if t.active.Load() == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, n := range t.unclaimed {
+		if n == name {
+			delete(t.unclaimed, id)
+		}
+	}
+	t.countLocked()
+}
+
+// SessionEnded removes a session.
+func (t *Table) SessionEnded(id fs.SessionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.unclaimed, id)
+	if h := t.holders[id]; h != nil {
+		delete(t.holders, id)
+		h.confirmed = h.next // it has no cache any more
+		close(h.removed)
+		t.countLocked()
+	}
+}
+
+func (t *Table) countLocked() { t.active.Store(int32(len(t.holders) + len(t.unclaimed))) }
+
+// register adds or resets a holder with an empty cache, and returns its position.
+func (t *Table) register(id fs.SessionID) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.unclaimed, id)
+	h := t.holders[id]
+	if h == nil {
+		h = &holder{id: id, awaitedBy: map[fs.SessionID]uint64{}, progress: make(chan struct{}), removed: make(chan struct{})}
+		t.holders[id] = h
+		t.countLocked()
+	}
+	h.cached, h.invalidated, h.overflowed, h.queue = map[uint64]struct{}{}, map[uint64]uint64{}, false, nil
+	// This may be a delayed request from a dead connection. A new position makes the live poll
+	// start over too, since nothing that it has cached is tracked any more.
+	h.advance()
+	t.confirmLocked(h, h.next)
+	return h.next
+}
+
+func (t *Table) confirmLocked(h *holder, done uint64) {
+	if done > h.confirmed {
+		h.confirmed = done
+		maps.DeleteFunc(h.invalidated, func(_, at uint64) bool { return at <= done })
+		maps.DeleteFunc(h.awaitedBy, func(_ fs.SessionID, at uint64) bool { return at <= done })
+		close(h.progress)
+		h.progress = make(chan struct{})
+	}
+}
+
+// Poll implements fs.Meta.Recalls: it confirms the invalidations before done, and waits for more.
+// After a reconnect the dead connection's poll may still be waiting beside the live one, so a
+// response consumes nothing. Only the next confirmation does.
+func (t *Table) Poll(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Change, uint64, error) {
+	if done == 0 {
+		return nil, t.register(id), nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for h := t.holders[id]; h != nil && h == t.holders[id] && h.confirmed <= done && done <= h.next; {
+		h.queue = h.queue[done-h.confirmed:]
+		t.confirmLocked(h, done)
+		if len(h.queue) > 0 {
+			return slices.Clone(h.queue), h.next, nil
+		}
+		if h.queued == nil {
+			h.queued = make(chan struct{})
+		}
+		news := h.queued
+		h.queue = nil
+		t.mu.Unlock()
+		select {
+		case <-news:
+		case <-h.removed:
+		case <-ctx.Done():
+		}
+		t.mu.Lock()
+		if err := ctx.Err(); err != nil {
+			return nil, done, fs.E("recalls", fs.KindOf(err), "", err)
+		}
+	}
+	return []fs.Change{{}}, 0, nil // it must clear its cache and register again
+}
+
+// Renew extends a session's lease. The lease is valid once the session has processed all
+// invalidations before the returned position. It returns 0 if the session is not registered.
+func (t *Table) Renew(id fs.SessionID) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.holders[id]
+	if h == nil {
+		return 0
+	}
+	h.leaseEnd = time.Now().Add(fs.KeptFor)
+	return h.next
+}
+
+// lockGrace is how long sessions have to reclaim their file locks at a new leader.
+const lockGrace = 2 * time.Second
+
+// AwaitLockReclaim waits until no session can hold a file lock that this leader does not know
+// about.
+func (t *Table) AwaitLockReclaim(ctx context.Context) error {
+	for t.active.Load() > 0 {
+		t.mu.Lock()
+		wait := len(t.unclaimed) > 0 && time.Now().Before(t.lockGraceEnd)
+		t.mu.Unlock()
+		if !wait {
+			return nil
+		}
+		if err := fs.Sleep(ctx, 5*time.Millisecond); err != nil {
+			return fs.E("lock", fs.KindInterrupted, "", err)
+		}
+	}
+	return nil
+}
+
+// enqueue queues an invalidation.
+func (h *holder) enqueue(c fs.Change) {
+	h.queue = append(h.queue, c)
+	h.advance()
+}
+
+// advance moves to the next position and wakes the polls.
+func (h *holder) advance() {
+	h.next++
+	if h.queued != nil {
+		close(h.queued)
+		h.queued = nil
+	}
+}

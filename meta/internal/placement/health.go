@@ -1,0 +1,202 @@
+package placement
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// report is the latest status of a server.
+type report struct {
+	fs.ServerStatus
+	at        int64 // ns
+	healthyAt int64 // when it last reported no failure, in ns
+}
+
+// snapshotReports returns a copy of the latest reports.
+func (p *Placer) snapshotReports() map[fs.ServerID]report {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.reports)
+}
+
+// awaitsFirstReports reports whether planning must wait, because a new leader must not mistake
+// silence for failure. The caller takes heard before it reads m, so that m has every server that
+// reported together with those in heard.
+func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.cfg.Clock()-p.since >= int64(p.cfg.ReportTTL) {
+		return false
+	}
+	for _, s := range m.Servers {
+		if _, ok := heard[s.ID]; !ok && !s.Lost {
+			return true
+		}
+	}
+	return false
+}
+
+// Report records status reports. One without a capacity is a client's complaint about a server. The
+// fault may be in the client's own link, so the server is probed instead.
+func (p *Placer) Report(status []fs.ServerStatus) {
+	own := make([]fs.ServerStatus, 0, len(status))
+	for _, s := range status {
+		if s.Capacity == 0 && p.cfg.Servers != nil {
+			p.probe(s.ID)
+		} else {
+			own = append(own, s)
+		}
+	}
+	p.observe(own)
+}
+
+// probeTimeout is how long a server may take to respond to a probe.
+const probeTimeout = time.Second
+
+// probe asks a server for its status in the background, and records the response or the failure.
+func (p *Placer) probe(id fs.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.probing[id] {
+		return
+	}
+	p.probing[id] = true
+	go func() {
+		ctx, cancel := context.WithTimeout(p.ctx, probeTimeout)
+		defer cancel()
+		var st fs.ServerStatus
+		store, err := p.cfg.Servers.Server(id)
+		if err == nil {
+			st, err = store.Status(ctx)
+		}
+		p.mu.Lock()
+		delete(p.probing, id)
+		p.mu.Unlock()
+		if p.ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			st = fs.ServerStatus{Failed: err.Error()}
+		}
+		st.ID = id
+		p.observe([]fs.ServerStatus{st})
+	}()
+}
+
+// observe records trusted reports. If a server's health has changed, it wakes Run.
+func (p *Placer) observe(status []fs.ServerStatus) {
+	now := p.cfg.Clock()
+	changed := false
+	p.mu.Lock()
+	slow := p.slowLocked(now)
+	for _, s := range status {
+		was := p.healthyLocked(s.ID, now)
+		old, known := p.reports[s.ID]
+		r := report{s, now, old.healthyAt}
+		if s.Failed == "" {
+			r.healthyAt = now
+		}
+		p.reports[s.ID] = r
+		p.tracker.Observe(time.Unix(0, now), s)
+		changed = changed || !known || was != p.healthyLocked(s.ID, now)
+	}
+	changed = changed || !maps.Equal(slow, p.slowLocked(now))
+	p.mu.Unlock()
+	if changed {
+		p.Kick()
+	}
+}
+
+// healthyLocked reports whether a server can take new data.
+func (p *Placer) healthyLocked(id fs.ServerID, now int64) bool {
+	r, ok := p.reports[id]
+	return ok && r.Failed == "" && r.Free > 0 && now-r.at < int64(p.cfg.ReportTTL)
+}
+
+// A server is slow if its write latency exceeds both slowLatency seconds and slowFactor times the
+// median.
+const (
+	slowLatency = 0.25
+	slowFactor  = 8
+)
+
+// slowLocked returns the servers that are healthy but slow. Every stripe would wait for such a
+// straggler, so it gets no new data as long as two other servers remain.
+func (p *Placer) slowLocked(now int64) map[fs.ServerID]bool {
+	var all []float64
+	for id, r := range p.reports {
+		if p.healthyLocked(id, now) {
+			all = append(all, r.Latency)
+		}
+	}
+	if len(all) < 3 {
+		return nil
+	}
+	slices.Sort(all)
+	bound := max(slowLatency, slowFactor*all[(len(all)-1)/2])
+	slow := map[fs.ServerID]bool{}
+	for id, r := range p.reports {
+		if r.Latency > bound && p.healthyLocked(id, now) && len(all)-len(slow) > 2 {
+			slow[id] = true
+		}
+	}
+	return slow
+}
+
+// Unheard is the failure reason of a server that has not reported to this leader yet.
+const Unheard = "nothing was heard of it"
+
+// Status returns a server's latest report, marked as failed if it is missing or stale.
+func (p *Placer) Status(id fs.ServerID) fs.ServerStatus {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r, ok := p.reports[id]
+	switch {
+	case !ok:
+		return fs.ServerStatus{ID: id, Failed: Unheard}
+	case now-r.at >= int64(p.cfg.ReportTTL) && r.Failed == "":
+		r.Failed = fmt.Sprintf("silent for %v", time.Duration(now-r.at).Round(time.Second))
+	}
+	return r.ServerStatus
+}
+
+// Score returns a server's health score, from 0 to 100.
+func (p *Placer) Score(id fs.ServerID) float64 {
+	return p.tracker.Score(time.Unix(0, p.cfg.Clock()), id)
+}
+
+// Space returns the total and the free capacity of the healthy servers, in bytes of user data. Each
+// report passes through adjust before its free space is counted.
+func (p *Placer) Space(m *fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerStatus) (capacity, free uint64) {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	hosts := map[string]bool{}
+	var size, room []uint64
+	for _, s := range m.Servers {
+		r, ok := p.reports[s.ID]
+		if !ok || s.Lost || r.Failed != "" || now-r.at >= int64(p.cfg.ReportTTL) {
+			continue
+		}
+		hosts[hostOf(s.Domain)] = true
+		size, room = append(size, r.Capacity), append(room, adjust(r.ServerStatus).Free)
+	}
+	return conscience.Usable(size, len(hosts)), conscience.Usable(room, len(hosts))
+}
+
+// Explain returns the reason for a server's score, and whether it gets no new data because it is
+// slow. known is false if the server has never reported.
+func (p *Placer) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
+	now := p.cfg.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r, known = p.tracker.Explain(time.Unix(0, now), id)
+	return r, p.slowLocked(now)[id], known
+}

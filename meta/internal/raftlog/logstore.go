@@ -1,0 +1,177 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/wal"
+)
+
+// logStore is the log as raft sees it. Any write error except a full disk stops the node. Entries
+// that other members still need are retained.
+type logStore struct {
+	*wal.Log
+	l *Log
+}
+
+// StoreLog implements raft.LogStore.
+func (s logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore. It skips the entries that were written directly.
+func (s logStore) StoreLogs(logs []*raft.Log) error {
+	l := s.l
+	logs, err := l.direct.adopt(logs)
+	if err != nil {
+		go l.host.Fail(err)
+	}
+	if err != nil || len(logs) == 0 {
+		return err
+	}
+	changed := false
+	for _, e := range logs {
+		if e.Type != raft.LogConfiguration {
+			continue
+		}
+		if err := l.members.storing(e.Index, raft.DecodeConfiguration(e.Data)); err != nil {
+			l.members.truncated(e.Index)
+			return err
+		}
+		changed = true
+	}
+	async := l.canSyncAsync(logs)
+	if err := l.write(logs, !async); err != nil {
+		l.members.truncated(logs[0].Index)
+		if !errors.Is(err, fs.KindNoSpace) {
+			go l.host.Fail(fmt.Errorf("the log can't be written: %w", err))
+		}
+		return err
+	}
+	if changed {
+		l.resumeDirectWrites()
+	}
+	if async {
+		l.done.Go(func() { _ = l.sync(logs[len(logs)-1].Index) }) // an error stops the node
+	}
+	return nil
+}
+
+// GetLog implements raft.LogStore. On the leader it hides the first entry and Config.LocalOnly
+// entries once a snapshot covers them, so that raft sends the snapshot instead. The outcome of a Tx
+// depends on the release that executes it, and a log may be from any earlier release.
+func (s logStore) GetLog(index uint64, log *raft.Log) error {
+	if err := s.Log.GetLog(index, log); err != nil || index > s.l.snaps.LastIndex() {
+		return err
+	}
+	txs := log.Type == raft.LogCommand && s.l.cfg.LocalOnly(log.Data)
+	if r := s.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
+		return raft.ErrLogNotFound
+	}
+	return nil
+}
+
+// write appends entries to the log. With wait, it also syncs them.
+func (l *Log) write(logs []*raft.Log, wait bool) error {
+	l.watchdog.begin()
+	defer l.watchdog.end()
+	err := l.wal.Write(logs)
+	// An error would end the term, and reads with it.
+	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {
+		err = l.wal.Write(logs)
+	}
+	if err == nil && wait {
+		l.cfg.BeforeSync()
+		err = l.watchdog.timeSync(l.wal.Sync)
+	}
+	if err != nil {
+		return err
+	}
+	size := 0
+	for _, e := range logs {
+		size += len(e.Data)
+	}
+	l.tail.add(logs[0].Index, size)
+	return nil
+}
+
+// DeleteRange implements raft.LogStore. Raft keeps only a fixed number of entries behind a
+// snapshot, so the range is shortened to retain those that lagging members need.
+func (s logStore) DeleteRange(first, last uint64) error {
+	end, err := s.Log.LastIndex()
+	if err != nil {
+		return err
+	}
+	if last < end { // compaction, not truncation
+		if last = min(last, s.l.lastUnneeded()); last < first {
+			return nil
+		}
+	} else {
+		s.l.members.truncated(first)
+	}
+	return s.Log.DeleteRange(first, last)
+}
+
+// lastUnneeded returns the index of the last entry that need not be retained for other members.
+func (l *Log) lastUnneeded() uint64 {
+	const all = ^uint64(0)
+	if l.members.soleMember.Load() || l.lowSpace.Load() {
+		return all
+	}
+	keep := l.tail.from(l.cfg.RetainBytes)
+	if need := l.transport.firstNeeded(); need > 0 {
+		keep = min(keep, max(need, l.tail.from(maxRetainFactor*l.cfg.RetainBytes)))
+	}
+	if keep == 0 {
+		return 0
+	}
+	return keep - 1
+}
+
+// maxRetainFactor limits the log retained for a reachable member, as a multiple of
+// Config.RetainBytes.
+const maxRetainFactor = 16
+
+// logTail maps a number of bytes at the end of the log to an index.
+type logTail struct {
+	grain int64 // bytes between two marks
+
+	mu    sync.Mutex
+	total int64 // bytes written since the log was opened
+	marks []tailMark
+}
+
+// tailMark records how many bytes were written before an entry.
+type tailMark struct {
+	index  uint64
+	before int64
+}
+
+// tailMarks is the number of marks per Config.RetainBytes.
+const tailMarks = 16
+
+func (t *logTail) add(index uint64, bytes int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := len(t.marks); n == 0 || t.total-t.marks[n-1].before >= t.grain {
+		t.marks = append(t.marks, tailMark{index, t.total})
+		if n > 2*tailMarks*maxRetainFactor {
+			t.marks = append([]tailMark(nil), t.marks[n/2:]...)
+		}
+	}
+	t.total += int64(bytes)
+}
+
+// from returns the index at which the last bytes of the log begin, or 0 if it is shorter.
+func (t *logTail) from(bytes int64) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := len(t.marks) - 1; i >= 0; i-- {
+		if t.total-t.marks[i].before >= bytes {
+			return t.marks[i].index
+		}
+	}
+	return 0
+}

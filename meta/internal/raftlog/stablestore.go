@@ -1,0 +1,133 @@
+package raftlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
+)
+
+// stableStore holds raft's term and vote. It is bbolt, which needs a real file, or a
+// fileStableStore on a simulated disk.
+type stableStore interface {
+	raft.StableStore
+	Close() error
+}
+
+func openStable(d *datadir.Dir) (stableStore, error) {
+	if !d.IsReal() {
+		return openFileStableStore(d.FS)
+	}
+	return raftboltdb.New(raftboltdb.Options{
+		Path: d.Path("raft.db"),
+		BoltOptions: &bbolt.Options{
+			Timeout: time.Second, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
+		},
+	})
+}
+
+// fileStableStore is a stableStore in a JSON file, which is rewritten for each change.
+type fileStableStore struct {
+	disk disk.FS
+
+	mu     sync.Mutex
+	values map[string][]byte
+}
+
+const stableFile = "terms"
+
+func openFileStableStore(d disk.FS) (*fileStableStore, error) {
+	t := &fileStableStore{disk: d, values: make(map[string][]byte)}
+	b, err := disk.ReadFile(d, stableFile, 1<<16)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return t, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &t.values)
+	}
+	return t, err
+}
+
+// Get implements raft.StableStore.
+func (t *fileStableStore) Get(key []byte) ([]byte, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if v, ok := t.values[string(key)]; ok {
+		return v, nil
+	}
+	return nil, raftboltdb.ErrKeyNotFound // raft recognizes it by its text
+}
+
+// Set implements raft.StableStore.
+func (t *fileStableStore) Set(key, v []byte) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.values[string(key)] = v
+	b, err := json.Marshal(t.values)
+	if err != nil {
+		return err
+	}
+	return disk.WriteFile(t.disk, stableFile, b)
+}
+
+// GetUint64 implements raft.StableStore.
+func (t *fileStableStore) GetUint64(key []byte) (uint64, error) {
+	v, err := t.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	return binary.BigEndian.Uint64(v), nil
+}
+
+// SetUint64 implements raft.StableStore.
+func (t *fileStableStore) SetUint64(key []byte, v uint64) error {
+	return t.Set(key, binary.BigEndian.AppendUint64(nil, v))
+}
+
+// Close implements stable.
+func (t *fileStableStore) Close() error { return nil }
+
+// termStore wraps the stable store to observe term changes. Raft stores a term before it acts in
+// it.
+type termStore struct {
+	stableStore
+	l *Log
+}
+
+// SetUint64 implements raft.StableStore.
+func (s termStore) SetUint64(key []byte, v uint64) error {
+	if bytes.Equal(key, termKey) {
+		last, err := s.l.wal.LastIndex()
+		if err == nil {
+			err = s.l.sync(last) // see asyncsync.go
+		}
+		if err != nil {
+			return err
+		}
+		s.l.members.lease.setTerm(v)
+		s.l.term.Store(v)
+	}
+	return s.stableStore.SetUint64(key, v)
+}
+
+// termKey is where raft keeps its term in the stable store.
+var termKey = []byte("CurrentTerm")
+
+// storedTerm returns raft's term, or 0 if none is stored.
+func (l *Log) storedTerm() (uint64, error) {
+	term, err := l.stable.GetUint64(termKey)
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return 0, nil
+	}
+	return term, err
+}
