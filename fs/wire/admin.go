@@ -9,38 +9,39 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// streamPart is the most bytes of one frame of a stream.
+// streamPart is the maximum payload of one frame of a stream, in bytes.
 const streamPart = 256 << 10
 
-// Handle serves administration calls of that name. The handler runs concurrently with
-// itself, must return when ctx ends, and must not keep req; what it returns must fit a frame. Its
-// error reaches the caller as {Op, Kind, Path, message}. Registering a name twice panics.
+// Handle registers the handler of the named administration call. The handler runs concurrently with
+// itself, must return when ctx ends, and must not retain req. Its response must fit in one frame.
+// Its error reaches the caller as {Op, Kind, Path, message}. Registering a name twice panics.
 func (s *Server) Handle(name string, f func(ctx context.Context, req []byte) ([]byte, error)) {
 	if s.calls == nil {
 		s.calls = make(map[string]func(context.Context, []byte) ([]byte, error))
 		s.register(mAdminCall, handler{serve: s.adminCall, class: Administration})
 	}
 	if _, ok := s.calls[name]; ok {
-		panic("wire: " + name + " is handled already")
+		panic("wire: " + name + " already has a handler")
 	}
 	s.calls[name] = f
 }
 
-// HandleStream serves streams of that name: what the handler writes reaches the
-// caller as it is written. A slow caller makes Write wait; one that is gone makes it fail. Otherwise as Handle.
+// HandleStream is like Handle for a streaming call: the caller receives the handler's output as it
+// is written. Write blocks while the caller is slow, and fails once the caller is gone.
 func (s *Server) HandleStream(name string, f func(ctx context.Context, req []byte, w io.Writer) error) {
 	if s.streams == nil {
 		s.streams = make(map[string]func(context.Context, []byte, io.Writer) error)
-		s.register(mAdminStream, handler{serve: s.adminStream, class: Administration, waits: true})
+		s.register(mAdminStream, handler{serve: s.adminStream, class: Administration, longPoll: true})
 	}
 	if _, ok := s.streams[name]; ok {
-		panic("wire: " + name + " is handled already")
+		panic("wire: " + name + " already has a handler")
 	}
 	s.streams[name] = f
 }
 
 func unknownName(name string) error {
-	return fs.Errorf("call", fs.KindUnsupported, name, "the node does not know this command; is it of the same release?")
+	return fs.Errorf("call", fs.KindUnsupported, name,
+		"the node does not support this command; check that it runs the same release")
 }
 
 func (s *Server) adminCall(ctx context.Context, r *request) error {
@@ -54,7 +55,7 @@ func (s *Server) adminCall(ctx context.Context, r *request) error {
 		return err
 	}
 	if len(b) > MaxFrame {
-		return fs.Errorf("call", fs.KindTooBig, name, "the answer takes %d bytes, more than one frame holds", len(b))
+		return fs.Errorf("call", fs.KindTooBig, name, "the response of %d bytes exceeds the frame size limit", len(b))
 	}
 	r.out = append(r.out, b...)
 	return nil
@@ -90,13 +91,13 @@ type Admin struct {
 	addr   string
 }
 
-// NewAdmin makes an Admin for the node at an address. It connects when it must.
+// NewAdmin returns an Admin for the node at addr. It connects on first use.
 func NewAdmin(o ClientOptions, addr string) *Admin {
 	return &Admin{client: newClient(o, Administration, 1, func(int) string { return addr }), addr: addr}
 }
 
-// Call calls what the server registered with Handle. It is never repeated: after
-// KindUnavailable it may have run. The caller owns the answer.
+// Call invokes a handler that the server registered with Handle. It never retries: after
+// KindUnavailable the handler may or may not have run. The caller owns the response.
 func (a *Admin) Call(ctx context.Context, name string, req []byte) ([]byte, error) {
 	cl := newCall(name, mAdminCall)
 	defer cl.free()
@@ -109,12 +110,13 @@ func (a *Admin) Call(ctx context.Context, name string, req []byte) ([]byte, erro
 	return b, nil
 }
 
-// Stream calls what the server registered with HandleStream and passes on what it
-// writes, in order, in parts as they come; part is valid during the call of each. It returns the handler's error, or
-// each's, which ends the stream. Each stream has a connection of its own.
+// Stream invokes a handler that the server registered with HandleStream, and passes its output to
+// each, in order, as it arrives. part is valid only during the call of each. Stream returns the
+// handler's error, or an error from each, which ends the stream. Every stream has its own
+// connection.
 func (a *Admin) Stream(ctx context.Context, name string, req []byte, each func(part []byte) error) error {
 	if len(req) > maxMessage {
-		return fs.Errorf(name, fs.KindTooBig, "", "%d bytes exceed a frame", len(req))
+		return fs.Errorf(name, fs.KindTooBig, "", "the request of %d bytes exceeds the frame size limit", len(req))
 	}
 	dialCtx, cancel := context.WithTimeout(ctx, a.client.opts.DialTimeout)
 	defer cancel()
@@ -127,7 +129,8 @@ func (a *Admin) Stream(ctx context.Context, name string, req []byte, each func(p
 	if err := cc.handshake(dialCtx, Administration); err != nil {
 		return unavailable(name, a.addr, err)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // ends the reading below, and tells the server
+	// interrupts the read below and cancels the handler
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
 	b := fs.AppendBytes(make([]byte, headerLen, headerLen+64), name)
 	err = cc.write(header{stream: 1, method: mAdminStream}, b, req)
@@ -144,10 +147,10 @@ func (a *Admin) Stream(ctx context.Context, name string, req []byte, each func(p
 	return unavailable(name, a.addr, broken.error)
 }
 
-// streamError is an error of the connection, not of the stream's ends.
+// streamError marks an error of the connection, as opposed to one from the handler or the callback.
 type streamError struct{ error }
 
-// readStream reads the replies to the only call of the connection.
+// readStream reads the replies to the connection's only call.
 func (c *clientConn) readStream(each func([]byte) error) error {
 	var msg, bulk []byte
 	for {
@@ -169,10 +172,10 @@ func (c *clientConn) readStream(each func([]byte) error) error {
 		case flagReply | flagError:
 			return decodeError(&fs.Decoder{B: msg})
 		default:
-			return streamError{fmt.Errorf("a server's frame with flags %#x", h.flags)}
+			return streamError{fmt.Errorf("the server sent a frame with invalid flags %#x", h.flags)}
 		}
 	}
 }
 
-// Close closes the connection; calls in flight end with KindUnavailable.
+// Close closes the connection. Calls in flight fail with KindUnavailable.
 func (a *Admin) Close() { a.client.close() }

@@ -43,7 +43,7 @@ func TestAdminCall(t *testing.T) {
 	}
 	_, err := a.Call(ctx, "fail", nil)
 	if e, ok := errors.AsType[*fs.Error](err); !ok || e.Op != "retry" || e.Kind != fs.KindNotFound || e.Path != "thumbnail" || e.Err.Error() != "no such trigger" {
-		t.Errorf("the error came as %#v", err)
+		t.Errorf("got error %#v", err)
 	}
 	_, err = a.Call(ctx, "plain", nil)
 	wantKind(t, err, fs.KindOther)
@@ -92,7 +92,7 @@ func TestAdminStream(t *testing.T) {
 	}
 	want.Write(make([]byte, 3*streamPart))
 	if !bytes.Equal(got.Bytes(), want.Bytes()) {
-		t.Errorf("%d bytes came, want %d", got.Len(), want.Len())
+		t.Errorf("received %d bytes, want %d", got.Len(), want.Len())
 	}
 
 	stop := errors.New("enough")

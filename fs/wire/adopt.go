@@ -2,11 +2,15 @@ package wire
 
 import "github.com/wakefs/wakefs/fs"
 
-// adoptGap keeps the Seqs of a session that goes on here apart from those that its calls with the service itself may yet get, if that leads once more.
+// adoptGap is the number of Seqs that an adopted session skips. Its calls to the local service may
+// still be assigned Seqs if that node becomes leader again, and the two must not collide.
 const adoptGap = 256
 
-// Adopt takes over a session that was opened in this process with the service itself, which leads no longer: it goes on with whichever node does.
-// key is the servers' SessionKey, last the last Seq that the session gave: one that is given twice would be taken for a Tx that was applied.
+// Adopt takes over a session that was opened directly with the service in this process, after that
+// node has lost leadership. The session continues with the current leader.
+//
+// key is the servers' SessionKey. last is the last Seq that the session assigned: a Tx that reused
+// a Seq would be mistaken for a duplicate of one that was already applied.
 func (c *MetaClient) Adopt(id fs.SessionID, name string, key []byte, last fs.Seq) fs.Meta {
 	token := (&sessions{key: key}).token(id)
 	s := &metaSession{c: c, id: id, name: name, token: token[:], prefix: prefix(id, token[:], 0), seq: last + adoptGap}
@@ -16,7 +20,7 @@ func (c *MetaClient) Adopt(id fs.SessionID, name string, key []byte, last fs.Seq
 	return s
 }
 
-// Has tells whether a session is one of this client's.
+// Has reports whether m is a session of this client.
 func (c *MetaClient) Has(m fs.Meta) bool {
 	s, ok := m.(*metaSession)
 	return ok && s.c == c

@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// TestAdopt: a session that goes on over the wire makes new changes, and is not told of old ones.
+// TestAdopt checks that an adopted session's new Txs are applied, and not mistaken for duplicates
+// of old ones.
 func TestAdopt(t *testing.T) {
 	service, err := meta.Memory(meta.Options{})
 	if err != nil {
@@ -44,7 +45,7 @@ func TestAdopt(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if a, err := m.Lookup(t.Context(), fs.RootIno, name); err != nil || a.Ino != ino {
-			t.Errorf("%s was acknowledged, and is not there: %v, %v", name, a.Ino, err)
+			t.Errorf("%s was acknowledged but does not exist: %v, %v", name, a.Ino, err)
 		}
 	}
 	for _, name := range []string{"a", "b", "c"} {

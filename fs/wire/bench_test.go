@@ -9,14 +9,14 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// zeroStore answers at once and keeps nothing, so that only the wire is measured.
+// zeroStore responds immediately and stores nothing, so that only the RPC layer is measured.
 type zeroStore struct{ fs.ShardStore }
 
 func (zeroStore) Put(context.Context, fs.ShardAddr, fs.Owner, []byte) error { return nil }
 func (zeroStore) Get(context.Context, fs.ShardAddr, int, []byte) error      { return nil }
 func (zeroStore) Status(context.Context) (fs.ServerStatus, error)           { return fs.ServerStatus{}, nil }
 
-// oneAttr answers Lookup at once.
+// oneAttr responds to Lookup immediately.
 type oneAttr struct{ fs.Meta }
 
 func (oneAttr) Session() fs.SessionID { return 1 }
@@ -45,7 +45,7 @@ func overUnix(t testing.TB) (fs.ShardStore, fs.Meta) {
 	return dialShards(t, o, l.Addr().String()), s
 }
 
-// TestAllocs bounds what a hot call allocates, client and server together.
+// TestAllocs limits the allocations of the hot calls, for client and server together.
 func TestAllocs(t *testing.T) {
 	if testkit.Race {
 		t.Skip("the race detector allocates; `make test` runs this without it too")
@@ -74,7 +74,7 @@ func TestAllocs(t *testing.T) {
 		}
 		t.Logf("%s: %v allocations", c.name, n)
 		if n > c.most {
-			t.Errorf("%s allocates %v times, at most %v are planned", c.name, n, c.most)
+			t.Errorf("%s allocates %v times, want at most %v", c.name, n, c.most)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Buffers for bulk come from pools of powers of two.
+// Bulk buffers are pooled by size class. The sizes are powers of two.
 const (
 	minBufferBits = 12 // 4 KiB
 	maxBufferBits = 24 // MaxFrame
@@ -25,7 +25,7 @@ func bufferClass(n int) int {
 	return bits.Len(uint(n - 1))
 }
 
-// getBuffer returns a buffer of n ≤ MaxFrame bytes with any content.
+// getBuffer returns a buffer of n ≤ MaxFrame bytes. Its content is undefined.
 func getBuffer(n int) *buffer {
 	class := bufferClass(n)
 	p, _ := bufferPools[class].Get().(*buffer)
@@ -41,10 +41,10 @@ func (p *buffer) free() {
 	bufferPools[bufferClass(len(p.b))].Put(p)
 }
 
-// keepBuffer is the largest message buffer that a pooled call or request keeps.
-const keepBuffer = 64 << 10
+// maxPooledMessage is the largest message buffer that a pooled call or request retains, in bytes.
+const maxPooledMessage = 64 << 10
 
-// resize returns b with length n, reallocated if it must be.
+// resize returns b with length n, reallocating it if necessary.
 func resize(b []byte, n int) []byte {
 	if cap(b) < n {
 		return make([]byte, n, max(n, 256))
@@ -52,9 +52,10 @@ func resize(b []byte, n int) []byte {
 	return b[:n]
 }
 
-// budget bounds the memory that bulk in flight takes, over all connections of a
-// server. First come, first served, so that a large one is not starved. Each call takes once at most
-// and waits for nothing else that needs the budget: it can't deadlock.
+// budget is a weighted semaphore that limits the memory for bulk data in flight, over all
+// connections of a server. Waiters are served in FIFO order, so that large requests do not starve.
+// It cannot deadlock: a call acquires at most once, and waits for nothing else that needs the
+// budget.
 type budget struct {
 	mu    sync.Mutex
 	free  int // bytes
@@ -66,8 +67,9 @@ type budgetWaiter struct {
 	ready chan struct{}
 }
 
-// take waits for n bytes. An error is the context's and nothing is taken.
-func (g *budget) take(ctx context.Context, n int) error {
+// acquire waits until n bytes are available. If ctx ends first, it returns ctx's error and holds
+// nothing.
+func (g *budget) acquire(ctx context.Context, n int) error {
 	g.mu.Lock()
 	if len(g.queue) == 0 && g.free >= n {
 		g.free -= n
@@ -87,16 +89,16 @@ func (g *budget) take(ctx context.Context, n int) error {
 	for i, q := range g.queue {
 		if q == w {
 			g.queue = append(g.queue[:i], g.queue[i+1:]...)
-			g.grantLocked() // the one behind may fit
+			g.grantLocked() // the next waiter may fit
 			return fs.E("wait for memory", fs.KindOf(ctx.Err()), "", ctx.Err())
 		}
 	}
-	g.free += n // granted meanwhile
+	g.free += n // granted in the meantime
 	g.grantLocked()
 	return fs.E("wait for memory", fs.KindOf(ctx.Err()), "", ctx.Err())
 }
 
-func (g *budget) give(n int) {
+func (g *budget) release(n int) {
 	g.mu.Lock()
 	g.free += n
 	g.grantLocked()

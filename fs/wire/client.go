@@ -12,59 +12,61 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Dialer makes a connection to an address. It must be safe for concurrent use and
-// return when ctx ends.
+// Dialer connects to an address. It must be safe for concurrent use and return when ctx ends.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
-// ClientOptions tune every client of this package. Only Dial is required.
+// ClientOptions configure all clients of this package. Only Dial is required.
 type ClientOptions struct {
 	Dial Dialer
-	// DialTimeout bounds connecting, with the preamble; 5 s if 0.
+	// DialTimeout limits the time to connect, including the preamble. The default is 5 s.
 	DialTimeout time.Duration
-	// Backoff is the pause after the first failure to connect, doubled by each further one up to
-	// MaxBackoff, shortened at random by up to a half; 10 ms and 1 s if 0. Calls fail at once meanwhile.
+	// Backoff is the delay after the first failure to connect. Each further failure doubles it, up
+	// to MaxBackoff, and jitter shortens it by up to half. Calls fail immediately during the delay.
+	// The defaults are 10 ms and 1 s.
 	Backoff, MaxBackoff time.Duration
-	// MaxInFlight is the most calls on one connection at a time; more wait. 256 if 0. It must
-	// not exceed the server's.
+	// MaxInFlight limits the concurrent calls on one connection; further calls wait. It must not
+	// exceed the server's limit. The default is 256.
 	MaxInFlight int
-	// Ping is how long a connection with calls in flight may be silent before it is asked
-	// for a sign of life, and then again before it is given up; 10 s if 0. A MetaClient with several addresses asks the others much
-	// earlier who leads, and leaves a silent peer that does not.
+	// Ping is how long a connection with calls in flight may be silent before the client pings the
+	// peer. After the same time again, the client closes the connection. The default is 10 s. A
+	// MetaClient with several addresses asks the other nodes for the leader much earlier, and
+	// abandons a silent peer that is no longer the leader.
 	Ping time.Duration
-	// Stall is the longest a peer may keep a begun frame waiting; 30 s if 0.
+	// Stall is how long a peer may stall in the middle of a frame. The default is 30 s.
 	Stall time.Duration
-	// BulkConns is how many connections to one address share bulk data; 2 if 0.
+	// BulkConns is the number of connections per address for bulk data. The default is 2.
 	BulkConns int
 }
 
 func (o ClientOptions) withDefaults() ClientOptions {
-	def(&o.DialTimeout, 5*time.Second)
-	def(&o.Backoff, 10*time.Millisecond)
-	def(&o.MaxBackoff, time.Second)
-	def(&o.MaxInFlight, 256)
-	def(&o.Ping, 10*time.Second)
-	def(&o.Stall, 30*time.Second)
-	def(&o.BulkConns, 2)
+	setDefault(&o.DialTimeout, 5*time.Second)
+	setDefault(&o.Backoff, 10*time.Millisecond)
+	setDefault(&o.MaxBackoff, time.Second)
+	setDefault(&o.MaxInFlight, 256)
+	setDefault(&o.Ping, 10*time.Second)
+	setDefault(&o.Stall, 30*time.Second)
+	setDefault(&o.BulkConns, 2)
 	return o
 }
 
-// client makes calls of one class to one service, over connections it keeps.
+// client makes calls of one class to one service, over a pool of connections.
 type client struct {
 	opts  ClientOptions
 	class Class
 	slots []*slot
-	// greet is called on each new connection before it is used for calls; may be nil.
-	greet func(ctx context.Context, cc *clientConn) error
-	// find makes a connection instead of connect; may be nil.
+	// onConnect, if not nil, is called for each new connection before calls may use it.
+	onConnect func(ctx context.Context, cc *clientConn) error
+	// find, if not nil, replaces connect as the way to get a new connection.
 	find func(ctx context.Context) (*clientConn, error)
-	// watch is called when the peer of a connection owes an answer and gives no sign of life, every silence until it does; may be nil.
-	watch func(cc *clientConn)
-	// watchful tells whether there is anything that watch could do.
-	watchful func() bool
+	// onSilence, if not nil, is called every failoverCheckInterval while a peer has replies
+	// outstanding and is unresponsive.
+	onSilence func(cc *clientConn)
+	// canFailOver reports whether onSilence has another node to turn to.
+	canFailOver func() bool
 }
 
-// newClient makes a client with n connections to an address, which addr tells for each attempt to connect
-// (attempt counts the failures since the last success).
+// newClient returns a client with n connections. addr returns the address for each attempt to
+// connect; attempt is the number of failures since the last success.
 func newClient(o ClientOptions, class Class, n int, addr func(attempt int) string) *client {
 	c := &client{opts: o.withDefaults(), class: class}
 	for range n {
@@ -93,20 +95,20 @@ func (c *client) pick() *slot {
 	return best
 }
 
-// anyAlive returns a connection that works as far as is known; nil if there is none.
+// anyAlive returns a connection that is not known to have failed, or nil.
 func (c *client) anyAlive() *clientConn {
 	for _, s := range c.slots {
-		if cc := s.cur.Load(); cc != nil && !cc.gone.Load() {
+		if cc := s.cur.Load(); cc != nil && !cc.failed.Load() {
 			return cc
 		}
 	}
 	return nil
 }
 
-// do makes the call and waits for its reply, which cl then holds. A call that finds its
-// connection broken is tried once more on a new one if again is set: it must be safe to repeat.
-// Errors are *fs.Error: the peer's, KindUnavailable, or ctx's.
-func (c *client) do(ctx context.Context, cl *call, again bool) error {
+// do makes the call and waits for the reply, which it leaves in cl. If retry is set, a call that
+// finds its connection broken is retried once on a new one, so it must be idempotent. Errors are
+// *fs.Error: the peer's, KindUnavailable, or ctx's.
+func (c *client) do(ctx context.Context, cl *call, retry bool) error {
 	for {
 		cc, fresh, err := c.pick().conn(ctx)
 		if err != nil {
@@ -115,31 +117,31 @@ func (c *client) do(ctx context.Context, cl *call, again bool) error {
 			}
 		}
 		err = cc.do(ctx, cl)
-		if err == nil || !cl.broken || fresh || !again || ctx.Err() != nil {
+		if err == nil || !cl.broken || fresh || !retry || ctx.Err() != nil {
 			return err
 		}
-		again = false
+		retry = false
 	}
 }
 
-// slot is the place of one connection, made when it is needed.
+// slot holds one connection of the pool, and dials it on demand.
 type slot struct {
 	client *client
-	addr   func(attempt int) string // nil: client.find knows
+	addr   func(attempt int) string // nil if client.find chooses the address
 	cur    atomic.Pointer[clientConn]
 
 	mu       sync.Mutex
 	closed   bool
-	dialing  *dialing // nil: nobody dials
+	dialing  *dialing // nil unless a dial is in progress
 	failures int
-	wait     time.Time // no dialing before
-	last     error     // of the last failure
+	retryAt  time.Time // end of the backoff
+	lastErr  error     // error of the last failed dial
 }
 
 type dialing struct {
 	done chan struct{}
-	cc   *clientConn // after done
-	err  error       // after done
+	cc   *clientConn // valid after done is closed
+	err  error       // valid after done is closed
 }
 
 func (s *slot) inFlight() int {
@@ -149,13 +151,14 @@ func (s *slot) inFlight() int {
 	return 0
 }
 
-// conn returns a connection that works as far as is known; fresh tells that this call waited for its making.
+// conn returns a connection that is not known to have failed. fresh reports whether this call
+// waited for it to be dialed.
 func (s *slot) conn(ctx context.Context) (cc *clientConn, fresh bool, err error) {
-	if cc := s.cur.Load(); cc != nil && !cc.gone.Load() {
+	if cc := s.cur.Load(); cc != nil && !cc.failed.Load() {
 		return cc, false, nil
 	}
 	s.mu.Lock()
-	if cc := s.cur.Load(); cc != nil && !cc.gone.Load() {
+	if cc := s.cur.Load(); cc != nil && !cc.failed.Load() {
 		s.mu.Unlock()
 		return cc, false, nil
 	}
@@ -165,9 +168,9 @@ func (s *slot) conn(ctx context.Context) (cc *clientConn, fresh bool, err error)
 	}
 	d := s.dialing
 	if d == nil {
-		if time.Now().Before(s.wait) {
+		if time.Now().Before(s.retryAt) {
 			defer s.mu.Unlock()
-			return nil, true, s.last
+			return nil, true, s.lastErr
 		}
 		d = &dialing{done: make(chan struct{})}
 		s.dialing = d
@@ -186,7 +189,7 @@ func (s *slot) conn(ctx context.Context) (cc *clientConn, fresh bool, err error)
 	}
 }
 
-// dial makes a connection for all who wait for it; no caller's context ends it.
+// dial connects on behalf of all waiting callers, so no single caller's context cancels it.
 func (s *slot) dial(d *dialing, addr string) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.client.opts.DialTimeout)
 	defer cancel()
@@ -200,17 +203,17 @@ func (s *slot) dial(d *dialing, addr string) {
 	switch {
 	case d.err != nil:
 		pause := min(s.client.opts.Backoff<<min(s.failures, 20), s.client.opts.MaxBackoff)
-		if pause <= 0 { // shifted out
+		if pause <= 0 { // the shift overflowed
 			pause = s.client.opts.MaxBackoff
 		}
 		s.failures++
-		s.wait = time.Now().Add(pause - rand.N(pause/2+1))
-		s.last = d.err
+		s.retryAt = time.Now().Add(pause - rand.N(pause/2+1))
+		s.lastErr = d.err
 	case s.closed:
 		d.cc.fail(errClosed)
 		d.cc, d.err = nil, unavailable("connect", addr, errClosed)
 	default:
-		s.failures, s.wait, s.last = 0, time.Time{}, nil
+		s.failures, s.retryAt, s.lastErr = 0, time.Time{}, nil
 		s.cur.Store(d.cc)
 	}
 	s.mu.Unlock()
@@ -235,12 +238,12 @@ func (c *client) connect(ctx context.Context, addr string) (*clientConn, error) 
 	cc := newClientConn(nc, c.opts, addr)
 	cc.client = c
 	if err := cc.handshake(ctx, c.class); err != nil {
-		_ = nc.Close() // err says more
+		_ = nc.Close() // err is the more useful error
 		return nil, unavailable("connect", addr, err)
 	}
 	go cc.readLoop()
-	if c.greet != nil {
-		if err := c.greet(ctx, cc); err != nil {
+	if c.onConnect != nil {
+		if err := c.onConnect(ctx, cc); err != nil {
 			cc.fail(err)
 			return nil, unavailable("connect", addr, err)
 		}
@@ -248,7 +251,7 @@ func (c *client) connect(ctx context.Context, addr string) (*clientConn, error) 
 	return cc, nil
 }
 
-// contextError is the error of an op whose context has ended.
+// contextError returns the error for an operation whose context has ended.
 func contextError(op string, ctx context.Context) error {
 	return fs.E(op, fs.KindOf(ctx.Err()), "", ctx.Err())
 }

@@ -12,23 +12,24 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// call is one call and its reply. The maker encodes the message behind req, sets
-// bulk or dst, and after the reply decodes d.
+// call is one request and its reply. The caller appends the message to req, sets bulk or dst, and
+// decodes the reply from d.
 type call struct {
 	op     string
 	method method
 	req    []byte // headerLen bytes, then the message
-	bulk   []byte // sent; the caller's
-	dst    []byte // where the reply's bulk goes, which must be as long; the caller's
-	// linger: after a cancellation wait for the answer, however the call ended.
-	linger bool
+	bulk   []byte // bulk data to send; owned by the caller
+	// receives the reply's bulk data, which must have the same length; owned by the caller
+	dst []byte
+	// awaitReply makes a canceled call wait for the server's reply, to learn the outcome.
+	awaitReply bool
 
 	resp   []byte
-	d      fs.Decoder // of resp
+	d      fs.Decoder // decodes resp
 	err    error
-	broken bool          // err is the connection's
-	from   *clientConn   // err is its peer's; nil: it is not
-	done   chan struct{} // 1 deep; filled once when the reply is there
+	broken bool          // err is a connection error
+	from   *clientConn   // the connection whose peer returned err, or nil
+	done   chan struct{} // capacity 1; signaled once, when the call has completed
 }
 
 var calls = sync.Pool{New: func() any {
@@ -41,60 +42,62 @@ func newCall(op string, m method) *call {
 	return cl
 }
 
-// free gives the call and its reply back. What was decoded from it must not alias resp: see keep.
+// free returns the call and its reply to the pool. Decoded values must not alias resp afterwards,
+// unless keep was called.
 func (cl *call) free() {
 	req, resp := cl.req[:headerLen], cl.resp[:0]
-	if cap(req) > keepBuffer {
+	if cap(req) > maxPooledMessage {
 		req = make([]byte, headerLen, 256)
 	}
-	if cap(resp) > keepBuffer {
+	if cap(resp) > maxPooledMessage {
 		resp = nil
 	}
 	*cl = call{req: req, resp: resp, done: cl.done}
 	calls.Put(cl)
 }
 
-// keep lets what was decoded from the reply live on.
+// keep detaches the reply buffer from the call, so that decoded values stay valid after free.
 func (cl *call) keep() { cl.resp = nil }
 
-// decoded is the error of decoding the reply, if any.
-func (cl *call) decoded() error {
+// decodeErr returns the error from decoding the reply, if any.
+func (cl *call) decodeErr() error {
 	if cl.d.Err != nil {
-		return fs.E(cl.op, fs.KindUnavailable, "", fmt.Errorf("the reply can't be read: %w", cl.d.Err))
+		return fs.E(cl.op, fs.KindUnavailable, "", fmt.Errorf("cannot decode the reply: %w", cl.d.Err))
 	}
 	return nil
 }
 
-// clientConn is a connection that calls are made on.
+// clientConn is the client side of a connection. It multiplexes calls by stream number.
 type clientConn struct {
 	*link
 	addr     string
 	ping     time.Duration
-	slots    chan struct{} // one for each call in flight
+	slots    chan struct{} // semaphore for calls in flight
 	inFlight atomic.Int32
-	frames   atomic.Uint64 // received
-	gone     atomic.Bool   // err is set
-	// receiving: in the middle of a frame, which link.stall bounds.
+	frames   atomic.Uint64 // number of frames received
+	failed   atomic.Bool   // err is set
+	// receiving is set in the middle of a frame, where the link.stall timeout applies.
 	receiving atomic.Bool
 
 	mu     sync.Mutex
-	calls  map[uint32]*call // in flight and not being answered, by stream
-	stream uint32           // the last one used
+	calls  map[uint32]*call // calls whose reply has not started to arrive, by stream
+	stream uint32           // the last stream number used
 	err    error            // why the connection ended
-	timer  *time.Timer      // of the next look for signs of life
-	seen   uint64           // frames, at the last look
-	moved  uint64           // bytes carried, at the last look
-	pause  time.Duration    // before the look that is due
-	silent time.Duration    // there was no sign of life for so long, as far as looks can tell
+	timer  *time.Timer      // runs the next liveness check
+	seen   uint64           // value of frames at the last check
+	moved  uint64           // tcpBytes at the last check
+	pause  time.Duration    // delay before the pending check
+	silent time.Duration    // how long the checks have seen no sign of life
 
-	client *client // whose connection it is; nil: nobody watches it; immutable
+	client *client // the owner, or nil if there is no failover; immutable
 }
 
-// silence is how often a connection is looked at whose peer has deputies.
-const silence = 250 * time.Millisecond
+// failoverCheckInterval is the interval between liveness checks when another node could take over
+// from the peer.
+const failoverCheckInterval = 250 * time.Millisecond
 
-// leastMoved is how many bytes between two looks are a sign of life.
-const leastMoved = 1 << 10
+// minProgress is the number of bytes that must move between two checks to count as a sign of life.
+const minProgress = 1 << 10
 
 func newClientConn(nc net.Conn, o ClientOptions, addr string) *clientConn {
 	return &clientConn{
@@ -107,10 +110,10 @@ func newClientConn(nc net.Conn, o ClientOptions, addr string) *clientConn {
 }
 
 func (c *clientConn) handshake(ctx context.Context, class Class) error {
-	return greet(ctx, c.nc, c.rd, class)
+	return sendPreamble(ctx, c.nc, c.rd, class)
 }
 
-// do makes the call and waits for its reply or for ctx.
+// do makes the call and waits for its reply or for ctx to end.
 func (c *clientConn) do(ctx context.Context, cl *call) error {
 	if err := c.start(ctx, cl); err != nil {
 		return err
@@ -118,14 +121,15 @@ func (c *clientConn) do(ctx context.Context, cl *call) error {
 	return c.finish(ctx, cl)
 }
 
-// start sends the call. After an error nothing of it goes on; else finish must follow.
+// start sends the request. If it succeeds, the caller must call finish. If it fails, nothing is in
+// flight.
 func (c *clientConn) start(ctx context.Context, cl *call) error {
 	cl.broken, cl.from = false, nil
 	if ctx.Err() != nil {
 		return contextError(cl.op, ctx)
 	}
 	if n := len(cl.req) - headerLen + len(cl.bulk); n > MaxFrame {
-		return fs.Errorf(cl.op, fs.KindTooBig, "", "%d bytes exceed a frame", n)
+		return fs.Errorf(cl.op, fs.KindTooBig, "", "the request of %d bytes exceeds the frame size limit", n)
 	}
 	h := header{method: cl.method}
 	if t, ok := ctx.Deadline(); ok {
@@ -157,19 +161,20 @@ func (c *clientConn) start(ctx context.Context, cl *call) error {
 	c.calls[h.stream] = cl
 	c.inFlight.Add(1)
 	if c.timer == nil {
-		c.seen, c.moved, c.silent = c.frames.Load(), carried(c.nc), 0
-		c.pause = c.interval()
-		c.timer = time.AfterFunc(c.pause, c.look)
+		c.seen, c.moved, c.silent = c.frames.Load(), tcpBytes(c.nc), 0
+		c.pause = c.checkInterval()
+		c.timer = time.AfterFunc(c.pause, c.checkLiveness)
 	}
 	c.mu.Unlock()
-	h.put(cl.req) // keeps the stream for finish
+	h.put(cl.req) // finish reads the stream number from there
 	if err := c.write(h, cl.req, cl.bulk); err != nil {
-		c.fail(err) // answers the call too
+		c.fail(err) // also completes this call
 	}
 	return nil
 }
 
-// finish waits for the reply to a started call, or for ctx. The caller's memory is its own again afterwards.
+// finish waits for the reply to a started call, or for ctx to end. After it returns, the connection
+// no longer touches the caller's buffers.
 func (c *clientConn) finish(ctx context.Context, cl *call) error {
 	defer func() {
 		c.inFlight.Add(-1)
@@ -187,25 +192,25 @@ func (c *clientConn) finish(ctx context.Context, cl *call) error {
 	}
 	h, err := parseHeader(cl.req)
 	if err != nil {
-		panic("wire: own header: " + err.Error())
+		panic("wire: cannot parse a header that this client wrote: " + err.Error())
 	}
 	c.mu.Lock()
-	unanswered := c.calls[h.stream] == cl
-	if unanswered && !cl.linger {
+	pending := c.calls[h.stream] == cl
+	if pending && !cl.awaitReply {
 		delete(c.calls, h.stream)
 	}
 	c.mu.Unlock()
-	if unanswered {
+	if pending {
 		c.cancel(h)
 	}
-	if !unanswered || cl.linger { // the reader has it, or will
+	if !pending || cl.awaitReply { // the reader is delivering the reply, or will
 		<-cl.done
 		return cl.err
 	}
 	return contextError(cl.op, ctx)
 }
 
-// cancel tells the peer that nobody waits for a call any more.
+// cancel notifies the peer that the caller has given up.
 func (c *clientConn) cancel(h header) {
 	var b [headerLen]byte
 	if err := c.write(header{stream: h.stream, method: h.method, flags: flagCancel}, b[:], nil); err != nil {
@@ -234,7 +239,7 @@ func (c *clientConn) deliver(h header) error {
 	case flagReply | flagPing:
 		return c.skip(h)
 	default:
-		return fmt.Errorf("a server's frame with flags %#x", h.flags)
+		return fmt.Errorf("the server sent a frame with invalid flags %#x", h.flags)
 	}
 	c.mu.Lock()
 	cl := c.calls[h.stream]
@@ -246,14 +251,14 @@ func (c *clientConn) deliver(h header) error {
 	var bulk []byte
 	if h.bulk > 0 {
 		if int(h.bulk) != len(cl.dst) {
-			err := fmt.Errorf("a reply has %d bytes of bulk, not %d", h.bulk, len(cl.dst))
-			cl.breakOff(c, err)
+			err := fmt.Errorf("the reply has %d bytes of bulk data, expected %d", h.bulk, len(cl.dst))
+			cl.abort(c, err)
 			return err
 		}
 		bulk = cl.dst
 	} else if len(cl.dst) > 0 && h.flags&flagError == 0 {
-		err := fmt.Errorf("a reply has no bulk, not %d bytes", len(cl.dst))
-		cl.breakOff(c, err)
+		err := fmt.Errorf("the reply has no bulk data, expected %d bytes", len(cl.dst))
+		cl.abort(c, err)
 		return err
 	}
 	cl.resp = resize(cl.resp, int(h.msg))
@@ -261,7 +266,7 @@ func (c *clientConn) deliver(h header) error {
 	err := c.readBody(cl.resp, bulk)
 	c.receiving.Store(false)
 	if err != nil {
-		cl.breakOff(c, err)
+		cl.abort(c, err)
 		return err
 	}
 	cl.d = fs.Decoder{B: cl.resp}
@@ -273,14 +278,14 @@ func (c *clientConn) deliver(h header) error {
 	return nil
 }
 
-// breakOff answers a call with an error of its connection.
-func (cl *call) breakOff(c *clientConn, err error) {
+// abort completes a call with a connection error.
+func (cl *call) abort(c *clientConn, err error) {
 	cl.broken = true
 	cl.err = unavailable(cl.op, c.addr, err)
 	cl.done <- struct{}{}
 }
 
-// fail ends the connection and answers all calls in flight; the first cause counts.
+// fail closes the connection and aborts all calls in flight. The first error wins.
 func (c *clientConn) fail(err error) {
 	if err == io.EOF {
 		err = fmt.Errorf("the peer closed the connection: %w", err)
@@ -291,43 +296,44 @@ func (c *clientConn) fail(err error) {
 		return
 	}
 	c.err = err
-	c.gone.Store(true)
+	c.failed.Store(true)
 	calls := c.calls
 	c.calls = nil
 	if c.timer != nil {
 		c.timer.Stop()
 	}
 	c.mu.Unlock()
-	_ = c.nc.Close() // given up: there is nothing left to lose
+	_ = c.nc.Close() // the connection has already failed
 	for _, cl := range calls {
-		cl.breakOff(c, err)
+		cl.abort(c, err)
 	}
 }
 
-// interval is the pause between two looks.
-func (c *clientConn) interval() time.Duration {
-	if c.watched() {
-		return min(silence, c.ping)
+// checkInterval returns the interval between liveness checks.
+func (c *clientConn) checkInterval() time.Duration {
+	if c.canFailOver() {
+		return min(failoverCheckInterval, c.ping)
 	}
 	return c.ping
 }
 
-func (c *clientConn) watched() bool {
-	return c.client != nil && c.client.watch != nil && c.client.watchful()
+func (c *clientConn) canFailOver() bool {
+	return c.client != nil && c.client.onSilence != nil && c.client.canFailOver()
 }
 
-// watchNow has the next look come as soon as those after it will.
-func (c *clientConn) watchNow() {
+// rescheduleCheck applies a changed checkInterval to the pending check.
+func (c *clientConn) rescheduleCheck() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.timer != nil && c.err == nil {
-		c.pause = c.interval()
+		c.pause = c.checkInterval()
 		c.timer.Reset(c.pause)
 	}
 }
 
-// look ends a connection that owes replies and gives no sign of life.
-func (c *clientConn) look() {
+// checkLiveness pings a silent peer that has replies outstanding, and fails the connection if the
+// peer stays silent.
+func (c *clientConn) checkLiveness() {
 	c.mu.Lock()
 	if c.err != nil {
 		c.mu.Unlock()
@@ -338,23 +344,24 @@ func (c *clientConn) look() {
 		c.mu.Unlock()
 		return
 	}
-	now, moved := c.frames.Load(), carried(c.nc)
-	// A large frame on a slow connection is answered late, and until then its bytes are a sign of life. Pings are too few.
-	silent := now == c.seen && !c.receiving.Load() && moved < c.moved+leastMoved
+	now, moved := c.frames.Load(), tcpBytes(c.nc)
+	// On a slow link the reply to a large frame comes late, so TCP progress counts as a sign of
+	// life. Pings alone stay below minProgress.
+	silent := now == c.seen && !c.receiving.Load() && moved < c.moved+minProgress
 	if c.seen, c.moved = now, moved; silent {
 		c.silent += c.pause
 	} else {
 		c.silent = 0
 	}
-	asked := silent && c.silent > c.pause // a look before this one sent a ping
+	asked := silent && c.silent > c.pause // an earlier check sent a ping
 	dead := c.silent >= 2*c.ping
 	c.mu.Unlock()
 	if dead {
-		c.fail(fmt.Errorf("no sign of life for %v", 2*c.ping))
+		c.fail(fmt.Errorf("the peer has not responded for %v", 2*c.ping))
 		return
 	}
-	if asked && c.watched() {
-		go c.client.watch(c)
+	if asked && c.canFailOver() {
+		go c.client.onSilence(c)
 	}
 	if silent {
 		var b [headerLen]byte
@@ -364,9 +371,10 @@ func (c *clientConn) look() {
 		}
 	}
 	c.mu.Lock()
-	if c.err == nil && c.timer != nil { // a look that watchNow has begun meanwhile may have been the last
-		c.pause = c.interval()
-		c.timer.Reset(c.pause) // from now: the writing may have waited for a big frame
+	// a check started by rescheduleCheck may have stopped the timer
+	if c.err == nil && c.timer != nil {
+		c.pause = c.checkInterval()
+		c.timer.Reset(c.pause) // count from now: the ping may have waited behind a large frame
 	}
 	c.mu.Unlock()
 }

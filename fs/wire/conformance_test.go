@@ -14,7 +14,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// stores is an fs.Servers of a fixed set.
+// stores is an fs.Servers with a fixed set of chunk servers.
 type stores map[fs.ServerID]fs.ShardStore
 
 // Server implements fs.Servers.
@@ -35,7 +35,7 @@ func serve(t *testing.T, register func(*wire.Server)) string {
 	}
 	s := wire.NewServer(wire.ServerOptions{})
 	register(s)
-	go func() { _ = s.Serve(l) }() // always ErrServerClosed, after:
+	go func() { _ = s.Serve(l) }() // returns ErrServerClosed after the cleanup below
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// callContext is the context of a call being served. It is its own type so that a
-// call that never looks at Done costs no channel and no timer.
+// callContext is the context of a request on the server. It is a custom type so that a handler that
+// never calls Done costs no channel and no timer.
 type callContext struct {
-	deadline time.Time // zero: none; immutable
+	deadline time.Time // zero if there is none; immutable
 
 	mu    sync.Mutex
 	err   error
-	done  chan struct{} // nil until someone asks
+	done  chan struct{} // created on demand
 	timer *time.Timer
 	after map[*func()]struct{}
 }
@@ -29,7 +29,7 @@ func newCallContext(timeout time.Duration) *callContext {
 // Deadline implements context.Context.
 func (c *callContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-// Value implements context.Context. There are none.
+// Value implements context.Context. A callContext has no values.
 func (c *callContext) Value(any) any { return nil }
 
 // Err implements context.Context.
@@ -60,7 +60,7 @@ func (c *callContext) Done() <-chan struct{} {
 	return c.done
 }
 
-// AfterFunc lets package context follow this context without a goroutine.
+// AfterFunc lets package context propagate cancellation without a goroutine.
 func (c *callContext) AfterFunc(f func()) (stop func() bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,7 +89,7 @@ func (c *callContext) watchLocked() {
 	}
 }
 
-// end ends the context with the error, unless it has ended.
+// end cancels the context with err, unless it has already ended.
 func (c *callContext) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,53 +1,58 @@
-// Package wire carries the interfaces of fs between processes: metadata
-// (fs.MetaService), chunk servers (fs.ShardStore) and administration.
+// Package wire is the RPC layer. It carries the interfaces of package fs between processes:
+// metadata (fs.MetaService), chunk servers (fs.ShardStore) and administration.
 //
 // # Use
 //
-// A Server is given what it serves (ServeMeta, ServeShards, ServeRaft, Handle) and listeners
-// (Serve). On the other side MetaClient is an fs.MetaService, Servers an
-// fs.Servers, and Admin calls what Handle registered. Listen and NetDialer make
-// unix sockets and TCP connections, with or without TLS; Memory is a network
-// inside the process whose connections a test delays, cuts and partitions.
+// Register services with a Server (ServeMeta, ServeShards, ServeRaft, Handle), then pass it
+// listeners (Serve). On the client side, MetaClient implements fs.MetaService, Servers implements
+// fs.Servers, and Admin calls the handlers registered with Handle. Listen and NetDialer provide
+// unix sockets and TCP, with or without TLS. Memory is an in-process network on which tests inject
+// delays, resets and partitions.
 //
 // # Protocol
 //
-// All integers of fixed size are little-endian. A connection begins with a
-// preamble of 8 bytes: "wake", the protocol version, the service class (metadata,
-// bulk, administration or raft: they never share a connection), two zero bytes. The
-// server answers in the same form with a status in the seventh byte. What follows on a connection
-// for raft is not ours, see RaftLayer. On the others frames go both ways:
+// All fixed-size integers are little-endian. A connection starts with an 8-byte preamble: "wake",
+// the protocol version, the service class and two zero bytes. The classes (metadata, bulk,
+// administration and raft) never share a connection. The server responds in the same form, with a
+// status in the seventh byte. After that, a raft connection carries raft's own protocol (see
+// RaftLayer). All others carry frames in both directions:
 //
-//	0  u32 length of the message, bytes
-//	4  u32 length of the bulk, bytes; message and bulk are at most MaxFrame
-//	8  u32 stream: names the call; the reply carries the same
+//	0  u32 message length, in bytes
+//	4  u32 bulk length, in bytes; message and bulk together are at most MaxFrame
+//	8  u32 stream number: identifies the call, and is echoed in the reply
 //	12 u16 method
 //	14 u8  flags
 //	15 u8  zero
-//	16 u64 time the caller still waits, ns; 0: no limit
-//	24 message, in the encoding of fs: unknown fields at its end are skipped
-//	.. bulk, raw bytes
+//	16 u64 the caller's remaining timeout, in ns; 0 means none
+//	24 message, in the encoding of package fs; unknown trailing fields are skipped
+//	.. bulk data, raw
 //
-// Replies come in any order. An error is a reply whose message is {Op, Kind, Path,
-// message}. A cancel frame ends the call of its stream, which is still answered; a ping is
-// answered by the reader itself.
+// Replies may arrive in any order. An error is a reply whose message is {Op, Kind, Path, message}.
+// A cancel frame cancels the call on its stream, which still gets a reply. The reading goroutine
+// replies to pings itself.
 //
-// # Who runs where
+// # Goroutines
 //
-// A caller writes its own frame, and small frames of others that came meanwhile; one reader goroutine per client connection reads
-// replies, bulk straight into the caller's memory, and wakes the caller. On the
-// server the goroutine that reads a request also runs it, after starting another one
-// that reads on, unless the connection has its fill of running calls: then nobody reads
-// until one ends, and the peer feels it.
+// A caller writes its own frame, together with small frames that other callers queued in the
+// meantime. Each client connection has one reader goroutine, which reads bulk data directly into
+// the caller's buffer and wakes the caller.
+//
+// On the server, the goroutine that reads a request also runs its handler, after starting another
+// goroutine to continue reading. When a connection has MaxInFlight running calls, reading stops
+// until one finishes, which applies backpressure to the peer.
 //
 // # Invariants
 //
-// Every byte from a peer is taken as hostile: a length beyond its cap ends the
-// connection, memory for bulk comes out of one budget for the whole server, and nothing is
-// allocated for a count that the bytes received can't hold. Any error of a connection
-// is fs.KindUnavailable to its callers.
+// All input from a peer is untrusted. A length over its limit closes the connection, memory for
+// bulk data comes from one budget per server, and nothing is allocated for an element count that
+// the received bytes cannot hold. Callers see every connection error as fs.KindUnavailable.
 //
 // # Lock order
 //
-// Client: Servers.mu, slot.mu, clientConn.mu, then metaEnd.mu. Server: Server.mu or serverConn.mu, then
-// callContext.mu. Both: link.wmu, link.gmu. Memory: Memory.mu, half.mu. The others are leaves.
+//   - Client: Servers.mu, slot.mu, clientConn.mu, leaderClient.mu.
+//   - Server: Server.mu or serverConn.mu, then callContext.mu.
+//   - Both: link.wmu, link.qmu.
+//   - Memory: Memory.mu, half.mu.
+//
+// All other mutexes are leaves.
 package wire

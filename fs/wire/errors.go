@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// appendError encodes an error as it crosses: {Op, Kind, Path, message}.
+// appendError encodes an error as {Op, Kind, Path, message}.
 func appendError(b []byte, err error) []byte {
 	var (
 		e   *fs.Error
@@ -28,25 +28,25 @@ func appendError(b []byte, err error) []byte {
 	default:
 		out.Kind, msg = fs.KindOf(err), err.Error()
 	}
-	b = fs.AppendBytes(b, cut(out.Op))
+	b = fs.AppendBytes(b, truncate(out.Op))
 	b = fs.AppendUint(b, out.Kind)
-	b = fs.AppendBytes(b, cut(out.Path))
-	return fs.AppendBytes(b, cut(msg))
+	b = fs.AppendBytes(b, truncate(out.Path))
+	return fs.AppendBytes(b, truncate(msg))
 }
 
-// cut keeps a part of an error to a size that fits any frame.
-func cut(s string) string {
-	const most = 16 << 10
-	if len(s) > most {
-		return s[:most]
+// truncate shortens a field of an error so that the error always fits in a frame.
+func truncate(s string) string {
+	const limit = 16 << 10
+	if len(s) > limit {
+		return s[:limit]
 	}
 	return s
 }
 
-// decodeError reads what appendError wrote, from whoever sent it. Never nil.
+// decodeError decodes the output of appendError from an untrusted peer. It never returns nil.
 func decodeError(d *fs.Decoder) error {
 	e := &fs.Error{Op: d.String()}
-	if k := d.Uint(); k <= 0xff { // a kind of a newer version is kept as it is
+	if k := d.Uint(); k <= 0xff { // kinds from newer releases are preserved
 		e.Kind = fs.Kind(k)
 	}
 	e.Path = d.String()
@@ -59,7 +59,7 @@ func decodeError(d *fs.Decoder) error {
 	return e
 }
 
-// unavailable is an error of the connection to addr.
+// unavailable wraps an error of the connection to addr.
 func unavailable(op, addr string, cause error) error {
 	return fs.E(op, fs.KindUnavailable, addr, cause)
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// fakeStore is the least chunk server.
+// fakeStore is a minimal chunk server.
 type fakeStore struct {
 	mu     sync.Mutex
 	shards map[fs.ShardAddr]fakeShard
-	// gate, if not nil, is received from by Verify, or its context ends.
+	// gate, if not nil, blocks Verify until it can receive or its context ends.
 	gate    chan struct{}
-	waiting chan struct{} // gets one for each Verify that waits
-	ended   chan error    // gets the context's error of each Verify that ended so
+	waiting chan struct{} // receives a value for each Verify that blocks
+	ended   chan error    // receives the context's error for each Verify that was canceled
 }
 
 type fakeShard struct {
@@ -100,7 +100,7 @@ func (s *fakeStore) Status(context.Context) (fs.ServerStatus, error) {
 	return fs.ServerStatus{ID: 1, Capacity: 1 << 60, Free: 3, Shards: 4, LiveBytes: 5, Latency: 0.25, Queue: 1.5, ErrorRate: 0.125, CPUIdle: 0.75, Failed: "no"}, nil
 }
 
-// oneServer is an fs.Servers of one.
+// oneServer is an fs.Servers with a single chunk server.
 type oneServer struct {
 	id    fs.ServerID
 	store fs.ShardStore
@@ -113,7 +113,7 @@ func (o oneServer) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return o.store, nil
 }
 
-// quick are client options for tests that break things.
+// quick returns client options with short timeouts, for tests that inject faults.
 func quick(d Dialer) ClientOptions {
 	return ClientOptions{Dial: d, Backoff: time.Millisecond, MaxBackoff: 20 * time.Millisecond}
 }

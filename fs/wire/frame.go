@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// MaxFrame is the most bytes of message and bulk together in one frame.
+// MaxFrame is the maximum size of a frame's message and bulk data together, in bytes.
 const MaxFrame = 16 << 20
 
-// maxMessage leaves room for what is added around the payload of one call.
+// maxMessage is the maximum payload of a call. It leaves room in the frame for the other fields.
 const maxMessage = MaxFrame - 64<<10
 
-// Class is the kind of service a connection is for.
+// Class is the kind of service that a connection carries.
 type Class uint8
 
 // The classes of service.
@@ -21,7 +21,7 @@ const (
 	Metadata Class = 1 + iota
 	Bulk
 	Administration
-	Raft // between members of the metadata service: raw after the preamble, see RaftLayer
+	Raft // between raft members; unframed after the preamble, see RaftLayer
 	classEnd
 )
 
@@ -39,16 +39,16 @@ func (c Class) String() string {
 	return fmt.Sprintf("class %d", uint8(c))
 }
 
-// Magic is how every connection begins: a port that serves other protocols too
-// tells ours by it and hands the connection to Server.ServeConn, those bytes unread.
+// Magic starts every connection. A port that also serves other protocols recognizes this one by it,
+// and passes the connection to Server.ServeConn with these bytes unread.
 const Magic = "wake"
 
-// version of the protocol: of preamble and frame; messages grow without it.
+// version covers the preamble and the frame format. Adding fields to messages does not change it.
 const version = 1
 
 const preambleLen = 8
 
-// status is the server's answer to a preamble.
+// status is the server's response to a preamble.
 type status uint8
 
 const (
@@ -79,32 +79,32 @@ func parsePreamble(b [preambleLen]byte) (preamble, error) {
 	return preamble{version: b[4], class: Class(b[5]), status: status(b[6])}, nil
 }
 
-// refusal says why a server refused, nil if it did not.
+// refusal returns the reason why the server refused the connection, or nil.
 func (p preamble) refusal() error {
 	switch p.status {
 	case statusOK:
 		return nil
 	case statusVersion:
-		return fmt.Errorf("the peer speaks protocol version %d, this program %d: run the same release on both", p.version, version)
+		return fmt.Errorf("the peer speaks protocol version %d, this program version %d; run the same release on both", p.version, version)
 	case statusClass:
 		return fmt.Errorf("the peer does not serve %v", p.class)
 	case statusFull:
 		return errors.New("the peer has too many connections; try again later")
 	case statusRole:
-		return errors.New("the peer takes that only from a node of the cluster")
+		return errors.New("the peer accepts raft connections only from a node of the cluster")
 	}
-	return fmt.Errorf("the peer refuses with status %d", p.status)
+	return fmt.Errorf("the peer refused the connection with status %d", p.status)
 }
 
 // flags of a frame.
 type flags uint8
 
 const (
-	flagReply  flags = 1 << iota // from the server, to a call
+	flagReply  flags = 1 << iota // a reply from the server
 	flagError                    // the reply is an error
 	flagMore                     // more replies to the same call follow
-	flagCancel                   // the caller gave up
-	flagPing                     // to be answered with flagPing|flagReply
+	flagCancel                   // the caller has given up
+	flagPing                     // the peer replies with flagPing|flagReply
 )
 
 const headerLen = 24
@@ -114,7 +114,7 @@ type header struct {
 	stream    uint32
 	method    method
 	flags     flags
-	timeout   time.Duration // that the caller still waits; 0: no limit
+	timeout   time.Duration // the caller's remaining timeout; 0 means none
 }
 
 func (h header) put(b []byte) {
@@ -127,7 +127,7 @@ func (h header) put(b []byte) {
 	binary.LittleEndian.PutUint64(b[16:], uint64(h.timeout))
 }
 
-// parseHeader reads a header of headerLen bytes, from whoever sent it.
+// parseHeader parses and validates headerLen bytes from an untrusted peer.
 func parseHeader(b []byte) (header, error) {
 	_ = b[headerLen-1]
 	h := header{
@@ -139,15 +139,15 @@ func parseHeader(b []byte) (header, error) {
 		timeout: time.Duration(binary.LittleEndian.Uint64(b[16:])),
 	}
 	if uint64(h.msg)+uint64(h.bulk) > MaxFrame {
-		return header{}, fmt.Errorf("a frame of %d bytes exceeds %d", uint64(h.msg)+uint64(h.bulk), MaxFrame)
+		return header{}, fmt.Errorf("a frame of %d bytes exceeds the limit of %d", uint64(h.msg)+uint64(h.bulk), MaxFrame)
 	}
 	if h.timeout < 0 {
-		return header{}, errors.New("a frame with a negative time limit")
+		return header{}, errors.New("a frame has a negative timeout")
 	}
 	return h, nil
 }
 
-// method names what is called. Append-only: numbers travel.
+// method identifies a remote procedure. The numbers are part of the protocol: only append.
 type method uint16
 
 const (
@@ -165,7 +165,7 @@ const (
 	mAdminCall
 	mAdminStream
 
-	// Metadata. Messages begin with SessionID, token and view, except OpenSession's.
+	// Metadata. Messages begin with the SessionID, token and view number, except for OpenSession.
 	mOpenSession
 	mCloseSession
 	mPropose

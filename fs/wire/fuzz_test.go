@@ -14,9 +14,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// scripted is a connection whose peer says what the fuzzer made up, then hangs up.
+// scripted is a connection whose peer sends the fuzzer's input and then hangs up.
 type scripted struct {
-	net.Conn // the rest: nil
+	net.Conn // nil: the other methods are not called
 	in       *bytes.Reader
 }
 
@@ -50,15 +50,15 @@ func FuzzHeader(f *testing.F) {
 		if uint64(h.msg)+uint64(h.bulk) > MaxFrame || h.timeout < 0 {
 			t.Fatalf("accepted %+v", h)
 		}
-		var again [headerLen]byte
-		h.put(again[:])
-		if again[15] = b[15]; !bytes.Equal(again[:], b[:headerLen]) {
-			t.Fatalf("%x became %x", b[:headerLen], again)
+		var retry [headerLen]byte
+		h.put(retry[:])
+		if retry[15] = b[15]; !bytes.Equal(retry[:], b[:headerLen]) {
+			t.Fatalf("%x became %x", b[:headerLen], retry)
 		}
 	})
 }
 
-// FuzzServer has a server of everything listen to any bytes.
+// FuzzServer feeds arbitrary bytes to a server with all services.
 func FuzzServer(f *testing.F) {
 	for m := range methodEnd {
 		msg := fs.AppendUint(nil, uint(1))
@@ -96,12 +96,12 @@ func FuzzServer(f *testing.F) {
 		})
 		s.ServeConn(&scripted{in: bytes.NewReader(b)})
 		if s.memory.free != s.opts.BulkMemory {
-			t.Fatalf("%d bytes of the budget did not come back", s.opts.BulkMemory-s.memory.free)
+			t.Fatalf("%d bytes of the budget were not released", s.opts.BulkMemory-s.memory.free)
 		}
 	})
 }
 
-// FuzzClient has a client with calls in flight listen to any bytes.
+// FuzzClient feeds arbitrary bytes to a client with calls in flight.
 func FuzzClient(f *testing.F) {
 	f.Add(frame(header{stream: 1, flags: flagReply}, []byte("msg"), []byte("bulk")))
 	f.Add(append(frame(header{stream: 2, flags: flagReply | flagError}, appendError(nil, os.ErrExist), nil), frame(header{stream: 1, flags: flagReply}, nil, nil)...))
@@ -122,14 +122,15 @@ func FuzzClient(f *testing.F) {
 		for _, cl := range calls {
 			if err := c.finish(context.Background(), cl); err != nil {
 				if _, ok := errors.AsType[*fs.Error](err); !ok {
-					t.Fatalf("%T is no *fs.Error", err)
+					t.Fatalf("%T is not an *fs.Error", err)
 				}
 			}
 		}
 	})
 }
 
-// FuzzMessages decodes any bytes as every message; what can be read is written and read again the same.
+// FuzzMessages decodes arbitrary bytes as every message type. Whatever decodes must survive a round
+// trip.
 func FuzzMessages(f *testing.F) {
 	f.Add([]byte{}, uint8(0))
 	f.Add(appendClusterMap(nil, &fs.ClusterMap{Index: 1, Servers: make([]fs.ServerInfo, 2), Scores: []float64{1}, PGs: make([]fs.PG, 1)}), uint8(3))
@@ -154,14 +155,14 @@ func FuzzMessages(f *testing.F) {
 		func(d *fs.Decoder) []byte { var r fs.Result; r.Decode(d); return r.Append(nil) },
 	}
 	f.Fuzz(func(t *testing.T, b []byte, kind uint8) {
-		again := kinds[int(kind)%len(kinds)]
+		retry := kinds[int(kind)%len(kinds)]
 		d := fs.Decoder{B: b}
-		one := again(&d)
+		one := retry(&d)
 		if d.Err != nil {
 			return
 		}
 		d = fs.Decoder{B: one}
-		if two := again(&d); d.Err != nil || !bytes.Equal(one, two) {
+		if two := retry(&d); d.Err != nil || !bytes.Equal(one, two) {
 			t.Fatalf("%x was read as %x, then as %x, %v", b, one, two, d.Err)
 		}
 	})

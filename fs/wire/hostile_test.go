@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestHostilePeers: whoever breaks the rules loses the connection, and nobody else notices.
+// TestHostilePeers checks that a peer that violates the protocol is disconnected, without affecting
+// other clients.
 func TestHostilePeers(t *testing.T) {
 	fake := newFakeStore()
 	fake.gate = make(chan struct{})
@@ -51,11 +52,11 @@ func TestHostilePeers(t *testing.T) {
 			}
 			if c.repeat {
 				for i := uint32(0); err == nil; i++ {
-					binary.LittleEndian.PutUint32(c.send[8:], i) // a stream of its own
+					binary.LittleEndian.PutUint32(c.send[8:], i) // a distinct stream number
 					_, err = nc.Write(c.send)
 				}
 			} else if _, err = nc.Write(c.send); err == nil {
-				_, err = io.Copy(io.Discard, nc) // nil at its end
+				_, err = io.Copy(io.Discard, nc) // returns nil at EOF
 			}
 			if ne, ok := err.(net.Error); ok && ne.Timeout() {
 				t.Error("the connection is still open")

@@ -10,36 +10,38 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// metaEnd is a client of whichever node leads. As long as it knows one address there is nothing to choose. With several, a new connection is one to
-// the leader as far as it can be told: nodes are tried one after the other without waiting for long, and each says whom it follows.
-type metaEnd struct {
+// leaderClient is a client that follows the raft leader. With a single address it has no choice.
+// With several, it dials them in quick succession, and follows the redirects of followers, until it
+// has a connection to the leader.
+type leaderClient struct {
 	*client
 	c *MetaClient
 
 	mu       sync.Mutex
-	addrs    []string // one at least
-	first    string   // the address to try first; it may be none of addrs
-	then     int      // index of the address to try then
-	scouting bool     // somebody looks for another leader
-	failures uint     // searches since the last that found somebody
+	addrs    []string // never empty
+	first    string   // the address to try first; not necessarily in addrs
+	next     int      // index of the address to try after first
+	probing  bool     // probeOthers is running
+	failures uint     // failed searches since the last successful one
 }
 
 const (
-	// headStart is how long an address is tried before the next one is, too.
-	headStart = 200 * time.Millisecond
-	// elected is the longest pause between two searches for a leader, so that a new one is found soon.
-	elected = 200 * time.Millisecond
+	// attemptDelay is the head start of each connection attempt over the next one.
+	attemptDelay = 200 * time.Millisecond
+	// maxSearchBackoff is the longest delay between searches for the leader. It is short, so that a
+	// newly elected leader is found soon.
+	maxSearchBackoff = 200 * time.Millisecond
 )
 
-func (e *metaEnd) init(c *MetaClient, o ClientOptions, addrs []string) {
+func (e *leaderClient) init(c *MetaClient, o ClientOptions, addrs []string) {
 	e.c = c
-	e.know(addrs)
+	e.setAddrs(addrs)
 	e.client = newClient(o, Metadata, 1, nil)
 	e.find = e.search
 }
 
-// know replaces the addresses.
-func (e *metaEnd) know(addrs []string) {
+// setAddrs replaces the known addresses.
+func (e *leaderClient) setAddrs(addrs []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.addrs = slices.Clone(addrs)
@@ -48,14 +50,15 @@ func (e *metaEnd) know(addrs []string) {
 	}
 }
 
-func (e *metaEnd) several() bool {
+func (e *leaderClient) hasAlternatives() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return len(e.addrs) > 1
 }
 
-// follow makes an address the first one to try. Where a node led once it may lead again.
-func (e *metaEnd) follow(addr string, leads bool) {
+// prefer makes addr the first address to try. If leads is set, it also adds addr to the known
+// addresses, since a node that was leader once may be again.
+func (e *leaderClient) prefer(addr string, leads bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.first = addr
@@ -64,24 +67,26 @@ func (e *metaEnd) follow(addr string, leads bool) {
 	}
 }
 
-// leave gives up a connection whose peer does not lead, and turns to the leader, or to another node if he is not known.
-func (e *metaEnd) leave(cc *clientConn, leader string) {
+// abandon closes a connection whose peer is not the leader. The next one goes to leader, or to
+// another node if leader is empty.
+func (e *leaderClient) abandon(cc *clientConn, leader string) {
 	e.mu.Lock()
-	e.then = (slices.Index(e.addrs, cc.addr) + 1) % len(e.addrs)
-	if leader != "" { // he may be known here by another address: then it goes on behind this one
+	e.next = (slices.Index(e.addrs, cc.addr) + 1) % len(e.addrs)
+	// addrs may list the leader under another address, so the search continues after cc's
+	if leader != "" {
 		e.first = leader
 	} else if e.first == cc.addr {
-		e.first = e.addrs[e.then]
+		e.first = e.addrs[e.next]
 	}
 	e.mu.Unlock()
 	cc.fail(errReconnect)
 }
 
-// order is the addresses as they are to be tried, without one of them.
-func (e *metaEnd) order(without string) []string {
+// order returns the addresses in the order to try them, except for without.
+func (e *leaderClient) order(without string) []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	i := e.then % len(e.addrs)
+	i := e.next % len(e.addrs)
 	out := append([]string{e.first}, slices.Concat(e.addrs[i:], e.addrs[:i])...)
 	seen := map[string]bool{without: true}
 	return slices.DeleteFunc(out, func(a string) bool {
@@ -91,52 +96,55 @@ func (e *metaEnd) order(without string) []string {
 	})
 }
 
-// search connects to the leader, if a session can ask for it, or to any node.
-func (e *metaEnd) search(ctx context.Context) (*clientConn, error) {
+// search connects to the leader, or to any node if there is no session to check leadership with.
+func (e *leaderClient) search(ctx context.Context) (*clientConn, error) {
 	e.mu.Lock()
-	patience := headStart << min(e.failures+1, 5)
+	grace := attemptDelay << min(e.failures+1, 5)
 	e.mu.Unlock()
-	cc, addr, err := race(ctx, e.order(""), "", patience, e.connect, func(cc *clientConn) { cc.fail(errReconnect) })
+	cc, addr, err := raceAddrs(ctx, e.order(""), "", grace, e.connect, func(cc *clientConn) { cc.fail(errReconnect) })
 	e.mu.Lock()
 	if e.failures++; err == nil {
 		e.failures = 0
 	}
 	e.mu.Unlock()
 	if err == nil {
-		e.follow(addr, true)
+		e.prefer(addr, true)
 	}
 	return cc, err
 }
 
-// scout looks whether another node leads while the peer of a connection is silent. If one does, calls go there.
-func (e *metaEnd) scout(old *clientConn) {
+// probeOthers checks whether another node has become leader while the peer of old is silent, and
+// fails over to it if so.
+func (e *leaderClient) probeOthers(old *clientConn) {
 	e.mu.Lock()
-	busy := e.scouting
-	e.scouting = true
+	busy := e.probing
+	e.probing = true
 	e.mu.Unlock()
 	if busy {
 		return
 	}
 	defer func() {
 		e.mu.Lock()
-		e.scouting = false
+		e.probing = false
 		e.mu.Unlock()
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), e.opts.DialTimeout)
 	defer cancel()
-	_, addr, err := race(ctx, e.order(old.addr), old.addr, 2*headStart, e.probe, func(struct{}) {})
-	if err != nil || old.gone.Load() {
+	_, addr, err := raceAddrs(ctx, e.order(old.addr), old.addr, 2*attemptDelay, e.probe, func(struct{}) {})
+	if err != nil || old.failed.Load() {
 		return
 	}
-	// What is owed is proposed on a new connection, after this one has ended: no answer may come on both.
-	for _, end := range []*metaEnd{&e.c.main, &e.c.poll} {
-		end.follow(addr, true)
+	// Close the old connection before unconfirmed Txs are replayed on a new one, so that no Tx gets
+	// a response on both.
+	for _, end := range []*leaderClient{&e.c.main, &e.c.poll} {
+		end.prefer(addr, true)
 		end.reconnect()
 	}
 }
 
-// probe is an error unless the node at an address leads, or there is no session to ask with.
-func (e *metaEnd) probe(ctx context.Context, addr string) (struct{}, error) {
+// probe succeeds if the node at addr is the leader. If there is no session to check with, it
+// succeeds for any reachable node.
+func (e *leaderClient) probe(ctx context.Context, addr string) (struct{}, error) {
 	nc, err := e.opts.Dial(ctx, addr)
 	if err != nil {
 		return struct{}{}, err
@@ -147,13 +155,14 @@ func (e *metaEnd) probe(ctx context.Context, addr string) (struct{}, error) {
 		return struct{}{}, err
 	}
 	go cc.readLoop()
-	return struct{}{}, e.c.ask(ctx, cc)
+	return struct{}{}, e.c.checkLeader(ctx, cc)
 }
 
-// ask makes sure that the peer leads. Without a session nobody can tell.
-func (c *MetaClient) ask(ctx context.Context, cc *clientConn) error {
+// checkLeader returns an error unless the peer is the leader. The check needs a session, and is
+// skipped without one.
+func (c *MetaClient) checkLeader(ctx context.Context, cc *clientConn) error {
 	s := c.anySession()
-	if s == nil || !c.main.several() {
+	if s == nil || !c.main.hasAlternatives() {
 		return nil
 	}
 	cl := s.newCall("find the leader", mTestLock)
@@ -163,7 +172,7 @@ func (c *MetaClient) ask(ctx context.Context, cc *clientConn) error {
 	if retryable(err) || cl.broken || ctx.Err() != nil {
 		return err
 	}
-	return nil // he knows better what the session may: he leads
+	return nil // any other error is about the session, and only the leader returns those
 }
 
 func (c *MetaClient) anySession() *metaSession {
@@ -175,10 +184,14 @@ func (c *MetaClient) anySession() *metaSession {
 	return nil
 }
 
-// race tries addresses, each some time after the one before or when that has failed, until one succeeds. A leader that an error names is tried
-// next, unless it is the one to avoid. When all but some have failed, those get no more than patience: they may be frozen, and the others
-// soon know better. What succeeds too late is dropped. The error is the last one.
-func race[T any](ctx context.Context, addrs []string, avoid string, patience time.Duration, try func(ctx context.Context, addr string) (T, error), drop func(T)) (T, string, error) {
+// raceAddrs tries addresses with staggered starts until one succeeds. Each attempt starts
+// attemptDelay after the previous one, or as soon as an attempt fails. If an error names a leader
+// other than avoid, that address is tried next.
+//
+// Once every address has been started and one has failed, the remaining attempts get only the grace
+// period: their nodes may be frozen, and the others will soon know a new leader. Late successes are
+// passed to drop. If all attempts fail, raceAddrs returns the last error.
+func raceAddrs[T any](ctx context.Context, addrs []string, avoid string, grace time.Duration, try func(ctx context.Context, addr string) (T, error), drop func(T)) (T, string, error) {
 	type outcome struct {
 		value T
 		addr  string
@@ -189,7 +202,7 @@ func race[T any](ctx context.Context, addrs []string, avoid string, patience tim
 	results := make(chan outcome)
 	tried := map[string]bool{avoid: true}
 	running := 0
-	var end <-chan time.Time // when patience ends
+	var end <-chan time.Time // end of the grace period
 	next := func() {
 		for len(addrs) > 0 {
 			addr := addrs[0]
@@ -211,15 +224,15 @@ func race[T any](ctx context.Context, addrs []string, avoid string, patience tim
 			return
 		}
 	}
-	last := outcome{err: unavailable("connect", "", errors.New("there is nobody to ask"))}
+	last := outcome{err: unavailable("connect", "", errors.New("no other node to try"))}
 	failed := false
 	for next(); running > 0; {
 		if failed && len(addrs) == 0 && end == nil {
-			t := time.NewTimer(patience)
+			t := time.NewTimer(grace)
 			defer t.Stop()
 			end = t.C
 		}
-		wait := time.NewTimer(headStart)
+		wait := time.NewTimer(attemptDelay)
 		select {
 		case r := <-results:
 			running--

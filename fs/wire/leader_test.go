@@ -10,10 +10,10 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// loyal says whom it follows before it looks for a session, as a node does.
-type loyal struct{ attaching }
+// redirecting checks leadership before it looks up a session, as a real node does.
+type redirecting struct{ attaching }
 
-func (s loyal) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
+func (s redirecting) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	s.mu.Lock()
 	down := s.down
 	s.mu.Unlock()
@@ -23,7 +23,7 @@ func (s loyal) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	return s.attaching.Attach(ctx, id)
 }
 
-// twoNodes serves a leader at "a" and a follower of his at "b".
+// twoNodes serves a leader at "a" and a follower at "b".
 func twoNodes(t *testing.T) (m *Memory, leader, follower *fakeService) {
 	m, leader, follower = NewMemory(), newFakeService(), newFakeService()
 	follower.down = fs.E("metadata", fs.KindNotLeader, "a", nil)
@@ -32,12 +32,13 @@ func twoNodes(t *testing.T) (m *Memory, leader, follower *fakeService) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(srv *Server) { srv.ServeMeta(loyal{attaching{s}}) })
+		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(srv *Server) { srv.ServeMeta(redirecting{attaching{s}}) })
 	}
 	return m, leader, follower
 }
 
-// TestSlowLeader: who is silent for long is not left as long as the others follow him.
+// TestSlowLeader checks that the client stays with a silent leader as long as the other nodes
+// follow it.
 func TestSlowLeader(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateSlowLeader)
@@ -63,7 +64,7 @@ func simulateSlowLeader(t *testing.T) {
 			asked.Add(1)
 		}
 		if w.From == "a" {
-			return Fault{Delay: 5 * silence}
+			return Fault{Delay: 5 * failoverCheckInterval}
 		}
 		return Fault{}
 	})
@@ -71,11 +72,12 @@ func simulateSlowLeader(t *testing.T) {
 		t.Errorf("%+v, %v", a, err)
 	}
 	if dialed.Load() != 0 || asked.Load() == 0 {
-		t.Errorf("the leader was dialed %d times again, the other asked %d times", dialed.Load(), asked.Load())
+		t.Errorf("the leader was redialed %d times, the follower probed %d times", dialed.Load(), asked.Load())
 	}
 }
 
-// TestFrozenLeader: calls go on with another node soon after that leads, though the client learned of it only now.
+// TestFrozenLeader checks that calls fail over soon after another node becomes leader, even if the
+// client has only just learned that node's address.
 func TestFrozenLeader(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateFrozenLeader)

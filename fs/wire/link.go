@@ -8,40 +8,41 @@ import (
 	"time"
 )
 
-// link is one framed connection, seen from either side. One goroutine at a time
-// reads; any may write.
+// link is a framed connection, on either side. One goroutine at a time may read, and any number may
+// write. Small frames from concurrent writers are coalesced into one write.
 type link struct {
 	nc    net.Conn
 	rd    *bufio.Reader
-	stall time.Duration // that a peer may let a begun frame wait
+	stall time.Duration // how long the peer may stall in the middle of a frame
 
 	wmu     sync.Mutex
-	parts   [3][]byte   // backs vec
-	vec     net.Buffers // what is being written
-	refresh time.Time   // when the write deadline is due to be moved on
-	spare   []byte      // the other buffer of gathered
+	parts   [3][]byte   // backing array of vec
+	vec     net.Buffers // the write in progress
+	refresh time.Time   // when to extend the write deadline
+	spare   []byte      // alternates with queued (double buffering)
 
-	gmu      sync.Mutex
-	writing  bool   // somebody has wmu and will write what is gathered
-	gathered []byte // small frames, in order, that came meanwhile
+	qmu     sync.Mutex
+	writing bool   // a goroutine holds wmu and will flush queued
+	queued  []byte // small frames that arrived during a write, in order
 }
 
 const (
-	// gatherFrame is the largest frame that is left to who is writing, in bytes.
-	gatherFrame = 4 << 10
-	// gatherMost is how much is left to him before writers wait for their turn.
-	gatherMost = 64 << 10
-	// deadlinePart is how many bytes have to move within a stall, of frames that take longer.
+	// maxQueuedFrame is the largest frame that is queued for the active writer, in bytes.
+	maxQueuedFrame = 4 << 10
+	// maxQueuedBytes is the queue size beyond which writers wait for their own turn.
+	maxQueuedBytes = 64 << 10
+	// deadlinePart is how many bytes of a large frame must move within each stall timeout.
 	deadlinePart = 128 << 10
-	// gatherRounds is how often one caller writes for others before somebody else has to.
-	gatherRounds = 4
+	// maxFlushRounds is how often a caller flushes the queue for others before it hands over to a
+	// new goroutine.
+	maxFlushRounds = 4
 )
 
 func newLink(nc net.Conn, stall time.Duration) *link {
 	return &link{nc: nc, rd: bufio.NewReaderSize(nc, 32<<10), stall: stall}
 }
 
-// readHeader waits for a frame.
+// readHeader waits for the next frame and returns its header.
 func (l *link) readHeader() (header, error) {
 	b, err := l.rd.Peek(headerLen)
 	if err != nil {
@@ -55,7 +56,7 @@ func (l *link) readHeader() (header, error) {
 	return h, err
 }
 
-// readBody reads into msg and bulk the rest of a frame, whose lengths they have.
+// readBody reads the rest of a frame into msg and bulk, which must have the lengths in the header.
 func (l *link) readBody(msg, bulk []byte) error {
 	if len(msg)+len(bulk) > l.rd.Buffered() {
 		defer l.nc.SetReadDeadline(time.Time{})
@@ -77,67 +78,70 @@ func (l *link) readBody(msg, bulk []byte) error {
 	return nil
 }
 
-// skip reads past the rest of a frame.
+// skip discards the rest of a frame.
 func (l *link) skip(h header) error {
 	_, err := l.rd.Discard(int(h.msg) + int(h.bulk))
 	return err
 }
 
-// write sends a frame, or leaves a small one to the goroutine that is writing; frames leave in the order
-// of the calls. b is headerLen bytes to be filled here, then the message. Neither b nor bulk is kept. An error leaves
-// the connection unusable; that of a frame left to another is the other's, who must end the connection too.
+// write sends a frame, or queues a small one for the goroutine that is already writing. Frames are
+// sent in call order. b starts with headerLen bytes, which write fills in, followed by the message.
+// Neither b nor bulk is retained.
+//
+// After an error the connection is unusable, and the caller must close it. An error in sending a
+// queued frame is returned to the goroutine that flushed it.
 func (l *link) write(h header, b, bulk []byte) error {
 	h.msg, h.bulk = uint32(len(b)-headerLen), uint32(len(bulk))
 	h.put(b)
-	if len(bulk) == 0 && len(b) <= gatherFrame {
-		l.gmu.Lock()
-		if l.writing && len(l.gathered) <= gatherMost {
-			l.gathered = append(l.gathered, b...)
-			l.gmu.Unlock()
+	if len(bulk) == 0 && len(b) <= maxQueuedFrame {
+		l.qmu.Lock()
+		if l.writing && len(l.queued) <= maxQueuedBytes {
+			l.queued = append(l.queued, b...)
+			l.qmu.Unlock()
 			return nil
 		}
-		l.gmu.Unlock()
+		l.qmu.Unlock()
 	}
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	err := l.writeLocked(b, bulk)
-	for range gatherRounds {
+	for range maxFlushRounds {
 		if err != nil || !l.moreLocked() {
 			return err
 		}
 		err = l.writeLocked(nil, nil)
 	}
-	go l.writeOn()
+	go l.flushQueue()
 	return err
 }
 
-// writeOn writes what is gathered until there is nothing more.
-func (l *link) writeOn() {
+// flushQueue writes queued frames until the queue is empty.
+func (l *link) flushQueue() {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	for l.moreLocked() {
 		if err := l.writeLocked(nil, nil); err != nil {
-			_ = l.nc.Close() // so that the reader ends the connection, as the caller would
+			_ = l.nc.Close() // the reader then fails the connection, as a caller of write would
 			return
 		}
 	}
 }
 
-// moreLocked tells whether something is gathered; if not, nothing more will be.
+// moreLocked reports whether frames are queued. If not, it stops further frames from being queued.
 func (l *link) moreLocked() bool {
-	l.gmu.Lock()
-	defer l.gmu.Unlock()
-	l.writing = len(l.gathered) > 0
+	l.qmu.Lock()
+	defer l.qmu.Unlock()
+	l.writing = len(l.queued) > 0
 	return l.writing
 }
 
-// writeLocked writes what is gathered, then b, then bulk.
+// writeLocked writes the queued frames, then b, then bulk.
 func (l *link) writeLocked(b, bulk []byte) error {
-	l.gmu.Lock()
+	l.qmu.Lock()
 	l.writing = true
-	before := l.gathered
-	l.gathered = l.spare[:0]
-	l.gmu.Unlock()
+	before := l.queued
+	l.queued = l.spare[:0]
+	l.qmu.Unlock()
 	l.spare = before
 	first := bulk[:min(len(bulk), deadlinePart)]
 	if err := l.writePartsLocked(before, b, first); err != nil {
@@ -155,7 +159,7 @@ func (l *link) writeLocked(b, bulk []byte) error {
 
 func (l *link) writePartsLocked(before, b, bulk []byte) error {
 	if now := time.Now(); now.After(l.refresh) {
-		// Moved on at most every half stall: each write has between half and one.
+		// Extend the deadline at most every stall/2, so each write gets between stall/2 and stall.
 		if err := l.nc.SetWriteDeadline(now.Add(l.stall)); err != nil {
 			return err
 		}

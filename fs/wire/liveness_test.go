@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// stuck is a connection that takes nothing until it is free.
+// stuck is a connection that blocks writes until it is released.
 type stuck struct {
 	net.Conn
 	writing, free chan struct{}
@@ -18,8 +18,9 @@ func (s stuck) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestTwoLooks: while a look for signs of life waits to write, another may find that no call is left and end the looking.
-func TestTwoLooks(t *testing.T) {
+// TestOverlappingLivenessChecks covers a liveness check that is blocked in sending its ping, while
+// a second check finds no calls left and stops the timer.
+func TestOverlappingLivenessChecks(t *testing.T) {
 	a, b := net.Pipe()
 	defer a.Close()
 	defer b.Close()
@@ -27,17 +28,17 @@ func TestTwoLooks(t *testing.T) {
 	c := newClientConn(s, ClientOptions{}.withDefaults(), "there")
 	c.calls[1] = newCall("ask", mGetAttr)
 	c.pause = time.Millisecond
-	c.timer = time.AfterFunc(time.Hour, c.look)
+	c.timer = time.AfterFunc(time.Hour, c.checkLiveness)
 	done := make(chan struct{})
 	go func() {
-		c.look()
+		c.checkLiveness()
 		close(done)
 	}()
 	<-s.writing
 	c.mu.Lock()
 	delete(c.calls, 1)
 	c.mu.Unlock()
-	c.look()
+	c.checkLiveness()
 	close(s.free)
 	<-done
 	c.mu.Lock()
@@ -46,6 +47,6 @@ func TestTwoLooks(t *testing.T) {
 		t.Errorf("the idle connection was closed: %v", c.err)
 	}
 	if c.timer != nil {
-		t.Error("the first look armed the timer again, though no call is left")
+		t.Error("the first check rearmed the timer, although no call is left")
 	}
 }

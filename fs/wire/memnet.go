@@ -11,62 +11,64 @@ import (
 	"time"
 )
 
-// Memory is a network inside the process, for tests. Its connections are like TCP's:
-// buffered, in order, with deadlines. A hook sees every write and may delay it, lose it or cut the
-// connection in the middle of it; partitions hold back what is sent until they heal. Safe for concurrent use.
+// Memory is an in-process network for tests. Its connections behave like TCP: they are buffered and
+// ordered, and support deadlines. A fault hook sees every write, and can delay it, drop it or reset
+// the connection partway through it. A partition holds back traffic until it heals. Memory is safe
+// for concurrent use.
 type Memory struct {
-	mu        sync.Mutex
-	listeners map[string]*memoryListener
-	hook      func(Write) Fault
-	parted    map[[2]string]bool
-	halves    map[*half]struct{} // of open connections
-	changed   chan struct{}      // closed and replaced when parted or listeners change
+	mu          sync.Mutex
+	listeners   map[string]*memoryListener
+	hook        func(Write) Fault
+	partitioned map[[2]string]bool
+	halves      map[*half]struct{} // both directions of all open connections
+	changed     chan struct{}      // closed and replaced when partitioned or listeners change
 }
 
-// Write is a write that a hook judges.
+// Write describes a write to the fault hook.
 type Write struct {
-	From, To string // addresses; the dialing side's is what DialFrom was given
+	From, To string // addresses; that of the dialing side is the argument of DialFrom
 	N        int    // bytes
-	Before   int64  // bytes written before in this direction of this connection
+	Before   int64  // bytes written earlier in this direction of the connection
 }
 
-// Fault is what happens to a write. The zero Fault: nothing.
+// Fault is the fault to inject into a write. The zero value injects none.
 type Fault struct {
-	Delay time.Duration // it arrives later, as does everything behind it
-	Drop  bool          // it and everything behind it in this direction never arrives, and the writer does not notice
-	Cut   bool          // the connection breaks, for both sides, after CutAfter bytes of it have arrived
-	// CutAfter is 0 ≤ CutAfter ≤ N.
+	Delay time.Duration // delays this write and everything behind it
+	Drop  bool          // silently drops this write and all later ones in this direction
+	// resets the connection in both directions after CutAfter bytes of this write
+	Cut bool
+	// CutAfter must be between 0 and Write.N.
 	CutAfter int
 }
 
-// memoryBuffer is how many bytes a direction holds before writers wait.
+// memoryBuffer is how many bytes one direction buffers before writers block.
 const memoryBuffer = 256 << 10
 
-// NewMemory makes a network where nothing goes wrong yet.
+// NewMemory returns a network without faults.
 func NewMemory() *Memory {
 	return &Memory{
-		listeners: make(map[string]*memoryListener),
-		parted:    make(map[[2]string]bool),
-		halves:    make(map[*half]struct{}),
-		changed:   make(chan struct{}),
+		listeners:   make(map[string]*memoryListener),
+		partitioned: make(map[[2]string]bool),
+		halves:      make(map[*half]struct{}),
+		changed:     make(chan struct{}),
 	}
 }
 
-// SetFault makes hook judge every write from now on; nil: none. It is called without locks
-// held and may be called concurrently.
+// SetFault installs a hook that decides the fault for every later write; nil removes it. The hook
+// is called without locks held, and possibly concurrently.
 func (m *Memory) SetFault(hook func(Write) Fault) {
 	m.mu.Lock()
 	m.hook = hook
 	m.mu.Unlock()
 }
 
-// Partition holds back everything between two addresses, connecting too, or with on
-// false lets it flow again.
+// Partition holds back all traffic between two addresses, including new connections. With on set to
+// false, it heals the partition.
 func (m *Memory) Partition(a, b string, on bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.parted[[2]string{a, b}] = on
-	m.parted[[2]string{b, a}] = on
+	m.partitioned[[2]string{a, b}] = on
+	m.partitioned[[2]string{b, a}] = on
 	m.changedLocked()
 	for h := range m.halves {
 		if h.from == a && h.to == b || h.from == b && h.to == a {
@@ -75,7 +77,7 @@ func (m *Memory) Partition(a, b string, on bool) {
 	}
 }
 
-// CutAll breaks all connections between two addresses.
+// CutAll resets all connections between two addresses.
 func (m *Memory) CutAll(a, b string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +93,7 @@ func (m *Memory) changedLocked() {
 	m.changed = make(chan struct{})
 }
 
-// Listen listens at an address, any string that is free.
+// Listen listens on addr, which may be any string that is not in use.
 func (m *Memory) Listen(addr string) (net.Listener, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,18 +105,18 @@ func (m *Memory) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial is a Dialer for who needs no address of its own.
+// Dial is a Dialer for callers that need no local address.
 func (m *Memory) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return m.DialFrom("")(ctx, addr)
 }
 
-// DialFrom makes a Dialer whose side of the connections has the address from.
+// DialFrom returns a Dialer whose connections have the local address from.
 func (m *Memory) DialFrom(from string) Dialer {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		for {
 			m.mu.Lock()
-			l, parted, changed := m.listeners[addr], m.parted[[2]string{from, addr}], m.changed
-			if !parted {
+			l, partitioned, changed := m.listeners[addr], m.partitioned[[2]string{from, addr}], m.changed
+			if !partitioned {
 				defer m.mu.Unlock()
 				return m.connectLocked(from, addr, l)
 			}
@@ -169,7 +171,7 @@ func (l *memoryListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close refuses what was not accepted.
+// Close closes the listener and the connections that it has not accepted yet.
 func (l *memoryListener) Close() error {
 	l.once.Do(func() {
 		l.net.mu.Lock()
@@ -199,12 +201,12 @@ type half struct {
 	mu      sync.Mutex
 	queue   []packet
 	size    int   // bytes in queue
-	written int64 // bytes, ever
-	held    bool  // by a partition
-	lost    bool  // nothing arrives any more
+	written int64 // total bytes written
+	held    bool  // held back by a partition
+	lost    bool  // writes are dropped
 	eof     bool  // the writer has closed
 	shut    bool  // the reader has closed
-	err     error // the connection is cut
+	err     error // set when the connection is reset
 	readBy  time.Time
 	writeBy time.Time
 	wake    chan struct{} // closed and replaced at every change
@@ -212,7 +214,7 @@ type half struct {
 
 type packet struct {
 	data []byte
-	at   time.Time // readable from then on
+	at   time.Time // when it becomes readable
 }
 
 func newHalf(from, to string) *half { return &half{from: from, to: to, wake: make(chan struct{})} }
@@ -222,7 +224,7 @@ func (h *half) changedLocked() {
 	h.wake = make(chan struct{})
 }
 
-// change makes a change under the lock and wakes all who wait.
+// change runs f under the lock and wakes all waiters.
 func (h *half) change(f func()) {
 	h.mu.Lock()
 	f()
@@ -232,7 +234,7 @@ func (h *half) change(f func()) {
 
 func (h *half) hold(on bool) { h.change(func() { h.held = on }) }
 
-// cut breaks the connection for both sides; what has arrived can still be read.
+// cut resets the connection in both directions. Data that has already arrived can still be read.
 func (h *half) cut(err error) {
 	for _, x := range [...]*half{h, h.other} {
 		x.change(func() {
@@ -243,8 +245,8 @@ func (h *half) cut(err error) {
 	}
 }
 
-// waitLocked waits for a change, at most until the deadlines; it lets the lock go meanwhile. A
-// deadline that has passed is an error.
+// waitLocked releases the lock and waits for a change, or until the earlier of deadline and also.
+// It returns an error if deadline has already passed.
 func (h *half) waitLocked(deadline, also time.Time) error {
 	next := deadline
 	if next.IsZero() || !also.IsZero() && also.Before(next) {
@@ -314,7 +316,7 @@ func (h *half) takeLocked(p []byte) int {
 	return n
 }
 
-// write queues a copy of p in parts, waiting for room.
+// write queues a copy of p, in parts, blocking while the buffer is full.
 func (h *half) write(p []byte, at time.Time) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -397,7 +399,7 @@ func (c *memoryConn) wrap(op string, err error) error {
 	return &net.OpError{Op: op, Net: "memory", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Close implements net.Conn. What was written before still arrives.
+// Close implements net.Conn. Data that was already written still arrives.
 func (c *memoryConn) Close() error {
 	c.in.change(func() { c.in.shut, c.in.queue, c.in.size = true, nil, 0 })
 	peerGone := false

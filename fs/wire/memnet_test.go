@@ -46,7 +46,7 @@ func wantRead(t *testing.T, c net.Conn, s string) {
 	}
 }
 
-// wantNothing: what was sent does not arrive.
+// wantNothing checks that no data arrives on c.
 func wantNothing(t *testing.T, c net.Conn) {
 	t.Helper()
 	if err := c.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {
@@ -76,7 +76,7 @@ func TestMemoryConn(t *testing.T) {
 	}
 	c.Close()
 	if n, err := io.Copy(io.Discard, s); n != memoryBuffer || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("after the close came %d bytes, %v", n, err)
+		t.Errorf("read %d bytes after the close, %v", n, err)
 	}
 	if _, err := s.Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("writing to a closed end: %v", err)
@@ -85,10 +85,10 @@ func TestMemoryConn(t *testing.T) {
 		t.Errorf("reading from a closed connection: %v", err)
 	}
 	if _, err := m.Listen("b"); err == nil {
-		t.Error("two listen at one address")
+		t.Error("a second listener on the same address succeeded")
 	}
 	if _, err := m.Dial(testContext(t), "nowhere"); !errors.Is(err, syscall.ECONNREFUSED) {
-		t.Errorf("dialing nobody: %v", err)
+		t.Errorf("dialing without a listener: %v", err)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestMemoryFaults(t *testing.T) {
 		}
 		wantRead(t, s, "abcde")
 		if _, err := s.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("behind the cut: %v", err)
+			t.Errorf("read after the reset: %v", err)
 		}
 	})
 	t.Run("drop", func(t *testing.T) {
@@ -126,7 +126,7 @@ func TestMemoryFaults(t *testing.T) {
 		mustWrite(t, c, "r")
 		wantRead(t, s, "later")
 		if d := time.Since(begun); d < 30*time.Millisecond {
-			t.Errorf("after %v already", d)
+			t.Errorf("the data arrived after only %v", d)
 		}
 	})
 	t.Run("partition", func(t *testing.T) {

@@ -6,9 +6,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The encoding of what fs has no encoding for: framed records, see fs/codec.go.
+// This file encodes the types that package fs has no encoding for, as framed records. See
+// fs/codec.go.
 
-// appendList appends the number of elements and each of them.
+// appendList appends the number of elements, followed by the elements.
 func appendList[T any](b []byte, list []T, each func([]byte, *T) []byte) []byte {
 	b = fs.AppendUint(b, uint(len(list)))
 	for i := range list {
@@ -17,8 +18,8 @@ func appendList[T any](b []byte, list []T, each func([]byte, *T) []byte) []byte 
 	return b
 }
 
-// decodeList reads what appendList wrote; nil when empty. Memory grows with what was read, not with the
-// count claimed.
+// decodeList decodes the output of appendList, and returns nil for an empty list. It allocates in
+// proportion to the bytes actually read, not to the claimed count.
 func decodeList[T any](d *fs.Decoder, each func(*fs.Decoder, *T)) []T {
 	n := d.Count()
 	if n == 0 {
@@ -43,7 +44,8 @@ func record(d *fs.Decoder, decode func(r *fs.Decoder)) {
 	join(d, &r)
 }
 
-// join takes over the error of a record's decoder. Hot paths use it without record, which allocates.
+// join copies the error of a record's decoder r to d. Hot paths call it directly, because record
+// allocates.
 func join(d, r *fs.Decoder) {
 	if r.Err != nil && d.Err == nil {
 		d.Err, d.B = r.Err, nil
@@ -253,8 +255,8 @@ func decodeStatFS(d *fs.Decoder) (s fs.StatFS) {
 	return s
 }
 
-// pages collects up to limit elements in calls for at most page of them each. next gets the
-// last element so far, nil at first.
+// pages collects up to limit elements by calling next for at most page elements at a time. next
+// receives the last element so far, or nil on the first call.
 func pages[T any](limit, page int, next func(last *T, n int) ([]T, error)) ([]T, error) {
 	var all []T
 	for {

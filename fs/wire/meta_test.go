@@ -16,8 +16,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestEveryCall: arguments and answers of each method of fs.Meta cross unchanged. Those
-// whose arguments or answers the client makes itself have tests of their own.
+// TestEveryCall checks that the arguments and results of each fs.Meta method cross the wire
+// unchanged. Methods for which the client builds them itself have their own tests.
 func TestEveryCall(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
@@ -58,11 +58,11 @@ func TestEveryCall(t *testing.T) {
 		}
 		for k := range fake.rets {
 			if got := out[k].Interface(); !reflect.DeepEqual(got, fake.rets[k]) {
-				t.Errorf("%s answered\n%+v, want\n%+v", name, got, fake.rets[k])
+				t.Errorf("%s returned\n%+v, want\n%+v", name, got, fake.rets[k])
 			}
 		}
 		if !slices.EqualFunc(fake.args, args, func(a, b any) bool { return reflect.DeepEqual(a, b) }) {
-			t.Errorf("%s was asked\n%+v, want\n%+v", name, fake.args, args)
+			t.Errorf("%s was called with\n%+v, want\n%+v", name, fake.args, args)
 		}
 	}
 	l := fs.Lock{Ino: 1, Flock: true, Owner: 2, Type: fs.LockWrite, Start: 3, End: fs.MaxSize, PID: 4}
@@ -75,11 +75,12 @@ func create(name string) *fs.Tx {
 	return &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Parent: 1, Name: name, Ino: 2, Mode: fs.ModeRegular}}}
 }
 
-// TestSpeculationLost: a view that the server does not have any more is a conflict, and so is its Tx.
+// TestSpeculationLost checks that calls on a view that the server has lost conflict, and that its
+// Tx does too.
 func TestSpeculationLost(t *testing.T) {
 	ctx := testContext(t)
 	n, c, s := memoryMeta(t, newFakeService())
-	sp := s.Speculate(fs.SpeculateOptions{}) // the fake has none
+	sp := s.Speculate(fs.SpeculateOptions{}) // the fake returns no view
 	_, err := sp.Lookup(ctx, 1, "x")
 	wantKind(t, err, fs.KindConflict)
 	for range 2 {
@@ -92,7 +93,8 @@ func TestSpeculationLost(t *testing.T) {
 	}
 }
 
-// TestProposeOnce: the connection breaks again and again; every Tx takes effect once and in order.
+// TestProposeOnce checks that every Tx is applied exactly once and in order while the connection
+// keeps breaking.
 func TestProposeOnce(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
@@ -115,7 +117,7 @@ func TestProposeOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(res.Ops) != 1 || res.Ops[0].Attr.Ino != fs.Ino(tx.Seq) {
-			t.Fatalf("Tx %d was answered %+v", tx.Seq, res)
+			t.Fatalf("Tx %d returned %+v", tx.Seq, res)
 		}
 		want = append(want, fmt.Sprintf("%d/%d f%d", s.Session(), tx.Seq, i))
 	}
@@ -127,7 +129,7 @@ func TestProposeOnce(t *testing.T) {
 	}
 }
 
-// TestConcurrentProposals: as TestProposeOnce, from many goroutines; each one's Txs are in its order.
+// TestConcurrentProposals is TestProposeOnce with many goroutines. The Txs of each stay in order.
 func TestConcurrentProposals(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
@@ -173,8 +175,8 @@ func TestConcurrentProposals(t *testing.T) {
 	}
 }
 
-// TestReplay: what the service accepted and then lost is proposed again before anything else is
-// done, in order and with the same Seqs.
+// TestReplay checks that Txs that the service accepted and then lost are replayed before any other
+// request, in order and with the same Seqs.
 func TestReplay(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
@@ -187,7 +189,7 @@ func TestReplay(t *testing.T) {
 	want := svc.effects()
 	svc.crash()
 	if len(svc.effects()) != 0 {
-		t.Fatal("the fake does not lose")
+		t.Fatal("the fake did not lose the uncommitted Txs")
 	}
 	c.main.reconnect()
 	fake := svc.sessions[s.Session()]
@@ -199,7 +201,8 @@ func TestReplay(t *testing.T) {
 		t.Errorf("after a new connection: %v, want %v", got, want)
 	}
 
-	if err := s.Sync(ctx); err != nil { // over the same connection: Sync tells of the loss, is done again
+	// on the same connection: the server's Sync reports the loss, and the client replays
+	if err := s.Sync(ctx); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Propose(ctx, create("g"), fs.Accepted); err != nil {
@@ -219,12 +222,13 @@ func TestReplay(t *testing.T) {
 		t.Fatal(err)
 	}
 	if svc.proposed != before {
-		t.Error("committed Txs are proposed again")
+		t.Error("committed Txs were replayed")
 	}
 }
 
-// TestLossToldToAnother: the service tells the session of a loss once, and another Sync at the same time has heard it.
-func TestLossToldToAnother(t *testing.T) {
+// TestLossReportedToConcurrentSync covers a loss that the service reports only once per session, to
+// a different, concurrent Sync.
+func TestLossReportedToConcurrentSync(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
 	_, _, s := memoryMeta(t, svc)
@@ -242,8 +246,9 @@ func TestLossToldToAnother(t *testing.T) {
 	}
 }
 
-// TestLost: a Tx that was accepted, lost and now fails takes all accepted after it with it, and Sync tells.
-func TestLost(t *testing.T) {
+// TestFailedReplayLosesLaterTxs checks that when an accepted Tx fails on replay, all Txs accepted
+// after it are dropped too, and Sync reports the error.
+func TestFailedReplayLosesLaterTxs(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
 	_, _, s := memoryMeta(t, svc)
@@ -266,11 +271,12 @@ func TestLost(t *testing.T) {
 		t.Errorf("effects %v, want a", got)
 	}
 	if err := s.Sync(ctx); err != nil {
-		t.Errorf("the loss is told twice: %v", err)
+		t.Errorf("the loss was reported twice: %v", err)
 	}
 }
 
-// TestProposeErrors: an error of the Tx itself leaves no trace and no Seq; when time is up the Seq stays.
+// TestProposeErrors checks that a rejected Tx has no effect and loses its Seq, while one that times
+// out keeps its Seq.
 func TestProposeErrors(t *testing.T) {
 	svc := newFakeService()
 	_, c, s := memoryMeta(t, svc)
@@ -294,14 +300,14 @@ func TestProposeErrors(t *testing.T) {
 	ctx, cancel := context.WithCancel(testContext(t))
 	go func() {
 		<-tried
-		<-tried // it tries again
+		<-tried // the client retries
 		cancel()
 	}()
 	_, err = s.Propose(ctx, tx, fs.Committed)
 	wantKind(t, err, fs.KindCanceled)
 	seq := tx.Seq
 	if seq == 0 {
-		t.Error("the Tx has no Seq to be proposed again with")
+		t.Error("the Tx has no Seq for a retry")
 	}
 	svc.mu.Lock()
 	svc.fail = nil
@@ -319,8 +325,9 @@ func TestProposeErrors(t *testing.T) {
 	wantKind(t, err, fs.KindUnavailable)
 }
 
-// TestSettles: accepted Txs that nobody syncs do not pile up.
-func TestSettles(t *testing.T) {
+// TestConfirmsInBackground checks that unconfirmed Txs do not pile up if the caller never calls
+// Sync.
+func TestConfirmsInBackground(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
 	_, _, s := memoryMeta(t, svc)
@@ -331,21 +338,21 @@ func TestSettles(t *testing.T) {
 		}
 		x.mu.Lock()
 		if n := len(x.unconfirmed.Entries()); n > maxSpan+1 {
-			t.Fatalf("%d Txs are owed", n)
+			t.Fatalf("%d Txs are unconfirmed", n)
 		}
 		x.mu.Unlock()
 	}
 	if err := s.Sync(ctx); err != nil {
 		t.Fatal(err)
 	}
-	x.mu.Lock() // what settles in the background may still be at it
+	x.mu.Lock() // the background Sync may still be running
 	defer x.mu.Unlock()
 	if accepted, size := x.unconfirmed.Accepted(); len(x.unconfirmed.Entries()) != 0 || size != 0 || accepted != 0 {
-		t.Errorf("after Sync %d Txs are owed, %d bytes", len(x.unconfirmed.Entries()), size)
+		t.Errorf("after Sync %d Txs are unconfirmed, %d bytes", len(x.unconfirmed.Entries()), size)
 	}
 }
 
-// TestAlloc: no number is given twice, to no session.
+// TestAlloc checks that no ID is handed out twice, even across sessions.
 func TestAlloc(t *testing.T) {
 	ctx := testContext(t)
 	_, c, a := memoryMeta(t, newFakeService())
@@ -377,8 +384,8 @@ func TestAlloc(t *testing.T) {
 	wg.Wait()
 }
 
-// TestSessionClaim: a session belongs to who opened it, over any connection, and to a server that was started
-// again if the service can attach it.
+// TestSessionClaim checks that only the client that opened a session can use it, on any connection,
+// and that it survives a server restart if the service is an Attacher.
 func TestSessionClaim(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()
@@ -392,12 +399,12 @@ func TestSessionClaim(t *testing.T) {
 	if _, err := s.GetAttr(ctx, 1); err != nil {
 		t.Error(err)
 	}
-	for name, again := range map[string]fs.MetaService{"plain": svc, "attacher": attaching{svc}} {
+	for name, retry := range map[string]fs.MetaService{"plain": svc, "attacher": attaching{svc}} {
 		l, err := net.Listen(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(s *Server) { s.ServeMeta(again) })
+		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(s *Server) { s.ServeMeta(retry) })
 		other := NewMetaClient(quick(net.Dial), name)
 		defer other.Close()
 		moved := &metaSession{c: other, id: s.Session(), prefix: s.(*metaSession).prefix}
@@ -423,7 +430,8 @@ func TestSessionClaim(t *testing.T) {
 	wantKind(t, err, fs.KindStale)
 }
 
-// TestLongPolls: calls that wait hold up nothing, end with their callers, and do not keep a server from closing.
+// TestLongPolls checks that long polls do not block other calls, end when their callers cancel, and
+// do not delay the server's Close.
 func TestLongPolls(t *testing.T) {
 	svc := newFakeService()
 	m := NewMemory()
@@ -461,7 +469,8 @@ func TestLongPolls(t *testing.T) {
 		}()
 		<-fake.gate
 	}
-	if _, err := s.GetAttr(testContext(t), 1); err != nil { // though the other connection has its fill
+	// succeeds although the poll connection is at its limit
+	if _, err := s.GetAttr(testContext(t), 1); err != nil {
 		t.Error(err)
 	}
 	if err := srv.Close(testContext(t)); err != nil {
@@ -472,8 +481,9 @@ func TestLongPolls(t *testing.T) {
 	}
 }
 
-// TestLeader: the client follows to the leader that an error names, and elsewhere if it does not know the name.
-func TestLeader(t *testing.T) {
+// TestFollowsRedirects checks that the client turns to the leader that an error names, or to
+// another node if it does not know that address.
+func TestFollowsRedirects(t *testing.T) {
 	ctx := testContext(t)
 	m := NewMemory()
 	svc := newFakeService()
@@ -486,9 +496,9 @@ func TestLeader(t *testing.T) {
 		}
 		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(srv *Server) { srv.ServeMeta(attaching{s}) })
 	}
-	for _, leader := range []string{"c", "somebody"} {
+	for _, leader := range []string{"c", "unknown"} {
 		follower.down = fs.E("metadata", fs.KindNotLeader, leader, nil)
-		c := NewMetaClient(quick(m.Dial), "nobody", "a", "b", "c")
+		c := NewMetaClient(quick(m.Dial), "down", "a", "b", "c")
 		defer c.Close()
 		var s fs.Meta
 		testkit.Until(t, "a session", func() (ok bool) {
@@ -505,7 +515,8 @@ func TestLeader(t *testing.T) {
 	}
 }
 
-// TestBigExtents: what does not fit one reply comes in several, of one moment.
+// TestBigExtents checks that extents that exceed one reply arrive in several, all from the same
+// version of the file.
 func TestBigExtents(t *testing.T) {
 	ctx := testContext(t)
 	svc := newFakeService()

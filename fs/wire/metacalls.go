@@ -8,7 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// This file has the calls of a metaSession about the session itself, its locks and its numbers.
+// This file has the metaSession methods for the session's lifetime, locks, leases and ID
+// allocation.
 
 // KeepAlive implements fs.Meta.
 func (s *metaSession) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
@@ -18,7 +19,7 @@ func (s *metaSession) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
-	return decodeList(&cl.d, decodeOrphan), cl.decoded()
+	return decodeList(&cl.d, decodeOrphan), cl.decodeErr()
 }
 
 // ReportStatus implements fs.Meta.
@@ -29,11 +30,12 @@ func (s *metaSession) ReportStatus(ctx context.Context, status []fs.ServerStatus
 	if err := s.call(ctx, cl); err != nil {
 		return fs.ClusterMap{}, err
 	}
-	return decodeClusterMap(&cl.d), cl.decoded()
+	return decodeClusterMap(&cl.d), cl.decodeErr()
 }
 
-// Lock implements fs.Meta. When ctx ends it waits for the service's answer: a lock granted at the
-// last moment is a success. After KindUnavailable it may be held; taking or releasing it once more is safe.
+// Lock implements fs.Meta. If ctx ends, Lock still waits for the server's response, so a lock
+// granted at the last moment counts as success. After KindUnavailable the lock may or may not be
+// held; it is safe to acquire or release it again.
 func (s *metaSession) Lock(ctx context.Context, l fs.Lock) error {
 	cl := s.newCall("lock", mLock)
 	defer cl.free()
@@ -41,7 +43,7 @@ func (s *metaSession) Lock(ctx context.Context, l fs.Lock) error {
 	if !l.Wait || l.Type == fs.Unlock {
 		return s.call(ctx, cl)
 	}
-	cl.linger = true
+	cl.awaitReply = true
 	err := s.c.poll.do(ctx, cl, true)
 	if err != nil && ctx.Err() != nil {
 		switch fs.KindOf(err) {
@@ -60,7 +62,7 @@ func (s *metaSession) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) 
 	if err := s.call(ctx, cl); err != nil {
 		return fs.Lock{}, err
 	}
-	return decodeLock(&cl.d), cl.decoded()
+	return decodeLock(&cl.d), cl.decodeErr()
 }
 
 // Changes implements fs.Meta.
@@ -72,7 +74,7 @@ func (s *metaSession) Changes(ctx context.Context, after uint64) ([]fs.Change, u
 		return nil, 0, err
 	}
 	next := cl.d.Uint()
-	return decodeList(&cl.d, decodeChange), next, cl.decoded()
+	return decodeList(&cl.d, decodeChange), next, cl.decodeErr()
 }
 
 // Recalls implements fs.Meta.
@@ -84,7 +86,7 @@ func (s *metaSession) Recalls(ctx context.Context, done uint64) ([]fs.Change, ui
 		return nil, 0, err
 	}
 	next := cl.d.Uint()
-	return decodeList(&cl.d, decodeChange), next, cl.decoded()
+	return decodeList(&cl.d, decodeChange), next, cl.decodeErr()
 }
 
 // Lease implements fs.Meta.
@@ -94,29 +96,30 @@ func (s *metaSession) Lease(ctx context.Context) (uint64, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return 0, err
 	}
-	return cl.d.Uint(), cl.decoded()
+	return cl.d.Uint(), cl.decodeErr()
 }
 
-// partFor is how long a session that has nothing to store waits for a service to hear that it ends. It ends by itself, too.
-const partFor = 2 * time.Second
+// closeTimeout limits Close for a session without unconfirmed Txs. If the service is unreachable,
+// the session expires on its own.
+const closeTimeout = 2 * time.Second
 
-// Close implements fs.Meta. Txs that were accepted are committed before.
+// Close implements fs.Meta. It first waits until all accepted Txs are committed.
 func (s *metaSession) Close(ctx context.Context) error {
-	if s.owes() {
+	if s.hasUnconfirmed() {
 		return s.close(ctx)
 	}
-	soon, cancel := context.WithTimeout(ctx, partFor)
+	shortCtx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	err := s.close(soon)
-	if err != nil && soon.Err() != nil && ctx.Err() == nil {
+	err := s.close(shortCtx)
+	if err != nil && shortCtx.Err() != nil && ctx.Err() == nil {
 		s.c.forget(s)
 		return nil
 	}
 	return err
 }
 
-// owes tells whether there are Txs that may have to be proposed again.
-func (s *metaSession) owes() bool {
+// hasUnconfirmed reports whether any Tx may need replay, or a lost Tx has yet to be reported.
+func (s *metaSession) hasUnconfirmed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.unconfirmed.Entries()) > 0 || s.lost != nil
@@ -135,19 +138,20 @@ func (s *metaSession) close(ctx context.Context) error {
 	return err
 }
 
-// allocBlock is how many inodes and stripes a session reserves at once. What it does not use is lost.
+// allocBlock is how many inode numbers and stripe IDs a session reserves at once. Unused ones are
+// never reused.
 const allocBlock = 4096
 
-// blocks hands out numbers that the session has reserved. The next block is reserved when half of one
-// is left, so that callers rarely wait.
-type blocks struct {
-	mu     sync.Mutex
-	ready  []block
-	coming chan struct{} // closed when the reservation under way has ended; nil: there is none
-	err    error         // of the last one
+// idPool hands out the IDs that the session has reserved. It reserves the next block when half a
+// block is left, so that callers rarely wait.
+type idPool struct {
+	mu        sync.Mutex
+	ready     []idBlock
+	reserving chan struct{} // closed when the running reservation ends; nil if there is none
+	err       error         // result of the last reservation
 }
 
-type block struct {
+type idBlock struct {
 	ino    fs.Ino
 	stripe fs.StripeID
 	left   int
@@ -155,15 +159,15 @@ type block struct {
 
 // Alloc implements fs.Meta.
 func (s *metaSession) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
-	b := &s.blocks
+	b := &s.ids
 	for {
 		b.mu.Lock()
 		left := 0
 		for i := range b.ready {
 			left += b.ready[i].left
 		}
-		if left <= allocBlock/2 && b.coming == nil {
-			b.coming = make(chan struct{})
+		if left <= allocBlock/2 && b.reserving == nil {
+			b.reserving = make(chan struct{})
 			go s.reserve()
 		}
 		if left > 0 {
@@ -176,10 +180,10 @@ func (s *metaSession) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 			}
 			return ino, stripe, nil
 		}
-		coming := b.coming
+		reserving := b.reserving
 		b.mu.Unlock()
 		select {
-		case <-coming:
+		case <-reserving:
 		case <-ctx.Done():
 			return 0, 0, contextError("alloc", ctx)
 		}
@@ -192,20 +196,21 @@ func (s *metaSession) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 	}
 }
 
-// reserve fetches a block. Committed: a number is used where no Tx knows of it, so it must not be given twice.
+// reserve reserves a block of IDs. It waits for the commit: an ID is used before any Tx mentions
+// it, so it must never be handed out twice.
 func (s *metaSession) reserve() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.c.opts.Stall)
 	defer cancel()
 	res, err := s.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: allocBlock, Stripes: allocBlock}}}, fs.Committed)
 	if err == nil && len(res.Ops) != 1 {
-		err = fs.Errorf("alloc", fs.KindUnavailable, "", "an answer of %d parts to one operation", len(res.Ops))
+		err = fs.Errorf("alloc", fs.KindUnavailable, "", "got %d results for one operation", len(res.Ops))
 	}
-	b := &s.blocks
+	b := &s.ids
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.err = err; err == nil {
-		b.ready = append(b.ready, block{fs.Ino(res.Ops[0].ID), fs.StripeID(res.Ops[0].ID2), allocBlock})
+		b.ready = append(b.ready, idBlock{fs.Ino(res.Ops[0].ID), fs.StripeID(res.Ops[0].ID2), allocBlock})
 	}
-	close(b.coming)
-	b.coming = nil
+	close(b.reserving)
+	b.reserving = nil
 }

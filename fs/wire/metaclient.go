@@ -9,90 +9,93 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// MetaClient is an fs.MetaService over the wire. It has two connections, each to one
-// of the addresses: one for calls, one for those that wait for something to happen. Safe for concurrent use.
+// MetaClient is a remote fs.MetaService. It has two connections: one for ordinary calls and one for
+// long polls. It is safe for concurrent use.
 //
-// Its sessions outlive connections: a session is known by its ID and a token that proves its owner. On each new
-// connection Txs that were accepted and are not known to be committed are proposed again, in order and with the same
-// Seqs, before anything else is asked.
+// Sessions outlive connections: each request carries the session's ID and a token that proves
+// ownership. On every new connection the client first replays the unconfirmed Txs (accepted, but
+// not known to be committed), in order and with their original Seqs.
 type MetaClient struct {
 	opts       ClientOptions
-	main, poll metaEnd
+	main, poll leaderClient
 
 	mu       sync.Mutex
 	closed   bool
 	sessions map[*metaSession]struct{}
 }
 
-// NewMetaClient makes a client of the nodes at these addresses, one at least, which all serve the same
-// metadata. It connects when it must. With several addresses it finds out by itself which node leads, and goes on with another when that one dies or
-// freezes: what is asked meanwhile fails with KindUnavailable, except for Propose and Sync, which try until their context ends.
+// NewMetaClient returns a client for the nodes at addrs: at least one, all serving the same
+// metadata. It connects on first use. With several addresses it discovers the leader, and fails
+// over when the leader dies or freezes. During a failover, calls fail with KindUnavailable, except
+// for Propose and Sync, which retry until their context ends.
 func NewMetaClient(o ClientOptions, addrs ...string) *MetaClient {
 	if len(addrs) > 1 {
-		def(&o.MaxBackoff, elected)
+		setDefault(&o.MaxBackoff, maxSearchBackoff)
 	}
 	c := &MetaClient{opts: o.withDefaults(), sessions: make(map[*metaSession]struct{})}
 	c.main.init(c, c.opts, addrs)
 	c.poll.init(c, c.opts, addrs)
-	c.main.greet = func(ctx context.Context, cc *clientConn) error {
-		if err := c.ask(ctx, cc); err != nil {
+	c.main.onConnect = func(ctx context.Context, cc *clientConn) error {
+		if err := c.checkLeader(ctx, cc); err != nil {
 			return err
 		}
 		return c.replay(ctx, cc)
 	}
-	c.poll.greet = c.ask
-	c.main.watch, c.main.watchful = c.main.scout, c.main.several
+	c.poll.onConnect = c.checkLeader
+	c.main.onSilence, c.main.canFailOver = c.main.probeOthers, c.main.hasAlternatives
 	return c
 }
 
-// SetAddrs tells the client of all nodes that serve the metadata now, one at least. It learns by itself only of those that a node names as the leader.
+// SetAddrs replaces the addresses of the metadata nodes; there must be at least one. On its own,
+// the client only learns of nodes that it is redirected to.
 func (c *MetaClient) SetAddrs(addrs ...string) {
-	before := c.main.several()
-	c.main.know(addrs)
-	c.poll.know(addrs)
-	if cc := c.main.slots[0].cur.Load(); cc != nil && before != c.main.several() {
-		cc.watchNow()
+	before := c.main.hasAlternatives()
+	c.main.setAddrs(addrs)
+	c.poll.setAddrs(addrs)
+	if cc := c.main.slots[0].cur.Load(); cc != nil && before != c.main.hasAlternatives() {
+		cc.rescheduleCheck()
 	}
 }
 
-// errReconnect is why a connection was given up that may still work.
+// errReconnect is the cause when the client closes a connection that may still work.
 var errReconnect = fs.E("reconnect", fs.KindUnavailable, "", nil)
 
-// reconnect makes the next call use a new connection. It ends the calls on this one.
-func (e *metaEnd) reconnect() {
+// reconnect aborts the calls on the current connection, so that the next call dials a new one.
+func (e *leaderClient) reconnect() {
 	if cc := e.slots[0].cur.Load(); cc != nil {
 		cc.fail(errReconnect)
 	}
 }
 
-// do makes a call; again as for client.do. It follows the leader.
-func (e *metaEnd) do(ctx context.Context, cl *call, again bool) error {
+// do is like client.do, but follows redirects to the leader.
+func (e *leaderClient) do(ctx context.Context, cl *call, retry bool) error {
 	pause := e.opts.Backoff
 	for tries := 0; ; tries++ {
-		err := e.client.do(ctx, cl, again)
-		if fs.KindOf(err) == fs.KindUnavailable && cl.from != nil && e.several() { // it may be cut off from the others
-			e.leave(cl.from, "")
+		err := e.client.do(ctx, cl, retry)
+		// the peer may be partitioned from the quorum
+		if fs.KindOf(err) == fs.KindUnavailable && cl.from != nil && e.hasAlternatives() {
+			e.abandon(cl.from, "")
 		}
 		if fs.KindOf(err) != fs.KindNotLeader {
 			return err
 		}
-		if tries == mostTurns {
+		if tries == maxRedirects {
 			return fs.E(cl.op, fs.KindUnavailable, "", err)
 		}
-		e.leave(cl.from, leaderOf(err))
+		e.abandon(cl.from, leaderOf(err))
 		if backOff(ctx, &pause, e.opts.MaxBackoff) != nil {
 			return contextError(cl.op, ctx)
 		}
 	}
 }
 
-// mostTurns is how often a call goes to another node that may lead.
-const mostTurns = 8
+// maxRedirects is how many redirects one call follows.
+const maxRedirects = 8
 
-// backOff pauses and doubles the next pause. Its error is ctx's.
-func backOff(ctx context.Context, pause *time.Duration, most time.Duration) error {
+// backOff sleeps for *pause and doubles it, up to limit. It fails only if ctx ends.
+func backOff(ctx context.Context, pause *time.Duration, limit time.Duration) error {
 	d := *pause
-	*pause = min(2*d, most)
+	*pause = min(2*d, limit)
 	return fs.Sleep(ctx, d)
 }
 
@@ -101,12 +104,12 @@ func (c *MetaClient) OpenSession(ctx context.Context, name string) (fs.Meta, err
 	cl := newCall("open session", mOpenSession)
 	defer cl.free()
 	cl.req = fs.AppendBytes(cl.req, name)
-	if err := c.main.do(ctx, cl, true); err != nil { // one opened in vain expires
+	if err := c.main.do(ctx, cl, true); err != nil { // a duplicate session just expires
 		return nil, err
 	}
 	s := &metaSession{c: c, id: fs.SessionID(cl.d.Uint()), name: name}
 	token := cl.d.Bytes()
-	if err := cl.decoded(); err != nil {
+	if err := cl.decodeErr(); err != nil {
 		return nil, err
 	}
 	s.token = slices.Clone(token)
@@ -120,13 +123,13 @@ func (c *MetaClient) OpenSession(ctx context.Context, name string) (fs.Meta, err
 	return s, nil
 }
 
-// prefix is how every message of a session begins; view 0 is the session itself.
+// prefix returns the bytes that start every message of a session. View 0 is the session itself.
 func prefix(id fs.SessionID, token []byte, view uint64) []byte {
 	return fs.AppendUint(fs.AppendBytes(fs.AppendUint(nil, id), token), view)
 }
 
-// Close closes the connections; calls in flight end with KindUnavailable. It does not close the
-// sessions: close each before.
+// Close closes the connections. Calls in flight fail with KindUnavailable. It does not close the
+// sessions, so close them first.
 func (c *MetaClient) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -147,7 +150,8 @@ func (c *MetaClient) forget(s *metaSession) {
 	c.mu.Unlock()
 }
 
-// replay proposes again what the sessions are owed, on a new connection that nobody else uses yet.
+// replay replays the unconfirmed Txs of all sessions on a new connection, before any other call
+// uses it.
 func (c *MetaClient) replay(ctx context.Context, cc *clientConn) error {
 	c.mu.Lock()
 	all := make([]*metaSession, 0, len(c.sessions))

@@ -12,24 +12,24 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// fakeService is a metadata service that remembers its Txs and loses what it only
-// accepted when it is told to.
+// fakeService is a metadata service that records its Txs, and can be made to lose the uncommitted
+// ones.
 type fakeService struct {
 	mu       sync.Mutex
 	next     fs.SessionID
 	sessions map[fs.SessionID]*fakeMeta
 	attached int      // calls of Attach
-	log      []string // of effects, in order: the names that Creates made
-	safe     int      // how many of log are committed
+	log      []string // the names created, in order
+	safe     int      // number of committed entries in log
 	done     map[doneKey]bool
 	proposed int // calls of Propose
-	// fail, if not nil, is asked before each Propose.
+	// fail, if not nil, is called before each Propose and can reject it.
 	fail func(tx *fs.Tx) error
-	// down makes everything fail so.
+	// down, if not nil, is the error of every call.
 	down error
-	// lost is what Sync tells once.
+	// lost is returned once by Sync.
 	lost error
-	// losses counts what crash did.
+	// losses counts the calls of crash.
 	losses uint64
 	nums   uint64
 }
@@ -55,7 +55,7 @@ func (s *fakeService) OpenSession(_ context.Context, name string) (fs.Meta, erro
 	return m, nil
 }
 
-// attaching is a fakeService that is an Attacher too.
+// attaching is a fakeService that also implements Attacher.
 type attaching struct{ *fakeService }
 
 func (s attaching) Attach(_ context.Context, id fs.SessionID) (fs.Meta, error) {
@@ -68,7 +68,7 @@ func (s attaching) Attach(_ context.Context, id fs.SessionID) (fs.Meta, error) {
 	return nil, fs.E("attach", fs.KindStale, "", nil)
 }
 
-// crash loses what was only accepted, as a leader that dies.
+// crash loses the uncommitted Txs, like a leader that dies.
 func (s *fakeService) crash() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,15 +100,15 @@ func (s *fakeService) effects() []string {
 	return slices.Clone(s.log)
 }
 
-// fakeMeta answers reads with what a test has set, and remembers what it was asked.
+// fakeMeta returns preset results from reads, and records their arguments.
 type fakeMeta struct {
-	fs.Meta // the rest: nil
+	fs.Meta // nil: the other methods are not called
 	s       *fakeService
 	id      fs.SessionID
 	name    string
 
-	args []any // of the last call
-	rets []any // of the next
+	args []any // arguments of the last call
+	rets []any // results of the next call
 	gate chan struct{}
 }
 
@@ -169,7 +169,7 @@ func (m *fakeMeta) Close(context.Context) error {
 	return nil
 }
 
-// Speculate makes a view that has nothing, not even a Tx.
+// Speculate returns nil, so the server has no view.
 func (m *fakeMeta) Speculate(fs.SpeculateOptions) fs.Speculation { return nil }
 
 func (m *fakeMeta) asked(args ...any) []any {
@@ -179,7 +179,7 @@ func (m *fakeMeta) asked(args ...any) []any {
 	return m.rets
 }
 
-// ret is the i-th answer as a T.
+// ret returns the i-th result as a T.
 func ret[T any](rets []any, i int) T {
 	if i >= len(rets) {
 		var zero T
@@ -330,7 +330,7 @@ func (m *fakeMeta) Status(context.Context) (fs.MetaStatus, error) {
 	return ret[fs.MetaStatus](m.asked(), 0), nil
 }
 
-// fill sets every field of a value at random, to nothing empty.
+// fill sets every field of v to a random non-zero value.
 func fill(r *rand.Rand, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Bool:

@@ -7,15 +7,16 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// metaHandler serves a call of a session: it decodes r.d and appends the answer to r.out.
+// metaHandler handles a session's request. It decodes r.d and appends the response to r.out.
 type metaHandler func(ctx context.Context, m fs.Meta, r *request) error
 
 const (
-	// metaPage is the most entries of a list in one reply.
+	// metaPage is the maximum number of list entries in one reply.
 	metaPage = 4096
-	// queuePage is the same for invocations, which may be large: two paths, an error, a chain.
+	// queuePage is the same limit for invocations, which can be large: two paths, an error and a
+	// chain.
 	queuePage = 512
-	// partSize is where a reply that can be continued is cut, in bytes.
+	// partSize is the size in bytes at which a reply that can be continued is split.
 	partSize = MaxFrame / 2
 )
 
@@ -137,7 +138,8 @@ func serveChanges(ctx context.Context, m fs.Meta, r *request) error {
 	r.out = fs.AppendUint(r.out, next)
 	begin := len(r.out)
 	if r.out = appendList(r.out, changes, appendChange); len(r.out) > partSize {
-		r.out = appendList(r.out[:begin], []fs.Change{{}}, appendChange) // anything may have changed
+		// the zero Change invalidates everything
+		r.out = appendList(r.out[:begin], []fs.Change{{}}, appendChange)
 	}
 	return nil
 }
@@ -210,8 +212,8 @@ func serveListXattr(ctx context.Context, m fs.Meta, r *request) error {
 	return err
 }
 
-// serveExtents answers with the attributes, where to ask on (0: that is all), and the extents. What
-// exceeds partSize is left to the next call.
+// serveExtents responds with the attributes, the offset to continue at (0 if there is no more) and
+// the extents. Extents beyond partSize are left for the next call.
 func serveExtents(ctx context.Context, m fs.Meta, r *request) error {
 	ino, off, length := fs.Ino(r.d.Uint()), r.d.Int(), r.d.Int()
 	if err := r.malformed(); err != nil {
@@ -325,7 +327,7 @@ func serveClusterMap(ctx context.Context, m fs.Meta, r *request) error {
 func serveStripes(ctx context.Context, m fs.Meta, r *request) error {
 	want, after, limit := r.d.Uint(), fs.StripeID(r.d.Uint()), r.d.Int()
 	if want > math.MaxUint8 {
-		return fs.Errorf("stripes", fs.KindInvalid, "", "no filter %d", want)
+		return fs.Errorf("stripes", fs.KindInvalid, "", "unknown filter %d", want)
 	}
 	if err := r.malformed(); err != nil {
 		return err
@@ -367,7 +369,8 @@ func serveRecalls(ctx context.Context, m fs.Meta, r *request) error {
 	begin := len(r.out)
 	r.out = fs.AppendUint(r.out, next)
 	if r.out = appendList(r.out, changes, appendChange); len(r.out) > partSize {
-		r.out = appendList(fs.AppendUint(r.out[:begin], uint(0)), []fs.Change{{}}, appendChange) // it has to begin anew
+		// the client must drop its whole cache
+		r.out = appendList(fs.AppendUint(r.out[:begin], uint(0)), []fs.Change{{}}, appendChange)
 	}
 	return nil
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// This file has the calls of a metaSession that change nothing. All are safe to repeat.
+// This file has the read-only metaSession methods. All are safe to retry.
 
-// call makes the call over the connection for calls.
+// call makes a call on the main connection.
 func (s *metaSession) call(ctx context.Context, cl *call) error {
-	return s.heard(s.c.main.do(ctx, cl, true))
+	return s.checkStale(s.c.main.do(ctx, cl, true))
 }
 
 // Lookup implements fs.Meta.
@@ -24,7 +24,7 @@ func (s *metaSession) Lookup(ctx context.Context, dir fs.Ino, name string) (a fs
 		return fs.Attr{}, err
 	}
 	a.Decode(&cl.d)
-	return a, cl.decoded()
+	return a, cl.decodeErr()
 }
 
 // GetAttr implements fs.Meta.
@@ -36,7 +36,7 @@ func (s *metaSession) GetAttr(ctx context.Context, ino fs.Ino) (a fs.Attr, err e
 		return fs.Attr{}, err
 	}
 	a.Decode(&cl.d)
-	return a, cl.decoded()
+	return a, cl.decodeErr()
 }
 
 // ReadDir implements fs.Meta.
@@ -61,7 +61,7 @@ func (s *metaSession) list(ctx context.Context, op string, m method, dir fs.Ino,
 		if err := s.call(ctx, cl); err != nil {
 			return nil, err
 		}
-		return decodeList(&cl.d, decodeDirent), cl.decoded()
+		return decodeList(&cl.d, decodeDirent), cl.decodeErr()
 	})
 }
 
@@ -82,7 +82,7 @@ func (s *metaSession) stringOf(ctx context.Context, op string, m method, ino fs.
 	if err := s.call(ctx, cl); err != nil {
 		return "", err
 	}
-	return cl.d.String(), cl.decoded()
+	return cl.d.String(), cl.decodeErr()
 }
 
 // GetXattr implements fs.Meta.
@@ -94,7 +94,7 @@ func (s *metaSession) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]
 		return nil, err
 	}
 	cl.keep()
-	return cl.d.Bytes(), cl.decoded()
+	return cl.d.Bytes(), cl.decodeErr()
 }
 
 // ListXattr implements fs.Meta.
@@ -105,11 +105,12 @@ func (s *metaSession) ListXattr(ctx context.Context, ino fs.Ino) ([]string, erro
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
-	return decodeStrings(&cl.d), cl.decoded()
+	return decodeStrings(&cl.d), cl.decodeErr()
 }
 
-// Extents implements fs.Meta. An answer that takes several frames is put together only if the content
-// stayed the same meanwhile; else it is asked for again, and after some tries KindUnavailable.
+// Extents implements fs.Meta. A response that spans several frames is used only if the file's
+// version stayed the same throughout. Otherwise Extents starts over, and after several attempts
+// returns KindUnavailable.
 func (s *metaSession) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
 	const tries = 16
 	for range tries {
@@ -151,14 +152,15 @@ func (s *metaSession) extents(ctx context.Context, ino fs.Ino, off, length int64
 	list = decodeList(&cl.d, func(d *fs.Decoder, e *fs.Extent) { e.Decode(d) })
 	for i := range list {
 		if list[i].Inline != nil {
-			cl.keep() // it aliases the reply
+			cl.keep() // Inline aliases the reply buffer
 			break
 		}
 	}
 	if len(list) > 0 && next != 0 && next <= list[len(list)-1].Off {
-		return fs.Attr{}, nil, 0, fs.Errorf("extents", fs.KindUnavailable, "", "the reply goes on at %d, behind what it has", next)
+		return fs.Attr{}, nil, 0, fs.Errorf("extents", fs.KindUnavailable, "",
+			"invalid reply: continuation offset %d is not past its last extent", next)
 	}
-	return a, list, next, cl.decoded()
+	return a, list, next, cl.decodeErr()
 }
 
 // StatFS implements fs.Meta.
@@ -168,7 +170,7 @@ func (s *metaSession) StatFS(ctx context.Context) (fs.StatFS, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return fs.StatFS{}, err
 	}
-	return decodeStatFS(&cl.d), cl.decoded()
+	return decodeStatFS(&cl.d), cl.decodeErr()
 }
 
 // Triggers implements fs.Meta.
@@ -178,7 +180,7 @@ func (s *metaSession) Triggers(ctx context.Context) ([]fs.Trigger, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
-	return decodeList(&cl.d, func(d *fs.Decoder, t *fs.Trigger) { t.Decode(d) }), cl.decoded()
+	return decodeList(&cl.d, func(d *fs.Decoder, t *fs.Trigger) { t.Decode(d) }), cl.decodeErr()
 }
 
 // TriggerVersions implements fs.Meta.
@@ -189,7 +191,7 @@ func (s *metaSession) TriggerVersions(ctx context.Context, name string) ([]fs.Tr
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
-	return decodeList(&cl.d, func(d *fs.Decoder, v *fs.TriggerVersion) { v.Decode(d) }), cl.decoded()
+	return decodeList(&cl.d, func(d *fs.Decoder, v *fs.TriggerVersion) { v.Decode(d) }), cl.decodeErr()
 }
 
 // TriggerSource implements fs.Meta.
@@ -201,7 +203,7 @@ func (s *metaSession) TriggerSource(ctx context.Context, name, version string) (
 		return nil, err
 	}
 	cl.keep()
-	return cl.d.Bytes(), cl.decoded()
+	return cl.d.Bytes(), cl.decodeErr()
 }
 
 // Waiting implements fs.Meta.
@@ -221,7 +223,7 @@ func (s *metaSession) Waiting(ctx context.Context, trigger string, after fs.Invo
 		if err := end.do(ctx, cl, true); err != nil {
 			return nil, err
 		}
-		return decodeList(&cl.d, decodeInvocation), cl.decoded()
+		return decodeList(&cl.d, decodeInvocation), cl.decodeErr()
 	})
 }
 
@@ -238,7 +240,7 @@ func (s *metaSession) DeadLetters(ctx context.Context, trigger string, after fs.
 		if err := s.call(ctx, cl); err != nil {
 			return nil, err
 		}
-		return decodeList(&cl.d, decodeInvocation), cl.decoded()
+		return decodeList(&cl.d, decodeInvocation), cl.decodeErr()
 	})
 }
 
@@ -251,7 +253,7 @@ func (s *metaSession) Invocation(ctx context.Context, id fs.InvocationID) (i fs.
 		return fs.Invocation{}, err
 	}
 	i.Decode(&cl.d)
-	return i, cl.decoded()
+	return i, cl.decodeErr()
 }
 
 // ClusterMap implements fs.Meta.
@@ -261,7 +263,7 @@ func (s *metaSession) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return fs.ClusterMap{}, err
 	}
-	return decodeClusterMap(&cl.d), cl.decoded()
+	return decodeClusterMap(&cl.d), cl.decodeErr()
 }
 
 // Stripes implements fs.Meta.
@@ -277,7 +279,7 @@ func (s *metaSession) Stripes(ctx context.Context, want fs.StripeFilter, after f
 		if err := s.call(ctx, cl); err != nil {
 			return nil, err
 		}
-		return decodeList(&cl.d, decodeStripe), cl.decoded()
+		return decodeList(&cl.d, decodeStripe), cl.decodeErr()
 	})
 }
 
@@ -290,7 +292,7 @@ func (s *metaSession) Stripe(ctx context.Context, id fs.StripeID) (st fs.Stripe,
 		return fs.Stripe{}, err
 	}
 	st.Decode(&cl.d)
-	return st, cl.decoded()
+	return st, cl.decodeErr()
 }
 
 // Inodes implements fs.Meta.
@@ -305,7 +307,7 @@ func (s *metaSession) Inodes(ctx context.Context, after fs.Ino, limit int) ([]fs
 		if err := s.call(ctx, cl); err != nil {
 			return nil, err
 		}
-		return decodeList(&cl.d, decodeAttr), cl.decoded()
+		return decodeList(&cl.d, decodeAttr), cl.decodeErr()
 	})
 }
 
@@ -319,7 +321,7 @@ func (s *metaSession) Misplaced(ctx context.Context, what fs.Misplacement, from 
 	}
 	out.Next, out.Looked = decodeSpot(&cl.d), int(cl.d.Uint32())
 	out.Files = decodeList(&cl.d, decodeNumber[fs.Ino])
-	return out, cl.decoded()
+	return out, cl.decodeErr()
 }
 
 // Note implements fs.Meta.
@@ -330,7 +332,7 @@ func (s *metaSession) Note(ctx context.Context, name string) ([]byte, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
-	return slices.Clone(cl.d.Bytes()), cl.decoded()
+	return slices.Clone(cl.d.Bytes()), cl.decodeErr()
 }
 
 // Members implements fs.Meta.
@@ -340,7 +342,7 @@ func (s *metaSession) Members(ctx context.Context) ([]fs.Member, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
-	return decodeList(&cl.d, decodeMember), cl.decoded()
+	return decodeList(&cl.d, decodeMember), cl.decodeErr()
 }
 
 // Status implements fs.Meta.
@@ -350,5 +352,5 @@ func (s *metaSession) Status(ctx context.Context) (fs.MetaStatus, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return fs.MetaStatus{}, err
 	}
-	return decodeMetaStatus(&cl.d), cl.decoded()
+	return decodeMetaStatus(&cl.d), cl.decodeErr()
 }

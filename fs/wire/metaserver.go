@@ -15,42 +15,43 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Attacher is what a fs.MetaService may also be: then clients can claim sessions that were opened
-// through another process, or by this one before it was started again.
+// Attacher is an optional interface of an fs.MetaService. It lets clients resume sessions that were
+// opened through another process, or through this one before a restart.
 type Attacher interface {
-	// Attach returns the service as an existing session sees it. Errors: KindStale (no
-	// such session), KindNotLeader, KindUnavailable.
+	// Attach returns a handle for an existing session. Errors: KindStale (no such session),
+	// KindNotLeader, KindUnavailable.
 	Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error)
 }
 
-// loser is what a fs.MetaService may also be: it tells how often it has lost what it had accepted.
-type loser interface{ Losses() uint64 }
+// lossCounter is an optional interface of an fs.MetaService. Losses counts how often the service
+// has lost Txs that it had accepted.
+type lossCounter interface{ Losses() uint64 }
 
-// lostSince ends a connection that is older than the last loss: what was accepted on it may be gone, and what comes next may rest on that. Who makes a new
-// one begins with proposing again what he is owed.
-func (c *serverConn) lostSince() error {
+// checkLoss fails a connection that predates the service's latest loss. Txs accepted on it may be
+// gone, and later requests may depend on them. The client then reconnects and replays its
+// unconfirmed Txs first.
+func (c *serverConn) checkLoss() error {
 	if c.losses == c.server.losses() {
 		return nil
 	}
-	err := unavailable("ask the metadata", "", errLoss)
+	err := unavailable("metadata request", "", errLoss)
 	c.fail(err)
 	return err
 }
 
-var errLoss = errors.New("the node has lost what it had accepted")
+var errLoss = errors.New("the node lost accepted transactions; the client must reconnect and replay them")
 
-// ServeMeta serves the metadata service. Calls of one session run concurrently as they come, so that
-// Txs whose Propose calls overlap may reach the service with their Seqs in any order within its
-// dedup window.
+// ServeMeta registers the metadata service. Requests of one session run concurrently, so Txs whose
+// Propose calls overlap may reach the service out of Seq order, within its deduplication window.
 func (s *Server) ServeMeta(svc fs.MetaService) {
 	key := s.opts.SessionKey
 	if len(key) == 0 {
 		key = make([]byte, 32)
 		_, _ = rand.Read(key) // never fails
 	}
-	t := &sessions{svc: svc, key: key, idle: s.opts.SessionIdle, byID: make(map[fs.SessionID]*served)}
+	t := &sessions{svc: svc, key: key, idle: s.opts.SessionIdle, byID: make(map[fs.SessionID]*servedSession)}
 	t.attacher, _ = svc.(Attacher)
-	if l, ok := svc.(loser); ok {
+	if l, ok := svc.(lossCounter); ok {
 		s.losses = l.Losses
 	}
 	s.register(mOpenSession, handler{class: Metadata, serve: t.open})
@@ -59,9 +60,9 @@ func (s *Server) ServeMeta(svc fs.MetaService) {
 		h := handler{class: Metadata}
 		switch m {
 		case mPropose:
-			h.keeps = true // the state may keep parts of a Tx
+			h.retains = true // the state machine may retain parts of a Tx
 		case mChanges, mRecalls, mWaiting, mLock:
-			h.waits = true
+			h.longPoll = true
 		}
 		h.serve = func(ctx context.Context, r *request) error { return t.serve(ctx, r, serve) }
 		s.register(m, h)
@@ -71,28 +72,28 @@ func (s *Server) ServeMeta(svc fs.MetaService) {
 // tokenLen is the length of a session's token, in bytes.
 const tokenLen = 16
 
-// sessions is the sessions that are served here. A connection is nothing to a session: every call names it and proves by its
-// token that it may, so any connection serves any session.
+// sessions is the table of sessions that this server serves. Sessions are not bound to connections:
+// every request carries its session's ID and token.
 type sessions struct {
 	svc      fs.MetaService
-	attacher Attacher // nil: svc is none
+	attacher Attacher // nil if svc is not an Attacher
 	key      []byte
 	idle     time.Duration
 
 	mu    sync.Mutex
-	byID  map[fs.SessionID]*served
-	swept time.Time // when idle ones were last forgotten
+	byID  map[fs.SessionID]*servedSession
+	swept time.Time // when idle sessions were last evicted
 }
 
-type served struct {
-	meta  fs.Meta
-	began uint64 // losses when the connection began that it was made for; immutable
-	token [tokenLen]byte
-	used  atomic.Int64 // ns
-	views views
+type servedSession struct {
+	meta   fs.Meta
+	losses uint64 // loss count of the connection that this entry was created for; immutable
+	token  [tokenLen]byte
+	used   atomic.Int64 // time of the last use, in Unix ns
+	views  views
 }
 
-// token is the proof that a client opened the session.
+// token returns the HMAC by which a client proves that it opened the session.
 func (t *sessions) token(id fs.SessionID) [tokenLen]byte {
 	mac := hmac.New(sha256.New, t.key)
 	var b [8]byte
@@ -116,8 +117,8 @@ func (t *sessions) open(ctx context.Context, r *request) error {
 	return nil
 }
 
-func (t *sessions) add(m fs.Meta, began uint64) *served {
-	x := &served{meta: m, began: began, token: t.token(m.Session())}
+func (t *sessions) add(m fs.Meta, losses uint64) *servedSession {
+	x := &servedSession{meta: m, losses: losses, token: t.token(m.Session())}
 	now := time.Now()
 	x.used.Store(now.UnixNano())
 	t.mu.Lock()
@@ -141,18 +142,19 @@ func (t *sessions) forget(id fs.SessionID) {
 }
 
 func stale(id fs.SessionID) error {
-	return fs.Errorf("session", fs.KindStale, "", "session %d is not known here", id)
+	return fs.Errorf("session", fs.KindStale, "", "session %d is unknown to this node", id)
 }
 
-// claim finds the session of a call on a connection. After a loss those who come anew, and propose once more what they are owed, get it anew.
-func (t *sessions) claim(ctx context.Context, c *serverConn, id fs.SessionID, token []byte) (*served, error) {
+// claim authenticates a request and returns its session. After a loss, a client that has
+// reconnected to replay its unconfirmed Txs gets a newly attached handle.
+func (t *sessions) claim(ctx context.Context, c *serverConn, id fs.SessionID, token []byte) (*servedSession, error) {
 	t.mu.Lock()
 	x := t.byID[id]
 	t.mu.Unlock()
-	if x != nil && x.began > c.losses {
-		return nil, c.lostSince()
+	if x != nil && x.losses > c.losses {
+		return nil, c.checkLoss()
 	}
-	if x == nil || x.began < c.losses && t.attacher != nil {
+	if x == nil || x.losses < c.losses && t.attacher != nil {
 		want := t.token(id)
 		if t.attacher == nil || subtle.ConstantTimeCompare(token, want[:]) != 1 {
 			return nil, stale(id)
@@ -161,7 +163,7 @@ func (t *sessions) claim(ctx context.Context, c *serverConn, id fs.SessionID, to
 		if err != nil {
 			return nil, err
 		}
-		return t.add(m, c.losses), c.lostSince()
+		return t.add(m, c.losses), c.checkLoss()
 	}
 	if subtle.ConstantTimeCompare(token, x.token[:]) != 1 {
 		return nil, stale(id)
@@ -179,7 +181,7 @@ func (t *sessions) serve(ctx context.Context, r *request, f metaHandler) error {
 		return x.views.serve(ctx, number, r, f)
 	}
 	err = f(ctx, x.meta, r)
-	if lost := r.conn.lostSince(); lost != nil {
+	if lost := r.conn.checkLoss(); lost != nil {
 		return lost
 	}
 	if fs.KindOf(err) == fs.KindStale || err == nil && r.head.method == mCloseSession {
@@ -188,8 +190,8 @@ func (t *sessions) serve(ctx context.Context, r *request, f metaHandler) error {
 	return err
 }
 
-// claimFor reads how every message of a session begins.
-func (t *sessions) claimFor(ctx context.Context, r *request) (x *served, view uint64, err error) {
+// claimFor decodes the session prefix of a request and claims the session.
+func (t *sessions) claimFor(ctx context.Context, r *request) (x *servedSession, view uint64, err error) {
 	id, token, view := fs.SessionID(r.d.Uint()), r.d.Bytes(), r.d.Uint()
 	if err := r.malformed(); err != nil {
 		return nil, 0, err
@@ -198,7 +200,7 @@ func (t *sessions) claimFor(ctx context.Context, r *request) (x *served, view ui
 	return x, view, err
 }
 
-// speculate begins a view, under the number that the client chose.
+// speculate begins an optimistic transaction, under the view number that the client chose.
 func (t *sessions) speculate(ctx context.Context, r *request) error {
 	x, number, err := t.claimFor(ctx, r)
 	if err != nil {

@@ -11,57 +11,60 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Some ways between machines lose all packets above a size, such as tunnels whose ends are not told of it: connections begin, and
-// what is sent then never arrives. Kernels find that out only if they are set to, so smaller segments are tried here.
+// This file works around path MTU black holes. Some paths, such as misconfigured tunnels, silently
+// drop all packets above a certain size: the TCP handshake succeeds, but data never arrives. Linux
+// detects this only if MTU probing is enabled, so the dialer retries with a smaller maximum segment
+// size (MSS).
 
 const (
-	// narrowSegment fits the smallest packets that IPv6 lets a network have, 1,280 bytes, and a tunnel in them.
-	narrowSegment = 1100
-	// handshakeTakes is longer than it takes to begin TLS at the end of the world.
-	handshakeTakes = 2 * time.Second
-	// narrowFor is how long a way is remembered.
-	narrowFor = time.Hour
+	// smallMSS fits in the minimum IPv6 MTU of 1,280 bytes, with room for a tunnel's headers.
+	smallMSS = 1100
+	// handshakeTimeout is longer than a TLS handshake takes with any peer on earth.
+	handshakeTimeout = 2 * time.Second
+	// blackHoleTTL is how long a detected black hole is remembered.
+	blackHoleTTL = time.Hour
 )
 
-// narrow has the time by which each address was last found behind such a way: it is the same way for all of this process.
-var narrow sync.Map
+// blackHoles maps each address to the time when it was last found behind a black hole. It is global
+// because all clients in a process share the same path.
+var blackHoles sync.Map
 
-// dialSecure makes a TLS connection, with small segments if large ones do not arrive.
-func dialSecure(ctx context.Context, addr string, conf *tls.Config) (net.Conn, error) {
-	if at, ok := narrow.Load(addr); ok && time.Since(at.(time.Time)) < narrowFor {
-		return dialNarrow(ctx, addr, conf)
+// dialTLS opens a TLS connection, and falls back to a small MSS if large segments are lost.
+func dialTLS(ctx context.Context, addr string, conf *tls.Config) (net.Conn, error) {
+	if at, ok := blackHoles.Load(addr); ok && time.Since(at.(time.Time)) < blackHoleTTL {
+		return dialSmallMSS(ctx, addr, conf)
 	}
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	soon, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	patience := handshakeTakes
+	shortCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timeout := handshakeTimeout
 	if end, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(end)/2)
+		timeout = min(timeout, time.Until(end)/2)
 	}
-	look := time.AfterFunc(patience, func() {
-		if swallows(nc) {
-			giveUp()
+	timer := time.AfterFunc(timeout, func() {
+		if losesSegments(nc) {
+			cancel()
 		}
 	})
-	defer look.Stop()
-	tc, err := secure(soon, nc, addr, conf)
-	if err == nil || soon.Err() == nil || ctx.Err() != nil {
+	defer timer.Stop()
+	tc, err := clientTLS(shortCtx, nc, addr, conf)
+	if err == nil || shortCtx.Err() == nil || ctx.Err() != nil {
 		return tc, err
 	}
-	if tc, err = dialNarrow(ctx, addr, conf); err == nil {
-		narrow.Store(addr, time.Now())
+	if tc, err = dialSmallMSS(ctx, addr, conf); err == nil {
+		blackHoles.Store(addr, time.Now())
 	}
 	return tc, err
 }
 
-func dialNarrow(ctx context.Context, addr string, conf *tls.Config) (net.Conn, error) {
+func dialSmallMSS(ctx context.Context, addr string, conf *tls.Config) (net.Conn, error) {
 	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
-		if ctl := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, narrowSegment) }); ctl != nil {
+		if ctl := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, smallMSS) }); ctl != nil {
 			return ctl
 		}
 		return err
@@ -70,12 +73,12 @@ func dialNarrow(ctx context.Context, addr string, conf *tls.Config) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	return secure(ctx, nc, addr, conf)
+	return clientTLS(ctx, nc, addr, conf)
 }
 
-// swallows tells whether segments seem to be lost for good on a connection, to there or from there: what was written is not acknowledged, or something
-// came and what was before it did not.
-func swallows(nc net.Conn) bool {
+// losesSegments reports whether a connection seems to lose segments persistently, in either
+// direction: sent data is not acknowledged, or data has arrived out of order.
+func losesSegments(nc net.Conn) bool {
 	info := tcpInfo(nc)
 	return info != nil && (info.Notsent_bytes > 0 || info.Unacked > 0 && info.Total_retrans > 0 || info.Rcv_ooopack > 0)
 }

@@ -14,12 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isSocket tells a unix socket's path from host:port.
+// isSocket reports whether addr is the path of a unix socket rather than host:port.
 func isSocket(addr string) bool { return strings.ContainsRune(addr, '/') }
 
-// Listen listens at an address: host:port, or a unix socket's path, which contains a slash. The
-// socket has mode 0600 from its first moment; one left behind by a dead process is replaced. With conf, which may be nil,
-// the connections are TLS (conf says whether a client needs a certificate). Closing the listener removes the socket.
+// Listen listens on addr, which is either host:port or, if it contains a slash, the path of a unix
+// socket. The socket is created with mode 0600, replaces a stale one left by a dead process, and is
+// removed when the listener is closed. If conf is not nil, connections use TLS, and conf decides
+// whether clients need a certificate.
 func Listen(addr string, conf *tls.Config) (net.Listener, error) {
 	l, err := listen(addr)
 	if err == nil && conf != nil {
@@ -37,7 +38,7 @@ func listen(addr string) (net.Listener, error) {
 		return l, err
 	}
 	if nc, dialErr := dialUnix(context.Background(), addr); dialErr == nil {
-		_ = nc.Close() // somebody answers: it is in use
+		_ = nc.Close() // the socket is in use
 		return nil, err
 	} else if !errors.Is(dialErr, syscall.ECONNREFUSED) {
 		return nil, err
@@ -51,7 +52,7 @@ func listen(addr string) (net.Listener, error) {
 func listenUnix(path string) (net.Listener, error) {
 	conf := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
 		var modeErr error
-		// The mode of the socket's inode before bind becomes the file's.
+		// bind creates the file with the mode of the socket's inode.
 		if err := raw.Control(func(fd uintptr) { modeErr = unix.Fchmod(int(fd), 0o600) }); err != nil {
 			return err
 		}
@@ -65,7 +66,7 @@ func listenUnix(path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.(*net.UnixListener).SetUnlinkOnClose(false) // its path may be a short one
+	l.(*net.UnixListener).SetUnlinkOnClose(false) // it may know only the temporary short path
 	return &unixListener{Listener: l, path: path}, nil
 }
 
@@ -77,14 +78,15 @@ type unixListener struct {
 }
 
 func (l *unixListener) Close() error {
-	l.once.Do(func() { _ = unix.Unlink(l.path) }) // one that stays is replaced by the next Listen
+	// if this fails, the next Listen replaces the socket
+	l.once.Do(func() { _ = unix.Unlink(l.path) })
 	return l.Listener.Close()
 }
 
-// Addr tells the path that was asked for.
+// Addr returns the path that was passed to Listen.
 func (l *unixListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
-// withShortPath calls f with a path of the socket that fits a socket address, which has 107 bytes at most.
+// withShortPath calls f with an equivalent of path that fits the 107 bytes of a socket address.
 func withShortPath(path string, f func(string) error) error {
 	if len(path) <= 107 {
 		return f(path)
@@ -106,8 +108,8 @@ func dialUnix(ctx context.Context, path string) (nc net.Conn, err error) {
 	return nc, err
 }
 
-// NetDialer dials addresses as Listen has them, with TLS if conf is not nil. Without conf.ServerName
-// the host of the address is the name that the server's certificate must have.
+// NetDialer returns a Dialer for the addresses that Listen accepts, with TLS if conf is not nil. If
+// conf.ServerName is empty, the server's certificate must match the host in the address.
 func NetDialer(conf *tls.Config) Dialer {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		if isSocket(addr) {
@@ -115,43 +117,44 @@ func NetDialer(conf *tls.Config) Dialer {
 			if err != nil || conf == nil {
 				return nc, err
 			}
-			return secure(ctx, nc, addr, conf)
+			return clientTLS(ctx, nc, addr, conf)
 		}
 		if conf == nil {
 			var d net.Dialer
 			return d.DialContext(ctx, "tcp", addr)
 		}
-		return dialSecure(ctx, addr, conf)
+		return dialTLS(ctx, addr, conf)
 	}
 }
 
-// secure begins TLS on a connection, or closes it.
-func secure(ctx context.Context, nc net.Conn, addr string, conf *tls.Config) (net.Conn, error) {
+// clientTLS performs the TLS handshake on nc, and closes nc if it fails.
+func clientTLS(ctx context.Context, nc net.Conn, addr string, conf *tls.Config) (net.Conn, error) {
 	if conf.ServerName == "" && !conf.InsecureSkipVerify {
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {
-			host = "localhost" // a socket's path
+			host = "localhost" // addr is a socket path
 		}
 		conf = conf.Clone()
 		conf.ServerName = host
 	}
 	tc := tls.Client(nc, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
-		_ = nc.Close() // err says more
+		_ = nc.Close() // err is the more useful error
 		return nil, err
 	}
 	return tc, nil
 }
 
-// carried is how many bytes the machine at the other end of a connection has taken and sent, as the kernel knows; 0 if it is no TCP.
-func carried(nc net.Conn) (bytes uint64) {
+// tcpBytes returns the bytes that the peer has acknowledged plus those received from it, according
+// to the kernel. It returns 0 if nc is not TCP.
+func tcpBytes(nc net.Conn) (bytes uint64) {
 	if info := tcpInfo(nc); info != nil {
 		bytes = info.Bytes_acked + info.Bytes_received
 	}
 	return bytes
 }
 
-// tcpInfo is what the kernel knows of a connection; nil if it is no TCP, or closed.
+// tcpInfo returns the kernel's TCP_INFO for nc, or nil if nc is not TCP or is closed.
 func tcpInfo(nc net.Conn) (info *unix.TCPInfo) {
 	if over, ok := nc.(*tls.Conn); ok {
 		nc = over.NetConn()
@@ -164,7 +167,7 @@ func tcpInfo(nc net.Conn) (info *unix.TCPInfo) {
 	if err != nil {
 		return nil
 	}
-	_ = raw.Control(func(fd uintptr) { // an error leaves nil
+	_ = raw.Control(func(fd uintptr) { // on error, info stays nil
 		if i, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			info = i
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// roleEnv makes the test binary a server: "meta DIR" or "chunk DIR".
+// roleEnv turns the test binary into a server: "meta DIR" or "chunk DIR".
 const roleEnv = "WAKEFS_WIRE_TEST_ROLE"
 
 func TestMain(m *testing.M) {
@@ -84,15 +84,15 @@ func (c *child) start() error {
 	return c.cmd.Start()
 }
 
-// kill is kill -9.
+// kill sends SIGKILL and waits for the process.
 func (c *child) kill() {
-	_ = c.cmd.Process.Kill() // it may be dead
-	_ = c.cmd.Wait()         // that it was killed is no error
+	_ = c.cmd.Process.Kill() // it may already be dead
+	_ = c.cmd.Wait()         // reports the kill, which is expected
 }
 
-// TestProcesses has metadata and chunks in processes of their own, kills each, and goes on after it
-// was started again: with the same session, and with nothing lost that was accepted.
-func TestProcesses(t *testing.T) {
+// TestServerProcessRestart runs metadata and chunk servers in separate processes, and kills and
+// restarts each. The client must continue with the same session and lose no accepted Tx.
+func TestServerProcessRestart(t *testing.T) {
 	dirM, dirC := t.TempDir(), t.TempDir()
 	metaProc, chunkProc := startChild(t, "meta", dirM), startChild(t, "chunk", dirC)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -136,7 +136,7 @@ func TestProcesses(t *testing.T) {
 	}
 	started := make(chan error, 1)
 	go func() { started <- errors.Join(metaProc.start(), chunkProc.start()) }()
-	make20("after") // tries until there is a server again
+	make20("after") // retries until the server is back
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}

@@ -13,32 +13,34 @@ import (
 )
 
 const (
-	// maxSpan bounds how far the newest Seq may be ahead of the oldest Tx that may have to be proposed
-	// again: well within any service's dedup window.
+	// maxSpan limits how far the newest Seq may be ahead of the oldest unconfirmed Tx. It is well
+	// within any service's deduplication window.
 	maxSpan = 512
-	// settleAt is how many accepted Txs, or settleBytes how many bytes of them, start a Sync in the background.
-	settleAt    = 128
-	settleBytes = 1 << 20
-	// maxOwed is how many bytes of accepted Txs make a Propose wait for it.
-	maxOwed = 8 << 20
+	// A background Sync starts when confirmTxs accepted Txs, or confirmBytes bytes of them, are
+	// unconfirmed.
+	confirmTxs   = 128
+	confirmBytes = 1 << 20
+	// maxUnconfirmedBytes is the size of unconfirmed Txs at which Propose waits for a Sync.
+	maxUnconfirmedBytes = 8 << 20
 )
 
-// metaSession is an fs.Meta over the wire. This file has its Txs.
+// metaSession is a remote fs.Meta. This file has its write path: proposing, confirming and
+// replaying Txs.
 type metaSession struct {
 	c      *MetaClient
 	id     fs.SessionID
 	name   string
-	token  []byte // proves that the session is ours; immutable
-	prefix []byte // as every message begins; immutable
+	token  []byte // proves ownership of the session; immutable
+	prefix []byte // starts every message; immutable
 
-	blocks blocks
-	views  atomic.Uint64 // the number of the last Speculation
+	ids   idPool
+	views atomic.Uint64 // view number of the last Speculation
 
 	mu          sync.Mutex
-	seq         fs.Seq // the last one given
+	seq         fs.Seq // the last Seq assigned
 	unconfirmed replay.Queue[replayResult]
-	settling    bool  // a Sync runs in the background
-	lost        error // an accepted Tx failed when it was proposed again; until Sync tells
+	confirming  bool  // a background Sync is running
+	lost        error // why an accepted Tx failed on replay; cleared when Sync reports it
 }
 
 // pendingTx is a Tx that may have to be replayed. It is guarded by metaSession.mu.
@@ -60,7 +62,7 @@ func (s *metaSession) newCall(op string, m method) *call {
 	return cl
 }
 
-// retryable tells that the same Tx may yet succeed.
+// retryable reports whether proposing the same Tx again may succeed.
 func retryable(err error) bool {
 	switch fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindNotLeader:
@@ -69,7 +71,7 @@ func retryable(err error) bool {
 	return false
 }
 
-// uncertain tells that the Tx may have been applied, or may still be.
+// uncertain reports whether the Tx may have been applied, or may still be.
 func uncertain(err error) bool {
 	switch fs.KindOf(err) {
 	case fs.KindTimeout, fs.KindCanceled, fs.KindInterrupted:
@@ -78,7 +80,7 @@ func uncertain(err error) bool {
 	return retryable(err)
 }
 
-// leaderOf is the address that a KindNotLeader error names, however deep it is in another.
+// leaderOf returns the leader's address from a KindNotLeader error anywhere in err's chain, or "".
 func leaderOf(err error) string {
 	for {
 		e, ok := errors.AsType[*fs.Error](err)
@@ -92,8 +94,9 @@ func leaderOf(err error) string {
 	}
 }
 
-// Propose implements fs.Meta. It tries until ctx ends, over new connections as it must; KindUnavailable comes
-// only from a closed client, KindStale only if the Tx surely was not applied.
+// Propose implements fs.Meta. It retries, reconnecting as needed, until ctx ends. It returns
+// KindUnavailable only if the client is closed, and KindStale only if the Tx was definitely not
+// applied.
 func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	const op = "propose"
 	if err := s.makeRoom(ctx); err != nil {
@@ -103,11 +106,12 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 		return fs.Result{}, contextError(op, ctx)
 	}
 	assigned := tx.Seq == 0
-	o := s.owe(tx)
+	o := s.track(tx)
 	pause := s.c.opts.Backoff
-	for doubt := false; ; doubt = true {
+	for retried := false; ; retried = true {
 		res, err := s.try(ctx, o, wait)
-		if doubt && fs.KindOf(err) == fs.KindStale { // an earlier try may have been applied before the session ended
+		// an earlier attempt may have been applied before the session ended
+		if retried && fs.KindOf(err) == fs.KindStale {
 			err = fs.E(op, fs.KindTimeout, "", err)
 		}
 		switch {
@@ -130,7 +134,7 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	}
 }
 
-// try proposes the Tx once, unless that was answered while a new connection was made.
+// try proposes the Tx once, unless a replay during reconnection has already produced its result.
 func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.Result, error) {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
@@ -149,32 +153,34 @@ func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.R
 	if err == nil {
 		cl.keep()
 		res.Decode(&cl.d)
-		return res, cl.decoded()
+		return res, cl.decodeErr()
 	}
 	if cc != nil && !cl.broken {
-		s.lostTouch(cc, err)
+		s.reconnectAfter(cc, err)
 	}
-	return res, s.heard(err)
+	return res, s.checkStale(err)
 }
 
-// heard takes note of an answer: what is owed to a session that has ended is not proposed again.
-func (s *metaSession) heard(err error) error {
+// checkStale unregisters the session if err says that it has ended, so that its Txs are not
+// replayed. It returns err.
+func (s *metaSession) checkStale(err error) error {
 	if fs.KindOf(err) == fs.KindStale {
 		s.c.forget(s)
 	}
 	return err
 }
 
-// lostTouch starts anew with a service that may have lost what it accepted.
-func (s *metaSession) lostTouch(cc *clientConn, err error) {
+// reconnectAfter abandons the connection if err suggests that the service may have lost accepted
+// Txs.
+func (s *metaSession) reconnectAfter(cc *clientConn, err error) {
 	switch fs.KindOf(err) {
 	case fs.KindNotLeader, fs.KindUnavailable:
-		s.c.main.leave(cc, leaderOf(err))
+		s.c.main.abandon(cc, leaderOf(err))
 	}
 }
 
-// owe gives the Tx a Seq, if it has none, and keeps it.
-func (s *metaSession) owe(tx *fs.Tx) *pendingTx {
+// track assigns the Tx a Seq if it has none, and adds it to the unconfirmed queue.
+func (s *metaSession) track(tx *fs.Tx) *pendingTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if tx.Session = s.id; tx.Seq == 0 {
@@ -186,7 +192,7 @@ func (s *metaSession) owe(tx *fs.Tx) *pendingTx {
 	return o
 }
 
-// ack takes note that the caller was told of the Tx's success.
+// ack records that the Tx's success is being returned to the caller.
 func (s *metaSession) ack(o *pendingTx, wait fs.Wait) {
 	if wait == fs.Committed {
 		s.drop(o)
@@ -195,22 +201,23 @@ func (s *metaSession) ack(o *pendingTx, wait fs.Wait) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unconfirmed.Accept(o)
-	if o.State.done && o.State.err != nil { // proposed again and refused between the answer and now
+	// it was replayed and rejected since the response arrived
+	if o.State.done && o.State.err != nil {
 		s.loseLocked(o, o.State.err)
 		return
 	}
-	if n, bytes := s.unconfirmed.Accepted(); !s.settling && (n >= settleAt || bytes >= settleBytes) {
-		s.settling = true
-		go s.settleInBackground()
+	if n, bytes := s.unconfirmed.Accepted(); !s.confirming && (n >= confirmTxs || bytes >= confirmBytes) {
+		s.confirming = true
+		go s.confirmInBackground()
 	}
 }
 
-func (s *metaSession) settleInBackground() {
+func (s *metaSession) confirmInBackground() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_ = s.settle(ctx) // an error leaves them owed: Sync, or a Propose that needs room, meets it again
+	_ = s.confirm(ctx) // on error the Txs stay unconfirmed; Sync or a blocked Propose tries again
 	s.mu.Lock()
-	s.settling = false
+	s.confirming = false
 	s.mu.Unlock()
 }
 
@@ -220,7 +227,7 @@ func (s *metaSession) drop(o *pendingTx) {
 	s.mu.Unlock()
 }
 
-// makeRoom waits while too much is owed.
+// makeRoom waits while too many Txs are unconfirmed.
 func (s *metaSession) makeRoom(ctx context.Context) error {
 	pause := s.c.opts.Backoff
 	for {
@@ -229,15 +236,15 @@ func (s *metaSession) makeRoom(ctx context.Context) error {
 		_, bytes := s.unconfirmed.Accepted()
 		far := len(list) > 0 && s.seq-list[0].Seq >= maxSpan
 		inFlight := far && !list[0].Accepted()
-		full := far || bytes >= maxOwed
+		full := far || bytes >= maxUnconfirmedBytes
 		s.mu.Unlock()
 		switch {
-		case inFlight: // its caller is trying
+		case inFlight: // the oldest Tx is still being proposed by its caller
 			if backOff(ctx, &pause, s.c.opts.MaxBackoff) != nil {
 				return contextError("propose", ctx)
 			}
 		case full:
-			return s.settle(ctx)
+			return s.confirm(ctx)
 		default:
 			return nil
 		}
@@ -246,7 +253,7 @@ func (s *metaSession) makeRoom(ctx context.Context) error {
 
 // Sync implements fs.Meta.
 func (s *metaSession) Sync(ctx context.Context) error {
-	err := s.settle(ctx)
+	err := s.confirm(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lost != nil {
@@ -255,8 +262,9 @@ func (s *metaSession) Sync(ctx context.Context) error {
 	return err
 }
 
-// settle returns when all that was accepted is committed, proposing it again as it must, until ctx ends.
-func (s *metaSession) settle(ctx context.Context) error {
+// confirm waits until all accepted Txs are committed, replaying them if necessary, or until ctx
+// ends.
+func (s *metaSession) confirm(ctx context.Context) error {
 	pause := s.c.opts.Backoff
 	for {
 		s.mu.Lock()
@@ -266,7 +274,7 @@ func (s *metaSession) settle(ctx context.Context) error {
 		if err == nil {
 			var broken bool
 			if broken, err = s.syncOn(ctx, cc); err != nil && !broken {
-				s.lostTouch(cc, err)
+				s.reconnectAfter(cc, err)
 			}
 		}
 		if err == nil {
@@ -284,29 +292,29 @@ func (s *metaSession) settle(ctx context.Context) error {
 	}
 }
 
-// replay proposes again all that is owed, in order, on a new connection. An error means that the
-// connection is of no use.
+// replay proposes all unconfirmed Txs again, in order, on a new connection. After an error the
+// connection must be discarded.
 func (s *metaSession) replay(ctx context.Context, cc *clientConn) error {
-	told, err := s.replayOnce(ctx, cc)
-	if told { // of a loss before this connection: now all is known to be proposed after it
+	sawLoss, err := s.replayOnce(ctx, cc)
+	if sawLoss { // that loss predates this connection; a second pass is certain to come after it
 		_, err = s.replayOnce(ctx, cc)
 	}
 	return err
 }
 
-// replayOnce is replay; told says that the service told of a loss.
-func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (told bool, err error) {
+// replayOnce is one pass of replay. sawLoss is set if the service reported a loss.
+func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (sawLoss bool, err error) {
 	s.mu.Lock()
 	list := slices.Clone(s.unconfirmed.Entries())
 	s.mu.Unlock()
 	for len(list) > 0 {
-		// Settled in steps: connections that break soon still get ahead.
-		step := list[:min(len(list), replayStep)]
+		// Confirm in batches, so that even short-lived connections make progress.
+		step := list[:min(len(list), replayBatch)]
 		list = list[len(step):]
 		accepted := false
 		for _, o := range step {
-			owed, acked := s.standing(o)
-			if !owed {
+			unconfirmed, acked := s.txState(o)
+			if !unconfirmed {
 				continue
 			}
 			if err := s.replayOne(ctx, cc, o); err != nil {
@@ -328,15 +336,16 @@ func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (told bool
 	return false, nil
 }
 
-// standing tells whether the Tx is owed still (else its caller gave up, or one before it is lost), and whether it was accepted.
-func (s *metaSession) standing(o *pendingTx) (owed, acked bool) {
+// txState reports whether the Tx is still unconfirmed, and whether it was accepted. A Tx leaves the
+// queue early if its caller gives up or an earlier Tx is lost.
+func (s *metaSession) txState(o *pendingTx) (unconfirmed, acked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Contains(s.unconfirmed.Entries(), o), o.Accepted()
 }
 
-// replayStep is how many Txs are proposed again before a Sync.
-const replayStep = 16
+// replayBatch is how many Txs are replayed between Syncs.
+const replayBatch = 16
 
 func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingTx) error {
 	cl := s.newCall("propose", mPropose)
@@ -347,7 +356,7 @@ func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingT
 	if err == nil {
 		cl.keep()
 		res.Decode(&cl.d)
-		err = cl.decoded()
+		err = cl.decodeErr()
 	}
 	if err != nil && uncertain(err) {
 		return err
@@ -356,15 +365,15 @@ func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingT
 	return nil
 }
 
-// syncOn makes a Sync on a connection; broken says that the error is the connection's.
+// syncOn calls Sync on cc. broken reports whether err is a connection error.
 func (s *metaSession) syncOn(ctx context.Context, cc *clientConn) (broken bool, err error) {
 	cl := s.newCall("sync", mSync)
 	defer cl.free()
-	err = s.heard(cc.do(ctx, cl))
+	err = s.checkStale(cc.do(ctx, cl))
 	return cl.broken, err
 }
 
-// loseLocked gives up an accepted Tx, and all accepted after it, as a lost log would.
+// loseLocked drops an accepted Tx and all that were accepted after it, as a truncated log would.
 func (s *metaSession) loseLocked(o *pendingTx, err error) {
 	if s.lost == nil {
 		s.lost = err
@@ -372,8 +381,8 @@ func (s *metaSession) loseLocked(o *pendingTx, err error) {
 	s.unconfirmed.RemoveFunc(func(x *pendingTx) bool { return x.Accepted() && x.Seq >= o.Seq })
 }
 
-// replayed takes note of the answer to a Tx that was proposed again. One whose caller waits gets it; one that was
-// accepted and fails now is lost.
+// replayed records the response to a replayed Tx. If its caller is still waiting, the caller gets
+// the response. If it was already accepted and now fails, it is lost.
 func (s *metaSession) replayed(o *pendingTx, res fs.Result, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,12 +10,14 @@ import (
 	"time"
 )
 
-// RaftLayer carries the connections on which the members of the metadata service agree with each other. They are of a class of
-// their own: after the preamble what is on them is the members' business, not frames. It is a net.Listener whose connections a Server
-// hands over (ServeRaft); Dial makes one to another member. So raft needs no port of its own, and what protects the others protects it.
+// RaftLayer carries the raft connections between the members of the metadata service. They have
+// their own class, and after the preamble they carry raft's protocol instead of frames. RaftLayer
+// is a net.Listener that a Server feeds (see ServeRaft), and Dial connects to another member. Raft
+// thus needs no port of its own, and gets the same TLS and authentication as all other traffic.
 //
-// A connection never waits for long for a peer that is frozen or cut off, and has all the time it needs for one that is only slow: while bytes go
-// on flowing nothing ends it. Deadlines that are set on it count for nothing. Safe for concurrent use.
+// The connections use progress-based timeouts and ignore deadlines that are set on them. A frozen
+// or partitioned peer is detected quickly, but a slow one is never cut off while bytes keep
+// flowing. RaftLayer is safe for concurrent use.
 type RaftLayer struct {
 	dial Dialer
 	addr string
@@ -26,18 +28,20 @@ type RaftLayer struct {
 }
 
 const (
-	// raftPatience is how long a member may be silent that owes an answer, or takes nothing more. It has to sync its disk meanwhile.
-	raftPatience = 3 * time.Second
-	// raftPiece is what a slow line carries in that time, in bytes: so much longer an answer may take for each that was sent before.
-	raftPiece = 256 << 10
+	// raftTimeout is how long a member may delay a response or stop reading. It has to cover an
+	// fsync.
+	raftTimeout = 3 * time.Second
+	// raftChunk is how many bytes a slow link carries in raftTimeout. The timeout for a response
+	// grows by raftTimeout for each raftChunk sent before it.
+	raftChunk = 256 << 10
 )
 
-// NewRaftLayer makes a layer for the member whom the others reach at an address.
+// NewRaftLayer returns the layer for a member that the others reach at addr.
 func NewRaftLayer(dial Dialer, addr string) *RaftLayer {
 	return &RaftLayer{dial: dial, addr: addr, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// Addr implements net.Listener: it is the address by which the others reach this member.
+// Addr implements net.Listener. It returns this member's advertised address.
 func (l *RaftLayer) Addr() net.Addr { return raftAddr(l.addr) }
 
 type raftAddr string
@@ -56,7 +60,8 @@ func (l *RaftLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener: other members' connections are refused from now on. Those that there are stay.
+// Close implements net.Listener. New connections from other members are refused; existing ones stay
+// open.
 func (l *RaftLayer) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
@@ -68,27 +73,27 @@ func (l *RaftLayer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := greet(ctx, nc, nc, Raft); err != nil {
-		_ = nc.Close() // err says more
+	if err := sendPreamble(ctx, nc, nc, Raft); err != nil {
+		_ = nc.Close() // err is the more useful error
 		return nil, err
 	}
-	return &raftConn{Conn: nc, asks: true}, nil
+	return &raftConn{Conn: nc, dialed: true}, nil
 }
 
-// ServeRaft gives the connections of other members to a layer. Only an Owner is a member.
+// ServeRaft passes incoming raft connections to l. Only peers with the role Owner may open them.
 func (s *Server) ServeRaft(l *RaftLayer) {
 	s.raft = l
 	s.classes[Raft] = true
 }
 
-// serveRaft hands a connection over and returns when it has ended.
+// serveRaft passes the connection to the RaftLayer and waits until it is closed.
 func (c *serverConn) serveRaft() {
 	rc := &raftConn{Conn: c.nc, role: c.role, ended: make(chan struct{})}
 	c.mu.Lock()
 	c.raft = rc
 	over := c.draining || c.err != nil
 	c.mu.Unlock()
-	if over || c.rd.Buffered() > 0 { // nobody speaks before the answer to his preamble
+	if over || c.rd.Buffered() > 0 { // a client must wait for the response to its preamble
 		_ = rc.Close()
 		return
 	}
@@ -101,23 +106,23 @@ func (c *serverConn) serveRaft() {
 	}
 }
 
-// raftConn is a connection between members, with deadlines of its own.
+// raftConn is a raft connection that manages its own deadlines.
 type raftConn struct {
 	net.Conn
-	asks bool         // this side asks: whenever it reads, an answer is due
-	sent atomic.Int64 // bytes since the last one that was read
+	dialed bool         // this side sends the requests, so every read awaits a response
+	sent   atomic.Int64 // bytes written since the last read
 
-	role  func() Role // of the peer; nil: this side has dialed
+	role  func() Role // the peer's role; nil on the dialing side
 	once  sync.Once
-	ended chan struct{} // closed by Close; nil: nobody waits for it
+	ended chan struct{} // closed by Close; nil on the dialing side
 }
 
-var errNoMember = errors.New("the peer is no member of the metadata service any more")
+var errNoMember = errors.New("the peer is no longer a member of the metadata service")
 
 // Read implements net.Conn.
 func (c *raftConn) Read(p []byte) (int, error) {
-	if c.asks {
-		due := raftPatience * time.Duration(1+c.sent.Load()/raftPiece)
+	if c.dialed {
+		due := raftTimeout * time.Duration(1+c.sent.Load()/raftChunk)
 		if err := c.Conn.SetReadDeadline(time.Now().Add(due)); err != nil {
 			return 0, err
 		}
@@ -136,10 +141,10 @@ func (c *raftConn) Read(p []byte) (int, error) {
 func (c *raftConn) Write(p []byte) (int, error) {
 	done := 0
 	for done < len(p) {
-		if err := c.Conn.SetWriteDeadline(time.Now().Add(raftPatience)); err != nil {
+		if err := c.Conn.SetWriteDeadline(time.Now().Add(raftTimeout)); err != nil {
 			return done, err
 		}
-		n, err := c.Conn.Write(p[done:min(done+raftPiece, len(p))])
+		n, err := c.Conn.Write(p[done:min(done+raftChunk, len(p))])
 		done += n
 		c.sent.Add(int64(n))
 		if err != nil {
@@ -167,14 +172,14 @@ func (c *raftConn) Close() error {
 	return err
 }
 
-// greet sends the preamble on a new connection and reads the answer, which comes through rd.
-func greet(ctx context.Context, nc net.Conn, rd io.Reader, class Class) error {
+// sendPreamble sends the preamble on a new connection and reads the response from rd.
+func sendPreamble(ctx context.Context, nc net.Conn, rd io.Reader, class Class) error {
 	if t, ok := ctx.Deadline(); ok {
 		if err := nc.SetDeadline(t); err != nil {
 			return err
 		}
 	}
-	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // ends the reading below
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // interrupts the read below
 	defer stop()
 	b := preamble{version: version, class: class}.bytes()
 	if _, err := nc.Write(b[:]); err != nil {

@@ -18,7 +18,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// memberEnv makes the test binary a node that serves metadata with others: "DIR I ADDR ADDR …", of which it is the I-th.
+// memberEnv turns the test binary into a raft member: "DIR I ADDR ADDR …", where I is the index of
+// its own address.
 const memberEnv = "WAKEFS_WIRE_TEST_MEMBER"
 
 func init() {
@@ -57,31 +58,31 @@ func runMember(args []string) error {
 	return s.Serve(l)
 }
 
-// team is three such processes.
-type team struct {
+// processCluster is three such processes.
+type processCluster struct {
 	t     *testing.T
 	dir   string
 	addrs []string
 	procs []*exec.Cmd
 }
 
-func startTeam(t *testing.T) *team {
-	m := &team{t: t, dir: t.TempDir(), procs: make([]*exec.Cmd, 3)}
+func startTeam(t *testing.T) *processCluster {
+	m := &processCluster{t: t, dir: t.TempDir(), procs: make([]*exec.Cmd, 3)}
 	for range m.procs {
 		m.addrs = append(m.addrs, testkit.Addr(t))
 	}
 	t.Cleanup(func() {
 		for _, p := range m.procs {
 			if p != nil {
-				_ = p.Process.Kill() // it may be dead
-				_ = p.Wait()         // that it was killed is no error
+				_ = p.Process.Kill() // it may already be dead
+				_ = p.Wait()         // reports the kill, which is expected
 			}
 		}
 	})
 	return m
 }
 
-func (m *team) start(i int) {
+func (m *processCluster) start(i int) {
 	m.t.Helper()
 	p := exec.Command(os.Args[0])
 	p.Env = append(os.Environ(), memberEnv+"="+strings.Join(append([]string{filepath.Join(m.dir, fmt.Sprint(i)), fmt.Sprint(i)}, m.addrs...), " "))
@@ -92,8 +93,8 @@ func (m *team) start(i int) {
 	m.procs[i] = p
 }
 
-// leader waits for a leader of three voters who all answer.
-func (m *team) leader(ctx context.Context) (lead int) {
+// leader waits until there is a leader and all three voters respond.
+func (m *processCluster) leader(ctx context.Context) (lead int) {
 	m.t.Helper()
 	testkit.Eventually(m.t, "a leader of three", func() error {
 		var last error
@@ -124,7 +125,8 @@ func (m *team) leader(ctx context.Context) (lead int) {
 	return lead
 }
 
-// TestLeaderLost kills and freezes the process that leads while a client writes: it goes on with the same session, and every file is there once.
+// TestLeaderLost kills and freezes the leader's process while a client writes. The client must
+// continue with the same session, and create every file exactly once.
 func TestLeaderLost(t *testing.T) {
 	m := startTeam(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
@@ -160,7 +162,7 @@ func TestLeaderLost(t *testing.T) {
 		}
 		start := time.Now()
 		create(fs.Committed)
-		t.Logf("n%d led and got %v: the next commit took %v", lead, how, time.Since(start))
+		t.Logf("leader n%d got signal %v: the next commit took %v", lead, how, time.Since(start))
 		if how == syscall.SIGSTOP {
 			if err := m.procs[lead].Process.Signal(syscall.SIGCONT); err != nil {
 				t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// rolePeer is a connection whose other side has a role.
+// rolePeer is a connection whose peer has a role.
 type rolePeer struct {
 	net.Conn
 	role func() Role
@@ -31,7 +31,8 @@ func (l *roleListener) Accept() (net.Conn, error) {
 	return rolePeer{nc, l.role}, err
 }
 
-// TestRaftLayer: members talk on the listeners that serve everything else, in memory, over a socket and with certificates.
+// TestRaftLayer checks that raft shares the listeners of the other services: in memory, on a socket
+// and with TLS.
 func TestRaftLayer(t *testing.T) {
 	server, client := testTLS(t, true)
 	m := NewMemory()
@@ -74,14 +75,14 @@ func TestRaftLayer(t *testing.T) {
 		wantRead(t, there, "stored")
 		admin := NewAdmin(quick(c.dial), addr)
 		if b, err := admin.Call(testContext(t), "echo", []byte("x")); err != nil || string(b) != "x" {
-			t.Errorf("beside raft: %q, %v", b, err)
+			t.Errorf("an admin call on raft's listener: %q, %v", b, err)
 		}
 		admin.Close()
 		if err := here.Close(); err != nil {
 			t.Error(err)
 		}
 		if _, err := there.Read(make([]byte, 1)); err == nil {
-			t.Error("the other side is still there")
+			t.Error("the other side is still open")
 		}
 		if err := layer.Close(); err != nil {
 			t.Error(err)
@@ -92,7 +93,8 @@ func TestRaftLayer(t *testing.T) {
 	}
 }
 
-// TestRaftRole: only a node of the cluster is a member, and only as long as it is one.
+// TestRaftRole checks that only a node of the cluster may use a raft connection, and only until it
+// is revoked.
 func TestRaftRole(t *testing.T) {
 	m := NewMemory()
 	var role atomic.Uint32
@@ -123,12 +125,12 @@ func TestRaftRole(t *testing.T) {
 	role.Store(uint32(Revoked))
 	mustWrite(t, there, "y")
 	if n, err := here.Read(make([]byte, 1)); err == nil || n > 0 {
-		t.Errorf("read %d bytes of a member that was shut out, %v", n, err)
+		t.Errorf("read %d bytes from a revoked member, %v", n, err)
 	}
 }
 
-// TestRaftPatience: who is cut off holds nobody for long, and who is slow gets his time.
-func TestRaftPatience(t *testing.T) {
+// TestRaftTimeouts checks that a partitioned peer times out quickly, and that a slow one does not.
+func TestRaftTimeouts(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateRaftPatience)
 }
@@ -153,7 +155,7 @@ func simulateRaftPatience(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer here.Close()
-	// Slower than raft's own deadline, which counts for nothing.
+	// Deadlines that raft sets are ignored.
 	if err := there.SetDeadline(time.Now().Add(-time.Hour)); err != nil {
 		t.Fatal(err)
 	}
@@ -181,12 +183,12 @@ func simulateRaftPatience(t *testing.T) {
 	for range 2 {
 		var ne net.Error
 		if err := <-ended; !errors.As(err, &ne) || !ne.Timeout() {
-			t.Errorf("of a peer that is cut off: %v", err)
+			t.Errorf("with a partitioned peer: %v", err)
 		}
 	}
 	ctx, cancel := context.WithTimeout(testContext(t), 20*time.Millisecond)
 	defer cancel()
 	if _, err := layer.Dial(ctx, "b"); err == nil {
-		t.Error("it connects to a peer that is cut off")
+		t.Error("connected to a partitioned peer")
 	}
 }

@@ -6,56 +6,58 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Role is what the other side of a connection may ask for.
+// Role determines which calls the peer of a connection is authorized to make.
 type Role uint8
 
 // The roles.
 const (
-	Owner    Role = iota // everything: whoever may open the node's socket
-	Mount                // what a mount does for its users: files, and nothing about nodes, functions or other mounts
-	Stranger             // to be let in (Admission), and nothing else
-	Revoked              // nothing any more
-	Unsure               // nothing now: the node cannot find out who it is
+	Owner    Role = iota // everything: a node, or a process that can open the node's socket
+	Mount                // file operations, but nothing about nodes, functions or other mounts
+	Stranger             // not admitted yet: only the Admission call
+	Revoked              // admission was revoked: nothing
+	Unsure               // the node cannot look up the peer at the moment: nothing for now
 )
 
-// Peer is what a connection may also be: then it says who is at its other side. It may change its mind, and is asked at each call. Who is at the
-// end of any other connection is an Owner.
+// Peer is an optional interface of a connection that reports its peer's role. The role may change,
+// so the server checks it for every call. The peer of any other connection is an Owner.
 type Peer interface{ Role() Role }
 
-// Admission is the name of the administration call by which a stranger is let in.
+// Admission is the name of the administration call that admits a new machine.
 const Admission = "admit"
 
-// Watching is the name of the administration call that tells what happens to files. A mount may see them all, so it may ask for that.
+// Watching is the name of the administration call that reports file events. A mount can see all
+// files anyway, so it may make this call.
 const Watching = "watch"
 
-// ofMounts are the calls of a mount. What it sends to Propose is looked at too, see mayPropose.
-var ofMounts = [methodEnd]bool{
+// mountMethods are the methods that a Mount may call. mayPropose further restricts its Txs.
+var mountMethods = [methodEnd]bool{
 	mOpenSession: true, mCloseSession: true, mPropose: true, mSync: true, mKeepAlive: true, mLock: true, mTestLock: true, mChanges: true, mRecalls: true, mLease: true,
 	mLookup: true, mGetAttr: true, mReadDir: true, mNames: true, mReadlink: true, mGetXattr: true, mListXattr: true, mExtents: true, mPath: true, mStatFS: true,
 	mClusterMap: true, mMetaStatus: true,
-	mShardPut: true, mShardGet: true, mShardStatus: true, // what it stored in vain the sweep deletes
+	// no delete: the sweep collects unreferenced shards
+	mShardPut: true, mShardGet: true, mShardStatus: true,
 }
 
-// may tells whether a role may make a call. r is the call, of which nothing was read yet.
+// may reports whether the role may make the request. Nothing must have been decoded from r yet.
 func (role Role) may(r *request) bool {
 	switch role {
 	case Owner:
 		return true
 	case Mount:
-		return ofMounts[r.head.method] || r.asks(Watching)
+		return mountMethods[r.head.method] || r.isAdminCall(Watching)
 	case Stranger:
-		return r.asks(Admission)
+		return r.isAdminCall(Admission)
 	}
 	return false
 }
 
-// asks tells whether a call is the administration call of that name.
-func (r *request) asks(name string) bool {
-	d := r.d // it is read once more
+// isAdminCall reports whether r is the named administration call.
+func (r *request) isAdminCall(name string) bool {
+	d := r.d // a copy: the handler decodes the name again
 	return r.head.method == mAdminCall && d.String() == name
 }
 
-// mayPropose tells whether a role may have a Tx applied.
+// mayPropose reports whether the role may propose tx.
 func (role Role) mayPropose(tx *fs.Tx) bool {
 	if role == Owner {
 		return true
@@ -77,22 +79,23 @@ func (c *serverConn) role() Role {
 	return c.peer.Role()
 }
 
-// refuse is the answer to what the role may not.
+// refuse returns the error for a call that the role may not make.
 func (role Role) refuse(op string) error {
 	switch role {
 	case Stranger:
-		return fs.Errorf(op, fs.KindPermission, "", "this machine was not let in; it needs a token")
+		return fs.Errorf(op, fs.KindPermission, "", "this machine has not been admitted; it needs a token")
 	case Revoked:
-		return fs.Errorf(op, fs.KindPermission, "", "this machine was shut out: its token was revoked")
+		return fs.Errorf(op, fs.KindPermission, "", "this machine no longer has access: its token was revoked")
 	}
 	if role == Unsure {
-		return fs.Errorf(op, fs.KindUnavailable, "", "the node cannot find out at the moment who was let in")
+		return fs.Errorf(op, fs.KindUnavailable, "",
+			"the node cannot read the list of admitted machines at the moment; try again")
 	}
-	return fs.Errorf(op, fs.KindPermission, "", "a mount may not ask the node for that")
+	return fs.Errorf(op, fs.KindPermission, "", "a mount is not authorized to make this request")
 }
 
-// The bounds of a stranger's connection.
+// Limits for the connection of a peer that is not admitted.
 const (
-	strangerTime  = 10 * time.Second
-	strangerFrame = 16 << 10 // bytes
+	unadmittedTimeout  = 10 * time.Second
+	unadmittedMaxFrame = 16 << 10 // bytes
 )

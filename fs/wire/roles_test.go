@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// lateKnown is a connection to somebody whom a node that has just started does not know yet.
+// lateKnown is a connection whose peer a starting node does not recognize yet.
 type lateKnown struct {
 	net.Conn
 	known atomic.Bool
@@ -26,12 +26,13 @@ func (c *lateKnown) Role() Role {
 	return Unsure
 }
 
-// TestKnownLate: who connects while a node starts keeps the connection when it knows him, and loses it otherwise.
-func TestKnownLate(t *testing.T) {
-	const patience = 200 * time.Millisecond
+// TestRoleResolvedLate checks that a peer that connects while a node starts keeps its connection if
+// the node then recognizes it, and loses it otherwise.
+func TestRoleResolvedLate(t *testing.T) {
+	const grace = 200 * time.Millisecond
 	for _, known := range []bool{true, false} {
 		run := func(t *testing.T) {
-			s := NewServer(ServerOptions{Stall: patience})
+			s := NewServer(ServerOptions{Stall: grace})
 			s.ServeShards(oneServer{1, newFakeStore()})
 			ours, theirs := net.Pipe()
 			peer := &lateKnown{Conn: theirs}
@@ -54,13 +55,13 @@ func TestKnownLate(t *testing.T) {
 			ask := func() fs.Kind { return fs.KindOf(store.Get(t.Context(), fs.ShardAddr{Stripe: 1}, 0, make([]byte, 1))) }
 			_ = ask() // connects
 			peer.known.Store(known)
-			time.Sleep(2 * patience)
+			time.Sleep(2 * grace)
 			want := fs.KindUnavailable
 			if known {
 				want = fs.KindNotFound // there is no such shard
 			}
 			if got := ask(); got != want {
-				t.Errorf("the answer is %v, want %v", got, want)
+				t.Errorf("got %v, want %v", got, want)
 			}
 		}
 		t.Run(fmt.Sprint(known), func(t *testing.T) { testkit.Simulate(t, run) })

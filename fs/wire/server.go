@@ -11,35 +11,36 @@ import (
 	"time"
 )
 
-// ServerOptions tune a Server. The zero value is good.
+// ServerOptions configure a Server. The zero value selects the defaults.
 type ServerOptions struct {
-	// MaxConns is the most connections at a time; 1024 if 0. One more is refused.
+	// MaxConns limits concurrent connections; further ones are refused. The default is 1024.
 	MaxConns int
-	// MaxInFlight is the most calls of one connection that run at a time; 1024 if 0. While
-	// there are that many the connection is not read.
+	// MaxInFlight limits the concurrent calls of one connection. At the limit, the server stops
+	// reading from it. The default is 1024.
 	MaxInFlight int
-	// BulkMemory is the most bytes of bulk data in memory, of all connections
-	// together; 256 MiB if 0, MaxFrame at least.
+	// BulkMemory limits the bytes of bulk data in memory, over all connections. The default is 256
+	// MiB, and the minimum is MaxFrame.
 	BulkMemory int
-	// Stall is the longest a peer may keep a begun frame waiting, to send or to
-	// take it; 30 s if 0. Then the connection is closed.
+	// Stall is how long a peer may stall in the middle of sending or receiving a frame before the
+	// server closes the connection. The default is 30 s.
 	Stall time.Duration
-	// SessionKey signs the tokens by which clients claim their sessions. Servers that share it
-	// can take sessions over from each other, and from themselves before a restart. Random if empty.
+	// SessionKey signs the session tokens. Servers that share it can take over each other's
+	// sessions, and resume their own after a restart. If it is empty, a random key is used.
 	SessionKey []byte
-	// SessionIdle is how long a session that nobody calls keeps its place in this
-	// process; 10 minutes if 0. It says nothing of the session itself, which the metadata expires.
+	// SessionIdle is how long this process keeps the entry of an unused session. It does not affect
+	// the session itself, which the metadata service expires. The default is 10 minutes.
 	SessionIdle time.Duration
-	// Log gets one line for each connection that ends other than by a clean close; slog.Default if nil.
+	// Log receives a line for each connection that is not closed cleanly. The default is
+	// slog.Default.
 	Log *slog.Logger
 }
 
 func (o ServerOptions) withDefaults() ServerOptions {
-	def(&o.MaxConns, 1024)
-	def(&o.MaxInFlight, 1024)
-	def(&o.BulkMemory, 256<<20)
-	def(&o.Stall, 30*time.Second)
-	def(&o.SessionIdle, 10*time.Minute)
+	setDefault(&o.MaxConns, 1024)
+	setDefault(&o.MaxInFlight, 1024)
+	setDefault(&o.BulkMemory, 256<<20)
+	setDefault(&o.Stall, 30*time.Second)
+	setDefault(&o.SessionIdle, 10*time.Minute)
 	o.BulkMemory = max(o.BulkMemory, MaxFrame)
 	if o.Log == nil {
 		o.Log = slog.Default()
@@ -47,45 +48,46 @@ func (o ServerOptions) withDefaults() ServerOptions {
 	return o
 }
 
-// def gives a value that is not set its default.
-func def[T comparable](v *T, d T) {
+// setDefault sets *v to d if it is the zero value.
+func setDefault[T comparable](v *T, d T) {
 	var zero T
 	if *v == zero {
 		*v = d
 	}
 }
 
-// Server answers calls. Register what it serves first, then Serve listeners. All
-// methods but the registering ones may be called concurrently.
+// Server serves calls. Register all services first, then call Serve. The methods that register
+// services are not safe for concurrent use; all others are.
 type Server struct {
 	opts     ServerOptions
 	handlers [methodEnd]handler // immutable once serving
-	classes  [classEnd]bool     // that are served; immutable once serving
+	classes  [classEnd]bool     // the classes that are served; immutable once serving
 	calls    map[string]func(ctx context.Context, req []byte) ([]byte, error)
 	streams  map[string]func(ctx context.Context, req []byte, w io.Writer) error
-	raft     *RaftLayer    // takes the connections of class Raft; immutable once serving
-	losses   func() uint64 // of the metadata service; immutable once serving
+	raft     *RaftLayer    // receives the connections of class Raft; immutable once serving
+	losses   func() uint64 // see lossCounter; immutable once serving
 	memory   budget
-	refused  complaints
+	refused  refusalLog
 
 	mu        sync.Mutex
 	closed    bool
 	listeners map[net.Listener]struct{}
 	conns     map[*serverConn]struct{}
-	ended     sync.WaitGroup // of conns
+	ended     sync.WaitGroup // counts conns
 }
 
 // handler serves one method.
 type handler struct {
 	serve func(ctx context.Context, r *request) error
 	class Class
-	// waits: may block for as long as the caller likes; not waited for by Close.
-	waits bool
-	// keeps: what it calls may keep parts of the message after the reply.
-	keeps bool
+	// longPoll means that the handler may block indefinitely, so Close cancels it instead of
+	// waiting.
+	longPoll bool
+	// retains means that the service may retain parts of the message after the reply.
+	retains bool
 }
 
-// NewServer makes a Server that serves nothing yet.
+// NewServer returns a Server with no services registered.
 func NewServer(o ServerOptions) *Server {
 	o = o.withDefaults()
 	return &Server{
@@ -138,14 +140,14 @@ func (s *Server) Serve(l net.Listener) error {
 		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) && !errors.Is(err, syscall.ECONNABORTED) {
 			return err
 		}
-		// Out of file descriptors: it passes when connections end.
+		// Out of file descriptors. That passes as connections close, so back off and retry.
 		s.opts.Log.Warn("accepting a connection failed", "addr", l.Addr(), "err", err)
 		time.Sleep(pause)
 		pause = min(2*pause, time.Second)
 	}
 }
 
-// ServeConn serves one connection until it ends, and closes it.
+// ServeConn serves one connection until it ends, and then closes it.
 func (s *Server) ServeConn(nc net.Conn) {
 	defer nc.Close()
 	c := &serverConn{link: newLink(nc, s.opts.Stall), server: s, running: make(map[uint32]*request), losses: s.losses()}
@@ -159,9 +161,10 @@ func (s *Server) ServeConn(nc net.Conn) {
 		return
 	}
 	if c.role() > Mount {
-		end := time.AfterFunc(min(s.opts.Stall, strangerTime), func() {
-			if c.role() > Mount { // a node that has just started may not have known who was let in
-				c.fail(errStranger)
+		end := time.AfterFunc(min(s.opts.Stall, unadmittedTimeout), func() {
+			// check again: a node that was still starting may know the peer by now
+			if c.role() > Mount {
+				c.fail(errNotAdmitted)
 			}
 		})
 		defer end.Stop()
@@ -192,30 +195,30 @@ func (s *Server) ServeConn(nc net.Conn) {
 	case c.role() > Mount:
 		s.refused.log(s.opts.Log, peerName(nc), err)
 	default:
-		s.opts.Log.Warn("connection broke", "peer", peerName(nc), "class", c.class.String(), "err", err)
+		s.opts.Log.Warn("connection failed", "peer", peerName(nc), "class", c.class.String(), "err", err)
 	}
 }
 
-var errStranger = errors.New("a stranger stayed for too long")
+var errNotAdmitted = errors.New("the peer was not admitted in time")
 
-// complaints are what goes to the log about connections that were refused: one line in complainEvery, however many there are.
-type complaints struct {
-	mu   sync.Mutex
-	last time.Time
-	more int // since the last line
+// refusalLog rate-limits the log of refused connections to one line per refusalLogInterval.
+type refusalLog struct {
+	mu         sync.Mutex
+	last       time.Time
+	suppressed int // refusals since the last line
 }
 
-const complainEvery = 10 * time.Second
+const refusalLogInterval = 10 * time.Second
 
-func (c *complaints) log(log *slog.Logger, peer string, err error) {
+func (c *refusalLog) log(log *slog.Logger, peer string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := time.Now(); now.Sub(c.last) >= complainEvery {
-		log.Warn("connection refused", "peer", peer, "err", err, "others_since_the_last_line", c.more)
-		c.last, c.more = now, 0
+	if now := time.Now(); now.Sub(c.last) >= refusalLogInterval {
+		log.Warn("connection refused", "peer", peer, "err", err, "others_since_the_last_line", c.suppressed)
+		c.last, c.suppressed = now, 0
 		return
 	}
-	c.more++
+	c.suppressed++
 }
 
 func peerName(nc net.Conn) string {
@@ -225,14 +228,14 @@ func peerName(nc net.Conn) string {
 	return "local"
 }
 
-// Close stops accepting and reading, ends calls that wait for something to happen,
-// lets the others finish until ctx ends, then closes all connections. It returns when no call runs any more, or
-// ctx's error if that took force.
+// Close shuts the server down gracefully. It stops accepting and reading, cancels long polls, lets
+// the other calls finish until ctx ends, and closes all connections. It returns when no handler is
+// running, with ctx's error if it had to cancel any.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
 	for l := range s.listeners {
-		_ = l.Close() // nothing is lost with a listener
+		_ = l.Close() // closing a listener loses nothing
 	}
 	conns := make([]*serverConn, 0, len(s.conns))
 	for c := range s.conns {

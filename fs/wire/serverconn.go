@@ -11,44 +11,44 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// serverConn is a connection being served.
+// serverConn is the server side of a connection.
 type serverConn struct {
 	*link
 	server   *Server
 	class    Class
-	peer     Peer   // nil: an Owner
-	losses   uint64 // of the metadata service when the connection began, see lostSince
-	loopFunc func() // loopInBackground, made once: starting it allocates nothing
+	peer     Peer   // nil means Owner
+	losses   uint64 // the service's loss count when the connection was opened; see checkLoss
+	loopFunc func() // loopInBackground, bound once so that starting it does not allocate
 
 	mu       sync.Mutex
 	running  map[uint32]*request // by stream
 	loops    int                 // extra goroutines in loop
-	reading  bool                // some goroutine reads, or is about to
-	draining bool                // read no more calls
+	reading  bool                // a goroutine is reading, or is about to
+	draining bool                // no more requests are read
 	err      error               // why the connection ended
-	raft     *raftConn           // of class Raft: what was handed over
-	idle     sync.Cond           // running or loops became smaller
+	raft     *raftConn           // for class Raft, the connection passed to the RaftLayer
+	idle     sync.Cond           // signaled when running or loops shrinks
 }
 
-// request is a call being served. Handlers read from d and in, and append the
-// reply's message to out, its bulk in outBulk.
+// request is a call being served. A handler reads the message from d and the bulk data from in. It
+// appends the reply's message to out, and gets a buffer for the reply's bulk data from makeBulk.
 type request struct {
-	conn  *serverConn
-	head  header
-	ctx   *callContext
-	msg   []byte
-	d     fs.Decoder // of msg
-	in    *buffer    // the bulk received; nil if there is none
-	out   []byte     // headerLen bytes, then the reply's message
-	reply *buffer    // the bulk to send; nil if there is none
-	taken int        // bytes of the server's budget
-	view  *view      // of a metadata call; nil: the session itself
-	ended bool       // by drain; guarded by conn.mu
+	conn    *serverConn
+	head    header
+	ctx     *callContext
+	msg     []byte
+	d       fs.Decoder // decodes msg
+	in      *buffer    // bulk data received, or nil
+	out     []byte     // headerLen bytes, then the reply's message
+	reply   *buffer    // bulk data to send, or nil
+	taken   int        // bytes held of the server's budget
+	view    *view      // the optimistic transaction of a metadata call, or nil
+	drained bool       // canceled by drain; guarded by conn.mu
 }
 
 var requests = sync.Pool{New: func() any { return &request{out: make([]byte, headerLen, 256)} }}
 
-// bulk is the raw bytes that came with the call, valid until the handler returns.
+// bulk returns the request's bulk data, which is valid until the handler returns.
 func (r *request) bulk() []byte {
 	if r.in == nil {
 		return nil
@@ -56,12 +56,14 @@ func (r *request) bulk() []byte {
 	return r.in.b
 }
 
-// makeBulk makes the reply's bulk of n bytes, to be filled by the handler. It waits for memory.
+// makeBulk allocates n bytes of bulk data for the reply, for the handler to fill. It waits for the
+// memory budget.
 func (r *request) makeBulk(n int) ([]byte, error) {
 	if n < 0 || n > maxMessage || r.taken > 0 {
-		return nil, fs.Errorf("reply", fs.KindInvalid, "", "%d bytes were asked for in a call with %d bytes", n, r.taken)
+		return nil, fs.Errorf("reply", fs.KindInvalid, "",
+			"invalid request for %d bytes of bulk data in a call that holds %d", n, r.taken)
 	}
-	if err := r.conn.server.memory.take(r.ctx, n); err != nil {
+	if err := r.conn.server.memory.acquire(r.ctx, n); err != nil {
 		return nil, err
 	}
 	r.taken = n
@@ -69,7 +71,7 @@ func (r *request) makeBulk(n int) ([]byte, error) {
 	return r.reply.b, nil
 }
 
-func (r *request) free(keeps bool) {
+func (r *request) free(retains bool) {
 	if r.in != nil {
 		r.in.free()
 	}
@@ -77,13 +79,13 @@ func (r *request) free(keeps bool) {
 		r.reply.free()
 	}
 	if r.taken > 0 {
-		r.conn.server.memory.give(r.taken)
+		r.conn.server.memory.release(r.taken)
 	}
 	msg, out := r.msg[:0], r.out[:headerLen]
-	if keeps || cap(msg) > keepBuffer {
+	if retains || cap(msg) > maxPooledMessage {
 		msg = nil
 	}
-	if cap(out) > keepBuffer {
+	if cap(out) > maxPooledMessage {
 		out = make([]byte, headerLen, 256)
 	}
 	*r = request{msg: msg, out: out}
@@ -102,34 +104,34 @@ func (c *serverConn) handshake() error {
 	if err != nil {
 		return err
 	}
-	answer := preamble{version: version, class: p.class}
+	resp := preamble{version: version, class: p.class}
 	s := c.server
 	s.mu.Lock()
 	full := len(s.conns) >= s.opts.MaxConns
 	s.mu.Unlock()
 	switch {
 	case p.version != version:
-		answer.status = statusVersion
+		resp.status = statusVersion
 	case p.class >= classEnd || !s.classes[p.class]:
-		answer.status = statusClass
+		resp.status = statusClass
 	case full:
-		answer.status = statusFull
+		resp.status = statusFull
 	case p.class == Raft && c.role() != Owner:
-		answer.status = statusRole
+		resp.status = statusRole
 	}
-	b = answer.bytes()
+	b = resp.bytes()
 	if _, err := c.nc.Write(b[:]); err != nil {
 		return err
 	}
-	if answer.status != statusOK {
-		return fmt.Errorf("a client with protocol version %d for %v: status %d", p.version, p.class, answer.status)
+	if resp.status != statusOK {
+		return fmt.Errorf("refused a client with protocol version %d for %v: status %d", p.version, p.class, resp.status)
 	}
 	c.class = p.class
 	return c.nc.SetDeadline(time.Time{})
 }
 
-// loop reads a call, hands the reading on, serves the call, and reads again if
-// nobody does. It is entered as the reader.
+// loop reads a request, starts another reader, and serves the request. If there is no reader by
+// then, it repeats. The calling goroutine must be the current reader.
 func (c *serverConn) loop() {
 	for {
 		r, err := c.read()
@@ -165,19 +167,19 @@ func (c *serverConn) loopInBackground() {
 	c.loop()
 	c.mu.Lock()
 	c.loops--
-	c.endedLocked()
+	c.notifyIdleLocked()
 	c.mu.Unlock()
 }
 
-// endedLocked wakes who waits for the connection's end, once it may be near.
-func (c *serverConn) endedLocked() {
+// notifyIdleLocked wakes wait if the connection is shutting down.
+func (c *serverConn) notifyIdleLocked() {
 	if c.err != nil || c.draining {
 		c.idle.Broadcast()
 	}
 }
 
-// read returns the next call, admitted to running; nil when draining. It answers pings and follows
-// cancellations itself.
+// read returns the next request, already added to running, or nil when draining. It handles pings
+// and cancellations itself.
 func (c *serverConn) read() (*request, error) {
 	for {
 		c.mu.Lock()
@@ -192,7 +194,7 @@ func (c *serverConn) read() (*request, error) {
 		}
 		switch {
 		case h.flags == 0:
-			return c.admit(h)
+			return c.readRequest(h)
 		case h.flags == flagCancel:
 			c.mu.Lock()
 			if r := c.running[h.stream]; r != nil {
@@ -205,7 +207,7 @@ func (c *serverConn) read() (*request, error) {
 				return nil, err
 			}
 		default:
-			return nil, fmt.Errorf("a client's frame with flags %#x", h.flags)
+			return nil, fmt.Errorf("the client sent a frame with invalid flags %#x", h.flags)
 		}
 		if err := c.skip(h); err != nil {
 			return nil, err
@@ -213,23 +215,23 @@ func (c *serverConn) read() (*request, error) {
 	}
 }
 
-// decodeFactor is what a large message counts for in the budget, for each of its bytes: its records take
-// more memory than their encoding.
+// decodeFactor is how many bytes of the budget each byte of a large message costs, since decoded
+// records take more memory than their encoding.
 const decodeFactor = 16
 
-// admit reads the rest of a call and enters it in running.
-func (c *serverConn) admit(h header) (*request, error) {
-	if int(h.msg)+int(h.bulk) > strangerFrame && c.role() > Mount {
-		return nil, fmt.Errorf("a stranger's frame of %d bytes", int(h.msg)+int(h.bulk))
+// readRequest reads the body of a request and adds it to running.
+func (c *serverConn) readRequest(h header) (*request, error) {
+	if int(h.msg)+int(h.bulk) > unadmittedMaxFrame && c.role() > Mount {
+		return nil, fmt.Errorf("a frame of %d bytes is too large for a peer that is not admitted", int(h.msg)+int(h.bulk))
 	}
 	if h.method >= methodEnd {
-		h.method = 0 // nobody serves it; the caller hears that
+		h.method = 0 // has no handler, so the caller gets KindUnsupported
 	}
 	r := requests.Get().(*request)
 	r.conn, r.head, r.ctx = c, h, newCallContext(h.timeout)
-	if h.bulk > 0 || h.msg > keepBuffer {
+	if h.bulk > 0 || h.msg > maxPooledMessage {
 		r.taken = min(int(h.bulk)+decodeFactor*int(h.msg), c.server.opts.BulkMemory)
-		if err := c.server.memory.take(context.Background(), r.taken); err != nil {
+		if err := c.server.memory.acquire(context.Background(), r.taken); err != nil {
 			return nil, err
 		}
 	}
@@ -250,7 +252,7 @@ func (c *serverConn) admit(h header) (*request, error) {
 	err := c.err
 	c.mu.Unlock()
 	if twice {
-		err = fmt.Errorf("a client's second call on stream %d", h.stream)
+		err = fmt.Errorf("the client reused stream %d while a call was running on it", h.stream)
 	}
 	if err != nil {
 		r.free(false)
@@ -259,13 +261,13 @@ func (c *serverConn) admit(h header) (*request, error) {
 	return r, nil
 }
 
-// serve runs the call's handler and sends its answer.
+// serve runs the request's handler and sends the reply.
 func (c *serverConn) serve(r *request) {
 	hd := &c.server.handlers[r.head.method]
 	var err error
 	switch {
 	case hd.serve == nil || hd.class != c.class:
-		err = fs.Errorf("call", fs.KindUnsupported, "", "method %d is not served here", r.head.method)
+		err = fs.Errorf("call", fs.KindUnsupported, "", "this node does not serve method %d", r.head.method)
 	default:
 		if role := c.role(); role.may(r) {
 			err = hd.serve(r.ctx, r)
@@ -274,15 +276,16 @@ func (c *serverConn) serve(r *request) {
 		}
 	}
 	c.mu.Lock()
-	delete(c.running, r.head.stream) // before the client can use the stream again
-	c.endedLocked()
-	if err != nil && r.ended {
+	delete(c.running, r.head.stream) // before the client can reuse the stream number
+	c.notifyIdleLocked()
+	if err != nil && r.drained {
 		err = fs.E("", fs.KindUnavailable, "", ErrServerClosed)
 	}
 	c.mu.Unlock()
 	h := header{stream: r.head.stream, method: r.head.method, flags: flagReply}
 	if size := len(r.out) - headerLen + r.replyLen(); err == nil && size > MaxFrame {
-		err = fs.Errorf("reply", fs.KindTooBig, "", "the answer takes %d bytes, more than one frame holds; ask for less", size)
+		err = fs.Errorf("reply", fs.KindTooBig, "",
+			"the response of %d bytes exceeds the frame size limit; request less data", size)
 	}
 	var bulk []byte
 	if err != nil {
@@ -291,11 +294,11 @@ func (c *serverConn) serve(r *request) {
 	} else if r.reply != nil {
 		bulk = r.reply.b
 	}
-	r.ctx.end(context.Canceled) // nobody may rely on it after the handler
+	r.ctx.end(context.Canceled) // the context must not outlive the handler
 	if err := c.write(h, r.out, bulk); err != nil {
 		c.fail(err)
 	}
-	r.free(hd.keeps)
+	r.free(hd.retains)
 }
 
 func (r *request) replyLen() int {
@@ -305,7 +308,7 @@ func (r *request) replyLen() int {
 	return len(r.reply.b)
 }
 
-// sendMore sends a part of a reply that goes on.
+// sendMore sends one part of a streaming reply.
 func (r *request) sendMore(bulk []byte) error {
 	if err := r.ctx.Err(); err != nil {
 		return fs.E("stream", fs.KindOf(err), "", err)
@@ -319,7 +322,7 @@ func (r *request) sendMore(bulk []byte) error {
 	return nil
 }
 
-// fail ends the connection: the first cause counts. Calls that run are canceled.
+// fail closes the connection and cancels the running calls. The first error wins.
 func (c *serverConn) fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -327,7 +330,7 @@ func (c *serverConn) fail(err error) {
 		return
 	}
 	c.err = err
-	_ = c.nc.Close() // the connection is given up: there is nothing left to lose
+	_ = c.nc.Close() // the connection has already failed
 	for _, r := range c.running {
 		r.ctx.end(context.Canceled)
 	}
@@ -343,7 +346,7 @@ func (c *serverConn) cause() error {
 	return c.err
 }
 
-// wait returns when the connection has ended and nothing of it runs.
+// wait blocks until the connection has ended and all of its handlers have returned.
 func (c *serverConn) wait() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -352,19 +355,20 @@ func (c *serverConn) wait() {
 	}
 }
 
-// drain stops the reading and ends calls that wait for something to happen.
+// drain stops reading requests and cancels long polls.
 func (c *serverConn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.draining = true
 	if c.raft != nil {
-		_ = c.raft.Close() // its calls are others' business, who try again
+		_ = c.raft.Close() // raft retries its own RPCs
 		return
 	}
-	_ = c.nc.SetReadDeadline(time.Now()) // wakes the reader; a broken connection wakes by itself
+	// wakes the reader; if this fails, the connection is broken and the reader wakes anyway
+	_ = c.nc.SetReadDeadline(time.Now())
 	for _, r := range c.running {
-		if c.server.handlers[r.head.method].waits {
-			r.ended = true
+		if c.server.handlers[r.head.method].longPoll {
+			r.drained = true
 			r.ctx.end(context.Canceled)
 		}
 	}

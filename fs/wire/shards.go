@@ -7,11 +7,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// listPage is the most shards asked for in one call.
+// listPage is the maximum number of shards in one call.
 const listPage = 16 << 10
 
-// Servers is an fs.Servers whose chunk servers are reached over the wire, each at
-// its ServerInfo.Addr. Servers of one address share connections. Safe for concurrent use.
+// Servers is an fs.Servers that reaches each chunk server at its ServerInfo.Addr. Chunk servers
+// with the same address share connections. It is safe for concurrent use.
 type Servers struct {
 	opts ClientOptions
 
@@ -22,7 +22,7 @@ type Servers struct {
 	clients map[string]*client // by address
 }
 
-// NewServers makes a resolver that knows the servers; see Update.
+// NewServers returns a Servers for the given chunk servers. See also Update.
 func NewServers(o ClientOptions, servers []fs.ServerInfo) *Servers {
 	s := &Servers{
 		opts:    o.withDefaults(),
@@ -33,7 +33,8 @@ func NewServers(o ClientOptions, servers []fs.ServerInfo) *Servers {
 	return s
 }
 
-// Update replaces what is known of the servers. Connections to addresses that nobody has any more are closed.
+// Update replaces the list of chunk servers, and closes the connections to addresses that are no
+// longer in it.
 func (s *Servers) Update(servers []fs.ServerInfo) {
 	addrs := make(map[fs.ServerID]string, len(servers))
 	used := make(map[string]bool, len(servers))
@@ -84,7 +85,7 @@ func (s *Servers) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return st, nil
 }
 
-// Close closes all connections; calls in flight end with KindUnavailable.
+// Close closes all connections. Calls in flight fail with KindUnavailable.
 func (s *Servers) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +97,7 @@ func (s *Servers) Close() {
 	clear(s.stores)
 }
 
-// shardStore is an fs.ShardStore over the wire. All of its calls are safe to repeat.
+// shardStore is a remote fs.ShardStore. All of its calls are idempotent.
 type shardStore struct {
 	client *client
 	id     fs.ServerID
@@ -109,11 +110,12 @@ func (s *shardStore) call(op string, m method) *call {
 	return cl
 }
 
-// Carried tells at which address the server is, and how many bytes have moved on the connections there that are open.
+// Carried returns the server's address and the number of bytes transferred on the open connections
+// to it.
 func (s *shardStore) Carried() (machine string, bytes uint64) {
 	for _, slot := range s.client.slots {
 		if cc := slot.cur.Load(); cc != nil {
-			bytes += carried(cc.nc)
+			bytes += tcpBytes(cc.nc)
 		}
 	}
 	return s.addr, bytes
@@ -122,7 +124,8 @@ func (s *shardStore) Carried() (machine string, bytes uint64) {
 // Put implements fs.ShardStore.
 func (s *shardStore) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	if len(data) > maxMessage {
-		return fs.Errorf("shard put", fs.KindTooBig, addr.String(), "%d bytes exceed a frame", len(data))
+		return fs.Errorf("shard put", fs.KindTooBig, addr.String(),
+			"the request of %d bytes exceeds the frame size limit", len(data))
 	}
 	cl := s.call("shard put", mShardPut)
 	defer cl.free()
@@ -134,7 +137,7 @@ func (s *shardStore) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner,
 // Get implements fs.ShardStore.
 func (s *shardStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	if len(dst) > maxMessage { // longer than any shard
-		return fs.Errorf("shard get", fs.KindInvalid, addr.String(), "%d bytes exceed a shard", len(dst))
+		return fs.Errorf("shard get", fs.KindInvalid, addr.String(), "%d bytes exceed the maximum shard size", len(dst))
 	}
 	cl := s.call("shard get", mShardGet)
 	defer cl.free()
@@ -172,7 +175,7 @@ func (s *shardStore) List(ctx context.Context, after fs.ShardAddr, limit int) ([
 		if err := s.client.do(ctx, cl, true); err != nil {
 			return nil, err
 		}
-		return decodeList(&cl.d, decodeShardInfo), cl.decoded()
+		return decodeList(&cl.d, decodeShardInfo), cl.decodeErr()
 	})
 }
 
@@ -186,7 +189,7 @@ func (s *shardStore) Verify(ctx context.Context, addr fs.ShardAddr) (fs.ShardInf
 	}
 	var info fs.ShardInfo
 	decodeShardInfo(&cl.d, &info)
-	return info, cl.decoded()
+	return info, cl.decodeErr()
 }
 
 // Status implements fs.ShardStore.
@@ -198,5 +201,5 @@ func (s *shardStore) Status(ctx context.Context) (fs.ServerStatus, error) {
 	}
 	var st fs.ServerStatus
 	decodeServerStatus(&cl.d, &st)
-	return st, cl.decoded()
+	return st, cl.decodeErr()
 }

@@ -32,7 +32,7 @@ func TestShards(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(dst, data[5:5+len(dst)]) {
-		t.Error("other bytes came back")
+		t.Error("read different bytes than were written")
 	}
 	if err := st.Get(ctx, a, 0, nil); err != nil {
 		t.Error(err)
@@ -61,7 +61,7 @@ func TestShards(t *testing.T) {
 	}
 }
 
-// TestListPages: a list longer than a reply may have is put together of several.
+// TestListPages checks that a list that exceeds one reply is assembled from several.
 func TestListPages(t *testing.T) {
 	ctx := testContext(t)
 	fake := newFakeStore()
@@ -81,8 +81,8 @@ func TestListPages(t *testing.T) {
 	}
 }
 
-// TestConcurrentCalls mixes sizes from many goroutines over few connections, with some calls
-// canceled in the middle: nobody gets another's bytes.
+// TestConcurrentCalls mixes sizes from many goroutines over few connections, and cancels some calls
+// midway. No call may receive another's bytes.
 func TestConcurrentCalls(t *testing.T) {
 	ctx := testContext(t)
 	fake := newFakeStore()
@@ -109,7 +109,7 @@ func TestConcurrentCalls(t *testing.T) {
 					if fs.KindOf(err) != fs.KindCanceled {
 						t.Error(err)
 					}
-					for k := range d { // ours again: nobody writes here any more
+					for k := range d { // the connection must no longer write to the buffer
 						d[k] = 0xee
 					}
 					continue
@@ -123,7 +123,8 @@ func TestConcurrentCalls(t *testing.T) {
 	wg.Wait()
 }
 
-// TestCancelReachesServer: the handler's context ends with the caller's, by cancellation and by deadline.
+// TestCancelReachesServer checks that the handler's context ends with the caller's, both by
+// cancellation and by deadline.
 func TestCancelReachesServer(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateCancelReachesServer)
@@ -155,7 +156,8 @@ func simulateCancelReachesServer(t *testing.T) {
 	}
 }
 
-// TestUnavailable: whatever is wrong with the way to a server is KindUnavailable, and it works again afterwards.
+// TestUnavailable checks that every kind of network failure is reported as KindUnavailable, and
+// that the client recovers.
 func TestUnavailable(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, simulateUnavailable)
@@ -168,7 +170,7 @@ func simulateUnavailable(t *testing.T) {
 	o.Ping, o.DialTimeout = 250*time.Millisecond, 500*time.Millisecond
 	st := dialShards(t, o, "chunk")
 	_, err := st.Status(ctx)
-	wantKind(t, err, fs.KindUnavailable) // nobody listens
+	wantKind(t, err, fs.KindUnavailable) // no listener
 	_, err = st.Status(ctx)
 	wantKind(t, err, fs.KindUnavailable) // backing off
 
@@ -189,7 +191,7 @@ func simulateUnavailable(t *testing.T) {
 	go func() {
 		<-fake.waiting
 		m.CutAll("client", "chunk")
-		<-fake.waiting // it is tried once more
+		<-fake.waiting // the call is retried once
 		m.CutAll("client", "chunk")
 	}()
 	_, err = st.Verify(ctx, fs.ShardAddr{})
@@ -197,7 +199,7 @@ func simulateUnavailable(t *testing.T) {
 	testkit.Until(t, "recovery", works)
 
 	m.Partition("client", "chunk", true)
-	_, err = st.Status(ctx) // noticed by silence
+	_, err = st.Status(ctx) // detected by the liveness check
 	wantKind(t, err, fs.KindUnavailable)
 	m.Partition("client", "chunk", false)
 	testkit.Until(t, "healing", works)
@@ -214,7 +216,7 @@ func simulateUnavailable(t *testing.T) {
 	wantKind(t, err, fs.KindUnavailable) // unknown
 }
 
-// TestServersUpdate: a server that moves is found at its new address.
+// TestServersUpdate checks that a server that moves is reached at its new address.
 func TestServersUpdate(t *testing.T) {
 	ctx := testContext(t)
 	m := NewMemory()
@@ -244,7 +246,7 @@ func TestServersUpdate(t *testing.T) {
 	wantKind(t, err, fs.KindUnavailable)
 }
 
-// TestBackpressure: a server at its limits makes callers wait, and loses none.
+// TestBackpressure checks that a server at its limits makes callers wait, and drops no call.
 func TestBackpressure(t *testing.T) {
 	ctx := testContext(t)
 	fake := newFakeStore()
@@ -286,7 +288,7 @@ func TestBackpressure(t *testing.T) {
 	wg.Wait()
 }
 
-// TestHandshake: who does not speak the protocol, or another one, is told and refused.
+// TestHandshake checks that a client with another protocol or version is refused with a reason.
 func TestHandshake(t *testing.T) {
 	m, _ := memoryShards(t, newFakeStore())
 	for name, c := range map[string]struct {
@@ -320,7 +322,7 @@ func TestHandshake(t *testing.T) {
 	wantKind(t, err, fs.KindUnavailable)
 }
 
-// TestTransports runs the same over the real ones.
+// TestTransports runs the same calls over the real transports.
 func TestTransports(t *testing.T) {
 	dir := t.TempDir()
 	long := filepath.Join(dir, string(bytes.Repeat([]byte("d"), 120)))

@@ -6,9 +6,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// ServeShards serves the chunk servers with these IDs, as servers knows them, or
-// without IDs all that it knows. Name the IDs unless all of them are this process's own: a request for another
-// would be passed on.
+// ServeShards serves the chunk servers with the given IDs, resolving them through servers. Without
+// IDs it serves all that servers can resolve. Pass IDs unless all of those are local to this
+// process, or requests for remote ones would be proxied.
 func (s *Server) ServeShards(servers fs.Servers, ids ...fs.ServerID) {
 	h := &shardHandlers{servers: servers}
 	if len(ids) > 0 {
@@ -33,18 +33,18 @@ func (s *Server) ServeShards(servers fs.Servers, ids ...fs.ServerID) {
 
 type shardHandlers struct {
 	servers fs.Servers
-	only    map[fs.ServerID]bool // nil: all; immutable
+	only    map[fs.ServerID]bool // nil means all; immutable
 }
 
 func (h *shardHandlers) store(r *request) (fs.ShardStore, error) {
 	id := fs.ServerID(r.d.Uint32())
 	if h.only != nil && !h.only[id] {
-		return nil, fs.Errorf("find chunk server", fs.KindUnavailable, "", "chunk server %d is not here", id)
+		return nil, fs.Errorf("find chunk server", fs.KindUnavailable, "", "chunk server %d is not on this node", id)
 	}
 	return h.servers.Server(id)
 }
 
-// malformed is the error of a message that can't be read, nil if it could.
+// malformed returns an error if the request could not be decoded.
 func (r *request) malformed() error {
 	if r.d.Err != nil {
 		return fs.E("read call", fs.KindInvalid, "", r.d.Err)
@@ -66,7 +66,8 @@ func serveGet(ctx context.Context, store fs.ShardStore, r *request) error {
 		return err
 	}
 	if n > maxMessage || off != int64(int(off)) {
-		return fs.Errorf("shard get", fs.KindInvalid, addr.String(), "%d bytes from %d exceed a shard", n, off)
+		return fs.Errorf("shard get", fs.KindInvalid, addr.String(),
+			"%d bytes at offset %d exceed the maximum shard size", n, off)
 	}
 	if n == 0 {
 		return store.Get(ctx, addr, int(off), nil)

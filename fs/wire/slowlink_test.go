@@ -16,9 +16,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// thinLine passes connections on to an address at so many bytes a second, each way, and returns where it listens.
-func thinLine(t *testing.T, to string, rate int) string {
-	small := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error { // else the kernel takes megabytes at once
+// slowLink proxies connections to an address at rate bytes per second in each direction, and
+// returns its own address.
+func slowLink(t *testing.T, to string, rate int) string {
+	// otherwise the kernel buffers megabytes
+	small := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, 32<<10) })
 	}}
 	l, err := small.Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -61,19 +63,19 @@ func thinLine(t *testing.T, to string, rate int) string {
 	return l.Addr().String()
 }
 
-// TestThinLine: a shard that takes long on a slow connection arrives, in both directions, though the peer says nothing meanwhile for longer than it
-// may be silent, and the whole takes longer than a peer may stall.
+// TestSlowLink checks that a shard crosses a slow link in both directions, although the peer sends
+// no frame for longer than the ping timeout, and the transfer takes longer than the stall timeout.
 //
 // It needs the kernel's TCP counters, hence real time, and fails if the relay is kept from running
 // for 400 ms.
-func TestThinLine(t *testing.T) {
+func TestSlowLink(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const stall, ping = time.Second, 200 * time.Millisecond
 	serveOn(t, l, ServerOptions{Stall: stall}, func(s *Server) { s.ServeShards(oneServer{1, newFakeStore()}, 1) })
-	servers := NewServers(ClientOptions{Dial: NetDialer(nil), Ping: ping, Stall: stall, BulkConns: 1}, []fs.ServerInfo{{ID: 1, Addr: thinLine(t, l.Addr().String(), 1<<20)}})
+	servers := NewServers(ClientOptions{Dial: NetDialer(nil), Ping: ping, Stall: stall, BulkConns: 1}, []fs.ServerInfo{{ID: 1, Addr: slowLink(t, l.Addr().String(), 1<<20)}})
 	defer servers.Close()
 	store, err := servers.Server(1)
 	if err != nil {
@@ -87,6 +89,6 @@ func TestThinLine(t *testing.T) {
 	}
 	got := make([]byte, len(data))
 	if err := store.Get(ctx, at, 0, got); err != nil || !bytes.Equal(got, data) {
-		t.Errorf("it comes back otherwise: %v", err)
+		t.Errorf("the shard read back differs: %v", err)
 	}
 }

@@ -6,15 +6,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// speculation is an fs.Speculation whose view the server keeps. One that the server has lost (it was started
-// again, or there were too many) is KindConflict, call by call. Reads are those of a session whose messages name the view.
+// speculation is a remote fs.Speculation (an optimistic transaction). The server holds its state as
+// a numbered view. If the server has lost the view, by a restart or by eviction, every call returns
+// KindConflict. Reads use a metaSession whose prefix carries the view number.
 type speculation struct {
 	*metaSession
 	parent *metaSession
 	opts   fs.SpeculateOptions
 }
 
-// Speculate implements fs.Meta. It makes a call; if that fails, so does every call of the Speculation.
+// Speculate implements fs.Meta. It calls the server; if that fails, so does every method of the
+// Speculation.
 func (s *metaSession) Speculate(o fs.SpeculateOptions) fs.Speculation {
 	in := &metaSession{c: s.c, id: s.id, name: s.name, token: s.token}
 	in.prefix = prefix(s.id, s.token, s.views.Add(1))
@@ -24,11 +26,13 @@ func (s *metaSession) Speculate(o fs.SpeculateOptions) fs.Speculation {
 	cl.req = fs.AppendInt(appendStrings(cl.req, o.Chain), o.Time)
 	ctx, cancel := context.WithTimeout(context.Background(), s.c.opts.DialTimeout)
 	defer cancel()
-	_ = in.call(ctx, cl) // the server will not know the view then: the next call is a conflict, and says so
+	// on error the server has no such view, so the next call returns a conflict
+	_ = in.call(ctx, cl)
 	return &speculation{metaSession: in, parent: s, opts: o}
 }
 
-// Propose implements fs.Speculation. It is not repeated: after KindUnavailable begin anew.
+// Propose implements fs.Speculation. It does not retry: after KindUnavailable, start a new
+// transaction.
 func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
@@ -39,22 +43,22 @@ func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	cl.keep()
 	var res fs.Result
 	res.Decode(&cl.d)
-	return res, cl.decoded()
+	return res, cl.decodeErr()
 }
 
-// Sync implements fs.Speculation: there is nothing to wait for.
+// Sync implements fs.Speculation. There is nothing to wait for.
 func (s *speculation) Sync(context.Context) error { return nil }
 
-// Alloc implements fs.Speculation, with numbers of the session.
+// Alloc implements fs.Speculation, using the IDs of the parent session.
 func (s *speculation) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 	return s.parent.Alloc(ctx)
 }
 
-// Speculate implements fs.Speculation: there is none within one.
+// Speculate implements fs.Speculation. Transactions do not nest, so it returns nil.
 func (s *speculation) Speculate(fs.SpeculateOptions) fs.Speculation { return nil }
 
-// Tx implements fs.Speculation. If the server can't be asked it returns a Tx that is a conflict whenever it
-// is proposed, so that its maker begins anew.
+// Tx implements fs.Speculation. If the call to the server fails, it returns a Tx that always
+// conflicts, so that the caller starts over.
 func (s *speculation) Tx() *fs.Tx {
 	cl := s.newCall("speculate", mSpeculationTx)
 	defer cl.free()
@@ -65,15 +69,15 @@ func (s *speculation) Tx() *fs.Tx {
 	if err == nil {
 		cl.keep()
 		tx.Decode(&cl.d)
-		err = cl.decoded()
+		err = cl.decodeErr()
 	}
-	if err != nil { // there is no inode 0
+	if err != nil { // this precondition always fails: there is no inode 0
 		return &fs.Tx{Time: s.opts.Time, Cred: s.opts.Cred, Chain: s.opts.Chain, Pre: []fs.Pre{{Kind: fs.PreVersion, Version: 1}}}
 	}
 	return tx
 }
 
-// Close implements fs.Speculation: the server forgets the view.
+// Close implements fs.Speculation. The server discards the view.
 func (s *speculation) Close(ctx context.Context) error {
 	cl := s.newCall("speculate", mCloseSession)
 	defer cl.free()

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// testTLS makes configurations of both sides that trust each other and nobody else; nil without secure.
+// testTLS returns server and client configurations that trust only each other, or nil if secure is
+// false.
 func testTLS(t testing.TB, secure bool) (server, client *tls.Config) {
 	if !secure {
 		return nil, nil

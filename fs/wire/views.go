@@ -7,22 +7,22 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxViews is how many Speculations of one session a server keeps. A client does not say when it is
-// done with one; the one unused for longest makes room.
+// maxViews is how many optimistic transactions the server keeps per session. Clients need not close
+// them, so the least recently used one is evicted.
 const maxViews = 256
 
-// views are the Speculations of a session that is served.
+// views holds the optimistic transactions of one session on the server.
 type views struct {
 	mu   sync.Mutex
 	byNo map[uint64]*view
 	uses uint64
 }
 
-// view is one of them.
+// view is the server's state of one optimistic transaction.
 type view struct {
 	spec fs.Speculation
-	// busy holds one while a call runs: a canceled call may still run when the next one comes, and a
-	// Speculation is for one at a time.
+	// busy serializes calls. A canceled call may still be running when the next one arrives, and a
+	// Speculation is not safe for concurrent use.
 	busy chan struct{}
 	used uint64 // views.uses at the last use; guarded by views.mu
 }
@@ -61,7 +61,7 @@ func (v *views) serve(ctx context.Context, number uint64, r *request, f metaHand
 	}
 	v.mu.Unlock()
 	if x == nil {
-		return fs.Errorf("speculate", fs.KindConflict, "", "the view is gone; begin another")
+		return fs.Errorf("speculate", fs.KindConflict, "", "the server no longer has this transaction; start a new one")
 	}
 	select {
 	case x.busy <- struct{}{}:
@@ -75,7 +75,7 @@ func (v *views) serve(ctx context.Context, number uint64, r *request, f metaHand
 
 func serveSpeculationTx(_ context.Context, _ fs.Meta, r *request) error {
 	if r.view == nil {
-		return fs.Errorf("speculate", fs.KindInvalid, "", "a session has no Tx")
+		return fs.Errorf("speculate", fs.KindInvalid, "", "the request names no transaction")
 	}
 	r.out = r.view.spec.Tx().Append(r.out)
 	return nil
