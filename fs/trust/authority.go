@@ -1,12 +1,17 @@
-// Package trust decides who may speak to a node from another machine.
+// Package trust authenticates and authorizes the machines that connect to a node, using mutual TLS.
 //
-// A file system has an authority: a key that signs certificates, made with the first node. Each node has it in its data directory. A
-// token, which a person carries over, lets one machine in: it names the authority, so that the newcomer knows whom it speaks to before
-// it says anything secret, and has a secret that works once, for a time. A mount gets a certificate for a key that it made itself, and
-// with that it comes again (Identity); a node gets the authority.
+// Each file system has a certificate authority, which its first node creates. Every node keeps the
+// authority's key in its data directory. A join token admits one machine. It contains the
+// authority's fingerprint, so that the new machine can verify the node before it sends anything
+// secret, and a single-use secret that expires. A mount receives a certificate for a key that it
+// generated itself, and uses that from then on (Identity). A node receives the authority's key.
 //
-// The metadata has a list of all that were let in. A certificate is only worth what that list says of it: it has no end of its own,
-// since small machines often do not know the date, and who is revoked is out within a second.
+// The metadata holds the list of admitted members, and a certificate is valid only while its member
+// is on that list. Certificates do not expire, because small machines often have a wrong clock. A
+// revocation takes effect within a second.
+//
+// After a recovery or restore, generations fence off the nodes that still have the old metadata;
+// see generation.go.
 package trust
 
 import (
@@ -25,21 +30,22 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// state is the file trust.json.
+// state is the content of trust.json.
 type state struct {
 	Version int    `json:"version"`
-	Cert    []byte `json:"cert"` // of the authority, DER
+	Cert    []byte `json:"cert"` // the authority's certificate, DER
 	Key     []byte `json:"key"`  // PKCS #8
 
-	// Known is the nodes as they were last known: they let each other in before there is metadata to ask.
+	// Known is the last known list of nodes. It lets them authenticate each other before the
+	// metadata is available.
 	Known []fs.Member `json:"nodes,omitempty"`
-	// Sessions is the key that signs the tokens of sessions, the same on all nodes.
+	// Sessions is the key that signs session tokens. It is the same on all nodes.
 	Sessions []byte `json:"sessions,omitempty"`
 
-	// Era is that of this node's metadata, see era.go.
-	Era era `json:"era,omitempty"`
+	// Era is the generation of this node's metadata; see generation.go.
+	Era generation `json:"era,omitempty"`
 
-	// Members is who was let in before the metadata had that list.
+	// Members is the member list from before the metadata held it. Use migrates it.
 	Members []*Member `json:"members,omitempty"`
 
 	// Removed marks a file without keys, see Wipe.
@@ -52,33 +58,35 @@ const (
 	maxState     = 8 << 20
 )
 
-// Authority lets machines in. Its methods may be called concurrently.
+// Authority is the file system's certificate authority. It admits and revokes members. Its methods
+// may be called concurrently.
 type Authority struct {
 	dir  disk.FS
 	now  func() time.Time
-	node string // this one's ID
+	node string // this node's ID
 
 	state
 	ca  *x509.Certificate
 	key ed25519.PrivateKey
-	own atomic.Pointer[tls.Certificate] // what this node shows, to whom it calls and who calls it
+	own atomic.Pointer[tls.Certificate] // this node's certificate, as both client and server
 
-	list roster
+	list memberCache
 
 	save  sync.Mutex // held while the file is written; guards Known and wiped
 	wiped bool
 
-	past chan string // see Past; 1 deep
+	fenced chan string // see Past; capacity 1
 }
 
-// Open returns the authority whose file is in dir, for the node of that ID. At the first time it is made, with a key for sessions.
+// Open loads the authority from dir for the node with the given ID, or creates one if there is
+// none. sessions becomes the session key unless one is stored.
 func Open(dir disk.FS, node string, sessions []byte, now func() time.Time) (*Authority, error) {
-	a := &Authority{dir: dir, now: now, node: node, past: make(chan string, 1)}
+	a := &Authority{dir: dir, now: now, node: node, fenced: make(chan string, 1)}
 	s, err := readState(dir)
 	if s != nil {
 		a.state = *s
 	} else if err == nil {
-		err = a.found()
+		err = a.generate()
 	}
 	if err == nil {
 		err = a.load()
@@ -86,7 +94,7 @@ func Open(dir disk.FS, node string, sessions []byte, now func() time.Time) (*Aut
 	if len(a.Sessions) == 0 {
 		a.Sessions = sessions
 	}
-	a.list.remember(a.Known)
+	a.list.seed(a.Known)
 	if err != nil {
 		return nil, fs.Errorf("open", fs.KindOther, file, "%w", err)
 	}
@@ -95,7 +103,7 @@ func Open(dir disk.FS, node string, sessions []byte, now func() time.Time) (*Aut
 
 func (a *Authority) load() error {
 	if a.Version != stateVersion {
-		return fs.Errorf("", fs.KindOther, "", "version %d is not known here: run the wakefs that made it", a.Version)
+		return fs.Errorf("", fs.KindOther, "", "unknown version %d; use the wakefs release that wrote this file", a.Version)
 	}
 	if a.Removed {
 		return ErrWiped
@@ -110,13 +118,14 @@ func (a *Authority) load() error {
 	}
 	var ok bool
 	if a.key, ok = key.(ed25519.PrivateKey); !ok {
-		return fs.Errorf("", fs.KindOther, "", "the key is of an unknown kind")
+		return fs.Errorf("", fs.KindOther, "", "unsupported key type")
 	}
 	return nil
 }
 
-// found makes a new authority. It is written down with its first token: until then nobody knows it, and a node on a full disk starts.
-func (a *Authority) found() error {
+// generate creates a new authority in memory. It is first saved when a token is issued: until then
+// no other machine depends on it, and a node can start on a full disk.
+func (a *Authority) generate() error {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -130,24 +139,26 @@ func (a *Authority) found() error {
 	return err
 }
 
-// template is a certificate for all time.
+// template returns a certificate template that never expires.
 func template(name pkix.Name) *x509.Certificate {
 	serial := make([]byte, 16)
 	_, _ = rand.Read(serial) // never fails
 	return &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes(serial), Subject: name,
-		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // RFC 5280: no end
+		// RFC 5280: no expiration date
+		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 	}
 }
 
-// sign makes a certificate for a public key.
+// sign issues a certificate for a public key.
 func (a *Authority) sign(name pkix.Name, public any, uses ...x509.ExtKeyUsage) ([]byte, error) {
 	t := template(name)
 	t.KeyUsage, t.ExtKeyUsage = x509.KeyUsageDigitalSignature, uses
 	return x509.CreateCertificate(rand.Reader, t, a.ca, public, a.key)
 }
 
-// Show makes what this node shows, anew at each start, and when it learns of which file system it is.
+// Show issues this node a new certificate. That happens at every start, and again when the node
+// learns its file system's ID.
 func (a *Authority) Show(system fs.SystemID) error {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -165,13 +176,14 @@ func (a *Authority) Show(system fs.SystemID) error {
 	return err
 }
 
-// Past tells where a node was met that has gone on without this one's metadata.
-func (a *Authority) Past() <-chan string { return a.past }
+// Past reports that this node is fenced. The channel delivers the address of a node that has a
+// later generation.
+func (a *Authority) Past() <-chan string { return a.fenced }
 
-// SessionKey signs the tokens of sessions.
+// SessionKey returns the key that signs session tokens.
 func (a *Authority) SessionKey() []byte { return a.Sessions }
 
-// Identity is what this node shows to others.
+// Identity returns the identity with which this node connects to others.
 func (a *Authority) Identity() *Identity {
 	return &Identity{authority: sha256.Sum256(a.Cert), cert: *a.own.Load(), node: a}
 }

@@ -19,28 +19,33 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// An era ends when a node goes on alone: with its own metadata although most of those that vote are lost, or with a copy. What the others
-// have is of the past from then on, even where they are a majority of what voted before. So nodes of different eras do not speak with each
-// other, and who finds a later one than his own ends. The first era is the empty string; each further one has its number and a random part, since
-// two nodes may go on from the same one.
-type era string
+// A generation is a fencing token for the whole metadata. A new one begins when a node continues
+// alone, either with its own metadata after quorum was lost (recover) or from a copy (restore). The
+// other nodes' metadata is stale from then on, even if they form a majority of the old voters. So
+// nodes of different generations refuse each other's connections, and a node that finds a later
+// generation shuts down.
+//
+// The first generation is the empty string. Later ones have a number and a random part, because two
+// nodes may continue from the same generation. trust.json calls it "era".
+type generation string
 
-func (e era) number() int {
+func (e generation) number() int {
 	s, _, _ := strings.Cut(string(e), "-")
-	n, _ := strconv.Atoi(s) // of the first: 0
+	n, _ := strconv.Atoi(s) // 0 for the first generation
 	return n
 }
 
-// Renew begins a new era for the node whose data directory is dir, if it has others.
+// Renew starts a new generation for the node with the data directory dir, which fences all other
+// nodes. It does nothing if dir has no trust.json.
 func Renew(dir disk.FS) error {
 	s, err := readState(dir)
 	if s == nil || err != nil {
 		return err
 	}
-	if s.Removed { // it goes on with a new authority, as after the loss of its data directory
+	if s.Removed { // continue with a new authority, as if the data directory had been lost
 		return errors.Join(dir.Remove(file), dir.SyncDir("."))
 	}
-	s.Era = era(fmt.Sprintf("%d-%s", s.Era.number()+1, NewID()))
+	s.Era = generation(fmt.Sprintf("%d-%s", s.Era.number()+1, NewID()))
 	b, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		return err
@@ -48,7 +53,7 @@ func Renew(dir disk.FS) error {
 	return disk.WriteFile(dir, file, append(b, '\n'))
 }
 
-// readState reads the file of the authority; nil: there is none.
+// readState reads trust.json. It returns nil if the file does not exist.
 func readState(dir disk.FS) (*state, error) {
 	b, err := disk.ReadFile(dir, file, maxState)
 	if fs.KindOf(err) == fs.KindNotFound || errors.Is(err, iofs.ErrNotExist) {
@@ -61,7 +66,8 @@ func readState(dir disk.FS) (*state, error) {
 	return s, err
 }
 
-// Addresses returns where the node whose data directory is dir, and whose ID is self, was last, and where the others were.
+// Addresses returns the last known addresses of the node with the ID self and of the other nodes,
+// from the data directory dir.
 func Addresses(dir disk.FS, self string) (own string, others []string, err error) {
 	s, err := readState(dir)
 	if s == nil || err != nil {
@@ -77,59 +83,60 @@ func Addresses(dir disk.FS, self string) (own string, others []string, err error
 	return own, others, nil
 }
 
-// shown is what a node's certificate says.
-type shown struct {
-	authority [sha256.Size]byte
-	chain     []*x509.Certificate
-	node      string
-	system    fs.SystemID // empty: of an earlier release
-	era       era
+// nodeCert is what a node's certificate claims.
+type nodeCert struct {
+	authority  [sha256.Size]byte
+	chain      []*x509.Certificate
+	node       string
+	system     fs.SystemID // empty if the node runs an earlier release
+	generation generation
 }
 
-func shownBy(s tls.ConnectionState) (o shown) {
+func peerCert(s tls.ConnectionState) (o nodeCert) {
 	certs := s.PeerCertificates
 	if len(certs) == 0 {
 		return o
 	}
-	o.authority, o.chain, o.node, o.era = sha256.Sum256(certs[len(certs)-1].Raw), certs, certs[0].Subject.CommonName, eraOf(certs[0])
+	o.authority, o.chain, o.node, o.generation = sha256.Sum256(certs[len(certs)-1].Raw), certs, certs[0].Subject.CommonName, generationOf(certs[0])
 	if org := certs[0].Subject.Organization; len(org) == 1 {
 		o.system = fs.SystemID(org[0])
 	}
 	return o
 }
 
-func eraOf(c *x509.Certificate) era {
+func generationOf(c *x509.Certificate) generation {
 	if u := c.Subject.OrganizationalUnit; len(u) == 1 {
-		return era(u[0])
+		return generation(u[0])
 	}
 	return ""
 }
 
-// look asks who is at an address, and says nothing itself.
-func look(ctx context.Context, addr string) (o shown, err error) {
+// probe fetches the certificate of the node at addr. It neither verifies it nor sends credentials.
+func probe(ctx context.Context, addr string) (o nodeCert, err error) {
 	nc, err := wire.NetDialer(&tls.Config{
-		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, // only to learn whom to look for; nothing is said
-		VerifyConnection: func(s tls.ConnectionState) error { o = shownBy(s); return nil },
+		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, // only reads the certificate
+		VerifyConnection: func(s tls.ConnectionState) error { o = peerCert(s); return nil },
 	})(ctx, addr)
 	if err != nil {
 		return o, fs.E("connect", fs.KindUnavailable, addr, err)
 	}
-	_ = nc.Close() // nothing was said
+	_ = nc.Close() // no data was sent
 	return o, nil
 }
 
-// lookFor is how long a node may take to show who it is.
-const lookFor = time.Second
+// probeTimeout is how long a node may take to present its certificate.
+const probeTimeout = time.Second
 
-// lookAt asks at several addresses at the same time, and returns the first where somebody is who is meant; empty: there is none.
-func lookAt(ctx context.Context, addrs []string, meant func(*shown) bool) string {
-	ctx, cancel := context.WithTimeout(ctx, lookFor)
+// probeAll probes addresses concurrently, and returns the first whose certificate satisfies match,
+// or "".
+func probeAll(ctx context.Context, addrs []string, match func(*nodeCert) bool) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	found := make(chan string, len(addrs))
 	for _, addr := range addrs {
 		go func() {
-			o, err := look(ctx, addr)
-			if err != nil || !meant(&o) {
+			o, err := probe(ctx, addr)
+			if err != nil || !match(&o) {
 				addr = ""
 			}
 			found <- addr
@@ -143,18 +150,19 @@ func lookAt(ctx context.Context, addrs []string, meant func(*shown) bool) string
 	return ""
 }
 
-// Past is Successor without saying whether the claim is verified.
+// Past is like Successor, but does not report whether the claim is verified.
 func Past(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) (string, error) {
 	addr, _, err := Successor(ctx, dir, system, addrs)
 	return addr, err
 }
 
-// Successor returns the address of a node, among addrs, that claims to have gone on without the
-// metadata of the node whose data directory is dir; empty if none does.
+// Successor returns the address of a node among addrs that claims to supersede the metadata in the
+// data directory dir, or "" if none does.
 //
-// The claim is verified if that node has proved a later era with a certificate of this node's
-// authority. A node that was restored without its trust.json has a new authority and can only name
-// the file system. So can anybody who has connected to a node, since its certificate has that name.
+// The claim is verified if that node has proved a later generation with a certificate from this
+// node's authority. A node that was restored without its trust.json has a new authority, and can
+// only name the file system's ID. Any client can do that too, since every node's certificate
+// contains the ID.
 func Successor(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) (addr string, verified bool, err error) {
 	s, err := readState(dir)
 	if s == nil || err != nil {
@@ -163,12 +171,12 @@ func Successor(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []str
 	own := &Identity{authority: sha256.Sum256(s.Cert)}
 	claims := make(chan string, 1)
 	go func() {
-		claims <- lookAt(ctx, addrs, func(o *shown) bool {
+		claims <- probeAll(ctx, addrs, func(o *nodeCert) bool {
 			return o.authority != own.authority && o.system != "" && o.system == system
 		})
 	}()
-	addr = lookAt(ctx, addrs, func(o *shown) bool {
-		return o.era != s.Era && o.era.number() >= s.Era.number() && own.trusts(o.chain) == nil
+	addr = probeAll(ctx, addrs, func(o *nodeCert) bool {
+		return o.generation != s.Era && o.generation.number() >= s.Era.number() && own.trusts(o.chain) == nil
 	})
 	if claim := <-claims; addr == "" {
 		return claim, false, nil
@@ -176,16 +184,19 @@ func Successor(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []str
 	return addr, true, nil
 }
 
-// SystemAt returns the file system of the node at an address, as that says; empty: it does not answer, or is of an earlier release.
+// SystemAt returns the file system ID that the node at addr claims. It returns "" if the node does
+// not respond or runs an earlier release.
 func SystemAt(ctx context.Context, addr string) (system fs.SystemID) {
-	lookAt(ctx, []string{addr}, func(o *shown) bool { system = o.system; return true })
+	probeAll(ctx, []string{addr}, func(o *nodeCert) bool { system = o.system; return true })
 	return system
 }
 
-// Runs returns the address of a node of a file system, among some, that runs; empty: none is known. One of an earlier release does not say of which it is.
+// Runs returns the address of a running node of the file system among addrs, or "" if it finds
+// none. A node of an earlier release does not name its file system, and always matches.
 func Runs(ctx context.Context, system fs.SystemID, addrs []string) string {
-	return lookAt(ctx, addrs, func(o *shown) bool { return len(o.chain) == 2 && cmp.Or(o.system, system) == system })
+	return probeAll(ctx, addrs, func(o *nodeCert) bool { return len(o.chain) == 2 && cmp.Or(o.system, system) == system })
 }
 
-// errEra is why nodes of different eras do not speak with each other.
-var errEra = errors.New("one of the two nodes has metadata that was given up: the file system has gone on without it (wakefs recover, wakefs restore)")
+// errFenced is the error for a connection between nodes of different generations.
+var errFenced = errors.New(
+	"one of the two nodes is fenced: its metadata was superseded by `wakefs recover` or `wakefs restore`")

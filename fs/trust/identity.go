@@ -25,24 +25,26 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// Identity is what this machine shows to a file system's nodes, and knows them by.
+// Identity holds this machine's credentials for a file system, and the fingerprint by which it
+// verifies that file system's nodes.
 type Identity struct {
-	authority [sha256.Size]byte // of its certificate
-	cert      tls.Certificate   // of this machine; empty: a stranger
-	node      *Authority        // whose identity it is; nil: a mount's, or a newcomer's
+	authority [sha256.Size]byte // fingerprint of the authority's certificate
+	cert      tls.Certificate   // this machine's certificate; empty before admission
+	// the node that owns the identity; nil for a mount or before admission
+	node *Authority
 
-	met sync.Map // address → ID of the node that was last found there
+	met sync.Map // address → ID of the node last seen there
 }
 
-// Met returns the ID of the node that was last found at an address; empty: none.
+// Met returns the ID of the node that was last seen at addr, or "".
 func (id *Identity) Met(addr string) string {
 	node, _ := id.met.Load(addr)
 	s, _ := node.(string)
 	return s
 }
 
-// parsed is a token's parts.
-type parsed struct {
+// parsedToken holds the parts of a token.
+type parsedToken struct {
 	authority [sha256.Size]byte
 	member    string
 	secret    []byte
@@ -55,10 +57,12 @@ const (
 	lenRest      = lenMember + secretSize*8/6
 )
 
-// parse reads a token as people bring it: from a terminal, a letter or a file.
-func parse(token string) (p parsed, err error) {
-	bad := func(format string, args ...any) (parsed, error) {
-		return parsed{}, fs.Errorf("token", fs.KindInvalid, "", "this is no token: %s. Copy all of the line that `wakefs token` printed", fmt.Sprintf(format, args...))
+// parse parses a token. It tolerates the white space and quotes that come with pasting from a
+// terminal, an email or a file.
+func parse(token string) (p parsedToken, err error) {
+	bad := func(format string, args ...any) (parsedToken, error) {
+		return parsedToken{}, fs.Errorf("token", fs.KindInvalid, "",
+			"invalid token: %s; copy the whole line that `wakefs token` printed", fmt.Sprintf(format, args...))
 	}
 	token = strings.Trim(token, " \t\r\n\u00a0'\"`‘’“”")
 	whole := len(tokenHead) + 1 + lenAuthority + 1 + lenRest
@@ -70,47 +74,47 @@ func parse(token string) (p parsed, err error) {
 	case token == "":
 		return bad("it is empty")
 	case odd >= 0 && strings.ContainsAny(token[odd:odd+1], " \t\r\n"):
-		return bad("there is a blank or the end of a line in it, after %q", token[max(0, odd-8):odd])
+		return bad("it contains a space or line break after %q", token[max(0, odd-8):odd])
 	case odd >= 0:
 		r, _ := utf8.DecodeRuneInString(token[odd:])
-		return bad("it has %q, which none has", r)
+		return bad("it contains the invalid character %q", r)
 	case parts[0] != tokenHead && len(parts) == 3 && strings.HasPrefix(parts[0], "wakefs") && parts[0] != "wakefs":
-		return bad("it begins with %s., and this release knows %s.", parts[0], tokenHead)
+		return bad("it begins with \"%s.\", but this release expects \"%s.\"", parts[0], tokenHead)
 	case parts[0] != tokenHead && len(parts) > 1:
-		return bad("its beginning is missing, %s.", tokenHead)
+		return bad("the prefix \"%s.\" is missing", tokenHead)
 	case parts[0] != tokenHead:
-		return bad("one begins with %s.", tokenHead)
+		return bad("a token begins with \"%s.\"", tokenHead)
 	case len(token) < whole:
 		return bad("%d of its %d characters are missing", whole-len(token), whole)
 	case len(token) > whole:
 		return bad("it has %d characters too many", len(token)-whole)
 	case len(parts) != 3 || len(parts[1]) != lenAuthority:
-		return bad("it was changed")
+		return bad("it is malformed")
 	}
 	sum, err := encoding.DecodeString(parts[1])
 	if err != nil || len(sum) != sha256.Size {
-		return bad("it was changed")
+		return bad("it is malformed")
 	}
 	p.authority, p.member = [sha256.Size]byte(sum), parts[2][:lenMember]
 	if p.secret, err = encoding.DecodeString(parts[2][lenMember:]); err != nil {
-		return bad("it was changed")
+		return bad("it is malformed")
 	}
 	return p, nil
 }
 
-// CheckToken tells whether a text can be a token.
+// CheckToken returns an error if token is malformed.
 func CheckToken(token string) error {
 	_, err := parse(token)
 	return err
 }
 
-// path is where the identity for an authority's file system is kept.
+// path returns the file in dir that holds the identity for an authority.
 func path(dir string, authority [sha256.Size]byte) string {
 	return filepath.Join(dir, hex.EncodeToString(authority[:8])+".pem")
 }
 
-// Join shows a token to the node at an address and returns who this machine is from now on, which is kept in dir. Who has been let in
-// before needs no token any more, and one that is given again is not used.
+// Join redeems a token at the node at addr, saves the resulting identity in dir and returns it. If
+// dir already has an identity for that file system, Join returns it and does not use the token.
 func Join(ctx context.Context, dir, addr, token, name string) (*Identity, error) {
 	t, err := parse(token)
 	if err != nil {
@@ -129,55 +133,56 @@ func Join(ctx context.Context, dir, addr, token, name string) (*Identity, error)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := t.ask(ctx, addr, Request{Key: pkix, Name: name})
+	resp, err := t.redeem(ctx, addr, Request{Key: pkix, Name: name})
 	if err != nil {
 		return nil, err
 	}
-	id := &Identity{authority: t.authority, cert: tls.Certificate{Certificate: [][]byte{answer.Cert}, PrivateKey: key}}
+	id := &Identity{authority: t.authority, cert: tls.Certificate{Certificate: [][]byte{resp.Cert}, PrivateKey: key}}
 	return id, id.save(dir)
 }
 
-// ask shows a token to the node at an address.
-func (t *parsed) ask(ctx context.Context, addr string, q Request) (answer Answer, err error) {
+// redeem sends the token to the node at addr.
+func (t *parsedToken) redeem(ctx context.Context, addr string, q Request) (resp Answer, err error) {
 	q.Member, q.Secret = t.member, t.secret
 	b, err := json.Marshal(q)
 	if err != nil {
-		return answer, err
+		return resp, err
 	}
-	stranger := &Identity{authority: t.authority}
-	node := wire.NewAdmin(wire.ClientOptions{Dial: stranger.Dial}, addr)
+	anonymous := &Identity{authority: t.authority}
+	node := wire.NewAdmin(wire.ClientOptions{Dial: anonymous.Dial}, addr)
 	defer node.Close()
-	if b, err = node.Call(ctx, wire.Admission, b); errors.Is(err, errOther) {
-		return answer, fs.Errorf("token", fs.KindPermission, addr, "%w", errOther)
+	if b, err = node.Call(ctx, wire.Admission, b); errors.Is(err, errWrongAuthority) {
+		return resp, fs.Errorf("token", fs.KindPermission, addr, "%w", errWrongAuthority)
 	} else if err != nil {
-		return answer, err
+		return resp, err
 	}
-	if err := json.Unmarshal(b, &answer); err != nil {
-		return answer, fs.Errorf("token", fs.KindOther, addr, "the node's answer cannot be read: %w", err)
+	if err := json.Unmarshal(b, &resp); err != nil {
+		return resp, fs.Errorf("token", fs.KindOther, addr, "cannot decode the node's response: %w", err)
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// JoinNode makes a new node, whose data directory is dir, one of the file system that the node at an address is of, and returns its ID. Once it is let in
-// and before that is written down, clear is called.
+// JoinNode admits a new node with the data directory dir to the file system of the node at addr,
+// and returns the new node's ID. It calls clear after the admission and before it writes
+// trust.json.
 func JoinNode(ctx context.Context, dir disk.FS, addr, token, name string, clear func() error) (id string, err error) {
 	t, err := parse(token)
 	if err != nil {
 		return "", err
 	}
-	answer, err := t.ask(ctx, addr, Request{Name: name})
+	resp, err := t.redeem(ctx, addr, Request{Name: name})
 	if err == nil {
 		err = clear()
 	}
 	if err != nil {
 		return "", err
 	}
-	return t.member, disk.WriteFile(dir, file, append(answer.Authority, '\n'))
+	return t.member, disk.WriteFile(dir, file, append(resp.Authority, '\n'))
 }
 
-// The blocks of an identity's file.
+// The PEM block types of an identity file.
 const (
-	pemAuthority = "WAKEFS AUTHORITY" // SHA-256 of its certificate
+	pemAuthority = "WAKEFS AUTHORITY" // SHA-256 of the authority's certificate
 	pemCert      = "CERTIFICATE"
 	pemKey       = "PRIVATE KEY"
 )
@@ -236,28 +241,32 @@ func load(name string) (*Identity, error) {
 		}
 	}
 	if len(id.cert.Certificate) != 1 || id.cert.PrivateKey == nil || id.authority == [sha256.Size]byte{} {
-		return nil, fs.Errorf("identity", fs.KindOther, name, "the file is not whole; remove it and join with a new token")
+		return nil, fs.Errorf("identity", fs.KindOther, name,
+			"the file is incomplete; remove it and join with a new token")
 	}
 	return id, nil
 }
 
-// Known returns who this machine is to the file system of the node at an address. KindPermission if it was never let in there.
+// Known returns this machine's saved identity for the file system of the node at addr. It returns
+// KindPermission if the machine was never admitted there.
 func Known(ctx context.Context, dir, addr string) (*Identity, error) {
-	at, err := look(ctx, addr)
+	at, err := probe(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	id, err := load(path(dir, at.authority))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fs.Errorf("connect", fs.KindPermission, addr, "this machine was not let in there yet: run `wakefs token` on that node, and give what it prints as --token")
+		return nil, fs.Errorf("connect", fs.KindPermission, addr,
+			"this machine has not been admitted yet; run `wakefs token` on that node and pass its output as --token")
 	}
 	return id, err
 }
 
-// Dial is a wire.Dialer: it connects to nodes of the identity's file system only.
+// Dial is a wire.Dialer that connects only to nodes of the identity's file system.
 func (id *Identity) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	conf := &tls.Config{
-		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, // by names and public authorities; verify knows the right one
+		// verify pins the authority instead of checking host names and public CAs
+		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			err := id.verify(addr, s)
 			if err == nil {
@@ -272,28 +281,30 @@ func (id *Identity) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return wire.NetDialer(conf)(ctx, addr)
 }
 
-// verify checks that a node shows a certificate of the right authority, and to a node one of its own era.
+// verify checks that the peer's certificate is from the right authority and, if id belongs to a
+// node, of the same generation.
 func (id *Identity) verify(addr string, s tls.ConnectionState) error {
 	if err := id.trusts(s.PeerCertificates); err != nil || id.node == nil {
 		return err
 	}
-	if of := eraOf(s.PeerCertificates[0]); of != id.node.Era {
+	if of := generationOf(s.PeerCertificates[0]); of != id.node.Era {
 		if of.number() > id.node.Era.number() {
 			select {
-			case id.node.past <- addr:
-			default: // it was told already
+			case id.node.fenced <- addr:
+			default: // already reported
 			}
 		}
-		return errEra
+		return errFenced
 	}
 	return nil
 }
 
-var errOther = errors.New("the node at this address is of another file system than the token, or somebody stands in between")
+var errWrongAuthority = errors.New(
+	"the node at this address belongs to another file system than the token, or the connection is being intercepted")
 
 func (id *Identity) trusts(certs []*x509.Certificate) error {
 	if len(certs) != 2 || sha256.Sum256(certs[1].Raw) != id.authority {
-		return errOther
+		return errWrongAuthority
 	}
 	pool := x509.NewCertPool()
 	pool.AddCert(certs[1])

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// config is how this node answers.
+// config returns this node's TLS server configuration.
 func (a *Authority) config() *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.ca)
@@ -21,8 +21,9 @@ func (a *Authority) config() *tls.Config {
 	}
 }
 
-// Listener makes a listener's connections those of peers that have to say who they are. With plain, who begins without TLS has the rights
-// of the node's user: only for addresses that no other machine reaches.
+// Listener wraps l so that its peers are authenticated by TLS. If plain is set, a peer that does
+// not use TLS gets the rights of the node's user, so set it only for addresses that no other
+// machine can reach.
 func (a *Authority) Listener(l net.Listener, plain bool) net.Listener {
 	return &listener{l, a, a.config(), plain}
 }
@@ -34,7 +35,7 @@ type listener struct {
 	plain bool
 }
 
-// Accept implements net.Listener. It waits for no word of the peer.
+// Accept implements net.Listener. It does not wait for the peer to send anything.
 func (l *listener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	if err != nil {
@@ -44,7 +45,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &peer{Conn: begin, begin: begin, a: l.a, conf: l.conf, plain: l.plain}, nil
 }
 
-// peeked is a connection whose first byte was looked at.
+// peeked is a connection whose first byte can be inspected before it is read.
 type peeked struct {
 	net.Conn
 	r *bufio.Reader
@@ -57,20 +58,21 @@ func (p *peeked) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// peer is a connection to whoever turns out to be there. It implements wire.Peer.
+// peer is an accepted connection, which is authenticated on its first read. It implements
+// wire.Peer.
 type peer struct {
-	net.Conn // peeked, or TLS over it once the peer has begun so
+	net.Conn // begin, or TLS over it once the handshake has started
 	begin    *peeked
 	a        *Authority
 	conf     *tls.Config
 	plain    bool
 
-	begun  bool                             // only the first reader sets it, before anybody writes
-	secure *tls.Conn                        // nil: plain
-	cert   atomic.Pointer[x509.Certificate] // of the member, once it is known
+	begun  bool                             // set by the first read, which precedes all writes
+	secure *tls.Conn                        // nil without TLS
+	cert   atomic.Pointer[x509.Certificate] // the peer's certificate, once known
 }
 
-// tlsRecord is the first byte of a TLS handshake; that of the protocol's preamble is a letter.
+// tlsRecord is the first byte of a TLS handshake. The wire preamble starts with a letter.
 const tlsRecord = 0x16
 
 // Read implements net.Conn.
@@ -106,5 +108,5 @@ func (p *peer) Role() wire.Role {
 		cert = certs[0]
 		p.cert.Store(cert)
 	}
-	return p.a.role(cert.Subject.CommonName, eraOf(cert))
+	return p.a.role(cert.Subject.CommonName, generationOf(cert))
 }

@@ -21,21 +21,23 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// Member tells of a machine that was let in, or a token for one that has not come yet.
+// Member describes an admitted machine, or a token that is not used yet.
 type Member struct {
 	ID      string    `json:"id"`
 	Role    string    `json:"role"` // mount or node
 	Created time.Time `json:"created,omitzero"`
-	Expires time.Time `json:"expires,omitzero"` // of the token; who has used it stays
-	Secret  []byte    `json:"secret,omitempty"` // SHA-256 of the token's; empty once it was used
-	Name    string    `json:"name,omitempty"`   // what the machine calls itself; empty: it has not come
-	Joined  time.Time `json:"joined,omitzero"`
-	Addr    string    `json:"addr,omitempty"` // where others reach a node
+	// applies to the token; an admission does not expire
+	Expires time.Time `json:"expires,omitzero"`
+	Secret  []byte    `json:"secret,omitempty"` // SHA-256 of the token's secret; empty once used
+	// the name that the machine gave; empty until it joins
+	Name   string    `json:"name,omitempty"`
+	Joined time.Time `json:"joined,omitzero"`
+	Addr   string    `json:"addr,omitempty"` // a node's advertised address
 }
 
 var roleNames = [...]string{fs.MountMember: "mount", fs.NodeMember: "node"}
 
-// RoleOf returns the role of that name.
+// RoleOf returns the role with the given name.
 func RoleOf(name string) (fs.MemberRole, bool) {
 	for role, n := range roleNames {
 		if n == name {
@@ -58,32 +60,33 @@ func describe(m *fs.Member) Member {
 	}
 }
 
-// roster is the list of members as this node knows it.
-type roster struct {
-	byID   atomic.Pointer[map[string]fs.Member]
-	asking sync.Mutex
-	meta   fs.Meta   // nil: it cannot be asked yet; guarded by asking
-	asked  time.Time // guarded by asking
+// memberCache is this node's copy of the member list.
+type memberCache struct {
+	byID      atomic.Pointer[map[string]fs.Member]
+	refreshMu sync.Mutex
+	meta      fs.Meta   // nil until the metadata is available; guarded by refreshMu
+	refreshed time.Time // guarded by refreshMu
 }
 
-// The bounds of asking for a member that is not known: a stranger must not keep the metadata busy.
+// Lookups of unknown members are rate-limited and time out, so that an unauthorized peer cannot
+// overload the metadata service.
 const (
-	askAgain = 100 * time.Millisecond
-	askFor   = 2 * time.Second
+	minRefreshInterval = 100 * time.Millisecond
+	refreshTimeout     = 2 * time.Second
 )
 
-// learn brings the list up to date.
-func (r *roster) learn(ctx context.Context) error {
-	r.asking.Lock()
-	defer r.asking.Unlock()
-	return r.learnLocked(ctx)
+// refresh reloads the list from the metadata.
+func (r *memberCache) refresh(ctx context.Context) error {
+	r.refreshMu.Lock()
+	defer r.refreshMu.Unlock()
+	return r.refreshLocked(ctx)
 }
 
-func (r *roster) learnLocked(ctx context.Context) error {
+func (r *memberCache) refreshLocked(ctx context.Context) error {
 	if r.meta == nil {
 		return fs.Errorf("members", fs.KindUnavailable, "", "the node is starting")
 	}
-	r.asked = time.Now()
+	r.refreshed = time.Now()
 	list, err := r.meta.Members(ctx)
 	if err != nil {
 		return err
@@ -96,8 +99,8 @@ func (r *roster) learnLocked(ctx context.Context) error {
 	return nil
 }
 
-// remember makes the nodes known before there is metadata to ask.
-func (r *roster) remember(nodes []fs.Member) {
+// seed fills the cache with the known nodes, before the metadata is available.
+func (r *memberCache) seed(nodes []fs.Member) {
 	byID := make(map[string]fs.Member, len(nodes))
 	for _, m := range nodes {
 		byID[m.ID] = m
@@ -105,9 +108,10 @@ func (r *roster) remember(nodes []fs.Member) {
 	r.byID.Store(&byID)
 }
 
-// find returns who was let in under an ID. Who came just now is asked for: as last heard, his token may not have been used yet. An error says that
-// nobody can tell.
-func (r *roster) find(id string) (m fs.Member, joined bool, err error) {
+// find looks up a member, and reports whether it has joined. On a miss it refreshes the cache,
+// since the member may have just joined through another node. An error means that the list is
+// unavailable.
+func (r *memberCache) find(id string) (m fs.Member, joined bool, err error) {
 	known := func() bool {
 		m = (*r.byID.Load())[id]
 		return m.Joined != 0
@@ -115,13 +119,13 @@ func (r *roster) find(id string) (m fs.Member, joined bool, err error) {
 	if known() {
 		return m, true, nil
 	}
-	r.asking.Lock()
-	defer r.asking.Unlock()
-	if !known() { // others may have waited for the same
-		time.Sleep(askAgain - time.Since(r.asked))
-		ctx, cancel := context.WithTimeout(context.Background(), askFor)
+	r.refreshMu.Lock()
+	defer r.refreshMu.Unlock()
+	if !known() { // another goroutine may have just refreshed
+		time.Sleep(minRefreshInterval - time.Since(r.refreshed))
+		ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 		defer cancel()
-		if err := r.learnLocked(ctx); err != nil {
+		if err := r.refreshLocked(ctx); err != nil {
 			return m, false, err
 		}
 	}
@@ -129,11 +133,12 @@ func (r *roster) find(id string) (m fs.Member, joined bool, err error) {
 	return m, joined, nil
 }
 
-// Use says which metadata has the list of members. It comes before all that follows here.
+// Use sets the metadata that holds the member list, and migrates the members in trust.json to it.
+// Call it before any method that reads or changes the list.
 func (a *Authority) Use(ctx context.Context, meta fs.Meta) error {
-	a.list.asking.Lock()
+	a.list.refreshMu.Lock()
 	a.list.meta = meta
-	a.list.asking.Unlock()
+	a.list.refreshMu.Unlock()
 	for _, m := range a.Members {
 		ns := func(t time.Time) int64 {
 			if t.IsZero() {
@@ -142,7 +147,8 @@ func (a *Authority) Use(ctx context.Context, meta fs.Meta) error {
 			return t.UnixNano()
 		}
 		err := a.put(ctx, &fs.Member{ID: m.ID, Name: m.Name, Created: ns(m.Created), Expires: ns(m.Expires), Joined: ns(m.Joined), Secret: m.Secret})
-		if err != nil && fs.KindOf(err) != fs.KindConflict { // it was begun before
+		// a conflict means that an earlier attempt migrated it
+		if err != nil && fs.KindOf(err) != fs.KindConflict {
 			return err
 		}
 	}
@@ -155,16 +161,17 @@ func (a *Authority) Use(ctx context.Context, meta fs.Meta) error {
 	return a.Learn(ctx)
 }
 
-// registry is the metadata that has the list.
+// registry returns the metadata that holds the member list.
 func (a *Authority) registry() fs.Meta {
-	a.list.asking.Lock()
-	defer a.list.asking.Unlock()
+	a.list.refreshMu.Lock()
+	defer a.list.refreshMu.Unlock()
 	return a.list.meta
 }
 
-// Learn brings up to date who may come. Call it every second or so.
+// Learn refreshes the cached member list, which makes revocations take effect. Call it about once a
+// second.
 func (a *Authority) Learn(ctx context.Context) error {
-	if err := a.list.learn(ctx); err != nil {
+	if err := a.list.refresh(ctx); err != nil {
 		return err
 	}
 	nodes := a.Nodes()
@@ -177,7 +184,7 @@ func (a *Authority) Learn(ctx context.Context) error {
 	return a.writeLocked()
 }
 
-// Nodes returns the nodes of the file system as they were last known, by ID.
+// Nodes returns the last known nodes of the file system, sorted by ID.
 func (a *Authority) Nodes() []fs.Member {
 	var nodes []fs.Member
 	for _, m := range *a.list.byID.Load() {
@@ -190,14 +197,15 @@ func (a *Authority) Nodes() []fs.Member {
 	return nodes
 }
 
-// put stores a changed record, as the one that follows the one it was made of.
+// put stores a modified record. It returns KindConflict if the record has changed since it was
+// read.
 func (a *Authority) put(ctx context.Context, m *fs.Member) error {
 	m.Epoch++
 	_, err := a.registry().Propose(ctx, &fs.Tx{Time: a.now().UnixNano(), Ops: []fs.Op{&fs.PutMember{Member: *m}}}, fs.Committed)
 	return err
 }
 
-// Enroll puts this node on the list, or changes what is there.
+// Enroll adds this node to the member list, or updates its record.
 func (a *Authority) Enroll(ctx context.Context, name, addr, meta string) error {
 	for {
 		if err := a.Learn(ctx); err != nil {
@@ -217,8 +225,9 @@ func (a *Authority) Enroll(ctx context.Context, name, addr, meta string) error {
 	}
 }
 
-// Succeed ends what others on the list are in the metadata service by this node's name there: they are from before the metadata was restored. Who has disks
-// stays on the list, for those may come back or be given up; who has none is what this node was, and goes.
+// Succeed takes over the raft server ID meta from other members, whose records predate a restore of
+// the metadata. A member with disks stays on the list, since its disks may return or be given up. A
+// member without disks is this node's former identity, and is revoked.
 func (a *Authority) Succeed(ctx context.Context, meta string, hasDisks func(id string) bool) error {
 	for id, m := range *a.list.byID.Load() {
 		if id == a.node || m.Role != fs.NodeMember || m.Meta != meta {
@@ -238,18 +247,19 @@ func (a *Authority) Succeed(ctx context.Context, meta string, hasDisks func(id s
 	return nil
 }
 
-// Leave notes that a node is being taken out, and returns its name in the metadata service; empty if it is not there.
+// Leave marks a node as being removed, and returns its raft server ID, or "" if it has none.
 func (a *Authority) Leave(ctx context.Context, id string) (meta string, err error) {
 	return a.change(ctx, id, func(m *fs.Member) { m.Leaving = true })
 }
 
-// SetFar notes that a node is to have no part in the metadata, or may have one.
+// SetFar marks a node as remote, which excludes it from the metadata service, or clears the mark.
 func (a *Authority) SetFar(ctx context.Context, id string, far bool) error {
 	_, err := a.change(ctx, id, func(m *fs.Member) { m.Far = far })
 	return err
 }
 
-// change changes what is noted of a node that is on the list, and returns its name in the metadata service.
+// change applies f to a listed node's record, retrying on conflict, and returns the node's raft
+// server ID.
 func (a *Authority) change(ctx context.Context, id string, f func(*fs.Member)) (meta string, err error) {
 	for {
 		if err := a.Learn(ctx); err != nil {
@@ -266,7 +276,8 @@ func (a *Authority) change(ctx context.Context, id string, f func(*fs.Member)) (
 	}
 }
 
-// The form of a token: tokenHead, SHA-256 of the authority's certificate, and ID and secret of the member, with dots between.
+// A token has three parts, separated by dots: tokenHead, the SHA-256 of the authority's
+// certificate, and the member's ID followed by its secret.
 const (
 	tokenHead  = "wakefs1"
 	secretSize = 24 // bytes
@@ -276,13 +287,13 @@ var encoding = base64.RawURLEncoding
 
 const maxMembers = 10000
 
-// Token lets one machine in, once, until it expires.
+// Token issues a single-use token that admits one machine until it expires.
 func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Duration) (string, Member, error) {
 	secret := make([]byte, secretSize)
 	_, _ = rand.Read(secret) // never fails
 	sum := sha256.Sum256(secret)
 	m := fs.Member{ID: NewID(), Role: role, Created: a.now().UnixNano(), Expires: a.now().Add(life).UnixNano(), Secret: sum[:]}
-	if err := a.write(); err != nil { // from now on somebody knows it
+	if err := a.write(); err != nil { // the token depends on the authority, so that must be durable
 		return "", Member{}, err
 	}
 	list, err := a.registry().Members(ctx)
@@ -290,14 +301,15 @@ func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Dur
 		return "", Member{}, err
 	}
 	for i := range list {
-		if list[i].Joined == 0 && a.now().UnixNano() > list[i].Expires+int64(week) {
+		if list[i].Joined == 0 && a.now().UnixNano() > list[i].Expires+int64(expiredRetention) {
 			if err := a.Revoke(ctx, list[i].ID); err != nil && fs.KindOf(err) != fs.KindNotFound {
 				return "", Member{}, err
 			}
 		}
 	}
 	if len(list) >= maxMembers {
-		return "", Member{}, fs.Errorf("token", fs.KindTooBig, "", "%d machines were let in already: revoke those that are gone", len(list))
+		return "", Member{}, fs.Errorf("token", fs.KindTooBig, "",
+			"%d machines are already admitted; revoke those that are no longer used", len(list))
 	}
 	if err := a.put(ctx, &m); err != nil {
 		return "", Member{}, err
@@ -306,33 +318,34 @@ func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Dur
 	return strings.Join([]string{tokenHead, encoding.EncodeToString(of[:]), m.ID + encoding.EncodeToString(secret)}, "."), describe(&m), nil
 }
 
-// NewID makes the ID of a member.
+// NewID returns a random member ID.
 func NewID() string {
 	id := make([]byte, 4)
 	_, _ = rand.Read(id) // never fails
 	return hex.EncodeToString(id)
 }
 
-// week is how long a token that nobody used is listed after its end.
-const week = 7 * 24 * time.Hour
+// expiredRetention is how long an unused token stays listed after it has expired.
+const expiredRetention = 7 * 24 * time.Hour
 
-// List tells who was let in and which tokens there are.
+// List returns the admitted machines and the unused tokens.
 func (a *Authority) List(ctx context.Context) ([]Member, error) {
 	list, err := a.registry().Members(ctx)
 	out := make([]Member, 0, len(list))
 	for i := range list {
-		if list[i].Created != 0 { // the first node came without one
+		if list[i].Created != 0 { // the first node had no token
 			out = append(out, describe(&list[i]))
 		}
 	}
 	return out, err
 }
 
-// Revoke takes back a token, and shuts out who came with it. KindNotFound.
+// Revoke invalidates a token, and revokes the access of the machine that used it. It returns
+// KindNotFound for an unknown ID.
 func (a *Authority) Revoke(ctx context.Context, id string) error {
 	_, err := a.registry().Propose(ctx, &fs.Tx{Time: a.now().UnixNano(), Ops: []fs.Op{&fs.DropMember{ID: id}}}, fs.Committed)
 	if fs.KindOf(err) == fs.KindNotFound {
-		return fs.Errorf("revoke", fs.KindNotFound, id, "there is no such token; `wakefs token list` shows them")
+		return fs.Errorf("revoke", fs.KindNotFound, id, "no such token; see `wakefs token list`")
 	}
 	if err != nil {
 		return err
@@ -340,26 +353,27 @@ func (a *Authority) Revoke(ctx context.Context, id string) error {
 	return a.Learn(ctx)
 }
 
-// Request is what a newcomer asks with.
+// Request is a request for admission.
 type Request struct {
-	Member string `json:"member"` // of the token
+	Member string `json:"member"` // the ID in the token
 	Secret []byte `json:"secret"`
 	Key    []byte `json:"key,omitempty"` // a mount's public key, PKIX
-	Name   string `json:"name"`          // of the machine, for people
+	Name   string `json:"name"`          // the machine's display name
 }
 
-// Answer is what a newcomer gets.
+// Answer is the response to a Request.
 type Answer struct {
-	Cert      []byte `json:"cert,omitempty"`      // a mount's, for its key
-	Authority []byte `json:"authority,omitempty"` // a node's: the file of the authority
+	Cert      []byte `json:"cert,omitempty"`      // for a mount: the certificate for its key
+	Authority []byte `json:"authority,omitempty"` // for a node: its trust.json
 }
 
-// Admit answers a newcomer. KindPermission: the token is wrong, was used, revoked, or has expired.
+// Admit handles a request for admission. It returns KindPermission if the token is wrong, used,
+// revoked or expired.
 func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 	refuse := func(format string, args ...any) (Answer, error) {
-		return Answer{}, fs.Errorf("token", fs.KindPermission, "", format+"; `wakefs token` on the node makes a new one", args...)
+		return Answer{}, fs.Errorf("token", fs.KindPermission, "", format+"; run `wakefs token` on the node to get a new one", args...)
 	}
-	const unknown = "this token is not known: it was revoked, or is of another time"
+	const unknown = "this token is not known: it was revoked, or the metadata was restored from before it was issued"
 	if err := a.Learn(ctx); err != nil {
 		return Answer{}, err
 	}
@@ -369,44 +383,44 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 	case !known:
 		return refuse(unknown)
 	case m.Joined != 0:
-		return refuse("this token was used already, by %s", m.Name)
+		return refuse("this token was already used by %s", m.Name)
 	case subtle.ConstantTimeCompare(sum[:], m.Secret) != 1:
 		return refuse(unknown)
 	case a.now().UnixNano() > m.Expires:
-		return refuse("this token has expired at %s", time.Unix(0, m.Expires).UTC().Format(time.RFC3339))
+		return refuse("this token expired at %s", time.Unix(0, m.Expires).UTC().Format(time.RFC3339))
 	case m.Role == fs.MountMember && len(q.Key) == 0:
-		return refuse("this token is for a mount, and not for a node (that needs --role node)")
+		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:
-		return refuse("this token is for a node, and not for a mount")
+		return refuse("this token is for a node, not for a mount")
 	}
-	answer, err := a.equip(&m, q.Key)
+	resp, err := a.issueCredentials(&m, q.Key)
 	if err != nil {
 		return Answer{}, err
 	}
 	m.Name, m.Joined, m.Secret = printable(q.Name), a.now().UnixNano(), nil
 	if err := a.put(ctx, &m); fs.KindOf(err) == fs.KindConflict {
-		return refuse("this token was used at this moment by somebody else")
+		return refuse("another machine has just used this token")
 	} else if err != nil {
 		return Answer{}, err
 	}
-	return answer, a.Learn(ctx)
+	return resp, a.Learn(ctx)
 }
 
-// equip makes what a newcomer needs.
-func (a *Authority) equip(m *fs.Member, mountKey []byte) (answer Answer, err error) {
+// issueCredentials returns the credentials for a new member.
+func (a *Authority) issueCredentials(m *fs.Member, mountKey []byte) (resp Answer, err error) {
 	if m.Role == fs.NodeMember {
-		answer.Authority, err = json.Marshal(state{Version: stateVersion, Cert: a.Cert, Key: a.Key, Sessions: a.Sessions, Known: a.Nodes(), Era: a.Era})
-		return answer, err
+		resp.Authority, err = json.Marshal(state{Version: stateVersion, Cert: a.Cert, Key: a.Key, Sessions: a.Sessions, Known: a.Nodes(), Era: a.Era})
+		return resp, err
 	}
 	public, err := x509.ParsePKIXPublicKey(mountKey)
 	if _, ok := public.(ed25519.PublicKey); err != nil || !ok {
-		return answer, fs.Errorf("token", fs.KindInvalid, "", "the key cannot be read")
+		return resp, fs.Errorf("token", fs.KindInvalid, "", "invalid public key")
 	}
-	answer.Cert, err = a.sign(pkix.Name{CommonName: m.ID}, public, x509.ExtKeyUsageClientAuth)
-	return answer, err
+	resp.Cert, err = a.sign(pkix.Name{CommonName: m.ID}, public, x509.ExtKeyUsageClientAuth)
+	return resp, err
 }
 
-// printable bounds what a newcomer calls itself.
+// printable truncates and sanitizes the name that a machine gave.
 func printable(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f || r == 0xfffd {
@@ -420,8 +434,8 @@ func printable(s string) string {
 	return s
 }
 
-// role is what the owner of a certificate may ask for.
-func (a *Authority) role(id string, of era) wire.Role {
+// role returns the role of the member whose certificate has the given ID and generation.
+func (a *Authority) role(id string, of generation) wire.Role {
 	m, ok, err := a.list.find(id)
 	switch {
 	case err != nil:
@@ -429,7 +443,7 @@ func (a *Authority) role(id string, of era) wire.Role {
 	case !ok:
 		return wire.Revoked
 	case m.Role == fs.NodeMember && of != a.Era:
-		return wire.Revoked // it finds out by itself why
+		return wire.Revoked // fenced; it finds that out when it checks this node's certificate
 	case m.Role == fs.NodeMember:
 		return wire.Owner
 	}

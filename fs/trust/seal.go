@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Seal makes something unreadable for all but the nodes of this file system. The authority is on disk when it returns: without it what is sealed is lost.
+// Seal encrypts b so that only the nodes of this file system can read it. It saves the authority
+// first, because the data cannot be decrypted without its key.
 func (a *Authority) Seal(what string, b []byte) ([]byte, error) {
 	gcm, err := a.cipher(what)
 	if err != nil {
@@ -24,7 +25,8 @@ func (a *Authority) Seal(what string, b []byte) ([]byte, error) {
 	return gcm.Seal(nonce, nonce, b, []byte(what)), nil
 }
 
-// Unseal gives back what Seal was given. KindCorrupt: it is damaged, or of another authority.
+// Unseal decrypts the output of Seal. It returns KindCorrupt if the data is corrupt or was sealed
+// by another authority.
 func (a *Authority) Unseal(what string, sealed []byte) ([]byte, error) {
 	gcm, err := a.cipher(what)
 	if err != nil {
@@ -32,11 +34,13 @@ func (a *Authority) Unseal(what string, sealed []byte) ([]byte, error) {
 	}
 	n := gcm.NonceSize()
 	if len(sealed) < n {
-		return nil, fs.Errorf("unseal", fs.KindCorrupt, what, "it is too short")
+		return nil, fs.Errorf("unseal", fs.KindCorrupt, what, "the encrypted data is truncated")
 	}
 	b, err := gcm.Open(nil, sealed[:n], sealed[n:], []byte(what))
 	if err != nil {
-		return nil, fs.Errorf("unseal", fs.KindCorrupt, what, "it was sealed with another key than that in %s: put that file back, or set anew what was sealed", file)
+		return nil, fs.Errorf("unseal", fs.KindCorrupt, what,
+			"it was encrypted with a different key than the one in %s; restore that file, or set the value again",
+			file)
 	}
 	return b, nil
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// testNode serves metadata, and admission, at a TCP address of this machine.
+// testNode serves metadata and admission on a loopback TCP address.
 type testNode struct {
 	*Authority
 	addr    string
-	at      atomic.Int64 // its clock, s
+	at      atomic.Int64 // its clock, in seconds
 	service *meta.Node
 }
 
@@ -60,14 +60,15 @@ func startNodeOf(t *testing.T, dir string, plain bool, service *meta.Node) *test
 	}
 	s := wire.NewServer(wire.ServerOptions{Log: slog.New(slog.DiscardHandler)})
 	s.ServeMeta(service)
-	s.Handle(wire.Admission, func(ctx context.Context, b []byte) ([]byte, error) { return answer(ctx, n.Authority, b) })
-	s.Handle("secret", func(context.Context, []byte) ([]byte, error) { return []byte("told"), nil })
+	s.Handle(wire.Admission, func(ctx context.Context, b []byte) ([]byte, error) { return serveAdmission(ctx, n.Authority, b) })
+	s.Handle("secret", func(context.Context, []byte) ([]byte, error) { return []byte("result"), nil })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.addr = l.Addr().String()
-	go func() { _ = s.Serve(n.Listener(l, plain)) }() // always ErrServerClosed, after:
+	// returns ErrServerClosed after the cleanup below
+	go func() { _ = s.Serve(n.Listener(l, plain)) }()
 	t.Cleanup(func() {
 		if err := s.Close(t.Context()); err != nil && t.Context().Err() == nil {
 			t.Error(err)
@@ -79,10 +80,10 @@ func startNodeOf(t *testing.T, dir string, plain bool, service *meta.Node) *test
 	return n
 }
 
-// answer is how a node serves admission.
-func answer(ctx context.Context, a *Authority, question []byte) ([]byte, error) {
+// serveAdmission handles an admission request as a node does.
+func serveAdmission(ctx context.Context, a *Authority, req []byte) ([]byte, error) {
 	var q Request
-	if err := json.Unmarshal(question, &q); err != nil {
+	if err := json.Unmarshal(req, &q); err != nil {
 		return nil, err
 	}
 	cert, err := a.Admit(ctx, q)
@@ -110,7 +111,7 @@ func (n *testNode) members(t *testing.T) []Member {
 	return list
 }
 
-// use does what a mount does, and returns its error.
+// use makes the calls that a mount makes, and returns the first error.
 func use(t *testing.T, dial wire.Dialer, addr string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -144,18 +145,18 @@ func TestTokens(t *testing.T) {
 		name, token, addr, want string
 		later                   time.Duration
 	}{
-		{name: "used", token: used, want: "used already, by first"},
+		{name: "used", token: used, want: "already used by first"},
 		{name: "revoked", token: revoked, want: "not known"},
-		{name: "expired", token: expired, want: "has expired", later: 2 * time.Hour},
+		{name: "expired", token: expired, want: "expired at", later: 2 * time.Hour},
 		{name: "cut off", token: good[:len(good)-3], want: "3 of its 92 characters are missing"},
-		{name: "without the first part", token: strings.TrimPrefix(good, "wakefs1."), want: "its beginning is missing, wakefs1."},
-		{name: "without the first letter", token: good[1:], want: "its beginning is missing, wakefs1."},
-		{name: "over two lines", token: good[:60] + "\n" + good[60:], want: "the end of a line in it, after \"" + good[52:60]},
-		{name: "as in the manual", token: "wakefs1.…", want: "it has '…', which none has"},
+		{name: "without the first part", token: strings.TrimPrefix(good, "wakefs1."), want: "the prefix \"wakefs1.\" is missing"},
+		{name: "without the first letter", token: good[1:], want: "the prefix \"wakefs1.\" is missing"},
+		{name: "over two lines", token: good[:60] + "\n" + good[60:], want: "line break after \"" + good[52:60]},
+		{name: "as in the manual", token: "wakefs1.…", want: "invalid character '…'"},
 		{name: "two", token: good + good, want: "it has 92 characters too many"},
-		{name: "of a newer release", token: "wakefs2" + good[7:], want: "begins with wakefs2."},
+		{name: "of a newer release", token: "wakefs2" + good[7:], want: "begins with \"wakefs2.\""},
 		{name: "empty", token: " ", want: "it is empty"},
-		{name: "no token", token: "hello", want: "this is no token: one begins with wakefs1."},
+		{name: "no token", token: "hello", want: "invalid token: a token begins with \"wakefs1.\""},
 		{name: "of another system", token: other.token(t), want: "another file system"},
 		{name: "good", token: " '" + good + "'\n"},
 	} {
@@ -169,7 +170,7 @@ func TestTokens(t *testing.T) {
 					t.Errorf("%v, want %q", err, test.want)
 				}
 				if left, _ := filepath.Glob(filepath.Join(state, "*")); len(left) > 0 {
-					t.Errorf("it left %v", left)
+					t.Errorf("the failed join left %v", left)
 				}
 				return
 			}
@@ -203,14 +204,15 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// TestRoles: what each kind of peer may do. Each refusal comes from the node, not from the client's good will.
+// TestRoles checks what each kind of peer may do. The node enforces every refusal; it does not rely
+// on the client.
 func TestRoles(t *testing.T) {
 	n, open := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), true)
 	id, err := Join(t.Context(), t.TempDir(), n.addr, n.token(t), "box")
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger := &Identity{authority: id.authority}
+	anonymous := &Identity{authority: id.authority}
 	plain := wire.NetDialer(nil)
 	ask := func(dial wire.Dialer, addr string) error {
 		a := wire.NewAdmin(wire.ClientOptions{Dial: dial}, addr)
@@ -245,8 +247,8 @@ func TestRoles(t *testing.T) {
 		{"a mount registers a disk", propose(&fs.PutServer{Info: fs.ServerInfo{UUID: "x"}}), fs.KindPermission},
 		{"a mount drops a function", propose(&fs.DropTrigger{Name: "x"}), fs.KindPermission},
 		{"a mount administers", ask(id.Dial, n.addr), fs.KindPermission},
-		{"a stranger uses files", use(t, stranger.Dial, n.addr), fs.KindPermission},
-		{"a stranger administers", ask(stranger.Dial, n.addr), fs.KindPermission},
+		{"an unadmitted peer uses files", use(t, anonymous.Dial, n.addr), fs.KindPermission},
+		{"an unadmitted peer administers", ask(anonymous.Dial, n.addr), fs.KindPermission},
 		{"without TLS", use(t, plain, n.addr), fs.KindUnavailable},
 		{"without TLS, on this machine only", use(t, plain, open.addr), ok},
 		{"without TLS, on this machine only, administers", ask(plain, open.addr), ok},
@@ -261,22 +263,23 @@ func TestRoles(t *testing.T) {
 		}
 	}
 	if err := use(t, id.Dial, n.addr); fs.KindOf(err) != fs.KindPermission {
-		t.Errorf("a machine that was shut out: %v", err)
+		t.Errorf("a revoked machine: %v", err)
 	}
 }
 
-// TestStrangersAreBounded: peers that say too much, nonsense or nothing cost nothing and harm nobody.
-func TestStrangersAreBounded(t *testing.T) {
+// TestUnadmittedPeersAreLimited checks that peers that send too much, garbage or nothing do not
+// affect members.
+func TestUnadmittedPeersAreLimited(t *testing.T) {
 	n := startNode(t, t.TempDir(), false)
 	id, err := Join(t.Context(), t.TempDir(), n.addr, n.token(t), "box")
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger := &Identity{authority: id.authority}
-	big := wire.NewAdmin(wire.ClientOptions{Dial: stranger.Dial}, n.addr)
+	anonymous := &Identity{authority: id.authority}
+	big := wire.NewAdmin(wire.ClientOptions{Dial: anonymous.Dial}, n.addr)
 	defer big.Close()
 	if _, err := big.Call(t.Context(), wire.Admission, make([]byte, 1<<20)); err == nil {
-		t.Error("a stranger's megabyte was taken")
+		t.Error("a 1 MiB request from an unadmitted peer was accepted")
 	}
 	for _, say := range []string{"GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\xff\xff", ""} {
 		nc, err := net.Dial("tcp", n.addr)
@@ -289,12 +292,13 @@ func TestStrangersAreBounded(t *testing.T) {
 		}
 	}
 	if err := use(t, id.Dial, n.addr); err != nil {
-		t.Errorf("a member beside them: %v", err)
+		t.Errorf("a member, while unadmitted peers are connected: %v", err)
 	}
 }
 
-// TestNodes: a node that joins has the authority, so that it lets others in and is believed by those who were.
-func TestNodes(t *testing.T) {
+// TestNodeJoin checks that a node that joins receives the authority, so that it can admit others
+// and existing members trust it.
+func TestNodeJoin(t *testing.T) {
 	first := startNode(t, t.TempDir(), false)
 	mount, err := Join(t.Context(), t.TempDir(), first.addr, first.token(t), "pc")
 	if err != nil {
@@ -321,7 +325,8 @@ func TestNodes(t *testing.T) {
 	}
 	second := startNodeOf(t, data.Dir(), false, first.service)
 	late := first.token(t)
-	if err := second.Learn(t.Context()); err != nil { // so it knows the token, and not yet that it was used
+	// it now knows the token, but will not know that it was used
+	if err := second.Learn(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	newcomer, err := Join(t.Context(), t.TempDir(), first.addr, late, "pc3")
@@ -329,7 +334,7 @@ func TestNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := use(t, newcomer.Dial, second.addr); err != nil {
-		t.Errorf("who came just now, at another node: %v", err)
+		t.Errorf("a member that has just joined, at another node: %v", err)
 	}
 	own, err := Open(data, id, nil, time.Now)
 	if err != nil {
@@ -346,20 +351,21 @@ func TestNodes(t *testing.T) {
 		a.Close()
 	}
 	if _, err := Join(t.Context(), t.TempDir(), second.addr, second.token(t), "pc2"); err != nil {
-		t.Errorf("the new node lets nobody in: %v", err)
+		t.Errorf("the new node cannot admit a machine: %v", err)
 	}
 	if err := first.Revoke(t.Context(), id); err != nil {
 		t.Fatal(err)
 	}
 	if err := use(t, own.Identity().Dial, first.addr); fs.KindOf(err) != fs.KindPermission {
-		t.Errorf("a node that was shut out: %v", err)
+		t.Errorf("a revoked node: %v", err)
 	}
 }
 
 func nothing() error { return nil }
 
-// TestEras: when a node has gone on alone, it and the others do not speak with each other, the others learn why, and who joins it anew is believed.
-func TestEras(t *testing.T) {
+// TestFencing checks that after a node starts a new generation, it and the others refuse each
+// other, the others learn that they are fenced, and a node that joins it later is trusted.
+func TestFencing(t *testing.T) {
 	const system = "0123456789abcdef"
 	first := startNode(t, t.TempDir(), false)
 	join := func(at *testNode, dir string) disk.FS {
@@ -384,54 +390,54 @@ func TestEras(t *testing.T) {
 	}
 	second := startNodeOf(t, alone, false, first.service)
 	if err := use(t, second.Identity().Dial, first.addr); fs.KindOf(err) != fs.KindUnavailable {
-		t.Errorf("a node at one whose metadata was given up: %v", err)
+		t.Errorf("connecting to a fenced node: %v", err)
 	}
 	select {
 	case at := <-second.Past():
-		t.Errorf("the newer one is told to end, by %s", at)
+		t.Errorf("the newer node was fenced by %s", at)
 	default:
 	}
 	if at, err := Past(t.Context(), second.dir, system, []string{first.addr}); at != "" || err != nil {
-		t.Errorf("the newer one is of the past: %q, %v", at, err)
+		t.Errorf("the newer node counts as superseded: %q, %v", at, err)
 	}
 	if err := use(t, first.Identity().Dial, second.addr); fs.KindOf(err) != fs.KindUnavailable {
-		t.Errorf("a node whose metadata was given up: %v", err)
+		t.Errorf("connecting from a fenced node: %v", err)
 	}
 	select {
 	case at := <-first.Past():
 		if at != second.addr {
-			t.Errorf("it was overtaken by %s", at)
+			t.Errorf("fenced by the wrong node, %s", at)
 		}
 	default:
-		t.Error("it does not learn that it was overtaken")
+		t.Error("the old node did not learn that it is fenced")
 	}
 	if err := first.write(); err != nil {
 		t.Fatal(err)
 	}
 	if at, err := Past(t.Context(), first.dir, system, []string{"127.0.0.1:1", second.addr}); at != second.addr || err != nil {
-		t.Errorf("overtaken by %q, %v", at, err)
+		t.Errorf("superseded by %q, %v", at, err)
 	}
 	third := startNodeOf(t, join(second, t.TempDir()).(*disk.Real).Dir(), false, first.service)
 	if _, err := first.registry().Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.PutMember{Member: fs.Member{ID: third.node, Role: fs.NodeMember, Joined: 1, Epoch: 1}}}}, fs.Committed); err != nil {
 		t.Fatal(err)
 	}
 	if err := use(t, third.Identity().Dial, second.addr); err != nil {
-		t.Errorf("who joined later: %v", err)
+		t.Errorf("a node that joined later: %v", err)
 	}
 
 	restored := startNode(t, t.TempDir(), false) // it has another authority
 	if at, err := Past(t.Context(), first.dir, system, []string{restored.addr}); at != "" || err != nil {
-		t.Errorf("overtaken by another file system: %q, %v", at, err)
+		t.Errorf("superseded by another file system: %q, %v", at, err)
 	}
 	if err := restored.Show(system); err != nil {
 		t.Fatal(err)
 	}
 	if at, err := Past(t.Context(), first.dir, system, []string{restored.addr}); at != restored.addr || err != nil {
-		t.Errorf("overtaken by %q, %v", at, err)
+		t.Errorf("superseded by %q, %v", at, err)
 	}
 	for of, want := range map[fs.SystemID]string{system: restored.addr, "another": ""} {
 		if at := Runs(t.Context(), of, []string{restored.addr}); at != want {
-			t.Errorf("of the file system %s there is %q", of, at)
+			t.Errorf("running node of file system %s: got %q", of, at)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrWiped is what Open returns after Wipe.
-var ErrWiped = errors.New("the keys were deleted when this node was taken out of the file system")
+var ErrWiped = errors.New("the keys were deleted when this node was removed from the file system")
 
 // Wipe deletes the keys from the data directory of a node that was removed: with them the machine
 // could act as any other node, and read secrets. The file stays without them, so that the next

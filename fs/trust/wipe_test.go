@@ -21,7 +21,7 @@ func TestWipe(t *testing.T) {
 	}
 	for _, key := range [][]byte{n.Key, n.Sessions} {
 		if strings.Contains(string(stored), `"`+base64.StdEncoding.EncodeToString(key)+`"`) {
-			t.Errorf("a key is still there:\n%s", stored)
+			t.Errorf("a key was not deleted:\n%s", stored)
 		}
 	}
 	if _, err := Open(n.dir, n.node, nil, time.Now); !errors.Is(err, ErrWiped) {
@@ -37,12 +37,12 @@ func TestWipe(t *testing.T) {
 
 func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
 	const system = "system"
-	old, stranger := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), false)
-	if err := errors.Join(old.write(), stranger.Show(system)); err != nil {
+	old, anonymous := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), false)
+	if err := errors.Join(old.write(), anonymous.Show(system)); err != nil {
 		t.Fatal(err)
 	}
-	at, verified, err := Successor(t.Context(), old.dir, system, []string{stranger.addr})
-	if at != stranger.addr || verified || err != nil {
+	at, verified, err := Successor(t.Context(), old.dir, system, []string{anonymous.addr})
+	if at != anonymous.addr || verified || err != nil {
 		t.Errorf("another authority: %q, verified: %v, %v", at, verified, err)
 	}
 
@@ -56,8 +56,8 @@ func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := startNode(t, dir, false)
-	at, verified, err = Successor(t.Context(), old.dir, system, []string{stranger.addr, next.addr})
+	at, verified, err = Successor(t.Context(), old.dir, system, []string{anonymous.addr, next.addr})
 	if at != next.addr || !verified || err != nil {
-		t.Errorf("a later era: %q, verified: %v, %v", at, verified, err)
+		t.Errorf("a later generation: %q, verified: %v, %v", at, verified, err)
 	}
 }
