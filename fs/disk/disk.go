@@ -1,17 +1,17 @@
-// Package disk is the seam between wakefs and the operating system's files. All that
-// the storage parts keep goes through FS, so that a test can crash the disk at any
-// write, fail exactly one call, fill the disk or rot a byte.
+// Package disk abstracts the local file system. All storage components do their I/O through FS, so
+// that a test can crash the disk at any write, fail exactly one call, fill the disk or flip a bit.
 //
-//   - Real is a directory of the machine
-//   - Mem is in memory, and forgets at Crash what was not synced
-//   - Faulty decorates either with faults
+//   - Real is a directory of the local file system.
+//   - Mem is in memory, and loses unsynced data at Crash.
+//   - Faulty wraps either one and injects faults.
 //
-// Names are slash-separated paths relative to the root, as "index/000012.sst"; "."
-// is the root itself. The bargain is POSIX's: written data is durable after
-// File.Sync, a created, renamed or removed name after SyncDir of its directory.
-// After a failed Sync nothing is known of what was written since the last good one,
-// and a later Sync that succeeds proves nothing: whoever gets an error must not build
-// on that file again.
+// Names are slash-separated paths relative to the root, such as "index/000012.sst"; "." is the root
+// itself.
+//
+// Durability follows POSIX: written data is durable after File.Sync, and a create, rename or remove
+// is durable after SyncDir of its directory. After a failed Sync, the state of everything written
+// since the last successful one is unknown, and a later successful Sync proves nothing. The caller
+// must stop writing to that file.
 package disk
 
 import (
@@ -26,16 +26,16 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Flag says how OpenFile opens.
+// Flag is the mode in which OpenFile opens a file.
 type Flag uint8
 
-// The flags may be combined; ReadOnly is their absence.
+// Flags can be combined. ReadOnly is the absence of all others.
 const (
 	ReadOnly  Flag = 0
 	ReadWrite Flag = 1 << iota
-	Create         // make the file if it is missing
-	Exclusive      // with Create: KindExists if it is there
-	Truncate       // empty it
+	Create         // create the file if it does not exist
+	Exclusive      // with Create: fail with KindExists if it exists
+	Truncate       // truncate the file to zero length
 )
 
 // FS is a directory tree. All methods may be called concurrently. Errors are
@@ -45,16 +45,16 @@ type FS interface {
 	// OpenFile opens a file. The directory must exist.
 	OpenFile(name string, flag Flag) (File, error)
 
-	// Rename moves a file or directory and replaces a file of the new name, atomically.
+	// Rename moves a file or directory. It atomically replaces an existing file at newname.
 	Rename(oldname, newname string) error
 
-	// Link gives a file a second name. KindExists if the name is taken.
+	// Link creates a hard link. It returns KindExists if newname exists.
 	Link(oldname, newname string) error
 
 	// Remove removes a file or an empty directory.
 	Remove(name string) error
 
-	// MkdirAll makes a directory and those above it that are missing.
+	// MkdirAll creates a directory and any missing parents.
 	MkdirAll(name string) error
 
 	// ReadDir lists a directory, ordered by name.
@@ -63,36 +63,36 @@ type FS interface {
 	// Stat describes a file or directory.
 	Stat(name string) (Info, error)
 
-	// SyncDir makes the names in a directory durable.
+	// SyncDir makes a directory's entries durable.
 	SyncDir(name string) error
 
-	// Lock takes an exclusive lock by a file of that name until the Closer is closed
-	// or the process ends. KindWouldBlock, whose message names the holder's process,
-	// if another holds it, within this process too.
+	// Lock takes an exclusive lock on the named file, until the Closer is closed or the process
+	// exits. If the lock is held, even by this process, it returns KindWouldBlock with the holder's
+	// process ID in the message.
 	Lock(name string) (io.Closer, error)
 
-	// Space tells how full the disk is.
+	// Space returns the disk's capacity and free space.
 	Space() (Space, error)
 
-	// Check tells whether the root is still the directory that was opened:
-	// KindUnavailable if it was removed, renamed away, or another is in its place.
+	// Check verifies that the root is still the directory that was opened. It returns
+	// KindUnavailable if the directory was removed, renamed or replaced.
 	Check() error
 }
 
-// File is an open file. Its methods may be called concurrently, Close not before all
-// others have returned. Nothing keeps a buffer after the return.
+// File is an open file. Its methods may be called concurrently, but Close only after all other
+// calls have returned. No method retains a buffer.
 type File interface {
-	// ReadAt is io.ReaderAt: io.EOF, bare, at the file's end.
+	// ReadAt returns io.EOF, unwrapped, at the end of the file.
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 
-	// ReadV fills all the buffers, one after the other, from off.
-	// io.ErrUnexpectedEOF, bare, if the file ends before.
+	// ReadV fills the buffers in order, starting at off. It returns io.ErrUnexpectedEOF, unwrapped,
+	// if the file ends first.
 	ReadV(bufs [][]byte, off int64) error
 
-	// WriteV writes all the buffers, one after the other, at off. After an error any
-	// part of them may have been written.
+	// WriteV writes the buffers in order, starting at off. After an error, any part of them may
+	// have been written.
 	WriteV(bufs [][]byte, off int64) error
 
 	// Sync makes the written data and the size durable, as fdatasync does.
@@ -101,13 +101,13 @@ type File interface {
 	// Truncate sets the file's size.
 	Truncate(size int64) error
 
-	// Preallocate makes sure that writing [off, off+n) will not fail for want of
-	// space, and grows the file to off+n if it is shorter; what is new reads as
-	// zeros. On a file system that cannot allocate it only grows the file.
+	// Preallocate reserves space, so that writes to [off, off+n) cannot fail for lack of it, and
+	// extends a shorter file to off+n with zeros. On a file system without fallocate it only
+	// extends the file.
 	Preallocate(off, n int64) error
 
-	// PunchHole frees the space of [off, off+n), which then reads as zeros. The size
-	// stays. On a file system that cannot, KindUnsupported.
+	// PunchHole frees the space of [off, off+n), which then reads as zeros. The file's size does
+	// not change. It returns KindUnsupported if the file system cannot punch holes.
 	PunchHole(off, n int64) error
 
 	// Stat describes the open file. Links is 0 once its last name is removed.
@@ -119,11 +119,11 @@ type Info struct {
 	Name     string // the last element of its path
 	Size     int64  // bytes
 	Dir      bool
-	Links    uint64 // names of the file
+	Links    uint64 // number of hard links
 	Modified time.Time
 }
 
-// Space is how full a disk is.
+// Space is a disk's capacity and free space.
 type Space struct {
 	Total uint64 // bytes
 	Free  uint64 // bytes that this process may still write
@@ -132,12 +132,12 @@ type Space struct {
 // Open opens a file for reading.
 func Open(fsys FS, name string) (File, error) { return fsys.OpenFile(name, ReadOnly) }
 
-// NewFile opens an empty file for writing; one of that name is emptied.
+// NewFile creates or truncates a file and opens it for writing.
 func NewFile(fsys FS, name string) (File, error) {
 	return fsys.OpenFile(name, ReadWrite|Create|Truncate)
 }
 
-// ReadFile reads a whole file of at most limit bytes; KindTooBig if it is longer.
+// ReadFile reads a whole file. It returns KindTooBig if the file is longer than limit bytes.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	f, err := Open(fsys, name)
 	if err != nil {
@@ -149,7 +149,7 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if info.Size > limit {
-		return nil, fs.Errorf("read", fs.KindTooBig, name, "%d bytes, expected up to %d", info.Size, limit)
+		return nil, fs.Errorf("read", fs.KindTooBig, name, "the file has %d bytes, expected at most %d", info.Size, limit)
 	}
 	b := make([]byte, info.Size)
 	n, err := f.ReadAt(b, 0)
@@ -183,7 +183,7 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// WriteZeros fills [from, to) of a file.
+// WriteZeros writes zeros to [from, to) of a file.
 func WriteZeros(f io.WriterAt, from, to int64) error {
 	for from < to {
 		n, err := f.WriteAt(zeros[:min(to-from, int64(len(zeros)))], from)
@@ -195,11 +195,11 @@ func WriteZeros(f io.WriterAt, from, to int64) error {
 	return nil
 }
 
-// zeros are few: the kernel caches a file in pieces as large as it was written in, and goes through a whole piece at each later write and sync.
+// zeros is deliberately small. The kernel caches a file in folios as large as the writes that
+// filled them, and every later write and sync walks a whole folio.
 var zeros [32 << 10]byte
 
-// RemoveAll removes a file or a directory with all that is in it. A missing one is no
-// error.
+// RemoveAll removes a file, or a directory and its contents. It succeeds if name does not exist.
 func RemoveAll(fsys FS, name string) error {
 	info, err := fsys.Stat(name)
 	if err != nil {
@@ -226,16 +226,16 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// clean checks a name and returns it without superfluous slashes and dots.
+// clean returns the canonical form of name, or an error if it escapes the root.
 func clean(op, name string) (string, error) {
 	c := path.Clean(name)
 	if c == ".." || strings.HasPrefix(c, "../") || strings.HasPrefix(c, "/") {
-		return "", fs.Errorf(op, fs.KindInvalid, name, "name leaves the root")
+		return "", fs.Errorf(op, fs.KindInvalid, name, "the path escapes the root directory")
 	}
 	return c, nil
 }
 
-// wrap makes an *fs.Error of an error of the operating system; nil stays nil.
+// wrap converts an operating system error to an *fs.Error. It returns nil for nil.
 func wrap(op, name string, err error) error {
 	if err == nil {
 		return nil

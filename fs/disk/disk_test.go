@@ -302,7 +302,8 @@ func TestMemCrash(t *testing.T) {
 	check(t, must(m.Lock("LOCK"))(t).Close())
 }
 
-// TestMemCrashed takes what a crash leaves of a disk that goes on.
+// TestMemCrashed checks that Crashed returns the state after a crash, and leaves the original
+// intact.
 func TestMemCrashed(t *testing.T) {
 	m := disk.NewMem()
 	check(t, disk.WriteFile(m, "old", []byte("synced")))
@@ -311,18 +312,18 @@ func TestMemCrashed(t *testing.T) {
 	check(t, m.Rename("old", "new"))
 	c := m.Crashed(nil)
 	if got := must(disk.ReadFile(c, "old", 99))(t); string(got) != "synced" {
-		t.Errorf("the crashed one has %q", got)
+		t.Errorf("the crashed copy has %q", got)
 	}
 	check(t, disk.WriteFile(c, "old", []byte("other")))
 	check(t, f.Sync())
 	check(t, m.SyncDir("."))
 	if got := must(disk.ReadFile(m.Crashed(nil), "new", 99))(t); string(got) != "SYNced" {
-		t.Errorf("the one that went on has %q", got)
+		t.Errorf("the original has %q", got)
 	}
 }
 
-// TestMemCrashKeepsWhatIsSynced crashes at random and checks the bargain: synced
-// sectors are there, others have their old or their new content.
+// TestMemCrashKeepsWhatIsSynced crashes at random and checks the durability contract: synced
+// sectors survive, and the others have either their old or their new content.
 func TestMemCrashKeepsWhatIsSynced(t *testing.T) {
 	r := testkit.Rand(t)
 	torn := false

@@ -36,32 +36,32 @@ const (
 	OpFileStat    Op = "fstat"
 )
 
-// Fault says which call goes wrong, and how.
+// Fault describes which calls fail, and how.
 type Fault struct {
 	Op    Op     // which call; OpAny matches all
-	Path  string // a pattern as of path.Match over the whole name; "" matches all
-	Nth   int    // the first matching call that fails, from 1; 0 is 1
-	Count int    // how many fail from there on; 0 is all
+	Path  string // path.Match pattern for the whole name; "" matches all
+	Nth   int    // the first matching call to fail, counting from 1; 0 means 1
+	Count int    // how many calls fail from then on; 0 means all
 
-	Err   error  // what the call returns instead of being made; nil with Rot or Hook
-	Rot   bool   // for OpRead: the call is made and one bit of what it read is flipped
-	Hook  func() // is called before the call is made or refused, as to crash or to block
+	Err   error  // returned instead of making the call; may be nil with Rot or Hook
+	Rot   bool   // bit rot, for OpRead: flip one bit of the data read
+	Hook  func() // runs before the call is made or failed, for example to crash or block
 	calls int
 }
 
-// Faulty decorates an FS with faults. All methods may be called concurrently.
+// Faulty wraps an FS and injects faults. All methods may be called concurrently.
 type Faulty struct {
 	inner FS
 
 	mu     sync.Mutex
 	faults []*Fault
-	left   int64 // bytes until the disk is full; negative is no limit
+	left   int64 // bytes until the disk is full; negative means no limit
 	calls  int
 }
 
 var _ FS = (*Faulty)(nil)
 
-// NewFaulty decorates inner; without faults it changes nothing.
+// NewFaulty wraps inner. Until faults are added, it passes all calls through.
 func NewFaulty(inner FS) *Faulty { return &Faulty{inner: inner, left: -1} }
 
 // Add adds faults.
@@ -88,15 +88,15 @@ func (f *Faulty) Heal() {
 	f.faults, f.left = nil, -1
 }
 
-// Calls counts the calls so far, to enumerate them in a test.
+// Calls returns the number of calls so far, so that a test can inject a fault at each in turn.
 func (f *Faulty) Calls() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls
 }
 
-// hit decides what happens to a call.
-func (f *Faulty) hit(op Op, name string) (rot bool, err error) {
+// hit applies the matching faults to a call.
+func (f *Faulty) hit(op Op, name string) (corrupt bool, err error) {
 	f.mu.Lock()
 	f.calls++
 	var hooks []func()
@@ -112,7 +112,7 @@ func (f *Faulty) hit(op Op, name string) (rot bool, err error) {
 		if fault.Hook != nil {
 			hooks = append(hooks, fault.Hook)
 		}
-		rot = rot || fault.Rot
+		corrupt = corrupt || fault.Rot
 		if fault.Err != nil && err == nil {
 			err = fs.E(string(op), injectedKind(fault.Err), name, fault.Err)
 		}
@@ -121,7 +121,7 @@ func (f *Faulty) hit(op Op, name string) (rot bool, err error) {
 	for _, h := range hooks {
 		h()
 	}
-	return rot, err
+	return corrupt, err
 }
 
 func (fault *Fault) matches(op Op, name string) bool {
@@ -142,7 +142,7 @@ func injectedKind(err error) fs.Kind {
 	return fs.KindOf(err)
 }
 
-// take accounts for n bytes to be written; a preallocation only asks.
+// take charges n bytes against the FullAfter limit. A preallocation is only checked, not charged.
 func (f *Faulty) take(op Op, name string, n int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -257,24 +257,24 @@ type faultyFile struct {
 }
 
 func (h *faultyFile) ReadAt(p []byte, off int64) (int, error) {
-	rot, err := h.f.hit(OpRead, h.name)
+	corrupt, err := h.f.hit(OpRead, h.name)
 	if err != nil {
 		return 0, err
 	}
 	n, err := h.inner.ReadAt(p, off)
-	if rot && n > 0 {
+	if corrupt && n > 0 {
 		p[n/2] ^= 1
 	}
 	return n, err
 }
 
 func (h *faultyFile) ReadV(bufs [][]byte, off int64) error {
-	rot, err := h.f.hit(OpRead, h.name)
+	corrupt, err := h.f.hit(OpRead, h.name)
 	if err != nil {
 		return err
 	}
 	err = h.inner.ReadV(bufs, off)
-	if rot && err == nil {
+	if corrupt && err == nil {
 		for _, b := range bufs {
 			if len(b) > 0 {
 				b[len(b)/2] ^= 1

@@ -2,14 +2,15 @@ package disk
 
 import "sync"
 
-// Freelist keeps up to 32 used items, for callers at once. Unlike a sync.Pool it finds what another
-// processor put back, which is the rule here: the callers block in system calls.
+// Freelist is a concurrent free list of up to 32 items. Unlike sync.Pool, it reliably returns items
+// that were put back on another processor. That is the common case here, because callers block in
+// system calls.
 type Freelist[T any] struct {
 	mu    sync.Mutex
 	items []*T
 }
 
-// Get returns a used item, or a zero one.
+// Get returns a recycled item, or a new zero one.
 func (l *Freelist[T]) Get() *T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -23,7 +24,7 @@ func (l *Freelist[T]) Get() *T {
 	return item
 }
 
-// Put keeps an item for the next Get, unless there are enough.
+// Put recycles an item, unless the list is full.
 func (l *Freelist[T]) Put(item *T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,16 +16,16 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// sector is the unit in which unsynced data survives a crash or does not.
+// sector is the unit in which unsynced data survives a crash or is lost, in bytes.
 const sector = 512
 
-// Mem is a disk in memory that can crash. It is stricter than any real file system:
-// only what was synced is sure to survive Crash.
+// Mem is an in-memory disk that can simulate a crash. It is stricter than any real file system:
+// only synced data is sure to survive Crash.
 type Mem struct {
 	mu       sync.Mutex
 	root     *memNode
-	epoch    int      // counts crashes; handles of an earlier epoch are dead
-	journal  []nameOp // changes of names since the last sync of their directories
+	epoch    int      // counts crashes; handles from an earlier epoch are invalid
+	journal  []nameOp // directory changes that are not synced yet
 	locks    map[string]bool
 	capacity int64 // bytes of file data; 0 is no limit
 	used     int64
@@ -45,10 +45,10 @@ type memNode struct {
 	dir      bool
 	modified time.Time
 
-	// A directory's names, now and as of its last sync.
+	// A directory's entries, now and as of its last sync.
 	names, durable map[string]*memNode
 
-	// A file's data, now and as of its last sync; dirty are the sectors that differ.
+	// A file's data, now and as of its last sync. dirty holds the sectors that differ.
 	data, synced []byte
 	dirty        map[int64]struct{}
 	links        int
@@ -59,17 +59,17 @@ func newMemDir() *memNode {
 	return &memNode{dir: true, names: map[string]*memNode{}, durable: map[string]*memNode{}}
 }
 
-// nameOp is a change of names that is not durable yet: one, or the two of a rename.
+// nameOp is an atomic directory change that is not durable yet: one entry, or two for a rename.
 type nameOp []nameSet
 
-// nameSet puts a node, or none, under a name.
+// nameSet sets a directory entry, or removes it if n is nil.
 type nameSet struct {
 	dir  *memNode
 	base string
 	n    *memNode
 }
 
-// apply makes it durable.
+// apply makes the change durable.
 func (op nameOp) apply() {
 	for _, s := range op {
 		if s.n == nil {
@@ -80,31 +80,31 @@ func (op nameOp) apply() {
 	}
 }
 
-// SetCapacity limits the bytes of all files. Holes count as data until punched at
-// the end of a file; names take no space.
+// SetCapacity limits the total size of all files. Holes count as data until punched at the end of a
+// file; directory entries take no space.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacity = bytes
 }
 
-// Vanish makes the disk disappear, as a directory that is removed or unplugged.
+// Vanish makes the disk disappear, as if its directory were removed or the device unplugged.
 func (m *Mem) Vanish() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.vanished = true
 }
 
-// Syncs counts the file syncs so far.
+// Syncs returns the number of file syncs so far.
 func (m *Mem) Syncs() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.syncs
 }
 
-// Crash loses power: each unsynced sector of a file survives or is lost by a coin's
-// flip, of the unsynced changes of names a random prefix survives, all handles die
-// and all locks are free. A nil rng loses all that was not synced.
+// Crash simulates a power loss. Each unsynced sector survives with probability 1/2, and a random
+// prefix of the unsynced directory changes survives. All handles become invalid and all locks are
+// released. With a nil rng, everything unsynced is lost.
 func (m *Mem) Crash(rng *rand.Rand) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,7 +121,8 @@ func (m *Mem) Crash(rng *rand.Rand) {
 	m.crashLocked(m.root, rng, seen)
 }
 
-// Crashed returns the disk as Crash would leave it now. This one goes on: so a test ends what used it, when that is dead for all others.
+// Crashed returns a copy of the disk as Crash would leave it now. The original keeps working, so a
+// test can still shut down the component that it treats as crashed.
 func (m *Mem) Crashed(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	c := &Mem{locks: make(map[string]bool), capacity: m.capacity, vanished: m.vanished}
@@ -139,7 +140,7 @@ func (m *Mem) Crashed(rng *rand.Rand) *Mem {
 	return c
 }
 
-// copy copies a node with all below it, unless copies has it.
+// copy returns a deep copy of a node. copies records the nodes that are already copied.
 func (n *memNode) copy(copies map[*memNode]*memNode) *memNode {
 	if n == nil || copies[n] != nil {
 		return copies[n]
@@ -275,7 +276,8 @@ func (m *Mem) parentLocked(op, name string) (dir *memNode, base string, err erro
 	return dir, path.Base(c), nil
 }
 
-// setLocked puts a node, or none, under a name, now and in the journal.
+// setLocked sets a directory entry, or removes it if n is nil, and returns the change for the
+// journal.
 func (m *Mem) setLocked(dir *memNode, base string, n *memNode) nameOp {
 	if old := dir.names[base]; old != nil && !old.dir {
 		old.links--
@@ -290,7 +292,7 @@ func (m *Mem) setLocked(dir *memNode, base string, n *memNode) nameOp {
 	return nameOp{{dir, base, n}}
 }
 
-// forgetLocked frees the space of a file without names and handles.
+// forgetLocked frees a file's space once it has neither links nor open handles.
 func (m *Mem) forgetLocked(n *memNode) {
 	if n.links == 0 && n.open == 0 && !n.dir {
 		m.used -= int64(len(n.data))

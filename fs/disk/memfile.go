@@ -17,7 +17,7 @@ type memFile struct {
 	closed bool // guarded by Mem.mu
 }
 
-// aliveLocked refuses handles that are closed or from before a crash.
+// aliveLocked returns an error if the handle is closed or predates a crash.
 func (f *memFile) aliveLocked(op string) error {
 	if f.closed || f.epoch != f.m.epoch {
 		return wrap(op, f.name, syscall.EBADF)

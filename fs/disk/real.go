@@ -15,10 +15,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Real is a directory of the machine.
+// Real is a directory of the local file system.
 type Real struct {
 	dir  string   // immutable
-	root *os.File // the directory as it was opened, to notice when it is replaced
+	root *os.File // kept open to detect that the directory was replaced
 }
 
 var _ FS = (*Real)(nil)
@@ -36,8 +36,8 @@ func OpenReal(dir string) (*Real, error) {
 	return &Real{dir: abs, root: root}, nil
 }
 
-// MakeReal opens a directory to write in it, and makes it, durably, if it is missing. It is readable
-// by its owner only.
+// MakeReal opens a directory for writing. If it does not exist, MakeReal creates it durably, with
+// mode 0700.
 func MakeReal(dir string) (*Real, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -48,18 +48,18 @@ func MakeReal(dir string) (*Real, error) {
 	}
 	switch err := unix.Faccessat(unix.AT_FDCWD, abs, unix.W_OK|unix.X_OK, unix.AT_EACCESS); {
 	case errors.Is(err, unix.EROFS):
-		return nil, fs.Errorf("write in", fs.KindReadOnly, abs, "it is mounted so")
+		return nil, fs.Errorf("write in", fs.KindReadOnly, abs, "its file system is mounted read-only")
 	case errors.Is(err, unix.EACCES):
-		return nil, fs.Errorf("write in", fs.KindAccess, abs, "it belongs to another user: `chown` it, or run this as that user")
+		return nil, fs.Errorf("write in", fs.KindAccess, abs,
+			"it belongs to another user: `chown` it, or run this as that user")
 	}
 	return OpenReal(abs)
 }
 
-// Dir is the directory's absolute path.
+// Dir returns the directory's absolute path.
 func (r *Real) Dir() string { return r.dir }
 
-// Close gives the directory back. No other method may be called afterwards; open
-// files stay usable.
+// Close closes the directory. No other method may be called afterwards, but open files stay usable.
 func (r *Real) Close() error { return wrap("close directory", r.dir, r.root.Close()) }
 
 func (r *Real) path(op, name string) (string, error) {
@@ -137,7 +137,7 @@ func (r *Real) MkdirAll(name string) error {
 	if err != nil {
 		return err
 	}
-	// Never make the root anew: it was there when it was opened, so it has vanished.
+	// Never recreate the root: it existed when it was opened, so if it is missing the disk is gone.
 	if err := r.Check(); err != nil {
 		return err
 	}
@@ -210,8 +210,7 @@ func syncDir(p string) error {
 	return err
 }
 
-// mkdirAll makes a directory and those above it, each made durable by a sync of its
-// parent.
+// mkdirAll creates a directory and its parents, and makes each durable by syncing its parent.
 func mkdirAll(p string) error {
 	if st, err := os.Stat(p); err == nil {
 		if !st.IsDir() {
@@ -231,8 +230,8 @@ func mkdirAll(p string) error {
 	return syncDir(parent)
 }
 
-// Lock implements FS. The lock is of the kind that ends with the process (flock), so
-// a lock file left by a killed one is no hindrance.
+// Lock implements FS. It uses flock, which the kernel releases when the process exits, so a lock
+// file left by a killed process does not block.
 func (r *Real) Lock(name string) (io.Closer, error) {
 	p, err := r.path("lock", name)
 	if err != nil {
@@ -255,7 +254,7 @@ func (r *Real) Lock(name string) (io.Closer, error) {
 	if err == nil {
 		_, err = f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	}
-	// Who holds the lock is for people; on a full disk it stays unsaid.
+	// The process ID only serves error messages, so a full disk is no reason to fail.
 	if err != nil && kindOf(err) != fs.KindNoSpace {
 		f.Close()
 		return nil, wrap("lock", name, err)
@@ -290,13 +289,13 @@ func (r *Real) Check() error {
 		return fs.E("check disk", fs.KindUnavailable, r.dir, err)
 	}
 	if is.Dev != was.Dev || is.Ino != was.Ino || was.Nlink == 0 {
-		return fs.Errorf("check disk", fs.KindUnavailable, r.dir, "another directory is in its place")
+		return fs.Errorf("check disk", fs.KindUnavailable, r.dir, "the directory was replaced by another")
 	}
 	return nil
 }
 
-// realFile is a file of Real. The descriptor is kept beside the os.File, which owns
-// it, to reach the calls that package os lacks without its indirections.
+// realFile is an open file of Real. f owns the descriptor; fd caches it for direct system calls
+// that package os lacks.
 type realFile struct {
 	f    *os.File
 	fd   int
@@ -363,7 +362,7 @@ func retry(call func() error) error {
 	}
 }
 
-// vectors are kept so that a vectored call allocates nothing.
+// vectors recycles iovec arrays, so that vectored I/O does not allocate.
 var vectors Freelist[[]unix.Iovec]
 
 func (f *realFile) ReadV(bufs [][]byte, off int64) error {

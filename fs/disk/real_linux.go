@@ -11,7 +11,7 @@ import (
 // maxVectors is the kernel's limit of buffers per call (IOV_MAX).
 const maxVectors = 1024
 
-// vectored reads or writes all the buffers by as few calls as can be.
+// vectored reads or writes all buffers with as few system calls as possible.
 func (f *realFile) vectored(call uintptr, op string, bufs [][]byte, off int64) error {
 	v := vectors.Get()
 	iov := (*v)[:0]

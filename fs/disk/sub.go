@@ -5,7 +5,7 @@ import (
 	"path"
 )
 
-// Sub returns what is below a directory of a disk, which must be there.
+// Sub returns the subtree of fsys at dir, which must exist.
 func Sub(fsys FS, dir string) FS { return sub{fsys, dir} }
 
 type sub struct {
@@ -27,7 +27,7 @@ func (s sub) OpenFile(name string, flag Flag) (File, error) {
 	return s.FS.OpenFile(p, flag)
 }
 
-// two calls f with two names.
+// two resolves both names and calls f.
 func (s sub) two(op, oldname, newname string, f func(string, string) error) error {
 	from, err := s.path(op, oldname)
 	if err != nil {

@@ -9,32 +9,32 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// A file that is there with the size and time of its source is not copied again. What else is changed about a file leaves both as they are, so its owner, mode
-// and attributes are compared, and brought.
+// A destination file with the size and mtime of its source is not copied again. Other changes
+// affect neither, so this file compares and updates the owner, mode and extended attributes.
 
-// same brings what a file does not have of its source but for its bytes.
-func (p *put) same(src string, f client.NewFile, dir folder, there fs.Attr) error {
-	if !p.mine(there.UID) {
+// syncAttrs updates the attributes of a file whose data is already up to date.
+func (p *put) syncAttrs(src string, f client.NewFile, dir destDir, existing fs.Attr) error {
+	if !p.mayChange(existing.UID) {
 		p.Same.Add(1)
 		return nil
 	}
-	if err := p.xattrs(src, &f, dir, &there); err != nil {
+	if err := p.xattrs(src, &f, dir, &existing); err != nil {
 		return err
 	}
-	if !there.HasXattr && len(f.Xattrs) == 0 && !differ(&f, &there) {
+	if !existing.HasXattr && len(f.Xattrs) == 0 && !modeOrOwnerDiffers(&f, &existing) {
 		p.Same.Add(1)
 		return nil
 	}
 	p.do(p.ctx, src, func() error {
-		other, err := p.differs(&f, &there)
+		changed, err := p.attrsDiffer(&f, &existing)
 		if err != nil {
 			return err
 		}
-		if !other {
+		if !changed {
 			p.Same.Add(1)
 			return nil
 		}
-		_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(there.Ino, &f)}, fs.Accepted)
+		_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(existing.Ino, &f)}, fs.Accepted)
 		if err == nil {
 			p.Changed.Add(1)
 		}
@@ -43,24 +43,24 @@ func (p *put) same(src string, f client.NewFile, dir folder, there fs.Attr) erro
 	return nil
 }
 
-// mine tells whether what belongs to a user may be changed.
-func (c *Copy) mine(uid uint32) bool { return c.asRoot() || uid == c.Cred.UID }
+// mayChange reports whether the copy may change the attributes of a file owned by uid.
+func (c *Copy) mayChange(uid uint32) bool { return c.asRoot() || uid == c.Cred.UID }
 
-// differ compares mode and owner.
-func differ(f *client.NewFile, there *fs.Attr) bool {
-	return f.Mode != there.Mode || f.Owner != nil && (f.Owner.UID != there.UID || f.Owner.GID != there.GID)
+// modeOrOwnerDiffers reports whether existing has another mode or owner than f.
+func modeOrOwnerDiffers(f *client.NewFile, existing *fs.Attr) bool {
+	return f.Mode != existing.Mode || f.Owner != nil && (f.Owner.UID != existing.UID || f.Owner.GID != existing.GID)
 }
 
-// differs compares mode, owner and attributes.
-func (p *put) differs(f *client.NewFile, there *fs.Attr) (bool, error) {
-	if differ(f, there) {
+// attrsDiffer reports whether existing has another mode, owner or extended attributes than f.
+func (p *put) attrsDiffer(f *client.NewFile, existing *fs.Attr) (bool, error) {
+	if modeOrOwnerDiffers(f, existing) {
 		return true, nil
 	}
-	capable := !there.HasXattr || !there.IsRegular() || !p.asRoot()
+	capable := !existing.HasXattr || !existing.IsRegular() || !p.asRoot()
 	for i := range f.Xattrs {
 		x := &f.Xattrs[i]
 		capable = capable || x.Name == capability
-		have, err := p.stored(there, x.Name)
+		have, err := p.stored(existing, x.Name)
 		if err != nil {
 			return false, err
 		}
@@ -74,11 +74,12 @@ func (p *put) differs(f *client.NewFile, there *fs.Attr) (bool, error) {
 	if capable {
 		return false, nil
 	}
-	have, err := p.stored(there, capability) // the source has none, and a new owner takes it away
+	// the source has none, and the chown in finish clears it
+	have, err := p.stored(existing, capability)
 	return have != nil, err
 }
 
-// stored returns an attribute of a file in the file system, or nil.
+// stored returns an extended attribute of a wakefs file, or nil.
 func (p *put) stored(a *fs.Attr, name string) ([]byte, error) {
 	if !a.HasXattr {
 		return nil, nil
@@ -90,9 +91,9 @@ func (p *put) stored(a *fs.Attr, name string) ([]byte, error) {
 	return append([]byte{}, v...), err
 }
 
-// same brings what a local file does not have of its source but for its bytes.
-func (g *get) same(a fs.Attr, dst string, there *unix.Stat_t) error {
-	if !g.mine(there.Uid) {
+// syncAttrs updates the attributes of a local file whose data is already up to date.
+func (g *get) syncAttrs(a fs.Attr, dst string, existing *unix.Stat_t) error {
+	if !g.mayChange(existing.Uid) {
 		g.Same.Add(1)
 		return nil
 	}
@@ -100,8 +101,8 @@ func (g *get) same(a fs.Attr, dst string, there *unix.Stat_t) error {
 	if err != nil {
 		return err
 	}
-	other := modeOf(there) != a.Mode || g.asRoot() && (there.Uid != a.UID || there.Gid != a.GID)
-	if !other && !a.HasXattr && len(have) == 0 {
+	changed := modeOf(existing) != a.Mode || g.asRoot() && (existing.Uid != a.UID || existing.Gid != a.GID)
+	if !changed && !a.HasXattr && len(have) == 0 {
 		g.Same.Add(1)
 		return nil
 	}
@@ -110,7 +111,7 @@ func (g *get) same(a fs.Attr, dst string, there *unix.Stat_t) error {
 		if err != nil {
 			return err
 		}
-		if !other && !lacks(have, want, false) && !lacks(want, have, true) {
+		if !changed && !lacks(have, want, false) && !lacks(want, have, true) {
 			g.Same.Add(1)
 			return nil
 		}
@@ -123,14 +124,15 @@ func (g *get) same(a fs.Attr, dst string, there *unix.Stat_t) error {
 	return nil
 }
 
-// lacks tells whether some of the attributes in want, or of those that say who may do what, are not in have.
+// lacks reports whether an attribute in want is missing from have or has another value. With
+// onlyRights, it considers only ACLs and capabilities.
 func lacks(have, want []fs.SetXattr, onlyRights bool) bool {
 	values := map[string][]byte{}
 	for _, x := range have {
 		values[x.Name] = x.Value
 	}
 	for _, x := range want {
-		if v, ok := values[x.Name]; (!ok || !bytes.Equal(v, x.Value)) && (!onlyRights || rights(x.Name)) {
+		if v, ok := values[x.Name]; (!ok || !bytes.Equal(v, x.Value)) && (!onlyRights || grantsRights(x.Name)) {
 			return true
 		}
 	}

@@ -19,12 +19,13 @@ import (
 type get struct {
 	*Copy
 	ctx   context.Context
-	last  []func() error // what directories get at the end, the outermost first
+	last  []func() error // set the attributes of directories at the end; outermost first
 	leave string         // a directory that keeps its own attributes
-	names []func()       // give copied files their other names
+	names []func()       // create the remaining hard links
 }
 
-// Get copies a file or tree to a local path. Without whole a directory that is there keeps its own attributes, and gets what is in the other one.
+// Get copies a file or tree to the local path dst. If whole is false, an existing directory dst
+// receives the contents of the source but keeps its own attributes.
 func (c *Copy) Get(ctx context.Context, from fs.Attr, dst string, whole bool) error {
 	c.begin()
 	g := &get{Copy: c, ctx: ctx}
@@ -48,33 +49,34 @@ func (g *get) entry(a fs.Attr, dst string) {
 }
 
 func (g *get) copy(a fs.Attr, dst string) error {
-	there, err := lstat(dst)
+	existing, err := lstat(dst)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	exists := err == nil
-	if exists && modeOf(&there)&fs.ModeType != a.Mode&fs.ModeType {
-		return errors.New("it is there already and is of another kind")
+	if exists && modeOf(&existing)&fs.ModeType != a.Mode&fs.ModeType {
+		return errors.New("it already exists with a different file type")
 	}
 	switch a.Mode & fs.ModeType {
 	case fs.ModeDir:
-		return g.tree(a, dst, exists, !exists || g.mine(there.Uid) && dst != g.leave)
+		return g.tree(a, dst, exists, !exists || g.mayChange(existing.Uid) && dst != g.leave)
 	case fs.ModeSymlink:
-		return g.symlink(a, dst, exists, &there)
+		return g.symlink(a, dst, exists, &existing)
 	case fs.ModeRegular:
-		if g.again(a, dst) {
+		if g.deferLink(a, dst) {
 			return nil
 		}
-		if exists && there.Size == a.Size && there.Mtim.Nano() == a.Mtime {
-			return g.same(a, dst, &there)
+		if exists && existing.Size == a.Size && existing.Mtim.Nano() == a.Mtime {
+			return g.syncAttrs(a, dst, &existing)
 		}
 		g.do(g.ctx, dst, func() error { return g.file(a, dst) })
 		return nil
 	}
-	return errKind
+	return errFileType
 }
 
-// tree copies a directory. With finish it gets its mode and time, also if it exists: an earlier copy may have been interrupted before it came to that.
+// tree copies a directory. If finish is set, it also sets the mode and time, even of an existing
+// directory, since an earlier copy may have been interrupted before that step.
 func (g *get) tree(a fs.Attr, dst string, exists, finish bool) error {
 	if !exists {
 		if err := os.Mkdir(dst, 0o700); err != nil {
@@ -93,7 +95,7 @@ func (g *get) tree(a fs.Attr, dst string, exists, finish bool) error {
 		for i := range list {
 			after = list[i].Name
 			if !filepath.IsLocal(after) || filepath.Base(after) != after {
-				return fmt.Errorf("%q is no name here", after)
+				return fmt.Errorf("%q is not a valid local file name", after)
 			}
 			g.entry(list[i].Attr, filepath.Join(dst, after))
 		}
@@ -103,14 +105,14 @@ func (g *get) tree(a fs.Attr, dst string, exists, finish bool) error {
 	}
 }
 
-func (g *get) symlink(a fs.Attr, dst string, exists bool, there *unix.Stat_t) error {
+func (g *get) symlink(a fs.Attr, dst string, exists bool, existing *unix.Stat_t) error {
 	target, err := g.Client.Meta().Readlink(g.ctx, a.Ino)
 	if err != nil {
 		return err
 	}
 	if exists {
 		if was, err := os.Readlink(dst); err != nil || was == target {
-			if err == nil && g.asRoot() && (there.Uid != a.UID || there.Gid != a.GID) {
+			if err == nil && g.asRoot() && (existing.Uid != a.UID || existing.Gid != a.GID) {
 				g.Changed.Add(1)
 				return os.Lchown(dst, int(a.UID), int(a.GID))
 			}
@@ -137,7 +139,8 @@ func (g *get) symlink(a fs.Attr, dst string, exists bool, there *unix.Stat_t) er
 	return nil
 }
 
-// file writes a file. It gets its time last: one that was interrupted is not taken for complete.
+// file copies a regular file. It sets the mtime last, so that an interrupted copy is not mistaken
+// for a complete one.
 func (g *get) file(a fs.Attr, dst string) (err error) {
 	out, err := os.OpenFile(dst, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -168,17 +171,17 @@ func (g *get) small(a *fs.Attr, out *os.File) (int64, error) {
 	return int64(n), err
 }
 
-// large reads a file piece by piece, without its holes.
+// large copies a file in chunks, skipping holes.
 func (g *get) large(a *fs.Attr, out *os.File) (n int64, err error) {
 	h, _, err := g.Client.Open(g.ctx, &g.Cred, a.Ino, client.Read)
 	if err != nil {
 		return 0, err
 	}
-	defer h.Release(g.ctx) //nolint:errcheck // a reader's has no error
-	buf := make([]byte, piece)
+	defer h.Release(g.ctx) // releasing a read handle cannot fail
+	buf := make([]byte, chunkSize)
 	for off := int64(0); ; {
 		data, err := h.Seek(g.ctx, off, false)
-		if fs.KindOf(err) == fs.KindNotFound { // a hole up to the end
+		if fs.KindOf(err) == fs.KindNotFound { // the rest is a hole
 			return n, out.Truncate(max(a.Size, off))
 		}
 		if err != nil {

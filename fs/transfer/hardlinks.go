@@ -10,51 +10,53 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A file with several names (hard links) is copied by the first that is met. Its copy gets the others when it is there.
+// This file preserves hard links. A file is copied under the first of its names that the walk
+// finds, and the other names are linked to the copy afterwards.
 
-// number is a local file's.
-type number struct{ dev, ino uint64 }
+// fileID identifies a local file.
+type fileID struct{ dev, ino uint64 }
 
-// place is a name in a directory of the file system.
-type place struct {
+// dentry is a name in a wakefs directory.
+type dentry struct {
 	dir  fs.Ino
 	name string
 }
 
-// alias is another name that a copied file is to get.
-type alias struct {
+// pendingLink is a hard link to create once the file is copied.
+type pendingLink struct {
 	src       string // a local path
-	first, as place
-	there     fs.Ino // what has the name now, or 0
+	first, as dentry
+	existing  fs.Ino // the inode that has the name now, or 0
 }
 
-// again tells whether a file was met before by another name, and notes this one then.
-func (p *put) again(src string, st *unix.Stat_t, as place, there fs.Ino) bool {
+// deferLink reports whether the file was already seen under another name, and if so queues a hard
+// link.
+func (p *put) deferLink(src string, st *unix.Stat_t, as dentry, existing fs.Ino) bool {
 	if st.Nlink < 2 {
 		return false
 	}
-	id := number{st.Dev, st.Ino}
+	id := fileID{st.Dev, st.Ino}
 	first, ok := p.into[id]
 	if !ok {
 		p.into[id] = as
 		return false
 	}
-	p.names = append(p.names, alias{src, first, as, there})
+	p.names = append(p.names, pendingLink{src, first, as, existing})
 	return true
 }
 
-// link gives a copied file another name.
-func (p *put) link(n alias) error {
+// link creates a hard link to a copied file.
+func (p *put) link(n pendingLink) error {
 	a, err := p.Client.Lookup(p.ctx, n.first.dir, n.first.name)
 	if err != nil {
-		return fmt.Errorf("its other name, %s, was not copied: %w", n.first.name, err)
+		return fmt.Errorf("it is a hard link to %s, which was not copied: %w", n.first.name, err)
 	}
-	if a.Ino == n.there {
+	if a.Ino == n.existing {
 		p.Same.Add(1)
 		return nil
 	}
 	var ops []fs.Op
-	if n.there != 0 {
+	if n.existing != 0 {
 		ops = append(ops, &fs.Unlink{Parent: n.as.dir, Name: n.as.name})
 	}
 	ops = append(ops, &fs.Link{Ino: a.Ino, Parent: n.as.dir, Name: n.as.name})
@@ -64,7 +66,7 @@ func (p *put) link(n alias) error {
 	return err
 }
 
-// links gives copied files their other names, durably.
+// links creates all queued hard links and waits until they are durable.
 func (p *put) links() error {
 	if len(p.names) == 0 {
 		return nil
@@ -76,8 +78,9 @@ func (p *put) links() error {
 	return p.Client.Meta().Sync(p.ctx)
 }
 
-// again tells whether a file was met before by another name, and notes this one then.
-func (g *get) again(a fs.Attr, dst string) bool {
+// deferLink reports whether the file was already seen under another name, and if so queues a hard
+// link.
+func (g *get) deferLink(a fs.Attr, dst string) bool {
 	if a.Nlink < 2 {
 		return false
 	}
@@ -90,11 +93,12 @@ func (g *get) again(a fs.Attr, dst string) bool {
 	return true
 }
 
-// hardLink gives a copied file another name, or copies it again where files have only one.
+// hardLink links dst to a copied file, or copies the file again if the link cannot be created
+// there.
 func (g *get) hardLink(a fs.Attr, first, dst string) error {
 	was, err := os.Lstat(first)
 	if err != nil {
-		return fmt.Errorf("its other name was not copied: %w", err)
+		return fmt.Errorf("it is a hard link to a file that was not copied: %w", err)
 	}
 	if now, err := os.Lstat(dst); err == nil {
 		if os.SameFile(was, now) {

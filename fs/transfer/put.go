@@ -14,11 +14,11 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// folder is a directory into which files are copied.
-type folder struct {
+// destDir is a directory that files are copied into.
+type destDir struct {
 	ino fs.Ino
-	acl bool // it may have a default ACL, which what is made in it inherits
-	gid bool // it is setgid: what is made in it inherits its group
+	acl bool // it may have a default ACL, which new files inherit
+	gid bool // it is setgid, so new files inherit its group
 }
 
 // put is the state of one Put.
@@ -26,13 +26,14 @@ type put struct {
 	*Copy
 	ctx   context.Context
 	bulk  *client.Bulk
-	ready bool // all directories are there, so that files can be made in them by others than bulk
+	ready bool // bulk has created all directories so far, so other calls can create files in them
 	last  []fs.Op
-	names []alias
+	names []pendingLink
 	buf   []byte
 }
 
-// Put copies a local file or tree into a directory, under a name; without one what is in the tree becomes part of the directory. It returns when all is durable.
+// Put copies a local file or tree to name in dir. If name is empty, it merges the tree's contents
+// into dir. It returns when everything is durable.
 func (c *Copy) Put(ctx context.Context, src string, dir fs.Ino, name string) error {
 	c.begin()
 	p := &put{Copy: c, ctx: ctx, ready: true, buf: make([]byte, client.MaxBulk)}
@@ -42,14 +43,14 @@ func (c *Copy) Put(ctx context.Context, src string, dir fs.Ino, name string) err
 		c.fail(ctx, f.Name, err)
 	})
 	in, err := p.Client.GetAttr(ctx, dir)
-	there := in
+	existing := in
 	if err == nil && name != "" {
-		there, err = p.Client.Lookup(ctx, dir, name)
+		existing, err = p.Client.Lookup(ctx, dir, name)
 	}
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return errors.Join(err, p.bulk.Close())
 	}
-	p.entry(src, folder{ino: dir, acl: in.HasXattr, gid: in.Mode&fs.ModeSetGID != 0}, name, there, true)
+	p.entry(src, destDir{ino: dir, acl: in.HasXattr, gid: in.Mode&fs.ModeSetGID != 0}, name, existing, true)
 	c.busy.Wait()
 	if err := errors.Join(p.bulk.Close(), ctx.Err()); err != nil {
 		return err
@@ -60,89 +61,91 @@ func (c *Copy) Put(ctx context.Context, src string, dir fs.Ino, name string) err
 	return c.dirTimes(ctx, p.last)
 }
 
-// entry copies whatever src is. There has a zero Ino if the name is not taken.
-func (p *put) entry(src string, dir folder, name string, there fs.Attr, follow bool) {
+// entry copies src, whatever its type. existing is the destination; its Ino is 0 if there is none.
+func (p *put) entry(src string, dir destDir, name string, existing fs.Attr, follow bool) {
 	st, err := lstat(src)
-	if err == nil && follow && st.Mode&unix.S_IFMT == unix.S_IFLNK { // as cp does with what it is given
+	// follow a symlink that is given as an argument, as cp does
+	if err == nil && follow && st.Mode&unix.S_IFMT == unix.S_IFLNK {
 		err = unix.Stat(src, &st)
 	}
 	if err == nil {
-		err = p.copy(src, &st, dir, name, there)
+		err = p.copy(src, &st, dir, name, existing)
 	}
 	p.fail(p.ctx, src, err)
 }
 
-func (p *put) copy(src string, st *unix.Stat_t, dir folder, name string, there fs.Attr) error {
+func (p *put) copy(src string, st *unix.Stat_t, dir destDir, name string, existing fs.Attr) error {
 	f := client.NewFile{Parent: dir.ino, Name: name, Mode: modeOf(st), SetGID: dir.gid, Mtime: st.Mtim.Nano()}
 	if p.asRoot() {
 		f.Owner = &fs.Cred{UID: st.Uid, GID: st.Gid}
 	}
-	if there.Ino != 0 && there.Mode&fs.ModeType != f.Mode&fs.ModeType {
-		return fmt.Errorf("%s is there already and is of another kind", name)
+	if existing.Ino != 0 && existing.Mode&fs.ModeType != f.Mode&fs.ModeType {
+		return fmt.Errorf("%s already exists with a different file type", name)
 	}
 	switch f.Mode & fs.ModeType {
 	case fs.ModeDir:
-		if err := p.xattrs(src, &f, dir, &there); err != nil {
+		if err := p.xattrs(src, &f, dir, &existing); err != nil {
 			return err
 		}
-		return p.tree(src, f, there)
+		return p.tree(src, f, existing)
 	case fs.ModeSymlink:
-		return p.symlink(src, f, there)
+		return p.symlink(src, f, existing)
 	case fs.ModeRegular:
-		if p.again(src, st, place{dir.ino, name}, there.Ino) {
+		if p.deferLink(src, st, dentry{dir.ino, name}, existing.Ino) {
 			return nil
 		}
-		if there.Ino != 0 && there.Size == st.Size && there.Mtime == f.Mtime {
-			return p.same(src, f, dir, there)
+		if existing.Ino != 0 && existing.Size == st.Size && existing.Mtime == f.Mtime {
+			return p.syncAttrs(src, f, dir, existing)
 		}
-		if err := p.xattrs(src, &f, dir, &there); err != nil {
+		if err := p.xattrs(src, &f, dir, &existing); err != nil {
 			return err
 		}
-		if there.Ino != 0 || st.Size > client.MaxBulk {
-			p.large(src, st, f, there)
+		if existing.Ino != 0 || st.Size > client.MaxBulk {
+			p.large(src, st, f, existing)
 			return nil
 		}
 		return p.small(src, f)
 	}
-	return errKind
+	return errFileType
 }
 
-// xattrs reads the attributes that a file is to get.
-func (p *put) xattrs(src string, f *client.NewFile, dir folder, there *fs.Attr) (err error) {
+// xattrs sets f.Xattrs to the extended attributes that the copy should have.
+func (p *put) xattrs(src string, f *client.NewFile, dir destDir, existing *fs.Attr) (err error) {
 	f.Xattrs, err = p.local(src)
-	if dir.acl || there.HasXattr {
+	if dir.acl || existing.HasXattr {
 		f.Xattrs = withACLs(f.Xattrs, f.Mode)
 	}
 	return err
 }
 
-func (p *put) tree(src string, f client.NewFile, there fs.Attr) error {
+func (p *put) tree(src string, f client.NewFile, existing fs.Attr) error {
 	list, err := os.ReadDir(src)
 	if err != nil {
 		return err
 	}
-	ino, names, mode := there.Ino, map[string]fs.Attr{}, f.Mode
-	if ino == 0 && f.SetGID && f.Owner == nil { // as its parent, until the end: what others than root make in there has the folder's group
+	ino, names, mode := existing.Ino, map[string]fs.Attr{}, f.Mode
+	// keep the parent's setgid bit until the end, so that a non-root user's files inherit the group
+	if ino == 0 && f.SetGID && f.Owner == nil {
 		f.Mode |= fs.ModeSetGID
 	}
-	in := folder{acl: there.HasXattr || there.Ino == 0 && hasDefault(f.Xattrs), gid: (there.Mode|f.Mode)&fs.ModeSetGID != 0}
+	in := destDir{acl: existing.HasXattr || existing.Ino == 0 && hasDefault(f.Xattrs), gid: (existing.Mode|f.Mode)&fs.ModeSetGID != 0}
 	if ino == 0 {
-		f.Mode |= 0o700 // what is in it is to be made
+		f.Mode |= 0o700 // so that its entries can be created
 		if ino, err = p.bulk.Add(f); err != nil {
 			return err
 		}
-		p.ready, f.Xattrs, f.Owner = false, nil, nil // it has them now
+		p.ready, f.Xattrs, f.Owner = false, nil, nil // Add has set them
 	} else if names, err = p.list(ino); err != nil {
 		return err
 	}
 	in.ino, f.Mode = ino, mode
-	// An earlier copy may have been interrupted before it came to this.
-	if f.Name != "" && (there.Ino == 0 || p.mine(there.UID)) {
-		other, err := p.differs(&f, &there)
+	// An earlier copy may have been interrupted before it set the directory's attributes.
+	if f.Name != "" && (existing.Ino == 0 || p.mayChange(existing.UID)) {
+		changed, err := p.attrsDiffer(&f, &existing)
 		if err != nil {
 			return err
 		}
-		if other || there.Mtime != f.Mtime {
+		if changed || existing.Mtime != f.Mtime {
 			p.last = append(p.last, p.finish(ino, &f)...)
 		}
 	}
@@ -155,7 +158,7 @@ func (p *put) tree(src string, f client.NewFile, there fs.Attr) error {
 	return nil
 }
 
-// list lists a directory that was there before.
+// list returns the entries of an existing directory.
 func (p *put) list(dir fs.Ino) (map[string]fs.Attr, error) {
 	const page = 4096
 	all := map[string]fs.Attr{}
@@ -174,16 +177,16 @@ func (p *put) list(dir fs.Ino) (map[string]fs.Attr, error) {
 	}
 }
 
-func (p *put) symlink(src string, f client.NewFile, there fs.Attr) error {
+func (p *put) symlink(src string, f client.NewFile, existing fs.Attr) error {
 	target, err := os.Readlink(src)
 	if err != nil {
 		return err
 	}
-	if there.Ino != 0 {
-		if was, err := p.Client.Meta().Readlink(p.ctx, there.Ino); err != nil || was == target {
-			if err == nil && f.Owner != nil && (f.Owner.UID != there.UID || f.Owner.GID != there.GID) {
+	if existing.Ino != 0 {
+		if was, err := p.Client.Meta().Readlink(p.ctx, existing.Ino); err != nil || was == target {
+			if err == nil && f.Owner != nil && (f.Owner.UID != existing.UID || f.Owner.GID != existing.GID) {
 				p.Changed.Add(1)
-				p.last = append(p.last, &fs.SetAttr{Ino: there.Ino, Set: fs.SetUID | fs.SetGID, UID: f.Owner.UID, GID: f.Owner.GID})
+				p.last = append(p.last, &fs.SetAttr{Ino: existing.Ino, Set: fs.SetUID | fs.SetGID, UID: f.Owner.UID, GID: f.Owner.GID})
 				return nil
 			}
 			p.Same.Add(1)
@@ -199,7 +202,7 @@ func (p *put) symlink(src string, f client.NewFile, there fs.Attr) error {
 	return err
 }
 
-// small hands a file's bytes to those that are made together.
+// small adds a small file to the bulk-create batch.
 func (p *put) small(src string, f client.NewFile) error {
 	in, err := os.Open(src)
 	if err != nil {
@@ -211,13 +214,13 @@ func (p *put) small(src string, f client.NewFile) error {
 		return err
 	}
 	f.Data = p.buf[:n]
-	p.copied(int64(n)) // before it may fail
+	p.copied(int64(n)) // count it first: the failure callback subtracts it
 	_, err = p.bulk.Add(f)
 	return err
 }
 
-// large copies a file by itself, or over one that is there.
-func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, there fs.Attr) {
+// large copies a file outside the batch, because it is large or overwrites an existing one.
+func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.Attr) {
 	if !p.ready {
 		p.bulk.Flush()
 		p.ready = true
@@ -230,10 +233,11 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, there fs.Attr
 		}
 		defer in.Close()
 		var h *client.Handle
-		if there.Ino != 0 {
-			h, _, err = p.Client.Open(p.ctx, &p.Cred, there.Ino, client.Write|client.Truncate)
+		if existing.Ino != 0 {
+			h, _, err = p.Client.Open(p.ctx, &p.Cred, existing.Ino, client.Write|client.Truncate)
 		} else {
-			h, _, err = p.Client.Create(p.ctx, &p.Cred, f.Parent, f.Name, f.Mode&^0o077, 0, client.Write) // nobody else's before it has its owner and ACL
+			// private until it has its owner and ACL
+			h, _, err = p.Client.Create(p.ctx, &p.Cred, f.Parent, f.Name, f.Mode&^0o077, 0, client.Write)
 		}
 		if err != nil {
 			return err
@@ -245,11 +249,11 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, there fs.Attr
 		if err == nil {
 			_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(h.Ino(), &f)}, fs.Accepted)
 		}
-		if err != nil && there.Ino == 0 {
+		if err != nil && existing.Ino == 0 {
 			p.remove(h.Ino(), &f)
 		}
-		if again := h.Release(p.ctx); err == nil { // else it failed for the same reason
-			err = again
+		if releaseErr := h.Release(p.ctx); err == nil { // otherwise it failed for the same reason
+			err = releaseErr
 		}
 		if err == nil {
 			p.copied(n)
@@ -258,24 +262,26 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, there fs.Attr
 	})
 }
 
-// remove takes back a file that could not be copied, with what waits to be stored of it. Nobody is to take it for the whole, nor a full disk to keep it.
+// remove deletes a partly copied file and discards its buffered writes, so that it is not mistaken
+// for complete and does not occupy a full disk.
 func (p *put) remove(ino fs.Ino, f *client.NewFile) {
 	_, err := p.Client.Meta().Propose(p.ctx, &fs.Tx{
 		Cred: p.Cred, Check: true,
 		Pre: []fs.Pre{{Kind: fs.PreEntry, Ino: f.Parent, Name: f.Name, Child: ino}}, Ops: []fs.Op{&fs.Unlink{Parent: f.Parent, Name: f.Name}},
 	}, fs.Accepted)
 	if err == nil {
-		_, _ = p.Client.SetAttr(p.ctx, &p.Cred, &fs.SetAttr{Ino: ino, Set: fs.SetSize}) // else the reaper does it
+		// if this fails, garbage collection frees the data
+		_, _ = p.Client.SetAttr(p.ctx, &p.Cred, &fs.SetAttr{Ino: ino, Set: fs.SetSize})
 	}
 }
 
-// write copies what a file has, without its holes.
+// write copies a file's data, skipping holes.
 func (p *put) write(in *os.File, h *client.Handle, size int64, sparse bool) (n int64, err error) {
-	buf := make([]byte, piece)
+	buf := make([]byte, chunkSize)
 	for off := int64(0); ; {
 		if sparse {
 			next, err := unix.Seek(int(in.Fd()), off, unix.SEEK_DATA)
-			if err == unix.ENXIO { // a hole up to the end
+			if err == unix.ENXIO { // the rest is a hole
 				_, err := p.Client.SetAttr(p.ctx, &p.Cred, &fs.SetAttr{Ino: h.Ino(), Set: fs.SetSize, Size: size})
 				return n, err
 			}
@@ -283,7 +289,8 @@ func (p *put) write(in *os.File, h *client.Handle, size int64, sparse bool) (n i
 				off = next
 			}
 		}
-		k, err := in.ReadAt(buf[:min(int64(len(buf)), fs.MaxSize-off)], off) // pread refuses a range beyond that
+		// pread rejects a range beyond MaxSize
+		k, err := in.ReadAt(buf[:min(int64(len(buf)), fs.MaxSize-off)], off)
 		if k > 0 {
 			if err := h.WriteAt(p.ctx, buf[:k], off, false); err != nil {
 				return n, err
@@ -299,12 +306,13 @@ func (p *put) write(in *os.File, h *client.Handle, size int64, sparse bool) (n i
 	}
 }
 
-// finish returns what gives a file the owner, attributes, mode and time of its source.
+// finish returns the operations that give a file the owner, extended attributes, mode and mtime of
+// its source.
 func (p *put) finish(ino fs.Ino, f *client.NewFile) (ops []fs.Op) {
 	if f.Owner != nil {
 		ops = append(ops, &fs.SetAttr{Ino: ino, Set: fs.SetUID | fs.SetGID, UID: f.Owner.UID, GID: f.Owner.GID})
 	}
-	if len(f.Xattrs) > 0 && !p.asRoot() { // who may not write a file may not set its attributes
+	if len(f.Xattrs) > 0 && !p.asRoot() { // setting extended attributes needs write permission
 		ops = append(ops, &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: f.Mode | 0o200})
 	}
 	for _, x := range f.Xattrs {

@@ -1,7 +1,9 @@
-// Package transfer copies trees between the local file system and a wakefs, many files at a time.
+// Package transfer copies trees between the local file system and wakefs, many files at a time.
 //
-// Put and Get are what there is to it. Both keep modes, times, hard links, ACLs, extended attributes and, for root, owners; both leave the bytes
-// of files alone that are there with the same size and time, so that a copy that was interrupted goes on where it was. What cannot be copied is told and left out.
+// The entry points are Copy.Put and Copy.Get. Both preserve modes, times, hard links, ACLs,
+// extended attributes and, when run as root, owners. Both skip the data of files that already have
+// the same size and mtime, so an interrupted copy resumes where it stopped. Files that cannot be
+// copied are reported and skipped.
 package transfer
 
 import (
@@ -17,45 +19,46 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// Copy is one copy of some trees.
+// Copy holds the settings and progress of one copy of one or more trees.
 type Copy struct {
 	Client *client.Client
-	Cred   fs.Cred // in whose name files are made
-	// Failed is told of what was not copied, by several goroutines.
+	Cred   fs.Cred // the user who creates the files
+	// Failed is called for each file that could not be copied, possibly concurrently.
 	Failed func(path string, err error)
-	// Warn is told, once, of what copies do not have of their sources.
+	// Warn is called at most once, if some attributes could not be preserved.
 	Warn func(text string)
 
-	// What was done so far.
+	// Progress counters.
 	Files, Bytes, Same atomic.Int64
-	Changed            atomic.Int64 // were there, and got another owner, mode or attributes
+	// existing files whose owner, mode or extended attributes were updated
+	Changed atomic.Int64
 
-	jobs chan struct{} // a place for each file that is copied by itself
-	busy sync.WaitGroup
-	left sync.Once // Warn is told that attributes were left out
+	jobs     chan struct{} // semaphore for concurrent file copies
+	busy     sync.WaitGroup
+	warnOnce sync.Once // guards the call of Warn
 
-	// Where files with several names were copied to, in either direction.
-	into map[number]place
+	// The first copy of each hard-linked file, for Put and for Get.
+	into map[fileID]dentry
 	out  map[fs.Ino]string
 }
 
-// atOnce is how many files are copied at a time.
-const atOnce = 16
+// concurrency is how many files are copied at a time.
+const concurrency = 16
 
-// piece is how many bytes of a large file are read at a time.
-const piece = 1 << 20
+// chunkSize is how many bytes of a large file are read at a time.
+const chunkSize = 1 << 20
 
-// errKind says what a file is that is not copied.
-var errKind = errors.New("only files, directories and symbolic links are copied")
+// errFileType is the error for special files.
+var errFileType = errors.New("only files, directories and symbolic links are copied")
 
 func (c *Copy) begin() {
-	c.jobs = make(chan struct{}, atOnce)
+	c.jobs = make(chan struct{}, concurrency)
 	if c.into == nil {
-		c.into, c.out = map[number]place{}, map[fs.Ino]string{}
+		c.into, c.out = map[fileID]dentry{}, map[fs.Ino]string{}
 	}
 }
 
-// do copies a file while others are copied.
+// do runs f in the background, once fewer than concurrency jobs are running.
 func (c *Copy) do(ctx context.Context, path string, f func() error) {
 	c.jobs <- struct{}{}
 	c.busy.Go(func() {
@@ -64,7 +67,7 @@ func (c *Copy) do(ctx context.Context, path string, f func() error) {
 	})
 }
 
-// fail tells of an error, but not of what only a copy's end has caused.
+// fail reports an error, unless the copy was canceled.
 func (c *Copy) fail(ctx context.Context, path string, err error) {
 	if err != nil && ctx.Err() == nil {
 		c.Failed(path, err)
@@ -76,10 +79,10 @@ func (c *Copy) copied(bytes int64) {
 	c.Bytes.Add(bytes)
 }
 
-// asRoot tells whether owners are kept.
+// asRoot reports whether the copy runs as root, and thus preserves owners.
 func (c *Copy) asRoot() bool { return c.Cred.UID == 0 }
 
-// modeOf is a local file's mode with its type as the metadata has it.
+// modeOf returns a local file's mode and type bits, which wakefs encodes the same way.
 func modeOf(st *unix.Stat_t) uint32 { return st.Mode }
 
 func lstat(path string) (st unix.Stat_t, err error) {
@@ -89,7 +92,8 @@ func lstat(path string) (st unix.Stat_t, err error) {
 	return st, err
 }
 
-// dirTimes gives directories their modes and times at the end: what is made in them changes these.
+// dirTimes sets the modes and times of directories. It runs last, because creating entries would
+// change them.
 func (c *Copy) dirTimes(ctx context.Context, ops []fs.Op) error {
 	for len(ops) > 0 {
 		n := min(len(ops), 256)

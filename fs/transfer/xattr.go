@@ -12,29 +12,34 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The names of the attributes that say who may do what. The first two are ACLs in Linux' form: a version, then a tag, rights and a number for each entry.
+// The extended attributes that grant permissions. The first two are POSIX ACLs in Linux's format: a
+// version, then a tag, permission bits and an ID for each entry.
 const (
 	aclAccess  = "system.posix_acl_access"
 	aclDefault = "system.posix_acl_default"
 	capability = "security.capability"
 )
 
-// The size of an ACL: of its version, and of an entry.
+// The sizes of an ACL's header and of one entry, in bytes.
 const aclHeader, aclEntry = 4, 8
 
-// kept tells whether an extended attribute is copied: what people set, and what says who may do what. With the rest of security.* a machine
-// labels files for itself.
-func (c *Copy) kept(name string) bool {
+// preserves reports whether an extended attribute is copied. Attributes that users set and those
+// that grant permissions are. The rest of security.* holds labels that are local to a machine.
+func (c *Copy) preserves(name string) bool {
 	if name == aclAccess || name == aclDefault || strings.HasPrefix(name, "user.") {
 		return true
 	}
 	return c.asRoot() && (name == capability || strings.HasPrefix(name, "trusted."))
 }
 
-// rights tells whether an attribute says who may do what. Of these a copy has no more than its source.
-func rights(name string) bool { return name == aclAccess || name == aclDefault || name == capability }
+// grantsRights reports whether an attribute is an ACL or a capability. A copy never has one that
+// its source lacks.
+func grantsRights(name string) bool {
+	return name == aclAccess || name == aclDefault || name == capability
+}
 
-// plainACL is the ACL that says no more than permission bits do. To set it takes any other one away.
+// plainACL returns the minimal ACL that is equivalent to the permission bits. Setting it removes
+// any other ACL.
 func plainACL(mode uint32) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
 	for i, tag := range []uint16{0x01, 0x04, 0x20} {
@@ -45,12 +50,12 @@ func plainACL(mode uint32) []byte {
 	return b
 }
 
-// noACL tells whether an attribute is an ACL that is none.
+// noACL reports whether x is a minimal or empty ACL, which is the same as none.
 func noACL(x *fs.SetXattr) bool {
 	return x.Name == aclDefault && len(x.Value) == aclHeader || x.Name == aclAccess && len(x.Value) == aclHeader+3*aclEntry
 }
 
-// hasDefault tells whether a directory with these attributes hands an ACL down.
+// hasDefault reports whether the attributes include a default ACL.
 func hasDefault(list []fs.SetXattr) bool {
 	for i := range list {
 		if list[i].Name == aclDefault && !noACL(&list[i]) {
@@ -60,7 +65,8 @@ func hasDefault(list []fs.SetXattr) bool {
 	return false
 }
 
-// withACLs adds the ACLs that a file does not have, so that it keeps none that it inherited or had before.
+// withACLs adds a minimal ACL for each one missing from list, so that the copy keeps no inherited
+// or earlier ACL.
 func withACLs(list []fs.SetXattr, mode uint32) []fs.SetXattr {
 	has := func(name string) bool {
 		for i := range list {
@@ -79,18 +85,20 @@ func withACLs(list []fs.SetXattr, mode uint32) []fs.SetXattr {
 	return list
 }
 
-// groupRights is what an ACL gives the file's own group, as mode bits.
+// groupRights returns the permissions that an ACL gives the owning group, as mode bits.
 func groupRights(acl []byte) uint32 {
 	rights := uint32(7)
 	for b := acl[min(len(acl), aclHeader):]; len(b) >= aclEntry; b = b[aclEntry:] {
-		if tag := binary.LittleEndian.Uint16(b); tag == 0x04 || tag == 0x10 { // the group, and the mask
+		// ACL_GROUP_OBJ and ACL_MASK
+		if tag := binary.LittleEndian.Uint16(b); tag == 0x04 || tag == 0x10 {
 			rights &= uint32(binary.LittleEndian.Uint16(b[2:]))
 		}
 	}
 	return rights << 3
 }
 
-// localNames lists the attributes of a local file that are kept, in one call if it has none.
+// localNames lists the preserved extended attributes of a local file. It needs only one system call
+// if there are none.
 func (c *Copy) localNames(path string) (names []string, err error) {
 	b, err := sized(func(b []byte) (int, error) { return unix.Listxattr(path, b) })
 	if errors.Is(err, unix.ENOTSUP) {
@@ -100,19 +108,19 @@ func (c *Copy) localNames(path string) (names []string, err error) {
 		return nil, &os.PathError{Op: "listxattr", Path: path, Err: err}
 	}
 	for name := range strings.SplitSeq(string(b), "\x00") {
-		if c.kept(name) {
+		if c.preserves(name) {
 			names = append(names, name)
 		}
 	}
 	return names, nil
 }
 
-// local reads the attributes of a local file that are kept.
+// local reads the preserved extended attributes of a local file.
 func (c *Copy) local(path string) (list []fs.SetXattr, err error) {
 	names, err := c.localNames(path)
 	for _, name := range names {
 		v, err := sized(func(b []byte) (int, error) { return unix.Getxattr(path, name, b) })
-		if errors.Is(err, unix.ENODATA) { // removed meanwhile
+		if errors.Is(err, unix.ENODATA) { // removed in the meantime
 			continue
 		}
 		if err != nil {
@@ -123,7 +131,8 @@ func (c *Copy) local(path string) (list []fs.SetXattr, err error) {
 	return list, err
 }
 
-// sized calls what says how long its answer is if there is no room for it.
+// sized wraps a system call in the style of getxattr: it queries the size, then reads into a buffer
+// of that size.
 func sized(call func([]byte) (int, error)) ([]byte, error) {
 	for {
 		n, err := call(nil)
@@ -131,24 +140,24 @@ func sized(call func([]byte) (int, error)) ([]byte, error) {
 			return nil, err
 		}
 		b := make([]byte, n)
-		if n, err = call(b); err != unix.ERANGE { // else it grew meanwhile
+		if n, err = call(b); err != unix.ERANGE { // ERANGE: the value grew in the meantime
 			return b[:max(n, 0)], err
 		}
 	}
 }
 
-// stored reads the attributes of a file in the file system that are kept.
+// stored reads the preserved extended attributes of a wakefs file.
 func (g *get) stored(a *fs.Attr) (list []fs.SetXattr, err error) {
 	if !a.HasXattr {
 		return nil, nil
 	}
 	names, err := g.Client.Meta().ListXattr(g.ctx, a.Ino)
 	for _, name := range names {
-		if !g.kept(name) {
+		if !g.preserves(name) {
 			continue
 		}
 		v, err := g.Client.Meta().GetXattr(g.ctx, a.Ino, name)
-		if fs.KindOf(err) == fs.KindNoAttr { // removed meanwhile
+		if fs.KindOf(err) == fs.KindNoAttr { // removed in the meantime
 			continue
 		}
 		if err != nil {
@@ -159,8 +168,9 @@ func (g *get) stored(a *fs.Attr) (list []fs.SetXattr, err error) {
 	return list, err
 }
 
-// xattrs gives a local file the attributes of its source, and returns the mode that it is to have: less for its group if it cannot have its ACL, without
-// which the bits of the mask would be the group's.
+// xattrs gives a local file the extended attributes of its source, and returns the mode to set. If
+// the ACL cannot be set, the group bits are reduced, because the ACL's mask would otherwise become
+// the group's permissions.
 func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 	mode = a.Mode & 0o7777
 	list, err := g.stored(a)
@@ -171,7 +181,7 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 	if err != nil {
 		return mode, err
 	}
-	// Who may not write a file may not set its attributes, and an ACL may forbid that to its owner.
+	// Setting extended attributes needs write permission, which an ACL may deny even to the owner.
 	if len(list) > 0 && !g.asRoot() {
 		if err := unix.Chmod(dst, mode&0o700|0o600); err != nil {
 			return mode, &os.PathError{Op: "chmod", Path: dst, Err: err}
@@ -179,9 +189,9 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 	}
 	slices.SortStableFunc(list, func(a, b fs.SetXattr) int { // ACLs last
 		switch {
-		case rights(a.Name) == rights(b.Name):
+		case grantsRights(a.Name) == grantsRights(b.Name):
 			return 0
-		case rights(a.Name):
+		case grantsRights(a.Name):
 			return 1
 		}
 		return -1
@@ -190,9 +200,10 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 	for _, x := range list {
 		wanted[x.Name] = true
 		switch err := unix.Setxattr(dst, x.Name, x.Value, 0); {
-		case errors.Is(err, unix.ENOTSUP), errors.Is(err, unix.EPERM) && !strings.HasPrefix(x.Name, "user."): // root in a container may not set them all
-			g.left.Do(func() {
-				g.Warn(dst + ": the file system there does not take all ACLs and extended attributes; those are left out")
+		case errors.Is(err, unix.ENOTSUP), errors.Is(err, unix.EPERM) && !strings.HasPrefix(x.Name, "user."):
+			// root in a container may lack the privilege for some
+			g.warnOnce.Do(func() {
+				g.Warn(dst + ": the destination does not support some ACLs or extended attributes; skipping them")
 			})
 			if x.Name == aclAccess {
 				mode &= ^uint32(0o070) | groupRights(x.Value)
@@ -202,7 +213,7 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 		}
 	}
 	for _, name := range have {
-		if rights(name) && !wanted[name] {
+		if grantsRights(name) && !wanted[name] {
 			if err := unix.Removexattr(dst, name); err != nil && !errors.Is(err, unix.ENODATA) {
 				return mode, &os.PathError{Op: "removexattr " + name, Path: dst, Err: err}
 			}

@@ -1,5 +1,5 @@
-// Package pebblefs lets Pebble keep its files on a disk.FS, so that a test crashes,
-// fills and breaks the database's disk together with everything else on it.
+// Package pebblefs adapts a disk.FS to Pebble's vfs.FS, so that a test can crash, fill and corrupt
+// the database's disk together with everything else on it.
 package pebblefs
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// New returns Pebble's view of fsys. Names are as in disk.FS.
+// New returns fsys as a vfs.FS. Names are as in disk.FS.
 func New(fsys disk.FS) vfs.FS { return view{fsys} }
 
 type view struct{ disk disk.FS }
@@ -132,12 +132,13 @@ func (f *file) Stat() (vfs.FileInfo, error) {
 	return info{i}, nil
 }
 
-// Preallocate does nothing: Pebble wants the size to stay, disk.File grows it.
+// Preallocate does nothing: Pebble expects the size to stay the same, but disk.File would extend
+// it.
 func (f *file) Preallocate(int64, int64) error { return nil }
 
 func (f *file) SyncData() error { return f.Sync() }
 
-// SyncTo does nothing, which its contract allows: it is a hint to smooth writing.
+// SyncTo does nothing. Its contract allows that, since it is only a hint to smooth writeback.
 func (f *file) SyncTo(int64) (bool, error)  { return false, nil }
 func (f *file) Prefetch(int64, int64) error { return nil }
 func (f *file) Fd() uintptr                 { return vfs.InvalidFd }
