@@ -10,24 +10,26 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Opened is a chunk server on a disk that is there, such as a Server.
+// Opened is a chunk server whose disk is attached, such as a Server.
 type Opened interface {
 	fs.ShardStore
-	// Failed is why it takes no requests, or nil. It will take none any more.
+	// Failed returns the reason why the server has permanently stopped serving, or nil.
 	Failed() error
 	Close() error
 }
 
-// Disk is the chunk server on a disk that may go and come back: a cable, a mount, a file system that was checked. While it is away, calls
-// get KindUnavailable; when it is back it is opened again. It implements fs.ShardStore.
+// Disk is a chunk server whose disk may disappear and return, for example because of a loose cable,
+// a remount or an fsck. While the disk is missing, calls return KindUnavailable. When it returns,
+// Disk reopens it. Disk implements fs.ShardStore.
 type Disk struct {
 	id   fs.ServerID
 	open func() (Opened, error) // immutable
 	log  *slog.Logger
 
-	mu   sync.Mutex // leaf: no call is made with it, since one that waits for the disk must not stop others
-	here Opened     // nil while it is away
-	why  error      // it is away
+	// leaf; never held during a call, so that one blocked on the disk does not block others
+	mu     sync.Mutex
+	opened Opened // nil while the disk is missing
+	cause  error  // why it is missing
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -35,28 +37,29 @@ type Disk struct {
 
 var _ fs.ShardStore = (*Disk)(nil)
 
-// NewDisk returns a Disk. here is its server if it was opened, why says why not otherwise. open opens the same disk again, and
-// fails for any other; it is called every now and then while there is no server.
-func NewDisk(id fs.ServerID, here Opened, why error, open func() (Opened, error), every time.Duration, log *slog.Logger) *Disk {
-	d := &Disk{id: id, here: here, why: why, open: open, log: log}
+// NewDisk returns a Disk. opened is its server, or nil if it could not be opened for the given
+// cause. While there is no server, open is called at every interval. It must reopen the same disk
+// and fail for any other.
+func NewDisk(id fs.ServerID, opened Opened, cause error, open func() (Opened, error), interval time.Duration, log *slog.Logger) *Disk {
+	d := &Disk{id: id, opened: opened, cause: cause, open: open, log: log}
 	ctx, stop := context.WithCancel(context.Background())
 	d.stop = stop
-	d.done.Go(func() { d.tend(ctx, every) })
+	d.done.Go(func() { d.monitor(ctx, interval) })
 	return d
 }
 
-// Close closes the server that is there.
+// Close stops monitoring the disk and closes its server, if there is one.
 func (d *Disk) Close() error {
 	d.stop()
 	d.done.Wait()
-	return d.leave(errors.New("the node is closing"))
+	return d.detach(errors.New("the node is closing"))
 }
 
-// leave gives the server up.
-func (d *Disk) leave(why error) error {
+// detach closes the current server, and makes later calls fail with cause.
+func (d *Disk) detach(cause error) error {
 	d.mu.Lock()
-	old := d.here
-	d.here, d.why = nil, why
+	old := d.opened
+	d.opened, d.cause = nil, cause
 	d.mu.Unlock()
 	if old == nil {
 		return nil
@@ -64,9 +67,9 @@ func (d *Disk) leave(why error) error {
 	return old.Close()
 }
 
-// tend looks after the disk.
-func (d *Disk) tend(ctx context.Context, every time.Duration) {
-	tick := time.NewTicker(every)
+// monitor closes the server when it fails, and keeps trying to reopen it.
+func (d *Disk) monitor(ctx context.Context, interval time.Duration) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -75,37 +78,37 @@ func (d *Disk) tend(ctx context.Context, every time.Duration) {
 			return
 		}
 		d.mu.Lock()
-		here := d.here
+		opened := d.opened
 		d.mu.Unlock()
-		if here != nil {
-			err := here.Failed()
+		if opened != nil {
+			err := opened.Failed()
 			if err == nil {
 				continue
 			}
-			if err := d.leave(err); err != nil {
-				d.log.Warn("a failed disk was not closed well", "err", err)
+			if err := d.detach(err); err != nil {
+				d.log.Warn("closing a failed disk returned an error", "err", err)
 			}
 		}
-		again, err := d.open()
+		reopened, err := d.open()
 		if err != nil {
-			d.log.Debug("the disk is not back", "err", err)
+			d.log.Debug("the disk is still unavailable", "err", err)
 			continue
 		}
 		d.mu.Lock()
-		d.here, d.why = again, nil
+		d.opened, d.cause = reopened, nil
 		d.mu.Unlock()
 		d.log.Warn("the disk is back")
 	}
 }
 
-// server returns the server, or one that answers why there is none.
+// server returns the current server, or an Absent if the disk is missing.
 func (d *Disk) server() fs.ShardStore {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.here == nil {
-		return Absent{ID: d.id, Err: d.why}
+	if d.opened == nil {
+		return Absent{ID: d.id, Err: d.cause}
 	}
-	return d.here
+	return d.opened
 }
 
 // Put implements fs.ShardStore.

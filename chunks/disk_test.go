@@ -15,8 +15,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestDiskComesBack: a file system turns read-only under a chunk server, as after an error. The server fails, is closed without
-// waiting for its index, and serves again once the disk can be written.
+// TestDiskComesBack turns a chunk server's file system read-only, as after an I/O error. The server
+// must fail, close without waiting for its index, and serve again once the disk is writable.
 func TestDiskComesBack(t *testing.T) {
 	faulty := disk.NewFaulty(disk.NewMem())
 	var away atomic.Bool
@@ -38,13 +38,13 @@ func TestDiskComesBack(t *testing.T) {
 	if err := d.Put(t.Context(), shard(2), fs.Owner{}, content(2, 5000)); fs.KindOf(err) != fs.KindUnavailable {
 		t.Fatalf("a put on a read-only disk: %v", err)
 	}
-	testkit.Until(t, "the disk is given up", func() bool {
+	testkit.Until(t, "the server has failed", func() bool {
 		st, err := d.Status(t.Context())
 		return err == nil && st.Failed != "" && errors.Is(d.Get(t.Context(), shard(1), 0, make([]byte, 1)), fs.KindUnavailable)
 	})
 	faulty.Heal()
 	away.Store(false)
-	testkit.Until(t, "it is back", func() bool { return d.Put(t.Context(), shard(2), fs.Owner{}, content(2, 5000)) == nil })
+	testkit.Until(t, "the disk is reopened", func() bool { return d.Put(t.Context(), shard(2), fs.Owner{}, content(2, 5000)) == nil })
 	got := make([]byte, 5000)
 	if err := d.Get(t.Context(), shard(1), 0, got); err != nil || !bytes.Equal(got, content(1, 5000)) {
 		t.Errorf("what was stored before: %v", err)

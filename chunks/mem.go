@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Op names a method of fs.ShardStore, for a fault of Mem to match.
+// Op names a method of fs.ShardStore, for fault injection in Mem.
 type Op string
 
 // The methods.
@@ -24,8 +24,8 @@ const (
 	OpStatus Op = "status"
 )
 
-// Mem is a chunk server in memory, the twin of Server for other packages' tests. Its
-// shards can be lost or corrupted, and its calls made to fail or wait.
+// Mem is an in-memory chunk server for the tests of other packages. It can lose or corrupt shards,
+// and fail or delay calls.
 type Mem struct {
 	id fs.ServerID // immutable
 
@@ -52,37 +52,38 @@ func NewMem(id fs.ServerID) *Mem {
 	return &Mem{id: id, shards: make(map[fs.ShardAddr]*memShard), capacity: 1 << 40, calls: make(map[Op]int)}
 }
 
-// Fail makes every call fail with KindUnavailable because of err; nil heals.
+// Fail makes every call fail with KindUnavailable, caused by err. Fail(nil) undoes that.
 func (m *Mem) Fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.failed = err
 }
 
-// SetFault has f called before every call, without a lock held; an error of f is the
-// call's. addr is zero for List and Status, and each in turn for Delete. f may block.
+// SetFault installs a hook that runs before every call, without a lock held. If f returns an error,
+// the call fails with it. addr is zero for List and Status; Delete calls f once per address. f may
+// block.
 func (m *Mem) SetFault(f func(op Op, addr fs.ShardAddr) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fault = f
 }
 
-// SetDelay makes every call but Status take that long at least.
+// SetDelay makes every call except Status take at least d.
 func (m *Mem) SetDelay(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.delay = d
 }
 
-// SetCapacity sets the bytes that fit; Puts beyond get KindNoSpace.
+// SetCapacity sets the capacity in bytes. Puts beyond it fail with KindNoSpace.
 func (m *Mem) SetCapacity(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacity = n
 }
 
-// Corrupt makes a shard fail its checksums until it is put again. False if there is
-// none.
+// Corrupt makes a shard fail its checksum until it is put again. It reports whether the shard
+// exists.
 func (m *Mem) Corrupt(addr fs.ShardAddr) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,7 +94,7 @@ func (m *Mem) Corrupt(addr fs.ShardAddr) bool {
 	return s != nil
 }
 
-// Lose drops a shard as if it had never been put. False if there is none.
+// Lose drops a shard as if it had never been put. It reports whether the shard existed.
 func (m *Mem) Lose(addr fs.ShardAddr) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,14 +109,14 @@ func (m *Mem) LoseAll() {
 	m.used = 0
 }
 
-// Len is the number of shards.
+// Len returns the number of shards.
 func (m *Mem) Len() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.shards)
 }
 
-// Calls counts the calls of a method so far.
+// Calls returns the number of calls of a method so far.
 func (m *Mem) Calls(op Op) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -132,7 +133,7 @@ func (m *Mem) dropLocked(addr fs.ShardAddr) bool {
 	return true
 }
 
-// enter counts the call and lets it suffer what was asked for.
+// enter counts a call and applies the configured delay and faults.
 func (m *Mem) enter(ctx context.Context, op Op, addr fs.ShardAddr) error {
 	m.mu.Lock()
 	m.calls[op]++
@@ -170,7 +171,7 @@ func (m *Mem) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data [
 		case bytes.Equal(s.data, data):
 			return nil
 		default:
-			return fs.Errorf("put shard", fs.KindExists, addr.String(), "a shard with other bytes is there")
+			return fs.Errorf("put shard", fs.KindExists, addr.String(), "the shard already exists with different data")
 		}
 		m.dropLocked(addr)
 	}
@@ -185,7 +186,7 @@ func (m *Mem) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data [
 	return nil
 }
 
-// find returns a whole shard.
+// findLocked returns a shard, with an error if it is missing or corrupt.
 func (m *Mem) findLocked(op string, addr fs.ShardAddr) (*memShard, error) {
 	s := m.shards[addr]
 	switch {
@@ -206,7 +207,7 @@ func (m *Mem) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) e
 	defer m.mu.Unlock()
 	s, err := m.findLocked("get shard", addr)
 	if s != nil && (off < 0 || off > len(s.data) || len(dst) > len(s.data)-off) {
-		return fs.Errorf("get shard", fs.KindInvalid, addr.String(), "beyond the shard's end")
+		return fs.Errorf("get shard", fs.KindInvalid, addr.String(), "the range exceeds the shard's length")
 	}
 	if err != nil {
 		return err

@@ -12,9 +12,9 @@ import (
 // scrubPage is how many shards are listed at a time.
 const scrubPage = 256
 
-// Scrub tells how the scrub is doing.
+// Scrub reports the progress of the background scrub.
 type Scrub struct {
-	Rounds   int64     // whole rounds since the server was opened
+	Rounds   int64     // complete rounds since the server was opened
 	Shards   int64     // shards read
 	Bytes    int64     // bytes read
 	Finished time.Time // end of the latest round
@@ -25,15 +25,15 @@ type scrubState struct {
 	s  Scrub
 }
 
-// Scrub tells how the scrub is doing.
+// Scrub reports the progress of the background scrub.
 func (s *Server) Scrub() Scrub {
 	s.scrubs.mu.Lock()
 	defer s.scrubs.mu.Unlock()
 	return s.scrubs.s
 }
 
-// scrub reads every shard, round after round, at its rate. What it finds corrupt, the
-// store remembers and reports.
+// scrub repeatedly verifies every shard, limited to ScrubRate. The store records and reports any
+// corruption that it finds.
 func (s *Server) scrub(ctx context.Context) {
 	defer s.stopped.Done()
 	for wait := s.opts.ScrubDelay; fs.Sleep(ctx, wait) == nil; wait = s.opts.ScrubEvery {
@@ -42,7 +42,7 @@ func (s *Server) scrub(ctx context.Context) {
 		case ctx.Err() != nil, s.store().Failed() != nil && !s.store().IndexDamaged():
 			return
 		case err != nil:
-			s.opts.Logger.Warn("scrub was cut short", "server", s.opts.ID, "err", err)
+			s.opts.Logger.Warn("scrub round failed", "server", s.opts.ID, "err", err)
 		}
 	}
 }

@@ -1,14 +1,15 @@
-// Package chunks is the chunk server: shards in, shards out.
+// Package chunks implements the chunk server, which stores shards.
 //
-// Server is one disk: fs.ShardStore over a segment.Store, with smoothed figures of how
-// it feels, and a slow scrub that reads every shard over time. Mem is its in-memory
-// twin with faults, for the tests of others. Absent stands for a server whose disk
-// could not be opened, so that a node starts without it.
+// Server serves one disk. It implements fs.ShardStore on a segment.Store, keeps moving averages of
+// latency, queue length and errors, and runs a rate-limited scrub that verifies every shard over
+// time. Disk reopens a server whose disk disappears and returns. Mem is an in-memory implementation
+// with fault injection, for tests. Absent stands in for a server whose disk could not be opened, so
+// that a node can start without it.
 //
-// The parts below are packages of their own: ec turns stripes into shards, segment
-// keeps shards on a disk, conscience scores servers and chooses placement groups.
+// Subpackages: ec does erasure coding, segment stores shards on a disk, and conscience scores
+// servers and chooses placement groups.
 //
-// Server has no lock of its own but that of its figures, under which nothing is called.
+// A Server's only locks guard its statistics, and are leaves.
 package chunks
 
 import (
@@ -25,24 +26,25 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// Options configure a Server. ID and Disk are needed; other zero fields take their
-// defaults.
+// Options configure a Server. ID and Disk are required; other zero fields select the defaults.
 type Options struct {
 	ID      fs.ServerID
-	Disk    disk.FS         // the data directory; the server alone uses it
-	Segment segment.Options // of the store; its OnCorrupt is called besides this one's
+	Disk    disk.FS         // the data directory, for the server's exclusive use
+	Segment segment.Options // for the store; both its OnCorrupt and the one below are called
 
-	OnCorrupt func(fs.ShardAddr) // told once of each shard found corrupt; must not block or call the server
+	// called once for each corrupt shard; must not block or call the server
+	OnCorrupt func(fs.ShardAddr)
 
-	CPUIdle func() float64 // the node's share of idle CPU, 0..1; default always 1
+	CPUIdle func() float64 // returns the node's idle CPU fraction, 0 to 1; default always 1
 
-	ScrubRate  int64         // bytes per second that the scrub reads; default 8 MiB; negative is no scrub
+	// bytes per second that the scrub reads; default 8 MiB; negative disables it
+	ScrubRate  int64
 	ScrubEvery time.Duration // from the end of one scrub to the next; default 24 h
 	ScrubDelay time.Duration // from opening to the first scrub; default 1 min
-	ProbeEvery time.Duration // how often the disk is asked whether it is there; default 5 s
+	ProbeEvery time.Duration // interval between checks that the disk is present; default 5 s
 
 	Now    func() time.Time // default time.Now
-	Logger *slog.Logger     // default discards
+	Logger *slog.Logger     // by default, logs are discarded
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -87,8 +89,8 @@ func (o Options) withDefaults() (Options, error) {
 // Server is one chunk server. It implements fs.ShardStore.
 type Server struct {
 	opts    Options                       // immutable
-	current atomic.Pointer[segment.Store] // exchanged when its index had to be made anew
-	figures figures
+	current atomic.Pointer[segment.Store] // replaced when the index is rebuilt
+	load    loadStats
 
 	stop    context.CancelFunc
 	stopped sync.WaitGroup
@@ -97,8 +99,8 @@ type Server struct {
 
 var _ fs.ShardStore = (*Server)(nil)
 
-// Open opens the chunk server in its data directory, which is formatted if it is
-// empty. Errors as of segment.Open.
+// Open opens the chunk server in its data directory, and formats the directory if it is empty. It
+// returns the same errors as segment.Open.
 func Open(o Options) (*Server, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -121,8 +123,8 @@ func Open(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Close ends the background work, waits for the calls under way, and makes everything
-// durable. Later calls get KindUnavailable.
+// Close stops the background work, waits for calls in flight, and makes everything durable. Later
+// calls return KindUnavailable.
 func (s *Server) Close() error {
 	s.stop()
 	s.stopped.Wait()
@@ -131,20 +133,20 @@ func (s *Server) Close() error {
 
 func (s *Server) store() *segment.Store { return s.current.Load() }
 
-// ID is the server's.
+// ID returns the server's ID.
 func (s *Server) ID() fs.ServerID { return s.opts.ID }
 
-// UUID was made when the disk was formatted, and never changes.
+// UUID returns the UUID that was generated when the disk was formatted. It never changes.
 func (s *Server) UUID() string { return s.store().UUID() }
 
 // Put implements fs.ShardStore.
 func (s *Server) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	start := s.begin()
-	s.figures.writing(start)
+	s.load.beginWrite(start)
 	err := s.store().Put(ctx, addr, owner, data)
 	now := s.opts.Now()
-	s.figures.end(now, err)
-	s.figures.wrote(start, now, err)
+	s.load.end(now, err)
+	s.load.endWrite(start, now, err)
 	return err
 }
 
@@ -152,7 +154,7 @@ func (s *Server) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, dat
 func (s *Server) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	s.begin()
 	err := s.store().Get(ctx, addr, off, dst)
-	s.figures.end(s.opts.Now(), err)
+	s.load.end(s.opts.Now(), err)
 	return err
 }
 
@@ -160,7 +162,7 @@ func (s *Server) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte
 func (s *Server) Delete(ctx context.Context, addrs []fs.ShardAddr) error {
 	s.begin()
 	err := s.store().Delete(ctx, addrs)
-	s.figures.end(s.opts.Now(), err)
+	s.load.end(s.opts.Now(), err)
 	return err
 }
 
@@ -168,7 +170,7 @@ func (s *Server) Delete(ctx context.Context, addrs []fs.ShardAddr) error {
 func (s *Server) List(ctx context.Context, after fs.ShardAddr, limit int) ([]fs.ShardInfo, error) {
 	s.begin()
 	list, err := s.store().List(ctx, after, limit)
-	s.figures.end(s.opts.Now(), err)
+	s.load.end(s.opts.Now(), err)
 	return list, err
 }
 
@@ -176,13 +178,13 @@ func (s *Server) List(ctx context.Context, after fs.ShardAddr, limit int) ([]fs.
 func (s *Server) Verify(ctx context.Context, addr fs.ShardAddr) (fs.ShardInfo, error) {
 	s.begin()
 	info, err := s.store().Verify(ctx, addr)
-	s.figures.end(s.opts.Now(), err)
+	s.load.end(s.opts.Now(), err)
 	return info, err
 }
 
 func (s *Server) begin() time.Time {
 	now := s.opts.Now()
-	s.figures.begin(now)
+	s.load.begin(now)
 	return now
 }
 
@@ -194,7 +196,7 @@ func (s *Server) Status(context.Context) (fs.ServerStatus, error) {
 		Shards: uint64(max(0, st.Shards)), LiveBytes: uint64(max(0, st.LiveBytes)),
 		CPUIdle: s.opts.CPUIdle(),
 	}
-	out.Latency, out.Queue, out.ErrorRate = s.figures.now(s.opts.Now())
+	out.Latency, out.Queue, out.ErrorRate = s.load.snapshot(s.opts.Now())
 	if err := s.store().Failed(); err != nil {
 		out.Failed = err.Error()
 		out.Free = 0
@@ -202,21 +204,20 @@ func (s *Server) Status(context.Context) (fs.ServerStatus, error) {
 	return out, nil
 }
 
-// Stats are the store's counters and totals.
+// Stats returns the store's counters and totals.
 func (s *Server) Stats() segment.Stats { return s.store().Stats() }
 
-// HighestStripe is the greatest number of a stripe that has a shard here; 0: there is none.
+// HighestStripe returns the highest ID of any stripe that has a shard here, or 0.
 func (s *Server) HighestStripe() (fs.StripeID, error) { return s.store().HighestStripe() }
 
-// Corrupt lists the shards known to be corrupt, in no order. A shard leaves the list
-// when it is put again or deleted.
+// Corrupt returns the shards that are known to be corrupt, in no particular order. A shard leaves
+// the list when it is put again or deleted.
 func (s *Server) Corrupt() []fs.ShardAddr { return s.store().Corrupt() }
 
-// Failed is why the server takes no requests, or nil.
+// Failed returns the reason why the server has stopped serving, or nil.
 func (s *Server) Failed() error { return s.store().Failed() }
 
-// probe asks the disk now and then, so that one that vanished is noticed while nobody
-// uses it.
+// probe checks the disk periodically, so that its loss is detected even while the server is idle.
 func (s *Server) probe(ctx context.Context) {
 	defer s.stopped.Done()
 	tick := time.NewTicker(s.opts.ProbeEvery)
@@ -233,8 +234,9 @@ func (s *Server) probe(ctx context.Context) {
 	}
 }
 
-// reopen opens the store again if it failed because of its index, which is then made anew from the segments. Until that is done calls
-// get KindUnavailable, and other disks serve. False if the store has failed for good.
+// reopen rebuilds the index from the segments if the store failed because of it. In the meantime
+// calls return KindUnavailable, and other disks serve them. It returns false if the store has
+// failed permanently.
 func (s *Server) reopen(ctx context.Context) bool {
 	old := s.store()
 	if !old.IndexDamaged() || old.Close() != nil || !old.Released() {
@@ -244,19 +246,19 @@ func (s *Server) reopen(ctx context.Context) bool {
 	o.NewIndex = true
 	store, err := segment.Open(s.opts.Disk, o)
 	if err != nil {
-		s.opts.Logger.Error("the disk's index could not be made anew; it is tried at the next start", "err", err)
+		s.opts.Logger.Error("rebuilding the disk's index failed, and will be retried at the next start", "err", err)
 		return false
 	}
 	s.current.Store(store)
-	s.opts.Logger.Warn("the disk's index was damaged and is made anew")
+	s.opts.Logger.Warn("rebuilt the disk's corrupt index")
 	return ctx.Err() == nil
 }
 
-// Absent is a server that cannot be used, as when its disk is missing. It answers
+// Absent is a server that cannot be used, for example because its disk is missing. Its calls return
 // KindUnavailable.
 type Absent struct {
 	ID  fs.ServerID
-	Err error // why
+	Err error // the reason
 }
 
 var _ fs.ShardStore = Absent{}
@@ -284,7 +286,7 @@ func (a Absent) Verify(context.Context, fs.ShardAddr) (fs.ShardInfo, error) {
 	return fs.ShardInfo{}, a.err()
 }
 
-// Status implements fs.ShardStore; it says why the server is absent.
+// Status implements fs.ShardStore. It reports why the server is absent.
 func (a Absent) Status(context.Context) (fs.ServerStatus, error) {
 	return fs.ServerStatus{ID: a.ID, Failed: a.err().Error()}, nil
 }

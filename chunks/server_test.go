@@ -32,7 +32,8 @@ func content(i, n int) []byte {
 	return b
 }
 
-// TestScrub: a rotten shard that nobody reads is found, reported, and repaired by a Put.
+// TestScrub checks that a corrupt shard that is never read is found and reported, and that a Put
+// repairs it.
 func TestScrub(t *testing.T) {
 	d := disk.NewMem()
 	s := open(t, d, segment.Options{})
@@ -116,8 +117,7 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// TestVanishedWhileIdle: nobody uses the server, its disk's folder is removed, and the
-// status says so.
+// TestVanishedWhileIdle checks that an idle server's status reports the removal of its directory.
 func TestVanishedWhileIdle(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "disk")
 	d, err := disk.MakeReal(dir)

@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Weights of a new sample, and half-lives of a figure while no sample comes: an idle
-// server has no queue, and is forgiven its errors in time.
+// The weights of a new sample in the moving averages, and their half-lives while the server is
+// idle. An idle server has no queue, and its old errors fade.
 const (
 	latencyWeight = 0.1
 	queueWeight   = 0.05
@@ -18,33 +18,35 @@ const (
 
 	queueHalfLife = 2 * time.Second
 	errorHalfLife = 30 * time.Second
-	slowHalfLife  = 20 * time.Second // of a latency: a slow server that is left alone is tried again
+	// for latency, so that a slow server that gets no requests is eventually tried again
+	slowHalfLife = 20 * time.Second
 )
 
-// figures are the smoothed figures of a server. The zero value is ready.
-type figures struct {
-	mu      sync.Mutex
-	last    time.Time   // of the latest sample
-	latency float64     // seconds
-	queue   float64     // requests
-	errors  float64     // 0..1
-	waiting int         // requests under way
-	writes  []time.Time // when each write under way began, the oldest first
+// loadStats holds exponentially weighted moving averages of a server's load and health. The zero
+// value is ready to use.
+type loadStats struct {
+	mu       sync.Mutex
+	last     time.Time   // time of the latest sample
+	latency  float64     // seconds
+	queue    float64     // requests
+	errors   float64     // 0..1
+	inFlight int         // requests in flight
+	writes   []time.Time // start times of the writes in flight, oldest first
 }
 
-func (f *figures) begin(now time.Time) {
+func (f *loadStats) begin(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.decayLocked(now)
-	f.queue += queueWeight * (float64(f.waiting) - f.queue)
-	f.waiting++
+	f.queue += queueWeight * (float64(f.inFlight) - f.queue)
+	f.inFlight++
 }
 
-func (f *figures) end(now time.Time, err error) {
+func (f *loadStats) end(now time.Time, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.decayLocked(now)
-	f.waiting--
+	f.inFlight--
 	bad := 0.0
 	if err != nil && countsAsError(err) {
 		bad = 1
@@ -52,7 +54,7 @@ func (f *figures) end(now time.Time, err error) {
 	f.errors += errorWeight * (bad - f.errors)
 }
 
-// countsAsError tells the server's errors from the callers'.
+// countsAsError reports whether err is the server's fault rather than the caller's.
 func countsAsError(err error) bool {
 	switch fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindCorrupt, fs.KindOther:
@@ -61,15 +63,16 @@ func countsAsError(err error) bool {
 	return false
 }
 
-// writing notes that a write begins.
-func (f *figures) writing(now time.Time) {
+// beginWrite records the start of a write.
+func (f *loadStats) beginWrite(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.writes = append(f.writes, now)
 }
 
-// wrote notes the end of a write that began at start. One that took very much longer than usual counts for more.
-func (f *figures) wrote(start, now time.Time, err error) {
+// endWrite records the end of a write that began at start. A write that was far slower than usual
+// replaces the average.
+func (f *loadStats) endWrite(start, now time.Time, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if i := slices.IndexFunc(f.writes, start.Equal); i >= 0 {
@@ -85,14 +88,14 @@ func (f *figures) wrote(start, now time.Time, err error) {
 	f.latency += weight * (took - f.latency)
 }
 
-// slowWrite is how long a write may take that is no news, seconds.
+// slowWrite is the duration above which a write can count as an outlier, in seconds.
 const slowWrite = 0.25
 
-// decayLocked forgets with the time since the latest sample.
-func (f *figures) decayLocked(now time.Time) {
+// decayLocked decays the averages by the idle time since the latest sample.
+func (f *loadStats) decayLocked(now time.Time) {
 	idle := now.Sub(f.last)
 	f.last = now
-	if idle <= 0 || f.waiting > 0 {
+	if idle <= 0 || f.inFlight > 0 {
 		return
 	}
 	f.queue *= math.Exp2(-idle.Seconds() / queueHalfLife.Seconds())
@@ -102,12 +105,12 @@ func (f *figures) decayLocked(now time.Time) {
 	}
 }
 
-func (f *figures) now(now time.Time) (latency, queue, errors float64) {
+func (f *loadStats) snapshot(now time.Time) (latency, queue, errors float64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.decayLocked(now)
 	latency = f.latency
-	if len(f.writes) > 0 { // one that does not end counts before it does
+	if len(f.writes) > 0 { // a hanging write counts before it completes
 		latency = max(latency, now.Sub(f.writes[0]).Seconds())
 	}
 	return latency, f.queue, f.errors

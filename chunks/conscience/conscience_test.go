@@ -58,13 +58,13 @@ func TestTrackerRisesSlowlyDropsAtOnceDecaysInSilence(t *testing.T) {
 	if s := tr.Score(now, 1); s != 100 {
 		t.Fatalf("first status: %v", s)
 	}
-	sick := healthy(1)
-	sick.ErrorRate = 0.5
+	unhealthy := healthy(1)
+	unhealthy.ErrorRate = 0.5
 	now = now.Add(time.Second)
-	tr.Observe(now, sick)
+	tr.Observe(now, unhealthy)
 	low := tr.Score(now, 1)
 	if low > 10 {
-		t.Fatalf("a drop must be believed at once: %v", low)
+		t.Fatalf("a drop must take effect immediately: %v", low)
 	}
 	now = now.Add(time.Second)
 	tr.Observe(now, healthy(1))
@@ -76,7 +76,7 @@ func TestTrackerRisesSlowlyDropsAtOnceDecaysInSilence(t *testing.T) {
 		tr.Observe(now, healthy(1))
 	}
 	if s := tr.Score(now, 1); s < 95 {
-		t.Fatalf("a server that stays well must recover: %v", s)
+		t.Fatalf("a server that stays healthy must recover: %v", s)
 	}
 	if s := tr.Score(now.Add(time.Minute), 1); s > 1 {
 		t.Fatalf("silence must decay the score: %v", s)
@@ -109,7 +109,7 @@ func cluster(r *rand.Rand) []Candidate {
 	return out
 }
 
-// count tells how many domains there are of each level and the most members in one.
+// count returns the number of domains at a level, and the most members in any one of them.
 func count(servers []Candidate, members []fs.ServerID, level int) (domains, most int) {
 	all, in := map[string]bool{}, map[string]int{}
 	for _, c := range servers {
@@ -123,7 +123,7 @@ func count(servers []Candidate, members []fs.ServerID, level int) (domains, most
 	return len(all), most
 }
 
-// capacity is the most members that fit when a domain of each level holds up to m.
+// capacity returns how many members fit if each domain holds at most m.
 func capacity(servers []Candidate, m, level int) int {
 	if level == 4 {
 		return len(servers)
@@ -171,7 +171,8 @@ func TestPlaceKeepsDomainsApart(t *testing.T) {
 				}
 			}
 		}
-		// A host's loss is the likeliest: hosts alone are kept apart if they suffice.
+		// Losing a host is the likeliest failure, so the limit per host holds whenever there are
+		// enough hosts.
 		hosts := map[string]int{}
 		for _, c := range servers {
 			hosts[c.Info.Domain[:strings.LastIndex(c.Info.Domain, "/")]]++
@@ -203,7 +204,8 @@ func TestPlaceSpreadsEvenlyOverTooFewDomains(t *testing.T) {
 	}
 }
 
-// TestPlaceAvoidsSharedHosts: with hosts in plenty no group has two members on one, though more may be lost.
+// TestPlaceAvoidsSharedHosts checks that with plenty of hosts no group has two members on one,
+// although the scheme would allow it.
 func TestPlaceAvoidsSharedHosts(t *testing.T) {
 	r := testkit.Rand(t)
 	var servers []Candidate
@@ -295,7 +297,7 @@ func TestPolicyOn(t *testing.T) {
 	}
 }
 
-// TestGroups: groups that are made one after the other have each server as often as its size and score want, though they are few.
+// TestGroups checks that even a few groups contain each server in proportion to its size and score.
 func TestGroups(t *testing.T) {
 	r := testkit.Rand(t)
 	var servers []Candidate
@@ -303,7 +305,7 @@ func TestGroups(t *testing.T) {
 		servers = append(servers, Candidate{Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("h%d/d", i)}, Score: 50, Size: 1 + uint64(i%2)})
 	}
 	groups, in := NewGroups(servers, fs.Scheme{K: 4, M: 2}, nil), map[fs.ServerID]int{}
-	for range 60 { // 4 places for the small ones, 8 for the large
+	for range 60 { // 4 slots for the small servers, 8 for the large
 		members, err := groups.Draw(r)
 		if err != nil {
 			t.Fatal(err)
@@ -340,8 +342,8 @@ func TestPickPG(t *testing.T) {
 	}
 }
 
-// TestFullnessEvensOut writes into a cluster whose newest disks are empty and whose
-// disks differ in size, forming groups from scores all the way; nothing is ever moved.
+// TestFullnessEvensOut writes to a cluster with disks of different sizes, of which the newest are
+// empty. Groups are formed from scores throughout, and no data is moved.
 func TestFullnessEvensOut(t *testing.T) {
 	r := testkit.Rand(t)
 	const n = 12
@@ -382,7 +384,8 @@ func TestFullnessEvensOut(t *testing.T) {
 	}
 }
 
-// TestExplain: each bad thing is one term's, and the terms make up the score through all of a server's history.
+// TestExplain checks that each problem lowers exactly one term, and that the terms multiply to the
+// score throughout a server's history.
 func TestExplain(t *testing.T) {
 	for term, worsen := range map[Term]func(*fs.ServerStatus){
 		Works:   func(s *fs.ServerStatus) { s.Failed = "input/output error" },
@@ -399,8 +402,8 @@ func TestExplain(t *testing.T) {
 			if s := tr.Score(now, 1); !known || s != r.Terms.Score() {
 				t.Errorf("term %d, %s: the score is %v, and is explained by %v", term, when, s, r.Terms)
 			}
-			for i, worth := range r.Terms {
-				if slices.Contains(low, Term(i)) != (worth < 1) {
+			for i, value := range r.Terms {
+				if slices.Contains(low, Term(i)) != (value < 1) {
 					t.Errorf("term %d, %s: %v; want only %v below 1", term, when, r.Terms, low)
 				}
 			}
@@ -413,9 +416,9 @@ func TestExplain(t *testing.T) {
 		tr.Observe(now, healthy(1))
 		check("when it is over", Recovery)
 		now = now.Add(7 * time.Second)
-		check("when nothing more is heard", Recovery, Silence)
+		check("when statuses stop", Recovery, Silence)
 	}
 	if r, known := NewTracker(Options{}).Explain(time.Unix(1000, 0), 1); known || r.Terms.Score() != 0 {
-		t.Errorf("a server never heard of: %+v", r)
+		t.Errorf("an unknown server: %+v", r)
 	}
 }

@@ -7,25 +7,27 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Groups makes placement groups of one scheme, one after the other, so that each server gets its share of all places: by score and size, but one in
-// each group at most. There are so few groups that draws without regard to each other would leave some servers in many and some in none, and what
-// is full first stops all groups that it is in.
+// Groups creates placement groups of one scheme, one at a time, so that each server gets its fair
+// share of all member slots: in proportion to score times size, but at most one slot per group.
+// There are so few groups that independent sampling would put some servers in many and others in
+// none, and the first disk to fill up would block all of its groups.
 type Groups struct {
 	scheme  fs.Scheme
-	servers []Candidate // usable, by ID
+	servers []Candidate // the usable servers, sorted by ID
 	tree    *domains
-	share   []float64 // of the places of one group
-	has     []float64 // places
+	share   []float64 // each server's fair share of one group's slots
+	has     []float64 // slots that each server has
 	made    float64
-	index   map[fs.ServerID]int // in servers
+	index   map[fs.ServerID]int // index into servers
 }
 
 const (
-	owedLeast = 0.01 // the part of its share by which a server is drawn that has all of it already
-	owedFirst = 4    // who lacks a whole place goes before who lacks none by e to this
+	// fraction of its share that remains as weight once a server has no deficit
+	minWeightFraction = 0.01
+	deficitBoost      = 4 // a deficit of a whole slot multiplies the weight by e to this power
 )
 
-// NewGroups begins with the groups that there are.
+// NewGroups returns a Groups that takes the existing groups into account.
 func NewGroups(servers []Candidate, scheme fs.Scheme, groups []fs.PG) *Groups {
 	g := &Groups{scheme: scheme, servers: usable(servers, nil), index: make(map[fs.ServerID]int, len(servers))}
 	g.tree, g.share, g.has = newDomains(g.servers), shares(g.servers, float64(scheme.Shards())), make([]float64, len(g.servers))
@@ -38,7 +40,7 @@ func NewGroups(servers []Candidate, scheme fs.Scheme, groups []fs.PG) *Groups {
 	return g
 }
 
-// Add counts a group.
+// Add records a group with the given members.
 func (g *Groups) Add(members []fs.ServerID) {
 	g.made++
 	for _, m := range members {
@@ -48,27 +50,28 @@ func (g *Groups) Add(members []fs.ServerID) {
 	}
 }
 
-// Has tells whether a server is in any group.
+// Has reports whether a server is in any group.
 func (g *Groups) Has(id fs.ServerID) bool {
 	i, ok := g.index[id]
 	return ok && g.has[i] > 0
 }
 
-// Draw chooses the members of one more group, which is counted when it is added. Keep, usable servers, are among them. It is Place otherwise.
+// Draw is like Place, but favors servers that have less than their share. The servers in keep must
+// be usable. The new group counts only once it is passed to Add.
 func (g *Groups) Draw(rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error) {
 	weights := make([]float64, len(g.servers))
 	for i, share := range g.share {
-		owed := share*(g.made+1) - g.has[i]
-		weights[i] = max(owed, owedLeast*share) * math.Exp(owedFirst*min(owed, 1))
+		deficit := share*(g.made+1) - g.has[i]
+		weights[i] = max(deficit, minWeightFraction*share) * math.Exp(deficitBoost*min(deficit, 1))
 	}
 	return place(g.servers, g.tree, weights, g.scheme, rng, keep)
 }
 
-// shares divides places among the servers by weight, so that none has more than one.
-func shares(servers []Candidate, places float64) []float64 {
+// shares divides slots among the servers in proportion to their weight, capped at one per server.
+func shares(servers []Candidate, slots float64) []float64 {
 	out := make([]float64, len(servers))
 	for more := true; more; {
-		total, left := 0.0, places
+		total, left := 0.0, slots
 		for i := range servers {
 			if out[i] < 1 {
 				total += servers[i].weight()

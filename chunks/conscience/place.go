@@ -13,22 +13,23 @@ import (
 // Candidate is a server that may become a member of a placement group.
 type Candidate struct {
 	Info  fs.ServerInfo
-	Score float64 // 0..100; 0 is never chosen
-	Size  uint64  // the disk's capacity in bytes; it is drawn by Score times Size. 0 in all: by Score alone
+	Score float64 // 0 to 100; a server with 0 is never chosen
+	// capacity in bytes; the weight is Score times Size, or Score alone if all sizes are 0
+	Size uint64
 }
 
 func (c *Candidate) weight() float64 { return c.Score * float64(max(c.Size, 1)) }
 
-// Place chooses the members of a new placement group: K + M different servers, by
-// weighted sampling without replacement, so that no failure domain of any size
-// (zone, rack, host: the prefixes of ServerInfo.Domain) holds more than M of them.
-// Where there are too few domains of a size for that, the members are spread as
-// evenly over them as is possible, and where there are plenty they hold fewer. keep are members that stay, as when a lost one is
-// replaced: they count for the domains and are returned first, in their order; the
-// rest is new.
+// Place chooses the members of a new placement group: K + M distinct servers, by weighted sampling
+// without replacement. No failure domain at any level (zone, rack, host: the prefixes of
+// ServerInfo.Domain) gets more than M members. If a level has too few domains for that, the members
+// are spread over them as evenly as possible. If it has plenty, each domain gets fewer than M.
 //
-// Lost and draining servers, and those with score 0, are never chosen anew.
-// KindUnavailable if too few servers are left.
+// keep lists members that stay, for example when a lost one is replaced. They count toward the
+// domain limits and are returned first, in order.
+//
+// Lost and draining servers, and those with score 0, are never chosen as new members. Place returns
+// KindUnavailable if too few servers remain.
 func Place(servers []Candidate, scheme fs.Scheme, rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error) {
 	usable := usable(servers, keep)
 	weights := make([]float64, len(usable))
@@ -38,7 +39,7 @@ func Place(servers []Candidate, scheme fs.Scheme, rng *rand.Rand, keep ...fs.Ser
 	return place(usable, newDomains(usable), weights, scheme, rng, keep)
 }
 
-// place is Place for usable servers, their tree, and the weights by which they are drawn.
+// place implements Place, given the usable servers, their failure domains and their weights.
 func place(usable []Candidate, tree *domains, weights []float64, scheme fs.Scheme, rng *rand.Rand, keep []fs.ServerID) ([]fs.ServerID, error) {
 	want := scheme.Shards()
 	if len(usable) < want || len(keep) > want {
@@ -56,10 +57,10 @@ func place(usable []Candidate, tree *domains, weights []float64, scheme fs.Schem
 			}
 		}
 	}
-	// The constraints nest (a laminar matroid), so taking greedily in any order never
-	// ends in a dead end: what could be completed still can.
+	// The constraints are nested (a laminar matroid), so greedy selection in any order never
+	// reaches a dead end.
 	for len(members) < want && order.Len() > 0 {
-		i := heap.Pop(&order).(drawn).server
+		i := heap.Pop(&order).(sample).server
 		if slices.Contains(keep, usable[i].Info.ID) || !tree.fits(used, caps, i) {
 			continue
 		}
@@ -67,13 +68,13 @@ func place(usable []Candidate, tree *domains, weights []float64, scheme fs.Schem
 		members = append(members, usable[i].Info.ID)
 	}
 	if len(members) < want {
-		return nil, fs.Errorf("place", fs.KindUnavailable, "", "%d of %d members found for scheme %d+%d", len(members), want, scheme.K, scheme.M)
+		return nil, fs.Errorf("place", fs.KindUnavailable, "", "found only %d of %d members for scheme %d+%d", len(members), want, scheme.K, scheme.M)
 	}
 	return members, nil
 }
 
-// usable are the servers that may be chosen or are kept, in order of ID, so that the
-// choice depends on the random numbers alone.
+// usable returns the servers that are eligible or kept. It sorts them by ID, so that the choice
+// depends only on the random numbers.
 func usable(servers []Candidate, keep []fs.ServerID) []Candidate {
 	out := make([]Candidate, 0, len(servers))
 	for _, c := range servers {
@@ -85,50 +86,50 @@ func usable(servers []Candidate, keep []fs.ServerID) []Candidate {
 	return slices.CompactFunc(out, func(a, b Candidate) bool { return a.Info.ID == b.Info.ID })
 }
 
-// sampleOrder is a weighted random permutation: the order of u^(1/w), largest first
-// (Efraimidis and Spirakis, "Weighted random sampling with a reservoir", 2006), here
-// as the order of −ln(u)/w, smallest first. It is a heap, since few of many are taken.
-func sampleOrder(weights []float64, rng *rand.Rand) lottery {
-	l := make(lottery, len(weights))
+// sampleOrder returns a weighted random permutation. Efraimidis and Spirakis ("Weighted random
+// sampling with a reservoir", 2006) sort by u^(1/w), descending; this uses the equivalent −ln(u)/w,
+// ascending. The result is a heap, because only a few of many elements are taken.
+func sampleOrder(weights []float64, rng *rand.Rand) sampleHeap {
+	l := make(sampleHeap, len(weights))
 	for i, w := range weights {
-		l[i] = drawn{rng.ExpFloat64() / max(w, math.SmallestNonzeroFloat64), i}
+		l[i] = sample{rng.ExpFloat64() / max(w, math.SmallestNonzeroFloat64), i}
 	}
 	heap.Init(&l)
 	return l
 }
 
-type drawn struct {
+type sample struct {
 	key    float64
 	server int
 }
 
-// lottery implements heap.Interface.
-type lottery []drawn
+// sampleHeap implements heap.Interface.
+type sampleHeap []sample
 
-func (l lottery) Len() int      { return len(l) }
-func (l lottery) Swap(i, j int) { l[i], l[j] = l[j], l[i] }
-func (l lottery) Less(i, j int) bool {
+func (l sampleHeap) Len() int      { return len(l) }
+func (l sampleHeap) Swap(i, j int) { l[i], l[j] = l[j], l[i] }
+func (l sampleHeap) Less(i, j int) bool {
 	return l[i].key < l[j].key || l[i].key == l[j].key && l[i].server < l[j].server
 }
-func (l *lottery) Push(x any) { *l = append(*l, x.(drawn)) }
-func (l *lottery) Pop() any {
+func (l *sampleHeap) Push(x any) { *l = append(*l, x.(sample)) }
+func (l *sampleHeap) Pop() any {
 	last := (*l)[len(*l)-1]
 	*l = (*l)[:len(*l)-1]
 	return last
 }
 
-// domains is the tree of failure domains above the servers. Domain 0 is everything.
+// domains is the tree of failure domains above the servers. Domain 0 is the root.
 type domains struct {
 	size   []int   // servers in each domain
-	level  []int   // 0 for everything, 1 the largest domains, and so on
+	level  []int   // 0 for the root, 1 for the largest domains, and so on
 	parent []int   // of each domain
-	of     [][]int // for each server, its domains from the largest down, without 0
+	of     [][]int // each server's domains from the largest down, without the root
 	levels int
 }
 
-// newDomains reads the domain paths. The last element of a path is the disk, which is
-// the server itself and no domain. Paths of different lengths are aligned at the
-// disk's end, so "host/disk" and "zone/rack/host/disk" agree what a host is.
+// newDomains builds the tree from the servers' domain paths. The last element of a path is the
+// disk, which is the server itself and not a domain. Paths of different lengths are aligned at that
+// end, so "host/disk" and "zone/rack/host/disk" have their hosts on the same level.
 func newDomains(servers []Candidate) *domains {
 	d := &domains{size: []int{len(servers)}, level: []int{0}, parent: []int{-1}}
 	paths := make([][]string, len(servers))
@@ -159,15 +160,15 @@ func newDomains(servers []Candidate) *domains {
 	return d
 }
 
-// caps are the most members a domain of each level may hold: most if there are
-// enough domains, else the least that leaves room for want members.
-func (d *domains) caps(servers []Candidate, want, most int, keep []fs.ServerID) []int {
+// caps returns the maximum number of members per domain at each level: limit if there are enough
+// domains, and otherwise the smallest number that leaves room for want members.
+func (d *domains) caps(servers []Candidate, want, limit int, keep []fs.ServerID) []int {
 	caps := make([]int, d.levels+1)
 	caps[0] = want
 	for l := 1; l <= d.levels; l++ {
-		caps[l] = most
+		caps[l] = limit
 	}
-	// What is kept may already break the bound; then the bound is for what is new.
+	// Kept members may already exceed the limit. It then applies only to new members.
 	fixed := make([]int, len(d.size))
 	for i, c := range servers {
 		if slices.Contains(keep, c.Info.ID) {
@@ -178,15 +179,17 @@ func (d *domains) caps(servers []Candidate, want, most int, keep []fs.ServerID) 
 		caps[l] = want
 	}
 	for l := 1; l <= d.levels; l++ {
-		if caps[l] == most {
+		if caps[l] == limit {
 			continue
 		}
-		for caps[l] = most; d.room(fixed, caps) < want; caps[l]++ {
+		for caps[l] = limit; d.room(fixed, caps) < want; caps[l]++ {
 		}
 	}
-	// A group with several members on one host is lost with that host and few disks more. Where hosts are plenty it costs nothing to have none;
-	// where they are few, the larger ones are to take more.
-	alone := slices.Clone(caps) // the bounds of the larger domains say nothing of how many smaller ones there are
+	// A group with several members on one host is lost if that host and only a few more disks fail.
+	// With plenty of hosts, avoiding that costs nothing. With few, the larger hosts should take
+	// more members.
+	// ignores the outer limits, which would hide how many smaller domains there are
+	alone := slices.Clone(caps)
 	for l := d.levels; l >= 1; l-- {
 		for outer := range l {
 			alone[outer] = math.MaxInt
@@ -202,10 +205,11 @@ func (d *domains) caps(servers []Candidate, want, most int, keep []fs.ServerID) 
 	return caps
 }
 
-// plenty is how many times the members must have room before domains hold fewer of them than they may.
+// plenty is the spare factor: a domain limit is tightened only if there is still room for plenty
+// times the members needed.
 const plenty = 4
 
-// room is how many members the caps leave room for.
+// room returns how many members fit within caps.
 func (d *domains) room(fixed, caps []int) int {
 	sum := make([]int, len(d.size))
 	inner := make([]int, len(d.size))

@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// policies are the schemes by how many servers they want, the best first.
+// policies lists the schemes with the minimum number of servers for each, best first.
 var policies = []struct {
 	servers int
 	scheme  fs.Scheme
@@ -19,9 +19,9 @@ var policies = []struct {
 	{1, fs.Scheme{K: 1, M: 0}},
 }
 
-// PolicyFor chooses the scheme for new stripes from the number of usable servers and
-// of the hosts they are on: the widest that the servers carry and that survives the
-// loss of a whole host, if there is more than one.
+// PolicyFor chooses the scheme for new stripes from the numbers of usable servers and hosts. It
+// returns the widest scheme that the servers support and that, with more than one host, survives
+// the loss of a whole host.
 func PolicyFor(servers, hosts int) fs.Scheme {
 	for _, p := range policies {
 		if servers >= p.servers && (hosts <= 1 || hosts*int(p.scheme.M) >= p.scheme.Shards()) {
@@ -31,8 +31,8 @@ func PolicyFor(servers, hosts int) fs.Scheme {
 	return fs.Scheme{K: 1, M: 0}
 }
 
-// PolicyOn is PolicyFor for hosts of which it is known how many usable servers each has: a host with fewer than may be lost cannot hold as many
-// members as the others.
+// PolicyOn is like PolicyFor, but takes the number of usable servers on each host. A host with
+// fewer than M servers cannot hold as many members as the others.
 func PolicyOn(hosts []int) fs.Scheme {
 	servers := 0
 	for _, n := range hosts {
@@ -46,23 +46,26 @@ func PolicyOn(hosts []int) fs.Scheme {
 	return fs.Scheme{K: 1, M: 0}
 }
 
-// Room is how many members a group can have if no host holds more than most. hosts are how many servers each has.
-func Room(hosts []int, most int) (room int) {
+// Room returns how many members a group can have with at most limit per host. hosts lists the
+// number of servers on each host.
+func Room(hosts []int, limit int) (room int) {
 	for _, n := range hosts {
-		room += min(n, most)
+		room += min(n, limit)
 	}
 	return room
 }
 
-// GroupsFor is how many placement groups there are to be at least: about as many as servers, so that their orders differ, but of thousands of servers
-// each is in two on average. With fewer, disks of different sizes cannot have different shares; with more, more sets of disks are fatal together.
+// GroupsFor returns the minimum number of placement groups. That is about one per server, so that
+// member orders differ; with thousands of servers, each is in two groups on average. With fewer
+// groups, disks of different sizes could not get different shares. With more, more combinations of
+// disk failures would lose data.
 func GroupsFor(servers int, s fs.Scheme) int {
 	return max(min(servers, 64), 2*servers/s.Shards())
 }
 
-// Weight is the weight of a placement group from its members' scores: the least of
-// them, since a stripe is as slow as its slowest member and does not fit at all if one
-// is full. 0 to 100; 0 is not writable.
+// Weight returns the weight of a placement group, from 0 (not writable) to 100. It is the lowest
+// score of its members, since a stripe is as slow as its slowest member and does not fit at all if
+// one is full.
 func Weight(scores []float64) float64 {
 	if len(scores) == 0 {
 		return 0
@@ -74,9 +77,10 @@ func Weight(scores []float64) float64 {
 	return w
 }
 
-// PickPG chooses the group for a new stripe: of two writable ones drawn by weight the
-// one with less load, as bytes in flight over its weight. If none has any weight it is a spare one, which is writable with weight 0. It returns an index
-// into pgs, or -1 if none is writable.
+// PickPG chooses the group for a new stripe by the power of two choices: it samples two writable
+// groups by weight, and takes the one with fewer bytes in flight per weight. If no group has any
+// weight, it takes a spare one, which is writable with weight 0. It returns an index into pgs, or
+// -1 if none is writable.
 func PickPG(pgs []fs.PG, load func(fs.PGID) int64, rng *rand.Rand) int {
 	total := uint64(0)
 	for i := range pgs {

@@ -1,13 +1,13 @@
-// Package conscience knows how every chunk server feels and where new data should
-// go. It is pure: time and randomness are passed in, nothing here does I/O.
+// Package conscience scores the health of chunk servers and decides where new data is placed. It is
+// pure: time and randomness are passed in, and it does no I/O.
 //
-// Score turns one fs.ServerStatus into 0 (give it nothing) to 100 (at ease). A
-// Tracker keeps the score of each server over time: it rises slowly, drops at once,
-// and decays while a server is silent. Place chooses the members of a placement
-// group by weighted sampling under failure-domain constraints, PolicyFor the scheme
-// for a number of servers, PickPG a group for a new stripe.
+// Score maps one fs.ServerStatus to a number from 0 (send it no data) to 100 (healthy and idle). A
+// Tracker smooths each server's score over time: it rises slowly, drops immediately, and decays
+// while the server sends no status. Place chooses the members of a placement group by weighted
+// sampling under failure-domain constraints. PolicyFor chooses the erasure coding scheme for a
+// number of servers, and PickPG the group for a new stripe.
 //
-// Scores are opinions and need no consensus: whoever leads keeps its own Tracker.
+// Scores are advisory and need no consensus: each leader keeps its own Tracker.
 package conscience
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Score is how much a server may be given, 0 to 100, by one status alone. A failed server and one without free space score 0. Figures
-// that are not numbers count as the worst.
+// Score rates a server's ability to take data, from 0 to 100, based on a single status. A failed or
+// full server scores 0. A metric that is NaN counts as the worst value.
 func Score(st fs.ServerStatus) float64 {
 	t := termsOf(st)
 	return t.Score()
@@ -40,11 +40,11 @@ func unit(x float64) float64 {
 	return min(1, max(0, x))
 }
 
-// Options tune a Tracker. Zero fields take their defaults.
+// Options configure a Tracker. Zero fields select the defaults.
 type Options struct {
-	Rise    time.Duration // time constant of a rise; default 10 s
-	Expect  time.Duration // how often statuses are expected; default 2 s
-	Silence time.Duration // half-life of the score of a silent server, once it is overdue; default 3 s
+	Rise    time.Duration // time constant of a rising score; default 10 s
+	Expect  time.Duration // expected interval between statuses; default 2 s
+	Silence time.Duration // half-life of the score once a status is overdue; default 3 s
 }
 
 func (o Options) withDefaults() Options {
@@ -69,7 +69,7 @@ type Tracker struct {
 }
 
 type tracked struct {
-	terms Terms // but Silence, which is of the moment
+	terms Terms // except Silence, which is computed on demand
 	seen  time.Time
 	last  fs.ServerStatus
 }
@@ -79,8 +79,8 @@ func NewTracker(o Options) *Tracker {
 	return &Tracker{opts: o.withDefaults(), servers: make(map[fs.ServerID]tracked)}
 }
 
-// Observe takes in a status that arrived now. The first status of a server is
-// believed as it is, a worse one at once, a better one with the time constant Rise.
+// Observe records a status that arrived at now. A server's first status and any worse one take
+// effect immediately. A better one takes effect with the time constant Rise.
 func (t *Tracker) Observe(now time.Time, st fs.ServerStatus) {
 	terms := termsOf(st)
 	target := terms.Score()
@@ -96,7 +96,7 @@ func (t *Tracker) Observe(now time.Time, st fs.ServerStatus) {
 	t.servers[st.ID] = tracked{terms: terms, seen: now, last: st}
 }
 
-// Fail drops a server's score to 0 at once, for one that a caller could not reach.
+// Fail immediately drops the score of an unreachable server to 0.
 func (t *Tracker) Fail(now time.Time, id fs.ServerID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,20 +113,20 @@ func (t *Tracker) Forget(id fs.ServerID) {
 	delete(t.servers, id)
 }
 
-// Score is a server's score now, 0 to 100. A server never heard of scores 0.
+// Score returns a server's current score, from 0 to 100. An unknown server scores 0.
 func (t *Tracker) Score(now time.Time, id fs.ServerID) float64 {
 	r, _ := t.Explain(now, id)
 	return r.Terms.Score()
 }
 
-// Reason is why a server has its score.
+// Reason explains a server's score.
 type Reason struct {
 	Terms  Terms
-	Last   fs.ServerStatus // what the terms are of
-	Silent time.Duration   // since then
+	Last   fs.ServerStatus // the status that the terms were computed from
+	Silent time.Duration   // time since that status
 }
 
-// Explain tells why a server has the score it has now. Of one never heard of it knows nothing, and all terms are 0.
+// Explain returns the reason for a server's current score. For an unknown server, all terms are 0.
 func (t *Tracker) Explain(now time.Time, id fs.ServerID) (r Reason, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

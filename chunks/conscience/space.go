@@ -6,10 +6,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Usable is how much data fits on servers with so much room each, in bytes, over as many hosts. Servers are not alike: while all have
-// room, stripes are spread by the scheme for so many; when the smallest are full, by the one for those that are left, as long as that
-// bears a loss. Each scheme puts at most one shard of a stripe on a server, so the larger ones are used in full only if the others
-// together have enough.
+// Usable returns how many bytes of data fit on servers with the given free bytes, spread over the
+// given number of hosts.
+//
+// Servers differ in size. While all have room, stripes use the scheme for that many servers. When
+// the smallest are full, they use the scheme for those that remain, as long as it has redundancy. A
+// stripe has at most one shard per server, so the larger servers can be filled only if the others
+// together have enough room.
 func Usable(room []uint64, hosts int) uint64 {
 	room = slices.Clone(room)
 	alone := len(room) == 1
@@ -34,15 +37,17 @@ func Usable(room []uint64, hosts int) uint64 {
 	}
 }
 
-// perServer is the largest length of shard that each stripe of one big write could have: the most that one server takes.
+// perServer returns the most bytes that one server takes under the scheme: the largest shard length
+// that a single huge stripe could have.
 func perServer(room []uint64, scheme fs.Scheme) uint64 {
 	n := float64(scheme.Shards())
 	sorted := slices.Sorted(slices.Values(room))
-	// With length s, servers smaller than s are full and the others have s each. The sum is to be n·s.
+	// For shard length s, servers smaller than s are full and the others hold s each. Solve for a
+	// total of n·s.
 	var below float64
 	for i, r := range sorted {
 		above := float64(len(sorted) - i)
-		if above < n { // the servers below bound it
+		if above < n { // the smaller servers are the limit
 			if s := below / (n - above); s <= float64(r) {
 				return uint64(s)
 			}

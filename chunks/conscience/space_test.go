@@ -15,7 +15,7 @@ func TestUsable(t *testing.T) {
 		{[]uint64{5 * gb, 3 * gb}, 1, 3 * gb, "two disks mirror"},
 		{[]uint64{6 * gb, 6 * gb, 6 * gb}, 1, 12 * gb, "2+1"},
 		{[]uint64{1 * gb, 2 * gb, 4 * gb}, 1, 3 * gb, "2+1 while all have room, then 1+1"},
-		{[]uint64{0, 0, 4 * gb}, 1, 0, "the last disk with room alone bears no loss"},
+		{[]uint64{0, 0, 4 * gb}, 1, 0, "the last disk with room has no redundancy"},
 		{[]uint64{0, 2 * gb, 4 * gb}, 1, 2 * gb, "two of three"},
 		{[]uint64{4 * gb, 4 * gb, 4 * gb, 4 * gb}, 1, 32 * gb / 3, "four disks, three at a time"},
 	} {

@@ -2,39 +2,39 @@ package conscience
 
 import "github.com/wakefs/wakefs/fs"
 
-// Term is one of the things that a score is made of.
+// Term is one factor of a score.
 type Term uint8
 
-// The terms. All but the last two are of one status, those are of its history.
+// The terms. The last two come from a server's history, the others from its latest status.
 const (
 	Works    Term = iota // 0 if the server failed, else 1
-	Space                // free share of the disk
-	Idle                 // share of the node's processors that nobody uses
-	Latency              // of a durable write
+	Space                // fraction of the disk that is free
+	Idle                 // fraction of the node's CPU time that is idle
+	Latency              // latency of a durable write
 	Queue                // waiting requests
-	Errors               // per request
+	Errors               // errors per request
 	Silence              // falls while statuses are overdue
-	Recovery             // rises slowly after a bad time
+	Recovery             // rises slowly after a period with a low score
 	nTerms
 )
 
-// The constants say where a term has fallen to one half.
+// The half* constants are the values at which a term falls to one half.
 const (
-	halfLatency = 0.100 // seconds of a durable write
+	halfLatency = 0.100 // seconds per durable write
 	halfQueue   = 64.0  // waiting requests
 	halfErrors  = 0.02  // errors per request
 
-	cpuFloor = 0.25 // what a node with no idle CPU at all is still worth
+	cpuFloor = 0.25 // the Idle term of a node with no idle CPU
 )
 
-// Terms are what each Term is worth, 0 to 1.
+// Terms holds the value of each Term, from 0 to 1.
 type Terms [nTerms]float64
 
 // Score is 100 times the product of the terms.
 func (t *Terms) Score() float64 {
 	s := 100.0
-	for _, worth := range t {
-		s *= worth
+	for _, term := range t {
+		s *= term
 	}
 	return s
 }
@@ -53,14 +53,14 @@ func termsOf(st fs.ServerStatus) Terms {
 		Recovery: 1,
 	}
 	if st.Capacity > 0 {
-		// Linear in the free share: sampling by score times size then gives each disk in
-		// proportion to its free bytes, and fullness evens out without moving anything.
+		// The term is linear in the free fraction. Sampling by score times size then fills each
+		// disk in proportion to its free bytes, so utilization evens out without moving data.
 		t[Space] = min(1, float64(st.Free)/float64(st.Capacity))
 	}
 	return t
 }
 
-// failed are the terms of a server whose figures say nothing, as it takes no requests.
+// failed returns the terms of a failed server. It serves no requests, so its metrics are ignored.
 func failed() Terms {
 	var t Terms
 	for i := range t {

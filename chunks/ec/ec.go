@@ -1,16 +1,16 @@
-// Package ec turns stripes into shards and back, with Reed–Solomon codes. It is
-// pure: no I/O, no clock, no goroutine.
+// Package ec implements Reed–Solomon erasure coding: it turns stripes into shards and back. It is
+// pure: no I/O, clock or goroutines.
 //
-// A Code encodes for one fs.Scheme; For returns the cached Code of a scheme.
-// Encode cuts a stripe into data shards, which alias the stripe's buffer where they
-// can, and adds parity from a pool. Reconstruct fills in lost shards. Locate tells
-// which bytes of which shards a range of a stripe is.
+// A Code encodes one fs.Scheme, and For returns the cached Code of a scheme. Encode splits a stripe
+// into data shards, which alias the stripe's buffer where possible, and computes parity into pooled
+// buffers. Reconstruct recomputes lost shards. Locate maps a range of a stripe to ranges of its
+// shards.
 //
-// Codes are systematic: the data shards are the stripe's bytes. A scheme with K = 1
-// is a mirror: every parity shard equals the data. M = 0 has no parity at all.
+// The codes are systematic: the data shards are the stripe's own bytes. A scheme with K = 1 is a
+// mirror, in which every parity shard equals the data. M = 0 has no parity.
 //
-// Invariant: all shards of a stripe of n bytes are fs.Scheme.ShardLen(n) long, and
-// the bytes after the n-th are zero.
+// Invariant: all shards of a stripe of n bytes have the length fs.Scheme.ShardLen(n), and the
+// padding after the n-th byte is zero.
 package ec
 
 import (
@@ -33,19 +33,20 @@ type Code struct {
 
 var codes sync.Map // fs.Scheme → *Code
 
-// For returns the Code of a scheme, made at its first use. KindInvalid for K = 0 or
-// more than MaxShards shards.
+// For returns the Code of a scheme, creating it on first use. It returns KindInvalid if K is 0 or
+// there are more than MaxShards shards.
 func For(s fs.Scheme) (*Code, error) {
 	if c, ok := codes.Load(s); ok {
 		return c.(*Code), nil
 	}
 	if s.K == 0 || s.Shards() > MaxShards {
-		return nil, fs.Errorf("erasure code", fs.KindInvalid, "", "scheme %d+%d: need 1 to %d shards, at least one of data", s.K, s.M, MaxShards)
+		return nil, fs.Errorf("erasure code", fs.KindInvalid, "",
+			"invalid scheme %d+%d: need 1 to %d shards, including at least one data shard", s.K, s.M, MaxShards)
 	}
 	c := &Code{scheme: s}
 	if s.K > 1 && s.M > 0 {
-		// One goroutine: a stripe takes well under a millisecond, and the callers
-		// are many.
+		// Use one goroutine: a stripe takes well under a millisecond, and there are many concurrent
+		// callers.
 		rs, err := reedsolomon.New(int(s.K), int(s.M), reedsolomon.WithMaxGoroutines(1))
 		if err != nil {
 			return nil, fs.E("erasure code", fs.KindInvalid, "", err)
@@ -56,7 +57,7 @@ func For(s fs.Scheme) (*Code, error) {
 	return got.(*Code), nil
 }
 
-// Scheme is the scheme the code encodes for.
+// Scheme returns the code's scheme.
 func (c *Code) Scheme() fs.Scheme { return c.scheme }
 
 // Stripe is an encoded stripe.
@@ -69,8 +70,8 @@ type Stripe struct {
 	arr [16][]byte
 }
 
-// Release gives pooled memory back; Shards must not be used afterwards. Forgetting it
-// costs garbage, nothing else.
+// Release returns pooled memory. Shards must not be used afterwards. Omitting the call only creates
+// garbage.
 func (s *Stripe) Release() {
 	if s.buf != nil {
 		s.buf.release()
@@ -81,11 +82,10 @@ func (s *Stripe) Release() {
 
 var stripes = sync.Pool{New: func() any { return new(Stripe) }}
 
-// Encode cuts data, of 1 to fs.MaxStripe bytes, into shards. The data shards alias
-// data as far as it is long enough; where padding is needed and data's capacity
-// allows, the bytes between len(data) and K·ShardLen are set to zero in place (pass
-// data[:n:n] to forbid that), else the last shards are copied. data must stay
-// unchanged until the shards are no longer used.
+// Encode splits data, of 1 to fs.MaxStripe bytes, into shards. The data shards alias data where
+// possible. If padding is needed and data has the capacity, the bytes between len(data) and
+// K·ShardLen are zeroed in place; pass data[:n:n] to prevent that. Otherwise the last shards are
+// copied. data must not change while the shards are in use.
 func (c *Code) Encode(data []byte) (*Stripe, error) {
 	if len(data) == 0 || len(data) > fs.MaxStripe {
 		return nil, fs.Errorf("encode stripe", fs.KindInvalid, "", "%d bytes of data: need 1 to %d", len(data), fs.MaxStripe)
@@ -136,11 +136,10 @@ func (c *Code) Encode(data []byte) (*Stripe, error) {
 	return s, nil
 }
 
-// Reconstruct computes the wanted shards of a stripe. shards has K + M entries, all
-// present ones of equal length; a missing one is nil or has length zero, and then
-// its capacity is used if it is enough. Missing shards that are not wanted stay
-// missing. Wanted ones that are present are left as they are. KindUnavailable if
-// fewer than K are present.
+// Reconstruct computes the wanted shards of a stripe. shards has K + M entries, and those that are
+// present have equal lengths. A missing shard has length zero, and its capacity is reused if it
+// suffices. Shards that are present or not wanted are left unchanged. Reconstruct returns
+// KindUnavailable if fewer than K are present.
 func (c *Code) Reconstruct(shards [][]byte, want ...int) error {
 	n, present := 0, 0
 	first := -1
@@ -215,8 +214,8 @@ type Piece struct {
 	Shard, Off, Len, At int
 }
 
-// Locate appends to dst the pieces of the bytes [off, off+length) of a stripe of n
-// bytes, in order. A range beyond the stripe is cut at its end.
+// Locate appends to dst the pieces that make up [off, off+length) of a stripe of n bytes, in order.
+// The range is clipped to the end of the stripe.
 func Locate(dst []Piece, s fs.Scheme, n, off, length int) []Piece {
 	size := s.ShardLen(n)
 	end := min(off+length, n)

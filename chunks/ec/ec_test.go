@@ -22,7 +22,7 @@ func fill(r *rand.Rand, n int) []byte {
 	return b
 }
 
-// TestEveryLossPattern loses each set of up to M shards and wants the rest back.
+// TestEveryLossPattern drops every set of up to M shards and reconstructs them.
 func TestEveryLossPattern(t *testing.T) {
 	r := testkit.Rand(t)
 	for _, s := range schemes {

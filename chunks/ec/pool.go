@@ -13,11 +13,11 @@ type buffer struct {
 
 const minClass = 12 // 4 KiB
 
-// pools holds buffers by the logarithm of their capacity. The largest serve the
-// parity of a whole stripe whose scheme has more parity than data.
+// pools holds buffers by log2 of their capacity. The largest hold the parity of a full stripe whose
+// scheme has more parity than data shards.
 var pools [32]sync.Pool
 
-// getBuffer returns n bytes of arbitrary content.
+// getBuffer returns a buffer of n bytes. Its content is undefined.
 func getBuffer(n int) *buffer {
 	class := max(minClass, bits.Len(uint(n-1)))
 	if b, ok := pools[class].Get().(*buffer); ok {

@@ -9,23 +9,22 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// request is what is wanted of a shard: a part of its bytes, or a check of it all.
+// request selects what access does: read a range of a shard, or verify all of it.
 type request struct {
 	off   int
 	dst   []byte
 	whole bool
 }
 
-var errRange = errors.New("beyond the shard's end")
+var errRange = errors.New("the range exceeds the shard's length")
 
 var errMissing = errors.New("its segment file is missing")
 
-// errMoved is internal: the record is no longer where the index said.
+// errMoved is an internal signal that the record is no longer where the index said.
 var errMoved = errors.New("the record has moved")
 
-// access finds a shard and does what is requested. Compaction may move the record at
-// any moment and punching may free it, so an error counts only if the index still
-// says the same afterwards.
+// access looks up a shard and performs req. Compaction may move the record and hole punching may
+// free it at any time, so an error counts only if the index entry is unchanged afterwards.
 func (s *Store) access(op string, addr fs.ShardAddr, req request) (entry, error) {
 	for {
 		e, ok, err := s.ix.get(addr)
@@ -42,7 +41,7 @@ func (s *Store) access(op string, addr fs.ShardAddr, req request) (entry, error)
 		if err == nil {
 			return e, nil
 		}
-		if err = s.judge(op, addr, e, err); err != errMoved {
+		if err = s.classifyReadError(op, addr, e, err); err != errMoved {
 			return e, err
 		}
 	}
@@ -72,15 +71,15 @@ func verifyRecord(f disk.File, addr fs.ShardAddr, e *entry) error {
 	}
 	h, ok := decodeHeader(b[:])
 	if !ok || h.addr != addr || h.length != e.length || h.kind != recordShard {
-		return errRot
+		return errChecksum
 	}
 	return verify(f, e.off, addr, e.length)
 }
 
-// judge turns an error of reading a record into that of the call: the disk is gone, or
-// the record has moved, or this shard is corrupt. A sector that the disk cannot read
-// and a segment that is missing are corruption too: other shards must replace it.
-func (s *Store) judge(op string, addr fs.ShardAddr, e entry, cause error) error {
+// classifyReadError determines why reading a record failed: the disk is gone, the record has moved,
+// or the shard is corrupt. An unreadable sector and a missing segment count as corruption too,
+// since the shard must be reconstructed from others.
+func (s *Store) classifyReadError(op string, addr fs.ShardAddr, e entry, cause error) error {
 	if f := s.failed(); f != nil {
 		return f
 	}
@@ -97,12 +96,12 @@ func (s *Store) judge(op string, addr fs.ShardAddr, e entry, cause error) error 
 	}
 	s.markCorrupt(addr)
 	if errors.Is(cause, fs.KindNotFound) {
-		cause = errMissing // the shard is known, its file is not: no caller may mix them up
+		cause = errMissing // callers must not mistake a missing file for an unknown shard
 	}
 	return fs.E(op, fs.KindCorrupt, addr.String(), cause)
 }
 
-// maxCorrupt bounds the list of corrupt shards; a disk that has more is lost anyway.
+// maxCorrupt limits the list of corrupt shards. A disk with more is lost anyway.
 const maxCorrupt = 100_000
 
 func (s *Store) markCorrupt(addr fs.ShardAddr) {
@@ -121,8 +120,8 @@ func (s *Store) markCorrupt(addr fs.ShardAddr) {
 	}
 }
 
-// Corrupt lists the shards known to be corrupt, in no order: found by reads, Verify or
-// when the store was opened, and neither put again nor deleted since.
+// Corrupt returns the shards that are known to be corrupt, in no particular order. Reads, Verify
+// and Open add to the list. Putting a shard again or deleting it removes it.
 func (s *Store) Corrupt() []fs.ShardAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,10 +132,10 @@ func (s *Store) Corrupt() []fs.ShardAddr {
 	return out
 }
 
-// punchMin is the length of records that are worth a hole.
+// punchMin is the smallest deleted record for which a hole is punched, in bytes.
 const punchMin = 1 << 20
 
-// Delete forgets shards.
+// Delete removes shards from the index. Their space is reclaimed later.
 func (s *Store) Delete(ctx context.Context, addrs []fs.ShardAddr) error {
 	if err := s.enter(ctx); err != nil {
 		return err
@@ -174,7 +173,7 @@ func (s *Store) List(ctx context.Context, after fs.ShardAddr, limit int) ([]fs.S
 		return nil, err
 	}
 	defer s.leave()
-	if err := s.present(); err != nil {
+	if err := s.checkPresent(); err != nil {
 		return nil, err
 	}
 	list, err := s.ix.list(after, limit)
@@ -184,7 +183,7 @@ func (s *Store) List(ctx context.Context, after fs.ShardAddr, limit int) ([]fs.S
 	return list, nil
 }
 
-// Stats describes the store without asking the disk.
+// Stats returns the store's statistics, without disk I/O.
 func (s *Store) Stats() Stats {
 	c := &s.counters
 	st := Stats{Counters: Counters{
@@ -203,8 +202,8 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// Probe asks the disk whether it is still there and how full it is. It may block as
-// long as the disk does.
+// Probe checks that the disk is still present and refreshes its free space. It blocks if the disk
+// does.
 func (s *Store) Probe(ctx context.Context) error {
 	if err := s.enter(ctx); err != nil {
 		return err
@@ -220,7 +219,7 @@ func (s *Store) Probe(ctx context.Context) error {
 	return nil
 }
 
-// HighestStripe is the greatest number of a stripe that has a shard here; 0: there is none.
+// HighestStripe returns the highest ID of any stripe that has a shard here, or 0.
 func (s *Store) HighestStripe() (fs.StripeID, error) {
 	if err := s.enter(context.Background()); err != nil {
 		return 0, err

@@ -9,13 +9,13 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// errRot is the cause of KindCorrupt when a block fails its checksum.
-var errRot = errors.New("a block fails its checksum")
+// errChecksum is the cause of KindCorrupt when a block fails its checksum.
+var errChecksum = errors.New("a block fails its checksum")
 
 // errShort is the cause of KindCorrupt when the segment ends inside the record.
-var errShort = errors.New("the segment is cut off inside the record")
+var errShort = errors.New("the segment is truncated inside the record")
 
-// writer is the reused memory to write one record without copying its data.
+// writer holds the reusable buffers for writing one record without copying its data.
 type writer struct {
 	head [headerLen]byte
 	pad  [align]byte // zeros
@@ -25,8 +25,8 @@ type writer struct {
 
 var writers disk.Freelist[writer]
 
-// prepare lays out a record of data. The header is encoded later, when the segment
-// is known.
+// prepare computes the checksums and lays out the record. The header is encoded later, once the
+// segment is known.
 func (w *writer) prepare(addr fs.ShardAddr, data []byte) {
 	n := blocks(uint32(len(data)))
 	if cap(w.sums) < n*crcLen {
@@ -52,11 +52,11 @@ func (w *writer) release() {
 	writers.Put(w)
 }
 
-// reader is the reused memory to read a part of a record into the caller's buffer.
+// reader holds the reusable buffers for reading part of a record into the caller's buffer.
 type reader struct {
 	sums       []byte
 	bufs       [][]byte
-	head, tail [blockLen]byte // first and last block, where only a part of them is wanted
+	head, tail [blockLen]byte // for a first and last block that are only partly requested
 }
 
 var readers disk.Freelist[reader]
@@ -66,9 +66,9 @@ func (r *reader) release() {
 	readers.Put(r)
 }
 
-// read reads the bytes [off, off+len(dst)) of the shard whose record starts at at, by
-// one vectored read of the blocks that hold them, and checks every block. The caller
-// has checked the range. errRot, errShort or an error of the disk.
+// read reads [off, off+len(dst)) of the shard whose record starts at at. It fetches the covering
+// blocks with one vectored read and verifies each. The caller must have checked the range. Errors
+// are errChecksum, errShort or those of the disk.
 func (r *reader) read(f disk.File, at int64, addr fs.ShardAddr, length uint32, off int, dst []byte) error {
 	if len(dst) == 0 {
 		return nil
@@ -104,10 +104,10 @@ func (r *reader) read(f disk.File, at int64, addr fs.ShardAddr, length uint32, o
 	for i := range n {
 		buf, sum := r.bufs[2*i], r.bufs[2*i+1]
 		if blockSum(s, first+i, buf) != binary.LittleEndian.Uint32(sum) {
-			return errRot
+			return errChecksum
 		}
 		from := (first + i) * blockLen
-		if from < off || from+len(buf) > end { // it went through head or tail
+		if from < off || from+len(buf) > end { // the block was read into head or tail
 			skip := max(0, off-from)
 			copy(dst[from+skip-off:], buf[skip:])
 		}

@@ -7,12 +7,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// closeWait is how long Close waits for the database of a disk that failed.
+// closeWait is how long Close waits for the index database on a failed disk.
 const closeWait = 2 * time.Second
 
-// Close waits for the calls under way and for compaction to stop, makes everything
-// durable and lets go of the directory. Later calls get KindUnavailable. A failed
-// store closes without an error: it was told before.
+// Close waits for calls in flight and for compaction to stop, makes everything durable and unlocks
+// the directory. Later calls return KindUnavailable. A failed store closes without an error, since
+// the failure was already reported.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	select {
@@ -36,7 +36,7 @@ func (s *Store) Close() error {
 	}
 	err = errors.Join(err, s.closeIndex())
 	if errors.Is(err, fs.KindNoSpace) {
-		err = nil // for the index: the segments have it all
+		err = nil // only the index is affected, and the segments have all the data
 	}
 	err = errors.Join(err, s.handles.closeAll(), s.lock.Close())
 	if s.failed() != nil {
@@ -45,8 +45,8 @@ func (s *Store) Close() error {
 	return err
 }
 
-// closeIndex closes the database, or leaves it alone if its work was given up: it would
-// wait forever.
+// closeIndex closes the database. It does not wait if the index was abandoned, because that would
+// block forever.
 func (s *Store) closeIndex() error {
 	closed := make(chan error, 1)
 	go func() { closed <- s.ix.db.Close() }()

@@ -15,9 +15,9 @@ type punch struct {
 	e    entry
 }
 
-// punchAll frees the bodies of large deleted records. It runs after a flush, so that
-// no crash brings back an index entry of a record without a body. The header is
-// rewritten first, to tell a freed record from a rotten one.
+// punchAll punches holes for large deleted records. It runs after a flush, so that a crash cannot
+// restore the index entry of a freed record. Each header is rewritten first, to distinguish a freed
+// record from a corrupt one.
 func (s *Store) punchAll() {
 	s.mu.Lock()
 	list := s.punches
@@ -25,8 +25,8 @@ func (s *Store) punchAll() {
 	s.mu.Unlock()
 	for _, p := range list {
 		if err := s.punch(p); err != nil {
-			// The space comes back when the segment is compacted.
-			s.opts.Logger.Debug("cannot punch", "shard", p.addr.String(), "err", err)
+			// Compaction reclaims the space later.
+			s.opts.Logger.Debug("cannot punch a hole for a deleted shard", "shard", p.addr.String(), "err", err)
 		}
 	}
 }
@@ -43,7 +43,7 @@ func (s *Store) punch(p punch) error {
 	}
 	head, ok := decodeHeader(b[:])
 	if !ok || head.addr != p.addr {
-		return errRot
+		return errChecksum
 	}
 	head.kind = recordDead
 	head.encode(b[:])
@@ -58,8 +58,8 @@ func (s *Store) punch(p punch) error {
 	return nil
 }
 
-// compact rewrites the live shards of the segments that are mostly dead, the deadest
-// first, and removes them.
+// compact moves the live shards out of mostly dead segments, emptiest first, and removes those
+// segments.
 func (s *Store) compact() error {
 	for {
 		if s.stopped() {
@@ -72,7 +72,7 @@ func (s *Store) compact() error {
 		err := s.compactSegment(id)
 		switch {
 		case errors.Is(err, fs.KindNoSpace):
-			return nil // until something is deleted
+			return nil // retry after the next deletion
 		case err != nil:
 			return err
 		}
@@ -90,7 +90,7 @@ func (s *Store) stopped() bool {
 	}
 }
 
-// victim chooses the sealed segment with the least live share below the bound.
+// victim returns the sealed segment with the lowest live fraction, if that is below CompactBelow.
 func (s *Store) victim() (id uint32, ok bool) {
 	best := s.opts.CompactBelow
 	for _, c := range s.ix.usage() {
@@ -107,8 +107,7 @@ func (s *Store) victim() (id uint32, ok bool) {
 	return id, ok
 }
 
-// compactSegment moves what is live elsewhere, makes the index without the segment
-// durable, and removes it.
+// compactSegment moves a segment's live records, flushes the index, and only then removes the file.
 func (s *Store) compactSegment(id uint32) error {
 	st, ok := s.ix.stat(id)
 	if !ok {
@@ -131,7 +130,8 @@ func (s *Store) compactSegment(id uint32) error {
 		}
 	}
 	if st, _ = s.ix.stat(id); st.live > 0 {
-		// Its header is damaged, so the walk did not find it. It stays readable.
+		// The scan missed a record whose header is corrupt. Keep the segment, so that it stays
+		// readable.
 		s.mu.Lock()
 		s.stuck[id] = struct{}{}
 		s.mu.Unlock()
@@ -152,21 +152,20 @@ func (s *Store) compactSegment(id uint32) error {
 // batchBytes is how much compaction writes between two syncs.
 const batchBytes = 4 << 20
 
-// moving is a record that was copied and whose copy is not durable yet.
-type moving struct {
+// pendingMove is a record whose copy is not durable yet.
+type pendingMove struct {
 	addr     fs.ShardAddr
 	from, to entry
 	t        *tail
 }
 
-// evacuate copies the live records of a segment to the log's end. It returns the
-// segment's size.
+// evacuate copies a segment's live records to the end of the log, and returns the segment's size.
 func (s *Store) evacuate(h *handle, st segStat) (int64, error) {
 	info, err := h.f.Stat()
 	if err != nil || st.live == 0 {
 		return info.Size, err
 	}
-	var batch []moving
+	var batch []pendingMove
 	bytes := int64(0)
 	buf := make([]byte, 0, 1<<20)
 	sc := scanner{f: h.f, size: info.Size, gen: st.gen}
@@ -184,43 +183,43 @@ func (s *Store) evacuate(h *handle, st segStat) (int64, error) {
 		}
 		batch = append(batch, m)
 		if bytes += recordLen(hd.length); bytes >= batchBytes {
-			if err := s.settle(batch); err != nil {
+			if err := s.commitMoves(batch); err != nil {
 				return err
 			}
 			batch, bytes = batch[:0], 0
 		}
 		return s.pace(recordLen(hd.length))
 	})
-	if serr := s.settle(batch); err == nil {
+	if serr := s.commitMoves(batch); err == nil {
 		err = serr
 	}
 	return info.Size, err
 }
 
-// copyRecord appends a record as it is, rotten blocks included, under a new header.
-func (s *Store) copyRecord(f disk.File, hd header, e entry, buf *[]byte) (moving, error) {
+// copyRecord appends a verbatim copy of a record, including corrupt blocks, under a new header.
+func (s *Store) copyRecord(f disk.File, hd header, e entry, buf *[]byte) (pendingMove, error) {
 	n := recordLen(hd.length)
 	if int64(cap(*buf)) < n {
 		*buf = make([]byte, n)
 	}
 	b := (*buf)[:n]
 	if _, err := f.ReadAt(b, e.off); err != nil {
-		return moving{}, err
+		return pendingMove{}, err
 	}
 	w := writers.Get()
 	defer w.release()
 	w.bufs = append(w.bufs[:0], w.head[:], b[headerLen:])
 	t, off, err := s.log.write(context.Background(), w, &hd, halfReserve)
 	if err != nil {
-		return moving{}, err
+		return pendingMove{}, err
 	}
 	to := e
 	to.seg, to.off = t.id, off
-	return moving{addr: hd.addr, from: e, to: to, t: t}, nil
+	return pendingMove{addr: hd.addr, from: e, to: to, t: t}, nil
 }
 
-// settle waits until copies are durable and points the index to them.
-func (s *Store) settle(batch []moving) error {
+// commitMoves waits until the copies are durable, and then points the index to them.
+func (s *Store) commitMoves(batch []pendingMove) error {
 	var first error
 	for _, m := range batch {
 		err := s.log.wait(m.t, m.to.off+recordLen(m.to.length))
@@ -235,7 +234,7 @@ func (s *Store) settle(batch []moving) error {
 	return first
 }
 
-// pace keeps compaction to its rate.
+// pace sleeps as needed to limit compaction to CompactRate.
 func (s *Store) pace(n int64) error {
 	pause := time.Duration(float64(n) / float64(s.opts.CompactRate) * float64(time.Second))
 	s.debt += pause

@@ -36,7 +36,7 @@ func TestCompaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// What was moved is durable, and what was deleted stays so.
+	// Moved shards are durable, and deleted ones stay deleted.
 	abandon(s)
 	mem.Crash(nil)
 	s = openStore(t, mem, small)
@@ -53,7 +53,7 @@ func TestCompaction(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestCompactionCrash loses power at every call that compaction makes.
+// TestCompactionCrash simulates a power loss at every disk call that compaction makes.
 func TestCompactionCrash(t *testing.T) {
 	r := testkit.Rand(t)
 	const n, size = 30, 20_000
@@ -89,8 +89,8 @@ func TestCompactionCrash(t *testing.T) {
 	}
 }
 
-// TestCompactionKeepsCorruptShards: a rotten shard stays reported; its good blocks stay
-// readable.
+// TestCompactionKeepsCorruptShards checks that a corrupt shard is still reported after compaction,
+// and that its intact blocks stay readable.
 func TestCompactionKeepsCorruptShards(t *testing.T) {
 	d := disk.NewMem()
 	s := openStore(t, d, small)
@@ -98,7 +98,8 @@ func TestCompactionKeepsCorruptShards(t *testing.T) {
 		put(t, s, i, 40_000)
 	}
 	check(t, s.Close())
-	edit(t, d, 1, func(b []byte) []byte { b[headerLen+headerLen+100] ^= 1; return b }) // shard 0, first block
+	// shard 0, first block
+	edit(t, d, 1, func(b []byte) []byte { b[headerLen+headerLen+100] ^= 1; return b })
 	s = openStore(t, d, small)
 	check(t, s.Delete(ctx, []fs.ShardAddr{at(1), at(2), at(3), at(4), at(5)}))
 	check(t, s.Reclaim())
@@ -110,7 +111,7 @@ func TestCompactionKeepsCorruptShards(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestReadsDuringCompaction: a read finds its shard whether or not it moves.
+// TestReadsDuringCompaction checks that a read finds its shard even while the shard moves.
 func TestReadsDuringCompaction(t *testing.T) {
 	s := openStore(t, disk.NewMem(), small)
 	const n, size = 60, 10_000
@@ -151,8 +152,9 @@ func TestReadsDuringCompaction(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestMaintainer: without being asked, the space of deleted shards comes back.
-func TestMaintainer(t *testing.T) {
+// TestBackgroundReclaim checks that the space of deleted shards is reclaimed without a call of
+// Reclaim.
+func TestBackgroundReclaim(t *testing.T) {
 	o := small
 	o.FlushInterval = time.Millisecond
 	o.CompactRate = 1 << 40
@@ -189,7 +191,7 @@ func TestPunch(t *testing.T) {
 		t.Fatal("nothing was punched")
 	}
 	check(t, s.Close())
-	// A rebuild tells the freed record from a rotten one.
+	// A rebuild distinguishes the freed record from a corrupt one.
 	check(t, disk.RemoveAll(d, indexDir))
 	s = openStore(t, d, o)
 	for _, i := range []int{0, 2, 3} {
@@ -202,8 +204,8 @@ func TestPunch(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestDeleteDuringCompaction: after a crash the shard is gone or whole, not left
-// pointing into the removed segment.
+// TestDeleteDuringCompaction checks that after a crash the shard is either gone or intact, and
+// never points into the removed segment.
 func TestDeleteDuringCompaction(t *testing.T) {
 	mem := disk.NewMem()
 	f := disk.NewFaulty(mem)
@@ -234,8 +236,8 @@ func TestDeleteDuringCompaction(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestCompactionOnAFullDisk: when writers get no more space, compaction still may use
-// a part of the reserve, and so gives space back.
+// TestCompactionOnAFullDisk checks that when writers are out of space, compaction can still use
+// part of the reserve to reclaim space.
 func TestCompactionOnAFullDisk(t *testing.T) {
 	d := disk.NewMem()
 	d.SetCapacity(4 << 20)
@@ -250,7 +252,7 @@ func TestCompactionOnAFullDisk(t *testing.T) {
 			break
 		}
 	}
-	// Two of three go, from every segment: none is free of live shards.
+	// Delete two of every three shards, so that every segment keeps live ones.
 	var dead []fs.ShardAddr
 	for i := range n {
 		if i%3 != 0 {

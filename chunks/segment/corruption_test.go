@@ -28,8 +28,8 @@ func cloneDisk(t testing.TB, d disk.FS) disk.FS {
 	return c
 }
 
-// rot flips one bit of a file.
-func rot(t testing.TB, d disk.FS, name string, at int) {
+// flipBit flips one bit of a file.
+func flipBit(t testing.TB, d disk.FS, name string, at int) {
 	t.Helper()
 	b, err := disk.ReadFile(d, name, 1<<24)
 	check(t, err)
@@ -37,9 +37,9 @@ func rot(t testing.TB, d disk.FS, name string, at int) {
 	check(t, disk.WriteFile(d, name, b))
 }
 
-// TestIndexRot flips bits all over the index. The store opens and has every shard, or fails as soon as it meets the rot, without hanging, and has them
-// when it is opened again.
-func TestIndexRot(t *testing.T) {
+// TestIndexCorruption flips bits throughout the index. The store must either open with every shard,
+// or fail without hanging when it hits the corruption and have every shard after it is reopened.
+func TestIndexCorruption(t *testing.T) {
 	d := disk.NewMem()
 	s := openStore(t, d, small)
 	const shards = 300
@@ -58,7 +58,7 @@ func TestIndexRot(t *testing.T) {
 			}
 			c := cloneDisk(t, d)
 			at := r.IntN(int(e.Size))
-			rot(t, c, indexDir+"/"+e.Name, at)
+			flipBit(t, c, indexDir+"/"+e.Name, at)
 			tried++
 			s, err := Open(c, small)
 			if err != nil {
@@ -84,9 +84,9 @@ func TestIndexRot(t *testing.T) {
 		}
 	}
 	if tried == 0 || failed == 0 {
-		t.Fatalf("of %d bits readers met %d: the index has %v", tried, failed, list)
+		t.Fatalf("of %d flipped bits, readers hit %d; the index has %v", tried, failed, list)
 	}
-	t.Logf("%d bits, met by readers: %d", tried, failed)
+	t.Logf("%d flipped bits, hit by readers: %d", tried, failed)
 }
 
 func readAll(s *Store, n int) error {

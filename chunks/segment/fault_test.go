@@ -42,7 +42,7 @@ func TestVanish(t *testing.T) {
 	}
 }
 
-// TestVanishIsNoticedByReads: a read may trust its open files for half a second.
+// TestVanishIsNoticedByReads checks that reads rely on their open files for at most half a second.
 func TestVanishIsNoticedByReads(t *testing.T) {
 	d := disk.NewMem()
 	s := openStore(t, d, small)
@@ -52,8 +52,9 @@ func TestVanishIsNoticedByReads(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestVanishDuringFlush: the index's flush must neither end the process nor hang whoever writes. The background
-// does not flush here, so that there is something to flush once the disk is gone.
+// TestVanishDuringFlush checks that an index flush on a vanished disk neither exits the process nor
+// hangs writers. Background flushes are off, so that there is something to flush once the disk is
+// gone.
 func TestVanishDuringFlush(t *testing.T) {
 	d := disk.NewMem()
 	o := small
@@ -94,7 +95,7 @@ func TestGroupCommit(t *testing.T) {
 	f := disk.NewFaulty(d)
 	s := openStore(t, f, small)
 	put(t, s, 0, 10)
-	// While the first sync is held up, others queue; one more sync serves them all.
+	// While the first sync is blocked, other writers queue up. One more sync covers them all.
 	held, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	f.Add(disk.Fault{Op: disk.OpSync, Path: "*.seg", Count: 1, Hook: func() {
@@ -128,8 +129,8 @@ func TestGroupCommit(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestSyncCoversOnlyWhatWasWrittenBefore: a record written while a sync ends needs
-// another.
+// TestSyncCoversOnlyWhatWasWrittenBefore checks that a record written while a sync is finishing
+// gets its own sync.
 func TestSyncCoversOnlyWhatWasWrittenBefore(t *testing.T) {
 	f := disk.NewFaulty(disk.NewMem())
 	s := openStore(t, f, small)
@@ -138,7 +139,7 @@ func TestSyncCoversOnlyWhatWasWrittenBefore(t *testing.T) {
 	second := make(chan error, 1)
 	var once sync.Once
 	f.Add(disk.Fault{Op: disk.OpFileStat, Path: "*.seg", Hook: func() {
-		once.Do(func() { // the first write's sync has just been made
+		once.Do(func() { // the first write's sync has just completed
 			go func() { second <- s.Put(ctx, at(2), fs.Owner{}, content(at(2), 10)) }()
 			testkit.Until(t, "the second has written", func() bool {
 				s.log.mu.Lock()
@@ -155,8 +156,8 @@ func TestSyncCoversOnlyWhatWasWrittenBefore(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestNoSpaceForTheIndex: the index cannot be flushed; everything goes on, and nothing
-// is lost.
+// TestNoSpaceForTheIndex checks that the store keeps working, and loses nothing, while the index
+// cannot be flushed.
 func TestNoSpaceForTheIndex(t *testing.T) {
 	d := disk.NewFaulty(disk.NewMem())
 	s := openStore(t, d, small)

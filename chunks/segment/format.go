@@ -12,40 +12,43 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// Files of a data directory beside the segments.
+// The files of a data directory other than segments.
 const (
 	formatFile = "format.json"
 	lockFile   = "LOCK"
 	indexDir   = "index"
 )
 
-// CopiesDir is a folder of the data directory that the store leaves alone: the node keeps copies of the metadata there.
+// CopiesDir is the subdirectory in which the node keeps copies of the metadata. The store ignores
+// it.
 const CopiesDir = "metadata"
 
-// format says what a data directory is.
+// format is the content of format.json, which identifies a data directory.
 type format struct {
 	Format  string      `json:"format"`
 	Version int         `json:"version"`
 	UUID    string      `json:"uuid"`
-	System  fs.SystemID `json:"system,omitempty"` // empty: of before there were any
+	System  fs.SystemID `json:"system,omitempty"` // empty if written before file systems had IDs
 }
 
 const formatName = "wakefs chunk server"
 
-// Identity is what a folder says of itself. The zero value is a folder without anything of wakefs.
+// Identity describes what a directory contains. The zero value means that it has no wakefs data.
 type Identity struct {
-	UUID     string
-	System   fs.SystemID // the file system it belongs to; empty: its disks had no IDs yet, or Damaged
-	Segments bool        // it has some, so there may be data
-	Damaged  error       // why its format file cannot be read. The UUID is from the segments then, empty if they do not tell
-	Foreign  string      // something in it that is not of wakefs; empty: nothing
+	UUID string
+	// the file system that it belongs to; empty if it predates such IDs, or if Damaged is set
+	System   fs.SystemID
+	Segments bool // it has segment files, so it may hold data
+	// why format.json is unreadable; UUID then comes from the segments, or is empty
+	Damaged error
+	Foreign string // the name of a file that is not from wakefs, or empty
 }
 
-// Blank tells whether a new store may be made there without harm to another.
+// Blank reports whether a new store can be created there without overwriting another.
 func (i *Identity) Blank() bool { return i.UUID == "" && !i.Segments }
 
-// Inspect tells what a folder is, without changing anything. KindUnsupported for a format of a newer version, KindInvalid
-// for another program's.
+// Inspect identifies a directory without modifying it. It returns KindUnsupported for a newer
+// format, and KindInvalid for that of another program.
 func Inspect(fsys disk.FS) (Identity, error) {
 	var id Identity
 	list, err := fsys.ReadDir(".")
@@ -74,7 +77,8 @@ func Inspect(fsys disk.FS) (Identity, error) {
 	return id, nil
 }
 
-// readFormat reads the format file. What a disk cannot read is KindCorrupt too, as long as the disk is there.
+// readFormat reads format.json. An I/O error counts as KindCorrupt as long as the disk is still
+// present.
 func readFormat(fsys disk.FS) (f format, err error) {
 	corrupt := func(cause error) error { return fs.E("open chunk server", fs.KindCorrupt, formatFile, cause) }
 	b, err := disk.ReadFile(fsys, formatFile, 64<<10)
@@ -88,10 +92,12 @@ func readFormat(fsys disk.FS) (f format, err error) {
 		return f, corrupt(err)
 	}
 	if f.Format != formatName {
-		return f, fs.Errorf("open chunk server", fs.KindInvalid, formatFile, "it is of %q, not of wakefs: give the disk a folder of its own", f.Format)
+		return f, fs.Errorf("open chunk server", fs.KindInvalid, formatFile,
+			"it belongs to %q, not to wakefs; give the disk its own directory", f.Format)
 	}
 	if f.Version > formatVersion {
-		return f, fs.Errorf("open chunk server", fs.KindUnsupported, formatFile, "format version %d, this program reads up to %d; use a newer wakefs", f.Version, formatVersion)
+		return f, fs.Errorf("open chunk server", fs.KindUnsupported, formatFile,
+			"format version %d, this program reads up to %d; use a newer wakefs", f.Version, formatVersion)
 	}
 	if _, err := parseUUID(f.UUID); err != nil {
 		return f, corrupt(err)
@@ -102,7 +108,7 @@ func readFormat(fsys disk.FS) (f format, err error) {
 	return f, nil
 }
 
-// segmentsUUID is the server's UUID as most segments have it; empty if none tells.
+// segmentsUUID returns the server UUID that most segment headers have, or "" if none is readable.
 func segmentsUUID(fsys disk.FS, segments []uint32) string {
 	votes := make(map[[16]byte]int)
 	var best [16]byte
@@ -112,7 +118,7 @@ func segmentsUUID(fsys disk.FS, segments []uint32) string {
 			continue
 		}
 		var b [headerLen]byte
-		n, _ := f.ReadAt(b[:], 0) // a short one has no header
+		n, _ := f.ReadAt(b[:], 0) // a short read fails to decode below
 		f.Close()
 		if h, ok := decodeFileHeader(b[:n]); ok {
 			if votes[h.server]++; votes[h.server] > votes[best] {
@@ -126,9 +132,9 @@ func segmentsUUID(fsys disk.FS, segments []uint32) string {
 	return formatUUID(best)
 }
 
-// settleFormat gives a new directory its format file, and one whose file is damaged or lacks something a whole one. It returns the
-// server's UUID. KindInvalid if the directory belongs to another file system.
-func settleFormat(fsys disk.FS, o *Options) (uuid [16]byte, err error) {
+// ensureFormat writes format.json if it is missing, corrupt or incomplete, and returns the server's
+// UUID. It returns KindInvalid if the directory belongs to another file system.
+func ensureFormat(fsys disk.FS, o *Options) (uuid [16]byte, err error) {
 	id, err := Inspect(fsys)
 	if err != nil {
 		return uuid, err
@@ -137,7 +143,7 @@ func settleFormat(fsys disk.FS, o *Options) (uuid [16]byte, err error) {
 		return uuid, fs.Errorf("open chunk server", fs.KindInvalid, "", "the disk belongs to file system %s, not to %s", id.System, o.System)
 	}
 	if id.Damaged != nil {
-		o.Logger.Warn("format file is damaged and is written anew", "err", id.Damaged)
+		o.Logger.Warn("rewriting corrupt format file", "err", id.Damaged)
 	}
 	if id.UUID == "" {
 		id.UUID = o.UUID
@@ -164,7 +170,7 @@ func settleFormat(fsys disk.FS, o *Options) (uuid [16]byte, err error) {
 	return uuid, disk.WriteFile(fsys, formatFile, append(b, '\n'))
 }
 
-// Wipe removes a store with all its shards, and nothing else that is in the folder.
+// Wipe removes a store and all its shards. It leaves other files in the directory alone.
 func Wipe(fsys disk.FS) error {
 	lock, err := fsys.Lock(lockFile)
 	if err != nil {
@@ -182,7 +188,7 @@ func Wipe(fsys disk.FS) error {
 			}
 		}
 	}
-	// The format last: until it is gone the folder says whose it was.
+	// Remove format.json last, so that an interrupted wipe leaves the directory identifiable.
 	for _, name := range []string{indexDir, CopiesDir, formatFile, formatFile + ".tmp"} {
 		if err := disk.RemoveAll(fsys, name); err != nil {
 			return err

@@ -16,7 +16,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
-// countingReader is a source of "random" bytes that is the same in each run.
+// countingReader is a deterministic source of "random" bytes.
 type countingReader struct{ n byte }
 
 func (r *countingReader) Read(p []byte) (int, error) {
@@ -42,8 +42,8 @@ func golden(t testing.TB, d disk.FS) {
 	check(t, s.Close())
 }
 
-// TestGolden compares what is written today with the files of version 1, byte for
-// byte, and reads those.
+// TestGolden checks that the current code writes the files of version 1 byte for byte, and can read
+// them.
 func TestGolden(t *testing.T) {
 	d := disk.NewMem()
 	golden(t, d)
@@ -103,8 +103,8 @@ func FuzzDecodeHeader(f *testing.F) {
 	})
 }
 
-// FuzzOpenDamaged opens a store whose segment is damaged anywhere: it must open, never
-// return wrong bytes, and take repairs.
+// FuzzOpenDamaged opens a store with arbitrary corruption in its segment. It must open, never
+// return wrong bytes, and accept repairs.
 func FuzzOpenDamaged(f *testing.F) {
 	d := disk.NewMem()
 	golden(f, d)

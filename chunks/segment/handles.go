@@ -9,8 +9,8 @@ import (
 
 func segmentName(id uint32) string { return fmt.Sprintf("%08x.seg", id) }
 
-// handles keeps segment files open, up to a number, and closes removed ones when the
-// last user is done.
+// handles is a reference-counted cache of open segment files, with a size limit. The file of a
+// removed segment is closed when its last user releases it.
 type handles struct {
 	fsys disk.FS // immutable
 	max  int     // immutable
@@ -31,7 +31,8 @@ func newHandles(fsys disk.FS, limit int) *handles {
 	return &handles{fsys: fsys, max: limit, open: make(map[uint32]*handle)}
 }
 
-// acquire opens a segment, or shares it. The caller releases it.
+// acquire returns a handle for a segment, opening the file if necessary. The caller must release
+// it.
 func (s *handles) acquire(id uint32) (*handle, error) {
 	s.mu.Lock()
 	if h := s.open[id]; h != nil {
@@ -47,12 +48,13 @@ func (s *handles) acquire(id uint32) (*handle, error) {
 	return s.add(id, f), nil
 }
 
-// add takes over a file that was opened; if another did so meanwhile, that one is used.
+// add takes ownership of an open file. If another goroutine has added the same segment in the
+// meantime, its handle is returned instead.
 func (s *handles) add(id uint32, f disk.File) *handle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h := s.open[id]; h != nil {
-		f.Close() // it was only ever read through, if at all
+		f.Close() // nothing was written through f
 		h.refs++
 		return h
 	}
@@ -64,12 +66,12 @@ func (s *handles) add(id uint32, f disk.File) *handle {
 	return h
 }
 
-// evictLocked closes some idle file; the order of a map's range is random enough.
+// evictLocked closes one idle file. Map iteration order is random enough.
 func (s *handles) evictLocked() {
 	for id, h := range s.open {
 		if h.refs == 0 {
 			delete(s.open, id)
-			h.f.Close() // all that was written through it has been synced
+			h.f.Close() // all writes through it have been synced
 			return
 		}
 	}
@@ -84,7 +86,7 @@ func (s *handles) release(h *handle) {
 	}
 }
 
-// drop forgets a segment that was removed.
+// drop evicts a segment that was removed.
 func (s *handles) drop(id uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,11 +14,12 @@ const (
 	theirs = fs.SystemID("fedcba9876543210fedcba9876543210")
 )
 
-// TestSystem: a disk gets the file system's ID, keeps it, and is refused to another one untouched.
-func TestSystem(t *testing.T) {
+// TestSystemID checks that a disk is assigned the file system's ID and keeps it, and that another
+// file system refuses the disk without modifying it.
+func TestSystemID(t *testing.T) {
 	d := disk.NewMem()
 	o := small
-	s := openStore(t, d, o) // as of the first release
+	s := openStore(t, d, o) // no ID, as in the first release
 	put(t, s, 0, 100)
 	check(t, s.Close())
 	id, err := Inspect(d)
@@ -48,7 +49,7 @@ func TestSystem(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestFormatIsRebuilt: however the format file is damaged, the segments tell whose they are.
+// TestFormatIsRebuilt checks that a corrupt format.json is rebuilt with the UUID from the segments.
 func TestFormatIsRebuilt(t *testing.T) {
 	o := small
 	o.System = ours
@@ -75,7 +76,7 @@ func TestFormatIsRebuilt(t *testing.T) {
 			again := openStore(t, f, o)
 			defer func() { check(t, again.Close()) }()
 			if again.UUID() != s.UUID() {
-				t.Errorf("the server became another one")
+				t.Errorf("the server's UUID changed")
 			}
 			wantShard(t, again, 0, 100)
 			if b, err := disk.ReadFile(d, formatFile, 1000); err != nil || !bytes.Equal(b, good) {
@@ -83,18 +84,18 @@ func TestFormatIsRebuilt(t *testing.T) {
 			}
 		})
 	}
-	// Without segments to ask, the node knows whose disk it is.
+	// Without segments, the UUID comes from the options.
 	d = disk.NewMem()
 	check(t, disk.WriteFile(d, formatFile, nil))
 	o.UUID = s.UUID()
 	again := openStore(t, d, o)
 	if again.UUID() != s.UUID() {
-		t.Error("the node was not believed")
+		t.Error("the UUID from the options was not used")
 	}
 	check(t, again.Close())
 }
 
-// TestWipe removes the store and nothing else.
+// TestWipe checks that Wipe removes the store and nothing else.
 func TestWipe(t *testing.T) {
 	d := disk.NewMem()
 	s := openStore(t, d, small)
@@ -109,7 +110,7 @@ func TestWipe(t *testing.T) {
 	if !id.Blank() || id.Foreign != "letter.txt" {
 		t.Errorf("after the wipe: %+v", id)
 	}
-	if list, err := d.ReadDir("."); err != nil || len(list) > 2 { // the lock's file stays
+	if list, err := d.ReadDir("."); err != nil || len(list) > 2 { // the lock file stays
 		t.Errorf("left: %v, %v", list, err)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// entry is what the index knows of a shard.
+// entry is a shard's index entry.
 type entry struct {
 	seg     uint32
-	off     int64 // of the record in the segment
+	off     int64 // offset of the record in the segment
 	length  uint32
 	owner   fs.Owner
 	written int64
@@ -24,44 +24,43 @@ func (e *entry) info(a fs.ShardAddr) fs.ShardInfo {
 	return fs.ShardInfo{Addr: a, Len: e.length, Owner: e.owner, Written: e.written}
 }
 
-// change is an entry that Pebble does not have yet, or its removal.
+// change is an update or deletion that is not written to Pebble yet.
 type change struct {
 	entry
 	gone bool
 }
 
-// segStat is what the index knows of a segment.
+// segStat is the index's accounting for one segment.
 type segStat struct {
 	gen    uint64
-	pos    int64 // records before it are in the index, or have left it
-	used   int64 // bytes of records, dead and live; the file header not counted
+	pos    int64 // the index covers all records before this offset
+	used   int64 // bytes of all records, dead and live, without the file header
 	live   int64 // bytes of live records
 	shards int64 // live records
 }
 
-// index finds shards. Changes are taken in memory and written to Pebble in batches,
-// whose log is off: the segments are the log. Each batch also says how far each
-// segment is covered, so what a crash loses is found again in the segments' tails.
+// index maps shard addresses to records. Changes are buffered in memory and written to Pebble in
+// batches. Pebble's WAL is disabled, because the segments serve as the log: each batch records how
+// far it covers each segment, and recovery replays the rest.
 //
-// Lock order: applyMu before mu; a cache slot's lock is innermost.
+// Lock order: applyMu, mu, then a cache slot's lock.
 type index struct {
 	db    *pebble.DB       // immutable
-	bound func() positions // how far the segments being written are covered; immutable
+	bound func() positions // returns how far the active segments are covered; immutable
 	cache locCache
 
 	applyMu sync.Mutex // held while a batch is written
 
 	mu       sync.RWMutex
 	dirty    map[fs.ShardAddr]change
-	applying map[fs.ShardAddr]change // being written by apply; read only
+	applying map[fs.ShardAddr]change // the batch that apply is writing; read-only
 	stats    map[uint32]*segStat
 	touched  map[uint32]struct{} // segments whose stats changed since the last batch
-	removed  []uint32            // segments to forget with the next batch
+	removed  []uint32            // segments whose stats the next batch deletes
 	shards   int64               // live shards
 }
 
-// positions are the bounds of the segments being written: all records before are
-// indexed.
+// positions maps each active segment to the offset before which all records are indexed.
 type positions map[uint32]int64
 
 func newIndex(db *pebble.DB, bound func() positions) *index {
@@ -186,7 +185,7 @@ func (ix *index) getStored(a fs.ShardAddr) (entry, bool, error) {
 	return e, err == nil, err
 }
 
-// getLocked is get with mu held: what it says stays true until mu is released.
+// getLocked is get for callers that hold mu. The result stays valid until mu is released.
 func (ix *index) getLocked(a fs.ShardAddr) (entry, bool, error) {
 	c, known := ix.dirty[a]
 	if !known {
@@ -198,15 +197,15 @@ func (ix *index) getLocked(a fs.ShardAddr) (entry, bool, error) {
 	return ix.getStored(a)
 }
 
-// add puts a shard that get did not find; the caller makes sure that nobody else puts
-// the same one.
+// add inserts a shard that is not in the index. The caller must prevent concurrent puts of the same
+// address.
 func (ix *index) add(a fs.ShardAddr, e entry) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	ix.putLocked(a, e)
 }
 
-// replace puts a shard whether or not there is one, and returns the old one.
+// replace inserts or overwrites a shard's entry, and returns the old one.
 func (ix *index) replace(a fs.ShardAddr, e entry) (old entry, had bool, err error) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -220,7 +219,7 @@ func (ix *index) replace(a fs.ShardAddr, e entry) (old entry, had bool, err erro
 	return old, had, nil
 }
 
-// move puts a shard elsewhere if it is still where it was.
+// move updates a shard's location, if it is still at from.
 func (ix *index) move(a fs.ShardAddr, from, to entry) (moved bool, err error) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -233,7 +232,7 @@ func (ix *index) move(a fs.ShardAddr, from, to entry) (moved bool, err error) {
 	return true, nil
 }
 
-// remove forgets a shard and returns it.
+// remove deletes a shard's entry and returns it.
 func (ix *index) remove(a fs.ShardAddr) (old entry, had bool, err error) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -242,7 +241,7 @@ func (ix *index) remove(a fs.ShardAddr) (old entry, had bool, err error) {
 	}
 	ix.uncountLocked(old)
 	ix.dirty[a] = change{gone: true}
-	ix.cache.drop(a)
+	ix.cache.invalidate(a)
 	return old, true, nil
 }
 
@@ -252,7 +251,7 @@ func (ix *index) putLocked(a fs.ShardAddr, e entry) {
 	s.shards++
 	ix.shards++
 	ix.dirty[a] = change{entry: e}
-	ix.cache.drop(a)
+	ix.cache.invalidate(a)
 }
 
 func (ix *index) uncountLocked(e entry) {
@@ -288,20 +287,19 @@ func (ix *index) forget(id uint32) {
 	ix.removed = append(ix.removed, id)
 }
 
-// pending is how many changes wait to be written.
+// pending returns the number of buffered changes.
 func (ix *index) pending() int {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return len(ix.dirty) + len(ix.applying)
 }
 
-// apply writes all changes so far to Pebble, which keeps them in memory until its
-// next flush. An error leaves them readable, and the index must not be used to
-// acknowledge anything more.
+// apply writes all buffered changes to Pebble, which holds them in its memtable until the next
+// flush. After an error they stay readable, but the store must not acknowledge further writes.
 func (ix *index) apply() error {
 	ix.applyMu.Lock()
 	defer ix.applyMu.Unlock()
-	// The bounds first: a record before them is in dirty by now, or was applied.
+	// Read the positions first: every record before them is then in dirty, or already applied.
 	bounds := ix.bound()
 
 	ix.mu.Lock()
@@ -397,7 +395,7 @@ func (ix *index) list(after fs.ShardAddr, limit int) ([]fs.ShardInfo, error) {
 	return out, it.Close()
 }
 
-// highest is the greatest stripe of any group. It costs one seek for each group.
+// highest returns the highest stripe ID in any placement group. It costs one seek per group.
 func (ix *index) highest() (top fs.StripeID, err error) {
 	if err := ix.apply(); err != nil {
 		return 0, err
@@ -419,7 +417,7 @@ func (ix *index) highest() (top fs.StripeID, err error) {
 	return top, it.Close()
 }
 
-// totals are the live shards and the bytes of their records.
+// totals returns the number of live shards and the bytes of their records.
 func (ix *index) totals() (shards, bytes int64) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -429,14 +427,14 @@ func (ix *index) totals() (shards, bytes int64) {
 	return ix.shards, bytes
 }
 
-// segments is how many segments there are.
+// segments returns the number of segments.
 func (ix *index) segments() int {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return len(ix.stats)
 }
 
-// stat is a copy of a segment's stat.
+// stat returns a copy of a segment's stat.
 func (ix *index) stat(id uint32) (segStat, bool) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -449,7 +447,7 @@ func (ix *index) stat(id uint32) (segStat, bool) {
 // usage is how much of a segment is live.
 type usage struct {
 	id    uint32
-	share float64 // of its bytes, 0..1
+	share float64 // live fraction of its bytes, 0 to 1
 }
 
 func (ix *index) usage() []usage {

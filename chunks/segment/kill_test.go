@@ -13,13 +13,13 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// killDir tells the test binary to be the process that is killed.
+// killDir turns the test binary into the process that is killed.
 const killDir = "WAKEFS_TEST_KILL_DIR"
 
 const killSize = 5000
 
-// TestKilled kills a process in the middle of its writes, several times, and finds
-// every shard that it said was stored.
+// TestKilled repeatedly kills a process in the middle of its writes, and checks that every
+// acknowledged shard survives.
 func TestKilled(t *testing.T) {
 	if dir := os.Getenv(killDir); dir != "" {
 		victim(dir)
@@ -69,7 +69,7 @@ func killOnce(t *testing.T, dir string, next int) int {
 		if !killed && n%100 == 60 {
 			wantLocked(t, dir, cmd.Process.Pid)
 			check(t, cmd.Process.Kill())
-			killed = true // what it said before it died still counts
+			killed = true // acknowledgments printed before it died still count
 		}
 	}
 	if err := cmd.Wait(); err == nil || !killed {
@@ -78,7 +78,7 @@ func killOnce(t *testing.T, dir string, next int) int {
 	return next
 }
 
-// wantLocked checks that a directory in use is refused, with the user's process ID.
+// wantLocked checks that a directory in use is refused, with the holder's process ID.
 func wantLocked(t *testing.T, dir string, pid int) {
 	t.Helper()
 	d, err := disk.OpenReal(dir)

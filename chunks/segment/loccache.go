@@ -9,12 +9,12 @@ import (
 // locSlots is the size of the cache; each slot takes about 100 bytes.
 const locSlots = 2048
 
-// locCache remembers where the shards read last are. Each address has one slot. The
-// zero value is ready.
+// locCache is a direct-mapped cache of the locations of recently read shards. The zero value is
+// ready to use.
 type locCache struct {
 	slots [locSlots]struct {
 		mu    sync.Mutex
-		ver   uint32 // counts drops: what was looked up before one is not put after it
+		ver   uint32 // counts invalidations, so that put can reject a stale lookup
 		valid bool
 		addr  fs.ShardAddr
 		e     entry
@@ -27,7 +27,7 @@ func locSlot(a fs.ShardAddr) int {
 	return int(h >> 53) // 11 bits
 }
 
-// get also returns the slot's version, for put.
+// get looks up an address. It also returns the slot's version, to pass to put.
 func (c *locCache) get(a fs.ShardAddr) (e entry, ok bool, ver uint32) {
 	s := &c.slots[locSlot(a)]
 	s.mu.Lock()
@@ -38,7 +38,7 @@ func (c *locCache) get(a fs.ShardAddr) (e entry, ok bool, ver uint32) {
 	return entry{}, false, s.ver
 }
 
-// put remembers what was looked up since get, unless the slot was dropped meanwhile.
+// put caches an entry, unless the slot was invalidated since get returned ver.
 func (c *locCache) put(a fs.ShardAddr, e entry, ver uint32) {
 	s := &c.slots[locSlot(a)]
 	s.mu.Lock()
@@ -48,8 +48,8 @@ func (c *locCache) put(a fs.ShardAddr, e entry, ver uint32) {
 	}
 }
 
-// drop forgets an address, after it changed.
-func (c *locCache) drop(a fs.ShardAddr) {
+// invalidate evicts an address whose entry has changed.
+func (c *locCache) invalidate(a fs.ShardAddr) {
 	s := &c.slots[locSlot(a)]
 	s.mu.Lock()
 	defer s.mu.Unlock()

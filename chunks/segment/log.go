@@ -10,16 +10,16 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// appendLog appends records to the newest segment. Writes go one after the other, so
-// that what is before a record was written before it; syncs are shared.
+// appendLog appends records to the newest segment. Writes are serialized, so records reach the file
+// in offset order. Syncs use group commit.
 type appendLog struct {
 	s *Store // immutable
 
-	mu       sync.Mutex
-	cur      *tail   // nil until the first append
-	unsettle []*tail // cur and the sealed ones with records not indexed yet
-	nextID   uint32
-	closed   bool
+	mu     sync.Mutex
+	cur    *tail   // nil until the first append
+	active []*tail // cur, and sealed segments with records that are not indexed yet
+	nextID uint32
+	closed bool
 }
 
 // tail is a segment being written.
@@ -30,13 +30,13 @@ type tail struct {
 
 	// Guarded by appendLog.mu.
 	off      int64              // where the next record goes
-	alloc    int64              // up to here the disk has space for sure
+	alloc    int64              // end of the preallocated space
 	pending  map[int64]struct{} // records that are not indexed yet
-	poisoned bool               // a write or sync failed: nothing more goes here
+	poisoned bool               // a write or sync failed, so nothing more may be appended
 	sealed   bool
-	paving   paving
+	prezero  prezeroer
 
-	written atomic.Int64 // off after the last whole write
+	written atomic.Int64 // off after the last complete write
 
 	sync struct {
 		sync.Mutex
@@ -47,8 +47,8 @@ type tail struct {
 	}
 }
 
-// append writes a prepared record and returns when it is durable. The caller indexes
-// it and then calls indexed.
+// append writes a prepared record and waits until it is durable. The caller must add it to the
+// index and then call indexed.
 func (l *appendLog) append(ctx context.Context, w *writer, h *header) (*tail, int64, error) {
 	t, off, err := l.write(ctx, w, h, fullReserve)
 	if err != nil {
@@ -61,19 +61,19 @@ func (l *appendLog) append(ctx context.Context, w *writer, h *header) (*tail, in
 	return t, off, nil
 }
 
-// How much of the reserve must stay free. Compaction may use a half, since it gives
-// more back.
+// Divisors for the part of the reserve that must stay free. Compaction may use half of the reserve,
+// since it frees more than it writes.
 const (
 	fullReserve = 1
 	halfReserve = 2
 )
 
-// write writes a record without waiting for the disk.
+// write writes a record without syncing it.
 func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uint64) (*tail, int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := ctx.Err(); err != nil {
-		return nil, 0, gaveUp(err)
+		return nil, 0, contextError(err)
 	}
 	need := recordLen(h.length)
 	t, err := l.roomLocked(need, reserve)
@@ -83,12 +83,12 @@ func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uin
 	h.gen = t.gen
 	h.encode(w.head[:])
 	off := t.off
-	if err = t.paving.ahead(t.h.f, off, need, t.alloc); err == nil {
+	if err = t.prezero.beforeWrite(t.h.f, off, need, t.alloc); err == nil {
 		err = t.h.f.WriteV(w.bufs, off)
 	}
 	if err != nil {
-		// Without space nothing is lost: the next record is written over this one's
-		// remains. After any other error the file is not to be trusted.
+		// Running out of space is harmless: the next record overwrites the partial one. After any
+		// other error the file cannot be trusted.
 		if !errors.Is(err, fs.KindNoSpace) {
 			t.poisoned = true
 		}
@@ -101,15 +101,15 @@ func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uin
 	return t, off, nil
 }
 
-// indexed says that a record is in the index, or will never be.
+// indexed records that the record at off is in the index, or never will be.
 func (l *appendLog) indexed(t *tail, off int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(t.pending, off)
 }
 
-// wait returns when everything before end is durable. The first to come syncs for all
-// that wait; it needs no other goroutine.
+// wait blocks until everything before end is durable. It implements group commit without a
+// background goroutine: the first waiter syncs on behalf of all.
 func (l *appendLog) wait(t *tail, end int64) error {
 	g := &t.sync
 	g.Lock()
@@ -139,8 +139,8 @@ func (l *appendLog) wait(t *tail, end int64) error {
 	return err
 }
 
-// syncTail makes the segment durable and checks that it still has its name: syncing a
-// file of a removed folder succeeds and saves nothing.
+// syncTail syncs the segment and checks that it is still linked, because syncing a file in a
+// removed directory succeeds but preserves nothing.
 func (l *appendLog) syncTail(t *tail) error {
 	err := t.h.f.Sync()
 	l.s.counters.syncs.Add(1)
@@ -182,8 +182,7 @@ func (l *appendLog) roomLocked(n int64, reserve uint64) (*tail, error) {
 	return l.cur, nil
 }
 
-// allocLocked makes sure that n bytes can be written, and is where a full disk is
-// noticed.
+// allocLocked preallocates space for n more bytes. This is where a full disk is detected.
 func (l *appendLog) allocLocked(t *tail, n int64, reserve uint64) error {
 	need := t.off + n
 	if need <= t.alloc {
@@ -213,12 +212,13 @@ func (l *appendLog) allocLocked(t *tail, n int64, reserve uint64) error {
 	return nil
 }
 
-// sealLocked ends a segment. What waits for its sync still gets it.
+// sealLocked closes a segment to further appends. Writers that are waiting for its sync still get
+// it.
 func (l *appendLog) sealLocked(t *tail) {
 	t.sealed = true
 	l.cur = nil
 	if !t.poisoned && t.alloc > t.off {
-		// Only gives space back; if it fails, so much is lost until compaction.
+		// This only frees preallocated space. If it fails, compaction reclaims it.
 		if err := t.h.f.Truncate(t.off); err != nil {
 			l.s.opts.Logger.Warn("cannot trim segment", "segment", segmentName(t.id), "err", err)
 		}
@@ -226,7 +226,8 @@ func (l *appendLog) sealLocked(t *tail) {
 	l.s.wake()
 }
 
-// openLocked starts a new segment, whose name is durable before anything is in it.
+// openLocked creates a new segment, and makes its directory entry durable before any record is
+// written.
 func (l *appendLog) openLocked(n int64, reserve uint64) error {
 	if err := l.s.spaceFor(headerLen+n, reserve); err != nil {
 		return err
@@ -248,7 +249,7 @@ func (l *appendLog) openLocked(n int64, reserve uint64) error {
 		}
 	}
 	if err != nil {
-		f.Close() // the first error counts
+		f.Close() // keep the first error
 		if rerr := l.s.fsys.Remove(segmentName(id)); rerr != nil {
 			l.s.opts.Logger.Warn("cannot remove unused segment", "segment", segmentName(id), "err", rerr)
 		}
@@ -259,24 +260,24 @@ func (l *appendLog) openLocked(n int64, reserve uint64) error {
 	return nil
 }
 
-// adoptLocked makes a segment the one that is written, from off on.
+// adoptLocked makes a segment the current one, appending at off.
 func (l *appendLog) adoptLocked(h *handle, gen uint64, off int64) {
 	t := &tail{h: h, id: h.id, gen: gen, off: off, alloc: off, pending: make(map[int64]struct{})}
 	t.sync.cond = sync.NewCond(&t.sync)
 	t.sync.done = off
 	t.written.Store(off)
 	l.cur = t
-	l.unsettle = append(l.unsettle, t)
+	l.active = append(l.active, t)
 }
 
-// positions tells how far the segments being written are indexed, and lets go of
-// sealed ones that are so to the end.
+// positions returns how far each active segment is indexed, and releases sealed segments that are
+// fully indexed.
 func (l *appendLog) positions() positions {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p := make(positions, len(l.unsettle))
-	rest := l.unsettle[:0]
-	for _, t := range l.unsettle {
+	p := make(positions, len(l.active))
+	rest := l.active[:0]
+	for _, t := range l.active {
 		pos := t.off
 		for off := range t.pending {
 			pos = min(pos, off)
@@ -288,17 +289,16 @@ func (l *appendLog) positions() positions {
 		}
 		rest = append(rest, t)
 	}
-	clear(l.unsettle[len(rest):])
-	l.unsettle = rest
+	clear(l.active[len(rest):])
+	l.active = rest
 	return p
 }
 
-// writing tells whether a segment may still be appended to or has records that are
-// not indexed.
+// writing reports whether a segment may still be appended to, or has records that are not indexed.
 func (l *appendLog) writing(id uint32) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, t := range l.unsettle {
+	for _, t := range l.active {
 		if t.id == id {
 			return true
 		}
@@ -306,7 +306,7 @@ func (l *appendLog) writing(id uint32) bool {
 	return false
 }
 
-// close seals the segment being written; nothing may be in flight.
+// close seals the current segment. No append may be in flight.
 func (l *appendLog) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

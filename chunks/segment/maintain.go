@@ -11,14 +11,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Changes of the index wait in memory for the maintainer, which writes them to Pebble
-// from applyAt on. At most maxPending wait: beyond it calls do.
+// Index changes are buffered in memory. The maintenance goroutine writes them to Pebble once there
+// are applyAt. At maxPending, callers block.
 const (
 	applyAt    = 4096
 	maxPending = 64 << 10
 )
 
-// wake lets the maintainer look whether there is something to do.
+// wake signals the maintenance goroutine to check for work.
 func (s *Store) wake() {
 	select {
 	case s.wakeup <- struct{}{}:
@@ -26,7 +26,7 @@ func (s *Store) wake() {
 	}
 }
 
-// throttle waits while too many changes wait for the index.
+// throttle blocks while too many index changes are buffered.
 func (s *Store) throttle(ctx context.Context) error {
 	n := s.ix.pending()
 	if n >= applyAt {
@@ -35,7 +35,7 @@ func (s *Store) throttle(ctx context.Context) error {
 	for n >= maxPending {
 		select {
 		case <-ctx.Done():
-			return gaveUp(ctx.Err())
+			return contextError(ctx.Err())
 		case <-s.broken:
 			return s.failed()
 		case <-time.After(time.Millisecond):
@@ -48,8 +48,8 @@ func (s *Store) throttle(ctx context.Context) error {
 	return nil
 }
 
-// maintain is the background goroutine: it writes the index, flushes it now and then,
-// and gives back the space of deleted shards. It sleeps while nothing changes.
+// maintain is the maintenance goroutine. It writes the index, flushes it periodically, and reclaims
+// the space of deleted shards. It sleeps while nothing changes.
 func (s *Store) maintain() {
 	defer s.done.Done()
 	timer := time.NewTimer(0)
@@ -66,7 +66,7 @@ func (s *Store) maintain() {
 			armed, due = false, true
 		case <-s.wakeup:
 		}
-		if !s.tend(due) {
+		if !s.maintainOnce(due) {
 			continue
 		}
 		due = false
@@ -77,17 +77,17 @@ func (s *Store) maintain() {
 	}
 }
 
-// unflushed tells whether the index has changes that a crash would lose.
+// unflushed reports whether the index has changes that a crash would lose.
 func (s *Store) unflushed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.unsaved > 0 || len(s.punches) > 0 || s.ix.pending() > 0
 }
 
-// tend does what is due. False if the store has failed.
-func (s *Store) tend(due bool) bool {
-	s.tending.Lock()
-	defer s.tending.Unlock()
+// maintainOnce does the work that is due. It returns false if the store has failed.
+func (s *Store) maintainOnce(due bool) bool {
+	s.maintMu.Lock()
+	defer s.maintMu.Unlock()
 	s.mu.Lock()
 	due = due || s.unsaved >= s.opts.FlushBytes
 	s.mu.Unlock()
@@ -109,10 +109,10 @@ func (s *Store) tend(due bool) bool {
 	return s.failed() == nil
 }
 
-// errStopped is internal: the store is closing or has failed.
+// errStopped is an internal signal that the store is closing or has failed.
 var errStopped = errors.New("stopped")
 
-// flush makes all changes of the index so far durable.
+// flush makes all index changes so far durable.
 func (s *Store) flush() error {
 	s.mu.Lock()
 	s.unsaved = 0
@@ -141,15 +141,15 @@ func (s *Store) flush() error {
 	}
 }
 
-// fullPoll is how soon a flush notices that the disk is full.
+// fullPoll is how often a flush checks whether the disk is full.
 const fullPoll = 20 * time.Millisecond
 
-// errIndexFull is KindNoSpace: the index cannot be flushed, though Pebble keeps trying.
-// Nothing is lost by that, only more is to be read when the store is opened.
+// errIndexFull means that there is no space to flush the index. Pebble keeps retrying. No data is
+// lost, but the next Open has more to replay.
 var errIndexFull = fs.Errorf("shard store", fs.KindNoSpace, "", "no space for the index")
 
-// pebbleLogger takes what Pebble says. Its fatal errors must not end the process, in
-// which other disks are well: the store fails and the goroutine ends.
+// pebbleLogger receives Pebble's log. A fatal error must not exit the process, whose other disks
+// may be healthy, so it fails the store and ends only the calling goroutine.
 type pebbleLogger struct{ s *Store }
 
 func (l pebbleLogger) Infof(string, ...any) {}
@@ -160,14 +160,14 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 
 func (l pebbleLogger) Fatalf(format string, args ...any) {
 	l.s.fail(fs.Errorf("index", fs.KindOther, "", format, args...))
-	l.s.giveUpIndex()
+	l.s.abandonIndex()
 }
 
-// backgroundError is told of failed flushes and compactions, which Pebble retries at
-// once and forever.
+// backgroundError handles Pebble's failed flushes and compactions. Pebble retries those immediately
+// and forever, so this adds a delay.
 func (s *Store) backgroundError(err error) {
 	if pebble.IsCorruptionError(err) {
-		return // indexCorrupt was told, and Pebble does not retry at once
+		return // indexCorrupt handles it, and Pebble does not retry immediately
 	}
 	if s.failed() == nil {
 		if gone := s.fsys.Check(); gone != nil {
@@ -177,12 +177,12 @@ func (s *Store) backgroundError(err error) {
 		}
 	}
 	if s.failed() != nil {
-		s.giveUpIndex()
+		s.abandonIndex()
 	}
 	if !errors.Is(err, fs.KindNoSpace) {
-		s.opts.Logger.Warn("index: will retry", "err", err)
+		s.opts.Logger.Warn("index flush or compaction failed, and will be retried", "err", err)
 	} else if !s.indexFull.Swap(true) {
-		s.opts.Logger.Error("no space for the index: free some", "err", err)
+		s.opts.Logger.Error("no space for the index; free some disk space", "err", err)
 	}
 	select {
 	case <-s.broken:
@@ -190,15 +190,15 @@ func (s *Store) backgroundError(err error) {
 	}
 }
 
-// Reclaim does at once what the maintainer does in time: it flushes the index, and
-// gives back the space of deleted shards.
+// Reclaim flushes the index and reclaims the space of deleted shards now, instead of waiting for
+// the maintenance goroutine.
 func (s *Store) Reclaim() error {
 	if err := s.enter(context.Background()); err != nil {
 		return err
 	}
 	defer s.leave()
-	s.tending.Lock()
-	defer s.tending.Unlock()
+	s.maintMu.Lock()
+	defer s.maintMu.Unlock()
 	if err := s.flush(); err != nil {
 		return err
 	}
@@ -206,9 +206,9 @@ func (s *Store) Reclaim() error {
 	return s.compact()
 }
 
-// giveUpIndex ends one of Pebble's goroutines in the middle of its work; the database
-// cannot be closed any more.
-func (s *Store) giveUpIndex() {
-	s.givenUp.Do(func() { close(s.abandoned) })
+// abandonIndex terminates the calling Pebble goroutine in the middle of its work. The database
+// cannot be closed afterwards.
+func (s *Store) abandonIndex() {
+	s.abandonOnce.Do(func() { close(s.abandoned) })
 	runtime.Goexit()
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 )
 
-// Open opens the store in a data directory and formats an empty one. It finds again
-// what the index had not flushed, cuts off torn tails that were never acknowledged,
-// and reports corrupt shards; corruption never keeps it from opening.
+// Open opens the store in a data directory, and formats the directory if it is empty. It replays
+// the records that the index had not flushed, truncates torn writes that were never acknowledged,
+// and reports corrupt shards. Corruption never prevents it from opening.
 //
-// KindWouldBlock if another process uses the directory, KindUnsupported for a format
-// of a newer version, KindInvalid for a disk of another file system.
+// It returns KindWouldBlock if another process uses the directory, KindUnsupported for a newer
+// format, and KindInvalid for a disk of another file system.
 func Open(fsys disk.FS, o Options) (*Store, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -49,8 +49,8 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		return nil, err
 	}
 	s.serving.Store(true)
-	if s.damaged.Load() { // found by a compaction meanwhile
-		s.fail(errDamaged)
+	if s.damaged.Load() { // a Pebble compaction found corruption during Open
+		s.fail(errIndexCorrupt)
 	}
 	s.done.Add(1)
 	go s.maintain()
@@ -60,7 +60,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 
 func (s *Store) open() error {
 	var err error
-	if s.uuid, err = settleFormat(s.fsys, &s.opts); err != nil {
+	if s.uuid, err = ensureFormat(s.fsys, &s.opts); err != nil {
 		return err
 	}
 	if err := s.openIndex(); err != nil {
@@ -75,11 +75,11 @@ func (s *Store) open() error {
 	return s.failed()
 }
 
-// openIndex opens the index, or begins it anew if it is damaged: all that is in it can
-// be found in the segments.
+// openIndex opens the index. If it is corrupt, openIndex starts an empty one, which recover fills
+// from the segments.
 func (s *Store) openIndex() error {
 	var db *pebble.DB
-	err := errDamaged
+	err := errIndexCorrupt
 	if !s.opts.NewIndex {
 		db, err = s.openPebble()
 	}
@@ -96,7 +96,7 @@ func (s *Store) openIndex() error {
 			return err
 		}
 	}
-	s.opts.Logger.Warn("index is damaged and is rebuilt from the segments", "err", err)
+	s.opts.Logger.Warn("rebuilding corrupt index from the segments", "err", err)
 	if err := disk.RemoveAll(s.fsys, indexDir); err != nil {
 		return err
 	}
@@ -107,13 +107,14 @@ func (s *Store) openIndex() error {
 	return nil
 }
 
-var errDamaged = errors.New("the index is damaged")
+var errIndexCorrupt = errors.New("the index is corrupt")
 
-// indexCorrupt is told when Pebble finds rot. Whoever reads gets an error besides, but compactions fail silently, again and again.
+// indexCorrupt is called when Pebble finds corruption. A reader also gets an error, but compactions
+// would keep failing silently.
 func (s *Store) indexCorrupt(info pebble.DataCorruptionInfo) {
 	s.damaged.Store(true)
 	if s.serving.Load() {
-		s.fail(fmt.Errorf("%w: %v", errDamaged, info.Details))
+		s.fail(fmt.Errorf("%w: %v", errIndexCorrupt, info.Details))
 	}
 }
 
@@ -142,7 +143,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 	return pebble.Open(indexDir, o)
 }
 
-// recover indexes what the segments have beyond what the index covers.
+// recover indexes the records that the index does not cover yet.
 func (s *Store) recover() error {
 	list, err := s.fsys.ReadDir(".")
 	if err != nil {
@@ -185,18 +186,17 @@ func (s *Store) reportFound() error {
 	return s.ix.apply()
 }
 
-// missing handles a segment that the index knows and that has no file.
+// missing handles a segment that is in the index but has no file.
 func (s *Store) missing(id uint32) {
 	st, _ := s.ix.stat(id)
 	if st.shards == 0 {
 		s.ix.forget(id) // removed just before a crash
 		return
 	}
-	s.opts.Logger.Error("segment is missing; its shards are corrupt until they are put again", "segment", segmentName(id), "shards", st.shards)
+	s.opts.Logger.Error("segment is missing; its shards count as corrupt until they are repaired", "segment", segmentName(id), "shards", st.shards)
 }
 
-// recoverSegment brings a segment's tail into the index. The last one is written on
-// if it is whole.
+// recoverSegment indexes a segment's tail. If the last segment is intact, appends continue there.
 func (s *Store) recoverSegment(id uint32, last bool) error {
 	h, err := s.handles.acquire(id)
 	if err != nil {
@@ -215,7 +215,7 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 	st, known := s.ix.stat(id)
 	sc := scanner{f: h.f, size: info.Size, gen: st.gen}
 	var b [headerLen]byte
-	n, _ := h.f.ReadAt(b[:], 0) // what cannot be read counts as damaged
+	n, _ := h.f.ReadAt(b[:], 0) // an unreadable header counts as corrupt
 	fh, whole := decodeFileHeader(b[:n])
 	whole = whole && fh.id == id
 	switch {
@@ -234,19 +234,19 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 		end = r.suspects[0].e.off
 	}
 	if !known && r.found == 0 && !whole {
-		// Begun just before a crash: its name is there, its header is not.
-		s.opts.Logger.Info("removing segment without content", "segment", segmentName(id))
+		// The segment was created just before a crash: the file exists, but has no header.
+		s.opts.Logger.Info("removing empty segment", "segment", segmentName(id))
 		if err := s.fsys.Remove(segmentName(id)); err != nil {
 			return err
 		}
 		s.handles.drop(id)
 		return nil
 	}
-	if gaps > 0 || r.rotten > 0 || !whole {
-		s.opts.Logger.Error("segment is damaged", "segment", segmentName(id), "header", whole, "corrupt", r.rotten, "unreadable", gaps)
+	if gaps > 0 || r.corrupt > 0 || !whole {
+		s.opts.Logger.Error("segment is corrupt", "segment", segmentName(id), "header", whole, "corrupt", r.corrupt, "unreadable", gaps)
 	}
 	if info.Size < st.pos {
-		s.opts.Logger.Error("segment is cut off; the shards beyond are corrupt until they are put again", "segment", segmentName(id), "bytes", info.Size, "expected", st.pos)
+		s.opts.Logger.Error("segment is truncated; the lost shards count as corrupt until they are repaired", "segment", segmentName(id), "bytes", info.Size, "expected", st.pos)
 	}
 	s.ix.setStat(id, func(x *segStat) {
 		x.gen = sc.gen
@@ -258,15 +258,14 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 			return s.diskError(err)
 		}
 	}
-	if last && whole && gaps == 0 && r.rotten == 0 && end >= st.pos && end < s.opts.SegmentSize {
+	if last && whole && gaps == 0 && r.corrupt == 0 && end >= st.pos && end < s.opts.SegmentSize {
 		s.log.adoptLocked(h, sc.gen, end)
 		keep = true
 	}
 	return nil
 }
 
-// trim cuts off what is beyond the last record, durably: what comes next is written
-// there.
+// trim durably truncates the file after its last record, where the next one will be written.
 func trim(f disk.File, size int64) error {
 	if err := f.Truncate(size); err != nil {
 		return err
@@ -276,13 +275,13 @@ func trim(f disk.File, size int64) error {
 
 // recovery indexes the records of a tail.
 type recovery struct {
-	s      *Store
-	h      *handle
-	found  int // records
-	rotten int // corrupt ones that others follow
+	s       *Store
+	h       *handle
+	found   int // number of records seen
+	corrupt int // corrupt records that are followed by intact ones
 
-	// suspects are the latest records, as long as their data is corrupt: if nothing
-	// whole follows they were never acknowledged.
+	// suspects is the trailing run of records with corrupt data. If no intact record follows, they
+	// are torn writes that were never acknowledged.
 	suspects []suspect
 }
 
@@ -308,18 +307,18 @@ func (r *recovery) visit(off int64, hd header) error {
 		return err
 	}
 	if r.found%applyAt == 0 {
-		return r.s.ix.apply() // a whole disk's worth does not fit memory
+		return r.s.ix.apply() // the entries of a whole disk would not fit in memory
 	}
 	return nil
 }
 
-// confirm takes the suspects for what they are: corrupt shards.
+// confirm indexes the suspects as corrupt shards, now that an intact record follows them.
 func (r *recovery) confirm() error {
 	for _, x := range r.suspects {
 		if _, _, err := r.s.ix.replace(x.addr, x.e); err != nil {
 			return err
 		}
-		r.rotten++
+		r.corrupt++
 		r.s.found = append(r.s.found, x)
 	}
 	r.suspects = r.suspects[:0]

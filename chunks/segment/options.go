@@ -12,36 +12,40 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Options tune a Store. Zero fields take their defaults.
+// Options configure a Store. Zero fields select the defaults.
 type Options struct {
-	System fs.SystemID // the file system that the disk is part of; a disk that has none gets it. Empty: any
-	UUID   string      // of the server whose disk this is, for a disk that does not tell; default a new one
+	// the file system that the disk must belong to, assigned if it has none; empty accepts any
+	System fs.SystemID
+	UUID   string // the server's UUID, for a disk that has none; default a new one
 
-	NewIndex bool // the index is known to be damaged: make it anew from the segments
+	NewIndex bool // discard the index and rebuild it from the segments
 
-	SegmentSize int64 // bytes of a segment file; default 256 MiB, at least 4 KiB
-	Preallocate int64 // bytes of disk space that a segment takes at a time; default SegmentSize/4, less on a disk with little space
+	SegmentSize int64 // size of a segment file in bytes; default 256 MiB, at least 4 KiB
+	// bytes to preallocate at a time; default SegmentSize/4, less on a nearly full disk
+	Preallocate int64
 
-	// Reserve is how many bytes of the disk stay free: below it writes get KindNoSpace,
-	// so that the index and compaction can still work. Default 128 MiB or 2 % of the
-	// disk, whichever is less. Negative is none.
+	// Reserve is how many bytes of the disk are kept free, so that the index and compaction can
+	// still work. Writes that would use them fail with KindNoSpace. The default is 128 MiB or 2 %
+	// of the disk, whichever is less. A negative value means no reserve.
 	Reserve int64
 
-	Cache *pebble.Cache // of the index's blocks, shared among stores; default 4 MiB of its own
+	// block cache for the index, shareable among stores; default a private one of 4 MiB
+	Cache *pebble.Cache
 
-	FlushBytes    int64         // written bytes after which the index is flushed; default 64 MiB
-	FlushInterval time.Duration // the longest that a change of the index waits for its flush; default 10 s
+	FlushBytes    int64         // flush the index after this many bytes are written; default 64 MiB
+	FlushInterval time.Duration // flush the index at most this long after a change; default 10 s
 
-	CompactBelow float64 // sealed segments whose live share is less are compacted; default 0.5
+	CompactBelow float64 // compact sealed segments with a lower live fraction; default 0.5
 	CompactRate  int64   // bytes per second read by compaction; default 32 MiB
 
 	OpenFiles int // segment files kept open; default 256
 
-	OnCorrupt func(fs.ShardAddr) // told once of each shard found corrupt; must not block or call the store
+	// called once for each corrupt shard; must not block or call the store
+	OnCorrupt func(fs.ShardAddr)
 
-	Now    func() int64 // ns; default the clock
-	Random io.Reader    // of IDs; default crypto/rand
-	Logger *slog.Logger // default discards
+	Now    func() int64 // Unix time in ns; default the system clock
+	Random io.Reader    // source of IDs; default crypto/rand
+	Logger *slog.Logger // by default, logs are discarded
 }
 
 func (o Options) withDefaults() (Options, error) {

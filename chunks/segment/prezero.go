@@ -6,30 +6,35 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// paving writes zeros ahead of a run of small records. Space that is only allocated makes each sync wait twice: for the data, and for the file
-// system's note that there are some. With zeros there, one note serves many syncs.
+// prezeroer pre-zeroes the space ahead of a run of small records. A write to preallocated but
+// unwritten space makes each fdatasync wait twice: for the data, and for the journal commit that
+// marks the extent as written. With zeros already there, one such commit serves many syncs.
 //
-// It writes no more zeros than small records have bytes, so large ones among them cost nothing more.
-type paving struct {
-	end    int64 // of the zeros
-	credit int64 // bytes of small records since it last wrote some
+// It never writes more zeros than the small records have bytes, so large records among them cost
+// nothing extra.
+//
+// Measured gain: writing files of 48 KiB with fsync is 55 % faster on ext4 with a journal (step
+// "medium" of make bench). Other file systems have not been measured.
+type prezeroer struct {
+	end    int64 // end of the zeroed range
+	credit int64 // bytes of small records since zeros were last written
 }
 
 const (
-	// smallRecord is the most bytes of a record that is quicker to write twice.
+	// smallRecord is the largest record for which writing twice is faster, in bytes.
 	smallRecord = 64 << 10
-	// The bytes of zeros at a time.
-	leastPaved = 256 << 10
-	mostPaved  = 1 << 20
+	// The minimum and maximum number of bytes to zero at a time.
+	minPrezero = 256 << 10
+	maxPrezero = 1 << 20
 )
 
-// ahead is called before n bytes are written at off, of a file that has space up to limit.
-func (p *paving) ahead(f io.WriterAt, off, n, limit int64) error {
+// beforeWrite is called before n bytes are written at off. The file is preallocated up to limit.
+func (p *prezeroer) beforeWrite(f io.WriterAt, off, n, limit int64) error {
 	if n > smallRecord {
 		return nil
 	}
-	p.credit = min(p.credit+n, mostPaved)
-	if off += n; off <= p.end || p.credit < leastPaved {
+	p.credit = min(p.credit+n, maxPrezero)
+	if off += n; off <= p.end || p.credit < minPrezero {
 		return nil
 	}
 	p.end, p.credit = min(off+p.credit, limit), 0

@@ -6,9 +6,9 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// zeroed is a file that knows where zeros were written.
+// zeroed is a file that records where zeros were written.
 type zeroed struct {
-	from, to, bytes int64 // the last run of them; all
+	from, to, bytes int64 // the last zeroed range, and the total
 }
 
 func (z *zeroed) WriteAt(p []byte, off int64) (int, error) {
@@ -19,12 +19,13 @@ func (z *zeroed) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// TestPaving: zeros touch no record and no space that is not ours, are no more than the small records, and lie under nearly all of a run of those.
-func TestPaving(t *testing.T) {
+// TestPrezeroing checks that zeros never overwrite a record or exceed the preallocated space, total
+// no more than the small records, and cover nearly all of a run of small records.
+func TestPrezeroing(t *testing.T) {
 	const limit = 64 << 20
 	r := testkit.Rand(t)
 	for _, largePercent := range []int{0, 2, 50, 100} {
-		var p paving
+		var p prezeroer
 		var f zeroed
 		var off, small, onZeros int64
 		for {
@@ -39,7 +40,7 @@ func TestPaving(t *testing.T) {
 				small += n
 			}
 			before := f
-			check(t, p.ahead(&f, off, n, limit))
+			check(t, p.beforeWrite(&f, off, n, limit))
 			if off += n; off <= before.to {
 				onZeros += n
 			}

@@ -7,24 +7,24 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The layout of segments; FORMAT.md says it in words.
+// The segment layout. FORMAT.md describes it in full.
 const (
 	formatVersion = 1
 
 	fileMagic   = "wakeSEG\x01"
 	recordMagic = 0x31526b77 // "wkR1", little-endian
 
-	headerLen = 64       // of a record, and of a segment file
+	headerLen = 64       // bytes, for both record headers and file headers
 	align     = 64       // records start at multiples of it
 	blockLen  = 16 << 10 // bytes of data per checksum
 	crcLen    = 4
 	blockStep = blockLen + crcLen
 )
 
-// What a record is.
+// Record kinds.
 const (
 	recordShard = 1
-	recordDead  = 2 // deleted, and its body punched
+	recordDead  = 2 // deleted, with a hole punched in its body
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -36,7 +36,7 @@ type header struct {
 	length  uint32 // bytes of data
 	owner   fs.Owner
 	gen     uint64 // generation of the segment
-	written int64  // ns
+	written int64  // Unix time in ns
 }
 
 func (h *header) encode(b []byte) {
@@ -58,7 +58,7 @@ func (h *header) encode(b []byte) {
 	le.PutUint32(b[60:], crc32.Checksum(b[:60], castagnoli))
 }
 
-// decodeHeader reads a header; false if b does not begin with a whole one.
+// decodeHeader decodes a record header. It returns false unless b starts with a valid one.
 func decodeHeader(b []byte) (h header, ok bool) {
 	le := binary.LittleEndian
 	if len(b) < headerLen || le.Uint32(b) != recordMagic || crc32.Checksum(b[:60], castagnoli) != le.Uint32(b[60:]) {
@@ -75,17 +75,17 @@ func decodeHeader(b []byte) (h header, ok bool) {
 	return h, b[4] == formatVersion && h.length <= fs.MaxStripe && (h.kind == recordShard || h.kind == recordDead)
 }
 
-// blocks is how many blocks n bytes of data have.
+// blocks returns the number of blocks for n bytes of data.
 func blocks(n uint32) int { return (int(n) + blockLen - 1) / blockLen }
 
-// recordLen is the length of a record of n bytes of data, in the segment.
+// recordLen returns the on-disk length of a record with n bytes of data.
 func recordLen(n uint32) int64 {
 	l := headerLen + int64(n) + int64(blocks(n))*crcLen
 	return (l + align - 1) &^ (align - 1)
 }
 
-// seed starts the checksums of a shard's blocks, so that whole blocks of another
-// shard fail in its place. It is part of the format.
+// seed returns the initial CRC state for a shard's blocks, so that an intact block of another shard
+// fails its checksum (a misdirected write). It is part of the format.
 func seed(a fs.ShardAddr) uint32 {
 	x := uint64(a.Stripe)*0x9e3779b97f4a7c15 ^ (uint64(a.PG)<<8|uint64(a.Index))*0xd6e8feb86659fd93
 	x ^= x >> 32
@@ -93,18 +93,19 @@ func seed(a fs.ShardAddr) uint32 {
 	return uint32(x >> 32)
 }
 
-// blockSum is the checksum of block i. The block's number is mixed in, so that blocks
-// of one shard fail in each other's places.
+// blockSum returns the checksum of block i. It includes the block number, to detect blocks that are
+// misplaced within a shard.
 func blockSum(seed uint32, i int, data []byte) uint32 {
 	return crc32.Update(seed^uint32(i), castagnoli, data)
 }
 
 // fileHeader begins a segment file.
 type fileHeader struct {
-	id      uint32
-	gen     uint64 // random; records that carry another are remains of an earlier use
+	id uint32
+	// random; records with another generation are leftovers from an earlier use of the space
+	gen     uint64
 	server  [16]byte
-	created int64 // ns
+	created int64 // Unix time in ns
 }
 
 func (h *fileHeader) encode() []byte {

@@ -15,15 +15,15 @@ type scanner struct {
 	f      disk.File
 	size   int64
 	gen    uint64
-	anyGen bool // the generation is not known: the first record tells it
+	anyGen bool // the generation is unknown: take it from the first record
 
 	buf []byte // the window
-	at  int64  // where it begins
+	at  int64  // file offset of buf
 }
 
-// scan calls visit for the header of each record from off on, in order. Where a
-// header is damaged it looks for the next whole one. It returns where the last record
-// ends and how many bytes lie between records. visit's error ends it.
+// scan calls visit with the header of each record from off on, in order. After a corrupt header it
+// resynchronizes at the next valid one. It returns the end of the last record and the number of
+// bytes skipped between records. It stops if visit returns an error.
 func (s *scanner) scan(off int64, visit func(off int64, h header) error) (end, gaps int64, err error) {
 	end = off
 	for off+headerLen <= s.size {
@@ -57,7 +57,7 @@ func (s *scanner) header(b []byte) (header, bool) {
 	return h, ok && (s.anyGen || h.gen == s.gen)
 }
 
-// peek returns the bytes from off on, at least a header's unless the file ends.
+// peek returns the bytes at off: at least headerLen, unless the file ends first.
 func (s *scanner) peek(off int64) []byte {
 	if off >= s.at && off+headerLen <= s.at+int64(len(s.buf)) {
 		return s.buf[off-s.at:]
@@ -68,7 +68,7 @@ func (s *scanner) peek(off int64) []byte {
 	s.buf = s.buf[:cap(s.buf)]
 	n, err := s.f.ReadAt(s.buf, off)
 	if err != nil && err != io.EOF {
-		// The disk cannot read this: what is there is lost, what follows is not.
+		// Treat an unreadable window as zeros: its records are lost, but later ones are not.
 		n = int(min(int64(len(s.buf)), s.size-off))
 		clear(s.buf[:n])
 	}

@@ -1,22 +1,23 @@
-// Package segment is the on-disk log of shards of one chunk server.
+// Package segment is the log-structured shard store of one chunk server.
 //
-// Shards are appended to segment files and never changed; FORMAT.md has the layout.
-// Store is the whole of it: Put appends and returns when the record is durable,
-// sharing one fdatasync among all that wait; Get reads the blocks that hold what is
-// wanted by one vectored read into the caller's buffer and checks each block's CRC32C.
-// A Pebble database without a log of its own is the index; what it had not flushed is
-// found again in the tails of the segments. Deleted shards leave the index at once;
-// their space comes back when their segment is compacted, or by punching a hole.
+// Shards are appended to segment files and never modified; FORMAT.md has the layout. The main type
+// is Store. Put appends a record and returns when it is durable; concurrent Puts share one
+// fdatasync (group commit). Get reads the covering blocks into the caller's buffer with one
+// vectored read, and verifies each block's CRC32C.
+//
+// The index is a Pebble database without a WAL. After a crash, unflushed entries are recovered from
+// the tails of the segments. A deleted shard leaves the index immediately, and its space is
+// reclaimed by compaction or by punching a hole.
 //
 // Invariants:
-//   - a record is indexed only when it is durable
-//   - the index says, in the same batch as its entries, how far each segment is covered
-//   - a segment is removed only when the index without it is durable
-//   - after an error of a sync nothing is appended to that segment any more
-//   - once the disk was seen to be gone, every call answers KindUnavailable
+//   - A record is indexed only once it is durable.
+//   - The index records how far it covers each segment, in the same batch as the entries.
+//   - A segment is removed only once the index that no longer refers to it is durable.
+//   - After a failed sync, nothing more is appended to that segment.
+//   - Once the disk is found missing, every call returns KindUnavailable.
 //
-// Lock order: Store.life, Store.tending, appendLog.mu, index.applyMu, index.mu, and then those of
-// handles, cache slots and Store.mu, under which no other is taken.
+// Lock order: Store.life, Store.maintMu, appendLog.mu, index.applyMu, index.mu. The locks of
+// handles and cache slots, and Store.mu, are leaves.
 package segment
 
 import (
@@ -35,8 +36,8 @@ import (
 
 var errClosed = fs.Errorf("shard store", fs.KindUnavailable, "", "the store is closed")
 
-// Store keeps shards in segments on a disk. All methods may be called concurrently;
-// those that answer for shards keep to the contract of fs.ShardStore.
+// Store keeps shards in segments on one disk. All methods may be called concurrently. Those that
+// fs.ShardStore also has follow its contract.
 type Store struct {
 	fsys disk.FS // immutable
 	opts Options // immutable
@@ -52,26 +53,28 @@ type Store struct {
 	failure atomic.Pointer[failure]
 	broken  chan struct{} // closed at the first failure
 
-	found     []suspect   // by Open
-	indexFull atomic.Bool // the index's latest flush found no space
+	found     []suspect   // corrupt records found by Open
+	indexFull atomic.Bool // the latest index flush ran out of space
 
-	damaged  atomic.Bool // the index has rot; it is made anew when the store is opened again
-	serving  atomic.Bool // Open is through
-	released bool        // Close has closed the index, so that the directory may be opened again; valid after Close
+	damaged  atomic.Bool // the index is corrupt, and must be rebuilt by reopening the store
+	serving  atomic.Bool // Open has finished
+	released bool        // the index is closed, so the directory can be reopened; valid after Close
 
-	abandoned chan struct{} // closed when the index's work was given up
-	givenUp   sync.Once
-	wakeup    chan struct{}
-	done      sync.WaitGroup // the maintainer
-	checked   atomic.Int64   // when the disk was last seen to be there, ns
-	space     atomic.Pointer[disk.Space]
-	counters  counters
+	abandoned   chan struct{} // closed by abandonIndex
+	abandonOnce sync.Once
+	wakeup      chan struct{}
+	done        sync.WaitGroup // the maintenance goroutine
+	checked     atomic.Int64   // when the disk's presence was last checked, in Unix ns
+	space       atomic.Pointer[disk.Space]
+	counters    counters
 
-	tending sync.Mutex    // held while space is given back
-	debt    time.Duration // of compaction to its rate; guarded by tending
+	maintMu sync.Mutex // held while space is reclaimed
+	// sleep that compaction has accrued under its rate limit; guarded by maintMu
+	debt time.Duration
 
-	mu       sync.Mutex
-	inflight map[fs.ShardAddr]chan struct{} // Puts under way; closed at their end, nil if nobody waits
+	mu sync.Mutex
+	// Puts in flight; the channel is created by the first waiter and closed at the end
+	inflight map[fs.ShardAddr]chan struct{}
 	corrupt  map[fs.ShardAddr]struct{}
 	punches  []punch // bodies of deleted records, to be punched after the next flush
 	stuck    map[uint32]struct{}
@@ -92,8 +95,8 @@ type Counters struct {
 	Deletes        int64
 	Syncs          int64 // fdatasyncs of segments
 	Corrupt        int64 // shards found corrupt
-	Compacted      int64 // bytes given back by compaction
-	Punched        int64 // bytes given back by punching holes
+	Compacted      int64 // bytes reclaimed by compaction
+	Punched        int64 // bytes reclaimed by punching holes
 }
 
 // Stats describe a store.
@@ -102,20 +105,21 @@ type Stats struct {
 	Shards    int64      // live shards
 	LiveBytes int64      // bytes of their records
 	Segments  int        // segment files
-	Space     disk.Space // as last seen; Free without the reserve
+	Space     disk.Space // as of the last check; Free excludes the reserve
 	Corrupt   int        // shards known to be corrupt
 }
 
-// UUID is the server's, made when the disk was formatted.
+// UUID returns the server's UUID, which was generated when the disk was formatted.
 func (s *Store) UUID() string { return formatUUID(s.uuid) }
 
-// Failed is why the store takes no more requests, or nil.
+// Failed returns the reason why the store has stopped serving, or nil.
 func (s *Store) Failed() error { return s.failed() }
 
-// IndexDamaged tells whether the store failed because its index has rot: opened again with NewIndex it is well.
+// IndexDamaged reports whether the store failed because its index is corrupt. Reopening it with
+// NewIndex repairs that.
 func (s *Store) IndexDamaged() bool { return s.damaged.Load() }
 
-// Released tells, after Close, whether nothing of the store uses the directory any more.
+// Released reports, after Close, whether the store has completely stopped using the directory.
 func (s *Store) Released() bool { return s.released }
 
 func (s *Store) failed() error {
@@ -125,7 +129,7 @@ func (s *Store) failed() error {
 	return nil
 }
 
-// fail ends the store's service for good.
+// fail marks the store as permanently failed.
 func (s *Store) fail(err error) {
 	f := &failure{fs.E("shard store", fs.KindUnavailable, "", err)}
 	if s.failure.CompareAndSwap(nil, f) {
@@ -134,10 +138,10 @@ func (s *Store) fail(err error) {
 	}
 }
 
-// enter begins a call; the caller must leave if there is no error.
+// enter begins a call. If it succeeds, the caller must call leave.
 func (s *Store) enter(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return gaveUp(err)
+		return contextError(err)
 	}
 	s.life.RLock()
 	select {
@@ -155,11 +159,12 @@ func (s *Store) enter(ctx context.Context) error {
 
 func (s *Store) leave() { s.life.RUnlock() }
 
-// checkInterval is how long a read may trust that the disk is still there.
+// checkInterval is how long reads may assume that the disk is still present.
 const checkInterval = int64(500 * time.Millisecond)
 
-// present checks now and then that the disk has not vanished under open files.
-func (s *Store) present() error {
+// checkPresent checks, at most once per checkInterval, that the disk has not vanished while its
+// files are open.
+func (s *Store) checkPresent() error {
 	now := time.Now().UnixNano()
 	last := s.checked.Load()
 	if now-last < checkInterval || !s.checked.CompareAndSwap(last, now) {
@@ -172,7 +177,7 @@ func (s *Store) present() error {
 	return nil
 }
 
-// diskError judges an error of the disk: if the disk is gone, the store has failed.
+// diskError classifies an I/O error. It fails the store if the disk is gone or read-only.
 func (s *Store) diskError(err error) error {
 	if f := s.failed(); f != nil {
 		return f
@@ -184,21 +189,21 @@ func (s *Store) diskError(err error) error {
 		s.fail(gone)
 		return s.failed()
 	}
-	if errors.Is(err, fs.KindReadOnly) { // what a file system does after an error
+	if errors.Is(err, fs.KindReadOnly) { // a file system remounts itself read-only after an error
 		s.fail(err)
 		return s.failed()
 	}
 	return err
 }
 
-// indexError judges an error of the index, without which nothing can be served.
+// indexError fails the store, which cannot serve anything without its index.
 func (s *Store) indexError(err error) error {
 	s.fail(errors.Join(errors.New("the index cannot be used"), err))
 	return s.failed()
 }
 
-// spaceFor is KindNoSpace if n more bytes would cut into the reserve, or into a part of
-// it.
+// spaceFor returns KindNoSpace if writing n more bytes would leave less than 1/part of the reserve
+// free.
 func (s *Store) spaceFor(n int64, part uint64) error {
 	sp, err := s.refreshSpace()
 	if err != nil {
@@ -211,8 +216,7 @@ func (s *Store) spaceFor(n int64, part uint64) error {
 	return nil
 }
 
-// refreshSpace asks the disk how full it is, and keeps that for Stats, there without
-// the reserve.
+// refreshSpace returns the disk's space, and caches it for Stats with the reserve subtracted.
 func (s *Store) refreshSpace() (disk.Space, error) {
 	sp, err := s.fsys.Space()
 	if err != nil {
@@ -242,9 +246,8 @@ func (s *Store) random64() (uint64, error) {
 	return binary.LittleEndian.Uint64(b[:]), nil
 }
 
-// gaveUp is the error of a call whose caller no longer waits: KindCanceled or
-// KindTimeout.
-func gaveUp(err error) error { return fs.E("shard store", fs.KindOf(err), "", err) }
+// contextError wraps a context's error as KindCanceled or KindTimeout.
+func contextError(err error) error { return fs.E("shard store", fs.KindOf(err), "", err) }
 
 func notFound(op string, a fs.ShardAddr) error { return fs.E(op, fs.KindNotFound, a.String(), nil) }
 
@@ -266,15 +269,16 @@ func (s *Store) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data
 		return s.indexError(err)
 	}
 	if had {
-		if err := s.same(addr, data); !errors.Is(err, fs.KindCorrupt) {
+		if err := s.checkDuplicate(addr, data); !errors.Is(err, fs.KindCorrupt) {
 			return err
 		}
 	}
 	return s.put(ctx, addr, owner, data, had)
 }
 
-// same is nil if a shard that is there is whole and has these bytes; KindExists if it has others.
-func (s *Store) same(addr fs.ShardAddr, data []byte) error {
+// checkDuplicate returns nil if the stored shard is intact and equals data, and KindExists if it
+// differs.
+func (s *Store) checkDuplicate(addr fs.ShardAddr, data []byte) error {
 	e, err := s.access("put shard", addr, request{whole: true})
 	if err != nil {
 		return err
@@ -285,7 +289,9 @@ func (s *Store) same(addr fs.ShardAddr, data []byte) error {
 			return err
 		}
 	}
-	return fs.Errorf("put shard", fs.KindExists, addr.String(), "a shard with other bytes is there since %v", time.Unix(0, e.written).UTC().Format(time.RFC3339))
+	return fs.Errorf("put shard", fs.KindExists, addr.String(),
+		"the shard already exists with different data, written at %v",
+		time.Unix(0, e.written).UTC().Format(time.RFC3339))
 }
 
 func (s *Store) put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte, replace bool) error {
@@ -316,7 +322,7 @@ func (s *Store) put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data
 	return nil
 }
 
-// begin makes this the only Put of the address.
+// begin waits until no other Put of addr is in flight, and claims the address.
 func (s *Store) begin(ctx context.Context, addr fs.ShardAddr) error {
 	for {
 		s.mu.Lock()
@@ -334,7 +340,7 @@ func (s *Store) begin(ctx context.Context, addr fs.ShardAddr) error {
 		select {
 		case <-other:
 		case <-ctx.Done():
-			return gaveUp(ctx.Err())
+			return contextError(ctx.Err())
 		}
 	}
 }
@@ -348,7 +354,8 @@ func (s *Store) end(addr fs.ShardAddr) {
 	delete(s.inflight, addr)
 }
 
-// saved accounts for a new record and lets the maintainer know when there is enough.
+// saved accounts for a new record, and wakes the maintenance goroutine to schedule or start a
+// flush.
 func (s *Store) saved(addr fs.ShardAddr, n int64) {
 	s.mu.Lock()
 	was := s.unsaved
@@ -367,7 +374,7 @@ func (s *Store) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte)
 		return err
 	}
 	defer s.leave()
-	if err := s.present(); err != nil {
+	if err := s.checkPresent(); err != nil {
 		return err
 	}
 	_, err := s.access("get shard", addr, request{off: off, dst: dst})
@@ -379,13 +386,13 @@ func (s *Store) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte)
 	return nil
 }
 
-// Verify reads a whole shard and checks it and its header.
+// Verify reads a whole shard and checks its header and checksums.
 func (s *Store) Verify(ctx context.Context, addr fs.ShardAddr) (fs.ShardInfo, error) {
 	if err := s.enter(ctx); err != nil {
 		return fs.ShardInfo{}, err
 	}
 	defer s.leave()
-	if err := s.present(); err != nil {
+	if err := s.checkPresent(); err != nil {
 		return fs.ShardInfo{}, err
 	}
 	e, err := s.access("verify shard", addr, request{whole: true})

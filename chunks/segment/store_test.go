@@ -65,7 +65,7 @@ func wantShard(t testing.TB, s *Store, i, n int) {
 		t.Fatalf("shard %d: %v", i, err)
 	}
 	if !bytes.Equal(got, content(at(i), n)) {
-		t.Fatalf("shard %d has other bytes", i)
+		t.Fatalf("shard %d has wrong bytes", i)
 	}
 }
 
@@ -100,22 +100,22 @@ func TestReopen(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestCrash loses power again and again, at random moments of random work, and checks
-// that every acknowledged shard is there and whole.
+// TestCrash repeatedly simulates a power loss at a random point of a random workload, and checks
+// that every acknowledged shard is intact.
 func TestCrash(t *testing.T) {
 	r := testkit.Rand(t)
 	d := disk.NewMem()
 	acked := map[int]int{}   // shard → length
-	deleted := map[int]int{} // may come back
+	deleted := map[int]int{} // a crash may undo these deletions
 	next := 0
 	for round := range 25 {
 		faulty := disk.NewFaulty(d)
 		o := small
 		if round%2 == 1 {
-			o.SegmentSize = 2 << 20 // with room for paving
+			o.SegmentSize = 2 << 20 // large enough for pre-zeroing
 		}
 		if round%3 == 0 {
-			o.FlushBytes = 100 << 10 // flushes and compacts while it works
+			o.FlushBytes = 100 << 10 // flush and compact during the workload
 		}
 		s := openStore(t, faulty, o)
 		for i, n := range acked {
@@ -123,7 +123,7 @@ func TestCrash(t *testing.T) {
 				wantShard(t, s, i, n)
 			}
 		}
-		// From some call on, nothing reaches the disk any more.
+		// From a random call on, nothing reaches the disk.
 		faulty.Add(disk.Fault{Nth: 1 + r.IntN(300), Err: syscall.EIO})
 		for range 60 {
 			if r.IntN(4) == 0 && len(acked) > 0 {
@@ -173,13 +173,13 @@ func TestCrash(t *testing.T) {
 	check(t, s.Close())
 }
 
-// abandon stops a store as a power failure does: nothing more is written.
+// abandon stops a store as a power loss would, without writing anything more.
 func abandon(s *Store) {
 	s.fail(errors.New("power failure"))
 	s.Close()
 }
 
-// TestCrashWithConcurrentWriters checks that what a shared sync acknowledges is there.
+// TestCrashWithConcurrentWriters checks that every shard that a group commit acknowledges survives.
 func TestCrashWithConcurrentWriters(t *testing.T) {
 	r := testkit.Rand(t)
 	for range 5 {
@@ -334,8 +334,8 @@ func TestCorruption(t *testing.T) {
 			if got := s.Corrupt(); len(got) != 0 {
 				t.Fatalf("still corrupt after repair: %v", got)
 			}
-			// What was repaired or cut off is no corruption later, not even to a
-			// rebuild that sees the old records.
+			// Records that were repaired or truncated must not be reported as corrupt later, even
+			// by a rebuild that sees the old records.
 			check(t, s.Close())
 			check(t, disk.RemoveAll(d, indexDir))
 			s = openStore(t, d, o)
@@ -349,7 +349,7 @@ func TestCorruption(t *testing.T) {
 	}
 }
 
-// TestVerifyFindsADamagedHeader: reads do without the record's header, Verify does not.
+// TestVerifyFindsADamagedHeader checks that Verify checks the record header, which reads skip.
 func TestVerifyFindsADamagedHeader(t *testing.T) {
 	d := disk.NewMem()
 	s := openStore(t, d, small)
@@ -365,9 +365,9 @@ func TestVerifyFindsADamagedHeader(t *testing.T) {
 
 func TestBitRotOnRead(t *testing.T) {
 	d := disk.NewFaulty(disk.NewMem())
-	var told []fs.ShardAddr
+	var reported []fs.ShardAddr
 	o := small
-	o.OnCorrupt = func(a fs.ShardAddr) { told = append(told, a) }
+	o.OnCorrupt = func(a fs.ShardAddr) { reported = append(reported, a) }
 	s := openStore(t, d, o)
 	defer s.Close()
 	put(t, s, 0, 50_000)
@@ -378,8 +378,8 @@ func TestBitRotOnRead(t *testing.T) {
 	d.Heal()
 	d.Add(disk.Fault{Op: disk.OpRead, Path: "*.seg", Err: syscall.EIO})
 	wantKind(t, s.Get(ctx, at(0), 40_000, make([]byte, 10)), fs.KindCorrupt)
-	if len(told) != 1 || told[0] != at(0) {
-		t.Fatalf("told %v", told)
+	if len(reported) != 1 || reported[0] != at(0) {
+		t.Fatalf("OnCorrupt was called for %v", reported)
 	}
 }
 
@@ -396,7 +396,7 @@ func TestSyncErrorIsTheWritesError(t *testing.T) {
 	put(t, s, 2, 100)
 	e, _, _ := s.ix.get(at(2))
 	if e.seg == 1 {
-		t.Fatal("a segment whose sync failed was written on")
+		t.Fatal("a segment was appended to after its sync failed")
 	}
 	wantShard(t, s, 0, 100)
 	check(t, s.Close())
@@ -459,7 +459,7 @@ func TestDiskFull(t *testing.T) {
 	if st := s.Stats(); st.Shards != int64(n) || s.Failed() != nil {
 		t.Fatalf("stats %+v", st)
 	}
-	// Deleting gives the space back.
+	// Deleting frees the space.
 	var all []fs.ShardAddr
 	for i := range n - 1 {
 		all = append(all, at(i))
@@ -475,8 +475,8 @@ func TestDiskFull(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestDiskFullInTheMiddleOfAWrite: a file system that cannot preallocate runs out of
-// space in the write itself.
+// TestDiskFullInTheMiddleOfAWrite covers a file system that cannot preallocate, where the write
+// itself runs out of space.
 func TestDiskFullInTheMiddleOfAWrite(t *testing.T) {
 	d := disk.NewFaulty(disk.NewMem())
 	s := openStore(t, d, small)
