@@ -116,7 +116,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 		return err
 	})
 	if out := c.ok("trigger", "list"); !strings.Contains(out, "count") {
-		t.Errorf("functions as another node tells of them:\n%s", out)
+		t.Errorf("functions as another node lists them:\n%s", out)
 	}
 
 	c.kill()

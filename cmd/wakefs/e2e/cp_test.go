@@ -273,7 +273,7 @@ func TestCopyToFullDisk(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", code, output)
 	}
 	if strings.Count(output, "store stripe") > 1 {
-		t.Errorf("it is told again and again:\n%s", output)
+		t.Errorf("the error is repeated:\n%s", output)
 	}
 	if _, err := os.Stat(n.path("film")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a part of the file stays: %v", err)

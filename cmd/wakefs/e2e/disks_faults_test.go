@@ -42,7 +42,7 @@ func TestDiskVanishes(t *testing.T) {
 	}
 	dropCaches(t)
 	check("during0")
-	n.eventually("status tells of the failed disk", func() error {
+	n.eventually("status shows the failed disk", func() error {
 		if out := n.ok("status"); !strings.Contains(out, "FAILED") {
 			return errors.New(out)
 		}
@@ -191,9 +191,9 @@ func TestCorruptShards(t *testing.T) {
 	dropCaches(t)
 	b, err := os.ReadFile(n.path("f"))
 	if err != nil || !bytes.Equal(b, big) {
-		t.Fatalf("rotten bytes were returned, or: %v", err)
+		t.Fatalf("corrupt bytes were returned, or: %v", err)
 	}
-	n.eventually("the rot is repaired", func() error {
+	n.eventually("the corruption is repaired", func() error {
 		out, _, code := n.run("fsck", "--repair")
 		if code != 0 {
 			return errors.New(out)

@@ -51,7 +51,7 @@ func TestDisksComeBack(t *testing.T) {
 		}
 		return errors.Join(err, os.WriteFile(n.path("new"), big, 0o644))
 	})
-	n.eventually("the status has nothing to tell", func() error {
+	n.eventually("the status is healthy", func() error {
 		if st := n.status(); st.Unreadable > 0 || !st.Writable() {
 			return fmt.Errorf("%+v", st)
 		}

@@ -87,7 +87,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	})
 	known := 0
 	for range 5 {
-		n.eventually("the index goes on", func() error {
+		n.eventually("the index advances", func() error {
 			now := 0
 			b, err := os.ReadFile(n.path("index"))
 			if err == nil {

@@ -526,7 +526,7 @@ func TestWhy(t *testing.T) {
 	for _, name := range []string{"1", "2", "3"} {
 		n.write("pile/"+name, "x")
 	}
-	n.eventually("each file's fate is told", func() error {
+	n.eventually("each file's outcome is explained", func() error {
 		for _, want := range [][2]string{
 			{n.path("inbox/a.txt"), `upper  done  #`}, {"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
 			{"/inbox/c.txt", "the function is disabled"}, {"/inbox/old.txt", "wakefs trigger run upper --over '/inbox/old.txt'"},

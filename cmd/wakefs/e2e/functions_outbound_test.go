@@ -152,7 +152,7 @@ func TestOutboundJourney(t *testing.T) {
 		return nil
 	})
 	if err != nil || strings.Contains(output, value) || strings.Contains(output, "hush") {
-		t.Errorf("the secret or the query is told: %v\n%s", err, output)
+		t.Errorf("the secret or the query leaked: %v\n%s", err, output)
 	}
 
 	// The secret survives a restart, but not its removal.

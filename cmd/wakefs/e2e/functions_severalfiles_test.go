@@ -138,7 +138,7 @@ func TestSeveralFiles(t *testing.T) {
 		if err := os.Chown(n.path("triggers/team/stamp/words.go"), 1000, 1000); err != nil {
 			t.Fatal(err)
 		}
-		n.eventually("a file of somebody else is refused", func() error {
+		n.eventually("another user's file is refused", func() error {
 			if r := n.triggers()["team.stamp"]; !strings.Contains(r.Refused, "words.go belongs to user 1000 and /triggers/team/stamp/stamp.go to user 0") {
 				return fmt.Errorf("%+v", r)
 			}

@@ -88,7 +88,7 @@ func TestMountsAgree(t *testing.T) {
 		differ(i, "a folder that was removed is gone", errors.Is(err, os.ErrNotExist), true)
 	}
 	if stale > 0 {
-		t.Errorf("%d stale answers in %d rounds", stale, rounds)
+		t.Errorf("%d stale results in %d rounds", stale, rounds)
 	}
 	m.stop()
 	n.stop()
@@ -371,7 +371,7 @@ func TestMountsAppend(t *testing.T) {
 		for _, l := range lines {
 			if seen[l]++; seen[l] > want[l] {
 				if wrong++; wrong < 5 {
-					t.Errorf("a line that nobody wrote, or not so often: %.80q", l)
+					t.Errorf("an unknown or duplicated line: %.80q", l)
 				}
 			}
 		}

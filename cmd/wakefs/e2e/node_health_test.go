@@ -22,7 +22,7 @@ func (n *testNode) get(path string) (code int, body string) {
 	_, url, _ := strings.Cut(n.log.String(), "metrics")
 	base, _, ok := strings.Cut(strings.TrimSpace(url), "/metrics")
 	if !ok {
-		n.t.Fatalf("the node does not say where its figures are:\n%s", n.log)
+		n.t.Fatalf("the node does not print its metrics address:\n%s", n.log)
 	}
 	client := http.Client{Timeout: timeout}
 	res, err := client.Get(base + path)
@@ -91,7 +91,7 @@ func TestHealth(t *testing.T) {
 		return nil
 	})
 	if code, body := b.get("/metrics"); code != http.StatusOK || !strings.Contains(body, "\nwakefs_ready 0\n") {
-		t.Errorf("the figures of a node that is not ready: %d %s", code, body)
+		t.Errorf("the metrics of a node that is not ready: %d %s", code, body)
 	}
 	if err := a.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestNotify(t *testing.T) {
 	b := make([]byte, 100)
 	for _, want := range []string{"READY=1", "STOPPING=1"} {
 		if k, err := l.Read(b); err != nil || string(b[:k]) != want {
-			t.Errorf("systemd is told %q, %v; want %s", b[:k], err, want)
+			t.Errorf("systemd got %q, %v; want %s", b[:k], err, want)
 		}
 	}
 }

@@ -18,11 +18,11 @@ func TestMetrics(t *testing.T) {
 
 	_, url, ok := strings.Cut(n.log.String(), "metrics")
 	if !ok {
-		t.Fatalf("the node does not say where its figures are:\n%s", n.log.String())
+		t.Fatalf("the node does not print its metrics address:\n%s", n.log.String())
 	}
 	url = strings.Fields(url)[0]
 	served := ""
-	n.eventually("the figures", func() error {
+	n.eventually("the metrics", func() error {
 		res, err := http.Get(url)
 		if err != nil {
 			return err

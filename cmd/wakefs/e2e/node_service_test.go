@@ -72,7 +72,7 @@ func TestMountPointIsSealed(t *testing.T) {
 	n.start()
 	n.expect("log", "x")
 	if !strings.Contains(n.log.String(), "stray") {
-		t.Errorf("nothing tells of the file beneath the mount:\n%s", n.log)
+		t.Errorf("the log does not mention the file beneath the mount:\n%s", n.log)
 	}
 	n.stop()
 }

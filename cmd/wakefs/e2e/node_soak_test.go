@@ -67,18 +67,18 @@ func runSoak(t *testing.T, rounds int) {
 		do   func()
 	}{
 		{"killed", s.killed}, {"killed again at its start", s.killedTwice}, {"stopped", s.stopped}, {"disk away for a while", s.diskAway},
-		{"disk lost and replaced", s.diskLost}, {"rot on a disk", s.corrupt}, {"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
+		{"disk lost and replaced", s.diskLost}, {"corruption on a disk", s.corrupt}, {"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
 	}
 	n.start()
 	count := map[string]int{}
 	for round := range rounds {
-		harm := faultKinds[round%len(faultKinds)]
+		fault := faultKinds[round%len(faultKinds)]
 		if round >= len(faultKinds) {
-			harm = faultKinds[s.rng.IntN(len(faultKinds))]
+			fault = faultKinds[s.rng.IntN(len(faultKinds))]
 		}
-		harm.do()
-		count[harm.name]++
-		s.check(fmt.Sprintf("round %d, %s", round, harm.name))
+		fault.do()
+		count[fault.name]++
+		s.check(fmt.Sprintf("round %d, %s", round, fault.name))
 		if t.Failed() {
 			return
 		}
@@ -263,8 +263,8 @@ func (s *soak) corrupt() {
 		}
 	}
 	dropCaches(s.t)
-	s.check("with rot on a disk")
-	s.eventually("the rot is mended", func() error {
+	s.check("with a corrupt disk")
+	s.eventually("the corruption is repaired", func() error {
 		out, _, code := s.run("fsck", "--repair")
 		if code != 0 {
 			return errors.New(out)

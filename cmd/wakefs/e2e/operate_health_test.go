@@ -52,7 +52,7 @@ func TestMetadataDiskDies(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-n.ended; err == nil {
-		t.Error("what it could not store is not told of")
+		t.Error("the failure to store is not reported")
 	}
 	n.cmd = nil
 }

@@ -57,7 +57,7 @@ func TestMountsAreSeen(t *testing.T) {
 	}
 	is(admin.MountSilent)
 	if out := b.ok("status"); !regexp.MustCompile(regexp.QuoteMeta(m.mnt) + " +SILENT for ").MatchString(out) {
-		t.Errorf("the status does not tell of it:\n%s", out)
+		t.Errorf("the status does not show it:\n%s", out)
 	}
 	if err := m.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)

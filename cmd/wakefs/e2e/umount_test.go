@@ -27,10 +27,10 @@ func TestUmountWaits(t *testing.T) {
 		_ = l.Close()
 	}
 	for _, x := range []*testNode{m, n} {
-		n.eventually("somebody can wait for "+x.mnt, func() error {
+		n.eventually("umount can wait for "+x.mnt, func() error {
 			s, err := mountpoint.ServerOf(x.mnt)
 			if err == nil && s.Conn == nil {
-				err = errors.New("nobody is there")
+				err = errors.New("no process listens")
 			}
 			s.Close()
 			return err

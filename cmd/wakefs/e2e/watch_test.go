@@ -19,7 +19,7 @@ func TestWatch(t *testing.T) {
 	rule := []string{"watch", "--name", "w", "--once", "--on", "arrive,remove,folder", "/in/**", "!/in/**/*.part"}
 	watch := func(flags ...string) []string { return append(slices.Clone(rule), flags...) }
 	if out := n.ok(rule...); out != "" {
-		t.Fatalf("a new watch tells %q", out)
+		t.Fatalf("a new watch printed %q", out)
 	}
 	for _, dir := range []string{"in", "old/sub"} {
 		if err := os.MkdirAll(n.path(dir), 0o755); err != nil {
@@ -58,7 +58,7 @@ func TestWatch(t *testing.T) {
 		got[i] = "arrive:/in/x:1"
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("told %q, want %q", got, want)
+		t.Errorf("delivered %q, want %q", got, want)
 	}
 	if out := n.ok("trigger", "list", "--json"); strings.TrimSpace(out) != "[]" {
 		t.Errorf("a watch is listed as a function: %s", out)
@@ -66,7 +66,7 @@ func TestWatch(t *testing.T) {
 	n.ok("watch", "--name", "w", "--forget")
 	n.write("in/late", "1")
 	if out := n.ok(rule...); out != "" {
-		t.Errorf("a watch that was ended tells %q", out)
+		t.Errorf("a deleted watch printed %q", out)
 	}
 	n.stop()
 }
@@ -94,7 +94,7 @@ func TestWatchCommands(t *testing.T) {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
 	}
 	if out := n.ok(watch()...); out != "" {
-		t.Errorf("told once more: %q", out)
+		t.Errorf("delivered again: %q", out)
 	}
 	n.stop()
 }
@@ -109,7 +109,7 @@ func TestWatchOutlastsNode(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	n.eventually("the watch tells", func() error {
+	n.eventually("the watch prints events", func() error {
 		if !output.hasLine("arrive /a.txt") {
 			n.write("a.txt", "x") // until it has begun
 			return errors.New("nothing yet")
@@ -119,7 +119,7 @@ func TestWatchOutlastsNode(t *testing.T) {
 	n.stop()
 	n.start()
 	n.write("b.txt", "x")
-	n.eventually("b.txt is told", func() error {
+	n.eventually("b.txt is delivered", func() error {
 		if !output.hasLine("arrive /b.txt") {
 			return errors.New("it is not")
 		}
