@@ -39,7 +39,7 @@ var (
 // busyTriggers share the events of a file, so that a long backlog takes few files.
 const busyTriggers = 10
 
-// busyBody takes some 5 ms of processor time, in compiled code.
+// busyBody uses about 5 ms of CPU time, in compiled code.
 const busyBody = `	b := make([]byte, 1<<20)
 	for i := 0; i < 6; i++ {
 		b[i] = sha256.Sum256(b)[0]
@@ -64,7 +64,7 @@ const hostileBody = `	switch e.Ino % 3 {
 		c.Log("flood", strings.Repeat("x", 1000))
 	}`
 
-// foreground reads and writes through the mount while functions rest and while they work, in turns.
+// foreground measures reads and writes through the mount, alternately with idle and busy functions.
 func (b *bench) foreground(ctx context.Context) (err error) {
 	f, err := newForeground(ctx, b.node.mount, b.sizes)
 	if err != nil {
@@ -86,7 +86,7 @@ func (b *bench) foreground(ctx context.Context) (err error) {
 	return nil
 }
 
-// beside measures the foreground in turns with and without the functions of a script.
+// beside measures the foreground load alternately with and without a script's functions.
 func (b *bench) beside(ctx context.Context, f *foreground, script string, files int, read, write metric) (err error) {
 	remove, err := b.node.folders("busy-in")
 	if err != nil {
@@ -120,7 +120,7 @@ func (b *bench) beside(ctx context.Context, f *foreground, script string, files 
 	if err := parallel(ctx, 8, files, func(i int) error { return createSmall(fileName(dir, i), i, false) }); err != nil {
 		return err
 	}
-	if _, _, err := f.measure(ctx, b.sizes.foreground); err != nil { // the first time is of no figure
+	if _, _, err := f.measure(ctx, b.sizes.foreground); err != nil { // warm-up, not measured
 		return err
 	}
 	for range b.config.rounds {
@@ -150,14 +150,14 @@ func (b *bench) beside(ctx context.Context, f *foreground, script string, files 
 			return err
 		}
 		b.put(sample{foreRead, restRead}, sample{foreWrite, restWrite}, sample{read, busyRead / restRead}, sample{write, busyWrite / restWrite})
-		if err := b.rest(ctx); err != nil { // what runs comes to an end
+		if err := b.rest(ctx); err != nil { // lets running calls finish
 			return err
 		}
 	}
 	return nil
 }
 
-// foreground is what a user does meanwhile.
+// foreground is the interactive load.
 type foreground struct {
 	dir   string
 	file  *os.File // opened with O_DIRECT: its reads go to the node
@@ -185,8 +185,8 @@ func newForeground(ctx context.Context, mount string, s *sizes) (*foreground, er
 
 func (f *foreground) close() error { return errors.Join(f.file.Close(), os.RemoveAll(f.dir)) }
 
-// thinking is how long the user waits between two operations: nobody measures the latency of a machine that is busy with
-// nothing else.
+// thinking is the think time between two operations, so that the load does not saturate the
+// machine.
 const thinking = time.Millisecond
 
 // measure reads and writes for a time and returns the p99 of both in milliseconds.
@@ -213,8 +213,8 @@ func (f *foreground) measure(ctx context.Context, d time.Duration) (read, write 
 	return percentile(reads, 0.99), percentile(writes, 0.99), ctx.Err()
 }
 
-// million has as many invocations wait and looks at what they cost. What differs from the same work without functions is
-// theirs.
+// million queues a million invocations and measures their cost: the difference from the same work
+// without functions.
 func (b *bench) million(ctx context.Context) (err error) {
 	n := b.node
 	remove, err := n.folders("million-a", "million-b", "million-in")
@@ -277,11 +277,11 @@ func (b *bench) million(ctx context.Context) (err error) {
 		listed = append(listed, took*1000)
 	}
 	b.put(sample{millionList, percentile(listed, 1)})
-	lone, err := triggerLatency(ctx, n.mount, b.sizes.latencyEvents)
+	latencies, err := triggerLatency(ctx, n.mount, b.sizes.latencyEvents)
 	if err != nil {
 		return err
 	}
-	b.put(sample{millionLatency, percentile(lone, 0.5)})
+	b.put(sample{millionLatency, percentile(latencies, 0.5)})
 	for i, name := range names {
 		var took float64
 		removed := make(chan error, 1)
@@ -299,7 +299,8 @@ func (b *bench) million(ctx context.Context) (err error) {
 	return nil
 }
 
-// writeUntil writes small files until something is done, and returns how many seconds the slowest took.
+// writeUntil writes small files until something is done, and returns how many seconds the slowest
+// took.
 func writeUntil(done <-chan error, prefix string) (slowest float64, err error) {
 	for i := 0; ; i++ {
 		took, werr := timed(func() error { return createSmall(fmt.Sprint(prefix, "-", i), i, false) })
@@ -315,7 +316,7 @@ func writeUntil(done <-chan error, prefix string) (slowest float64, err error) {
 	}
 }
 
-// footprint is what the node keeps on disk beside the chunks, and in memory, after a rest.
+// footprint returns the node's disk use without chunks, and its resident memory, once it is idle.
 func (b *bench) footprint(ctx context.Context) (disk, resident int64, err error) {
 	if err := b.rest(ctx); err != nil {
 		return 0, 0, err
@@ -327,7 +328,7 @@ func (b *bench) footprint(ctx context.Context) (disk, resident int64, err error)
 	err = filepath.WalkDir(b.node.data, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil // it went meanwhile
+			return nil // deleted in the meantime
 		case err != nil:
 			return err
 		case d.IsDir() && d.Name() == "disks":

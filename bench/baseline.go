@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handlerSource is the baseline's handler: it says what time it is and ends. It is a program of its own because this one,
-// with a database linked in, takes a millisecond longer to reach main, which would flatter wakefs.
+// handlerSource is the baseline's handler, which prints the time and exits. It is a separate
+// program because this one, with a database linked in, takes a millisecond longer to reach main,
+// which would flatter wakefs.
 const handlerSource = `package main
 
 import (
@@ -42,8 +43,9 @@ func buildHandler(ctx context.Context, dir string) (string, error) {
 	return binary, nil
 }
 
-// inotifyLatency is what one would do without wakefs: watch a directory with inotify, and run a static binary, handler, for
-// each file that is closed. It returns, in milliseconds, from just before each close to the first line of its main.
+// inotifyLatency measures the usual alternative to wakefs: inotify on a directory, and a static
+// binary that runs for each closed file. It returns the milliseconds from just before each close to
+// the first line of the handler's main.
 func inotifyLatency(ctx context.Context, handler, dir string, n int) (all []float64, err error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC)
 	if err != nil {
@@ -53,15 +55,15 @@ func inotifyLatency(ctx context.Context, handler, dir string, n int) (all []floa
 	if _, err := unix.InotifyAddWatch(fd, dir, unix.IN_CLOSE_WRITE); err != nil {
 		return nil, err
 	}
-	type answer struct {
+	type result struct {
 		at  time.Time
 		err error
 	}
-	answers := make(chan answer, 1)
+	results := make(chan result, 1)
 	go func() {
 		for range n {
 			at, err := handleNextClose(handler, fd)
-			answers <- answer{at, err}
+			results <- result{at, err}
 		}
 	}()
 	for range n {
@@ -70,14 +72,14 @@ func inotifyLatency(ctx context.Context, handler, dir string, n int) (all []floa
 			return nil, err
 		}
 		select {
-		case a := <-answers:
+		case a := <-results:
 			if a.err != nil {
 				return nil, a.err
 			}
 			all = append(all, a.at.Sub(closing).Seconds()*1000)
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(eventPatience):
+		case <-time.After(eventTimeout):
 			return nil, errors.New("inotify did not report a closed file")
 		}
 	}

@@ -20,7 +20,8 @@ import (
 var tinySizes = sizes{stream: 4 << 20, randomFile: 2 << 20, randomOps: 40, smallFiles: 30, syncedFiles: 12, treeEntries: 60,
 	walInserts: 20, deleteInserts: 10, latencyEvents: 5, invocations: 40, settle: time.Millisecond}
 
-// Every workload gives figures on a plain directory, and compare files them by side and leaves nothing behind.
+// Every workload yields samples on a plain directory, and compare records them by side and cleans
+// up.
 func TestWorkloads(t *testing.T) {
 	for i := range workloads {
 		w := &workloads[i]
@@ -31,11 +32,11 @@ func TestWorkloads(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(r.results) == 0 {
-				t.Fatal("no figures")
+				t.Fatal("no samples")
 			}
 			for _, res := range r.results {
 				if len(res.wakefs) != 2 || len(res.local) != 2 {
-					t.Errorf("%s has %d and %d figures; must have 2 of each side", res.metric.name, len(res.wakefs), len(res.local))
+					t.Errorf("%s has %d and %d samples; must have 2 of each side", res.metric.name, len(res.wakefs), len(res.local))
 				}
 				if slices.Min(append(res.wakefs, res.local...)) <= 0 {
 					t.Errorf("%s: %v, %v", res.metric.name, res.wakefs, res.local)
@@ -147,7 +148,7 @@ func TestInotifyBaseline(t *testing.T) {
 	samples, err := latencyRound(t.Context(), false, "", t.TempDir(), 5)
 	must(t, err)
 	if len(samples) != 2 || samples[0].value <= 0 || samples[1].value < samples[0].value {
-		t.Fatalf("figures are %v", samples)
+		t.Fatalf("samples are %v", samples)
 	}
 }
 
@@ -262,7 +263,8 @@ func TestTriggerFinished(t *testing.T) {
 	}{
 		{admin.Function{Done: 15, Failed: 2, Dead: 1}, true},
 		{admin.Function{Done: 14, Failed: 2, Dead: 1, Backlog: 1}, false},
-		{admin.Function{Done: 14, Failed: 9, Dead: 1, Backlog: 1}, false}, // retries are not invocations
+		// retries are not invocations
+		{admin.Function{Done: 14, Failed: 9, Dead: 1, Backlog: 1}, false},
 		{admin.Function{Done: 14, Failed: 5, Dead: 2}, true},
 		{admin.Function{Done: 12, Failed: 2, Dead: 1}, false}, // not yet enqueued
 	} {

@@ -13,10 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// floorName is the step that compares small files, untar and SQLite with what FUSE itself leaves room for.
+// floorName is the step that compares small files, untar and SQLite with the limit that FUSE itself
+// sets.
 const floorName = "floor"
 
-// floorCommand is what this program starts itself with, so that the server has a process of its own, as a node has.
+// floorCommand runs the floor server in its own process, like a node.
 func floorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "floor DIR LOG KIND", Hidden: true, Args: cobra.ExactArgs(3),
@@ -72,8 +73,8 @@ func floorMetric(threads int, durable bool) metric {
 	return m
 }
 
-// floor compares wakefs with a FUSE server that keeps nothing. Beside one that never syncs there is a
-// node where close does not wait for disks either.
+// floor compares wakefs with a minimal FUSE server. The variant that never syncs is compared with a
+// node run with --durability fsync.
 func (b *bench) floor(ctx context.Context) (err error) {
 	relaxed, err := newNode(b.config, filepath.Join(b.dir, "relaxed"))
 	if err != nil {
@@ -108,14 +109,14 @@ func (b *bench) floor(ctx context.Context) (err error) {
 	return nil
 }
 
-// duel is work that a node and the server do in turn.
+// duel is work that a node and the floor server do alternately.
 type duel struct {
 	node *node
 	kind floorKind
 	run  work
 }
 
-// turn has one of the two do it.
+// turn runs the work on one of the two.
 func (b *bench) turn(ctx context.Context, d duel, onWakefs bool) (samples []sample, err error) {
 	var dir string
 	if onWakefs {
@@ -142,7 +143,7 @@ func (b *bench) turn(ctx context.Context, d duel, onWakefs bool) (samples []samp
 	return samples, err
 }
 
-// floorFiles is to make small files.
+// floorFiles returns work that creates small files.
 func floorFiles(threads int, durable bool) work {
 	return func(ctx context.Context, dir string, s *sizes) ([]sample, error) {
 		took, err := timed(func() error {

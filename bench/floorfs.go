@@ -16,8 +16,9 @@ import (
 	"github.com/wakefs/wakefs/mount/device"
 )
 
-// floorFS is a FUSE server that does as little as a server of durable files can: it knows which names there are, answers each request at once,
-// grants every lock, and has what is closed or synced in one log, together with what comes at the same time. Only a file that was made for reading too can be read.
+// floorFS is the least that a FUSE server of durable files can do. It tracks names, replies at
+// once, grants every lock, and appends closed or synced files to one log with group commit. Only
+// files that were opened for reading can be read.
 type floorFS struct {
 	gofuse.RawFileSystem
 	log *groupLog
@@ -37,7 +38,7 @@ type floorFile struct {
 	attr     gofuse.Attr
 	unlogged []byte
 	readable bool
-	content  []byte // if it is
+	content  []byte // kept only if it is readable
 }
 
 func (f *floorFile) entry(out *gofuse.EntryOut) gofuse.Status {
@@ -156,12 +157,13 @@ func (s *floorFS) GetLk(_ <-chan struct{}, _ *gofuse.LkIn, out *gofuse.LkOut) go
 	return gofuse.OK
 }
 
-// groupLog is a file that many append to. Whoever finds nobody writing writes for all who wait.
+// groupLog is a log with group commit: a caller that finds no write in progress writes for all
+// waiters.
 type groupLog struct {
 	f    *os.File
 	sync bool
-	ring int64 // bytes after which it begins anew; 0: never
-	end  int64 // for who writes
+	ring int64 // size at which it wraps around; 0 for never
+	end  int64 // owned by the current writer
 
 	mu      sync.Mutex
 	cond    *sync.Cond
@@ -205,8 +207,8 @@ func (l *groupLog) write(p []byte) error {
 	return unix.Fdatasync(int(l.f.Fd()))
 }
 
-// pave makes a ring of the log, whose syncs have nothing to write but the data.
-func (l *groupLog) pave() error {
+// prezero turns the log into a zeroed ring, so that its syncs write only data.
+func (l *groupLog) prezero() error {
 	l.ring = 16 << 20
 	if err := disk.WriteZeros(l.f, 0, l.ring); err != nil {
 		return err
@@ -220,7 +222,8 @@ type floorKind string
 const (
 	floorUnsynced floorKind = "unsynced"
 	floorDurable  floorKind = "durable"
-	// floorTuned is durable, and takes requests and writes its log as a node does: a node whose own work took no time would be as fast.
+	// floorTuned is durable, and reads requests and writes its log as a node does. It is as fast as
+	// a node whose own work took no time.
 	floorTuned floorKind = "tuned"
 )
 
@@ -241,13 +244,14 @@ func serveFloor(ctx context.Context, dir, log string, kind floorKind) error {
 	var server interface{ Serve() }
 	if kind != floorTuned {
 		server, err = gofuse.NewServer(s, dir, o)
-	} else if err = s.log.pave(); err == nil {
+	} else if err = s.log.prezero(); err == nil {
 		server, err = device.Open(s, dir, o, slog.Default())
 	}
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = device.Unmount(dir, true) })() // it fails if somebody else has
+	// fails if already unmounted
+	defer context.AfterFunc(ctx, func() { _ = device.Unmount(dir, true) })()
 	server.Serve()
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// memory returns the bytes that a process and its children keep in memory: its resident set, and what is private to each
-// descendant, since what they share with it is counted already.
+// memory returns the memory of a process and its descendants: its resident set, plus their private
+// memory, since what they share with it is already counted.
 func memory(pid int) (int64, error) {
 	total, err := procField(fmt.Sprintf("/proc/%d/status", pid), "VmRSS:")
 	if err != nil {

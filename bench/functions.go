@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// The steps of this file and of backlog.go steer functions through the node's administration, whose calls cost the node less than a
-// process for each command would.
+// The steps here and in backlog.go control functions through the admin socket, which disturbs the
+// node less than a process for each command.
 
 const (
 	drainName  = "drain"
@@ -43,11 +43,11 @@ const copyBody = `	b, err := c.ReadFile(e.Path)
 	}
 	return c.WriteFile("/drain-out/"+e.Name, b)`
 
-// ask calls the node's administration.
-func ask[A any](ctx context.Context, n *node, name string, question any) (A, error) {
+// ask sends a request to the node's admin socket.
+func ask[A any](ctx context.Context, n *node, name string, request any) (A, error) {
 	socket := admin.Dial(admin.Socket(n.data))
-	defer socket.Close() //nolint:errcheck // it was read only
-	return admin.Call[A](ctx, socket, name, question)
+	defer socket.Close() // it was read only
+	return admin.Call[A](ctx, socket, name, request)
 }
 
 // list returns the functions by name.
@@ -60,9 +60,9 @@ func (n *node) list(ctx context.Context) (map[string]admin.Function, error) {
 	return byName, err
 }
 
-// until asks for a trigger every so often until it is as wanted.
-func (n *node) until(ctx context.Context, name string, every, patience time.Duration, wanted func(admin.Function) bool) (admin.Function, error) {
-	for deadline := time.Now().Add(patience); ; time.Sleep(every) {
+// until polls a trigger until it is in the wanted state.
+func (n *node) until(ctx context.Context, name string, every, timeout time.Duration, wanted func(admin.Function) bool) (admin.Function, error) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(every) {
 		all, err := n.list(ctx)
 		t := all[name]
 		switch {
@@ -73,7 +73,7 @@ func (n *node) until(ctx context.Context, name string, every, patience time.Dura
 		case wanted(t):
 			return t, nil
 		case time.Now().After(deadline):
-			return t, fmt.Errorf("trigger %s is not as wanted after %v: %+v", name, patience, t)
+			return t, fmt.Errorf("trigger %s is not as wanted after %v: %+v", name, timeout, t)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (n *node) deploy(ctx context.Context, name, script string) (before string, 
 	if err := save(n.mount, name, script); err != nil {
 		return "", err
 	}
-	_, err = n.until(ctx, name, time.Millisecond, deployPatience, func(t admin.Function) bool { return t.Version != "" && t.Version != before })
+	_, err = n.until(ctx, name, time.Millisecond, deployTimeout, func(t admin.Function) bool { return t.Version != "" && t.Version != before })
 	return before, err
 }
 
@@ -117,7 +117,7 @@ func (n *node) folders(names ...string) (remove func() error, err error) {
 	return remove, err
 }
 
-// drain lets events gather and then has them worked off.
+// drain builds a backlog and measures how fast it is processed.
 func (b *bench) drain(ctx context.Context) error {
 	for range b.config.rounds {
 		for _, kind := range []struct {
@@ -158,8 +158,8 @@ func (n *node) drainOnce(ctx context.Context, script string, files int) (took fl
 		if err := n.pause(ctx, "drain", false); err != nil {
 			return err
 		}
-		patience := deployPatience + time.Duration(files)*10*time.Millisecond
-		after, err = n.until(ctx, "drain", 10*time.Millisecond, patience, func(t admin.Function) bool { return t.Backlog == 0 })
+		timeout := deployTimeout + time.Duration(files)*10*time.Millisecond
+		after, err = n.until(ctx, "drain", 10*time.Millisecond, timeout, func(t admin.Function) bool { return t.Backlog == 0 })
 		return err
 	})
 	if err == nil && (after.Done != uint64(files) || after.Failed > 0) {
@@ -170,7 +170,7 @@ func (n *node) drainOnce(ctx context.Context, script string, files int) (took fl
 
 // deploys saves versions of a script and rolls back.
 func (b *bench) deploys(ctx context.Context) error {
-	defer b.node.remove(ctx, "versions") //nolint:errcheck // what failed before is more telling
+	defer b.node.remove(ctx, "versions") // what failed before is more telling
 	var saved, back []float64
 	for i := range b.sizes.deploys * b.config.rounds {
 		script := handlerScript("none", fmt.Sprintf("\tc.Log(%d)\n\treturn nil", i), "")
@@ -199,7 +199,7 @@ func (b *bench) deploys(ctx context.Context) error {
 	return nil
 }
 
-// workers looks at the processes that run functions.
+// workers measures the memory of the worker processes.
 func (b *bench) workers(ctx context.Context) error {
 	remove, err := b.node.folders("drain-in", "drain-out")
 	if err != nil {
@@ -213,7 +213,7 @@ func (b *bench) workers(ctx context.Context) error {
 	if err := parallel(ctx, 8, 100, func(i int) error { return createSmall(fileName(dir, i), i, false) }); err != nil {
 		return err
 	}
-	if _, err := b.node.until(ctx, "worker", listPoll, deployPatience, func(t admin.Function) bool { return t.Done == 100 }); err != nil {
+	if _, err := b.node.until(ctx, "worker", listPoll, deployTimeout, func(t admin.Function) bool { return t.Done == 100 }); err != nil {
 		return err
 	}
 	if err := b.rest(ctx); err != nil {

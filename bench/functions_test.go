@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestFunctionSteps runs the steps that steer functions against a real node, which WAKEFS_BIN names.
+// TestFunctionSteps runs the function steps against the real node in WAKEFS_BIN.
 func TestFunctionSteps(t *testing.T) {
 	binary := os.Getenv("WAKEFS_BIN")
 	if binary == "" || os.Getuid() != 0 {
@@ -25,13 +25,13 @@ func TestFunctionSteps(t *testing.T) {
 		Results []jsonResult `json:"results"`
 	}
 	must(t, json.Unmarshal(out.Bytes(), &back))
-	figures := map[string][]float64{}
+	samples := map[string][]float64{}
 	for _, r := range back.Results {
-		figures[r.Name] = r.Wakefs
+		samples[r.Name] = r.Wakefs
 	}
 	for _, m := range []metric{drainTrivial, drainCopy, deployP50, deployP99, rollbackP99, workerMemory, foreRead, foreWrite, busyRead, busyWrite,
 		hostileRead, hostileWrite, millionDisk, millionMemory, millionList, millionLatency, millionDrop, millionStall, workersIdle} {
-		if len(figures[m.name]) == 0 {
+		if len(samples[m.name]) == 0 {
 			t.Errorf("%s has no figure", m.name)
 		}
 	}

@@ -9,17 +9,17 @@ import (
 	"path/filepath"
 )
 
-// growthName is the step that makes many files and looks at what one of them costs then.
+// growthName is the step that measures the cost of one file among many.
 const growthName = "growth"
 
-// The files are copies of a tree, as a person has them: not all in one directory.
+// The files are copies of a tree, rather than one huge directory.
 const (
 	growthDirs  = 10 // in each copy
 	growthFiles = 1000
 	growthTree  = growthDirs * growthFiles
 )
 
-// growth compares a few thousand files with many, with caches that have nothing of them.
+// growth compares a few thousand files with many, with cold caches.
 func (b *bench) growth(ctx context.Context) error {
 	tree := filepath.Join(b.local, "grown")
 	for i := range growthTree {
@@ -58,7 +58,7 @@ func (b *bench) growth(ctx context.Context) error {
 	return nil
 }
 
-// lookAmong looks at files of a number of copies, in no order.
+// lookAmong stats, reads and lists random files among a number of copies.
 func (b *bench) lookAmong(ctx context.Context, copies int) error {
 	coldCaches()
 	dir := func() string {

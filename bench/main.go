@@ -1,13 +1,14 @@
-// Command bench compares wakefs with the local disk under it. It starts a node, runs the same workloads on its mount and in
-// a plain directory of the same disk, turn by turn, and prints medians, ratios and the goals that the project has set itself.
+// Command bench compares wakefs with the local disk under it. It starts a node, runs the same
+// workloads alternately on its mount and in a plain directory on the same disk, and prints medians,
+// ratios and the project's goals.
 //
-//	make bench                        # everything, a quarter of an hour
-//	go run ./bench --quick            # everything small, under a minute
-//	go run ./bench --only 'sqlite'    # some of it
-//	go run ./bench --beside /mnt/other  # compares with what is mounted there instead
+//	make bench                          # everything, in 15 minutes
+//	go run ./bench --quick              # everything small, in under a minute
+//	go run ./bench --only 'sqlite'      # some steps
+//	go run ./bench --beside /mnt/other  # compare with another mount instead
 //
-// A workload is a function of a directory (see workload), so it knows nothing of wakefs and its tests need no node; what
-// needs a node, such as trigger latency, is in trigger.go and footprint.go. Nothing imports this package.
+// A workload is a function of a directory, so it knows nothing of wakefs and its tests need no
+// node. Steps that need a node, such as trigger latency, are methods of bench.
 package main
 
 import (
@@ -23,14 +24,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// config is what a person can choose.
+// config holds the flags.
 type config struct {
 	wakefs string // path of the binary under test
-	dir    string // where the data, the mount and the local directory go; empty makes a temporary one
-	beside string // the directory to compare with; empty is one on the disk that wakefs uses
+	dir    string // for data, mount and the local side; temporary if empty
+	beside string // the other side; a directory on the same disk if empty
 	disks  int    // disk folders of the node
 	rounds int    // measurements per workload and side
-	files  int    // small files to look at one among
+	files  int    // number of files in the growth step
 	quick  bool
 	json   bool
 	only   string // regular expression over workload names
@@ -94,11 +95,11 @@ func command() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.wakefs, "wakefs", "bin/wakefs", "the `PATH` of the binary to measure")
 	f.StringVar(&c.dir, "dir", "", "the `DIR` for data, mount and comparison, on the disk to compare with (default a temporary one)")
-	f.StringVar(&c.beside, "beside", "", "compare with this `DIR`, such as another file system's mount, instead of the disk that wakefs stands on")
+	f.StringVar(&c.beside, "beside", "", "compare with this `DIR`, such as another file system's mount, instead of the disk under wakefs")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0, "how many small files the step growth makes (default a million)")
-	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for figures")
+	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")
 	f.BoolVar(&c.list, "list", false, "print the names of the workloads and exit")

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// unit is what a figure counts, and with it whether more is better.
+// unit is what a metric counts, which also decides whether more is better.
 type unit int
 
 const (
@@ -21,10 +21,10 @@ func (u unit) String() string {
 	return [...]string{"/s", "MiB/s", "s", "ms", "MB", ""}[u]
 }
 
-// lessIsBetter tells how to turn two figures into a ratio.
+// lessIsBetter reports whether smaller values are better.
 func (u unit) lessIsBetter() bool { return u == seconds || u == milliseconds || u == megabytes }
 
-// goal is what the project promises of a metric, checked against its median. The zero goal promises nothing.
+// goal is the project's target for a metric's median. The zero value sets none.
 type goal struct {
 	kind  goalKind
 	value float64
@@ -34,8 +34,8 @@ type goalKind int
 
 const (
 	noGoal  goalKind = iota
-	atLeast          // the figure itself
-	atMost           // the figure itself
+	atLeast          // of the value itself
+	atMost           // of the value itself
 	ratioAtLeast
 )
 
@@ -58,13 +58,13 @@ type metric struct {
 	goal goal
 }
 
-// sample is one figure of one run.
+// sample is one measurement.
 type sample struct {
 	metric metric
 	value  float64
 }
 
-// result is a metric's figures on both sides. A side without figures was not measured.
+// result holds a metric's samples for both sides. A side without samples was not measured.
 type result struct {
 	metric        metric
 	wakefs, local []float64
@@ -83,7 +83,8 @@ func median(values []float64) float64 {
 	return (s[mid-1] + s[mid]) / 2
 }
 
-// percentile returns the smallest value that at least the fraction p of the values do not exceed (nearest rank).
+// percentile returns the smallest value that at least the fraction p of the values do not exceed
+// (nearest rank).
 func percentile(values []float64, p float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -96,7 +97,7 @@ func percentile(values []float64, p float64) float64 {
 	return s[min(max(rank-1, 0), len(s)-1)]
 }
 
-// ratio says how wakefs does beside the local disk: 2 is twice as good, whichever way good lies.
+// ratio compares wakefs with the local disk: 2 is twice as good, whether more or less is better.
 func (r *result) ratio() (float64, bool) {
 	w, l := median(r.wakefs), median(r.local)
 	if w <= 0 || l <= 0 {
@@ -108,7 +109,7 @@ func (r *result) ratio() (float64, bool) {
 	return w / l, true
 }
 
-// met says whether the goal is reached; ok is false if there is no goal or no figure.
+// met reports whether the goal is reached. ok is false without a goal or a sample.
 func (r *result) met() (met, ok bool) {
 	if len(r.wakefs) == 0 {
 		return false, false
@@ -125,7 +126,7 @@ func (r *result) met() (met, ok bool) {
 	return false, false
 }
 
-// number prints a figure with about three significant digits and thousands apart.
+// number formats a value with about three significant digits and thousands separators.
 func number(v float64) string {
 	switch {
 	case v >= 999.5:

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	startPatience = 5 * time.Minute // until the node says ready; the goal is seconds
-	stopPatience  = time.Minute     // until it has unmounted and exited
+	startTimeout = 5 * time.Minute // until the node says ready; the goal is seconds
+	stopTimeout  = time.Minute     // until it has unmounted and exited
 )
 
 // node is the wakefs process under test.
@@ -42,7 +42,7 @@ func newNode(c *config, dir string) (*node, error) {
 	return n, os.MkdirAll(n.mount, 0o755)
 }
 
-// start runs the node and returns how many seconds it took until the mount answered.
+// start runs the node and returns the seconds until its mount was ready.
 func (n *node) start(ctx context.Context) (float64, error) {
 	logFile, err := os.OpenFile(n.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
@@ -52,7 +52,7 @@ func (n *node) start(ctx context.Context) (float64, error) {
 	cmd := exec.Command(n.binary, "up", "--data", n.data, "--mount", n.mount, "--disks", strconv.Itoa(n.disks))
 	cmd.Args = append(cmd.Args, n.more...)
 	cmd.Stderr = logFile
-	// A pipe of our own: StdoutPipe's reader would be closed by Wait under our hands.
+	// Use our own pipe, because Wait would close StdoutPipe's reader while we read it.
 	out, in, err := os.Pipe()
 	if err != nil {
 		return 0, err
@@ -79,15 +79,16 @@ func (n *node) start(ctx context.Context) (float64, error) {
 		err = n.died("before it was ready")
 		n.cmd = nil
 		return 0, err
-	case <-time.After(startPatience):
-		err = fmt.Errorf("the node was not ready after %v:\n%s", startPatience, tail(n.log, 15))
+	case <-time.After(startTimeout):
+		err = fmt.Errorf("the node was not ready after %v:\n%s", startTimeout, tail(n.log, 15))
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
 	return 0, errors.Join(err, n.stop())
 }
 
-// watchForReady closes ready when the node says so, and goes on reading so that the node never blocks on its output.
+// watchForReady closes ready when the node says so, and goes on reading so that the node never
+// blocks on its output.
 func watchForReady(out *os.File, ready chan struct{}) {
 	defer out.Close()
 	said := false
@@ -116,7 +117,7 @@ func (n *node) died(when string) error {
 	return fmt.Errorf("the node ended %s (%v); it said:\n%s", when, n.cmd.ProcessState, tail(n.log, 15))
 }
 
-// stop ends the node as a user would, and by force if it does not listen; then it also takes the mount away.
+// stop interrupts the node. If it does not exit, stop kills it and removes its mount.
 func (n *node) stop() error {
 	if n.cmd == nil {
 		return nil
@@ -129,13 +130,13 @@ func (n *node) stop() error {
 		}
 		n.cmd = nil
 		return nil
-	case <-time.After(stopPatience):
+	case <-time.After(stopTimeout):
 	}
 	n.cmd.Process.Kill()
 	<-n.exited
 	n.cmd = nil
 	unix.Unmount(n.mount, unix.MNT_DETACH)
-	return fmt.Errorf("the node had to be killed: it did not end within %v of SIGTERM", stopPatience)
+	return fmt.Errorf("the node had to be killed: it did not end within %v of SIGTERM", stopTimeout)
 }
 
 // restart stops the node and returns how long it took to be ready again.
@@ -149,8 +150,8 @@ func (n *node) restart(ctx context.Context) (float64, error) {
 // pid returns the process ID of the running node.
 func (n *node) pid() int { return n.cmd.Process.Pid }
 
-// release ends the node if it still runs and makes sure that nothing is left mounted, whatever happened before. It says
-// whether that worked, apart from how the node ended.
+// release stops the node if it still runs, and makes sure that nothing stays mounted. It reports
+// that separately from how the node exited.
 func (n *node) release() (released bool, err error) {
 	err = n.stop()
 	if isMountPoint(n.mount) {

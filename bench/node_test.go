@@ -23,8 +23,9 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// fakeEnv makes the test binary behave like wakefs as far as the bench can see: it says ready, answers dropped files like
-// the two scripts would, counts, answers for its triggers, and ends on SIGTERM. Its value is how it behaves.
+// fakeEnv makes the test binary imitate wakefs for the bench: it prints ready, handles dropped
+// files like the two scripts, lists its triggers, and exits on SIGTERM. The value selects a
+// behavior.
 const fakeEnv = "WAKEFS_BENCH_FAKE_NODE"
 
 func TestMain(m *testing.M) {
@@ -80,8 +81,8 @@ func fakeUp(mode, data, mount string) {
 	}
 }
 
-// fakeDispatch runs the "handlers" of the files that are new, and returns how many trivial ones ran so far. A file is complete when it has its
-// page of content.
+// fakeDispatch runs the "handlers" of the files that are new, and returns how many trivial ones ran
+// so far. A file is complete when it has its page of content.
 func fakeDispatch(data, mount string, seen map[string]bool) (done uint64) {
 	os.MkdirAll(filepath.Join(mount, "latency"), 0o755)
 	for _, dir := range []string{"latency-in", "trivial-in"} {
@@ -123,7 +124,8 @@ func fakeConfig(t *testing.T, mode string) *config {
 func TestWholeRun(t *testing.T) {
 	c := fakeConfig(t, "works")
 	c.json, c.rounds = true, 2
-	c.match = regexp.MustCompile("sequential|untar|sqlite-wal|trigger|invocations") // TestWorkloads has the others
+	// TestWorkloads has the others
+	c.match = regexp.MustCompile("sequential|untar|sqlite-wal|trigger|invocations")
 	var out bytes.Buffer
 	must(t, run(t.Context(), c, &out, &progress{out: t.Output(), start: time.Now()}))
 	var back struct {

@@ -23,7 +23,7 @@ type report struct {
 	failed  []string // workloads that did not finish, with the reason
 }
 
-// machine is what one must know to judge the figures.
+// machine describes the hardware and kernel of a run.
 type machine struct {
 	CPUs       int    `json:"cpus"`
 	Kernel     string `json:"kernel"`
@@ -71,7 +71,7 @@ func (r *report) add(onWakefs bool, samples []sample) {
 	}
 }
 
-// ordered returns the results as they are printed: speed in the order of the run, then memory, which was looked at in between.
+// ordered returns the results in printing order: speeds as they ran, then memory.
 func (r *report) ordered() []*result {
 	isMemory := func(res *result) int {
 		if res.metric.unit == megabytes {
@@ -144,7 +144,7 @@ func (r *result) verdict() string {
 	}
 }
 
-// jsonResult is one metric for programs. Absent figures were not measured.
+// jsonResult is one metric in JSON. Absent values were not measured.
 type jsonResult struct {
 	Name   string    `json:"name"`
 	Unit   string    `json:"unit"`
@@ -178,7 +178,7 @@ func (r *report) json(w io.Writer) error {
 	return enc.Encode(out)
 }
 
-// progress tells on stderr what is being done, since a full run takes a while.
+// progress reports on stderr what is running, since a full run takes a while.
 type progress struct {
 	out   io.Writer
 	start time.Time

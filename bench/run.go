@@ -87,7 +87,8 @@ func prepare(c *config, p *progress) (*bench, func() error, error) {
 	return b, cleanUp, err
 }
 
-// measure goes through everything that was chosen. It ends early only if the node is gone or the user interrupts.
+// measure goes through everything that was chosen. It ends early only if the node is gone or the
+// user interrupts.
 func (b *bench) measure(ctx context.Context) error {
 	took, err := b.node.start(ctx)
 	if err != nil {
@@ -134,7 +135,7 @@ func (b *bench) steps() []step {
 			return b.compare(ctx, w)
 		}})
 	}
-	all = append(all, step{floorName, b.floor}, step{copyName, b.copyTree}, step{companyName, b.company}, step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain}, step{deployName, b.deploys},
+	all = append(all, step{floorName, b.floor}, step{copyName, b.copyTree}, step{clusterName, b.cluster}, step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain}, step{deployName, b.deploys},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million}, step{growthName, b.growth})
 	var chosen []step
 	for _, s := range all {
@@ -145,7 +146,7 @@ func (b *bench) steps() []step {
 	return chosen
 }
 
-// put files samples of the node and tells of them.
+// put records samples of the node and prints them as progress.
 func (b *bench) put(samples ...sample) {
 	b.report.add(true, samples)
 	b.say.say("%s", describe(samples))
@@ -160,7 +161,7 @@ func (b *bench) lookAtMemory(m metric) error {
 	return nil
 }
 
-// rest gives the node the time to become idle.
+// rest waits for the node to become idle.
 func (b *bench) rest(ctx context.Context) error {
 	select {
 	case <-time.After(b.sizes.settle):
@@ -170,7 +171,7 @@ func (b *bench) rest(ctx context.Context) error {
 	}
 }
 
-// latency compares the way from close to a handler with the way through inotify and exec.
+// latency compares the time from close to a handler with that of inotify and exec.
 func (b *bench) latency(ctx context.Context) error {
 	for round := range b.config.rounds {
 		for _, onWakefs := range []bool{true, false} {

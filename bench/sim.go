@@ -25,11 +25,12 @@ type simOptions struct {
 	bandwidth float64 // bytes a second that one disk takes while its shards are rebuilt
 	notice    float64 // hours until a loss is declared and rebuilding begins
 	full      float64 // mean share of the disks that is in use
-	losses    float64 // to see in the simulation that checks the estimate
+	losses    float64 // wanted in the simulation that checks the estimate
 }
 
-// Of 2024 Backblaze reports an annual failure rate of 1.57 % for its 300,000 disks:
-// https://www.backblaze.com/blog/backblaze-drive-stats-for-2024/. For whole hosts, whose disks are lost with them, there is no such source.
+// Backblaze reports an annual failure rate of 1.57 % for its 300,000 disks in 2024:
+// https://www.backblaze.com/blog/backblaze-drive-stats-for-2024/. There is no such source for whole
+// hosts, whose disks are lost with them.
 var simDefaults = simOptions{servers: 10_000, seed: 1, diskRate: 0.0157, hostRate: 0.01, bandwidth: 50e6, notice: 24, full: 0.7, losses: 400}
 
 func simCommand() *cobra.Command {
@@ -193,7 +194,7 @@ func newSimCluster(o *simOptions, servers []conscience.Candidate, hosts [][]int,
 			return nil, err
 		}
 	}
-	for i := range servers { // as the leader does: nobody is left out
+	for i := range servers { // like the leader, use every server
 		if !groups.Has(servers[i].Info.ID) {
 			if err := add(servers[i].Info.ID); err != nil {
 				return nil, err
@@ -203,10 +204,10 @@ func newSimCluster(o *simOptions, servers []conscience.Candidate, hosts [][]int,
 	return c, c.fill()
 }
 
-// fillSteps is how often the weights of the groups are looked at while the disks are filled.
+// fillSteps is how often the groups' weights are recomputed while the disks fill.
 const fillSteps = 200
 
-// fill writes until the disks are as full on average as they are to be. Each group gets its weight's part.
+// fill writes until the disks reach the wanted mean use. Each group gets a share by its weight.
 func (c *simCluster) fill() error {
 	var capacity float64
 	for i := range c.servers {
@@ -276,15 +277,17 @@ func (c *simCluster) byHost(g *simGroup) (counts []int) {
 	return counts
 }
 
-// lossRate is how often a year a group comes to have more members down than may be, over all groups, when everything fails so many times as
-// often. Members are down for the time of their repair, independently but for their hosts: so the share of time that so many are down is a
-// product over hosts, and the rate is that of the failures which then are one too many. Only the mean of the time of repair matters.
+// lossRate returns how often per year some group has more members down than its parity covers, with
+// all failure rates multiplied by times. Members are down for their repair time, independently
+// except for sharing a host. The share of time with k members down is thus a product over hosts,
+// and the rate is that of the failures that are then one too many. Only the mean repair time
+// matters.
 func (c *simCluster) lossRate(times float64) float64 {
 	disk, host := c.o.diskRate*times, c.o.hostRate*times
 	sum := 0.0
 	for i := range c.groups {
 		g := &c.groups[i]
-		// What fails again and again for an exponential time and is down for a fixed one is down for this share.
+		// The downtime share of something with exponential uptimes and a fixed repair time.
 		down := func(rate float64) float64 { x := rate * g.repair / hoursPerYear; return x / (1 + x) }
 		counts := c.byHost(g)
 		for h, n := range counts {
@@ -313,7 +316,7 @@ func (c *simCluster) lossRate(times float64) float64 {
 	return sum
 }
 
-// onHost is how probable it is that 0, 1, … of n members on a host are down.
+// onHost returns the probabilities that 0, 1, … of a host's n members are down.
 func onHost(n int, disk, host float64) []float64 {
 	out := binomial(n, disk)
 	for i := range out {
@@ -341,9 +344,9 @@ func convolve(a, b []float64) []float64 {
 	return out
 }
 
-// simCheck is what came of a simulation at raised failure rates.
+// simCheck is the result of a simulation at raised failure rates.
 type simCheck struct {
-	times    float64 // as frequent failures
+	times    float64 // factor on the failure rates
 	years    float64
 	seen     int     // losses of groups
 	events   int     // failures that made at least one
@@ -357,10 +360,11 @@ func (s simCheck) String() string {
 // simFailures bounds the failures that a check plays, each in one group.
 const simFailures = 400_000
 
-// simDown is the share of time that a disk may be down in a check: with more, small clusters never have enough losses, as all is down at once.
+// simDown caps a disk's downtime share in a check. Beyond it, small clusters are down all at once
+// and never see enough losses.
 const simDown = 0.2
 
-// check simulates failures and repairs in order, so many times as frequent that enough losses are seen.
+// check simulates failures and repairs, at rates high enough to observe losses.
 func (c *simCluster) check(o *simOptions) simCheck {
 	failures := float64(len(c.groups)*c.scheme.Shards()) * (o.diskRate + o.hostRate) // a year
 	var s simCheck
@@ -376,8 +380,8 @@ func (c *simCluster) check(o *simOptions) simCheck {
 	return s
 }
 
-// play runs the failures of s.years. A place in a group that is lost is down until a disk like the one before has its shards; meanwhile that
-// disk cannot be lost again, nor can its host.
+// play simulates s.years of failures. A lost member is down until an identical disk has its shards;
+// until then neither that disk nor its host can fail again.
 func (c *simCluster) play(s *simCheck, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 99))
 	diskRate, hostRate := float64(len(c.servers))*c.o.diskRate*s.times/hoursPerYear, float64(len(c.hosts))*c.o.hostRate*s.times/hoursPerYear

@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestSimulation: disks fill evenly, more parity loses less, and what is seen at raised failure rates is what the closed form expects.
+// TestSimulation: disks fill evenly, more parity loses less, and what is seen at raised failure
+// rates is what the closed form expects.
 func TestSimulation(t *testing.T) {
 	o := simDefaults
 	o.servers, o.losses = 600, 200
@@ -29,15 +30,16 @@ func TestSimulation(t *testing.T) {
 			t.Errorf("%v loses data %v times a year, the one before %v times", scheme, rate, last)
 		}
 		last = rate
-		// Losses come in clusters, as a host takes many disks along: so twice the deviation of independent ones, three times.
+		// Losses are correlated, since a host takes many disks along. Allow three deviations, each
+		// twice that of independent losses.
 		if s := c.check(&o); math.Abs(float64(s.seen)-s.expected) > 6*math.Sqrt(s.expected) {
 			t.Errorf("%v: %v", scheme, s)
 		}
 	}
 }
 
-// TestLossRate compares the closed form with what a pair of disks is known to do: it loses data 2·λ²·T times a year for small rates λ and a time of
-// repair T, and on one host as often as that host is lost, too.
+// TestLossRate checks the closed form against a mirrored pair, which loses data 2·λ²·T times a year
+// for a small failure rate λ and repair time T, plus whenever its host is lost.
 func TestLossRate(t *testing.T) {
 	o := simDefaults
 	o.diskRate, o.hostRate = 0.01, 0

@@ -57,7 +57,8 @@ func createSynced(ctx context.Context, dir string, s *sizes, threads int) ([]sam
 	return []sample{{smallMetric("create+fsync", threads, goal{}), rate(s.syncedFiles, took)}}, nil
 }
 
-// mediumFiles creates and fsyncs files that are too large to go with their metadata, as most scans and thumbnails are.
+// mediumFiles creates and fsyncs files that are too large to be inline, as most scans and
+// thumbnails are.
 func mediumFiles(ctx context.Context, dir string, s *sizes) ([]sample, error) {
 	content := noise(4, 48<<10)
 	took, err := timed(func() error {

@@ -26,12 +26,14 @@ func noise(seed uint64, n int) []byte {
 }
 
 var (
-	seqWrite = metric{"sequential write", mibPerSecond, goal{ratioAtLeast, 0.6}} // 0.9 of what 2+1 leaves of one disk
+	// 0.9 of what 2+1 leaves of one disk
+	seqWrite = metric{"sequential write", mibPerSecond, goal{ratioAtLeast, 0.6}}
 	seqRead  = metric{"sequential read, cold", mibPerSecond, goal{ratioAtLeast, 0.6}}
 	seqWarm  = metric{"sequential read, warm", mibPerSecond, goal{}}
 )
 
-// sequential writes one large file with fsync at its end and reads it with cold caches, or warm ones if it may not cool them.
+// sequential writes and fsyncs one large file, then reads it with cold caches, or with warm ones if
+// it may not drop them.
 func sequential(ctx context.Context, dir string, s *sizes) ([]sample, error) {
 	path := filepath.Join(dir, "stream")
 	wrote, err := timed(func() error { return writeStream(ctx, path, s.stream) })
@@ -50,7 +52,8 @@ func sequential(ctx context.Context, dir string, s *sizes) ([]sample, error) {
 	return []sample{{seqWrite, rate(mib, wrote)}, {read, rate(mib, took)}}, nil
 }
 
-// stamp marks a chunk with its number, so that a read notices chunks that are missing, stale or swapped.
+// stamp marks a chunk with its number, so that a read notices chunks that are missing, stale or
+// swapped.
 func stamp(chunk []byte, i int64) { copy(chunk, fmt.Sprintf("%016x", i)) }
 
 func writeStream(ctx context.Context, path string, size int64) (err error) {
@@ -100,7 +103,8 @@ var (
 	randWarm  = metric{"random 4 KiB read, warm", perSecond, goal{}}
 )
 
-// random overwrites pages of a file all over the place, syncs once, and reads as many with cold caches if it may.
+// random overwrites pages of a file all over the place, syncs once, and reads as many with cold
+// caches if it may.
 func random(ctx context.Context, dir string, s *sizes) (samples []sample, err error) {
 	path := filepath.Join(dir, "random")
 	if err := writeStream(ctx, path, s.randomFile); err != nil {
@@ -134,7 +138,8 @@ func random(ctx context.Context, dir string, s *sizes) (samples []sample, err er
 	if coldCaches() {
 		readMetric = randRead
 	}
-	// Any pages: those that were just written lie side by side in a few stripes, and would be read ahead.
+	// Any pages: those that were just written lie side by side in a few stripes, and would be read
+	// ahead.
 	written := make(map[int]bool, len(where))
 	for _, p := range where {
 		written[p] = true

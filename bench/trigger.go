@@ -17,7 +17,8 @@ const (
 	invocationsName = "invocations"
 )
 
-// latencyScript tells when it was woken: its handler's first statement reads the clock of the node, which is ours too.
+// latencyScript records when it was woken. Its first statement reads the node's clock, which is
+// also ours.
 const latencyScript = `//wake:on arrive /latency-in/*
 package main
 
@@ -49,10 +50,11 @@ var (
 )
 
 const (
-	deployPatience = time.Minute            // until a saved script answers
-	eventPatience  = 30 * time.Second       // until one file's handler has answered
-	answerPoll     = 300 * time.Microsecond // often enough to go on soon, seldom enough to leave the node its CPU
-	listPoll       = 50 * time.Millisecond
+	deployTimeout = time.Minute      // until a saved script responds
+	eventTimeout  = 30 * time.Second // until one file's handler has responded
+	// short enough to continue soon, long enough to spare the node's CPU
+	resultPoll = 300 * time.Microsecond
+	listPoll   = 50 * time.Millisecond
 )
 
 // save puts a script into the triggers folder.
@@ -64,8 +66,8 @@ func save(mount, name, script string) error {
 	return os.WriteFile(filepath.Join(dir, name+".go"), []byte(script), 0o644)
 }
 
-// triggerLatency drops files one by one into the mount and returns, in milliseconds, from just before each close to the
-// first statement of its handler.
+// triggerLatency drops files one by one into the mount and returns, in milliseconds, from just
+// before each close to the first statement of its handler.
 func triggerLatency(ctx context.Context, mount string, n int) ([]float64, error) {
 	in := filepath.Join(mount, "latency-in")
 	if err := os.MkdirAll(in, 0o755); err != nil {
@@ -84,7 +86,7 @@ func triggerLatency(ctx context.Context, mount string, n int) ([]float64, error)
 		if err != nil {
 			return nil, err
 		}
-		woken, err := awaitAnswer(ctx, mount, name, eventPatience)
+		woken, err := awaitResult(ctx, mount, name, eventTimeout)
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +95,7 @@ func triggerLatency(ctx context.Context, mount string, n int) ([]float64, error)
 	return all, nil
 }
 
-// unique returns a file name that was never used, so that no answer is taken for that of another file.
+// unique returns a new file name, so that no result is mistaken for another file's.
 func unique(kind string) string { return fmt.Sprintf("%s-%d", kind, time.Now().UnixNano()) }
 
 // drop writes a small file and returns the time just before it is closed.
@@ -107,10 +109,10 @@ func drop(dir, name string) (closing time.Time, err error) {
 	return closing, errors.Join(err, f.Close())
 }
 
-// awaitAnswer waits for the file that the latency handler writes and returns the time in it.
-func awaitAnswer(ctx context.Context, mount, name string, patience time.Duration) (time.Time, error) {
+// awaitResult waits for the file that the latency handler writes and returns the time in it.
+func awaitResult(ctx context.Context, mount, name string, timeout time.Duration) (time.Time, error) {
 	path := filepath.Join(mount, "latency", name)
-	for deadline := time.Now().Add(patience); ; time.Sleep(answerPoll) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(resultPoll) {
 		b, err := os.ReadFile(path)
 		if err == nil {
 			ns, err := strconv.ParseInt(string(b), 10, 64)
@@ -120,7 +122,7 @@ func awaitAnswer(ctx context.Context, mount, name string, patience time.Duration
 			return time.Time{}, err
 		}
 		if time.Now().After(deadline) {
-			return time.Time{}, fmt.Errorf("no handler answered to %s within %v: %w", name, patience, os.ErrDeadlineExceeded)
+			return time.Time{}, fmt.Errorf("no handler responded to %s within %v: %w", name, timeout, os.ErrDeadlineExceeded)
 		}
 		if err := ctx.Err(); err != nil {
 			return time.Time{}, err
@@ -128,34 +130,34 @@ func awaitAnswer(ctx context.Context, mount, name string, patience time.Duration
 	}
 }
 
-// awaitDeployed drops probes until one is answered: only then the script is live everywhere and its worker is warm.
+// awaitDeployed drops probes until one gets a result. The script is then live and its worker warm.
 func awaitDeployed(ctx context.Context, mount string) error {
-	deadline := time.Now().Add(deployPatience)
+	deadline := time.Now().Add(deployTimeout)
 	for {
 		name := unique("probe")
 		if _, err := drop(filepath.Join(mount, "latency-in"), name); err != nil {
 			return err
 		}
-		_, err := awaitAnswer(ctx, mount, name, time.Second)
+		_, err := awaitResult(ctx, mount, name, time.Second)
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the saved script did not come to life within %v; see `wakefs trigger show latency`", deployPatience)
+			return fmt.Errorf("the saved script did not come to life within %v; see `wakefs trigger show latency`", deployTimeout)
 		}
 	}
 }
 
-// finished says whether n more invocations than before have come to an end, good or bad. Attempts that failed are many for
-// one invocation, so they count only when nothing is left to do.
+// finished reports whether n more invocations than before have ended, successfully or not. One
+// invocation can fail many attempts, so failures count only when the queue is empty.
 func finished(t, before *admin.Function, n int) bool {
 	good := int64(t.Done - before.Done)
 	bad := int64(t.Failed + t.Dead - before.Failed - before.Dead)
 	return good >= int64(n) || t.Backlog == 0 && good+bad >= int64(n)
 }
 
-// invocations drops files with eight threads and returns how many handlers per second were run, counted from the first
-// create to the last acknowledgement.
+// invocations drops files with eight threads and returns how many handlers per second were run,
+// counted from the first create to the last acknowledgement.
 func invocations(ctx context.Context, n *node, files int) (float64, error) {
 	dir := filepath.Join(n.mount, "trivial-in")
 	if err := os.RemoveAll(dir); err != nil {
@@ -167,7 +169,7 @@ func invocations(ctx context.Context, n *node, files int) (float64, error) {
 	if err := save(n.mount, "trivial", trivialScript); err != nil {
 		return 0, err
 	}
-	before, err := n.until(ctx, "trivial", listPoll, deployPatience, func(t admin.Function) bool { return t.Version != "" && t.Backlog == 0 })
+	before, err := n.until(ctx, "trivial", listPoll, deployTimeout, func(t admin.Function) bool { return t.Version != "" && t.Backlog == 0 })
 	if err != nil {
 		return 0, err
 	}
@@ -175,8 +177,8 @@ func invocations(ctx context.Context, n *node, files int) (float64, error) {
 	if err := parallel(ctx, 8, files, func(i int) error { return createSmall(fileName(dir, i), i, false) }); err != nil {
 		return 0, err
 	}
-	patience := deployPatience + time.Duration(files)*10*time.Millisecond
-	after, err := n.until(ctx, "trivial", listPoll, patience, func(t admin.Function) bool { return finished(&t, &before, files) })
+	timeout := deployTimeout + time.Duration(files)*10*time.Millisecond
+	after, err := n.until(ctx, "trivial", listPoll, timeout, func(t admin.Function) bool { return finished(&t, &before, files) })
 	took := time.Since(start).Seconds()
 	if good := after.Done - before.Done; err == nil && good < uint64(files) {
 		err = fmt.Errorf("%d of %d invocations failed; see `wakefs trigger dead`", uint64(files)-good, files)

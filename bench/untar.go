@@ -17,7 +17,8 @@ import (
 
 var untarTime = metric{"untar of the Go source", seconds, goal{atMost, 6}}
 
-// untar unpacks the source of the Go standard library, which the machine has, as tar would: directories, files, times.
+// untar unpacks the source of the Go standard library, which the machine has, as tar would:
+// directories, files, times.
 func untar(ctx context.Context, dir string, s *sizes) ([]sample, error) {
 	archive, err := sourceTree(s.treeEntries)
 	if err != nil {
@@ -54,7 +55,8 @@ func sourceTree(limit int) ([]byte, error) {
 
 var errEnough = errors.New("enough entries")
 
-// pack makes a tar of the directories and regular files below root, of limit entries at most unless limit is 0.
+// pack makes a tar of the directories and regular files below root, of limit entries at most unless
+// limit is 0.
 func pack(root string, limit int) ([]byte, error) {
 	var buf bytes.Buffer
 	tw := tar.NewWriter(&buf)

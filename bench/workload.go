@@ -24,15 +24,15 @@ type sizes struct {
 	deleteInserts int           // SQLite transactions with a rollback journal
 	latencyEvents int           // files dropped one by one
 	invocations   int           // files dropped at once
-	drained       int           // events that wait and are then worked off
+	drained       int           // events in the backlog that is drained
 	deploys       int           // versions saved in a round
 	backlog       int           // events that wait beside the foreground's work
 	hostile       int           // files for hostile handlers
 	foreground    time.Duration // of a measurement of it
 	million       int           // events that wait
-	many          int           // small files to look at one among
-	looks         int           // of them that are looked at
-	settle        time.Duration // pause before memory is looked at, for the node to calm down
+	many          int           // number of files in the growth step
+	looks         int           // of them that are accessed
+	settle        time.Duration // pause before memory is measured
 }
 
 var (
@@ -44,7 +44,8 @@ var (
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500, settle: 300 * time.Millisecond}
 )
 
-// work measures something in an empty directory, whatever filesystem that is on. It may leave what it made.
+// work measures something in an empty directory, whatever filesystem that is on. It may leave what
+// it made.
 type work func(ctx context.Context, dir string, s *sizes) ([]sample, error)
 
 type workload struct {
@@ -72,7 +73,7 @@ func allNames() []string {
 	for _, w := range workloads {
 		names = append(names, w.name)
 	}
-	return append(names, floorName, copyName, companyName, latencyName, invocationsName, drainName, deployName, workerName, foregroundName, millionName, growthName)
+	return append(names, floorName, copyName, clusterName, latencyName, invocationsName, drainName, deployName, workerName, foregroundName, millionName, growthName)
 }
 
 // timed returns how many seconds f took.
@@ -104,7 +105,7 @@ func parallel(ctx context.Context, threads, n int, f func(i int) error) error {
 	return context.Cause(ctx)
 }
 
-// coldCaches writes out and drops what the kernel caches. It says false if it may not.
+// coldCaches syncs and drops the kernel's caches. It returns false if it may not.
 func coldCaches() bool {
 	unix.Sync()
 	return os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0) == nil
@@ -121,7 +122,7 @@ func (w *workload) in(ctx context.Context, parent string, s *sizes) (samples []s
 	return w.run(ctx, dir, s)
 }
 
-// compare runs a workload on both sides, turn by turn.
+// compare runs a workload alternately on both sides.
 func (b *bench) compare(ctx context.Context, w *workload) error {
 	for round := range b.config.rounds {
 		for _, side := range []struct {

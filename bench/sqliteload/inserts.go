@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Inserts makes a database at path and inserts n rows, each in a transaction of its own with synchronous=FULL. It returns
-// how long the inserts took, without opening and closing, after it has checked that all are there.
+// Inserts makes a database at path and inserts n rows, each in a transaction of its own with
+// synchronous=FULL. It returns how long the inserts took, without opening and closing, after it has
+// checked that all are there.
 func Inserts(ctx context.Context, path, journal string, n int) (took time.Duration, err error) {
 	db, err := open(path, journal)
 	if err != nil {

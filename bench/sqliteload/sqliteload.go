@@ -1,6 +1,6 @@
-// Package sqliteload puts a SQLite database under concurrent writers that keep account of what was acknowledged, and
-// afterwards proves that nothing acknowledged is lost. It is how the tests find out whether a database on a mount survives
-// the death of its node:
+// Package sqliteload puts a SQLite database under concurrent writers that keep account of what was
+// acknowledged, and afterwards proves that nothing acknowledged is lost. It is how the tests find
+// out whether a database on a mount survives the death of its node:
 //
 //	l, err := sqliteload.Start(ctx, sqliteload.Options{DB: mount + "/app.db", AckDir: t.TempDir(), Processes: 8})
 //	// … kill the node …
@@ -8,13 +8,14 @@
 //	// … start the node again …
 //	sum, err := sqliteload.Verify(ctx, mount+"/app.db", ackDir)
 //
-// A writer inserts its rows one by one, each in a transaction of its own in WAL mode with synchronous=FULL, and notes a row
-// in a file of AckDir as soon as SQLite has said that it is committed. AckDir must therefore not be on the filesystem
-// under test. A row's content follows from its writer and number, so a wrong one is noticed.
+// A writer inserts its rows one by one, each in a transaction of its own in WAL mode with
+// synchronous=FULL, and notes a row in a file of AckDir as soon as SQLite has said that it is
+// committed. AckDir must therefore not be on the filesystem under test. A row's content follows
+// from its writer and number, so a wrong one is noticed.
 //
-// Writers are goroutines of this process, or of processes of their own, which is what exercises the file locks of the
-// filesystem. For the latter the program runs itself again, so package main or the test binary must import this package;
-// nothing else is needed.
+// Writers are goroutines of this process, or of processes of their own, which is what exercises the
+// file locks of the filesystem. For the latter the program runs itself again, so package main or
+// the test binary must import this package; nothing else is needed.
 package sqliteload
 
 import (
@@ -76,7 +77,7 @@ func (o Options) validate() error {
 // childEnv makes a program that imports this package a writer process.
 const childEnv = "WAKEFS_SQLITELOAD_WRITER"
 
-// child is what a writer process is told.
+// child holds the arguments of a writer process.
 type child struct {
 	Options Options
 	Writer  int
@@ -99,7 +100,8 @@ func init() {
 	os.Exit(0)
 }
 
-// runChild writes until it is done or its standard input ends, so that no writer outlives its parent.
+// runChild writes until it is done or its standard input ends, so that no writer outlives its
+// parent.
 func runChild(c child) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -119,8 +121,8 @@ type Load struct {
 	errs []error
 }
 
-// Start makes the database and its table and starts the writers, which end with ctx. Rows that AckDir already tells of
-// are continued, not repeated.
+// Start creates the database and its table, and starts the writers, which stop with ctx. They
+// continue after the rows that AckDir already records.
 func Start(ctx context.Context, o Options) (*Load, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -157,7 +159,8 @@ func (l *Load) run(f func() error) {
 	})
 }
 
-// Wait returns when every writer has written its rows or given up, with the errors of those that did.
+// Wait returns when every writer has written its rows or given up, with the errors of those that
+// did.
 func (l *Load) Wait() error {
 	l.wg.Wait()
 	l.stop()
@@ -166,19 +169,22 @@ func (l *Load) Wait() error {
 	return errors.Join(l.errs...)
 }
 
-// Stop ends the writers between two rows and returns their errors; being stopped is none. A writer process that cannot
-// finish its row, since its filesystem is gone, is killed after a few seconds. A writer in this process waits for SQLite
-// to give up, for a minute, or for the filesystem to come back.
+// Stop ends the writers between two rows and returns their errors; being stopped is none. A writer
+// process that cannot finish its row, since its filesystem is gone, is killed after a few seconds.
+// A writer in this process waits for SQLite to give up, for a minute, or for the filesystem to come
+// back.
 func (l *Load) Stop() error {
 	l.stop()
 	return l.Wait()
 }
 
-// killAfter is how long a writer process may take to stop before it is killed. One whose filesystem has gone away needs
-// that: SQLite takes the failing lock calls for a busy database and goes on trying.
+// killAfter is how long a writer process may take to stop before it is killed. One whose filesystem
+// has gone away needs that: SQLite takes the failing lock calls for a busy database and goes on
+// trying.
 const killAfter = 5 * time.Second
 
-// spawn runs a writer process to its end. Cancelling asks it to stop by closing its standard input, and then insists.
+// spawn runs a writer process to its end. Cancelling asks it to stop by closing its standard input,
+// and then insists.
 func spawn(ctx context.Context, c child) error {
 	text, err := json.Marshal(c)
 	if err != nil {
@@ -212,7 +218,8 @@ func spawn(ctx context.Context, c child) error {
 	return nil
 }
 
-// open opens the database with a single connection, so that a transaction's settings are those of the connection.
+// open opens the database with a single connection, so that a transaction's settings are those of
+// the connection.
 func open(path, journal string) (*sql.DB, error) {
 	q := url.Values{"_txlock": {"immediate"}}
 	q.Add("_pragma", "busy_timeout(60000)")
@@ -244,10 +251,12 @@ func write(ctx context.Context, o Options, writer int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, ack.Close()) }()
-	// A row past the account may be there: committed, but its writer died or was cut off before it heard.
+	// The next row may exist: it committed, but its writer died or was cut off before the
+	// acknowledgement.
 	const insert = `INSERT OR REPLACE INTO load (writer, n, payload) VALUES (?, ?, ?)`
 	for n := acked; (o.Rows == 0 || n < o.Rows) && ctx.Err() == nil; n++ {
-		// The statement is not cancelled with ctx: a writer stops between rows, knowing what became of each.
+		// The statement is not cancelled with ctx: a writer stops between rows, knowing what became
+		// of each.
 		if _, err := db.ExecContext(context.WithoutCancel(ctx), insert, writer, n, payload(writer, n, o.Payload)); err != nil {
 			return fmt.Errorf("sqliteload: writer %d, row %d: %w", writer, n, err)
 		}
@@ -269,7 +278,8 @@ func ackPath(dir string, writer int) string {
 	return filepath.Join(dir, fmt.Sprintf("writer-%d", writer))
 }
 
-// readAck returns how many rows a writer was told are committed: rows 0 … n-1. A last line without its end is not counted.
+// readAck returns the number n of a writer's acknowledged rows, 0 to n-1. An unterminated last line
+// does not count.
 func readAck(path string) (int, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {

@@ -130,8 +130,9 @@ func TestVerifyNoticesTheMissingDatabase(t *testing.T) {
 	}
 }
 
-// A row that was committed while its acknowledgement was cut off is allowed, and the last torn line is not counted.
-func TestUnheardCommitIsAllowed(t *testing.T) {
+// A row that was committed while its acknowledgement was cut off is allowed, and the last torn line
+// is not counted.
+func TestUnacknowledgedCommitIsAllowed(t *testing.T) {
 	db, acks := run(t, sqliteload.Options{Writers: 2, Rows: 12})
 	ack := filepath.Join(acks, "writer-1")
 	b, err := os.ReadFile(ack)

@@ -14,13 +14,13 @@ import (
 // Summary is what Verify found.
 type Summary struct {
 	Writers int
-	Acked   int // rows that a writer was told are committed; all of them are in the database
+	Acked   int // acknowledged rows, all of which are in the database
 	Rows    int // rows in the database: the acknowledged ones and at most one more per writer
 }
 
-// Verify opens the database, which runs SQLite's own recovery, and checks that it is intact, that every acknowledged row
-// is there with its right content, and that there is nothing else but, for each writer, the one row that may have been
-// committed without its writer hearing of it. The writers must have ended. It may be called again.
+// Verify opens the database, which runs SQLite's recovery, and checks that it is intact and has
+// every acknowledged row with the right content. Beyond those, each writer may have one row that
+// committed without an acknowledgement. The writers must have stopped. Verify may be called again.
 func Verify(ctx context.Context, dbPath, ackDir string) (sum Summary, err error) {
 	acked, err := readAcks(ackDir)
 	if err != nil {
@@ -31,7 +31,8 @@ func Verify(ctx context.Context, dbPath, ackDir string) (sum Summary, err error)
 		sum.Acked += n
 	}
 	if _, err := os.Stat(dbPath); err != nil {
-		return sum, fmt.Errorf("sqliteload: the database: %w", err) // opening would make an empty one
+		// opening would make an empty one
+		return sum, fmt.Errorf("sqliteload: the database: %w", err)
 	}
 	db, err := open(dbPath, "")
 	if err != nil {
@@ -87,7 +88,8 @@ func integrity(ctx context.Context, db *sql.DB) error {
 	return nil
 }
 
-// checkRows walks all rows in order: each writer's must be 0, 1, 2 … without a gap, up to what was acknowledged or one more.
+// checkRows walks all rows in order: each writer's must be 0, 1, 2 … without a gap, up to what was
+// acknowledged or one more.
 func checkRows(ctx context.Context, db *sql.DB, acked map[int]int) (total int, err error) {
 	rows, err := db.QueryContext(ctx, `SELECT writer, n, payload FROM load ORDER BY writer, n`)
 	if err != nil {

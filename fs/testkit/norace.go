@@ -2,5 +2,6 @@
 
 package testkit
 
-// Race tells whether this is a build with the race detector, which allocates and takes ten times as long.
+// Race reports whether this build has the race detector, which allocates and takes ten times as
+// long.
 const Race = false

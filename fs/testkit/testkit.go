@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Seed is that of a randomised test: 1, so that each run is the same, or $WAKEFS_SEED. The test's log says how to run it again.
+// Seed returns the seed of a randomized test: $WAKEFS_SEED, or 1 so that runs repeat. It logs how
+// to rerun the test.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(1)
@@ -30,8 +31,8 @@ func Rand(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(Seed(t), 0))
 }
 
-// Rapid is called by the TestMain of a package that uses pgregory.net/rapid: its tests begin with the same seed, do as much as is quick, and leave no files.
-// What was given as a flag stays.
+// Rapid configures pgregory.net/rapid from a TestMain: a fixed seed, few enough checks to be quick,
+// and no failure files. Flags on the command line take precedence.
 func Rapid() {
 	flag.Parse()
 	seed := os.Getenv("WAKEFS_SEED")

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for what must come, however busy the machine is.
+// Patience is the timeout for something that must happen, however busy the machine is.
 const Patience = 3 * time.Minute
 
 // Eventually waits until check has no error.

@@ -17,7 +17,8 @@ type debian struct {
 	lists     []string // options of apt for lists of packages of its own
 }
 
-// listsLast is how long lists of packages are believed. A kernel that was replaced meanwhile cannot be downloaded any more.
+// listsLast is how long package lists are cached. A kernel that has been replaced can no longer be
+// downloaded.
 const listsLast = 12 * time.Hour
 
 // foreign makes apt know the packages of another architecture, without this machine having it.
@@ -46,7 +47,8 @@ func (d *debian) foreign() error {
 	return nil
 }
 
-// fetch returns the folder with the unpacked package that name is, or the kernel that it depends on.
+// fetch returns the folder with the unpacked package that name is, or the kernel that it depends
+// on.
 func (d *debian) fetch(name string) (string, error) {
 	if err := d.foreign(); err != nil {
 		return "", err

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// job is what the host wants to know.
+// job describes the tests that the host wants run.
 type job struct{ Package, Run string }
 
 // Where the archive has it, and the source.
@@ -32,10 +32,11 @@ const (
 	passed        = "passed"
 )
 
-// readyWithin is how long the node may take to start on a machine that is computed.
+// readyWithin is how long the node may take to start on an emulated machine.
 const readyWithin = 5 * time.Minute
 
-// guest is the first process of the booted kernel: it runs the tests. The host ends the machine at the verdict.
+// guest is the init process of the booted kernel, and runs the tests. The host stops the machine at
+// the verdict.
 func guest() {
 	verdict := passed
 	if err := runTests(); err != nil {

@@ -81,7 +81,8 @@ func (e *entry) write(w *bufio.Writer, ino int) error {
 	if e.mode&0o40000 != 0 {
 		links = 2
 	}
-	// Magic, then ino, mode, uid, gid, nlink, mtime, size, device and rdev in two numbers each, length of the name, checksum.
+	// Magic, then ino, mode, uid, gid, nlink, mtime, size, device and rdev in two numbers each,
+	// length of the name, checksum.
 	fmt.Fprintf(w, "070701%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X", ino, e.mode, 0, 0, links, 0, size, 0, 0, 0, 0, len(e.name)+1, 0)
 	w.WriteString(e.name + "\x00")
 	pad(w, 110+len(e.name)+1)

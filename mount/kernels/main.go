@@ -1,11 +1,13 @@
-// Command kernels runs tests in other kernels than this machine's, and on other processors: it boots each kernel in qemu, on a
-// machine that has nothing but memory, with itself as the first process. Without --package that is the POSIX suite, on a mount.
+// Command kernels runs tests in other kernels than this machine's, and on other processors: it
+// boots each kernel in qemu, on a machine that has nothing but memory, with itself as the first
+// process. Without --package that is the POSIX suite, on a mount.
 //
 //	kernels [--arch arm64] [--package ./triggers/worker] [--run REGEXP] [KERNEL...]
 //
-// It is started in the source's top folder, and compiles what it boots. Kernels are Debian's packages: downloaded once, unpacked,
-// not installed. One that only depends on the newest stands for that. Without /dev/kvm, or for another processor, qemu computes
-// every instruction, and the suite takes a quarter of an hour.
+// It is started in the source's top folder, and compiles what it boots. Kernels are Debian's
+// packages: downloaded once, unpacked, not installed. One that only depends on the newest stands
+// for that. Without /dev/kvm, or for another processor, qemu computes every instruction, and the
+// suite takes a quarter of an hour.
 //
 //   - main.go: the host's side, which compiles and boots
 //   - debian.go: packages, of any architecture
@@ -35,8 +37,8 @@ type architecture struct {
 	kernels    []string // if none is named
 }
 
-// Debian 12's own kernels, whose FUSE cannot map direct-I/O handles, and the newest ones packaged for it. The one for arm64 has pages
-// of 16 KiB, as on a Raspberry Pi 5, whose processor this is.
+// Debian 12's own kernels, whose FUSE cannot map direct-I/O handles, and the newest ones packaged
+// for it. The one for arm64 has pages of 16 KiB, as on a Raspberry Pi 5, whose processor this is.
 var architectures = map[string]architecture{
 	"amd64": {
 		qemu: "qemu-system-x86_64", from: "qemu-system-x86", cpu: "max", console: "ttyS0",
@@ -157,7 +159,8 @@ func (o *options) pack(programs, kernel, tools, initrd string) error {
 		return err
 	}
 	a.text(jobFile, string(text))
-	modules, err := filepath.Glob(filepath.Join(kernel, "lib/modules/*/kernel/fs/fuse/fuse.ko*")) // none if it is built in
+	// none if it is built in
+	modules, err := filepath.Glob(filepath.Join(kernel, "lib/modules/*/kernel/fs/fuse/fuse.ko*"))
 	if err != nil {
 		return err
 	}
@@ -170,14 +173,15 @@ func (o *options) pack(programs, kernel, tools, initrd string) error {
 		return fmt.Errorf("git ls-files: %w", err)
 	}
 	for name := range strings.SplitSeq(strings.TrimSuffix(string(source), "\x00"), "\x00") {
-		if st, err := os.Lstat(name); err == nil && st.Mode().IsRegular() { // else it is deleted, and not committed yet
+		// else it is deleted, and not committed yet
+		if st, err := os.Lstat(name); err == nil && st.Mode().IsRegular() {
 			a.file(filepath.Join(sourceDir, name), name)
 		}
 	}
 	return a.write(initrd)
 }
 
-// boot runs the machine to its end. Its last word is the tests' result.
+// boot runs the machine until it prints the tests' result.
 func (o *options) boot(arch architecture, kernel, initrd string) error {
 	accel, cpu := "tcg,thread=multi", arch.cpu
 	if _, err := os.Stat("/dev/kvm"); err == nil && o.arch == runtime.GOARCH && !o.noKVM {
@@ -200,7 +204,7 @@ func (o *options) boot(arch architecture, kernel, initrd string) error {
 		line, err := lines.ReadString('\n')
 		line = strings.TrimRight(line, "\r\n")
 		if verdict, ok := strings.CutPrefix(line, verdictPrefix); ok {
-			// There is nothing in the machine to be kept, and not every one finds out how to end itself.
+			// The machine has nothing to save, and not every one can power itself off.
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait()
 			if verdict != passed {

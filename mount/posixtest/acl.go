@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel's encoding of a POSIX ACL as an attribute: a version, then entries of tag, permissions and ID, all little
-// endian (linux/posix_acl_xattr.h).
+// The kernel's encoding of a POSIX ACL as an attribute: a version, then entries of tag, permissions
+// and ID, all little endian (linux/posix_acl_xattr.h).
 const (
 	accessACL  = "system.posix_acl_access"
 	defaultACL = "system.posix_acl_default"

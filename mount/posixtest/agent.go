@@ -18,13 +18,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// agentEnv makes a test binary act as an agent instead of running tests: a second process that does on request what only
-// a second process can show, such as holding a lock of its own.
+// agentEnv makes a test binary act as an agent instead of running tests: a second process that does
+// on request what only a second process can show, such as holding a lock of its own.
 const agentEnv = "WAKEFS_POSIXTEST_AGENT"
 
 // Values of agentEnv.
 const (
-	agentServe = "serve" // answer requests on stdin
+	agentServe = "serve" // serve requests on stdin
 	agentHello = "hello" // print helloText and exit, for the exec cases
 	agentUID   = "uid"   // print the effective user ID and exit
 )
@@ -49,14 +49,15 @@ func init() {
 type op int
 
 const (
-	opOpen      op = iota // Path, Flags → N, the descriptor
-	opFcntl               // FD, Flags is the command, Lock → Lock
-	opFlock               // FD, Flags is how
-	opAppend              // Path, Count records of Size bytes, all Tag
-	opCreate              // Path + "0" … Path + Count-1 with O_EXCL → N, how many it was the one to create
-	opBlocked             // → N, how many lock requests sit in the kernel
-	opInterrupt           // signal the threads that wait for a lock
-	opExit                // leave without closing anything
+	opOpen   op = iota // Path, Flags → N, the descriptor
+	opFcntl            // FD, Flags is the command, Lock → Lock
+	opFlock            // FD, Flags is how
+	opAppend           // Path, Count records of Size bytes, all Tag
+	// Path + "0" … Path + Count-1 with O_EXCL → N, how many it was the one to create
+	opCreate
+	opBlocked   // → N, how many lock requests sit in the kernel
+	opInterrupt // signal the threads that wait for a lock
+	opExit      // leave without closing anything
 )
 
 type request struct {
@@ -151,7 +152,7 @@ func (a *agent) do(r request) reply {
 func (c *env) await(ch chan reply) reply {
 	c.Helper()
 	var r reply
-	c.eventually("the other process answers", func() bool {
+	c.eventually("the other process responds", func() bool {
 		select {
 		case r = <-ch:
 			return true
@@ -185,7 +186,8 @@ func (a *agent) exit() {
 	a.c.ok(err)
 }
 
-// waitBlocked returns when a lock request begun at ch waits in the kernel, and fails if it was answered instead.
+// waitBlocked returns when the lock request at ch blocks in the kernel, and fails if it completes
+// instead.
 func (a *agent) waitBlocked(ch chan reply) {
 	a.c.Helper()
 	a.c.eventually("the other process waits for the lock", func() bool {
@@ -219,8 +221,8 @@ func serveAgent(in io.Reader, out io.Writer) {
 	}
 }
 
-// makeSignalInterrupt makes sig end a waiting system call with EINTR. Go installs its handlers with SA_RESTART, which
-// hides that; this takes the flag away again.
+// makeSignalInterrupt makes sig end a waiting system call with EINTR. Go installs its handlers with
+// SA_RESTART, which hides that; this takes the flag away again.
 func makeSignalInterrupt(sig unix.Signal) {
 	signal.Notify(make(chan os.Signal, 64), sig)
 	var action struct {
@@ -304,7 +306,8 @@ func (s *agentServer) waitable(call func() error) error {
 	return err
 }
 
-// blocked counts the waiters that the kernel says are inside fcntl or flock. Where it does not say, all count.
+// blocked counts the waiters that the kernel says are inside fcntl or flock. Where it does not say,
+// all count.
 func (s *agentServer) blocked() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -341,7 +344,8 @@ func appendRecords(path string, count, size int, tag byte) error {
 	return nil
 }
 
-// createExclusively tries to create prefix0 … and returns how many of them it was the one to create.
+// createExclusively tries to create prefix0 … and returns how many of them it was the one to
+// create.
 func createExclusively(prefix string, count int) (won int, err error) {
 	for i := range count {
 		fd, err := unix.Open(prefix+strconv.Itoa(i), unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)

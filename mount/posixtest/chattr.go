@@ -13,7 +13,8 @@ const (
 	noDump     = 0x40
 )
 
-// chattr sets one flag or (0) none, and takes it back at the end, since the case could not be removed with it.
+// chattr sets one flag, or none for 0. It clears the flag at the end, so that the case can be
+// removed.
 func (c *env) chattr(path string, flag int) {
 	c.Helper()
 	set := func(flag int) error {

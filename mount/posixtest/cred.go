@@ -8,25 +8,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cred is who a thread acts as.
+// cred is the identity of a thread.
 type cred struct {
 	uid, gid uint32
 	groups   []uint32 // supplementary
 }
 
-// The people of the suite. Nobody on a usual system has these IDs.
+// The users of the suite. A usual system does not have these IDs.
 var (
 	superuser = cred{}
 	alice     = cred{uid: 20001, gid: 20001}
 	bob       = cred{uid: 20002, gid: 20002}
 )
 
-// as runs f as another user, in the directory of the case: f must use relative names, for the user need not be able to
-// reach the directory from the root. The umask inside is 022 and its own.
+// as runs f as another user, in the directory of the case. f must use relative names, because that
+// user may not be able to reach the directory from the root. It has its own umask of 022.
 //
-// Linux keeps credentials, and after an unshare also the working directory and the umask, per thread. So a thread takes
-// them on and dies afterwards; that is cheaper and reads better than a process per question, and the kernel checks the
-// same thing.
+// Linux keeps credentials per thread and, after an unshare, also the working directory and umask. A
+// thread therefore assumes them and exits afterwards. That is cheaper than a process per call, and
+// the kernel checks the same things.
 func (c *env) as(who cred, f func() error) error {
 	c.Helper()
 	var become, result error
@@ -45,7 +45,8 @@ func (c *env) as(who cred, f func() error) error {
 	return result
 }
 
-// assume changes the calling thread only, hence the raw calls: the wrappers of the syscall package change all threads.
+// assume changes the calling thread only, hence the raw calls: the wrappers of the syscall package
+// change all threads.
 func (who cred) assume(dir string) error {
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return fmt.Errorf("unshare: %w", err)

@@ -76,7 +76,7 @@ var dirCases = []testCase{
 		_, err := unix.Openat(d.n, "f", unix.O_CREAT|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)
 		c.fails(err, unix.ENOENT)
 		c.fails(unix.Mkdirat(d.n, "e", 0o755), unix.ENOENT)
-		// Linux answers ENOENT to a listing; POSIX would have it empty.
+		// Linux returns ENOENT for a listing; POSIX would allow an empty one.
 		if n, err := unix.Getdents(d.n, make([]byte, 4096)); err != unix.ENOENT && n != 0 {
 			c.Fatalf("a removed directory lists %d bytes of entries; must be none or ENOENT, is %v", n, err)
 		}
@@ -86,7 +86,7 @@ var dirCases = []testCase{
 		held := []*fd{c.open(d, unix.O_RDONLY|unix.O_DIRECTORY), c.open(d, unix.O_PATH), c.open(p, unix.O_PATH)}
 		c.ok(unix.Rmdir(d))
 		c.ok(unix.Unlink(p))
-		for end := time.Now().Add(lettingGo); time.Now().Before(end); time.Sleep(lettingGo / 50) {
+		for end := time.Now().Add(reapDelay); time.Now().Before(end); time.Sleep(reapDelay / 50) {
 			for _, f := range held {
 				want(c, "link count", uint64(f.stat().Nlink), 0)
 			}
@@ -197,8 +197,8 @@ func (c *env) checkPopulated(d string, n int) {
 	}
 }
 
-// lettingGo is longer than a file system takes to delete what nobody holds.
-const lettingGo = 2500 * time.Millisecond
+// reapDelay is longer than a file system takes to delete an unreferenced inode.
+const reapDelay = 2500 * time.Millisecond
 
 var readdirCases = []testCase{
 	{"lists everything with type and inode number", func(c *env) {
@@ -355,8 +355,8 @@ var readdirCases = []testCase{
 		c.ok(unix.Rmdir(d))
 	}},
 	{"an entry's offset holds for another descriptor, whatever is removed", func(c *env) {
-		// So does an NFS server read a directory: it opens it for each piece, goes to where the last one ended, and meanwhile
-		// the client removes what it was told.
+		// This is how an NFS server reads a directory: it reopens it for each batch and seeks to
+		// where the last one ended, while the client removes the entries that it got.
 		const n = 1000
 		d := c.populate("d", n)
 		seen, at := 0, int64(0)
@@ -415,7 +415,8 @@ var readdirCases = []testCase{
 	}},
 }
 
-// checkStaying lists d once and demands each of the n entries of populate exactly once, whatever else is there.
+// checkStaying lists d once and demands each of the n entries of populate exactly once, whatever
+// else is there.
 func (c *env) checkStaying(d string, n int) {
 	c.Helper()
 	f := c.open(d, unix.O_RDONLY)

@@ -21,15 +21,16 @@ const (
 	gib = 1 << 30
 	tib = 1 << 40
 
-	// stripe is where a striped filesystem such as ours changes from one unit of storage to the next.
+	// stripe is where a striped filesystem such as ours changes from one unit of storage to the
+	// next.
 	stripe = 4 * mib
 
-	// patience bounds every wait for something that must happen; nothing is judged by how fast it is.
-	patience = 60 * time.Second
+	// timeout bounds every wait for something that must happen. No case is judged by its speed.
+	timeout = 60 * time.Second
 )
 
-// env is what a case works with: the test and an empty directory. Its helpers end the case when a call does not do what
-// it must.
+// env is what a case works with: the test and an empty directory. Its helpers end the case when a
+// call does not do what it must.
 type env struct {
 	*testing.T
 	dir  string
@@ -71,7 +72,8 @@ func errnoNames(list []unix.Errno) string {
 	return s
 }
 
-// lacks ends the case because the filesystem has no such feature: a skip, or a failure if everything is demanded.
+// lacks ends the case because the filesystem has no such feature: a skip, or a failure if
+// everything is demanded.
 func (c *env) lacks(feature string) {
 	c.Helper()
 	if c.opts.Full {
@@ -171,14 +173,14 @@ func (c *env) nlink(path string) uint64 { c.Helper(); return uint64(c.lstat(path
 // eventually polls until cond holds.
 func (c *env) eventually(what string, cond func() bool) {
 	c.Helper()
-	for deadline := time.Now().Add(patience); !cond(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(timeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.Fatalf("waited %v in vain: %s", patience, what)
+			c.Fatalf("waited %v in vain: %s", timeout, what)
 		}
 	}
 }
 
-// many is n, or less on a slow machine: how often a case does what once would nearly do.
+// many returns n, or less on a slow machine, as the number of repetitions of a case.
 func (c *env) many(n int) int {
 	if c.opts.Slow {
 		return n / 10
@@ -186,7 +188,8 @@ func (c *env) many(n int) int {
 	return n
 }
 
-// random returns the source of a randomised case: fixed unless WAKEFS_SEED says otherwise, and printed either way.
+// random returns the source of a randomised case: fixed unless WAKEFS_SEED says otherwise, and
+// printed either way.
 func (c *env) random() *rand.Rand {
 	seed := uint64(1)
 	if s := os.Getenv("WAKEFS_SEED"); s != "" {
@@ -198,8 +201,9 @@ func (c *env) random() *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// pattern returns n bytes that differ from those of every other seed and of every other offset, and are never zero, so
-// that bytes in the wrong place, of the wrong file or from a hole are noticed. A shorter pattern is the start of a longer one.
+// pattern returns n bytes that differ from those of every other seed and of every other offset, and
+// are never zero, so that bytes in the wrong place, of the wrong file or from a hole are noticed. A
+// shorter pattern is the start of a longer one.
 func pattern(seed, n int) []byte {
 	const word = 8 // eight bytes at a time: under the race detector every access costs
 	b := make([]byte, (n+word-1)/word*word)

@@ -83,7 +83,7 @@ var fcntlCases = []testCase{
 		c.fails(peer.setlk(fd, wr, 0, 10), refused...)
 		c.ok(f.setlk(wr, 0, 10))
 	}},
-	{"F_GETLK tells what is in the way and whose it is", func(c *env) {
+	{"F_GETLK returns the conflicting lock and its owner", func(c *env) {
 		f, peer, fd := c.locked()
 		want(c, "type when free", peer.getlk(fd, wr, 0, 0).Type, un)
 		c.ok(f.setlk(wr, 100, 50))

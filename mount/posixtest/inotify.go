@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watch starts to watch path and returns what gives, after a while, the events so far as "name:mask".
+// watch starts watching path. The returned function waits briefly and returns the events so far, as
+// "name:mask".
 func (c *env) watch(path string, mask uint32) func(awaited ...string) {
 	c.Helper()
 	n, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
@@ -47,7 +48,7 @@ func parseInotify(b []byte) (events []string) {
 }
 
 var inotifyCases = []testCase{
-	{"tells of changes made through this mount", func(c *env) {
+	{"reports changes made through this mount", func(c *env) {
 		awaitEvents := c.watch(c.dir, unix.IN_CREATE|unix.IN_CLOSE_WRITE|unix.IN_MOVE|unix.IN_DELETE|unix.IN_MODIFY|unix.IN_ATTRIB)
 		p := c.file("f", "content")
 		awaitEvents("create:f", "modify:f", "close:f", "attrib:f")

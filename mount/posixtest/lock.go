@@ -87,7 +87,8 @@ var flockCases = []testCase{
 		c.ok(unix.Flock(f.n, unix.LOCK_EX))
 		c.fails(peer.interrupted(request{Op: opFlock, FD: fd, Flags: unix.LOCK_EX}), unix.EINTR)
 		c.ok(unix.Flock(f.n, unix.LOCK_UN))
-		c.ok(unix.Flock(f.n, unix.LOCK_EX|unix.LOCK_NB)) // the interrupted waiter left nothing behind
+		// the interrupted waiter left nothing behind
+		c.ok(unix.Flock(f.n, unix.LOCK_EX|unix.LOCK_NB))
 	}},
 	{"flock and fcntl locks do not see each other", func(c *env) {
 		p := c.file("f", "")
@@ -103,7 +104,7 @@ var flockCases = []testCase{
 	}},
 }
 
-// interrupted begins a request that must wait, and signals the waiting thread until it answers.
+// interrupted starts a request that must block, and signals the waiting thread until it returns.
 func (a *agent) interrupted(r request) error {
 	a.c.Helper()
 	waiting := a.begin(r)
@@ -126,7 +127,7 @@ func (a *agent) setlk(fd int, kind int16, start, length int64) error {
 	return a.do(request{Op: opFcntl, FD: fd, Flags: unix.F_SETLK, Lock: lockRange(kind, start, length)}).err()
 }
 
-// getlk asks which lock would stand in the way.
+// getlk returns the lock that would conflict.
 func (a *agent) getlk(fd int, kind int16, start, length int64) unix.Flock_t {
 	a.c.Helper()
 	r := a.do(request{Op: opFcntl, FD: fd, Flags: unix.F_GETLK, Lock: lockRange(kind, start, length)})
@@ -143,11 +144,11 @@ func (f *fd) setlk(kind int16, start, length int64) error {
 	return f.fcntl(unix.F_SETLK, kind, start, length)
 }
 
-// refused is what a conflicting F_SETLK may answer.
+// refused lists the errors that a conflicting F_SETLK may return.
 var refused = []unix.Errno{unix.EAGAIN, unix.EACCES}
 
-// freeUpTo lists for each byte below n whether the agent could lock it for writing: '.' if so, 'r' or 'w' if another
-// process's lock is in the way.
+// freeUpTo lists for each byte below n whether the agent could lock it for writing: '.' if so, 'r'
+// or 'w' if another process's lock is in the way.
 func (a *agent) freeUpTo(fd, n int) string {
 	a.c.Helper()
 	s := make([]byte, n)

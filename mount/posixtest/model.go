@@ -22,7 +22,7 @@ var modelCases = []testCase{
 	{"random changes of a directory agree with a map", func(c *env) { c.dirModel(c.many(2000)) }},
 }
 
-// fileModel is a file beside what it must contain.
+// fileModel is a file and its expected content.
 type fileModel struct {
 	maxSize, maxWrite, steps int
 
@@ -53,7 +53,7 @@ func (c *env) fileModel(m fileModel) {
 	c.wantBytes("after the last close", c.content(c.p("f")), m.content)
 }
 
-// offset picks a place, often beside an edge of a page or a stripe.
+// offset picks a position, often near the edge of a page or stripe.
 func (m *fileModel) offset() int {
 	off := m.rnd.IntN(m.maxSize)
 	if m.rnd.IntN(3) == 0 {
@@ -136,7 +136,8 @@ func (m *fileModel) copyWithin(off, n int) {
 	copy(m.content[off:off+n], m.content[from:from+n])
 }
 
-// mapModel changes a file of fixed size by a shared mapping and by a descriptor in turns, and reads it by both.
+// mapModel changes a file of fixed size by a shared mapping and by a descriptor in turns, and reads
+// it by both.
 func (c *env) mapModel(steps int) {
 	const size = 200_000
 	rnd := c.random()
@@ -181,7 +182,8 @@ func (m *fileModel) checkAll() {
 	}
 }
 
-// dirModel makes, moves and removes entries of two directories at random and compares every outcome with a map.
+// dirModel makes, moves and removes entries of two directories at random and compares every outcome
+// with a map.
 func (c *env) dirModel(steps int) {
 	rnd := c.random()
 	c.mkdir("a")

@@ -251,7 +251,8 @@ var openCases = []testCase{
 	}},
 }
 
-// aligned returns n bytes at an address that is a multiple of align, a power of two, as O_DIRECT demands.
+// aligned returns n bytes at an address that is a multiple of align, a power of two, as O_DIRECT
+// demands.
 func aligned(n, align int) []byte {
 	b := make([]byte, n+align)
 	off := -int(uintptr(unsafe.Pointer(&b[0]))) & (align - 1)

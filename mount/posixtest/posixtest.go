@@ -1,21 +1,24 @@
-// Package posixtest is a conformance suite for a POSIX filesystem on Linux. It takes any directory and puts it through
-// what programs rely on, with ordinary system calls, so it judges a kernel filesystem and a mount of ours by the same
-// measure:
+// Package posixtest is a conformance suite for a POSIX filesystem on Linux. It takes any directory
+// and puts it through what programs rely on, with ordinary system calls, so it judges a kernel
+// filesystem and a mount of ours by the same measure:
 //
 //	posixtest.Run(t, dir, posixtest.Options{})
 //
-// The suite is run on the local disk first. A case that fails there is wrong about POSIX or about Linux, and is corrected
-// before anything else is judged by it.
+// The suite is run on the local disk first. A case that fails there is wrong about POSIX or about
+// Linux, and is corrected before anything else is judged by it.
 //
-// Every case is a subtest with a fresh directory of its own; its name is the promise that it checks. Cases of one topic
-// live in one file. They run as root, because they create devices and change owners. Where another user is needed, a thread
-// takes that user's credentials (see [env.as]); where another process is needed, the test binary runs itself again as an
-// agent (see agent.go). A program that imports this package must therefore be a test binary or be ready to become one.
+// Every case is a subtest with a fresh directory of its own; its name is the promise that it
+// checks. Cases of one topic live in one file. They run as root, because they create devices and
+// change owners. Where another user is needed, a thread takes that user's credentials (see
+// [env.as]); where another process is needed, the test binary runs itself again as an agent (see
+// agent.go). A program that imports this package must therefore be a test binary or be ready to
+// become one.
 //
-// The process that runs the suite must not be the one that serves the filesystem under test: page faults and execve
-// inside the Go runtime would wait for a server that they have stopped.
+// The process that runs the suite must not be the one that serves the filesystem under test: page
+// faults and execve inside the Go runtime would wait for a server that they have stopped.
 //
-// What is left out: reads updating atime (our mounts are noatime, and say so), and limits that differ between filesystems for good reasons.
+// What is left out: reads updating atime (our mounts are noatime, and say so), and limits that
+// differ between filesystems for good reasons.
 package posixtest
 
 import (
@@ -33,14 +36,16 @@ type Options struct {
 	// Big adds the cases that take minutes or many inodes, such as a directory of 100,000 entries.
 	Big bool
 
-	// Slow takes a tenth of the entries and steps where there are thousands, for a machine that is computed by another.
+	// Slow runs a tenth of the entries and steps where there are thousands, for an emulated
+	// machine.
 	Slow bool
 
-	// Shared says that the file system has several mounts, which leaves out what a mount can know only when it is alone.
+	// Shared says that the file system has several mounts, and skips cases that hold only for a
+	// single one.
 	Shared bool
 
-	// Full turns every "not supported here" into a failure. Without it such cases are skipped and name what is missing,
-	// which is how a local disk without, say, 64 KiB attribute values passes.
+	// Full turns every "not supported here" into a failure. Without it such cases are skipped and
+	// name what is missing, which is how a local disk without, say, 64 KiB attribute values passes.
 	Full bool
 }
 
@@ -50,7 +55,7 @@ type testCase struct {
 	run  func(c *env)
 }
 
-// groups lists the topics in the order in which a failure is most telling: the basics come first.
+// groups lists the topics, basics first, so that the first failure is the most informative.
 var groups = []struct {
 	name  string
 	cases []testCase
@@ -89,8 +94,8 @@ var groups = []struct {
 	{"concurrent", concurrentCases},
 }
 
-// Run checks the filesystem that holds dir, an existing directory, which it fills with one directory per case and leaves
-// empty. It needs root and skips without it.
+// Run checks the filesystem that holds dir, an existing directory, which it fills with one
+// directory per case and leaves empty. It needs root and skips without it.
 func Run(t *testing.T, dir string, opts Options) {
 	if os.Geteuid() != 0 {
 		t.Skip("the suite needs root: it changes owners and makes devices")

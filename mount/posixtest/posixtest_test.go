@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/mount/posixtest"
 )
 
-// TestLocalDisk judges the suite itself: what the kernel's own filesystem does not pass is not POSIX.
+// TestLocalDisk judges the suite itself: what the kernel's own filesystem does not pass is not
+// POSIX.
 //
 // WAKEFS_POSIX_DIR=/some/mount runs the suite there instead, WAKEFS_BIG=1 adds the long cases, and
 // WAKEFS_SLOW=1 shortens those of thousands of steps.

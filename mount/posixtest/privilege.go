@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waysToWrite are the system calls that change a file's content through a descriptor that may read and write. The file has
-// a few pages.
+// waysToWrite are the system calls that change a file's content through a descriptor that may read
+// and write. The file has a few pages.
 var waysToWrite = []struct {
 	name string
 	do   func(fd int) error
@@ -24,7 +24,8 @@ var waysToWrite = []struct {
 	}},
 }
 
-// each runs f for every way to write, on a new file of a user with some mode, and hands it a function that writes as somebody.
+// each runs f for every way to write, on a new file with the given mode and owner, and passes it a
+// function that writes as a given user.
 func (c *env) each(mode uint32, owner cred, gid int, f func(way, path string, writeAs func(cred))) {
 	c.Helper()
 	for i, w := range waysToWrite {
@@ -32,7 +33,7 @@ func (c *env) each(mode uint32, owner cred, gid int, f func(way, path string, wr
 		p := c.file(name, string(pattern(i, 12*kib)))
 		c.ok(unix.Chown(p, int(owner.uid), gid))
 		c.ok(unix.Chmod(p, mode))
-		c.modeOnly(p) // so that an old one may be remembered
+		c.modeOnly(p) // so that the old mode may be cached
 		f(w.name, p, func(who cred) {
 			c.Helper()
 			c.ok(c.as(who, func() error {
@@ -47,7 +48,8 @@ func (c *env) each(mode uint32, owner cred, gid int, f func(way, path string, wr
 	}
 }
 
-// modeOnly asks for the permissions and nothing else, as `stat -c %a` does: an answer to more may be fresher.
+// modeOnly requests only the permissions, as `stat -c %a` does. A request for more may refresh the
+// cache.
 func (c *env) modeOnly(path string) uint32 {
 	c.Helper()
 	var st unix.Statx_t
@@ -55,7 +57,8 @@ func (c *env) modeOnly(path string) uint32 {
 	return uint32(st.Mode) & 0o7777
 }
 
-// netRaw is security.capability as `setcap cap_net_raw+ep` sets it: version 2, permitted and effective.
+// netRaw is security.capability as `setcap cap_net_raw+ep` sets it: version 2, permitted and
+// effective.
 var netRaw = []byte{1, 0, 0, 2, 0, 0x20, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 
 var privilegeCases = []testCase{

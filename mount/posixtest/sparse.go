@@ -71,8 +71,9 @@ var sparseCases = []testCase{
 	}},
 }
 
-// checkSegments walks the file by SEEK_DATA and SEEK_HOLE. The segments must be in order and inside the file, and every
-// written range must lie in data; data may be reported where nothing was written.
+// checkSegments walks the file by SEEK_DATA and SEEK_HOLE. The segments must be in order and inside
+// the file, and every written range must lie in data; data may be reported where nothing was
+// written.
 func (c *env) checkSegments(f *fd, written [][2]int64, size int64) {
 	c.Helper()
 	isHole := func(from, to int64) {

@@ -39,8 +39,8 @@ func (c *env) ctime(path string) int64 {
 	return ts.Nano()
 }
 
-// changesCtime demands that f moves the ctime of path forward. It first waits until the clock that filesystems use,
-// which ticks every few milliseconds, has passed the present ctime.
+// changesCtime demands that f moves the ctime of path forward. It first waits until the clock that
+// filesystems use, which ticks every few milliseconds, has passed the present ctime.
 func (c *env) changesCtime(path string, f func()) {
 	c.Helper()
 	before := c.ctime(path)
@@ -178,7 +178,7 @@ var timeCases = []testCase{
 			}
 		}
 	}},
-	{"statx tells the time of birth, which nothing moves", func(c *env) {
+	{"statx returns a birth time that never changes", func(c *env) {
 		birth := func(path string) unix.StatxTimestamp {
 			var st unix.Statx_t
 			c.ok(unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &st))

@@ -17,7 +17,8 @@ func (c *env) xattr(path, name string) string {
 	return string(buf[:n])
 }
 
-// xattrs returns the sorted names of path's user.* and trusted.* attributes; security modules may add others.
+// xattrs returns the sorted names of path's user.* and trusted.* attributes; security modules may
+// add others.
 func (c *env) xattrs(path string) []string {
 	c.Helper()
 	buf := make([]byte, 64*kib)

@@ -38,8 +38,8 @@ func TestRightsAsOnLocalDisk(t *testing.T) {
 	t.Parallel()
 	m := &rightsModel{t: t, rng: testkit.Rand(t), n: startNode(t), succeeded: map[string]int{}}
 	m.local = filepath.Join(m.n.dir, "local")
-	m.must(errors.Join(os.Chmod(m.n.dir, 0o755), os.Mkdir(m.n.path("results"), 0o755)))
-	m.must(os.Chown(m.n.path("results"), modelUser, modelUser))
+	m.must(errors.Join(os.Chmod(m.n.dir, 0o755), os.Mkdir(m.n.path("replies"), 0o755)))
+	m.must(os.Chown(m.n.path("replies"), modelUser, modelUser))
 	for name, src := range map[string]string{"calls": callsScript, "spy": spyScript} {
 		m.n.write(name+".go", src)
 		m.must(errors.Join(os.Chown(m.n.path(name+".go"), modelUser, modelUser), os.MkdirAll(m.n.path("triggers"), 0o755)))
@@ -239,16 +239,16 @@ import (
 )
 
 func Handle(c *wake.Context, e wake.Event) error {
-	results := ""
+	replies := ""
 	err := c.EachLine(e.Path, func(line string) error {
 		f := strings.Fields(line)
-		if result, err := call(c, f[0], f[1], f[2]); err == nil {
-			results += "ok " + result
+		if reply, err := call(c, f[0], f[1], f[2]); err == nil {
+			replies += "ok " + reply
 		}
-		results += "\n"
+		replies += "\n"
 		return nil
 	})
-	return errors.Join(err, c.WriteFile("/results/"+e.Name, []byte(results)))
+	return errors.Join(err, c.WriteFile("/replies/"+e.Name, []byte(replies)))
 }
 
 func call(c *wake.Context, verb, p, arg string) (string, error) {
@@ -275,15 +275,15 @@ func call(c *wake.Context, verb, p, arg string) (string, error) {
 		return "", c.Truncate(p, 0)
 	case "list":
 		entries, err := c.ReadDir(p)
-		result := ""
+		reply := ""
 		for _, e := range entries {
 			size := int64(0)
 			if e.Mode().IsRegular() {
 				size = e.Size()
 			}
-			result += fmt.Sprint(e.Name(), size, ";")
+			reply += fmt.Sprint(e.Name(), size, ";")
 		}
-		return result, err
+		return reply, err
 	case "stat":
 		info, err := c.Stat(p)
 		return fmt.Sprint(info.Mode(), info.UID()), err
@@ -325,15 +325,15 @@ func (m *rightsModel) callsOnMount() {
 func (m *rightsModel) runFunction(folder string, lines []string) []string {
 	name := fmt.Sprint(folder, m.round)
 	m.n.write(folder+"/"+name, strings.Join(lines, "\n")+"\n")
-	var results []string
-	m.n.eventually("the results", func() error {
-		b, err := os.ReadFile(m.n.path("results", name))
-		if results = strings.Split(string(b), "\n"); err == nil && len(results) != len(lines)+1 {
+	var replies []string
+	m.n.eventually("the replies", func() error {
+		b, err := os.ReadFile(m.n.path("replies", name))
+		if replies = strings.Split(string(b), "\n"); err == nil && len(replies) != len(lines)+1 {
 			err = fmt.Errorf("%q", b)
 		}
 		return err
 	})
-	return results
+	return replies
 }
 
 func (m *rightsModel) callsInFunction() {
@@ -342,10 +342,10 @@ func (m *rightsModel) callsInFunction() {
 	for _, c := range calls {
 		lines = append(lines, strings.Join(c[:], " "))
 	}
-	results := m.runFunction("calls", lines)
+	replies := m.runFunction("calls", lines)
 	m.asUser(func() {
 		for i, c := range calls {
-			got, ok := strings.CutPrefix(results[i], "ok ")
+			got, ok := strings.CutPrefix(replies[i], "ok ")
 			if !ok {
 				continue
 			}
@@ -419,7 +419,7 @@ import (
 )
 
 func Handle(c *wake.Context, e wake.Event) error {
-	f, err := c.Append("/results/spy" + strings.Split(e.Path, "/")[2])
+	f, err := c.Append("/replies/spy" + strings.Split(e.Path, "/")[2])
 	if err != nil {
 		return err
 	}
@@ -439,7 +439,7 @@ func (m *rightsModel) events() {
 	want := slices.DeleteFunc(slices.Sorted(maps.Keys(visible)), func(p string) bool { return path.Base(p) != "new" })
 	m.n.ok("trigger", "wait")
 	m.n.eventually("the function has the events of what the user can find", func() error {
-		b, err := os.ReadFile(m.n.path("results", fmt.Sprint("spy", m.round)))
+		b, err := os.ReadFile(m.n.path("replies", fmt.Sprint("spy", m.round)))
 		if got := slices.Sorted(slices.Values(strings.Fields(string(b)))); err == nil && !slices.Equal(got, want) {
 			err = fmt.Errorf("it has %q, want %q", got, want)
 		}
@@ -459,16 +459,16 @@ import (
 )
 
 func Handle(c *wake.Context, e wake.Event) error {
-	results := ""
+	replies := ""
 	err := c.EachLine(e.Path, func(line string) error {
 		from, to, _ := strings.Cut(line, " ")
 		if _, err := c.Copy(from, to); err == nil {
-			results += "ok"
+			replies += "ok"
 		}
-		results += "\n"
+		replies += "\n"
 		return nil
 	})
-	return errors.Join(err, c.WriteFile("/results/"+e.Name, []byte(results)))
+	return errors.Join(err, c.WriteFile("/replies/"+e.Name, []byte(replies)))
 }
 `
 
@@ -493,7 +493,7 @@ func (m *rightsModel) copies() {
 		}
 		lines, results = append(lines, source+" "+result), append(results, result)
 	}
-	results := m.runFunction("copies", lines)
+	replies := m.runFunction("copies", lines)
 	m.asUser(func() {
 		for p := range before {
 			if b, err := os.ReadFile(m.local + p); err == nil {
@@ -501,7 +501,7 @@ func (m *rightsModel) copies() {
 			}
 		}
 		for i, result := range results {
-			if results[i] != "ok" {
+			if replies[i] != "ok" {
 				continue
 			}
 			m.succeeded["copies"]++

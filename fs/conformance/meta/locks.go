@@ -99,14 +99,14 @@ func testLockWaits(e *env) {
 	}
 	e.ok(a.Lock(e.ctx, posix(1, 1, fs.Unlock, 5, 9)))
 	e.ok(settles(e, "the second lock", second))
-	// The one given up holds nothing and blocks nobody.
+	// The canceled request holds nothing and blocks no other.
 	e.ok(b.Lock(e.ctx, posix(1, 1, fs.Unlock, 0, 9)))
 	e.ok(b.Lock(e.ctx, posix(1, 2, fs.Unlock, 0, 9)))
 	e.ok(a.Lock(e.ctx, posix(1, 1, fs.LockWrite, 0, 9)))
 }
 
-// testLockDeadlock closes a cycle of three owners in two sessions: whoever comes last is refused, and when it
-// lets go the others get what they wait for, one after the other.
+// testLockDeadlock closes a cycle of three owners in two sessions. The last request is refused, and
+// when its owner unlocks, the others get their locks in turn.
 func testLockDeadlock(e *env) {
 	a, b := e.session("a"), e.session("b")
 	owners := []struct {

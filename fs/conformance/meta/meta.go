@@ -1,12 +1,13 @@
-// Package meta is the conformance suite of fs.MetaService: what every implementation must do, whoever
-// runs it, in this process or across a wire. Its caller is a few lines:
+// Package meta is the conformance suite of fs.MetaService, for implementations in this process or
+// across the wire:
 //
 //	func TestConformance(t *testing.T) {
 //		meta.Run(t, func(t *testing.T) fs.MetaService { ... })
 //	}
 //
-// Each test gets a service of its own with an empty file system, and they run side by side. What is stored by what operation is
-// the state machine's to test; here it is about sessions, promises, waiting, locks, speculation.
+// Each test gets its own service with an empty file system, and they run in parallel. The state
+// machine's tests cover what each operation stores. This suite covers sessions, accepted and
+// committed Txs, locks and optimistic transactions.
 package meta
 
 import (
@@ -113,7 +114,7 @@ func (e *env) refused(m fs.Meta, want fs.Kind, ops ...fs.Op) {
 
 func tx(ops ...fs.Op) *fs.Tx { return &fs.Tx{Time: 1_000_000_000, Ops: ops} }
 
-// create makes an operation that creates a file, or with another type in mode that.
+// create returns an operation that creates a file, or the type that mode names.
 func (e *env) create(m fs.Meta, dir fs.Ino, name string, mode uint32) *fs.Create {
 	e.Helper()
 	ino, _, err := m.Alloc(e.ctx)
@@ -159,7 +160,7 @@ func (e *env) eventually(what string, holds func() bool) {
 	testkit.Until(e, what, holds)
 }
 
-// settles checks that a call ends that was started elsewhere.
+// settles waits for the result of a call that was started elsewhere.
 func settles[T any](e *env, what string, ch <-chan T) T {
 	e.Helper()
 	select {

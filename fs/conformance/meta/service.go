@@ -11,16 +11,16 @@ func testChanges(e *env) {
 	a, b := e.session("a"), e.session("b")
 	_, at, err := b.Changes(e.ctx, 0)
 	e.ok(err)
-	e.file(b, fs.RootIno, "own", "x") // is no news for b
-	type answer struct {
+	e.file(b, fs.RootIno, "own", "x") // b's own change is not in its feed
+	type result struct {
 		changes []fs.Change
 		next    uint64
 		err     error
 	}
-	got := make(chan answer, 1)
+	got := make(chan result, 1)
 	go func() {
 		c, next, err := b.Changes(e.ctx, at)
-		got <- answer{c, next, err}
+		got <- result{c, next, err}
 	}()
 	ino := e.file(a, fs.RootIno, "f", "x")
 	first := settles(e, "news of a file", got)
@@ -42,18 +42,18 @@ func testChanges(e *env) {
 
 func testChangesTooFarBehind(e *env) {
 	m := e.session("a")
-	list, next, err := m.Changes(e.ctx, 1) // of a feed before this one, or of none
+	list, next, err := m.Changes(e.ctx, 1) // a position from an earlier feed, or from none
 	e.ok(err)
 	if len(list) != 1 || list[0] != (fs.Change{}) || next == 0 {
 		e.Errorf("a reader from another time gets %+v, %d", list, next)
 	}
 }
 
-// keepAlive answers until the service asks for nothing that is not held.
+// keepAlive releases orphans until the service returns only held ones.
 func (e *env) keepAlive(m fs.Meta, held ...fs.Ino) {
 	e.Helper()
 	var released []fs.Orphan
-	e.eventually("orphans are answered for", func() bool {
+	e.eventually("orphans are released", func() bool {
 		asked, err := m.KeepAlive(e.ctx, released)
 		e.ok(err)
 		released = slices.DeleteFunc(asked, func(o fs.Orphan) bool { return slices.Contains(held, o.Ino) })
@@ -189,7 +189,8 @@ func testInvocations(e *env) {
 		waiting <- list
 	}()
 	c := e.create(m, dir, "f", 0o644)
-	_, err := m.Propose(e.ctx, tx(c, write(c.Ino, "x")), fs.Accepted) // nobody waits for it, and still it is told at once
+	// delivered at once, although no caller waits for the commit
+	_, err := m.Propose(e.ctx, tx(c, write(c.Ino, "x")), fs.Accepted)
 	e.ok(err)
 	list := settles(e, "an invocation", waiting)
 	if len(list) != 1 || list[0].Trigger != "t" || list[0].Event.Path != "/in/f" || list[0].Event.Ino != c.Ino {
@@ -226,7 +227,8 @@ func testInvocations(e *env) {
 	}
 }
 
-// testHeldFiles: an empty file that was closed, but perhaps not for the last time, is announced when its session ends, if it was not before.
+// testHeldFiles: an empty file that was closed, but perhaps not for the last time, is announced
+// when its session ends, if it was not before.
 func testHeldFiles(e *env) {
 	m := e.session("a")
 	e.propose(m, &fs.PutTrigger{
@@ -275,7 +277,7 @@ func testStatus(e *env) {
 	}
 }
 
-// testPlacement registers chunk servers one sick, one lost, and looks at the groups.
+// testPlacement registers chunk servers, with one unhealthy and one lost, and checks the groups.
 func testPlacement(e *env) {
 	m := e.session("node")
 	var ids []fs.ServerID
@@ -283,11 +285,11 @@ func testPlacement(e *env) {
 		res := e.propose(m, &fs.PutServer{Info: fs.ServerInfo{UUID: fmt.Sprint("disk", i), Domain: fmt.Sprintf("host/%d", i)}})
 		ids = append(ids, fs.ServerID(res.Ops[0].ID))
 	}
-	report := func(well ...fs.ServerID) fs.ClusterMap {
+	report := func(healthy ...fs.ServerID) fs.ClusterMap {
 		var list []fs.ServerStatus
 		for _, id := range ids {
 			s := fs.ServerStatus{ID: id, Capacity: 1 << 40, Free: 1 << 39, CPUIdle: 1}
-			if !slices.Contains(well, id) {
+			if !slices.Contains(healthy, id) {
 				s.Failed = "unplugged"
 			}
 			list = append(list, s)
@@ -296,13 +298,13 @@ func testPlacement(e *env) {
 		e.ok(err)
 		return cm
 	}
-	// wait reports until the writable groups are all of a scheme over the members given, and each is
-	// in one.
-	wait := func(what string, scheme fs.Scheme, well ...fs.ServerID) {
+	// wait reports status until all writable groups have the scheme and the given members, and each
+	// member is in one.
+	wait := func(what string, scheme fs.Scheme, healthy ...fs.ServerID) {
 		e.Helper()
 		e.eventually(what, func() bool {
 			covered := map[fs.ServerID]bool{}
-			for _, pg := range report(well...).PGs {
+			for _, pg := range report(healthy...).PGs {
 				if !pg.Writable || pg.Weight == 0 {
 					continue
 				}
@@ -310,13 +312,13 @@ func testPlacement(e *env) {
 					return false
 				}
 				for _, id := range pg.Members {
-					if !slices.Contains(well, id) {
+					if !slices.Contains(healthy, id) {
 						return false
 					}
 					covered[id] = true
 				}
 			}
-			return len(covered) == len(well)
+			return len(covered) == len(healthy)
 		})
 	}
 	wait("three of four", fs.Scheme{K: 2, M: 1}, ids[:3]...)

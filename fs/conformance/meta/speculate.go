@@ -25,7 +25,7 @@ func testSpeculate(e *env) {
 	if list, err := s.ReadDir(e.ctx, fs.RootIno, "", 10); err != nil || len(list) != 1 || list[0].Name != "new" {
 		e.Errorf("the view's root has %+v, %v", list, err)
 	}
-	for _, see := range []fs.Meta{m, other} { // nobody else sees any of it
+	for _, see := range []fs.Meta{m, other} { // none of it is visible outside
 		_, err := see.Lookup(e.ctx, fs.RootIno, "new")
 		e.is(err, fs.KindNotFound)
 		if a, err := see.Lookup(e.ctx, fs.RootIno, "old"); err != nil || a.Ino != old {
@@ -48,7 +48,7 @@ func testSpeculate(e *env) {
 	e.is(err, fs.KindUnsupported)
 }
 
-// testSpeculateConflicts runs two functions side by side, and makes the first real before the second.
+// testSpeculateConflicts runs two functions concurrently, and commits the first before the second.
 func testSpeculateConflicts(e *env) {
 	m := e.session("a")
 	type world struct{ x, y, dir fs.Ino }
@@ -137,7 +137,7 @@ func testSpeculateConflicts(e *env) {
 		dir := e.propose(m, e.create(m, fs.RootIno, test.name, fs.ModeDir|0o755)).Ops[0].Attr.Ino
 		w := world{dir: dir, x: e.file(m, dir, "x", "x"), y: e.file(m, dir, "y", "y")}
 		one, two := e.speculate(m), e.speculate(m)
-		test.two(two, w) // sees the world before one is real
+		test.two(two, w) // runs before the first commits
 		test.one(one, w)
 		if len(one.Tx().Ops) > 0 {
 			_, err := m.Propose(e.ctx, one.Tx(), fs.Committed)

@@ -86,7 +86,7 @@ func testErrors(e *env) {
 	e.is(err, fs.KindAccess)
 }
 
-// testRetry proposes Txs again under the sequence they were given: they are answered as before.
+// testRetry proposes Txs again with the same Seq, and expects the same results.
 func testRetry(e *env) {
 	m := e.session("a")
 	one := tx(e.create(m, fs.RootIno, "a", 0o644))
@@ -103,7 +103,7 @@ func testRetry(e *env) {
 		res, err := m.Propose(e.ctx, &again, wait)
 		e.ok(err)
 		if res.Ops[0].Attr != first.Ops[0].Attr {
-			e.Errorf("a retry was answered %+v, the first time %+v", res.Ops[0].Attr, first.Ops[0].Attr)
+			e.Errorf("a retry returned %+v, the first time %+v", res.Ops[0].Attr, first.Ops[0].Attr)
 		}
 		again = *two
 		_, err = m.Propose(e.ctx, &again, wait)
@@ -111,7 +111,7 @@ func testRetry(e *env) {
 	}
 	_, err = m.Lookup(e.ctx, fs.RootIno, "a")
 	e.is(err, fs.KindNotFound)
-	// A Tx that was refused left nothing, its sequence neither.
+	// A refused Tx leaves nothing behind, not even its Seq.
 	bad := tx(&fs.Unlink{Parent: fs.RootIno, Name: "none"})
 	_, err = m.Propose(e.ctx, bad, fs.Committed)
 	e.is(err, fs.KindNotFound)
@@ -305,7 +305,8 @@ func testSessionEnds(e *env) {
 	}
 }
 
-// testAppends: two sessions append to a file of which each knows an old end. What each wrote comes behind what was there.
+// testAppends has two sessions append to a file, each with a stale end. Each write must land after
+// the existing content.
 func testAppends(e *env) {
 	a, b := e.session("a"), e.session("b")
 	ino := e.file(a, fs.RootIno, "log", "begin.")

@@ -229,7 +229,7 @@ func (s *suite) status() {
 	}
 }
 
-// buffers checks that nothing keeps what it was given.
+// buffers checks that the store does not retain the caller's buffers.
 func (s *suite) buffers() {
 	a := addr(1)
 	data := bytesOf(a, 100_000)

@@ -16,19 +16,20 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// companyName is the step that compares three nodes of one file system with one node that has as many disks.
-const companyName = "three-nodes"
+// clusterName is the step that compares three nodes with one node that has as many disks.
+const clusterName = "three-nodes"
 
-// The threads that make files, and how much of one node's rate three are to reach.
-var companyGoals = []struct {
+// clusterGoals lists the thread counts, and the share of one node's rate that three should reach.
+var clusterGoals = []struct {
 	threads int
 	goal    goal
 }{{1, goal{ratioAtLeast, 0.5}}, {16, goal{ratioAtLeast, 0.8}}}
 
-var companyMemory = metric{"three nodes: memory of all, idle", megabytes, goal{atMost, 150}}
+var clusterMemory = metric{"three nodes: memory of all, idle", megabytes, goal{atMost, 150}}
 
-// company measures three nodes on this machine, on the mount of the one that leads and on another's, in turn with the node that is alone.
-func (b *bench) company(ctx context.Context) (err error) {
+// cluster measures three nodes on this machine, through the leader's mount and a follower's,
+// alternating with the single node.
+func (b *bench) cluster(ctx context.Context) (err error) {
 	nodes, err := b.threeNodes(ctx)
 	defer func() {
 		for i := len(nodes) - 1; i >= 0; i-- {
@@ -50,17 +51,17 @@ func (b *bench) company(ctx context.Context) (err error) {
 		}
 		total += bytes
 	}
-	b.put(sample{companyMemory, float64(total) / 1e6})
+	b.put(sample{clusterMemory, float64(total) / 1e6})
 	for round := range b.config.rounds {
 		for where, n := range map[string]*node{"the leader's mount": nodes[0], "another's mount": nodes[1]} {
-			for _, c := range companyGoals {
+			for _, c := range clusterGoals {
 				for _, side := range []*node{n, b.node} {
-					samples, err := companyRound(ctx, side.mount, where, c.threads, c.goal, b.sizes)
+					samples, err := clusterRound(ctx, side.mount, where, c.threads, c.goal, b.sizes)
 					if err != nil {
 						return err
 					}
 					b.report.add(side == n, samples)
-					b.say.say("%s %d/%d on %d: %s", companyName, round+1, b.config.rounds, map[bool]int{true: 3, false: 1}[side == n], describe(samples))
+					b.say.say("%s %d/%d on %d: %s", clusterName, round+1, b.config.rounds, map[bool]int{true: 3, false: 1}[side == n], describe(samples))
 				}
 			}
 		}
@@ -68,9 +69,9 @@ func (b *bench) company(ctx context.Context) (err error) {
 	return nil
 }
 
-// companyRound makes small files and asks for their attributes, and removes them.
-func companyRound(ctx context.Context, mount, where string, threads int, g goal, s *sizes) (samples []sample, err error) {
-	dir, err := os.MkdirTemp(mount, "company-")
+// clusterRound creates, stats and removes small files.
+func clusterRound(ctx context.Context, mount, where string, threads int, g goal, s *sizes) (samples []sample, err error) {
+	dir, err := os.MkdirTemp(mount, "cluster-")
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +94,13 @@ func companyRound(ctx context.Context, mount, where string, threads int, g goal,
 	return samples, nil
 }
 
-// threeNodes starts them, with a disk each, and waits until all vote and have a part of each stripe. The first leads. It returns those that run, also with an error.
+// threeNodes starts three nodes with one disk each, and waits until all vote and hold a shard of
+// each stripe. The first leads. It returns the running nodes even on error.
 func (b *bench) threeNodes(ctx context.Context) (nodes []*node, err error) {
 	var first string
 	for i := range 3 {
-		// An address of its own, from which no outgoing connection takes the port meanwhile.
+		// Each node gets its own address, so that no outgoing connection takes the port in the
+		// meantime.
 		l, err := net.Listen("tcp", "127.0.74."+strconv.Itoa(i+1)+":0")
 		if err != nil {
 			return nodes, err
@@ -138,7 +141,7 @@ func (b *bench) threeNodes(ctx context.Context) (nodes []*node, err error) {
 	}
 }
 
-// joined returns an error while not all nodes vote, or not all groups are spread over them.
+// joined returns an error until all nodes vote and all groups are spread over them.
 func joined(ctx context.Context, n *node) error {
 	var list []admin.Node
 	var st admin.Status
