@@ -16,6 +16,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount"
@@ -36,15 +39,15 @@ type AttachConfig struct {
 
 // Attached is a mount that stores nothing and runs nothing itself.
 type Attached struct {
-	process
 	view
+	group *lifecycle.Group
+	log   *slog.Logger
 }
 
 // The rhythm in which a distant cluster is found to be away, and back.
 const (
-	distantPing    = 2 * time.Second
-	distantBackoff = 250 * time.Millisecond
-	mapEvery       = 10 * time.Second
+	distantPing = 2 * time.Second
+	mapEvery    = 10 * time.Second
 )
 
 // noticed is when the nodes have seen a new session, and their kernels no longer believe what they were told before.
@@ -58,11 +61,9 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 		}
 	}
 	if cfg.Dir != "" {
-		cfg.Dir = abs(cfg.Dir)
+		cfg.Dir = datadir.Abs(cfg.Dir)
 	}
-	a = &Attached{process: process{log: log}}
-	background, stop := context.WithCancel(context.Background())
-	a.stop = stop
+	a = &Attached{group: lifecycle.New(context.Background(), log), log: log}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, a.Close(context.WithoutCancel(ctx)))
@@ -80,18 +81,18 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	case beside:
 		dial = besideNode(filepath.Dir(cfg.Addr))
 	}
-	options := wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: distantBackoff}
+	options := wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: peers.RedialBackoff}
 	service := wire.NewMetaClient(options, cfg.Addr)
-	a.onClose(func(context.Context) error { service.Close(); return nil })
-	name, shared, files := fs.SessionMount.Name(hostName()+":"+abs(cfg.Dir)), always, log.With("part", "files")
+	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
+	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
 	if cfg.Dir == "" { // it keeps nothing that others would have to take back, and whoever writes is told of errors
-		name, shared, files = "copy "+hostName(), nil, nil
+		name, shared, files = "copy "+peers.HostName(), nil, nil
 	}
 	session, err := client.Lasting(ctx, service, name, log.With("part", "metadata"))
 	if err != nil {
 		return a, err
 	}
-	a.onClose(func(ctx context.Context) error {
+	a.group.OnClose(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, unmountWait)
 		defer cancel()
 		if err := session.Close(ctx); ctx.Err() == nil { // else it ends by itself
@@ -100,7 +101,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 		return nil
 	})
 	servers := wire.NewServers(options, nil)
-	a.onClose(func(context.Context) error { servers.Close(); return nil })
+	a.group.OnClose(func(context.Context) error { servers.Close(); return nil })
 	stripes := client.NewStripes(distantMap{session, service, servers, cfg.Addr, id, beside}, client.Timely(servers), rand.Uint64())
 	stripes.Patient.Store(true)
 	if cfg.Buffers > 0 {
@@ -112,8 +113,8 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err
 	}
-	a.run(func() { a.files.Run(background) })
-	a.run(func() { // nodes come and go
+	a.group.Go(a.files.Run)
+	a.group.Go(func(background context.Context) { // nodes come and go
 		t := time.NewTicker(mapEvery)
 		defer t.Stop()
 		for {
@@ -146,14 +147,14 @@ func Ask(ctx context.Context, cfg AttachConfig) (*wire.Admin, error) {
 	if id != nil {
 		dial = id.Dial
 	}
-	return wire.NewAdmin(wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: distantBackoff}, cfg.Addr), nil
+	return wire.NewAdmin(wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: peers.RedialBackoff}, cfg.Addr), nil
 }
 
 // besideNode is how a process on a node's own machine connects: to that node by its socket, and to the others, any of which may lead, as that node does.
 // Who may open the socket may read who it is.
 func besideNode(data string) wire.Dialer {
 	own := sync.OnceValues(func() (*trust.Identity, error) {
-		l, err := loadLayout(data)
+		l, err := datadir.Load(data)
 		if err != nil {
 			return nil, err
 		}
@@ -189,11 +190,6 @@ func (a *Attached) Files() *client.Client { return a.files }
 
 func always() bool { return true }
 
-func hostName() string {
-	host, _ := os.Hostname() // only for people
-	return host
-}
-
 // identity says who this machine is, where it has to; else it is nil.
 func (cfg *AttachConfig) identity(ctx context.Context) (*trust.Identity, error) {
 	if strings.ContainsRune(cfg.Addr, '/') || cfg.Token == "" && loopback(cfg.Addr) {
@@ -206,7 +202,7 @@ func (cfg *AttachConfig) identity(ctx context.Context) (*trust.Identity, error) 
 		cfg.State = stateDir()
 	}
 	if cfg.Token != "" {
-		return trust.Join(ctx, cfg.State, cfg.Addr, cfg.Token, hostName())
+		return trust.Join(ctx, cfg.State, cfg.Addr, cfg.Token, peers.HostName())
 	}
 	return trust.Known(ctx, cfg.State, cfg.Addr)
 }
@@ -229,7 +225,7 @@ func (a *Attached) Close(ctx context.Context) error {
 		a.log.Warn("waiting for the node: what was written is not stored yet; ^C once more gives it up")
 	})
 	defer slow.Stop()
-	return errors.Join(a.view.close(ctx), a.end(ctx))
+	return errors.Join(a.view.close(ctx), a.group.Close(ctx))
 }
 
 // distantMap tells of a cluster as it is seen from elsewhere. The servers of the node that was dialled are where it was found, whatever it says

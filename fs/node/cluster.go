@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/fs/node/internal/fencing"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 )
@@ -20,15 +21,13 @@ import (
 // defaultPort is where a node listens that joins others and is not told.
 const defaultPort = "7400"
 
-// joined tells whether this node has joined others, and not begun a file system.
-func (n *Node) joined() bool { return len(n.layout.Home) > 0 }
-
 // openIdentity finds out who this node is: a new file system's first, one that joins others, or the one it was.
-func (n *Node) openIdentity(ctx, background context.Context) (err error) {
+func (n *Node) openIdentity(ctx context.Context) (err error) {
+	guard := fencing.NewGuard(n.cfg.Data, n.dir, &n.layout, n.log)
 	if n.cfg.Join != "" {
-		err = n.join(ctx)
+		err = n.join(ctx, guard)
 	} else {
-		err = n.checkLost()
+		err = guard.CheckMetadata()
 	}
 	if err != nil {
 		return err
@@ -36,47 +35,47 @@ func (n *Node) openIdentity(ctx, background context.Context) (err error) {
 	if n.layout.Node == "" {
 		n.layout.Node = trust.NewID()
 	}
-	key, err := sessionKey(n.cfg.Data)
+	key, err := datadir.SessionKey(n.cfg.Data)
 	if err != nil {
 		return err
 	}
 	if n.trust, err = trust.Open(n.dir, n.layout.Node, key, time.Now); err != nil {
 		return err
 	}
-	if err := errors.Join(n.checkPast(ctx), n.trust.Show(n.layout.System)); err != nil {
+	if err := errors.Join(guard.CheckGeneration(ctx, n.trust), n.trust.Show(n.layout.System)); err != nil {
 		return err
 	}
-	n.watchPast(background)
-	if n.cfg.Listen == "" && (n.joined() || len(n.trust.Nodes()) > 1) { // the others need it
+	if n.cfg.Listen == "" && (n.layout.Joined() || len(n.trust.Nodes()) > 1) { // the others need it
 		n.cfg.Listen = cmp.Or(n.layout.Listen, net.JoinHostPort("0.0.0.0", defaultPort))
 	}
+	addr := ""
 	if n.cfg.Listen != "" {
 		n.layout.Listen = n.cfg.Listen
 		if n.listener, err = wire.Listen(n.cfg.Listen, nil); err != nil {
 			return fmt.Errorf("%w; give --listen an address of this machine with a free port", err)
 		}
-		n.onClose(func(context.Context) error { // the second time if it was served
+		n.group.OnClose(func(context.Context) error { // the second time if it was served
 			if err := n.listener.Close(); !errors.Is(err, net.ErrClosed) {
 				return err
 			}
 			return nil
 		})
-		n.addr = n.advertised()
+		addr = n.advertised()
 	}
-	n.sessionKey = n.trust.SessionKey()
-	n.identity = n.trust.Identity()
-	n.connect(wire.ClientOptions{Dial: n.identity.Dial, Ping: distantPing, MaxBackoff: distantBackoff})
-	return n.checkClone(ctx)
+	id := n.trust.Identity()
+	n.connect(addr, id, wire.ClientOptions{Dial: id.Dial, Ping: distantPing, MaxBackoff: peers.RedialBackoff})
+	n.group.Go(n.fence.WatchGeneration)
+	return n.fence.CheckClone(ctx)
 }
 
-// connect makes the ways to the others.
-func (n *Node) connect(o wire.ClientOptions) {
-	n.options = o
-	n.raft = wire.NewRaftLayer(o.Dial, cmp.Or(n.addr, "nowhere"))
-	n.disks = newLocalServers()
-	far := wire.NewServers(n.options, nil)
-	n.servers = &clusterServers{localServers: n.disks, far: far, timely: client.Timely(distantDisks{far}), self: n.addr}
-	n.onClose(func(context.Context) error { far.Close(); return nil })
+// connect creates everything that talks to other nodes, which reach this one at addr.
+func (n *Node) connect(addr string, id *trust.Identity, o wire.ClientOptions) {
+	n.peers = peers.NewSet(n.layout.Node, addr, n.trust, id, o)
+	n.tracker = peers.NewTracker(n.peers, n.log)
+	n.fence = fencing.New(n.cfg.Data, n.dir, n.trust, n.peers)
+	n.raft = wire.NewRaftLayer(o.Dial, cmp.Or(addr, "nowhere"))
+	n.servers = disks.NewCluster(o, addr)
+	n.group.OnClose(func(context.Context) error { n.servers.Close(); return nil })
 }
 
 // advertised is the address at which other machines reach this node.
@@ -89,7 +88,7 @@ func (n *Node) advertised() string {
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
 		return addr
 	}
-	if n.joined() { // the address that the others see; nothing is sent
+	if n.layout.Joined() { // the address that the others see; nothing is sent
 		if c, err := net.Dial("udp", n.layout.Home[0]); err == nil {
 			host, _, _ = net.SplitHostPort(c.LocalAddr().String()) // it has both
 			_ = c.Close()
@@ -103,32 +102,4 @@ func (n *Node) advertised() string {
 		}
 	}
 	return net.JoinHostPort("127.0.0.1", port)
-}
-
-// clusterServers is all chunk servers: this node's own, and the others' over the wire. It implements fs.Servers.
-type clusterServers struct {
-	*localServers
-	far    *wire.Servers
-	timely fs.Servers // far
-	self   string     // this node's address
-}
-
-// Server implements fs.Servers.
-func (c *clusterServers) Server(id fs.ServerID) (fs.ShardStore, error) {
-	if s, err := c.localServers.Server(id); err == nil {
-		return s, nil
-	}
-	return c.timely.Server(id)
-}
-
-// learn takes over where the others are, and tells whether there are any.
-func (c *clusterServers) learn(list []fs.ServerInfo) (any bool) {
-	others := slices.Clone(list)
-	for i := range others {
-		if others[i].Addr == c.self { // a disk that is not here any more: nobody is asked in a circle
-			others[i].Addr = ""
-		}
-	}
-	c.far.Update(others)
-	return slices.ContainsFunc(others, func(s fs.ServerInfo) bool { return s.Addr != "" && !s.Lost })
 }

@@ -1,13 +1,8 @@
 package node
 
 import (
-	"crypto/rand"
-	"encoding/json"
-	"errors"
 	"fmt"
-	iofs "io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,7 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -96,41 +91,6 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// dataVersion is the version of the layout of a data directory.
-const dataVersion = 1
-
-// layout is the file node.json of a data directory.
-type layout struct {
-	Version int         `json:"version"`
-	System  fs.SystemID `json:"system,omitempty"` // the file system; empty: of before there were IDs
-	Disks   []string    `json:"disks"`            // folders, absolute or relative to the data directory
-	UUIDs   []string    `json:"uuids"`            // of the chunk servers in them
-	Node    string      `json:"node,omitempty"`   // this node's ID
-	Home    []string    `json:"home,omitempty"`   // a node that this one has joined; empty: it began the file system
-	Fresh   bool        `json:"fresh,omitempty"`  // it was let in, and has not run since
-	Listen  string      `json:"listen,omitempty"` // where it listened last
-
-	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks that are to be declared lost at the next start
-
-	// Alone says that the metadata was restored or recovered since the node last ran.
-	Alone bool `json:"alone,omitempty"`
-	// Others is where other nodes were when it was restored: none may run when this one starts.
-	Others []string `json:"others,omitempty"`
-
-	// SweepAfter is when shards that the metadata does not know may be deleted again; zero: now.
-	SweepAfter time.Time `json:"sweep_after,omitzero"`
-}
-
-// uuidOf is the UUID of the disk that a folder had when the node last ran; empty: none.
-func (l *layout) uuidOf(folder string) string {
-	if i := slices.Index(l.Disks, folder); i >= 0 && i < len(l.UUIDs) {
-		return l.UUIDs[i]
-	}
-	return ""
-}
-
-const layoutFile = "node.json"
-
 // ownerLimits are the limits of each owner's functions.
 func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	var list []fs.Limit
@@ -144,40 +104,9 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	return list, nil
 }
 
-// loadLayout reads node.json; a directory without one is new.
-func loadLayout(data string) (layout, error) {
-	var l layout
-	b, err := os.ReadFile(filepath.Join(data, layoutFile))
-	if errors.Is(err, iofs.ErrNotExist) {
-		return layout{Version: dataVersion}, nil
-	}
-	if errors.Is(err, iofs.ErrPermission) {
-		return l, fmt.Errorf("the data directory %s belongs to another user: run this as that user, as root, or with another --data", data)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &l)
-	}
-	if err != nil {
-		return l, fmt.Errorf("%s: %w", filepath.Join(data, layoutFile), err)
-	}
-	if l.Version > dataVersion {
-		return l, fmt.Errorf("%s was made by a newer wakefs (layout %d, this one knows %d): run that version", data, l.Version, dataVersion)
-	}
-	return l, nil
-}
-
-// save writes node.json whole or not at all.
-func (l *layout) save(fsys disk.FS) error {
-	b, err := json.MarshalIndent(l, "", "  ")
-	if err != nil {
-		return err
-	}
-	return disk.WriteFile(fsys, layoutFile, append(b, '\n'))
-}
-
 // folders says which folders are this node's disks: those it is told, or else those it has, or for a new node some in the data directory.
 // A node that has data must find all its disks there, see findLost.
-func (c *Config) folders(l *layout) ([]string, error) {
+func (c *Config) folders(l *datadir.Layout) ([]string, error) {
 	var want []string
 	for _, d := range c.Disk {
 		abs, err := filepath.Abs(d)
@@ -198,35 +127,6 @@ func (c *Config) folders(l *layout) ([]string, error) {
 	return want, nil
 }
 
-// sessionKey is the secret with which clients of this node's metadata claim their sessions
-// after a restart: made once, kept in the data directory.
-func sessionKey(data string) ([]byte, error) {
-	dir, err := disk.OpenReal(data)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close() //nolint:errcheck // what was written is synced
-	key, err := disk.ReadFile(dir, "session.key", 1024)
-	if err == nil && len(key) >= 32 {
-		return key, nil
-	}
-	if err != nil && fs.KindOf(err) != fs.KindNotFound && !errors.Is(err, iofs.ErrNotExist) {
-		return nil, err
-	}
-	key = make([]byte, 32)
-	if _, err := rand.Read(key); err != nil {
-		return nil, err
-	}
-	return key, disk.WriteFile(dir, "session.key", key)
-}
-
-func abs(path string) string {
-	if a, err := filepath.Abs(path); err == nil {
-		return a
-	}
-	return path
-}
-
 // loopback tells whether an address is reachable from this machine only.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
@@ -240,7 +140,7 @@ func loopback(addr string) bool {
 // insideEachOther refuses a mount point that has the data directory below it, or is below it:
 // the node would wait for itself.
 func insideEachOther(data, dir string) error {
-	d, m := abs(data), abs(dir)
+	d, m := datadir.Abs(data), datadir.Abs(dir)
 	if d == m || strings.HasPrefix(d, m+"/") {
 		return badConfig("--data %s is below the mount point %s: the node would wait for itself", data, dir)
 	}
@@ -259,3 +159,23 @@ func (e *ConfigError) Error() string { return e.err.Error() }
 func (e *ConfigError) Unwrap() error { return e.err }
 
 func badConfig(format string, args ...any) error { return &ConfigError{fmt.Errorf(format, args...)} }
+
+// inspect returns the node's layout and what is in each of its disk folders.
+func (c *Config) inspect() (l datadir.Layout, slots []datadir.Slot, err error) {
+	if l, err = datadir.Load(c.Data); err != nil {
+		return l, nil, err
+	}
+	folders, err := c.folders(&l)
+	if err != nil {
+		return l, nil, err
+	}
+	if slots, err = datadir.Inspect(c.Data, folders, c.Wipe); err != nil {
+		return l, nil, err
+	}
+	for _, w := range c.Wipe {
+		if !slices.ContainsFunc(slots, func(s datadir.Slot) bool { return datadir.Abs(s.Path) == datadir.Abs(w) }) {
+			return l, nil, badConfig("--wipe %s: that is none of this node's disks, which are %s", w, datadir.Paths(slots))
+		}
+	}
+	return l, slots, nil
+}

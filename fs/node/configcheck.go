@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -47,12 +48,12 @@ func (c *Config) Check() error {
 		return err
 	}
 	if n.layout.System != "" {
-		return assign(n.layout.System, func(string) bool { return true }, &n.layout, n.slots)
+		return datadir.Assign(n.layout.System, func(string) bool { return true }, &n.layout, n.slots)
 	}
-	if c.Join == "" || n.joined() {
+	if c.Join == "" || n.layout.Joined() {
 		return nil
 	}
-	if meta.Exists(metaDir(c.Data)) {
+	if meta.Exists(datadir.MetaDir(c.Data)) {
 		return nil // the node there may know it
 	}
 	return c.checkToken()

@@ -12,7 +12,10 @@ import (
 var sampleFolders = []string{"/photos", "/inbox", "/data", "/docs"}
 
 // makeFolders makes the folder of scripts, and with --samples the sample scripts and the folders they watch.
-func (n *Node) makeFolders(ctx, _ context.Context) error {
+func (n *Node) makeFolders(ctx context.Context) error {
+	if n.layout.Joined() {
+		return nil // the first node has made them
+	}
 	owner := n.user()
 	if err := n.ownRoot(ctx, &owner); err != nil {
 		return err

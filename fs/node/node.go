@@ -1,11 +1,25 @@
-// Package node puts the parts of wakefs together into a process.
+// Package node assembles the parts of wakefs into a process, and starts and stops them.
 //
-// Open makes a node with every role, as `wakefs up` runs it; Close ends it. A role has a file: disks.go what a node stands on (its data
-// directory, metadata and disks; slots.go says which disk belongs where), view.go the files that it serves, functions.go what runs scripts, serve.go
-// who else may ask. What people ask of a running node is in steer.go, queue.go, backfill.go, check.go and status.go, with the questions and answers in
-// package admin. Restore brings lost metadata back, and Trial tries a script without any node.
+// Open starts a node with every role, as `wakefs up` does. Attach starts a mount that stores
+// nothing. Restore and Recover repair the metadata of a stopped node.
 //
-// Roles are opened in order and closed in the reverse one, see process.go. None of them locks anything while it calls another.
+// The mechanisms are in the packages below internal, none of which refers back to Node:
+//
+//	api         handlers of the admin API (package admin has the types and a client)
+//	backup      copies of the metadata on the data disks; restore and recover
+//	datadir     node.json, the identity of disks, the lock of the data directory
+//	disks       chunk servers; missing and replaced disks
+//	fencing     exclusion of stale, removed and cloned nodes
+//	functions   the dispatcher on the leader; calls on other nodes
+//	health      readiness and liveness probes
+//	lifecycle   goroutines and cleanups that stop together
+//	metarouter  sessions that follow the metadata leader
+//	metrics     Prometheus metrics
+//	peers       the other nodes and their liveness
+//	scrub       daily checks of shards and metadata
+//
+// Open lists the steps of the start in order. Close stops the sources of work first and then undoes
+// the steps in reverse. No part holds a lock while it calls another.
 package node
 
 import (
@@ -14,117 +28,142 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/api"
+	"github.com/wakefs/wakefs/fs/node/internal/backup"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/fs/node/internal/fencing"
+	"github.com/wakefs/wakefs/fs/node/internal/functions"
+	"github.com/wakefs/wakefs/fs/node/internal/health"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
+	"github.com/wakefs/wakefs/fs/node/internal/metrics"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// Node is one process with every role. Open builds it up, role by role, and Close takes it down in the reverse order.
+// A Node is one process with every role. A field is set by one step of Open and is constant from
+// then on, unless it is atomic.
 type Node struct {
-	process
 	cfg     Config
-	started time.Time
+	log     *slog.Logger
 	clock   func() int64 // ns since the Unix epoch
+	started time.Time
+	group   *lifecycle.Group // everything that Close stops
 
-	// What it stands on, see disks.go: the data directory, the metadata in it, and the disks.
-	dir       disk.FS // the data directory
-	layout    layout  // of the data directory
-	slots     []slot  // its disks as they were found
-	dataDisks dataDisks
-	copied    atomic.Int64 // when the disks last had the metadata as it was, ns; 0: not since the start
-	meta      *meta.Node
-	session   fs.Meta // the node's own: registrations, heartbeats, inspection
-	disks     *localServers
-	stripes   *client.Stripes
-	repair    repairPace
+	// The data directory and the disks.
+	dir      disk.FS
+	layout   datadir.Layout // updated by several steps
+	slots    []datadir.Slot // as found at startup
+	rejoined bool           // the node has just joined with disks that hold data
+	servers  *disks.Cluster
+	stripes  *client.Stripes
+	janitor  atomic.Pointer[client.Janitor]
+	scrubber *scrub.Scrubber
+	repair   api.RepairETA
 
-	// The others, see cluster.go.
-	raft       *wire.RaftLayer // carries the metadata's log between them
-	home       *home           // the metadata, wherever it is
-	well       map[string]bool // nodes whose disks answered at the last report; for that
-	candidates atomic.Pointer[[]meta.Candidate]
-	moved      atomic.Pointer[movedNode]
-	sessionKey []byte
-	rejoined   bool          // it has joined just now, with disks that the file system had
-	removed    chan struct{} // closed by leave
-	leaving    sync.Once     // closes it
-	why        error         // see Why
-	servers    *clusterServers
-	trust      *trust.Authority
-	ready      atomic.Bool // it answers
-	identity   *trust.Identity
-	options    wire.ClientOptions // to reach them with
-	listener   net.Listener       // for them; nil: none
-	addr       string             // where they reach this node; empty: they do not
+	// The other nodes.
+	trust    *trust.Authority
+	peers    *peers.Set
+	tracker  *peers.Tracker
+	fence    *fencing.Fence
+	listener net.Listener // nil if the node listens only on its socket
+	raft     *wire.RaftLayer
 
-	// What it serves: files, see view.go, and whoever asks, see serve.go.
+	// The metadata.
+	meta     *meta.Node // this node's replica
+	router   *metarouter.Router
+	sessions *metarouter.Sessions
+	session  fs.Meta // for registrations, heartbeats and the admin API
+	copier   *backup.Copier
+
+	// The files.
 	view
-	viewing     process // the session of the view and what runs for it; they end first, see shutdown.go
-	janitor     atomic.Pointer[client.Janitor]
+	viewing *lifecycle.Group // the mount's session, which Close ends first
+
+	// The functions.
+	pool      pool
+	output    *triggers.Log
+	functions functions.Service
+
+	// The servers.
 	wire        *wire.Server
-	metrics     *metrics
-	metricsAddr string // where they are served; empty: nowhere
+	api         api.Server
+	health      *health.Checker
+	metrics     *metrics.Collector
+	metricsAddr string
 	stopMetrics func() error
-	health      health
-	scrub       scrubResults
-	partBy      atomic.Pointer[time.Time] // see partUntil; nil: the node does not end
-
-	// What runs functions, see functions.go.
-	pool     pool
-	output   *triggers.Log
-	outbound *triggers.Outbound
-	funcs    atomic.Pointer[functions] // the last that ran here; nil: none did
-	guests   guests
 }
-
-// MetricsAddr is where the metrics are served; empty: nowhere.
-func (n *Node) MetricsAddr() string { return n.metricsAddr }
 
 func now() int64 { return time.Now().UnixNano() }
 
-// Open starts a node and returns when it serves. On an error what was started is stopped.
-func Open(ctx context.Context, cfg Config, log *slog.Logger) (n *Node, err error) {
+// newNode returns a node of which no part is open yet.
+func newNode(cfg Config, clock func() int64, log *slog.Logger) *Node {
+	n := &Node{cfg: cfg, log: log, clock: clock, started: time.Now(), group: lifecycle.New(context.Background(), log)}
+	n.health = health.New(health.Options{
+		MountPoint: cfg.Mount,
+		Ping:       func(ctx context.Context) error { _, err := n.session.Status(ctx); return err },
+		ReplicaErr: func() error { return n.meta.Stopped() },
+	})
+	n.metrics = metrics.New(metrics.Source{
+		Health: n.health, Status: n.api.Status, Leading: n.functions.Leading, Functions: n.api.Functions,
+		DataDeleted: func() bool { return datadir.Deleted(cfg.Data) },
+		CopyAge:     func() time.Duration { return n.copier.Age() },
+		Scrub:       func() (uint64, uint64) { return n.scrubber.Findings() },
+	}, log)
+	return n
+}
+
+// Open starts a node and returns once it is serving. On error it stops whatever it has started.
+func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if cfg.Mount != "" {
-		cfg.Mount = abs(cfg.Mount) // it is told to commands that were started elsewhere
+		cfg.Mount = datadir.Abs(cfg.Mount) // commands in other working directories are given this path
 	}
-	n = &Node{process: process{log: log}, cfg: cfg, started: time.Now(), clock: now, removed: make(chan struct{})}
-	n.metrics, n.health.n = newMetrics(n), n
-	background, stop := context.WithCancel(context.Background())
-	n.stop = stop
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, n.Close(context.WithoutCancel(ctx)))
-			n = nil
-		}
-	}()
-	for _, step := range []struct {
-		open  func(ctx, background context.Context) error
-		first bool // only of the node that began the file system
-	}{
-		{open: n.openData}, {open: n.vacant}, {open: n.openMetrics}, {open: n.openIdentity}, {open: n.openMeta}, {open: n.openWire}, {open: n.openHome}, {open: n.openDisks}, {open: n.openCopies},
-		{open: n.openClient}, {open: n.openScrub}, {open: n.openFunctions}, {open: n.openMount}, {open: n.makeFolders, first: true},
+	n := newNode(cfg, now, log)
+	for _, step := range []func(context.Context) error{
+		n.openData,
+		n.vacant,
+		n.openMetrics,
+		n.openIdentity,
+		n.openMeta,
+		n.openWire,
+		n.openRouter,
+		n.openDisks,
+		n.openStripes,
+		n.openCopies,
+		n.openClient,
+		n.openScrub,
+		n.openFunctions,
+		n.openMount,
+		n.makeFolders,
 	} {
-		if step.first && n.joined() {
-			continue
-		}
-		if err = step.open(ctx, background); err != nil {
-			return n, err
+		if err := step(ctx); err != nil {
+			return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 		}
 	}
-	n.ready.Store(true)
+	n.markStarted()
 	return n, nil
 }
+
+// Status returns the state of the node and its cluster.
+func (n *Node) Status(ctx context.Context) (admin.Status, error) { return n.api.Status(ctx) }
+
+// MetricsAddr returns the address that serves /metrics, or "" if there is none.
+func (n *Node) MetricsAddr() string { return n.metricsAddr }
 
 // user is who the node runs as.
 func (n *Node) user() fs.Cred { return fs.Cred{UID: uint32(os.Getuid()), GID: uint32(os.Getgid())} }

@@ -13,15 +13,14 @@ import (
 const (
 	storeWait = 15 * time.Second // to store what it has buffered
 	viewWait  = 5 * time.Second  // to close the session of its mount, while any of them is reachable
-	partWait  = time.Second      // to close its other sessions, which hold up no other node
 )
 
 // Close stops everything: first whoever brings work, then what runs in the background, then
 // what they stand on, last opened first. It returns all errors.
 func (n *Node) Close(ctx context.Context) error {
-	n.health.stopping.Store(true)
+	n.health.MarkStopping()
 	storing := ctx
-	if n.home != nil && n.home.Others() {
+	if n.router != nil && n.router.Others() {
 		var cancel context.CancelFunc
 		storing, cancel = context.WithTimeout(ctx, storeWait)
 		defer cancel()
@@ -34,83 +33,48 @@ func (n *Node) Close(ctx context.Context) error {
 	if n.meta != nil {
 		n.meta.HandOver()
 	}
-	by := time.Now().Add(partWait)
-	n.partBy.Store(&by)
-	n.stop()
+	if n.sessions != nil {
+		n.sessions.BeginShutdown()
+	}
+	n.group.Cancel()
 	if n.stopMetrics != nil {
 		err = errors.Join(err, n.stopMetrics())
 	}
 	if n.wire != nil {
 		err = errors.Join(err, n.wire.Close(ctx))
 	}
-	return errors.Join(err, n.end(ctx))
+	return errors.Join(err, n.group.Close(ctx))
 }
 
 // endView closes the session of the mount, for whose locks and leases other mounts wait. It does so
 // while this node still leads or votes: the next leader may be slow to serve, or have no quorum.
 func (n *Node) endView(ctx context.Context) error {
-	if n.viewing.stop == nil {
+	if n.viewing == nil {
 		return nil
 	}
-	if n.home.Others() {
+	if n.router.Others() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, viewWait)
 		defer cancel()
 		go func() {
-			for fs.Sleep(ctx, partWait/4) == nil && (n.meta.Leads() || n.reachesAnother(ctx)) {
+			for fs.Sleep(ctx, 250*time.Millisecond) == nil && (n.meta.Leads() || n.reachesAnother(ctx)) {
 			}
 			cancel()
 		}()
 	}
-	return n.viewing.end(ctx)
+	return n.viewing.Close(ctx)
 }
 
 // reachesAnother reports whether another node accepts a connection.
 func (n *Node) reachesAnother(ctx context.Context) bool {
-	for _, o := range *n.home.nodes.Load() {
-		if o.ID == n.home.self || o.Addr == "" {
+	for _, o := range n.router.Nodes() {
+		if o.ID == n.peers.Self() || o.Addr == "" {
 			continue
 		}
-		if c, err := n.options.Dial(ctx, o.Addr); err == nil {
+		if c, err := n.peers.Options().Dial(ctx, o.Addr); err == nil {
 			_ = c.Close() // nothing was sent
 			return true
 		}
 	}
 	return false
-}
-
-// partUntil is the deadline for closing the sessions of a part that ends now, or of the whole node.
-func (n *Node) partUntil() time.Time {
-	if by := n.partBy.Load(); by != nil {
-		return *by
-	}
-	return time.Now().Add(partWait)
-}
-
-// closeBriefly closes a session of a process that ends. All its sessions share one deadline.
-func (n *Node) closeBriefly(ctx context.Context, p *process, s fs.Meta) error {
-	if !n.home.Others() {
-		return s.Close(ctx)
-	}
-	if p.partBy.IsZero() {
-		p.partBy = n.partUntil()
-	}
-	ctx, cancel := context.WithDeadline(ctx, p.partBy)
-	defer cancel()
-	return n.closeSession(ctx, s)
-}
-
-// closeSession closes a session. In a cluster it is no error if no leader hears of that: the
-// session then expires.
-func (n *Node) closeSession(ctx context.Context, s fs.Meta) error {
-	if !n.home.Others() {
-		return s.Close(ctx)
-	}
-	_, _ = s.Status(ctx) // finds the current leader; Close is tried only once, and reports a failure
-	switch err := s.Close(ctx); fs.KindOf(err) {
-	case fs.KindUnavailable, fs.KindNotLeader, fs.KindTimeout, fs.KindCanceled, fs.KindPermission:
-		return nil
-	default:
-		return err
-	}
 }

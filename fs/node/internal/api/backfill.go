@@ -1,0 +1,272 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// handledSince is when those files were changed last that a version of a trigger may have handled, ns, or before.
+func (h *triggerHandlers) handledSince(ctx context.Context, t *fs.Trigger, prefix string) (int64, error) {
+	versions, err := h.session.TriggerVersions(ctx, t.Name)
+	if err != nil {
+		return 0, err
+	}
+	want, err := pickVersion(t, versions, prefix)
+	if err != nil {
+		return 0, err
+	}
+	i := slices.IndexFunc(versions, func(v fs.TriggerVersion) bool { return v.Version == want })
+	return versions[i].Since, nil
+}
+
+// triggerRun is the node's side.
+func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Writer) error {
+	b := &backfill{h: h, out: w}
+	if err := json.Unmarshal(req, &b.q); err != nil {
+		return fs.E("call", fs.KindInvalid, "", err)
+	}
+	if b.q.Over != "" && (!strings.HasPrefix(b.q.Over, "/") || !doublestar.ValidatePattern(b.q.Over)) {
+		return fs.Errorf("run", fs.KindInvalid, "", "%q is no glob of absolute paths", b.q.Over)
+	}
+	t, err := h.find(ctx, b.q.Trigger)
+	if err != nil {
+		return err
+	}
+	b.t = &t
+	if t.Version == "" {
+		return fs.Errorf("run", fs.KindInvalid, t.Name, "it has no live version: its script was refused, see `wakefs trigger show %s`", t.Name)
+	}
+	if b.q.SinceVersion != "" {
+		if b.q.Since, err = h.handledSince(ctx, &t, b.q.SinceVersion); err != nil {
+			return err
+		}
+	}
+	if b.waiting, err = h.waitingFiles(ctx, &t); err != nil {
+		return err
+	}
+	if b.q.Over == "" {
+		err = b.now(ctx)
+	} else {
+		err = b.over(ctx)
+	}
+	if err == nil {
+		err = b.flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	b.r.Done = true
+	return writeLine(w, &b.r)
+}
+
+// now takes what a schedule wakes at its time: an event without a file.
+func (b *backfill) now(ctx context.Context) error {
+	if b.t.Every == "" {
+		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "no schedule wakes it: say over which files it is to run")
+	}
+	return b.take(ctx, fs.Event{Type: fs.EventEvery, Time: b.h.clock()})
+}
+
+// over takes the files that a glob matches.
+func (b *backfill) over(ctx context.Context) error {
+	base := globBase(b.q.Over)
+	if base == "/" {
+		st, err := b.h.session.Status(ctx)
+		if err != nil {
+			return err
+		}
+		b.r.Of = st.Inodes
+	}
+	a, err := b.h.files.Resolve(ctx, base, false)
+	switch {
+	case fs.KindOf(err) == fs.KindNotFound:
+		return nil // no file is like this
+	case err != nil:
+		return err
+	case a.IsDir():
+		return b.walk(ctx, a.Ino, base)
+	}
+	return b.look(ctx, base, &a)
+}
+
+// waitingFiles returns the files of which an event of the trigger waits.
+func (h *triggerHandlers) waitingFiles(ctx context.Context, t *fs.Trigger) (map[fs.Ino]bool, error) {
+	set := make(map[fs.Ino]bool)
+	for after := fs.InvocationID(0); t.Stats.Backlog > 0; {
+		page, err := h.session.Waiting(ctx, t.Name, after, runPage, false)
+		if err != nil || len(page) == 0 {
+			return set, err
+		}
+		for i := range page {
+			after = page[i].ID
+			set[page[i].Event.Ino] = true
+		}
+	}
+	return set, nil
+}
+
+// globBase is the folder, or the file, that all matches of a glob are below, or are.
+func globBase(glob string) string {
+	meta := strings.IndexAny(glob, `*?[{\`)
+	if meta < 0 {
+		return path.Clean(glob)
+	}
+	return path.Clean(glob[:strings.LastIndexByte(glob[:meta], '/')+1])
+}
+
+const (
+	runPage  = 512 // records read at once
+	runBatch = 256 // events queued by one Tx
+)
+
+// backfill is a run over existing files while it goes on.
+type backfill struct {
+	h       *triggerHandlers
+	q       admin.RunRequest
+	t       *fs.Trigger
+	r       admin.RunReport
+	out     io.Writer
+	waiting map[fs.Ino]bool
+	ops     []fs.Op
+	at      string // the last path looked at
+	said    uint64 // Scanned of the last report
+}
+
+// walk goes through a folder in the order of names, each folder with what is below it where its name is.
+func (b *backfill) walk(ctx context.Context, dir fs.Ino, at string) error {
+	for after := ""; ; {
+		page, err := b.h.session.ReadDir(ctx, dir, after, runPage)
+		if err != nil {
+			if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindNotDir {
+				return nil // it went meanwhile
+			}
+			return err
+		}
+		for i := range page {
+			e := &page[i]
+			after = e.Name
+			p := path.Join(at, e.Name)
+			switch {
+			case e.Attr.IsDir():
+				if p != triggers.Dir && !b.passed(p, true) && !tooDeep(b.q.Over, p) {
+					err = b.walk(ctx, e.Attr.Ino, p)
+				}
+			case !b.passed(p, false):
+				err = b.look(ctx, p, &e.Attr)
+			}
+			if err != nil {
+				return err
+			}
+			b.r.Scanned++
+		}
+		if len(page) < runPage {
+			return nil
+		}
+	}
+}
+
+// passed tells whether a path, of a folder also all below it, comes before where the run begins.
+func (b *backfill) passed(p string, dir bool) bool {
+	if b.q.After == "" {
+		return false
+	}
+	at, from := strings.Split(p, "/"), strings.Split(b.q.After, "/")
+	if dir && len(from) > len(at) {
+		return slices.Compare(at, from[:len(at)]) < 0
+	}
+	return slices.Compare(at, from) <= 0
+}
+
+// tooDeep tells whether nothing below a folder can match.
+func tooDeep(glob, dir string) bool {
+	return !strings.Contains(glob, "**") && !strings.ContainsAny(glob, `{\`) && strings.Count(dir, "/") >= strings.Count(glob, "/")
+}
+
+// leavesOut tells whether the function's rules would take a file but for their exclusions: those are mostly its own results.
+func leavesOut(t *fs.Trigger, p string) bool {
+	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
+	out := false
+	for _, on := range t.On {
+		if on.Events&fs.EventArrive == 0 || !slices.ContainsFunc(on.Globs, match) {
+			continue
+		}
+		if !slices.ContainsFunc(on.Not, match) {
+			return false
+		}
+		out = true
+	}
+	return out
+}
+
+// look takes a file if it is one of those that are asked for.
+func (b *backfill) look(ctx context.Context, p string, a *fs.Attr) error {
+	b.at = p
+	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) && (p == b.q.Over || !leavesOut(b.t, p)) {
+		return b.take(ctx, fs.Event{
+			Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID, Time: b.h.clock(),
+		})
+	}
+	return b.report(ctx)
+}
+
+// take does with an event what was asked for.
+func (b *backfill) take(ctx context.Context, ev fs.Event) error {
+	b.r.Matched++
+	switch {
+	case b.q.DryRun && b.q.Effects:
+		e, err := b.h.dispatcher().Preview(ctx, b.t, ev)
+		if err != nil {
+			return err
+		}
+		b.r.Previews = append(b.r.Previews, admin.Entry{Entry: e})
+		return b.flush(ctx)
+	case b.q.DryRun:
+		if ev.Path != "" {
+			b.r.Paths = append(b.r.Paths, ev.Path)
+		}
+	case b.waiting[ev.Ino]:
+		b.r.Waiting++
+	default:
+		b.waiting[ev.Ino] = true // under another name it is the same file
+		b.ops = append(b.ops, &fs.Enqueue{Trigger: b.q.Trigger, Event: ev})
+	}
+	return b.report(ctx)
+}
+
+// report queues and tells what was gathered, if that is much.
+func (b *backfill) report(ctx context.Context) error {
+	if len(b.ops) >= runBatch || b.r.Scanned-b.said >= 16*runPage || len(b.r.Paths) >= runPage {
+		return b.flush(ctx)
+	}
+	return nil
+}
+
+// flush queues what was gathered and reports.
+func (b *backfill) flush(ctx context.Context) error {
+	if len(b.ops) > 0 {
+		res, err := b.h.session.Propose(ctx, &fs.Tx{Time: b.h.clock(), Ops: b.ops}, fs.Committed)
+		if err != nil {
+			return err
+		}
+		for i := range res.Ops {
+			if res.Ops[i].ID != 0 { // else the function's owner may not know of the file
+				b.r.Queued++
+			}
+		}
+		b.ops = nil
+	}
+	b.r.Last, b.said = b.at, b.r.Scanned
+	err := writeLine(b.out, &b.r)
+	b.r.Paths, b.r.Previews = nil, nil
+	return err
+}

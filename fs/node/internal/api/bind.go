@@ -1,0 +1,71 @@
+package api
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/fs/node/internal/functions"
+	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/node/internal/scrub"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// Parts are the parts of a node that the handlers use.
+type Parts struct {
+	Version    string
+	Started    time.Time
+	MountPoint string // empty if the node has no mount
+	Data       string // path of Dir
+	Dir        disk.FS
+
+	Meta    *meta.Node
+	Session fs.Meta
+	Router  *metarouter.Router
+	Peers   *peers.Set
+	Trust   *trust.Authority
+
+	Files    *client.Client
+	Servers  *disks.Cluster
+	Janitor  *client.Janitor
+	Scrubber *scrub.Scrubber
+	Repair   *RepairETA
+
+	Functions *functions.Service
+	Output    *triggers.Log
+	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
+
+	Clock func() int64 // ns since the Unix epoch
+	Log   *slog.Logger
+}
+
+// Bind gives each group of handlers its parts. It must return before the node is marked as started.
+func (s *Server) Bind(p Parts) {
+	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
+	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
+	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
+	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward}
+	s.nodes = nodeHandlers{
+		session: p.Session, meta: p.Meta, servers: p.Servers, trust: p.Trust, peers: p.Peers,
+		dispatcher: p.Functions.Dispatcher, clock: p.Clock,
+	}
+	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
+	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
+	s.status = statusHandlers{
+		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,
+		session: p.Session, flushTime: p.Meta.FlushTime, disks: p.Servers.Local, janitor: p.Janitor,
+		repair: p.Repair, mounts: &s.mounts, running: p.Functions.Running, sandbox: p.Sandbox,
+	}
+	s.tokens = tokenHandlers{trust: p.Trust}
+	s.triggers = triggerHandlers{
+		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
+		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
+	}
+	s.watch = watchHandlers{watches: p.Functions.Watches, mountPoint: p.MountPoint}
+}

@@ -1,0 +1,90 @@
+package api
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/wire"
+)
+
+// leaderWait is how long an administration call waits for an election to end.
+const leaderWait = 10 * time.Second
+
+// leaderPoll is how often a handler checks for a change of leader or raft configuration.
+const leaderPoll = 100 * time.Millisecond
+
+// A forwarder sends calls to the leader.
+type forwarder struct {
+	router      *metarouter.Router
+	peers       *peers.Set
+	isLeader    func() bool
+	dispatching func() bool // whether this node leads and has started its dispatcher
+}
+
+// where answers an administration call here if the functions run here, and forwards it to the
+// leader otherwise.
+func (h *forwarder) where(name string, here func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
+	return func(ctx context.Context, req []byte) ([]byte, error) {
+		leader, err := h.awaitLeader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if leader == nil {
+			return here(ctx, req)
+		}
+		defer leader.Close()
+		return leader.Call(ctx, name, req)
+	}
+}
+
+// whereStream is where for calls with an answer of many parts.
+func (h *forwarder) whereStream(name string, here func(context.Context, []byte, io.Writer) error) func(context.Context, []byte, io.Writer) error {
+	return func(ctx context.Context, req []byte, w io.Writer) error {
+		leader, err := h.awaitLeader(ctx)
+		if err != nil {
+			return err
+		}
+		if leader == nil {
+			return here(ctx, req, w)
+		}
+		defer leader.Close()
+		return leader.Stream(ctx, name, req, func(part []byte) error {
+			_, err := w.Write(part)
+			return err
+		})
+	}
+}
+
+// awaitLeader returns a client of the leader; nil if this node is the one to answer. It waits for an
+// election to end, and for a leader that accepts connections: a call that was sent cannot be
+// repeated, since it may have had its effect.
+func (h *forwarder) awaitLeader(ctx context.Context) (*wire.Admin, error) {
+	for deadline := time.Now().Add(leaderWait); !h.dispatching(); {
+		leader, err := h.dialLeader(ctx)
+		if err == nil || time.Now().After(deadline) || fs.Sleep(ctx, leaderPoll) != nil {
+			return leader, err
+		}
+	}
+	return nil, nil
+}
+
+func (h *forwarder) dialLeader(ctx context.Context) (*wire.Admin, error) {
+	addr, err := h.router.Leader()
+	if err != nil {
+		return nil, err
+	}
+	if addr == h.peers.Addr() && h.peers.Addr() != "" || h.isLeader() {
+		return nil, fs.Errorf("functions", fs.KindUnavailable, "", "they are starting; try again")
+	}
+	leader := h.peers.Admin(addr)
+	// Any response will do; an older release does not know the call.
+	if _, err := leader.Call(ctx, peers.PositionCall, nil); fs.KindOf(err) == fs.KindUnavailable {
+		leader.Close()
+		return nil, err
+	}
+	return leader, nil
+}

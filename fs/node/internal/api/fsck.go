@@ -1,0 +1,285 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/scrub"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// fsckHandlers serve `wakefs fsck`.
+type fsckHandlers struct {
+	session  fs.Meta
+	meta     *meta.Node
+	servers  fs.Servers
+	janitor  *client.Janitor
+	scrubber *scrub.Scrubber
+}
+
+// maxProblems is how many problems a report names.
+const maxProblems = 100
+
+// checked is a report that is being written.
+type checked struct {
+	admin.CheckReport
+	lost map[fs.StripeID]bool // some of the stripes that are lost: enough to name as many files as a report does
+}
+
+// maxLost is how many lost stripes are remembered.
+const maxLost = 1 << 20
+
+// file names one that is damaged, and tells whether there is room for more.
+func (r *checked) file(path string) bool {
+	if len(r.Files) < maxProblems && !slices.Contains(r.Files, path) {
+		r.Files = append(r.Files, path)
+	}
+	return len(r.Files) < maxProblems
+}
+
+func (r *checked) problem(format string, args ...any) {
+	if len(r.Problems) < maxProblems {
+		r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
+	}
+}
+
+// fsck is the node's side.
+func (h *fsckHandlers) fsck(ctx context.Context, req []byte, w io.Writer) error {
+	var q admin.CheckRequest
+	if len(req) > 0 {
+		if err := json.Unmarshal(req, &q); err != nil {
+			return fs.E("call", fs.KindInvalid, "", err)
+		}
+	}
+	st, err := h.session.Status(ctx)
+	if err != nil {
+		return err
+	}
+	r := &checked{admin.CheckReport{Phase: "metadata", Of: 1}, make(map[fs.StripeID]bool)}
+	if err := writeLine(w, &r.CheckReport); err != nil {
+		return err
+	}
+	v, err := h.scrubber.Verify(ctx, q)
+	if err != nil {
+		return err
+	}
+	r.Metadata = v.MetadataCheck
+	for _, p := range v.Problems {
+		r.problem("%s", p)
+	}
+	r.Phase, r.Of = "inodes", st.Inodes
+	if err := h.fsckInodes(ctx, w, r); err != nil {
+		return err
+	}
+	r.Phase, r.At, r.Of = "stripes", 0, st.Stripes
+	if err := h.fsckStripes(ctx, q, w, r); err != nil {
+		return err
+	}
+	if err := h.nameLost(ctx, r); err != nil {
+		return err
+	}
+	r.Done = true
+	return writeLine(w, &r.CheckReport)
+}
+
+// nameLost names files that have something in lost stripes. These do not know their files, so it looks through the extents of all, until there are enough.
+func (h *fsckHandlers) nameLost(ctx context.Context, r *checked) error {
+	if len(r.lost) == 0 || len(r.Files) >= maxProblems {
+		return nil
+	}
+	var failed error
+	err := h.meta.FilesOn(ctx, func(id fs.StripeID) bool { return r.lost[id] }, func(ino fs.Ino) bool {
+		path, err := h.session.Path(ctx, ino)
+		if fs.KindOf(err) == fs.KindNotFound {
+			return true // it was removed
+		}
+		failed = err
+		return err == nil && r.file(path)
+	})
+	return cmp.Or(failed, err)
+}
+
+// fsckBatch is how many records are looked at between two reports.
+const fsckBatch = 4096
+
+// fsckInodes checks that every inode can be read, and that every extent's stripe is recorded and covers it.
+func (h *fsckHandlers) fsckInodes(ctx context.Context, w io.Writer, r *checked) error {
+	for after := fs.Ino(0); ; {
+		list, err := h.session.Inodes(ctx, after, fsckBatch)
+		if err != nil {
+			return err
+		}
+		if len(list) == 0 {
+			break
+		}
+		after = list[len(list)-1].Ino
+		r.Inodes += uint64(len(list))
+		r.At = r.Inodes / 2
+		if err := writeLine(w, &r.CheckReport); err != nil {
+			return err
+		}
+	}
+	for from := (fs.Spot{}); ; {
+		found, err := h.session.Misplaced(ctx, fs.Misplacement{Dangling: true}, from)
+		if err != nil {
+			return err
+		}
+		for _, ino := range found.Files {
+			if err := h.fsckFile(ctx, ino, r); err != nil && fs.KindOf(err) != fs.KindNotFound {
+				return err
+			}
+		}
+		r.At = min(r.At+uint64(found.Looked+1)/2, r.Of)
+		if err := writeLine(w, &r.CheckReport); err != nil {
+			return err
+		}
+		if from = found.Next; from == (fs.Spot{}) {
+			return nil
+		}
+	}
+}
+
+func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *checked) error {
+	for off, hole := int64(0), int64(0); ; {
+		window := fs.Stride(off, hole)
+		attr, extents, err := h.session.Extents(ctx, ino, off, window)
+		if err != nil {
+			return err
+		}
+		for i := range extents {
+			e := &extents[i]
+			if e.Inline != nil {
+				continue
+			}
+			st, err := h.session.Stripe(ctx, e.Stripe)
+			if err != nil && fs.KindOf(err) != fs.KindNotFound {
+				return err
+			}
+			if err != nil || int64(e.StripeOff)+e.Len > int64(st.Len) {
+				if again, _, gone := h.session.Extents(ctx, ino, off, window); gone != nil || again.Version != attr.Version {
+					continue // it changed under the check
+				}
+				r.Dangling++
+				path, _ := h.session.Path(ctx, ino)
+				if path != "" {
+					r.file(path)
+				}
+				r.problem("inode %d (%s): bytes %d to %d have no stripe", ino, path, e.Off, e.End())
+			}
+		}
+		if hole += window; len(extents) > 0 {
+			hole = 0
+		}
+		if off += window; off >= attr.Size {
+			return nil
+		}
+	}
+}
+
+// fsckStripes checks that every stripe has its shards.
+func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w io.Writer, r *checked) error {
+	cluster, err := h.session.ClusterMap(ctx)
+	if err != nil {
+		return err
+	}
+	groups := make(map[fs.PGID]fs.PG, len(cluster.PGs))
+	for _, g := range cluster.PGs {
+		groups[g.ID] = g
+	}
+	var after fs.StripeID
+	for {
+		list, err := h.session.Stripes(ctx, fs.AllStripes, after, 64)
+		if err != nil || len(list) == 0 {
+			return err
+		}
+		for _, st := range list {
+			after = st.ID
+			if st.Live == 0 {
+				continue // being deleted
+			}
+			r.Stripes++
+			if err := h.fsckStripe(ctx, q, groups[st.PG], st, r); err != nil {
+				return err
+			}
+		}
+		r.At += uint64(len(list))
+		if err := writeLine(w, &r.CheckReport); err != nil {
+			return err
+		}
+	}
+}
+
+func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg fs.PG, st fs.Stripe, r *checked) error {
+	errs := make([]error, len(pg.Members))
+	var wg sync.WaitGroup
+	for i, m := range pg.Members {
+		wg.Go(func() {
+			errs[i] = h.checkShard(ctx, q.Quick, m, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)})
+		})
+	}
+	wg.Wait()
+	bad := 0
+	for i, err := range errs {
+		r.Shards++
+		if err == nil {
+			continue
+		}
+		if now, gone := h.session.Stripe(ctx, st.ID); gone != nil || now.Live == 0 {
+			return nil // it was deleted under the check
+		}
+		bad++
+		if fs.KindOf(err) == fs.KindCorrupt {
+			r.Corrupt++
+			r.problem("stripe %x shard %d on disk %d is corrupt", uint64(st.ID), i, pg.Members[i])
+		} else {
+			r.Missing++
+			r.problem("stripe %x shard %d on disk %d is missing: %v", uint64(st.ID), i, pg.Members[i], err)
+		}
+	}
+	if bad == 0 && len(pg.Members) > 0 {
+		if st.Missing != 0 {
+			h.janitor.Degraded(st.ID) // it is whole again
+		}
+		return nil
+	}
+	if len(errs)-bad < int(pg.Scheme.K) || len(errs) == 0 {
+		r.Lost++
+		if len(r.lost) < maxLost {
+			r.lost[st.ID] = true
+		}
+		h.janitor.Degraded(st.ID) // which notes it, for the status
+		r.problem("stripe %x is lost: %d of the %d shards it takes are left", uint64(st.ID), len(errs)-bad, pg.Scheme.K)
+		return nil
+	}
+	if !q.Repair {
+		return nil
+	}
+	if err := h.janitor.Repair(ctx, st); err != nil {
+		r.problem("stripe %x could not be repaired: %v", uint64(st.ID), err)
+		return nil
+	}
+	if now, err := h.session.Stripe(ctx, st.ID); err == nil && now.Missing == 0 {
+		r.Repaired += uint64(bad)
+	}
+	return nil
+}
+
+func (h *fsckHandlers) checkShard(ctx context.Context, quick bool, id fs.ServerID, a fs.ShardAddr) error {
+	s, err := h.servers.Server(id)
+	if err != nil {
+		return err
+	}
+	if quick {
+		return s.Get(ctx, a, 0, nil)
+	}
+	_, err = s.Verify(ctx, a)
+	return err
+}

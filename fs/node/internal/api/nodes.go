@@ -1,0 +1,286 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// nodeHandlers serve `wakefs node` and `wakefs explain`. They run on the leader.
+type nodeHandlers struct {
+	session    fs.Meta
+	meta       *meta.Node
+	servers    fs.Servers
+	trust      *trust.Authority
+	peers      *peers.Set
+	dispatcher func() *triggers.Dispatcher
+	clock      func() int64
+}
+
+func (h *nodeHandlers) nodeList(ctx context.Context, _ struct{}) ([]admin.Node, error) {
+	return h.nodes(ctx)
+}
+
+// nodes tells of all nodes, by name.
+func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
+	m, err := h.session.ClusterMap(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members, err := h.session.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	parts := map[string]string{"": admin.MetaNone}
+	for _, m := range h.meta.Members() {
+		switch {
+		case m.Leader:
+			parts[m.Name] = admin.MetaLeads
+		case m.Voter:
+			parts[m.Name] = admin.MetaVotes
+		default:
+			parts[m.Name] = admin.MetaCopy
+		}
+	}
+	by := map[string]*admin.Node{}
+	var list []*admin.Node
+	add := func(id string) *admin.Node {
+		if by[id] == nil {
+			by[id] = &admin.Node{ID: id, Name: id, State: admin.NodeOK, Score: 100, Metadata: admin.MetaNone}
+			list = append(list, by[id])
+		}
+		return by[id]
+	}
+	for i := range members {
+		if o := &members[i]; o.Role == fs.NodeMember && o.Joined != 0 {
+			row := add(o.ID)
+			row.Name, row.Addr, row.Metadata = o.Name, o.Addr, parts[o.Meta]
+			if o.Far && row.Metadata != admin.MetaLeads && row.Metadata != admin.MetaVotes {
+				row.Metadata = admin.MetaFar
+			}
+		}
+	}
+	draining := map[fs.ServerID]*admin.Node{}
+	for i, s := range m.Servers {
+		if s.Lost {
+			continue
+		}
+		row := add(s.Node())
+		if s.Node() == h.peers.Self() && row.Addr == "" {
+			row.Name, row.Metadata = peers.HostName(), admin.MetaLeads
+		}
+		row.Disks++
+		if i < len(m.Scores) {
+			row.Score = min(row.Score, m.Scores[i])
+		}
+		if s.Draining {
+			draining[s.ID] = row
+			row.State = admin.NodeDrained // unless something is left
+		}
+		if i >= len(m.Status) {
+			continue
+		}
+		st := &m.Status[i]
+		if st.Failed != "" {
+			row.Failed++
+			continue
+		}
+		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes
+	}
+	if err := h.left(ctx, m.PGs, draining); err != nil {
+		return nil, err
+	}
+	running := h.dispatcher().Running()
+	out := make([]admin.Node, 0, len(list))
+	for _, row := range list {
+		row.Running = running[row.ID]
+		switch {
+		case row.Left > 0:
+			row.State = admin.NodeDraining
+		case row.Disks == 0 && row.Addr == "": // it was let in, and did not start
+			row.State = admin.NodeAway
+		case row.State == admin.NodeDrained || row.Failed == 0:
+		case row.Failed == row.Disks:
+			row.State = admin.NodeAway
+		default:
+			row.State = admin.NodeFailing
+		}
+		out = append(out, *row)
+	}
+	slices.SortFunc(out, func(a, b admin.Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
+	return out, nil
+}
+
+// left counts the stripes that still need disks that are drained.
+func (h *nodeHandlers) left(ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node) error {
+	needs := map[fs.PGID][]*admin.Node{}
+	for _, pg := range groups {
+		for _, id := range pg.Members {
+			if row := draining[id]; row != nil && !slices.Contains(needs[pg.ID], row) {
+				needs[pg.ID] = append(needs[pg.ID], row)
+			}
+		}
+	}
+	for after := fs.StripeID(0); len(needs) > 0; {
+		list, err := h.session.Stripes(ctx, fs.AllStripes, after, fsckBatch)
+		if err != nil || len(list) == 0 {
+			return err
+		}
+		for _, st := range list {
+			after = st.ID
+			for _, row := range needs[st.PG] {
+				if st.Live > 0 {
+					row.Left++
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// findNode returns the one node that somebody means.
+func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, error) {
+	list, err := h.nodes(ctx)
+	if err != nil {
+		return admin.Node{}, err
+	}
+	found := slices.DeleteFunc(list, func(o admin.Node) bool {
+		return !slices.Contains([]string{o.ID, o.Name, cmp.Or(o.Addr, o.ID), h.peers.DisplayName(o.ID, o.Name, o.Addr)}, name)
+	})
+	switch len(found) {
+	case 0:
+		return admin.Node{}, fs.Errorf("node", fs.KindNotFound, name, "there is no such node; `wakefs node list` shows them")
+	case 1:
+		return found[0], nil
+	}
+	var each []string
+	for _, o := range found {
+		each = append(each, o.ID+" at "+cmp.Or(o.Addr, "no address"))
+	}
+	return admin.Node{}, fs.Errorf("node", fs.KindInvalid, name, "%d nodes are called so: %s; give the ID or the address", len(found), strings.Join(each, ", "))
+}
+
+// changeDisks changes the records of a node's disks.
+func (h *nodeHandlers) changeDisks(ctx context.Context, id string, change func(*fs.ServerInfo)) error {
+	m, err := h.session.ClusterMap(ctx)
+	if err != nil {
+		return err
+	}
+	tx := &fs.Tx{Time: h.clock()}
+	for _, s := range m.Servers {
+		if s.Node() == id && !s.Lost {
+			change(&s)
+			tx.Ops = append(tx.Ops, &fs.PutServer{Info: s})
+		}
+	}
+	if len(tx.Ops) == 0 {
+		return nil
+	}
+	_, err = h.session.Propose(ctx, tx, fs.Committed)
+	return err
+}
+
+// another tells whether there is a node besides one that is fit.
+func (h *nodeHandlers) another(ctx context.Context, id string, fit func(admin.Node) bool) (bool, error) {
+	list, err := h.nodes(ctx)
+	return slices.ContainsFunc(list, func(o admin.Node) bool { return o.ID != id && fit(o) }), err
+}
+
+// nodeDrain moves what a node has to the others, or takes that back.
+func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admin.Node, error) {
+	node, err := h.findNode(ctx, q.Node)
+	if err != nil {
+		return node, err
+	}
+	if !q.Undo { // nothing could be written any more, and the drain would never end
+		takes := func(o admin.Node) bool { return o.State == admin.NodeOK || o.State == admin.NodeFailing }
+		if ok, err := h.another(ctx, node.ID, takes); err != nil {
+			return node, err
+		} else if !ok {
+			return node, fs.Errorf("drain", fs.KindInvalid, q.Node,
+				"no other node is there that could take what it has: let one join first (`wakefs token --role node`), or take back that others are drained (--undo)")
+		}
+	}
+	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Draining = !q.Undo }); err != nil {
+		return node, err
+	}
+	return h.findNode(ctx, node.ID)
+}
+
+// nodeFar keeps a node out of the metadata, or lets it have a part again.
+func (h *nodeHandlers) nodeFar(ctx context.Context, q admin.NodeRequest) (admin.Node, error) {
+	node, err := h.findNode(ctx, q.Node)
+	if err != nil {
+		return node, err
+	}
+	if !q.Undo {
+		near := func(o admin.Node) bool { return o.Metadata != admin.MetaFar && o.State != admin.NodeAway }
+		if ok, err := h.another(ctx, node.ID, near); err != nil {
+			return node, err
+		} else if !ok {
+			return node, fs.Errorf("node", fs.KindInvalid, q.Node, "no other node is there that could have the metadata")
+		}
+	}
+	if err := h.trust.SetFar(ctx, node.ID, !q.Undo); err != nil {
+		return node, err
+	}
+	return h.findNode(ctx, node.ID)
+}
+
+// nodeRemove shuts a node out whose data is elsewhere, or lost.
+func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (struct{}, error) {
+	refuse := func(format string, args ...any) (struct{}, error) {
+		return struct{}{}, fs.Errorf("remove node", fs.KindInvalid, q.Node, format, args...)
+	}
+	node, err := h.findNode(ctx, q.Node)
+	switch {
+	case err != nil:
+		return struct{}{}, err
+	case node.Disks > 0 && node.State == admin.NodeDraining && !q.Lost:
+		return refuse("%d stripes still need it; `wakefs node list` shows how many are left", node.Left)
+	case node.Disks > 0 && node.State != admin.NodeDrained && !q.Lost:
+		return refuse("others need its data: run `wakefs node drain %s` first, or, if it will never come back, add --lost", q.Node)
+	case q.Lost && node.State != admin.NodeAway && node.Failed < node.Disks:
+		return refuse("it is here and well, so it is not lost: stop it first, or drain it")
+	}
+	if q.Lost && !q.LoseFiles {
+		if loses, err := disks.LosesFilesWithout(ctx, h.session, h.servers, node.ID); err != nil {
+			return struct{}{}, err
+		} else if loses {
+			return refuse("there are files that need its disks, or those of others that are away: nothing was changed. Bring them back: a node that lost its data directory joins again with " +
+				"its disks. If they are gone for good, and those files with them, add --lose-files")
+		}
+	}
+	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Lost, s.Draining = true, false }); err != nil {
+		return struct{}{}, err
+	}
+	if err := h.dismiss(ctx, node.ID); err != nil {
+		return struct{}{}, err
+	}
+	if err := h.trust.Revoke(ctx, node.ID); err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return struct{}{}, err
+	}
+	return struct{}{}, nil
+}
+
+// dismiss waits until a node has no part in the metadata service any more.
+func (h *nodeHandlers) dismiss(ctx context.Context, id string) error {
+	name, err := h.trust.Leave(ctx, id)
+	for err == nil && name != "" {
+		var st fs.MetaStatus
+		if st, err = h.session.Status(ctx); err != nil || !slices.Contains(st.Peers, name) {
+			break
+		}
+		err = fs.Sleep(ctx, leaderPoll)
+	}
+	return err
+}

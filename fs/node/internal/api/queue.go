@@ -1,0 +1,171 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// maxDead is how many dead letters are listed at once.
+const maxDead = 1000
+
+func (h *triggerHandlers) triggerDead(ctx context.Context, q admin.FunctionRequest) (admin.List[admin.Invocation], error) {
+	list, err := h.session.DeadLetters(ctx, q.Trigger, 0, maxDead)
+	return invocations(list), err
+}
+
+func invocations(list []fs.Invocation) (out admin.List[admin.Invocation]) {
+	for _, inv := range list {
+		out = append(out, admin.Invocation{Invocation: inv})
+	}
+	return out
+}
+
+func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueRequest) (total uint64, err error) {
+	_, known := h.find(ctx, q.Trigger) // dead letters may be forgotten of a function that is gone
+	if known != nil && !q.Drop {
+		return 0, known
+	}
+	switch {
+	case len(q.IDs) > 0:
+		total, err = h.requeueSome(ctx, q)
+	case q.Waiting && q.Drop:
+		total, err = triggers.DropWaiting(ctx, h.session, q.Trigger, h.clock)
+	default:
+		total, err = h.requeueDead(ctx, q)
+	}
+	if err == nil && total == 0 {
+		err = known
+	}
+	if q.Drop {
+		h.dispatcher().Forget(q.Trigger)
+	}
+	return total, err
+}
+
+func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueRequest) (uint64, error) {
+	for _, id := range q.IDs {
+		inv, err := h.session.Invocation(ctx, id)
+		if err == nil && inv.Trigger != q.Trigger || err == nil && !inv.Dead && !q.Drop {
+			err = fs.KindNotFound
+		}
+		if fs.KindOf(err) == fs.KindNotFound {
+			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger, "no event %d of it is there; see `wakefs trigger dead` and `wakefs trigger waiting`", id)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	res, err := h.propose(ctx, &fs.Requeue{IDs: q.IDs, Drop: q.Drop})
+	return res.ID, err
+}
+
+func (h *triggerHandlers) requeueDead(ctx context.Context, q admin.RequeueRequest) (total uint64, err error) {
+	for {
+		dead, err := h.session.DeadLetters(ctx, q.Trigger, 0, maxDead)
+		if err != nil || len(dead) == 0 {
+			return total, err
+		}
+		op := &fs.Requeue{Drop: q.Drop}
+		for i := range dead {
+			op.IDs = append(op.IDs, dead[i].ID)
+		}
+		res, err := h.propose(ctx, op)
+		total += res.ID
+		if err != nil || len(dead) < maxDead {
+			return total, err
+		}
+	}
+}
+
+func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingRequest) (admin.Waiting, error) {
+	var l admin.Waiting
+	if q.Trigger != "" {
+		t, err := h.find(ctx, q.Trigger)
+		if err != nil {
+			return l, err
+		}
+		l.Total = t.Stats.Backlog
+	} else {
+		list, err := h.functions(ctx)
+		if err != nil {
+			return l, err
+		}
+		for i := range list {
+			l.Total += list[i].Stats.Backlog
+		}
+	}
+	list, err := h.session.Waiting(ctx, q.Trigger, 0, min(max(q.Limit, 1), maxWaiting), false)
+	l.Invocations = invocations(slices.DeleteFunc(list, func(inv fs.Invocation) bool { return triggers.IsWatch(inv.Trigger) }))
+	underway := h.dispatcher().Underway()
+	for i := range l.Invocations {
+		if u, ok := underway[l.Invocations[i].ID]; ok {
+			l.Invocations[i].Since, l.Invocations[i].Node = time.Unix(0, u.Since), u.Node
+		}
+	}
+	return l, err
+}
+
+// maxWaiting bounds one answer.
+const maxWaiting = 10_000
+
+// waitEvery is the pause between two looks at the functions.
+const waitEvery = 20 * time.Millisecond
+
+// triggerWait answers when two looks in a row found nothing to do: what one function writes may wake another.
+func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (none struct{}, err error) {
+	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
+	defer cancel()
+	var busy string
+	for idle := 0; idle < 2; {
+		var now string
+		if now, err = h.busyWith(ctx, q.Trigger); err == nil || busy == "" { // a look that the end of the time cut short says less than the one before
+			busy = now
+		}
+		if err == nil {
+			if busy == "" {
+				idle++
+			} else {
+				idle = 0
+			}
+			if err = fs.Sleep(ctx, waitEvery); err == nil {
+				continue
+			}
+		}
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return none, fs.Errorf("trigger wait", fs.KindTimeout, "", "after %v there is still something to do: %s", q.Timeout, busy)
+		}
+		return none, err
+	}
+	return none, nil
+}
+
+// busyWith says what is left to do, "" if nothing is.
+func (h *triggerHandlers) busyWith(ctx context.Context, name string) (string, error) {
+	if err := h.deployer().Settled(ctx); err != nil {
+		return "scripts in " + triggers.Dir, err
+	}
+	if name != "" {
+		if _, err := h.find(ctx, name); err != nil {
+			return "", err
+		}
+	}
+	list, err := h.session.Triggers(ctx)
+	if err != nil {
+		return "", err
+	}
+	var busy []string
+	for i := range list {
+		if t := &list[i]; (name == "" || t.Name == name) && !t.Disabled && t.Version != "" && t.Stats.Backlog > 0 {
+			busy = append(busy, fmt.Sprintf("%d events of %s", t.Stats.Backlog, t.Name))
+		}
+	}
+	return strings.Join(busy, ", "), nil
+}

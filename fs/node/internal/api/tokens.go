@@ -1,0 +1,38 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/trust"
+)
+
+// tokenHandlers serve `wakefs token` and admit machines that present a token.
+type tokenHandlers struct{ trust *trust.Authority }
+
+// tokenNew lets one more machine in.
+func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
+	if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
+		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "a token lives %v: need more than nothing and at most %v", q.Expires, admin.MaxTokenLife)
+	}
+	role, ok := trust.RoleOf(cmp.Or(q.Role, "mount"))
+	if !ok {
+		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "a token is for a mount or a node, not for %q", q.Role)
+	}
+	text, m, err := h.trust.Token(ctx, role, q.Expires)
+	return admin.Token{Text: text, Member: m}, err
+}
+
+func (h *tokenHandlers) tokenRevoke(ctx context.Context, q admin.TokenRequest) (struct{}, error) {
+	return struct{}{}, h.trust.Revoke(ctx, q.ID)
+}
+
+func (h *tokenHandlers) tokenList(ctx context.Context, _ struct{}) ([]trust.Member, error) {
+	return h.trust.List(ctx)
+}
+
+func (h *tokenHandlers) admit(ctx context.Context, q trust.Request) (trust.Answer, error) {
+	return h.trust.Admit(ctx, q)
+}

@@ -1,0 +1,266 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// triggerHandlers serve `wakefs trigger`. They run on the leader.
+type triggerHandlers struct {
+	session    fs.Meta
+	files      *client.Client
+	output     *triggers.Log
+	logs       *logHandlers
+	dispatcher func() *triggers.Dispatcher
+	deployer   func() *triggers.Deployer
+	clock      func() int64
+}
+
+// functions are the registrations but those of watches.
+func (h *triggerHandlers) functions(ctx context.Context) ([]fs.Trigger, error) {
+	list, err := h.session.Triggers(ctx)
+	return slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) && t.Source == 0 }), err
+}
+
+// justSaved is how long a list of functions waits at most for scripts that were saved a moment ago.
+const justSaved = time.Second
+
+func (h *triggerHandlers) triggerList(ctx context.Context, _ struct{}) ([]admin.Function, error) {
+	soon, cancel := context.WithTimeout(ctx, justSaved)
+	_ = h.deployer().Settled(soon) // else there is what there is
+	cancel()
+	return h.rows(ctx)
+}
+
+// rows returns the state of every function.
+func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
+	list, err := h.functions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]admin.Function, len(list))
+	for i := range list {
+		rows[i] = h.rowOf(&list[i])
+	}
+	return rows, nil
+}
+
+func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
+	r := admin.Function{
+		Name: t.Name, Version: t.Version, State: admin.StateLive, Refused: t.Refused, Owner: t.Owner.UID, Deployed: time.Unix(0, t.Deployed),
+		Queued: t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
+	}
+	switch {
+	case t.Disabled:
+		r.State = admin.StateDisabled
+	case t.Version == "":
+		r.State = admin.StateRefused
+	}
+	if t.Deployed != 0 {
+		r.DeployedAt = r.Deployed
+	}
+	r.LimitedUntil = h.dispatcher().Limited(t.Name)
+	r.On = rulesOf(t)
+	if p, ok := h.output.Pace(t.Name); ok {
+		r.Pace = &admin.Pace{Pace: p}
+	}
+	return r
+}
+
+// rulesOf says in the words of the directives what wakes a trigger.
+func rulesOf(t *fs.Trigger) (rules []string) {
+	for _, m := range t.On {
+		s := m.Events.String() + " " + strings.Join(m.Globs, " ")
+		for _, not := range m.Not {
+			s += " !" + script.ExclusionText(not)
+		}
+		rules = append(rules, s)
+	}
+	if t.Every != "" {
+		rules = append(rules, "every "+t.Every)
+	}
+	return rules
+}
+
+// whenOf says in the words of the directives when, in what order and in what company a trigger's events are handled.
+func whenOf(t *fs.Trigger) []string {
+	out := []string{fmt.Sprintf("concurrency %d", t.Concurrency), fmt.Sprintf("order %v", t.Order), fmt.Sprintf("attempts %d", max(1, t.MaxAttempts))}
+	if t.Settle > 0 {
+		out = append(out, fmt.Sprintf("settle %v", time.Duration(t.Settle)))
+	}
+	if t.Batch > 0 {
+		out = append(out, fmt.Sprintf("batch %d %v", t.Batch, time.Duration(t.BatchWait)))
+	}
+	if t.Idle {
+		out = append(out, "idle")
+	}
+	for _, l := range t.Limits {
+		if l.Kind == fs.LimitCPU {
+			out = append(out, fmt.Sprintf("limit cpu %v in %v", time.Duration(l.Amount), time.Duration(l.Per)))
+		} else {
+			out = append(out, fmt.Sprintf("limit %d calls in %v", l.Amount, time.Duration(l.Per)))
+		}
+	}
+	return out
+}
+
+// nextOf is when a trigger's schedule comes due next; zero if it has none.
+func nextOf(t *fs.Trigger) time.Time {
+	if t.Every == "" || t.Disabled || t.Version == "" {
+		return time.Time{}
+	}
+	s, err := script.ParseSchedule(t.Every)
+	if err != nil {
+		return time.Time{}
+	}
+	return s.Next(time.Unix(0, max(t.Stats.Due, t.Deployed)))
+}
+
+// find returns a trigger, or an error that says how to see which there are.
+func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, error) {
+	list, err := h.functions(ctx)
+	if err != nil {
+		return fs.Trigger{}, err
+	}
+	var names []string
+	for _, t := range list {
+		if t.Name == name {
+			return t, nil
+		}
+		names = append(names, t.Name)
+	}
+	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "there is no function of that name%s; see `wakefs trigger list`", script.DidYouMean(name, names))
+}
+
+func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionRequest) (admin.FunctionDetail, error) {
+	t, err := h.find(ctx, q.Trigger)
+	if err != nil {
+		return admin.FunctionDetail{}, err
+	}
+	d := admin.FunctionDetail{Function: h.rowOf(&t), Budget: admin.Budget{Budget: t.Budget}, When: whenOf(&t), Next: nextOf(&t), Files: map[string]string{}}
+	versions, err := h.session.TriggerVersions(ctx, t.Name)
+	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return d, err
+	}
+	for _, v := range versions {
+		d.Versions = append(d.Versions, admin.Version{TriggerVersion: v, Saved: time.Unix(0, v.Saved)})
+	}
+	version := t.Version
+	if q.Version != "" {
+		if version, err = pickVersion(&t, versions, q.Version); err != nil {
+			return d, err
+		}
+	}
+	if version != "" {
+		src, err := h.session.TriggerSource(ctx, t.Name, version)
+		if err != nil {
+			return d, err
+		}
+		if d.Files, err = script.Unpack(t.Name, src); err != nil {
+			return d, err
+		}
+		if spec, err := script.Parse(t.Name, d.Files); err == nil { // it was, when it was deployed
+			d.HTTP, d.Secrets = spec.HTTP, spec.Secrets
+		}
+	}
+	entries, _ := h.logs.logged(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10}, func(e *triggers.Entry) bool { return e.Trigger == t.Name })
+	for _, e := range entries {
+		d.Recent = append(d.Recent, admin.Entry{Entry: e})
+	}
+	return d, nil
+}
+
+func (h *triggerHandlers) propose(ctx context.Context, op fs.Op) (fs.OpResult, error) {
+	res, err := h.session.Propose(ctx, &fs.Tx{Time: h.clock(), Ops: []fs.Op{op}}, fs.Committed)
+	if err != nil {
+		return fs.OpResult{}, err
+	}
+	return res.Ops[0], h.dispatcher().Rescan(ctx)
+}
+
+// triggerSet disables (Drop) or enables a trigger.
+func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
+	t, err := h.find(ctx, q.Trigger)
+	if err == nil {
+		_, err = h.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: q.Drop, Refused: t.Refused})
+	}
+	return struct{}{}, err
+}
+
+// triggerRemove removes a function: what waits, and then in one Tx its script, its registration and what has come to wait meanwhile.
+func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
+	var none struct{}
+	t, err := h.find(ctx, q.Trigger)
+	if err != nil {
+		return none, err
+	}
+	tx := &fs.Tx{Time: h.clock(), Ops: []fs.Op{&fs.DropTrigger{Name: t.Name}}}
+	if t.Source != 0 {
+		if from, err := h.session.GetXattr(ctx, t.Source, triggers.PublishedAttr); err == nil {
+			return none, fs.Errorf("rm", fs.KindInvalid, t.Name, "its script is published from %s: remove it there", from)
+		}
+		p, err := h.session.Path(ctx, t.Source)
+		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return none, err
+		}
+		if err == nil {
+			if err := h.unlinkScript(ctx, tx, p, t.Source); err != nil {
+				return none, err
+			}
+		}
+	}
+	if _, err := triggers.DropWaiting(ctx, h.session, t.Name, h.clock); err != nil {
+		return none, err
+	}
+	if _, err := h.session.Propose(ctx, tx, fs.Committed); err != nil {
+		return none, err
+	}
+	logged := h.output.Add(triggers.Entry{Time: time.Now(), Trigger: t.Name, Result: "removed"})
+	return none, errors.Join(h.dispatcher().Refresh(ctx), logged)
+}
+
+// unlinkScript adds to tx that a function's script goes, whose main file is at p: with it the others of a function of several files, and
+// their folder if nothing else is in it.
+func (h *triggerHandlers) unlinkScript(ctx context.Context, tx *fs.Tx, p string, main fs.Ino) error {
+	at, base := path.Split(p)
+	dir, err := h.files.Resolve(ctx, path.Clean(at), true)
+	if err != nil {
+		return err
+	}
+	tx.Pre = append(tx.Pre, fs.Pre{Kind: fs.PreEntry, Ino: dir.Ino, Name: base, Child: main})
+	if !triggers.IsMain(p) {
+		tx.Ops = append(tx.Ops, &fs.Unlink{Parent: dir.Ino, Name: base})
+		return nil
+	}
+	list, err := h.session.ReadDir(ctx, dir.Ino, "", 1<<16)
+	if err != nil {
+		return err
+	}
+	empty := true
+	for _, e := range list {
+		if e.Attr.IsRegular() && triggers.IsScript(e.Name) {
+			tx.Ops = append(tx.Ops, &fs.Unlink{Parent: dir.Ino, Name: e.Name})
+		} else {
+			empty = false
+		}
+	}
+	if empty {
+		up, err := h.files.Resolve(ctx, path.Dir(path.Clean(at)), true)
+		if err != nil {
+			return err
+		}
+		tx.Ops = append(tx.Ops, &fs.Unlink{Parent: up.Ino, Name: path.Base(at), Dir: true})
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// triggerRollback makes a version live again: the named one, or the one saved before the
+// live one. It answers with the version.
+func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionRequest) (string, error) {
+	t, err := h.find(ctx, q.Trigger)
+	if err != nil {
+		return "", err
+	}
+	versions, err := h.session.TriggerVersions(ctx, t.Name)
+	if err != nil {
+		return "", err
+	}
+	var want string
+	if q.Version == "" {
+		want, err = versionBefore(&t, versions)
+	} else {
+		want, err = pickVersion(&t, versions, q.Version)
+	}
+	if err != nil {
+		return "", err
+	}
+	src, err := h.session.TriggerSource(ctx, t.Name, want)
+	if err != nil {
+		return "", err
+	}
+	next, err := triggers.Rollback(&t, want, src, h.clock())
+	if err != nil {
+		return "", err
+	}
+	_, err = h.propose(ctx, &fs.PutTrigger{Trigger: next})
+	return want, err
+}
+
+// versionBefore is the version that was saved before the live one.
+func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) {
+	if t.Version == "" {
+		return "", fs.Errorf("rollback", fs.KindInvalid, t.Name, "it has no version yet: its script was refused, see `wakefs trigger show %s`", t.Name)
+	}
+	var live, before fs.TriggerVersion
+	for _, v := range versions {
+		if v.Version == t.Version {
+			live = v
+		}
+	}
+	for _, v := range versions {
+		if v.Saved < live.Saved && v.Saved > before.Saved {
+			before = v
+		}
+	}
+	if before.Version == "" {
+		return "", fs.Errorf("version", fs.KindNotFound, fmt.Sprintf("before %.10s of %s", live.Version, t.Name), "the live one is the oldest save that is kept; `wakefs trigger history %s` lists all", t.Name)
+	}
+	return before.Version, nil
+}
+
+// pickVersion finds the version that begins with prefix.
+func pickVersion(t *fs.Trigger, versions []fs.TriggerVersion, prefix string) (string, error) {
+	want := ""
+	for _, v := range versions {
+		if strings.HasPrefix(v.Version, prefix) {
+			if want != "" {
+				return "", fs.Errorf("version", fs.KindInvalid, prefix+" of "+t.Name, "several begin like this: give more of it")
+			}
+			want = v.Version
+		}
+	}
+	if want == "" {
+		return "", fs.Errorf("version", fs.KindNotFound, prefix+" of "+t.Name, "`wakefs trigger history %s` lists those that are kept", t.Name)
+	}
+	return want, nil
+}

@@ -1,0 +1,36 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// watchHandlers serve `wakefs watch`.
+type watchHandlers struct {
+	watches    func() *triggers.Watches
+	mountPoint string
+}
+
+func (h *watchHandlers) watch(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
+	a.Events, err = h.watches().Next(ctx, q)
+	return a, err
+}
+
+// watchFrom adds to an answer, wherever it comes from, where this node has the files: it is this machine's programs that look at them.
+func (h *watchHandlers) watchFrom(ask func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
+	return func(ctx context.Context, req []byte) ([]byte, error) {
+		b, err := ask(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		var a admin.WatchAnswer
+		if err := json.Unmarshal(b, &a); err != nil {
+			return nil, err
+		}
+		a.Mount = h.mountPoint
+		return json.Marshal(a)
+	}
+}

@@ -1,0 +1,191 @@
+// Package backup protects a node against the loss of its metadata.
+//
+// A Copier writes the metadata to the data disks every hour, and at startup detects metadata that
+// is older than the shards on them. Restore rebuilds the metadata from such a copy or from a backup
+// file. Recover makes a surviving replica the only voter after the quorum is lost for good. Both
+// work on a stopped node and start a new generation, which fences all other replicas (see package
+// fencing).
+//
+// Invariant: shards that older metadata does not refer to are kept for a week, in case newer
+// metadata turns up, and their stripe IDs are not reused.
+package backup
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// How the metadata is copied to the data disks, and what is done when it turns out to be older than they are.
+const (
+	CopyInterval  = time.Hour
+	copyDisks     = 4        // that get copies: one more than any scheme may lose
+	copyRate      = 32 << 20 // bytes a second, beside the foreground
+	copyAtStop    = 10 * time.Second
+	positionEvery = time.Minute
+)
+
+// A Copier keeps copies of a node's metadata on its data disks.
+type Copier struct {
+	meta    *meta.Node
+	session fs.Meta
+	disks   func() []disks.Disk
+	clock   func() int64
+	log     *slog.Logger
+
+	copied atomic.Int64 // when a disk last held the current metadata, ns; at first, the node's start
+	last   uint64       // applied index at the last complete copy; owned by Run, then by Close
+}
+
+// NewCopier returns a Copier from the replica m to the disks that open returns. started is when
+// the node started.
+func NewCopier(m *meta.Node, session fs.Meta, open func() []disks.Disk, started time.Time,
+	clock func() int64, log *slog.Logger,
+) *Copier {
+	c := &Copier{meta: m, session: session, disks: open, clock: clock, log: log}
+	c.copied.Store(started.UnixNano())
+	return c
+}
+
+// Age returns the time since a disk last held the current metadata, or since the node started.
+func (c *Copier) Age() time.Duration { return time.Since(time.Unix(0, c.copied.Load())) }
+
+// Run copies the metadata every hour and records its position every minute, until ctx is
+// canceled.
+func (c *Copier) Run(ctx context.Context) {
+	copies, position := time.NewTicker(CopyInterval), time.NewTicker(positionEvery)
+	defer copies.Stop()
+	defer position.Stop()
+	for {
+		select {
+		case <-copies.C:
+			c.saveCopies(ctx, copyRate)
+		case <-position.C:
+			c.NotePosition()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Close makes a last copy at full speed; Run must have returned. It never fails, because the
+// disks keep a copy that is at most an hour old.
+func (c *Copier) Close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, copyAtStop)
+	defer cancel()
+	c.saveCopies(ctx, 0)
+	return nil
+}
+
+// checkBehind finds out whether older metadata was put back: then its numbers go on behind those on the disks, and what it does not know
+// of stays there for a week, in which the newer metadata may be found again.
+func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout) error {
+	var seen time.Time
+	first, highest := c.meta.FirstStripe(), fs.StripeID(0)
+	for _, d := range c.disks() {
+		at, err := c.meta.Behind(d.FS)
+		if err != nil {
+			c.log.Warn("copies of the metadata cannot be read", "disk", d.Path, "err", err)
+		}
+		top, err := d.Server.HighestStripe()
+		if err != nil {
+			c.log.Warn("a disk does not tell its newest stripe", "disk", d.Path, "err", err)
+			continue
+		}
+		if top >= first && at.IsZero() {
+			at = time.Unix(0, c.clock())
+		}
+		if at.After(seen) {
+			seen = at
+		}
+		highest = max(highest, top)
+	}
+	if _, err := c.session.Propose(ctx, &fs.Tx{Time: c.clock(), Ops: []fs.Op{&fs.Begin{Stripe: highest + 1}}}, fs.Committed); err != nil {
+		return err
+	}
+	alone := l.Alone
+	l.Alone, l.Others = false, nil
+	if seen.IsZero() && !alone {
+		return nil
+	}
+	l.SweepAfter = datadir.SweepDeadline(c.clock())
+	if seen.IsZero() { // on these disks
+		return l.Save(dir)
+	}
+	c.log.Error("the metadata is older than the data on the disks: what was written since is missing. Its data is kept for a week, so that newer metadata can be put back",
+		"disks_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
+	return l.Save(dir)
+}
+
+// tellAhead says so if the disks of a node that joins again have seen newer metadata than that with which the others go on: another node was the one to restore.
+func (c *Copier) CheckAhead(ctx context.Context, l *datadir.Layout) error {
+	st, err := c.session.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, d := range c.disks() {
+		seen, err := meta.Ahead(d.FS, st.Applied)
+		if err != nil {
+			c.log.Warn("copies of the metadata cannot be read", "disk", d.Path, "err", err)
+		}
+		if !seen.IsZero() {
+			c.log.Error("this disk has seen newer metadata than that which was restored: what was written since is missing. Its data is kept for a week; "+
+				"`wakefs restore` with this disk says from when its copy is", "disk", d.Path, "disk_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
+		}
+	}
+	return nil
+}
+
+// notePosition tells the disks how far the metadata is.
+func (c *Copier) NotePosition() {
+	for _, d := range c.disks() {
+		if d.Server.Failed() != nil {
+			continue
+		}
+		if err := c.meta.NotePosition(d.FS); err != nil {
+			c.log.Info("the state of the metadata cannot be noted", "disk", d.Path, "err", err)
+		}
+	}
+}
+
+// saveCopies copies the metadata to the disks, unless it is what it was at the last copy.
+func (c *Copier) saveCopies(ctx context.Context, rate int64) {
+	var to []disks.Disk
+	var targets []disk.FS
+	for _, d := range c.disks() {
+		if d.Server.Failed() == nil && len(to) < copyDisks {
+			to, targets = append(to, d), append(targets, d.FS)
+		}
+	}
+	st, err := c.meta.Status()
+	if err == nil && st.Applied == c.last { // it is what it was, or this node has none
+		c.copied.Store(time.Now().UnixNano())
+		return
+	}
+	if err != nil || len(to) == 0 {
+		return
+	}
+	start, good := time.Now(), 0
+	for i, err := range c.meta.SaveCopies(ctx, targets, rate) {
+		switch {
+		case err == nil:
+			good++
+		case ctx.Err() == nil || rate == 0:
+			c.log.Warn("no copy of the metadata on a disk; older ones stay", "disk", to[i].Path, "err", err)
+		}
+	}
+	if good > 0 {
+		c.copied.Store(start.UnixNano())
+	}
+	if good == len(to) {
+		c.last = st.Applied
+	}
+	c.log.Info("metadata copied", "disks", good, "took", time.Since(start))
+}

@@ -1,0 +1,314 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	iofs "io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/chunks/segment"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/fencing"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// Restore makes the data directory's metadata of a copy, and ties the disks to it. Lost is how many of the disks that the metadata knows do not
+// come back.
+func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file string, in io.Reader, out io.Writer) error {
+	dir, err := disk.MakeReal(data)
+	if err != nil {
+		return err
+	}
+	defer dir.Close() //nolint:errcheck // what was written is synced
+	lock, err := dir.Lock("lock")
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // the process ends
+	if meta.Exists(datadir.MetaDir(data)) {
+		return fmt.Errorf("%s has metadata: to replace it by a copy, move it away first (mv %s %s.old)", data, datadir.MetaDir(data), datadir.MetaDir(data))
+	}
+	const fresh = "meta.new" // until the disks turn out to fit
+	if err := disk.RemoveAll(dir, fresh); err != nil {
+		return err
+	}
+	to := filepath.Join(data, fresh)
+	var c meta.Copy
+	if file != "" {
+		c, err = restoreFile(to, file, in)
+	} else {
+		c, err = restoreNewest(to, slots, out)
+	}
+	if err != nil {
+		return err
+	}
+	servers, err := meta.RestoredServers(to)
+	var givenUp []string
+	if err == nil {
+		givenUp, err = checkGiven(servers, slots, l.Node, lost)
+	}
+	own, others := addressesOf(servers, slots, l.Node)
+	if err == nil {
+		err = fencing.CheckOthersStopped(context.Background(), c.System, others, func(at string) string {
+			return "bring this node back with what is on its disks: run `wakefs token --role node` there, and here\n" +
+				"    wakefs up --data " + data + datadir.DiskFlags(slots) + " --join " + at + " --token TOKEN"
+		})
+	}
+	if err != nil {
+		return errors.Join(err, disk.RemoveAll(dir, fresh))
+	}
+	if err := trust.Renew(dir); err != nil { // before there is metadata that the others would believe
+		return err
+	}
+	if err := errors.Join(dir.Rename(fresh, filepath.Base(datadir.MetaDir(data))), dir.SyncDir(".")); err != nil {
+		return err
+	}
+	l = datadir.Layout{Version: datadir.Version, System: c.System, SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others}
+	for i := range slots {
+		l.Disks, l.UUIDs = append(l.Disks, slots[i].Folder), append(l.UUIDs, slots[i].ID.UUID)
+	}
+	if slices.Contains(l.UUIDs, "") { // which is missing, the metadata knows
+		l.UUIDs = nil
+	}
+	if err := l.Save(dir); err != nil {
+		return err
+	}
+	if len(givenUp) > 0 {
+		fmt.Fprintf(out, "%d disks are given up: at the start their shards are rebuilt from the others, as far as those suffice; `wakefs fsck` names files that are lost\n", len(givenUp))
+	}
+	if len(others) == 0 {
+		own = ""
+	}
+	if err := tellRestored(data, own, c, servers, givenUp, slots, out); err != nil || own == "" {
+		return err
+	}
+	fmt.Fprintf(out, `other nodes had disks of this file system, and files need them: %s
+  start each once with a token of its own, from wakefs token --role node --data %s, and with all of its disks:
+  wakefs up --data DIR --disk DISK --join %s --token TOKEN
+`, strings.Join(others, ", "), data, own)
+	return nil
+}
+
+// addressesOf returns where the node was that has the disks, and where others were, as the metadata knows them.
+func addressesOf(servers []fs.ServerInfo, slots []datadir.Slot, self string) (own string, others []string) {
+	nodes := nodesOf(servers, slots, self)
+	for i := range servers {
+		s := &servers[i]
+		switch {
+		case s.Lost || s.Addr == "" || len(nodes) == 0:
+		case nodes[s.Node()]:
+			own = s.Addr
+		case !slices.Contains(others, s.Addr):
+			others = append(others, s.Addr)
+		}
+	}
+	return own, slices.DeleteFunc(others, func(a string) bool { return a == own })
+}
+
+// nodesOf are the IDs by which the metadata knows the node that has the disks. Self is one of them, if it is known.
+func nodesOf(servers []fs.ServerInfo, slots []datadir.Slot, self string) map[string]bool {
+	nodes := make(map[string]bool)
+	if self != "" {
+		nodes[self] = true
+	}
+	for i := range servers {
+		if slices.ContainsFunc(slots, func(s datadir.Slot) bool { return s.ID.UUID != "" && s.ID.UUID == servers[i].UUID }) {
+			nodes[servers[i].Node()] = true
+		}
+	}
+	return nodes
+}
+
+// checkGiven compares the disks that are given with those that the metadata knows of this node, and returns the UUIDs of those that are lost for good. Self
+// is the node's ID, if it is known.
+func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost int) (givenUp []string, err error) {
+	given, unnamed, empty := make(map[string]bool), 0, []datadir.Slot(nil)
+	for _, s := range slots {
+		switch {
+		case s.ID.Blank():
+			empty = append(empty, s)
+		case s.ID.UUID == "":
+			unnamed++ // a damaged one: it may be any
+		default:
+			given[s.ID.UUID] = true
+		}
+	}
+	nodes := nodesOf(servers, slots, self)
+	all, missing := 0, []string(nil)
+	for i := range servers {
+		s := &servers[i]
+		if s.Lost || !nodes[s.Node()] && (self != "" || len(given) > 0) {
+			continue
+		}
+		all++
+		if !given[s.UUID] {
+			givenUp = append(givenUp, s.UUID)
+			missing = append(missing, fmt.Sprintf("disk %d (%s)", s.ID, s.UUID))
+		}
+	}
+	var b strings.Builder
+	switch away := len(missing) - unnamed; {
+	case away > lost:
+		fmt.Fprintf(&b, "%d of this node's %d disks are not among those given: %s; nothing was restored\n", away, all, strings.Join(missing, ", "))
+		if len(empty) > 0 {
+			fmt.Fprintf(&b, "  there is no disk of a wakefs in %s: is the name right, and is it mounted?\n", datadir.Paths(empty))
+		}
+		fmt.Fprintf(&b, "  give each disk with --disk; if they are lost for good, and files with them that need them, add --lost %d", away)
+	case lost > len(missing):
+		fmt.Fprintf(&b, "--lost %d, but %d of this node's %d disks are missing: nothing was restored", lost, len(missing), all)
+	case len(empty) > lost:
+		fmt.Fprintf(&b, "there is no disk of a wakefs in %s, and all disks are given without: leave it out; nothing was restored", datadir.Paths(empty))
+	}
+	if b.Len() > 0 {
+		return nil, errors.New(b.String())
+	}
+	if unnamed > 0 {
+		givenUp = nil // which of them is lost shows when others take their places
+	}
+	return givenUp, nil
+}
+
+func restoreFile(to, file string, in io.Reader) (meta.Copy, error) {
+	if file != "-" {
+		dir, err := disk.OpenReal(filepath.Dir(file))
+		if err != nil {
+			return meta.Copy{}, err
+		}
+		defer dir.Close() //nolint:errcheck // only read
+		f, err := disk.Open(dir, filepath.Base(file))
+		if err != nil {
+			return meta.Copy{}, err
+		}
+		defer f.Close() //nolint:errcheck // only read
+		in = io.NewSectionReader(f, 0, 1<<62)
+	}
+	return meta.RestoreBackup(to, in)
+}
+
+// restoreNewest takes the newest copy that is whole.
+func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy, err error) {
+	var disks []disk.FS
+	systems := make(map[fs.SystemID]string)
+	for i := range slots {
+		if slots[i].Err != nil || slots[i].ID.Blank() {
+			continue
+		}
+		d, err := disk.OpenReal(slots[i].Path)
+		if err != nil {
+			return c, err
+		}
+		defer d.Close() //nolint:errcheck // only read
+		disks = append(disks, d)
+		if id := slots[i].ID.System; id != "" {
+			systems[id] += " " + slots[i].Path
+		}
+	}
+	if len(systems) > 1 {
+		return c, fmt.Errorf("the disks belong to different file systems: %v; give those of one", systems)
+	}
+	found, err := meta.FindCopies(disks)
+	if err != nil {
+		return c, err
+	}
+	for i := range found {
+		err = found[i].Restore(to)
+		if fs.KindOf(err) != fs.KindCorrupt || err == nil {
+			return found[i].Copy, err
+		}
+		fmt.Fprintf(out, "the copy of %s is damaged, an older one is tried: %v\n", stamp(found[i].Taken), err)
+	}
+	if err == nil {
+		err = fmt.Errorf("there is no copy of the metadata on %s: give the disks of the node with --disk, or a backup's FILE\n"+
+			"  if other nodes have the files, none is needed: this one joins them with its disks (wakefs up --join HOST:PORT --token TOKEN)", datadir.Paths(slots))
+	}
+	return c, err
+}
+
+func stamp(t time.Time) string { return t.Local().Format(time.DateTime) }
+
+// tellRestored says what there is again, and what nobody can know.
+func tellRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) error {
+	fmt.Fprintf(out, "the metadata of file system %s is back as it was on %s: %s files and directories\n", c.System, stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
+	later, err := writtenSince(c.Taken, slots)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "what was made, changed, renamed or deleted after that is not in it")
+	if later.shards > 0 {
+		fmt.Fprintf(out, "  %s in %s shards were written later, the last on %s; they stay on the disks for a week, in case newer metadata is found\n",
+			humanize.IBytes(later.bytes), humanize.Comma(later.shards), stamp(later.last))
+	} else {
+		fmt.Fprintln(out, "  no data was written to the disks later; small files may have been, which are in the metadata alone")
+	}
+	fmt.Fprintln(out, "  a file that was deleted later is listed again")
+	if err := listUnrestorable(datadir.MetaDir(data), servers, givenUp, slots, out); err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(data, "trust.json")); errors.Is(err, iofs.ErrNotExist) {
+		fmt.Fprintln(out, "secrets of functions are in no copy: set them again with `wakefs secret set`")
+	}
+	if listen != "" {
+		listen = " --listen " + listen
+	}
+	fmt.Fprintf(out, "start the node: wakefs up --data %s%s%s\n", data, datadir.DiskFlags(slots), listen)
+	return nil
+}
+
+// written is what disks got after some time.
+type written struct {
+	shards int64
+	bytes  uint64
+	last   time.Time
+}
+
+func writtenSince(t time.Time, slots []datadir.Slot) (w written, err error) {
+	for i := range slots {
+		if slots[i].Err != nil || slots[i].ID.Blank() {
+			continue
+		}
+		if err := w.count(t, &slots[i]); err != nil {
+			return w, fmt.Errorf("disk %s: %w", slots[i].Path, err)
+		}
+	}
+	return w, nil
+}
+
+func (w *written) count(since time.Time, s *datadir.Slot) error {
+	d, err := disk.OpenReal(s.Path)
+	if err != nil {
+		return err
+	}
+	defer d.Close() //nolint:errcheck // the store has synced what it wrote
+	store, err := segment.Open(d, segment.Options{})
+	if err != nil {
+		return err
+	}
+	var after fs.ShardAddr
+	for {
+		page, err := store.List(context.Background(), after, 4096)
+		if err != nil || len(page) == 0 {
+			return errors.Join(err, store.Close())
+		}
+		after = page[len(page)-1].Addr
+		for i := range page {
+			if at := time.Unix(0, page[i].Written); at.After(since) {
+				w.shards++
+				w.bytes += uint64(page[i].Len)
+				if at.After(w.last) {
+					w.last = at
+				}
+			}
+		}
+	}
+}

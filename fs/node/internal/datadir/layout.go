@@ -1,0 +1,142 @@
+// Package datadir describes what a node keeps on its machine: the data directory and its disks.
+//
+// Layout is the file node.json, which records the node's identity and which disk was in which
+// folder. A Slot is one such folder as found at startup. Inspect, CheckFolders, CheckUnused and
+// Assign compare the slots with the layout and write nothing, so a node that refuses to start has
+// changed nothing. Lock and ReleaseStaleLock give one process exclusive use of the directory.
+//
+// Nothing here is safe for concurrent use; a node calls it while it starts.
+package datadir
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+)
+
+// dataVersion is the version of the layout of a data directory.
+const Version = 1
+
+const LayoutFile = "node.json"
+
+// layout is the file node.json of a data directory.
+type Layout struct {
+	Version int         `json:"version"`
+	System  fs.SystemID `json:"system,omitempty"` // the file system; empty: of before there were IDs
+	Disks   []string    `json:"disks"`            // folders, absolute or relative to the data directory
+	UUIDs   []string    `json:"uuids"`            // of the chunk servers in them
+	Node    string      `json:"node,omitempty"`   // this node's ID
+	Home    []string    `json:"home,omitempty"`   // a node that this one has joined; empty: it began the file system
+	Fresh   bool        `json:"fresh,omitempty"`  // it was let in, and has not run since
+	Listen  string      `json:"listen,omitempty"` // where it listened last
+
+	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks that are to be declared lost at the next start
+
+	// Alone says that the metadata was restored or recovered since the node last ran.
+	Alone bool `json:"alone,omitempty"`
+	// Others is where other nodes were when it was restored: none may run when this one starts.
+	Others []string `json:"others,omitempty"`
+
+	// SweepAfter is when shards that the metadata does not know may be deleted again; zero: now.
+	SweepAfter time.Time `json:"sweep_after,omitzero"`
+}
+
+// uuidOf is the UUID of the disk that a folder had when the node last ran; empty: none.
+func (l *Layout) uuidOf(folder string) string {
+	if i := slices.Index(l.Disks, folder); i >= 0 && i < len(l.UUIDs) {
+		return l.UUIDs[i]
+	}
+	return ""
+}
+
+// loadLayout reads node.json; a directory without one is new.
+func Load(data string) (Layout, error) {
+	var l Layout
+	b, err := os.ReadFile(filepath.Join(data, LayoutFile))
+	if errors.Is(err, iofs.ErrNotExist) {
+		return Layout{Version: Version}, nil
+	}
+	if errors.Is(err, iofs.ErrPermission) {
+		return l, fmt.Errorf("the data directory %s belongs to another user: run this as that user, as root, or with another --data", data)
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &l)
+	}
+	if err != nil {
+		return l, fmt.Errorf("%s: %w", filepath.Join(data, LayoutFile), err)
+	}
+	if l.Version > Version {
+		return l, fmt.Errorf("%s was made by a newer wakefs (layout %d, this one knows %d): run that version", data, l.Version, Version)
+	}
+	return l, nil
+}
+
+// save writes node.json whole or not at all.
+func (l *Layout) Save(fsys disk.FS) error {
+	b, err := json.MarshalIndent(l, "", "  ")
+	if err != nil {
+		return err
+	}
+	return disk.WriteFile(fsys, LayoutFile, append(b, '\n'))
+}
+
+// metaDir is where a data directory has its metadata.
+func MetaDir(data string) string { return filepath.Join(data, "meta") }
+
+// sessionKey is the secret with which clients of this node's metadata claim their sessions
+// after a restart: made once, kept in the data directory.
+func SessionKey(data string) ([]byte, error) {
+	dir, err := disk.OpenReal(data)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close() //nolint:errcheck // what was written is synced
+	key, err := disk.ReadFile(dir, "session.key", 1024)
+	if err == nil && len(key) >= 32 {
+		return key, nil
+	}
+	if err != nil && fs.KindOf(err) != fs.KindNotFound && !errors.Is(err, iofs.ErrNotExist) {
+		return nil, err
+	}
+	key = make([]byte, 32)
+	if _, err := rand.Read(key); err != nil {
+		return nil, err
+	}
+	return key, disk.WriteFile(dir, "session.key", key)
+}
+
+func Abs(path string) string {
+	if a, err := filepath.Abs(path); err == nil {
+		return a
+	}
+	return path
+}
+
+// Joined reports whether the node joined an existing file system instead of creating one.
+func (l *Layout) Joined() bool { return len(l.Home) > 0 }
+
+// keepUnknown is how long shards stay that restored metadata does not refer to. Newer metadata
+// may still turn up.
+const keepUnknown = 7 * 24 * time.Hour
+
+// SweepDeadline returns the value of Layout.SweepAfter for a node that finds at now (ns since the
+// Unix epoch) that its disks may be newer than the metadata.
+func SweepDeadline(now int64) time.Time {
+	return time.Unix(0, now).Add(keepUnknown).UTC().Truncate(time.Second)
+}
+
+// Deleted reports whether the data directory of a running node has been deleted. The node keeps
+// working on its open files until it exits.
+func Deleted(data string) bool {
+	_, err := os.Stat(filepath.Join(data, LayoutFile))
+	return errors.Is(err, iofs.ErrNotExist)
+}

@@ -1,0 +1,208 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/chunks/segment"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+)
+
+// slot is a folder that this node uses as a disk, and what was found there before anything was changed. Whether a disk belongs
+// here its identity decides, not its path: mount points get mixed up, file names mistyped, machines cloned.
+type Slot struct {
+	Folder string // as in the layout
+	Path   string
+	ID     segment.Identity
+	Err    error // why the folder cannot be read; nil: it can
+
+	Lost string // UUID of the disk that was here and is not any more; empty: none
+	Wipe bool   // --wipe names it
+	Gone bool   // it does, and nothing is there: the disk that was here does not come back
+}
+
+// inspectSlots looks into the folders. Those of a disk that is broken or away are in the result, with the reason.
+func Inspect(data string, folders, wipe []string) ([]Slot, error) {
+	slots := make([]Slot, len(folders))
+	for i, folder := range folders {
+		s := &slots[i]
+		*s = Slot{Folder: folder, Path: folder}
+		if !filepath.IsAbs(folder) {
+			s.Path = filepath.Join(data, folder)
+		}
+		for _, w := range wipe {
+			s.Wipe = s.Wipe || Abs(w) == Abs(s.Path)
+		}
+		dir, err := disk.OpenReal(s.Path)
+		if err == nil {
+			s.ID, err = segment.Inspect(dir)
+			err = errors.Join(err, dir.Close())
+		}
+		switch fs.KindOf(err) {
+		case fs.KindInvalid, fs.KindUnsupported, fs.KindNotDir, fs.KindAccess:
+			if err != nil {
+				return nil, fmt.Errorf("disk %s: %w", s.Path, err)
+			}
+		}
+		s.Err = err
+	}
+	return slots, nil
+}
+
+func Paths(slots []Slot) string {
+	var list []string
+	for i := range slots {
+		list = append(list, slots[i].Path)
+	}
+	return strings.Join(list, ", ")
+}
+
+// wipes is the flags that let the contents of slots go.
+func WipeFlags(slots []Slot) string {
+	var b strings.Builder
+	for i := range slots {
+		fmt.Fprintf(&b, " --wipe %s", slots[i].Path)
+	}
+	return b.String()[1:]
+}
+
+// checkUnused refuses to begin a new file system on disks that have data of another: the data directory is empty because its own disk is not
+// mounted or its name is mistyped, or it is lost.
+func CheckUnused(data string, l *Layout, slots []Slot) error {
+	var used []Slot
+	system := fs.SystemID("")
+	for i := range slots {
+		s := &slots[i]
+		if !s.ID.Blank() && !s.Wipe {
+			used = append(used, *s)
+			system = max(system, s.ID.System)
+		}
+	}
+	if len(used) == 0 && (len(l.UUIDs) == 0 || slices.ContainsFunc(slots, func(s Slot) bool { return s.Wipe })) {
+		return nil
+	}
+	if len(used) == 0 {
+		return fmt.Errorf("the metadata in %s is gone, and so are the disks %s: mount what is missing; if all of it may go, remove %s",
+			data, Paths(slots), filepath.Join(data, LayoutFile))
+	}
+	what := "a file system of an earlier release (without an ID)"
+	if system != "" {
+		what = "file system " + string(system)
+	}
+	return fmt.Errorf("%s has no metadata, so it is of no file system, but there is data of %[3]s on %[2]s: nothing was changed\n"+
+		"  if --data is not the right directory, or its disk is not mounted, give the right one\n"+
+		"  if other nodes have the files, this one joins them with its disks: add --join HOST:PORT --token TOKEN\n"+
+		"  if the metadata is lost, bring its newest copy back from the disks: wakefs restore --data %[1]s%[4]s\n"+
+		"  if what is on these disks may go, add %[5]s", data, Paths(used), what, DiskFlags(slots), WipeFlags(used))
+}
+
+// diskFlags repeats --disk for slots outside the data directory.
+func DiskFlags(slots []Slot) string {
+	var b strings.Builder
+	for i := range slots {
+		if filepath.IsAbs(slots[i].Folder) {
+			fmt.Fprintf(&b, " --disk %s", slots[i].Path)
+		}
+	}
+	return b.String()
+}
+
+// assign finds out which disks are missing and refuses those that do not belong to the file system. Known tells whether the metadata
+// has a disk of that UUID: those of the first release have no other proof.
+func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots []Slot) error {
+	at := make(map[string]string) // UUID → path
+	for i := range slots {
+		s := &slots[i]
+		if s.ID.Blank() {
+			s.Wipe, s.Gone = false, s.Wipe
+			continue
+		}
+		if s.ID.UUID == "" { // it does not tell any more: believe the layout
+			s.ID.UUID = l.uuidOf(s.Folder)
+		}
+		if s.ID.UUID == "" && !s.ID.Segments { // begun and never used
+			s.ID = segment.Identity{}
+			continue
+		}
+		if err := s.CheckSystem(system, known); err != nil {
+			if s.Wipe {
+				s.ID = segment.Identity{}
+				continue
+			}
+			return err
+		}
+		if other, twice := at[s.ID.UUID]; twice {
+			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): leave one out; if what is on one may go, add --wipe for it", other, s.Path, s.ID.UUID)
+		}
+		s.Wipe = false // it is this file system's: the flag was for what was there before
+		at[s.ID.UUID] = s.Path
+	}
+	return findLost(at, l, slots)
+}
+
+// belongs is nil if what is in a slot is of this file system.
+func (s *Slot) CheckSystem(system fs.SystemID, known func(uuid string) bool) error {
+	switch {
+	case s.ID.System == system:
+		return nil
+	case s.ID.System != "":
+		return fmt.Errorf("the disk %s belongs to file system %s, this node to %s: nothing was changed; "+
+			"give the disk that was here before, or, if what is on this one may go, add --wipe %s", s.Path, s.ID.System, system, s.Path)
+	case known(s.ID.UUID) || !s.ID.Segments:
+		return nil
+	}
+	return fmt.Errorf("the disk %s has data of another file system (of a release without IDs; its disk %q is unknown here), this node belongs to %s: nothing was changed; "+
+		"give the disk that was here before, or, if what is on this one may go, add --wipe %s", s.Path, s.ID.UUID, system, s.Path)
+}
+
+// findLost gives each disk that is missing the slot that it was in, or one that is free because disks were swapped.
+func findLost(at map[string]string, l *Layout, slots []Slot) error {
+	var lost []string
+	for i, uuid := range l.UUIDs {
+		if at[uuid] != "" {
+			continue
+		}
+		j := slices.IndexFunc(slots, func(s Slot) bool { return s.Folder == l.Disks[i] })
+		switch {
+		case j < 0:
+			return fmt.Errorf("this node has its data on the disks %q, and that of %s is not among those given: give all of them (more may follow)", l.Disks, l.Disks[i])
+		case slots[j].ID.Blank():
+			slots[j].Lost = uuid
+		default:
+			lost = append(lost, uuid)
+		}
+	}
+	for i := range slots {
+		if s := &slots[i]; len(lost) > 0 && s.ID.Blank() && s.Lost == "" && l.uuidOf(s.Folder) != "" {
+			s.Lost, lost = lost[0], lost[1:]
+		}
+	}
+	return nil
+}
+
+// checkFolders refuses new disks in folders that are in use for something else.
+func CheckFolders(l *Layout, slots []Slot) error {
+	for i := range slots {
+		if s := &slots[i]; s.ID.Blank() && s.ID.Foreign != "" && l.uuidOf(s.Folder) == "" {
+			return fmt.Errorf("%s is not empty (it has %s) and is no disk of wakefs: give a folder of its own, such as %s", s.Path, s.ID.Foreign, filepath.Join(s.Path, "wakefs"))
+		}
+	}
+	return nil
+}
+
+// isThere tells whether a disk is in the slot's folder: an empty folder is what an unmounted disk leaves.
+func (s *Slot) CheckPresent(uuid string) error {
+	dir, err := disk.OpenReal(s.Path)
+	if err != nil {
+		return err
+	}
+	id, err := segment.Inspect(dir)
+	if err == nil && id.UUID != uuid {
+		err = fmt.Errorf("%s has disk %q and not %s", s.Path, id.UUID, uuid)
+	}
+	return errors.Join(err, dir.Close())
+}

@@ -1,0 +1,83 @@
+// Package disks runs the chunk servers of a node, one for each disk.
+//
+// Local holds the node's own servers; Cluster adds those of other nodes, so that a shard is
+// addressed in the same way wherever it is. Open starts a server in each slot (see package
+// datadir) and registers it in the metadata. A disk that is missing or broken is left out, and is
+// reopened when it returns. ReturnMisplaced moves shards to where restored metadata expects them.
+//
+// Invariant: a missing disk is never replaced if files would be lost by that, unless the operator
+// has given up that very disk (missingdisks.go).
+//
+// Local and Cluster are safe for concurrent use. Their mutexes are leaves.
+package disks
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// clusterServers is all chunk servers: this node's own, and the others' over the wire. It implements fs.Servers.
+type Cluster struct {
+	*Local
+	far    *wire.Servers
+	timely fs.Servers // far
+	self   string     // this node's address
+}
+
+// Server implements fs.Servers.
+func (c *Cluster) Server(id fs.ServerID) (fs.ShardStore, error) {
+	if s, err := c.Local.Server(id); err == nil {
+		return s, nil
+	}
+	return c.timely.Server(id)
+}
+
+// learn takes over where the others are, and tells whether there are any.
+func (c *Cluster) Learn(list []fs.ServerInfo) (any bool) {
+	others := slices.Clone(list)
+	for i := range others {
+		if others[i].Addr == c.self { // a disk that is not here any more: nobody is asked in a circle
+			others[i].Addr = ""
+		}
+	}
+	c.far.Update(others)
+	return slices.ContainsFunc(others, func(s fs.ServerInfo) bool { return s.Addr != "" && !s.Lost })
+}
+
+// NewCluster returns a Cluster without any disks, for the node at the address self. The caller
+// must close it.
+func NewCluster(o wire.ClientOptions, self string) *Cluster {
+	far := wire.NewServers(o, nil)
+	return &Cluster{Local: newLocal(), far: far, timely: client.Timely(distantDisks{far}), self: self}
+}
+
+// Close closes the connections to other nodes.
+func (c *Cluster) Close() { c.far.Close() }
+
+// distantDisks are the chunk servers of other nodes. It implements fs.Servers.
+type distantDisks struct{ fs.Servers }
+
+// Server implements fs.Servers.
+func (d distantDisks) Server(id fs.ServerID) (fs.ShardStore, error) {
+	s, err := d.Servers.Server(id)
+	if err != nil {
+		return nil, err
+	}
+	return distantDisk{s}, nil
+}
+
+type distantDisk struct{ fs.ShardStore }
+
+// Get implements fs.ShardStore.
+func (d distantDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+	triggers.NoteRead(ctx, len(dst), false)
+	return d.ShardStore.Get(ctx, addr, off, dst)
+}
+
+// Carried implements client.Carrier.
+func (d distantDisk) Carried() (machine string, bytes uint64) { return client.Carried(d.ShardStore) }

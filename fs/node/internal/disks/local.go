@@ -1,0 +1,220 @@
+package disks
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/chunks"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// localServers is the chunk servers of this node. It implements fs.Servers.
+type Local struct {
+	mu    sync.RWMutex
+	m     map[fs.ServerID]fs.ShardStore
+	paths map[fs.ServerID]string
+	on    map[fs.ServerID]string // the file system that the disk is on, once it was seen
+	// retained is the bytes of dead shards that each server keeps for older copies of the metadata.
+	retained map[fs.ServerID]uint64
+	opened   []Disk // copied on write
+
+	cpu cpuMeter
+}
+
+func newLocal() *Local {
+	return &Local{m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), on: make(map[fs.ServerID]string)}
+}
+
+// add adds a chunk server whose folder is at a path.
+func (l *Local) Add(id fs.ServerID, path string, s fs.ShardStore) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.m[id], l.paths[id] = localDisk{s, id, l}, path
+}
+
+// seen notes which file system a disk is on.
+func (l *Local) seen(id fs.ServerID, system string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.on[id] = system
+}
+
+// sharers is how many disks are on the file system of one, itself included.
+func (l *Local) sharers(id fs.ServerID) (n uint64) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, system := range l.on {
+		if system == l.on[id] {
+			n++
+		}
+	}
+	return max(n, 1)
+}
+
+// fileSystemOf names the file system that a folder is on. The subvolumes of a btrfs have devices of their own
+// and share their space: there the device that is mounted tells.
+func fileSystemOf(path string) string {
+	var st unix.Stat_t
+	var sf unix.Statfs_t
+	if unix.Stat(path, &st) != nil || unix.Statfs(path, &sf) != nil {
+		return path
+	}
+	var x unix.Statx_t
+	if sf.Type == unix.BTRFS_SUPER_MAGIC && unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &x) == nil {
+		table, _ := os.ReadFile("/proc/self/mountinfo")
+		if source := mountSource(string(table), x.Mnt_id); source != "" {
+			return source
+		}
+	}
+	return strconv.FormatUint(st.Dev, 16)
+}
+
+// mountSource finds what is mounted in the text of /proc/self/mountinfo.
+func mountSource(table string, id uint64) string {
+	for line := range strings.Lines(table) {
+		mount, super, ok := strings.Cut(line, " - ")
+		if f := strings.Fields(super); ok && len(f) > 1 && strings.HasPrefix(mount, strconv.FormatUint(id, 10)+" ") {
+			return f[1]
+		}
+	}
+	return ""
+}
+
+// Server implements fs.Servers.
+func (l *Local) Server(id fs.ServerID) (fs.ShardStore, error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if s, ok := l.m[id]; ok {
+		return s, nil
+	}
+	return nil, fs.Errorf("chunk server", fs.KindUnavailable, "", "server %d is not on this node", id)
+}
+
+func (l *Local) ids() []fs.ServerID {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	var ids []fs.ServerID
+	for id := range l.m {
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// all returns the servers with their IDs.
+func (l *Local) All() map[fs.ServerID]fs.ShardStore {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	out := make(map[fs.ServerID]fs.ShardStore, len(l.m))
+	for id, s := range l.m {
+		out[id] = s
+	}
+	return out
+}
+
+func (l *Local) Path(id fs.ServerID) string {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.paths[id]
+}
+
+// status asks every server how it feels.
+func (l *Local) Status(ctx context.Context) []fs.ServerStatus {
+	l.cpu.sample()
+	var out []fs.ServerStatus
+	for _, id := range l.ids() {
+		s, err := l.Server(id)
+		if err != nil {
+			continue
+		}
+		st, err := s.Status(ctx)
+		if err != nil {
+			st = fs.ServerStatus{Failed: err.Error()}
+		}
+		st.ID = id
+		out = append(out, st)
+	}
+	return out
+}
+
+// noteRetained learns how much each server retains: the leader's status of a server is the one that
+// was reported, less that.
+func (l *Local) NoteRetained(reported, leaders []fs.ServerStatus) {
+	retained := map[fs.ServerID]uint64{}
+	for _, own := range reported {
+		i := slices.IndexFunc(leaders, func(s fs.ServerStatus) bool { return s.ID == own.ID })
+		if i >= 0 && leaders[i].Failed == "" && leaders[i].LiveBytes < own.LiveBytes {
+			retained[own.ID] = own.LiveBytes - leaders[i].LiveBytes
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.retained = retained
+}
+
+// usage is status as users see it: what a server retains counts as free.
+func (l *Local) Usage(ctx context.Context) []fs.ServerStatus {
+	list := l.Status(ctx)
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for i := range list {
+		s := &list[i]
+		bytes := min(l.retained[s.ID], s.LiveBytes)
+		s.Free, s.LiveBytes = min(s.Free+bytes, max(s.Capacity, s.Free)), s.LiveBytes-bytes
+	}
+	return list
+}
+
+func (l *Local) CPUIdle() float64 { return l.cpu.idle() }
+
+// localDisk is a chunk server under the ID that the metadata gave it. Folders on one
+// file system share its space: each reports its share.
+type localDisk struct {
+	fs.ShardStore
+	id fs.ServerID
+	l  *Local
+}
+
+// Get implements fs.ShardStore.
+func (d localDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+	triggers.NoteRead(ctx, len(dst), true)
+	return d.ShardStore.Get(ctx, addr, off, dst)
+}
+
+// Status implements fs.ShardStore.
+func (d localDisk) Status(ctx context.Context) (fs.ServerStatus, error) {
+	st, err := d.ShardStore.Status(ctx)
+	st.ID = d.id
+	n := d.l.sharers(d.id)
+	st.Capacity, st.Free = st.Capacity/n, st.Free/n
+	return st, err
+}
+
+// A Disk is an open disk, on which the node keeps copies of the metadata besides the shards.
+type Disk struct {
+	Path   string
+	FS     disk.FS
+	Server *chunks.Server
+}
+
+// noteOpened records an open disk, replacing an earlier one at the same path.
+func (l *Local) noteOpened(d Disk) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.opened = append(slices.DeleteFunc(slices.Clone(l.opened), func(o Disk) bool { return o.Path == d.Path }), d)
+}
+
+// Opened returns the disks that are open, or were until they failed.
+func (l *Local) Opened() []Disk {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.opened
+}

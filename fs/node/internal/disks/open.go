@@ -1,0 +1,247 @@
+package disks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/wakefs/wakefs/chunks"
+	"github.com/wakefs/wakefs/chunks/segment"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+)
+
+// Options are the arguments of Open.
+type Options struct {
+	Slots   []datadir.Slot
+	Layout  *datadir.Layout // as of the last run; Open may postpone its SweepAfter
+	Replace bool            // an empty folder replaces the disk that was there
+
+	Meta      fs.Meta
+	Servers   *Cluster           // receives the servers
+	Group     *lifecycle.Group   // closes them
+	OnCorrupt func(fs.ShardAddr) // called when a server finds a corrupt shard
+	Clock     func() int64       // ns since the Unix epoch
+	Log       *slog.Logger
+}
+
+type opener struct{ Options }
+
+// openDisks opens a chunk server on each disk and registers it. A disk that is not there is
+// left out: its shards are rebuilt from the others'.
+func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterMap, err error) {
+	p := &opener{o}
+	cluster, err = p.Meta.ClusterMap(ctx)
+	if err != nil {
+		return l, cluster, err
+	}
+	known := func(uuid string) bool {
+		return slices.ContainsFunc(cluster.Servers, func(s fs.ServerInfo) bool { return s.UUID == uuid })
+	}
+	if err := datadir.Assign(p.Layout.System, known, p.Layout, p.Slots); err != nil {
+		return l, cluster, err
+	}
+	for i := range cluster.Servers {
+		if s := &cluster.Servers[i]; !s.Lost && slices.Contains(p.Layout.GivenUp, s.UUID) {
+			s.Lost = true
+			if _, err := p.register(ctx, *s); err != nil {
+				return l, cluster, err
+			}
+			p.Log.Warn("a disk is lost, as was said when the metadata was restored; its shards are being rebuilt", "lost", s.ID)
+		}
+	}
+	cache := pebble.NewCache(8 << 20)
+	defer cache.Unref()
+	l = *p.Layout
+	l.GivenUp, l.Fresh = nil, false
+	l.Disks, l.UUIDs = make([]string, len(p.Slots)), make([]string, len(p.Slots))
+	open := func(there bool) error {
+		for i := range p.Slots {
+			s := &p.Slots[i]
+			if s.ID.Blank() == there {
+				continue
+			}
+			uuid, err := p.openDisk(ctx, s, fmt.Sprintf("%s/%d", p.Layout.Node, i), cache)
+			if err != nil {
+				return err
+			}
+			l.Disks[i], l.UUIDs[i] = s.Folder, uuid
+		}
+		return nil
+	}
+	if err := open(true); err != nil { // which shows whether they work, before others are given up
+		return l, cluster, err
+	}
+	if err := p.takeBack(ctx, &cluster); err != nil {
+		return l, cluster, err
+	}
+	l.SweepAfter = p.Layout.SweepAfter
+	if err := p.checkReplace(ctx, &cluster); err != nil {
+		return l, cluster, err
+	}
+	if err := p.tellMissing(ctx, &cluster); err != nil {
+		return l, cluster, err
+	}
+	if err := open(false); err != nil {
+		return l, cluster, err
+	}
+	return l, cluster, nil
+}
+
+// openDisk opens the chunk server of a slot and returns its UUID.
+func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, cache *pebble.Cache) (uuid string, err error) {
+	if s.Lost != "" && !s.Wipe && !p.Replace {
+		return s.Lost, p.leaveOut(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path), cache)
+	}
+	server, err := p.openServer(s, cache)
+	if err != nil && s.ID.UUID != "" && broken(err) {
+		p.Log.Error("a disk cannot be used: its shards are rebuilt from the others as they are read", "disk", s.Path, "err", err)
+		return s.ID.UUID, p.leaveOut(ctx, s, s.ID.UUID, domain, err, cache)
+	}
+	if err != nil {
+		return "", fmt.Errorf("disk %s: %w", s.Path, err)
+	}
+	id, err := p.register(ctx, fs.ServerInfo{UUID: server.UUID(), Domain: domain})
+	if err != nil {
+		return "", err
+	}
+	p.keepDisk(id, s, server.UUID(), server, nil, cache)
+	if s.Lost != "" {
+		lost, err := p.register(ctx, fs.ServerInfo{UUID: s.Lost, Domain: domain})
+		if err != nil {
+			return "", err
+		}
+		if _, err := p.register(ctx, fs.ServerInfo{ID: lost, UUID: s.Lost, Domain: domain, Lost: true}); err != nil {
+			return "", err
+		}
+		p.Log.Warn("a lost disk is replaced; its shards are being rebuilt", "disk", s.Path, "lost", lost, "new", id)
+	}
+	return server.UUID(), nil
+}
+
+// broken tells whether an error of opening a disk is the disk's own, which others make up for: not one that a person can end.
+func broken(err error) bool {
+	switch fs.KindOf(err) {
+	case fs.KindWouldBlock, fs.KindInvalid, fs.KindUnsupported, fs.KindAccess:
+		return false
+	}
+	return true
+}
+
+// leaveOut registers a disk that cannot be used now.
+func (p *opener) leaveOut(ctx context.Context, s *datadir.Slot, uuid, domain string, why error, cache *pebble.Cache) error {
+	id, err := p.register(ctx, fs.ServerInfo{UUID: uuid, Domain: domain})
+	if err == nil {
+		p.keepDisk(id, s, uuid, nil, why, cache)
+	}
+	return err
+}
+
+// lookForDisk is how often a disk that is away is looked for.
+const lookForDisk = 2 * time.Second
+
+// keepDisk serves the disk of a slot for as long as the node runs, while it is there.
+func (p *opener) keepDisk(id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error, cache *pebble.Cache) {
+	cache.Ref()
+	back := datadir.Slot{Path: s.Path, ID: segment.Identity{UUID: uuid, System: p.Layout.System}}
+	d := chunks.NewDisk(id, here, why, func() (chunks.Opened, error) {
+		if err := back.CheckPresent(uuid); err != nil {
+			return nil, err
+		}
+		o, err := p.openServer(&back, cache)
+		if err != nil {
+			return nil, err
+		}
+		p.Servers.seen(id, fileSystemOf(s.Path))
+		return o, nil
+	}, lookForDisk, p.Log.With("part", "chunks", "disk", s.Path))
+	p.Group.OnClose(func(context.Context) error {
+		defer cache.Unref()
+		return d.Close()
+	})
+	p.Servers.Add(id, s.Path, d)
+	if here != nil {
+		p.Servers.seen(id, fileSystemOf(s.Path))
+	}
+}
+
+// openedDisk is a chunk server with the folder that it uses alone.
+type openedDisk struct {
+	*chunks.Server
+	dir *disk.Real
+}
+
+func (o openedDisk) Close() error { return errors.Join(o.Server.Close(), o.dir.Close()) }
+
+// openServer opens the chunk server in a slot's folder, which is made if it is new.
+func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk, err error) {
+	dir, err := disk.MakeReal(s.Path)
+	if err != nil {
+		return o, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, dir.Close())
+		}
+	}()
+	if s.Wipe {
+		if err := segment.Wipe(dir); err != nil {
+			return o, err
+		}
+		p.Log.Warn("the disk was wiped, as --wipe says", "disk", s.Path)
+	}
+	server, err := chunks.Open(chunks.Options{
+		ID: 1, Disk: dir, Segment: segment.Options{Cache: cache, System: p.Layout.System, UUID: s.ID.UUID},
+		Logger: p.Log.With("part", "chunks", "disk", s.Path), CPUIdle: p.Servers.CPUIdle,
+		OnCorrupt: p.OnCorrupt,
+	})
+	if err != nil {
+		return o, err
+	}
+	p.Servers.noteOpened(Disk{s.Path, dir, server})
+	return openedDisk{server, dir}, nil
+}
+
+// takeBack uses disks again that were declared lost, and are here and well.
+func (p *opener) takeBack(ctx context.Context, cluster *fs.ClusterMap) error {
+	for _, s := range cluster.Servers {
+		i := slices.IndexFunc(p.Slots, func(o datadir.Slot) bool { return o.ID.UUID == s.UUID })
+		if !s.Lost || i < 0 {
+			continue
+		}
+		disk, err := p.Servers.Server(s.ID)
+		if err != nil {
+			return err
+		}
+		if st, err := disk.Status(ctx); err != nil || st.Failed != "" {
+			continue
+		}
+		if _, err := p.register(ctx, fs.ServerInfo{ID: s.ID, UUID: s.UUID, Domain: fmt.Sprintf("%s/%d", p.Layout.Node, i)}); err != nil {
+			return err
+		}
+		p.Layout.SweepAfter = datadir.SweepDeadline(p.Clock())
+		p.Log.Warn("a disk is back that was declared lost; it is used again", "disk", p.Slots[i].Path)
+	}
+	return nil
+}
+
+func (p *opener) register(ctx context.Context, info fs.ServerInfo) (fs.ServerID, error) {
+	return p.Servers.Register(ctx, p.Meta, p.Clock(), info)
+}
+
+// Register creates or updates the metadata's record of a disk of this node, and returns its ID.
+func (c *Cluster) Register(ctx context.Context, m fs.Meta, now int64, info fs.ServerInfo) (fs.ServerID, error) {
+	info.Addr = c.self
+	res, err := m.Propose(ctx, &fs.Tx{Time: now, Ops: []fs.Op{&fs.PutServer{Info: info}}}, fs.Committed)
+	if err != nil {
+		return 0, err
+	}
+	return fs.ServerID(res.Ops[0].ID), nil
+}

@@ -1,0 +1,83 @@
+package fencing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// removalWait is how long the other nodes may take to learn of a removal; they ask once a second.
+const removalWait = 10 * time.Second
+
+// removalPoll is how often they are asked during that time.
+const removalPoll = 250 * time.Millisecond
+
+// confirmRemoval is called when a peer refuses this node, and returns the error to end with. It
+// deletes the keys only if most of the other nodes refuse it: a machine that was restored from an
+// image older than this node's admission refuses it too.
+func (f *Fence) ConfirmRemoval(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, removalWait)
+	defer cancel()
+	for !f.refusedByMost(ctx) {
+		if fs.Sleep(ctx, removalPoll) != nil {
+			return conflictError{errors.New("a node refuses this one, but most of the others do not confirm that\n" +
+				"  if this node was taken out of the file system (wakefs node remove), delete " + f.data + ": it still has the keys\n" +
+				"  if another machine was restored from an older image, stop that one and start this one again")}
+		}
+	}
+	return f.wipeKeys()
+}
+
+func (f *Fence) refusedByMost(ctx context.Context) bool {
+	var calls sync.WaitGroup
+	var others int
+	var refusals atomic.Int32
+	for _, o := range f.trust.Nodes() {
+		if o.ID == f.peers.Self() || o.Addr == "" {
+			continue
+		}
+		others++
+		calls.Go(func() {
+			if _, err := f.peers.PositionAt(ctx, o.Addr); fs.KindOf(err) == fs.KindPermission {
+				refusals.Add(1)
+			}
+		})
+	}
+	calls.Wait()
+	return 2*int(refusals.Load()) > others
+}
+
+// wipeKeys deletes the keys of a node that was removed, also those that setAside has kept. It
+// returns ErrRemoved, together with what could not be deleted.
+func (f *Fence) wipeKeys() error {
+	err := f.trust.Wipe()
+	names := []string{"session.key"}
+	list, lerr := f.dir.ReadDir(".")
+	for _, e := range list {
+		if strings.HasPrefix(e.Name, givenUpPrefix) {
+			names = append(names, e.Name+"/trust.json")
+		}
+	}
+	for _, name := range names {
+		rerr := f.dir.Remove(name)
+		if rerr == nil {
+			rerr = f.dir.SyncDir(path.Dir(name))
+		}
+		if fs.KindOf(rerr) != fs.KindNotFound && !errors.Is(rerr, iofs.ErrNotExist) {
+			err = errors.Join(err, rerr)
+		}
+	}
+	if err = errors.Join(err, lerr); err != nil {
+		return fmt.Errorf("%w\n  the keys of the file system could not be deleted, so delete %s now: %w",
+			ErrRemoved, f.data, err)
+	}
+	return ErrRemoved
+}

@@ -1,0 +1,104 @@
+package functions
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// leader is what runs during one period of leadership.
+type leader struct {
+	group      *lifecycle.Group
+	secrets    *triggers.Secrets
+	dispatcher *triggers.Dispatcher
+	deployer   *triggers.Deployer
+	watches    *triggers.Watches
+	began      time.Time
+	ended      atomic.Bool // leadership was lost
+}
+
+// lookForLead is how often a node looks whether it leads.
+const lookForLead = 100 * time.Millisecond
+
+// followLead runs functions here for as long as this node leads.
+func (sv *Service) FollowLeadership(background context.Context) {
+	end := func() {
+		if f := sv.leader.Load(); sv.Leading() {
+			f.ended.Store(true)
+			if err := f.group.Close(context.WithoutCancel(background)); err != nil && !sv.o.Router.Others() {
+				sv.o.Log.Warn("functions did not end well", "err", err)
+			}
+		}
+	}
+	defer end()
+	t := time.NewTicker(lookForLead)
+	defer t.Stop()
+	for {
+		select {
+		case <-background.Done():
+			return
+		case <-t.C:
+		}
+		switch leads := sv.o.IsLeader(); {
+		case leads && !sv.Leading():
+			if err := sv.Lead(background); err != nil && background.Err() == nil {
+				sv.o.Log.Warn("functions cannot be started here; trying again", "err", err)
+			}
+		case !leads && sv.Leading():
+			end()
+		}
+	}
+}
+
+// startFunctions begins to run them here.
+func (sv *Service) Lead(ctx context.Context) (err error) {
+	f := &leader{group: lifecycle.New(sv.ctx, sv.o.Log), began: time.Now()}
+	background := f.group.Context()
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.group.Close(context.WithoutCancel(ctx)))
+		}
+	}()
+	var sessions [3]fs.Meta
+	for i, name := range []string{"functions", "scripts", "logs"} {
+		if sessions[i], err = sv.o.Sessions.Open(ctx, f.group, name); err != nil {
+			return err
+		}
+	}
+	runs, scripts, logging := sessions[0], sessions[1], sessions[2]
+	if f.secrets, err = triggers.OpenSecrets(secretStore{&sv.o, background}); err != nil {
+		return err
+	}
+	others := newHosts(&sv.o)
+	f.dispatcher = triggers.NewDispatcher(triggers.Options{
+		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()), Near: others.near,
+		HTTP: sv.o.HTTP, Secrets: f.secrets, Writing: sv.o.Writing,
+		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock, Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,
+		Idle: sv.o.CPUIdle, OwnerLimits: sv.o.OwnerLimits,
+	})
+	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
+	f.deployer = triggers.NewDeployer(folder, sv.o.Pool, f.dispatcher, sv.o.Output, sv.o.Clock, sv.o.Log.With("part", "triggers"))
+	journal := triggers.NewJournal(client.New(client.Options{
+		Meta: logging, Stripes: sv.o.Stripes, Clock: sv.o.Clock,
+		Ragged:  sv.o.Janitor.Ragged,
+		Inlined: sv.o.Janitor.Inlined,
+	}), sv.o.User, sv.o.Output, sv.o.Log.With("part", "triggers"))
+	if f.watches, err = triggers.NewWatches(ctx, scripts, sv.o.Writing, sv.o.Clock); err != nil {
+		return err
+	}
+	others.meet(background, f.dispatcher)
+	f.group.KeepAlive(sessions[:]...)
+	f.group.GoLogged("journal", journal.Run)
+	f.group.GoLogged("dispatcher", f.dispatcher.Run)
+	f.group.GoLogged("deployer", f.deployer.Run)
+	f.group.GoLogged("others", func(ctx context.Context) error { return others.run(ctx, f.dispatcher) })
+	sv.leader.Store(f)
+	return nil
+}

@@ -1,0 +1,116 @@
+// Package functions connects package triggers to a cluster.
+//
+// The dispatcher and the deployer run only on the metadata leader, so that each event causes one
+// call, and limits and ordering hold for the whole cluster. A Service starts and stops them as
+// leadership moves (leader.go). The calls themselves execute on any node (remoterun.go), preferably
+// one that stores their input (locality.go).
+//
+// Two leaders may overlap briefly. That is safe, because a call's effects commit together with the
+// acknowledgement of its event, and only one acknowledgement succeeds.
+package functions
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// Options configure a Service. All are required.
+type Options struct {
+	// The metadata and the other nodes.
+	Meta     fs.Meta // the node's own session
+	IsLeader func() bool
+	Router   *metarouter.Router
+	Sessions *metarouter.Sessions
+	Peers    *peers.Set
+
+	// The files.
+	Stripes *client.Stripes
+	Janitor *client.Janitor
+	Writing func(fs.Ino) bool // reports whether a file is open for writing
+	User    fs.Cred           // owns the folders of the functions' logs
+
+	// Execution; see triggers.Options.
+	Pool        triggers.Pool
+	Output      *triggers.Log
+	HTTP        *triggers.Outbound
+	Workers     int
+	OwnerLimits []fs.Limit
+	CPUIdle     func() float64
+
+	// Secrets.
+	Trust *trust.Authority // encrypts them
+	Dir   disk.FS          // the data directory, where the first release kept them
+
+	Clock func() int64 // ns since the Unix epoch
+	Log   *slog.Logger
+}
+
+// A Service runs functions on one node. It is safe for concurrent use. Before Open, only Leading,
+// LeaderSince and Released may be called.
+type Service struct {
+	o      Options
+	ctx    context.Context        // canceled when the node stops
+	leader atomic.Pointer[leader] // of the current or last leadership; nil if there was none
+	guests guests
+}
+
+// Open prepares the service, which is closed with g. It starts nothing: see Lead and
+// FollowLeadership.
+func (sv *Service) Open(g *lifecycle.Group, o Options) {
+	sv.o, sv.ctx = o, g.Context()
+	sv.guests.group = lifecycle.New(sv.ctx, o.Log)
+	g.OnClose(sv.guests.group.Close)
+}
+
+// Leading reports whether the dispatcher runs on this node.
+func (sv *Service) Leading() bool { return !sv.LeaderSince().IsZero() }
+
+// LeaderSince returns when the dispatcher started on this node, or zero if it is not running here.
+func (sv *Service) LeaderSince() time.Time {
+	if l := sv.leader.Load(); l != nil && !l.ended.Load() {
+		return l.began
+	}
+	return time.Time{}
+}
+
+// Released notifies the dispatcher, if there is one, that the last writer has closed a file.
+func (sv *Service) Released(ino fs.Ino) {
+	if l := sv.leader.Load(); l != nil {
+		l.dispatcher.Released(ino)
+	}
+}
+
+// Running returns the number of calls that are executing on this node.
+func (sv *Service) Running() (calls int) {
+	if sv.Leading() {
+		calls, _, _ = sv.Dispatcher().Load()
+	}
+	if r := sv.guests.runner.Load(); r != nil {
+		calls += r.Running()
+	}
+	return calls
+}
+
+// Dispatcher returns the dispatcher of the current or last leadership. Like Deployer, Secrets and
+// Watches, it may be called only after Leading has returned true.
+func (sv *Service) Dispatcher() *triggers.Dispatcher { return sv.leader.Load().dispatcher }
+
+// Deployer returns the deployer of the current or last leadership.
+func (sv *Service) Deployer() *triggers.Deployer { return sv.leader.Load().deployer }
+
+// Secrets returns the secrets as of the current or last leadership.
+func (sv *Service) Secrets() *triggers.Secrets { return sv.leader.Load().secrets }
+
+// Watches returns the watches of the current or last leadership.
+func (sv *Service) Watches() *triggers.Watches { return sv.leader.Load().watches }

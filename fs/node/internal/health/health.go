@@ -1,0 +1,116 @@
+// Package health implements a node's readiness and liveness probes.
+//
+// Readiness (/readyz) says whether the node can serve requests now. Liveness (/healthz) says
+// whether a restart would help. A restart does not bring back a lost quorum, so liveness ignores
+// other nodes. Every check returns within two seconds, even if the mount or the metadata hangs.
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// Options configure a Checker. It calls the functions only after MarkStarted.
+type Options struct {
+	MountPoint string                      // empty if the node has no mount
+	Ping       func(context.Context) error // makes a request to the metadata leader
+	ReplicaErr func() error                // returns why the node's own replica stopped, or nil
+}
+
+// A Checker knows the phase of a node and probes its parts. It is safe for concurrent use.
+type Checker struct {
+	o        Options
+	started  atomic.Bool
+	stopping atomic.Bool
+	waits    atomic.Pointer[string] // what the start is waiting for; nil if unknown
+	metadata question
+	mount    question
+}
+
+// New returns the Checker of a node that is starting.
+func New(o Options) *Checker { return &Checker{o: o} }
+
+// SetWaiting records what the node's start is waiting for.
+func (h *Checker) SetWaiting(what string) { h.waits.Store(&what) }
+
+// MarkStarted records that all parts of the node are open.
+func (h *Checker) MarkStarted() { h.started.Store(true) }
+
+// Started reports whether MarkStarted has been called.
+func (h *Checker) Started() bool { return h.started.Load() }
+
+// MarkStopping records that the node is shutting down.
+func (h *Checker) MarkStopping() { h.stopping.Store(true) }
+
+// healthPatience is how long an answer about the health may take. Whoever asks waits little longer, such as a container's engine.
+const healthPatience = 2 * time.Second
+
+// The checks, by name.
+const (
+	checkNode     = "node"
+	checkMetadata = "metadata"
+	checkMount    = "mount"
+)
+
+// check asks the parts of the node. What stands on one that does not answer is not asked.
+func (h *Checker) Check(ctx context.Context) admin.Health {
+	ctx, cancel := context.WithTimeout(ctx, healthPatience)
+	defer cancel()
+	var a admin.Health
+	add := func(name string, err error) bool {
+		c := admin.Check{Name: name, OK: err == nil}
+		if err != nil {
+			c.Reason = err.Error()
+		}
+		a.Checks = append(a.Checks, c)
+		return c.OK
+	}
+	a.Ready = add(checkNode, h.serving()) &&
+		add(checkMetadata, h.metadata.ask(ctx, h.askMetadata, "no leader answers: most of the nodes that vote are away, or this one is cut off from them")) &&
+		(h.o.MountPoint == "" || add(checkMount, h.mount.ask(ctx, h.askMount, "it does not answer")))
+	return a
+}
+
+func (h *Checker) serving() error {
+	switch {
+	case h.stopping.Load():
+		return errors.New("it is stopping")
+	case !h.Started() && h.waits.Load() != nil:
+		return errors.New("it is starting, and waits for " + *h.waits.Load())
+	case !h.Started():
+		return errors.New("it is starting; its log says if it waits for something")
+	}
+	return nil
+}
+
+func (h *Checker) askMetadata() error {
+	ctx, cancel := context.WithTimeout(context.Background(), healthPatience)
+	defer cancel()
+	return h.o.Ping(ctx)
+}
+
+// metadataStopped is why this node's own part of the metadata works no more until the node is started again.
+func (h *Checker) ReplicaErr() error {
+	if !h.Started() || h.stopping.Load() {
+		return nil
+	}
+	return h.o.ReplicaErr()
+}
+
+func (h *Checker) askMount() error {
+	var st unix.Statfs_t
+	if err := unix.Statfs(h.o.MountPoint, &st); err != nil {
+		return fmt.Errorf("%s: %w", h.o.MountPoint, err)
+	}
+	if st.Type != unix.FUSE_SUPER_MAGIC {
+		return fmt.Errorf("%s is not mounted any more", h.o.MountPoint)
+	}
+	return nil
+}

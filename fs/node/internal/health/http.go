@@ -1,0 +1,54 @@
+package health
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// routes adds the two addresses.
+func (h *Checker) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		h.serve(w, r, func(a *admin.Health) bool { return a.Ready })
+	})
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
+		h.serve(w, r, func(a *admin.Health) bool { // a mount that does not answer although the metadata does, or this node's part of that has stopped
+			last := a.Checks[len(a.Checks)-1]
+			if err := h.ReplicaErr(); err != nil && last.OK { // other nodes have it
+				a.Checks = append(a.Checks, admin.Check{Name: checkMetadata, Reason: err.Error()})
+			}
+			return (last.Name != checkMount || last.OK) && h.ReplicaErr() == nil
+		})
+	})
+}
+
+// serve answers a request: 200 or 503, in words, or in JSON for who accepts that.
+func (h *Checker) serve(w http.ResponseWriter, r *http.Request, well func(*admin.Health) bool) {
+	a := h.Check(r.Context())
+	w.Header().Set("Cache-Control", "no-store")
+	ok := well(&a)
+	code := http.StatusOK
+	if !ok {
+		code = http.StatusServiceUnavailable
+	}
+	if strings.Contains(r.Header.Get("Accept"), "application/json") || r.URL.Query().Get("format") == "json" {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(code)
+		_ = json.NewEncoder(w).Encode(a) // who asked may have gone
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(code)
+	text := "ok\n"
+	if !ok {
+		text = "not ok\n"
+	}
+	for _, c := range a.Checks {
+		if !c.OK {
+			text += c.Name + ": " + c.Reason + "\n"
+		}
+	}
+	_, _ = w.Write([]byte(text))
+}

@@ -1,0 +1,99 @@
+// Package lifecycle stops the parts of a process in a fixed order.
+//
+// A Group collects goroutines and cleanup functions while a part starts. Close first stops the
+// goroutines and then releases the resources, last opened first, so that no goroutine outlives
+// anything it uses. A start that fails halfway is undone by the same Close.
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// A Group is the goroutines and open resources of one part of a process. OnClose, Deadline and
+// Close must not be called concurrently.
+type Group struct {
+	log      *slog.Logger
+	ctx      context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	closers  []func(context.Context) error
+	deadline time.Time // see Deadline
+}
+
+// New returns an empty Group whose goroutines also stop when parent is canceled.
+func New(parent context.Context, log *slog.Logger) *Group {
+	g := &Group{log: log}
+	g.ctx, g.cancel = context.WithCancel(parent)
+	return g
+}
+
+// Context returns the context of the group's goroutines.
+func (g *Group) Context() context.Context { return g.ctx }
+
+// Cancel tells the goroutines to stop, without waiting for them.
+func (g *Group) Cancel() { g.cancel() }
+
+// Go runs f in a goroutine. f must return soon after its context is canceled.
+func (g *Group) Go(f func(context.Context)) { g.running.Go(func() { f(g.ctx) }) }
+
+// GoLogged is like Go, and logs the error if f fails before the group is canceled.
+func (g *Group) GoLogged(part string, f func(context.Context) error) {
+	g.Go(func(ctx context.Context) {
+		if err := f(ctx); err != nil && ctx.Err() == nil {
+			g.log.Error("a part has stopped", "part", part, "err", err)
+		}
+	})
+}
+
+// OnClose registers a function for Close to call.
+func (g *Group) OnClose(f func(context.Context) error) { g.closers = append(g.closers, f) }
+
+// Deadline returns a deadline that all of the group's closers share. The first caller sets it to
+// proposed.
+func (g *Group) Deadline(proposed time.Time) time.Time {
+	if g.deadline.IsZero() {
+		g.deadline = proposed
+	}
+	return g.deadline
+}
+
+// Close cancels the goroutines, waits for them, and then calls the closers in reverse order of
+// registration. It returns all their errors.
+func (g *Group) Close(ctx context.Context) error {
+	g.cancel()
+	g.running.Wait()
+	var err error
+	for _, closer := range slices.Backward(g.closers) {
+		err = errors.Join(err, closer(ctx))
+	}
+	g.closers, g.deadline = nil, time.Time{}
+	return err
+}
+
+// keepAlive keeps sessions that hold no files open alive.
+func (g *Group) KeepAlive(sessions ...fs.Meta) {
+	g.Go(func(ctx context.Context) {
+		t := time.NewTicker(2 * time.Second)
+		defer t.Stop()
+		for {
+			select {
+			case <-t.C:
+				for _, s := range sessions {
+					if err := client.KeepSession(ctx, s); err != nil && ctx.Err() == nil {
+						g.log.Warn("session keep-alive failed", "session", s.Session(), "err", err)
+					}
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+}

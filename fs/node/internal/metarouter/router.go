@@ -1,0 +1,116 @@
+// Package metarouter connects the parts of a node to the metadata leader.
+//
+// Router opens sessions in the node's own replica while that leads, and over the network otherwise.
+// Sessions adds the policy for the start and end of a session: it waits for a quorum at startup,
+// and bounds how long a node that shuts down waits for peers, which may be shutting down too.
+//
+// Both are safe for concurrent use and hold no locks.
+package metarouter
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// home is the metadata service as the parts of a node use it: the node's own while that leads, and whichever leads else. It implements
+// client.Mover. Sessions that were opened here go on elsewhere when the lead does; they do not come back, since the way over the wire
+// works for a leader of this node too.
+type Router struct {
+	here *meta.Node
+	far  *wire.MetaClient
+	key  []byte // of sessions
+	self string // this node's ID
+
+	nodes atomic.Pointer[[]fs.Member] // all that are known
+}
+
+// Others implements client.Mover.
+func (r *Router) Others() bool {
+	return slices.ContainsFunc(*r.nodes.Load(), func(o fs.Member) bool { return o.ID != r.self })
+}
+
+// Here implements client.Mover.
+func (r *Router) Here(s fs.Meta) bool { return !r.far.Has(s) }
+
+// Move implements client.Mover.
+func (r *Router) Move(s fs.Meta, name string) fs.Meta {
+	var last fs.Seq
+	if own, ok := s.(interface{ LastSeq() fs.Seq }); ok {
+		last = own.LastSeq()
+	}
+	return r.far.Adopt(s.Session(), name, r.key, last)
+}
+
+// OpenSession implements fs.MetaService.
+func (r *Router) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
+	if r.here.Leads() || !r.Others() {
+		s, err := r.here.OpenSession(ctx, name)
+		if err == nil || !r.Others() {
+			return s, err
+		}
+	}
+	return r.far.OpenSession(ctx, name)
+}
+
+// know takes over which nodes there are.
+func (r *Router) SetNodes(nodes []fs.Member) {
+	r.nodes.Store(&nodes)
+	if addrs := addresses(nodes); len(addrs) > 0 {
+		r.far.SetAddrs(addrs...)
+	}
+}
+
+func addresses(nodes []fs.Member) []string {
+	var list []string
+	for _, o := range nodes {
+		if o.Addr != "" {
+			list = append(list, o.Addr)
+		}
+	}
+	return list
+}
+
+// leader is the address of the node that leads. One without a part in the metadata does not know it, but others who do.
+func (r *Router) Leader() (string, error) {
+	list := r.here.Members()
+	for _, m := range list {
+		if m.Leader {
+			return m.Addr, nil
+		}
+	}
+	for _, o := range *r.nodes.Load() {
+		if len(list) == 0 && o.ID != r.self && o.Addr != "" {
+			return o.Addr, nil
+		}
+	}
+	return "", fs.Errorf("ask the leader", fs.KindUnavailable, "", "none is known at the moment; try again")
+}
+
+// New returns a Router for a node whose own replica is here and which signs its sessions with key.
+// It looks for the leader among nodes and at the addresses in seeds. The caller must close it.
+func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds []string) *Router {
+	addrs := slices.Concat(addresses(nodes), seeds)
+	if len(addrs) == 0 {
+		addrs = []string{"nowhere"} // a single node never dials
+	} else if set.Addr() != "" {
+		addrs = append(addrs, set.Addr()) // its own replica may know a leader at a new address
+	}
+	r := &Router{here: here, far: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self()}
+	r.nodes.Store(&nodes)
+	return r
+}
+
+// Close closes the connections to other nodes.
+func (r *Router) Close() { r.far.Close() }
+
+// Remote returns the metadata service as reached over the network, whichever node leads.
+func (r *Router) Remote() *wire.MetaClient { return r.far }
+
+// Nodes returns the known nodes, including this one. The caller must not modify the slice.
+func (r *Router) Nodes() []fs.Member { return *r.nodes.Load() }

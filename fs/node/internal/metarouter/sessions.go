@@ -1,0 +1,119 @@
+package metarouter
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+)
+
+// closeWait is how long a node waits to close sessions that block no other node.
+const closeWait = time.Second
+
+// A Fence says whether the cluster has excluded this node; see package fencing.
+type Fence interface {
+	Done() <-chan struct{}
+	Err() error
+	ConfirmRemoval(context.Context) error
+}
+
+// Sessions opens and closes the metadata sessions of a node.
+type Sessions struct {
+	router  *Router
+	fence   Fence
+	waiting func(what string)
+	log     *slog.Logger
+	closeBy atomic.Pointer[time.Time] // nil until BeginShutdown
+}
+
+// NewSessions returns the Sessions of a router. It calls waiting with a description of what it
+// waits for whenever no leader is reachable.
+func NewSessions(r *Router, fence Fence, waiting func(what string), log *slog.Logger) *Sessions {
+	return &Sessions{router: r, fence: fence, waiting: waiting, log: log}
+}
+
+// Open is like Await, but the session is closed with g. All sessions of g share one deadline for
+// that.
+func (m *Sessions) Open(ctx context.Context, g *lifecycle.Group, name string) (fs.Meta, error) {
+	s, err := m.Await(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	g.OnClose(func(ctx context.Context) error {
+		if !m.router.Others() {
+			return s.Close(ctx)
+		}
+		ctx, cancel := context.WithDeadline(ctx, g.Deadline(m.CloseDeadline()))
+		defer cancel()
+		return m.Close(ctx, s)
+	})
+	return s, nil
+}
+
+// BeginShutdown fixes the deadline for all sessions that are still to be closed.
+func (m *Sessions) BeginShutdown() {
+	by := time.Now().Add(closeWait)
+	m.closeBy.Store(&by)
+}
+
+// electionWait is how long there may be no leader before the log hears of it: when one has just ended the others take a moment to elect another.
+const electionWait = 5 * time.Second
+
+// awaitSession opens a session that the caller must close. In a cluster it waits for a leader.
+func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error) {
+	for told, began := false, time.Now(); ; {
+		if s, err = client.Lasting(ctx, m.router, name, m.log.With("part", "metadata")); err == nil {
+			return s, nil
+		}
+		if m.router.Others() && fs.KindOf(err) == fs.KindPermission { // they know who this is, and shut it out
+			return nil, m.fence.ConfirmRemoval(ctx)
+		}
+		if !m.router.Others() || fs.KindOf(err) != fs.KindUnavailable && fs.KindOf(err) != fs.KindNotLeader {
+			return nil, err
+		}
+		addrs := strings.Join(addresses(m.router.Nodes()), ", ")
+		why := "most of the nodes that have the metadata, which were at " + addrs
+		m.waiting(why)
+		if !told && time.Since(began) > electionWait {
+			m.log.Warn("waiting for a majority of the nodes that have the metadata", "addrs", addrs, "err", err)
+			told = true
+		}
+		select {
+		case <-m.fence.Done():
+			return nil, m.fence.Err()
+		default:
+		}
+		if fs.Sleep(ctx, peers.RedialBackoff) != nil {
+			return nil, err
+		}
+	}
+}
+
+// partUntil is the deadline for closing the sessions of a part that ends now, or of the whole node.
+func (m *Sessions) CloseDeadline() time.Time {
+	if by := m.closeBy.Load(); by != nil {
+		return *by
+	}
+	return time.Now().Add(closeWait)
+}
+
+// closeSession closes a session. In a cluster it is no error if no leader hears of that: the
+// session then expires.
+func (m *Sessions) Close(ctx context.Context, s fs.Meta) error {
+	if !m.router.Others() {
+		return s.Close(ctx)
+	}
+	_, _ = s.Status(ctx) // finds the current leader; Close is tried only once, and reports a failure
+	switch err := s.Close(ctx); fs.KindOf(err) {
+	case fs.KindUnavailable, fs.KindNotLeader, fs.KindTimeout, fs.KindCanceled, fs.KindPermission:
+		return nil
+	default:
+		return err
+	}
+}

@@ -1,0 +1,180 @@
+// Package metrics exports a node's metrics to Prometheus.
+//
+// Only the latency of mount requests is recorded as it happens. Everything else is read from a
+// Source during a scrape, so an unscraped node pays nothing for it. A node that is not ready
+// reports little more than that. Metric names and labels are released interfaces and must not
+// change.
+package metrics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/health"
+)
+
+// A Source supplies the values of a node's metrics. Its functions are called only after the node
+// has started.
+type Source struct {
+	Health      *health.Checker
+	Status      func(context.Context) (admin.Status, error)
+	Leading     func() bool                                     // whether this node dispatches functions
+	Functions   func(context.Context) ([]admin.Function, error) // called only while Leading
+	DataDeleted func() bool
+	CopyAge     func() time.Duration
+	Scrub       func() (violations, differences uint64)
+}
+
+// A Collector produces a node's metrics. It is safe for concurrent use.
+type Collector struct {
+	src      Source
+	log      *slog.Logger
+	requests *prometheus.HistogramVec
+	byOp     sync.Map     // caches the observers of requests: a lookup there is slower than many requests
+	lastSeen atomic.Int64 // time of the mount's last request, ns
+}
+
+// New returns a Collector that reads from src.
+func New(src Source, log *slog.Logger) *Collector {
+	return &Collector{src: src, log: log, requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "wakefs_mount_request_seconds", Help: "Time to answer a request of the mount.",
+		Buckets: prometheus.ExponentialBuckets(50e-6, 2, 20), // 50 µs to 26 s, which caps the quantiles
+	}, []string{"op"})}
+}
+
+// Handler returns the handler of /metrics.
+func (m *Collector) Handler() http.Handler {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(m, m.requests, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelWarn)})
+}
+
+// Describe implements prometheus.Collector: the figures depend on what there is.
+func (m *Collector) Describe(chan<- *prometheus.Desc) {}
+
+// collectTimeout bounds what a scrape waits for.
+const collectTimeout = 5 * time.Second
+
+// Collect implements prometheus.Collector.
+func (m *Collector) Collect(series chan<- prometheus.Metric) {
+	defer func() { // nothing else recovers this goroutine, and a scrape must not end the node
+		if p := recover(); p != nil {
+			m.log.Error("collecting metrics panicked; please report this", "panic", p, "stack", string(debug.Stack()))
+			series <- prometheus.NewInvalidMetric(collectProblem, fmt.Errorf("panic: %v", p))
+		}
+	}()
+	out := newScrape(series)
+	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
+	defer cancel()
+	var violations, differences uint64
+	if m.src.Health.Started() {
+		violations, differences = m.src.Scrub()
+		out.gauge(nodeStopped, oneIf(m.src.Health.ReplicaErr() != nil))
+	}
+	out.gauge(scrubViolations, float64(violations))
+	out.counter(scrubDifferences, float64(differences))
+	if !m.src.Health.Check(ctx).Ready { // who could be asked does not answer, or there is nobody yet
+		out.gauge(nodeReady, 0)
+		return
+	}
+	out.gauge(nodeReady, 1)
+	if err := errors.Join(m.collectTriggers(ctx, out), m.collectNode(ctx, out)); err != nil {
+		series <- prometheus.NewInvalidMetric(collectProblem, err)
+	}
+}
+
+func (m *Collector) collectTriggers(ctx context.Context, out *scrape) error {
+	if !m.src.Leading() {
+		return nil // functions run elsewhere
+	}
+	list, err := m.src.Functions(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range list {
+		m.collectTrigger(&list[i], out)
+	}
+	return nil
+}
+
+func (m *Collector) collectTrigger(row *admin.Function, out *scrape) {
+	out.gauge(triggerInfo, 1, row.Name, row.State, row.Version)
+	out.counter(triggerQueued, float64(row.Queued), row.Name)
+	out.counter(triggerDone, float64(row.Done), row.Name)
+	out.counter(triggerFailed, float64(row.Failed), row.Name)
+	out.gauge(triggerDead, float64(row.Dead), row.Name)
+	out.gauge(triggerBacklog, float64(row.Backlog), row.Name)
+	p := row.Pace
+	if p == nil {
+		return
+	}
+	calls := uint64(0)
+	for result, n := range p.Used.Calls {
+		out.counter(triggerCalls, float64(n), row.Name, result)
+		calls += n
+	}
+	out.counter(triggerCPU, p.Used.CPU.Seconds(), row.Name)
+	out.counter(triggerRead, float64(p.Used.Read), row.Name)
+	out.counter(triggerWritten, float64(p.Used.Written), row.Name)
+	out.counter(triggerOps, float64(p.Used.Ops), row.Name)
+	out.counter(triggerConflicts, float64(p.Used.Conflicts), row.Name)
+	out.summary(triggerWall, calls, p.Used.Wall.Seconds(), p.P50.Seconds(), p.P99.Seconds(), row.Name)
+	out.summary(triggerWake, p.Used.Woken, p.Used.Wake.Seconds(), p.Wake50.Seconds(), p.Wake99.Seconds(), row.Name)
+}
+
+func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
+	st, err := m.src.Status(ctx)
+	if err != nil {
+		return err
+	}
+	out.gauge(nodeRunning, float64(st.Running))
+	out.gauge(nodeInodes, float64(st.Inodes))
+	out.gauge(nodeUsed, float64(st.Used))
+	out.gauge(nodeFree, float64(st.Free))
+	out.gauge(nodeData, float64(st.Data.Free))
+	out.gauge(nodeDeleted, oneIf(m.src.DataDeleted()))
+	out.gauge(nodeCopyAge, m.src.CopyAge().Seconds())
+	out.gauge(nodeFlush, st.Data.Flush)
+	out.gauge(nodeWritable, oneIf(st.Writable()))
+	out.gauge(nodeUnreadable, float64(st.Unreadable))
+	out.gauge(nodeLost, float64(st.Lost))
+	out.gauge(nodeDegraded, float64(st.Degraded))
+	out.counter(nodeRepaired, float64(st.Repaired))
+	for _, o := range st.Mounts {
+		if m.src.Leading() { // else another node tells
+			out.gauge(mountSilent, o.Silent, o.Name)
+			out.counter(mountWaited, o.Waited, o.Name)
+		}
+	}
+	for _, d := range st.Disks {
+		d.Path = strings.ToValidUTF8(d.Path, "\uFFFD") // as the label has been released
+		out.gauge(diskScore, d.Score, d.Path)
+		out.gauge(diskFree, float64(d.Free), d.Path)
+		out.gauge(diskFailed, oneIf(d.Failed != ""), d.Path)
+		if d.Failed == "" {
+			out.gauge(diskLatency, d.Latency, d.Path)
+		}
+	}
+	return nil
+}
+
+func oneIf(is bool) float64 {
+	if is {
+		return 1
+	}
+	return 0
+}

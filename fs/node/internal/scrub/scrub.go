@@ -1,0 +1,81 @@
+// Package scrub looks for damage that no read has hit yet.
+//
+// Chunk servers verify the checksums of the shards they hold. This package adds the two checks that
+// need the metadata. Every node looks for shards that its disks should hold but lack (shards.go).
+// The leader checks the invariants of the metadata and compares the digests of all replicas at one
+// raft index (verify.go). Both run daily; fsck also runs the second on demand.
+//
+// Scrubber.verifying serializes verifications and is held during calls to other nodes, whose
+// handlers do not take it.
+package scrub
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/meta"
+)
+
+const (
+	scrubEvery = 24 * time.Hour
+	// scrubLook is how often a node looks whether a scrub is due, or retries one.
+	scrubLook = 5 * time.Second
+	// verifyLook is that for the metadata, and so how long a node runs before its first.
+	verifyLook = time.Hour
+)
+
+// A Scrubber runs the periodic checks of one node.
+type Scrubber struct {
+	meta    *meta.Node
+	session fs.Meta
+	peers   *peers.Set
+	disks   func() map[fs.ServerID]fs.ShardStore
+	clock   func() int64
+	log     *slog.Logger
+
+	verifying   sync.Mutex                // held during a verification of the metadata
+	at          atomic.Pointer[time.Time] // end of the last one; nil if there was none
+	violations  atomic.Uint64             // left unrepaired by the last one
+	differences atomic.Uint64             // diverged replicas, summed over all of them
+}
+
+// New returns a Scrubber for the replica m and the node's own chunk servers, which disks returns.
+func New(m *meta.Node, session fs.Meta, set *peers.Set, disks func() map[fs.ServerID]fs.ShardStore,
+	clock func() int64, log *slog.Logger,
+) *Scrubber {
+	return &Scrubber{meta: m, session: session, peers: set, disks: disks, clock: clock, log: log}
+}
+
+// Findings returns how many violations the last verification left unrepaired (0 unless this node
+// leads), and how many diverged replicas this node has found since it started.
+func (sc *Scrubber) Findings() (violations, differences uint64) {
+	if sc.meta.Leads() {
+		violations = sc.violations.Load()
+	}
+	return violations, sc.differences.Load()
+}
+
+func (sc *Scrubber) record(violations uint64, differences int) {
+	now := time.Now()
+	sc.at.Store(&now)
+	sc.violations.Store(violations)
+	sc.differences.Add(uint64(differences))
+}
+
+// scrubMetadata verifies the metadata once a day while this node leads.
+func (sc *Scrubber) RunMetadata(ctx context.Context) {
+	for fs.Sleep(ctx, verifyLook) == nil {
+		if at := sc.at.Load(); !sc.meta.Leads() || at != nil && time.Since(*at) < scrubEvery {
+			continue
+		}
+		if _, err := sc.VerifyAsLeader(ctx, admin.CheckRequest{}); err != nil && ctx.Err() == nil {
+			sc.log.Warn("the metadata was not verified; the next try is in an hour", "err", err)
+		}
+	}
+}

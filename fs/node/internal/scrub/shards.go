@@ -1,0 +1,81 @@
+package scrub
+
+import (
+	"context"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// scrubShards looks for absent shards once a day, and whenever the node has a new session: it has
+// started, or it was away for long, as a machine is that resumes from an older image.
+func (sc *Scrubber) RunShards(ctx context.Context) {
+	var session fs.SessionID
+	var at time.Time
+	for {
+		if now := sc.session.Session(); now != session || time.Since(at) >= scrubEvery {
+			absent, err := sc.markAbsentShards(ctx)
+			if absent > 0 {
+				sc.log.Warn("this node's disks lack shards that were stored on them, and these are being rebuilt; "+
+					"was the machine or a disk restored from an older image?", "stripes", absent)
+			}
+			if err == nil {
+				session, at = now, time.Now()
+			} else if ctx.Err() == nil {
+				sc.log.Info("the search for absent shards failed, and is retried", "err", err)
+			}
+		}
+		if fs.Sleep(ctx, scrubLook) != nil {
+			return
+		}
+	}
+}
+
+// markAbsentShards records as missing the shards that belong on this node's disks and are not
+// there, which has the janitor rebuild them. It returns for how many stripes, and reads no shard.
+func (sc *Scrubber) markAbsentShards(ctx context.Context) (marked int, err error) {
+	disks := sc.disks()
+	for after := fs.StripeID(0); ; {
+		began := time.Now()
+		stripes, err := sc.session.Stripes(ctx, fs.AllStripes, after, 1024)
+		if err != nil || len(stripes) == 0 {
+			return marked, err
+		}
+		cluster, err := sc.session.ClusterMap(ctx)
+		if err != nil {
+			return marked, err
+		}
+		members := make(map[fs.PGID][]fs.ServerID, len(cluster.PGs))
+		for _, pg := range cluster.PGs {
+			members[pg.ID] = pg.Members
+		}
+		var marks []fs.Op
+		for _, s := range stripes {
+			after = s.ID
+			if absent := absentShards(ctx, s, members[s.PG], disks); s.Live > 0 && absent&^s.Missing != 0 {
+				marks = append(marks, &fs.Missing{Stripe: s.ID, From: s.Missing, Set: s.Missing | absent})
+			}
+		}
+		if len(marks) > 0 {
+			if _, err := sc.session.Propose(ctx, &fs.Tx{Time: sc.clock(), Ops: marks}, fs.Committed); err != nil {
+				return marked, err
+			}
+			marked += len(marks)
+		}
+		if err := fs.Sleep(ctx, min(time.Since(began), time.Second)); err != nil { // leave room for users
+			return marked, err
+		}
+	}
+}
+
+// absentShards returns the shards of a stripe that some disks should have and do not know, as a bit
+// for each. A disk that does not respond lacks none.
+func absentShards(ctx context.Context, s fs.Stripe, members []fs.ServerID, disks map[fs.ServerID]fs.ShardStore) (absent uint32) {
+	for i, id := range members {
+		addr := fs.ShardAddr{PG: s.PG, Stripe: s.ID, Index: uint8(i)}
+		if d := disks[id]; d != nil && fs.KindOf(d.Get(ctx, addr, 0, nil)) == fs.KindNotFound {
+			absent |= 1 << i
+		}
+	}
+	return absent
+}

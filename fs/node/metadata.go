@@ -1,0 +1,131 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/backup"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/node/internal/scrub"
+	"github.com/wakefs/wakefs/meta"
+)
+
+func (n *Node) openMeta(ctx context.Context) error {
+	var copies []disk.FS
+	for i := range n.slots {
+		if n.slots[i].ID.Blank() {
+			continue
+		}
+		d, err := disk.OpenReal(n.slots[i].Path)
+		if err != nil {
+			continue // it has gone since; openDisks tells
+		}
+		n.group.OnClose(func(context.Context) error { return d.Close() })
+		copies = append(copies, d)
+	}
+	o := meta.Options{
+		Dir: datadir.MetaDir(n.cfg.Data), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock, Copies: copies,
+		Streams: n.raft, Peers: n.tracker.Candidates, Join: n.layout.Joined(), KeepDead: n.cfg.KeepDeleted,
+		Furthest: func() (uint64, string) { return n.peers.Furthest(ctx, n.log) },
+	}
+	if n.layout.Joined() {
+		o.Name = n.layout.Node
+	}
+	m, err := meta.Open(o)
+	if err != nil {
+		return n.fence.ExplainRollback(err)
+	}
+	n.meta = m
+	n.group.OnClose(func(context.Context) error { return m.Close() })
+	n.group.Go(func(ctx context.Context) { n.fence.WatchFork(ctx, m.Stopped) })
+	return nil
+}
+
+// openRouter connects to the metadata leader, waiting until there is one, and enrolls this node.
+func (n *Node) openRouter(ctx context.Context) error {
+	nodes := n.trust.Nodes()
+	seeds := slices.Clone(n.layout.Home)
+	if n.cfg.Join != "" && !slices.Contains(seeds, n.cfg.Join) {
+		seeds = append(seeds, n.cfg.Join)
+	}
+	n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, nodes, seeds, n.health.Started) })
+	n.router = metarouter.New(n.meta, n.peers, n.trust.SessionKey(), nodes, seeds)
+	n.group.OnClose(func(context.Context) error { n.router.Close(); return nil })
+	n.sessions = metarouter.NewSessions(n.router, n.fence, n.health.SetWaiting, n.log)
+	if !n.router.Others() {
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+		if err := n.meta.WaitLeader(ctx); err != nil {
+			return err
+		}
+	}
+	var err error
+	if n.session, err = n.sessions.Open(ctx, n.group, "node"); err != nil {
+		return err
+	}
+	st, err := n.session.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if err := n.identify(st.System); err != nil {
+		return err
+	}
+	if err := n.trust.Use(ctx, n.session); err != nil || n.listener == nil {
+		return err
+	}
+	if err := n.fence.CheckClone(ctx); err != nil { // the list of nodes is up to date only now
+		return err
+	}
+	err = n.trust.Enroll(ctx, peers.HostName(), n.peers.Addr(), n.meta.Name())
+	if fs.KindOf(err) == fs.KindNoSpace && !n.router.Others() {
+		n.log.Warn("the disk of the metadata is full: no other node can join", "err", err)
+		return nil
+	}
+	return err
+}
+
+// identify compares the file system's ID in the metadata, which has it first, with the data directory's.
+func (n *Node) identify(system fs.SystemID) error {
+	if n.layout.System != "" && n.layout.System != system {
+		return fmt.Errorf("%s is of file system %s, but the metadata in it is of %s: put back the metadata that was there, or bring it back from the disks with `wakefs restore`",
+			n.cfg.Data, n.layout.System, system)
+	}
+	if n.layout.System == system {
+		return nil
+	}
+	n.layout.System = system
+	return n.trust.Show(system)
+}
+
+// openCopies compares the metadata with the state of the disks, and starts copying it to them.
+func (n *Node) openCopies(ctx context.Context) error {
+	n.copier = backup.NewCopier(n.meta, n.session, n.servers.Opened, n.started, n.clock, n.log)
+	if !n.router.Others() || n.layout.Alone { // in a cluster, the other replicas are the reference
+		if err := n.copier.CheckBehind(ctx, n.dir, &n.layout); err != nil {
+			return err
+		}
+		n.copier.NotePosition()
+	} else if n.rejoined {
+		if err := n.copier.CheckAhead(ctx, &n.layout); err != nil {
+			return err
+		}
+	}
+	n.group.Go(func(ctx context.Context) { n.servers.ReturnMisplaced(ctx, n.session, n.layout.SweepAfter, n.log) })
+	n.group.OnClose(n.copier.Close)
+	n.group.Go(n.copier.Run)
+	return nil
+}
+
+// openScrub starts the periodic scrubs of the shards and the metadata.
+func (n *Node) openScrub(context.Context) error {
+	n.scrubber = scrub.New(n.meta, n.session, n.peers, n.servers.All, n.clock, n.log)
+	n.group.Go(n.scrubber.RunShards)
+	n.group.Go(n.scrubber.RunMetadata)
+	return nil
+}
