@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -74,12 +75,12 @@ type Dispatcher struct {
 
 	poke      chan struct{}              // wakes the keeper; holds one
 	schedules map[string]script.Schedule // by their text; only the keeper uses it
-	policy    idlePolicy                 // only the keeper uses it
+	policy    sched.IdlePolicy           // only the keeper uses it
 
 	runners   sync.WaitGroup
 	mu        sync.Mutex
 	cond      *sync.Cond // of mu: the queue changed, or the fetcher's place is free
-	q         *queue
+	q         *sched.Queue
 	cursor    fs.InvocationID              // all up to here were seen
 	fetching  bool                         // one runner waits at the metadata
 	refilling bool                         // one reads what was skipped
@@ -100,11 +101,29 @@ type Dispatcher struct {
 // NewDispatcher returns a Dispatcher; Run runs it.
 func NewDispatcher(o Options) *Dispatcher {
 	o.setDefaults()
-	d := &Dispatcher{o: o, here: &Runner{o: o}, q: newQueue(), poke: make(chan struct{}, 1), quiet: true, left: 1, policy: idlePolicy{on: true}, triggers: make(map[string]fs.Trigger), held: make(map[string]bool), underway: make(map[fs.InvocationID]Underway), schedules: make(map[string]script.Schedule)}
+	var history []sched.PastCall // limits hold across a restart
+	calls, _, _ := o.Output.kept(0, func(e *Entry) bool { return e.Invocation != 0 })
+	for i := range calls {
+		e := &calls[i]
+		history = append(history, sched.PastCall{Trigger: e.Trigger, Time: e.Time, Wall: e.Wall, CPU: e.CPU})
+	}
+	q := sched.New(sched.Options{
+		OwnerLimits: o.OwnerLimits, History: history, Writing: o.Writing,
+		EventSize: eventSize, MaxBatchSize: worker.MaxBatch,
+	})
+	d := &Dispatcher{
+		o: o, here: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), quiet: true, left: 1,
+		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
+		underway: make(map[fs.InvocationID]Underway), schedules: make(map[string]script.Schedule),
+	}
 	d.cond = sync.NewCond(&d.mu)
-	d.q.meters.ofOwner, d.q.writing = o.OwnerLimits, o.Writing
-	d.q.meters.before, _, _ = o.Output.kept(0, func(e *Entry) bool { return e.Invocation != 0 }) // limits hold across a restart
 	return d
+}
+
+// eventSize returns the size of an event as it is sent to a worker, in bytes.
+func eventSize(e *fs.Event) int {
+	w := eventOf(e)
+	return worker.EventSize(&w)
 }
 
 // refreshEvery is how often the registrations and the oldest waiting invocations are looked
@@ -166,14 +185,14 @@ func (d *Dispatcher) keep(ctx context.Context) {
 			_ = fs.Sleep(ctx, time.Second)
 		}
 		left := d.o.Idle()
-		quiet := d.policy.quiet(left)
+		quiet := d.policy.Update(left)
 		d.mu.Lock()
 		d.quiet, d.left = quiet, left
 		if d.others.any.Load() && !d.others.courier {
 			d.others.courier = true
 			d.runners.Go(func() { d.work(ctx) })
 		}
-		d.q.due(d.o.Clock())
+		d.q.Promote(d.o.Clock())
 		d.cond.Broadcast()
 		d.mu.Unlock()
 	}
@@ -187,11 +206,11 @@ func (d *Dispatcher) untilNext() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	wait := refreshEvery
-	if d.q.idleBacklog() {
+	if d.q.HasIdleWork() {
 		wait = idleEvery
 	}
 	now := d.o.Clock()
-	for _, at := range []int64{d.q.next(), d.nextDue} {
+	for _, at := range []int64{d.q.NextWakeup(), d.nextDue} {
 		if at != 0 {
 			wait = min(wait, max(time.Millisecond, time.Duration(at-now)))
 		}
@@ -202,7 +221,7 @@ func (d *Dispatcher) untilNext() time.Duration {
 
 // pokeLocked wakes the keeper if something is to run before it would wake.
 func (d *Dispatcher) pokeLocked() {
-	if at := d.q.next(); at != 0 && at < d.sleepsTo {
+	if at := d.q.NextWakeup(); at != 0 && at < d.sleepsTo {
 		d.sleepsTo = at
 		d.pokeKeeper()
 	}
@@ -222,20 +241,20 @@ func (d *Dispatcher) Rescan(ctx context.Context) error {
 		return err
 	}
 	d.mu.Lock()
-	d.q.looks++
+	d.q.BeginRead()
 	forgets := d.forgets
 	d.mu.Unlock()
 	batch, err := d.o.Meta.Waiting(ctx, "", 0, fetchLimit, false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.q.looks--
-	d.q.forgetEnded(d.o.Clock())
+	d.q.EndRead()
+	d.q.ExpireEnded(d.o.Clock())
 	if err != nil || d.forgets != forgets {
 		return err
 	}
 	for _, inv := range batch {
 		if inv.ID <= d.cursor {
-			d.q.offer(inv, d.o.Clock())
+			d.q.Offer(inv, d.o.Clock())
 		}
 	}
 	return nil
@@ -249,15 +268,15 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 		return err
 	}
 	m := make(map[string]fs.Trigger, len(list))
-	rules := make(map[string]rule, len(list))
+	rules := make(map[string]sched.Rule, len(list))
 	for i := range list {
 		m[list[i].Name] = list[i]
 		r := ruleOf(&list[i])
 		if _, ok := d.broken.Load(list[i].Name + "@" + list[i].Version); ok {
-			r.concurrency = 0
+			r.Concurrency = 0
 		}
 		rules[list[i].Name] = r
-		if rules[list[i].Name].concurrency > 0 {
+		if rules[list[i].Name].Concurrency > 0 {
 			d.o.Pool.Warm()
 		}
 	}
@@ -265,14 +284,14 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	defer d.mu.Unlock()
 	for name := range d.held {
 		if r, ok := rules[name]; ok {
-			r.concurrency = 0
+			r.Concurrency = 0
 			rules[name] = r
 		}
 	}
-	d.q.configure(rules)
+	d.q.Configure(rules)
 	for name, t := range m {
 		if old, ok := d.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {
-			d.q.rewind(name) // dead letters wait once more, under the IDs they had
+			d.q.Rewind(name) // dead letters wait once more, under the IDs they had
 		}
 	}
 	d.triggers = m
@@ -302,16 +321,19 @@ func (d *Dispatcher) Forget(trigger string) {
 	defer d.mu.Unlock()
 	d.forgets++
 	if _, ok := d.triggers[trigger]; ok {
-		d.q.drop(trigger)
-		d.q.rewind(trigger)
+		d.q.Reload(trigger)
 		d.cond.Broadcast()
 	}
 }
 
-func ruleOf(t *fs.Trigger) rule {
-	r := rule{batch: int(t.Batch), batchWait: time.Duration(t.BatchWait), settle: t.Settle > 0, idle: t.Idle, watch: IsWatch(t.Name), order: t.Order, owner: t.Owner.UID, limits: t.Limits, version: t.Version, cpu: t.Budget.CPU}
+func ruleOf(t *fs.Trigger) sched.Rule {
+	r := sched.Rule{
+		Batch: int(t.Batch), BatchWait: time.Duration(t.BatchWait), Settle: t.Settle > 0, Idle: t.Idle,
+		Watch: IsWatch(t.Name), Order: t.Order, Owner: t.Owner.UID, Limits: t.Limits, Version: t.Version,
+		CPU: t.Budget.CPU,
+	}
 	if !t.Disabled && t.Version != "" {
-		r.concurrency = max(1, int(t.Concurrency))
+		r.Concurrency = max(1, int(t.Concurrency))
 	}
 	return r
 }
@@ -334,17 +356,17 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 			return nil
 		}
 		if full := d.active-d.others.away >= d.o.Workers; d.starving == 0 && (!full || d.others.roomLocked(d.active-d.others.away-d.o.Workers)) {
-			if l := d.q.lean(); l != nil && !d.refilling {
-				d.refillLocked(ctx, l)
+			if trigger, after, ok := d.q.NextRefill(); ok && !d.refilling {
+				d.refillLocked(ctx, trigger, after)
 				continue
 			}
-			if inv, ok := d.q.pickFolder(); ok {
+			if inv, ok := d.q.PickFolder(); ok {
 				d.unfoldLocked(ctx, inv)
 				continue
 			}
-			d.q.full = full
-			d.q.last = d.o.Workers >= manyPlaces && d.active-d.others.away == d.o.Workers-1 && !d.others.roomLocked(0)
-			if call := d.q.pick(d.o.Clock(), d.quiet || d.others.quietLocked()); call != nil {
+			last := d.o.Workers >= manyPlaces && d.active-d.others.away == d.o.Workers-1 && !d.others.roomLocked(0)
+			free := sched.Capacity{Idle: d.quiet || d.others.quietLocked(), RemoteOnly: full, LastSlot: last}
+			if call := d.q.Pick(d.o.Clock(), free); call != nil {
 				d.active++
 				for i := range call {
 					d.underway[call[i].ID] = Underway{Since: d.o.Clock(), Node: d.o.Name}
@@ -390,35 +412,36 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 				return // the cursor stays: it is fetched again
 			}
 		}
-		d.q.offer(inv, now)
+		d.q.Offer(inv, now)
 		d.cursor = max(d.cursor, inv.ID)
 	}
 }
 
 // refillLocked reads what a line has skipped. It lets go of mu meanwhile.
-func (d *Dispatcher) refillLocked(ctx context.Context, l *line) {
+func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.InvocationID) {
 	d.refilling = true
-	d.q.looks++
+	d.q.BeginRead()
 	through := d.cursor // no older one waits that the answer has not, if it is the last
-	after, forgets := l.skipped-1, d.forgets
+	forgets := d.forgets
 	d.mu.Unlock()
-	page, err := d.o.Meta.Waiting(ctx, l.trigger, after, fetchLimit, false)
+	page, err := d.o.Meta.Waiting(ctx, trigger, after, fetchLimit, false)
 	if err != nil && ctx.Err() == nil {
 		d.o.Log.Warn("reading the queue of invocations failed; trying again", "err", err)
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
 	d.refilling = false
-	d.q.looks--
+	d.q.EndRead()
 	d.fetched += len(page)
-	if err != nil || l.skipped != after+1 || d.forgets != forgets { // or it is to look at something else now
+	if err != nil || d.forgets != forgets {
 		return
 	}
 	if n := len(page); n == fetchLimit {
 		through = page[n-1].ID
 	}
-	d.q.refill(l, page, through, d.cursor, d.o.Clock())
-	d.cond.Broadcast()
+	if d.q.Refill(trigger, after, page, through, d.cursor, d.o.Clock()) {
+		d.cond.Broadcast()
+	}
 }
 
 // unfoldEntries is how many entries of a moved folder have their events in one Tx.
@@ -435,26 +458,19 @@ func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
-	d.q.folding = false
-	delete(d.q.known, inv.ID)
-	if failed {
-		d.q.offer(inv, d.o.Clock())
-	}
+	d.q.FinishFolder(inv, failed, d.o.Clock())
 	d.cond.Signal()
 }
 
 // done ends a call, some of whose invocations may have to be run again.
-func (d *Dispatcher) done(call, again []fs.Invocation, used usage) {
+func (d *Dispatcher) done(call, again []fs.Invocation, used sched.Usage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.active--
 	for i := range call {
 		delete(d.underway, call[i].ID)
 	}
-	l := d.q.line(call[0].Trigger)
-	l.usual.learn(used)
-	l.met(used.conflicts)
-	d.q.finish(call, again, int64(used.cpu), d.o.Clock())
+	d.q.Finish(call, again, used, d.o.Clock())
 	if again != nil {
 		d.cond.Broadcast()
 	}
@@ -475,11 +491,11 @@ func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 
 // Released is told of a file whose last writer has let go of it. It does not wait for anything but the queue.
 func (d *Dispatcher) Released(ino fs.Ino) {
-	if d.q.aside.Load() == 0 {
+	if !d.q.WaitsForWriters() {
 		return
 	}
 	d.mu.Lock()
-	others := d.q.released(ino, d.o.Clock())
+	others := d.q.Released(ino, d.o.Clock())
 	d.cond.Signal()
 	d.mu.Unlock()
 	if len(others) > 0 {
@@ -495,30 +511,25 @@ func (d *Dispatcher) forget(ids []fs.InvocationID) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, id := range ids {
-		delete(d.q.known, id)
-	}
+	d.q.Forget(ids...)
 }
 
 // Limited is until when a trigger's waiting events are held up by limits; zero if they are not.
 func (d *Dispatcher) Limited(trigger string) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	l := d.q.lines[trigger]
-	if l == nil || len(l.items) == 0 || l.limited <= d.o.Clock() {
+	until := d.q.LimitedUntil(trigger, d.o.Clock())
+	if until == 0 {
 		return time.Time{}
 	}
-	return time.Unix(0, l.limited)
+	return time.Unix(0, until)
 }
 
 // Load is what the dispatcher has in hand: calls running on this node and invocations queued in memory, and calls made since the start.
 func (d *Dispatcher) Load() (running, queued int, executed uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, l := range d.q.order {
-		queued += l.held + l.retrying
-	}
-	return d.runningHereLocked(), queued, d.executed.Load()
+	return d.runningHereLocked(), d.q.Len(), d.executed.Load()
 }
 
 func (d *Dispatcher) runningHereLocked() int { return d.active - d.others.away - d.others.waiting }

@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -335,7 +336,7 @@ func TestFairness(t *testing.T) {
 	if s := c.stats("big"); s.Done > backlog/2 {
 		t.Errorf("%d of the backlog were done before", s.Done)
 	}
-	if _, queued, _ := c.d.Load(); queued > 2*windowMax {
+	if _, queued, _ := c.d.Load(); queued > 2*sched.MaxWindow {
 		t.Errorf("%d in memory", queued)
 	}
 	c.stop()
@@ -427,4 +428,20 @@ func TestLogReopened(t *testing.T) {
 		t.Errorf("%d entries", len(list))
 	}
 	must(t, l.Close())
+}
+
+// TestInNeed: others wait for a function that never gets on now and then, and not for a slow one.
+func TestInNeed(t *testing.T) {
+	alone := 0
+	for conflicts := range maxConflicts {
+		if inNeed(conflicts, aloneMost) {
+			alone++
+		}
+		if inNeed(conflicts, aloneMost+1) {
+			t.Errorf("others wait for a slow call after %d conflicts", conflicts)
+		}
+	}
+	if alone == 0 || alone > maxConflicts/5 {
+		t.Errorf("others wait for %d of %d runs", alone, maxConflicts)
+	}
 }

@@ -11,13 +11,14 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // host is the file system as one invocation sees and changes it: a client over a
 // speculation. It implements wake.Host and is used by one goroutine at a time.
 type host struct {
-	outside
+	egress.Scope
 	ctx  context.Context
 	spec fs.Speculation
 	c    *client.Client

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -32,16 +34,9 @@ func inNeed(conflicts int, took time.Duration) bool {
 	return conflicts >= aloneEvery && conflicts%aloneEvery < aloneRuns && took <= aloneMost
 }
 
-// usage is what the attempts of a call took together.
-type usage struct {
-	cpu, wall  time.Duration
-	read, size int64 // bytes read, and those of the files
-	conflicts  int
-}
-
 // run makes a call to its end and returns those of its invocations that must be run again, as the metadata now
 // has them.
-func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.Invocation, used usage) {
+func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.Invocation, used sched.Usage) {
 	d.mu.Lock()
 	t := d.triggers[call[0].Trigger]
 	d.mu.Unlock()
@@ -57,7 +52,7 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 	}
 	d.executed.Add(1)
 	e := entryOf(call, &t, d.o.Clock())
-	used.size = bytesOf(call)
+	used.Size = bytesOf(call)
 	alone := false
 	defer func() {
 		if alone {
@@ -70,7 +65,7 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 		} else {
 			err = d.here.attempt(ctx, &t, prog, call, &e, true)
 		}
-		used.cpu, used.wall, used.read = used.cpu+e.CPU, used.wall+e.Wall, e.Read
+		used.CPU, used.Wall, used.Read = used.CPU+e.CPU, used.Wall+e.Wall, e.Read
 		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts {
 			break
 		}
@@ -81,7 +76,7 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 			return nil, used
 		}
 		e.Conflicts++
-		used.conflicts++
+		used.Conflicts++
 		if now := inNeed(e.Conflicts, e.Wall); now != alone {
 			alone = now
 			d.alone(now)
@@ -307,4 +302,43 @@ func (d *Dispatcher) record(e *Entry) {
 	if err := d.o.Output.Add(*e); err != nil {
 		d.o.Log.Warn("the log of functions cannot be written", "err", err)
 	}
+}
+
+// eventsOf returns what a call is told.
+func eventsOf(call []fs.Invocation) []wake.Event {
+	events := make([]wake.Event, len(call))
+	for i := range call {
+		events[i] = eventOf(&call[i].Event)
+	}
+	return events
+}
+
+// chainOf returns the longest chain of a call's events: what it leads to is as deep as the deepest of them.
+func chainOf(call []fs.Invocation) []string {
+	var chain []string
+	for i := range call {
+		if c := call[i].Event.Chain; len(c) > len(chain) {
+			chain = c
+		}
+	}
+	return chain
+}
+
+// latency is how long the oldest event of a call has waited for its time, which is now.
+func latency(call []fs.Invocation, now int64) time.Duration {
+	first := call[0].Event.Time
+	for i := range call {
+		first = min(first, call[i].Event.Time)
+	}
+	return time.Duration(now - first)
+}
+
+// bytesOf is how long the files of a call are together.
+func bytesOf(call []fs.Invocation) (n int64) {
+	for i := range call {
+		if e := &call[i].Event; e.Type != fs.EventRemove {
+			n += e.Size
+		}
+	}
+	return n
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -76,15 +77,21 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		meta = distant{Meta: meta}
 	}
 	h := newHost(ctx, meta, r.o.Stripes, r.o.Clock, t, append(chain[:len(chain):len(chain)], t.Name))
-	h.outside = outside{out: r.o.HTTP, secrets: r.o.Secrets, says: prog.Spec, owner: t.Owner.UID, hold: hold, trial: r.trial, key: keyOf(call)}
+	mode := egress.Live
+	if r.trial {
+		mode = egress.Trial
+	} else if hold {
+		mode = egress.DryRun
+	}
+	h.Scope = egress.NewScope(r.o.HTTP, r.o.Secrets, prog.Spec, t.Owner.UID, call, mode)
 	out, err := r.o.Pool.InvokeBatch(ctx, prog, eventsOf(call), int(call[0].Attempt)+1, budgetOf(&t.Budget), h)
-	v := h.veil()
-	out.Reason, out.Output = v.hide(out.Reason), v.hide(out.Output)
+	v := h.Redactor()
+	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
-	e.noteHTTP(h.calls, v)
+	e.noteHTTP(h.Requests(), v)
 	if err == nil && out.Failed() {
 		if h.paths.refused != nil { // the function was told no more than "permission denied"
-			out.Reason += "\n" + v.hide(h.paths.refused.Error())
+			out.Reason += "\n" + v.Redact(h.paths.refused.Error())
 		}
 		err = &functionError{out.Reason}
 		if view, ok := h.spec.(*touchy); ok && view.lost {
@@ -101,7 +108,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	tx := h.tx()
 	e.Effects = effects(tx)
 	for i := range e.Effects {
-		e.Effects[i] = v.hide(e.Effects[i])
+		e.Effects[i] = v.Redact(e.Effects[i])
 	}
 	return h, tx, nil
 }
@@ -109,7 +116,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 // overtaken tells whether something that a failed call had read is not so any more. Then it may have failed over that: a file that was listed can be gone
 // when it is opened. One that has sent requests is not repeated for it.
 func (r *Runner) overtaken(ctx context.Context, h *host, out *worker.Outcome) bool {
-	if len(h.calls) > 0 || out.Result != worker.Failed && out.Result != worker.Panicked {
+	if len(h.Requests()) > 0 || out.Result != worker.Failed && out.Result != worker.Panicked {
 		return false
 	}
 	tx := h.tx()

@@ -149,10 +149,14 @@ func (w *Watches) drop(ctx context.Context, ids []fs.InvocationID) error {
 // ready returns what can be told of a queue. A file that is being written has not arrived, though each of its descriptors that was closed
 // announced it; and one that arrived several times is told once. again are the IDs of the others.
 func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.InvocationID) {
-	newest := make(map[place]fs.InvocationID)
+	type arrival struct {
+		ino  fs.Ino
+		path string
+	}
+	newest := make(map[arrival]fs.InvocationID)
 	for i := range list {
 		if e := &list[i].Event; e.Type == fs.EventArrive {
-			newest[place{ino: e.Ino, path: e.Path}] = list[i].ID
+			newest[arrival{ino: e.Ino, path: e.Path}] = list[i].ID
 		}
 	}
 	events = []WatchEvent{}
@@ -163,7 +167,7 @@ func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.I
 			continue
 		case e.Type == fs.EventArrive && w.writing(e.Ino):
 			continue
-		case e.Type == fs.EventArrive && newest[place{ino: e.Ino, path: e.Path}] != id:
+		case e.Type == fs.EventArrive && newest[arrival{ino: e.Ino, path: e.Path}] != id:
 			again = append(again, id)
 			continue
 		}

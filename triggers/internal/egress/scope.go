@@ -1,4 +1,4 @@
-package triggers
+package egress
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -15,39 +14,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// HTTPCall is what is kept of a request that a function has made.
-type HTTPCall struct {
-	Method   string        `json:"method"`
-	URL      string        `json:"url"`              // without the query
-	Status   int           `json:"status,omitempty"` // of the response; 0: there was none
-	Sent     int           `json:"sent"`             // bytes of the body
-	Received int           `json:"received"`         // bytes of the body
-	Took     time.Duration `json:"took_ns"`
-	Hops     int           `json:"hops,omitempty"` // redirects that were followed
-	Held     bool          `json:"held,omitempty"` // a dry run: it was not sent
-	Error    string        `json:"error,omitempty"`
-}
-
-func (c *HTTPCall) String() string {
-	s := fmt.Sprintf("http: %s %s: ", c.Method, c.URL)
-	switch {
-	case c.Error != "":
-		return s + c.Error
-	case c.Held:
-		return s + fmt.Sprintf("not sent (%d bytes)", c.Sent)
-	}
-	s += fmt.Sprintf("%d in %s, sent %d bytes, received %d", c.Status, c.Took.Round(10*time.Microsecond), c.Sent, c.Received)
-	if c.Hops > 0 {
-		s += fmt.Sprintf(", %d redirects", c.Hops)
-	}
-	return s
-}
-
-// maxCalls is how many requests of one entry are kept; the first ones.
-const maxCalls = 100
-
 // outside is what an invocation reaches beside files. It implements wake.Outbound.
-type outside struct {
+type Scope struct {
 	out     *Outbound
 	secrets *Secrets     // nil: there are none
 	says    *script.Spec // the script's directives
@@ -58,8 +26,28 @@ type outside struct {
 	calls   []HTTPCall
 }
 
+// A Mode says whether a Scope has real effects.
+type Mode int
+
+const (
+	Live   Mode = iota // requests are sent
+	DryRun             // requests are checked and recorded, but not sent
+	Trial              // a dry run without a node: only the script's allowlist applies, and secrets are placeholders
+)
+
+// NewScope returns the Scope of a call of a function with the given directives and owner. secrets
+// may be nil.
+func NewScope(out *Outbound, secrets *Secrets, spec *script.Spec, owner uint32, call []fs.Invocation, mode Mode) Scope {
+	return Scope{
+		out: out, secrets: secrets, says: spec, owner: owner, hold: mode != Live, trial: mode == Trial, key: keyOf(call),
+	}
+}
+
+// Requests returns the HTTP requests that the function has made so far.
+func (o *Scope) Requests() []HTTPCall { return o.calls }
+
 // Key is the idempotency key of the invocation.
-func (o *outside) Key() string { return o.key }
+func (o *Scope) Key() string { return o.key }
 
 // keyOf makes a key of what makes a call the same: its events.
 func keyOf(call []fs.Invocation) string {
@@ -71,7 +59,7 @@ func keyOf(call []fs.Invocation) string {
 }
 
 // check says why the script does not let itself request a URL.
-func (o *outside) check(u *url.URL) error {
+func (o *Scope) check(u *url.URL) error {
 	for _, s := range o.says.HTTP {
 		if p, err := script.ParsePrefix(s); err == nil && p.Allows(u) {
 			return nil
@@ -81,7 +69,7 @@ func (o *outside) check(u *url.URL) error {
 }
 
 // HTTP implements wake.Outbound.
-func (o *outside) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
+func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
 	started := time.Now()
 	c := HTTPCall{Method: r.Method, URL: "?", Sent: len(r.Body), Held: o.hold}
 	res, err := o.send(ctx, &r, &c)
@@ -94,28 +82,7 @@ func (o *outside) HTTP(ctx context.Context, r wake.Request) (wake.Response, erro
 	return res, err
 }
 
-// noteHTTP adds what an attempt has requested; one that is repeated after a conflict has requested it all the same.
-func (e *Entry) noteHTTP(calls []HTTPCall, v veil) {
-	for _, c := range calls {
-		if len(e.HTTP) == maxCalls {
-			return
-		}
-		c.URL, c.Error = clipTo(v.hide(c.URL), maxURL), clipTo(v.hide(c.Error), 2*maxURL)
-		e.HTTP = append(e.HTTP, c)
-	}
-}
-
-// maxURL is how much of a URL is kept, in bytes.
-const maxURL = 500
-
-func clipTo(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
-}
-
-func (o *outside) send(ctx context.Context, r *wake.Request, c *HTTPCall) (res wake.Response, err error) {
+func (o *Scope) send(ctx context.Context, r *wake.Request, c *HTTPCall) (res wake.Response, err error) {
 	req, err := newRequest(ctx, r)
 	if err != nil {
 		return res, err
@@ -138,7 +105,7 @@ func (o *outside) send(ctx context.Context, r *wake.Request, c *HTTPCall) (res w
 }
 
 // Secret implements wake.Outbound.
-func (o *outside) Secret(name string) (string, error) {
+func (o *Scope) Secret(name string) (string, error) {
 	if !slices.Contains(o.says.Secrets, name) {
 		return "", denied("the script does not ask for the secret %q: add //wake:secret %s", name, name)
 	}
@@ -149,4 +116,4 @@ func (o *outside) Secret(name string) (string, error) {
 }
 
 // veil hides what the function must not tell.
-func (o *outside) veil() veil { return o.secrets.veil(o.says.Secrets) }
+func (o *Scope) Redactor() Redactor { return o.secrets.redactor(o.says.Secrets) }

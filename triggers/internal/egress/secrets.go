@@ -1,4 +1,4 @@
-package triggers
+package egress
 
 import (
 	"encoding/json"
@@ -153,66 +153,8 @@ func (s *Secrets) tell(name string, owner uint32) (string, error) {
 	return k.Value, nil
 }
 
-// veil returns what hides the values that functions with these secrets have been told.
-func (s *Secrets) veil(names []string) veil {
-	if s == nil || len(names) == 0 {
-		return nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var v veil
-	for _, name := range names {
-		for _, value := range s.told[name] {
-			v = append(v, value)
-			for line := range strings.SplitSeq(value, "\n") {
-				if line = strings.TrimSpace(line); len(line) >= minSecret && line != value {
-					v = append(v, line)
-				}
-			}
-		}
-	}
-	slices.SortFunc(v, func(a, b string) int { return len(b) - len(a) }) // one may be part of another
-	return v
-}
-
 // missingError is a secret that is not there.
 type missingError struct{ text string }
 
 func (e *missingError) Error() string { return e.text }
 func (e *missingError) Unwrap() error { return iofs.ErrNotExist }
-
-// A veil is the values that are to be hidden, longest first.
-type veil []string
-
-// cuts are what stands where a text was cut, within a value perhaps.
-var cuts = []string{"\n… (output truncated)\n", " … (cut)"}
-
-// hide replaces the values in a text by ***.
-func (v veil) hide(text string) string {
-	for _, value := range v {
-		text = strings.ReplaceAll(text, value, "***")
-	}
-	for _, cut := range cuts {
-		if head, ok := strings.CutSuffix(text, cut); ok && len(v) > 0 {
-			text = v.hideEnd(head) + cut
-		}
-	}
-	return text
-}
-
-// hideEnd replaces the beginning of a value at the end of a text.
-func (v veil) hideEnd(text string) string {
-	text = strings.TrimRight(text, "\uFFFD")
-	most := 0
-	for _, value := range v {
-		for n := min(len(value)-1, len(text)); n > most; n-- {
-			if strings.HasSuffix(text, value[:n]) {
-				most = n
-			}
-		}
-	}
-	if most == 0 {
-		return text
-	}
-	return text[:len(text)-most] + "***"
-}

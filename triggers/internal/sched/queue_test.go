@@ -1,4 +1,4 @@
-package triggers
+package sched
 
 import (
 	"fmt"
@@ -15,14 +15,14 @@ func inv(id fs.InvocationID, trigger string, ino fs.Ino) fs.Invocation {
 	return fs.Invocation{ID: id, Trigger: trigger, Event: fs.Event{Ino: ino, Path: fmt.Sprintf("/d%d/f%d", ino%10, ino), Time: int64(id)}}
 }
 
-func newTestQueue(rules map[string]rule) *queue {
+func newTestQueue(rules map[string]Rule) *Queue {
 	q := newQueue()
-	q.configure(rules)
+	q.Configure(rules)
 	return q
 }
 
 // ids picks until nothing may run.
-func (q *queue) ids(now int64) (got []fs.InvocationID) {
+func (q *Queue) ids(now int64) (got []fs.InvocationID) {
 	for {
 		call := q.pick(now, true)
 		if call == nil {
@@ -34,7 +34,7 @@ func (q *queue) ids(now int64) (got []fs.InvocationID) {
 
 // TestArrivalsWaitForWriters: a file that is still written has not arrived, however often a descriptor of it was closed; it arrives once.
 func TestArrivalsWaitForWriters(t *testing.T) {
-	q := newTestQueue(map[string]rule{"t": {concurrency: 10}, "u": {concurrency: 10}})
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10}, "u": {Concurrency: 10}})
 	writers := map[fs.Ino]bool{1: true}
 	q.writing = func(ino fs.Ino) bool { return writers[ino] }
 	arrival := func(id fs.InvocationID, trigger string, ino fs.Ino) fs.Invocation {
@@ -43,13 +43,13 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 		return i
 	}
 	for _, i := range []fs.Invocation{arrival(1, "t", 1), arrival(2, "u", 1), arrival(3, "t", 2), arrival(4, "t", 1), arrival(5, "t", 1)} {
-		q.offer(i, 0)
+		q.Offer(i, 0)
 	}
 	if got := fmt.Sprint(q.ids(0)); got != "[3]" {
 		t.Errorf("while file 1 is written %s run", got)
 	}
 	writers[1] = false
-	if others := fmt.Sprint(q.released(1, 0)); others != "[1 4]" {
+	if others := fmt.Sprint(q.Released(1, 0)); others != "[1 4]" {
 		t.Errorf("to be forgotten: %s", others)
 	}
 	if got := q.ids(0); !slices.Equal(slices.Sorted(slices.Values(got)), []fs.InvocationID{2, 5}) {
@@ -59,7 +59,7 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 		t.Errorf("%d are still put aside", q.aside.Load())
 	}
 	writers[1] = true
-	q.offer(arrival(6, "t", 1), 0)
+	q.Offer(arrival(6, "t", 1), 0)
 	q.drop("t")
 	if len(q.open) != 0 || q.known[6] || q.line("t").held != 0 {
 		t.Error("a removed function's event is still put aside")
@@ -70,9 +70,9 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 func TestOrderOfPath(t *testing.T) {
 	gone, here := inv(1, "t", 1), inv(2, "t", 2)
 	here.Event.Path = gone.Event.Path
-	q := newTestQueue(map[string]rule{"t": {concurrency: 10, order: fs.OrderFile}})
-	q.offer(gone, 0)
-	q.offer(here, 0)
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Order: fs.OrderFile}})
+	q.Offer(gone, 0)
+	q.Offer(here, 0)
 	if got := fmt.Sprint(q.ids(0)); got != "[1]" {
 		t.Errorf("%s at once", got)
 	}
@@ -85,11 +85,11 @@ func TestOrderOfPath(t *testing.T) {
 		t.Errorf("places are kept: %v", q.busy)
 	}
 
-	q = newTestQueue(map[string]rule{"t": {concurrency: 10, settle: true}})
+	q = newTestQueue(map[string]Rule{"t": {Concurrency: 10, Settle: true}})
 	for id := fs.InvocationID(1); id <= 3; id++ { // three saves by rename
 		saved := inv(id, "t", fs.Ino(id))
 		saved.Event.Path, saved.RetryAt = "/a", 100+int64(id)
-		q.offer(saved, 10)
+		q.Offer(saved, 10)
 	}
 	if got := fmt.Sprint(q.ids(200)); got != "[3]" || len(q.settling) != 0 {
 		t.Errorf("of three saves %s run; %d places are kept", got, len(q.settling))
@@ -108,9 +108,9 @@ func TestOrders(t *testing.T) {
 		{fs.OrderDirectory, "[1 3]"},
 		{fs.OrderTrigger, "[1]"},
 	} {
-		q := newTestQueue(map[string]rule{"t": {concurrency: 10, order: tt.order}})
+		q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Order: tt.order}})
 		for _, e := range events {
-			q.offer(e, 100)
+			q.Offer(e, 100)
 		}
 		if got := fmt.Sprint(q.ids(100)); got != tt.want {
 			t.Errorf("order %v: %s at once, want %s", tt.order, got, tt.want)
@@ -122,7 +122,7 @@ func TestOrders(t *testing.T) {
 		if got := q.ids(150); got != nil {
 			t.Errorf("order %v: %v while the first waits to be retried", tt.order, got)
 		}
-		if at := q.next(); at != 200 {
+		if at := q.NextWakeup(); at != 200 {
 			t.Errorf("order %v: next at %d", tt.order, at)
 		}
 		if got := q.ids(200); len(got) != 1 || got[0] != 1 {
@@ -139,25 +139,25 @@ func TestOrders(t *testing.T) {
 
 // TestQueueSettles: a newer event of a file takes the place of the one that waits for the file to be quiet.
 func TestQueueSettles(t *testing.T) {
-	q := newTestQueue(map[string]rule{"t": {concurrency: 10, settle: true}})
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Settle: true}})
 	at := func(id fs.InvocationID, ino fs.Ino, event int64) fs.Invocation {
 		i := inv(id, "t", ino)
 		i.Event.Time, i.RetryAt = event, event+100
 		return i
 	}
-	q.offer(at(1, 1, 1000), 1000)
-	q.offer(at(2, 2, 1010), 1010)
-	q.offer(at(3, 1, 1050), 1050)
-	if q.next() != 1110 || len(q.known) != 2 {
-		t.Fatalf("next %d, %d known", q.next(), len(q.known))
+	q.Offer(at(1, 1, 1000), 1000)
+	q.Offer(at(2, 2, 1010), 1010)
+	q.Offer(at(3, 1, 1050), 1050)
+	if q.NextWakeup() != 1110 || len(q.known) != 2 {
+		t.Fatalf("next %d, %d known", q.NextWakeup(), len(q.known))
 	}
 	if got := fmt.Sprint(q.ids(1149), q.ids(1150)); got != "[2] [3]" {
 		t.Errorf("%s, want 2, then 3 in its own time", got)
 	}
 	// What is due stays, though it has not been taken yet.
 	q.finish([]fs.Invocation{at(3, 1, 1050)}, nil, 0, 1150)
-	q.offer(at(4, 1, 1200), 1200)
-	q.offer(at(5, 1, 1300), 1299)
+	q.Offer(at(4, 1, 1200), 1200)
+	q.Offer(at(5, 1, 1300), 1299)
 	if got := q.ids(1300); len(got) != 1 || got[0] != 4 {
 		t.Errorf("%v, want 4, whose time had come when 5 happened", got)
 	}
@@ -168,9 +168,9 @@ func TestQueueSettles(t *testing.T) {
 }
 
 func TestBatches(t *testing.T) {
-	q := newTestQueue(map[string]rule{"t": {concurrency: 10, batch: 3, batchWait: 50}})
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Batch: 3, BatchWait: 50}})
 	for id := range fs.InvocationID(5) {
-		q.offer(inv(id+1, "t", fs.Ino(id%2)), 10)
+		q.Offer(inv(id+1, "t", fs.Ino(id%2)), 10)
 	}
 	call := q.pick(10, true)
 	if fmt.Sprint(idsOf(call)) != "[1 2 3]" {
@@ -189,21 +189,21 @@ func TestBatches(t *testing.T) {
 	if next := q.pick(1999, true); fmt.Sprint(idsOf(next)) != "[4]" { // 2's file is free, and 4 has waited
 		t.Fatalf("%v before the retry", idsOf(next))
 	}
-	q.offer(inv(6, "t", 7), 1999)
+	q.Offer(inv(6, "t", 7), 1999)
 	retry := q.pick(2000, true)
 	if fmt.Sprint(idsOf(retry)) != "[1 3]" {
 		t.Fatalf("%v is retried, want what failed together and nothing else", idsOf(retry))
 	}
 	q.finish(retry, nil, 0, 2000)
 	// What is not full waits since its oldest event.
-	q.offer(fs.Invocation{ID: 7, Trigger: "t", Event: fs.Event{Ino: 9, Path: "/9", Time: 2040}}, 2040)
+	q.Offer(fs.Invocation{ID: 7, Trigger: "t", Event: fs.Event{Ino: 9, Path: "/9", Time: 2040}}, 2040)
 	if next := q.pick(2040, true); fmt.Sprint(idsOf(next)) != "[5 6 7]" {
 		t.Fatalf("%v after the retry", idsOf(next))
 	}
-	q.offer(fs.Invocation{ID: 8, Trigger: "t", Event: fs.Event{Ino: 20, Path: "/20", Time: 3000}}, 3000)
-	q.offer(fs.Invocation{ID: 9, Trigger: "t", Event: fs.Event{Ino: 21, Path: "/21", Time: 3020}}, 3020)
-	if next := q.pick(3049, true); next != nil || q.next() != 3050 {
-		t.Fatalf("%v, next at %d", idsOf(next), q.next())
+	q.Offer(fs.Invocation{ID: 8, Trigger: "t", Event: fs.Event{Ino: 20, Path: "/20", Time: 3000}}, 3000)
+	q.Offer(fs.Invocation{ID: 9, Trigger: "t", Event: fs.Event{Ino: 21, Path: "/21", Time: 3020}}, 3020)
+	if next := q.pick(3049, true); next != nil || q.NextWakeup() != 3050 {
+		t.Fatalf("%v, next at %d", idsOf(next), q.NextWakeup())
 	}
 	if next := q.pick(3050, true); fmt.Sprint(idsOf(next)) != "[8 9]" {
 		t.Fatalf("%v after the wait", idsOf(next))
@@ -220,13 +220,13 @@ func idsOf(call []fs.Invocation) []fs.InvocationID {
 
 // TestBatchAfterRestart: what failed together is retried together though this node never saw it fail.
 func TestBatchAfterRestart(t *testing.T) {
-	q := newTestQueue(map[string]rule{"t": {concurrency: 10, batch: 10, batchWait: time.Hour}})
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Batch: 10, BatchWait: time.Hour}})
 	for id := range fs.InvocationID(6) {
 		i := inv(id+1, "t", 1)
 		if id < 4 {
 			i.Attempt, i.RetryAt = 1, 100+int64(id/2) // two batches
 		}
-		q.offer(i, 50)
+		q.Offer(i, 50)
 	}
 	if q.pick(99, true) != nil {
 		t.Fatal("something runs before the retries")
@@ -242,15 +242,15 @@ func TestBatchAfterRestart(t *testing.T) {
 }
 
 func TestIdle(t *testing.T) {
-	q := newTestQueue(map[string]rule{"batch": {concurrency: 3, idle: true}, "now": {concurrency: 3}})
+	q := newTestQueue(map[string]Rule{"batch": {Concurrency: 3, Idle: true}, "now": {Concurrency: 3}})
 	for id := range fs.InvocationID(4) {
-		q.offer(inv(id+1, "batch", fs.Ino(id)), 0)
+		q.Offer(inv(id+1, "batch", fs.Ino(id)), 0)
 	}
-	q.offer(inv(9, "now", 1), 0)
+	q.Offer(inv(9, "now", 1), 0)
 	if call := q.pick(10, false); call == nil || call[0].Trigger != "now" {
 		t.Fatalf("%v on a busy node", call)
 	}
-	if call := q.pick(10, false); call != nil || !q.idleBacklog() {
+	if call := q.pick(10, false); call != nil || !q.HasIdleWork() {
 		t.Fatalf("%v on a busy node", idsOf(call))
 	}
 	// Aged work is done all the same, a call at a time.
@@ -262,10 +262,10 @@ func TestIdle(t *testing.T) {
 		t.Fatalf("%v more on a quiet node, want as many as the concurrency allows", got)
 	}
 
-	p := idlePolicy{on: true}
+	p := IdlePolicy{}
 	var got []bool
 	for _, left := range []float64{1, 0.3, 0.1, 0.3, 0.49, 0.5, 0.3} {
-		got = append(got, p.quiet(left))
+		got = append(got, p.Update(left))
 	}
 	if fmt.Sprint(got) != "[true true false false false true true]" {
 		t.Errorf("quiet: %v", got)
@@ -273,21 +273,21 @@ func TestIdle(t *testing.T) {
 }
 
 func TestConfigure(t *testing.T) {
-	q := newTestQueue(map[string]rule{"a": {concurrency: 1}, "b": {concurrency: 1}})
+	q := newTestQueue(map[string]Rule{"a": {Concurrency: 1}, "b": {Concurrency: 1}})
 	for id := range fs.InvocationID(6) {
-		q.offer(inv(id+1, []string{"a", "b"}[id%2], fs.Ino(id)), 0)
+		q.Offer(inv(id+1, []string{"a", "b"}[id%2], fs.Ino(id)), 0)
 	}
 	late := inv(7, "a", 50)
 	late.Attempt, late.RetryAt = 1, 99
-	q.offer(late, 0)
-	q.configure(map[string]rule{"b": {}}) // a is gone, b is paused
-	if got := q.ids(1000); got != nil || q.next() != 0 {
+	q.Offer(late, 0)
+	q.Configure(map[string]Rule{"b": {}}) // a is gone, b is paused
+	if got := q.ids(1000); got != nil || q.NextWakeup() != 0 {
 		t.Errorf("%v of a trigger that is gone and one that is paused", got)
 	}
 	if len(q.known) != 3 {
 		t.Errorf("%d known", len(q.known))
 	}
-	q.configure(map[string]rule{"b": {concurrency: 9}})
+	q.Configure(map[string]Rule{"b": {Concurrency: 9}})
 	if got := fmt.Sprint(q.ids(1000)); got != "[2 4 6]" {
 		t.Error(got)
 	}
@@ -295,22 +295,22 @@ func TestConfigure(t *testing.T) {
 
 // TestOwners: who has many functions gets as many turns as who has one, and gets those of all when nobody else has work.
 func TestOwners(t *testing.T) {
-	rules := map[string]rule{"one": {concurrency: 100, owner: 1}, "root": {concurrency: 100}}
+	rules := map[string]Rule{"one": {Concurrency: 100, Owner: 1}, "root": {Concurrency: 100}}
 	for i := range 10 {
-		rules[fmt.Sprint("many", i)] = rule{concurrency: 100, owner: 2}
+		rules[fmt.Sprint("many", i)] = Rule{Concurrency: 100, Owner: 2}
 	}
 	q := newTestQueue(rules)
 	owners := map[fs.InvocationID]uint32{}
 	id := fs.InvocationID(0)
 	for name, r := range rules {
 		n := 100
-		if r.owner == 2 {
+		if r.Owner == 2 {
 			n = 10
 		}
 		for range n {
 			id++
-			owners[id] = r.owner
-			q.offer(inv(id, name, fs.Ino(id)), 0)
+			owners[id] = r.Owner
+			q.Offer(inv(id, name, fs.Ino(id)), 0)
 		}
 	}
 	count := func(picks int) (n [3]int, triggers map[string]int) {
@@ -332,9 +332,9 @@ func TestOwners(t *testing.T) {
 	// A function that changes hands takes its turns along.
 	delete(rules, "root")
 	r := rules["many0"]
-	r.owner = 1
+	r.Owner = 1
 	rules["many0"] = r
-	q.configure(rules)
+	q.Configure(rules)
 	if _, triggers := count(8); triggers["one"] != 2 || triggers["many0"] != 2 {
 		t.Errorf("8 turns went to %v", triggers)
 	}
@@ -348,7 +348,7 @@ func TestOwners(t *testing.T) {
 func TestWindow(t *testing.T) {
 	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	q := newTestQueue(map[string]rule{"a": {concurrency: 3}, "b": {concurrency: 200, order: fs.OrderNone}, "c": {concurrency: 1, order: fs.OrderTrigger}, "paused": {}})
+	q := newTestQueue(map[string]Rule{"a": {Concurrency: 3}, "b": {Concurrency: 200, Order: fs.OrderNone}, "c": {Concurrency: 1, Order: fs.OrderTrigger}, "paused": {}})
 	q.widest = 20
 	refills, dropped := 0, 0
 	var stored []fs.Invocation // the metadata, by ID
@@ -398,12 +398,12 @@ func TestWindow(t *testing.T) {
 				return drop
 			})
 			q.drop(name)
-			q.rewind(name)
+			q.Rewind(name)
 		}
 		switch rng.IntN(4) {
 		case 0:
 			for _, i := range read("", cursor) {
-				q.offer(i, 0)
+				q.Offer(i, 0)
 				cursor = i.ID
 			}
 		case 1:
@@ -415,7 +415,7 @@ func TestWindow(t *testing.T) {
 				}
 				if rng.IntN(2) == 0 { // meanwhile more is fetched
 					for _, i := range read("", cursor) {
-						q.offer(i, 0)
+						q.Offer(i, 0)
 						cursor = i.ID
 					}
 				}
@@ -463,13 +463,13 @@ func TestWindow(t *testing.T) {
 
 // TestFairWindow: what a backlog of 100,000 leaves in memory, and when another trigger's event is seen.
 func TestFairWindow(t *testing.T) {
-	q := newTestQueue(map[string]rule{"big": {concurrency: 4}, "small": {concurrency: 4}})
+	q := newTestQueue(map[string]Rule{"big": {Concurrency: 4}, "small": {Concurrency: 4}})
 	const backlog = 100_000
 	for id := range fs.InvocationID(backlog) {
-		q.offer(inv(id+1, "big", fs.Ino(id)), 0)
+		q.Offer(inv(id+1, "big", fs.Ino(id)), 0)
 	}
-	q.offer(inv(backlog+1, "small", 1), 0)
-	if len(q.known) > windowMax+1 {
+	q.Offer(inv(backlog+1, "small", 1), 0)
+	if len(q.known) > MaxWindow+1 {
 		t.Errorf("%d in memory", len(q.known))
 	}
 	for i := range 2 {

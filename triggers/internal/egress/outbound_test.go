@@ -1,4 +1,4 @@
-package triggers
+package egress
 
 import (
 	"context"
@@ -20,14 +20,14 @@ import (
 )
 
 // outsideOf is what a script that allows some prefixes reaches on a node that allows some.
-func outsideOf(t *testing.T, node, says []string) *outside {
+func outsideOf(t *testing.T, node, says []string) *Scope {
 	t.Helper()
 	out, err := NewOutbound(node)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(out.Close)
-	return &outside{out: out, says: &script.Spec{HTTP: says}}
+	return &Scope{out: out, says: &script.Spec{HTTP: says}}
 }
 
 func TestDialable(t *testing.T) {

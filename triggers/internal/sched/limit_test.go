@@ -1,4 +1,4 @@
-package triggers
+package sched
 
 import (
 	"math/rand/v2"
@@ -16,12 +16,12 @@ const sec = int64(time.Second)
 func TestLimits(t *testing.T) {
 	q := newQueue()
 	q.meters.ofOwner = []fs.Limit{{Kind: fs.LimitCPU, Amount: 10 * sec, Per: 100 * sec}}
-	q.configure(map[string]rule{
-		"few":    {concurrency: 100, order: fs.OrderNone, limits: []fs.Limit{{Amount: 3, Per: 60 * sec}}},
-		"a":      {concurrency: 1, order: fs.OrderNone, owner: 7},
-		"b":      {concurrency: 1, order: fs.OrderNone, owner: 7},
-		"others": {concurrency: 1, order: fs.OrderNone, owner: 8},
-		"roots":  {concurrency: 1, order: fs.OrderNone},
+	q.Configure(map[string]Rule{
+		"few":    {Concurrency: 100, Order: fs.OrderNone, Limits: []fs.Limit{{Amount: 3, Per: 60 * sec}}},
+		"a":      {Concurrency: 1, Order: fs.OrderNone, Owner: 7},
+		"b":      {Concurrency: 1, Order: fs.OrderNone, Owner: 7},
+		"others": {Concurrency: 1, Order: fs.OrderNone, Owner: 8},
+		"roots":  {Concurrency: 1, Order: fs.OrderNone},
 	})
 	id := fs.InvocationID(0)
 	offer := func(trigger string, n int) {
@@ -29,7 +29,7 @@ func TestLimits(t *testing.T) {
 			id++
 			i := inv(id, trigger, fs.Ino(id))
 			i.Event.Time = 0
-			q.offer(i, 0)
+			q.Offer(i, 0)
 		}
 	}
 	count := func(now int64) map[string]int {
@@ -41,14 +41,14 @@ func TestLimits(t *testing.T) {
 		return n
 	}
 	offer("few", 5)
-	if n := count(0)["few"]; n != 3 || q.next() < 60*sec || q.next() > 61*sec {
-		t.Errorf("%d calls at once, the next at %d", n, q.next())
+	if n := count(0)["few"]; n != 3 || q.NextWakeup() < 60*sec || q.NextWakeup() > 61*sec {
+		t.Errorf("%d calls at once, the next at %d", n, q.NextWakeup())
 	}
 	if n := count(60*sec - sec/1000)["few"]; n != 0 {
 		t.Errorf("%d calls too early", n)
 	}
-	if n := count(q.next())["few"]; n != 2 || q.next() != 0 {
-		t.Errorf("%d calls when the time is over, the next at %d", n, q.next())
+	if n := count(q.NextWakeup())["few"]; n != 2 || q.NextWakeup() != 0 {
+		t.Errorf("%d calls when the time is over, the next at %d", n, q.NextWakeup())
 	}
 
 	// One call of a takes more than the owner has: b of the same owner waits, another's does not.
@@ -62,10 +62,10 @@ func TestLimits(t *testing.T) {
 	if n := count(1000 * sec); n["others"] != 1 || n["roots"] != 2 || n["a"]+n["b"] != 0 {
 		t.Errorf("with the owner's time used up: %v", n)
 	}
-	if at := q.next(); at < 1250*sec || at > 1251*sec {
+	if at := q.NextWakeup(); at < 1250*sec || at > 1251*sec {
 		t.Errorf("25 s at 10 s in 100: the next at %v", time.Duration(at))
 	}
-	if n := count(q.next()); n["a"] != 1 || n["b"] != 1 {
+	if n := count(q.NextWakeup()); n["a"] != 1 || n["b"] != 1 {
 		t.Errorf("when there is time again: %v", n)
 	}
 
@@ -73,12 +73,12 @@ func TestLimits(t *testing.T) {
 	offer("few", 10)
 	count(2000 * sec)
 	rules := q.rules
-	q.configure(rules)
+	q.Configure(rules)
 	if n := count(2000 * sec)["few"]; n != 0 {
 		t.Errorf("%d calls after the same rules once more", n)
 	}
-	rules["few"] = rule{concurrency: 100, order: fs.OrderNone, limits: []fs.Limit{{Amount: 5, Per: 60 * sec}}}
-	q.configure(rules)
+	rules["few"] = Rule{Concurrency: 100, Order: fs.OrderNone, Limits: []fs.Limit{{Amount: 5, Per: 60 * sec}}}
+	q.Configure(rules)
 	if n := count(2000 * sec)["few"]; n != 5 {
 		t.Errorf("%d calls under the new limit", n)
 	}
@@ -125,8 +125,8 @@ type simulation struct {
 func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simulation {
 	q := newQueue()
 	q.meters.ofOwner = limits
-	r := rule{concurrency: 5, order: fs.OrderNone, owner: 7, cpu: most}
-	q.configure(map[string]rule{"a": r, "b": r})
+	r := Rule{Concurrency: 5, Order: fs.OrderNone, Owner: 7, CPU: most}
+	q.Configure(map[string]Rule{"a": r, "b": r})
 	type running struct {
 		call []fs.Invocation
 		end  int64
@@ -141,7 +141,7 @@ func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simul
 			id++
 			i := inv(id, []string{"a", "b"}[rng.IntN(2)], fs.Ino(id))
 			i.Event.Time = 0
-			q.offer(i, now)
+			q.Offer(i, now)
 		}
 		for call := q.pick(now, true); call != nil; call = q.pick(now, true) {
 			cpu := rng.Int64N(most) + 1
@@ -149,7 +149,7 @@ func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simul
 			s.begun = append(s.begun, use{now, 1})
 		}
 		next := now + 1 + rng.Int64N(per/10)
-		if at := q.next(); steady && at > now {
+		if at := q.NextWakeup(); steady && at > now {
 			next = at
 		}
 		first := -1
@@ -210,16 +210,16 @@ func TestLargeLimit(t *testing.T) {
 func TestOwnersTurn(t *testing.T) {
 	q := newQueue()
 	q.meters.ofOwner = []fs.Limit{{Kind: fs.LimitCPU, Amount: 10 * sec, Per: 100 * sec}}
-	r := rule{concurrency: 1, order: fs.OrderNone, owner: 7}
-	q.configure(map[string]rule{"little": r, "much": r})
+	r := Rule{Concurrency: 1, Order: fs.OrderNone, Owner: 7}
+	q.Configure(map[string]Rule{"little": r, "much": r})
 	use, done := map[string]int64{"little": sec / 2, "much": 6 * sec}, map[string]int{}
 	id := fs.InvocationID(0)
-	for now := int64(1); now < 2000*sec; now = max(now+sec/2, q.next()) {
+	for now := int64(1); now < 2000*sec; now = max(now+sec/2, q.NextWakeup()) {
 		for name := range use {
 			id++
 			i := inv(id, name, fs.Ino(id))
 			i.Event.Time = 0
-			q.offer(i, now)
+			q.Offer(i, now)
 		}
 		for call := q.pick(now, true); call != nil; call = q.pick(now, true) {
 			done[call[0].Trigger]++

@@ -1,4 +1,4 @@
-package triggers
+package sched
 
 import (
 	"slices"
@@ -174,7 +174,14 @@ type meters struct {
 	triggers map[string]meter
 	owners   map[uint32]meter
 	turns    map[uint32]turn
-	before   []Entry // calls before the first rules, oldest first
+	before   []PastCall // calls before the first rules, oldest first
+}
+
+// A PastCall is a call that ran before the Queue was created.
+type PastCall struct {
+	Trigger   string
+	Time      time.Time // when it started
+	Wall, CPU time.Duration
 }
 
 // turn is whose an owner's allowance is next: those that need little of it would leave nothing to one that needs much.
@@ -184,24 +191,24 @@ type turn struct {
 }
 
 // configure follows what triggers there are. A meter whose limits are the same goes on.
-func (m *meters) configure(rules map[string]rule) {
+func (m *meters) configure(rules map[string]Rule) {
 	triggers, owners := make(map[string]meter), make(map[uint32]meter)
 	for name, r := range rules {
-		if len(r.limits) > 0 {
-			if triggers[name] = m.triggers[name]; !slices.Equal(triggers[name].limits(), r.limits) {
-				triggers[name] = newMeter(r.limits)
+		if len(r.Limits) > 0 {
+			if triggers[name] = m.triggers[name]; !slices.Equal(triggers[name].limits(), r.Limits) {
+				triggers[name] = newMeter(r.Limits)
 			}
 		}
-		if len(m.ofOwner) > 0 && r.owner != 0 && owners[r.owner] == nil {
-			if owners[r.owner] = m.owners[r.owner]; owners[r.owner] == nil {
-				owners[r.owner] = newMeter(m.ofOwner)
+		if len(m.ofOwner) > 0 && r.Owner != 0 && owners[r.Owner] == nil {
+			if owners[r.Owner] = m.owners[r.Owner]; owners[r.Owner] == nil {
+				owners[r.Owner] = newMeter(m.ofOwner)
 			}
 		}
 	}
 	m.triggers, m.owners = triggers, owners
 	for i := range m.before {
 		e := &m.before[i]
-		for _, of := range []meter{triggers[e.Trigger], owners[rules[e.Trigger].owner]} {
+		for _, of := range []meter{triggers[e.Trigger], owners[rules[e.Trigger].Owner]} {
 			of.begin(demand{}, e.Time.UnixNano())
 			of.end(demand{}, int64(e.CPU), e.Time.Add(e.Wall).UnixNano())
 		}

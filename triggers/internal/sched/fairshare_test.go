@@ -1,4 +1,4 @@
-package triggers
+package sched
 
 import (
 	"fmt"
@@ -12,14 +12,14 @@ import (
 func TestSlowNeighbour(t *testing.T) {
 	const places = 4
 	for _, owner := range []uint32{0, 1} {
-		q := newTestQueue(map[string]rule{"slow": {concurrency: 10}, "quick": {concurrency: 10, owner: owner}})
+		q := newTestQueue(map[string]Rule{"slow": {Concurrency: 10}, "quick": {Concurrency: 10, Owner: owner}})
 		wall := map[string]time.Duration{"slow": 2 * time.Second, "quick": 10 * time.Millisecond}
 		left, id := map[string]int{}, fs.InvocationID(0)
 		add := func(trigger string, n int, now int64) {
 			left[trigger] += n
 			for range n {
 				id++
-				q.offer(inv(id, trigger, fs.Ino(id)), now)
+				q.Offer(inv(id, trigger, fs.Ino(id)), now)
 			}
 		}
 		var running [][]fs.Invocation
@@ -28,7 +28,7 @@ func TestSlowNeighbour(t *testing.T) {
 		step := func() {
 			for i := 0; i < len(running); i++ {
 				if call := running[i]; ends[i] <= now {
-					q.line(call[0].Trigger).usual.learn(usage{wall: wall[call[0].Trigger]})
+					q.line(call[0].Trigger).usual.learn(Usage{Wall: wall[call[0].Trigger]})
 					q.finish(call, nil, 0, now)
 					left[call[0].Trigger]--
 					running, ends = append(running[:i], running[i+1:]...), append(ends[:i], ends[i+1:]...)
@@ -68,14 +68,14 @@ func TestSlowNeighbour(t *testing.T) {
 
 // TestSlowOnes: of two functions that are both slow the slower one gets no more time.
 func TestSlowOnes(t *testing.T) {
-	q := newTestQueue(map[string]rule{"slow": {concurrency: 1}, "slower": {concurrency: 1}})
+	q := newTestQueue(map[string]Rule{"slow": {Concurrency: 1}, "slower": {Concurrency: 1}})
 	wall := map[string]time.Duration{"slow": 200 * time.Millisecond, "slower": 10 * time.Second}
 	had := map[string]time.Duration{}
 	id, now := fs.InvocationID(0), int64(1)
 	for trigger := range wall {
 		for range 1000 {
 			id++
-			q.offer(inv(id, trigger, fs.Ino(id)), now)
+			q.Offer(inv(id, trigger, fs.Ino(id)), now)
 		}
 	}
 	for range 500 { // on one place
@@ -83,7 +83,7 @@ func TestSlowOnes(t *testing.T) {
 		took := wall[call[0].Trigger]
 		now += int64(took)
 		had[call[0].Trigger] += took
-		q.line(call[0].Trigger).usual.learn(usage{wall: took})
+		q.line(call[0].Trigger).usual.learn(Usage{Wall: took})
 		q.finish(call, nil, 0, now)
 	}
 	if had["slower"] > had["slow"]*3/2 || had["slow"] > had["slower"]*3/2 {
@@ -91,30 +91,14 @@ func TestSlowOnes(t *testing.T) {
 	}
 }
 
-// TestInNeed: others wait for a function that never gets on now and then, and not for a slow one.
-func TestInNeed(t *testing.T) {
-	alone := 0
-	for conflicts := range maxConflicts {
-		if inNeed(conflicts, aloneMost) {
-			alone++
-		}
-		if inNeed(conflicts, aloneMost+1) {
-			t.Errorf("others wait for a slow call after %d conflicts", conflicts)
-		}
-	}
-	if alone == 0 || alone > maxConflicts/5 {
-		t.Errorf("others wait for %d of %d runs", alone, maxConflicts)
-	}
-}
-
 // TestTimeIsNotSaved: who was away for long has no claim to all places when he is back.
 func TestTimeIsNotSaved(t *testing.T) {
-	q := newTestQueue(map[string]rule{"a": {concurrency: 10}, "b": {concurrency: 10}})
+	q := newTestQueue(map[string]Rule{"a": {Concurrency: 10}, "b": {Concurrency: 10}})
 	id, now := fs.InvocationID(0), int64(1)
 	calls := func(triggers ...string) (got string) {
 		for _, trigger := range triggers {
 			id++
-			q.offer(inv(id, trigger, fs.Ino(id)), now)
+			q.Offer(inv(id, trigger, fs.Ino(id)), now)
 		}
 		for call := q.pick(now, true); call != nil; call = q.pick(now, true) {
 			got += call[0].Trigger
@@ -133,12 +117,12 @@ func TestTimeIsNotSaved(t *testing.T) {
 
 // TestRivals: calls that are repeated because of each other are made one at a time, and others are not.
 func TestRivals(t *testing.T) {
-	q := newTestQueue(map[string]rule{"t": {concurrency: 4}})
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 4}})
 	id := fs.InvocationID(0)
 	atOnce := func(conflicts int) int {
 		for range 4 {
 			id++
-			q.offer(inv(id, "t", fs.Ino(id)), 0)
+			q.Offer(inv(id, "t", fs.Ino(id)), 0)
 		}
 		var calls [][]fs.Invocation
 		for call := q.pick(0, true); call != nil; call = q.pick(0, true) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -37,7 +38,7 @@ type peer struct {
 	askAt   int64
 	unable  int // how often it could not run a call, since it last did
 	running int // calls of this dispatcher
-	policy  idlePolicy
+	policy  sched.IdlePolicy
 	quiet   bool
 	unfit   map[string]bool // versions of functions that it cannot run
 }
@@ -76,11 +77,11 @@ func (d *Dispatcher) Meet(ctx context.Context, now []Peer) {
 		if at := slices.IndexFunc(o.list, func(p *peer) bool { return p.ID == now[i].ID }); at >= 0 {
 			list[i] = o.list[at]
 		} else {
-			list[i] = &peer{policy: idlePolicy{on: true}, unfit: make(map[string]bool)}
+			list[i] = &peer{unfit: make(map[string]bool)}
 		}
 		p := list[i]
 		p.Peer = now[i]
-		p.quiet = p.policy.quiet(p.Idle)
+		p.quiet = p.policy.Update(p.Idle)
 		if p.Well && !p.takes && !p.asking && p.askAt <= d.o.Clock() {
 			p.asking = true
 			go d.ask(ctx, p, p.Ask)
@@ -170,7 +171,7 @@ func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Pr
 			return err
 		}
 		e.Node, e.NodeID = node.Name, node.ID
-		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.policy)
+		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.Policy())
 		d.leave(p, t, call, a, err)
 		var elsewhere *elsewhereError
 		if !errors.As(err, &elsewhere) || ctx.Err() != nil {
@@ -180,7 +181,7 @@ func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Pr
 		e.TakenOver++
 		if len(d.stillWaiting(ctx, call)) == 0 {
 			d.mu.Lock()
-			d.q.end(call, d.o.Clock())
+			d.q.MarkEnded(call, d.o.Clock())
 			d.mu.Unlock()
 			e.Output = "(the node was lost when the function had ended, and with it what it printed)\n"
 			return nil
@@ -190,17 +191,15 @@ func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Pr
 
 // place chooses the node for a call, and waits until it has room; nil is this one. Another one is to be left again; what it is now comes with it.
 func (d *Dispatcher) place(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation) (*peer, Peer) {
-	w := errand{bytes: bytesOf(call), idle: t.Idle, read: 1}
+	bytes := bytesOf(call)
 	if t.Budget.Read > 0 {
-		w.bytes = min(w.bytes, t.Budget.Read)
+		bytes = min(bytes, t.Budget.Read)
 	}
 	d.mu.Lock()
-	if u := &d.q.line(t.Name).usual; u.known {
-		w.cpu, w.read = u.cpu, u.read
-	}
+	w := d.q.Job(t.Name, bytes, t.Idle)
 	d.mu.Unlock()
 	var near map[string]int64
-	if d.o.Near != nil && w.read*float64(w.bytes)*fetchByte > float64(wayThere) {
+	if d.o.Near != nil && w.LocalityMatters() {
 		near = d.o.Near(ctx, call)
 	}
 	d.mu.Lock()
@@ -229,22 +228,22 @@ func (d *Dispatcher) place(ctx context.Context, t *fs.Trigger, prog *script.Prog
 }
 
 // chooseLocked returns the node that suits a call best; nil is this one. It is false if there is none now.
-func (d *Dispatcher) chooseLocked(w *errand, t *fs.Trigger, prog *script.Program, near map[string]int64) (*peer, bool) {
+func (d *Dispatcher) chooseLocked(w *sched.Job, t *fs.Trigger, prog *script.Program, near map[string]int64) (*peer, bool) {
 	o := &d.others
 	here := d.runningHereLocked() - 1 // without this one
-	peers, spots := []*peer{nil}, []spot{{
-		slots: d.o.Workers - here, running: here, cpus: runtime.NumCPU(), idle: d.left, quiet: d.quiet, near: near[d.o.ID],
+	peers, spots := []*peer{nil}, []sched.Node{{
+		Slots: d.o.Workers - here, Running: here, CPUs: runtime.NumCPU(), Idle: d.left, Quiet: d.quiet, Near: near[d.o.ID],
 	}}
 	for _, p := range o.list {
-		if p.unfit[t.Version] || len(prog.Spec.HTTP) > 0 && p.offer.HTTP != d.o.HTTP.policy {
+		if p.unfit[t.Version] || len(prog.Spec.HTTP) > 0 && p.offer.HTTP != d.o.HTTP.Policy() {
 			continue
 		}
 		peers = append(peers, p)
-		spots = append(spots, spot{slots: p.freeLocked(), running: p.running, cpus: p.offer.CPUs, idle: p.Idle, quiet: p.quiet, near: near[p.ID]})
+		spots = append(spots, sched.Node{Slots: p.freeLocked(), Running: p.running, CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.quiet, Near: near[p.ID]})
 	}
-	i := w.choose(spots)
+	i := w.Choose(spots)
 	if i < 0 {
-		d.q.line(t.Name).stays = d.o.Clock() + int64(staysFor)
+		d.q.KeepLocal(t.Name, d.o.Clock()+int64(staysFor))
 		return nil, false
 	}
 	return peers[i], true
@@ -261,7 +260,7 @@ func (d *Dispatcher) leave(p *peer, t *fs.Trigger, call []fs.Invocation, a *answ
 		p.offersLocked(a.Offer)
 	}
 	if err == nil {
-		d.q.end(call, d.o.Clock())
+		d.q.MarkEnded(call, d.o.Clock())
 	}
 	var elsewhere *elsewhereError
 	switch {

@@ -1,4 +1,4 @@
-package triggers
+package sched
 
 import (
 	"cmp"
@@ -44,7 +44,7 @@ const alike = 4
 
 // inTurn puts the owners in the order in which they are to be served, and the lines of each. Functions of one kind just take turns: beside many of them
 // programs on the mount wait less then.
-func (q *queue) inTurn(now int64) {
+func (q *Queue) inTurn(now int64) {
 	least, most := time.Duration(math.MaxInt64), time.Duration(0) // that calls take
 	for _, o := range q.owners {
 		all, busy := int64(0), false
@@ -71,7 +71,7 @@ func (q *queue) inTurn(now int64) {
 }
 
 // serve notes that the line at j of the owner at i begins a call. Of those who had as much they are the last from now on.
-func (q *queue) serve(i, j int, call fs.InvocationID, now int64) {
+func (q *Queue) serve(i, j int, call fs.InvocationID, now int64) {
 	o := q.owners[i]
 	l := o.lines[j]
 	l.began[call] = now
@@ -81,7 +81,7 @@ func (q *queue) serve(i, j int, call fs.InvocationID, now int64) {
 }
 
 // served notes that a call has ended.
-func (q *queue) served(l *line, call fs.InvocationID, now int64) {
+func (q *Queue) served(l *line, call fs.InvocationID, now int64) {
 	took := now - l.began[call]
 	delete(l.began, call)
 	l.had += took

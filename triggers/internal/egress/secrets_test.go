@@ -1,4 +1,4 @@
-package triggers
+package egress
 
 import (
 	"errors"
@@ -58,7 +58,7 @@ func TestSecrets(t *testing.T) {
 		t.Errorf("removed twice: %v", err)
 	}
 	// A worker that was told the first value may still have it in a variable.
-	if got := s.veil([]string{"key"}).hide("was first value"); got != "was ***" {
+	if got := s.redactor([]string{"key"}).Redact("was first value"); got != "was ***" {
 		t.Error(got)
 	}
 }
@@ -73,7 +73,7 @@ func TestVeil(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	v := s.veil([]string{"a", "b", "pem"})
+	v := s.redactor([]string{"a", "b", "pem"})
 	for text, want := range map[string]string{
 		"nothing":                                 "nothing",
 		"password":                                "***",
@@ -85,11 +85,11 @@ func TestVeil(t *testing.T) {
 		"the end is nothing of it?" + cuts[1]:     "the end is nothing of it?" + cuts[1],
 		"--BEGIN--\nabcdefghij\nxyz\n--END-- and": "*** and",
 	} {
-		if got := v.hide(text); got != want {
+		if got := v.Redact(text); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}
-	if got := s.veil([]string{"b"}).hide("password"); got != "password" {
+	if got := s.redactor([]string{"b"}).Redact("password"); got != "password" {
 		t.Errorf("a secret that the script does not have hides %q", got)
 	}
 }

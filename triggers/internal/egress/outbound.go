@@ -1,0 +1,99 @@
+// Package egress controls what functions reach outside the file system: HTTP servers and secrets.
+//
+// An Outbound is a node's allowlist of URLs and its connection pool. Secrets is its store of secret
+// values. A Scope combines both with one script's directives for the duration of one call.
+//
+// Invariants:
+//
+//   - A request, and each redirect, must be allowed by both the script and the node.
+//   - The IP address is checked when it is dialed, after DNS resolution, which defeats server-side
+//     request forgery (SSRF) and DNS rebinding (address.go).
+//   - Every secret value that a function has read is redacted from its logs and errors (redact.go).
+//
+// Outbound and Secrets are safe for concurrent use, and a Scope is not. Secrets.mu is the only lock;
+// it is held while the SecretStore saves.
+package egress
+
+import (
+	"crypto/tls"
+	"fmt"
+	iofs "io/fs"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// Outbound is a node's way out for functions: which URLs it lets them request, and the connections. It is safe for concurrent use.
+type Outbound struct {
+	public   bool // any host with a public address
+	prefixes []script.Prefix
+	policy   string // what it allows, in words that are the same on each node that allows the same
+	client   *http.Transport
+}
+
+// Public is what stands for every host with a public address in the policy of an Outbound.
+const Public = "public"
+
+// NewOutbound returns the Outbound of a node that allows what the prefixes cover; see script.ParsePrefix. One of them may be
+// Public. Without any, nothing is allowed.
+func NewOutbound(allow []string) (*Outbound, error) {
+	o := &Outbound{policy: strings.Join(slices.Compact(slices.Sorted(slices.Values(allow))), " ")}
+	for _, s := range allow {
+		if s == Public {
+			o.public = true
+			continue
+		}
+		p, err := script.ParsePrefix(s)
+		if err != nil {
+			return nil, err
+		}
+		o.prefixes = append(o.prefixes, p)
+	}
+	o.client = &http.Transport{
+		DialContext:            o.dial,
+		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
+		DisableCompression:     true, // what arrives is as long as it is
+		MaxResponseHeaderBytes: 64 << 10,
+		MaxIdleConnsPerHost:    2, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
+		TLSHandshakeTimeout: 10 * time.Second,
+	} // and no proxy: it would look up names where nobody checks the address
+	return o, nil
+}
+
+// Policy returns a canonical form of the allowlist, by which nodes compare theirs.
+func (o *Outbound) Policy() string { return o.policy }
+
+// Close closes idle connections.
+func (o *Outbound) Close() { o.client.CloseIdleConnections() }
+
+// allows says why the node does not let a URL be requested.
+func (o *Outbound) allows(u *url.URL) error {
+	for i := range o.prefixes {
+		if o.prefixes[i].Allows(u) {
+			return nil
+		}
+	}
+	origin := u.Scheme + "://" + u.Host + "/"
+	switch {
+	case o.public:
+		return nil // if the address is
+	case len(o.prefixes) == 0:
+		return denied("this node lets no function send HTTP requests: start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
+	}
+	return denied("this node does not let functions request %s: start it with `wakefs up --allow-http %s` as well", bare(u), origin)
+}
+
+// deniedError is a request that is not allowed.
+type deniedError struct{ text string }
+
+func (e *deniedError) Error() string { return e.text }
+func (e *deniedError) Unwrap() error { return iofs.ErrPermission }
+
+func denied(format string, args ...any) error { return &deniedError{fmt.Sprintf(format, args...)} }
+
+// bare is a URL without its query, which may have what is not for logs.
+func bare(u *url.URL) string { return u.Scheme + "://" + u.Host + u.EscapedPath() }

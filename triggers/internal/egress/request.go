@@ -1,0 +1,124 @@
+package egress
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// methods are those that functions may use.
+var methods = map[string]bool{"GET": true, "HEAD": true, "POST": true, "PUT": true, "PATCH": true, "DELETE": true, "OPTIONS": true}
+
+// ours are the headers that concern the connection, or where a request goes; functions do not set them.
+var ours = map[string]bool{
+	"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Connection": true, "Keep-Alive": true, "Upgrade": true, "Te": true,
+	"Trailer": true, "Expect": true, "Proxy-Authorization": true, "Proxy-Connection": true,
+}
+
+// newRequest checks a function's request, all but whether its URL is allowed.
+func newRequest(ctx context.Context, r *wake.Request) (*http.Request, error) {
+	u, err := script.ParseURL(r.URL)
+	if err != nil {
+		return nil, err
+	}
+	method := r.Method
+	if method == "" {
+		method = "GET"
+	}
+	if !methods[method] {
+		return nil, fmt.Errorf("the method %q is none of GET, HEAD, POST, PUT, PATCH, DELETE and OPTIONS", method)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(r.Body))
+	if err != nil {
+		return nil, errors.New("not a request that could be sent")
+	}
+	req.Header.Set("User-Agent", "wakefs")
+	for name, value := range r.Header {
+		key := http.CanonicalHeaderKey(name)
+		switch {
+		case !isToken(name):
+			return nil, fmt.Errorf("%q is no name of a header", name)
+		case ours[key]:
+			return nil, fmt.Errorf("the header %s is set by the node", key)
+		case strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }):
+			return nil, fmt.Errorf("the value of the header %s has a line end or another control character in it", key)
+		}
+		req.Header.Set(key, value)
+	}
+	return req, nil
+}
+
+func isToken(s string) bool {
+	for _, c := range []byte(s) {
+		if c <= ' ' || c >= 0x7f || strings.IndexByte("\"(),/:;<=>?@[\\]{}", c) >= 0 {
+			return false
+		}
+	}
+	return s != ""
+}
+
+// maxRedirects bounds how often one request is sent on.
+const maxRedirects = 10
+
+// do sends a request, and sends it on as redirects say, as far as check and the node allow. The second result is how often it was
+// sent on.
+func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Response, int, error) {
+	hops, away := 0, false // away: another host than the first has had a say
+	client := http.Client{Transport: o.client, CheckRedirect: func(next *http.Request, via []*http.Request) error {
+		hops = len(via)
+		last, first := via[len(via)-1].URL, via[0]
+		next.URL.Fragment, next.URL.RawFragment = "", ""
+		u, err := script.ParseURL(next.URL.String())
+		switch {
+		case err != nil:
+			return fmt.Errorf("redirected: %w", err)
+		case hops > maxRedirects:
+			return fmt.Errorf("redirected more than %d times", maxRedirects)
+		case last.Scheme == "https" && u.Scheme != "https":
+			return denied("redirected from https to %s", bare(u))
+		}
+		if err := errors.Join(check(u), o.allows(u)); err != nil {
+			return fmt.Errorf("redirected: %w", err)
+		}
+		if next.Method != first.Method && next.Response.StatusCode != http.StatusSeeOther { // it would arrive as a GET without its body
+			return fmt.Errorf("the %s was redirected by status %d to %s: send it there", first.Method, next.Response.StatusCode, bare(u))
+		}
+		next.Header.Del("Referer") // it has the query
+		// The headers are the first request's again, each time.
+		if away = away || u.Host != first.URL.Host || u.Scheme != first.URL.Scheme; away {
+			next.Header = http.Header{"User-Agent": next.Header["User-Agent"]} // the others were for somebody else
+		}
+		return nil
+	}}
+	res, err := client.Do(req)
+	if err != nil {
+		if e, ok := err.(*url.Error); ok {
+			err = e.Err // without the URL, whose query is not for logs
+		}
+		if res != nil {
+			res.Body.Close()
+		}
+		return wake.Response{}, hops, err
+	}
+	defer res.Body.Close()
+	out := wake.Response{Status: res.StatusCode, Header: make(map[string]string, len(res.Header)), Cookies: res.Header.Values("Set-Cookie")}
+	for name, values := range res.Header {
+		out.Header[name] = strings.Join(values, ", ")
+	}
+	out.Body, err = io.ReadAll(io.LimitReader(res.Body, wake.MaxBody+1))
+	if err == nil && len(out.Body) > wake.MaxBody {
+		err = fmt.Errorf("the response has more than %d MiB", wake.MaxBody>>20)
+	}
+	if err != nil {
+		return wake.Response{}, hops, err
+	}
+	return out, hops, nil
+}

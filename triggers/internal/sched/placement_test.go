@@ -1,0 +1,68 @@
+package sched
+
+import (
+	"testing"
+	"time"
+)
+
+// TestChoose: each row is a call, and which of some nodes is to run it. The first leads.
+func TestChoose(t *testing.T) {
+	free := Node{Slots: 4, CPUs: 4, Idle: 1, Quiet: true}
+	with := func(change func(s *Node)) Node { s := free; change(&s); return s }
+	full := with(func(s *Node) { s.Slots, s.Running = 0, 4 })
+	busy := with(func(s *Node) { s.Running, s.Idle, s.Quiet = 4, 0, false })
+	near := func(bytes int64) Node { return with(func(s *Node) { s.Near = bytes }) }
+	const mb = 1 << 20
+	for _, x := range []struct {
+		name  string
+		call  Job
+		spots []Node
+		want  int
+	}{
+		{"alone", Job{CPU: time.Second}, []Node{busy}, 0},
+		{"all are free: nobody is asked", Job{CPU: time.Second}, []Node{free, free}, 0},
+		{"a short call stays, however busy this node is", Job{CPU: 100 * time.Microsecond}, []Node{busy, free}, 0},
+		{"a long one goes where a processor is free", Job{CPU: 100 * time.Millisecond}, []Node{busy, busy, free}, 2},
+		{"others' work counts too", Job{CPU: time.Second}, []Node{with(func(s *Node) { s.Idle = 0 }), free}, 1},
+		{"no place here: a short call goes too", Job{CPU: time.Microsecond}, []Node{full, free}, 1},
+		{"no place there", Job{CPU: time.Second}, []Node{busy, full}, 0},
+		{"no place anywhere: it waits", Job{CPU: time.Second}, []Node{full, full}, -1},
+		{"to the bytes", Job{Bytes: 100 * mb, Read: 1}, []Node{near(10 * mb), near(40 * mb), near(50 * mb)}, 2},
+		{"which lie here", Job{Bytes: 100 * mb, Read: 1}, []Node{near(50 * mb), near(50 * mb)}, 0},
+		{"a small file is not worth the way", Job{Bytes: 4096, Read: 1}, []Node{free, near(4096)}, 0},
+		{"nor is one of which little is read", Job{Bytes: 100 * mb, Read: 0.0001}, []Node{free, near(100 * mb)}, 0},
+		{"a busy node may be worth more than a far one", Job{CPU: 10 * time.Millisecond, Bytes: 100 * mb, Read: 1},
+			[]Node{free, with(func(s *Node) { s.Near, s.Running = 100*mb, 4 })}, 1},
+		{"for idle times: where it is quiet", Job{Idle: true}, []Node{busy, busy, free}, 2},
+		{"it has waited for too long: anywhere", Job{Idle: true, CPU: time.Second}, []Node{full, busy}, 1},
+		{"more processors for the same", Job{CPU: time.Second}, []Node{busy, busy, with(func(s *Node) { s.Running, s.CPUs = 4, 16 })}, 2},
+	} {
+		if got := x.call.Choose(x.spots); got != x.want {
+			t.Errorf("%s: node %d, not %d", x.name, got, x.want)
+		}
+	}
+}
+
+// TestUsual: what is known of a function follows what its calls take.
+func TestUsual(t *testing.T) {
+	var u usual
+	if u.light() {
+		t.Error("a function that nobody has seen end is taken for a short one")
+	}
+	u.learn(Usage{})
+	if u.known {
+		t.Error("a call that was not made teaches")
+	}
+	for range 20 {
+		u.learn(Usage{CPU: time.Millisecond, Wall: 2 * time.Millisecond, Read: 10, Size: 100})
+	}
+	if !u.light() || u.cpu != time.Millisecond || u.read < 0.09 || u.read > 0.11 {
+		t.Errorf("%+v", u)
+	}
+	for range 20 {
+		u.learn(Usage{CPU: time.Second, Wall: time.Second, Read: 1000, Size: 100})
+	}
+	if u.light() || u.cpu < 900*time.Millisecond || u.read < 0.9 || u.read > 1 {
+		t.Errorf("%+v", u)
+	}
+}
