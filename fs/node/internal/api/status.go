@@ -4,11 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
-	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -158,19 +157,15 @@ func (h *statusHandlers) unreadable(ctx context.Context, cluster *fs.ClusterMap)
 	return count, err
 }
 
-// rss is the memory that the process has resident, bytes; 0 if the system does not tell.
+// rss returns the resident memory of the process in bytes, or 0 if it is unknown.
 func rss() uint64 {
-	b, err := os.ReadFile("/proc/self/statm")
+	self, err := procfs.Self()
 	if err != nil {
 		return 0
 	}
-	f := strings.Fields(string(b))
-	if len(f) < 2 {
-		return 0
-	}
-	pages, err := strconv.ParseUint(f[1], 10, 64)
+	stat, err := self.Stat()
 	if err != nil {
 		return 0
 	}
-	return pages * uint64(os.Getpagesize())
+	return uint64(stat.ResidentMemory())
 }

@@ -1,41 +1,35 @@
 package disks
 
 import (
-	"os"
-	"strconv"
-	"strings"
 	"sync"
+
+	"github.com/prometheus/procfs"
 )
 
 // cpuMeter tells the share of idle CPU between its last two samples, from /proc/stat.
 type cpuMeter struct {
 	mu          sync.Mutex
-	busy, total uint64 // jiffies at the last sample
+	busy, total float64 // CPU seconds at the last sample
 	share       float64
 	known       bool
 }
 
 func (c *cpuMeter) sample() {
-	b, err := os.ReadFile("/proc/stat")
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return
 	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	var busy, total uint64
-	for i, f := range strings.Fields(line) {
-		v, err := strconv.ParseUint(f, 10, 64)
-		if err != nil || i > 8 { // i 0 is "cpu"; behind steal come guest times, counted in user
-			continue
-		}
-		total += v
-		if i != 4 && i != 5 { // idle and iowait
-			busy += v
-		}
+	stat, err := proc.Stat()
+	if err != nil {
+		return
 	}
+	cpu := stat.CPUTotal
+	busy := cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ + cpu.Steal // User includes guest time
+	total := busy + cpu.Idle + cpu.Iowait
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.total != 0 && total > c.total {
-		c.share, c.known = 1-float64(busy-c.busy)/float64(total-c.total), true
+		c.share, c.known = max(0, 1-(busy-c.busy)/(total-c.total)), true
 	}
 	c.busy, c.total = busy, total
 }

@@ -2,12 +2,11 @@ package disks
 
 import (
 	"context"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/chunks"
@@ -69,23 +68,23 @@ func fileSystemOf(path string) string {
 	}
 	var x unix.Statx_t
 	if sf.Type == unix.BTRFS_SUPER_MAGIC && unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &x) == nil {
-		table, _ := os.ReadFile("/proc/self/mountinfo")
-		if source := mountSource(string(table), x.Mnt_id); source != "" {
+		if source := mountSource(x.Mnt_id); source != "" {
 			return source
 		}
 	}
 	return strconv.FormatUint(st.Dev, 16)
 }
 
-// mountSource finds what is mounted in the text of /proc/self/mountinfo.
-func mountSource(table string, id uint64) string {
-	for line := range strings.Lines(table) {
-		mount, super, ok := strings.Cut(line, " - ")
-		if f := strings.Fields(super); ok && len(f) > 1 && strings.HasPrefix(mount, strconv.FormatUint(id, 10)+" ") {
-			return f[1]
-		}
+// mountSource returns the device of the mount with the given ID, or "" if it is unknown.
+func mountSource(id uint64) string {
+	found, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
+		match := uint64(m.ID) == id
+		return !match, match
+	})
+	if err != nil || len(found) == 0 {
+		return ""
 	}
-	return ""
+	return found[0].Source
 }
 
 // Server implements fs.Servers.
