@@ -28,19 +28,17 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestSchedules runs whole clusters in this process, each by a seed, which decides how many nodes there are, what is asked of them and what is done to
-// them: they are parted, cut off, frozen, lose their power and come back, their disks are slow or fail, their clocks jump. Nothing that was acknowledged
-// may be lost, readers see what is newest, and a function has handled each file once. WAKEFS_SCHEDULES says how many, from WAKEFS_SEED on.
+// runSchedules runs count clusters in this process. A seed decides the size of each, its workload
+// and its faults: partitions, freezes, power losses, slow and failing disks, and clock jumps. No
+// acknowledged write may be lost, reads must be linearizable, and a function must handle each file
+// exactly once. WAKEFS_SCHEDULES overrides count, and WAKEFS_SEED sets the first seed.
 //
 // A seed fixes the faults, their order and their length, and each user's stream of random numbers.
 // It does not fix how goroutines interleave: frozen and slow disks hold mutexes, which would stop
 // the clock of testing/synctest. A slow machine takes longer, but meets the same faults and
 // completes the same minimum of operations.
-func TestSchedules(t *testing.T) {
-	first, count := uint64(1), uint64(20)
-	if testkit.Race {
-		count = 4 // `make test` runs all 20 without the race detector
-	}
+func runSchedules(t *testing.T, count uint64) {
+	first := uint64(1)
 	for name, v := range map[string]*uint64{"WAKEFS_SEED": &first, "WAKEFS_SCHEDULES": &count} {
 		if s := os.Getenv(name); s != "" {
 			var err error
