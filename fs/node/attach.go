@@ -24,36 +24,38 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// AttachConfig is a mount of a cluster that runs in other processes.
+// AttachConfig configures a mount of a cluster that runs in other processes.
 type AttachConfig struct {
-	Addr      string        // of a node: host:port, or a socket's path
-	Token     string        // lets this machine in; empty: it was let in before, or the node is on this machine
-	State     string        // a folder where this machine keeps who it is to others; empty: the user's own
-	Dir       string        // the mount point; empty: there is to be none, see Files
-	Hides     bool          // it may have files, which nobody sees while it is mounted
-	Patience  time.Duration // that programs have while the cluster is away, then they get an error; 0: for ever
+	Addr      string        // a node's host:port, or the path of its socket
+	Token     string        // admits this machine; empty if it was admitted before or the node is local
+	State     string        // directory for this machine's credentials; empty for the user's default
+	Dir       string        // mount point; empty for none, see Attached.Files
+	Hides     bool          // allow a mount point that is not empty
+	Patience  time.Duration // timeout of requests while the cluster is unreachable; 0 for none
 	Relaxed   bool          // durability=fsync
-	Buffers   uint64        // bytes that may be written and not on disks yet; 0: client.DefaultBuffers
+	Buffers   uint64        // limit of the write buffers in bytes; 0 for client.DefaultBuffers
 	Suid, Dev bool
 }
 
-// Attached is a mount that stores nothing and runs nothing itself.
+// Attached is a client-only mount: it stores no data and runs no functions.
 type Attached struct {
-	view
+	frontend
 	group *lifecycle.Group
 	log   *slog.Logger
 }
 
-// The rhythm in which a distant cluster is found to be away, and back.
+// Intervals for connections to a remote cluster.
 const (
-	distantPing = 2 * time.Second
-	mapEvery    = 10 * time.Second
+	remotePing         = 2 * time.Second
+	mapRefreshInterval = 10 * time.Second
 )
 
-// noticed is when the nodes have seen a new session, and their kernels no longer believe what they were told before.
-const noticed = reportEvery + mount.BelieveFor
+// sessionPropagation is the time until all nodes have seen a new mount's session and their kernels'
+// cached entries have expired.
+const sessionPropagation = heartbeatInterval + mount.BelieveFor
 
-// Attach mounts the cluster that a node belongs to and returns when the mount answers. On an error what was started is stopped.
+// Attach mounts the cluster of the node at cfg.Addr and returns once the mount is serving. On error
+// it stops whatever it has started.
 func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attached, err error) {
 	if strings.ContainsRune(cfg.Addr, '/') {
 		if cfg.Addr, err = filepath.Abs(cfg.Addr); err != nil {
@@ -74,18 +76,18 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	if err != nil {
 		return a, err
 	}
-	dial, beside := wire.NetDialer(nil), strings.ContainsRune(cfg.Addr, '/')
+	dial, local := wire.NetDialer(nil), strings.ContainsRune(cfg.Addr, '/')
 	switch {
 	case id != nil:
 		dial = id.Dial
-	case beside:
-		dial = besideNode(filepath.Dir(cfg.Addr))
+	case local:
+		dial = localDialer(filepath.Dir(cfg.Addr))
 	}
-	options := wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: peers.RedialBackoff}
+	options := wire.ClientOptions{Dial: dial, Ping: remotePing, MaxBackoff: peers.RedialBackoff}
 	service := wire.NewMetaClient(options, cfg.Addr)
 	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
 	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
-	if cfg.Dir == "" { // it keeps nothing that others would have to take back, and whoever writes is told of errors
+	if cfg.Dir == "" { // no cache to invalidate, and write errors go to the caller
 		name, shared, files = "copy "+peers.HostName(), nil, nil
 	}
 	session, err := client.Lasting(ctx, service, name, log.With("part", "metadata"))
@@ -95,32 +97,32 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	a.group.OnClose(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, unmountWait)
 		defer cancel()
-		if err := session.Close(ctx); ctx.Err() == nil { // else it ends by itself
+		if err := session.Close(ctx); ctx.Err() == nil { // after a timeout the session expires by itself
 			return err
 		}
 		return nil
 	})
 	servers := wire.NewServers(options, nil)
 	a.group.OnClose(func(context.Context) error { servers.Close(); return nil })
-	stripes := client.NewStripes(distantMap{session, service, servers, cfg.Addr, id, beside}, client.Timely(servers), rand.Uint64())
+	stripes := client.NewStripes(remoteMap{session, service, servers, cfg.Addr, id, local}, client.Timely(servers), rand.Uint64())
 	stripes.Patient.Store(true)
 	if cfg.Buffers > 0 {
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}
-	a.view.open(client.Options{
+	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: now, Log: files, Postpones: true, Relaxed: cfg.Relaxed, Distant: always, Shared: shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err
 	}
 	a.group.Go(a.files.Run)
-	a.group.Go(func(background context.Context) { // nodes come and go
-		t := time.NewTicker(mapEvery)
+	a.group.Go(func(background context.Context) { // follow changes of membership
+		t := time.NewTicker(mapRefreshInterval)
 		defer t.Stop()
 		for {
 			select {
 			case <-t.C:
-				_ = stripes.Refresh(background) // it waits for as long as nobody answers
+				_ = stripes.Refresh(background) // blocks while the cluster is unreachable
 			case <-background.Done():
 				return
 			}
@@ -129,7 +131,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	if cfg.Dir == "" {
 		return a, nil
 	}
-	if err := fs.Sleep(ctx, noticed); err != nil {
+	if err := fs.Sleep(ctx, sessionPropagation); err != nil {
 		return a, err
 	}
 	return a, a.attach(mount.Options{
@@ -137,7 +139,8 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	})
 }
 
-// Ask returns a way to ask the node that cfg names what a machine without one may ask. Errors are those of Attach.
+// Ask returns a client for the admin calls that a mount may make to the node at cfg.Addr. It fails
+// for the same reasons as Attach.
 func Ask(ctx context.Context, cfg AttachConfig) (*wire.Admin, error) {
 	id, err := cfg.identity(ctx)
 	if err != nil {
@@ -147,12 +150,13 @@ func Ask(ctx context.Context, cfg AttachConfig) (*wire.Admin, error) {
 	if id != nil {
 		dial = id.Dial
 	}
-	return wire.NewAdmin(wire.ClientOptions{Dial: dial, Ping: distantPing, MaxBackoff: peers.RedialBackoff}, cfg.Addr), nil
+	return wire.NewAdmin(wire.ClientOptions{Dial: dial, Ping: remotePing, MaxBackoff: peers.RedialBackoff}, cfg.Addr), nil
 }
 
-// besideNode is how a process on a node's own machine connects: to that node by its socket, and to the others, any of which may lead, as that node does.
-// Who may open the socket may read who it is.
-func besideNode(data string) wire.Dialer {
+// localDialer returns the dialer for a process on a node's own machine. It reaches that node
+// through its socket, and other nodes, any of which may lead, with that node's identity. A user who
+// can open the socket can also read the identity.
+func localDialer(data string) wire.Dialer {
 	own := sync.OnceValues(func() (*trust.Identity, error) {
 		l, err := datadir.Load(data)
 		if err != nil {
@@ -185,12 +189,12 @@ func besideNode(data string) wire.Dialer {
 	}
 }
 
-// Files is the file system for this process itself.
+// Files returns the client through which this process can use the file system directly.
 func (a *Attached) Files() *client.Client { return a.files }
 
 func always() bool { return true }
 
-// identity says who this machine is, where it has to; else it is nil.
+// identity returns this machine's credentials, or nil if the connection needs none.
 func (cfg *AttachConfig) identity(ctx context.Context) (*trust.Identity, error) {
 	if strings.ContainsRune(cfg.Addr, '/') || cfg.Token == "" && loopback(cfg.Addr) {
 		return nil, nil
@@ -207,7 +211,7 @@ func (cfg *AttachConfig) identity(ctx context.Context) (*trust.Identity, error) 
 	return trust.Known(ctx, cfg.State, cfg.Addr)
 }
 
-// stateDir is where a user's programs keep what they have to remember.
+// stateDir returns the current user's directory for persistent state.
 func stateDir() string {
 	if os.Geteuid() == 0 {
 		return "/var/lib/wakefs"
@@ -215,33 +219,35 @@ func stateDir() string {
 	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
 		return filepath.Join(dir, "wakefs")
 	}
-	home, _ := os.UserHomeDir() // without one it is here
+	home, _ := os.UserHomeDir() // on error, relative to the working directory
 	return filepath.Join(home, ".local/state/wakefs")
 }
 
-// Close unmounts, stores what was written, and ends the session. While the cluster is away it waits if there is something to store.
+// Close unmounts, flushes buffered writes and closes the session. If there is data to flush, it
+// waits for an unreachable cluster.
 func (a *Attached) Close(ctx context.Context) error {
 	slow := time.AfterFunc(2*unmountWait, func() {
 		a.log.Warn("waiting for the node: what was written is not stored yet; ^C once more gives it up")
 	})
 	defer slow.Stop()
-	return errors.Join(a.view.close(ctx), a.group.Close(ctx))
+	return errors.Join(a.frontend.close(ctx), a.group.Close(ctx))
 }
 
-// distantMap tells of a cluster as it is seen from elsewhere. The servers of the node that was dialled are where it was found, whatever it says
-// of itself; who shows no identity reaches the others through it. What this process thinks of the servers it keeps to itself: they know
-// better how they are.
-type distantMap struct {
+// remoteMap adapts the cluster map for a client-only process. The disks of the dialed node get the
+// address that was dialed, whatever the node advertises. A client without an identity reaches all
+// other disks through that node too. The client does not report the status of disks, because their
+// own nodes know it better.
+type remoteMap struct {
 	fs.Meta
 	service *wire.MetaClient
 	servers *wire.Servers
 	addr    string
-	id      *trust.Identity // nil: none
-	beside  bool            // the node is on this machine
+	id      *trust.Identity // may be nil
+	local   bool            // the node is on this machine
 }
 
 // ClusterMap implements fs.Maintenance.
-func (d distantMap) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+func (d remoteMap) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	m, err := d.Meta.ClusterMap(ctx)
 	if err != nil {
 		return m, err
@@ -253,9 +259,9 @@ func (d distantMap) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 		}
 	}
 	d.servers.Update(servers)
-	if d.id != nil || d.beside { // any node may lead one day
+	if d.id != nil || d.local { // any node may become the leader
 		nodes := servers
-		if d.beside {
+		if d.local {
 			nodes = m.Servers
 		}
 		addrs := []string{d.addr}
@@ -270,6 +276,6 @@ func (d distantMap) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 }
 
 // ReportStatus implements fs.Maintenance.
-func (d distantMap) ReportStatus(ctx context.Context, _ []fs.ServerStatus) (fs.ClusterMap, error) {
+func (d remoteMap) ReportStatus(ctx context.Context, _ []fs.ServerStatus) (fs.ClusterMap, error) {
 	return d.ClusterMap(ctx)
 }

@@ -16,12 +16,11 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// What a node knows of the others, and how they reach each other.
-
-// defaultPort is where a node listens that joins others and is not told.
+// defaultPort is the port on which a cluster member listens without --listen.
 const defaultPort = "7400"
 
-// openIdentity finds out who this node is: a new file system's first, one that joins others, or the one it was.
+// openIdentity creates, obtains by joining, or loads the node's identity, checks that the node is
+// not fenced, and starts listening for peers.
 func (n *Node) openIdentity(ctx context.Context) (err error) {
 	guard := fencing.NewGuard(n.cfg.Data, n.dir, &n.layout, n.log)
 	if n.cfg.Join != "" {
@@ -45,7 +44,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 	if err := errors.Join(guard.CheckGeneration(ctx, n.trust), n.trust.Show(n.layout.System)); err != nil {
 		return err
 	}
-	if n.cfg.Listen == "" && (n.layout.Joined() || len(n.trust.Nodes()) > 1) { // the others need it
+	if n.cfg.Listen == "" && (n.layout.Joined() || len(n.trust.Nodes()) > 1) { // peers must reach this node
 		n.cfg.Listen = cmp.Or(n.layout.Listen, net.JoinHostPort("0.0.0.0", defaultPort))
 	}
 	addr := ""
@@ -54,7 +53,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		if n.listener, err = wire.Listen(n.cfg.Listen, nil); err != nil {
 			return fmt.Errorf("%w; give --listen an address of this machine with a free port", err)
 		}
-		n.group.OnClose(func(context.Context) error { // the second time if it was served
+		n.group.OnClose(func(context.Context) error { // the wire server may have closed it already
 			if err := n.listener.Close(); !errors.Is(err, net.ErrClosed) {
 				return err
 			}
@@ -63,7 +62,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		addr = n.advertised()
 	}
 	id := n.trust.Identity()
-	n.connect(addr, id, wire.ClientOptions{Dial: id.Dial, Ping: distantPing, MaxBackoff: peers.RedialBackoff})
+	n.connect(addr, id, wire.ClientOptions{Dial: id.Dial, Ping: remotePing, MaxBackoff: peers.RedialBackoff})
 	n.group.Go(n.fence.WatchGeneration)
 	return n.fence.CheckClone(ctx)
 }
@@ -78,7 +77,7 @@ func (n *Node) connect(addr string, id *trust.Identity, o wire.ClientOptions) {
 	n.group.OnClose(func(context.Context) error { n.servers.Close(); return nil })
 }
 
-// advertised is the address at which other machines reach this node.
+// advertised returns the address at which other machines reach this node.
 func (n *Node) advertised() string {
 	if n.cfg.Advertise != "" {
 		return n.cfg.Advertise
@@ -88,14 +87,14 @@ func (n *Node) advertised() string {
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
 		return addr
 	}
-	if n.layout.Joined() { // the address that the others see; nothing is sent
+	if n.layout.Joined() { // use the source address of the route to a peer; no packet is sent
 		if c, err := net.Dial("udp", n.layout.Home[0]); err == nil {
-			host, _, _ = net.SplitHostPort(c.LocalAddr().String()) // it has both
+			host, _, _ = net.SplitHostPort(c.LocalAddr().String()) // always host:port
 			_ = c.Close()
 			return net.JoinHostPort(host, port)
 		}
 	}
-	list, _ := net.InterfaceAddrs() // without one it is this machine's own
+	list, _ := net.InterfaceAddrs() // on error, fall back to loopback
 	for _, a := range list {
 		if ip, ok := a.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() {
 			return net.JoinHostPort(ip.IP.String(), port)

@@ -15,35 +15,35 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Config is what `up` is told.
+// Config holds the settings of `wakefs up`.
 type Config struct {
-	Data      string // data directory: metadata, logs, the socket, and the disks' folders by default
+	Data      string // data directory: metadata, logs, the socket and, by default, the disks
 	Mount     string // mount point; empty: none
-	Suid, Dev bool   // setuid programs and device files on the mount work
-	// MountHides lets the mount point have files, which nobody sees while it is mounted. Else nothing is mounted there.
+	Suid, Dev bool   // honor setuid bits and device files on the mount
+	// MountHides allows a mount point that is not empty. The mount hides its files.
 	MountHides bool
-	// LocalLocks says that the kernel keeps locks of files for the programs on this mount, and no other mount sees them.
+	// LocalLocks leaves file locks to the local kernel, so other mounts do not see them.
 	LocalLocks bool
-	Disks      int      // folders under Data to use as disks
+	Disks      int      // number of folders under Data to use as disks
 	Disk       []string // folders to use as disks instead
-	Listen     string   // TCP address besides the socket; empty: none
-	Advertise  string   // address at which other machines reach it; empty: what Listen says
-	Join       string   // a node of the file system to join; empty: none, or the one joined before
-	Token      string   // lets a new node in
+	Listen     string   // TCP address in addition to the socket; empty: none
+	Advertise  string   // address at which other machines reach the node; empty: derived from Listen
+	Join       string   // address of a node to join; empty: none, or the one joined before
+	Token      string   // admits a new node
 	Metrics    string   // TCP address that serves /metrics; empty: none
 	Samples    bool     // install the sample functions
 	Triggers   string   // host folder of scripts to publish; empty: none
 	Relaxed    bool     // durability=fsync
-	Replace    bool     // a disk's folder that is empty replaces the disk that was there
-	Wipe       []string // disks whose content may go if it is of another file system, and missing ones that do not come back
+	Replace    bool     // an empty folder replaces the disk that was there
+	Wipe       []string // disks to erase if they belong to another file system, or to give up if missing
 	Verbose    bool
-	Owner      []string // limits of each owner's functions, as in //wake:limit
-	Buffers    uint64   // bounds what is written and not on disks yet, bytes
-	Workers    int      // invocations at once; 0: by the number of CPUs
+	Owner      []string // rate limits for each owner's functions, as in //wake:limit
+	Buffers    uint64   // limit of the write buffers in bytes
+	Workers    int      // concurrent function calls; 0: derived from the number of CPUs
 	AllowHTTP  []string // URL prefixes that functions may request, or "public"; empty: none
 
-	// KeepDeleted is how long data that no file refers to stays on the disks while this node leads,
-	// space permitting. A backup of the metadata is good for that long.
+	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
+	// permitting. A backup of the metadata remains usable for that long.
 	KeepDeleted time.Duration
 }
 
@@ -86,12 +86,12 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Mount != "" {
-		return insideEachOther(c.Data, c.Mount)
+		return checkNesting(c.Data, c.Mount)
 	}
 	return nil
 }
 
-// ownerLimits are the limits of each owner's functions.
+// ownerLimits parses c.Owner.
 func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	var list []fs.Limit
 	for _, s := range c.Owner {
@@ -104,8 +104,8 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	return list, nil
 }
 
-// folders says which folders are this node's disks: those it is told, or else those it has, or for a new node some in the data directory.
-// A node that has data must find all its disks there, see findLost.
+// folders returns the node's disk folders: the configured ones, or else those in the layout, or,
+// for a new node, folders in the data directory. datadir.Assign checks later that none is left out.
 func (c *Config) folders(l *datadir.Layout) ([]string, error) {
 	var want []string
 	for _, d := range c.Disk {
@@ -127,7 +127,7 @@ func (c *Config) folders(l *datadir.Layout) ([]string, error) {
 	return want, nil
 }
 
-// loopback tells whether an address is reachable from this machine only.
+// loopback reports whether addr is reachable only from this machine.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -137,9 +137,9 @@ func loopback(addr string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// insideEachOther refuses a mount point that has the data directory below it, or is below it:
-// the node would wait for itself.
-func insideEachOther(data, dir string) error {
+// checkNesting rejects a mount point and a data directory of which one contains the other. The node
+// would deadlock on its own mount.
+func checkNesting(data, dir string) error {
 	d, m := datadir.Abs(data), datadir.Abs(dir)
 	if d == m || strings.HasPrefix(d, m+"/") {
 		return badConfig("--data %s is below the mount point %s: the node would wait for itself", data, dir)
@@ -150,12 +150,12 @@ func insideEachOther(data, dir string) error {
 	return nil
 }
 
-// ConfigError is a Config that cannot be, in words that tell which flag to change.
+// ConfigError reports an invalid Config. Its message names the flag to change.
 type ConfigError struct{ err error }
 
 func (e *ConfigError) Error() string { return e.err.Error() }
 
-// Unwrap returns the reason.
+// Unwrap returns the underlying error.
 func (e *ConfigError) Unwrap() error { return e.err }
 
 func badConfig(format string, args ...any) error { return &ConfigError{fmt.Errorf(format, args...)} }

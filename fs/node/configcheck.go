@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// checkAddress refuses what cannot be an address with a port.
+// checkAddress rejects a flag value that is not host:port.
 func checkAddress(flag, addr, need string) error {
 	if addr == "" {
 		return nil
@@ -28,8 +28,8 @@ func checkAddress(flag, addr, need string) error {
 	return nil
 }
 
-// Check tells what would keep a node from starting with these settings here, as far as that is seen without starting it. It changes nothing. What another user's
-// node has is not looked at.
+// Check returns an error that would prevent a node from starting with these settings, as far as it
+// can tell without starting one. It changes nothing, and skips files that belong to another user.
 func (c *Config) Check() error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -54,12 +54,12 @@ func (c *Config) Check() error {
 		return nil
 	}
 	if meta.Exists(datadir.MetaDir(c.Data)) {
-		return nil // the node there may know it
+		return nil // the cluster may already know this node
 	}
 	return c.checkToken()
 }
 
-// checkToken tells whether a new node could join with its token.
+// checkToken checks that the token is present and well formed.
 func (c *Config) checkToken() error {
 	if c.Token == "" {
 		return badConfig("--join needs --token: run `wakefs token --role node` where a node runs, and give what it prints")

@@ -10,13 +10,13 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// openData takes possession of the data directory.
+// openData inspects the disks, then creates and locks the data directory.
 func (n *Node) openData(context.Context) error {
 	if err := datadir.ReleaseStaleLock(n.cfg.Data, n.cfg.Mount, n.log); err != nil {
 		return err
 	}
 	if err := n.findDisks(); err != nil {
-		return err // before anything is written
+		return err // nothing has been written yet
 	}
 	dir, err := disk.MakeReal(n.cfg.Data)
 	if err != nil {
@@ -32,7 +32,8 @@ func (n *Node) openData(context.Context) error {
 	return nil
 }
 
-// findDisks looks at what the node has, and whether it may begin anew if it has no metadata.
+// findDisks inspects the disks. If there is no metadata, it checks that a new file system may be
+// created on them.
 func (n *Node) findDisks() (err error) {
 	if n.layout, n.slots, err = n.cfg.inspect(); err != nil {
 		return err

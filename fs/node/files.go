@@ -14,16 +14,16 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// view is the file system as this process sees it: a client, and the kernel's mount of it if there is one.
-type view struct {
+// frontend is a process's access to the files: a client and, optionally, its FUSE mount.
+type frontend struct {
 	files *client.Client
 	mount atomic.Pointer[mount.Mount]
 
-	shared atomic.Bool // other mounts may change what this one shows
+	shared atomic.Bool // other mounts exist, so the kernel's caches can become stale
 }
 
-// open makes the client. Its kernel's mount may come later.
-func (v *view) open(o client.Options) {
+// open creates the client. The mount may follow later.
+func (v *frontend) open(o client.Options) {
 	o.Holds = func(ino fs.Ino) bool {
 		m := v.mount.Load()
 		return m != nil && m.Holds(ino)
@@ -45,8 +45,8 @@ func (v *view) open(o client.Options) {
 	v.files = client.New(o)
 }
 
-// attach mounts the file system; a dead mount that a killed process left there is cleared.
-func (v *view) attach(o mount.Options) error {
+// attach mounts the file system, after removing a dead mount that a killed process left behind.
+func (v *frontend) attach(o mount.Options) error {
 	if err := mount.Detach(o.Dir); err != nil {
 		return err
 	}
@@ -58,19 +58,20 @@ func (v *view) attach(o mount.Options) error {
 	return err
 }
 
-// Unmounted is closed when the mount has ended, whoever unmounted it; nil if there is none.
-func (v *view) Unmounted() <-chan struct{} {
+// Unmounted returns a channel that is closed when the mount ends for any reason, or nil if there is
+// no mount.
+func (v *frontend) Unmounted() <-chan struct{} {
 	if m := v.mount.Load(); m != nil {
 		return m.Done()
 	}
 	return nil
 }
 
-// unmountWait is how long whoever still has files open in a mount that ends may go on.
+// unmountWait is how long an unmount waits for programs to close their files.
 const unmountWait = 5 * time.Second
 
-// close unmounts and makes durable what was written.
-func (v *view) close(ctx context.Context) error {
+// close unmounts and makes all writes durable.
+func (v *frontend) close(ctx context.Context) error {
 	var err error
 	if m := v.mount.Load(); m != nil {
 		timeout, cancel := context.WithTimeout(ctx, unmountWait)
@@ -83,7 +84,7 @@ func (v *view) close(ctx context.Context) error {
 	return err
 }
 
-// mountName is the name of the session of this node's mount, the same at each start.
+// mountName returns the name of the mount's session, which is stable across restarts.
 func (n *Node) mountName() string {
 	if n.cfg.Mount == "" {
 		return fs.SessionMount.Name(peers.HostName() + ", node on " + datadir.Abs(n.cfg.Data))
@@ -91,7 +92,8 @@ func (n *Node) mountName() string {
 	return fs.SessionMount.Name(peers.HostName() + ":" + n.cfg.Mount)
 }
 
-// severalMounts tells whether there are others than the one of that name. Machines that were set up alike may give theirs the same name.
+// severalMounts reports whether a mount other than the named one has a session. Identically
+// configured machines may use the same name, so a duplicate counts too.
 func severalMounts(sessions []fs.SessionInfo, name string) bool {
 	mine := 0
 	for i := range sessions {
@@ -109,26 +111,26 @@ func (n *Node) openClient(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.viewing = lifecycle.New(n.group.Context(), n.log)
-	n.viewing.OnClose(func(ctx context.Context) error { return n.sessions.Close(ctx, s) })
+	n.mountGroup = lifecycle.New(n.group.Context(), n.log)
+	n.mountGroup.OnClose(func(ctx context.Context) error { return n.sessions.Close(ctx, s) })
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true, Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load,
 		Ragged:   func(ino fs.Ino) { n.janitor.Load().Ragged(ino) },
 		Inlined:  func(ino fs.Ino) { n.janitor.Load().Inlined(ino) },
 		Released: n.functions.Released,
 	}
-	n.view.open(o)
+	n.frontend.open(o)
 	own, err := n.sessions.Open(ctx, n.group, "janitor")
 	if err != nil {
 		return err
 	}
-	keeper := client.New(client.Options{Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor")})
-	janitor := client.NewJanitor(keeper, n.servers.All)
+	janitorFiles := client.New(client.Options{Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor")})
+	janitor := client.NewJanitor(janitorFiles, n.servers.All)
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
 	n.janitor.Store(janitor)
 	n.stripes.Degraded = janitor.Degraded
-	n.viewing.Go(n.files.Run)
-	n.group.Go(keeper.Run)
+	n.mountGroup.Go(n.files.Run)
+	n.group.Go(janitorFiles.Run)
 	n.group.Go(janitor.Run)
 	return nil
 }
@@ -140,7 +142,7 @@ func (n *Node) openMount(ctx context.Context) error {
 	o := mount.Options{Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid, Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides}
 	o.Remote, o.Shared = n.router.Others, n.shared.Load
 	if n.router.Others() {
-		if err := fs.Sleep(ctx, noticed); err != nil {
+		if err := fs.Sleep(ctx, sessionPropagation); err != nil {
 			return err
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/examples"
 )
 
-// sampleFolders are those that the samples watch: made, so that there is a place to drop files.
+// sampleFolders are the folders that the sample functions watch.
 var sampleFolders = []string{"/photos", "/inbox", "/data", "/docs"}
 
-// makeFolders makes the folder of scripts, and with --samples the sample scripts and the folders they watch.
+// makeFolders creates the script folder and, with --samples, the samples and their folders.
 func (n *Node) makeFolders(ctx context.Context) error {
 	if n.layout.Joined() {
 		return nil // the first node has made them
@@ -35,7 +35,8 @@ func (n *Node) makeFolders(ctx context.Context) error {
 	return nil
 }
 
-// ownRoot gives the root directory to an ordinary user who runs the node, and who alone reaches its mount.
+// ownRoot gives the root directory to the unprivileged user who runs the node. No other user can
+// access that user's mount.
 func (n *Node) ownRoot(ctx context.Context, owner *fs.Cred) error {
 	if owner.UID == 0 {
 		return nil
@@ -48,12 +49,12 @@ func (n *Node) ownRoot(ctx context.Context, owner *fs.Cred) error {
 	return err
 }
 
-// installSamples puts the sample scripts where they are not yet.
+// installSamples writes the sample scripts that do not exist yet.
 func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 	for _, s := range examples.Samples() {
 		path := triggers.Dir + "/" + s.Name + ".go"
 		if _, err := n.files.Resolve(ctx, path, true); err == nil {
-			continue // somebody may have changed it
+			continue // the user may have edited it
 		}
 		if err := n.files.WriteFile(ctx, owner, path, s.Source, 0o644); err != nil {
 			return err

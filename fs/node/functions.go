@@ -18,7 +18,7 @@ type pool interface {
 	Close() error
 }
 
-// openFunctions prepares what runs functions, and follows the lead with it.
+// openFunctions starts the worker pool, the function service and the publisher of scripts.
 func (n *Node) openFunctions(ctx context.Context) error {
 	logs := filepath.Join(n.cfg.Data, "logs")
 	if err := os.MkdirAll(logs, 0o700); err != nil {
@@ -31,7 +31,7 @@ func (n *Node) openFunctions(ctx context.Context) error {
 	n.group.OnClose(func(context.Context) error { return n.output.Close() })
 	n.pool = worker.NewPool(worker.Options{MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy})
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
-	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() }) // what it says or why not is asked for when the node is ready
+	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() }) // probe the sandbox early; Status reports the result
 
 	if err := n.openFunctionService(); err != nil {
 		return err

@@ -8,23 +8,23 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// reportEvery is how often a node and the metadata tell each other how things are.
-const reportEvery = time.Second
+// heartbeatInterval is how often a node sends a heartbeat to the leader.
+const heartbeatInterval = time.Second
 
-// openStripes makes the way to all disks there are, and tells the others of those here.
+// openStripes creates the stripe reader and writer, and starts the heartbeats.
 func (n *Node) openStripes(ctx context.Context) error {
 	n.stripes = client.NewStripes(n.session, n.servers, uint64(n.clock()))
 	n.stripes.LimitBuffers(int64(n.cfg.Buffers))
-	if err := n.report(ctx); err != nil {
+	if err := n.heartbeat(ctx); err != nil {
 		return err
 	}
 	n.group.Go(func(background context.Context) {
-		t := time.NewTicker(reportEvery)
+		t := time.NewTicker(heartbeatInterval)
 		defer t.Stop()
 		for {
 			select {
 			case <-t.C:
-				err := n.report(background)
+				err := n.heartbeat(background)
 				if n.router.Others() && fs.KindOf(err) == fs.KindPermission {
 					n.fence.Trip(n.fence.ConfirmRemoval(background))
 					return
@@ -40,8 +40,9 @@ func (n *Node) openStripes(ctx context.Context) error {
 	return nil
 }
 
-// report tells the metadata how the disks feel and learns the cluster as it is.
-func (n *Node) report(ctx context.Context) error {
+// heartbeat reports the status of the disks to the leader, and distributes the cluster map that it
+// returns.
+func (n *Node) heartbeat(ctx context.Context) error {
 	disks := n.servers.Status(ctx)
 	m, err := n.session.ReportStatus(ctx, disks)
 	if err != nil {
@@ -66,8 +67,8 @@ func (n *Node) report(ctx context.Context) error {
 	n.repair.Observe(st.Degraded)
 	shared := n.router.Others() || severalMounts(st.Sessions, n.mountName())
 	if was := n.shared.Swap(shared); shared && !was {
-		if m := n.view.mount.Load(); m != nil {
-			m.Changed(fs.Change{}) // what its kernel believes for long, it shall ask again from now on
+		if m := n.frontend.mount.Load(); m != nil {
+			m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL
 		}
 	}
 	return client.KeepSession(ctx, n.session)

@@ -15,8 +15,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// join makes a new node one of the file system that the node at --join is of, and also one whose metadata was given up there. One that has joined only
-// learns another address of it.
+// join admits this node to the cluster at --join, if it is new or its metadata was superseded. A
+// node that is already a member only records the new address.
 func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 	old, lost := meta.Exists(datadir.MetaDir(n.cfg.Data)), guard.CheckMetadata()
 	if (old || n.layout.Joined()) && !errors.Is(lost, ErrRemoved) {
@@ -36,7 +36,7 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 		return lost
 	}
 	if lost == nil && old && !n.layout.Joined() && n.layout.System != "" && trust.SystemAt(ctx, n.cfg.Join) == n.layout.System {
-		return nil // it began the file system, and looks for the others, see findMoved
+		return nil // the first node is looking for its moved peers; see peers.Tracker.FindMoved
 	}
 	if lost == nil && old && !n.layout.Joined() {
 		return fmt.Errorf("%s has a file system of its own, so this node cannot join another: give an empty --data", n.cfg.Data)
@@ -61,7 +61,7 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 	return n.layout.Save(n.dir)
 }
 
-// checkDisksOf refuses disks that are not of the file system that this node is about to join, before its token is used.
+// checkDisksOf rejects disks of another file system before the token is spent.
 func (n *Node) checkDisksOf(system fs.SystemID) error {
 	for i := range n.slots {
 		if s := &n.slots[i]; system != "" && s.ID.System != "" && !s.Wipe {

@@ -24,7 +24,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 		}
 		d, err := disk.OpenReal(n.slots[i].Path)
 		if err != nil {
-			continue // it has gone since; openDisks tells
+			continue // it has disappeared; openDisks reports that
 		}
 		n.group.OnClose(func(context.Context) error { return d.Close() })
 		copies = append(copies, d)
@@ -79,7 +79,7 @@ func (n *Node) openRouter(ctx context.Context) error {
 	if err := n.trust.Use(ctx, n.session); err != nil || n.listener == nil {
 		return err
 	}
-	if err := n.fence.CheckClone(ctx); err != nil { // the list of nodes is up to date only now
+	if err := n.fence.CheckClone(ctx); err != nil { // the membership list is current only now
 		return err
 	}
 	err = n.trust.Enroll(ctx, peers.HostName(), n.peers.Addr(), n.meta.Name())
@@ -90,7 +90,8 @@ func (n *Node) openRouter(ctx context.Context) error {
 	return err
 }
 
-// identify compares the file system's ID in the metadata, which has it first, with the data directory's.
+// identify checks that the data directory belongs to the file system in the metadata, and records
+// the ID if it has none yet.
 func (n *Node) identify(system fs.SystemID) error {
 	if n.layout.System != "" && n.layout.System != system {
 		return fmt.Errorf("%s is of file system %s, but the metadata in it is of %s: put back the metadata that was there, or bring it back from the disks with `wakefs restore`",

@@ -12,19 +12,21 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// leavesWithin is how long a mount that is at this node's mount point may take to go, as one that was just told to end.
-const leavesWithin = time.Second
+// unmountGrace is how long the start waits for an existing mount, which may be unmounting, to go
+// away.
+const unmountGrace = time.Second
 
-// vacant tells at the beginning what would keep the node from mounting at the end of its start, when it has made a file system or waited for others.
-func (n *Node) vacant(ctx context.Context) error {
+// checkMountPoint fails early if the mount would fail. The mount is the last step, after the node
+// has created a file system or waited for a quorum.
+func (n *Node) checkMountPoint(ctx context.Context) error {
 	dir := n.cfg.Mount
 	if dir == "" {
 		return nil
 	}
-	for end := time.Now().Add(leavesWithin); ; {
+	for end := time.Now().Add(unmountGrace); ; {
 		at, err := mount.At(dir)
 		if err != nil || at != "" && isDead(at, time.Until(end)) {
-			return nil // which is taken away before this one mounts
+			return nil // a dead mount is removed before mounting
 		}
 		if at == "" {
 			break
@@ -36,11 +38,12 @@ func (n *Node) vacant(ctx context.Context) error {
 			return err
 		}
 	}
-	o := mount.Options{Dir: dir, Hides: n.cfg.MountHides, Log: slog.New(slog.DiscardHandler)} // what is hidden the log is told when it is
+	o := mount.Options{Dir: dir, Hides: n.cfg.MountHides, Log: slog.New(slog.DiscardHandler)} // hidden files are logged when mounting
 	return o.Check()
 }
 
-// isDead tells whether the process that served a mount has ended. One whose nodes are away answers nobody.
+// isDead reports whether the process that served a mount has exited. A live mount without a quorum
+// blocks instead, hence the timeout.
 func isDead(at string, wait time.Duration) bool {
 	answer := make(chan error, 1)
 	go func() {

@@ -89,8 +89,8 @@ type Node struct {
 	copier   *backup.Copier
 
 	// The files.
-	view
-	viewing *lifecycle.Group // the mount's session, which Close ends first
+	frontend
+	mountGroup *lifecycle.Group // the mount's session, which Close ends first
 
 	// The functions.
 	pool      pool
@@ -136,7 +136,7 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 	n := newNode(cfg, now, log)
 	for _, step := range []func(context.Context) error{
 		n.openData,
-		n.vacant,
+		n.checkMountPoint,
 		n.openMetrics,
 		n.openIdentity,
 		n.openMeta,
@@ -165,5 +165,5 @@ func (n *Node) Status(ctx context.Context) (admin.Status, error) { return n.api.
 // MetricsAddr returns the address that serves /metrics, or "" if there is none.
 func (n *Node) MetricsAddr() string { return n.metricsAddr }
 
-// user is who the node runs as.
+// user returns the credentials of the process.
 func (n *Node) user() fs.Cred { return fs.Cred{UID: uint32(os.Getuid()), GID: uint32(os.Getgid())} }

@@ -13,12 +13,12 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// newServer answers whoever asks.
+// newServer creates the wire server and registers all services.
 func (n *Node) newServer() *wire.Server {
 	n.wire = wire.NewServer(wire.ServerOptions{Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey()})
 	n.wire.ServeMeta(n.meta)
 	n.wire.ServeRaft(n.raft)
-	n.wire.ServeShards(n.servers) // also the others', for who reaches this node alone
+	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
 	n.api.Register(n.wire, n.health, n.meta.Position)
 	return n.wire
 }

@@ -9,27 +9,27 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// How long a node that stops waits for the others, which may be stopping too.
+// How long a stopping node waits for its peers, which may be stopping too.
 const (
-	storeWait = 15 * time.Second // to store what it has buffered
-	viewWait  = 5 * time.Second  // to close the session of its mount, while any of them is reachable
+	flushWait        = 15 * time.Second // to flush its buffers
+	sessionCloseWait = 5 * time.Second  // to close the mount's session, while any peer is reachable
 )
 
-// Close stops everything: first whoever brings work, then what runs in the background, then
-// what they stand on, last opened first. It returns all errors.
+// Close stops the node: first the sources of work, then the background goroutines, then the parts
+// they use, in reverse order of opening. It returns all errors.
 func (n *Node) Close(ctx context.Context) error {
 	n.health.MarkStopping()
-	storing := ctx
+	flushCtx := ctx
 	if n.router != nil && n.router.Others() {
 		var cancel context.CancelFunc
-		storing, cancel = context.WithTimeout(ctx, storeWait)
+		flushCtx, cancel = context.WithTimeout(ctx, flushWait)
 		defer cancel()
 	}
-	err := n.view.close(storing)
-	if err != nil && storing.Err() != nil && ctx.Err() == nil {
+	err := n.frontend.close(flushCtx)
+	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("the other nodes are away, so what was written last and never synced is lost: %w", err)
 	}
-	err = errors.Join(err, n.endView(ctx))
+	err = errors.Join(err, n.closeMountSession(ctx))
 	if n.meta != nil {
 		n.meta.HandOver()
 	}
@@ -46,15 +46,16 @@ func (n *Node) Close(ctx context.Context) error {
 	return errors.Join(err, n.group.Close(ctx))
 }
 
-// endView closes the session of the mount, for whose locks and leases other mounts wait. It does so
-// while this node still leads or votes: the next leader may be slow to serve, or have no quorum.
-func (n *Node) endView(ctx context.Context) error {
-	if n.viewing == nil {
+// closeMountSession closes the mount's session, whose locks and leases block other mounts. It runs
+// while this node still leads or votes, because the next leader may be slow to serve or have no
+// quorum.
+func (n *Node) closeMountSession(ctx context.Context) error {
+	if n.mountGroup == nil {
 		return nil
 	}
 	if n.router.Others() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, viewWait)
+		ctx, cancel = context.WithTimeout(ctx, sessionCloseWait)
 		defer cancel()
 		go func() {
 			for fs.Sleep(ctx, 250*time.Millisecond) == nil && (n.meta.Leads() || n.reachesAnother(ctx)) {
@@ -62,7 +63,7 @@ func (n *Node) endView(ctx context.Context) error {
 			cancel()
 		}()
 	}
-	return n.viewing.Close(ctx)
+	return n.mountGroup.Close(ctx)
 }
 
 // reachesAnother reports whether another node accepts a connection.

@@ -31,46 +31,47 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// company is a whole cluster in this process: its nodes are made of the parts that Open makes them of, with a network and disks in memory.
-type company struct {
-	t      testing.TB
-	log    *slog.Logger
-	net    *wire.Memory
-	tune   func(*meta.Options)
-	handle func(*wake.Context, wake.Event) error // what any function does
-	nodes  []*resident
-	ending sync.WaitGroup // of nodes that were killed
+// simCluster is a cluster in this process. Its nodes consist of the same parts as Open's, on an
+// in-memory network and disks.
+type simCluster struct {
+	t       testing.TB
+	log     *slog.Logger
+	net     *wire.Memory
+	tune    func(*meta.Options)
+	handle  func(*wake.Context, wake.Event) error // the body of every function
+	nodes   []*machine
+	cleanup sync.WaitGroup // cleanup of killed nodes
 }
 
-// resident is a node of a company. Only the test's goroutine changes it.
-type resident struct {
-	c          *company
+// machine is the persistent state of one node. Only the test's goroutine changes it.
+type machine struct {
+	c          *simCluster
 	id, addr   string
-	data, disk *disk.Mem    // the second has the shards
-	skew       atomic.Int64 // ns that its clock is ahead
-	life       atomic.Pointer[life]
+	data, disk *disk.Mem    // disk holds the shards
+	skew       atomic.Int64 // clock offset, ns
+	process    atomic.Pointer[process]
 }
 
-// life is a node's process from its start to its end.
-type life struct {
+// process is one run of a node, from start to stop.
+type process struct {
 	*Node
 	addr string
-	ctx  context.Context // ends with it
+	ctx  context.Context // canceled when it stops
 	end  context.CancelFunc
-	dead atomic.Bool // for all others; what it still does counts for nothing
+	dead atomic.Bool // killed: whatever it still does has no effect
 
 	data, disk *disk.Faulty
 	served     sync.WaitGroup
 	handle     func(*wake.Context, wake.Event) error
 }
 
-func newCompany(t testing.TB, nodes int) *company {
-	c := &company{t: t, net: wire.NewMemory(), log: slog.New(slog.DiscardHandler)}
+func newSimCluster(t testing.TB, nodes int) *simCluster {
+	c := &simCluster{t: t, net: wire.NewMemory(), log: slog.New(slog.DiscardHandler)}
 	if os.Getenv("WAKEFS_LOG") != "" {
 		c.log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("test", t.Name())
 	}
 	for i := range nodes {
-		x := &resident{c: c, id: fmt.Sprintf("%08d", i+1), addr: fmt.Sprintf("10.0.0.%d:7400", i+1), data: disk.NewMem(), disk: disk.NewMem()}
+		x := &machine{c: c, id: fmt.Sprintf("%08d", i+1), addr: fmt.Sprintf("10.0.0.%d:7400", i+1), data: disk.NewMem(), disk: disk.NewMem()}
 		x.data.SetCapacity(1 << 30)
 		x.disk.SetCapacity(1 << 30)
 		c.nodes = append(c.nodes, x)
@@ -78,13 +79,13 @@ func newCompany(t testing.TB, nodes int) *company {
 	return c
 }
 
-// found starts the first node, and then the others, who join it.
-func (c *company) found(ctx context.Context) error {
+// bootstrap starts the first node and joins the others to it.
+func (c *simCluster) bootstrap(ctx context.Context) error {
 	first := c.nodes[0]
 	if err := first.start(ctx); err != nil {
 		return err
 	}
-	n := first.life.Load()
+	n := first.process.Load()
 	for _, x := range c.nodes[1:] {
 		if err := x.admit(ctx, n.trust); err != nil {
 			return err
@@ -101,8 +102,8 @@ func (c *company) found(ctx context.Context) error {
 	return err
 }
 
-// admit lets the node in, as `wakefs up --join` does it.
-func (x *resident) admit(ctx context.Context, by *trust.Authority) error {
+// admit admits the node as `wakefs up --join` does.
+func (x *machine) admit(ctx context.Context, by *trust.Authority) error {
 	token, m, err := by.Token(ctx, fs.NodeMember, time.Hour)
 	if err != nil {
 		return err
@@ -119,21 +120,21 @@ func (x *resident) admit(ctx context.Context, by *trust.Authority) error {
 	return errors.Join(x.data.MkdirAll("node"), disk.WriteFile(disk.Sub(x.data, "node"), "trust.json", a.Authority), x.data.SyncDir("."))
 }
 
-// close ends all nodes, as a signal does that is followed by another.
-func (c *company) close() {
+// close stops all nodes without waiting, as a second signal does.
+func (c *simCluster) close() {
 	for _, x := range c.nodes {
-		if l := x.life.Swap(nil); l != nil {
+		if l := x.process.Swap(nil); l != nil {
 			l.dead.Store(true)
-			c.ending.Go(func() { x.bury(l) })
+			c.cleanup.Go(func() { x.release(l) })
 		}
 	}
-	c.ending.Wait()
+	c.cleanup.Wait()
 }
 
-func (x *resident) clock() int64 { return time.Now().UnixNano() + x.skew.Load() }
+func (x *machine) clock() int64 { return time.Now().UnixNano() + x.skew.Load() }
 
-// dialer connects a life with the others for as long as it lasts.
-func (l *life) dialer(x *resident) wire.Dialer {
+// dialer returns a dialer that fails once the process is dead.
+func (l *process) dialer(x *machine) wire.Dialer {
 	dial := x.c.net.DialFrom(x.addr)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -141,16 +142,16 @@ func (l *life) dialer(x *resident) wire.Dialer {
 		defer context.AfterFunc(l.ctx, cancel)()
 		nc, err := dial(ctx, addr)
 		if err == nil && l.dead.Load() {
-			_ = nc.Close() // nothing was said
+			_ = nc.Close() // nothing was sent
 			err = net.ErrClosed
 		}
 		return nc, err
 	}
 }
 
-// start starts the node with what is on its disks.
-func (x *resident) start(ctx context.Context) (err error) {
-	l := &life{data: disk.NewFaulty(x.data), disk: disk.NewFaulty(x.disk), handle: x.c.handle}
+// start starts the node from the state of its disks.
+func (x *machine) start(ctx context.Context) (err error) {
+	l := &process{data: disk.NewFaulty(x.data), disk: disk.NewFaulty(x.disk), handle: x.c.handle}
 	n := newNode(Config{Data: "/" + x.id, Workers: 4, Buffers: 64 << 20, Listen: x.addr}, x.clock, x.c.log.With("on", x.addr))
 	n.layout = datadir.Layout{Version: datadir.Version, Node: x.id, Listen: x.addr}
 	l.ctx, l.end, l.addr = n.group.Context(), n.group.Cancel, x.addr
@@ -158,7 +159,7 @@ func (x *resident) start(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
 			l.dead.Store(true)
-			x.bury(l)
+			x.release(l)
 		}
 	}()
 	for _, dir := range []string{"node", "meta"} {
@@ -198,12 +199,12 @@ func (x *resident) start(ctx context.Context) (err error) {
 		}
 	}
 	n.markStarted()
-	x.life.Store(l)
+	x.process.Store(l)
 	return nil
 }
 
-// openDisk opens the chunk server. One that fails is opened again.
-func (l *life) openDisk(ctx context.Context) error {
+// openDisk opens the chunk server, and reopens it after a failure.
+func (l *process) openDisk(ctx context.Context) error {
 	cache := pebble.NewCache(1 << 20)
 	l.group.OnClose(func(context.Context) error { cache.Unref(); return nil })
 	open := func() (chunks.Opened, error) {
@@ -227,7 +228,7 @@ func (l *life) openDisk(ctx context.Context) error {
 	return nil
 }
 
-func (l *life) openFunctions(context.Context) (err error) {
+func (l *process) openFunctions(context.Context) (err error) {
 	if l.output, err = triggers.OpenLog(""); err != nil {
 		return err
 	}
@@ -239,22 +240,22 @@ func (l *life) openFunctions(context.Context) (err error) {
 	return nil
 }
 
-// kill ends the node as a loss of power does: what was not synced is lost, but for what rng lets survive.
-func (x *resident) kill(rng *rand.Rand) {
-	l := x.life.Swap(nil)
+// kill simulates a power loss. rng decides which unsynced writes survive.
+func (x *machine) kill(rng *rand.Rand) {
+	l := x.process.Swap(nil)
 	l.dead.Store(true)
 	l.end()
 	_ = l.listener.Close()
 	for _, o := range x.c.nodes {
 		x.c.net.CutAll(x.addr, o.addr)
 	}
-	x.data = x.data.Crashed(rng) // first: it may know of shards that came just now, not the other way round
+	x.data = x.data.Crashed(rng) // first, so the metadata never refers to shards written after the crash
 	x.disk = x.disk.Crashed(rng)
-	x.c.ending.Go(func() { x.bury(l) })
+	x.c.cleanup.Go(func() { x.release(l) })
 }
 
-// bury gives back what a node has that nobody hears any more.
-func (x *resident) bury(l *life) {
+// release frees the resources of a dead process.
+func (x *machine) release(l *process) {
 	l.data.Heal()
 	l.disk.Heal()
 	now, cancel := context.WithCancel(context.Background())
@@ -266,7 +267,7 @@ func (x *resident) bury(l *life) {
 	}
 }
 
-// inProcess is a pool that runs compiled functions here, whatever the script says.
+// inProcess is a pool that calls handle directly, whatever the script contains.
 type inProcess struct {
 	handle func(*wake.Context, wake.Event) error
 }

@@ -56,33 +56,34 @@ func runSchedules(t *testing.T, count uint64) {
 	}
 }
 
-// schedule is one cluster with all that happens to it.
+// schedule is one cluster with its workload and faults.
 type schedule struct {
-	*company
+	*simCluster
 	t     *testing.T
-	rng   *rand.Rand // of the test's goroutine
+	rng   *rand.Rand // owned by the test's goroutine
 	begun time.Time
 	users sync.WaitGroup
 
 	mu      sync.Mutex
-	story   []string // what was done, for a failure
-	files   []string // of /in, that were acknowledged
+	trace   []string // printed on failure
+	files   []string // acknowledged files in /in
 	lines   map[string]bool
-	names   map[string]content // of /own: what each is, as far as that is known
+	names   map[string]content // possible contents of the files in /own
 	history []porcupine.Operation
 }
 
-// content is what a name has after an operation whose outcome may be unknown: one of these; empty is no file.
+// content is the possible contents of a file after an operation with an unknown outcome. The empty
+// string means no file.
 type content []string
 
 const (
-	registers = 3 // and one more, which is the mode of a file
-	logs      = 2
-	harmFor   = 3 * time.Second
+	registers   = 3 // plus one that is a file's mode
+	logs        = 2
+	faultPeriod = 3 * time.Second
 )
 
-// scaled stretches a duration under the race detector, where nodes need several times the
-// processor. Timeouts, faults and the users' pauses stretch alike, so their ratios stay the same.
+// scaled stretches a duration under the race detector, where nodes need several times the CPU.
+// Timeouts, faults and the users' pauses stretch alike, so their ratios stay the same.
 func scaled(d time.Duration) time.Duration {
 	if testkit.Race {
 		return 4 * d
@@ -93,7 +94,7 @@ func scaled(d time.Duration) time.Duration {
 func newSchedule(t *testing.T, seed uint64) *schedule {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := &schedule{t: t, rng: rng, begun: time.Now(), lines: make(map[string]bool), names: make(map[string]content)}
-	s.company = newCompany(t, 3+rng.IntN(3))
+	s.simCluster = newSimCluster(t, 3+rng.IntN(3))
 	pick := func(of ...time.Duration) time.Duration { return scaled(of[rng.IntN(len(of))]) }
 	o := meta.Options{
 		Election: pick(250, 500) * time.Millisecond, Stable: scaled(100 * time.Millisecond), Away: pick(1, 60) * time.Second,
@@ -105,7 +106,7 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 		to.SnapshotBytes, to.RetainBytes, to.Retention = o.SnapshotBytes, o.RetainBytes, o.Retention
 	}
 	s.handle = func(c *wake.Context, e wake.Event) error {
-		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond) // some go to other nodes
+		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond) // slow enough that some calls go to other nodes
 		w, err := c.Append("/seen/" + path.Base(e.Path))
 		if err == nil {
 			_, err = io.WriteString(w, "once\n")
@@ -115,15 +116,15 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 		}
 		return err
 	}
-	s.say("%d nodes, election %v, away %v, sessions %v, disks %v, replaced after %v, a snapshot every %d bytes", len(s.nodes), o.Election, o.Away, o.SessionTTL, o.ServerTTL, o.ServerAway, o.SnapshotBytes)
+	s.logf("%d nodes, election %v, away %v, sessions %v, disks %v, replaced after %v, a snapshot every %d bytes", len(s.nodes), o.Election, o.Away, o.SessionTTL, o.ServerTTL, o.ServerAway, o.SnapshotBytes)
 	return s
 }
 
-// say notes what is done.
-func (s *schedule) say(format string, args ...any) {
+// logf adds a line to the trace.
+func (s *schedule) logf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.story = append(s.story, fmt.Sprintf("%7.3f "+format, append([]any{time.Since(s.begun).Seconds()}, args...)...))
+	s.trace = append(s.trace, fmt.Sprintf("%7.3f "+format, append([]any{time.Since(s.begun).Seconds()}, args...)...))
 }
 
 const counter = `package main
@@ -138,21 +139,21 @@ func Handle(c *wake.Context, e wake.Event) error { return nil }
 
 func (s *schedule) run() {
 	t := s.t
-	defer func() { // no Cleanup: the test would keep that, and with it the cluster, until all schedules are done
+	defer func() { // not Cleanup, which would retain the cluster until all schedules finish
 		if t.Failed() {
-			t.Log(strings.Join(s.story, "\n"))
+			t.Log(strings.Join(s.trace, "\n"))
 		}
 	}()
 	defer s.close()
-	defer s.sayRaftState()
+	defer s.logRaftState()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	if err := s.found(ctx); err != nil {
+	if err := s.bootstrap(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.until("all take part in the metadata", func() error {
 		for _, x := range s.nodes {
-			if n := x.life.Load(); n.meta.Leads() {
+			if n := x.process.Load(); n.meta.Leads() {
 				voters := 0
 				for _, m := range n.meta.Members() {
 					if m.Voter {
@@ -166,7 +167,7 @@ func (s *schedule) run() {
 		}
 		return errors.New("not yet")
 	})
-	files := s.nodes[0].life.Load().files
+	files := s.nodes[0].process.Load().files
 	for _, dir := range []string{"/in", "/seen", "/logs", "/own", "/tmp", "/triggers"} {
 		if _, err := files.MkdirAll(ctx, &fs.Cred{}, dir, 0o777); err != nil {
 			t.Fatal(err)
@@ -186,13 +187,13 @@ func (s *schedule) run() {
 		t.Fatal(err)
 	}
 	s.until("the function is live", func() error {
-		list, err := s.nodes[0].life.Load().session.Triggers(ctx)
+		list, err := s.nodes[0].process.Load().session.Triggers(ctx)
 		if err == nil && (len(list) == 0 || list[0].Version == "") {
 			err = errors.New("it is not")
 		}
 		return err
 	})
-	s.say("it is set up")
+	s.logf("it is set up")
 
 	ended := make(chan struct{})
 	for i := range len(s.nodes) + 1 {
@@ -202,32 +203,33 @@ func (s *schedule) run() {
 	endUsers := sync.OnceFunc(func() { close(ended) })
 	defer endUsers()
 	s.awaitWork()
-	s.harmAll()
+	s.injectFaults()
 	if t.Failed() {
 		return
 	}
-	s.say("all is well")
+	s.logf("all is well")
 	s.awaitWork()
 	endUsers()
-	rested := make(chan struct{})
-	go func() { s.users.Wait(); close(rested) }()
+	finished := make(chan struct{})
+	go func() { s.users.Wait(); close(finished) }()
 	select {
-	case <-rested:
+	case <-finished:
 	case <-time.After(2 * time.Minute):
 		t.Fatal("what was asked of the cluster has no answer two minutes after all is well")
 	}
-	s.say("nobody asks any more")
+	s.logf("nobody asks any more")
 	s.check(ctx)
-	s.say("%d files, %d lines, %d operations of registers", len(s.files), len(s.lines), len(s.history))
-	t.Log(s.story[len(s.story)-1])
+	s.logf("%d files, %d lines, %d operations of registers", len(s.files), len(s.lines), len(s.history))
+	t.Log(s.trace[len(s.trace)-1])
 }
 
-// sayRaftState notes each node's view after a failure. A high term means that no leader lasted.
-func (s *schedule) sayRaftState() {
+// logRaftState logs each node's raft state after a failure. A high term means that no leader
+// lasted.
+func (s *schedule) logRaftState() {
 	for _, x := range s.nodes {
-		if l := x.life.Load(); l != nil && s.t.Failed() {
+		if l := x.process.Load(); l != nil && s.t.Failed() {
 			st, err := l.meta.Status()
-			s.say("%s ends in term %d, led by %q, has applied %d of %d; %v",
+			s.logf("%s ends in term %d, led by %q, has applied %d of %d; %v",
 				x.addr, st.Term, st.Leader, st.Applied, st.Commit, err)
 		}
 	}
@@ -267,20 +269,20 @@ func (s *schedule) upTo(most time.Duration) time.Duration {
 	return time.Duration(s.rng.Int64N(int64(most)))
 }
 
-// harmAll injects the faults of the schedule and returns when all are undone. Several nodes may
-// have one at a time. Decisions go by the planned time, never by the clock.
-func (s *schedule) harmAll() {
+// injectFaults injects the faults of the schedule and returns when all are undone. Several nodes
+// may have one at a time. Decisions use the planned time, never the clock.
+func (s *schedule) injectFaults() {
 	type fault struct {
 		until  time.Duration // as planned
 		undone chan struct{}
 	}
-	last := make(map[*resident]fault)
+	last := make(map[*machine]fault)
 	defer func() {
 		for _, f := range last {
 			<-f.undone
 		}
 	}()
-	for at := time.Duration(0); at < harmFor; {
+	for at := time.Duration(0); at < faultPeriod; {
 		x := s.nodes[s.rng.IntN(len(s.nodes))]
 		if before, ok := last[x]; at >= before.until {
 			if ok {
@@ -289,13 +291,13 @@ func (s *schedule) harmAll() {
 			if s.t.Failed() {
 				return
 			}
-			length, undo := s.upTo(2*time.Second), s.harm(x)
+			length, undo := s.upTo(2*time.Second), s.inject(x)
 			f := fault{at + length, make(chan struct{})}
 			last[x] = f
 			time.AfterFunc(scaled(length), func() {
 				defer close(f.undone)
 				undo()
-				s.say("%s is well again", x.addr)
+				s.logf("%s is well again", x.addr)
 			})
 		}
 		pause := s.upTo(600 * time.Millisecond)
@@ -304,26 +306,26 @@ func (s *schedule) harmAll() {
 	}
 }
 
-// harm injects a fault into a healthy node.
-func (s *schedule) harm(x *resident) (undo func()) {
-	l := x.life.Load()
+// inject injects a fault into a healthy node.
+func (s *schedule) inject(x *machine) (undo func()) {
+	l := x.process.Load()
 	name := x.addr
 	switch s.rng.IntN(8) {
 	case 0, 1:
-		s.say("%s loses its power", name)
-		x.kill(rand.New(rand.NewPCG(s.rng.Uint64(), 0))) // what it draws depends on what was unsynced
+		s.logf("%s loses its power", name)
+		x.kill(rand.New(rand.NewPCG(s.rng.Uint64(), 0))) // its own stream: how much it draws depends on timing
 		undo = func() { s.restart(x) }
 	case 2:
 		o := s.nodes[s.rng.IntN(len(s.nodes))]
-		s.say("%s and %s are parted", name, o.addr)
+		s.logf("%s and %s are parted", name, o.addr)
 		s.net.Partition(x.addr, o.addr, true)
 		undo = func() { s.net.Partition(x.addr, o.addr, false) }
 	case 3:
-		s.say("%s is cut off", name)
+		s.logf("%s is cut off", name)
 		s.cutOff(x, true)
 		undo = func() { s.cutOff(x, false) }
 	case 4:
-		s.say("%s freezes", name)
+		s.logf("%s freezes", name)
 		thaw := make(chan struct{})
 		for _, d := range []*disk.Faulty{l.data, l.disk} {
 			d.Add(disk.Fault{Hook: func() { <-thaw }})
@@ -338,12 +340,12 @@ func (s *schedule) harm(x *resident) (undo func()) {
 	case 5:
 		d := []*disk.Faulty{l.data, l.disk}[s.rng.IntN(2)]
 		each := scaled(time.Duration(1+s.rng.IntN(200)) * time.Millisecond)
-		s.say("a disk of %s takes %v for each sync (its own data: %v)", name, each, d == l.data)
+		s.logf("a disk of %s takes %v for each sync (its own data: %v)", name, each, d == l.data)
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		undo = d.Heal
 	case 6:
 		op := []disk.Op{disk.OpSync, disk.OpWrite, disk.OpRead}[s.rng.IntN(3)]
-		s.say("the disk of %s with shards fails at each %s", name, op)
+		s.logf("the disk of %s with shards fails at each %s", name, op)
 		l.disk.Add(disk.Fault{Op: op, Err: syscall.EIO})
 		undo = l.disk.Heal
 	case 7:
@@ -351,14 +353,14 @@ func (s *schedule) harm(x *resident) (undo func()) {
 		if s.rng.IntN(2) == 0 {
 			step /= 1000
 		}
-		s.say("the clock of %s jumps by %v", name, step)
+		s.logf("the clock of %s jumps by %v", name, step)
 		x.skew.Add(int64(step))
-		undo = func() {} // it stays so
+		undo = func() {} // the skew stays
 	}
 	return undo
 }
 
-func (s *schedule) cutOff(x *resident, on bool) {
+func (s *schedule) cutOff(x *machine, on bool) {
 	for _, o := range s.nodes {
 		if o != x {
 			s.net.Partition(x.addr, o.addr, on)
@@ -366,8 +368,8 @@ func (s *schedule) cutOff(x *resident, on bool) {
 	}
 }
 
-func (s *schedule) restart(x *resident) {
-	s.say("%s is started", x.addr)
+func (s *schedule) restart(x *machine) {
+	s.logf("%s is started", x.addr)
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
 	if err := x.start(ctx); err != nil {
@@ -395,14 +397,14 @@ func (u *user) run(ended <-chan struct{}) {
 		if u.rng.IntN(8) == 0 {
 			at = u.rng.IntN(len(u.s.nodes))
 		}
-		l := u.s.nodes[at].life.Load()
+		l := u.s.nodes[at].process.Load()
 		if l == nil {
 			continue
 		}
 		u.n++
 		switch u.rng.IntN(12) {
 		case 0, 1, 2:
-			u.drop(l)
+			u.deliver(l)
 		case 3, 4:
 			u.append(l)
 		case 5, 6:
@@ -410,26 +412,27 @@ func (u *user) run(ended <-chan struct{}) {
 		case 7, 8:
 			u.read(l)
 		case 9, 10:
-			u.own(l)
+			u.changeOwn(l)
 		case 11:
-			u.look(l)
+			u.readBack(l)
 		}
 	}
 }
 
-// did tells whether an operation was acknowledged. If not its outcome is not known, which only a node that was lost may bring about.
-func (u *user) did(l *life, what string, err error) bool {
+// acked reports whether an operation was acknowledged. If not, its outcome is unknown, which is an
+// error unless the node was killed.
+func (u *user) acked(l *process, what string, err error) bool {
 	if l.dead.Load() {
 		return false
 	}
 	if err != nil {
-		u.s.say("%s: %s by user %d: %v", l.addr, what, u.id, err)
+		u.s.logf("%s: %s by user %d: %v", l.addr, what, u.id, err)
 		u.s.t.Errorf("%s: %s: %v", l.addr, what, err)
 	}
 	return err == nil
 }
 
-// contentOf is what a file of that name has: up to 100 KB that depend on the name alone, and now and then some stripes.
+// contentOf returns the content for a name: up to 100 KB, and occasionally several stripes.
 func contentOf(name string) []byte {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, name) // never fails
@@ -445,18 +448,18 @@ func contentOf(name string) []byte {
 	return b
 }
 
-// drop puts a file where a function handles it.
-func (u *user) drop(l *life) {
+// deliver writes a file that wakes the function.
+func (u *user) deliver(l *process) {
 	name := fmt.Sprintf("%d.%d", u.id, u.n)
-	if u.did(l, "writing "+name, l.files.WriteFile(l.ctx, &fs.Cred{}, "/in/"+name, contentOf(name), 0o666)) {
+	if u.acked(l, "writing "+name, l.files.WriteFile(l.ctx, &fs.Cred{}, "/in/"+name, contentOf(name), 0o666)) {
 		u.s.mu.Lock()
 		u.s.files = append(u.s.files, name)
 		u.s.mu.Unlock()
 	}
 }
 
-// look reads a file that was acknowledged, whole and on any node.
-func (u *user) look(l *life) {
+// readBack reads a recently acknowledged file on any node.
+func (u *user) readBack(l *process) {
 	u.s.mu.Lock()
 	name := ""
 	if n := len(u.s.files); n > 0 {
@@ -467,7 +470,7 @@ func (u *user) look(l *life) {
 		return
 	}
 	b, err := readFile(l.ctx, l.files, "/in/"+name)
-	if u.did(l, "reading "+name, err) && !bytes.Equal(b, contentOf(name)) {
+	if u.acked(l, "reading "+name, err) && !bytes.Equal(b, contentOf(name)) {
 		u.s.t.Errorf("%s on %s has %d other bytes than the %d that were written", name, l.addr, len(b), len(contentOf(name)))
 	}
 }
@@ -480,13 +483,13 @@ func readFile(ctx context.Context, c *client.Client, name string) ([]byte, error
 	return c.ReadFile(ctx, a.Ino, 1<<30)
 }
 
-// append adds a line to a file to which others do too.
-func (u *user) append(l *life) {
+// append appends a line to a file that all users append to.
+func (u *user) append(l *process) {
 	line := fmt.Sprintf("%d %d.%d\n", u.rng.IntN(logs), u.id, u.n)
 	u.s.mu.Lock()
 	u.s.lines[line] = false
 	u.s.mu.Unlock()
-	if u.did(l, "appending "+line, appendLine(l.ctx, l.files, "/logs/"+line[:1], line)) {
+	if u.acked(l, "appending "+line, appendLine(l.ctx, l.files, "/logs/"+line[:1], line)) {
 		u.s.mu.Lock()
 		u.s.lines[line] = true
 		u.s.mu.Unlock()
@@ -509,7 +512,7 @@ func appendLine(ctx context.Context, c *client.Client, name, line string) error 
 	return errors.Join(err, h.Release(ctx))
 }
 
-// register is an operation on a file that is always replaced whole.
+// register is a read or an atomic replacement of a file.
 type register struct {
 	name  string
 	write bool
@@ -549,8 +552,8 @@ func (u *user) note(op porcupine.Operation) {
 	u.s.history = append(u.s.history, op)
 }
 
-// write replaces a register: a new file takes its name.
-func (u *user) write(l *life) {
+// write replaces a register by renaming a new file over it.
+func (u *user) write(l *process) {
 	r := u.rng.IntN(registers + 1)
 	in := register{name: fmt.Sprint(r), write: true, value: fmt.Sprintf("%d.%d", u.id, u.n)}
 	tmp := "/tmp/" + in.value
@@ -559,19 +562,19 @@ func (u *user) write(l *life) {
 		mode := uint32(u.rng.IntN(0o777))
 		in.value = fmt.Sprint(mode)
 		set = func() error { return chmod(l.ctx, l.files, "/register"+in.name, mode) }
-	} else if !u.did(l, "writing "+tmp, l.files.WriteFile(l.ctx, &fs.Cred{}, tmp, []byte(in.value), 0o666)) {
+	} else if !u.acked(l, "writing "+tmp, l.files.WriteFile(l.ctx, &fs.Cred{}, tmp, []byte(in.value), 0o666)) {
 		return
 	}
 	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since()}
-	if u.did(l, "replacing register "+in.name, set()) {
+	if u.acked(l, "replacing register "+in.name, set()) {
 		op.Return = u.since()
-	} else { // it may happen at any time
+	} else { // it may take effect at any later time
 		op.ClientId, op.Return = 1000+u.id*100000+u.n, 1<<62
 	}
 	u.note(op)
 }
 
-// rename moves a name, durably.
+// rename renames a file and waits until that is durable.
 func rename(ctx context.Context, c *client.Client, from, to string) error {
 	a, x, err := c.Parent(ctx, from)
 	if err != nil {
@@ -598,7 +601,7 @@ func chmod(ctx context.Context, c *client.Client, name string, mode uint32) erro
 	return c.Meta().Sync(ctx)
 }
 
-func (u *user) read(l *life) {
+func (u *user) read(l *process) {
 	r := u.rng.IntN(registers + 1)
 	in := register{name: fmt.Sprint(r)}
 	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since()}
@@ -611,20 +614,20 @@ func (u *user) read(l *life) {
 	} else {
 		b, err = readFile(l.ctx, l.files, "/register"+in.name)
 	}
-	if fs.KindOf(err) == fs.KindNotFound { // it was replaced between the look at its name and the open: a kernel looks again
+	if fs.KindOf(err) == fs.KindNotFound { // replaced between lookup and open; a kernel would retry
 		return
 	}
 	if err == nil {
-		err = l.files.Meta().Sync(l.ctx) // it may be the newest of this node's own, which is lost with it
+		err = l.files.Meta().Sync(l.ctx) // the value may be this node's unsynced write, which a crash loses
 	}
-	if u.did(l, "reading register "+in.name, err) {
+	if u.acked(l, "reading register "+in.name, err) {
 		op.Output, op.Return = string(b), u.since()
 		u.note(op)
 	}
 }
 
-// own makes, moves or removes a file that nobody else touches.
-func (u *user) own(l *life) {
+// changeOwn creates, renames or removes a file that no other user touches.
+func (u *user) changeOwn(l *process) {
 	s := u.s
 	name := func() string { return fmt.Sprintf("/own/%d.%d", u.id, u.rng.IntN(4)) }
 	from, to := name(), name()
@@ -644,10 +647,10 @@ func (u *user) own(l *life) {
 	}
 	sure := len(was) == 1 && len(then) == 1
 	switch {
-	case !sure || was[0] == "": // a new file, whatever was there
+	case !sure || was[0] == "": // overwrite whatever was there
 		text := fmt.Sprintf("%d.%d", u.id, u.n)
 		set(from, append(slices.Clone(was), text, "part"))
-		if u.did(l, "making "+from, l.files.WriteFile(l.ctx, &fs.Cred{}, from, []byte(text), 0o666)) {
+		if u.acked(l, "making "+from, l.files.WriteFile(l.ctx, &fs.Cred{}, from, []byte(text), 0o666)) {
 			set(from, content{text})
 		}
 	case u.rng.IntN(2) == 0:
@@ -659,31 +662,31 @@ func (u *user) own(l *life) {
 		if err == nil {
 			err = l.files.Meta().Sync(l.ctx)
 		}
-		if u.did(l, "removing "+from, err) {
+		if u.acked(l, "removing "+from, err) {
 			set(from, content{""})
 		}
 	case from != to:
 		set(from, content{was[0], ""})
 		set(to, content{then[0], was[0]})
-		if u.did(l, "moving "+from+" to "+to, rename(l.ctx, l.files, from, to)) {
+		if u.acked(l, "moving "+from+" to "+to, rename(l.ctx, l.files, from, to)) {
 			set(from, content{""})
 			set(to, content{was[0]})
 		}
 	}
 }
 
-// check compares all that was acknowledged with what there is, on every node.
+// check verifies on every node that all acknowledged operations took effect.
 func (s *schedule) check(ctx context.Context) {
 	t := s.t
 	if got := porcupine.CheckOperationsTimeout(registerModel, s.history, time.Minute); got != porcupine.Ok {
 		t.Errorf("the history of %d operations is %v", len(s.history), got)
 		for _, op := range s.history {
-			s.story = append(s.story, fmt.Sprintf("%v %.4f to %.4f: %s", op.ClientId, float64(op.Call)/1e9, float64(op.Return)/1e9, op.Input.(register).name+" "+registerModel.DescribeOperation(op.Input, op.Output)))
+			s.trace = append(s.trace, fmt.Sprintf("%v %.4f to %.4f: %s", op.ClientId, float64(op.Call)/1e9, float64(op.Return)/1e9, op.Input.(register).name+" "+registerModel.DescribeOperation(op.Input, op.Output)))
 		}
 	}
-	var first *life
+	var first *process
 	s.until("functions have nothing left to do", func() error {
-		first = s.nodes[0].life.Load()
+		first = s.nodes[0].process.Load()
 		list, err := first.session.Triggers(ctx)
 		if err == nil && (list[0].Stats.Backlog != 0 || list[0].Stats.Dead != 0) {
 			err = fmt.Errorf("%+v", list[0].Stats)
@@ -691,10 +694,10 @@ func (s *schedule) check(ctx context.Context) {
 		return err
 	})
 	for _, x := range s.nodes {
-		s.compare(ctx, x.life.Load())
+		s.compare(ctx, x.process.Load())
 	}
 	for _, name := range s.files {
-		s.until(name+" was seen", func() error { // whose writer was killed between close and release: when its session ends
+		s.until(name+" was seen", func() error { // if its writer was killed before the release, only after the session expires
 			_, err := readFile(ctx, first.files, "/seen/"+name)
 			return err
 		})
@@ -715,7 +718,7 @@ func (s *schedule) check(ctx context.Context) {
 	s.until("the same metadata on all nodes", func() error {
 		sums := make(map[[2]uint64]bool)
 		for _, x := range s.nodes {
-			at, sum, err := x.life.Load().meta.Digest()
+			at, sum, err := x.process.Load().meta.Digest()
 			if err != nil {
 				return err
 			}
@@ -728,8 +731,8 @@ func (s *schedule) check(ctx context.Context) {
 	})
 }
 
-// compare reads everything on a node.
-func (s *schedule) compare(ctx context.Context, l *life) {
+// compare reads and verifies all files on one node.
+func (s *schedule) compare(ctx context.Context, l *process) {
 	t := s.t
 	for _, name := range s.files {
 		if b, err := readFile(ctx, l.files, "/in/"+name); err != nil || !bytes.Equal(b, contentOf(name)) {

@@ -2,10 +2,10 @@ package node
 
 import "runtime/debug"
 
-// release is the version of this source.
+// release is the version number of this source tree.
 const release = "0.1.0"
 
-// Version is the release, with the commit it was built from if that is known.
+// Version returns the release, followed by the commit it was built from if that is known.
 func Version() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {

@@ -1,5 +1,6 @@
-// Package admin is what a person or a program may ask of a running node, and its answers: one type for each, as JSON
-// has them, which is also what the commands print with --json. Call asks, Lines asks for an answer of many parts.
+// Package admin defines the requests and responses of a node's admin API. They travel as JSON, and
+// the commands print the same JSON with --json. Call makes a request that has one response; Lines
+// reads a stream of responses.
 package admin
 
 import (
@@ -11,10 +12,9 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// What the commands ask a node, by name of the call. Requests and answers are JSON, and
-// what --json prints.
+// The requests and responses. Each comment names the call that uses the type.
 type (
-	// Status answers "status".
+	// Status is the response to "status".
 	Status struct {
 		Version    string        `json:"version"`
 		Uptime     time.Duration `json:"uptime_ns"`
@@ -29,31 +29,31 @@ type (
 		Free       uint64        `json:"free"`     // bytes of user data
 		Stripes    uint64        `json:"stripes"`
 		Degraded   uint64        `json:"degraded"`            // stripes with missing shards
-		Lost       uint64        `json:"lost"`                // of these, stripes that are known to be lost; those beyond the first thousands are not counted
-		Unreadable uint64        `json:"unreadable"`          // stripes of which too few disks are there now; those beyond the first thousands are not counted
-		Dead       uint64        `json:"dead"`                // stripes to be deleted
-		RepairLeft float64       `json:"repair_left_seconds"` // until no stripe misses a shard, if it goes on as it does; 0: none does, or nobody can tell
+		Lost       uint64        `json:"lost"`                // degraded stripes known to be lost; only the first few thousand are examined
+		Unreadable uint64        `json:"unreadable"`          // stripes with too few reachable disks; only the first few thousand are examined
+		Dead       uint64        `json:"dead"`                // stripes awaiting deletion
+		RepairLeft float64       `json:"repair_left_seconds"` // estimated time until no stripe is degraded; 0 if none is, or if unknown
 		Data       DataDir       `json:"data"`
 		Disks      List[Disk]    `json:"disks"`
 		Groups     List[Group]   `json:"groups"`
 		Mounts     List[Mount]   `json:"mounts"`
 		Sessions   List[string]  `json:"sessions"`
-		Sandbox    List[string]  `json:"sandbox"` // the active layers around functions
-		Running    int           `json:"running"` // functions
+		Sandbox    List[string]  `json:"sandbox"` // active layers of the functions' sandbox
+		Running    int           `json:"running"` // function calls
 		Repaired   uint64        `json:"repaired"`
 		Compacted  uint64        `json:"compacted"`
 		Packed     uint64        `json:"packed"` // small files moved into shared stripes
 		Swept      uint64        `json:"swept"`
 		RSS        uint64        `json:"rss"`      // bytes
-		CPUIdle    float64       `json:"cpu_idle"` // share of the machine's processors, 0 to 1
+		CPUIdle    float64       `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1
 		Goroutines int           `json:"goroutines"`
 	}
-	// DataDir is the disk of the node's data directory, which has the metadata.
+	// DataDir describes the disk of the data directory, which holds the metadata.
 	DataDir struct {
 		Path string `json:"path"`
 		Free uint64 `json:"free_bytes"`
-		Low  bool   `json:"low"` // new files are refused, or soon will be
-		// Flush is how long a flush takes there, seconds: each close waits for one.
+		Low  bool   `json:"low"` // space is so low that new files are refused, or soon will be
+		// Flush is the disk's fsync latency in seconds. Every close waits for one fsync.
 		Flush float64 `json:"flush_seconds"`
 	}
 	// Disk is a chunk server of the node.
@@ -73,103 +73,106 @@ type (
 		ID       uint32       `json:"id"`
 		Scheme   string       `json:"scheme"`
 		Members  List[uint32] `json:"members"`
-		Next     List[uint32] `json:"next,omitempty"` // who they will be, while some move
+		Next     List[uint32] `json:"next,omitempty"` // the new members, during a rebalance
 		Writable bool         `json:"writable"`
 	}
-	// Function is an element of the answer to "trigger.list".
+	// Function is an element of the response to "trigger.list".
 	Function struct {
 		Name       string       `json:"name"`
-		Version    string       `json:"version"`           // the live one
-		State      string       `json:"state"`             // one of those below
-		Refused    string       `json:"refused,omitempty"` // what is wrong with the newest save; the version before stays live
+		Version    string       `json:"version"`           // the live version
+		State      string       `json:"state"`             // one of the State constants
+		Refused    string       `json:"refused,omitempty"` // why the latest save was refused; the previous version stays live
 		On         List[string] `json:"on"`
 		Owner      uint32       `json:"owner"`
-		Deployed   time.Time    `json:"deployed"`             // 1970 if it never was
-		DeployedAt time.Time    `json:"deployed_at,omitzero"` // the same, absent if it never was
+		Deployed   time.Time    `json:"deployed"`             // 1970 if never deployed
+		DeployedAt time.Time    `json:"deployed_at,omitzero"` // like Deployed, but absent if never deployed
 		Queued     uint64       `json:"queued"`
 		Done       uint64       `json:"done"`
 		Failed     uint64       `json:"failed"`
 		Dead       uint64       `json:"dead"`
 		Backlog    uint64       `json:"backlog"`
-		// LimitedUntil is when its events go on that wait because of a limit.
+		// LimitedUntil is the time until which a rate limit holds back the function's events.
 		LimitedUntil time.Time `json:"limited_until,omitzero"`
-		// Pace is of this node since its start; absent if the function was not called.
+		// Pace covers the time since this node started. It is absent if the function was not
+		// called.
 		Pace *Pace `json:"pace,omitempty"`
 	}
-	// LogsRequest asks the stream "trigger.logs", whose answer is an Entry a line.
+	// LogsRequest is the request of the stream "trigger.logs", which returns one Entry per line.
 	LogsRequest struct {
 		Trigger    string `json:"trigger,omitempty"`
 		Invocation uint64 `json:"invocation,omitempty"`
 		Follow     bool   `json:"follow,omitempty"`
-		Last       int    `json:"last,omitempty"` // entries; 0: all
-		// The others are left out that are older than Since, no Failed attempts or refused scripts, or without a match of Grep in
-		// their path, error and output.
+		Last       int    `json:"last,omitempty"` // number of entries; 0 for all
+		// Filters: entries must be no older than Since, must be failed attempts or refused scripts
+		// if Failed is set, and must match Grep in their path, error or output.
 		Since  time.Time `json:"since,omitzero"`
 		Failed bool      `json:"failed,omitempty"`
 		Grep   string    `json:"grep,omitempty"` // regular expression
 	}
-	// FunctionRequest asks about or changes one trigger.
+	// FunctionRequest selects one trigger to show or change.
 	FunctionRequest struct {
 		Trigger string `json:"trigger"`
 		Version string `json:"version,omitempty"`
 		Drop    bool   `json:"drop,omitempty"`
 	}
-	// RequeueRequest revives or (Drop) forgets dead letters, or forgets what waits.
+	// RequeueRequest requeues dead letters or, with Drop, discards dead letters or waiting events.
 	RequeueRequest struct {
 		Trigger string            `json:"trigger"`
-		IDs     []fs.InvocationID `json:"ids,omitempty"` // empty: all of the trigger
+		IDs     []fs.InvocationID `json:"ids,omitempty"` // empty for all of the trigger's
 		Drop    bool              `json:"drop,omitempty"`
 		Waiting bool              `json:"waiting,omitempty"`
 	}
-	// WaitingRequest asks for the first invocations that wait, of one trigger or of all.
+	// WaitingRequest asks for the oldest waiting invocations of one trigger, or of all.
 	WaitingRequest struct {
 		Trigger string `json:"trigger,omitempty"`
 		Limit   int    `json:"limit"`
 	}
-	// Waiting answers "trigger.waiting".
+	// Waiting is the response to "trigger.waiting".
 	Waiting struct {
 		Total       uint64           `json:"total"`
 		Invocations List[Invocation] `json:"invocations"`
 	}
-	// FunctionDetail answers "trigger.show".
+	// FunctionDetail is the response to "trigger.show".
 	FunctionDetail struct {
 		Function
 		Budget   Budget            `json:"budget"`
 		When     List[string]      `json:"when"`
-		HTTP     List[string]      `json:"http"`          // what it may request
-		Secrets  List[string]      `json:"secrets"`       // the names of those that it may use
-		Next     time.Time         `json:"next,omitzero"` // of its schedule
+		HTTP     List[string]      `json:"http"`          // URL prefixes it may request
+		Secrets  List[string]      `json:"secrets"`       // names of the secrets it may read
+		Next     time.Time         `json:"next,omitzero"` // next scheduled run
 		Versions List[Version]     `json:"versions"`
-		Files    map[string]string `json:"files"` // by name; of the live version, or of the one asked for
+		Files    map[string]string `json:"files"` // source by file name, of the requested version or else the live one
 		Recent   List[Entry]       `json:"recent"`
 	}
 )
 
-// MaxTokenLife is how long a token may wait for its use.
+// MaxTokenLife is the longest time for which an unused token stays valid.
 const MaxTokenLife = 365 * 24 * time.Hour
 
 // The states of a function.
 const (
 	StateLive     = "live"
-	StateDisabled = "disabled" // its events wait
-	StateRefused  = "refused"  // nothing that was saved was ever live
+	StateDisabled = "disabled" // its events stay queued
+	StateRefused  = "refused"  // no version has ever been live
 )
 
 type (
-	// TokenRequest asks "token.new" for a token that lives for Expires, or "token.revoke" to take one back.
+	// TokenRequest asks "token.new" for a token that is valid for Expires, or "token.revoke" to
+	// revoke one.
 	TokenRequest struct {
 		ID      string        `json:"id,omitempty"`
 		Expires time.Duration `json:"expires,omitempty"`
-		Role    string        `json:"role,omitempty"` // mount, the default, or node
+		Role    string        `json:"role,omitempty"` // "mount" (the default) or "node"
 	}
-	// Token is the answer to "token.new"; that to "token.list" is a list of members.
+	// Token is the response to "token.new". "token.list" returns a list of members.
 	Token struct {
 		Text   string       `json:"text"`
 		Member trust.Member `json:"member"`
 	}
 )
 
-// Writable tells whether new data can be stored: there is a group whose disks are there and have room.
+// Writable reports whether new data can be stored: some placement group has its disks and free
+// space.
 func (s *Status) Writable() bool {
 	return len(s.Groups) == 0 || slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Writable })
 }
@@ -188,13 +191,14 @@ type SecretRequest struct {
 	Owner uint32 `json:"owner"`
 }
 
-// CheckRequest asks the stream "fsck", whose answer is a CheckReport a line; the last has Done.
+// CheckRequest is the request of the stream "fsck", which returns one CheckReport per line. The
+// last has Done set.
 type CheckRequest struct {
-	Quick  bool `json:"quick,omitempty"`  // whether shards are there, not whether they are sound
-	Repair bool `json:"repair,omitempty"` // make damaged stripes and metadata whole
+	Quick  bool `json:"quick,omitempty"`  // check only that shards exist, not their checksums
+	Repair bool `json:"repair,omitempty"` // repair damaged stripes and metadata
 }
 
-// CheckReport is how far a check is and what it found.
+// CheckReport holds the progress and the findings of a check.
 type CheckReport struct {
 	Phase    string       `json:"phase"`
 	At       uint64       `json:"at"`
@@ -203,23 +207,23 @@ type CheckReport struct {
 	Inodes   uint64       `json:"inodes"`
 	Stripes  uint64       `json:"stripes"`
 	Shards   uint64       `json:"shards"`
-	Missing  uint64       `json:"missing"`  // shards that are not where they belong, or on a disk that cannot be read
+	Missing  uint64       `json:"missing"`  // shards that are absent or on an unreadable disk
 	Corrupt  uint64       `json:"corrupt"`  // shards that fail their checksums
-	Lost     uint64       `json:"lost"`     // stripes with fewer shards left than it takes
+	Lost     uint64       `json:"lost"`     // stripes with too few shards to reconstruct
 	Dangling uint64       `json:"dangling"` // extents whose stripe is not recorded
-	Repaired uint64       `json:"repaired"` // shards that are whole again
-	Problems List[string] `json:"problems"` // the first of them, in words
-	Files    List[string] `json:"files"`    // paths of files of which something is lost: the first hundred
+	Repaired uint64       `json:"repaired"` // shards that were rebuilt
+	Problems List[string] `json:"problems"` // descriptions of the first problems
+	Files    List[string] `json:"files"`    // paths of the first hundred files that have lost data
 
 	Metadata MetadataCheck `json:"metadata"`
 }
 
-// MetadataCheck is what a check of the metadata itself found.
+// MetadataCheck holds the findings of a check of the metadata itself.
 type MetadataCheck struct {
-	Violations uint64 `json:"violations"` // of the metadata's invariants, such as a file without a name
-	Repaired   uint64 `json:"repaired"`   // of them
-	// The nodes that have the metadata, by name: those that agree at one log index, those that differ
-	// from them, and those that could not be compared.
+	Violations uint64 `json:"violations"` // broken invariants, such as a file without a name
+	Repaired   uint64 `json:"repaired"`   // violations that were repaired
+	// The replicas, by node name: those that agree at one raft index, those that differ from them,
+	// and those that could not be compared.
 	Equal     List[string] `json:"equal"`
 	Different List[string] `json:"different"`
 	Unchecked List[string] `json:"unchecked"`
@@ -228,59 +232,61 @@ type MetadataCheck struct {
 // Damaged reports whether the metadata has damage that is not known to be repaired.
 func (m *MetadataCheck) Damaged() bool { return m.Violations > m.Repaired || len(m.Different) > 0 }
 
-// WaitRequest asks "trigger.wait" to answer when nothing is left to do.
+// WaitRequest asks "trigger.wait" to respond once the functions are idle.
 type WaitRequest struct {
-	Trigger string        `json:"trigger,omitempty"` // empty: all
+	Trigger string        `json:"trigger,omitempty"` // empty for all
 	Timeout time.Duration `json:"timeout_ns"`
 }
 
-// RunRequest asks the stream "trigger.run", whose answer is a RunReport a line; the last has Done.
+// RunRequest is the request of the stream "trigger.run", which returns one RunReport per line. The
+// last has Done set.
 type RunRequest struct {
 	Trigger string `json:"trigger"`
 	Over    string `json:"over"`            // glob of absolute paths
-	After   string `json:"after,omitempty"` // begin behind this path
-	Since   int64  `json:"since,omitempty"` // ns: only what changed at or after it
-	// SinceVersion is the beginning of a version: only files that it may have handled.
+	After   string `json:"after,omitempty"` // resume after this path
+	Since   int64  `json:"since,omitempty"` // only files changed at or after this time, ns
+	// SinceVersion is a prefix of a version. It selects the files that this version may have
+	// handled.
 	SinceVersion string `json:"since_version,omitempty"`
-	DryRun       bool   `json:"dry_run,omitempty"` // name the files, queue nothing
-	Effects      bool   `json:"effects,omitempty"` // with DryRun: call the function and drop what it does
+	DryRun       bool   `json:"dry_run,omitempty"` // list the files without queuing events
+	Effects      bool   `json:"effects,omitempty"` // with DryRun: call the function and discard its changes
 }
 
-// RunReport is how far a backfill is.
+// RunReport holds the progress of a backfill.
 type RunReport struct {
-	Scanned uint64       `json:"scanned"`        // entries looked at
-	Of      uint64       `json:"of,omitempty"`   // of how many; 0: not known
-	Matched uint64       `json:"matched"`        // files that the glob and the time are true of
-	Queued  uint64       `json:"queued"`         // of these
-	Waiting uint64       `json:"waiting"`        // of these, left out because an event of theirs waits already
+	Scanned uint64       `json:"scanned"`        // directory entries examined
+	Of      uint64       `json:"of,omitempty"`   // total entries; 0 if unknown
+	Matched uint64       `json:"matched"`        // files that match the glob and the time
+	Queued  uint64       `json:"queued"`         // matched files that were queued
+	Waiting uint64       `json:"waiting"`        // matched files skipped because an event is already waiting
 	Last    string       `json:"last,omitempty"` // everything up to this path is done
-	Paths   List[string] `json:"paths"`          // of a dry run: the files, since the last report
-	// Previews are what the function would have done, since the last report.
+	Paths   List[string] `json:"paths"`          // dry run: the files matched since the last report
+	// Previews describe what the function would have done for the files since the last report.
 	Previews List[Entry] `json:"previews"`
 	Done     bool        `json:"done"`
 }
 
-// WatchAnswer answers "watch".
+// WatchAnswer is the response to "watch".
 type WatchAnswer struct {
 	Mount  string                `json:"mount,omitempty"`
 	Events []triggers.WatchEvent `json:"events"`
 }
 
-// Damaged tells whether something is wrong that the check did not repair.
+// Damaged reports whether the check found damage that it did not repair.
 func (r *CheckReport) Damaged() bool {
 	return r.Missing+r.Corrupt+r.Lost+r.Dangling > r.Repaired || r.Lost+r.Dangling > 0 || r.Metadata.Damaged()
 }
 
-// Trial is what the script did.
+// Trial describes one call of a script that was run without a node.
 type Trial struct {
 	triggers.Entry
 	Files  []TrialFile `json:"files"`
 	Asleep string      `json:"-"` // why the event would not have woken the script; empty if it would
 }
 
-// TrialFile is a file that is there after the run and was not before, or not so.
+// TrialFile is a file that the call created, changed or removed.
 type TrialFile struct {
 	Path string `json:"path"`
-	Size int64  `json:"size"`           // -1: it was removed
+	Size int64  `json:"size"`           // -1 if removed
 	Head string `json:"head,omitempty"` // the first bytes, if they are text
 }

@@ -9,18 +9,19 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// Socket is where the node of a data directory answers.
+// Socket returns the path of the admin socket in a data directory.
 func Socket(data string) string { return filepath.Join(data, "node.sock") }
 
-// Dial returns a client of the node that answers at a socket. It connects when it is asked for something.
+// Dial returns a client for the node at socket. It connects on first use.
 func Dial(socket string) *wire.Admin {
 	return wire.NewAdmin(wire.ClientOptions{Dial: wire.NetDialer(nil)}, socket)
 }
 
-// Call asks a node and decodes its answer. Errors are the node's, or KindUnavailable.
-func Call[A any](ctx context.Context, node *wire.Admin, name string, question any) (A, error) {
+// Call sends a request and decodes the response. It returns the node's error, or KindUnavailable if
+// the node is unreachable.
+func Call[A any](ctx context.Context, node *wire.Admin, name string, request any) (A, error) {
 	var a A
-	req, err := json.Marshal(question)
+	req, err := json.Marshal(request)
 	if err != nil {
 		return a, err
 	}
@@ -31,9 +32,10 @@ func Call[A any](ctx context.Context, node *wire.Admin, name string, question an
 	return a, json.Unmarshal(b, &a)
 }
 
-// Lines asks a node and hands each line of its answer, a JSON value, to each, which must not keep it.
-func Lines(ctx context.Context, node *wire.Admin, name string, question any, each func(line []byte) error) error {
-	req, err := json.Marshal(question)
+// Lines sends a request and calls each with every line of the response, a JSON value. each must not
+// retain the line.
+func Lines(ctx context.Context, node *wire.Admin, name string, request any, each func(line []byte) error) error {
+	req, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}

@@ -1,13 +1,13 @@
 package admin
 
-// The states of a disk: what new data it gets.
+// The states of a disk. They decide whether it receives new data.
 const (
-	DiskOK       = "ok"       // as much as its score says
-	DiskSlow     = "slow"     // none, while others are much faster
-	DiskFull     = "full"     // none
-	DiskDraining = "draining" // none; what it has moves to others
-	DiskFailed   = "failed"   // none: it takes no requests
-	DiskAway     = "away"     // none: nothing is heard of it
+	DiskOK       = "ok"       // receives data in proportion to its score
+	DiskSlow     = "slow"     // receives none while other disks are much faster
+	DiskFull     = "full"     // has no free space
+	DiskDraining = "draining" // its shards are moving to other disks
+	DiskFailed   = "failed"   // its node reports that it fails requests
+	DiskAway     = "away"     // unreachable
 )
 
 // The terms of a disk's score.
@@ -23,30 +23,30 @@ const (
 )
 
 type (
-	// Explained is an element of the answer to "explain": a disk, how it is, and what that is worth.
+	// Explained is an element of the response to "explain": a disk's measurements and its score.
 	Explained struct {
 		ID       uint32     `json:"id"`
-		Node     string     `json:"node"` // its name
+		Node     string     `json:"node"` // the node's name
 		NodeID   string     `json:"node_id"`
 		State    string     `json:"state"`
-		Failed   string     `json:"failed,omitempty"` // why it takes no requests
-		Score    float64    `json:"score"`            // 100 times what all terms are worth
+		Failed   string     `json:"failed,omitempty"` // why it fails requests
+		Score    float64    `json:"score"`            // 100 times the product of the terms
 		Terms    List[Term] `json:"terms"`
 		Capacity uint64     `json:"capacity_bytes"`
 		Free     uint64     `json:"free_bytes"`
 		CPUIdle  float64    `json:"cpu_idle"` // of the node, 0 to 1
 		Latency  float64    `json:"latency_seconds"`
-		Queue    float64    `json:"queue"`      // waiting requests
+		Queue    float64    `json:"queue"`      // queued requests
 		Errors   float64    `json:"error_rate"` // per request
 		Silent   float64    `json:"silent_seconds"`
 	}
-	// Term is one of the things that a score is made of.
+	// Term is one factor of a score.
 	Term struct {
 		Term  string  `json:"term"`
 		Worth float64 `json:"worth"`          // 0 to 1
-		Help  string  `json:"help,omitempty"` // what would make it worth more
+		Help  string  `json:"help,omitempty"` // advice on how to raise it
 	}
-	// ExplainRequest asks "explain".
+	// ExplainRequest is the request of "explain".
 	ExplainRequest struct {
 		What string `json:"what"` // a disk's number, or the name or ID of a node
 	}

@@ -1,13 +1,13 @@
 package admin
 
 type (
-	// Health answers "health": whether the node is of use now, and what was asked to find out. What stands on a part that is not well was
-	// not asked.
+	// Health is the response to "health": whether the node is ready, and the checks that were made.
+	// Checking stops at the first failure.
 	Health struct {
 		Ready  bool        `json:"ready"`
 		Checks List[Check] `json:"checks"`
 	}
-	// Check is one part of the node: node, metadata or mount.
+	// Check is the result for one part: node, metadata or mount.
 	Check struct {
 		Name   string `json:"name"`
 		OK     bool   `json:"ok"`

@@ -8,14 +8,15 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// What --json prints is a promise to other people's programs. Names are in snake case, with the unit if there is one (_seconds, _bytes),
-// times are in RFC 3339, what is one of several is a word, and lists are always there.
+// The output of --json is a stable interface. Keys are in snake case and end in their unit
+// (_seconds, _bytes), times are in RFC 3339, enumerations are words, and lists are never null.
 //
-// The first release had other names, units and numbers for some of it. Those stay, with their values, and they are what the types of
-// this package have: so nodes and commands of all versions understand each other. The MarshalJSON methods of this file add the names of today.
-// No new name is an old one in other letters unless both have the same value, since some decoders take one for the other.
+// The first release used other keys, units and numbers in places. Those remain with their values,
+// and the structs of this package hold them, so that nodes and commands of all releases
+// interoperate. The MarshalJSON methods in this file add the current keys. Some decoders ignore
+// case, so a new key may differ from an old one only in case if both have the same value.
 
-// List is a slice that is [] in JSON when it is nil.
+// List is a slice that is encoded as [] when it is nil.
 type List[T any] []T
 
 // MarshalJSON implements json.Marshaler.
@@ -51,7 +52,7 @@ func (d Disk) MarshalJSON() ([]byte, error) {
 	}{old(d), d.Capacity, d.Free, d.Live, d.Latency})
 }
 
-// Pace is how a function has been doing on this node.
+// Pace holds a function's statistics on this node.
 type Pace struct{ triggers.Pace }
 
 // MarshalJSON implements json.Marshaler.
@@ -95,10 +96,10 @@ func (b Budget) MarshalJSON() ([]byte, error) {
 	}{time.Duration(b.CPU).Seconds(), time.Duration(b.Wall).Seconds(), b.Memory, b.Read, b.Write, b.Ops, b.Budget})
 }
 
-// Version is a version of a function that is kept.
+// Version is a stored version of a function.
 type Version struct {
 	fs.TriggerVersion
-	Saved time.Time `json:"saved_at"` // as the script
+	Saved time.Time `json:"saved_at"` // when the script was saved
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -112,11 +113,11 @@ func (v Version) MarshalJSON() ([]byte, error) {
 	}{v.Version, v.Size, time.Unix(0, v.Deployed), v.Saved, v.TriggerVersion})
 }
 
-// Invocation is an event that waits for its function, or that was given up.
+// Invocation is a queued event or a dead letter.
 type Invocation struct {
 	fs.Invocation
-	Since time.Time `json:"running_since,omitzero"` // when the function was called that handles it now
-	Node  string    `json:"node,omitempty"`         // where that runs
+	Since time.Time `json:"running_since,omitzero"` // start of the call that is handling it
+	Node  string    `json:"node,omitempty"`         // where that call runs
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -128,7 +129,7 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		triggers.WatchEvent
 		Trigger  string    `json:"trigger"`
-		Attempts uint32    `json:"attempts"` // that failed
+		Attempts uint32    `json:"attempts"` // failed attempts
 		Error    string    `json:"error,omitempty"`
 		Dead     bool      `json:"dead"`
 		Retry    time.Time `json:"retry_at,omitzero"`
@@ -138,7 +139,7 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 	}{triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Invocation})
 }
 
-// Entry is an entry of the log.
+// Entry is an entry of the function log.
 type Entry struct{ triggers.Entry }
 
 // MarshalJSON implements json.Marshaler.

@@ -21,7 +21,7 @@ var rewrite = flag.Bool("rewrite", false, "write testdata from what is printed n
 
 var at = time.Date(2026, 1, 2, 3, 4, 5, 600_000_000, time.UTC)
 
-// outputs are an example of each, by the command that prints it.
+// outputs returns an example of each output, by the command that prints it.
 func outputs() map[string]any {
 	function := Function{
 		Name: "thumbnail", Version: "6a80c0b513", State: StateLive, Refused: "thumbnail.go:3:1: expected declaration", On: List[string]{"arrive /photos/**"},
@@ -78,8 +78,8 @@ func outputs() map[string]any {
 	}
 }
 
-// TestJSON compares what is printed with testdata, in which a change of the contract is seen at once. It has to stay readable for nodes
-// and commands of other versions, and for decoders that do not tell capital letters.
+// TestJSON compares the output with testdata, which exposes any change of the format. The output
+// must stay readable for other releases and for case-insensitive decoders.
 func TestJSON(t *testing.T) {
 	time.Local = time.UTC
 	doc, err := os.ReadFile("../../../docs/PROGRAMS.md")

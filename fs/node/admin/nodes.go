@@ -3,44 +3,44 @@ package admin
 // The states of a node.
 const (
 	NodeOK       = "ok"
-	NodeFailing  = "failing"  // some of its disks cannot be used
-	NodeAway     = "away"     // none of its disks answers
-	NodeDraining = "draining" // what it has moves to others
-	NodeDrained  = "drained"  // nobody needs it any more
+	NodeFailing  = "failing"  // some of its disks are unusable
+	NodeAway     = "away"     // none of its disks is reachable
+	NodeDraining = "draining" // its shards are moving to other nodes
+	NodeDrained  = "drained"  // no stripe needs it any more
 )
 
-// The parts that a node has in the metadata.
+// The roles of a node in the raft group of the metadata.
 const (
 	MetaLeads = "leads"
-	MetaVotes = "votes" // it may lead, and a majority of those that vote must be there
-	MetaCopy  = "copy"  // it may take over the place of one that votes
+	MetaVotes = "votes" // voter: can be elected, and counts toward the quorum
+	MetaCopy  = "copy"  // non-voter: can replace a voter
 	MetaNone  = "none"
-	MetaFar   = "far" // none, and it gets none
+	MetaFar   = "far" // has no replica and will not be given one
 )
 
 type (
-	// Node is an element of the answer to "node.list".
+	// Node is an element of the response to "node.list".
 	Node struct {
 		ID       string  `json:"id"`
-		Name     string  `json:"name"` // what the machine calls itself
-		Addr     string  `json:"addr"` // where others reach it
+		Name     string  `json:"name"` // host name
+		Addr     string  `json:"addr"` // advertised address
 		State    string  `json:"state"`
 		Disks    int     `json:"disks"`
 		Failed   int     `json:"failed_disks"`
 		Capacity uint64  `json:"capacity_bytes"`
 		Free     uint64  `json:"free_bytes"`
-		Stored   uint64  `json:"stored_bytes"` // of shards
+		Stored   uint64  `json:"stored_bytes"` // bytes of shards
 		Score    float64 `json:"score"`        // of its worst disk, 0 to 100
-		Left     uint64  `json:"left_stripes"` // that still have shards on a node that is drained
-		Metadata string  `json:"metadata"`     // its part in the metadata: leads, votes, copy, none or far
-		Running  int     `json:"running"`      // calls of functions
+		Left     uint64  `json:"left_stripes"` // stripes that still have shards on a draining node
+		Metadata string  `json:"metadata"`     // raft role: leads, votes, copy, none or far
+		Running  int     `json:"running"`      // function calls
 	}
-	// NodeRequest asks "node.drain", "node.far" or "node.remove".
+	// NodeRequest is the request of "node.drain", "node.far" and "node.remove".
 	NodeRequest struct {
 		Node string `json:"node"`           // ID or name
-		Undo bool   `json:"undo,omitempty"` // it takes data again, or may have a part in the metadata
-		Lost bool   `json:"lost,omitempty"` // it will not come back: what it had is rebuilt from the others
-		// LoseFiles says that files may go for which the others do not suffice.
+		Undo bool   `json:"undo,omitempty"` // cancel a drain, or allow a replica again
+		Lost bool   `json:"lost,omitempty"` // the node is gone for good: rebuild its shards from the others
+		// LoseFiles accepts the loss of files that the remaining disks cannot reconstruct.
 		LoseFiles bool `json:"lose_files,omitempty"`
 	}
 )

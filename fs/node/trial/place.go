@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// PlaceFor is a path at which an event of a type wakes the script: with the sample's name, if a file of that name can wake it, else
-// with one like it.
+// PlaceFor returns a path at which an event of the given type wakes the script. It uses the
+// sample's name if that can match, and a similar name otherwise.
 func PlaceFor(prog *script.Program, typ wake.EventType, name string) string {
 	stem := strings.TrimSuffix(name, path.Ext(name))
 	if stem == "" {
@@ -46,14 +46,14 @@ func PlaceFor(prog *script.Program, typ wake.EventType, name string) string {
 	return first
 }
 
-// matching is a path that a glob matches, in which the last wildcard is stem.
+// matching returns a path that matches glob, with stem for the last wildcard.
 func matching(glob, stem string) string {
-	parts := strings.Split(plain(glob), "/")
+	parts := strings.Split(firstAlternatives(glob), "/")
 	for i, part := range parts {
 		last := i == len(parts)-1
 		switch {
 		case part == "**" && !last:
-			parts[i] = "" // no folder at all
+			parts[i] = "" // match zero folders
 			continue
 		case part == "**":
 			parts[i] = stem
@@ -89,10 +89,10 @@ func matching(glob, stem string) string {
 	return path.Clean(strings.Join(parts, "/"))
 }
 
-// plain takes the first of the alternatives of each {a,b}.
-func plain(glob string) string {
+// firstAlternatives replaces each {a,b} with its first alternative.
+func firstAlternatives(glob string) string {
 	var out strings.Builder
-	depth, skip := 0, 0 // of braces; and where the alternatives began that are left out, or 0
+	depth, skip := 0, 0 // nesting of braces; the depth of the alternatives being skipped, or 0
 	for i := 0; i < len(glob); i++ {
 		quoted := glob[i] == '\\' && i+1 < len(glob)
 		switch {
@@ -120,7 +120,7 @@ func plain(glob string) string {
 	return out.String()
 }
 
-// member is a character that the class [class] has.
+// member returns a character that matches [class].
 func member(class string) byte {
 	if class == "" {
 		return 'x'

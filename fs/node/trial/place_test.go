@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestPlaceFor: a sample is put where it wakes the script, under its own name if that can be.
+// A sample is placed where it wakes the script, under its own name if possible.
 func TestPlaceFor(t *testing.T) {
 	for _, tt := range []struct{ on, name, want string }{
 		{"arrive /inbox/**/*.txt", "a.txt", "/inbox/a.txt"},

@@ -15,10 +15,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// maxSamples bounds a folder of samples, in bytes: all of it is in memory.
+// maxSamples bounds the bytes of a folder of samples, which is held in memory.
 const maxSamples = 1 << 30
 
-// wakes tells whether an event would wake the script.
+// wakes reports whether an event would wake the script.
 func wakes(prog *script.Program, typ fs.EventType, at string) bool {
 	if typ == fs.EventEvery {
 		return prog.Spec.Every != ""
@@ -26,8 +26,8 @@ func wakes(prog *script.Program, typ fs.EventType, at string) bool {
 	return prog.Spec.Wakes(wake.EventType(typ.String()), at, "") && at != triggers.Dir && !strings.HasPrefix(at, triggers.Dir+"/")
 }
 
-// usualEvent is the type of event that a script is tried with.
-func usualEvent(spec *script.Spec) wake.EventType {
+// defaultEvent returns the event type to use when none is given.
+func defaultEvent(spec *script.Spec) wake.EventType {
 	if len(spec.Rules) == 0 {
 		return wake.Every
 	}
@@ -39,11 +39,12 @@ func usualEvent(spec *script.Spec) wake.EventType {
 	return spec.Rules[0].Events[0]
 }
 
-// events puts the samples into the file system, and returns what the script is told: of a folder each file that would wake it.
+// events copies the samples into the file system and returns the events for the script. For a
+// folder, that is one for each file that would wake it.
 func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) ([]fs.Event, error) {
 	typ := fs.ParseEventType(o.Event)
 	if o.Event == "" {
-		typ = fs.ParseEventType(string(usualEvent(prog.Spec)))
+		typ = fs.ParseEventType(string(defaultEvent(prog.Spec)))
 	}
 	if typ == 0 {
 		return nil, badOption("--event %s: one of %s", o.Event, strings.Join(fs.EventNames[:], ", "))
@@ -73,7 +74,7 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 	var events []fs.Event
 	for _, f := range files {
 		at := path.Join(root, f.name)
-		if folder { // else it arrives now
+		if folder { // a single file gets the current time
 			s.date = f.info.ModTime().UnixNano()
 		}
 		ev, err := s.put(ctx, at, f, typ)
@@ -94,14 +95,14 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 	return events, nil
 }
 
-// sample is a file of the host.
+// sample is a file on the host.
 type sample struct {
 	local string
-	name  string // below the folder of samples, with slashes; empty if there is none
+	name  string // slash-separated path within the folder of samples; empty for a single file
 	info  iofs.FileInfo
 }
 
-// samplesAt lists a file, or what there is in a folder.
+// samplesAt lists a file, or all files below a folder.
 func samplesAt(at string) (files []sample, folder bool, err error) {
 	st, err := os.Stat(at)
 	if err != nil {
@@ -115,7 +116,7 @@ func samplesAt(at string) (files []sample, folder bool, err error) {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		info, err := os.Stat(p) // also through a link
+		info, err := os.Stat(p) // follows symbolic links
 		if err != nil || !info.Mode().IsRegular() {
 			return err
 		}
@@ -129,7 +130,8 @@ func samplesAt(at string) (files []sample, folder bool, err error) {
 	return files, true, err
 }
 
-// rootFor is where a folder of samples lies: where the most of its files wake the script, else at the top, under its own name.
+// rootFor returns the path at which the most files of a folder of samples wake the script. If none
+// does, the folder goes into the root under its own name.
 func rootFor(prog *script.Program, typ fs.EventType, name string, files []sample) string {
 	best, most := path.Join("/", name), 0
 	tried := make(map[string]bool)
@@ -153,14 +155,14 @@ func rootFor(prog *script.Program, typ fs.EventType, name string, files []sample
 	}
 	for _, f := range files[:min(len(files), 100)] {
 		at := path.Dir(PlaceFor(prog, wake.EventType(typ.String()), path.Base(f.name)))
-		for try(at); at != "/"; try(at) { // the samples may have folders that the rules name
+		for try(at); at != "/"; try(at) { // the samples may contain folders that the rules name
 			at = path.Dir(at)
 		}
 	}
 	return best
 }
 
-// put writes a sample into the file system and returns the event that it makes.
+// put writes a sample into the file system and returns its event.
 func (s *scratch) put(ctx context.Context, at string, f sample, typ fs.EventType) (ev fs.Event, err error) {
 	data, err := os.ReadFile(f.local)
 	if err != nil {

@@ -20,7 +20,7 @@ type scratch struct {
 	meta  fs.Meta
 	files *client.Client
 	me    fs.Cred
-	date  int64 // ns, of what is written; 0: now
+	date  int64 // timestamp for writes, ns; 0 for the current time
 }
 
 type memoryServers map[fs.ServerID]fs.ShardStore
@@ -65,9 +65,9 @@ func (s *scratch) clock() int64 {
 	return now()
 }
 
-func (s *scratch) close() { _ = s.node.Close() } // nothing of it outlives the process
+func (s *scratch) close() { _ = s.node.Close() } // nothing is persistent
 
-// tree lists the regular files with their content's version.
+// tree returns the attributes of all files except directories, by path.
 func (s *scratch) tree(ctx context.Context) (map[string]fs.Attr, error) {
 	out := make(map[string]fs.Attr)
 	var walk func(dir fs.Ino, at string) error
@@ -94,7 +94,7 @@ func (s *scratch) tree(ctx context.Context) (map[string]fs.Attr, error) {
 // headBytes is how much of a file is shown.
 const headBytes = 400
 
-// changed lists the files that are not as they were.
+// changed lists the files that differ from before.
 func (s *scratch) changed(ctx context.Context, before map[string]fs.Attr) ([]admin.TrialFile, error) {
 	after, err := s.tree(ctx)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package trial runs a script without a node: in the sandbox of a cluster, on a file system in memory that has only samples.
+// Package trial runs a script without a node: in the same sandbox as a cluster uses, on an
+// in-memory file system that holds only sample files.
 package trial
 
 import (
@@ -17,15 +18,15 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// Options say on what a script is tried.
+// Options select a script and its input.
 type Options struct {
 	Script string // a script, or the folder of a function of several files
-	File   string // the sample, or a folder of samples; empty if the event is every
-	As     string // the path at which it arrives; empty: one that the script wakes for
-	Event  string // the type of event; empty: arrive, or what wakes the script if that does not
+	File   string // a sample file or a folder of them; empty for a scheduled event
+	As     string // the sample's path in the file system; empty for one that wakes the script
+	Event  string // the event type; empty for arrive or, failing that, the script's first
 }
 
-// OptionError says which option cannot be.
+// OptionError reports an invalid option.
 type OptionError struct{ msg string }
 
 func (e *OptionError) Error() string { return e.msg }
@@ -34,9 +35,10 @@ func badOption(format string, args ...any) error { return &OptionError{fmt.Sprin
 
 func now() int64 { return time.Now().UnixNano() }
 
-// Run calls the script as a cluster would, and passes on what each call did. All samples are there before the first call, and what one has written is there
-// for the next. A call that fails is told of too; the error then says so.
-func (o *Options) Run(ctx context.Context, told func(*admin.Trial)) error {
+// Run calls the script as a cluster would, and passes the result of each call to report. All
+// samples exist before the first call, and each call sees what earlier ones wrote. Failed calls are
+// reported too, and make Run return an error.
+func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	name, files, err := readScript(o.Script)
 	if err != nil {
 		return err
@@ -64,12 +66,12 @@ func (o *Options) Run(ctx context.Context, told func(*admin.Trial)) error {
 			return err
 		}
 		entry, failure := triggers.Try(ctx, s.meta, s.files.Stripes(), pool, now, prog, call...)
-		res := &admin.Trial{Entry: entry, Asleep: asleep(prog, &call[0])}
+		res := &admin.Trial{Entry: entry, Asleep: whyAsleep(prog, &call[0])}
 		res.Time = time.Now()
 		if failure == nil {
 			res.Files, err = s.changed(ctx, before)
 		}
-		told(res)
+		report(res)
 		switch {
 		case err != nil:
 			return err
@@ -85,7 +87,7 @@ func (o *Options) Run(ctx context.Context, told func(*admin.Trial)) error {
 	return nil
 }
 
-// readScript reads a script of the host: a file, or the folder of a function of several files.
+// readScript reads a script from the host: a file, or the folder of a function of several files.
 func readScript(at string) (name string, files map[string]string, err error) {
 	at, err = filepath.Abs(at)
 	if err != nil {
@@ -120,8 +122,8 @@ func readScript(at string) (name string, files map[string]string, err error) {
 	return name, files, nil
 }
 
-// asleep says why the event would not wake the script, if it would not.
-func asleep(prog *script.Program, ev *fs.Event) string {
+// whyAsleep explains why the event would not wake the script, or returns "" if it would.
+func whyAsleep(prog *script.Program, ev *fs.Event) string {
 	if wakes(prog, ev.Type, ev.Path) {
 		return ""
 	}
@@ -132,7 +134,7 @@ func asleep(prog *script.Program, ev *fs.Event) string {
 	return fmt.Sprintf("%s would not wake %s, which wakes for: %s", what, prog.Spec.Name, rulesOf(prog))
 }
 
-// rulesOf says in words what wakes a script.
+// rulesOf formats what wakes a script.
 func rulesOf(prog *script.Program) string {
 	var rules []string
 	t := triggers.Registration(prog)

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// try runs a script on samples and returns what each call was told of and did, a line for each.
+// try runs a script on samples and returns a line for each call, with its event and its effects.
 func try(t *testing.T, o Options, script string) (calls []string, err error) {
 	t.Helper()
 	o.Script = filepath.Join(t.TempDir(), "f.go")
@@ -38,7 +38,7 @@ func try(t *testing.T, o Options, script string) (calls []string, err error) {
 	return calls, err
 }
 
-// TestFolder: of a folder each file that wakes the script has its event, and all of them are there.
+// Each file of a folder that wakes the script gets an event, and all files exist from the start.
 func TestFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "samples")
 	old := time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)

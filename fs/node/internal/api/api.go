@@ -50,10 +50,10 @@ var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is startin
 // the replica's position, which applied returns, are served; other calls fail with
 // KindUnavailable.
 func (s *Server) Register(w *wire.Server, h *health.Checker, applied func() uint64) {
-	w.Handle(peers.HealthCall, answer(func(ctx context.Context, _ struct{}) (admin.Health, error) {
+	w.Handle(peers.HealthCall, jsonCall(func(ctx context.Context, _ struct{}) (admin.Health, error) {
 		return h.Check(ctx), nil
 	}))
-	w.Handle(peers.PositionCall, answer(func(context.Context, struct{}) (peers.Position, error) {
+	w.Handle(peers.PositionCall, jsonCall(func(context.Context, struct{}) (peers.Position, error) {
 		return peers.Position{Process: peers.ProcessID(), Applied: applied()}, nil
 	}))
 	for name, f := range s.calls() {
@@ -76,38 +76,38 @@ func (s *Server) Register(w *wire.Server, h *health.Checker, applied func() uint
 
 func (s *Server) calls() map[string]call {
 	routes := map[string]call{
-		wire.Admission:    answer(s.tokens.admit),
-		"status":          answer(s.status.status),
-		"token.new":       answer(s.tokens.tokenNew),
-		"token.list":      answer(s.tokens.tokenList),
-		"token.revoke":    answer(s.tokens.tokenRevoke),
-		"watch":           s.watch.watchFrom(s.forward.where("watch", answer(s.watch.watch))),
-		scrub.VerifyCall:  answer(s.peer.verify),
-		scrub.DigestCall:  answer(s.peer.digest),
-		scrub.ResyncCall:  answer(s.peer.resync),
+		wire.Admission:    jsonCall(s.tokens.admit),
+		"status":          jsonCall(s.status.status),
+		"token.new":       jsonCall(s.tokens.tokenNew),
+		"token.list":      jsonCall(s.tokens.tokenList),
+		"token.revoke":    jsonCall(s.tokens.tokenRevoke),
+		"watch":           s.watch.withMountPoint(s.forward.toLeader("watch", jsonCall(s.watch.watch))),
+		scrub.VerifyCall:  jsonCall(s.peer.verify),
+		scrub.DigestCall:  jsonCall(s.peer.digest),
+		scrub.ResyncCall:  jsonCall(s.peer.resync),
 		functions.RunCall: s.peer.runFunction,
 	}
 	for name, f := range map[string]call{ // served by the leader
-		mountList:          answer(s.mounts.mounts),
-		"explain":          answer(s.nodes.explain),
-		"node.list":        answer(s.nodes.nodeList),
-		"node.drain":       answer(s.nodes.nodeDrain),
-		"node.far":         answer(s.nodes.nodeFar),
-		"node.remove":      answer(s.nodes.nodeRemove),
-		"trigger.list":     answer(s.triggers.triggerList),
-		"trigger.show":     answer(s.triggers.triggerShow),
-		"trigger.set":      answer(s.triggers.triggerSet),
-		"trigger.rollback": answer(s.triggers.triggerRollback),
-		"trigger.remove":   answer(s.triggers.triggerRemove),
-		"trigger.dead":     answer(s.triggers.triggerDead),
-		"trigger.wait":     answer(s.triggers.triggerWait),
-		"trigger.waiting":  answer(s.triggers.triggerWaiting),
-		"trigger.requeue":  answer(s.triggers.triggerRequeue),
-		"secret.set":       answer(s.secrets.secretSet),
-		"secret.list":      answer(s.secrets.secretList),
-		"secret.remove":    answer(s.secrets.secretRemove),
+		mountList:          jsonCall(s.mounts.mounts),
+		"explain":          jsonCall(s.nodes.explain),
+		"node.list":        jsonCall(s.nodes.nodeList),
+		"node.drain":       jsonCall(s.nodes.nodeDrain),
+		"node.far":         jsonCall(s.nodes.nodeFar),
+		"node.remove":      jsonCall(s.nodes.nodeRemove),
+		"trigger.list":     jsonCall(s.triggers.triggerList),
+		"trigger.show":     jsonCall(s.triggers.triggerShow),
+		"trigger.set":      jsonCall(s.triggers.triggerSet),
+		"trigger.rollback": jsonCall(s.triggers.triggerRollback),
+		"trigger.remove":   jsonCall(s.triggers.triggerRemove),
+		"trigger.dead":     jsonCall(s.triggers.triggerDead),
+		"trigger.wait":     jsonCall(s.triggers.triggerWait),
+		"trigger.waiting":  jsonCall(s.triggers.triggerWaiting),
+		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
+		"secret.set":       jsonCall(s.secrets.secretSet),
+		"secret.list":      jsonCall(s.secrets.secretList),
+		"secret.remove":    jsonCall(s.secrets.secretRemove),
 	} {
-		routes[name] = s.forward.where(name, f)
+		routes[name] = s.forward.toLeader(name, f)
 	}
 	return routes
 }
@@ -116,9 +116,9 @@ func (s *Server) streams() map[string]stream {
 	return map[string]stream{
 		ownLogs:        s.logs.logsHere,
 		"fsck":         s.fsck.fsck,
-		"backup":       s.forward.whereStream("backup", s.peer.backup),
-		"trigger.logs": s.forward.whereStream("trigger.logs", s.triggers.triggerLogs),
-		"trigger.run":  s.forward.whereStream("trigger.run", s.triggers.triggerRun),
+		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
+		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
+		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
 	}
 }
 

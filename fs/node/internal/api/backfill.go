@@ -15,7 +15,8 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// handledSince is when those files were changed last that a version of a trigger may have handled, ns, or before.
+// handledSince returns a lower bound, in ns, for the change time of the files that a version of the
+// trigger may have handled.
 func (h *triggerHandlers) handledSince(ctx context.Context, t *fs.Trigger, prefix string) (int64, error) {
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
 	if err != nil {
@@ -29,7 +30,7 @@ func (h *triggerHandlers) handledSince(ctx context.Context, t *fs.Trigger, prefi
 	return versions[i].Since, nil
 }
 
-// triggerRun is the node's side.
+// triggerRun serves "trigger.run": it queues events for existing files.
 func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Writer) error {
 	b := &backfill{h: h, out: w}
 	if err := json.Unmarshal(req, &b.q); err != nil {
@@ -55,9 +56,9 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 		return err
 	}
 	if b.q.Over == "" {
-		err = b.now(ctx)
+		err = b.runOnce(ctx)
 	} else {
-		err = b.over(ctx)
+		err = b.runGlob(ctx)
 	}
 	if err == nil {
 		err = b.flush(ctx)
@@ -69,16 +70,16 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	return writeLine(w, &b.r)
 }
 
-// now takes what a schedule wakes at its time: an event without a file.
-func (b *backfill) now(ctx context.Context) error {
+// runOnce handles one event without a file, as the trigger's schedule would produce.
+func (b *backfill) runOnce(ctx context.Context) error {
 	if b.t.Every == "" {
 		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "no schedule wakes it: say over which files it is to run")
 	}
-	return b.take(ctx, fs.Event{Type: fs.EventEvery, Time: b.h.clock()})
+	return b.handle(ctx, fs.Event{Type: fs.EventEvery, Time: b.h.clock()})
 }
 
-// over takes the files that a glob matches.
-func (b *backfill) over(ctx context.Context) error {
+// runGlob handles the files that match the glob.
+func (b *backfill) runGlob(ctx context.Context) error {
 	base := globBase(b.q.Over)
 	if base == "/" {
 		st, err := b.h.session.Status(ctx)
@@ -90,16 +91,16 @@ func (b *backfill) over(ctx context.Context) error {
 	a, err := b.h.files.Resolve(ctx, base, false)
 	switch {
 	case fs.KindOf(err) == fs.KindNotFound:
-		return nil // no file is like this
+		return nil // nothing matches
 	case err != nil:
 		return err
 	case a.IsDir():
 		return b.walk(ctx, a.Ino, base)
 	}
-	return b.look(ctx, base, &a)
+	return b.visit(ctx, base, &a)
 }
 
-// waitingFiles returns the files of which an event of the trigger waits.
+// waitingFiles returns the files for which the trigger already has a waiting event.
 func (h *triggerHandlers) waitingFiles(ctx context.Context, t *fs.Trigger) (map[fs.Ino]bool, error) {
 	set := make(map[fs.Ino]bool)
 	for after := fs.InvocationID(0); t.Stats.Backlog > 0; {
@@ -115,7 +116,7 @@ func (h *triggerHandlers) waitingFiles(ctx context.Context, t *fs.Trigger) (map[
 	return set, nil
 }
 
-// globBase is the folder, or the file, that all matches of a glob are below, or are.
+// globBase returns the longest path that contains every match of glob.
 func globBase(glob string) string {
 	meta := strings.IndexAny(glob, `*?[{\`)
 	if meta < 0 {
@@ -125,30 +126,30 @@ func globBase(glob string) string {
 }
 
 const (
-	runPage  = 512 // records read at once
-	runBatch = 256 // events queued by one Tx
+	runPage  = 512 // records per read
+	runBatch = 256 // events per Tx
 )
 
-// backfill is a run over existing files while it goes on.
+// backfill is the state of one run over existing files.
 type backfill struct {
-	h       *triggerHandlers
-	q       admin.RunRequest
-	t       *fs.Trigger
-	r       admin.RunReport
-	out     io.Writer
-	waiting map[fs.Ino]bool
-	ops     []fs.Op
-	at      string // the last path looked at
-	said    uint64 // Scanned of the last report
+	h        *triggerHandlers
+	q        admin.RunRequest
+	t        *fs.Trigger
+	r        admin.RunReport
+	out      io.Writer
+	waiting  map[fs.Ino]bool
+	ops      []fs.Op
+	at       string // the last path examined
+	reported uint64 // Scanned at the last report
 }
 
-// walk goes through a folder in the order of names, each folder with what is below it where its name is.
+// walk visits a folder depth-first, in name order.
 func (b *backfill) walk(ctx context.Context, dir fs.Ino, at string) error {
 	for after := ""; ; {
 		page, err := b.h.session.ReadDir(ctx, dir, after, runPage)
 		if err != nil {
 			if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindNotDir {
-				return nil // it went meanwhile
+				return nil // removed concurrently
 			}
 			return err
 		}
@@ -162,7 +163,7 @@ func (b *backfill) walk(ctx context.Context, dir fs.Ino, at string) error {
 					err = b.walk(ctx, e.Attr.Ino, p)
 				}
 			case !b.passed(p, false):
-				err = b.look(ctx, p, &e.Attr)
+				err = b.visit(ctx, p, &e.Attr)
 			}
 			if err != nil {
 				return err
@@ -175,7 +176,7 @@ func (b *backfill) walk(ctx context.Context, dir fs.Ino, at string) error {
 	}
 }
 
-// passed tells whether a path, of a folder also all below it, comes before where the run begins.
+// passed reports whether p, and for a folder everything below it, precedes the resume point.
 func (b *backfill) passed(p string, dir bool) bool {
 	if b.q.After == "" {
 		return false
@@ -187,13 +188,14 @@ func (b *backfill) passed(p string, dir bool) bool {
 	return slices.Compare(at, from) <= 0
 }
 
-// tooDeep tells whether nothing below a folder can match.
+// tooDeep reports whether nothing below dir can match glob.
 func tooDeep(glob, dir string) bool {
 	return !strings.Contains(glob, "**") && !strings.ContainsAny(glob, `{\`) && strings.Count(dir, "/") >= strings.Count(glob, "/")
 }
 
-// leavesOut tells whether the function's rules would take a file but for their exclusions: those are mostly its own results.
-func leavesOut(t *fs.Trigger, p string) bool {
+// excluded reports whether only the exclusions of the trigger's rules keep p from matching. Such
+// files are usually the function's own output.
+func excluded(t *fs.Trigger, p string) bool {
 	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
 	out := false
 	for _, on := range t.On {
@@ -208,19 +210,19 @@ func leavesOut(t *fs.Trigger, p string) bool {
 	return out
 }
 
-// look takes a file if it is one of those that are asked for.
-func (b *backfill) look(ctx context.Context, p string, a *fs.Attr) error {
+// visit handles a file if the request selects it.
+func (b *backfill) visit(ctx context.Context, p string, a *fs.Attr) error {
 	b.at = p
-	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) && (p == b.q.Over || !leavesOut(b.t, p)) {
-		return b.take(ctx, fs.Event{
+	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) && (p == b.q.Over || !excluded(b.t, p)) {
+		return b.handle(ctx, fs.Event{
 			Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID, Time: b.h.clock(),
 		})
 	}
-	return b.report(ctx)
+	return b.flushIfFull(ctx)
 }
 
-// take does with an event what was asked for.
-func (b *backfill) take(ctx context.Context, ev fs.Event) error {
+// handle previews, lists or queues an event, as requested.
+func (b *backfill) handle(ctx context.Context, ev fs.Event) error {
 	b.r.Matched++
 	switch {
 	case b.q.DryRun && b.q.Effects:
@@ -237,21 +239,21 @@ func (b *backfill) take(ctx context.Context, ev fs.Event) error {
 	case b.waiting[ev.Ino]:
 		b.r.Waiting++
 	default:
-		b.waiting[ev.Ino] = true // under another name it is the same file
+		b.waiting[ev.Ino] = true // skip other hard links to the file
 		b.ops = append(b.ops, &fs.Enqueue{Trigger: b.q.Trigger, Event: ev})
 	}
-	return b.report(ctx)
+	return b.flushIfFull(ctx)
 }
 
-// report queues and tells what was gathered, if that is much.
-func (b *backfill) report(ctx context.Context) error {
-	if len(b.ops) >= runBatch || b.r.Scanned-b.said >= 16*runPage || len(b.r.Paths) >= runPage {
+// flushIfFull calls flush when enough has accumulated.
+func (b *backfill) flushIfFull(ctx context.Context) error {
+	if len(b.ops) >= runBatch || b.r.Scanned-b.reported >= 16*runPage || len(b.r.Paths) >= runPage {
 		return b.flush(ctx)
 	}
 	return nil
 }
 
-// flush queues what was gathered and reports.
+// flush queues the accumulated events and writes a progress report.
 func (b *backfill) flush(ctx context.Context) error {
 	if len(b.ops) > 0 {
 		res, err := b.h.session.Propose(ctx, &fs.Tx{Time: b.h.clock(), Ops: b.ops}, fs.Committed)
@@ -259,13 +261,13 @@ func (b *backfill) flush(ctx context.Context) error {
 			return err
 		}
 		for i := range res.Ops {
-			if res.Ops[i].ID != 0 { // else the function's owner may not know of the file
+			if res.Ops[i].ID != 0 { // 0 if the file is hidden from the function's owner
 				b.r.Queued++
 			}
 		}
 		b.ops = nil
 	}
-	b.r.Last, b.said = b.at, b.r.Scanned
+	b.r.Last, b.reported = b.at, b.r.Scanned
 	err := writeLine(b.out, &b.r)
 	b.r.Paths, b.r.Previews = nil, nil
 	return err

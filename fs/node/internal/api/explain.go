@@ -9,10 +9,10 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// enough is what a term is worth that needs no help.
-const enough = 0.9
+// adviceBelow is the value below which a term of the score comes with advice.
+const adviceBelow = 0.9
 
-// terms say how each is called, and what would help.
+// terms holds the name and the advice for each term.
 var terms = [...]struct{ name, help string }{
 	conscience.Works:    {admin.TermWorks, "the disk takes no requests: look at its cable, its power and the kernel's log, or replace it"},
 	conscience.Space:    {admin.TermSpace, "delete files, or add a disk or a node: new data goes where there is most room"},
@@ -24,7 +24,8 @@ var terms = [...]struct{ name, help string }{
 	conscience.Recovery: {admin.TermRecovery, "it was worse a moment ago: the score rises by itself within a minute if it stays well"},
 }
 
-// explain tells of disks why they have their scores: of one by its number, else of all of a node.
+// explain returns the breakdown of the score of one disk, given by number, or of all disks of a
+// node.
 func (h *nodeHandlers) explain(ctx context.Context, q admin.ExplainRequest) ([]admin.Explained, error) {
 	m, err := h.session.ClusterMap(ctx)
 	if err != nil {
@@ -60,13 +61,14 @@ func (h *nodeHandlers) explain(ctx context.Context, q admin.ExplainRequest) ([]a
 	return out, nil
 }
 
-// unheard is what would help a disk whose node says nothing: what others say of the disk then is of their connection.
-const unheard = "its machine does not answer: see whether it runs, and its network"
+// unreachableAdvice is the advice for a disk whose node is silent. Errors that others report for
+// such a disk are connection errors.
+const unreachableAdvice = "its machine does not answer: see whether it runs, and its network"
 
-// stateOf says how a disk is. Its status in the map tells whether it counts as away.
+// stateOf returns the state of a disk. st, from the cluster map, decides whether it is unreachable.
 func stateOf(r *conscience.Reason, st *fs.ServerStatus, draining, slow, known bool) string {
 	switch {
-	case r.Last.Failed != "" && r.Terms[conscience.Silence] >= enough:
+	case r.Last.Failed != "" && r.Terms[conscience.Silence] >= adviceBelow:
 		return admin.DiskFailed
 	case !known || st.Failed != "" || r.Last.Failed != "":
 		return admin.DiskAway
@@ -80,7 +82,7 @@ func stateOf(r *conscience.Reason, st *fs.ServerStatus, draining, slow, known bo
 	return admin.DiskOK
 }
 
-// explainDisk explains one disk.
+// explainDisk returns the breakdown of one disk's score.
 func (h *nodeHandlers) explainDisk(s *fs.ServerInfo, st *fs.ServerStatus, node string) admin.Explained {
 	r, slow, known := h.meta.Explain(s.ID)
 	d := admin.Explained{
@@ -97,14 +99,14 @@ func (h *nodeHandlers) explainDisk(s *fs.ServerInfo, st *fs.ServerStatus, node s
 			}
 		default:
 			if !known || r.Terms[conscience.Works] == 0 {
-				continue // what a failed disk says of itself means nothing
+				continue // the measurements of a failed disk are meaningless
 			}
 		}
 		t := admin.Term{Term: terms[term].name, Worth: worth}
-		if worth < enough {
+		if worth < adviceBelow {
 			t.Help = terms[term].help
 			if conscience.Term(term) == conscience.Works && d.State == admin.DiskAway {
-				t.Help = unheard
+				t.Help = unreachableAdvice
 			}
 		}
 		d.Terms = append(d.Terms, t)

@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// TestStateOf: a disk that others cannot reach is away, and one is broken only if its own node says so.
-func TestStateOf(t *testing.T) {
+// A disk that other nodes cannot reach is away. It has failed only if its own node reports that.
+func TestUnreachableDiskIsNotFailed(t *testing.T) {
 	unreachable, broken := fs.ServerStatus{Failed: "connect: timed out"}, fs.ServerStatus{Failed: "input/output error"}
 	for _, c := range []struct {
 		status fs.ServerStatus

@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// leaderWait is how long an administration call waits for an election to end.
+// leaderWait is how long a call waits for an election to finish.
 const leaderWait = 10 * time.Second
 
 // leaderPoll is how often a handler checks for a change of leader or raft configuration.
@@ -25,9 +25,9 @@ type forwarder struct {
 	dispatching func() bool // whether this node leads and has started its dispatcher
 }
 
-// where answers an administration call here if the functions run here, and forwards it to the
-// leader otherwise.
-func (h *forwarder) where(name string, here func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
+// toLeader returns a handler that calls here on the leader, and forwards the call to the leader on
+// other nodes.
+func (h *forwarder) toLeader(name string, here func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
 		leader, err := h.awaitLeader(ctx)
 		if err != nil {
@@ -41,8 +41,8 @@ func (h *forwarder) where(name string, here func(context.Context, []byte) ([]byt
 	}
 }
 
-// whereStream is where for calls with an answer of many parts.
-func (h *forwarder) whereStream(name string, here func(context.Context, []byte, io.Writer) error) func(context.Context, []byte, io.Writer) error {
+// streamToLeader is like toLeader, for streams.
+func (h *forwarder) streamToLeader(name string, here func(context.Context, []byte, io.Writer) error) func(context.Context, []byte, io.Writer) error {
 	return func(ctx context.Context, req []byte, w io.Writer) error {
 		leader, err := h.awaitLeader(ctx)
 		if err != nil {
@@ -59,9 +59,9 @@ func (h *forwarder) whereStream(name string, here func(context.Context, []byte, 
 	}
 }
 
-// awaitLeader returns a client of the leader; nil if this node is the one to answer. It waits for an
-// election to end, and for a leader that accepts connections: a call that was sent cannot be
-// repeated, since it may have had its effect.
+// awaitLeader returns a client for the leader, or nil if this node is the leader. It waits until a
+// leader is elected and accepts connections, because a call cannot be retried once it is sent: it
+// may have taken effect.
 func (h *forwarder) awaitLeader(ctx context.Context) (*wire.Admin, error) {
 	for deadline := time.Now().Add(leaderWait); !h.dispatching(); {
 		leader, err := h.dialLeader(ctx)

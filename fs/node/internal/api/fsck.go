@@ -25,33 +25,33 @@ type fsckHandlers struct {
 	scrubber *scrub.Scrubber
 }
 
-// maxProblems is how many problems a report names.
+// maxProblems bounds the problems and files that a report lists.
 const maxProblems = 100
 
-// checked is a report that is being written.
-type checked struct {
+// fsckReport is a report in progress.
+type fsckReport struct {
 	admin.CheckReport
-	lost map[fs.StripeID]bool // some of the stripes that are lost: enough to name as many files as a report does
+	lost map[fs.StripeID]bool // up to maxLost lost stripes, enough to find maxProblems files
 }
 
 // maxLost is how many lost stripes are remembered.
 const maxLost = 1 << 20
 
-// file names one that is damaged, and tells whether there is room for more.
-func (r *checked) file(path string) bool {
+// file lists a damaged file and reports whether there is room for more.
+func (r *fsckReport) file(path string) bool {
 	if len(r.Files) < maxProblems && !slices.Contains(r.Files, path) {
 		r.Files = append(r.Files, path)
 	}
 	return len(r.Files) < maxProblems
 }
 
-func (r *checked) problem(format string, args ...any) {
+func (r *fsckReport) problem(format string, args ...any) {
 	if len(r.Problems) < maxProblems {
 		r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
 	}
 }
 
-// fsck is the node's side.
+// fsck checks the metadata, the inodes and the stripes, and streams its progress.
 func (h *fsckHandlers) fsck(ctx context.Context, req []byte, w io.Writer) error {
 	var q admin.CheckRequest
 	if len(req) > 0 {
@@ -63,7 +63,7 @@ func (h *fsckHandlers) fsck(ctx context.Context, req []byte, w io.Writer) error 
 	if err != nil {
 		return err
 	}
-	r := &checked{admin.CheckReport{Phase: "metadata", Of: 1}, make(map[fs.StripeID]bool)}
+	r := &fsckReport{admin.CheckReport{Phase: "metadata", Of: 1}, make(map[fs.StripeID]bool)}
 	if err := writeLine(w, &r.CheckReport); err != nil {
 		return err
 	}
@@ -90,8 +90,9 @@ func (h *fsckHandlers) fsck(ctx context.Context, req []byte, w io.Writer) error 
 	return writeLine(w, &r.CheckReport)
 }
 
-// nameLost names files that have something in lost stripes. These do not know their files, so it looks through the extents of all, until there are enough.
-func (h *fsckHandlers) nameLost(ctx context.Context, r *checked) error {
+// nameLost lists files that have data in lost stripes. Stripes have no back references, so it scans
+// the extents of all files until the list is full.
+func (h *fsckHandlers) nameLost(ctx context.Context, r *fsckReport) error {
 	if len(r.lost) == 0 || len(r.Files) >= maxProblems {
 		return nil
 	}
@@ -99,7 +100,7 @@ func (h *fsckHandlers) nameLost(ctx context.Context, r *checked) error {
 	err := h.meta.FilesOn(ctx, func(id fs.StripeID) bool { return r.lost[id] }, func(ino fs.Ino) bool {
 		path, err := h.session.Path(ctx, ino)
 		if fs.KindOf(err) == fs.KindNotFound {
-			return true // it was removed
+			return true // removed concurrently
 		}
 		failed = err
 		return err == nil && r.file(path)
@@ -107,11 +108,11 @@ func (h *fsckHandlers) nameLost(ctx context.Context, r *checked) error {
 	return cmp.Or(failed, err)
 }
 
-// fsckBatch is how many records are looked at between two reports.
+// fsckBatch is the number of records between two progress reports.
 const fsckBatch = 4096
 
 // fsckInodes checks that every inode can be read, and that every extent's stripe is recorded and covers it.
-func (h *fsckHandlers) fsckInodes(ctx context.Context, w io.Writer, r *checked) error {
+func (h *fsckHandlers) fsckInodes(ctx context.Context, w io.Writer, r *fsckReport) error {
 	for after := fs.Ino(0); ; {
 		list, err := h.session.Inodes(ctx, after, fsckBatch)
 		if err != nil {
@@ -147,7 +148,7 @@ func (h *fsckHandlers) fsckInodes(ctx context.Context, w io.Writer, r *checked) 
 	}
 }
 
-func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *checked) error {
+func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *fsckReport) error {
 	for off, hole := int64(0), int64(0); ; {
 		window := fs.Stride(off, hole)
 		attr, extents, err := h.session.Extents(ctx, ino, off, window)
@@ -165,7 +166,7 @@ func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *checked) err
 			}
 			if err != nil || int64(e.StripeOff)+e.Len > int64(st.Len) {
 				if again, _, gone := h.session.Extents(ctx, ino, off, window); gone != nil || again.Version != attr.Version {
-					continue // it changed under the check
+					continue // modified concurrently
 				}
 				r.Dangling++
 				path, _ := h.session.Path(ctx, ino)
@@ -185,7 +186,7 @@ func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *checked) err
 }
 
 // fsckStripes checks that every stripe has its shards.
-func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w io.Writer, r *checked) error {
+func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w io.Writer, r *fsckReport) error {
 	cluster, err := h.session.ClusterMap(ctx)
 	if err != nil {
 		return err
@@ -217,7 +218,7 @@ func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w 
 	}
 }
 
-func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg fs.PG, st fs.Stripe, r *checked) error {
+func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg fs.PG, st fs.Stripe, r *fsckReport) error {
 	errs := make([]error, len(pg.Members))
 	var wg sync.WaitGroup
 	for i, m := range pg.Members {
@@ -233,7 +234,7 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 			continue
 		}
 		if now, gone := h.session.Stripe(ctx, st.ID); gone != nil || now.Live == 0 {
-			return nil // it was deleted under the check
+			return nil // deleted concurrently
 		}
 		bad++
 		if fs.KindOf(err) == fs.KindCorrupt {
@@ -246,7 +247,7 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 	}
 	if bad == 0 && len(pg.Members) > 0 {
 		if st.Missing != 0 {
-			h.janitor.Degraded(st.ID) // it is whole again
+			h.janitor.Degraded(st.ID) // the janitor clears the stale mark
 		}
 		return nil
 	}
@@ -255,7 +256,7 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 		if len(r.lost) < maxLost {
 			r.lost[st.ID] = true
 		}
-		h.janitor.Degraded(st.ID) // which notes it, for the status
+		h.janitor.Degraded(st.ID) // the janitor records the loss for Status
 		r.problem("stripe %x is lost: %d of the %d shards it takes are left", uint64(st.ID), len(errs)-bad, pg.Scheme.K)
 		return nil
 	}

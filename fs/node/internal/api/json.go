@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// answer makes a handler of a function from one JSON value to another.
-func answer[Q, A any](f func(context.Context, Q) (A, error)) func(context.Context, []byte) ([]byte, error) {
+// jsonCall turns a typed function into a handler of JSON requests and responses.
+func jsonCall[Q, A any](f func(context.Context, Q) (A, error)) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
 		var q Q
 		if len(req) > 0 {

@@ -19,12 +19,11 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// The log of functions is where they were called from: on the node that leads, and on those that led before.
-
-// ownLogs is the name of the stream by which one node asks another for what that has of the log. It is asked as "trigger.logs" is.
+// ownLogs is the stream by which a node reads another's part of the function log. Its request is
+// that of "trigger.logs".
 const ownLogs = "trigger.logs.own"
 
-// ownLogsWait is how long the log waits for other nodes' parts.
+// ownLogsWait is the timeout for reading other nodes' parts.
 const ownLogsWait = 2 * time.Second
 
 // logHandlers read the function log, which is spread over the current and former leaders.
@@ -36,8 +35,8 @@ type logHandlers struct {
 	log     *slog.Logger
 }
 
-// readLogs reads what is asked of the log, and makes a filter of it.
-func readLogs(req []byte) (q admin.LogsRequest, match func(*triggers.Entry) bool, err error) {
+// parseLogsRequest decodes a request and returns it with its filter.
+func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*triggers.Entry) bool, err error) {
 	if err := json.Unmarshal(req, &q); err != nil {
 		return q, nil, fs.E("call", fs.KindInvalid, "", err)
 	}
@@ -52,8 +51,9 @@ func readLogs(req []byte) (q admin.LogsRequest, match func(*triggers.Entry) bool
 	}, nil
 }
 
-// logged returns what the nodes have of the log, in the order in which they were written, and where this node's goes on.
-func (h *logHandlers) logged(ctx context.Context, q admin.LogsRequest, match func(*triggers.Entry) bool) (list []triggers.Entry, next uint64) {
+// gather returns the matching entries of all nodes in the order they were written, and the number
+// of this node's next entry.
+func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest, match func(*triggers.Entry) bool) (list []triggers.Entry, next uint64) {
 	list, next = h.output.Since(0, match)
 	if !h.router.Others() {
 		return lastOf(list, q.Last), next
@@ -64,16 +64,16 @@ func (h *logHandlers) logged(ctx context.Context, q admin.LogsRequest, match fun
 	if err != nil {
 		return lastOf(list, q.Last), next
 	}
-	well := peers.Loads(&m)
+	reachable := peers.Loads(&m)
 	q.Follow = false
-	req, _ := json.Marshal(q) // it came as JSON
-	var asked sync.WaitGroup
+	req, _ := json.Marshal(q) // it was decoded from JSON
+	var requests sync.WaitGroup
 	var mu sync.Mutex // guards list
 	for _, o := range h.router.Nodes() {
-		if _, ok := well[o.ID]; !ok || o.ID == h.peers.Self() || o.Addr == "" {
-			continue // what it has is in the file system too
+		if _, ok := reachable[o.ID]; !ok || o.ID == h.peers.Self() || o.Addr == "" {
+			continue // the journal in the file system has its entries too
 		}
-		asked.Go(func() {
+		requests.Go(func() {
 			node := h.peers.Admin(o.Addr)
 			defer node.Close()
 			var lines []byte
@@ -97,12 +97,12 @@ func (h *logHandlers) logged(ctx context.Context, q admin.LogsRequest, match fun
 			list = append(list, theirs...)
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 	slices.SortStableFunc(list, func(a, b triggers.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
 	return lastOf(list, q.Last), next
 }
 
-// lastOf returns the last n entries; all for 0.
+// lastOf returns the last n entries, or all if n is 0.
 func lastOf(list []triggers.Entry, n int) []triggers.Entry {
 	if n > 0 {
 		list = list[max(0, len(list)-n):]
@@ -110,9 +110,9 @@ func lastOf(list []triggers.Entry, n int) []triggers.Entry {
 	return list
 }
 
-// logsHere answers ownLogs.
+// logsHere serves ownLogs.
 func (h *logHandlers) logsHere(_ context.Context, req []byte, w io.Writer) error {
-	q, match, err := readLogs(req)
+	q, match, err := parseLogsRequest(req)
 	if err != nil {
 		return err
 	}
@@ -125,12 +125,12 @@ func (h *logHandlers) logsHere(_ context.Context, req []byte, w io.Writer) error
 	return nil
 }
 
-// failures are the results of entries that say what went wrong.
+// failures are the results that LogsRequest.Failed selects.
 var failures = []string{"failed", "dead", "refused"}
 
-// triggerLogs streams entries of the log.
+// triggerLogs streams entries of the function log.
 func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writer) error {
-	q, match, err := readLogs(req)
+	q, match, err := parseLogsRequest(req)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 			}
 		}
 	}
-	entries, at := h.logs.logged(ctx, q, match)
+	entries, at := h.logs.gather(ctx, q, match)
 	for {
 		for i := range entries {
 			if err := writeLine(w, admin.Entry{Entry: entries[i]}); err != nil {
@@ -153,7 +153,7 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 			return nil
 		}
 		if err := h.output.Wait(ctx, at); err != nil {
-			return nil // the node stops, or nobody reads any more
+			return nil // the node is stopping or the client has gone
 		}
 		entries, at = h.output.Since(at, match)
 	}

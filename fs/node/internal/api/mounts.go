@@ -18,24 +18,25 @@ type mountHandlers struct {
 	forward *forwarder
 }
 
-// mountList is the name of the call that tells of all mounts. Who leads knows them.
+// mountList is the call that lists all mounts. Only the leader knows them.
 const mountList = "mount.list"
 
 const (
-	// silentAfter is when a mount is cut off, busy or halted: it says every two seconds that it is there.
+	// silentAfter is when a mount counts as silent: partitioned, overloaded or stopped. Mounts send
+	// a heartbeat every two seconds.
 	silentAfter = 6 * time.Second
-	// slowFrom is how long a change may wait for another machine's mount before somebody notices.
+	// slowFrom is the delay of other mounts' changes at which a mount counts as slow.
 	slowFrom = 100 * time.Millisecond
 )
 
-// mounts are those that this node, which leads, has heard of, by name.
+// mounts returns the mounts that this leader knows, sorted by name.
 func (h *mountHandlers) mounts(context.Context, struct{}) ([]admin.Mount, error) {
 	all := h.meta.Mounts()
 	for i := range all {
 		all[i].Name = strings.ToValidUTF8(all[i].Name, "\uFFFD")
 	}
 	slices.SortFunc(all, func(a, b meta.Mount) int { return cmp.Or(cmp.Compare(a.Name, b.Name), b.Heard.Compare(a.Heard)) })
-	all = slices.CompactFunc(all, func(a, b meta.Mount) bool { return a.Name == b.Name }) // the others are of earlier lives
+	all = slices.CompactFunc(all, func(a, b meta.Mount) bool { return a.Name == b.Name }) // drop earlier sessions of the same mount
 	out := []admin.Mount{}
 	for i := range all {
 		out = append(out, mountRow(&all[i], time.Now()))
@@ -57,11 +58,12 @@ func mountRow(m *meta.Mount, now time.Time) admin.Mount {
 	return row
 }
 
-// allMounts asks whoever leads. A status is of use without them, so there are none if that node is of an older release, or just begins to lead.
+// allMounts asks the leader for the mounts. A status is useful without them, so it returns none if
+// the leader runs an older release or has just been elected.
 func (h *mountHandlers) allMounts(ctx context.Context) (list []admin.Mount) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	b, err := h.forward.where(mountList, answer(h.mounts))(ctx, nil)
+	b, err := h.forward.toLeader(mountList, jsonCall(h.mounts))(ctx, nil)
 	if err == nil {
 		_ = json.Unmarshal(b, &list)
 	}

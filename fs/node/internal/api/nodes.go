@@ -30,7 +30,7 @@ func (h *nodeHandlers) nodeList(ctx context.Context, _ struct{}) ([]admin.Node, 
 	return h.nodes(ctx)
 }
 
-// nodes tells of all nodes, by name.
+// nodes returns all nodes, sorted by name.
 func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 	m, err := h.session.ClusterMap(ctx)
 	if err != nil {
@@ -84,7 +84,7 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 		}
 		if s.Draining {
 			draining[s.ID] = row
-			row.State = admin.NodeDrained // unless something is left
+			row.State = admin.NodeDrained // unless stripes are left, see below
 		}
 		if i >= len(m.Status) {
 			continue
@@ -96,7 +96,7 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 		}
 		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes
 	}
-	if err := h.left(ctx, m.PGs, draining); err != nil {
+	if err := h.countLeft(ctx, m.PGs, draining); err != nil {
 		return nil, err
 	}
 	running := h.dispatcher().Running()
@@ -106,7 +106,7 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 		switch {
 		case row.Left > 0:
 			row.State = admin.NodeDraining
-		case row.Disks == 0 && row.Addr == "": // it was let in, and did not start
+		case row.Disks == 0 && row.Addr == "": // admitted but never started
 			row.State = admin.NodeAway
 		case row.State == admin.NodeDrained || row.Failed == 0:
 		case row.Failed == row.Disks:
@@ -120,8 +120,8 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 	return out, nil
 }
 
-// left counts the stripes that still need disks that are drained.
-func (h *nodeHandlers) left(ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node) error {
+// countLeft counts, for each draining node, the stripes that still need its disks.
+func (h *nodeHandlers) countLeft(ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node) error {
 	needs := map[fs.PGID][]*admin.Node{}
 	for _, pg := range groups {
 		for _, id := range pg.Members {
@@ -147,7 +147,7 @@ func (h *nodeHandlers) left(ctx context.Context, groups []fs.PG, draining map[fs
 	return nil
 }
 
-// findNode returns the one node that somebody means.
+// findNode returns the single node with the given name, ID or address.
 func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, error) {
 	list, err := h.nodes(ctx)
 	if err != nil {
@@ -169,7 +169,7 @@ func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, e
 	return admin.Node{}, fs.Errorf("node", fs.KindInvalid, name, "%d nodes are called so: %s; give the ID or the address", len(found), strings.Join(each, ", "))
 }
 
-// changeDisks changes the records of a node's disks.
+// changeDisks applies change to the records of a node's disks in one Tx.
 func (h *nodeHandlers) changeDisks(ctx context.Context, id string, change func(*fs.ServerInfo)) error {
 	m, err := h.session.ClusterMap(ctx)
 	if err != nil {
@@ -189,21 +189,21 @@ func (h *nodeHandlers) changeDisks(ctx context.Context, id string, change func(*
 	return err
 }
 
-// another tells whether there is a node besides one that is fit.
-func (h *nodeHandlers) another(ctx context.Context, id string, fit func(admin.Node) bool) (bool, error) {
+// hasOther reports whether a node other than id satisfies fit.
+func (h *nodeHandlers) hasOther(ctx context.Context, id string, fit func(admin.Node) bool) (bool, error) {
 	list, err := h.nodes(ctx)
 	return slices.ContainsFunc(list, func(o admin.Node) bool { return o.ID != id && fit(o) }), err
 }
 
-// nodeDrain moves what a node has to the others, or takes that back.
+// nodeDrain starts or cancels the move of a node's shards to other nodes.
 func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admin.Node, error) {
 	node, err := h.findNode(ctx, q.Node)
 	if err != nil {
 		return node, err
 	}
-	if !q.Undo { // nothing could be written any more, and the drain would never end
+	if !q.Undo { // draining the last node would block all writes and never finish
 		takes := func(o admin.Node) bool { return o.State == admin.NodeOK || o.State == admin.NodeFailing }
-		if ok, err := h.another(ctx, node.ID, takes); err != nil {
+		if ok, err := h.hasOther(ctx, node.ID, takes); err != nil {
 			return node, err
 		} else if !ok {
 			return node, fs.Errorf("drain", fs.KindInvalid, q.Node,
@@ -216,7 +216,7 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 	return h.findNode(ctx, node.ID)
 }
 
-// nodeFar keeps a node out of the metadata, or lets it have a part again.
+// nodeFar excludes a node from the raft group, or allows it in again.
 func (h *nodeHandlers) nodeFar(ctx context.Context, q admin.NodeRequest) (admin.Node, error) {
 	node, err := h.findNode(ctx, q.Node)
 	if err != nil {
@@ -224,7 +224,7 @@ func (h *nodeHandlers) nodeFar(ctx context.Context, q admin.NodeRequest) (admin.
 	}
 	if !q.Undo {
 		near := func(o admin.Node) bool { return o.Metadata != admin.MetaFar && o.State != admin.NodeAway }
-		if ok, err := h.another(ctx, node.ID, near); err != nil {
+		if ok, err := h.hasOther(ctx, node.ID, near); err != nil {
 			return node, err
 		} else if !ok {
 			return node, fs.Errorf("node", fs.KindInvalid, q.Node, "no other node is there that could have the metadata")
@@ -236,7 +236,7 @@ func (h *nodeHandlers) nodeFar(ctx context.Context, q admin.NodeRequest) (admin.
 	return h.findNode(ctx, node.ID)
 }
 
-// nodeRemove shuts a node out whose data is elsewhere, or lost.
+// nodeRemove revokes the membership of a node that is drained or lost.
 func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (struct{}, error) {
 	refuse := func(format string, args ...any) (struct{}, error) {
 		return struct{}{}, fs.Errorf("remove node", fs.KindInvalid, q.Node, format, args...)
@@ -263,7 +263,7 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Lost, s.Draining = true, false }); err != nil {
 		return struct{}{}, err
 	}
-	if err := h.dismiss(ctx, node.ID); err != nil {
+	if err := h.leaveRaft(ctx, node.ID); err != nil {
 		return struct{}{}, err
 	}
 	if err := h.trust.Revoke(ctx, node.ID); err != nil && fs.KindOf(err) != fs.KindNotFound {
@@ -272,8 +272,8 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 	return struct{}{}, nil
 }
 
-// dismiss waits until a node has no part in the metadata service any more.
-func (h *nodeHandlers) dismiss(ctx context.Context, id string) error {
+// leaveRaft removes a node from the raft configuration and waits until that is committed.
+func (h *nodeHandlers) leaveRaft(ctx context.Context, id string) error {
 	name, err := h.trust.Leave(ctx, id)
 	for err == nil && name != "" {
 		var st fs.MetaStatus

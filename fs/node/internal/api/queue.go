@@ -29,9 +29,9 @@ func invocations(list []fs.Invocation) (out admin.List[admin.Invocation]) {
 }
 
 func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueRequest) (total uint64, err error) {
-	_, known := h.find(ctx, q.Trigger) // dead letters may be forgotten of a function that is gone
-	if known != nil && !q.Drop {
-		return 0, known
+	_, findErr := h.find(ctx, q.Trigger) // the dead letters of a removed function can still be dropped
+	if findErr != nil && !q.Drop {
+		return 0, findErr
 	}
 	switch {
 	case len(q.IDs) > 0:
@@ -42,7 +42,7 @@ func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueReq
 		total, err = h.requeueDead(ctx, q)
 	}
 	if err == nil && total == 0 {
-		err = known
+		err = findErr
 	}
 	if q.Drop {
 		h.dispatcher().Forget(q.Trigger)
@@ -113,20 +113,21 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 	return l, err
 }
 
-// maxWaiting bounds one answer.
+// maxWaiting bounds the invocations in one response.
 const maxWaiting = 10_000
 
-// waitEvery is the pause between two looks at the functions.
+// waitEvery is the polling interval of triggerWait.
 const waitEvery = 20 * time.Millisecond
 
-// triggerWait answers when two looks in a row found nothing to do: what one function writes may wake another.
+// triggerWait returns when two consecutive polls find no work. One is not enough, because a
+// function's output may wake another function.
 func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (none struct{}, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	var busy string
 	for idle := 0; idle < 2; {
 		var now string
-		if now, err = h.busyWith(ctx, q.Trigger); err == nil || busy == "" { // a look that the end of the time cut short says less than the one before
+		if now, err = h.busyWith(ctx, q.Trigger); err == nil || busy == "" { // keep the previous result if the timeout interrupted this poll
 			busy = now
 		}
 		if err == nil {
@@ -147,7 +148,7 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 	return none, nil
 }
 
-// busyWith says what is left to do, "" if nothing is.
+// busyWith describes the remaining work, or returns "" if there is none.
 func (h *triggerHandlers) busyWith(ctx context.Context, name string) (string, error) {
 	if err := h.deployer().Settled(ctx); err != nil {
 		return "scripts in " + triggers.Dir, err

@@ -5,30 +5,32 @@ import (
 	"time"
 )
 
-// repairPace tells how long it will take to make all stripes whole, from how it went since there were most.
+// RepairETA estimates the remaining repair time from the progress since the number of degraded
+// stripes last rose. It is safe for concurrent use.
 type RepairETA struct {
-	mu   sync.Mutex
-	most uint64 // stripes with missing shards
-	at   time.Time
-	now  uint64
+	mu      sync.Mutex
+	peak    uint64 // stripes with missing shards
+	at      time.Time
+	current uint64
 }
 
-// see notes how many stripes miss shards.
+// Observe records the current number of degraded stripes.
 func (r *RepairETA) Observe(missing uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if missing > r.now || missing == 0 {
-		r.most, r.at = missing, time.Now()
+	if missing > r.current || missing == 0 {
+		r.peak, r.at = missing, time.Now()
 	}
-	r.now = missing
+	r.current = missing
 }
 
-// left is the time until none does; 0: nothing is to be done, or nobody can tell.
+// left returns the estimated time until no stripe is degraded, or 0 if none is or there is no
+// estimate.
 func (r *RepairETA) left(missing uint64) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if missing == 0 || missing >= r.most {
+	if missing == 0 || missing >= r.peak {
 		return 0
 	}
-	return (time.Since(r.at) * time.Duration(missing) / time.Duration(r.most-missing)).Round(time.Second)
+	return (time.Since(r.at) * time.Duration(missing) / time.Duration(r.peak-missing)).Round(time.Second)
 }

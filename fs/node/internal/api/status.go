@@ -36,7 +36,7 @@ type statusHandlers struct {
 	sandbox   func() ([]string, error)
 }
 
-// Status gathers how the node is doing.
+// status collects the state of the node and its cluster.
 func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, error) {
 	m, err := h.session.Status(ctx)
 	if err != nil {
@@ -106,51 +106,52 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	return st, nil
 }
 
-// lostStripes counts stripes that miss more shards than they bear, among the first that miss any.
+// lostStripes counts the stripes that miss more shards than parity covers, among the first 4096
+// degraded ones.
 func (h *statusHandlers) lostStripes(ctx context.Context, cluster *fs.ClusterMap, degraded uint64) (lost uint64, err error) {
 	if degraded == 0 {
 		return 0, nil
 	}
-	bears := make(map[fs.PGID]int, len(cluster.PGs))
+	parity := make(map[fs.PGID]int, len(cluster.PGs))
 	for _, g := range cluster.PGs {
-		bears[g.ID] = int(g.Scheme.M)
+		parity[g.ID] = int(g.Scheme.M)
 	}
 	list, err := h.session.Stripes(ctx, fs.MissingStripes, 0, 4096)
 	for _, s := range list {
-		if bits.OnesCount32(s.Missing) > bears[s.PG] {
+		if bits.OnesCount32(s.Missing) > parity[s.PG] {
 			lost++
 		}
 	}
 	return lost, err
 }
 
-// unreadable counts stripes that cannot be read now, as too few disks are there, among the first that there are.
+// unreadable counts the stripes with too few reachable disks, among the first 4096.
 func (h *statusHandlers) unreadable(ctx context.Context, cluster *fs.ClusterMap) (count uint64, err error) {
 	gone := make(map[fs.ServerID]bool)
 	for i := range cluster.Servers {
 		gone[cluster.Servers[i].ID] = i < len(cluster.Status) && cluster.Status[i].Failed != ""
 	}
 	type group struct {
-		away  uint32 // members, as in Stripe.Missing
-		bears int
+		away   uint32 // bit mask of members, as in Stripe.Missing
+		parity int
 	}
 	groups, worst := make(map[fs.PGID]group, len(cluster.PGs)), 0
 	for _, g := range cluster.PGs {
-		is := group{bears: int(g.Scheme.M)}
+		is := group{parity: int(g.Scheme.M)}
 		for i, id := range g.Members {
 			if gone[id] {
 				is.away |= 1 << i
 			}
 		}
 		groups[g.ID] = is
-		worst = max(worst, bits.OnesCount32(is.away)-is.bears)
+		worst = max(worst, bits.OnesCount32(is.away)-is.parity)
 	}
 	if worst <= 0 {
 		return 0, nil
 	}
 	list, err := h.session.Stripes(ctx, fs.AllStripes, 0, 4096)
 	for _, s := range list {
-		if g := groups[s.PG]; s.Live > 0 && bits.OnesCount32(s.Missing|g.away) > g.bears {
+		if g := groups[s.PG]; s.Live > 0 && bits.OnesCount32(s.Missing|g.away) > g.parity {
 			count++
 		}
 	}

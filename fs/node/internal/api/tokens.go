@@ -12,7 +12,7 @@ import (
 // tokenHandlers serve `wakefs token` and admit machines that present a token.
 type tokenHandlers struct{ trust *trust.Authority }
 
-// tokenNew lets one more machine in.
+// tokenNew creates a token that admits one machine.
 func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
 	if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
 		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "a token lives %v: need more than nothing and at most %v", q.Expires, admin.MaxTokenLife)

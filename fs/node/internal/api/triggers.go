@@ -27,18 +27,18 @@ type triggerHandlers struct {
 	clock      func() int64
 }
 
-// functions are the registrations but those of watches.
+// functions returns all registrations except watches.
 func (h *triggerHandlers) functions(ctx context.Context) ([]fs.Trigger, error) {
 	list, err := h.session.Triggers(ctx)
 	return slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) && t.Source == 0 }), err
 }
 
-// justSaved is how long a list of functions waits at most for scripts that were saved a moment ago.
-const justSaved = time.Second
+// deployWait is how long a listing waits for recently saved scripts to be deployed.
+const deployWait = time.Second
 
 func (h *triggerHandlers) triggerList(ctx context.Context, _ struct{}) ([]admin.Function, error) {
-	soon, cancel := context.WithTimeout(ctx, justSaved)
-	_ = h.deployer().Settled(soon) // else there is what there is
+	soon, cancel := context.WithTimeout(ctx, deployWait)
+	_ = h.deployer().Settled(soon) // on timeout, list the current state
 	cancel()
 	return h.rows(ctx)
 }
@@ -78,7 +78,7 @@ func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	return r
 }
 
-// rulesOf says in the words of the directives what wakes a trigger.
+// rulesOf formats what wakes a trigger, in the syntax of the directives.
 func rulesOf(t *fs.Trigger) (rules []string) {
 	for _, m := range t.On {
 		s := m.Events.String() + " " + strings.Join(m.Globs, " ")
@@ -93,7 +93,7 @@ func rulesOf(t *fs.Trigger) (rules []string) {
 	return rules
 }
 
-// whenOf says in the words of the directives when, in what order and in what company a trigger's events are handled.
+// whenOf formats a trigger's scheduling settings, in the syntax of the directives.
 func whenOf(t *fs.Trigger) []string {
 	out := []string{fmt.Sprintf("concurrency %d", t.Concurrency), fmt.Sprintf("order %v", t.Order), fmt.Sprintf("attempts %d", max(1, t.MaxAttempts))}
 	if t.Settle > 0 {
@@ -115,7 +115,7 @@ func whenOf(t *fs.Trigger) []string {
 	return out
 }
 
-// nextOf is when a trigger's schedule comes due next; zero if it has none.
+// nextOf returns the next time of a trigger's schedule, or zero if it has none.
 func nextOf(t *fs.Trigger) time.Time {
 	if t.Every == "" || t.Disabled || t.Version == "" {
 		return time.Time{}
@@ -127,7 +127,7 @@ func nextOf(t *fs.Trigger) time.Time {
 	return s.Next(time.Unix(0, max(t.Stats.Due, t.Deployed)))
 }
 
-// find returns a trigger, or an error that says how to see which there are.
+// find returns the named trigger. Its error suggests similar names.
 func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, error) {
 	list, err := h.functions(ctx)
 	if err != nil {
@@ -170,11 +170,11 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		if d.Files, err = script.Unpack(t.Name, src); err != nil {
 			return d, err
 		}
-		if spec, err := script.Parse(t.Name, d.Files); err == nil { // it was, when it was deployed
+		if spec, err := script.Parse(t.Name, d.Files); err == nil { // it parsed when it was deployed
 			d.HTTP, d.Secrets = spec.HTTP, spec.Secrets
 		}
 	}
-	entries, _ := h.logs.logged(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10}, func(e *triggers.Entry) bool { return e.Trigger == t.Name })
+	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10}, func(e *triggers.Entry) bool { return e.Trigger == t.Name })
 	for _, e := range entries {
 		d.Recent = append(d.Recent, admin.Entry{Entry: e})
 	}
@@ -198,7 +198,8 @@ func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionReques
 	return struct{}{}, err
 }
 
-// triggerRemove removes a function: what waits, and then in one Tx its script, its registration and what has come to wait meanwhile.
+// triggerRemove removes a function. It drops the waiting events first, and then, in one Tx, the
+// script, the registration and any events queued since.
 func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
 	var none struct{}
 	t, err := h.find(ctx, q.Trigger)
@@ -230,8 +231,8 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 	return none, errors.Join(h.dispatcher().Refresh(ctx), logged)
 }
 
-// unlinkScript adds to tx that a function's script goes, whose main file is at p: with it the others of a function of several files, and
-// their folder if nothing else is in it.
+// unlinkScript adds the removal of the script whose main file is p to tx. For a function of several
+// files it removes them all, and their folder if it holds nothing else.
 func (h *triggerHandlers) unlinkScript(ctx context.Context, tx *fs.Tx, p string, main fs.Ino) error {
 	at, base := path.Split(p)
 	dir, err := h.files.Resolve(ctx, path.Clean(at), true)

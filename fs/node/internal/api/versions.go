@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// triggerRollback makes a version live again: the named one, or the one saved before the
-// live one. It answers with the version.
+// triggerRollback makes the requested version live, or by default the one saved before the live
+// one, and returns it.
 func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionRequest) (string, error) {
 	t, err := h.find(ctx, q.Trigger)
 	if err != nil {
@@ -42,7 +42,7 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	return want, err
 }
 
-// versionBefore is the version that was saved before the live one.
+// versionBefore returns the version that was saved before the live one.
 func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) {
 	if t.Version == "" {
 		return "", fs.Errorf("rollback", fs.KindInvalid, t.Name, "it has no version yet: its script was refused, see `wakefs trigger show %s`", t.Name)
@@ -64,7 +64,7 @@ func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) 
 	return before.Version, nil
 }
 
-// pickVersion finds the version that begins with prefix.
+// pickVersion returns the single version that begins with prefix.
 func pickVersion(t *fs.Trigger, versions []fs.TriggerVersion, prefix string) (string, error) {
 	want := ""
 	for _, v := range versions {

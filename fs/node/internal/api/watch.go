@@ -19,10 +19,11 @@ func (h *watchHandlers) watch(ctx context.Context, q triggers.WatchRequest) (a a
 	return a, err
 }
 
-// watchFrom adds to an answer, wherever it comes from, where this node has the files: it is this machine's programs that look at them.
-func (h *watchHandlers) watchFrom(ask func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
+// withMountPoint adds this node's mount point to the leader's response, because the watching
+// program reads the files on this machine.
+func (h *watchHandlers) withMountPoint(next func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
-		b, err := ask(ctx, req)
+		b, err := next(ctx, req)
 		if err != nil {
 			return nil, err
 		}

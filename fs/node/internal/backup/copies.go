@@ -23,11 +23,11 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// How the metadata is copied to the data disks, and what is done when it turns out to be older than they are.
+// The schedule of the copies.
 const (
 	CopyInterval  = time.Hour
-	copyDisks     = 4        // that get copies: one more than any scheme may lose
-	copyRate      = 32 << 20 // bytes a second, beside the foreground
+	copyDisks     = 4        // disks that get a copy: one more than any scheme can lose
+	copyRate      = 32 << 20 // bytes per second, throttled for foreground I/O
 	copyAtStop    = 10 * time.Second
 	positionEvery = time.Minute
 )
@@ -84,8 +84,9 @@ func (c *Copier) Close(ctx context.Context) error {
 	return nil
 }
 
-// checkBehind finds out whether older metadata was put back: then its numbers go on behind those on the disks, and what it does not know
-// of stays there for a week, in which the newer metadata may be found again.
+// CheckBehind detects metadata that is older than the disks. It makes new stripe IDs start above
+// those on the disks, and postpones the sweep of unknown shards by a week, in case newer metadata
+// turns up. It updates and saves l.
 func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout) error {
 	var seen time.Time
 	first, highest := c.meta.FirstStripe(), fs.StripeID(0)
@@ -116,7 +117,7 @@ func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout
 		return nil
 	}
 	l.SweepAfter = datadir.SweepDeadline(c.clock())
-	if seen.IsZero() { // on these disks
+	if seen.IsZero() { // these disks have seen nothing newer
 		return l.Save(dir)
 	}
 	c.log.Error("the metadata is older than the data on the disks: what was written since is missing. Its data is kept for a week, so that newer metadata can be put back",
@@ -124,7 +125,8 @@ func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout
 	return l.Save(dir)
 }
 
-// tellAhead says so if the disks of a node that joins again have seen newer metadata than that with which the others go on: another node was the one to restore.
+// CheckAhead logs an error if the disks of a rejoining node have seen newer metadata than the
+// cluster has. The operator should have restored from this node.
 func (c *Copier) CheckAhead(ctx context.Context, l *datadir.Layout) error {
 	st, err := c.session.Status(ctx)
 	if err != nil {
@@ -143,7 +145,7 @@ func (c *Copier) CheckAhead(ctx context.Context, l *datadir.Layout) error {
 	return nil
 }
 
-// notePosition tells the disks how far the metadata is.
+// NotePosition records the metadata's raft position on each disk.
 func (c *Copier) NotePosition() {
 	for _, d := range c.disks() {
 		if d.Server.Failed() != nil {
@@ -155,7 +157,8 @@ func (c *Copier) NotePosition() {
 	}
 }
 
-// saveCopies copies the metadata to the disks, unless it is what it was at the last copy.
+// saveCopies copies the metadata to the disks, unless it is unchanged since the last copy. A rate
+// of 0 is unthrottled.
 func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 	var to []disks.Disk
 	var targets []disk.FS
@@ -165,7 +168,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 		}
 	}
 	st, err := c.meta.Status()
-	if err == nil && st.Applied == c.last { // it is what it was, or this node has none
+	if err == nil && st.Applied == c.last { // unchanged, or this node has no replica
 		c.copied.Store(time.Now().UnixNano())
 		return
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// Recover makes a node that does not run the only one that decides about the metadata, when most of those that did are lost for good. Without sure it
-// only says what that means.
+// Recover makes the stopped node in data the only voter, after the quorum is lost for good. Unless
+// sure is set, it only explains the consequences.
 func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *slog.Logger) error {
 	if !meta.Exists(datadir.MetaDir(data)) {
 		return fmt.Errorf("%s has no metadata: take the data directory of a node that had a part in it, or see `wakefs restore`", data)
@@ -83,8 +83,8 @@ Only those that never come back: wakefs node remove NAME --lost
 	return nil
 }
 
-// describeAge says up to when a stopped node has the metadata. One that was far or unreachable has
-// missed all changes since.
+// describeAge describes the last change in a stopped node's replica. A node that was excluded from
+// the raft group, or unreachable, has missed everything since.
 func describeAge(data string, log *slog.Logger) (string, error) {
 	at, err := meta.LastChange(meta.Options{Dir: datadir.MetaDir(data), Logger: log})
 	if err != nil || at.IsZero() {

@@ -23,8 +23,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// Restore makes the data directory's metadata of a copy, and ties the disks to it. Lost is how many of the disks that the metadata knows do not
-// come back.
+// Restore rebuilds the metadata in data from a copy, and binds the disks in slots to it. lost is
+// the number of the node's disks that are gone for good.
 func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file string, in io.Reader, out io.Writer) error {
 	dir, err := disk.MakeReal(data)
 	if err != nil {
@@ -39,7 +39,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if meta.Exists(datadir.MetaDir(data)) {
 		return fmt.Errorf("%s has metadata: to replace it by a copy, move it away first (mv %s %s.old)", data, datadir.MetaDir(data), datadir.MetaDir(data))
 	}
-	const fresh = "meta.new" // until the disks turn out to fit
+	const fresh = "meta.new" // renamed once the disks are verified
 	if err := disk.RemoveAll(dir, fresh); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if err != nil {
 		return errors.Join(err, disk.RemoveAll(dir, fresh))
 	}
-	if err := trust.Renew(dir); err != nil { // before there is metadata that the others would believe
+	if err := trust.Renew(dir); err != nil { // start the new generation before the metadata appears
 		return err
 	}
 	if err := errors.Join(dir.Rename(fresh, filepath.Base(datadir.MetaDir(data))), dir.SyncDir(".")); err != nil {
@@ -78,7 +78,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	for i := range slots {
 		l.Disks, l.UUIDs = append(l.Disks, slots[i].Folder), append(l.UUIDs, slots[i].ID.UUID)
 	}
-	if slices.Contains(l.UUIDs, "") { // which is missing, the metadata knows
+	if slices.Contains(l.UUIDs, "") { // only the metadata knows which disk is missing
 		l.UUIDs = nil
 	}
 	if err := l.Save(dir); err != nil {
@@ -90,7 +90,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if len(others) == 0 {
 		own = ""
 	}
-	if err := tellRestored(data, own, c, servers, givenUp, slots, out); err != nil || own == "" {
+	if err := reportRestored(data, own, c, servers, givenUp, slots, out); err != nil || own == "" {
 		return err
 	}
 	fmt.Fprintf(out, `other nodes had disks of this file system, and files need them: %s
@@ -100,7 +100,8 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	return nil
 }
 
-// addressesOf returns where the node was that has the disks, and where others were, as the metadata knows them.
+// addressesOf returns the addresses that the metadata records for the node with these disks and for
+// the other nodes.
 func addressesOf(servers []fs.ServerInfo, slots []datadir.Slot, self string) (own string, others []string) {
 	nodes := nodesOf(servers, slots, self)
 	for i := range servers {
@@ -116,7 +117,8 @@ func addressesOf(servers []fs.ServerInfo, slots []datadir.Slot, self string) (ow
 	return own, slices.DeleteFunc(others, func(a string) bool { return a == own })
 }
 
-// nodesOf are the IDs by which the metadata knows the node that has the disks. Self is one of them, if it is known.
+// nodesOf returns the IDs under which the metadata knows the node with these disks. They include
+// self unless it is empty.
 func nodesOf(servers []fs.ServerInfo, slots []datadir.Slot, self string) map[string]bool {
 	nodes := make(map[string]bool)
 	if self != "" {
@@ -130,8 +132,8 @@ func nodesOf(servers []fs.ServerInfo, slots []datadir.Slot, self string) map[str
 	return nodes
 }
 
-// checkGiven compares the disks that are given with those that the metadata knows of this node, and returns the UUIDs of those that are lost for good. Self
-// is the node's ID, if it is known.
+// checkGiven compares the given disks with those that the metadata records for this node, and
+// returns the UUIDs of the lost ones. self is the node's ID, or empty if unknown.
 func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost int) (givenUp []string, err error) {
 	given, unnamed, empty := make(map[string]bool), 0, []datadir.Slot(nil)
 	for _, s := range slots {
@@ -139,7 +141,7 @@ func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost
 		case s.ID.Blank():
 			empty = append(empty, s)
 		case s.ID.UUID == "":
-			unnamed++ // a damaged one: it may be any
+			unnamed++ // damaged: it could be any of them
 		default:
 			given[s.ID.UUID] = true
 		}
@@ -174,7 +176,7 @@ func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost
 		return nil, errors.New(b.String())
 	}
 	if unnamed > 0 {
-		givenUp = nil // which of them is lost shows when others take their places
+		givenUp = nil // which are lost becomes clear when they are replaced
 	}
 	return givenUp, nil
 }
@@ -196,7 +198,7 @@ func restoreFile(to, file string, in io.Reader) (meta.Copy, error) {
 	return meta.RestoreBackup(to, in)
 }
 
-// restoreNewest takes the newest copy that is whole.
+// restoreNewest restores the newest intact copy on the disks.
 func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy, err error) {
 	var disks []disk.FS
 	systems := make(map[fs.SystemID]string)
@@ -237,8 +239,8 @@ func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy,
 
 func stamp(t time.Time) string { return t.Local().Format(time.DateTime) }
 
-// tellRestored says what there is again, and what nobody can know.
-func tellRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) error {
+// reportRestored describes what was restored and what may be missing.
+func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) error {
 	fmt.Fprintf(out, "the metadata of file system %s is back as it was on %s: %s files and directories\n", c.System, stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
 	later, err := writtenSince(c.Taken, slots)
 	if err != nil {
@@ -265,7 +267,7 @@ func tellRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, giv
 	return nil
 }
 
-// written is what disks got after some time.
+// written sums up the shards that were written after some time.
 type written struct {
 	shards int64
 	bytes  uint64

@@ -17,8 +17,8 @@ import (
 // maxListed is how many unrestorable files are listed by name.
 const maxListed = 100
 
-// listUnrestorable names the files of restored metadata whose data is no longer on the disks.
-// GivenUp are the UUIDs of lost disks. Those of other nodes cannot be asked.
+// listUnrestorable lists the files in restored metadata whose data is no longer on the disks.
+// givenUp holds the UUIDs of lost disks. The disks of other nodes cannot be checked.
 func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) (err error) {
 	here, lost := map[fs.ServerID]*segment.Store{}, map[fs.ServerID]bool{}
 	for _, s := range servers {
@@ -52,7 +52,7 @@ func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slo
 				absent++
 			}
 		}
-		// A stripe is deleted on all its disks, so one that has left those here has left the others.
+		// Stripes are deleted from all disks together, so one that is gone here is gone everywhere.
 		return present+unknown < int(pg.Scheme.K) || present == 0 && absent > 0
 	}
 	files := 0

@@ -23,34 +23,35 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// dataVersion is the version of the layout of a data directory.
+// Version is the format version of the data directory.
 const Version = 1
 
 const LayoutFile = "node.json"
 
-// layout is the file node.json of a data directory.
+// Layout is the content of node.json.
 type Layout struct {
 	Version int         `json:"version"`
-	System  fs.SystemID `json:"system,omitempty"` // the file system; empty: of before there were IDs
+	System  fs.SystemID `json:"system,omitempty"` // empty if created before file systems had IDs
 	Disks   []string    `json:"disks"`            // folders, absolute or relative to the data directory
-	UUIDs   []string    `json:"uuids"`            // of the chunk servers in them
+	UUIDs   []string    `json:"uuids"`            // UUIDs of the chunk servers in Disks
 	Node    string      `json:"node,omitempty"`   // this node's ID
-	Home    []string    `json:"home,omitempty"`   // a node that this one has joined; empty: it began the file system
-	Fresh   bool        `json:"fresh,omitempty"`  // it was let in, and has not run since
-	Listen  string      `json:"listen,omitempty"` // where it listened last
+	Home    []string    `json:"home,omitempty"`   // address of the node that this one joined; empty for the first node
+	Fresh   bool        `json:"fresh,omitempty"`  // admitted, but has not completed a start since
+	Listen  string      `json:"listen,omitempty"` // the last listen address
 
-	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks that are to be declared lost at the next start
+	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks to declare lost at the next start
 
-	// Alone says that the metadata was restored or recovered since the node last ran.
+	// Alone is set if the metadata was restored or recovered since the node last ran.
 	Alone bool `json:"alone,omitempty"`
-	// Others is where other nodes were when it was restored: none may run when this one starts.
+	// Others holds the addresses of the other nodes at the restore. None of them may be running
+	// when this node starts.
 	Others []string `json:"others,omitempty"`
 
-	// SweepAfter is when shards that the metadata does not know may be deleted again; zero: now.
+	// SweepAfter is the time until which shards unknown to the metadata must not be deleted.
 	SweepAfter time.Time `json:"sweep_after,omitzero"`
 }
 
-// uuidOf is the UUID of the disk that a folder had when the node last ran; empty: none.
+// uuidOf returns the UUID of the disk that was in folder at the last run, or "".
 func (l *Layout) uuidOf(folder string) string {
 	if i := slices.Index(l.Disks, folder); i >= 0 && i < len(l.UUIDs) {
 		return l.UUIDs[i]
@@ -58,7 +59,7 @@ func (l *Layout) uuidOf(folder string) string {
 	return ""
 }
 
-// loadLayout reads node.json; a directory without one is new.
+// Load reads node.json. If there is none, it returns the layout of a new node.
 func Load(data string) (Layout, error) {
 	var l Layout
 	b, err := os.ReadFile(filepath.Join(data, LayoutFile))
@@ -80,7 +81,7 @@ func Load(data string) (Layout, error) {
 	return l, nil
 }
 
-// save writes node.json whole or not at all.
+// Save writes node.json atomically.
 func (l *Layout) Save(fsys disk.FS) error {
 	b, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
@@ -89,11 +90,11 @@ func (l *Layout) Save(fsys disk.FS) error {
 	return disk.WriteFile(fsys, LayoutFile, append(b, '\n'))
 }
 
-// metaDir is where a data directory has its metadata.
+// MetaDir returns the directory of the metadata within a data directory.
 func MetaDir(data string) string { return filepath.Join(data, "meta") }
 
-// sessionKey is the secret with which clients of this node's metadata claim their sessions
-// after a restart: made once, kept in the data directory.
+// SessionKey returns the secret with which clients reclaim their sessions after the node restarts.
+// It creates the key on first use and stores it in the data directory.
 func SessionKey(data string) ([]byte, error) {
 	dir, err := disk.OpenReal(data)
 	if err != nil {

@@ -12,20 +12,21 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// slot is a folder that this node uses as a disk, and what was found there before anything was changed. Whether a disk belongs
-// here its identity decides, not its path: mount points get mixed up, file names mistyped, machines cloned.
+// A Slot is a disk folder and what it held before the node changed anything. A disk is recognized
+// by its identity, not its path: mount points get swapped, names mistyped and machines cloned.
 type Slot struct {
-	Folder string // as in the layout
+	Folder string // as in Layout.Disks
 	Path   string
 	ID     segment.Identity
-	Err    error // why the folder cannot be read; nil: it can
+	Err    error // why the folder is unreadable, or nil
 
-	Lost string // UUID of the disk that was here and is not any more; empty: none
-	Wipe bool   // --wipe names it
-	Gone bool   // it does, and nothing is there: the disk that was here does not come back
+	Lost string // UUID of the missing disk that belongs here, or ""
+	Wipe bool   // named by --wipe
+	Gone bool   // named by --wipe and empty: its disk will not return
 }
 
-// inspectSlots looks into the folders. Those of a disk that is broken or away are in the result, with the reason.
+// Inspect reads the identity in each folder. A broken or missing disk is not an error: its slot has
+// Err set. wipe holds the paths given to --wipe.
 func Inspect(data string, folders, wipe []string) ([]Slot, error) {
 	slots := make([]Slot, len(folders))
 	for i, folder := range folders {
@@ -61,7 +62,7 @@ func Paths(slots []Slot) string {
 	return strings.Join(list, ", ")
 }
 
-// wipes is the flags that let the contents of slots go.
+// WipeFlags returns the --wipe flags for the slots.
 func WipeFlags(slots []Slot) string {
 	var b strings.Builder
 	for i := range slots {
@@ -70,8 +71,8 @@ func WipeFlags(slots []Slot) string {
 	return b.String()[1:]
 }
 
-// checkUnused refuses to begin a new file system on disks that have data of another: the data directory is empty because its own disk is not
-// mounted or its name is mistyped, or it is lost.
+// CheckUnused refuses to create a file system on disks that hold another's data. In that case the
+// data directory is empty because it is unmounted, mistyped or lost.
 func CheckUnused(data string, l *Layout, slots []Slot) error {
 	var used []Slot
 	system := fs.SystemID("")
@@ -100,7 +101,7 @@ func CheckUnused(data string, l *Layout, slots []Slot) error {
 		"  if what is on these disks may go, add %[5]s", data, Paths(used), what, DiskFlags(slots), WipeFlags(used))
 }
 
-// diskFlags repeats --disk for slots outside the data directory.
+// DiskFlags returns the --disk flags for the slots outside the data directory.
 func DiskFlags(slots []Slot) string {
 	var b strings.Builder
 	for i := range slots {
@@ -111,8 +112,9 @@ func DiskFlags(slots []Slot) string {
 	return b.String()
 }
 
-// assign finds out which disks are missing and refuses those that do not belong to the file system. Known tells whether the metadata
-// has a disk of that UUID: those of the first release have no other proof.
+// Assign determines which disks are missing, and rejects disks of other file systems. known reports
+// whether the metadata has a disk with the UUID, which is the only evidence for disks of the first
+// release.
 func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots []Slot) error {
 	at := make(map[string]string) // UUID → path
 	for i := range slots {
@@ -121,10 +123,10 @@ func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots [
 			s.Wipe, s.Gone = false, s.Wipe
 			continue
 		}
-		if s.ID.UUID == "" { // it does not tell any more: believe the layout
+		if s.ID.UUID == "" { // damaged identity: trust the layout
 			s.ID.UUID = l.uuidOf(s.Folder)
 		}
-		if s.ID.UUID == "" && !s.ID.Segments { // begun and never used
+		if s.ID.UUID == "" && !s.ID.Segments { // initialized but never used
 			s.ID = segment.Identity{}
 			continue
 		}
@@ -138,13 +140,13 @@ func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots [
 		if other, twice := at[s.ID.UUID]; twice {
 			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): leave one out; if what is on one may go, add --wipe for it", other, s.Path, s.ID.UUID)
 		}
-		s.Wipe = false // it is this file system's: the flag was for what was there before
+		s.Wipe = false // never wipe our own disk: the flag meant what was there before
 		at[s.ID.UUID] = s.Path
 	}
 	return findLost(at, l, slots)
 }
 
-// belongs is nil if what is in a slot is of this file system.
+// CheckSystem returns an error unless the slot's disk belongs to the file system.
 func (s *Slot) CheckSystem(system fs.SystemID, known func(uuid string) bool) error {
 	switch {
 	case s.ID.System == system:
@@ -159,7 +161,7 @@ func (s *Slot) CheckSystem(system fs.SystemID, known func(uuid string) bool) err
 		"give the disk that was here before, or, if what is on this one may go, add --wipe %s", s.Path, s.ID.UUID, system, s.Path)
 }
 
-// findLost gives each disk that is missing the slot that it was in, or one that is free because disks were swapped.
+// findLost assigns each missing disk to its former slot or, if disks were swapped, to a free one.
 func findLost(at map[string]string, l *Layout, slots []Slot) error {
 	var lost []string
 	for i, uuid := range l.UUIDs {
@@ -184,7 +186,7 @@ func findLost(at map[string]string, l *Layout, slots []Slot) error {
 	return nil
 }
 
-// checkFolders refuses new disks in folders that are in use for something else.
+// CheckFolders rejects new disk folders that hold other files.
 func CheckFolders(l *Layout, slots []Slot) error {
 	for i := range slots {
 		if s := &slots[i]; s.ID.Blank() && s.ID.Foreign != "" && l.uuidOf(s.Folder) == "" {
@@ -194,7 +196,8 @@ func CheckFolders(l *Layout, slots []Slot) error {
 	return nil
 }
 
-// isThere tells whether a disk is in the slot's folder: an empty folder is what an unmounted disk leaves.
+// CheckPresent returns an error unless the folder holds the disk with the UUID. An unmounted disk
+// leaves an empty folder.
 func (s *Slot) CheckPresent(uuid string) error {
 	dir, err := disk.OpenReal(s.Path)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestAssign is what becomes of folders, by what is in them.
 func TestAssign(t *testing.T) {
 	const ours, theirs = fs.SystemID("0123456789abcdef0123456789abcdef"), fs.SystemID("fedcba9876543210fedcba9876543210")
 	mine := func(uuid string) segment.Identity { return segment.Identity{UUID: uuid, System: ours, Segments: true} }
@@ -19,9 +18,9 @@ func TestAssign(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		ids  [3]segment.Identity
-		wipe bool // of /c
+		wipe bool // --wipe /c
 		lost string
-		want string // in the error; empty: none
+		want string // part of the error; empty for success
 	}{
 		{name: "as they were", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("uc")}},
 		{name: "swapped", ids: [3]segment.Identity{mine("uc"), mine("ua"), mine("ub")}},

@@ -14,18 +14,19 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// hangingFor is how long what is left of a killed process may take to end once its mount has.
-const hangingFor = 10 * time.Second
+// exitWait is how long a killed process may take to exit once its mount is aborted.
+const exitWait = 10 * time.Second
 
-// endKilled frees the data directory from a node that was killed at the one moment in which the kernel does not let go of it (see package mount,
-// invalidator): it holds the directory and its mount, and cannot be killed once more.
+// ReleaseStaleLock frees the data directory from a killed node that is stuck in the kernel. That
+// happens if it was killed during a cache invalidation (see package mount). The zombie holds the
+// lock and its mount, and exits only when the mount is aborted.
 func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	if mountPoint == "" {
 		return nil
 	}
 	dir, err := disk.OpenReal(data)
 	if err != nil {
-		return nil // there is none yet, or others say what is wrong with it
+		return nil // it does not exist yet, or a later step reports the error
 	}
 	defer dir.Close()
 	free := func() bool {
@@ -46,7 +47,7 @@ func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	if err := mount.Abort(mountPoint); err != nil {
 		return err
 	}
-	for end := time.Now().Add(hangingFor); !free(); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(exitWait); !free(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			return fmt.Errorf("process %s was killed and still holds %s; if it had another mount than %s, end that with `sudo umount -f DIR`", bytes.TrimSpace(pid), data, mountPoint)
 		}
@@ -54,9 +55,10 @@ func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	return nil
 }
 
-// lockData takes the lock of a data directory. A process that a killed node was just about to start can have it for a moment longer than the node.
+// Lock locks a data directory. It retries while the recorded owner no longer exists, because a
+// child that a killed node had just forked can hold the lock a moment longer.
 func Lock(dir disk.FS, path string) (io.Closer, error) {
-	for end := time.Now().Add(hangingFor); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(exitWait); ; time.Sleep(10 * time.Millisecond) {
 		lock, err := dir.Lock("lock")
 		if fs.KindOf(err) != fs.KindWouldBlock || time.Now().After(end) {
 			return lock, err
@@ -68,7 +70,7 @@ func Lock(dir disk.FS, path string) (io.Closer, error) {
 	}
 }
 
-// isZombie tells whether a process has ended but for what waits in the kernel.
+// isZombie reports whether a process has exited except for threads blocked in the kernel.
 func isZombie(pid string) bool {
 	b, err := os.ReadFile(filepath.Join("/proc", filepath.Base(pid), "stat"))
 	_, rest, ok := bytes.Cut(b, []byte(") "))

@@ -21,12 +21,13 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// clusterServers is all chunk servers: this node's own, and the others' over the wire. It implements fs.Servers.
+// Cluster holds all chunk servers: the node's own, and those of other nodes over the network. It
+// implements fs.Servers.
 type Cluster struct {
 	*Local
-	far    *wire.Servers
-	timely fs.Servers // far
-	self   string     // this node's address
+	remote   *wire.Servers
+	adaptive fs.Servers // remote, with adaptive timeouts
+	self     string     // this node's address
 }
 
 // Server implements fs.Servers.
@@ -34,50 +35,51 @@ func (c *Cluster) Server(id fs.ServerID) (fs.ShardStore, error) {
 	if s, err := c.Local.Server(id); err == nil {
 		return s, nil
 	}
-	return c.timely.Server(id)
+	return c.adaptive.Server(id)
 }
 
-// learn takes over where the others are, and tells whether there are any.
+// Learn updates the addresses of the remote servers and reports whether there are any.
 func (c *Cluster) Learn(list []fs.ServerInfo) (any bool) {
 	others := slices.Clone(list)
 	for i := range others {
-		if others[i].Addr == c.self { // a disk that is not here any more: nobody is asked in a circle
+		if others[i].Addr == c.self { // a former disk of this node: do not forward requests to ourselves
 			others[i].Addr = ""
 		}
 	}
-	c.far.Update(others)
+	c.remote.Update(others)
 	return slices.ContainsFunc(others, func(s fs.ServerInfo) bool { return s.Addr != "" && !s.Lost })
 }
 
 // NewCluster returns a Cluster without any disks, for the node at the address self. The caller
 // must close it.
 func NewCluster(o wire.ClientOptions, self string) *Cluster {
-	far := wire.NewServers(o, nil)
-	return &Cluster{Local: newLocal(), far: far, timely: client.Timely(distantDisks{far}), self: self}
+	remote := wire.NewServers(o, nil)
+	return &Cluster{Local: newLocal(), remote: remote, adaptive: client.Timely(remoteDisks{remote}), self: self}
 }
 
 // Close closes the connections to other nodes.
-func (c *Cluster) Close() { c.far.Close() }
+func (c *Cluster) Close() { c.remote.Close() }
 
-// distantDisks are the chunk servers of other nodes. It implements fs.Servers.
-type distantDisks struct{ fs.Servers }
+// remoteDisks counts reads from other nodes for the functions' statistics. It implements
+// fs.Servers.
+type remoteDisks struct{ fs.Servers }
 
 // Server implements fs.Servers.
-func (d distantDisks) Server(id fs.ServerID) (fs.ShardStore, error) {
+func (d remoteDisks) Server(id fs.ServerID) (fs.ShardStore, error) {
 	s, err := d.Servers.Server(id)
 	if err != nil {
 		return nil, err
 	}
-	return distantDisk{s}, nil
+	return remoteDisk{s}, nil
 }
 
-type distantDisk struct{ fs.ShardStore }
+type remoteDisk struct{ fs.ShardStore }
 
 // Get implements fs.ShardStore.
-func (d distantDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+func (d remoteDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	triggers.NoteRead(ctx, len(dst), false)
 	return d.ShardStore.Get(ctx, addr, off, dst)
 }
 
 // Carried implements client.Carrier.
-func (d distantDisk) Carried() (machine string, bytes uint64) { return client.Carried(d.ShardStore) }
+func (d remoteDisk) Carried() (machine string, bytes uint64) { return client.Carried(d.ShardStore) }

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// cpuMeter tells the share of idle CPU between its last two samples, from /proc/stat.
+// cpuMeter measures the idle fraction of the CPUs between its last two samples.
 type cpuMeter struct {
 	mu          sync.Mutex
 	busy, total float64 // CPU seconds at the last sample

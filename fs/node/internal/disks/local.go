@@ -15,13 +15,13 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// localServers is the chunk servers of this node. It implements fs.Servers.
+// Local holds the chunk servers of this node. It implements fs.Servers.
 type Local struct {
-	mu    sync.RWMutex
-	m     map[fs.ServerID]fs.ShardStore
-	paths map[fs.ServerID]string
-	on    map[fs.ServerID]string // the file system that the disk is on, once it was seen
-	// retained is the bytes of dead shards that each server keeps for older copies of the metadata.
+	mu     sync.RWMutex
+	m      map[fs.ServerID]fs.ShardStore
+	paths  map[fs.ServerID]string
+	hostFS map[fs.ServerID]string // the host file system of each disk, once known
+	// retained is the bytes of dead shards that each server keeps for older metadata backups.
 	retained map[fs.ServerID]uint64
 	opened   []Disk // copied on write
 
@@ -29,37 +29,37 @@ type Local struct {
 }
 
 func newLocal() *Local {
-	return &Local{m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), on: make(map[fs.ServerID]string)}
+	return &Local{m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), hostFS: make(map[fs.ServerID]string)}
 }
 
-// add adds a chunk server whose folder is at a path.
+// Add adds the chunk server whose folder is path.
 func (l *Local) Add(id fs.ServerID, path string, s fs.ShardStore) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.m[id], l.paths[id] = localDisk{s, id, l}, path
 }
 
-// seen notes which file system a disk is on.
-func (l *Local) seen(id fs.ServerID, system string) {
+// setHostFS records which host file system a disk is on.
+func (l *Local) setHostFS(id fs.ServerID, system string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.on[id] = system
+	l.hostFS[id] = system
 }
 
-// sharers is how many disks are on the file system of one, itself included.
+// sharers returns how many disks are on the same host file system as id, including id.
 func (l *Local) sharers(id fs.ServerID) (n uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	for _, system := range l.on {
-		if system == l.on[id] {
+	for _, system := range l.hostFS {
+		if system == l.hostFS[id] {
 			n++
 		}
 	}
 	return max(n, 1)
 }
 
-// fileSystemOf names the file system that a folder is on. The subvolumes of a btrfs have devices of their own
-// and share their space: there the device that is mounted tells.
+// fileSystemOf identifies the host file system of a folder. Btrfs subvolumes have their own device
+// numbers but share space, so for them it uses the mounted device.
 func fileSystemOf(path string) string {
 	var st unix.Stat_t
 	var sf unix.Statfs_t
@@ -108,7 +108,7 @@ func (l *Local) ids() []fs.ServerID {
 	return ids
 }
 
-// all returns the servers with their IDs.
+// All returns the servers by ID.
 func (l *Local) All() map[fs.ServerID]fs.ShardStore {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -125,7 +125,7 @@ func (l *Local) Path(id fs.ServerID) string {
 	return l.paths[id]
 }
 
-// status asks every server how it feels.
+// Status returns the status of every server, sorted by ID.
 func (l *Local) Status(ctx context.Context) []fs.ServerStatus {
 	l.cpu.sample()
 	var out []fs.ServerStatus
@@ -144,8 +144,8 @@ func (l *Local) Status(ctx context.Context) []fs.ServerStatus {
 	return out
 }
 
-// noteRetained learns how much each server retains: the leader's status of a server is the one that
-// was reported, less that.
+// NoteRetained derives how many bytes each server retains. The leader's status is the reported one
+// minus those bytes.
 func (l *Local) NoteRetained(reported, leaders []fs.ServerStatus) {
 	retained := map[fs.ServerID]uint64{}
 	for _, own := range reported {
@@ -159,7 +159,7 @@ func (l *Local) NoteRetained(reported, leaders []fs.ServerStatus) {
 	l.retained = retained
 }
 
-// usage is status as users see it: what a server retains counts as free.
+// Usage is like Status, but counts retained bytes as free, which is how users see them.
 func (l *Local) Usage(ctx context.Context) []fs.ServerStatus {
 	list := l.Status(ctx)
 	l.mu.RLock()
@@ -174,8 +174,8 @@ func (l *Local) Usage(ctx context.Context) []fs.ServerStatus {
 
 func (l *Local) CPUIdle() float64 { return l.cpu.idle() }
 
-// localDisk is a chunk server under the ID that the metadata gave it. Folders on one
-// file system share its space: each reports its share.
+// localDisk is a chunk server under the ID that the metadata assigned. Folders on one host file
+// system each report an equal share of its space.
 type localDisk struct {
 	fs.ShardStore
 	id fs.ServerID

@@ -8,19 +8,21 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// After older metadata was put back, or a disk that was given up came back, disks have shards that belong elsewhere, and nowhere else are they: their
-// places had moved since the copy was made, or were given to others who could not compute what they lack. Each node brings such shards of its disks
-// to their places, for as long as it keeps what the metadata does not know.
+// After older metadata is restored, or a disk that was declared lost returns, a disk may hold the
+// only copy of a shard that belongs on another. Either the placement group moved after the backup,
+// or the new member could not reconstruct the shard. Each node copies such misplaced shards to the
+// right disk, for as long as it keeps shards unknown to the metadata.
 
-// The rhythm in which strayed shards are looked for.
+// The schedule of the search for misplaced shards.
 const (
-	strayedFirst = 2 * time.Second
-	strayedEvery = 10 * time.Minute
+	misplacedDelay    = 2 * time.Second
+	misplacedInterval = 10 * time.Minute
 )
 
-// returnStrayed brings strayed shards to their places.
+// ReturnMisplaced periodically copies misplaced shards to the right disks, until the given time or
+// until ctx is canceled.
 func (c *Cluster) ReturnMisplaced(ctx context.Context, session fs.Meta, until time.Time, log *slog.Logger) {
-	for wait := strayedFirst; time.Now().Before(until); wait = strayedEvery {
+	for wait := misplacedDelay; time.Now().Before(until); wait = misplacedInterval {
 		if fs.Sleep(ctx, wait) != nil {
 			return
 		}
@@ -34,7 +36,7 @@ func (c *Cluster) ReturnMisplaced(ctx context.Context, session fs.Meta, until ti
 	}
 }
 
-// returnOnce looks through this node's disks once.
+// returnOnce scans the node's disks once and returns the number of shards copied.
 func (c *Cluster) returnOnce(ctx context.Context, session fs.Meta) (found int, err error) {
 	m, err := session.ClusterMap(ctx)
 	if err != nil {
@@ -72,7 +74,7 @@ func (c *Cluster) returnOnce(ctx context.Context, session fs.Meta) (found int, e
 	return found, nil
 }
 
-// returnShard puts a shard in its place, if it is needed and not there.
+// returnShard copies a shard to the right disk if it is live and absent there.
 func (c *Cluster) returnShard(ctx context.Context, session fs.Meta, from fs.ShardStore, pg *fs.PG, s *fs.ShardInfo) (bool, error) {
 	st, err := session.Stripe(ctx, s.Addr.Stripe)
 	if fs.KindOf(err) == fs.KindNotFound || err == nil && (st.Live == 0 || st.PG != pg.ID) {
@@ -83,18 +85,18 @@ func (c *Cluster) returnShard(ctx context.Context, session fs.Meta, from fs.Shar
 	}
 	to, err := c.Server(pg.Members[s.Addr.Index])
 	if err != nil {
-		return false, nil // it is away; the next time
+		return false, nil // unreachable: try on the next pass
 	}
 	if err := to.Get(ctx, s.Addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
-		return false, nil // it is there, or its server does not say
+		return false, nil // present, or unknown
 	}
 	began := time.Now()
 	data := make([]byte, s.Len)
 	if err := from.Get(ctx, s.Addr, 0, data); err != nil {
-		return false, nil // it is rotten: it is as if it were not here
+		return false, nil // corrupt: treat it as absent
 	}
 	if err := to.Put(ctx, s.Addr, s.Owner, data); err != nil {
 		return false, err
 	}
-	return true, fs.Sleep(ctx, time.Since(began)) // others want the disks and the network too
+	return true, fs.Sleep(ctx, time.Since(began)) // use at most half of the time, to leave room for users
 }

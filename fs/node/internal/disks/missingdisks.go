@@ -11,79 +11,82 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 )
 
-// away tells what it would mean that disks of this node do not come back: which must be known before one is declared lost, since its shards
-// are not looked for any more from then on.
-type away struct {
-	given  map[fs.ServerID]bool // they are lost: the metadata has it, or --wipe says so
-	absent map[fs.ServerID]bool // they cannot be used now
+// An outage is a set of unavailable disks. Its effect on files must be known before a disk is
+// declared lost, because no one looks for its shards afterwards.
+type outage struct {
+	lost   map[fs.ServerID]bool // lost according to the metadata or to --wipe
+	absent map[fs.ServerID]bool // unusable at present
 }
 
-// givenUp tells whether a missing disk was said not to come back. That what lies in its place may be wiped does not say so by itself: disks get mixed up.
+// givenUp reports whether the operator has declared a missing disk lost. --wipe alone does not mean
+// that, because disks get swapped.
 func (p *opener) givenUp(s *datadir.Slot) bool { return p.Replace && (s.Gone || s.Wipe) }
 
-// away gathers the disks that are missing, and those that were opened and do not work.
-func (p *opener) away(ctx context.Context, cluster *fs.ClusterMap) away {
-	a := away{make(map[fs.ServerID]bool), make(map[fs.ServerID]bool)}
+// outage returns the disks that are missing, or are open but have failed.
+func (p *opener) outage(ctx context.Context, cluster *fs.ClusterMap) outage {
+	a := outage{make(map[fs.ServerID]bool), make(map[fs.ServerID]bool)}
 	for _, s := range cluster.Servers {
 		i := slices.IndexFunc(p.Slots, func(o datadir.Slot) bool { return o.Lost == s.UUID })
 		switch {
 		case s.Lost || i >= 0 && p.givenUp(&p.Slots[i]):
-			a.given[s.ID] = true
+			a.lost[s.ID] = true
 		case i >= 0:
 			a.absent[s.ID] = true
 		}
 	}
 	for _, d := range p.Servers.Status(ctx) {
-		if d.Failed != "" && !a.given[d.ID] {
+		if d.Failed != "" && !a.lost[d.ID] {
 			a.absent[d.ID] = true
 		}
 	}
 	return a
 }
 
-// loses tells whether there are stripes that are lost without the absent disks, and are not without the others alone.
-func (a *away) loses(ctx context.Context, m fs.Maintenance, servers fs.Servers, cluster *fs.ClusterMap) (bool, error) {
+// losesData reports whether some stripe would be lost with the absent disks that is not lost
+// already.
+func (a *outage) losesData(ctx context.Context, m fs.Maintenance, servers fs.Servers, cluster *fs.ClusterMap) (bool, error) {
 	type group struct {
 		fs.PG
-		given, absent uint32 // places
-		bears         int
+		lost, absent uint32 // bit masks of members
+		parity       int
 	}
 	groups := make(map[fs.PGID]group, len(cluster.PGs))
-	look := fs.MissingStripes // only these may have lost more than their groups
+	filter := fs.MissingStripes // only degraded stripes can be worse off than their group
 	for _, pg := range cluster.PGs {
-		g := group{PG: pg, bears: int(pg.Scheme.M)}
+		g := group{PG: pg, parity: int(pg.Scheme.M)}
 		for i, id := range pg.Members {
-			if a.given[id] {
-				g.given |= 1 << i
+			if a.lost[id] {
+				g.lost |= 1 << i
 			} else if a.absent[id] {
 				g.absent |= 1 << i
 			}
 		}
-		if g.absent != 0 && bits.OnesCount32(g.given|g.absent) > g.bears {
-			look = fs.AllStripes
+		if g.absent != 0 && bits.OnesCount32(g.lost|g.absent) > g.parity {
+			filter = fs.AllStripes
 		}
 		groups[pg.ID] = g
 	}
 	for after := fs.StripeID(0); ; {
-		list, err := m.Stripes(ctx, look, after, 1024)
+		list, err := m.Stripes(ctx, filter, after, 1024)
 		if err != nil || len(list) == 0 {
 			return false, err
 		}
 		for _, s := range list {
 			after = s.ID
 			g := groups[s.PG]
-			if s.Live == 0 || bits.OnesCount32(s.Missing|g.given|g.absent) <= g.bears {
+			if s.Live == 0 || bits.OnesCount32(s.Missing|g.lost|g.absent) <= g.parity {
 				continue
 			}
-			without := g.given | missing(ctx, servers, &g.PG, &s)&^g.absent
-			if bits.OnesCount32(without) <= g.bears && bits.OnesCount32(without|g.absent) > g.bears {
+			without := g.lost | missing(ctx, servers, &g.PG, &s)&^g.absent
+			if bits.OnesCount32(without) <= g.parity && bits.OnesCount32(without|g.absent) > g.parity {
 				return true, nil
 			}
 		}
 	}
 }
 
-// missing returns which of the shards that a stripe is recorded to miss are not there: one that came late, or was rebuilt just now, is.
+// missing returns the shards that a stripe is recorded to miss and that are really absent. A shard
+// that arrived late or was just rebuilt is present.
 func missing(ctx context.Context, servers fs.Servers, pg *fs.PG, s *fs.Stripe) (places uint32) {
 	for i, id := range pg.Members {
 		if s.Missing&(1<<i) == 0 {
@@ -100,7 +103,8 @@ func missing(ctx context.Context, servers fs.Servers, pg *fs.PG, s *fs.Stripe) (
 	return places
 }
 
-// checkReplace refuses to replace disks if files would be lost by that: disks that are only not mounted come back.
+// checkReplace refuses to replace disks if that would lose files. The disks may merely be
+// unmounted.
 func (p *opener) checkReplace(ctx context.Context, cluster *fs.ClusterMap) error {
 	var missing []datadir.Slot
 	for _, s := range p.Slots {
@@ -111,8 +115,8 @@ func (p *opener) checkReplace(ctx context.Context, cluster *fs.ClusterMap) error
 	if len(missing) == 0 {
 		return nil
 	}
-	a := p.away(ctx, cluster)
-	loses, err := a.loses(ctx, p.Meta, p.Servers, cluster)
+	a := p.outage(ctx, cluster)
+	loses, err := a.losesData(ctx, p.Meta, p.Servers, cluster)
 	if err != nil || !loses {
 		return err
 	}
@@ -122,8 +126,8 @@ func (p *opener) checkReplace(ctx context.Context, cluster *fs.ClusterMap) error
 		"  if they are gone for good, and those files with them, start with --replace-disks %s", len(a.absent), len(p.Slots), datadir.Paths(missing), datadir.WipeFlags(missing))
 }
 
-// tellMissing writes to the log what is to be done about missing disks.
-func (p *opener) tellMissing(ctx context.Context, cluster *fs.ClusterMap) error {
+// logMissing logs what the operator should do about missing disks.
+func (p *opener) logMissing(ctx context.Context, cluster *fs.ClusterMap) error {
 	var missing []string
 	for i := range p.Slots {
 		if s := &p.Slots[i]; s.Lost != "" && !s.Wipe && !p.Replace {
@@ -133,8 +137,8 @@ func (p *opener) tellMissing(ctx context.Context, cluster *fs.ClusterMap) error 
 	if len(missing) == 0 {
 		return nil
 	}
-	a := p.away(ctx, cluster)
-	loses, err := a.loses(ctx, p.Meta, p.Servers, cluster)
+	a := p.outage(ctx, cluster)
+	loses, err := a.losesData(ctx, p.Meta, p.Servers, cluster)
 	if err != nil {
 		return err
 	}
@@ -150,19 +154,20 @@ func (p *opener) tellMissing(ctx context.Context, cluster *fs.ClusterMap) error 
 	return nil
 }
 
-// losesWithout tells whether files are lost if neither a node comes back nor what is away besides.
+// LosesFilesWithout reports whether files would be lost if the node id and all currently
+// unavailable disks never returned.
 func LosesFilesWithout(ctx context.Context, session fs.Maintenance, servers fs.Servers, id string) (bool, error) {
 	m, err := session.ClusterMap(ctx)
 	if err != nil {
 		return false, err
 	}
-	a := away{make(map[fs.ServerID]bool), make(map[fs.ServerID]bool)}
+	a := outage{make(map[fs.ServerID]bool), make(map[fs.ServerID]bool)}
 	for i, s := range m.Servers {
 		if s.Lost {
-			a.given[s.ID] = true
+			a.lost[s.ID] = true
 		} else if s.Node() == id || i < len(m.Status) && m.Status[i].Failed != "" {
 			a.absent[s.ID] = true
 		}
 	}
-	return a.loses(ctx, session, servers, &m)
+	return a.losesData(ctx, session, servers, &m)
 }

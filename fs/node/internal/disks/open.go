@@ -34,8 +34,9 @@ type Options struct {
 
 type opener struct{ Options }
 
-// openDisks opens a chunk server on each disk and registers it. A disk that is not there is
-// left out: its shards are rebuilt from the others'.
+// Open opens and registers a chunk server on each disk. A missing disk is left out, and reads
+// reconstruct its shards. It returns the new layout, which the caller must save, and the cluster
+// map from before the registration.
 func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterMap, err error) {
 	p := &opener{o}
 	cluster, err = p.Meta.ClusterMap(ctx)
@@ -76,17 +77,17 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 		}
 		return nil
 	}
-	if err := open(true); err != nil { // which shows whether they work, before others are given up
+	if err := open(true); err != nil { // see whether the present disks work before giving up others
 		return l, cluster, err
 	}
-	if err := p.takeBack(ctx, &cluster); err != nil {
+	if err := p.readmit(ctx, &cluster); err != nil {
 		return l, cluster, err
 	}
 	l.SweepAfter = p.Layout.SweepAfter
 	if err := p.checkReplace(ctx, &cluster); err != nil {
 		return l, cluster, err
 	}
-	if err := p.tellMissing(ctx, &cluster); err != nil {
+	if err := p.logMissing(ctx, &cluster); err != nil {
 		return l, cluster, err
 	}
 	if err := open(false); err != nil {
@@ -98,12 +99,12 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 // openDisk opens the chunk server of a slot and returns its UUID.
 func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, cache *pebble.Cache) (uuid string, err error) {
 	if s.Lost != "" && !s.Wipe && !p.Replace {
-		return s.Lost, p.leaveOut(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path), cache)
+		return s.Lost, p.registerAbsent(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path), cache)
 	}
 	server, err := p.openServer(s, cache)
 	if err != nil && s.ID.UUID != "" && broken(err) {
 		p.Log.Error("a disk cannot be used: its shards are rebuilt from the others as they are read", "disk", s.Path, "err", err)
-		return s.ID.UUID, p.leaveOut(ctx, s, s.ID.UUID, domain, err, cache)
+		return s.ID.UUID, p.registerAbsent(ctx, s, s.ID.UUID, domain, err, cache)
 	}
 	if err != nil {
 		return "", fmt.Errorf("disk %s: %w", s.Path, err)
@@ -112,7 +113,7 @@ func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, c
 	if err != nil {
 		return "", err
 	}
-	p.keepDisk(id, s, server.UUID(), server, nil, cache)
+	p.serveDisk(id, s, server.UUID(), server, nil, cache)
 	if s.Lost != "" {
 		lost, err := p.register(ctx, fs.ServerInfo{UUID: s.Lost, Domain: domain})
 		if err != nil {
@@ -126,7 +127,8 @@ func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, c
 	return server.UUID(), nil
 }
 
-// broken tells whether an error of opening a disk is the disk's own, which others make up for: not one that a person can end.
+// broken reports whether an error in opening a disk is a fault of the disk, which parity covers,
+// rather than a mistake that the operator can correct.
 func broken(err error) bool {
 	switch fs.KindOf(err) {
 	case fs.KindWouldBlock, fs.KindInvalid, fs.KindUnsupported, fs.KindAccess:
@@ -135,20 +137,20 @@ func broken(err error) bool {
 	return true
 }
 
-// leaveOut registers a disk that cannot be used now.
-func (p *opener) leaveOut(ctx context.Context, s *datadir.Slot, uuid, domain string, why error, cache *pebble.Cache) error {
+// registerAbsent registers a disk that is unusable at present.
+func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, domain string, why error, cache *pebble.Cache) error {
 	id, err := p.register(ctx, fs.ServerInfo{UUID: uuid, Domain: domain})
 	if err == nil {
-		p.keepDisk(id, s, uuid, nil, why, cache)
+		p.serveDisk(id, s, uuid, nil, why, cache)
 	}
 	return err
 }
 
-// lookForDisk is how often a disk that is away is looked for.
-const lookForDisk = 2 * time.Second
+// reopenInterval is how often a missing disk is looked for.
+const reopenInterval = 2 * time.Second
 
-// keepDisk serves the disk of a slot for as long as the node runs, while it is there.
-func (p *opener) keepDisk(id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error, cache *pebble.Cache) {
+// serveDisk serves the disk of a slot until the node stops, and reopens it whenever it returns.
+func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error, cache *pebble.Cache) {
 	cache.Ref()
 	back := datadir.Slot{Path: s.Path, ID: segment.Identity{UUID: uuid, System: p.Layout.System}}
 	d := chunks.NewDisk(id, here, why, func() (chunks.Opened, error) {
@@ -159,20 +161,20 @@ func (p *opener) keepDisk(id fs.ServerID, s *datadir.Slot, uuid string, here chu
 		if err != nil {
 			return nil, err
 		}
-		p.Servers.seen(id, fileSystemOf(s.Path))
+		p.Servers.setHostFS(id, fileSystemOf(s.Path))
 		return o, nil
-	}, lookForDisk, p.Log.With("part", "chunks", "disk", s.Path))
+	}, reopenInterval, p.Log.With("part", "chunks", "disk", s.Path))
 	p.Group.OnClose(func(context.Context) error {
 		defer cache.Unref()
 		return d.Close()
 	})
 	p.Servers.Add(id, s.Path, d)
 	if here != nil {
-		p.Servers.seen(id, fileSystemOf(s.Path))
+		p.Servers.setHostFS(id, fileSystemOf(s.Path))
 	}
 }
 
-// openedDisk is a chunk server with the folder that it uses alone.
+// openedDisk is a chunk server that owns its folder.
 type openedDisk struct {
 	*chunks.Server
 	dir *disk.Real
@@ -180,7 +182,7 @@ type openedDisk struct {
 
 func (o openedDisk) Close() error { return errors.Join(o.Server.Close(), o.dir.Close()) }
 
-// openServer opens the chunk server in a slot's folder, which is made if it is new.
+// openServer opens the chunk server in a slot, creating the folder if necessary.
 func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk, err error) {
 	dir, err := disk.MakeReal(s.Path)
 	if err != nil {
@@ -209,8 +211,8 @@ func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk,
 	return openedDisk{server, dir}, nil
 }
 
-// takeBack uses disks again that were declared lost, and are here and well.
-func (p *opener) takeBack(ctx context.Context, cluster *fs.ClusterMap) error {
+// readmit puts disks back into service that were declared lost but are present and healthy.
+func (p *opener) readmit(ctx context.Context, cluster *fs.ClusterMap) error {
 	for _, s := range cluster.Servers {
 		i := slices.IndexFunc(p.Slots, func(o datadir.Slot) bool { return o.ID.UUID == s.UUID })
 		if !s.Lost || i < 0 {

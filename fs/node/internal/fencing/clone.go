@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 )
 
-// listedElsewhere returns the address at which the others know this node, if that is not its own.
+// listedElsewhere returns the address that the membership list has for this node, and whether that
+// differs from its own.
 func (f *Fence) listedElsewhere() (addr string, elsewhere bool) {
 	nodes := f.trust.Nodes()
 	i := slices.IndexFunc(nodes, func(o fs.Member) bool { return o.ID == f.peers.Self() })
@@ -19,7 +20,7 @@ func (f *Fence) listedElsewhere() (addr string, elsewhere bool) {
 	return nodes[i].Addr, nodes[i].Addr != "" && nodes[i].Addr != f.peers.Addr()
 }
 
-// checkClone refuses to take a new address while this node also runs at its former one.
+// CheckClone refuses to take a new address while the same node is still running at its old one.
 func (f *Fence) CheckClone(ctx context.Context) error {
 	addr, elsewhere := f.listedElsewhere()
 	if !elsewhere {
@@ -33,7 +34,8 @@ func (f *Fence) CheckClone(ctx context.Context) error {
 	return nil
 }
 
-// checkDisplaced ends the node if a clone has taken its place, which could not reach it to notice.
+// CheckDisplaced fences a started node if a clone has taken over its entry in the membership list.
+// That happens when the clone could not reach it at startup.
 func (f *Fence) CheckDisplaced() {
 	if addr, elsewhere := f.listedElsewhere(); elsewhere {
 		f.Trip(cloneError(f.peers.Self(), "was also started at", addr))

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// ErrRemoved says that the others do not let this node in any more.
+// ErrRemoved reports that the node was removed from its cluster.
 var ErrRemoved = errors.New("this node was taken out of the file system (wakefs node remove): its data directory and disks may be deleted")
 
-// PastError says that the file system has gone on without a node's metadata.
+// PastError reports that the cluster has moved on to a later generation of the metadata.
 type PastError struct {
 	data, at   string
 	unverified bool // see trust.Successor
@@ -28,19 +28,19 @@ func (e *PastError) claim() string {
 		"  if this is the metadata to keep, stop the node there, and start this one again", e.data, e.at)
 }
 
-// Gone is why the others do not let a node in any more, if that is what an error says; else nil.
+// Reason returns err if it reports that the node is fenced, and nil otherwise.
 func Reason(err error) error {
 	var past *PastError
 	switch {
 	case errors.As(err, &past), errors.As(err, new(conflictError)):
-		return err // it may also say what is wrong with the token
+		return err // keep the joined error about the token
 	case errors.Is(err, ErrRemoved):
-		return err // it may also say that the keys could not be deleted
+		return err // keep the joined error about deleting the keys
 	}
 	return nil
 }
 
-// conflictError says that a node cannot go on beside another, and that an operator must choose.
+// conflictError reports that this node and another cannot both run, so the operator must choose.
 type conflictError struct{ error }
 
 func (e conflictError) Unwrap() error { return e.error }

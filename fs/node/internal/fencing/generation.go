@@ -31,12 +31,12 @@ func NewGuard(data string, dir disk.FS, layout *datadir.Layout, log *slog.Logger
 	return &Guard{log: log, data: data, dir: dir, layout: layout}
 }
 
-// givenUpPrefix begins the names of the folders that setAside makes.
+// givenUpPrefix is the prefix of the folders that SetAside creates.
 const givenUpPrefix = "given-up-"
 
-// checkPast refuses to start with metadata that was given up.
+// CheckGeneration refuses to start with metadata that another node has superseded.
 func (g *Guard) CheckGeneration(ctx context.Context, a *trust.Authority) error {
-	if at := trust.Runs(ctx, g.layout.System, g.layout.Others); at != "" { // with newer metadata than the copy, which it began with meanwhile
+	if at := trust.Runs(ctx, g.layout.System, g.layout.Others); at != "" { // a node has started since the restore, with newer metadata
 		return &PastError{data: g.data, at: at}
 	}
 	past, err := g.Successor(ctx, a, g.knownAddresses(a))
@@ -57,10 +57,9 @@ func (g *Guard) knownAddresses(a *trust.Authority) []string {
 	return addrs
 }
 
-// successor looks among addrs for a node that has gone on without this one's metadata; nil: there
-// is none. An unverified claim does not count while a verified peer serves this node's metadata.
-// Without such a peer it does: to ignore a node that was restored would make two file systems of
-// one.
+// Successor searches addrs for a node of a later generation, and returns nil if there is none. An
+// unverified claim is ignored while a verified peer serves this node's generation. Without such a
+// peer the claim counts, because ignoring a restored node would cause split brain.
 func (g *Guard) Successor(ctx context.Context, a *trust.Authority, addrs []string) (*PastError, error) {
 	at, verified, err := trust.Successor(ctx, g.dir, g.layout.System, addrs)
 	if err != nil || at == "" {
@@ -76,10 +75,10 @@ func (g *Guard) Successor(ctx context.Context, a *trust.Authority, addrs []strin
 	return &PastError{data: g.data, at: at, unverified: !verified}, nil
 }
 
-// peerHealthWait is how long peers may take to say whether they serve.
+// peerHealthWait is the timeout for the peers' health checks.
 const peerHealthWait = 10 * time.Second
 
-// servingPeer returns the address of a ready node of id's authority and era; empty: there is none.
+// servingPeer returns the address of a ready node with id's authority and generation, or "".
 func servingPeer(ctx context.Context, id *trust.Identity, addrs []string) string {
 	ctx, cancel := context.WithTimeout(ctx, peerHealthWait)
 	defer cancel()
@@ -89,7 +88,7 @@ func servingPeer(ctx context.Context, id *trust.Identity, addrs []string) string
 			peer := wire.NewAdmin(wire.ClientOptions{Dial: id.Dial}, addr)
 			defer peer.Close()
 			if h, err := admin.Call[admin.Health](ctx, peer, peers.HealthCall, nil); err != nil || !h.Ready {
-				addr = "" // whatever the reason, it vouches for nothing
+				addr = "" // any failure disqualifies the peer
 			}
 			found <- addr
 		}()
@@ -102,8 +101,9 @@ func servingPeer(ctx context.Context, id *trust.Identity, addrs []string) string
 	return ""
 }
 
-// checkLost refuses to go on if the metadata is gone of a node that has others. It had voted, and must not do so again under the same name: it has forgotten for
-// whom, and what was committed with its help. Nor does a node go on that was removed.
+// CheckMetadata refuses to start a cluster member that has lost its metadata. It must not vote
+// again under the same name, because it has forgotten its votes and the entries it acknowledged. It
+// also refuses a node that was removed.
 func (g *Guard) CheckMetadata() error {
 	if wiped, err := trust.Wiped(g.dir); err != nil {
 		return fmt.Errorf("reading trust.json in %s: %w", g.data, err)
@@ -117,7 +117,7 @@ func (g *Guard) CheckMetadata() error {
 		"and start this one once with --join %s --token TOKEN; it keeps its disks", g.data, g.layout.Home[0])
 }
 
-// setAside moves metadata that was given up out of the way, with what belongs to it.
+// SetAside moves superseded metadata into a new folder, with links to its keys and layout.
 func (g *Guard) SetAside() error {
 	if !meta.Exists(datadir.MetaDir(g.data)) {
 		return nil
@@ -138,7 +138,9 @@ func (g *Guard) SetAside() error {
 	return errors.Join(g.dir.SyncDir(to), g.dir.SyncDir("."))
 }
 
-// checkOthers refuses to go on without other nodes while one of them runs: it has newer metadata. Then says what to do if files are there.
+// CheckOthersStopped refuses a restore or recovery while a node at one of addrs is running, because
+// that node has newer metadata. then returns the advice for the case that the node serves the
+// files.
 func CheckOthersStopped(ctx context.Context, system fs.SystemID, addrs []string, then func(at string) string) error {
 	at := trust.Runs(ctx, system, addrs)
 	if at == "" {

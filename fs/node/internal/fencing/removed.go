@@ -14,19 +14,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// removalWait is how long the other nodes may take to learn of a removal; they ask once a second.
+// removalWait is how long the other nodes may take to learn of a removal. They poll once a second.
 const removalWait = 10 * time.Second
 
 // removalPoll is how often they are asked during that time.
 const removalPoll = 250 * time.Millisecond
 
-// confirmRemoval is called when a peer refuses this node, and returns the error to end with. It
-// deletes the keys only if most of the other nodes refuse it: a machine that was restored from an
-// image older than this node's admission refuses it too.
+// ConfirmRemoval is called when a peer rejects this node, and returns the error to exit with. It
+// deletes the keys only if a majority of the other nodes reject it, because a machine restored from
+// an image older than this node's admission rejects it too.
 func (f *Fence) ConfirmRemoval(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, removalWait)
 	defer cancel()
-	for !f.refusedByMost(ctx) {
+	for !f.rejectedByMajority(ctx) {
 		if fs.Sleep(ctx, removalPoll) != nil {
 			return conflictError{errors.New("a node refuses this one, but most of the others do not confirm that\n" +
 				"  if this node was taken out of the file system (wakefs node remove), delete " + f.data + ": it still has the keys\n" +
@@ -36,7 +36,7 @@ func (f *Fence) ConfirmRemoval(ctx context.Context) error {
 	return f.wipeKeys()
 }
 
-func (f *Fence) refusedByMost(ctx context.Context) bool {
+func (f *Fence) rejectedByMajority(ctx context.Context) bool {
 	var calls sync.WaitGroup
 	var others int
 	var refusals atomic.Int32
@@ -55,8 +55,8 @@ func (f *Fence) refusedByMost(ctx context.Context) bool {
 	return 2*int(refusals.Load()) > others
 }
 
-// wipeKeys deletes the keys of a node that was removed, also those that setAside has kept. It
-// returns ErrRemoved, together with what could not be deleted.
+// wipeKeys deletes the keys of a removed node, including those that SetAside kept. It returns
+// ErrRemoved, joined with any error of the deletion.
 func (f *Fence) wipeKeys() error {
 	err := f.trust.Wipe()
 	names := []string{"session.key"}

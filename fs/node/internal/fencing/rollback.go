@@ -11,7 +11,8 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// explainRollback adds what to do to an error that says that some machine went back in time.
+// ExplainRollback adds advice to an error that reports a rolled-back machine. It returns other
+// errors unchanged.
 func (f *Fence) ExplainRollback(err error) error {
 	if e, ok := errors.AsType[*meta.RollbackError](err); ok {
 		return conflictError{fmt.Errorf("%w: was this machine restored from an older image?\n"+
@@ -28,7 +29,8 @@ func (f *Fence) ExplainRollback(err error) error {
 	return err
 }
 
-// watchForFork ends the node if its metadata stops because the leader's log contradicts it.
+// WatchFork fences the node if its replica stops because the leader's log contradicts it. stopped
+// returns the replica's error.
 func (f *Fence) WatchFork(ctx context.Context, stopped func() error) {
 	for fs.Sleep(ctx, time.Second) == nil {
 		if err, ok := f.ExplainRollback(stopped()).(conflictError); ok {

@@ -24,10 +24,11 @@ type leader struct {
 	ended      atomic.Bool // leadership was lost
 }
 
-// lookForLead is how often a node looks whether it leads.
-const lookForLead = 100 * time.Millisecond
+// leadershipPoll is how often a node checks whether it is the leader.
+const leadershipPoll = 100 * time.Millisecond
 
-// followLead runs functions here for as long as this node leads.
+// FollowLeadership starts the dispatcher whenever this node becomes the leader, and stops it when
+// the node loses leadership or ctx is canceled.
 func (sv *Service) FollowLeadership(background context.Context) {
 	end := func() {
 		if f := sv.leader.Load(); sv.Leading() {
@@ -38,7 +39,7 @@ func (sv *Service) FollowLeadership(background context.Context) {
 		}
 	}
 	defer end()
-	t := time.NewTicker(lookForLead)
+	t := time.NewTicker(leadershipPoll)
 	defer t.Stop()
 	for {
 		select {
@@ -57,7 +58,8 @@ func (sv *Service) FollowLeadership(background context.Context) {
 	}
 }
 
-// startFunctions begins to run them here.
+// Lead starts the dispatcher, the deployer and the journal. It must not be called while
+// FollowLeadership runs.
 func (sv *Service) Lead(ctx context.Context) (err error) {
 	f := &leader{group: lifecycle.New(sv.ctx, sv.o.Log), began: time.Now()}
 	background := f.group.Context()
@@ -76,9 +78,9 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	if f.secrets, err = triggers.OpenSecrets(secretStore{&sv.o, background}); err != nil {
 		return err
 	}
-	others := newHosts(&sv.o)
+	others := newRemoteNodes(&sv.o)
 	f.dispatcher = triggers.NewDispatcher(triggers.Options{
-		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()), Near: others.near,
+		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()), Near: others.localBytes,
 		HTTP: sv.o.HTTP, Secrets: f.secrets, Writing: sv.o.Writing,
 		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock, Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,
 		Idle: sv.o.CPUIdle, OwnerLimits: sv.o.OwnerLimits,
@@ -93,7 +95,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	if f.watches, err = triggers.NewWatches(ctx, scripts, sv.o.Writing, sv.o.Clock); err != nil {
 		return err
 	}
-	others.meet(background, f.dispatcher)
+	others.refresh(background, f.dispatcher)
 	f.group.KeepAlive(sessions[:]...)
 	f.group.GoLogged("journal", journal.Run)
 	f.group.GoLogged("dispatcher", f.dispatcher.Run)

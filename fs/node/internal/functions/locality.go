@@ -7,57 +7,58 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// lie is where data lies: the node of each member of the placement groups.
-type lie struct {
+// placement maps each member of each placement group to its node.
+type placement struct {
 	index  uint64 // of the cluster map
-	groups map[fs.PGID]laidOut
+	groups map[fs.PGID]groupNodes
 }
 
-type laidOut struct {
+type groupNodes struct {
 	scheme fs.Scheme
 	nodes  []string
 }
 
-func (h *hosts) learn(m *fs.ClusterMap) {
-	if old := h.lie.Load(); old != nil && old.index == m.Index {
+func (h *remoteNodes) updatePlacement(m *fs.ClusterMap) {
+	if old := h.placement.Load(); old != nil && old.index == m.Index {
 		return
 	}
 	on := make(map[fs.ServerID]string, len(m.Servers))
 	for i := range m.Servers {
 		on[m.Servers[i].ID] = m.Servers[i].Node()
 	}
-	l := &lie{m.Index, make(map[fs.PGID]laidOut, len(m.PGs))}
+	l := &placement{m.Index, make(map[fs.PGID]groupNodes, len(m.PGs))}
 	for i := range m.PGs {
-		g := laidOut{scheme: m.PGs[i].Scheme}
+		g := groupNodes{scheme: m.PGs[i].Scheme}
 		for _, id := range m.PGs[i].Members {
 			g.nodes = append(g.nodes, on[id])
 		}
 		l.groups[m.PGs[i].ID] = g
 	}
-	h.lie.Store(l)
+	h.placement.Store(l)
 }
 
 const (
-	lookedAt = 16       // events of a call whose files are looked at,
-	lookedIn = 64 << 20 // and bytes of each: the rest lies as these do
+	sampledEvents = 16       // events of a call that are sampled
+	sampledBytes  = 64 << 20 // bytes sampled of each file; the rest is extrapolated
 )
 
-// near tells how many bytes of a call's files each node has on its own disks, by its ID. It implements triggers.Options.Near.
-func (h *hosts) near(ctx context.Context, call []fs.Invocation) map[string]int64 {
-	l := h.lie.Load()
+// localBytes estimates how many bytes of a call's files each node stores, by node ID. It implements
+// triggers.Options.Near.
+func (h *remoteNodes) localBytes(ctx context.Context, call []fs.Invocation) map[string]int64 {
+	l := h.placement.Load()
 	if l == nil {
 		return nil
 	}
 	near := make(map[string]int64)
-	for i := range call[:min(len(call), lookedAt)] {
+	for i := range call[:min(len(call), sampledEvents)] {
 		ev := &call[i].Event
 		if ev.Ino == 0 || ev.Size == 0 || ev.Type == fs.EventRemove {
 			continue
 		}
-		part := min(ev.Size, lookedIn)
+		part := min(ev.Size, sampledBytes)
 		_, extents, err := h.o.Meta.Extents(ctx, ev.Ino, 0, part)
 		if err != nil {
-			continue // it is gone, or the function will find out
+			continue // the file is gone, or the function will see the error
 		}
 		for j := range extents {
 			l.add(near, &extents[j], float64(ev.Size)/float64(part))
@@ -66,8 +67,8 @@ func (h *hosts) near(ctx context.Context, call []fs.Invocation) map[string]int64
 	return near
 }
 
-// add counts the bytes of an extent, each so many times.
-func (l *lie) add(near map[string]int64, e *fs.Extent, times float64) {
+// add adds the bytes of an extent, multiplied by times, to the nodes that store them.
+func (l *placement) add(near map[string]int64, e *fs.Extent, times float64) {
 	g, ok := l.groups[e.PG]
 	if !ok || e.Inline != nil {
 		return

@@ -13,29 +13,30 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// Functions run on all nodes. The one that leads says which call runs where, see package triggers; here is how nodes ask each other.
-
-// runFunction is the name of the call by which the node that leads has another run a function. Only nodes may ask for that.
+// RunCall is the call by which the leader has another node execute a function. Only nodes may make
+// it.
 const RunCall = "function.run"
 
 const (
-	// aliveEvery is after what silence a node that runs a function is asked whether it is there. After twice that, three times at most, it is given up.
-	aliveEvery = 1250 * time.Millisecond
-	// meetEvery is how often the node that leads looks which others there are.
-	meetEvery = time.Second
+	// pingInterval is the silence after which the leader pings a node that executes a call. It
+	// gives the node up after two to three such intervals.
+	pingInterval = 1250 * time.Millisecond
+	// peerRefresh is how often the leader updates the dispatcher's list of nodes.
+	peerRefresh = time.Second
 )
 
-// guests is what runs functions here for the node that leads. Nothing of it is open before that asks.
-type guests struct {
+// follower executes the calls that the leader sends. It opens nothing before the first one.
+type follower struct {
 	group *lifecycle.Group
 
 	opening sync.Mutex
-	runner  atomic.Pointer[triggers.Runner] // nil: nobody has asked yet
+	runner  atomic.Pointer[triggers.Runner] // nil before the first call
 }
 
-// runnerForOthers opens what runs them. Its metadata is always that of whoever leads, over the wire: this node's own would have to move when the lead does.
-func (sv *Service) runnerForOthers(ctx context.Context) (*triggers.Runner, error) {
-	g := &sv.guests
+// followerRunner returns the follower's Runner, creating it on first use. Its session always goes
+// over the network, so it need not move when leadership does.
+func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error) {
+	g := &sv.follower
 	if r := g.runner.Load(); r != nil {
 		return r, nil
 	}
@@ -55,7 +56,7 @@ func (sv *Service) runnerForOthers(ctx context.Context) (*triggers.Runner, error
 	g.group.OnClose(func(ctx context.Context) error {
 		ctx, cancel := context.WithDeadline(ctx, sv.o.Sessions.CloseDeadline())
 		defer cancel()
-		_ = s.Close(ctx) // else it ends by itself
+		_ = s.Close(ctx) // after a timeout the session expires by itself
 		return nil
 	})
 	g.group.KeepAlive(s)
@@ -66,86 +67,87 @@ func (sv *Service) runnerForOthers(ctx context.Context) (*triggers.Runner, error
 	return r, nil
 }
 
-// runForOthers answers runFunction.
+// ServeRun serves RunCall.
 func (sv *Service) ServeRun(ctx context.Context, req []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(sv.guests.group.Context(), cancel)()
-	r, err := sv.runnerForOthers(ctx)
+	defer context.AfterFunc(sv.follower.group.Context(), cancel)()
+	r, err := sv.followerRunner(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return r.Serve(ctx, req)
 }
 
-// hosts are the other nodes, as the one that leads asks them to run functions.
-type hosts struct {
-	o       *Options
-	options wire.ClientOptions
-	asks    map[string]*wire.Admin // by address; only meet uses it
-	lie     atomic.Pointer[lie]
+// remoteNodes holds the leader's connections to the nodes that execute calls for it.
+type remoteNodes struct {
+	o         *Options
+	options   wire.ClientOptions
+	clients   map[string]*wire.Admin // by address; owned by refresh
+	placement atomic.Pointer[placement]
 }
 
-func newHosts(o *Options) *hosts {
-	h := &hosts{o: o, options: o.Peers.Options(), asks: make(map[string]*wire.Admin)}
-	h.options.Ping, h.options.DialTimeout = aliveEvery, 2*aliveEvery
+func newRemoteNodes(o *Options) *remoteNodes {
+	h := &remoteNodes{o: o, options: o.Peers.Options(), clients: make(map[string]*wire.Admin)}
+	h.options.Ping, h.options.DialTimeout = pingInterval, 2*pingInterval
 	return h
 }
 
-// run tells the dispatcher which other nodes there are, until ctx ends.
-func (h *hosts) run(ctx context.Context, d *triggers.Dispatcher) error {
+// run calls refresh periodically until ctx is canceled.
+func (h *remoteNodes) run(ctx context.Context, d *triggers.Dispatcher) error {
 	defer func() {
-		for _, a := range h.asks {
+		for _, a := range h.clients {
 			a.Close()
 		}
 	}()
-	t := time.NewTicker(meetEvery)
+	t := time.NewTicker(peerRefresh)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			h.meet(ctx, d)
+			h.refresh(ctx, d)
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// meet looks who is there. Functions are given to those whose disks answer, and that are to stay.
-func (h *hosts) meet(ctx context.Context, d *triggers.Dispatcher) {
-	if len(h.asks) == 0 && !h.o.Router.Others() {
+// refresh passes the current nodes to the dispatcher. A node gets calls if its disks are reachable
+// and it is not being drained or removed.
+func (h *remoteNodes) refresh(ctx context.Context, d *triggers.Dispatcher) {
+	if len(h.clients) == 0 && !h.o.Router.Others() {
 		return
 	}
-	soon, cancel := context.WithTimeout(ctx, meetEvery)
+	soon, cancel := context.WithTimeout(ctx, peerRefresh)
 	defer cancel()
 	m, err := h.o.Meta.ClusterMap(soon)
 	if err != nil {
-		return // the next time
+		return // retry on the next tick
 	}
-	h.learn(&m)
-	well := peers.Loads(&m)
+	h.updatePlacement(&m)
+	loads := peers.Loads(&m)
 	var list []triggers.Peer
 	known := make(map[string]bool)
 	for _, o := range h.o.Router.Nodes() {
 		if o.ID == h.o.Peers.Self() || o.Addr == "" {
 			continue
 		}
-		a := h.asks[o.Addr]
+		a := h.clients[o.Addr]
 		if a == nil {
 			a = wire.NewAdmin(h.options, o.Addr)
-			h.asks[o.Addr] = a
+			h.clients[o.Addr] = a
 		}
 		known[o.Addr] = true
-		is := well[o.ID]
+		load := loads[o.ID]
 		list = append(list, triggers.Peer{
-			ID: o.ID, Name: h.o.Peers.DisplayName(o.ID, o.Name, o.Addr), Well: is.Staying && !o.Leaving, Idle: is.Idle,
+			ID: o.ID, Name: h.o.Peers.DisplayName(o.ID, o.Name, o.Addr), Well: load.Staying && !o.Leaving, Idle: load.Idle,
 			Ask: func(ctx context.Context, req []byte) ([]byte, error) { return a.Call(ctx, RunCall, req) },
 		})
 	}
-	for addr, a := range h.asks {
+	for addr, a := range h.clients {
 		if !known[addr] {
 			a.Close()
-			delete(h.asks, addr)
+			delete(h.clients, addr)
 		}
 	}
 	d.Meet(ctx, list)

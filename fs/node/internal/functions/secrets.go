@@ -9,8 +9,9 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// secretStore keeps the secrets of functions in the metadata, where every node that leads has them, sealed by the authority's key, which is in no
-// backup of it. It implements triggers.SecretStore.
+// secretStore keeps the functions' secrets in the metadata, so that every leader has them. They are
+// encrypted with the authority's key, which metadata backups do not contain. It implements
+// triggers.SecretStore.
 type secretStore struct {
 	o   *Options
 	ctx context.Context
@@ -18,11 +19,11 @@ type secretStore struct {
 
 const (
 	secretsNote = "secrets"
-	secretsFile = "secrets.json" // where a node had them alone, in the clear
+	secretsFile = "secrets.json" // plaintext file of the first release
 	maxSecrets  = 64 << 20
 )
 
-// Load implements triggers.SecretStore. What a node had alone moves into the metadata.
+// Load implements triggers.SecretStore. It migrates a plaintext file into the metadata.
 func (s secretStore) Load() ([]byte, error) {
 	sealed, err := s.o.Meta.Note(s.ctx, secretsNote)
 	if err != nil {
@@ -30,7 +31,7 @@ func (s secretStore) Load() ([]byte, error) {
 	}
 	if sealed != nil {
 		b, err := s.o.Trust.Unseal(secretsNote, sealed)
-		if fs.KindOf(err) == fs.KindCorrupt { // functions that need none are to run
+		if fs.KindOf(err) == fs.KindCorrupt { // let functions without secrets run
 			s.o.Log.Error("the secrets of functions cannot be read; those that need one fail until it is set again", "err", err)
 			return nil, nil
 		}

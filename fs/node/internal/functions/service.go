@@ -59,18 +59,18 @@ type Options struct {
 // A Service runs functions on one node. It is safe for concurrent use. Before Open, only Leading,
 // LeaderSince and Released may be called.
 type Service struct {
-	o      Options
-	ctx    context.Context        // canceled when the node stops
-	leader atomic.Pointer[leader] // of the current or last leadership; nil if there was none
-	guests guests
+	o        Options
+	ctx      context.Context        // canceled when the node stops
+	leader   atomic.Pointer[leader] // of the current or last leadership; nil if there was none
+	follower follower
 }
 
 // Open prepares the service, which is closed with g. It starts nothing: see Lead and
 // FollowLeadership.
 func (sv *Service) Open(g *lifecycle.Group, o Options) {
 	sv.o, sv.ctx = o, g.Context()
-	sv.guests.group = lifecycle.New(sv.ctx, o.Log)
-	g.OnClose(sv.guests.group.Close)
+	sv.follower.group = lifecycle.New(sv.ctx, o.Log)
+	g.OnClose(sv.follower.group.Close)
 }
 
 // Leading reports whether the dispatcher runs on this node.
@@ -96,7 +96,7 @@ func (sv *Service) Running() (calls int) {
 	if sv.Leading() {
 		calls, _, _ = sv.Dispatcher().Load()
 	}
-	if r := sv.guests.runner.Load(); r != nil {
+	if r := sv.follower.runner.Load(); r != nil {
 		calls += r.Running()
 	}
 	return calls

@@ -30,8 +30,8 @@ type Checker struct {
 	started  atomic.Bool
 	stopping atomic.Bool
 	waits    atomic.Pointer[string] // what the start is waiting for; nil if unknown
-	metadata question
-	mount    question
+	metadata probe
+	mount    probe
 }
 
 // New returns the Checker of a node that is starting.
@@ -49,19 +49,19 @@ func (h *Checker) Started() bool { return h.started.Load() }
 // MarkStopping records that the node is shutting down.
 func (h *Checker) MarkStopping() { h.stopping.Store(true) }
 
-// healthPatience is how long an answer about the health may take. Whoever asks waits little longer, such as a container's engine.
-const healthPatience = 2 * time.Second
+// timeout bounds a health check. Supervisors such as container engines do not wait much longer.
+const timeout = 2 * time.Second
 
-// The checks, by name.
+// The names of the checks.
 const (
 	checkNode     = "node"
 	checkMetadata = "metadata"
 	checkMount    = "mount"
 )
 
-// check asks the parts of the node. What stands on one that does not answer is not asked.
+// Check probes the node, the metadata and the mount in that order, and stops at the first failure.
 func (h *Checker) Check(ctx context.Context) admin.Health {
-	ctx, cancel := context.WithTimeout(ctx, healthPatience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var a admin.Health
 	add := func(name string, err error) bool {
@@ -73,8 +73,8 @@ func (h *Checker) Check(ctx context.Context) admin.Health {
 		return c.OK
 	}
 	a.Ready = add(checkNode, h.serving()) &&
-		add(checkMetadata, h.metadata.ask(ctx, h.askMetadata, "no leader answers: most of the nodes that vote are away, or this one is cut off from them")) &&
-		(h.o.MountPoint == "" || add(checkMount, h.mount.ask(ctx, h.askMount, "it does not answer")))
+		add(checkMetadata, h.metadata.run(ctx, h.pingMetadata, "no leader answers: most of the nodes that vote are away, or this one is cut off from them")) &&
+		(h.o.MountPoint == "" || add(checkMount, h.mount.run(ctx, h.statMount, "it does not answer")))
 	return a
 }
 
@@ -90,13 +90,13 @@ func (h *Checker) serving() error {
 	return nil
 }
 
-func (h *Checker) askMetadata() error {
-	ctx, cancel := context.WithTimeout(context.Background(), healthPatience)
+func (h *Checker) pingMetadata() error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return h.o.Ping(ctx)
 }
 
-// metadataStopped is why this node's own part of the metadata works no more until the node is started again.
+// ReplicaErr returns the error that stopped the node's own replica until a restart, or nil.
 func (h *Checker) ReplicaErr() error {
 	if !h.Started() || h.stopping.Load() {
 		return nil
@@ -104,7 +104,7 @@ func (h *Checker) ReplicaErr() error {
 	return h.o.ReplicaErr()
 }
 
-func (h *Checker) askMount() error {
+func (h *Checker) statMount() error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(h.o.MountPoint, &st); err != nil {
 		return fmt.Errorf("%s: %w", h.o.MountPoint, err)

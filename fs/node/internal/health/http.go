@@ -8,15 +8,15 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// routes adds the two addresses.
+// Routes adds /readyz and /healthz to mux.
 func (h *Checker) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		h.serve(w, r, func(a *admin.Health) bool { return a.Ready })
 	})
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
-		h.serve(w, r, func(a *admin.Health) bool { // a mount that does not answer although the metadata does, or this node's part of that has stopped
+		h.serve(w, r, func(a *admin.Health) bool { // fails if only the mount hangs, or if the replica has stopped
 			last := a.Checks[len(a.Checks)-1]
-			if err := h.ReplicaErr(); err != nil && last.OK { // other nodes have it
+			if err := h.ReplicaErr(); err != nil && last.OK { // the other replicas keep the node ready
 				a.Checks = append(a.Checks, admin.Check{Name: checkMetadata, Reason: err.Error()})
 			}
 			return (last.Name != checkMount || last.OK) && h.ReplicaErr() == nil
@@ -24,11 +24,11 @@ func (h *Checker) Routes(mux *http.ServeMux) {
 	})
 }
 
-// serve answers a request: 200 or 503, in words, or in JSON for who accepts that.
-func (h *Checker) serve(w http.ResponseWriter, r *http.Request, well func(*admin.Health) bool) {
+// serve responds with 200 or 503, as text or, if the client accepts it, as JSON.
+func (h *Checker) serve(w http.ResponseWriter, r *http.Request, healthy func(*admin.Health) bool) {
 	a := h.Check(r.Context())
 	w.Header().Set("Cache-Control", "no-store")
-	ok := well(&a)
+	ok := healthy(&a)
 	code := http.StatusOK
 	if !ok {
 		code = http.StatusServiceUnavailable
@@ -36,7 +36,7 @@ func (h *Checker) serve(w http.ResponseWriter, r *http.Request, well func(*admin
 	if strings.Contains(r.Header.Get("Accept"), "application/json") || r.URL.Query().Get("format") == "json" {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(code)
-		_ = json.NewEncoder(w).Encode(a) // who asked may have gone
+		_ = json.NewEncoder(w).Encode(a) // the client may have gone
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -10,24 +10,25 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// question is one that may hang. It is asked once at a time, so that what hangs costs one thread and not one for each who wants to know.
-type question struct {
+// A probe is a check that may hang. Concurrent callers share one execution, so a hang blocks one
+// thread rather than one per caller.
+type probe struct {
 	mu   sync.Mutex
-	last *reply
+	last *probeRun
 }
 
-type reply struct {
-	asked time.Time
-	done  chan struct{}
-	err   error // once done is closed
+type probeRun struct {
+	started time.Time
+	done    chan struct{}
+	err     error // set before done is closed
 }
 
-// ask returns the answer, or silence as an error with how long it lasts when ctx ends.
-func (q *question) ask(ctx context.Context, f func() error, silence string) error {
+// run returns the result of f. On a timeout it returns an error with the text silence.
+func (q *probe) run(ctx context.Context, f func() error, silence string) error {
 	q.mu.Lock()
 	r := q.last
 	if r == nil {
-		r = &reply{asked: time.Now(), done: make(chan struct{})}
+		r = &probeRun{started: time.Now(), done: make(chan struct{})}
 		q.last = r
 		go func() {
 			r.err = f()
@@ -45,6 +46,6 @@ func (q *question) ask(ctx context.Context, f func() error, silence string) erro
 		}
 		return r.err
 	case <-ctx.Done():
-		return fmt.Errorf("%s (asked %v ago)", silence, time.Since(r.asked).Round(time.Second))
+		return fmt.Errorf("%s (asked %v ago)", silence, time.Since(r.started).Round(time.Second))
 	}
 }

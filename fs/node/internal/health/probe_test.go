@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// TestQuestionHangs: what hangs is asked once, whoever wants to know gets an answer in time, and the next question is a new one.
-func TestQuestionHangs(t *testing.T) {
+// A hanging probe runs once, every caller returns in time, and the next probe starts afresh.
+func TestHangingProbeRunsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q question
+		var q probe
 		answer := make(chan error)
 		var asked atomic.Int32
 		ask := func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), healthPatience)
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
-			return q.ask(ctx, func() error { asked.Add(1); return <-answer }, "silence")
+			return q.run(ctx, func() error { asked.Add(1); return <-answer }, "silence")
 		}
 		begin := time.Now()
 		for range 3 {
@@ -27,7 +27,7 @@ func TestQuestionHangs(t *testing.T) {
 				t.Errorf("a question that hangs: %v", err)
 			}
 		}
-		if took := time.Since(begin); asked.Load() != 1 || took != 3*healthPatience {
+		if took := time.Since(begin); asked.Load() != 1 || took != 3*timeout {
 			t.Errorf("asked %d times, in %v", asked.Load(), took)
 		}
 		answer <- nil

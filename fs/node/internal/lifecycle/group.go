@@ -78,7 +78,7 @@ func (g *Group) Close(ctx context.Context) error {
 	return err
 }
 
-// keepAlive keeps sessions that hold no files open alive.
+// KeepAlive renews sessions that have no client to renew them, until the group is canceled.
 func (g *Group) KeepAlive(sessions ...fs.Meta) {
 	g.Go(func(ctx context.Context) {
 		t := time.NewTicker(2 * time.Second)

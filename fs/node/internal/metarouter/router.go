@@ -18,16 +18,17 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// home is the metadata service as the parts of a node use it: the node's own while that leads, and whichever leads else. It implements
-// client.Mover. Sessions that were opened here go on elsewhere when the lead does; they do not come back, since the way over the wire
-// works for a leader of this node too.
+// A Router is the metadata service as the parts of a node see it: the node's own replica while that
+// leads, and the remote leader otherwise. It implements client.Mover. A local session moves to the
+// network when leadership does. It never moves back, because the network also reaches a local
+// leader.
 type Router struct {
-	here *meta.Node
-	far  *wire.MetaClient
-	key  []byte // of sessions
-	self string // this node's ID
+	local  *meta.Node
+	remote *wire.MetaClient
+	key    []byte // signs session tokens
+	self   string // this node's ID
 
-	nodes atomic.Pointer[[]fs.Member] // all that are known
+	nodes atomic.Pointer[[]fs.Member] // all known nodes
 }
 
 // Others implements client.Mover.
@@ -36,7 +37,7 @@ func (r *Router) Others() bool {
 }
 
 // Here implements client.Mover.
-func (r *Router) Here(s fs.Meta) bool { return !r.far.Has(s) }
+func (r *Router) Here(s fs.Meta) bool { return !r.remote.Has(s) }
 
 // Move implements client.Mover.
 func (r *Router) Move(s fs.Meta, name string) fs.Meta {
@@ -44,25 +45,25 @@ func (r *Router) Move(s fs.Meta, name string) fs.Meta {
 	if own, ok := s.(interface{ LastSeq() fs.Seq }); ok {
 		last = own.LastSeq()
 	}
-	return r.far.Adopt(s.Session(), name, r.key, last)
+	return r.remote.Adopt(s.Session(), name, r.key, last)
 }
 
 // OpenSession implements fs.MetaService.
 func (r *Router) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
-	if r.here.Leads() || !r.Others() {
-		s, err := r.here.OpenSession(ctx, name)
+	if r.local.Leads() || !r.Others() {
+		s, err := r.local.OpenSession(ctx, name)
 		if err == nil || !r.Others() {
 			return s, err
 		}
 	}
-	return r.far.OpenSession(ctx, name)
+	return r.remote.OpenSession(ctx, name)
 }
 
-// know takes over which nodes there are.
+// SetNodes updates the list of nodes.
 func (r *Router) SetNodes(nodes []fs.Member) {
 	r.nodes.Store(&nodes)
 	if addrs := addresses(nodes); len(addrs) > 0 {
-		r.far.SetAddrs(addrs...)
+		r.remote.SetAddrs(addrs...)
 	}
 }
 
@@ -76,9 +77,10 @@ func addresses(nodes []fs.Member) []string {
 	return list
 }
 
-// leader is the address of the node that leads. One without a part in the metadata does not know it, but others who do.
+// Leader returns the address of the leader. A node without a replica does not know it, and returns
+// a node that can forward the call.
 func (r *Router) Leader() (string, error) {
-	list := r.here.Members()
+	list := r.local.Members()
 	for _, m := range list {
 		if m.Leader {
 			return m.Addr, nil
@@ -101,16 +103,16 @@ func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds [
 	} else if set.Addr() != "" {
 		addrs = append(addrs, set.Addr()) // its own replica may know a leader at a new address
 	}
-	r := &Router{here: here, far: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self()}
+	r := &Router{local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self()}
 	r.nodes.Store(&nodes)
 	return r
 }
 
 // Close closes the connections to other nodes.
-func (r *Router) Close() { r.far.Close() }
+func (r *Router) Close() { r.remote.Close() }
 
 // Remote returns the metadata service as reached over the network, whichever node leads.
-func (r *Router) Remote() *wire.MetaClient { return r.far }
+func (r *Router) Remote() *wire.MetaClient { return r.remote }
 
 // Nodes returns the known nodes, including this one. The caller must not modify the slice.
 func (r *Router) Nodes() []fs.Member { return *r.nodes.Load() }

@@ -62,16 +62,18 @@ func (m *Sessions) BeginShutdown() {
 	m.closeBy.Store(&by)
 }
 
-// electionWait is how long there may be no leader before the log hears of it: when one has just ended the others take a moment to elect another.
+// electionWait is how long a leader may be missing before a warning is logged. A normal election
+// takes less.
 const electionWait = 5 * time.Second
 
-// awaitSession opens a session that the caller must close. In a cluster it waits for a leader.
+// Await opens a session, which the caller must close. In a cluster it waits until a quorum has
+// elected a leader.
 func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error) {
-	for told, began := false, time.Now(); ; {
+	for warned, began := false, time.Now(); ; {
 		if s, err = client.Lasting(ctx, m.router, name, m.log.With("part", "metadata")); err == nil {
 			return s, nil
 		}
-		if m.router.Others() && fs.KindOf(err) == fs.KindPermission { // they know who this is, and shut it out
+		if m.router.Others() && fs.KindOf(err) == fs.KindPermission { // the peers recognize this node and reject it
 			return nil, m.fence.ConfirmRemoval(ctx)
 		}
 		if !m.router.Others() || fs.KindOf(err) != fs.KindUnavailable && fs.KindOf(err) != fs.KindNotLeader {
@@ -80,9 +82,9 @@ func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error
 		addrs := strings.Join(addresses(m.router.Nodes()), ", ")
 		why := "most of the nodes that have the metadata, which were at " + addrs
 		m.waiting(why)
-		if !told && time.Since(began) > electionWait {
+		if !warned && time.Since(began) > electionWait {
 			m.log.Warn("waiting for a majority of the nodes that have the metadata", "addrs", addrs, "err", err)
-			told = true
+			warned = true
 		}
 		select {
 		case <-m.fence.Done():
@@ -95,7 +97,8 @@ func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error
 	}
 }
 
-// partUntil is the deadline for closing the sessions of a part that ends now, or of the whole node.
+// CloseDeadline returns the deadline for closing the sessions of a part that stops now. During
+// shutdown it is the same for all parts.
 func (m *Sessions) CloseDeadline() time.Time {
 	if by := m.closeBy.Load(); by != nil {
 		return *by
@@ -103,8 +106,8 @@ func (m *Sessions) CloseDeadline() time.Time {
 	return time.Now().Add(closeWait)
 }
 
-// closeSession closes a session. In a cluster it is no error if no leader hears of that: the
-// session then expires.
+// Close closes a session. In a cluster, an unreachable leader is not an error: the session then
+// expires.
 func (m *Sessions) Close(ctx context.Context, s fs.Meta) error {
 	if !m.router.Others() {
 		return s.Close(ctx)

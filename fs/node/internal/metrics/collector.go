@@ -63,15 +63,15 @@ func (m *Collector) Handler() http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelWarn)})
 }
 
-// Describe implements prometheus.Collector: the figures depend on what there is.
+// Describe implements prometheus.Collector. It describes nothing, because the series vary.
 func (m *Collector) Describe(chan<- *prometheus.Desc) {}
 
-// collectTimeout bounds what a scrape waits for.
+// collectTimeout bounds a scrape.
 const collectTimeout = 5 * time.Second
 
 // Collect implements prometheus.Collector.
 func (m *Collector) Collect(series chan<- prometheus.Metric) {
-	defer func() { // nothing else recovers this goroutine, and a scrape must not end the node
+	defer func() { // nothing else recovers this goroutine, and a scrape must not crash the node
 		if p := recover(); p != nil {
 			m.log.Error("collecting metrics panicked; please report this", "panic", p, "stack", string(debug.Stack()))
 			series <- prometheus.NewInvalidMetric(collectProblem, fmt.Errorf("panic: %v", p))
@@ -87,7 +87,7 @@ func (m *Collector) Collect(series chan<- prometheus.Metric) {
 	}
 	out.gauge(scrubViolations, float64(violations))
 	out.counter(scrubDifferences, float64(differences))
-	if !m.src.Health.Check(ctx).Ready { // who could be asked does not answer, or there is nobody yet
+	if !m.src.Health.Check(ctx).Ready { // the sources would hang, or do not exist yet
 		out.gauge(nodeReady, 0)
 		return
 	}
@@ -99,7 +99,7 @@ func (m *Collector) Collect(series chan<- prometheus.Metric) {
 
 func (m *Collector) collectTriggers(ctx context.Context, out *scrape) error {
 	if !m.src.Leading() {
-		return nil // functions run elsewhere
+		return nil // the leader reports them
 	}
 	list, err := m.src.Functions(ctx)
 	if err != nil {
@@ -155,13 +155,13 @@ func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
 	out.gauge(nodeDegraded, float64(st.Degraded))
 	out.counter(nodeRepaired, float64(st.Repaired))
 	for _, o := range st.Mounts {
-		if m.src.Leading() { // else another node tells
+		if m.src.Leading() { // only the leader reports mounts
 			out.gauge(mountSilent, o.Silent, o.Name)
 			out.counter(mountWaited, o.Waited, o.Name)
 		}
 	}
 	for _, d := range st.Disks {
-		d.Path = strings.ToValidUTF8(d.Path, "\uFFFD") // as the label has been released
+		d.Path = strings.ToValidUTF8(d.Path, "\uFFFD") // the released form of this label
 		out.gauge(diskScore, d.Score, d.Path)
 		out.gauge(diskFree, float64(d.Free), d.Path)
 		out.gauge(diskFailed, oneIf(d.Failed != ""), d.Path)

@@ -8,7 +8,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("wakefs_"+name, help, labels, nil)
 }
 
-// The figures that are read when they are asked for.
+// The metrics that are read during a scrape.
 var (
 	triggerInfo      = desc("trigger_info", "A function: 1, with its state (live, disabled, refused) and version.", "trigger", "state", "version")
 	triggerQueued    = desc("trigger_events_total", "Events that woke a function.", "trigger")

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// observe is called for each request of the mount.
+// ObserveRequest records one request of the mount.
 func (m *Collector) ObserveRequest(op string, took time.Duration) {
 	m.lastSeen.Store(time.Now().UnixNano())
 	o, ok := m.byOp.Load(op)
@@ -16,10 +16,10 @@ func (m *Collector) ObserveRequest(op string, took time.Duration) {
 	o.(prometheus.Observer).Observe(took.Seconds())
 }
 
-// foregroundFor is for how long a request of the mount is a sign that more will come.
-const foregroundFor = 50 * time.Millisecond
+// busyWindow is how long after a request the mount counts as busy.
+const busyWindow = 50 * time.Millisecond
 
-// foreground tells whether the mount is in use.
+// MountBusy reports whether the mount has served a request recently. Background work yields then.
 func (m *Collector) MountBusy() bool {
-	return time.Now().UnixNano()-m.lastSeen.Load() < int64(foregroundFor)
+	return time.Now().UnixNano()-m.lastSeen.Load() < int64(busyWindow)
 }

@@ -9,20 +9,20 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// If all nodes get other addresses at once, no list has them, and --join names one.
-
-// movedNode is a node that was found at another address than the list of nodes has.
+// movedNode is a node that was found at an address other than its listed one.
 type movedNode struct{ id, listed, found string }
 
-// findMoved looks which node is at the addresses that this one has joined, until it is ready.
-func (t *Tracker) FindMoved(ctx context.Context, nodes []fs.Member, homes []string, started func() bool) {
-	for len(homes) > 0 && !started() {
-		for _, addr := range homes {
+// FindMoved probes the addresses in seeds for a known node that has moved, until started returns
+// true. If all nodes change address at once, every list is outdated, and only --join names a
+// current address.
+func (t *Tracker) FindMoved(ctx context.Context, nodes []fs.Member, seeds []string, started func() bool) {
+	for len(seeds) > 0 && !started() {
+		for _, addr := range seeds {
 			id := t.nodeAt(ctx, addr)
 			i := slices.IndexFunc(nodes, func(o fs.Member) bool { return o.ID == id })
 			if i >= 0 && nodes[i].Meta != "" && nodes[i].Addr != addr {
 				t.moved.Store(&movedNode{id: id, listed: nodes[i].Addr, found: addr})
-				// If there are candidates, there is a leader, and learnPeers follows.
+				// If candidates exist, so does a leader, and Update takes over.
 				t.candidates.CompareAndSwap(nil, &[]meta.Candidate{{Name: nodes[i].Meta, Addr: addr}})
 				return
 			}
@@ -33,7 +33,7 @@ func (t *Tracker) FindMoved(ctx context.Context, nodes []fs.Member, homes []stri
 	}
 }
 
-// nodeAt returns the ID of the node at an address; empty if none answers.
+// nodeAt returns the ID of the node at addr, or "" if none responds.
 func (t *Tracker) nodeAt(ctx context.Context, addr string) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -45,8 +45,8 @@ func (t *Tracker) nodeAt(ctx context.Context, addr string) string {
 	return t.set.identity.Met(addr)
 }
 
-// addressOf returns where a node is. The list is outdated until a node that has moved has enrolled,
-// and that may take its own vote.
+// addressOf returns a node's current address. The list is outdated until a moved node has enrolled
+// again, which may need that node's own vote.
 func (t *Tracker) addressOf(o *fs.Member) string {
 	m := t.moved.Load()
 	if m == nil || m.id != o.ID {

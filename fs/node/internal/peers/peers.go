@@ -67,7 +67,8 @@ func Call[A any](ctx context.Context, s *Set, addr, name string, request any) (A
 	return admin.Call[A](ctx, peer, name, request)
 }
 
-// called is what people are told of a node: its name, and where it is if others have that name too, as machines do that were made from one image.
+// DisplayName returns a node's name for messages. It adds the address if another node has the same
+// name, as machines made from one image do.
 func (s *Set) DisplayName(id, name, addr string) string {
 	if slices.ContainsFunc(s.trust.Nodes(), func(o fs.Member) bool { return o.ID != id && o.Name == name }) {
 		return fmt.Sprintf("%s (%s)", name, cmp.Or(addr, id))
@@ -76,17 +77,17 @@ func (s *Set) DisplayName(id, name, addr string) string {
 }
 
 func HostName() string {
-	host, _ := os.Hostname() // only for people
+	host, _ := os.Hostname() // only for display
 	return host
 }
 
-// mood is how a node is.
+// Load describes a reachable node.
 type Load struct {
-	Idle    float64 // share of its processors that was free when it last said so
-	Staying bool    // it is not to be taken out
+	Idle    float64 // idle fraction of its CPUs at its last heartbeat
+	Staying bool    // it is not being drained
 }
 
-// moods tells of the nodes whose disks answer, by ID.
+// Loads returns the nodes that have a reachable disk, by ID.
 func Loads(m *fs.ClusterMap) map[string]Load {
 	by := make(map[string]Load)
 	for i := range m.Servers {

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// positionCall is answered even while a node starts.
+// PositionCall is the admin call that returns a Position. A node serves it while it starts.
 const PositionCall = "meta.position"
 
-// position tells a peer which process it has reached, and how far that has applied the log.
+// Position identifies a node's process and the raft index that it has applied.
 type Position struct {
 	Process string `json:"process"`
 	Applied uint64 `json:"applied"`
 }
 
-// processID tells this process from another that runs on a copy of the data directory.
+// ProcessID returns a random ID that distinguishes this process from a clone of the node.
 func ProcessID() string { return processID() }
 
 var processID = sync.OnceValue(rand.Text)
 
-// positionTimeout is how long a node that starts waits for a peer that does not respond.
+// positionTimeout is how long PositionAt waits for a peer.
 const positionTimeout = 3 * time.Second
 
 func (s *Set) PositionAt(ctx context.Context, addr string) (Position, error) {
@@ -31,7 +31,8 @@ func (s *Set) PositionAt(ctx context.Context, addr string) (Position, error) {
 	return Call[Position](ctx, s, addr, PositionCall, struct{}{})
 }
 
-// furthestPeer implements meta.Options.Furthest.
+// Furthest returns the highest applied index among the other nodes, and that node's address. It
+// implements meta.Options.Furthest.
 func (s *Set) Furthest(ctx context.Context, log *slog.Logger) (index uint64, addr string) {
 	var mu sync.Mutex
 	var calls sync.WaitGroup

@@ -24,7 +24,7 @@ type Tracker struct {
 // NewTracker returns a Tracker that knows no candidates yet.
 func NewTracker(set *Set, log *slog.Logger) *Tracker { return &Tracker{set: set, log: log} }
 
-// peers tells who may take part in the metadata service.
+// Candidates returns the nodes that may be in the raft configuration.
 func (t *Tracker) Candidates() []meta.Candidate {
 	known := t.candidates.Load()
 	if known == nil {
@@ -33,21 +33,22 @@ func (t *Tracker) Candidates() []meta.Candidate {
 	return *known
 }
 
-// hearAll is how long a node leads before it can tell who does not answer.
-const hearAll = 5 * time.Second
+// heartbeatGrace is how long a new leader waits for heartbeats before it considers a node down.
+const heartbeatGrace = 5 * time.Second
 
-// learnPeers takes over which nodes there are, and whose disks answer.
+// Update derives the candidates from the nodes and the status of their disks. leaderSince is when
+// this node became the leader, or zero if it is not; the leader logs nodes that go down or return.
 func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.Time) {
 	leading := !leaderSince.IsZero()
-	alive, heard := map[string]bool{}, true // of those that have disks; all have come to the node that leads
+	alive, heard := map[string]bool{}, true // heard: every disk has reported to this leader
 	for i := range m.Servers {
 		if i < len(m.Status) && !m.Servers[i].Lost {
 			alive[m.Servers[i].Node()] = alive[m.Servers[i].Node()] || m.Status[i].Failed == ""
 			heard = heard && m.Status[i].Failed != meta.Unheard
 		}
 	}
-	if leading && time.Since(leaderSince) > hearAll {
-		heard = true // who has not come until now does not answer
+	if leading && time.Since(leaderSince) > heartbeatGrace {
+		heard = true // a node that has not reported by now is down
 	}
 	list := make([]meta.Candidate, 0, len(nodes))
 	for _, o := range nodes {

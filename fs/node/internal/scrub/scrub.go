@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	scrubEvery = 24 * time.Hour
-	// scrubLook is how often a node looks whether a scrub is due, or retries one.
-	scrubLook = 5 * time.Second
-	// verifyLook is that for the metadata, and so how long a node runs before its first.
-	verifyLook = time.Hour
+	interval = 24 * time.Hour
+	// shardPoll is how often a node checks whether a shard scrub is due, or retries one.
+	shardPoll = 5 * time.Second
+	// metadataPoll is the same for the metadata, and so also the delay of its first scrub.
+	metadataPoll = time.Hour
 )
 
 // A Scrubber runs the periodic checks of one node.
@@ -68,10 +68,10 @@ func (sc *Scrubber) record(violations uint64, differences int) {
 	sc.differences.Add(uint64(differences))
 }
 
-// scrubMetadata verifies the metadata once a day while this node leads.
+// RunMetadata verifies the metadata once a day while this node leads, until ctx is canceled.
 func (sc *Scrubber) RunMetadata(ctx context.Context) {
-	for fs.Sleep(ctx, verifyLook) == nil {
-		if at := sc.at.Load(); !sc.meta.Leads() || at != nil && time.Since(*at) < scrubEvery {
+	for fs.Sleep(ctx, metadataPoll) == nil {
+		if at := sc.at.Load(); !sc.meta.Leads() || at != nil && time.Since(*at) < interval {
 			continue
 		}
 		if _, err := sc.VerifyAsLeader(ctx, admin.CheckRequest{}); err != nil && ctx.Err() == nil {

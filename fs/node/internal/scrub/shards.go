@@ -7,13 +7,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// scrubShards looks for absent shards once a day, and whenever the node has a new session: it has
-// started, or it was away for long, as a machine is that resumes from an older image.
+// RunShards looks for absent shards until ctx is canceled: once a day, and whenever the node has a
+// new session. A new session means a restart or a long absence, as when a machine resumes from an
+// older image.
 func (sc *Scrubber) RunShards(ctx context.Context) {
 	var session fs.SessionID
 	var at time.Time
 	for {
-		if now := sc.session.Session(); now != session || time.Since(at) >= scrubEvery {
+		if now := sc.session.Session(); now != session || time.Since(at) >= interval {
 			absent, err := sc.markAbsentShards(ctx)
 			if absent > 0 {
 				sc.log.Warn("this node's disks lack shards that were stored on them, and these are being rebuilt; "+
@@ -25,14 +26,14 @@ func (sc *Scrubber) RunShards(ctx context.Context) {
 				sc.log.Info("the search for absent shards failed, and is retried", "err", err)
 			}
 		}
-		if fs.Sleep(ctx, scrubLook) != nil {
+		if fs.Sleep(ctx, shardPoll) != nil {
 			return
 		}
 	}
 }
 
-// markAbsentShards records as missing the shards that belong on this node's disks and are not
-// there, which has the janitor rebuild them. It returns for how many stripes, and reads no shard.
+// markAbsentShards marks the shards as missing that this node's disks should hold but lack, so that
+// the janitor rebuilds them. It returns the number of affected stripes, and reads no shard data.
 func (sc *Scrubber) markAbsentShards(ctx context.Context) (marked int, err error) {
 	disks := sc.disks()
 	for after := fs.StripeID(0); ; {
@@ -68,8 +69,8 @@ func (sc *Scrubber) markAbsentShards(ctx context.Context) (marked int, err error
 	}
 }
 
-// absentShards returns the shards of a stripe that some disks should have and do not know, as a bit
-// for each. A disk that does not respond lacks none.
+// absentShards returns a bit mask of the stripe's shards that the given disks should hold but lack.
+// A disk that does not respond is assumed to lack none.
 func absentShards(ctx context.Context, s fs.Stripe, members []fs.ServerID, disks map[fs.ServerID]fs.ShardStore) (absent uint32) {
 	for i, id := range members {
 		addr := fs.ShardAddr{PG: s.PG, Stripe: s.ID, Index: uint8(i)}

@@ -14,9 +14,6 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// The leader verifies the metadata, for fsck and for the daily scrub: it checks the invariants of
-// its own copy, and compares the digests of all members at one log index.
-
 // Calls between nodes.
 const (
 	VerifyCall = "meta.verify"
@@ -30,17 +27,18 @@ const (
 	verifyRetry = 50 * time.Millisecond
 	// verifyTimeout bounds the wait for a leader, and for a member to reach the index.
 	verifyTimeout = time.Minute
-	// memberAwayAfter is how long a member may not have answered the leader before it counts as away.
-	memberAwayAfter = 5 * time.Second
+	// unreachableAfter is how long a member may be silent before it counts as unreachable.
+	unreachableAfter = 5 * time.Second
 )
 
-// verdict is the outcome of a verification.
+// A Verdict is the outcome of a verification.
 type Verdict struct {
 	admin.MetadataCheck
 	Problems []string `json:"problems"`
 }
 
-// verify has the leader verify the metadata.
+// Verify has the leader check the invariants of its replica and compare the digests of all
+// replicas. It retries during an election.
 func (sc *Scrubber) Verify(ctx context.Context, q admin.CheckRequest) (Verdict, error) {
 	for deadline := time.Now().Add(verifyTimeout); ; {
 		v, err := sc.verifyAtLeader(ctx, q)
@@ -67,18 +65,18 @@ func (sc *Scrubber) verifyAtLeader(ctx context.Context, q admin.CheckRequest) (V
 		return Verdict{}, fs.Errorf("verify metadata", fs.KindUnavailable, "", "no leader is known; try again")
 	}
 	v, err := peers.Call[Verdict](ctx, sc.peers, leader.addr, VerifyCall, q)
-	if fs.KindOf(err) == fs.KindUnsupported { // an older release leads
+	if fs.KindOf(err) == fs.KindUnsupported { // the leader runs an older release
 		v.Unchecked = append(v.Unchecked, leader.name)
 		return v, nil
 	}
 	return v, err
 }
 
-// replica is a member of the metadata service during a verification.
+// replica is a member of the raft group during a verification.
 type replica struct {
-	member     string // its name there
+	member     string // raft server name
 	name, addr string // of its node
-	digest     string // empty: unknown
+	digest     string // empty if unknown
 }
 
 func (sc *Scrubber) replicaOf(member string) *replica {
@@ -101,13 +99,13 @@ func (sc *Scrubber) VerifyAsLeader(ctx context.Context, q admin.CheckRequest) (v
 		return v, err
 	}
 	trusted, majority := trustedDigest(replicas)
-	// A repair rests on the leader's copy, and is applied to all.
+	// A repair is computed from the leader's replica and applied to all.
 	found, err := sc.meta.Check(ctx, q.Repair && replicas[0].digest == trusted)
 	if err != nil {
 		return v, err
 	}
 	v.Violations, v.Repaired = found.Found, found.Found-min(found.Left, found.Found)
-	for _, r := range slices.Backward(replicas) { // the leader last: it hands over
+	for _, r := range slices.Backward(replicas) { // the leader last, because its resync gives up leadership
 		switch r.digest {
 		case trusted:
 			v.Equal = append(v.Equal, r.name)
@@ -131,7 +129,7 @@ func (sc *Scrubber) VerifyAsLeader(ctx context.Context, q admin.CheckRequest) (v
 	return v, nil
 }
 
-// collectDigests returns all members with their digests at one log index, the leader first.
+// collectDigests returns all members with their digests at one raft index, the leader first.
 func (sc *Scrubber) collectDigests(ctx context.Context) ([]*replica, error) {
 	self := sc.replicaOf(sc.meta.Name())
 	replicas := []*replica{self}
@@ -159,21 +157,21 @@ func (sc *Scrubber) collectDigests(ctx context.Context) ([]*replica, error) {
 		})
 	}
 	if self.digest, err = sc.meta.DigestAt(ctx, mark); fs.KindOf(err) == fs.KindNotFound {
-		err = fs.E("verify metadata", fs.KindUnavailable, "", err) // the next leader has set its mark
+		err = fs.E("verify metadata", fs.KindUnavailable, "", err) // a new leader has replaced the mark
 	}
 	return replicas, err
 }
 
-// digestOf asks another member for its digest, for as long as it may yet come to the mark.
+// digestOf asks another member for its digest, retrying while it may still reach the mark.
 func (sc *Scrubber) digestOf(ctx context.Context, r *replica, mark string) (string, error) {
-	answers := func(m meta.Member) bool { return m.Name == r.member && time.Since(m.Heard) < memberAwayAfter }
+	responsive := func(m meta.Member) bool { return m.Name == r.member && time.Since(m.Heard) < unreachableAfter }
 	for began := time.Now(); r.addr != ""; {
 		sum, err := peers.Call[string](ctx, sc.peers, r.addr, DigestCall, mark)
 		kind := fs.KindOf(err)
 		if kind != fs.KindNotFound && kind != fs.KindUnavailable || time.Since(began) > verifyTimeout {
 			return sum, err
 		}
-		if kind == fs.KindUnavailable && !slices.ContainsFunc(sc.meta.Members(), answers) {
+		if kind == fs.KindUnavailable && !slices.ContainsFunc(sc.meta.Members(), responsive) {
 			return "", err
 		}
 		if err := fs.Sleep(ctx, verifyRetry); err != nil {
@@ -183,8 +181,8 @@ func (sc *Scrubber) digestOf(ctx context.Context, r *replica, mark string) (stri
 	return "", errors.New("its address is not known")
 }
 
-// trustedDigest returns the digest that most replicas have, and whether no other is as frequent. In
-// a tie it is that of the earliest, so the leader's wins: users have seen its state.
+// trustedDigest returns the most frequent digest, and whether it is strictly the most frequent. In
+// a tie the earliest wins, which favors the leader, whose state users have seen.
 func trustedDigest(replicas []*replica) (digest string, majority bool) {
 	count := map[string]int{}
 	for _, r := range replicas {
@@ -202,7 +200,7 @@ func trustedDigest(replicas []*replica) (digest string, majority bool) {
 	return digest, majority
 }
 
-// resync has a member's metadata replaced, and says in words how that went.
+// resync has a member's replica replaced, and describes the outcome.
 func (sc *Scrubber) resync(ctx context.Context, r *replica) string {
 	var err error
 	if r.member == sc.meta.Name() {
