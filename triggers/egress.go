@@ -1,49 +1,117 @@
 package triggers
 
 import (
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 )
 
 // Outbound is a node's allowlist of URLs that functions may request, and its connection pool. It
 // is safe for concurrent use.
-type Outbound = egress.Outbound
+type Outbound egress.Outbound
 
 // Public stands for every host with a public address in the allowlist of an Outbound.
 const Public = egress.Public
 
 // NewOutbound returns an Outbound that allows the given URL prefixes (see script.ParsePrefix), one
 // of which may be Public. An empty list allows nothing.
-func NewOutbound(allow []string) (*Outbound, error) { return egress.NewOutbound(allow) }
+func NewOutbound(allow []string) (*Outbound, error) {
+	o, err := egress.NewOutbound(allow)
+	return (*Outbound)(o), err
+}
+
+func (o *Outbound) impl() *egress.Outbound { return (*egress.Outbound)(o) }
+
+// Close closes idle connections.
+func (o *Outbound) Close() { o.impl().Close() }
 
 // HTTPCall is the log record of one request that a function made.
-type HTTPCall = egress.HTTPCall
+type HTTPCall struct {
+	Method   string        `json:"method"`
+	URL      string        `json:"url"`              // without the query
+	Status   int           `json:"status,omitempty"` // of the response; 0: there was none
+	Sent     int           `json:"sent"`             // bytes of the body
+	Received int           `json:"received"`         // bytes of the body
+	Took     time.Duration `json:"took_ns"`
+	Hops     int           `json:"hops,omitempty"` // redirects that were followed
+	Held     bool          `json:"held,omitempty"` // a dry run: it was not sent
+	Error    string        `json:"error,omitempty"`
+}
+
+func (c *HTTPCall) String() string {
+	s := fmt.Sprintf("http: %s %s: ", c.Method, c.URL)
+	switch {
+	case c.Error != "":
+		return s + c.Error
+	case c.Held:
+		return s + fmt.Sprintf("not sent (%d bytes)", c.Sent)
+	}
+	s += fmt.Sprintf("%d in %s, sent %d bytes, received %d", c.Status, c.Took.Round(10*time.Microsecond), c.Sent, c.Received)
+	if c.Hops > 0 {
+		s += fmt.Sprintf(", %d redirects", c.Hops)
+	}
+	return s
+}
 
 // Secrets holds the values that functions may use but that must not appear in logs. It is safe for
 // concurrent use.
-type Secrets = egress.Secrets
+type Secrets egress.Secrets
 
 // A SecretStore persists all secrets as one blob, and keeps it confidential.
-type SecretStore = egress.SecretStore
+type SecretStore interface {
+	// Load returns the last blob saved, or nil.
+	Load() ([]byte, error)
+	Save(b []byte) error
+}
 
 // SecretInfo describes a secret without its value.
-type SecretInfo = egress.SecretInfo
+type SecretInfo struct {
+	Name  string    `json:"name"`
+	Owner uint32    `json:"owner"` // whose functions may use it, beside root's
+	Set   time.Time `json:"set"`
+}
 
 // OpenSecrets loads the secrets from store.
-func OpenSecrets(store SecretStore) (*Secrets, error) { return egress.OpenSecrets(store) }
+func OpenSecrets(store SecretStore) (*Secrets, error) {
+	s, err := egress.OpenSecrets(store)
+	return (*Secrets)(s), err
+}
+
+func (s *Secrets) impl() *egress.Secrets { return (*egress.Secrets)(s) }
+
+// Renew reloads the secrets, which another node may have changed.
+func (s *Secrets) Renew() error { return s.impl().Renew() }
+
+// Set stores or replaces a secret that the functions of owner, and those of root, may read.
+func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {
+	return s.impl().Set(name, value, owner, now)
+}
+
+// Remove deletes a secret.
+func (s *Secrets) Remove(name string) error { return s.impl().Remove(name) }
+
+// List returns the secrets, sorted by name.
+func (s *Secrets) List() []SecretInfo {
+	list := []SecretInfo{}
+	for _, info := range s.impl().List() {
+		list = append(list, SecretInfo(info))
+	}
+	return list
+}
 
 // maxCalls is how many requests of one entry are kept; the first ones.
 const maxCalls = 100
 
 // noteHTTP adds what an attempt has requested; one that is repeated after a conflict has requested it all the same.
-func (e *Entry) noteHTTP(calls []HTTPCall, v egress.Redactor) {
+func (e *Entry) noteHTTP(calls []egress.Record, v egress.Redactor) {
 	for _, c := range calls {
 		if len(e.HTTP) == maxCalls {
 			return
 		}
 		c.URL, c.Error = clipTo(v.Redact(c.URL), maxURL), clipTo(v.Redact(c.Error), 2*maxURL)
-		e.HTTP = append(e.HTTP, c)
+		e.HTTP = append(e.HTTP, HTTPCall(c))
 	}
 }
 

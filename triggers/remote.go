@@ -171,7 +171,7 @@ func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Pr
 			return err
 		}
 		e.Node, e.NodeID = node.Name, node.ID
-		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.Policy())
+		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.impl().Policy())
 		d.leave(p, t, call, a, err)
 		var elsewhere *elsewhereError
 		if !errors.As(err, &elsewhere) || ctx.Err() != nil {
@@ -235,7 +235,7 @@ func (d *Dispatcher) chooseLocked(w *sched.Job, t *fs.Trigger, prog *script.Prog
 		Slots: d.o.Workers - here, Running: here, CPUs: runtime.NumCPU(), Idle: d.left, Quiet: d.quiet, Near: near[d.o.ID],
 	}}
 	for _, p := range o.list {
-		if p.unfit[t.Version] || len(prog.Spec.HTTP) > 0 && p.offer.HTTP != d.o.HTTP.Policy() {
+		if p.unfit[t.Version] || len(prog.Spec.HTTP) > 0 && p.offer.HTTP != d.o.HTTP.impl().Policy() {
 			continue
 		}
 		peers = append(peers, p)

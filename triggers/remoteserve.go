@@ -96,7 +96,7 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 
 // Serve makes an attempt of a call for the node that leads, and answers it. An error is that there is no attempt, or nobody knows of one.
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
-	a := answer{Offer: offer{Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.Policy(), Started: r.started}}
+	a := answer{Offer: offer{Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started}}
 	if len(req) == 0 {
 		return json.Marshal(&a)
 	}
@@ -127,7 +127,7 @@ func (r *Runner) serve(ctx context.Context, q *task, a *answer) error {
 		}
 		return err
 	}
-	if len(prog.Spec.HTTP) > 0 && q.policy != r.o.HTTP.Policy() {
+	if len(prog.Spec.HTTP) > 0 && q.policy != r.o.HTTP.impl().Policy() {
 		a.Result = wasUnfit
 		return errors.New("it lets functions request other URLs than the node that leads")
 	}

@@ -83,7 +83,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	} else if hold {
 		mode = egress.DryRun
 	}
-	h.Scope = egress.NewScope(r.o.HTTP, r.o.Secrets, prog.Spec, t.Owner.UID, call, mode)
+	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
 	out, err := r.o.Pool.InvokeBatch(ctx, prog, eventsOf(call), int(call[0].Attempt)+1, budgetOf(&t.Budget), h)
 	v := h.Redactor()
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+
 	"github.com/wakefs/wakefs/fs/node/internal/fencing"
 )
 
@@ -9,15 +11,44 @@ var ErrRemoved = fencing.ErrRemoved
 
 // PastError reports that the node is fenced because the cluster has moved on to a later generation
 // of the metadata.
-type PastError = fencing.PastError
+type PastError fencing.SupersededError
+
+func (e *PastError) Error() string { return (*fencing.SupersededError)(e).Error() }
+
+// publicError lets errors.As find a *PastError in place of the internal type.
+type publicError struct{ error }
+
+func (e publicError) Unwrap() error { return e.error }
+
+func (e publicError) As(target any) bool {
+	past, wanted := target.(**PastError)
+	superseded, found := errors.AsType[*fencing.SupersededError](e.error)
+	if wanted && found {
+		*past = (*PastError)(superseded)
+	}
+	return wanted && found
+}
+
+// exportPast wraps err in a publicError if it reports a superseded generation.
+func exportPast(err error) error {
+	if _, ok := errors.AsType[*fencing.SupersededError](err); ok {
+		return publicError{err}
+	}
+	return err
+}
 
 // Gone returns err if it reports that the node is fenced, so that a restart would not help, and
 // nil otherwise.
-func Gone(err error) error { return fencing.Reason(err) }
+func Gone(err error) error {
+	if _, ok := errors.AsType[*PastError](err); ok {
+		return err
+	}
+	return fencing.Reason(err)
+}
 
 // Removed returns a channel that is closed when the node is fenced. The caller should then close
 // the node.
 func (n *Node) Removed() <-chan struct{} { return n.fence.Done() }
 
 // Why waits until the node is fenced and returns the reason.
-func (n *Node) Why() error { return n.fence.Err() }
+func (n *Node) Why() error { return exportPast(n.fence.Err()) }

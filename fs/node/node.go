@@ -152,7 +152,7 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 		n.makeFolders,
 	} {
 		if err := step(ctx); err != nil {
-			return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))
+			return nil, errors.Join(exportPast(err), n.Close(context.WithoutCancel(ctx)))
 		}
 	}
 	n.markStarted()

@@ -23,7 +23,20 @@ type Scope struct {
 	hold    bool // nothing is sent
 	trial   bool // there is no node: only the script's directives count, and secrets are made up
 	key     string
-	calls   []HTTPCall
+	calls   []Record
+}
+
+// A Record describes one request of a function. It has the fields of triggers.HTTPCall.
+type Record struct {
+	Method   string
+	URL      string // without the query
+	Status   int    // of the response; 0: there was none
+	Sent     int    // bytes of the body
+	Received int    // bytes of the body
+	Took     time.Duration
+	Hops     int  // redirects that were followed
+	Held     bool // a dry run: it was not sent
+	Error    string
 }
 
 // A Mode says whether a Scope has real effects.
@@ -44,7 +57,7 @@ func NewScope(out *Outbound, secrets *Secrets, spec *script.Spec, owner uint32, 
 }
 
 // Requests returns the HTTP requests that the function has made so far.
-func (o *Scope) Requests() []HTTPCall { return o.calls }
+func (o *Scope) Requests() []Record { return o.calls }
 
 // Key is the idempotency key of the invocation.
 func (o *Scope) Key() string { return o.key }
@@ -71,7 +84,7 @@ func (o *Scope) check(u *url.URL) error {
 // HTTP implements wake.Outbound.
 func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
 	started := time.Now()
-	c := HTTPCall{Method: r.Method, URL: "?", Sent: len(r.Body), Held: o.hold}
+	c := Record{Method: r.Method, URL: "?", Sent: len(r.Body), Held: o.hold}
 	res, err := o.send(ctx, &r, &c)
 	c.Status, c.Received, c.Took = res.Status, len(res.Body), time.Since(started)
 	if err != nil {
@@ -82,7 +95,7 @@ func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error)
 	return res, err
 }
 
-func (o *Scope) send(ctx context.Context, r *wake.Request, c *HTTPCall) (res wake.Response, err error) {
+func (o *Scope) send(ctx context.Context, r *wake.Request, c *Record) (res wake.Response, err error) {
 	req, err := newRequest(ctx, r)
 	if err != nil {
 		return res, err

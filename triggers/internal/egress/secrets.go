@@ -40,9 +40,9 @@ type secret struct {
 
 // SecretInfo is what may be said of a secret.
 type SecretInfo struct {
-	Name  string    `json:"name"`
-	Owner uint32    `json:"owner"` // whose functions may use it, beside root's
-	Set   time.Time `json:"set"`
+	Name  string
+	Owner uint32 // whose functions may use it, beside root's
+	Set   time.Time
 }
 
 // The bounds of a value, in bytes. A shorter one could not be told from other text in a log.

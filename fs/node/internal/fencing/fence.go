@@ -62,7 +62,7 @@ func (f *Fence) Trip(reason error) {
 func (f *Fence) WatchGeneration(ctx context.Context) {
 	select {
 	case at := <-f.trust.Past():
-		f.Trip(&PastError{data: f.data, at: at})
+		f.Trip(&SupersededError{data: f.data, at: at})
 	case <-ctx.Done():
 	}
 }

@@ -37,7 +37,7 @@ const givenUpPrefix = "given-up-"
 // CheckGeneration refuses to start with metadata that another node has superseded.
 func (g *Guard) CheckGeneration(ctx context.Context, a *trust.Authority) error {
 	if at := trust.Runs(ctx, g.layout.System, g.layout.Others); at != "" { // a node has started since the restore, with newer metadata
-		return &PastError{data: g.data, at: at}
+		return &SupersededError{data: g.data, at: at}
 	}
 	past, err := g.Successor(ctx, a, g.knownAddresses(a))
 	if past != nil {
@@ -60,7 +60,7 @@ func (g *Guard) knownAddresses(a *trust.Authority) []string {
 // Successor searches addrs for a node of a later generation, and returns nil if there is none. An
 // unverified claim is ignored while a verified peer serves this node's generation. Without such a
 // peer the claim counts, because ignoring a restored node would cause split brain.
-func (g *Guard) Successor(ctx context.Context, a *trust.Authority, addrs []string) (*PastError, error) {
+func (g *Guard) Successor(ctx context.Context, a *trust.Authority, addrs []string) (*SupersededError, error) {
 	at, verified, err := trust.Successor(ctx, g.dir, g.layout.System, addrs)
 	if err != nil || at == "" {
 		return nil, err
@@ -72,7 +72,7 @@ func (g *Guard) Successor(ctx context.Context, a *trust.Authority, addrs []strin
 			return nil, nil
 		}
 	}
-	return &PastError{data: g.data, at: at, unverified: !verified}, nil
+	return &SupersededError{data: g.data, at: at, unverified: !verified}, nil
 }
 
 // peerHealthWait is the timeout for the peers' health checks.
