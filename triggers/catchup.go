@@ -11,11 +11,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// A function is there for the files that arrive from the moment it was saved. It takes some milliseconds until it is live, in
-// which others may copy a whole folder: what they did is found in the feed of changes, and queued.
+// A function must see every file that arrives after its script was saved. Deployment takes a few
+// milliseconds, in which another process may copy a whole folder. The deployer finds those arrivals
+// in the change feed and queues them.
 
-// catchUp queues the arrivals since a new function was saved at a time, ns, that were before it was registered. Those after that wait already:
-// none is handled before this has ended. A file that is still being written arrives when it is closed.
+// catchUp queues the arrivals between saved (ns) and the registration of a new function. Later ones
+// are queued already, and none is handled until catchUp returns. A file that is still open for
+// writing arrives when it is closed.
 func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) error {
 	if !slices.ContainsFunc(s.Rules, func(r script.Rule) bool { return slices.Contains(r.Events, wake.Arrive) }) {
 		return nil
@@ -26,16 +28,16 @@ func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) err
 	}
 	tx := &fs.Tx{Time: d.clock()}
 	done := make(map[fs.Ino]bool)
-	closing := d.clock() + int64(settle) // a file that was closed a moment ago may not have been let go yet
+	closing := d.clock() + int64(debounce) // the release of a closed file may be in flight
 	for _, ino := range changed {
 		if done[ino] {
 			continue
 		}
 		done[ino] = true
-		for d.runs.isWritten(ino) && d.clock() < closing && ctx.Err() == nil {
+		for d.dispatcher.isWritten(ino) && d.clock() < closing && ctx.Err() == nil {
 			_ = fs.Sleep(ctx, time.Millisecond)
 		}
-		if d.runs.isWritten(ino) {
+		if d.dispatcher.isWritten(ino) {
 			continue
 		}
 		ev, err := d.arrival(ctx, ino)
@@ -52,11 +54,11 @@ func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) err
 	if _, err := d.c.Meta().Propose(ctx, tx, fs.Committed); err != nil {
 		return err
 	}
-	return d.dropTwice(ctx, s.Name)
+	return d.dropDuplicates(ctx, s.Name)
 }
 
-// dropTwice leaves one arrival of each file that waits for a trigger.
-func (d *Deployer) dropTwice(ctx context.Context, trigger string) error {
+// dropDuplicates keeps only the first waiting arrival of each file.
+func (d *Deployer) dropDuplicates(ctx context.Context, trigger string) error {
 	first := make(map[fs.Ino]bool)
 	for after := fs.InvocationID(0); ; {
 		list, err := d.c.Meta().Waiting(ctx, trigger, after, fetchLimit, false)
@@ -80,14 +82,15 @@ func (d *Deployer) dropTwice(ctx context.Context, trigger string) error {
 	}
 }
 
-// changedSince calls f with the inodes that changed since all scripts were dealt with, as far as the feed has them.
+// changedSince calls f with each inode that changed since the last complete scan, as far back as
+// the change feed reaches.
 func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
 	_, end, err := d.c.Meta().Changes(ctx, 0)
 	if err != nil {
 		return err
 	}
 	for at := d.since; at < end; {
-		soon, cancel := context.WithTimeout(ctx, 10*time.Millisecond) // what is left may be our own, of which it does not tell
+		soon, cancel := context.WithTimeout(ctx, 10*time.Millisecond) // the rest may be our own changes, which the feed omits
 		changes, next, err := d.c.Meta().Changes(soon, at)
 		cancel()
 		if err != nil {
@@ -99,7 +102,7 @@ func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
 			if ch.Name != "" {
 				a, err := d.c.Meta().Lookup(ctx, ch.Parent, ch.Name)
 				if err != nil {
-					continue // it is gone
+					continue // removed since
 				}
 				ino = a.Ino
 			}
@@ -112,7 +115,7 @@ func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
 	return nil
 }
 
-// arrival is the event of a file that is there, without a path if there is none.
+// arrival returns the arrival event of an existing file, or a zero event if there should be none.
 func (d *Deployer) arrival(ctx context.Context, ino fs.Ino) (fs.Event, error) {
 	a, err := d.c.Meta().GetAttr(ctx, ino)
 	if err != nil || !a.IsRegular() || a.Nlink == 0 {

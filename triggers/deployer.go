@@ -15,33 +15,35 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Deployer makes the scripts of Dir live as they are saved. A script that is refused
-// leaves the version before it live, and its reason in the trigger's status and the log.
+// A Deployer makes the scripts in Dir live as they are saved. If it refuses a script, the previous
+// version stays live, and the reason appears in the trigger's status and the log.
 type Deployer struct {
-	c      *client.Client // a session of the deployer's own
-	pool   Pool
-	runs   *Dispatcher
-	output *Log
-	clock  func() int64
-	log    *slog.Logger
+	c          *client.Client // has its own session
+	pool       Pool
+	dispatcher *Dispatcher
+	output     *Log
+	clock      func() int64
+	log        *slog.Logger
 
-	here *listing          // as of the last scan; only Run's goroutine uses it, and seen
-	seen map[string]string // fingerprints of the scripts that have been dealt with, by trigger name
+	listing *listing          // as of the last scan; like seen, owned by Run
+	seen    map[string]string // fingerprints of the processed scripts, by trigger name
 
-	since uint64        // position in the feed of changes when all was dealt with
-	idle  atomic.Uint64 // up to there all is; 0: something is to do
+	since uint64        // position in the change feed before the last complete scan
+	idle  atomic.Uint64 // position up to which all changes are processed; 0 while busy
 }
 
-// NewDeployer returns a Deployer; Run runs it. Scripts are tried in pool. runs is told of each change of a registration.
+// NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
+// runs of every changed registration.
 func NewDeployer(c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger) *Deployer {
-	return &Deployer{c: c, pool: pool, runs: runs, output: output, clock: clock, log: log, here: &listing{}, seen: make(map[string]string)}
+	return &Deployer{c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log, listing: &listing{}, seen: make(map[string]string)}
 }
 
-// Run deploys what is saved until ctx ends. A file that compiles is live at once; what has several files is looked at when
-// nothing has changed for a moment, and then too it is believed that a script is refused or gone, because editors and cp write by several steps.
+// Run deploys saved scripts until ctx is canceled. A single file that compiles goes live at once.
+// Functions of several files, refusals and removals are debounced until the folder is quiet,
+// because editors and cp write in several steps.
 func (d *Deployer) Run(ctx context.Context) error {
 	var at uint64
-	_, at, err := d.c.Meta().Changes(ctx, at) // from here on; what was before, the first scan sees
+	_, at, err := d.c.Meta().Changes(ctx, at) // the first scan covers everything earlier
 	for quiet := true; ctx.Err() == nil; {
 		done, before := true, at
 		if err == nil {
@@ -59,13 +61,13 @@ func (d *Deployer) Run(ctx context.Context) error {
 	return nil
 }
 
-// await returns when something about the scripts may have changed or, if the last scan left something to do, when nothing
-// has for a moment: then quiet is true.
+// await waits until a script may have changed. If the last scan was not done, it also returns, with
+// quiet set, when nothing has changed for the debounce time.
 func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64, quiet bool, err error) {
 	moment := ctx
 	if !done {
 		var cancel context.CancelFunc
-		moment, cancel = context.WithTimeout(ctx, settle)
+		moment, cancel = context.WithTimeout(ctx, debounce)
 		defer cancel()
 	}
 	for {
@@ -87,16 +89,16 @@ func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64
 			}
 			d.c.Changed(ch)
 		}
-		_ = fs.Sleep(moment, newsEvery)
+		_ = fs.Sleep(moment, feedPause)
 	}
 }
 
-// newsEvery is how often it is woken at most by changes that are none of its business.
-const newsEvery = 5 * time.Millisecond
+// feedPause limits how often unrelated changes wake the deployer.
+const feedPause = 5 * time.Millisecond
 
-// Settled returns when all scripts that were saved before the call are live or refused.
+// Settled waits until all scripts saved before the call are live or refused.
 func (d *Deployer) Settled(ctx context.Context) error {
-	target := uint64(0) // where the feed was at the call
+	target := uint64(0) // the end of the feed at the call
 	for ctx.Err() == nil {
 		at := d.idle.Load()
 		if at != 0 && target == 0 {
@@ -104,7 +106,7 @@ func (d *Deployer) Settled(ctx context.Context) error {
 			_, next, err := d.c.Meta().Changes(soon, at)
 			cancel()
 			if err != nil && ctx.Err() == nil {
-				return nil // nothing has happened since
+				return nil // no changes since
 			}
 			target = next
 		}
@@ -118,16 +120,17 @@ func (d *Deployer) Settled(ctx context.Context) error {
 
 func (d *Deployer) concerns(ch *fs.Change) bool {
 	return ch.Ino == 0 && ch.Parent == 0 || ch.Parent == fs.RootIno && ch.Name == Dir[1:] ||
-		d.here.dirs[ch.Parent] || d.here.dirs[ch.Ino] || d.here.files[ch.Ino]
+		d.listing.dirs[ch.Parent] || d.listing.dirs[ch.Ino] || d.listing.files[ch.Ino]
 }
 
-// scan compares the folder with what was seen and deploys what differs. Unless quiet, it leaves some of it; then done is false.
+// scan deploys the scripts that differ from the last scan. Unless quiet is set, it defers some
+// changes and returns done = false.
 func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) {
 	registered, err := d.c.Meta().Triggers(ctx)
 	if err != nil {
 		return false, err
 	}
-	if err := d.renew(ctx, registered); err != nil {
+	if err := d.upgrade(ctx, registered); err != nil {
 		return false, err
 	}
 	byName := make(map[string]*fs.Trigger, len(registered))
@@ -138,15 +141,15 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	d.here = here
-	for name, f := range d.here.spare { // who has a name keeps it
+	d.listing = here
+	for name, f := range d.listing.duplicates { // the script that has a name keeps it
 		if t := byName[name]; t != nil && t.Source == f[0].attr.Ino {
-			d.here.spare[name], d.here.scripts[name] = d.here.scripts[name], f
+			d.listing.duplicates[name], d.listing.scripts[name] = d.listing.scripts[name], f
 		}
 	}
 	done = quiet
 	changed := false
-	for name, f := range d.here.scripts {
+	for name, f := range d.listing.scripts {
 		now := f.fingerprint()
 		if d.seen[name] == now {
 			continue
@@ -173,47 +176,49 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	}
 	if quiet {
 		for name, t := range byName {
-			if _, ok := d.here.scripts[name]; !ok && t.Source != 0 {
+			if _, ok := d.listing.scripts[name]; !ok && t.Source != 0 {
 				if err := d.remove(ctx, t); err != nil {
 					return false, err
 				}
 				changed = true
 			}
 		}
-		for name, f := range d.here.spare {
-			err := fmt.Errorf("%s is the function %s already: give this one another name", d.here.scripts[name][0].path, name)
-			told, merr := d.mark(ctx, &f[0].attr, err)
+		for name, f := range d.listing.duplicates {
+			err := fmt.Errorf("%s is the function %s already: give this one another name", d.listing.scripts[name][0].path, name)
+			marked, merr := d.mark(ctx, &f[0].attr, err)
 			if merr != nil {
 				return false, merr
 			}
-			if told {
-				d.tell(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: err.Error()})
+			if marked {
+				d.record(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: err.Error()})
 			}
 		}
 	}
 	if changed {
-		return done, d.runs.Refresh(ctx)
+		return done, d.dispatcher.Refresh(ctx)
 	}
 	return done, nil
 }
 
-// renamed returns the registration that a script has under another name, or had until that got another script; nil if there is none.
-func (d *Deployer) renamed(registered []fs.Trigger, f found) *fs.Trigger {
+// renamed returns the registration that the script has under a former name, or nil. That name may
+// already belong to another script.
+func (d *Deployer) renamed(registered []fs.Trigger, f sources) *fs.Trigger {
 	for i := range registered {
 		t := &registered[i]
-		if now, ok := d.here.scripts[t.Name]; t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source) {
+		if now, ok := d.listing.scripts[t.Name]; t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source) {
 			return t
 		}
 	}
 	return nil
 }
 
-// remove ends a function whose script is gone. If another took its place, see deploy, that gets the events that wait.
+// remove unregisters a function whose script is gone. If the script was renamed (see deploy), the
+// new name inherits the waiting events.
 func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
-	for name, f := range d.here.scripts {
+	for name, f := range d.listing.scripts {
 		if f[0].attr.Ino == t.Source && len(t.On) == 0 && t.Every == "" {
-			err := giveTo(ctx, d.c.Meta(), t.Name, name, d.clock)
-			if err != nil && fs.KindOf(err) != fs.KindNotFound { // it is not registered
+			err := reassign(ctx, d.c.Meta(), t.Name, name, d.clock)
+			if err != nil && fs.KindOf(err) != fs.KindNotFound { // the new name may not be registered
 				return err
 			}
 		}
@@ -225,29 +230,30 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
 		return err
 	}
 	delete(d.seen, t.Name)
-	d.tell(Entry{Trigger: t.Name, Result: "removed"})
+	d.record(Entry{Trigger: t.Name, Result: "removed"})
 	return nil
 }
 
-// deploy makes the script live, or says why not, which unless quiet is left for later. It tells whether a registration changed.
-// old is the script's registration, if it has one; under another name if it was renamed.
-func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Trigger, quiet bool) (changed, later bool, err error) {
+// deploy makes a script live or records why it is refused, and reports whether a registration
+// changed. Unless quiet is set, it defers a refusal and sets later. old is the script's
+// registration, if any, which has another name after a rename.
+func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.Trigger, quiet bool) (changed, later bool, err error) {
 	if len(f) == 1 && f[0].attr.Size == 0 {
-		return false, false, nil // an editor has opened it; the content comes with the next change
+		return false, false, nil // an editor has truncated it; the content follows
 	}
 	disabled := old != nil && old.Disabled
-	var from *fs.Trigger // whose events are to be the script's
+	var from *fs.Trigger // the former name, whose events the script inherits
 	if old != nil && old.Name != name {
-		if _, ok := d.here.scripts[old.Name]; !ok {
+		if _, ok := d.listing.scripts[old.Name]; !ok {
 			if !quiet {
-				return false, true, nil // the old name may get another script; until then the function goes on under it
+				return false, true, nil // wait: the old name may get a new script
 			}
 			from = old
 		}
 		old = nil
 	}
 	if IsMain(f[0].path) && !quiet {
-		return false, true, nil // the others come, or change, too
+		return false, true, nil // wait for the other files
 	}
 	var prog *script.Program
 	main := &f[0].attr
@@ -255,7 +261,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 	files, refused, err := d.read(ctx, name, f)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
-			return false, true, nil // it went meanwhile; the next change tells
+			return false, true, nil // removed concurrently; another scan follows
 		}
 		return false, false, err
 	}
@@ -290,23 +296,23 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 		if old != nil && old.Refused == refused.Error() {
 			return false, false, nil
 		}
-		d.tell(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &owner})
+		d.record(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &owner})
 		err := d.propose(ctx, &fs.SetTrigger{Name: name, Source: main.Ino, Disabled: disabled, Refused: refused.Error()})
 		return true, false, err
 	}
-	fresh := old == nil || old.Version == "" // else the version before was there for what arrived meanwhile
+	fresh := old == nil || old.Version == "" // otherwise the previous version caught all arrivals
 	inherits := owner.UID != 0 && (fresh || old.Owner.UID != owner.UID)
 	if fresh || inherits {
-		d.runs.hold(name, true)
-		defer d.runs.hold(name, false)
+		d.dispatcher.hold(name, true)
+		defer d.dispatcher.hold(name, false)
 	}
-	if inherits { // once now, in case the node ends right after the registration
+	if inherits { // now, in case the node stops right after the registration
 		if err := d.dropHidden(ctx, &t); err != nil {
 			return false, false, err
 		}
 	}
 	ops := []fs.Op{&fs.PutTrigger{Trigger: t, Source: script.Pack(name, files)}}
-	if from != nil && from.Version != "" { // from here on events are for the new name alone; those that wait follow when the old one is removed
+	if from != nil && from.Version != "" { // new events go to the new name; remove moves the waiting ones
 		ended := *from
 		ended.On, ended.Every, ended.Refused = nil, "", "it is "+name+" now"
 		ops = append(ops, &fs.PutTrigger{Trigger: ended})
@@ -314,22 +320,22 @@ func (d *Deployer) deploy(ctx context.Context, name string, f found, old *fs.Tri
 	if err := d.propose(ctx, ops...); err != nil {
 		return false, false, err
 	}
-	if inherits && !fresh { // and once for what was queued meanwhile
+	if inherits && !fresh { // again, for events queued in between
 		if err := d.dropHidden(ctx, &t); err != nil {
 			return true, false, err
 		}
 	}
 	if len(ops) > 1 {
-		from.On, from.Every = nil, "" // as it is registered now
+		from.On, from.Every = nil, "" // match the new registration
 	}
-	d.tell(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: "deployed", owner: &owner})
+	d.record(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: "deployed", owner: &owner})
 	if fresh && len(ops) == 1 {
 		err = d.catchUp(ctx, prog.Spec, f.mtime())
 	}
 	return true, false, err
 }
 
-// try loads a script in a worker, which then waits for its first event.
+// try loads a script in a worker, which then stays warm for the first event.
 func (d *Deployer) try(ctx context.Context, prog *script.Program) (refused, err error) {
 	out, err := d.pool.Load(ctx, prog)
 	if err != nil {
@@ -341,18 +347,18 @@ func (d *Deployer) try(ctx context.Context, prog *script.Program) (refused, err 
 	return nil, nil
 }
 
-// read returns a script's files by name, or why they are refused unread.
-func (d *Deployer) read(ctx context.Context, name string, f found) (files map[string]string, refused, err error) {
+// read returns a script's files by name, or the reason for refusing them before they are compiled.
+func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[string]string, refused, err error) {
 	files = make(map[string]string)
 	total := int64(0)
 	for i := range f {
-		if total += f[i].attr.Size; total > script.MaxSource { // before any of it is in memory
+		if total += f[i].attr.Size; total > script.MaxSource { // check before reading
 			return nil, fmt.Errorf("the source is larger than %d bytes", script.MaxSource), nil
 		}
 	}
 	for i := range f {
 		a, base := &f[i].attr, path.Base(f[i].path)
-		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 { // who wrote it would act as the function's owner
+		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 { // its author would run code as the function's owner
 			return nil, fmt.Errorf("%s belongs to user %d and %s to user %d: the files of a function have one owner", f[i].path, a.UID, f[0].path, main.UID), nil
 		}
 		d.c.Changed(fs.Change{Ino: a.Ino, Data: true})
@@ -371,11 +377,11 @@ func (d *Deployer) read(ctx context.Context, name string, f found) (files map[st
 	return files, nil, nil
 }
 
-// RefusedAttr is the extended attribute of a script that says why it is not live.
+// RefusedAttr is the extended attribute that holds the reason why a script was refused.
 const RefusedAttr = "user.wakefs.refused"
 
-// markAll is mark for all files of a function.
-func (d *Deployer) markAll(ctx context.Context, f found, refused error) error {
+// markAll calls mark for each file of a function.
+func (d *Deployer) markAll(ctx context.Context, f sources, refused error) error {
 	for i := range f {
 		if _, err := d.mark(ctx, &f[i].attr, refused); err != nil {
 			return err
@@ -384,7 +390,7 @@ func (d *Deployer) markAll(ctx context.Context, f found, refused error) error {
 	return nil
 }
 
-// mark says on the file itself why it was refused, or no longer. It tells whether that is new.
+// mark sets or clears a file's RefusedAttr, and reports whether that changed it.
 func (d *Deployer) mark(ctx context.Context, a *fs.Attr, refused error) (bool, error) {
 	if refused == nil && !a.HasXattr {
 		return false, nil
@@ -410,7 +416,7 @@ func (d *Deployer) propose(ctx context.Context, ops ...fs.Op) error {
 	return err
 }
 
-func (d *Deployer) tell(e Entry) {
+func (d *Deployer) record(e Entry) {
 	e.Time = time.Unix(0, d.clock())
 	if err := d.output.Add(e); err != nil {
 		d.log.Warn("the log of functions cannot be written", "err", err)
@@ -422,7 +428,7 @@ func (d *Deployer) tell(e Entry) {
 	}
 }
 
-// triggerOf turns what a script's directives say into its registration.
+// triggerOf converts a script's directives into its registration.
 func triggerOf(s *script.Spec) fs.Trigger {
 	t := fs.Trigger{
 		Name: s.Name, Version: s.Version, Concurrency: uint32(s.Concurrency), MaxAttempts: uint32(s.Attempts),
@@ -450,11 +456,11 @@ func matchOf(r *script.Rule) fs.Match {
 	if r.Folder {
 		m.Events |= fs.EventFolder
 	}
-	leaveOutTemporary(&m)
+	upgradeTemporary(&m)
 	return m
 }
 
-// LimitOf is a script's limit in the words of the metadata.
+// LimitOf converts a script's rate limit into the form that the metadata stores.
 func LimitOf(l script.Limit) fs.Limit {
 	if l.CPU > 0 {
 		return fs.Limit{Kind: fs.LimitCPU, Amount: int64(l.CPU), Per: int64(l.Per)}

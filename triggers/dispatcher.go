@@ -17,35 +17,35 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// Pool runs functions; a *worker.Pool does it in processes, and says what is asked of each method.
+// A Pool executes functions. *worker.Pool implements it with processes, and documents the methods.
 type Pool interface {
 	InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (worker.Outcome, error)
 	Load(ctx context.Context, prog *script.Program) (worker.Outcome, error)
 	Warm()
 }
 
-// Options configure a Dispatcher. All but Workers, Logger and the zero-able ones are required.
+// Options configure a Dispatcher. A field is required unless its comment gives a default.
 type Options struct {
-	Meta    fs.Meta         // a session of the dispatcher's own
-	Stripes *client.Stripes // the node's
+	Meta    fs.Meta         // a session for the dispatcher alone
+	Stripes *client.Stripes // shared with the rest of the node
 	Pool    Pool
 	Output  *Log
 	Clock   func() int64 // ns since the Unix epoch
 	Log     *slog.Logger // nil: discard
-	Workers int          // calls at once on this node. Default: twice the CPUs, at least 4
-	// Idle tells what share of the node, 0 to 1, foreground work leaves; //wake:idle goes by it. It is asked a few times a
-	// second at most, by one goroutine. nil: all of it.
+	Workers int          // concurrent calls on this node; default: twice the CPUs, at least 4
+	// Idle returns the fraction of the node's CPU, 0 to 1, that is unused. It drives //wake:idle.
+	// One goroutine calls it, at most a few times a second. nil: always 1.
 	Idle func() float64
-	// OwnerLimits bound what all functions of one owner together use, on whatever node; root's have none.
+	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
 	OwnerLimits []fs.Limit
-	// Writing tells whether somebody has a file open for writing: it has arrived when nobody has any more, of which Released is told.
-	// nil: nobody ever has.
+	// Writing reports whether a file is open for writing. Its arrival is held back until Released
+	// is called. nil: never.
 	Writing func(fs.Ino) bool
-	HTTP    *Outbound // nil: functions can send no requests
-	Secrets *Secrets  // nil: there are none
+	HTTP    *Outbound // nil: functions cannot make requests
+	Secrets *Secrets  // nil: no secrets
 
-	ID, Name string // of this node, for the log of a cluster
-	// Near tells how many bytes of the files that a call is about each node has on its own disks, by its ID. nil: nobody knows.
+	ID, Name string // of this node, for log entries; empty outside a cluster
+	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.
 	Near func(ctx context.Context, call []fs.Invocation) map[string]int64
 }
 
@@ -64,45 +64,45 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// Dispatcher runs the invocations that wait in the metadata.
+// A Dispatcher executes the invocations that are queued in the metadata.
 type Dispatcher struct {
-	o      Options
-	here   *Runner
-	others others
+	o     Options
+	local *Runner
+	peers peerSet
 
 	broken   sync.Map // versions that do not compile
 	executed atomic.Uint64
 
-	poke      chan struct{}              // wakes the keeper; holds one
-	schedules map[string]script.Schedule // by their text; only the keeper uses it
-	policy    sched.IdlePolicy           // only the keeper uses it
+	poke      chan struct{}              // wakes the timer loop; capacity 1
+	schedules map[string]script.Schedule // parsed, by source text; owned by the timer loop
+	policy    sched.IdlePolicy           // owned by the timer loop
 
-	runners   sync.WaitGroup
-	mu        sync.Mutex
-	cond      *sync.Cond // of mu: the queue changed, or the fetcher's place is free
-	q         *sched.Queue
-	cursor    fs.InvocationID              // all up to here were seen
-	fetching  bool                         // one runner waits at the metadata
-	refilling bool                         // one reads what was skipped
-	forgets   int                          // calls of Forget: what was read of the queue before one is not to be believed
-	fetched   int                          // invocations read from the metadata, each as often as it was
-	active    int                          // calls
-	starving  int                          // of these, those for which others wait: see alone
-	underway  map[fs.InvocationID]Underway // of these
-	quiet     bool                         // the node has little else to do
-	left      float64                      // what Idle said last
-	nextDue   int64                        // ns, the next time of a schedule; 0: there is none
-	sleepsTo  int64                        // ns, when the keeper wakes by itself
-	triggers  map[string]fs.Trigger
-	held      map[string]bool // none of their events are handled yet
-	closed    bool
+	runners    sync.WaitGroup
+	mu         sync.Mutex
+	cond       *sync.Cond // signaled when the queue changes or no runner is fetching
+	q          *sched.Queue
+	cursor     fs.InvocationID              // highest ID offered to q
+	fetching   bool                         // a runner is long-polling the metadata
+	refilling  bool                         // a runner is refilling a window
+	forgets    int                          // counts calls of Forget, which invalidate reads in flight
+	fetched    int                          // invocations read from the metadata, including repeats
+	active     int                          // number of calls
+	exclusive  int                          // active calls that block new ones; see setExclusive
+	underway   map[fs.InvocationID]Underway // invocations of the active calls
+	idle       bool                         // the node is idle
+	cpuIdle    float64                      // last result of Options.Idle
+	nextDue    int64                        // next time of any schedule, ns; 0 if none
+	nextWakeup int64                        // when the timer loop wakes next, ns
+	triggers   map[string]fs.Trigger
+	held       map[string]bool // triggers paused by the deployer
+	closed     bool
 }
 
-// NewDispatcher returns a Dispatcher; Run runs it.
+// NewDispatcher returns a Dispatcher; call Run to start it.
 func NewDispatcher(o Options) *Dispatcher {
 	o.setDefaults()
 	var history []sched.PastCall // limits hold across a restart
-	calls, _, _ := o.Output.kept(0, func(e *Entry) bool { return e.Invocation != 0 })
+	calls, _, _ := o.Output.inMemory(0, func(e *Entry) bool { return e.Invocation != 0 })
 	for i := range calls {
 		e := &calls[i]
 		history = append(history, sched.PastCall{Trigger: e.Trigger, Time: e.Time, Wall: e.Wall, CPU: e.CPU})
@@ -112,7 +112,7 @@ func NewDispatcher(o Options) *Dispatcher {
 		EventSize: eventSize, MaxBatchSize: worker.MaxBatch,
 	})
 	d := &Dispatcher{
-		o: o, here: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), quiet: true, left: 1,
+		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
 		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
 		underway: make(map[fs.InvocationID]Underway), schedules: make(map[string]script.Schedule),
 	}
@@ -126,11 +126,11 @@ func eventSize(e *fs.Event) int {
 	return worker.EventSize(&w)
 }
 
-// refreshEvery is how often the registrations and the oldest waiting invocations are looked
-// at anew, for what changed without this node's doing.
+// refreshEvery is how often the dispatcher rereads the registrations and the oldest invocations, to
+// see changes made by other nodes.
 const refreshEvery = 2 * time.Second
 
-// Run runs invocations until ctx ends, and returns when the last has ended.
+// Run executes invocations until ctx is canceled, and then waits for the active calls.
 func (d *Dispatcher) Run(ctx context.Context) error {
 	if err := d.Refresh(ctx); err != nil {
 		return err
@@ -142,15 +142,15 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		d.mu.Unlock()
 	})
 	defer stop()
-	for range d.o.Workers + 1 { // one of them waits for more
+	for range d.o.Workers + 1 { // one extra to fetch new invocations
 		d.runners.Go(func() { d.work(ctx) })
 	}
-	d.keep(ctx)
+	d.timerLoop(ctx)
 	d.runners.Wait()
 	return nil
 }
 
-// work makes calls until there is nothing for this goroutine to do any more.
+// work is a runner: it executes calls until next returns nil.
 func (d *Dispatcher) work(ctx context.Context) {
 	for {
 		call := d.next(ctx)
@@ -162,9 +162,9 @@ func (d *Dispatcher) work(ctx context.Context) {
 	}
 }
 
-// keep wakes the runners for what waited for its time, follows the schedules, and looks at the
-// registrations and the oldest invocations anew, until ctx ends.
-func (d *Dispatcher) keep(ctx context.Context) {
+// timerLoop wakes the runners for delayed invocations, fires schedules and rescans the metadata,
+// until ctx is canceled.
+func (d *Dispatcher) timerLoop(ctx context.Context) {
 	looked := d.o.Clock()
 	for ctx.Err() == nil {
 		t := time.NewTimer(d.untilNext())
@@ -187,9 +187,9 @@ func (d *Dispatcher) keep(ctx context.Context) {
 		left := d.o.Idle()
 		quiet := d.policy.Update(left)
 		d.mu.Lock()
-		d.quiet, d.left = quiet, left
-		if d.others.any.Load() && !d.others.courier {
-			d.others.courier = true
+		d.idle, d.cpuIdle = quiet, left
+		if d.peers.any.Load() && !d.peers.extraRunner {
+			d.peers.extraRunner = true
 			d.runners.Go(func() { d.work(ctx) })
 		}
 		d.q.Promote(d.o.Clock())
@@ -198,10 +198,10 @@ func (d *Dispatcher) keep(ctx context.Context) {
 	}
 }
 
-// idleEvery is how often the load of the node is looked at while there is work for idle times.
+// idleEvery is how often the node's load is sampled while idle-time work is waiting.
 const idleEvery = 500 * time.Millisecond
 
-// untilNext is how long the keeper sleeps: until something that waits for its time may run, or for the next look.
+// untilNext returns how long the timer loop may sleep.
 func (d *Dispatcher) untilNext() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -215,27 +215,27 @@ func (d *Dispatcher) untilNext() time.Duration {
 			wait = min(wait, max(time.Millisecond, time.Duration(at-now)))
 		}
 	}
-	d.sleepsTo = now + int64(wait)
+	d.nextWakeup = now + int64(wait)
 	return wait
 }
 
-// pokeLocked wakes the keeper if something is to run before it would wake.
+// pokeLocked wakes the timer loop if something is due before its next wakeup.
 func (d *Dispatcher) pokeLocked() {
-	if at := d.q.NextWakeup(); at != 0 && at < d.sleepsTo {
-		d.sleepsTo = at
-		d.pokeKeeper()
+	if at := d.q.NextWakeup(); at != 0 && at < d.nextWakeup {
+		d.nextWakeup = at
+		d.wakeTimerLoop()
 	}
 }
 
-func (d *Dispatcher) pokeKeeper() {
+func (d *Dispatcher) wakeTimerLoop() {
 	select {
 	case d.poke <- struct{}{}:
-	default: // it has been woken
+	default: // a wakeup is pending
 	}
 }
 
-// Rescan picks up what the cursor has passed: dead letters that were sent once more, and what another
-// node left.
+// Rescan picks up invocations behind the cursor: requeued dead letters, and those that another node
+// left unfinished.
 func (d *Dispatcher) Rescan(ctx context.Context) error {
 	if err := d.Refresh(ctx); err != nil {
 		return err
@@ -260,8 +260,8 @@ func (d *Dispatcher) Rescan(ctx context.Context) error {
 	return nil
 }
 
-// Refresh reads the registrations anew. Whoever changes one calls it, so that the change is
-// in force for the next invocation.
+// Refresh rereads the registrations. Call it after changing one, so that the change applies to the
+// next invocation.
 func (d *Dispatcher) Refresh(ctx context.Context) error {
 	list, err := d.o.Meta.Triggers(ctx)
 	if err != nil {
@@ -291,20 +291,20 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	d.q.Configure(rules)
 	for name, t := range m {
 		if old, ok := d.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {
-			d.q.Rewind(name) // dead letters wait once more, under the IDs they had
+			d.q.Rewind(name) // requeued dead letters keep their old IDs
 		}
 	}
 	d.triggers = m
 	d.cond.Broadcast()
 	if d.nextDue == 0 {
-		d.pokeKeeper() // there may be a schedule now
+		d.wakeTimerLoop() // a schedule may have been added
 	}
 	return nil
 }
 
 func (d *Dispatcher) isWritten(ino fs.Ino) bool { return d.o.Writing != nil && d.o.Writing(ino) }
 
-// hold keeps the events of a trigger waiting, until it is let go and the next Refresh.
+// hold pauses or resumes a trigger, from the next Refresh on.
 func (d *Dispatcher) hold(trigger string, on bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -315,7 +315,7 @@ func (d *Dispatcher) hold(trigger string, on bool) {
 	}
 }
 
-// Forget reads anew what waits for a trigger, some of which has been dropped.
+// Forget discards and rereads a trigger's waiting invocations. Call it after dropping some.
 func (d *Dispatcher) Forget(trigger string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -338,24 +338,26 @@ func ruleOf(t *fs.Trigger) sched.Rule {
 	return r
 }
 
-// manyPlaces is of how many places for calls one is kept free of slow functions. Of fewer each is needed.
-const manyPlaces = 4
+// reserveSlotFrom is the number of workers from which one slot is reserved for fast functions. With
+// fewer, none can be spared.
+const reserveSlotFrom = 4
 
 // fetchLimit is how many invocations are fetched at once.
 const fetchLimit = 512
 
-// next returns the invocations of the next call, or nil when the dispatcher has been stopped or has a runner too many. The runner that waits for new ones
-// at the metadata is the one that runs the first of them: a lone event crosses no other goroutine on its way. There is always one
-// that waits, however much there is to run, so that what is new is seen.
+// next returns the invocations of the next call, or nil if the dispatcher has stopped or has a
+// surplus runner. The runner that fetches new invocations also executes the first of them, so a
+// single event involves no handoff between goroutines. One runner is always fetching, however long
+// the backlog, so new events are seen.
 func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for !d.closed {
-		if d.others.dismissLocked() {
-			d.cond.Signal() // who was woken is another
+		if d.peers.dismissLocked() {
+			d.cond.Signal() // pass the wakeup on
 			return nil
 		}
-		if full := d.active-d.others.away >= d.o.Workers; d.starving == 0 && (!full || d.others.roomLocked(d.active-d.others.away-d.o.Workers)) {
+		if full := d.active-d.peers.remote >= d.o.Workers; d.exclusive == 0 && (!full || d.peers.roomLocked(d.active-d.peers.remote-d.o.Workers)) {
 			if trigger, after, ok := d.q.NextRefill(); ok && !d.refilling {
 				d.refillLocked(ctx, trigger, after)
 				continue
@@ -364,14 +366,14 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 				d.unfoldLocked(ctx, inv)
 				continue
 			}
-			last := d.o.Workers >= manyPlaces && d.active-d.others.away == d.o.Workers-1 && !d.others.roomLocked(0)
-			free := sched.Capacity{Idle: d.quiet || d.others.quietLocked(), RemoteOnly: full, LastSlot: last}
+			last := d.o.Workers >= reserveSlotFrom && d.active-d.peers.remote == d.o.Workers-1 && !d.peers.roomLocked(0)
+			free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: full, LastSlot: last}
 			if call := d.q.Pick(d.o.Clock(), free); call != nil {
 				d.active++
 				for i := range call {
 					d.underway[call[i].ID] = Underway{Since: d.o.Clock(), Node: d.o.Name}
 				}
-				d.cond.Signal() // there may be more, and the fetcher's place may be free
+				d.cond.Signal() // there may be more work, and no runner may be fetching
 				return call
 			}
 			d.pokeLocked()
@@ -385,7 +387,7 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 	return nil
 }
 
-// fetchLocked waits for new invocations. It lets go of mu meanwhile.
+// fetchLocked long-polls for new invocations. It releases mu while it waits.
 func (d *Dispatcher) fetchLocked(ctx context.Context) {
 	d.fetching = true
 	after, forgets := d.cursor, d.forgets
@@ -399,17 +401,17 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 	d.fetching = false
 	d.fetched += len(batch)
 	if d.forgets != forgets {
-		return // the cursor stays: it is fetched again
+		return // the cursor is unchanged, so the rest is fetched again
 	}
 	now := d.o.Clock()
 	for _, inv := range batch {
 		if _, ok := d.triggers[inv.Trigger]; !ok {
-			// Registered since the last look: one that is not there at all has no waiting invocations.
+			// Registered since the last refresh: an unknown trigger has no waiting invocations.
 			d.mu.Unlock()
 			err := d.Refresh(ctx)
 			d.mu.Lock()
 			if err != nil {
-				return // the cursor stays: it is fetched again
+				return // the cursor is unchanged, so the rest is fetched again
 			}
 		}
 		d.q.Offer(inv, now)
@@ -417,11 +419,11 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 	}
 }
 
-// refillLocked reads what a line has skipped. It lets go of mu meanwhile.
+// refillLocked refills a trigger's window. It releases mu during the read.
 func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.InvocationID) {
 	d.refilling = true
 	d.q.BeginRead()
-	through := d.cursor // no older one waits that the answer has not, if it is the last
+	through := d.cursor // a short page is complete up to here
 	forgets := d.forgets
 	d.mu.Unlock()
 	page, err := d.o.Meta.Waiting(ctx, trigger, after, fetchLimit, false)
@@ -444,15 +446,15 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 	}
 }
 
-// unfoldEntries is how many entries of a moved folder have their events in one Tx.
+// unfoldEntries is how many entries of a moved folder get their events in one Tx.
 const unfoldEntries = 256
 
-// unfoldLocked makes the events of files in a folder that was moved. It lets go of mu meanwhile.
+// unfoldLocked expands a moved folder into events for its files. It releases mu during the Tx.
 func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 	d.mu.Unlock()
 	tx := &fs.Tx{Time: d.o.Clock(), Chain: inv.Event.Chain, Ops: []fs.Op{&fs.Unfold{ID: inv.ID, Entries: unfoldEntries}}}
 	_, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
-	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict // then it does not wait any more
+	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict // a conflict means it is no longer queued
 	if failed {
 		d.o.Log.Warn("the files in a moved folder have no events yet; trying again", "folder", inv.Event.Path, "trigger", inv.Trigger, "err", err)
 		_ = fs.Sleep(ctx, time.Second)
@@ -462,7 +464,7 @@ func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 	d.cond.Signal()
 }
 
-// done ends a call, some of whose invocations may have to be run again.
+// done finishes a call. The invocations in again are retried.
 func (d *Dispatcher) done(call, again []fs.Invocation, used sched.Usage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -476,20 +478,21 @@ func (d *Dispatcher) done(call, again []fs.Invocation, used sched.Usage) {
 	}
 }
 
-// Underway is an event that a function is handling now.
+// Underway describes an event that a function is handling.
 type Underway struct {
-	Since int64  // ns, when its call was begun
+	Since int64  // start of its call, ns
 	Node  string // where it runs
 }
 
-// Underway returns the events that are being handled, by ID.
+// Underway returns the events that are being handled, by invocation ID.
 func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.underway)
 }
 
-// Released is told of a file whose last writer has let go of it. It does not wait for anything but the queue.
+// Released notifies the dispatcher that the last writer has closed a file. It blocks only on the
+// dispatcher's mutex.
 func (d *Dispatcher) Released(ino fs.Ino) {
 	if !d.q.WaitsForWriters() {
 		return
@@ -503,7 +506,8 @@ func (d *Dispatcher) Released(ino fs.Ino) {
 	}
 }
 
-// forget drops invocations from the metadata. Until then they are known, so that they are not taken in again.
+// forget drops invocations from the metadata. The queue remembers them until then, so that they are
+// not offered again.
 func (d *Dispatcher) forget(ids []fs.InvocationID) {
 	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Requeue{IDs: ids, Drop: true}}}
 	if _, err := d.o.Meta.Propose(context.Background(), tx, fs.Accepted); err != nil {
@@ -514,7 +518,8 @@ func (d *Dispatcher) forget(ids []fs.InvocationID) {
 	d.q.Forget(ids...)
 }
 
-// Limited is until when a trigger's waiting events are held up by limits; zero if they are not.
+// Limited returns the time until which rate limits hold back a trigger's waiting events, or zero if
+// they do not.
 func (d *Dispatcher) Limited(trigger string) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -525,21 +530,22 @@ func (d *Dispatcher) Limited(trigger string) time.Time {
 	return time.Unix(0, until)
 }
 
-// Load is what the dispatcher has in hand: calls running on this node and invocations queued in memory, and calls made since the start.
+// Load returns the number of calls running on this node, of invocations queued in memory, and of
+// calls made since the start.
 func (d *Dispatcher) Load() (running, queued int, executed uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.runningHereLocked(), d.q.Len(), d.executed.Load()
 }
 
-func (d *Dispatcher) runningHereLocked() int { return d.active - d.others.away - d.others.waiting }
+func (d *Dispatcher) runningHereLocked() int { return d.active - d.peers.remote - d.peers.waiting }
 
-// Running is how many calls run on each node, by its ID.
+// Running returns the number of running calls, by node ID.
 func (d *Dispatcher) Running() map[string]int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m := map[string]int{d.o.ID: d.runningHereLocked()}
-	for _, p := range d.others.list {
+	for _, p := range d.peers.list {
 		m[p.ID] = p.running
 	}
 	return m

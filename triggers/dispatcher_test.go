@@ -27,16 +27,16 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// cluster is a file system in memory with a dispatcher over it.
+// cluster is an in-memory file system with a dispatcher.
 type cluster struct {
 	t     *testing.T
 	home  fs.MetaService
-	meta  fs.Meta // of those who make work
+	meta  fs.Meta // the session that produces events
 	disks fs.Servers
 	files *client.Client
 	d     *Dispatcher
 	out   *Log
-	skew  atomic.Int64 // ns that the clock is ahead
+	skew  atomic.Int64 // clock offset, ns
 	calls atomic.Int64
 	stop  func()
 }
@@ -153,7 +153,7 @@ func (c *cluster) stats(name string) fs.TriggerStats {
 	return fs.TriggerStats{}
 }
 
-// until waits until check has no error.
+// until waits until check succeeds.
 func (c *cluster) until(what string, check func() error) {
 	c.t.Helper()
 	testkit.Eventually(c.t, what, func() error {
@@ -195,7 +195,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 }
 `
 
-// TestDispatchSettle: the handler is called once for a file that was written many times, with the newest event.
+// A file that is written many times causes one call, with the newest event.
 func TestDispatchSettle(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:settle 1h\n"+handle)
@@ -208,10 +208,10 @@ func TestDispatchSettle(t *testing.T) {
 		t.Fatalf("before they were quiet: %+v", s)
 	}
 	c.skew.Add(int64(time.Hour + time.Minute))
-	c.d.pokeKeeper()
+	c.d.wakeTimerLoop()
 	c.until("both are handled once", c.ended("t", 2))
 	var entries []Entry
-	c.until("the log has it", func() error { // which is written after the commit
+	c.until("the log has it", func() error { // the log is written after the commit
 		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Path == "/in/a" })
 		if len(entries) == 0 {
 			return errors.New("it has not")
@@ -224,7 +224,7 @@ func TestDispatchSettle(t *testing.T) {
 	c.stop()
 }
 
-// TestDispatchSchedule: a time that passed while nobody was there is made up for once.
+// Scheduled times that were missed while no node ran cause one call.
 func TestDispatchSchedule(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("t", "//wake:every @hourly\n"+handle)
@@ -236,7 +236,7 @@ func TestDispatchSchedule(t *testing.T) {
 		t.Errorf("due at %v, now it is %v", time.Unix(0, first).UTC(), time.Unix(0, c.clock()).UTC())
 	}
 	c.stop()
-	// The next node takes over where this one ended.
+	// A new leader continues where this one stopped.
 	d := NewDispatcher(c.d.o)
 	must(t, d.Refresh(t.Context()))
 	must(t, d.schedule(t.Context()))
@@ -244,7 +244,7 @@ func TestDispatchSchedule(t *testing.T) {
 		t.Errorf("a second node queues the same time: %+v", s)
 	}
 	c.skew.Add(int64(time.Hour))
-	for range 2 { // two nodes: one of them is too late
+	for range 2 { // two nodes race, and one loses
 		other := NewDispatcher(c.d.o)
 		other.triggers = d.triggers
 		must(t, other.schedule(t.Context()))
@@ -254,7 +254,8 @@ func TestDispatchSchedule(t *testing.T) {
 	}
 }
 
-// TestDispatchBatch: many events are one call; those of a failing batch end as dead letters only when each has failed by itself.
+// Many events form one call. Those of a failing batch become dead letters only after each has
+// failed alone.
 func TestDispatchBatch(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:batch 10 1h\n//wake:retry 2\n"+handle)
@@ -282,7 +283,7 @@ func TestDispatchBatch(t *testing.T) {
 			return fmt.Errorf("%+v", s)
 		}
 		if entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Error != "" }); len(entries) < 11 {
-			return fmt.Errorf("the log of the failures: %+v", entries) // it is written last
+			return fmt.Errorf("the log of the failures: %+v", entries) // the log is written last
 		}
 		return nil
 	})
@@ -292,8 +293,9 @@ func TestDispatchBatch(t *testing.T) {
 	c.stop()
 }
 
-// TestApart: whatever fails together, and however often it may, is alone at its last attempt, and not much earlier.
-func TestApart(t *testing.T) {
+// For any batch size and number of attempts, an event is alone at its last attempt, and not much
+// earlier.
+func TestPoisonEventEndsAlone(t *testing.T) {
 	for _, attempts := range []uint32{2, 3, 4, 5, 20, 100} {
 		for n := 1; n <= 1000; n++ {
 			size, calls := n, 1
@@ -301,7 +303,7 @@ func TestApart(t *testing.T) {
 				if size > 1 {
 					calls++
 				}
-				size = apart(size, attempts-failed)
+				size = splitSize(size, attempts-failed)
 			}
 			if size != 1 || attempts == 5 && n == 1000 && calls != 5 {
 				t.Fatalf("%d events, %d attempts: %d at the last, after %d calls of several", n, attempts, size, calls)
@@ -310,9 +312,9 @@ func TestApart(t *testing.T) {
 	}
 }
 
-// TestFairness: with a backlog of 100,000 of a trigger that takes all the workers it can, another trigger's new event runs
-// long before the end, and all that waits is read about once.
-func TestFairness(t *testing.T) {
+// While one trigger saturates the workers with a backlog of 100,000, another's new event runs long
+// before the end, and the backlog is read about once.
+func TestBacklogDoesNotStarveOthers(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("big", "//wake:every @yearly\n//wake:concurrency 100\n//wake:order none\n"+handle)
 	c.deploy("small", "//wake:on arrive /in/**\n"+handle)
@@ -340,13 +342,13 @@ func TestFairness(t *testing.T) {
 		t.Errorf("%d in memory", queued)
 	}
 	c.stop()
-	// Each is read when it is new, and once more when there is room for it; a page has some that were taken already.
+	// Each is read when new and again when its window has room. Pages overlap somewhat.
 	if read := c.calls.Load(); read > 4*backlog {
 		t.Errorf("%d invocations were read from the metadata", read)
 	}
 }
 
-// TestRequeueBehindBacklog: dead letters that are sent once more are found though many older ones wait.
+// Requeued dead letters are found even behind many older invocations.
 func TestRequeueBehindBacklog(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("paused", "//wake:every @yearly\n"+handle)
@@ -368,7 +370,7 @@ func TestRequeueBehindBacklog(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, c.d.Refresh(t.Context())) // sees it; the keeper would within two seconds
+	must(t, c.d.Refresh(t.Context())) // the timer loop would do this within two seconds
 	dead, err := c.meta.DeadLetters(t.Context(), "t", 0, 10)
 	must(t, err)
 	forbidden, err := c.files.Resolve(t.Context(), "/forbidden", true)
@@ -385,7 +387,7 @@ func TestRequeueBehindBacklog(t *testing.T) {
 	c.stop()
 }
 
-// TestNoLongerCompiles: the events of a script that was live and does not compile any more wait for its next version.
+// The events of a live script that no longer compiles wait for its next version.
 func TestNoLongerCompiles(t *testing.T) {
 	c := newCluster(t)
 	on := "//wake:on arrive /in/**\n//wake:retry 1\n"
@@ -409,7 +411,7 @@ func TestNoLongerCompiles(t *testing.T) {
 	c.stop()
 }
 
-// TestLogReopened: the log is read back whatever a function has written into it.
+// The log can be read back, whatever a function has printed.
 func TestLogReopened(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
 	l, err := OpenLog(name)
@@ -430,18 +432,18 @@ func TestLogReopened(t *testing.T) {
 	must(t, l.Close())
 }
 
-// TestInNeed: others wait for a function that never gets on now and then, and not for a slow one.
-func TestInNeed(t *testing.T) {
-	alone := 0
+// A starving function blocks others only occasionally, and a slow one never does.
+func TestExclusiveRunsAreBounded(t *testing.T) {
+	exclusive := 0
 	for conflicts := range maxConflicts {
-		if inNeed(conflicts, aloneMost) {
-			alone++
+		if needsExclusive(conflicts, maxExclusive) {
+			exclusive++
 		}
-		if inNeed(conflicts, aloneMost+1) {
+		if needsExclusive(conflicts, maxExclusive+1) {
 			t.Errorf("others wait for a slow call after %d conflicts", conflicts)
 		}
 	}
-	if alone == 0 || alone > maxConflicts/5 {
-		t.Errorf("others wait for %d of %d runs", alone, maxConflicts)
+	if exclusive == 0 || exclusive > maxConflicts/5 {
+		t.Errorf("others wait for %d of %d runs", exclusive, maxConflicts)
 	}
 }

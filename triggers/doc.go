@@ -1,18 +1,22 @@
-// Package triggers runs functions: which for which event, where, when and how often.
+// Package triggers deploys functions, runs them for the events of files, and logs the results.
 //
-// A Deployer makes the scripts of the folder /triggers live: it parses, checks and
-// registers them by Tx. A Dispatcher takes the invocations that the metadata queued, and has each made by a Runner: in a
-// sandboxed worker process, on a private view of the file system. That proposes the function's
-// effects and the acknowledgement of its event as one Tx. A Log keeps what functions printed.
+// A Deployer makes the scripts in /triggers live: it parses, checks and registers them. The
+// metadata queues an invocation for each matching event. A Dispatcher takes invocations from that
+// queue and groups them into calls. A Runner executes each call in a sandboxed worker process,
+// inside an optimistic transaction (an fs.Speculation), and commits the function's changes together
+// with the acknowledgement of its events. A conflict repeats the call. A failure is retried with
+// exponential backoff, and ends as a dead letter (run.go). A Log keeps the results and the output.
 //
-// A cluster has one Dispatcher, on the node that leads, and a Runner on each node. place.go chooses the node for a call, others.go is how the Dispatcher
-// has it made there, and serve.go what nodes say to each other about it.
+// A cluster has one Dispatcher, on the leader, and a Runner on every node. remote.go is the
+// leader's side of a call on another node, and remoteserve.go the protocol and the other side.
 //
-// What a registration says of when and in what order is in queue.go (the part of the queue that a node has in memory, a window
-// for each trigger), batch.go, schedule.go and idle.go. That a file must be quiet is the metadata's business: see fs.Trigger.Settle.
+// Package internal/sched decides which call runs next and where: fair share, ordering, rate limits
+// and batching. Package internal/egress controls HTTP requests and secrets. Debouncing is done by
+// the metadata; see fs.Trigger.Settle.
 //
-// Exactly once: the effects of an invocation and its Ack are one Tx, and an Ack of an invocation that
-// is not waiting fails the Tx. Whoever runs an invocation twice loses one of the runs whole.
+// Exactly once: the changes of an invocation and its Ack are one Tx, and an Ack of an invocation
+// that is no longer waiting fails the Tx. If an invocation runs twice, one of the runs has no
+// effect on the files.
 //
-// Lock order: Dispatcher.mu is taken alone; no call is made while it is held.
+// Lock order: Dispatcher.mu is a leaf, and is never held during I/O.
 package triggers

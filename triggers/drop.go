@@ -6,11 +6,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// dropAtOnce is how many invocations are forgotten in one Tx: others wait for the metadata meanwhile, some milliseconds.
+// dropAtOnce is how many invocations one Tx drops. It blocks other writers for a few milliseconds.
 const dropAtOnce = 1000
 
-// giveTo gives what waits for a trigger, and its dead letters, to another, part by part.
-func giveTo(ctx context.Context, m fs.Meta, trigger, to string, clock func() int64) error {
+// reassign moves a trigger's waiting invocations and dead letters to another trigger, in batches.
+func reassign(ctx context.Context, m fs.Meta, trigger, to string, clock func() int64) error {
 	for _, read := range []func(after fs.InvocationID) ([]fs.Invocation, error){
 		func(after fs.InvocationID) ([]fs.Invocation, error) {
 			return m.Waiting(ctx, trigger, after, dropAtOnce, false)
@@ -40,7 +40,8 @@ func giveTo(ctx context.Context, m fs.Meta, trigger, to string, clock func() int
 	return nil
 }
 
-// DropWaiting forgets the invocations that wait for a trigger, part by part, and returns how many there were. Those that run have no effect.
+// DropWaiting drops a trigger's waiting invocations in batches, and returns their number. Calls
+// that are already running will have no effect.
 func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() int64) (n uint64, err error) {
 	for after := fs.InvocationID(0); ; {
 		page, err := m.Waiting(ctx, trigger, after, dropAtOnce, false)

@@ -31,12 +31,12 @@ func (o *Outbound) Close() { o.impl().Close() }
 type HTTPCall struct {
 	Method   string        `json:"method"`
 	URL      string        `json:"url"`              // without the query
-	Status   int           `json:"status,omitempty"` // of the response; 0: there was none
+	Status   int           `json:"status,omitempty"` // 0 if there was no response
 	Sent     int           `json:"sent"`             // bytes of the body
 	Received int           `json:"received"`         // bytes of the body
 	Took     time.Duration `json:"took_ns"`
 	Hops     int           `json:"hops,omitempty"` // redirects that were followed
-	Held     bool          `json:"held,omitempty"` // a dry run: it was not sent
+	Held     bool          `json:"held,omitempty"` // not sent, because of a dry run
 	Error    string        `json:"error,omitempty"`
 }
 
@@ -69,7 +69,7 @@ type SecretStore interface {
 // SecretInfo describes a secret without its value.
 type SecretInfo struct {
 	Name  string    `json:"name"`
-	Owner uint32    `json:"owner"` // whose functions may use it, beside root's
+	Owner uint32    `json:"owner"` // uid whose functions may read it, besides root's
 	Set   time.Time `json:"set"`
 }
 
@@ -101,10 +101,10 @@ func (s *Secrets) List() []SecretInfo {
 	return list
 }
 
-// maxCalls is how many requests of one entry are kept; the first ones.
+// maxCalls is how many requests a log entry records; later ones are omitted.
 const maxCalls = 100
 
-// noteHTTP adds what an attempt has requested; one that is repeated after a conflict has requested it all the same.
+// noteHTTP records the requests of an attempt. They were sent even if a conflict repeats the call.
 func (e *Entry) noteHTTP(calls []egress.Record, v egress.Redactor) {
 	for _, c := range calls {
 		if len(e.HTTP) == maxCalls {
@@ -115,7 +115,7 @@ func (e *Entry) noteHTTP(calls []egress.Record, v egress.Redactor) {
 	}
 }
 
-// maxURL is how much of a URL is kept, in bytes.
+// maxURL is the length in bytes at which a logged URL is cut.
 const maxURL = 500
 
 func clipTo(s string, limit int) string {

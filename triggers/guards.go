@@ -17,7 +17,7 @@ func (h *host) Guards(source, result string) ([]wake.Attr, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
-	// The source's attributes are what the function goes by, so they become a precondition.
+	// The function depends on the source's attributes, so they become a precondition.
 	file, err := h.c.GetAttr(h.ctx, from.end().Ino)
 	if err != nil {
 		return nil, toScript(err)

@@ -15,8 +15,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// host is the file system as one invocation sees and changes it: a client over a
-// speculation. It implements wake.Host and is used by one goroutine at a time.
+// host is the file system as one invocation sees and changes it: a client inside an optimistic
+// transaction. It implements wake.Host and is not safe for concurrent use.
 type host struct {
 	egress.Scope
 	ctx  context.Context
@@ -29,15 +29,15 @@ type host struct {
 	unread bool
 }
 
-// newHost opens a private view for an invocation of t.
+// newHost begins the transaction of an invocation of t.
 func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger, chain []string) *host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
 	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock})
 	return &host{ctx: ctx, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
 }
 
-// abandon deletes the shards of stripes that the invocation stored and that will never be
-// committed. What cannot be deleted now the sweep finds.
+// abandon deletes the shards that the invocation stored and that will never be committed. The
+// janitor's sweep finds any that cannot be deleted now.
 func (h *host) abandon(ctx context.Context) {
 	for _, op := range h.spec.Tx().Ops {
 		if c, ok := op.(*fs.Commit); ok {
@@ -48,7 +48,7 @@ func (h *host) abandon(ctx context.Context) {
 	}
 }
 
-// kindErrors are the errors that scripts know, by kind; what is not in it is an input/output error.
+// kindErrors maps error kinds to the errors that scripts see. All other kinds are I/O errors.
 var kindErrors = map[fs.Kind]error{
 	fs.KindNotFound:    iofs.ErrNotExist,
 	fs.KindExists:      iofs.ErrExist,
@@ -78,7 +78,7 @@ func toScript(err error) error {
 	return errors.Join(wake.ErrIO, err)
 }
 
-// The bits of a mode that Go puts elsewhere than Linux.
+// The mode bits that Go and Linux store in different positions.
 var modeBits = []struct {
 	unix uint32
 	goes iofs.FileMode
@@ -125,7 +125,7 @@ func (h *host) Stat(name string, follow bool) (wake.Attr, error) {
 	if err != nil {
 		return wake.Attr{}, toScript(err)
 	}
-	// Its attributes are what the function goes by, so they become a precondition.
+	// The function depends on the attributes, so they become a precondition.
 	if a, err = h.c.GetAttr(h.ctx, a.Ino); err != nil {
 		return wake.Attr{}, toScript(err)
 	}
@@ -192,7 +192,7 @@ func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	}
 	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, 0, flags&^client.Truncate)
 	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
-		// A symbolic link that leads to nothing: the file is made where it leads.
+		// A dangling symbolic link: create its target.
 		if target, no := h.Readlink(name); no == nil {
 			if !strings.HasPrefix(target, "/") {
 				target = name[:strings.LastIndexByte(name, '/')+1] + target
@@ -203,7 +203,7 @@ func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	return handle, a, err
 }
 
-// atNew is at for a name that is to be made.
+// atNew is like at, for a name that is to be created.
 func (h *host) atNew(name string, do func(dir fs.Ino, base string) error) error {
 	if name == "/" {
 		return iofs.ErrExist
@@ -366,7 +366,7 @@ func (h *host) ListXattr(name string) ([]string, error) {
 type hostFile struct {
 	h *host
 	f *client.Handle
-	// flag is what it was opened for.
+	// flag is the mode in which the file was opened.
 	flag wake.OpenFlag
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestHost is about what functions see of a node, and of the file system of a trial: both are this Host over a speculation.
+// The same Host serves functions on a node and in a trial.
 func TestHost(t *testing.T) {
 	hosttest.Run(t, "hosttest/testdata", func(t *testing.T) wake.Host {
 		c := newCluster(t)
@@ -23,8 +23,9 @@ type seen struct {
 
 func (s *seen) Tx() *fs.Tx { return &s.tx }
 
-// TestUnreadIsOfNow: what a function did without being able to read a file has only the preconditions that hold for everybody, and not the one that lets it count as of before.
-func TestUnreadIsOfNow(t *testing.T) {
+// After a failed read, the Tx keeps only the ordinary preconditions, and loses the one that lets it
+// commit as of its read view.
+func TestFailedReadDropsReadView(t *testing.T) {
 	for _, unread := range []bool{false, true} {
 		s := &seen{tx: fs.Tx{Pre: []fs.Pre{{Kind: 0xff}, {Kind: fs.PreVersion}, {Kind: fs.PreData}, {Kind: fs.PreEntry}}}}
 		h := &host{spec: s, unread: unread}

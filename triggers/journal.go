@@ -11,36 +11,36 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// LogDir is the folder of the file system that has a folder for each function, with what it did and printed.
+// LogDir holds a folder for each function, with the log of its results and output.
 const LogDir = Dir + "/.log"
 
 const (
 	// LogFile is the newest part of a function's log; 1.log is the one before it.
 	LogFile = "latest.log"
 
-	journalEvery = 500 * time.Millisecond // entries are written together
-	journalFile  = 1 << 20                // bytes, at which a file is put aside for another
-	journalKept  = 3                      // files that were put aside
+	journalEvery = 500 * time.Millisecond // entries are batched for this long
+	journalFile  = 1 << 20                // bytes at which a file is rotated
+	journalKept  = 3                      // rotated files that are kept
 )
 
-// Journal writes the log of each function into the file system, where its owner reads it with ordinary tools. It is a copy for
-// reading: what a crash of the node or a full cluster keeps from it is in the node's own log. Nothing below Dir is an event, so
-// no function is woken by its own log.
+// A Journal copies each function's log into the file system, where its owner can read it with
+// ordinary tools. The copy is best effort: entries lost to a crash or a full cluster remain in the
+// node's Log. Changes below Dir cause no events, so a log never wakes a function.
 type Journal struct {
-	c    *client.Client // a session of the journal's own
-	self fs.Cred        // the node's user, to whom the folders belong
+	c    *client.Client // has its own session
+	self fs.Cred        // the node's user, who owns the folders
 	from *Log
 	log  *slog.Logger
 }
 
-// NewJournal returns a Journal; Run runs it.
+// NewJournal returns a Journal; call Run to start it.
 func NewJournal(c *client.Client, self fs.Cred, from *Log, log *slog.Logger) *Journal {
 	return &Journal{c: c, self: self, from: from, log: log}
 }
 
-// Run writes the entries that are logged from now on, until ctx ends.
+// Run copies new entries until ctx is canceled.
 func (j *Journal) Run(ctx context.Context) error {
-	_, at, _ := j.from.kept(0, func(*Entry) bool { return false })
+	_, at, _ := j.from.inMemory(0, func(*Entry) bool { return false })
 	for ctx.Err() == nil {
 		if j.from.Wait(ctx, at) == nil {
 			_ = fs.Sleep(ctx, journalEvery)
@@ -55,7 +55,8 @@ func (j *Journal) Run(ctx context.Context) error {
 	return nil
 }
 
-// write appends the entries from number at on to the files of their functions, and returns the number to go on from.
+// write appends the entries from number at onward to their functions' files, and returns the next
+// number.
 func (j *Journal) write(ctx context.Context, at uint64) (uint64, error) {
 	entries, next := j.from.Since(at, func(*Entry) bool { return true })
 	var parts []*logPart
@@ -85,12 +86,13 @@ func (j *Journal) write(ctx context.Context, at uint64) (uint64, error) {
 // A logPart is consecutive entries of one function while it had one owner.
 type logPart struct {
 	function string
-	owner    *fs.Cred // nil: whoever has the log
+	owner    *fs.Cred // nil: the log's current owner
 	text     []byte
 }
 
-// append adds to a function's newest file. A larger text than a file is cut. A file of another
-// owner is rotated first, so that each owner of a name reads only their own entries.
+// append appends text to a function's newest file, truncating text that exceeds a whole file. A
+// file of another owner is rotated first, so that each owner of a name reads only their own
+// entries.
 func (j *Journal) append(ctx context.Context, name string, text []byte, owner *fs.Cred) error {
 	dir, err := j.c.Resolve(ctx, Dir, true)
 	for _, sub := range []string{path.Base(LogDir), name} {
@@ -136,7 +138,8 @@ func (j *Journal) append(ctx context.Context, name string, text []byte, owner *f
 	return err
 }
 
-// folder returns a folder of the node's, which it makes. What others have put there is not gone through: it could lead anywhere.
+// folder returns a folder owned by the node's user, creating it if necessary. It refuses anything
+// that another user has put there, which could lead anywhere.
 func (j *Journal) folder(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	a, err := j.c.Lookup(ctx, dir, name)
 	if fs.KindOf(err) == fs.KindNotFound {
@@ -148,7 +151,7 @@ func (j *Journal) folder(ctx context.Context, dir fs.Ino, name string) (fs.Attr,
 	return a, err
 }
 
-// rotate puts the newest file aside; the oldest is overwritten.
+// rotate renames each file to the next number, overwriting the oldest.
 func (j *Journal) rotate(ctx context.Context, dir fs.Ino) error {
 	for i := journalKept; i > 0; i-- {
 		from := LogFile

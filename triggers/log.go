@@ -13,17 +13,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Entry is what is kept of one attempt of an invocation, or of a deployment.
+// Entry records one attempt of a call, or one deployment.
 type Entry struct {
 	Time       time.Time     `json:"time"`
 	Trigger    string        `json:"trigger"`
 	Version    string        `json:"version,omitempty"`
-	Invocation uint64        `json:"invocation,omitempty"` // 0: a deployment
-	Batch      []uint64      `json:"batch,omitempty"`      // the invocations of a call for several; Invocation is the first
+	Invocation uint64        `json:"invocation,omitempty"` // 0 for a deployment
+	Batch      []uint64      `json:"batch,omitempty"`      // all invocations of a batch; Invocation is the first
 	Attempt    uint32        `json:"attempt,omitempty"`    // from 1
 	Event      string        `json:"event,omitempty"`
 	Path       string        `json:"path,omitempty"`
-	Paths      []string      `json:"paths,omitempty"` // of the events of a batch, in the order of Batch; Path is the first
+	Paths      []string      `json:"paths,omitempty"` // the paths of a batch, in the order of Batch; Path is the first
 	Chain      []string      `json:"chain,omitempty"`
 	Result     string        `json:"result"` // done, failed, dead, dropped, deployed, refused, removed
 	Error      string        `json:"error,omitempty"`
@@ -35,42 +35,42 @@ type Entry struct {
 	Read       int64         `json:"read,omitempty"`       // bytes
 	Written    int64         `json:"written,omitempty"`    // bytes
 	Ops        int64         `json:"ops,omitempty"`
-	HTTP       []HTTPCall    `json:"http,omitempty"`    // requests, sent whatever the result
-	Effects    []string      `json:"effects,omitempty"` // what it changed, in words
+	HTTP       []HTTPCall    `json:"http,omitempty"`    // requests, which were sent whatever the result
+	Effects    []string      `json:"effects,omitempty"` // descriptions of its changes
 	Conflicts  int           `json:"conflicts,omitempty"`
 
-	// Of a cluster:
-	Node      string `json:"node,omitempty"`            // where the call ran: what the machine calls itself,
-	NodeID    string `json:"node_id,omitempty"`         // and the node's ID
-	TakenOver int    `json:"taken_over,omitempty"`      // nodes that were lost, or could not run it, before that
-	ReadNear  int64  `json:"read_near_bytes,omitempty"` // bytes from that node's own disks,
-	ReadFar   int64  `json:"read_far_bytes,omitempty"`  // and from others'
+	// Set only in a cluster:
+	Node      string `json:"node,omitempty"`            // name of the node that ran the call
+	NodeID    string `json:"node_id,omitempty"`         // ID of that node
+	TakenOver int    `json:"taken_over,omitempty"`      // earlier nodes that failed or could not run the call
+	ReadNear  int64  `json:"read_near_bytes,omitempty"` // bytes read from that node's own disks
+	ReadFar   int64  `json:"read_far_bytes,omitempty"`  // bytes read from other nodes
 
-	// owner is whose function or script the entry is about, and so who may read it in the file
-	// system; nil if it tells nothing private.
+	// owner is the owner of the function or script, who may read the entry in the file system. It
+	// is nil if the entry contains nothing private.
 	owner *fs.Cred
 }
 
-// Log keeps the newest entries in memory and all of them, as lines of JSON, in a file that
-// is rotated by size. It is safe for concurrent use.
+// A Log keeps all entries as JSON lines in a file that is rotated by size, and the newest in
+// memory. It is safe for concurrent use.
 type Log struct {
 	file  *lumberjack.Logger
 	stats stats
 
 	mu      sync.Mutex
-	ring    []Entry       // the newest keepEntries at most
-	names   int           // Paths in ring
+	ring    []Entry       // about the newest keepEntries
+	names   int           // total number of Paths in ring
 	first   uint64        // number of ring[0]
-	changed chan struct{} // closed and made anew by every Add
+	changed chan struct{} // closed and replaced by every Add
 }
 
-// keepEntries is how many entries stay in memory; fewer if they are of batches that have more than keepNames files together.
+// Memory holds keepEntries entries, or fewer if their batches name more than keepNames files.
 const (
 	keepEntries = 2000
 	keepNames   = 100_000
 )
 
-// OpenLog opens the log in a file, with the entries of before. With an empty path it is in
+// OpenLog opens the log file at path and loads its newest entries. With an empty path the log is in
 // memory only.
 func OpenLog(path string) (*Log, error) {
 	l := &Log{changed: make(chan struct{})}
@@ -99,7 +99,7 @@ func (l *Log) add(e Entry) {
 	l.first += uint64(n)
 }
 
-// Add appends an entry. An error is that of the file; memory has the entry all the same.
+// Add appends an entry. If writing the file fails, the entry is still kept in memory.
 func (l *Log) Add(e Entry) error {
 	l.stats.note(&e)
 	if e.Result == "removed" {
@@ -120,13 +120,13 @@ func (l *Log) Add(e Entry) error {
 	return err
 }
 
-// Pace returns how a function has been doing since the node started; ok is false if it was not called.
+// Pace returns a function's statistics since the node started. ok is false if it was not called.
 func (l *Log) Pace(trigger string) (p Pace, ok bool) { return l.stats.pace(trigger, time.Now()) }
 
-// Since returns the entries from number at on for which match is true, and the number to go on from. Number 0 begins with the
-// oldest that there is, in the files too, but returns no more of those than keepEntries.
+// Since returns the matching entries from number at onward, and the next number. If at is 0, it
+// also searches the files, for up to keepEntries results in total.
 func (l *Log) Since(at uint64, match func(*Entry) bool) ([]Entry, uint64) {
-	out, next, all := l.kept(at, match)
+	out, next, all := l.inMemory(at, match)
 	if want := keepEntries - len(out); at == 0 && want > 0 && l.file != nil {
 		inMemory := make(map[logKey]bool, len(all))
 		for i := range all {
@@ -137,8 +137,8 @@ func (l *Log) Since(at uint64, match func(*Entry) bool) ([]Entry, uint64) {
 	return out, next
 }
 
-// kept is Since for the entries in memory, which it returns too.
-func (l *Log) kept(at uint64, match func(*Entry) bool) (out []Entry, next uint64, all []Entry) {
+// inMemory is like Since, but searches only memory. It also returns all entries in memory.
+func (l *Log) inMemory(at uint64, match func(*Entry) bool) (out []Entry, next uint64, all []Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := max(at, l.first) - l.first; i < uint64(len(l.ring)); i++ {
@@ -146,10 +146,10 @@ func (l *Log) kept(at uint64, match func(*Entry) bool) (out []Entry, next uint64
 			out = append(out, l.ring[i])
 		}
 	}
-	return out, l.first + uint64(len(l.ring)), l.ring[:len(l.ring):len(l.ring)] // its entries never change
+	return out, l.first + uint64(len(l.ring)), l.ring[:len(l.ring):len(l.ring)] // entries are immutable
 }
 
-// Wait returns when there is an entry with number at or above, or ctx ends.
+// Wait blocks until an entry with number at exists or ctx is canceled.
 func (l *Log) Wait(ctx context.Context, at uint64) error {
 	for {
 		l.mu.Lock()

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// logKey tells an entry of the log from the others.
+// logKey identifies an entry of the log.
 type logKey struct {
 	time       int64
 	trigger    string
@@ -23,10 +23,11 @@ func (e *Entry) key() logKey {
 	return logKey{e.Time.UnixNano(), e.Trigger, e.Invocation, e.Attempt, e.Result}
 }
 
-// fromFiles returns the newest entries, want at most, for which match is true and that are not among those in memory. Files that cannot be read have none.
+// fromFiles returns up to want of the newest matching entries that are not in memory. It skips
+// unreadable files.
 func (l *Log) fromFiles(want int, inMemory map[logKey]bool, match func(*Entry) bool) (out []Entry) {
 	ext := filepath.Ext(l.file.Filename)
-	files, _ := filepath.Glob(strings.TrimSuffix(l.file.Filename, ext) + "-*" + ext) // full ones, by the time at which they were
+	files, _ := filepath.Glob(strings.TrimSuffix(l.file.Filename, ext) + "-*" + ext) // rotated files, oldest first
 	files = append(files, l.file.Filename)
 	for _, name := range slices.Backward(files) {
 		var found []Entry
@@ -55,9 +56,9 @@ func eachLogged(name string, do func(*Entry)) error {
 	defer f.Close() //nolint:errcheck // it was only read
 	r := bufio.NewReader(f)
 	for {
-		line, err := r.ReadBytes('\n') // of any length: the file is bounded
+		line, err := r.ReadBytes('\n') // a line is bounded only by the file's size
 		var e Entry
-		if json.Unmarshal(line, &e) == nil { // one cut by a crash is no entry
+		if json.Unmarshal(line, &e) == nil { // skip a line truncated by a crash
 			do(&e)
 		}
 		if err == io.EOF {

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TestLogBeyondMemory: what is looked for in the log is found however much others have logged since, once each and in order, also after a restart.
+// A search finds each matching entry once and in order, however much was logged since, and after a
+// restart.
 func TestLogBeyondMemory(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
 	l, err := OpenLog(name)
@@ -48,7 +49,7 @@ func TestLogBeyondMemory(t *testing.T) {
 	must(t, l.Close())
 }
 
-// TestLogOfBatches: what batches were about is found, and takes no more memory than there is for it.
+// The paths of batches are searchable, and their memory is bounded.
 func TestLogOfBatches(t *testing.T) {
 	l, err := OpenLog(path.Join(t.TempDir(), "functions.jsonl"))
 	must(t, err)
@@ -62,7 +63,7 @@ func TestLogOfBatches(t *testing.T) {
 		}
 		must(t, l.Add(e))
 	}
-	kept, next, _ := l.kept(0, func(*Entry) bool { return true })
+	kept, next, _ := l.inMemory(0, func(*Entry) bool { return true })
 	if n := len(kept); n < keepNames/files || n > keepNames/files*5/4 || next != calls {
 		t.Errorf("%d calls are in memory, the next is %d", n, next)
 	}

@@ -6,82 +6,82 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// distant is metadata that another node has, or may have in a moment.
-type distant struct {
+// clusterMeta is a session whose leader is, or may soon be, on another node.
+type clusterMeta struct {
 	fs.Meta
-	far bool // it has
+	remote bool // the session goes over the network
 }
 
 // Speculate implements fs.Meta.
-func (m distant) Speculate(o fs.SpeculateOptions) fs.Speculation {
-	return &touchy{Speculation: m.Meta.Speculate(o), far: m.far}
+func (m clusterMeta) Speculate(o fs.SpeculateOptions) fs.Speculation {
+	return &monitoredView{Speculation: m.Meta.Speculate(o), remote: m.remote}
 }
 
-// touchy is a view of such metadata, which notes when that does not answer. The function only sees an input/output error, and fails: that
-// is not its own failure then.
-type touchy struct {
+// monitoredView is a transaction that records when it loses the metadata. The function then sees an
+// I/O error and fails, which must not count as its own failure.
+type monitoredView struct {
 	fs.Speculation
-	far  bool
-	lost bool // set and read by the one goroutine that uses the view
+	remote bool
+	lost   bool // owned by the goroutine that uses the view
 }
 
-// touched notes what an error says of the way to the metadata, and returns the rest.
-func touched[T any](s *touchy, v T, err error) (T, error) {
+// observe records whether err means that the metadata is lost, and returns its arguments.
+func observe[T any](s *monitoredView, v T, err error) (T, error) {
 	switch fs.KindOf(err) {
-	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindConflict: // the last: the view is gone
+	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindConflict: // a conflict on a read means the view has expired
 		s.lost = s.lost || err != nil
 	}
 	return v, err
 }
 
-// Propose implements fs.Speculation. What conflicts here is the function's business.
-func (s *touchy) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+// Propose implements fs.Speculation. A conflict here is an ordinary error for the function.
+func (s *monitoredView) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	res, err := s.Speculation.Propose(ctx, tx, wait)
 	if fs.KindOf(err) == fs.KindConflict {
 		return res, err
 	}
-	return touched(s, res, err)
+	return observe(s, res, err)
 }
 
 // Lookup implements fs.Speculation.
-func (s *touchy) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+func (s *monitoredView) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	v, err := s.Speculation.Lookup(ctx, dir, name)
-	return touched(s, v, err)
+	return observe(s, v, err)
 }
 
 // GetAttr implements fs.Speculation.
-func (s *touchy) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+func (s *monitoredView) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	v, err := s.Speculation.GetAttr(ctx, ino)
-	return touched(s, v, err)
+	return observe(s, v, err)
 }
 
 // ReadDir implements fs.Speculation.
-func (s *touchy) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+func (s *monitoredView) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	v, err := s.Speculation.ReadDir(ctx, dir, after, limit)
-	return touched(s, v, err)
+	return observe(s, v, err)
 }
 
 // Readlink implements fs.Speculation.
-func (s *touchy) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
+func (s *monitoredView) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
 	v, err := s.Speculation.Readlink(ctx, ino)
-	return touched(s, v, err)
+	return observe(s, v, err)
 }
 
 // GetXattr implements fs.Speculation.
-func (s *touchy) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+func (s *monitoredView) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
 	v, err := s.Speculation.GetXattr(ctx, ino, name)
-	return touched(s, v, err)
+	return observe(s, v, err)
 }
 
 // ListXattr implements fs.Speculation.
-func (s *touchy) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
+func (s *monitoredView) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
 	v, err := s.Speculation.ListXattr(ctx, ino)
-	return touched(s, v, err)
+	return observe(s, v, err)
 }
 
 // Extents implements fs.Speculation.
-func (s *touchy) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+func (s *monitoredView) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
 	a, v, err := s.Speculation.Extents(ctx, ino, off, length)
-	v, err = touched(s, v, err)
+	v, err = observe(s, v, err)
 	return a, v, err
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// dropHidden drops the waiting events and dead letters of a function's name that its new owner may
-// not know of. They were queued for an earlier owner of the name.
+// dropHidden drops the waiting events and dead letters about files that the function's new owner
+// may not see. They were queued for a previous owner of the name.
 func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
 	m := d.c.Meta()
 	waiting := func(ctx context.Context, name string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
@@ -32,7 +32,7 @@ func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
 			hidden, err := d.hidden(ctx, t, page)
 			if err == nil && len(hidden) > 0 {
 				err = d.propose(ctx, &fs.Requeue{IDs: hidden, Drop: true})
-				d.runs.Forget(t.Name)
+				d.dispatcher.Forget(t.Name)
 			}
 			if err != nil {
 				return err
@@ -45,7 +45,7 @@ func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
 // hidden returns the invocations with a path in a folder that t's owner cannot list and enter.
 func (d *Deployer) hidden(ctx context.Context, t *fs.Trigger, list []fs.Invocation) (ids []fs.InvocationID, err error) {
 	h := newHost(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil)
-	defer h.forget()
+	defer h.closeView()
 	for i := range list {
 		for _, p := range []string{list[i].Event.Path, list[i].Event.OldPath} {
 			if p == "" {

@@ -23,7 +23,7 @@ func Handle(c *wake.Context, e wake.Event) error { return nil }
 
 var discard = slog.New(slog.DiscardHandler)
 
-// save saves a script as a user's and lets the deployer look at it.
+// save saves a script as the given user and runs a scan.
 func (c *cluster) save(d *Deployer, name string, uid uint32) {
 	c.t.Helper()
 	c.asRoot(func(w world, _ *host) {
@@ -34,7 +34,7 @@ func (c *cluster) save(d *Deployer, name string, uid uint32) {
 	must(c.t, err)
 }
 
-// idleDeployer returns a Deployer that only save makes look.
+// idleDeployer returns a Deployer that scans only when save is called.
 func (c *cluster) idleDeployer() *Deployer {
 	return NewDeployer(c.files, c.d.o.Pool, c.d, c.out, c.clock, discard)
 }
@@ -159,7 +159,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	}
 
 	c.save(d, "watch:other", ada)
-	ask("other", nil) // fails if the script has taken its place
+	ask("other", nil) // fails if the script has replaced the watch
 }
 
 func TestPublisherWritesThroughNoLink(t *testing.T) {

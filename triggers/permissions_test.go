@@ -230,7 +230,7 @@ func TestResultOfClosedFolder(t *testing.T) {
 		{owned{0, 0, 0o755}, owned{bob, bob, 0o700}, file, "/out/r", "1002:1001 600"},
 		{owned{0, 0, 0o755}, owned{bob, bob, 0o700}, owned{ada, ada, 0o600}, "/out/r", "0:1001 600"},
 		{owned{bob, bob, 0o700}, owned{0, staff, 0o750}, file, "/out/r", "0:1001 600"},
-		// A folder that has the result too keeps guarding it.
+		// A folder that also contains the result still guards it.
 		{owned{0, staff, 0o750}, owned{ada, ada, 0o700}, file, "/outer/inner/thumbs/r", "1001:1001 644"},
 		{owned{0, staff, 0o750}, owned{ada, ada, 0o700}, file, "/outer/r", "1001:1001 600"},
 	} {

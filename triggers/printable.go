@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// AppendPrintable appends text so that a terminal shows it and obeys none of it. Control
+// AppendPrintable appends text with everything escaped that a terminal could interpret. Control
 // characters, bidirectional overrides and bytes that are not UTF-8 become escapes such as \x1b and
 // \u009b; tabs and line ends (\n, \r\n) stay. JSON keeps its meaning.
 func AppendPrintable(b, text []byte) []byte {

@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// programs are the compiled versions of functions that a node has in memory. Each is made once, when it is first called. The zero value is ready.
+// programs is a node's cache of compiled functions. Each version is compiled once, on its first
+// call. The zero value is ready to use.
 type programs struct {
 	mu sync.Mutex
 	by map[version]*program
@@ -22,13 +23,15 @@ type program struct {
 	err  error
 }
 
-// A version is dropped when it was not used for this long: an older one of a function that has a newer one, and any other.
+// An unused version is evicted after keepReplaced if its function has a newer one, and after
+// keepUnused otherwise.
 const (
 	keepReplaced = time.Minute
 	keepUnused   = time.Hour
 )
 
-// get returns a version, which make makes if it is not there. An error is not kept: it may be the metadata's.
+// get returns a version, calling make on a cache miss. Errors are not cached, because they may be
+// transient errors of the metadata.
 func (p *programs) get(v version, now time.Time, make func() (*script.Program, error)) (*script.Program, error) {
 	x := p.find(v, now)
 	x.once.Do(func() { x.prog, x.err = make() })

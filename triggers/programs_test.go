@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// TestPrograms: a function that is saved again and again has few versions in memory, one that is called keeps its own, and an error is tried again.
-func TestPrograms(t *testing.T) {
+// Replaced versions are evicted, a version in use stays, and errors are not cached.
+func TestProgramCacheEviction(t *testing.T) {
 	var p programs
 	now := time.Unix(0, 0)
 	made := 0

@@ -19,21 +19,21 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// PublishedAttr is the extended attribute that marks a script published from a host folder,
-// whose path is its value: such a script goes when it goes from there.
+// PublishedAttr is the extended attribute that marks a script as published from the host folder in
+// its value. The script is removed when it disappears from there.
 const PublishedAttr = "user.wakefs.published"
 
-// Publisher copies the scripts of a folder of the host into Dir as they are saved there, for
-// people who edit functions in a checkout.
+// A Publisher copies the scripts in a host folder into Dir whenever they are saved, for users who
+// edit functions in a checkout.
 type Publisher struct {
 	c     *client.Client
 	host  string
 	owner fs.Cred
 	log   *slog.Logger
-	known map[string]os.FileInfo // the host's files that were published, by name; only Run's goroutine uses it
+	known map[string]os.FileInfo // the published host files, by name; owned by Run
 }
 
-// NewPublisher returns a Publisher of the host folder; its scripts act as owner.
+// NewPublisher returns a Publisher for the folder host. Its scripts belong to owner.
 func NewPublisher(c *client.Client, host string, owner fs.Cred, log *slog.Logger) (*Publisher, error) {
 	abs, err := filepath.Abs(host)
 	if err != nil {
@@ -45,13 +45,14 @@ func NewPublisher(c *client.Client, host string, owner fs.Cred, log *slog.Logger
 	return &Publisher{c: c, host: abs, owner: owner, log: log, known: make(map[string]os.FileInfo)}, nil
 }
 
-// settle is how long the folder must be quiet: editors save by several steps.
-const settle = 50 * time.Millisecond
+// debounce is how long a folder of scripts must be quiet, because editors save in several steps.
+const debounce = 50 * time.Millisecond
 
-// lookEvery is how often the folder is looked at without a notification, which there is none of what others do on NFS, SMB or FUSE.
-const lookEvery = 10 * time.Second
+// pollInterval is how often the folder is scanned without a notification. Remote changes on NFS,
+// SMB and FUSE cause none.
+const pollInterval = 10 * time.Second
 
-// Run publishes until ctx ends.
+// Run publishes scripts until ctx is canceled.
 func (p *Publisher) Run(ctx context.Context) error {
 	w, err := fsnotify.NewWatcher()
 	if err != nil {
@@ -60,22 +61,22 @@ func (p *Publisher) Run(ctx context.Context) error {
 	defer w.Close() //nolint:errcheck // nothing was written
 	quiet := time.NewTimer(0)
 	defer quiet.Stop()
-	look := time.NewTicker(lookEvery)
+	look := time.NewTicker(pollInterval)
 	defer look.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-look.C:
-			quiet.Reset(settle)
+			quiet.Reset(debounce)
 		case _, ok := <-w.Events:
 			if !ok {
 				return nil
 			}
-			quiet.Reset(settle)
-		case err := <-w.Errors: // an overflow, say: look at everything
+			quiet.Reset(debounce)
+		case err := <-w.Errors: // such as a queue overflow: rescan everything
 			p.log.Warn("watching the folder of scripts", "dir", p.host, "err", err)
-			quiet.Reset(settle)
+			quiet.Reset(debounce)
 		case <-quiet.C:
 			if err := p.sync(ctx, w); err != nil && ctx.Err() == nil {
 				p.log.Warn("publishing scripts failed; trying again", "dir", p.host, "err", err)
@@ -85,7 +86,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	}
 }
 
-// sync makes Dir have what the host folder has.
+// sync makes Dir match the host folder.
 func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
 	here := make(map[string]bool)
 	if err := p.syncFolder(ctx, w, "", here); err != nil {
@@ -102,10 +103,11 @@ func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
 	return p.withdraw(ctx, dir.Ino, "", here)
 }
 
-// syncFolder publishes the scripts of a folder below the host folder, and of those below it. It notes in here which there are.
+// syncFolder recursively publishes the scripts in the subfolder at, and records their names in
+// here.
 func (p *Publisher) syncFolder(ctx context.Context, w *fsnotify.Watcher, at string, here map[string]bool) error {
 	host := filepath.Join(p.host, at)
-	if err := w.Add(host); err != nil { // before it is read, so that no change is missed
+	if err := w.Add(host); err != nil { // before reading, so that no change is missed
 		return err
 	}
 	entries, err := os.ReadDir(host)
@@ -117,18 +119,18 @@ func (p *Publisher) syncFolder(ctx context.Context, w *fsnotify.Watcher, at stri
 		switch {
 		case e.IsDir() && isNamespace(e.Name()) && strings.Count(name, "/") < maxDepth:
 			err := p.syncFolder(ctx, w, name, here)
-			if err != nil && !errors.Is(err, os.ErrNotExist) { // it went meanwhile: the next event tells
+			if err != nil && !errors.Is(err, os.ErrNotExist) { // removed concurrently; a notification follows
 				return err
 			}
 		case e.IsDir() || !IsScript(e.Name()):
 		default:
 			src, err := os.ReadFile(filepath.Join(p.host, name))
 			if err != nil {
-				continue // it went between the list and the look: the next event tells
+				continue // removed concurrently; a notification follows
 			}
 			here[name] = true
 			if len(src) > 0 {
-				if err := p.follow(ctx, name); err != nil {
+				if err := p.followRename(ctx, name); err != nil {
 					return err
 				}
 				if err := p.publish(ctx, name, src); err != nil {
@@ -140,18 +142,19 @@ func (p *Publisher) syncFolder(ctx context.Context, w *fsnotify.Watcher, at stri
 	return nil
 }
 
-// follow renames a script as its file was renamed: to its function that is another thing than a removal and a new file.
-func (p *Publisher) follow(ctx context.Context, name string) error {
+// followRename renames a script whose host file was renamed. Unlike a removal and a new file, a
+// rename preserves the function's waiting events.
+func (p *Publisher) followRename(ctx context.Context, name string) error {
 	now, err := os.Stat(filepath.Join(p.host, name))
 	if err != nil {
-		return nil // it went: the next event tells
+		return nil // removed concurrently; a notification follows
 	}
 	defer func() { p.known[name] = now }()
 	if p.known[name] != nil {
 		return nil
 	}
 	for was, info := range p.known {
-		if !os.SameFile(info, now) || !info.ModTime().Equal(now.ModTime()) { // a new file may have the number of one that is gone
+		if !os.SameFile(info, now) || !info.ModTime().Equal(now.ModTime()) { // a new file may reuse an inode number
 			continue
 		}
 		if _, err := os.Stat(filepath.Join(p.host, was)); !errors.Is(err, os.ErrNotExist) {
@@ -160,7 +163,7 @@ func (p *Publisher) follow(ctx context.Context, name string) error {
 		delete(p.known, was)
 		from, err := p.c.Resolve(ctx, path.Dir(Dir+"/"+was), true)
 		if err != nil {
-			return nil // it is published anew
+			return nil // publish it as a new script
 		}
 		to, err := p.c.MkdirAll(ctx, &p.owner, path.Dir(Dir+"/"+name), 0o755)
 		if err != nil {
@@ -217,7 +220,7 @@ func (p *Publisher) clear(ctx context.Context, name string) error {
 	return ignoreGone(err)
 }
 
-// withdraw removes scripts that were published from the host folder and are gone there.
+// withdraw removes published scripts that no longer exist in the host folder.
 func (p *Publisher) withdraw(ctx context.Context, dir fs.Ino, at string, here map[string]bool) error {
 	list, err := p.c.Meta().ReadDir(ctx, dir, "", 1<<16)
 	if err != nil {

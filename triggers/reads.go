@@ -5,7 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// reads counts what an attempt reads from disks, in bytes. What the metadata holds of small files is not among it.
+// reads counts the bytes that an attempt reads from disks. Small files stored inline in the
+// metadata are not included.
 type reads struct{ near, far atomic.Int64 }
 
 type readsKey struct{}
@@ -15,7 +16,8 @@ func (r *reads) counting(ctx context.Context) context.Context {
 	return context.WithValue(ctx, readsKey{}, r)
 }
 
-// NoteRead is told of each read from a chunk server: how many bytes, and whether the disk is this node's own.
+// NoteRead records a read from a chunk server for the attempt that ctx belongs to, if any. near
+// says whether the disk is local.
 func NoteRead(ctx context.Context, bytes int, near bool) {
 	r, ok := ctx.Value(readsKey{}).(*reads)
 	switch {

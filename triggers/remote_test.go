@@ -14,8 +14,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// company is the other nodes of a cluster whose first runs the dispatcher, over a network in memory.
-type company struct {
+// remoteCluster is the followers of a cluster, on an in-memory network.
+type remoteCluster struct {
 	c     *cluster
 	net   *wire.Memory
 	peers []Peer
@@ -24,15 +24,15 @@ type company struct {
 
 const runName = "function.run"
 
-func (c *cluster) company() *company {
+func (c *cluster) company() *remoteCluster {
 	c.t.Helper()
-	m := &company{c: c, net: wire.NewMemory(), runs: make(map[string]*Runner)}
+	m := &remoteCluster{c: c, net: wire.NewMemory(), runs: make(map[string]*Runner)}
 	c.d.o.ID, c.d.o.Name = "a", "a"
 	m.serve("a", func(s *wire.Server) { s.ServeMeta(c.home) })
 	return m
 }
 
-func (m *company) serve(name string, register func(*wire.Server)) {
+func (m *remoteCluster) serve(name string, register func(*wire.Server)) {
 	m.c.t.Helper()
 	l, err := m.net.Listen(name)
 	must(m.c.t, err)
@@ -47,7 +47,7 @@ func (m *company) serve(name string, register func(*wire.Server)) {
 }
 
 // add adds a node that runs functions.
-func (m *company) add(name string, o Options) {
+func (m *remoteCluster) add(name string, o Options) {
 	m.c.t.Helper()
 	home := wire.NewMetaClient(wire.ClientOptions{Dial: m.net.DialFrom(name)}, "a")
 	m.c.t.Cleanup(home.Close)
@@ -62,7 +62,7 @@ func (m *company) add(name string, o Options) {
 	m.know(name)
 }
 
-func (m *company) know(name string) {
+func (m *remoteCluster) know(name string) {
 	a := wire.NewAdmin(wire.ClientOptions{Dial: m.net.DialFrom("a"), Ping: 500 * time.Millisecond}, name)
 	m.c.t.Cleanup(a.Close)
 	m.peers = append(m.peers, Peer{ID: name, Name: name, Well: true, Idle: 1, Ask: func(ctx context.Context, req []byte) ([]byte, error) {
@@ -70,16 +70,16 @@ func (m *company) know(name string) {
 	}})
 }
 
-// meet waits until what the dispatcher knows of all of them is as it should be.
-func (m *company) meet(takes bool) {
+// meet waits until the dispatcher knows of every node whether it accepts calls.
+func (m *remoteCluster) meet(takes bool) {
 	m.c.t.Helper()
 	m.c.until("the nodes have met", func() error {
 		m.c.d.Meet(m.c.t.Context(), m.peers)
 		m.c.d.mu.Lock()
 		defer m.c.d.mu.Unlock()
-		for _, p := range m.c.d.others.list {
-			if p.takes != takes || p.asking || p.askAt == 0 && !takes {
-				return fmt.Errorf("%s: it takes calls: %v", p.ID, p.takes)
+		for _, p := range m.c.d.peers.list {
+			if p.accepts != takes || p.probing || p.probeAt == 0 && !takes {
+				return fmt.Errorf("%s: it takes calls: %v", p.ID, p.accepts)
 			}
 		}
 		return nil
@@ -100,7 +100,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// patient ends when there is a file /go.
+// patient is a function that returns once the file /go exists.
 const patient = `package main
 
 import (
@@ -117,7 +117,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// entries are the calls in the log, by node, once there are n.
+// entries waits for n calls in the log and returns them by node.
 func (c *cluster) entries(n int) map[string][]Entry {
 	c.t.Helper()
 	by := make(map[string][]Entry)
@@ -135,8 +135,9 @@ func (c *cluster) entries(n int) map[string][]Entry {
 	return by
 }
 
-// TestOthersTakePart: what one node cannot do at once others do, each event once, and everything about a call is told as if it had run here.
-func TestOthersTakePart(t *testing.T) {
+// Other nodes take the calls that exceed one node's slots. Each event is handled once, and is
+// logged like a local call.
+func TestCallsRunOnOtherNodes(t *testing.T) {
 	c := newCluster(t)
 	m := c.company()
 	m.add("b", Options{})
@@ -170,13 +171,14 @@ func TestOthersTakePart(t *testing.T) {
 	c.stop()
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	if o := &c.d.others; o.away != 0 || c.d.active != 0 || o.list[0].running+o.list[1].running != 0 {
-		t.Errorf("at the end %d calls run, %d elsewhere", c.d.active, o.away)
+	if o := &c.d.peers; o.remote != 0 || c.d.active != 0 || o.list[0].running+o.list[1].running != 0 {
+		t.Errorf("at the end %d calls run, %d elsewhere", c.d.active, o.remote)
 	}
 }
 
-// TestLostNode: a node is cut off, or dies, while calls run there. Others take them over, and no attempt of the function counts for that.
-func TestLostNode(t *testing.T) {
+// When a node is partitioned or dies during calls, others take them over without using up an
+// attempt.
+func TestCallsFailOver(t *testing.T) {
 	for _, how := range []string{"cut off", "dead"} {
 		t.Run(how, func(t *testing.T) {
 			c := newCluster(t)
@@ -224,8 +226,8 @@ func TestLostNode(t *testing.T) {
 	}
 }
 
-// TestOlderNode: a node of a release that runs no functions for others gets none, and nobody waits for it.
-func TestOlderNode(t *testing.T) {
+// A node of a release without remote calls gets none, and no call waits for it.
+func TestOlderReleaseGetsNoCalls(t *testing.T) {
 	c := newCluster(t)
 	m := c.company()
 	m.serve("old", func(s *wire.Server) {
@@ -243,8 +245,9 @@ func TestOlderNode(t *testing.T) {
 	c.stop()
 }
 
-// TestUnfitNode: a function that sends requests goes to no node that lets functions send others than this one, and a node that is asked all the same refuses.
-func TestUnfitNode(t *testing.T) {
+// A function that makes HTTP requests never goes to a node with another allowlist, and such a node
+// refuses it.
+func TestAllowlistMustMatch(t *testing.T) {
 	c := newCluster(t)
 	m := c.company()
 	other, err := NewOutbound([]string{"https://other.example/"})
@@ -266,8 +269,8 @@ func TestUnfitNode(t *testing.T) {
 	list, err := c.meta.Triggers(t.Context())
 	must(t, err)
 	q := task{trigger: list[0], call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
-	a, err := m.c.d.others.list[0].attempt(t.Context(), &q.trigger, q.call, &Entry{}, "")
-	if elsewhere, ok := err.(*elsewhereError); !ok || !elsewhere.unfit || a == nil {
+	a, err := m.c.d.peers.list[0].attempt(t.Context(), &q.trigger, q.call, &Entry{}, "")
+	if failover, ok := err.(*failoverError); !ok || !failover.unfit || a == nil {
 		t.Errorf("asked all the same: %+v, %v", a, err)
 	}
 	c.stop()

@@ -12,14 +12,15 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// What nodes say to each other about calls. A question is in the encoding of fs, since paths are any bytes; an answer is JSON, as the entries of the log are.
-// Releases that run side by side skip what they do not know.
+// This file is the protocol for calls on other nodes. A request uses the binary encoding of package
+// fs, because paths are arbitrary bytes. A response is JSON, like log entries. Each release skips
+// the fields it does not know.
 
-// task is an attempt of a call that one node asks another for.
+// task is a request to run one attempt of a call.
 type task struct {
 	trigger fs.Trigger
-	started int64  // ns, by the clock of the node that leads
-	policy  string // Outbound.policy of that node
+	started int64  // ns, by the leader's clock
+	policy  string // the leader's HTTP allowlist
 	call    []fs.Invocation
 }
 
@@ -49,36 +50,36 @@ func (q *task) decode(b []byte) error {
 	return d.Err
 }
 
-// offer is what a node says of itself to who would have it run calls.
+// offer describes a node's capabilities to the leader.
 type offer struct {
-	Workers int    `json:"workers"` // calls at once
+	Workers int    `json:"workers"` // concurrent calls
 	CPUs    int    `json:"cpus"`
-	HTTP    string `json:"http,omitempty"` // Outbound.policy
-	Started int64  `json:"started"`        // ns: another time is another program, perhaps
+	HTTP    string `json:"http,omitempty"` // its HTTP allowlist
+	Started int64  `json:"started"`        // ns; a change may mean an upgrade
 }
 
-// outcome says how an attempt ended.
+// outcome is how an attempt ended.
 type outcome string
 
 const (
-	wasDone      outcome = "done"
-	wasFailure   outcome = "failed"    // of the function
-	wasRefused   outcome = "refused"   // by the metadata: Kind says why
-	wasUnfit     outcome = "unfit"     // not made: the node cannot run this version
-	wasElsewhere outcome = "elsewhere" // not made, or nobody knows: another node has to
+	wasDone     outcome = "done"
+	wasFailure  outcome = "failed"    // the function failed
+	wasRefused  outcome = "refused"   // the metadata rejected the commit; see Kind
+	wasUnfit    outcome = "unfit"     // not run: the node cannot run this version
+	wasFailover outcome = "elsewhere" // not run, or unknown: fail over
 )
 
-// answer is what a node says to a task. To an empty one it says only what it offers.
-type answer struct {
+// response is the reply to a task. The reply to an empty request has only Offer.
+type response struct {
 	Offer  offer   `json:"offer"`
 	Result outcome `json:"result,omitempty"`
 	Kind   fs.Kind `json:"kind,omitempty"`
 	Error  string  `json:"error,omitempty"`
-	Entry  Entry   `json:"entry"` // what the attempt used, printed and did
+	Entry  Entry   `json:"entry"` // the attempt's usage, output and effects
 }
 
-// err is the error that the attempt would have had here.
-func (a *answer) err() error {
+// err returns the error that a local attempt would have returned.
+func (a *response) err() error {
 	cause := errors.New(a.Error)
 	switch a.Result {
 	case wasDone:
@@ -88,15 +89,16 @@ func (a *answer) err() error {
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
-	return &elsewhereError{err: cause, unfit: a.Result == wasUnfit}
+	return &failoverError{err: cause, unfit: a.Result == wasUnfit}
 }
 
-// Running is how many calls run here for another node.
+// Running returns the number of calls that are executing for another node.
 func (r *Runner) Running() int { return int(r.running.Load()) }
 
-// Serve makes an attempt of a call for the node that leads, and answers it. An error is that there is no attempt, or nobody knows of one.
+// Serve runs one attempt of a call for the leader and returns the response. An error means that the
+// attempt did not run or that its outcome is unknown.
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
-	a := answer{Offer: offer{Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started}}
+	a := response{Offer: offer{Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started}}
 	if len(req) == 0 {
 		return json.Marshal(&a)
 	}
@@ -116,13 +118,13 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	return json.Marshal(&a)
 }
 
-// serve makes the attempt. The error says more about a's Result.
-func (r *Runner) serve(ctx context.Context, q *task, a *answer) error {
+// serve runs the attempt and sets a.Result. The error gives the details.
+func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	t := &q.trigger
-	a.Result = wasElsewhere
+	a.Result = wasFailover
 	prog, err := r.program(ctx, t)
 	if err != nil {
-		if errs := (script.Errors)(nil); errors.As(err, &errs) { // this node is of another release
+		if errs := (script.Errors)(nil); errors.As(err, &errs) { // this node runs another release
 			a.Result = wasUnfit
 		}
 		return err
@@ -142,11 +144,11 @@ func (r *Runner) serve(ctx context.Context, q *task, a *answer) error {
 	a.Entry.noteReads(&n)
 	var failed *functionError
 	var start *worker.StartError
-	var elsewhere *elsewhereError
+	var failover *failoverError
 	switch {
 	case err == nil:
 		a.Result = wasDone
-	case errors.As(err, &elsewhere):
+	case errors.As(err, &failover):
 	case errors.As(err, &failed):
 		a.Result = wasFailure
 	case errors.As(err, &start):
@@ -156,14 +158,14 @@ func (r *Runner) serve(ctx context.Context, q *task, a *answer) error {
 	return err
 }
 
-// take adds what another node says of its attempt.
-func (e *Entry) take(x *Entry) {
+// merge adds the results of an attempt on another node.
+func (e *Entry) merge(x *Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
 	e.Effects, e.ReadNear, e.ReadFar = x.Effects, e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
 	e.HTTP = append(e.HTTP, x.HTTP[:min(len(x.HTTP), maxCalls-len(e.HTTP))]...)
 }
 
-// noteReads adds what an attempt read from disks.
+// noteReads adds the bytes that an attempt read from disks.
 func (e *Entry) noteReads(r *reads) {
 	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
 }

@@ -19,7 +19,7 @@ const maxLinks = 40
 type resolver struct {
 	c   *client.Client
 	uid uint32
-	// refused says which link was last not followed, and why; nil if all were.
+	// refused explains the last link that was not followed; nil if all were.
 	refused error
 }
 
@@ -119,8 +119,8 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	}
 	err = w.along(ctx, target, true)
 	// These errors would tell the link's owner what exists in other users' folders.
-	telling := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
-	if foreign && w.at.end().UID != link.UID && (err == nil || slices.Contains(telling, fs.KindOf(err))) {
+	revealing := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
+	if foreign && w.at.end().UID != link.UID && (err == nil || slices.Contains(revealing, fs.KindOf(err))) {
 		return w.refuse(name, link, "its target does not")
 	}
 	return err

@@ -17,74 +17,76 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// The retries of an invocation.
+// Retries and their backoff.
 const (
-	firstRetry   = 100 * time.Millisecond // doubled twice with each further attempt
+	firstRetry   = 100 * time.Millisecond // quadruples with each further attempt
 	longestRetry = time.Minute
 	startRetry   = time.Second // after no worker could be started
-	maxConflicts = 50          // runs whose reads were overtaken, before that counts as a failure
-	// After each aloneEvery of them no other call begins during the next aloneRuns. The first of these can still be overtaken by a call that had begun
-	// before. So others lose a fifth of their time at most, also to a function that never gets on.
-	aloneEvery, aloneRuns = 10, 2
-	aloneMost             = 2 * time.Second // that a run may take for which others wait
+	maxConflicts = 50          // conflicts after which the attempt counts as failed
+	// To prevent starvation, after every exclusiveEvery conflicts no other call starts during the
+	// next exclusiveRuns runs. The first of those can still conflict with a call that started
+	// earlier. Other functions lose at most a fifth of their time, even to one that never succeeds.
+	exclusiveEvery, exclusiveRuns = 10, 2
+	maxExclusive                  = 2 * time.Second // longest run for which other calls are blocked
 )
 
-// inNeed tells whether no other call is to begin during the next run of one that was overtaken so often, and whose last run took so long.
-func inNeed(conflicts int, took time.Duration) bool {
-	return conflicts >= aloneEvery && conflicts%aloneEvery < aloneRuns && took <= aloneMost
+// needsExclusive reports whether the next run of a call should block new calls, given its conflicts
+// so far and the duration of its last run.
+func needsExclusive(conflicts int, took time.Duration) bool {
+	return conflicts >= exclusiveEvery && conflicts%exclusiveEvery < exclusiveRuns && took <= maxExclusive
 }
 
-// run makes a call to its end and returns those of its invocations that must be run again, as the metadata now
-// has them.
+// run executes a call, repeating it after conflicts. It returns the invocations that must be
+// retried, in their updated state.
 func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.Invocation, used sched.Usage) {
 	d.mu.Lock()
 	t := d.triggers[call[0].Trigger]
 	d.mu.Unlock()
 	if t.Settle > 0 {
-		// A newer event of the file may have taken an invocation's place since it was fetched.
+		// A newer event of the file may have superseded an invocation since it was fetched.
 		if call = d.stillWaiting(ctx, call); len(call) == 0 {
 			return nil, used
 		}
 	}
-	prog, err := d.here.program(ctx, &t)
+	prog, err := d.local.program(ctx, &t)
 	if err != nil {
 		return d.postpone(ctx, call, &t, err), used
 	}
 	d.executed.Add(1)
 	e := entryOf(call, &t, d.o.Clock())
 	used.Size = bytesOf(call)
-	alone := false
+	exclusive := false
 	defer func() {
-		if alone {
-			d.alone(false)
+		if exclusive {
+			d.setExclusive(false)
 		}
 	}()
 	for err == nil {
-		if d.others.any.Load() {
+		if d.peers.any.Load() {
 			err = d.attempt(ctx, &t, prog, call, &e)
 		} else {
-			err = d.here.attempt(ctx, &t, prog, call, &e, true)
+			err = d.local.attempt(ctx, &t, prog, call, &e, true)
 		}
 		used.CPU, used.Wall, used.Read = used.CPU+e.CPU, used.Wall+e.Wall, e.Read
 		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts {
 			break
 		}
 		if call = d.stillWaiting(ctx, call); len(call) == 0 {
-			// Its trigger was removed, another node ran it, or its file was not quiet after all.
+			// Its trigger was removed, another node ran it, or a newer event superseded it.
 			e.Result = "dropped"
 			d.record(&e)
 			return nil, used
 		}
 		e.Conflicts++
 		used.Conflicts++
-		if now := inNeed(e.Conflicts, e.Wall); now != alone {
-			alone = now
-			d.alone(now)
+		if now := needsExclusive(e.Conflicts, e.Wall); now != exclusive {
+			exclusive = now
+			d.setExclusive(now)
 		}
 		err = nil
 		_ = fs.Sleep(ctx, time.Duration(rand.Int64N(int64(min(e.Conflicts, 20))*int64(time.Millisecond))))
 	}
-	if ctx.Err() != nil { // the node stops: the invocations still wait, for its next start
+	if ctx.Err() != nil { // shutdown: the invocations stay queued
 		return call, used
 	}
 	if err == nil {
@@ -92,13 +94,13 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 		d.record(&e)
 		return nil, used
 	}
-	if elsewhere := (*elsewhereError)(nil); errors.As(err, &elsewhere) { // the lead has been lost, as it seems: no failure of the function
+	if failover := (*failoverError)(nil); errors.As(err, &failover) { // leadership was probably lost; not the function's failure
 		d.o.Log.Warn("a function is called once more", "trigger", t.Name, "err", err)
-		return d.later(call), used
+		return d.retryLater(call), used
 	}
-	if start := (*worker.StartError)(nil); errors.As(err, &start) { // the function has not run: no attempt
+	if start := (*worker.StartError)(nil); errors.As(err, &start) { // the function never ran, so no attempt is used
 		d.o.Log.Warn("a function waits for a worker", "trigger", t.Name, "err", err)
-		return d.later(call), used
+		return d.retryLater(call), used
 	}
 	if d.gone(ctx, call) {
 		e.Result, e.Error = "dropped", "the file is gone: "+err.Error()
@@ -113,21 +115,22 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 	return d.failed(ctx, call, &t, err, e.report(), &e), used
 }
 
-// alone keeps other calls from beginning, for one that others have overtaken again and again, or lets them. What programs change is no obstacle to it by then,
-// see package meta; what other functions read and write is.
-func (d *Dispatcher) alone(on bool) {
+// setExclusive blocks or unblocks the start of new calls, for the sake of one that keeps
+// conflicting. By then package meta shields it from the changes of programs, but not from other
+// functions.
+func (d *Dispatcher) setExclusive(on bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if on {
-		d.starving++
+		d.exclusive++
 		return
 	}
-	d.starving--
+	d.exclusive--
 	d.cond.Broadcast()
 }
 
-// later makes the events of a call that was not made wait for a moment.
-func (d *Dispatcher) later(call []fs.Invocation) []fs.Invocation {
+// retryLater delays the invocations of a call that did not run, without using up an attempt.
+func (d *Dispatcher) retryLater(call []fs.Invocation) []fs.Invocation {
 	again := slices.Clone(call)
 	for i := range again {
 		again[i].RetryAt = d.o.Clock() + int64(startRetry)
@@ -135,8 +138,9 @@ func (d *Dispatcher) later(call []fs.Invocation) []fs.Invocation {
 	return again
 }
 
-// postpone keeps the events of a function whose live version cannot be had. If it does not compile, as may be after an upgrade, they wait until
-// there is another version, as those of a disabled function do.
+// postpone delays the events of a function whose live version cannot be loaded. If it does not
+// compile, as can happen after an upgrade, they wait for a new version, like those of a disabled
+// function.
 func (d *Dispatcher) postpone(ctx context.Context, call []fs.Invocation, t *fs.Trigger, err error) []fs.Invocation {
 	if ctx.Err() != nil {
 		return call
@@ -150,11 +154,11 @@ func (d *Dispatcher) postpone(ctx context.Context, call []fs.Invocation, t *fs.T
 	if err != nil {
 		d.o.Log.Warn("a function cannot be read; trying again", "trigger", t.Name, "err", err)
 	}
-	return d.later(call)
+	return d.retryLater(call)
 }
 
-// gone tells whether the files that a failed call was about have no name any more. Somebody took them back, or others are in their place,
-// whose events are their own: there is nothing to try again.
+// gone reports whether all files of a failed call have been unlinked. A retry is pointless then:
+// they were removed, or replaced by files that have their own events.
 func (d *Dispatcher) gone(ctx context.Context, call []fs.Invocation) bool {
 	for i := range call {
 		ev := &call[i].Event
@@ -168,7 +172,7 @@ func (d *Dispatcher) gone(ctx context.Context, call []fs.Invocation) bool {
 	return true
 }
 
-// drop forgets invocations.
+// drop removes invocations from the metadata and reports whether it succeeded.
 func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) bool {
 	op := &fs.Requeue{Drop: true}
 	for i := range call {
@@ -194,14 +198,14 @@ func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
 	return e
 }
 
-// conflict tells whether a Tx failed because the file system changed since the function read
-// it: of its preconditions, or because an operation no longer applies.
+// conflict reports whether a Tx failed because the file system changed after the function read it:
+// a precondition failed, or an operation no longer applies.
 func conflict(err error) bool {
 	_, ours := err.(*fs.Error)
 	return ours && fs.KindOf(err) != fs.KindUnavailable
 }
 
-// stillWaiting returns those of a call's invocations that the metadata has as they are.
+// stillWaiting returns the invocations of a call that are unchanged in the metadata.
 func (d *Dispatcher) stillWaiting(ctx context.Context, call []fs.Invocation) []fs.Invocation {
 	var left []fs.Invocation
 	for _, inv := range call {
@@ -209,21 +213,22 @@ func (d *Dispatcher) stillWaiting(ctx context.Context, call []fs.Invocation) []f
 		if err == nil && (now.Dead || now.Attempt != inv.Attempt) || fs.KindOf(err) == fs.KindNotFound {
 			continue
 		}
-		left = append(left, inv) // if it could not be asked for, the next try finds out
+		left = append(left, inv) // after a read error, the next try finds out
 	}
 	return left
 }
 
-// Preview calls a function for an event and drops what it did; the entry says what that was. An error says that it could not be
-// called; that the function failed is in the entry.
+// Preview calls a function for an event, discards its changes, and describes them in the entry. It
+// returns an error only if the function could not be called. A failure of the function is in the
+// entry.
 func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (Entry, error) {
 	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
 	e := entryOf(call, t, d.o.Clock())
 	e.Result, e.Latency = "done", 0
-	prog, err := d.here.program(ctx, t)
+	prog, err := d.local.program(ctx, t)
 	var h *host
 	if err == nil {
-		h, _, err = d.here.call(ctx, t, prog, call, &e, true)
+		h, _, err = d.local.call(ctx, t, prog, call, &e, true)
 	}
 	if failed, ok := err.(*functionError); ok {
 		e.Result, e.Error = "failed", failed.msg
@@ -231,22 +236,24 @@ func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (E
 	}
 	if err == nil {
 		h.abandon(context.WithoutCancel(ctx))
-		h.forget()
+		h.closeView()
 	}
 	return e, err
 }
 
-// maxBatchError bounds the error that each event of a batch keeps, in bytes.
+// maxBatchError bounds the error stored with each event of a batch, in bytes.
 const maxBatchError = 1 << 10
 
-// apart is how many events of a failed call for n each of the next calls gets, if so many attempts are left: ever fewer, and one at the last. So an event
-// that always fails takes no others with it.
-func apart(n int, left uint32) int {
-	parts := math.Ceil(math.Pow(float64(n), 1/float64(left)) - 1e-9) // 1000 to the power of a third is 9.999…
+// splitSize returns the size of the batches into which a failed batch of n events is split, with
+// left attempts remaining. The size shrinks to one at the last attempt, so a poison event does not
+// turn others into dead letters.
+func splitSize(n int, left uint32) int {
+	parts := math.Ceil(math.Pow(float64(n), 1/float64(left)) - 1e-9) // the cube root of 1000 is inexact in floating point
 	return int(math.Ceil(float64(n) / parts))
 }
 
-// failed records a failed attempt: the invocations wait to be tried again, in smaller batches, or are dead letters.
+// failed records a failed attempt. The invocations are retried with exponential backoff, in smaller
+// batches, or become dead letters.
 func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, cause error, report fs.Report, e *Entry) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
 	wait := min(firstRetry<<(2*min(call[0].Attempt, 10)), longestRetry)
@@ -258,9 +265,9 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	e.Result, e.Error = "failed", cause.Error()
 	together := len(call)
 	if !dead {
-		together = apart(len(call), t.MaxAttempts-attempts)
+		together = splitSize(len(call), t.MaxAttempts-attempts)
 	}
-	at := func(i int) int64 { return retryAt + int64(i/together) } // those of one RetryAt are one batch
+	at := func(i int) int64 { return retryAt + int64(i/together) } // invocations with the same RetryAt form one batch
 	var err error
 	for range 3 {
 		tx := &fs.Tx{Time: d.o.Clock()}
@@ -272,7 +279,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 			break
 		}
 		if call = d.stillWaiting(ctx, call); len(call) == 0 {
-			// They are not waiting any more: their trigger was removed, or another node ran them.
+			// They are no longer waiting: their trigger was removed, or another node ran them.
 			e.Result = "dropped"
 			d.record(e)
 			return nil
@@ -304,7 +311,7 @@ func (d *Dispatcher) record(e *Entry) {
 	}
 }
 
-// eventsOf returns what a call is told.
+// eventsOf returns the events that the function receives.
 func eventsOf(call []fs.Invocation) []wake.Event {
 	events := make([]wake.Event, len(call))
 	for i := range call {
@@ -313,7 +320,8 @@ func eventsOf(call []fs.Invocation) []wake.Event {
 	return events
 }
 
-// chainOf returns the longest chain of a call's events: what it leads to is as deep as the deepest of them.
+// chainOf returns the longest chain among a call's events. The events that the call causes continue
+// it.
 func chainOf(call []fs.Invocation) []string {
 	var chain []string
 	for i := range call {
@@ -324,7 +332,7 @@ func chainOf(call []fs.Invocation) []string {
 	return chain
 }
 
-// latency is how long the oldest event of a call has waited for its time, which is now.
+// latency returns the age of a call's oldest event.
 func latency(call []fs.Invocation, now int64) time.Duration {
 	first := call[0].Event.Time
 	for i := range call {
@@ -333,7 +341,7 @@ func latency(call []fs.Invocation, now int64) time.Duration {
 	return time.Duration(now - first)
 }
 
-// bytesOf is how long the files of a call are together.
+// bytesOf returns the total size of a call's files.
 func bytesOf(call []fs.Invocation) (n int64) {
 	for i := range call {
 		if e := &call[i].Event; e.Type != fs.EventRemove {

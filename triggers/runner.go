@@ -16,21 +16,23 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// Runner makes attempts of calls on a node: it runs the function in one of the node's workers, on a private view of the file system, and
-// proposes what it did. The node that leads has one of its own, and asks those of the others, see Serve. It is safe for concurrent use.
+// A Runner executes attempts of calls on one node. It runs the function in a worker, inside an
+// optimistic transaction, and commits the changes. The Dispatcher has its own Runner and reaches
+// those of other nodes through Serve. A Runner is safe for concurrent use.
 type Runner struct {
-	o        Options
-	trial    bool // of Try: there is no node
-	programs programs
-	started  int64        // ns
-	running  atomic.Int64 // calls that others asked for
-	company  atomic.Bool  // other nodes may take the lead while a call runs
+	o         Options
+	trial     bool // set by Try: there is no node
+	programs  programs
+	started   int64        // ns
+	running   atomic.Int64 // calls from other nodes
+	clustered atomic.Bool  // leadership may move during a call
 }
 
-// NewRunner returns the Runner of a node, for others. Of the options it takes Meta, Stripes, Pool, Clock, Workers, HTTP and Secrets.
+// NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
+// Pool, Clock, Workers, HTTP and Secrets.
 func NewRunner(o Options) *Runner {
 	o.setDefaults()
-	o.Meta = distant{o.Meta, true}
+	o.Meta = clusterMeta{o.Meta, true}
 	return &Runner{o: o, started: o.Clock()}
 }
 
@@ -39,27 +41,28 @@ type functionError struct{ msg string }
 
 func (e *functionError) Error() string { return e.msg }
 
-// attempt calls the function once and commits what it did, together with the acknowledgement of the events unless ack is
-// false. e takes what the attempt used and printed. An error of the function is a *functionError, a *worker.StartError says that it was not
-// called, an *elsewhereError that the node has lost touch with the metadata, any other is of the commit.
+// attempt calls the function once and commits its changes, together with the acknowledgement of the
+// events if ack is set. It records usage and output in e. The error is a *functionError if the
+// function failed, a *worker.StartError if it was not called, a *failoverError if the node lost the
+// metadata, and otherwise that of the commit.
 func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, ack bool) error {
 	h, tx, err := r.call(ctx, t, prog, call, e, r.trial)
 	if err != nil {
 		return err
 	}
-	defer h.forget()
+	defer h.closeView()
 	tx.Time = r.o.Clock()
 	for i := 0; ack && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt}
 		if i == 0 {
-			op.Report = e.report() // of the whole call
+			op.Report = e.report() // covers the whole call
 		}
 		tx.Ops = append(tx.Ops, op)
 	}
-	// Accepted is enough: until the commit the event is still queued, and after a crash both are
-	// there or neither.
+	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
+	// changes and the Ack, or neither.
 	if _, err := r.o.Meta.Propose(ctx, tx, fs.Accepted); err != nil {
-		if !fs.Undecided(err) { // else it may be committed yet; the sweep finds what is not
+		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
 			h.abandon(context.WithoutCancel(ctx))
 		}
 		return err
@@ -67,20 +70,20 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	return nil
 }
 
-// call calls the function once, on a private view, and returns what it did there. With an error the view is abandoned. With hold no HTTP
-// request is sent.
-func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, hold bool) (*host, *fs.Tx, error) {
-	e.Effects = nil // of a run before
+// call calls the function once in a new transaction, and returns that uncommitted. On error the
+// transaction is abandoned. If dryRun is set, no HTTP request is sent.
+func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, dryRun bool) (*host, *fs.Tx, error) {
+	e.Effects = nil // clear the previous run
 	chain := chainOf(call)
 	meta := r.o.Meta
-	if r.company.Load() {
-		meta = distant{Meta: meta}
+	if r.clustered.Load() {
+		meta = clusterMeta{Meta: meta}
 	}
 	h := newHost(ctx, meta, r.o.Stripes, r.o.Clock, t, append(chain[:len(chain):len(chain)], t.Name))
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
-	} else if hold {
+	} else if dryRun {
 		mode = egress.DryRun
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
@@ -90,19 +93,19 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	e.note(&out)
 	e.noteHTTP(h.Requests(), v)
 	if err == nil && out.Failed() {
-		if h.paths.refused != nil { // the function was told no more than "permission denied"
+		if h.paths.refused != nil { // the function saw only "permission denied"
 			out.Reason += "\n" + v.Redact(h.paths.refused.Error())
 		}
 		err = &functionError{out.Reason}
-		if view, ok := h.spec.(*touchy); ok && view.lost {
-			err = &elsewhereError{err: fmt.Errorf("the metadata did not answer: %w", err)}
-		} else if !hold && e.Conflicts < maxConflicts && r.overtaken(ctx, h, &out) {
+		if view, ok := h.spec.(*monitoredView); ok && view.lost {
+			err = &failoverError{err: fmt.Errorf("the metadata did not answer: %w", err)}
+		} else if !dryRun && e.Conflicts < maxConflicts && r.conflicted(ctx, h, &out) {
 			err = fs.Errorf("call", fs.KindConflict, "", "what it had read was changed meanwhile: %w", err)
 		}
 	}
 	if err != nil {
 		h.abandon(context.WithoutCancel(ctx))
-		h.forget()
+		h.closeView()
 		return nil, nil, err
 	}
 	tx := h.tx()
@@ -113,9 +116,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	return h, tx, nil
 }
 
-// overtaken tells whether something that a failed call had read is not so any more. Then it may have failed over that: a file that was listed can be gone
-// when it is opened. One that has sent requests is not repeated for it.
-func (r *Runner) overtaken(ctx context.Context, h *host, out *worker.Outcome) bool {
+// conflicted reports whether something that a failed call read has changed since. That may have
+// caused the failure: a listed file can be gone when it is opened. A call that has sent HTTP
+// requests is not repeated for this.
+func (r *Runner) conflicted(ctx context.Context, h *host, out *worker.Outcome) bool {
 	if len(h.Requests()) > 0 || out.Result != worker.Failed && out.Result != worker.Panicked {
 		return false
 	}
@@ -124,8 +128,9 @@ func (r *Runner) overtaken(ctx context.Context, h *host, out *worker.Outcome) bo
 	return fs.KindOf(err) == fs.KindConflict
 }
 
-// tx returns what was seen and done on the view. That may be of a moment that has passed, and the Tx count as of it. But what the disks had then may be gone:
-// if something could not be read, the Tx is of now, with nothing but the preconditions that hold for everybody.
+// tx returns the reads and writes of the transaction. Normally the Tx may commit as of its earlier
+// read view. But the disks may no longer have that view's data, so after a failed read the Tx keeps
+// only the ordinary preconditions, and commits as of now.
 func (h *host) tx() *fs.Tx {
 	tx := h.spec.Tx()
 	if h.unread {
@@ -134,16 +139,16 @@ func (h *host) tx() *fs.Tx {
 	return tx
 }
 
-// forget lets go of a view. Nobody waits for another node to do so.
-func (h *host) forget() {
-	if view, ok := h.spec.(*touchy); !ok || !view.far {
+// closeView ends the transaction. It does not wait for a remote leader.
+func (h *host) closeView() {
+	if view, ok := h.spec.(*monitoredView); !ok || !view.remote {
 		_ = h.spec.Close(h.ctx)
 		return
 	}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		_ = h.spec.Close(ctx) // the oldest views make room when there are too many
+		_ = h.spec.Close(ctx) // if this fails, the leader evicts the view eventually
 	}()
 }
 
@@ -174,10 +179,10 @@ func budgetOf(b *fs.Budget) wake.Budget {
 	return wake.Budget{CPU: time.Duration(b.CPU), Wall: time.Duration(b.Wall), Memory: b.Memory, Read: b.Read, Write: b.Write, Ops: b.Ops}
 }
 
-// maxEffects is how many effects an entry of the log names.
+// maxEffects is how many effects a log entry lists.
 const maxEffects = 20
 
-// effects says in words what a Tx does.
+// effects describes the operations of a Tx.
 func effects(tx *fs.Tx) []string {
 	var out []string
 	for _, op := range tx.Ops {
@@ -213,14 +218,14 @@ func effects(tx *fs.Tx) []string {
 	return out
 }
 
-// report is what the metadata keeps of an attempt.
+// report returns what the metadata stores about an attempt.
 func (e *Entry) report() fs.Report {
 	return fs.Report{
 		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read, Written: e.Written, Ops: e.Ops,
 	}
 }
 
-// note takes over what an attempt used and printed.
+// note records an attempt's usage and output.
 func (e *Entry) note(o *worker.Outcome) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
 }

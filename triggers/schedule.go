@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// schedule queues the events of the schedules whose time has come. Every node does; the metadata takes each time
-// once. Of several times that passed while nobody was there, only the last is made up for.
+// schedule queues the events of all schedules that are due. The metadata accepts each time once,
+// even if several nodes try. Of several times missed while no node ran, only the last is queued.
 func (d *Dispatcher) schedule(ctx context.Context) error {
 	d.mu.Lock()
 	var list []fs.Trigger
@@ -23,7 +23,7 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 	next := int64(0)
 	var failed error
 	for i := range list {
-		at, err := d.follow(ctx, &list[i], now)
+		at, err := d.fireIfDue(ctx, &list[i], now)
 		if err != nil {
 			failed = err
 		}
@@ -37,13 +37,14 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 	return failed
 }
 
-// follow queues the event of a trigger if it is due, and returns the next time of its schedule.
-func (d *Dispatcher) follow(ctx context.Context, t *fs.Trigger, now int64) (int64, error) {
+// fireIfDue queues a trigger's scheduled event if it is due, and returns the next time of its
+// schedule.
+func (d *Dispatcher) fireIfDue(ctx context.Context, t *fs.Trigger, now int64) (int64, error) {
 	s, ok := d.schedules[t.Every]
 	if !ok {
 		var err error
 		if s, err = script.ParseSchedule(t.Every); err != nil {
-			return 0, err // it was parsed when it was deployed
+			return 0, err // unexpected: it parsed when it was deployed
 		}
 		d.schedules[t.Every] = s
 	}

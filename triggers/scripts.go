@@ -9,39 +9,39 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Dir is the folder of the file system whose scripts are live. A folder in it is a namespace: the function of
-// Dir/billing/monthly.go is billing.monthly. A folder with a file of its own name is a function of several files: all of
-// Dir/billing/monthly/*.go if one is monthly.go.
+// Dir is the folder whose scripts are live. A subfolder is a namespace: Dir/billing/monthly.go is
+// the function billing.monthly. A folder that contains a script of its own name is one function of
+// several files, such as Dir/billing/monthly/*.go if one of them is monthly.go.
 const Dir = fs.ScriptDir
 
-// maxDepth bounds namespaces within namespaces.
+// maxDepth bounds the nesting of namespaces.
 const maxDepth = 8
 
-// IsScript tells whether a file of that name is a function's.
+// IsScript reports whether a file with this name is the source of a function.
 func IsScript(name string) bool {
 	base, ok := strings.CutSuffix(name, ".go")
 	return ok && base != "" && name[0] != '.' && !strings.HasSuffix(base, "_test")
 }
 
-// isNamespace tells whether scripts are looked for in a folder of that name.
+// isNamespace reports whether a folder with this name is searched for scripts.
 func isNamespace(name string) bool { return name[0] != '.' && name != "testdata" }
 
-// IsMain tells whether the script at path p makes its folder a function of several files.
+// IsMain reports whether the script at p makes its folder a function of several files.
 func IsMain(p string) bool {
 	return path.Dir(p) != Dir && path.Base(p) == path.Base(path.Dir(p))+".go"
 }
 
-// A file is one of a function's.
+// A file is one source file of a function.
 type file struct {
 	path string
 	attr fs.Attr
 }
 
-// A found script is the files of a function, the one with the directives first.
-type found []file
+// sources are the files of a function, beginning with the one that has the directives.
+type sources []file
 
-// fingerprint differs between any two states of the files.
-func (f found) fingerprint() string {
+// fingerprint returns a string that changes whenever one of the files does.
+func (f sources) fingerprint() string {
 	var b strings.Builder
 	for i := range f {
 		a := &f[i].attr
@@ -50,8 +50,8 @@ func (f found) fingerprint() string {
 	return b.String()
 }
 
-// mtime is when one of the files was last written, in nanoseconds since 1970.
-func (f found) mtime() int64 {
+// mtime returns the latest modification time of the files, in ns since the Unix epoch.
+func (f sources) mtime() int64 {
 	last := f[0].attr.Mtime
 	for i := range f {
 		last = max(last, f[i].attr.Mtime)
@@ -59,17 +59,17 @@ func (f found) mtime() int64 {
 	return last
 }
 
-// listing is what there is in Dir.
+// listing is the content of Dir.
 type listing struct {
-	scripts map[string]found // by trigger name
-	spare   map[string]found // what would have the name of one of scripts, by that name
-	dirs    map[fs.Ino]bool  // Dir and the folders in it
-	files   map[fs.Ino]bool  // those of the scripts
+	scripts    map[string]sources // by trigger name
+	duplicates map[string]sources // scripts whose name is already taken in scripts
+	dirs       map[fs.Ino]bool    // Dir and the folders in it
+	files      map[fs.Ino]bool    // the source files
 }
 
-// list lists Dir and the folders in it.
+// list lists Dir recursively.
 func (d *Deployer) list(ctx context.Context) (*listing, error) {
-	l := &listing{scripts: make(map[string]found), spare: make(map[string]found), dirs: make(map[fs.Ino]bool), files: make(map[fs.Ino]bool)}
+	l := &listing{scripts: make(map[string]sources), duplicates: make(map[string]sources), dirs: make(map[fs.Ino]bool), files: make(map[fs.Ino]bool)}
 	dir, err := d.c.Resolve(ctx, Dir, true)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
@@ -120,16 +120,16 @@ func (d *Deployer) listFolder(ctx context.Context, l *listing, dir fs.Ino, at, p
 	}
 	for _, f := range folders {
 		err := d.listFolder(ctx, l, f.attr.Ino, f.path, prefix+path.Base(f.path)+".")
-		if err != nil && fs.KindOf(err) != fs.KindNotFound { // it went meanwhile
+		if err != nil && fs.KindOf(err) != fs.KindNotFound { // a folder may be removed concurrently
 			return err
 		}
 	}
 	return nil
 }
 
-func (l *listing) add(name string, f found) {
+func (l *listing) add(name string, f sources) {
 	if _, ok := l.scripts[name]; ok {
-		l.spare[name] = f
+		l.duplicates[name] = f
 		return
 	}
 	l.scripts[name] = f

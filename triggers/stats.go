@@ -6,47 +6,48 @@ import (
 	"time"
 )
 
-// Pace is how a function has been doing since this node leads.
+// Pace holds a function's statistics from the calls that this node has dispatched.
 type Pace struct {
 	Rate   float64       `json:"rate"`        // calls per second, over the last minute
-	Calls  int           `json:"calls"`       // the last ones, of which the following are
-	P50    time.Duration `json:"p50_ns"`      // of a call
-	P99    time.Duration `json:"p99_ns"`      //
-	Wake50 time.Duration `json:"wake_p50_ns"` // from the event to the start of its first attempt
-	Wake99 time.Duration `json:"wake_p99_ns"` //
+	Calls  int           `json:"calls"`       // number of recent calls behind the quantiles
+	P50    time.Duration `json:"p50_ns"`      // median duration of a call
+	P99    time.Duration `json:"p99_ns"`      // 99th percentile of the same
+	Wake50 time.Duration `json:"wake_p50_ns"` // median time from an event to its first attempt
+	Wake99 time.Duration `json:"wake_p99_ns"` // 99th percentile of the same
 	Used   Used          `json:"used"`        // since the node started
 	Last   string        `json:"last"`        // result of the last call
 	LastAt time.Time     `json:"last_at,omitzero"`
 }
 
-// Used is what calls of a function used and came to.
+// Used holds the totals of a function's calls.
 type Used struct {
 	Calls     map[string]uint64 `json:"calls"` // by result
 	CPU       time.Duration     `json:"cpu_ns"`
 	Wall      time.Duration     `json:"wall_ns"`
 	Woken     uint64            `json:"woken"`                     // first attempts
-	Wake      time.Duration     `json:"wake_ns"`                   // from the events to these, together
+	Wake      time.Duration     `json:"wake_ns"`                   // total time from the events to their first attempts
 	Read      int64             `json:"read"`                      // bytes
 	Written   int64             `json:"written"`                   // bytes
 	Ops       int64             `json:"ops"`                       // operations on files
-	ReadNear  int64             `json:"read_near_bytes,omitempty"` // bytes that calls read from disks of the node where they ran,
-	ReadFar   int64             `json:"read_far_bytes,omitempty"`  // and from those of others; of a cluster
-	Conflicts uint64            `json:"conflicts"`                 // runs that were repeated because what they had read was changed meanwhile
+	ReadNear  int64             `json:"read_near_bytes,omitempty"` // in a cluster: bytes read from the executing node's disks
+	ReadFar   int64             `json:"read_far_bytes,omitempty"`  // in a cluster: bytes read from other nodes
+	Conflicts uint64            `json:"conflicts"`                 // runs repeated because their reads conflicted
 }
 
 const (
-	paceCalls = 512             // whose times are kept of a function
-	rateSlots = 12              // of a rate
-	rateSlot  = 5 * time.Second // length of one
+	paceCalls = 512             // calls per function whose durations are kept
+	rateSlots = 12              // buckets of the call rate
+	rateSlot  = 5 * time.Second // length of a bucket
 )
 
-// stats are the figures of all functions. The zero value is empty. It is safe for concurrent use.
+// stats holds the statistics of all functions. The zero value is empty. It is safe for concurrent
+// use.
 type stats struct {
 	mu sync.Mutex // leaf
-	m  map[string]*figures
+	m  map[string]*functionStats
 }
 
-type figures struct {
+type functionStats struct {
 	used   Used
 	last   string
 	lastAt time.Time
@@ -55,9 +56,9 @@ type figures struct {
 	rate   [rateSlots]struct{ slot, calls int64 }
 }
 
-// window is the last durations of something.
+// window is a ring of recent durations.
 type window struct {
-	list []time.Duration // of paceCalls at most; the oldest is at next
+	list []time.Duration // at most paceCalls; the oldest is at next
 	next int
 }
 
@@ -70,7 +71,8 @@ func (w *window) add(d time.Duration) {
 	w.next = (w.next + 1) % paceCalls
 }
 
-// quantiles returns the median and the 99th percentile by nearest rank, to 10 µs; 0 of none.
+// quantiles returns the median and the 99th percentile by nearest rank, rounded to 10 µs, or 0 if
+// the window is empty.
 func (w *window) quantiles() (p50, p99 time.Duration) {
 	n := len(w.list)
 	if n == 0 {
@@ -81,7 +83,7 @@ func (w *window) quantiles() (p50, p99 time.Duration) {
 	return at(50), at(99)
 }
 
-// note counts an entry of the log that is of a call.
+// note counts a log entry if it describes a call.
 func (s *stats) note(e *Entry) {
 	if e.Invocation == 0 || e.Result == "dropped" {
 		return
@@ -91,9 +93,9 @@ func (s *stats) note(e *Entry) {
 	f := s.m[e.Trigger]
 	if f == nil {
 		if s.m == nil {
-			s.m = make(map[string]*figures)
+			s.m = make(map[string]*functionStats)
 		}
-		f = &figures{used: Used{Calls: make(map[string]uint64)}}
+		f = &functionStats{used: Used{Calls: make(map[string]uint64)}}
 		s.m[e.Trigger] = f
 	}
 	u := &f.used
@@ -121,7 +123,7 @@ func (s *stats) note(e *Entry) {
 	r.calls++
 }
 
-// pace returns the figures of a function; ok is false if it was never called.
+// pace returns a function's statistics. ok is false if it was never called.
 func (s *stats) pace(trigger string, now time.Time) (p Pace, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,13 +144,13 @@ func (s *stats) pace(trigger string, now time.Time) (p Pace, ok bool) {
 			calls += r.calls
 		}
 	}
-	// The slot of now has only begun.
+	// The current bucket is incomplete.
 	span := (rateSlots-1)*rateSlot + time.Duration(now.UnixNano()%int64(rateSlot))
 	p.Rate = float64(calls) / span.Seconds()
 	return p, true
 }
 
-// forget drops the figures of a function that is gone.
+// forget drops the statistics of a removed function.
 func (s *stats) forget(trigger string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

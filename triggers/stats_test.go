@@ -25,8 +25,8 @@ func TestPace(t *testing.T) {
 			}
 		}
 	}
-	add(time.Hour, 1, Entry{Result: "deployed", Wall: time.Hour}) // is no call
-	add(0, 1, Entry{Result: "dropped", Wall: time.Hour})          // nor is this
+	add(time.Hour, 1, Entry{Result: "deployed", Wall: time.Hour}) // not a call
+	add(0, 1, Entry{Result: "dropped", Wall: time.Hour})          // not a call either
 	add(time.Hour, paceCalls, Entry{Result: "done", Wall: time.Hour, Attempt: 1, Latency: time.Hour})
 	add(0, paceCalls-10, Entry{Result: "done", Attempt: 1, Wall: 2 * time.Millisecond, Latency: time.Millisecond, CPU: time.Millisecond, Read: 3, Written: 4, Ops: 5, Conflicts: 1})
 	add(0, 10, Entry{Result: "failed", Attempt: 2, Wall: 9 * time.Millisecond, Latency: time.Minute})

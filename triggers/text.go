@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// AppendText appends an entry as people read it: a line for what happened, and indented below it the error and what the
-// function printed. The text is safe for a terminal, see AppendPrintable.
+// AppendText appends an entry in readable form: a summary line, then the error and the function's
+// output, indented. The text is safe for a terminal; see AppendPrintable.
 func (e *Entry) AppendText(b []byte) []byte { return AppendPrintable(b, e.text()) }
 
 func (e *Entry) text() []byte {
-	name := strings.ReplaceAll(e.Trigger, "\n", `\n`) // it would begin another entry
+	name := strings.ReplaceAll(e.Trigger, "\n", `\n`) // a newline would forge an entry
 	b := fmt.Appendf(nil, "%s  %s  %s", e.Time.Format("2006-01-02 15:04:05.000"), name, e.Result)
 	if e.Invocation != 0 {
 		b = fmt.Appendf(b, "  #%d", e.Invocation)
@@ -39,7 +39,7 @@ func (e *Entry) text() []byte {
 	return b
 }
 
-// AppendFiles appends what the events of a batch were about, a line for each, as people read it.
+// AppendFiles appends a line with the path of each event of a batch.
 func (e *Entry) AppendFiles(b []byte) []byte {
 	for i, p := range e.Paths {
 		b = fmt.Appendf(b, "    #%d  %q\n", e.Batch[i], p)

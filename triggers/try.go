@@ -8,11 +8,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Registration is the trigger that a compiled script asks to be.
+// Registration returns the trigger that a compiled script's directives describe.
 func Registration(prog *script.Program) fs.Trigger { return triggerOf(prog.Spec) }
 
-// Try runs a script once for an event, or for those of a batch, in the same sandbox and on the same kind of private view as
-// the real thing, and applies what it did to meta. It is for trying scripts without a node.
+// Try runs a script once, for one event or a batch, and applies its changes to meta. It needs no
+// node, but uses the same sandbox and the same kind of transaction.
 func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64, prog *script.Program, events ...fs.Event) (Entry, error) {
 	r := &Runner{o: Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
 	r.o.setDefaults()

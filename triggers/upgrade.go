@@ -7,8 +7,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// leaveOutTemporary gives a rule the meaning that !temporary has in this release, if it says so. It tells whether it had another.
-func leaveOutTemporary(m *fs.Match) (changed bool) {
+// upgradeTemporary replaces the exclusion !temporary in a rule with this release's definition, and
+// reports whether that changed the rule.
+func upgradeTemporary(m *fs.Match) (changed bool) {
 	for i, not := range m.Not {
 		if script.ExclusionText(not) == script.ExclusionText(script.Temporary) {
 			was := m.Events
@@ -34,15 +35,15 @@ func restrict(t *fs.Trigger) (changed bool) {
 	return changed
 }
 
-// renew brings what !temporary stands for up to date in functions that another release has registered: a rule is stored as
-// globs, and a script that nobody changes is never deployed again. Their versions and the dates of these stay.
-// It also restricts them, see restrict.
-func (d *Deployer) renew(ctx context.Context, registered []fs.Trigger) error {
+// upgrade updates registrations made by another release: it redefines !temporary and applies
+// restrict. Rules are stored as globs, and an unchanged script is never deployed again, so they
+// would otherwise stay outdated. Versions and their dates do not change.
+func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) error {
 	for i := range registered {
 		t := &registered[i]
 		changed := restrict(t)
 		for k := range t.On {
-			changed = leaveOutTemporary(&t.On[k]) || changed
+			changed = upgradeTemporary(&t.On[k]) || changed
 		}
 		if !changed || t.Version == "" {
 			continue

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Rollback is the registration of t with an older version of its script, src, live.
+// Rollback returns the registration of t with an older version, whose source is src, made live.
 func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger, error) {
 	prog, err := script.Load(t.Name, src)
 	if err != nil {
@@ -21,8 +21,9 @@ func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger,
 	return next, nil
 }
 
-// isLive reports whether t, as its files say, is what is registered already. One that somebody has rolled back is live as the older
-// version, and must not come back with a restart; refused tells if the older one is one which this node cannot compile any more.
+// isLive reports whether t, built from the script's files, needs no deployment. That includes a
+// script that was rolled back, which a restart must not deploy again. refused is set if the version
+// it was rolled back to no longer compiles.
 func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) (same bool, refused, err error) {
 	if old == nil || old.Refused != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID || old.Owner.GID != t.Owner.GID {
 		return false, nil, nil
@@ -57,8 +58,9 @@ func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) 
 	return true, nil, err
 }
 
-// saveAfter makes newest the version that was saved last, while live stays live. The first release kept no times of saves: those of its versions that
-// were rolled back to seem newer than the script, and the next rollback would bring that back.
+// saveAfter records newest as the version saved last, and leaves live active. The first release
+// stored no save times, so a version that it rolled back to seems newer than the script, and the
+// next rollback would return to the script.
 func (d *Deployer) saveAfter(ctx context.Context, newest, live *fs.Trigger, saved int64) error {
 	src, err := d.c.Meta().TriggerSource(ctx, newest.Name, newest.Version)
 	if err != nil {

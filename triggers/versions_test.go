@@ -14,10 +14,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// deployer runs a Deployer until the test or stop ends it.
+// deployer runs a Deployer until the test ends or stop is called.
 func (c *cluster) deployer() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	own, err := c.home.OpenSession(ctx, "scripts") // one is told of others' changes only
+	own, err := c.home.OpenSession(ctx, "scripts") // the feed omits a session's own changes
 	must(c.t, err)
 	files := client.New(client.Options{Meta: own, Stripes: c.d.o.Stripes, Clock: c.clock})
 	d := NewDeployer(files, c.d.o.Pool, c.d, c.out, c.clock, slog.New(slog.DiscardHandler))
@@ -33,7 +33,7 @@ func (c *cluster) deployer() (stop func()) {
 	return stop
 }
 
-// versions are those of a function, the newest save first, and which is live.
+// versions returns a function's versions, newest save first, and the live one.
 func (c *cluster) versions(name string) (order []string, live string) {
 	c.t.Helper()
 	list, err := c.meta.Triggers(c.t.Context())
@@ -51,12 +51,12 @@ func (c *cluster) versions(name string) (order []string, live string) {
 	return order, list[i].Version
 }
 
-// TestRolledBackByFirstRelease: of a version that the first release has stored nothing says when it was saved, only when it was last made live. What was
-// rolled back there comes behind the script all the same.
+// The first release recorded only when a version last went live, not when it was saved. A version
+// that it rolled back to must still sort before the script.
 func TestRolledBackByFirstRelease(t *testing.T) {
 	c := newCluster(t)
 	stop := c.deployer()
-	var saved []string // the oldest first
+	var saved []string // oldest first
 	for i := range 3 {
 		c.write("/triggers/t.go", fmt.Sprintf("//wake:on arrive /in/%d\n%s", i, handle))
 		c.until("the next version is live", func() error {
@@ -76,7 +76,7 @@ func TestRolledBackByFirstRelease(t *testing.T) {
 	must(t, err)
 	back, err := Rollback(&list[0], saved[1], src, c.clock())
 	must(t, err)
-	c.do(&fs.PutTrigger{Trigger: back, Source: src}) // with the source it counts as saved now, as the record of a first release does
+	c.do(&fs.PutTrigger{Trigger: back, Source: src}) // with a source it counts as saved now, like a record of the first release
 	if order, live := c.versions("t"); live != saved[1] || order[0] != saved[1] {
 		t.Fatalf("%.8s is live of %.8s", live, order)
 	}
@@ -91,7 +91,7 @@ func TestRolledBackByFirstRelease(t *testing.T) {
 	})
 }
 
-// TestTemporaryOfAnotherRelease: a function that was saved with another release has this one's !temporary, and is otherwise what it was.
+// A function saved by another release gets this release's !temporary and is otherwise unchanged.
 func TestTemporaryOfAnotherRelease(t *testing.T) {
 	c := newCluster(t)
 	stop := c.deployer()

@@ -12,17 +12,19 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Watches give the events of files to programs outside of the cluster. Each is a registration without a script: the metadata queue its events
-// as they do a function's, durably and in order, and whoever watches takes them from there.
+// Watches deliver file events to programs outside the cluster. A watch is a registration without a
+// script. The metadata queues its events like a function's, durably and in order, and the client
+// takes them from that queue.
 type Watches struct {
 	meta    fs.Meta
-	writing func(fs.Ino) bool // somebody has the file open for writing
+	writing func(fs.Ino) bool // reports whether a file is open for writing
 	clock   func() int64
 	mu      sync.Mutex
-	idle    map[string]*time.Timer // of those that are not kept: they go when nobody asks any more
+	idle    map[string]*time.Timer // expiry timers of the ephemeral watches
 }
 
-// NewWatches returns the watches of a node. Those of its last run that were not kept are forgotten.
+// NewWatches returns the watches of a node. It removes ephemeral watches left from the previous
+// run.
 func NewWatches(ctx context.Context, meta fs.Meta, writing func(fs.Ino) bool, clock func() int64) (*Watches, error) {
 	w := &Watches{meta: meta, writing: writing, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
@@ -35,31 +37,31 @@ func NewWatches(ctx context.Context, meta fs.Meta, writing func(fs.Ino) bool, cl
 }
 
 const (
-	watchPrefix  = "watch:"
-	watchPage    = 256
-	watchPoll    = 20 * time.Second // the longest that Next waits
-	watchSilence = 5 * time.Minute  // after which a watch is forgotten that is not kept
+	watchPrefix = "watch:"
+	watchPage   = 256
+	watchPoll   = 20 * time.Second // long-poll timeout of Next
+	watchExpiry = 5 * time.Minute  // an ephemeral watch expires after this long without a request
 )
 
-// IsWatch tells whether a registration is no function but somebody's watch.
+// IsWatch reports whether a trigger name is that of a watch.
 func IsWatch(trigger string) bool { return strings.HasPrefix(trigger, watchPrefix) }
 
-// isWatch is IsWatch for a registration at hand, which may also be of a script with such a name.
+// isWatch is like IsWatch, but excludes a script that merely has such a name.
 func isWatch(t *fs.Trigger) bool { return IsWatch(t.Name) && t.Source == 0 }
 
-// WatchRequest asks for the next events of a watch, which begins with the first request.
+// WatchRequest asks for the next events of a watch. The first request creates the watch.
 type WatchRequest struct {
 	Name   string            `json:"name"`              // of the watch
-	Keep   bool              `json:"keep,omitempty"`    // what happens while nobody asks is kept for the next who does
-	Events string            `json:"events"`            // types, as in //wake:on
-	Globs  []string          `json:"globs"`             // as there
-	Done   []fs.InvocationID `json:"done,omitempty"`    // IDs of events that are not to be told again
-	NoWait bool              `json:"no_wait,omitempty"` // answer at once if there is nothing to tell
-	Busy   bool              `json:"busy,omitempty"`    // tell nothing now; who watches is still there
-	Forget bool              `json:"forget,omitempty"`  // end the watch instead
+	Keep   bool              `json:"keep,omitempty"`    // durable: keep events while no client is connected
+	Events string            `json:"events"`            // event types, as in //wake:on
+	Globs  []string          `json:"globs"`             // as in //wake:on
+	Done   []fs.InvocationID `json:"done,omitempty"`    // acknowledges events, which are not delivered again
+	NoWait bool              `json:"no_wait,omitempty"` // return at once if there are no events
+	Busy   bool              `json:"busy,omitempty"`    // keep-alive only: return no events
+	Forget bool              `json:"forget,omitempty"`  // remove the watch instead
 }
 
-// WatchEvent is an event as those who watch see it.
+// WatchEvent is an event as a watch delivers it.
 type WatchEvent struct {
 	ID      fs.InvocationID `json:"id"`
 	Type    string          `json:"type"`
@@ -71,10 +73,10 @@ type WatchEvent struct {
 	UID     uint32          `json:"uid"`
 	GID     uint32          `json:"gid"`
 	Time    time.Time       `json:"time"`
-	Chain   []string        `json:"chain"` // functions that led to it, the first first
+	Chain   []string        `json:"chain"` // functions that led to it, earliest first
 }
 
-// EventOf is the event of an invocation.
+// EventOf returns the event of an invocation.
 func EventOf(inv *fs.Invocation) WatchEvent {
 	e := &inv.Event
 	return WatchEvent{
@@ -83,7 +85,7 @@ func EventOf(inv *fs.Invocation) WatchEvent {
 	}
 }
 
-// Next returns the oldest events that were not done yet, or none after some seconds without any.
+// Next returns the oldest unacknowledged events. It returns none if none arrives within 20 seconds.
 func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error) {
 	if q.Name == "" || strings.ContainsAny(q.Name, "/\x00") {
 		return nil, fs.Errorf("watch", fs.KindInvalid, "", "%q is no name for a watch", q.Name)
@@ -95,8 +97,8 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	if err := w.begin(ctx, name, &q); err != nil {
 		return nil, err
 	}
-	w.asked(name, q.Keep)
-	defer w.asked(name, q.Keep)
+	w.renew(name, q.Keep)
+	defer w.renew(name, q.Keep)
 	if err := w.done(ctx, name, q.Done); err != nil || q.Busy {
 		return []WatchEvent{}, err
 	}
@@ -115,15 +117,15 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 		if len(events) > 0 || q.NoWait && !folder {
 			return events, w.drop(ctx, again)
 		}
-		_ = fs.Sleep(soon, watchPause) // what is there cannot be told yet
+		_ = fs.Sleep(soon, watchPause) // the queued events are not deliverable yet
 	}
 }
 
-// watchPause is how often files are looked at that are being written.
+// watchPause is the polling interval for files that are still being written.
 const watchPause = 10 * time.Millisecond
 
-// done drops the events that a caller has handled. IDs that are not of its watch are ignored: the
-// caller may be a mount, which has no say about functions.
+// done drops the events that a client has acknowledged. It ignores IDs of other triggers, because
+// the client may be a mount, which has no authority over functions.
 func (w *Watches) done(ctx context.Context, name string, ids []fs.InvocationID) error {
 	var own []fs.InvocationID
 	for _, id := range ids {
@@ -146,8 +148,9 @@ func (w *Watches) drop(ctx context.Context, ids []fs.InvocationID) error {
 	return err
 }
 
-// ready returns what can be told of a queue. A file that is being written has not arrived, though each of its descriptors that was closed
-// announced it; and one that arrived several times is told once. again are the IDs of the others.
+// ready returns the deliverable events in list. It holds back the arrival of a file that is still
+// open for writing, although every close of a descriptor queued one. Repeated arrivals are
+// delivered once; again holds the IDs of the duplicates.
 func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.InvocationID) {
 	type arrival struct {
 		ino  fs.Ino
@@ -163,7 +166,7 @@ func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.I
 	for i := range list {
 		id, e := list[i].ID, &list[i].Event
 		switch {
-		case e.Type == fs.EventFolder: // the node replaces it by events of files
+		case e.Type == fs.EventFolder: // the dispatcher expands it into file events
 			continue
 		case e.Type == fs.EventArrive && w.writing(e.Ino):
 			continue
@@ -176,7 +179,7 @@ func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.I
 	return events, again
 }
 
-// begin registers a watch that is not there, or whose rule was another.
+// begin registers a watch if it is new or its rule has changed.
 func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error {
 	rule, err := script.ParseRule(q.Events, q.Globs)
 	if err != nil {
@@ -197,7 +200,7 @@ func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error
 			}
 		}
 	}
-	// Disabled: nothing runs. Idle marks what is not kept.
+	// Disabled keeps the dispatcher from running it. Idle marks an ephemeral watch.
 	tx := &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.PutTrigger{
 		Trigger: fs.Trigger{Name: name, Version: "watch", Disabled: true, Idle: !q.Keep, On: []fs.Match{match}}, Source: []byte("no script"),
 	}}}
@@ -209,8 +212,8 @@ func errFunctionsName(name string) error {
 	return fs.Errorf("watch", fs.KindExists, name, "a function has this name: take another")
 }
 
-// asked puts off the end of a watch that is not kept.
-func (w *Watches) asked(name string, keep bool) {
+// renew restarts the expiry timer of an ephemeral watch.
+func (w *Watches) renew(name string, keep bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if t := w.idle[name]; t != nil {
@@ -218,15 +221,15 @@ func (w *Watches) asked(name string, keep bool) {
 		delete(w.idle, name)
 	}
 	if !keep {
-		w.idle[name] = time.AfterFunc(watchSilence, func() {
+		w.idle[name] = time.AfterFunc(watchExpiry, func() {
 			ctx, cancel := context.WithTimeout(context.Background(), watchPoll)
 			defer cancel()
-			_ = w.forget(ctx, name) // or the next start does
+			_ = w.forget(ctx, name) // on error, the next start removes it
 		})
 	}
 }
 
-// forget ends a watch and drops its events. One that is not there has ended.
+// forget removes a watch and its events. Removing an unknown watch succeeds.
 func (w *Watches) forget(ctx context.Context, name string) error {
 	w.mu.Lock()
 	if t := w.idle[name]; t != nil {

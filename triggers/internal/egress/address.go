@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// named reports whether a prefix of the node names a host and port.
+// named reports whether the allowlist names this host and port explicitly.
 func (o *Outbound) named(hostport string) bool {
 	for i := range o.prefixes {
 		if o.prefixes[i].Names(hostport) {
@@ -20,8 +20,8 @@ func (o *Outbound) named(hostport string) bool {
 	return false
 }
 
-// dial connects, to addresses that are public or that the node's policy names. It is looked at what is dialled, after names
-// were looked up: what a name meant before does not count.
+// dial connects only to addresses that are public or that the allowlist names. It checks the
+// address being dialed, after DNS resolution, so an earlier result for the name does not count.
 func (o *Outbound) dial(ctx context.Context, network, hostport string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second, Control: func(_, address string, _ syscall.RawConn) error {
 		return o.mayDial(hostport, address)
@@ -29,7 +29,7 @@ func (o *Outbound) dial(ctx context.Context, network, hostport string) (net.Conn
 	return d.DialContext(ctx, network, hostport)
 }
 
-// mayDial says why a host and port of a URL may not be dialled at the address and port that they turned out to be.
+// mayDial returns an error unless hostport may be reached at the address it resolved to.
 func (o *Outbound) mayDial(hostport, address string) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -42,12 +42,12 @@ func (o *Outbound) mayDial(hostport, address string) error {
 	return nil
 }
 
-// special are addresses that are neither public nor what a host name has any business with.
+// special lists reserved ranges, which are not public and to which no host name should resolve.
 var special = prefixesOf("0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24",
 	"203.0.113.0/24", "240.0.0.0/4", "::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20",
 	"5f00::/16", "fd00:ec2::/32", "fec0::/10")
 
-// nat64 has all of IPv4 in it, RFC 6052.
+// nat64 embeds all of IPv4 (RFC 6052).
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 
 func prefixesOf(list ...string) []netip.Prefix {
@@ -58,11 +58,12 @@ func prefixesOf(list ...string) []netip.Prefix {
 	return out
 }
 
-// dialable decides on an address. Public ones are; those of this machine and of private networks, if the policy names the host; all
-// others, such as the link-local ones at which clouds keep credentials, only if it names the address itself.
+// dialable reports whether an address may be dialed. Public addresses always may. Loopback and
+// private ones need a host that the allowlist names. All others, such as the link-local addresses
+// of cloud metadata services, must be named literally.
 func dialable(a netip.Addr, named, literal bool) bool {
 	a = a.Unmap().WithZone("")
-	if nat64.Contains(a) && !literal { // in a network without IPv4, that is how a name's IPv4 address is reached
+	if nat64.Contains(a) && !literal { // an IPv6-only network reaches a name's IPv4 address this way
 		b := a.As16()
 		return dialable(netip.AddrFrom4([4]byte(b[12:])), false, false)
 	}

@@ -27,19 +27,19 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Outbound is a node's way out for functions: which URLs it lets them request, and the connections. It is safe for concurrent use.
+// Outbound is a node's allowlist of URLs and its connection pool. It is safe for concurrent use.
 type Outbound struct {
 	public   bool // any host with a public address
 	prefixes []script.Prefix
-	policy   string // what it allows, in words that are the same on each node that allows the same
+	policy   string // canonical form of the allowlist
 	client   *http.Transport
 }
 
-// Public is what stands for every host with a public address in the policy of an Outbound.
+// Public stands for every host with a public address in an allowlist.
 const Public = "public"
 
-// NewOutbound returns the Outbound of a node that allows what the prefixes cover; see script.ParsePrefix. One of them may be
-// Public. Without any, nothing is allowed.
+// NewOutbound returns an Outbound that allows the given URL prefixes (see script.ParsePrefix), one
+// of which may be Public. An empty list allows nothing.
 func NewOutbound(allow []string) (*Outbound, error) {
 	o := &Outbound{policy: strings.Join(slices.Compact(slices.Sorted(slices.Values(allow))), " ")}
 	for _, s := range allow {
@@ -56,11 +56,11 @@ func NewOutbound(allow []string) (*Outbound, error) {
 	o.client = &http.Transport{
 		DialContext:            o.dial,
 		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
-		DisableCompression:     true, // what arrives is as long as it is
+		DisableCompression:     true, // no decompression bombs
 		MaxResponseHeaderBytes: 64 << 10,
 		MaxIdleConnsPerHost:    2, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
 		TLSHandshakeTimeout: 10 * time.Second,
-	} // and no proxy: it would look up names where nobody checks the address
+	} // no proxy: it would resolve names without the address check
 	return o, nil
 }
 
@@ -70,7 +70,7 @@ func (o *Outbound) Policy() string { return o.policy }
 // Close closes idle connections.
 func (o *Outbound) Close() { o.client.CloseIdleConnections() }
 
-// allows says why the node does not let a URL be requested.
+// allows returns an error unless the node's allowlist covers u.
 func (o *Outbound) allows(u *url.URL) error {
 	for i := range o.prefixes {
 		if o.prefixes[i].Allows(u) {
@@ -80,14 +80,14 @@ func (o *Outbound) allows(u *url.URL) error {
 	origin := u.Scheme + "://" + u.Host + "/"
 	switch {
 	case o.public:
-		return nil // if the address is
+		return nil // dial checks the address
 	case len(o.prefixes) == 0:
 		return denied("this node lets no function send HTTP requests: start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
 	}
-	return denied("this node does not let functions request %s: start it with `wakefs up --allow-http %s` as well", bare(u), origin)
+	return denied("this node does not let functions request %s: start it with `wakefs up --allow-http %s` as well", withoutQuery(u), origin)
 }
 
-// deniedError is a request that is not allowed.
+// deniedError reports a request that is not allowed.
 type deniedError struct{ text string }
 
 func (e *deniedError) Error() string { return e.text }
@@ -95,5 +95,5 @@ func (e *deniedError) Unwrap() error { return iofs.ErrPermission }
 
 func denied(format string, args ...any) error { return &deniedError{fmt.Sprintf(format, args...)} }
 
-// bare is a URL without its query, which may have what is not for logs.
-func bare(u *url.URL) string { return u.Scheme + "://" + u.Host + u.EscapedPath() }
+// withoutQuery formats a URL for logs. The query may contain credentials.
+func withoutQuery(u *url.URL) string { return u.Scheme + "://" + u.Host + u.EscapedPath() }

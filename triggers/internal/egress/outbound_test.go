@@ -19,21 +19,21 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// outsideOf is what a script that allows some prefixes reaches on a node that allows some.
-func outsideOf(t *testing.T, node, says []string) *Scope {
+// scopeOf returns a Scope with the given allowlists of the node and the script.
+func scopeOf(t *testing.T, node, says []string) *Scope {
 	t.Helper()
 	out, err := NewOutbound(node)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(out.Close)
-	return &Scope{out: out, says: &script.Spec{HTTP: says}}
+	return &Scope{out: out, spec: &script.Spec{HTTP: says}}
 }
 
 func TestDialable(t *testing.T) {
 	for _, tt := range []struct {
 		addr                   string
-		public, named, literal bool // what is dialled though not named; named by a host name; named itself
+		public, named, literal bool // dialable if not named; if named by host name; if named literally
 	}{
 		{"93.184.216.34", true, true, true},
 		{"2606:2800:220:1::1", true, true, true},
@@ -77,7 +77,7 @@ func TestDialable(t *testing.T) {
 	}
 }
 
-// TestAddresses: what a name turned out to be is judged, without a connection.
+// The resolved address is checked. The test opens no connection.
 func TestAddresses(t *testing.T) {
 	o, err := NewOutbound([]string{Public})
 	if err != nil {
@@ -104,8 +104,8 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-// TestForgery asks for what a node must not reach for a function: spellings of this machine. A server listens on the loopback address and must hear nothing.
-func TestForgery(t *testing.T) {
+// No spelling of a loopback address gets past the allowlist. The local server must receive nothing.
+func TestLoopbackSpellingsAreRefused(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s %s arrived", r.Method, r.URL) }))
 	defer srv.Close()
 	port := srv.URL[strings.LastIndexByte(srv.URL, ':'):]
@@ -114,9 +114,9 @@ func TestForgery(t *testing.T) {
 		"0x7f.1", "127.1", "017700000001", "0177.0.0.1", "127.0.0.1.", "user@127.0.0.1", "127.0.0.2@127.0.0.1", "127.0.0.2:80\\@127.0.0.1", "127。0。0。1", "①②⑦.0.0.1",
 	} {
 		url := "http://" + host + port + "/"
-		// The script allows as much as it can; the node allows public hosts only.
-		o := outsideOf(t, []string{Public}, nil)
-		o.says.HTTP = []string{url}
+		// The script allows the URL; the node allows only public hosts.
+		o := scopeOf(t, []string{Public}, nil)
+		o.spec.HTTP = []string{url}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		res, err := o.HTTP(ctx, wake.Request{URL: url})
 		cancel()
@@ -129,7 +129,7 @@ func TestForgery(t *testing.T) {
 	}
 }
 
-// TestPolicies: script and node must both allow a URL, and say what to do if they do not.
+// Both the script and the node must allow a URL, and the error says how to allow it.
 func TestPolicies(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") }))
 	defer srv.Close()
@@ -145,7 +145,7 @@ func TestPolicies(t *testing.T) {
 		{[]string{srv.URL + "/a/"}, []string{srv.URL}, "start it with `wakefs up --allow-http http://127.0.0.1:"},
 		{[]string{Public}, []string{srv.URL}, "which is not public: start the node with --allow-http"},
 	} {
-		o := outsideOf(t, tt.node, tt.script)
+		o := scopeOf(t, tt.node, tt.script)
 		res, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL + "/x?key=hush"})
 		if tt.want == "" {
 			if err != nil || res.Status != 200 || string(res.Body) != "hello" {
@@ -160,12 +160,12 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// TestCookies: a value of Set-Cookie has commas of its own, so that joined ones could not be told apart.
+// Set-Cookie values contain commas, so they must not only be joined.
 func TestCookies(t *testing.T) {
 	set := []string{"a=1; Expires=Wed, 21 Oct 2026 07:28:00 GMT", "b=2"}
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["Set-Cookie"] = set }))
 	defer srv.Close()
-	res, err := outsideOf(t, []string{srv.URL}, []string{srv.URL}).HTTP(t.Context(), wake.Request{URL: srv.URL})
+	res, err := scopeOf(t, []string{srv.URL}, []string{srv.URL}).HTTP(t.Context(), wake.Request{URL: srv.URL})
 	if err != nil || !slices.Equal(res.Cookies, set) || res.Header["Set-Cookie"] != strings.Join(set, ", ") {
 		t.Errorf("%q, %q, %v", res.Cookies, res.Header, err)
 	}
@@ -192,7 +192,7 @@ func TestRedirects(t *testing.T) {
 		{a.URL + "/in/2", "a/in/1 sig,a/in/2 sig", ""},
 		{"/in/2", "a/in/1 sig,a/in/2 sig", ""},
 		{"/in/2#part", "a/in/1 sig,a/in/2 sig", ""},
-		{b.URL + "/in/2", "a/in/1 sig,b/in/2 ", ""}, // what was signed for one is not for the other
+		{b.URL + "/in/2", "a/in/1 sig,b/in/2 ", ""}, // headers are not forwarded to another host
 		{a.URL + "/out/2", "a/in/1 sig", "the script does not allow"},
 		{b.URL + "/node/", "a/in/1 sig", "this node does not let"},
 		{"http://user@" + b.URL[7:] + "/in/", "a/in/1 sig", "user name"},
@@ -200,7 +200,7 @@ func TestRedirects(t *testing.T) {
 		{"/in/../out", "a/in/1 sig", "not allow"},
 	} {
 		asked = nil
-		o := outsideOf(t, []string{a.URL + "/in/", a.URL + "/out/", b.URL + "/in/"}, []string{a.URL + "/in/", b.URL})
+		o := scopeOf(t, []string{a.URL + "/in/", a.URL + "/out/", b.URL + "/in/"}, []string{a.URL + "/in/", b.URL})
 		_, err := o.HTTP(t.Context(), wake.Request{Method: "POST", URL: a.URL + "/in/1?to=" + strings.ReplaceAll(tt.to, "#", "%23"), Header: map[string]string{"X-Signature": "sig"}, Body: []byte("x")})
 		if got := strings.Join(asked, ","); got != tt.asked {
 			t.Errorf("%s: asked %q, want %q", tt.to, got, tt.asked)
@@ -211,9 +211,9 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
-// TestRedirectsFar: what was meant for the first host is not sent to a second one, however often it sends on; and a request that would
-// arrive as another is not sent on.
-func TestRedirectsFar(t *testing.T) {
+// Headers for the first host are never sent again after a redirect to another, and a redirect that
+// would change the method is not followed.
+func TestCrossOriginRedirects(t *testing.T) {
 	var asked []string
 	var a, b *httptest.Server
 	handler := func(name string) http.Handler {
@@ -246,7 +246,7 @@ func TestRedirectsFar(t *testing.T) {
 		{"POST", "/other", "POST a/other sig,GET a/end sig", ""},
 	} {
 		asked = nil
-		o := outsideOf(t, []string{a.URL, b.URL}, []string{a.URL, b.URL})
+		o := scopeOf(t, []string{a.URL, b.URL}, []string{a.URL, b.URL})
 		_, err := o.HTTP(t.Context(), wake.Request{Method: tt.method, URL: a.URL + tt.path, Header: map[string]string{"X-Signature": "sig"}})
 		if got := strings.Join(asked, ","); got != tt.asked {
 			t.Errorf("%s %s: asked %q, want %q", tt.method, tt.path, got, tt.asked)
@@ -264,13 +264,13 @@ func TestEndlessRedirect(t *testing.T) {
 		http.Redirect(w, r, "/again", http.StatusFound)
 	}))
 	defer srv.Close()
-	o := outsideOf(t, []string{srv.URL}, []string{srv.URL})
+	o := scopeOf(t, []string{srv.URL}, []string{srv.URL})
 	if _, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL}); err == nil || !strings.Contains(err.Error(), "more than 10 times") || n != maxRedirects+1 {
 		t.Errorf("%v after %d requests", err, n)
 	}
 }
 
-// TestRequestsRefused: what cannot be sent, and must not be understood as something else, is refused before anybody is asked.
+// Malformed or ambiguous requests are rejected before anything is sent.
 func TestRequestsRefused(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s %s arrived", r.Method, r.URL) }))
 	defer srv.Close()
@@ -287,14 +287,14 @@ func TestRequestsRefused(t *testing.T) {
 		header("Host", "evil.org"), header("host", "evil.org"), header("Content-Length", "0"), header("transfer-encoding", "chunked"),
 		header("Connection", "close"), header("Upgrade", "h2c"), header("Proxy-Authorization", "x"),
 	} {
-		o := outsideOf(t, []string{srv.URL}, []string{srv.URL})
+		o := scopeOf(t, []string{srv.URL}, []string{srv.URL})
 		if res, err := o.HTTP(t.Context(), r); err == nil {
 			t.Errorf("%+v: %+v", r, res)
 		}
 	}
 }
 
-// TestHostileServers: what a server does costs no more than the bounds.
+// A misbehaving server cannot exceed the limits on time and size.
 func TestHostileServers(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
@@ -325,30 +325,30 @@ func TestHostileServers(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	const patience = time.Minute // on a busy machine
+	const generous = time.Minute // generous, for a busy machine
 	for _, tt := range []struct {
 		path, want string
 		within     time.Duration
 	}{
-		{"/endless", "more than 16 MiB", patience}, {"/headers", "header", patience}, {"/cut", "unexpected EOF", patience},
+		{"/endless", "more than 16 MiB", generous}, {"/headers", "header", generous}, {"/cut", "unexpected EOF", generous},
 		{"/slow", "deadline exceeded", time.Second}, {"/hang", "deadline exceeded", time.Second},
 	} {
-		o := outsideOf(t, []string{srv.URL}, []string{srv.URL})
+		o := scopeOf(t, []string{srv.URL}, []string{srv.URL})
 		ctx, cancel := context.WithTimeout(t.Context(), tt.within)
 		if res, err := o.HTTP(ctx, wake.Request{URL: srv.URL + tt.path}); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %d bytes, %v", tt.path, len(res.Body), err)
 		}
 		cancel()
 	}
-	stranger := httptest.NewUnstartedServer(srv.Config.Handler)
-	stranger.Config.ErrorLog = log.New(io.Discard, "", 0) // it complains of what it should
-	stranger.StartTLS()
-	defer stranger.Close()
-	o := outsideOf(t, []string{stranger.URL}, []string{stranger.URL})
-	if res, err := o.HTTP(t.Context(), wake.Request{URL: stranger.URL}); err == nil || !strings.Contains(err.Error(), "certificate") {
+	untrusted := httptest.NewUnstartedServer(srv.Config.Handler)
+	untrusted.Config.ErrorLog = log.New(io.Discard, "", 0) // the handshake error is expected
+	untrusted.StartTLS()
+	defer untrusted.Close()
+	o := scopeOf(t, []string{untrusted.URL}, []string{untrusted.URL})
+	if res, err := o.HTTP(t.Context(), wake.Request{URL: untrusted.URL}); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a server with a certificate of nobody: %+v, %v", res, err)
 	}
-	o = outsideOf(t, []string{srv.URL}, []string{srv.URL})
+	o = scopeOf(t, []string{srv.URL}, []string{srv.URL})
 	res, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL + "/gzip"})
 	if err != nil || string(res.Body) != "\x1f\x8b as it is" {
 		t.Errorf("%q, %v: a compressed body was unpacked", res.Body, err)

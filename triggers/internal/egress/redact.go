@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// A veil is the values that are to be hidden, longest first.
+// A Redactor holds the values to redact, longest first.
 type Redactor []string
 
-// veil returns what hides the values that functions with these secrets have been told.
+// redactor returns a Redactor for every value of the named secrets that a function has read.
 func (s *Secrets) redactor(names []string) Redactor {
 	if s == nil || len(names) == 0 {
 		return nil
@@ -17,7 +17,7 @@ func (s *Secrets) redactor(names []string) Redactor {
 	defer s.mu.Unlock()
 	var v Redactor
 	for _, name := range names {
-		for _, value := range s.told[name] {
+		for _, value := range s.revealed[name] {
 			v = append(v, value)
 			for line := range strings.SplitSeq(value, "\n") {
 				if line = strings.TrimSpace(line); len(line) >= minSecret && line != value {
@@ -26,28 +26,28 @@ func (s *Secrets) redactor(names []string) Redactor {
 			}
 		}
 	}
-	slices.SortFunc(v, func(a, b string) int { return len(b) - len(a) }) // one may be part of another
+	slices.SortFunc(v, func(a, b string) int { return len(b) - len(a) }) // one may contain another
 	return v
 }
 
-// cuts are what stands where a text was cut, within a value perhaps.
+// cuts are the markers of truncated text. The cut may fall within a value.
 var cuts = []string{"\n… (output truncated)\n", " … (cut)"}
 
-// hide replaces the values in a text by ***.
+// Redact replaces the values in text with ***.
 func (v Redactor) Redact(text string) string {
 	for _, value := range v {
 		text = strings.ReplaceAll(text, value, "***")
 	}
 	for _, cut := range cuts {
 		if head, ok := strings.CutSuffix(text, cut); ok && len(v) > 0 {
-			text = v.hideEnd(head) + cut
+			text = v.redactSuffix(head) + cut
 		}
 	}
 	return text
 }
 
-// hideEnd replaces the beginning of a value at the end of a text.
-func (v Redactor) hideEnd(text string) string {
+// redactSuffix redacts a prefix of a value at the end of text.
+func (v Redactor) redactSuffix(text string) string {
 	text = strings.TrimRight(text, "\uFFFD")
 	most := 0
 	for _, value := range v {

@@ -14,16 +14,16 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// methods are those that functions may use.
+// methods are the HTTP methods that functions may use.
 var methods = map[string]bool{"GET": true, "HEAD": true, "POST": true, "PUT": true, "PATCH": true, "DELETE": true, "OPTIONS": true}
 
-// ours are the headers that concern the connection, or where a request goes; functions do not set them.
-var ours = map[string]bool{
+// reservedHeaders control the connection or the routing, so functions may not set them.
+var reservedHeaders = map[string]bool{
 	"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Connection": true, "Keep-Alive": true, "Upgrade": true, "Te": true,
 	"Trailer": true, "Expect": true, "Proxy-Authorization": true, "Proxy-Connection": true,
 }
 
-// newRequest checks a function's request, all but whether its URL is allowed.
+// newRequest validates a function's request, except against the allowlists.
 func newRequest(ctx context.Context, r *wake.Request) (*http.Request, error) {
 	u, err := script.ParseURL(r.URL)
 	if err != nil {
@@ -46,7 +46,7 @@ func newRequest(ctx context.Context, r *wake.Request) (*http.Request, error) {
 		switch {
 		case !isToken(name):
 			return nil, fmt.Errorf("%q is no name of a header", name)
-		case ours[key]:
+		case reservedHeaders[key]:
 			return nil, fmt.Errorf("the header %s is set by the node", key)
 		case strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }):
 			return nil, fmt.Errorf("the value of the header %s has a line end or another control character in it", key)
@@ -65,13 +65,13 @@ func isToken(s string) bool {
 	return s != ""
 }
 
-// maxRedirects bounds how often one request is sent on.
+// maxRedirects bounds the redirects of one request.
 const maxRedirects = 10
 
-// do sends a request, and sends it on as redirects say, as far as check and the node allow. The second result is how often it was
-// sent on.
+// do sends a request and follows redirects as far as check and the node's allowlist permit. It also
+// returns the number of redirects.
 func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Response, int, error) {
-	hops, away := 0, false // away: another host than the first has had a say
+	hops, away := 0, false // away: the chain has left the first origin
 	client := http.Client{Transport: o.client, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		hops = len(via)
 		last, first := via[len(via)-1].URL, via[0]
@@ -83,25 +83,25 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Respo
 		case hops > maxRedirects:
 			return fmt.Errorf("redirected more than %d times", maxRedirects)
 		case last.Scheme == "https" && u.Scheme != "https":
-			return denied("redirected from https to %s", bare(u))
+			return denied("redirected from https to %s", withoutQuery(u))
 		}
 		if err := errors.Join(check(u), o.allows(u)); err != nil {
 			return fmt.Errorf("redirected: %w", err)
 		}
 		if next.Method != first.Method && next.Response.StatusCode != http.StatusSeeOther { // it would arrive as a GET without its body
-			return fmt.Errorf("the %s was redirected by status %d to %s: send it there", first.Method, next.Response.StatusCode, bare(u))
+			return fmt.Errorf("the %s was redirected by status %d to %s: send it there", first.Method, next.Response.StatusCode, withoutQuery(u))
 		}
-		next.Header.Del("Referer") // it has the query
-		// The headers are the first request's again, each time.
+		next.Header.Del("Referer") // it contains the query
+		// net/http copies the first request's headers for every redirect.
 		if away = away || u.Host != first.URL.Host || u.Scheme != first.URL.Scheme; away {
-			next.Header = http.Header{"User-Agent": next.Header["User-Agent"]} // the others were for somebody else
+			next.Header = http.Header{"User-Agent": next.Header["User-Agent"]} // the rest were meant for the first origin
 		}
 		return nil
 	}}
 	res, err := client.Do(req)
 	if err != nil {
 		if e, ok := err.(*url.Error); ok {
-			err = e.Err // without the URL, whose query is not for logs
+			err = e.Err // drop the URL, whose query must not be logged
 		}
 		if res != nil {
 			res.Body.Close()

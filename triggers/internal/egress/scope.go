@@ -14,14 +14,14 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// outside is what an invocation reaches beside files. It implements wake.Outbound.
+// A Scope is one call's access to HTTP and secrets. It implements wake.Outbound.
 type Scope struct {
 	out     *Outbound
-	secrets *Secrets     // nil: there are none
-	says    *script.Spec // the script's directives
+	secrets *Secrets     // nil: no secrets
+	spec    *script.Spec // the script's directives
 	owner   uint32
-	hold    bool // nothing is sent
-	trial   bool // there is no node: only the script's directives count, and secrets are made up
+	dryRun  bool // requests are not sent
+	trial   bool // see Trial
 	key     string
 	calls   []Record
 }
@@ -30,12 +30,12 @@ type Scope struct {
 type Record struct {
 	Method   string
 	URL      string // without the query
-	Status   int    // of the response; 0: there was none
+	Status   int    // 0 if there was no response
 	Sent     int    // bytes of the body
 	Received int    // bytes of the body
 	Took     time.Duration
 	Hops     int  // redirects that were followed
-	Held     bool // a dry run: it was not sent
+	Held     bool // not sent, because of a dry run
 	Error    string
 }
 
@@ -52,17 +52,17 @@ const (
 // may be nil.
 func NewScope(out *Outbound, secrets *Secrets, spec *script.Spec, owner uint32, call []fs.Invocation, mode Mode) Scope {
 	return Scope{
-		out: out, secrets: secrets, says: spec, owner: owner, hold: mode != Live, trial: mode == Trial, key: keyOf(call),
+		out: out, secrets: secrets, spec: spec, owner: owner, dryRun: mode != Live, trial: mode == Trial, key: keyOf(call),
 	}
 }
 
 // Requests returns the HTTP requests that the function has made so far.
 func (o *Scope) Requests() []Record { return o.calls }
 
-// Key is the idempotency key of the invocation.
+// Key returns the idempotency key of the call.
 func (o *Scope) Key() string { return o.key }
 
-// keyOf makes a key of what makes a call the same: its events.
+// keyOf derives a key from a call's events, so it is the same for every attempt.
 func keyOf(call []fs.Invocation) string {
 	h := sha256.New()
 	for i := range call {
@@ -71,20 +71,20 @@ func keyOf(call []fs.Invocation) string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// check says why the script does not let itself request a URL.
+// check returns an error unless the script's allowlist covers u.
 func (o *Scope) check(u *url.URL) error {
-	for _, s := range o.says.HTTP {
+	for _, s := range o.spec.HTTP {
 		if p, err := script.ParsePrefix(s); err == nil && p.Allows(u) {
 			return nil
 		}
 	}
-	return denied("the script does not allow %s: add //wake:allow http %s://%s/", bare(u), u.Scheme, u.Host)
+	return denied("the script does not allow %s: add //wake:allow http %s://%s/", withoutQuery(u), u.Scheme, u.Host)
 }
 
 // HTTP implements wake.Outbound.
 func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
 	started := time.Now()
-	c := Record{Method: r.Method, URL: "?", Sent: len(r.Body), Held: o.hold}
+	c := Record{Method: r.Method, URL: "?", Sent: len(r.Body), Held: o.dryRun}
 	res, err := o.send(ctx, &r, &c)
 	c.Status, c.Received, c.Took = res.Status, len(res.Body), time.Since(started)
 	if err != nil {
@@ -100,7 +100,7 @@ func (o *Scope) send(ctx context.Context, r *wake.Request, c *Record) (res wake.
 	if err != nil {
 		return res, err
 	}
-	c.Method, c.URL = req.Method, bare(req.URL)
+	c.Method, c.URL = req.Method, withoutQuery(req.URL)
 	if err := o.check(req.URL); err != nil {
 		return res, err
 	}
@@ -109,8 +109,8 @@ func (o *Scope) send(ctx context.Context, r *wake.Request, c *Record) (res wake.
 			return res, err
 		}
 	}
-	if o.hold {
-		// A function that goes on shows what else it would do.
+	if o.dryRun {
+		// Report success, so that the dry run shows what else the function would do.
 		return wake.Response{Status: 200, Header: map[string]string{}}, nil
 	}
 	res, c.Hops, err = o.out.do(req, o.check)
@@ -119,14 +119,14 @@ func (o *Scope) send(ctx context.Context, r *wake.Request, c *Record) (res wake.
 
 // Secret implements wake.Outbound.
 func (o *Scope) Secret(name string) (string, error) {
-	if !slices.Contains(o.says.Secrets, name) {
+	if !slices.Contains(o.spec.Secrets, name) {
 		return "", denied("the script does not ask for the secret %q: add //wake:secret %s", name, name)
 	}
 	if o.trial {
 		return "value-of-" + name, nil
 	}
-	return o.secrets.tell(name, o.owner)
+	return o.secrets.reveal(name, o.owner)
 }
 
-// veil hides what the function must not tell.
-func (o *Scope) Redactor() Redactor { return o.secrets.redactor(o.says.Secrets) }
+// Redactor returns the Redactor for the function's output.
+func (o *Scope) Redactor() Redactor { return o.secrets.redactor(o.spec.Secrets) }

@@ -16,20 +16,21 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// SecretStore keeps all secrets in one piece, where nobody else can read them.
+// A SecretStore persists all secrets as one blob, and keeps it confidential.
 type SecretStore interface {
-	// Load returns what was saved last; nil if nothing was.
+	// Load returns the last blob saved, or nil.
 	Load() ([]byte, error)
 	Save(b []byte) error
 }
 
-// Secrets are the values that functions use and nobody is to see. It is safe for concurrent use.
+// Secrets holds the values that functions may use but that must not appear in logs. It is safe for
+// concurrent use.
 type Secrets struct {
 	store SecretStore
 
-	mu   sync.Mutex
-	kept map[string]secret
-	told map[string][]string // every value that a function was given since the start, by name: a worker may still have an old one
+	mu       sync.Mutex
+	values   map[string]secret
+	revealed map[string][]string // by name, every value handed out since the start: a worker may still hold an old one
 }
 
 type secret struct {
@@ -38,26 +39,27 @@ type secret struct {
 	Set   time.Time `json:"set"`
 }
 
-// SecretInfo is what may be said of a secret.
+// SecretInfo describes a secret without its value.
 type SecretInfo struct {
 	Name  string
-	Owner uint32 // whose functions may use it, beside root's
+	Owner uint32 // uid whose functions may read it, besides root's
 	Set   time.Time
 }
 
-// The bounds of a value, in bytes. A shorter one could not be told from other text in a log.
+// The limits of a value, in bytes. A shorter one could not be distinguished from other text in a
+// log.
 const (
 	minSecret = 8
 	maxSecret = 32 << 10
 )
 
-// OpenSecrets reads the secrets that there are.
+// OpenSecrets loads the secrets from store.
 func OpenSecrets(store SecretStore) (*Secrets, error) {
-	s := &Secrets{store: store, told: map[string][]string{}}
+	s := &Secrets{store: store, revealed: map[string][]string{}}
 	return s, s.Renew()
 }
 
-// Renew reads them again: another node may have set some.
+// Renew reloads the secrets, which another node may have changed.
 func (s *Secrets) Renew() error {
 	b, err := s.store.Load()
 	kept := map[string]secret{}
@@ -69,11 +71,11 @@ func (s *Secrets) Renew() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.kept = kept
+	s.values = kept
 	return nil
 }
 
-// Set keeps a value for the functions of owner, and of root. It replaces one of the same name.
+// Set stores or replaces a secret that the functions of owner, and those of root, may read.
 func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {
 	if err := script.CheckSecretName(name); err != nil {
 		return err
@@ -92,7 +94,7 @@ func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {
 	})
 }
 
-// Remove forgets a secret.
+// Remove deletes a secret.
 func (s *Secrets) Remove(name string) error {
 	return s.change(func(m map[string]secret) error {
 		if _, ok := m[name]; !ok {
@@ -107,7 +109,7 @@ func (s *Secrets) Remove(name string) error {
 func (s *Secrets) change(f func(map[string]secret) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := maps.Clone(s.kept)
+	next := maps.Clone(s.values)
 	if err := f(next); err != nil {
 		return err
 	}
@@ -116,30 +118,30 @@ func (s *Secrets) change(f func(map[string]secret) error) error {
 		err = s.store.Save(append(b, '\n'))
 	}
 	if err == nil {
-		s.kept = next
+		s.values = next
 	}
 	return err
 }
 
-// List tells which secrets there are, by name.
+// List returns the secrets, sorted by name.
 func (s *Secrets) List() []SecretInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]SecretInfo, 0, len(s.kept))
-	for _, name := range slices.Sorted(maps.Keys(s.kept)) {
-		list = append(list, SecretInfo{name, s.kept[name].Owner, s.kept[name].Set})
+	list := make([]SecretInfo, 0, len(s.values))
+	for _, name := range slices.Sorted(maps.Keys(s.values)) {
+		list = append(list, SecretInfo{name, s.values[name].Owner, s.values[name].Set})
 	}
 	return list
 }
 
-// tell gives a function of owner a value.
-func (s *Secrets) tell(name string, owner uint32) (string, error) {
+// reveal returns a value to a function of owner, and remembers it for redaction.
+func (s *Secrets) reveal(name string, owner uint32) (string, error) {
 	var k secret
 	ok := false
 	if s != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		k, ok = s.kept[name]
+		k, ok = s.values[name]
 	}
 	switch {
 	case !ok:
@@ -147,13 +149,13 @@ func (s *Secrets) tell(name string, owner uint32) (string, error) {
 	case owner != 0 && owner != k.Owner:
 		return "", denied("the secret %s is for functions of uid %d and root; this one belongs to uid %d: set it with `wakefs secret set %s --owner %d`", name, k.Owner, owner, name, owner)
 	}
-	if !slices.Contains(s.told[name], k.Value) {
-		s.told[name] = append(s.told[name], k.Value)
+	if !slices.Contains(s.revealed[name], k.Value) {
+		s.revealed[name] = append(s.revealed[name], k.Value)
 	}
 	return k.Value, nil
 }
 
-// missingError is a secret that is not there.
+// missingError reports a secret that does not exist.
 type missingError struct{ text string }
 
 func (e *missingError) Error() string { return e.text }

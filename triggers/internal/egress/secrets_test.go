@@ -30,7 +30,7 @@ func TestSecrets(t *testing.T) {
 	if err := s.Set("key", "first value", 1000, at); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := s.tell("key", 1000); v != "first value" || err != nil {
+	if v, err := s.reveal("key", 1000); v != "first value" || err != nil {
 		t.Errorf("%q, %v", v, err)
 	}
 	if err := s.Set("key", "second value", 1000, at); err != nil {
@@ -46,30 +46,30 @@ func TestSecrets(t *testing.T) {
 		t.Error(list)
 	}
 	for owner, ok := range map[uint32]bool{0: true, 1000: true, 1001: false} {
-		v, err := s2.tell("key", owner)
+		v, err := s2.reveal("key", owner)
 		if ok != (err == nil) || ok && v != "second value" || !ok && !errors.Is(err, iofs.ErrPermission) {
 			t.Errorf("told uid %d %q, %v", owner, v, err)
 		}
 	}
-	if _, err := s2.tell("none", 0); !errors.Is(err, iofs.ErrNotExist) || !strings.Contains(err.Error(), "`wakefs secret set none`") {
+	if _, err := s2.reveal("none", 0); !errors.Is(err, iofs.ErrNotExist) || !strings.Contains(err.Error(), "`wakefs secret set none`") {
 		t.Error(err)
 	}
 	if err := errors.Join(s2.Remove("key"), openSecrets(t, store).Remove("key")); err == nil || len(s2.List()) != 0 {
 		t.Errorf("removed twice: %v", err)
 	}
-	// A worker that was told the first value may still have it in a variable.
+	// A worker that read the first value may still hold it in a variable.
 	if got := s.redactor([]string{"key"}).Redact("was first value"); got != "was ***" {
 		t.Error(got)
 	}
 }
 
-func TestVeil(t *testing.T) {
+func TestRedact(t *testing.T) {
 	s := openSecrets(t, &memoryStore{})
 	for name, value := range map[string]string{"a": "password", "b": "password-2", "pem": "--BEGIN--\nabcdefghij\nxyz\n--END--"} {
 		if err := s.Set(name, value, 0, time.Time{}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.tell(name, 0); err != nil {
+		if _, err := s.reveal(name, 0); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -4,14 +4,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// pickBatch takes the invocations of a batch, if there is one to run: it is full, or its oldest event has waited
-// for long enough, or it failed before. What failed is retried with nothing else: the members of such a batch have one
-// RetryAt, which no others have.
-func (q *Queue) pickBatch(l *line, r *Rule, now int64) []fs.Invocation {
-	if now < l.ripe && len(l.items) < r.Batch {
-		return nil // it was looked at, and what came since is younger
+// pickBatch returns a batch that is ready: it is full, its oldest event has waited long enough, or
+// it is a retry. A failed batch is never mixed with other events. Its members are recognized by
+// their common RetryAt.
+func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
+	if now < l.batchDue && len(l.items) < r.Batch {
+		return nil // not due, and newer events cannot change that
 	}
-	l.ripe = 0
+	l.batchDue = 0
 	var call []fs.Invocation
 	var taken []int
 	mine := make(map[fs.InvocationID]bool)
@@ -22,7 +22,7 @@ func (q *Queue) pickBatch(l *line, r *Rule, now int64) []fs.Invocation {
 		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
 			continue
 		}
-		if !q.free(&inv, mine) {
+		if !q.unblocked(&inv, mine) {
 			continue
 		}
 		if q.eventSize != nil {
@@ -43,8 +43,8 @@ func (q *Queue) pickBatch(l *line, r *Rule, now int64) []fs.Invocation {
 	if len(call) == 0 {
 		return nil
 	}
-	if ripe := oldest + int64(r.BatchWait); !full && call[0].Attempt == 0 && now < ripe {
-		l.ripe = ripe
+	if due := oldest + int64(r.BatchWait); !full && call[0].Attempt == 0 && now < due {
+		l.batchDue = due
 		for _, inv := range call {
 			q.yield(&inv)
 		}

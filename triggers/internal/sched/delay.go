@@ -6,17 +6,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// delay keeps an invocation until its time comes. An older event of a file that waits to be quiet is gone, as it is
-// from the metadata.
-func (q *Queue) delay(l *line, inv fs.Invocation) {
-	w := &later{inv: inv, retry: inv.Attempt > 0 || !q.rules[inv.Trigger].Settle}
+// delay holds an invocation until its RetryAt. When debouncing, it supersedes an older event of the
+// same file, as the metadata does.
+func (q *Queue) delay(l *lane, inv fs.Invocation) {
+	w := &delayedItem{inv: inv, retry: inv.Attempt > 0 || !q.rules[inv.Trigger].Settle}
 	heap.Push(&q.delayed, w)
 	if w.retry {
 		l.retrying++
 		return
 	}
 	l.held++
-	for _, at := range quiet(&inv) {
+	for _, at := range debounceKeys(&inv) {
 		old := q.settling[at]
 		if old != nil && old.inv.ID > inv.ID {
 			continue
@@ -31,31 +31,32 @@ func (q *Queue) delay(l *line, inv fs.Invocation) {
 	}
 }
 
-// quiet returns what is to be quiet before an invocation runs: its file, and its path, which editors give another file at each save.
-func quiet(inv *fs.Invocation) [2]place {
-	return [2]place{{trigger: inv.Trigger, ino: inv.Event.Ino}, {trigger: inv.Trigger, path: inv.Event.Path}}
+// debounceKeys returns what must be quiet before an invocation runs: its inode, and its path, to
+// which editors give a new inode at each save.
+func debounceKeys(inv *fs.Invocation) [2]orderKey {
+	return [2]orderKey{{trigger: inv.Trigger, ino: inv.Event.Ino}, {trigger: inv.Trigger, path: inv.Event.Path}}
 }
 
-// settled forgets that an invocation waits for its file to be quiet.
-func (q *Queue) settled(w *later) {
-	for _, at := range quiet(&w.inv) {
+// settled removes an invocation from the debounce table.
+func (q *Queue) settled(w *delayedItem) {
+	for _, at := range debounceKeys(&w.inv) {
 		if q.settling[at] == w {
 			delete(q.settling, at)
 		}
 	}
 }
 
-// due makes what was delayed until now ready.
+// Promote makes the delayed invocations that are due ready to run.
 func (q *Queue) Promote(now int64) {
 	for len(q.delayed) > 0 && q.delayed[0].inv.RetryAt <= now {
-		w := heap.Pop(&q.delayed).(*later)
+		w := heap.Pop(&q.delayed).(*delayedItem)
 		q.undelay(w)
 		q.put(w.inv, now)
 	}
 }
 
-func (q *Queue) undelay(w *later) {
-	l := q.line(w.inv.Trigger)
+func (q *Queue) undelay(w *delayedItem) {
+	l := q.lane(w.inv.Trigger)
 	if w.retry {
 		l.retrying--
 		return
@@ -64,35 +65,35 @@ func (q *Queue) undelay(w *later) {
 	q.settled(w)
 }
 
-// later is an invocation that waits for its RetryAt.
-type later struct {
+// delayedItem is an invocation that waits for its RetryAt.
+type delayedItem struct {
 	inv   fs.Invocation
-	retry bool // after a failure
+	retry bool // backing off after a failure, rather than debouncing
 	at    int  // its index in the heap
 }
 
-// delayed is a heap by RetryAt, of equal ones by ID.
-type delayed []*later
+// delayHeap is a min-heap by RetryAt, then by ID.
+type delayHeap []*delayedItem
 
-func (d delayed) Len() int { return len(d) }
+func (d delayHeap) Len() int { return len(d) }
 
-func (d delayed) Less(i, j int) bool {
+func (d delayHeap) Less(i, j int) bool {
 	a, b := &d[i].inv, &d[j].inv
 	return a.RetryAt < b.RetryAt || a.RetryAt == b.RetryAt && a.ID < b.ID
 }
 
-func (d delayed) Swap(i, j int) {
+func (d delayHeap) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
 	d[i].at, d[j].at = i, j
 }
 
-func (d *delayed) Push(x any) {
-	w := x.(*later)
+func (d *delayHeap) Push(x any) {
+	w := x.(*delayedItem)
 	w.at = len(*d)
 	*d = append(*d, w)
 }
 
-func (d *delayed) Pop() any {
+func (d *delayHeap) Pop() any {
 	old := *d
 	w := old[len(old)-1]
 	*d = old[:len(old)-1]

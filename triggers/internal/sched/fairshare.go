@@ -9,106 +9,110 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// longCall is what the calls of a slow function take at least.
+// longCall is the duration from which a function counts as slow.
 const longCall = 100 * time.Millisecond
 
-// slow tells whether others would have to wait for the end of the next call. Of a function that nobody has seen end that is to be feared of the second.
-func (l *line) slow() bool {
-	if !l.usual.known {
+// slow reports whether the lane's next call is likely to make others wait. A function without a
+// finished call counts as slow from its second concurrent call on.
+func (l *lane) slow() bool {
+	if !l.estimate.known {
 		return l.running > 0
 	}
-	return l.usual.wall >= longCall
+	return l.estimate.wall >= longCall
 }
 
-// share is what somebody had of the time of the workers: who had the least is next. So quick calls do not wait for as many slow ones.
-type share struct {
-	had    int64 // ns, of calls that have ended
-	at     int64 // ns, with what the running ones had when turns were last given
-	rested bool  // there was nothing to do for him then
+// fairShare is the virtual time of an owner or a trigger: the worker time it has consumed. The one
+// with the least runs next, so a fast call does not wait for an equal number of slow ones.
+type fairShare struct {
+	used  int64 // ns consumed by finished calls
+	vtime int64 // used plus the running calls' time, as of the last update
+	idle  bool  // it had no work at the last update
 }
 
-// enter counts what somebody had. Time that he did not want is not saved up: who comes back has as much as who was served last.
-func (s *share) enter(running, floor int64, busy bool) {
-	if busy && s.rested {
-		s.had = max(s.had, floor-running)
+// update recomputes the virtual time. Idle time earns no credit: on becoming busy, it is raised to
+// floor, the virtual time of whoever was served last.
+func (s *fairShare) update(running, floor int64, busy bool) {
+	if busy && s.idle {
+		s.used = max(s.used, floor-running)
 	}
-	s.rested = !busy
-	s.at = s.had + running
+	s.idle = !busy
+	s.vtime = s.used + running
 }
 
-// evenly is how much time makes a difference. Those who had about as much take turns.
-const evenly = int64(time.Second)
+// quantum is the resolution of virtual time. Within one quantum, the order is round robin.
+const quantum = int64(time.Second)
 
-// alike is how many times as long as those of another function the calls of one may take that is of the same kind.
-const alike = 4
+// similarRatio is the largest ratio of call durations at which functions count as similar.
+const similarRatio = 4
 
-// inTurn puts the owners in the order in which they are to be served, and the lines of each. Functions of one kind just take turns: beside many of them
-// programs on the mount wait less then.
-func (q *Queue) inTurn(now int64) {
-	least, most := time.Duration(math.MaxInt64), time.Duration(0) // that calls take
+// sortByShare sorts the owners, and the lanes of each, by virtual time. If all busy functions are
+// fast or similar, it keeps the round-robin order, under which programs on the mount wait less.
+func (q *Queue) sortByShare(now int64) {
+	least, most := time.Duration(math.MaxInt64), time.Duration(0) // range of call durations
 	for _, o := range q.owners {
 		all, busy := int64(0), false
-		for _, l := range o.lines {
+		for _, l := range o.lanes {
 			running := int64(0)
 			for _, began := range l.began {
 				running += now - began
 			}
-			l.enter(running, o.floor, l.running > 0 || len(l.items) > 0)
-			all, busy = all+running, busy || !l.rested
-			if !l.rested {
-				least, most = min(least, l.usual.wall), max(most, l.usual.wall)
+			l.update(running, o.floor, l.running > 0 || len(l.items) > 0)
+			all, busy = all+running, busy || !l.idle
+			if !l.idle {
+				least, most = min(least, l.estimate.wall), max(most, l.estimate.wall)
 			}
 		}
-		o.enter(all, q.floor, busy)
+		o.update(all, q.floor, busy)
 	}
-	if most < longCall || most/alike <= least {
+	if most < longCall || most/similarRatio <= least {
 		return
 	}
 	for _, o := range q.owners {
-		slices.SortStableFunc(o.lines, func(a, b *line) int { return cmp.Compare(a.at/evenly, b.at/evenly) })
+		slices.SortStableFunc(o.lanes, func(a, b *lane) int { return cmp.Compare(a.vtime/quantum, b.vtime/quantum) })
 	}
-	slices.SortStableFunc(q.owners, func(a, b *owner) int { return cmp.Compare(a.at/evenly, b.at/evenly) })
+	slices.SortStableFunc(q.owners, func(a, b *owner) int { return cmp.Compare(a.vtime/quantum, b.vtime/quantum) })
 }
 
-// serve notes that the line at j of the owner at i begins a call. Of those who had as much they are the last from now on.
-func (q *Queue) serve(i, j int, call fs.InvocationID, now int64) {
+// startCall records that lane j of owner i starts a call, and moves both to the back of the
+// round-robin order.
+func (q *Queue) startCall(i, j int, call fs.InvocationID, now int64) {
 	o := q.owners[i]
-	l := o.lines[j]
+	l := o.lanes[j]
 	l.began[call] = now
-	q.floor, o.floor = o.at, l.at
+	q.floor, o.floor = o.vtime, l.vtime
 	q.owners = append(slices.Delete(q.owners, i, i+1), o)
-	o.lines = append(slices.Delete(o.lines, j, j+1), l)
+	o.lanes = append(slices.Delete(o.lanes, j, j+1), l)
 }
 
-// served notes that a call has ended.
-func (q *Queue) served(l *line, call fs.InvocationID, now int64) {
+// charge adds the time of a finished call to its lane and owner.
+func (q *Queue) charge(l *lane, call fs.InvocationID, now int64) {
 	took := now - l.began[call]
 	delete(l.began, call)
-	l.had += took
+	l.used += took
 	for _, o := range q.owners {
-		if slices.Contains(o.lines, l) {
-			o.had += took
+		if slices.Contains(o.lanes, l) {
+			o.used += took
 		}
 	}
 }
 
-// rivalry is how much the calls of a function are in each other's way. Those that change one file run side by side in vain: one of them counts, and the others are
-// repeated.
-type rivalry struct {
-	conflicts float64 // of a call, smoothed
-	single    int     // so many calls more are made one at a time
+// contention tracks how often a function's calls conflict with each other. Concurrent calls that
+// change the same file waste work: one commits and the others are repeated.
+type contention struct {
+	conflicts float64 // moving average per call
+	serial    int     // calls that are still to run one at a time
 }
 
-// singly is how many calls are made one at a time before it is tried again whether several get on.
-const singly = 200
+// serialCalls is how many calls run one at a time before concurrency is tried again.
+const serialCalls = 200
 
-// met takes in how often a call was repeated.
-func (r *rivalry) met(conflicts int) {
-	if r.single > 0 {
-		r.single--
+// observe records the conflicts of one call.
+func (r *contention) observe(conflicts int) {
+	if r.serial > 0 {
+		r.serial--
 		return
 	}
 	if r.conflicts += (float64(conflicts) - r.conflicts) / 8; r.conflicts >= 0.5 {
-		*r = rivalry{single: singly}
+		*r = contention{serial: serialCalls}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestSlowNeighbour: a function whose calls take seconds, with a long backlog, hardly holds up one whose calls take milliseconds, whoever owns them.
-func TestSlowNeighbour(t *testing.T) {
+// A slow function with a long backlog barely delays a fast one, whoever owns them.
+func TestFairShareProtectsFastFunction(t *testing.T) {
 	const places = 4
 	for _, owner := range []uint32{0, 1} {
 		q := newTestQueue(map[string]Rule{"slow": {Concurrency: 10}, "quick": {Concurrency: 10, Owner: owner}})
@@ -28,7 +28,7 @@ func TestSlowNeighbour(t *testing.T) {
 		step := func() {
 			for i := 0; i < len(running); i++ {
 				if call := running[i]; ends[i] <= now {
-					q.line(call[0].Trigger).usual.learn(Usage{Wall: wall[call[0].Trigger]})
+					q.lane(call[0].Trigger).estimate.learn(Usage{Wall: wall[call[0].Trigger]})
 					q.finish(call, nil, 0, now)
 					left[call[0].Trigger]--
 					running, ends = append(running[:i], running[i+1:]...), append(ends[:i], ends[i+1:]...)
@@ -36,7 +36,7 @@ func TestSlowNeighbour(t *testing.T) {
 				}
 			}
 			for len(running) < places {
-				q.last = len(running) == places-1
+				q.lastSlot = len(running) == places-1
 				call := q.pick(now, true)
 				if call == nil {
 					break
@@ -66,8 +66,8 @@ func TestSlowNeighbour(t *testing.T) {
 	}
 }
 
-// TestSlowOnes: of two functions that are both slow the slower one gets no more time.
-func TestSlowOnes(t *testing.T) {
+// Of two slow functions, the slower gets no more worker time.
+func TestFairShareAmongSlowFunctions(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"slow": {Concurrency: 1}, "slower": {Concurrency: 1}})
 	wall := map[string]time.Duration{"slow": 200 * time.Millisecond, "slower": 10 * time.Second}
 	had := map[string]time.Duration{}
@@ -78,12 +78,12 @@ func TestSlowOnes(t *testing.T) {
 			q.Offer(inv(id, trigger, fs.Ino(id)), now)
 		}
 	}
-	for range 500 { // on one place
+	for range 500 { // with one slot
 		call := q.pick(now, true)
 		took := wall[call[0].Trigger]
 		now += int64(took)
 		had[call[0].Trigger] += took
-		q.line(call[0].Trigger).usual.learn(Usage{Wall: took})
+		q.lane(call[0].Trigger).estimate.learn(Usage{Wall: took})
 		q.finish(call, nil, 0, now)
 	}
 	if had["slower"] > had["slow"]*3/2 || had["slow"] > had["slower"]*3/2 {
@@ -91,8 +91,8 @@ func TestSlowOnes(t *testing.T) {
 	}
 }
 
-// TestTimeIsNotSaved: who was away for long has no claim to all places when he is back.
-func TestTimeIsNotSaved(t *testing.T) {
+// A trigger that was idle for long does not get all slots when it returns.
+func TestIdleTimeEarnsNoCredit(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"a": {Concurrency: 10}, "b": {Concurrency: 10}})
 	id, now := fs.InvocationID(0), int64(1)
 	calls := func(triggers ...string) (got string) {
@@ -115,8 +115,8 @@ func TestTimeIsNotSaved(t *testing.T) {
 	}
 }
 
-// TestRivals: calls that are repeated because of each other are made one at a time, and others are not.
-func TestRivals(t *testing.T) {
+// Calls that conflict with each other are serialized, and others are not.
+func TestConflictingCallsAreSerialized(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"t": {Concurrency: 4}})
 	id := fs.InvocationID(0)
 	atOnce := func(conflicts int) int {
@@ -129,12 +129,12 @@ func TestRivals(t *testing.T) {
 			calls = append(calls, call)
 		}
 		for _, call := range calls {
-			q.line("t").met(conflicts)
+			q.lane("t").observe(conflicts)
 			q.finish(call, nil, 0, 0)
 		}
 		return len(calls)
 	}
-	atOnce(1) // as when the folder for all results is made
+	atOnce(1) // as when the first calls race to create an output folder
 	for range 100 {
 		if n := atOnce(0); n != 4 {
 			t.Fatalf("%d at once", n)
@@ -143,7 +143,7 @@ func TestRivals(t *testing.T) {
 	for range 3 {
 		atOnce(3)
 	}
-	for i := range singly - 10 {
+	for i := range serialCalls - 10 {
 		if n := atOnce(0); n != 1 {
 			t.Fatalf("%d at once after %d calls", n, i)
 		}

@@ -1,20 +1,20 @@
 package sched
 
-// idlePolicy decides when a node has little else to do, for //wake:idle. It is pure. Functions are work too: once
-// they run, less is left, so less is asked for.
+// IdlePolicy decides whether a node is idle, for //wake:idle. It has hysteresis, because the
+// functions themselves use CPU once they run. The zero value is idle.
 type IdlePolicy struct{ busy bool }
 
-// The shares of a node that must be left for work for idle times to begin, and to go on.
+// The idle CPU fractions that are needed to start idle-time work, and to continue it.
 const (
-	idleBegins = 0.5
-	idleGoes   = 0.2
+	idleStart    = 0.5
+	idleContinue = 0.2
 )
 
-// quiet takes the share that is left, 0 to 1.
+// Update takes the idle CPU fraction, 0 to 1, and reports whether the node is idle.
 func (p *IdlePolicy) Update(left float64) bool {
-	idle := left >= idleGoes
+	idle := left >= idleContinue
 	if p.busy {
-		idle = left >= idleBegins
+		idle = left >= idleStart
 	}
 	p.busy = !idle
 	return idle

@@ -7,54 +7,56 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// allowance meters one limit. What was used counts until the limit's time has passed since, so that no such time has more than the
-// amount. What calls use of the processor is known when they end: until then a part is set aside for each. If they use more than
-// that, it counts for longer, until it is made up for.
-type allowance struct {
+// A limiter enforces one rate limit over a sliding window of length Per: no such window has more
+// than Amount. A call's CPU time is known only when it ends, so a part is reserved for it until
+// then. If it uses more than is left, the excess counts for longer, until the debt is paid off.
+type limiter struct {
 	fs.Limit
-	spent []spending // in the order of until
-	sum   int64      // of spent
-	aside int64      // for calls that run
+	spent    []bucket // sorted by until
+	sum      int64    // total of spent
+	reserved int64    // reserved for running calls
 }
 
-// spending is what was used in a moment, which is a small part of the limit's time.
-type spending struct {
+// A bucket is the usage during a small part of the window.
+type bucket struct {
 	amount      int64
-	from, until int64 // ns: until when it counts, the first and the last of the moment
+	from, until int64 // ns: when its first and its last usage expire
 }
 
 const (
-	// moments of a limit's time are told apart, however large the amount: so much is remembered.
-	moments = 256
-	// leastPart of the processor time is set aside for each call, unless its budget is less: so none with such a budget exceeds the limit.
-	leastPart = 8
-	// longest bounds how long it takes to make up for what was too much, ns.
-	longest = 1e18
-	// pickToCall is how long after it was picked a call may begin; of a short time it is a part.
+	// buckets is the resolution of a window. It bounds the memory for any Amount.
+	buckets = 256
+	// reserveDivisor: each call reserves at least 1/reserveDivisor of a CPU limit, or its budget if
+	// that is less. Calls with such a budget therefore never exceed the limit.
+	reserveDivisor = 8
+	// maxDebt bounds the time for paying off an excess, ns.
+	maxDebt = 1e18
+	// pickToCall allows for the delay between picking a call and starting it. Short windows allow
+	// less.
 	pickToCall = 200 * time.Millisecond
-	// turnFor is how long the others of an owner leave what is free to whose turn it is.
+	// turnFor is how long an owner's other triggers leave freed quota to the one whose turn it is.
 	turnFor = 100 * time.Millisecond
 )
 
-// demand is what a call may use of the processor, ns.
+// demand is the CPU time that a call may need, ns.
 type demand struct {
-	budget int64 // 0: no bound
-	usual  int64 // the most that calls before it did
+	budget int64 // 0: unlimited
+	peak   int64 // recent maximum of earlier calls
 }
 
-// share is what a call takes of an allowance before it is known what it used.
-func (a *allowance) share(c demand) int64 {
+// reservation returns what a call reserves until its usage is known.
+func (a *limiter) reservation(c demand) int64 {
 	if a.Kind == fs.LimitCalls {
 		return 1
 	}
-	n := max(c.usual, a.Amount/leastPart, 1)
+	n := max(c.peak, a.Amount/reserveDivisor, 1)
 	if c.budget > 0 {
 		n = min(n, c.budget)
 	}
 	return min(n, a.Amount)
 }
 
-func (a *allowance) expire(now int64) {
+func (a *limiter) expire(now int64) {
 	i := 0
 	for ; i < len(a.spent) && a.spent[i].until <= now; i++ {
 		a.sum -= a.spent[i].amount
@@ -62,8 +64,9 @@ func (a *allowance) expire(now int64) {
 	a.spent = slices.Delete(a.spent, 0, i)
 }
 
-// freed returns when n of what was spent counts no longer. If all of it is less, it returns when that is so, and what is left of n.
-func (a *allowance) freed(n, now int64) (at, left int64) {
+// freed returns the time by which n of the spent amount has expired. If less than n is spent, it
+// returns when all has expired, and the remainder of n.
+func (a *limiter) freed(n, now int64) (at, left int64) {
 	at = now
 	for i := range a.spent {
 		if n <= 0 {
@@ -75,10 +78,11 @@ func (a *allowance) freed(n, now int64) (at, left int64) {
 	return at, max(0, n)
 }
 
-// wait returns from when on a call may begin, ns; 0: now. If that depends on calls that run, it is the latest.
-func (a *allowance) wait(c demand, now int64) int64 {
+// wait returns the earliest time at which a call may start, or 0 for now. If that depends on
+// running calls, it assumes the worst.
+func (a *limiter) wait(c demand, now int64) int64 {
 	a.expire(now)
-	over := a.sum - a.Amount + a.aside + a.share(c)
+	over := a.sum - a.Amount + a.reserved + a.reservation(c)
 	if over <= 0 {
 		return 0
 	}
@@ -89,19 +93,19 @@ func (a *allowance) wait(c demand, now int64) int64 {
 	return at
 }
 
-// spend notes that n was used at a time.
-func (a *allowance) spend(n, at int64) {
+// spend records that n was used at the given time.
+func (a *limiter) spend(n, at int64) {
 	fits := min(n, max(0, a.Amount-a.sum))
 	a.note(fits, at+a.Per)
 	if n == fits {
 		return
 	}
 	free, left := a.freed(a.sum+n-fits-a.Amount, at)
-	late := min(longest, float64(left)/float64(a.Amount)*float64(a.Per))
-	a.note(n-fits, min(free+a.Per+int64(late), at+longest))
+	late := min(maxDebt, float64(left)/float64(a.Amount)*float64(a.Per))
+	a.note(n-fits, min(free+a.Per+int64(late), at+maxDebt))
 }
 
-func (a *allowance) note(n, until int64) {
+func (a *limiter) note(n, until int64) {
 	if n <= 0 {
 		return
 	}
@@ -109,19 +113,19 @@ func (a *allowance) note(n, until int64) {
 	if i := len(a.spent) - 1; i >= 0 {
 		last := &a.spent[i]
 		until = max(until, last.until)
-		if until-last.from < a.Per/moments {
+		if until-last.from < a.Per/buckets {
 			last.amount += n
 			last.until = until
 			return
 		}
 	}
-	a.spent = append(a.spent, spending{n, until, until})
+	a.spent = append(a.spent, bucket{n, until, until})
 }
 
-// meter meters all limits of something: of a trigger, or of an owner.
-type meter []allowance
+// A meter enforces all limits of one trigger or one owner.
+type meter []limiter
 
-// newMeter returns a meter of which nothing was used.
+// newMeter returns a meter with no usage.
 func newMeter(limits []fs.Limit) meter {
 	m := make(meter, len(limits))
 	for i, l := range limits {
@@ -138,7 +142,7 @@ func (m meter) limits() []fs.Limit {
 	return list
 }
 
-// wait returns from when on a call may begin, ns; 0: now.
+// wait returns the earliest time at which a call may start, or 0 for now.
 func (m meter) wait(c demand, now int64) (until int64) {
 	for i := range m {
 		until = max(until, m[i].wait(c, now))
@@ -152,29 +156,29 @@ func (m meter) begin(c demand, now int64) {
 			a.expire(now)
 			a.spend(1, now+min(a.Per/64, int64(pickToCall)))
 		} else {
-			a.aside += a.share(c)
+			a.reserved += a.reservation(c)
 		}
 	}
 }
 
-// end is told of each call that began, with the ns of CPU that it used.
+// end releases a call's reservation and records its CPU time in ns.
 func (m meter) end(c demand, cpu, now int64) {
 	for i := range m {
 		if a := &m[i]; a.Kind == fs.LimitCPU {
 			a.expire(now)
-			a.aside = max(0, a.aside-a.share(c)) // it may have begun under another limit
+			a.reserved = max(0, a.reserved-a.reservation(c)) // the limit may have changed during the call
 			a.spend(cpu, now)
 		}
 	}
 }
 
-// meters are those of a queue's triggers and of their owners.
+// meters holds the meters of all triggers and owners.
 type meters struct {
-	ofOwner  []fs.Limit // each owner's, but root's
+	ofOwner  []fs.Limit // limits of each owner except root
 	triggers map[string]meter
 	owners   map[uint32]meter
 	turns    map[uint32]turn
-	before   []PastCall // calls before the first rules, oldest first
+	history  []PastCall // replayed by the first configure, oldest first
 }
 
 // A PastCall is a call that ran before the Queue was created.
@@ -184,13 +188,14 @@ type PastCall struct {
 	Wall, CPU time.Duration
 }
 
-// turn is whose an owner's allowance is next: those that need little of it would leave nothing to one that needs much.
+// A turn gives one trigger the next use of its owner's quota. Without turns, cheap calls would
+// starve a trigger with expensive ones.
 type turn struct {
 	trigger string
-	until   int64 // ns; then it is anybody's
+	until   int64 // ns; afterwards any trigger may use it
 }
 
-// configure follows what triggers there are. A meter whose limits are the same goes on.
+// configure adapts the meters to the rules. A meter with unchanged limits keeps its usage.
 func (m *meters) configure(rules map[string]Rule) {
 	triggers, owners := make(map[string]meter), make(map[uint32]meter)
 	for name, r := range rules {
@@ -206,26 +211,26 @@ func (m *meters) configure(rules map[string]Rule) {
 		}
 	}
 	m.triggers, m.owners = triggers, owners
-	for i := range m.before {
-		e := &m.before[i]
+	for i := range m.history {
+		e := &m.history[i]
 		for _, of := range []meter{triggers[e.Trigger], owners[rules[e.Trigger].Owner]} {
 			of.begin(demand{}, e.Time.UnixNano())
 			of.end(demand{}, int64(e.CPU), e.Time.Add(e.Wall).UnixNano())
 		}
 	}
-	m.before = nil
+	m.history = nil
 }
 
-// timed tells whether processor time is limited of a trigger or its owner.
-func (m *meters) timed(trigger string, owner uint32) bool {
-	isCPU := func(a allowance) bool { return a.Kind == fs.LimitCPU }
+// limitsCPU reports whether a trigger or its owner has a CPU limit.
+func (m *meters) limitsCPU(trigger string, owner uint32) bool {
+	isCPU := func(a limiter) bool { return a.Kind == fs.LimitCPU }
 	return slices.ContainsFunc(m.triggers[trigger], isCPU) || slices.ContainsFunc(m.owners[owner], isCPU)
 }
 
-// wait returns from when on a call of a trigger may begin, ns; 0: now.
+// wait returns the earliest time at which a trigger's call may start, or 0 for now.
 func (m *meters) wait(trigger string, owner uint32, c demand, now int64) int64 {
 	if until := m.triggers[trigger].wait(c, now); until != 0 {
-		m.leave(trigger, owner)
+		m.yieldTurn(trigger, owner)
 		return until
 	}
 	if m.owners[owner] == nil {
@@ -246,20 +251,20 @@ func (m *meters) wait(trigger string, owner uint32, c demand, now int64) int64 {
 	return until
 }
 
-// leave gives up a trigger's turn: it has nothing to run now.
-func (m *meters) leave(trigger string, owner uint32) {
+// yieldTurn gives up the turn of a trigger that cannot run now.
+func (m *meters) yieldTurn(trigger string, owner uint32) {
 	if len(m.turns) > 0 && m.turns[owner].trigger == trigger {
 		delete(m.turns, owner)
 	}
 }
 
-// begin takes what a call needs.
+// begin counts a starting call and reserves its CPU time.
 func (m *meters) begin(trigger string, owner uint32, c demand, now int64) {
 	m.triggers[trigger].begin(c, now)
 	m.owners[owner].begin(c, now)
 }
 
-// end is told of each call that began, with the ns of CPU that it used.
+// end releases a call's reservation and records its CPU time in ns.
 func (m *meters) end(trigger string, owner uint32, c demand, cpu, now int64) {
 	m.triggers[trigger].end(c, cpu, now)
 	m.owners[owner].end(c, cpu, now)

@@ -12,7 +12,7 @@ import (
 
 const sec = int64(time.Second)
 
-// TestLimits: calls and processor time are held to their limits, of a trigger and of an owner's triggers together.
+// Calls and CPU time stay within the limits of a trigger and of its owner.
 func TestLimits(t *testing.T) {
 	q := newQueue()
 	q.meters.ofOwner = []fs.Limit{{Kind: fs.LimitCPU, Amount: 10 * sec, Per: 100 * sec}}
@@ -51,7 +51,8 @@ func TestLimits(t *testing.T) {
 		t.Errorf("%d calls when the time is over, the next at %d", n, q.NextWakeup())
 	}
 
-	// One call of a takes more than the owner has: b of the same owner waits, another's does not.
+	// One call of a exceeds the owner's limit. Then b, of the same owner, waits, and other owners
+	// do not.
 	offer("a", 1)
 	call := q.pick(1000*sec, true)
 	q.finish(call, nil, 25*sec, 1000*sec)
@@ -69,7 +70,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("when there is time again: %v", n)
 	}
 
-	// A changed limit begins anew, the same one goes on.
+	// A changed limit starts afresh; an unchanged one keeps its usage.
 	offer("few", 10)
 	count(2000 * sec)
 	rules := q.rules
@@ -84,15 +85,14 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestLimitHolds: whatever the demand and whatever calls use, no time has more than the limit; and functions that have enough to do
-// use most of it.
+// For any workload, no window exceeds the limit, and busy functions use most of it.
 func TestLimitHolds(t *testing.T) {
 	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 300 {
 		calls := fs.Limit{Amount: 1 + rng.Int64N(40), Per: sec * (1 + rng.Int64N(100))}
 		cpu := fs.Limit{Kind: fs.LimitCPU, Amount: sec * (1 + rng.Int64N(40)), Per: sec * (1 + rng.Int64N(100))}
-		s := simulate(rng, []fs.Limit{calls, cpu}, rng.Int64N(cpu.Amount/leastPart)+1, rng.IntN(2) == 0)
+		s := simulate(rng, []fs.Limit{calls, cpu}, rng.Int64N(cpu.Amount/reserveDivisor)+1, rng.IntN(2) == 0)
 		if most := worst(s.begun, calls.Per); most > calls.Amount {
 			t.Fatalf("seed %d: %d calls in one time, limit %+v", seed, most, calls)
 		}
@@ -103,13 +103,13 @@ func TestLimitHolds(t *testing.T) {
 		if s.steady && share < 0.7 {
 			t.Errorf("seed %d: with enough to do %.2f of the limits %+v and %+v is used", seed, share, calls, cpu)
 		}
-		if s.remembered > 2*moments+10 {
+		if s.remembered > 2*buckets+10 {
 			t.Errorf("seed %d: %d moments are remembered", seed, s.remembered)
 		}
 	}
 }
 
-// use is what was used until a time, ns.
+// use is an amount used at a time, ns.
 type use struct{ at, n int64 }
 
 type simulation struct {
@@ -120,8 +120,8 @@ type simulation struct {
 	remembered  int
 }
 
-// simulate has two functions of one owner run under its limits, with calls that use up to most of the processor. With steady there is always
-// something to do.
+// simulate runs two functions of one owner under its limits. Each call uses up to most ns of CPU.
+// With steady, there is always a backlog.
 func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simulation {
 	q := newQueue()
 	q.meters.ofOwner = limits
@@ -137,7 +137,7 @@ func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simul
 	per := max(limits[0].Per, limits[1].Per)
 	id := fs.InvocationID(0)
 	for now := int64(1); now < 20*per; {
-		for len(q.line("a").items)+len(q.line("b").items) < 20 && (steady || rng.IntN(3) > 0) {
+		for len(q.lane("a").items)+len(q.lane("b").items) < 20 && (steady || rng.IntN(3) > 0) {
 			id++
 			i := inv(id, []string{"a", "b"}[rng.IntN(2)], fs.Ino(id))
 			i.Event.Time = 0
@@ -176,7 +176,7 @@ func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simul
 	return s
 }
 
-// worst is the most that any time of a length has.
+// worst returns the highest usage in any window of length per.
 func worst(list []use, per int64) (most int64) {
 	sum, from := int64(0), 0
 	for _, u := range list {
@@ -188,16 +188,16 @@ func worst(list []use, per int64) (most int64) {
 	return most
 }
 
-// TestLargeLimit: what is remembered does not grow with the limit, and nearly all of it can be used, again and again.
+// Memory does not grow with the limit, and nearly all of the limit is usable in every window.
 func TestLargeLimit(t *testing.T) {
 	l := fs.Limit{Amount: 100_000, Per: 100 * sec}
 	m, n := newMeter([]fs.Limit{l}), 0
-	for now := int64(0); now < 10*l.Per; now += sec / 2000 { // twice as many as may be
+	for now := int64(0); now < 10*l.Per; now += sec / 2000 { // twice the allowed rate
 		if m.wait(demand{}, now) == 0 {
 			m.begin(demand{}, now)
 			n++
 		}
-		if len(m[0].spent) > moments+1 {
+		if len(m[0].spent) > buckets+1 {
 			t.Fatalf("%d moments are remembered", len(m[0].spent))
 		}
 	}
@@ -206,8 +206,8 @@ func TestLargeLimit(t *testing.T) {
 	}
 }
 
-// TestOwnersTurn: a function that needs much of what its owner has left is not kept waiting by those that need little.
-func TestOwnersTurn(t *testing.T) {
+// Cheap functions do not starve an expensive one of the same owner.
+func TestOwnerQuotaDoesNotStarve(t *testing.T) {
 	q := newQueue()
 	q.meters.ofOwner = []fs.Limit{{Kind: fs.LimitCPU, Amount: 10 * sec, Per: 100 * sec}}
 	r := Rule{Concurrency: 1, Order: fs.OrderNone, Owner: 7}

@@ -6,33 +6,34 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// place is what the events of one trigger that are handled one after the other have in common.
-type place struct {
+// An orderKey is shared by the events of a trigger that must run one at a time.
+type orderKey struct {
 	trigger string
 	ino     fs.Ino
 	path    string
 }
 
-// places returns where an invocation is in the way of others: for the order of a file, at the file and at its path, which may have another file now.
-func (q *Queue) places(inv *fs.Invocation) []place {
+// orderKeys returns the keys of an invocation. Per-file order uses both the inode and the path,
+// which may have another inode by now.
+func (q *Queue) orderKeys(inv *fs.Invocation) []orderKey {
 	t := inv.Trigger
 	switch q.rules[t].Order {
 	case fs.OrderNone:
 		return nil
 	case fs.OrderFile:
-		if inv.Event.Path == "" { // of a schedule
-			return []place{{trigger: t}}
+		if inv.Event.Path == "" { // a scheduled event
+			return []orderKey{{trigger: t}}
 		}
-		return []place{{trigger: t, ino: inv.Event.Ino}, {trigger: t, path: inv.Event.Path}}
+		return []orderKey{{trigger: t, ino: inv.Event.Ino}, {trigger: t, path: inv.Event.Path}}
 	case fs.OrderDirectory:
-		return []place{{trigger: t, path: path.Dir(inv.Event.Path)}}
+		return []orderKey{{trigger: t, path: path.Dir(inv.Event.Path)}}
 	}
-	return []place{{trigger: t}}
+	return []orderKey{{trigger: t}}
 }
 
-// free tells whether it is an invocation's turn. Those of its own call are not in its way.
-func (q *Queue) free(inv *fs.Invocation, call map[fs.InvocationID]bool) bool {
-	for _, at := range q.places(inv) {
+// unblocked reports whether no invocation outside call holds one of inv's keys.
+func (q *Queue) unblocked(inv *fs.Invocation, call map[fs.InvocationID]bool) bool {
+	for _, at := range q.orderKeys(inv) {
 		if id := q.busy[at]; id != 0 && id != inv.ID && !call[id] {
 			return false
 		}
@@ -40,18 +41,18 @@ func (q *Queue) free(inv *fs.Invocation, call map[fs.InvocationID]bool) bool {
 	return true
 }
 
-// claim makes later ones wait for an invocation, where they do not wait for another.
+// claim takes those of inv's keys that are free, so that later invocations wait for it.
 func (q *Queue) claim(inv *fs.Invocation) {
-	for _, at := range q.places(inv) {
+	for _, at := range q.orderKeys(inv) {
 		if q.busy[at] == 0 {
 			q.busy[at] = inv.ID
 		}
 	}
 }
 
-// yield lets later ones have their turn.
+// yield releases inv's keys.
 func (q *Queue) yield(inv *fs.Invocation) {
-	for _, at := range q.places(inv) {
+	for _, at := range q.orderKeys(inv) {
 		if q.busy[at] == inv.ID {
 			delete(q.busy, at)
 		}

@@ -4,32 +4,33 @@ import (
 	"time"
 )
 
-// Where a call runs is a matter of time: what the function usually takes of a processor, longer on a node that is busy, what it takes to bring the bytes
-// of its file there that are not on the node's own disks, and the way there and back. So what is short stays with the node that leads.
+// A call is placed on the node where it is estimated to finish first. The estimate is the
+// function's usual CPU time, stretched by the node's load, plus the time to fetch remote bytes of
+// its files, plus the overhead of a remote call. Short calls therefore stay on the leader.
 
 const (
-	wayThere  = 2 * time.Millisecond // what another node costs more: its questions to the metadata go over the network
-	fetchByte = 10                   // ns, of a byte that another node has: 100 MB/s
-	worthAway = 5 * time.Millisecond // a call that takes less waits for its turn here, rather than go to another node
+	remoteOverhead = 2 * time.Millisecond // its metadata requests cross the network
+	remoteByteCost = 10                   // ns per remote byte: 100 MB/s
+	minRemoteCall  = 5 * time.Millisecond // shorter calls wait for a local slot instead of going to another node
 )
 
-// usage is what the attempts of a call took together.
+// Usage is the total of a call's runs.
 type Usage struct {
 	CPU, Wall  time.Duration
-	Read, Size int64 // bytes read, and those of the files
+	Read, Size int64 // bytes read, and the size of the files
 	Conflicts  int
 }
 
-// usual is what the calls of a function take, smoothed. The zero value knows nothing.
-type usual struct {
+// estimate holds moving averages of a function's calls. The zero value has no data.
+type estimate struct {
 	known     bool
 	cpu, wall time.Duration
-	read      float64 // share of their files that they read, 0 to 1
+	read      float64 // fraction of their files that they read, 0 to 1
 }
 
-// learn takes in a call that has ended.
-func (u *usual) learn(x Usage) {
-	if x.Wall == 0 { // it was not made
+// learn adds a finished call.
+func (u *estimate) learn(x Usage) {
+	if x.Wall == 0 { // it did not run
 		return
 	}
 	read := 1.0
@@ -37,7 +38,7 @@ func (u *usual) learn(x Usage) {
 		read = min(1, float64(x.Read)/float64(x.Size))
 	}
 	if !u.known {
-		*u = usual{true, x.CPU, x.Wall, read}
+		*u = estimate{true, x.CPU, x.Wall, read}
 		return
 	}
 	u.cpu += (x.CPU - u.cpu) / 4
@@ -45,39 +46,40 @@ func (u *usual) learn(x Usage) {
 	u.read += (read - u.read) / 4
 }
 
-// light tells whether the function's calls are too short to be worth another node's while. One that nobody has seen end is not.
-func (u *usual) light() bool { return u.known && u.wall < worthAway }
+// light reports whether the calls are known to be too short to send to another node.
+func (u *estimate) light() bool { return u.known && u.wall < minRemoteCall }
 
-// spot is a node that may run a call.
+// A Node is a candidate for running a call.
 type Node struct {
-	Slots   int     // calls that it may take on beside those that run
-	Running int     // calls
-	CPUs    int     // processors
-	Idle    float64 // share of them that was free a moment ago, 0 to 1
-	Quiet   bool    // it has little else to do
-	Near    int64   // bytes of the call's files on its own disks
+	Slots   int     // free slots
+	Running int     // number of calls
+	CPUs    int     // number of CPUs
+	Idle    float64 // recent idle fraction of the CPUs, 0 to 1
+	Quiet   bool    // idle according to its IdlePolicy
+	Near    int64   // bytes of the call's files that it stores
 }
 
-// errand is a call as the choice of its node sees it.
+// A Job is the estimated needs of a call.
 type Job struct {
-	CPU   time.Duration // that it will take
-	Bytes int64         // of its files
-	Read  float64       // share of them that it will read
-	Idle  bool          // it is for nodes that are quiet
+	CPU   time.Duration // expected CPU time
+	Bytes int64         // size of its files
+	Read  float64       // fraction of Bytes that it will read
+	Idle  bool          // prefers idle nodes
 }
 
-// choose returns the index of the node for a call; -1 if it has to wait. The first one is the node that leads.
-func (w *Job) Choose(spots []Node) int {
+// Choose returns the index of the best node, or -1 if none has a free slot. The first node is the
+// leader.
+func (w *Job) Choose(nodes []Node) int {
 	best, least := -1, time.Duration(0)
-	for _, quiet := range []bool{w.Idle, false} {
-		for i := range spots {
-			s := &spots[i]
-			if s.Slots <= 0 || quiet && !s.Quiet {
+	for _, idle := range []bool{w.Idle, false} {
+		for i := range nodes {
+			s := &nodes[i]
+			if s.Slots <= 0 || idle && !s.Quiet {
 				continue
 			}
 			t := w.timeAt(s)
 			if i > 0 {
-				t += wayThere
+				t += remoteOverhead
 			}
 			if best < 0 || t < least {
 				best, least = i, t
@@ -90,18 +92,18 @@ func (w *Job) Choose(spots []Node) int {
 	return best
 }
 
-// timeAt is how long a call takes on a node, as far as nodes differ.
+// timeAt estimates the part of a call's duration that depends on the node.
 func (w *Job) timeAt(s *Node) time.Duration {
 	cpus := float64(max(1, s.CPUs))
 	busy := max(float64(s.Running), (1-s.Idle)*cpus)
 	crowd := max(1, (busy+1)/cpus)
-	return time.Duration(float64(w.CPU)*crowd + w.Read*float64(w.Bytes-min(s.Near, w.Bytes))*fetchByte)
+	return time.Duration(float64(w.CPU)*crowd + w.Read*float64(w.Bytes-min(s.Near, w.Bytes))*remoteByteCost)
 }
 
 // Job returns the estimated needs of a trigger's call on files of the given total size.
 func (q *Queue) Job(trigger string, bytes int64, idle bool) Job {
 	w := Job{Bytes: bytes, Idle: idle, Read: 1}
-	if u := &q.line(trigger).usual; u.known {
+	if u := &q.lane(trigger).estimate; u.known {
 		w.CPU, w.Read = u.cpu, u.read
 	}
 	return w
@@ -109,7 +111,9 @@ func (q *Queue) Job(trigger string, bytes int64, idle bool) Job {
 
 // LocalityMatters reports whether the job reads enough for the location of its data to affect the
 // choice of a node.
-func (w *Job) LocalityMatters() bool { return w.Read*float64(w.Bytes)*fetchByte > float64(wayThere) }
+func (w *Job) LocalityMatters() bool {
+	return w.Read*float64(w.Bytes)*remoteByteCost > float64(remoteOverhead)
+}
 
 // KeepLocal makes a trigger's calls wait for a slot on this node until the given time.
-func (q *Queue) KeepLocal(trigger string, until int64) { q.line(trigger).stays = until }
+func (q *Queue) KeepLocal(trigger string, until int64) { q.lane(trigger).localUntil = until }

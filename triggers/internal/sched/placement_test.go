@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestChoose: each row is a call, and which of some nodes is to run it. The first leads.
+// Each row is a call and the node that should run it. The first node is the leader.
 func TestChoose(t *testing.T) {
 	free := Node{Slots: 4, CPUs: 4, Idle: 1, Quiet: true}
 	with := func(change func(s *Node)) Node { s := free; change(&s); return s }
@@ -43,9 +43,9 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestUsual: what is known of a function follows what its calls take.
-func TestUsual(t *testing.T) {
-	var u usual
+// A function's estimate follows its calls.
+func TestEstimate(t *testing.T) {
+	var u estimate
 	if u.light() {
 		t.Error("a function that nobody has seen end is taken for a short one")
 	}

@@ -30,87 +30,87 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// queue is the part of the invocations that a node has in memory: what may run now, what
-// waits for its time, and what runs. Each trigger has a window of its own on the invocations that wait in the metadata, so
-// that a long backlog of one keeps no other's from being seen. Not safe for concurrent use; Dispatcher.mu guards it.
+// A Queue holds the invocations that are in memory: ready, delayed or running.
 type Queue struct {
-	lines    map[string]*line
-	order    []*line // all of them
-	owners   []*owner
-	widest   int // window of a line
-	delayed  delayed
-	settling map[place]*later           // the first attempt that waits for a file to be quiet
-	known    map[fs.InvocationID]bool   // queued, delayed or running
-	ended    map[fs.InvocationID]int64  // ns: until when it is not believed of these that they wait, see end
-	looks    int                        // reads of the metadata that go on
-	busy     map[place]fs.InvocationID  // whose turn it is: it runs, or waits to be retried
-	rules    map[string]Rule            // by trigger
-	folders  []fs.Invocation            // of type EventFolder
-	folding  bool                       // one of them is seen to
-	open     map[fs.Ino][]fs.Invocation // arrivals of files that somebody still writes
-	writing  func(fs.Ino) bool          // nil: nobody does
-	aside    atomic.Int32               // invocations in open; read without the lock
-	full     bool                       // this node runs all that it may: only what is worth sending to another can be picked
-	last     bool                       // one place is left, which is not for slow functions
-	floor    int64                      // ns, what the owner had who was served last
-	meters   meters
-	demands  map[fs.InvocationID]demand // of calls that run, by the first of their invocations, where processor time is limited
+	lanes      map[string]*lane
+	order      []*lane // all lanes, in order of creation
+	owners     []*owner
+	maxWindow  int // largest window of a lane
+	delayed    delayHeap
+	settling   map[orderKey]*delayedItem    // the invocation that is being debounced
+	known      map[fs.InvocationID]bool     // queued, delayed or running
+	ended      map[fs.InvocationID]int64    // ignore offers of these until this time; see MarkEnded
+	reads      int                          // metadata reads in flight
+	busy       map[orderKey]fs.InvocationID // holder of each key: running, or awaiting a retry
+	rules      map[string]Rule              // by trigger
+	folders    []fs.Invocation              // moved folders awaiting expansion
+	expanding  bool                         // a folder is being expanded
+	open       map[fs.Ino][]fs.Invocation   // arrivals of files that are still open for writing
+	writing    func(fs.Ino) bool            // nil: never
+	openCount  atomic.Int32                 // invocations in open; read without the lock
+	remoteOnly bool                         // see Capacity.RemoteOnly
+	lastSlot   bool                         // see Capacity.LastSlot
+	floor      int64                        // virtual time of the owner served last
+	meters     meters
+	demands    map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
 
 	eventSize    func(*fs.Event) int // nil: batches have no size limit
 	maxBatchSize int
 }
 
-// rule is what of a registration says how its invocations are run.
+// A Rule is the part of a registration that controls scheduling.
 type Rule struct {
-	Concurrency int // calls at once; 0: none now
-	Batch       int // events of a call at most; 0: one
+	Concurrency int // concurrent calls; 0: paused
+	Batch       int // most events per call; 0: no batching
 	BatchWait   time.Duration
-	Settle      bool // first attempts wait for their file to be quiet
+	Settle      bool // debounce first attempts until their file is quiet
 	Idle        bool
-	Watch       bool // no function: its events are taken from the metadata
+	Watch       bool // a watch: its client reads the events from the metadata
 	Order       fs.Order
 	Owner       uint32
 	Limits      []fs.Limit
 	Version     string
-	CPU         int64 // ns, the budget of a call; 0: none
+	CPU         int64 // CPU budget of a call, ns; 0: none
 }
 
-// line is one trigger's invocations in memory.
-type line struct {
-	share
+// A lane is one trigger's invocations in memory.
+type lane struct {
+	fairShare
 	trigger  string
-	items    []fs.Invocation           // that may run, in the order of their IDs
-	running  int                       // calls
-	began    map[fs.InvocationID]int64 // ns, of these, by the first of their invocations
-	held     int                       // items, and first attempts that are delayed
-	retrying int                       // delayed after a failure
-	// skipped is the lowest ID that was seen and not taken in: all of the trigger's that wait below it
-	// are in memory, from it on they may not be. 0: none was skipped.
-	skipped fs.InvocationID
-	ripe    int64 // ns, when a batch that is not full is to run; 0: there is none
-	limited int64 // ns, when its limits allow the next call; 0: they did when it was last looked at
-	usual   usual
-	most    int64 // ns of CPU that a call of this version used at most, lately; 0: none has ended
-	stays   int64 // ns: until when its calls are not for other nodes
-	rivalry
+	items    []fs.Invocation           // ready to run, sorted by ID
+	running  int                       // number of calls
+	began    map[fs.InvocationID]int64 // start of each running call, by first invocation
+	held     int                       // items plus delayed first attempts
+	retrying int                       // backing off after a failure
+	// skipped is the lowest ID that was seen but did not fit, or 0. All waiting invocations below
+	// it are in memory; those from it on may not be.
+	skipped    fs.InvocationID
+	batchDue   int64 // when a partial batch is due; 0 if there is none
+	limited    int64 // when the rate limits allow the next call; 0 if they did at the last pick
+	estimate   estimate
+	peakCPU    int64 // recent peak CPU time of this version's calls; 0 if none has finished
+	localUntil int64 // see KeepLocal
+	contention
 }
 
-// owner is a user's lines. Owners share the time of the workers, and an owner's triggers share the owner's: who has more of them, or slower ones, gets no more.
+// owner is one user's lanes. Owners share worker time equally, and each owner's triggers share its
+// part, so more or slower triggers earn an owner no more time.
 type owner struct {
-	share
+	fairShare
 	uid   uint32
-	lines []*line
-	floor int64 // ns, what the line had that was served last
+	lanes []*lane
+	floor int64 // virtual time of the lane served last
 }
 
 const (
-	// windowAll bounds what is in memory of all triggers, but each may have windowMin.
+	// windowAll bounds the invocations in memory of all triggers. It is divided among them, but
+	// each window holds at least windowMin and, unless batches need more, at most MaxWindow.
 	windowAll = 1 << 14
 	windowMin = 16
 	MaxWindow = 512
-	// maxSkip is how many invocations of one trigger are passed over because their places are busy.
+	// maxSkip is how many blocked invocations of one trigger a pick looks past.
 	maxSkip = 64
-	// idleAging is how long work for idle times waits before it is done in busy ones, a call at a time.
+	// idleAging is how long idle-time work waits before it runs on a busy node, one call at a time.
 	idleAging = 10 * time.Minute
 )
 
@@ -128,52 +128,52 @@ type Options struct {
 // New returns an empty Queue. Nothing runs until Configure has been called.
 func New(o Options) *Queue {
 	q := newQueue()
-	q.meters.ofOwner, q.meters.before, q.writing = o.OwnerLimits, o.History, o.Writing
+	q.meters.ofOwner, q.meters.history, q.writing = o.OwnerLimits, o.History, o.Writing
 	q.eventSize, q.maxBatchSize = o.EventSize, o.MaxBatchSize
 	return q
 }
 
 func newQueue() *Queue {
 	return &Queue{
-		lines: make(map[string]*line), widest: MaxWindow, settling: make(map[place]*later), known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
-		busy: make(map[place]fs.InvocationID), rules: make(map[string]Rule), open: make(map[fs.Ino][]fs.Invocation),
+		lanes: make(map[string]*lane), maxWindow: MaxWindow, settling: make(map[orderKey]*delayedItem), known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
+		busy: make(map[orderKey]fs.InvocationID), rules: make(map[string]Rule), open: make(map[fs.Ino][]fs.Invocation),
 		demands: make(map[fs.InvocationID]demand),
 	}
 }
 
-func (q *Queue) line(trigger string) *line {
-	l := q.lines[trigger]
+func (q *Queue) lane(trigger string) *lane {
+	l := q.lanes[trigger]
 	if l == nil {
-		l = &line{share: share{rested: true}, trigger: trigger, began: make(map[fs.InvocationID]int64)}
-		q.lines[trigger] = l
+		l = &lane{fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64)}
+		q.lanes[trigger] = l
 		q.order = append(q.order, l)
-		q.seat(l)
+		q.attach(l)
 	}
 	return l
 }
 
-// seat gives a line to its owner.
-func (q *Queue) seat(l *line) {
+// attach adds a lane to its owner.
+func (q *Queue) attach(l *lane) {
 	uid := q.rules[l.trigger].Owner
 	i := slices.IndexFunc(q.owners, func(o *owner) bool { return o.uid == uid })
 	if i < 0 {
 		i = len(q.owners)
-		q.owners = append(q.owners, &owner{share: share{rested: true}, uid: uid})
+		q.owners = append(q.owners, &owner{fairShare: fairShare{idle: true}, uid: uid})
 	}
-	q.owners[i].lines = append(q.owners[i].lines, l)
+	q.owners[i].lanes = append(q.owners[i].lanes, l)
 }
 
-// add takes in an invocation that is not known.
+// add adds an invocation that is not known yet.
 func (q *Queue) add(inv fs.Invocation, now int64) {
 	q.known[inv.ID] = true
 	if inv.Attempt > 0 && inv.RetryAt > now {
-		q.claim(&inv) // it is to be retried before later ones
+		q.claim(&inv) // its retry precedes later events
 	}
 	q.put(inv, now)
 }
 
 func (q *Queue) put(inv fs.Invocation, now int64) {
-	l := q.line(inv.Trigger)
+	l := q.lane(inv.Trigger)
 	if inv.Event.Type == fs.EventFolder {
 		l.held++
 		q.folders = append(q.folders, inv)
@@ -183,25 +183,26 @@ func (q *Queue) put(inv fs.Invocation, now int64) {
 		q.delay(l, inv)
 		return
 	}
-	if inv.Event.Type == fs.EventArrive && inv.Attempt == 0 && q.writing != nil && q.putAside(l, inv) {
+	if inv.Event.Type == fs.EventArrive && inv.Attempt == 0 && q.writing != nil && q.holdIfOpen(l, inv) {
 		return
 	}
 	l.held++
 	if inv.Attempt > 0 || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
-		l.ripe = 0 // the batch may be another
+		l.batchDue = 0 // the batch may have changed
 	}
 	i, _ := slices.BinarySearchFunc(l.items, inv.ID, func(x fs.Invocation, id fs.InvocationID) int { return cmp.Compare(x.ID, id) })
 	l.items = slices.Insert(l.items, i, inv)
 }
 
-// next is when something that waits for its time may run, ns; 0: nothing does.
+// NextWakeup returns when the next delayed, batched or rate-limited work is due, or 0 if there is
+// none.
 func (q *Queue) NextWakeup() int64 {
 	at := int64(0)
 	if len(q.delayed) > 0 {
 		at = q.delayed[0].inv.RetryAt
 	}
 	for _, l := range q.order {
-		for _, t := range []int64{l.ripe, l.limited} {
+		for _, t := range []int64{l.batchDue, l.limited} {
 			if t != 0 && (at == 0 || t < at) {
 				at = t
 			}
@@ -210,23 +211,24 @@ func (q *Queue) NextWakeup() int64 {
 	return at
 }
 
-// idleBacklog tells whether work for idle times waits.
+// HasIdleWork reports whether idle-time work is waiting.
 func (q *Queue) HasIdleWork() bool {
-	return slices.ContainsFunc(q.order, func(l *line) bool { return len(l.items) > 0 && q.rules[l.trigger].Idle })
+	return slices.ContainsFunc(q.order, func(l *lane) bool { return len(l.items) > 0 && q.rules[l.trigger].Idle })
 }
 
-// configure sets the rules. What waits of a trigger that is not among them is forgotten.
+// Configure replaces the rules. It discards the waiting invocations of triggers that have none.
 func (q *Queue) Configure(rules map[string]Rule) {
 	q.meters.configure(rules)
 	for name, r := range q.rules {
 		next, ok := rules[name]
-		if l := q.lines[name]; l != nil && next.Version != r.Version {
-			l.most = 0
+		if l := q.lanes[name]; l != nil && next.Version != r.Version {
+			l.peakCPU = 0
 		}
 		if !ok {
 			q.drop(name)
 		} else if next.Order != r.Order {
-			// The turns are others'. Who has one by the old order runs on beside the first by the new one.
+			// The keys have changed. A call under the old order may overlap the first under the
+			// new.
 			for at := range q.busy {
 				if at.trigger == name {
 					delete(q.busy, at)
@@ -236,16 +238,16 @@ func (q *Queue) Configure(rules map[string]Rule) {
 	}
 	q.rules = rules
 	for _, o := range q.owners {
-		o.lines = o.lines[:0]
+		o.lanes = o.lanes[:0]
 	}
 	for _, l := range q.order {
-		q.seat(l)
+		q.attach(l)
 	}
 }
 
-// drop forgets the waiting invocations of a trigger that is gone.
+// drop discards a trigger's waiting invocations.
 func (q *Queue) drop(trigger string) {
-	l := q.lines[trigger]
+	l := q.lanes[trigger]
 	if l == nil {
 		return
 	}
@@ -262,7 +264,7 @@ func (q *Queue) drop(trigger string) {
 	}
 	for ino, list := range q.open {
 		rest := slices.DeleteFunc(slices.Clone(list), func(inv fs.Invocation) bool { return inv.Trigger == trigger })
-		q.aside.Add(int32(len(rest) - len(list)))
+		q.openCount.Add(int32(len(rest) - len(list)))
 		for _, inv := range list {
 			if inv.Trigger == trigger {
 				gone = append(gone, inv)
@@ -282,7 +284,7 @@ func (q *Queue) drop(trigger string) {
 		delete(q.known, inv.ID)
 		q.yield(&inv)
 	}
-	l.items, l.held, l.skipped, l.ripe, l.limited = nil, 0, 0, 0, 0
+	l.items, l.held, l.skipped, l.batchDue, l.limited = nil, 0, 0, 0, 0
 }
 
 // Len returns the number of waiting invocations in memory.
@@ -296,7 +298,7 @@ func (q *Queue) Len() (n int) {
 // LimitedUntil returns the time until which rate limits hold back a trigger's waiting invocations,
 // or 0 if they do not.
 func (q *Queue) LimitedUntil(trigger string, now int64) int64 {
-	l := q.lines[trigger]
+	l := q.lanes[trigger]
 	if l == nil || len(l.items) == 0 || l.limited <= now {
 		return 0
 	}

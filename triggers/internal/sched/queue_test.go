@@ -32,7 +32,8 @@ func (q *Queue) ids(now int64) (got []fs.InvocationID) {
 	}
 }
 
-// TestArrivalsWaitForWriters: a file that is still written has not arrived, however often a descriptor of it was closed; it arrives once.
+// A file that is open for writing has not arrived, however many of its descriptors were closed. It
+// then arrives once.
 func TestArrivalsWaitForWriters(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10}, "u": {Concurrency: 10}})
 	writers := map[fs.Ino]bool{1: true}
@@ -55,18 +56,19 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 	if got := q.ids(0); !slices.Equal(slices.Sorted(slices.Values(got)), []fs.InvocationID{2, 5}) {
 		t.Errorf("when it is complete %v run", got)
 	}
-	if q.aside.Load() != 0 || len(q.open) != 0 {
-		t.Errorf("%d are still put aside", q.aside.Load())
+	if q.openCount.Load() != 0 || len(q.open) != 0 {
+		t.Errorf("%d are still put aside", q.openCount.Load())
 	}
 	writers[1] = true
 	q.Offer(arrival(6, "t", 1), 0)
 	q.drop("t")
-	if len(q.open) != 0 || q.known[6] || q.line("t").held != 0 {
+	if len(q.open) != 0 || q.known[6] || q.lane("t").held != 0 {
 		t.Error("a removed function's event is still put aside")
 	}
 }
 
-// TestOrderOfPath: a file that is replaced has another inode at the same path. Its events wait for each other all the same, and for the path to be quiet.
+// A replaced file has a new inode at the same path. Its events are still ordered, and debounced
+// together.
 func TestOrderOfPath(t *testing.T) {
 	gone, here := inv(1, "t", 1), inv(2, "t", 2)
 	here.Event.Path = gone.Event.Path
@@ -115,7 +117,7 @@ func TestOrders(t *testing.T) {
 		if got := fmt.Sprint(q.ids(100)); got != tt.want {
 			t.Errorf("order %v: %s at once, want %s", tt.order, got, tt.want)
 		}
-		// A failure keeps its turn until it is retried.
+		// A failed invocation keeps its key until it is retried.
 		failed := events[0]
 		failed.Attempt, failed.RetryAt = 1, 200
 		q.finish(events[:1], []fs.Invocation{failed}, 0, 100)
@@ -137,8 +139,8 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// TestQueueSettles: a newer event of a file takes the place of the one that waits for the file to be quiet.
-func TestQueueSettles(t *testing.T) {
+// A newer event of a file supersedes the one that is being debounced.
+func TestDebounce(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Settle: true}})
 	at := func(id fs.InvocationID, ino fs.Ino, event int64) fs.Invocation {
 		i := inv(id, "t", ino)
@@ -154,7 +156,7 @@ func TestQueueSettles(t *testing.T) {
 	if got := fmt.Sprint(q.ids(1149), q.ids(1150)); got != "[2] [3]" {
 		t.Errorf("%s, want 2, then 3 in its own time", got)
 	}
-	// What is due stays, though it has not been taken yet.
+	// An event that is due is not superseded, even if it has not been picked yet.
 	q.finish([]fs.Invocation{at(3, 1, 1050)}, nil, 0, 1150)
 	q.Offer(at(4, 1, 1200), 1200)
 	q.Offer(at(5, 1, 1300), 1299)
@@ -162,8 +164,8 @@ func TestQueueSettles(t *testing.T) {
 		t.Errorf("%v, want 4, whose time had come when 5 happened", got)
 	}
 	q.finish([]fs.Invocation{at(4, 1, 1200)}, nil, 0, 1300)
-	if got := q.ids(1400); len(got) != 1 || got[0] != 5 || len(q.settling) != 0 || q.lines["t"].held != 0 {
-		t.Errorf("%v, %d settling, %d held", got, len(q.settling), q.lines["t"].held)
+	if got := q.ids(1400); len(got) != 1 || got[0] != 5 || len(q.settling) != 0 || q.lanes["t"].held != 0 {
+		t.Errorf("%v, %d settling, %d held", got, len(q.settling), q.lanes["t"].held)
 	}
 }
 
@@ -176,7 +178,7 @@ func TestBatches(t *testing.T) {
 	if fmt.Sprint(idsOf(call)) != "[1 2 3]" {
 		t.Fatalf("a full batch: %v", idsOf(call))
 	}
-	// 4 and 5 are of the same files: they wait for these, not only for their batch.
+	// 4 and 5 concern the same files, so they wait for the running batch.
 	if next := q.pick(1000, true); next != nil {
 		t.Fatalf("%v beside events of the same files", idsOf(next))
 	}
@@ -195,7 +197,7 @@ func TestBatches(t *testing.T) {
 		t.Fatalf("%v is retried, want what failed together and nothing else", idsOf(retry))
 	}
 	q.finish(retry, nil, 0, 2000)
-	// What is not full waits since its oldest event.
+	// A partial batch waits from the time of its oldest event.
 	q.Offer(fs.Invocation{ID: 7, Trigger: "t", Event: fs.Event{Ino: 9, Path: "/9", Time: 2040}}, 2040)
 	if next := q.pick(2040, true); fmt.Sprint(idsOf(next)) != "[5 6 7]" {
 		t.Fatalf("%v after the retry", idsOf(next))
@@ -218,7 +220,7 @@ func idsOf(call []fs.Invocation) []fs.InvocationID {
 	return out
 }
 
-// TestBatchAfterRestart: what failed together is retried together though this node never saw it fail.
+// A failed batch is retried as a batch, even by a node that did not see it fail.
 func TestBatchAfterRestart(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Batch: 10, BatchWait: time.Hour}})
 	for id := range fs.InvocationID(6) {
@@ -253,7 +255,7 @@ func TestIdle(t *testing.T) {
 	if call := q.pick(10, false); call != nil || !q.HasIdleWork() {
 		t.Fatalf("%v on a busy node", idsOf(call))
 	}
-	// Aged work is done all the same, a call at a time.
+	// Aged work runs anyway, one call at a time.
 	old := int64(idleAging) + 1
 	if call := q.pick(old, false); len(call) != 1 || q.pick(old, false) != nil {
 		t.Fatalf("%v of the aged work", idsOf(call))
@@ -293,8 +295,9 @@ func TestConfigure(t *testing.T) {
 	}
 }
 
-// TestOwners: who has many functions gets as many turns as who has one, and gets those of all when nobody else has work.
-func TestOwners(t *testing.T) {
+// An owner of many functions gets as many turns as an owner of one, and all turns when no one else
+// has work.
+func TestFairShareAmongOwners(t *testing.T) {
 	rules := map[string]Rule{"one": {Concurrency: 100, Owner: 1}, "root": {Concurrency: 100}}
 	for i := range 10 {
 		rules[fmt.Sprint("many", i)] = Rule{Concurrency: 100, Owner: 2}
@@ -329,7 +332,7 @@ func TestOwners(t *testing.T) {
 	if n != [3]int{50, 50, 50} || triggers["many0"] != 5 || triggers["many9"] != 5 {
 		t.Errorf("150 turns went to %v, %v", n, triggers)
 	}
-	// A function that changes hands takes its turns along.
+	// A function that changes owner uses the new owner's turns.
 	delete(rules, "root")
 	r := rules["many0"]
 	r.Owner = 1
@@ -343,13 +346,13 @@ func TestOwners(t *testing.T) {
 	}
 }
 
-// TestWindow runs a queue over a model of the metadata: however the windows fill and empty, each invocation runs
-// once, those of a file in order, and no line holds more than its window.
+// The queue runs against a model of the metadata. However the windows fill and drain, each
+// invocation runs once, those of a file run in order, and no lane exceeds its window.
 func TestWindow(t *testing.T) {
 	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	q := newTestQueue(map[string]Rule{"a": {Concurrency: 3}, "b": {Concurrency: 200, Order: fs.OrderNone}, "c": {Concurrency: 1, Order: fs.OrderTrigger}, "paused": {}})
-	q.widest = 20
+	q.maxWindow = 20
 	refills, dropped := 0, 0
 	var stored []fs.Invocation // the metadata, by ID
 	read := func(trigger string, after fs.InvocationID) (page []fs.Invocation) {
@@ -387,7 +390,7 @@ func TestWindow(t *testing.T) {
 				}
 			}
 		}
-		if rng.IntN(500) == 0 { // what waits of one is dropped
+		if rng.IntN(500) == 0 { // drop one trigger's backlog
 			name := names[rng.IntN(3)]
 			stored = slices.DeleteFunc(stored, func(i fs.Invocation) bool {
 				drop := i.Trigger == name && !ran[i.ID]
@@ -407,13 +410,13 @@ func TestWindow(t *testing.T) {
 				cursor = i.ID
 			}
 		case 1:
-			if l := q.lean(); l != nil {
+			if l := q.emptiest(); l != nil {
 				after := l.skipped - 1
 				page, through := read(l.trigger, after), cursor
 				if len(page) == 100 {
 					through = page[99].ID
 				}
-				if rng.IntN(2) == 0 { // meanwhile more is fetched
+				if rng.IntN(2) == 0 { // a concurrent fetch
 					for _, i := range read("", cursor) {
 						q.Offer(i, 0)
 						cursor = i.ID
@@ -461,7 +464,7 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// TestFairWindow: what a backlog of 100,000 leaves in memory, and when another trigger's event is seen.
+// A backlog of 100,000 takes bounded memory and does not hide another trigger's event.
 func TestFairWindow(t *testing.T) {
 	q := newTestQueue(map[string]Rule{"big": {Concurrency: 4}, "small": {Concurrency: 4}})
 	const backlog = 100_000

@@ -6,19 +6,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// window is how many invocations of a trigger are taken in.
-func (q *Queue) window(l *line) int {
-	return max(min(windowAll/len(q.order), q.widest), windowMin, 2*q.rules[l.trigger].Batch)
+// window returns how many invocations of a trigger may be in memory.
+func (q *Queue) window(l *lane) int {
+	return max(min(windowAll/len(q.order), q.maxWindow), windowMin, 2*q.rules[l.trigger].Batch)
 }
 
-func (q *Queue) room(l *line) bool {
+func (q *Queue) room(l *lane) bool {
 	w := q.window(l)
 	return l.held < w && l.retrying < 4*w
 }
 
-// lean returns the line that has the most need of what it skipped, or nil.
-func (q *Queue) lean() *line {
-	var best *line
+// emptiest returns the lane that most needs a refill, or nil.
+func (q *Queue) emptiest() *lane {
+	var best *lane
 	for _, l := range q.order {
 		if l.skipped != 0 && 2*l.held < q.window(l) && q.room(l) && (best == nil || l.held < best.held) {
 			best = l
@@ -27,9 +27,9 @@ func (q *Queue) lean() *line {
 	return best
 }
 
-// offer takes in an invocation that was read from the metadata, if there is room for it in its line.
+// Offer adds an invocation that was read from the metadata, if it is new and its window has room.
 func (q *Queue) Offer(inv fs.Invocation, now int64) {
-	l := q.line(inv.Trigger)
+	l := q.lane(inv.Trigger)
 	switch {
 	case q.rules[inv.Trigger].Watch && inv.Event.Type != fs.EventFolder:
 	case q.known[inv.ID] || now < q.ended[inv.ID] || l.skipped != 0 && inv.ID >= l.skipped:
@@ -40,9 +40,9 @@ func (q *Queue) Offer(inv fs.Invocation, now int64) {
 	}
 }
 
-// refill takes in what the metadata has of a line's that it skipped: page holds those that wait from l.skipped on, up to
-// through. At the cursor and above it there is nothing to catch up with.
-func (q *Queue) refill(l *line, page []fs.Invocation, through, cursor fs.InvocationID, now int64) {
+// refill adds skipped invocations to a lane. page holds those from l.skipped up to through. The
+// lane has caught up when through reaches cursor.
+func (q *Queue) refill(l *lane, page []fs.Invocation, through, cursor fs.InvocationID, now int64) {
 	for _, inv := range page {
 		if !q.known[inv.ID] && now >= q.ended[inv.ID] && (!q.rules[l.trigger].Watch || inv.Event.Type == fs.EventFolder) {
 			if !q.room(l) {
@@ -61,7 +61,7 @@ func (q *Queue) refill(l *line, page []fs.Invocation, through, cursor fs.Invocat
 // NextRefill reports whether a trigger's window is running low. If so, the caller should read the
 // trigger's invocations with IDs above after, and pass them to Refill.
 func (q *Queue) NextRefill() (trigger string, after fs.InvocationID, ok bool) {
-	l := q.lean()
+	l := q.emptiest()
 	if l == nil {
 		return "", 0, false
 	}
@@ -74,7 +74,7 @@ func (q *Queue) NextRefill() (trigger string, after fs.InvocationID, ok bool) {
 func (q *Queue) Refill(trigger string, after fs.InvocationID, page []fs.Invocation,
 	through, cursor fs.InvocationID, now int64,
 ) bool {
-	l := q.line(trigger)
+	l := q.lane(trigger)
 	if l.skipped != after+1 {
 		return false
 	}
@@ -84,10 +84,10 @@ func (q *Queue) Refill(trigger string, after fs.InvocationID, page []fs.Invocati
 
 // BeginRead and EndRead bracket a read of old invocations from the metadata. A call that finishes
 // in between may still appear in the result, so the queue remembers it.
-func (q *Queue) BeginRead() { q.looks++ }
+func (q *Queue) BeginRead() { q.reads++ }
 
 // EndRead ends what BeginRead began.
-func (q *Queue) EndRead() { q.looks-- }
+func (q *Queue) EndRead() { q.reads-- }
 
 // Reload discards a trigger's waiting invocations, so that they are read from the metadata again.
 func (q *Queue) Reload(trigger string) {
@@ -95,24 +95,25 @@ func (q *Queue) Reload(trigger string) {
 	q.Rewind(trigger)
 }
 
-// rewind makes a line look at all that waits in the metadata once more.
+// Rewind makes the next refill read all of a trigger's waiting invocations again.
 func (q *Queue) Rewind(trigger string) {
-	q.line(trigger).skipped = 1
+	q.lane(trigger).skipped = 1
 	clear(q.ended)
 }
 
-// endedFor is for how long an invocation that has ended may still be seen waiting.
+// endedFor is how long a finished invocation may still appear as waiting.
 const endedFor = 30 * time.Second
 
-// end remembers invocations that the metadata may still show as waiting: another node has acknowledged them, which counts here when it is committed, or they
-// were read before they ended.
+// MarkEnded remembers finished invocations that the metadata may still show as waiting: another
+// node's acknowledgement is visible only once it commits, and a read may have begun before they
+// finished.
 func (q *Queue) MarkEnded(call []fs.Invocation, now int64) {
 	for i := range call {
 		q.ended[call[i].ID] = now + int64(endedFor)
 	}
 }
 
-// forgetEnded makes room for others.
+// ExpireEnded forgets the expired entries of MarkEnded.
 func (q *Queue) ExpireEnded(now int64) {
 	for id, until := range q.ended {
 		if until <= now {
