@@ -90,7 +90,8 @@ func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
 		return err
 	}
 	for at := d.since; at < end; {
-		soon, cancel := context.WithTimeout(ctx, 10*time.Millisecond) // the rest may be our own changes, which the feed omits
+		// the rest may be our own changes, which the feed omits
+		soon, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 		changes, next, err := d.c.Meta().Changes(soon, at)
 		cancel()
 		if err != nil {

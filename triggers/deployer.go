@@ -50,7 +50,7 @@ func (d *Deployer) Run(ctx context.Context) error {
 			done, err = d.scan(ctx, quiet)
 		}
 		if err != nil && ctx.Err() == nil {
-			d.log.Warn("the scripts cannot be read; trying again", "dir", Dir, "err", err)
+			d.log.Warn("cannot read the scripts; retrying", "dir", Dir, "err", err)
 			_ = fs.Sleep(ctx, time.Second)
 		}
 		if done {
@@ -184,7 +184,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			}
 		}
 		for name, f := range d.listing.duplicates {
-			err := fmt.Errorf("%s is the function %s already: give this one another name", d.listing.scripts[name][0].path, name)
+			err := fmt.Errorf("%s already defines the function %s: give this script another name", d.listing.scripts[name][0].path, name)
 			marked, merr := d.mark(ctx, &f[0].attr, err)
 			if merr != nil {
 				return false, merr
@@ -218,7 +218,8 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
 	for name, f := range d.listing.scripts {
 		if f[0].attr.Ino == t.Source && len(t.On) == 0 && t.Every == "" {
 			err := reassign(ctx, d.c.Meta(), t.Name, name, d.clock)
-			if err != nil && fs.KindOf(err) != fs.KindNotFound { // the new name may not be registered
+			// the new name may not be registered
+			if err != nil && fs.KindOf(err) != fs.KindNotFound {
 				return err
 			}
 		}
@@ -312,7 +313,8 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.T
 		}
 	}
 	ops := []fs.Op{&fs.PutTrigger{Trigger: t, Source: script.Pack(name, files)}}
-	if from != nil && from.Version != "" { // new events go to the new name; remove moves the waiting ones
+	// new events go to the new name; remove moves the waiting ones
+	if from != nil && from.Version != "" {
 		ended := *from
 		ended.On, ended.Every, ended.Refused = nil, "", "it is "+name+" now"
 		ops = append(ops, &fs.PutTrigger{Trigger: ended})
@@ -358,8 +360,9 @@ func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[
 	}
 	for i := range f {
 		a, base := &f[i].attr, path.Base(f[i].path)
-		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 { // its author would run code as the function's owner
-			return nil, fmt.Errorf("%s belongs to user %d and %s to user %d: the files of a function have one owner", f[i].path, a.UID, f[0].path, main.UID), nil
+		// its author would run code as the function's owner
+		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 {
+			return nil, fmt.Errorf("%s belongs to user %d and %s to user %d: all files of a function must have the same owner", f[i].path, a.UID, f[0].path, main.UID), nil
 		}
 		d.c.Changed(fs.Change{Ino: a.Ino, Data: true})
 		src, err := d.c.ReadFile(ctx, a.Ino, script.MaxSource)
@@ -419,7 +422,7 @@ func (d *Deployer) propose(ctx context.Context, ops ...fs.Op) error {
 func (d *Deployer) record(e Entry) {
 	e.Time = time.Unix(0, d.clock())
 	if err := d.output.Add(e); err != nil {
-		d.log.Warn("the log of functions cannot be written", "err", err)
+		d.log.Warn("cannot write the function log", "err", err)
 	}
 	if e.Error != "" {
 		d.log.Warn("trigger "+e.Result, "trigger", e.Trigger, "reason", e.Error)

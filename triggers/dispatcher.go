@@ -77,14 +77,15 @@ type Dispatcher struct {
 	schedules map[string]script.Schedule // parsed, by source text; owned by the timer loop
 	policy    sched.IdlePolicy           // owned by the timer loop
 
-	runners    sync.WaitGroup
-	mu         sync.Mutex
-	cond       *sync.Cond // signaled when the queue changes or no runner is fetching
-	q          *sched.Queue
-	cursor     fs.InvocationID              // highest ID offered to q
-	fetching   bool                         // a runner is long-polling the metadata
-	refilling  bool                         // a runner is refilling a window
-	forgets    int                          // counts calls of Forget, which invalidate reads in flight
+	runners   sync.WaitGroup
+	mu        sync.Mutex
+	cond      *sync.Cond // signaled when the queue changes or no runner is fetching
+	q         *sched.Queue
+	cursor    fs.InvocationID // highest ID offered to q
+	fetching  bool            // a runner is long-polling the metadata
+	refilling bool            // a runner is refilling a window
+	// counts calls of Forget, which invalidate reads in flight
+	forgets    int
 	fetched    int                          // invocations read from the metadata, including repeats
 	active     int                          // number of calls
 	exclusive  int                          // active calls that block new ones; see setExclusive
@@ -177,11 +178,11 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 		if now := d.o.Clock(); now-looked >= int64(refreshEvery) {
 			looked = now
 			if err := d.Rescan(ctx); err != nil && ctx.Err() == nil {
-				d.o.Log.Warn("the queue of invocations cannot be read; trying again", "err", err)
+				d.o.Log.Warn("cannot rescan the queue of invocations; retrying", "err", err)
 			}
 		}
 		if err := d.schedule(ctx); err != nil && ctx.Err() == nil {
-			d.o.Log.Warn("the event of a schedule cannot be queued; trying again", "err", err)
+			d.o.Log.Warn("cannot queue a scheduled event; retrying", "err", err)
 			_ = fs.Sleep(ctx, time.Second)
 		}
 		left := d.o.Idle()
@@ -394,7 +395,7 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 	d.mu.Unlock()
 	batch, err := d.o.Meta.Waiting(ctx, "", after, fetchLimit, true)
 	if err != nil && ctx.Err() == nil {
-		d.o.Log.Warn("waiting for invocations failed; trying again", "err", err)
+		d.o.Log.Warn("cannot fetch new invocations; retrying", "err", err)
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
@@ -428,7 +429,7 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 	d.mu.Unlock()
 	page, err := d.o.Meta.Waiting(ctx, trigger, after, fetchLimit, false)
 	if err != nil && ctx.Err() == nil {
-		d.o.Log.Warn("reading the queue of invocations failed; trying again", "err", err)
+		d.o.Log.Warn("cannot read the queue of invocations; retrying", "err", err)
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
@@ -454,9 +455,10 @@ func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 	d.mu.Unlock()
 	tx := &fs.Tx{Time: d.o.Clock(), Chain: inv.Event.Chain, Ops: []fs.Op{&fs.Unfold{ID: inv.ID, Entries: unfoldEntries}}}
 	_, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
-	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict // a conflict means it is no longer queued
+	// a conflict means it is no longer queued
+	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict
 	if failed {
-		d.o.Log.Warn("the files in a moved folder have no events yet; trying again", "folder", inv.Event.Path, "trigger", inv.Trigger, "err", err)
+		d.o.Log.Warn("cannot queue the events for the files in a moved folder; retrying", "folder", inv.Event.Path, "trigger", inv.Trigger, "err", err)
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
@@ -511,7 +513,7 @@ func (d *Dispatcher) Released(ino fs.Ino) {
 func (d *Dispatcher) forget(ids []fs.InvocationID) {
 	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Requeue{IDs: ids, Drop: true}}}
 	if _, err := d.o.Meta.Propose(context.Background(), tx, fs.Accepted); err != nil {
-		d.o.Log.Warn("events of a file that was still being written cannot be dropped; their functions run once more", "err", err)
+		d.o.Log.Warn("cannot drop duplicate arrivals of a file; its functions will run again", "err", err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

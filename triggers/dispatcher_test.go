@@ -205,16 +205,16 @@ func TestDispatchSettle(t *testing.T) {
 	}
 	c.write("/in/b", "y")
 	if s := c.stats("t"); s.Backlog != 2 || s.Done != 0 {
-		t.Fatalf("before they were quiet: %+v", s)
+		t.Fatalf("called before the files were quiet: %+v", s)
 	}
 	c.skew.Add(int64(time.Hour + time.Minute))
 	c.d.wakeTimerLoop()
 	c.until("both are handled once", c.ended("t", 2))
 	var entries []Entry
-	c.until("the log has it", func() error { // the log is written after the commit
+	c.until("the log has the entry", func() error { // the log is written after the commit
 		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Path == "/in/a" })
 		if len(entries) == 0 {
-			return errors.New("it has not")
+			return errors.New("no entry yet")
 		}
 		return nil
 	})
@@ -306,7 +306,7 @@ func TestPoisonEventEndsAlone(t *testing.T) {
 				size = splitSize(size, attempts-failed)
 			}
 			if size != 1 || attempts == 5 && n == 1000 && calls != 5 {
-				t.Fatalf("%d events, %d attempts: %d at the last, after %d calls of several", n, attempts, size, calls)
+				t.Fatalf("%d events, %d attempts: batch of %d at the last attempt, after %d batched calls", n, attempts, size, calls)
 			}
 		}
 	}
@@ -334,9 +334,9 @@ func TestBacklogDoesNotStarveOthers(t *testing.T) {
 		return nil
 	})
 	c.write("/in/a", "x")
-	c.until("the small one's event", c.ended("small", 1))
+	c.until("the other trigger's event is handled", c.ended("small", 1))
 	if s := c.stats("big"); s.Done > backlog/2 {
-		t.Errorf("%d of the backlog were done before", s.Done)
+		t.Errorf("%d events of the backlog were handled first", s.Done)
 	}
 	if _, queued, _ := c.d.Load(); queued > 2*sched.MaxWindow {
 		t.Errorf("%d in memory", queued)
@@ -440,10 +440,10 @@ func TestExclusiveRunsAreBounded(t *testing.T) {
 			exclusive++
 		}
 		if needsExclusive(conflicts, maxExclusive+1) {
-			t.Errorf("others wait for a slow call after %d conflicts", conflicts)
+			t.Errorf("a slow call blocks others after %d conflicts", conflicts)
 		}
 	}
 	if exclusive == 0 || exclusive > maxConflicts/5 {
-		t.Errorf("others wait for %d of %d runs", exclusive, maxConflicts)
+		t.Errorf("others are blocked during %d of %d runs", exclusive, maxConflicts)
 	}
 }

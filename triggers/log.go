@@ -15,36 +15,42 @@ import (
 
 // Entry records one attempt of a call, or one deployment.
 type Entry struct {
-	Time       time.Time     `json:"time"`
-	Trigger    string        `json:"trigger"`
-	Version    string        `json:"version,omitempty"`
-	Invocation uint64        `json:"invocation,omitempty"` // 0 for a deployment
-	Batch      []uint64      `json:"batch,omitempty"`      // all invocations of a batch; Invocation is the first
-	Attempt    uint32        `json:"attempt,omitempty"`    // from 1
-	Event      string        `json:"event,omitempty"`
-	Path       string        `json:"path,omitempty"`
-	Paths      []string      `json:"paths,omitempty"` // the paths of a batch, in the order of Batch; Path is the first
-	Chain      []string      `json:"chain,omitempty"`
-	Result     string        `json:"result"` // done, failed, dead, dropped, deployed, refused, removed
-	Error      string        `json:"error,omitempty"`
-	Output     string        `json:"output,omitempty"` // what the function printed and logged
-	Wall       time.Duration `json:"wall_ns,omitempty"`
-	CPU        time.Duration `json:"cpu_ns,omitempty"`
-	Latency    time.Duration `json:"latency_ns,omitempty"` // from the event to the start of the attempt
-	Memory     int64         `json:"memory,omitempty"`     // bytes, peak
-	Read       int64         `json:"read,omitempty"`       // bytes
-	Written    int64         `json:"written,omitempty"`    // bytes
-	Ops        int64         `json:"ops,omitempty"`
-	HTTP       []HTTPCall    `json:"http,omitempty"`    // requests, which were sent whatever the result
-	Effects    []string      `json:"effects,omitempty"` // descriptions of its changes
-	Conflicts  int           `json:"conflicts,omitempty"`
+	Time       time.Time `json:"time"`
+	Trigger    string    `json:"trigger"`
+	Version    string    `json:"version,omitempty"`
+	Invocation uint64    `json:"invocation,omitempty"` // 0 for a deployment
+	// all invocations of a batch; Invocation is the first
+	Batch   []uint64 `json:"batch,omitempty"`
+	Attempt uint32   `json:"attempt,omitempty"` // from 1
+	Event   string   `json:"event,omitempty"`
+	Path    string   `json:"path,omitempty"`
+	// the paths of a batch, in the order of Batch; Path is the first
+	Paths []string `json:"paths,omitempty"`
+	Chain []string `json:"chain,omitempty"`
+	// done, failed, dead, dropped, deployed, refused, removed
+	Result string        `json:"result"`
+	Error  string        `json:"error,omitempty"`
+	Output string        `json:"output,omitempty"` // what the function printed and logged
+	Wall   time.Duration `json:"wall_ns,omitempty"`
+	CPU    time.Duration `json:"cpu_ns,omitempty"`
+	// from the event to the start of the attempt
+	Latency time.Duration `json:"latency_ns,omitempty"`
+	Memory  int64         `json:"memory,omitempty"`  // bytes, peak
+	Read    int64         `json:"read,omitempty"`    // bytes
+	Written int64         `json:"written,omitempty"` // bytes
+	Ops     int64         `json:"ops,omitempty"`
+	// requests, which were sent whatever the result
+	HTTP      []HTTPCall `json:"http,omitempty"`
+	Effects   []string   `json:"effects,omitempty"` // descriptions of its changes
+	Conflicts int        `json:"conflicts,omitempty"`
 
 	// Set only in a cluster:
-	Node      string `json:"node,omitempty"`            // name of the node that ran the call
-	NodeID    string `json:"node_id,omitempty"`         // ID of that node
-	TakenOver int    `json:"taken_over,omitempty"`      // earlier nodes that failed or could not run the call
-	ReadNear  int64  `json:"read_near_bytes,omitempty"` // bytes read from that node's own disks
-	ReadFar   int64  `json:"read_far_bytes,omitempty"`  // bytes read from other nodes
+	Node   string `json:"node,omitempty"`    // name of the node that ran the call
+	NodeID string `json:"node_id,omitempty"` // ID of that node
+	// earlier nodes that failed or could not run the call
+	TakenOver int   `json:"taken_over,omitempty"`
+	ReadNear  int64 `json:"read_near_bytes,omitempty"` // bytes read from that node's own disks
+	ReadFar   int64 `json:"read_far_bytes,omitempty"`  // bytes read from other nodes
 
 	// owner is the owner of the function or script, who may read the entry in the file system. It
 	// is nil if the entry contains nothing private.
@@ -146,7 +152,8 @@ func (l *Log) inMemory(at uint64, match func(*Entry) bool) (out []Entry, next ui
 			out = append(out, l.ring[i])
 		}
 	}
-	return out, l.first + uint64(len(l.ring)), l.ring[:len(l.ring):len(l.ring)] // entries are immutable
+	// entries are immutable
+	return out, l.first + uint64(len(l.ring)), l.ring[:len(l.ring):len(l.ring)]
 }
 
 // Wait blocks until an entry with number at exists or ctx is canceled.

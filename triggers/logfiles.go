@@ -27,7 +27,8 @@ func (e *Entry) key() logKey {
 // unreadable files.
 func (l *Log) fromFiles(want int, inMemory map[logKey]bool, match func(*Entry) bool) (out []Entry) {
 	ext := filepath.Ext(l.file.Filename)
-	files, _ := filepath.Glob(strings.TrimSuffix(l.file.Filename, ext) + "-*" + ext) // rotated files, oldest first
+	// rotated files, oldest first
+	files, _ := filepath.Glob(strings.TrimSuffix(l.file.Filename, ext) + "-*" + ext)
 	files = append(files, l.file.Filename)
 	for _, name := range slices.Backward(files) {
 		var found []Entry
@@ -53,7 +54,7 @@ func eachLogged(name string, do func(*Entry)) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close() //nolint:errcheck // it was only read
+	defer f.Close()
 	r := bufio.NewReader(f)
 	for {
 		line, err := r.ReadBytes('\n') // a line is bounded only by the file's size

@@ -28,7 +28,8 @@ type monitoredView struct {
 // observe records whether err means that the metadata is lost, and returns its arguments.
 func observe[T any](s *monitoredView, v T, err error) (T, error) {
 	switch fs.KindOf(err) {
-	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindConflict: // a conflict on a read means the view has expired
+	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindConflict:
+		// a conflict on a read means the view has expired
 		s.lost = s.lost || err != nil
 	}
 	return v, err

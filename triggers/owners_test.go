@@ -91,11 +91,11 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 	c.save(d, "f", 0)
 	c.asRoot(func(w world, _ *host) { w.homes() })
 	if paths, _ := c.waitingFor("f"); len(paths) != 2 {
-		t.Fatalf("for root wait %q", paths)
+		t.Fatalf("waiting for root: %q", paths)
 	}
 	c.save(d, "f", ada)
 	if paths, _ := c.waitingFor("f"); !slices.Equal(paths, []string{"/ada/own"}) {
-		t.Errorf("for the next owner wait %q", paths)
+		t.Errorf("waiting for the next owner: %q", paths)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestUsersFunctionIsRestricted(t *testing.T) {
 		c.write("/ada/own", when)
 		paths, ids := c.waitingFor("f")
 		if !slices.Equal(slices.Compact(paths), []string{"/ada/own"}) {
-			t.Errorf("%s: %q wait", when, paths)
+			t.Errorf("%s: waiting: %q", when, paths)
 		}
 		c.do(&fs.Requeue{IDs: ids, Drop: true})
 	}
@@ -154,7 +154,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	}
 	for name, want := range map[string]int{"watch:mine": 0, "watch:other": 1, "watch:script": 1, "f": 1} {
 		if paths, _ := c.waitingFor(name); len(paths) != want {
-			t.Errorf("for %s wait %q", name, paths)
+			t.Errorf("waiting for %s: %q", name, paths)
 		}
 	}
 

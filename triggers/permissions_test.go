@@ -201,10 +201,10 @@ func TestResultReplacesItsName(t *testing.T) {
 		}
 		public, private := inode("/ada/own"), inode("/private/key")
 		if private == public {
-			t.Error("a private result is written into a file that anybody may have open")
+			t.Error("a private result was written into a file that others may have open")
 		}
 		if inode("/private/key") != private {
-			t.Error("a result that is made again is removed first, which is an event")
+			t.Error("rewriting a result removed it first, which causes an event")
 		}
 	})
 }

@@ -27,13 +27,13 @@ func TestProgramCacheEviction(t *testing.T) {
 		now = now.Add(30 * time.Second)
 		get("edited", fmt.Sprint(i))
 		if get("steady", "1") != steady {
-			t.Fatal("a version that is in use was made again")
+			t.Fatal("a version in use was compiled again")
 		}
 	}
 	if len(p.by) > 5 || made != 1001 {
-		t.Errorf("after 1000 versions there are %d programs, %d were made", len(p.by), made)
+		t.Errorf("after 1000 versions %d programs are cached, and %d were compiled", len(p.by), made)
 	}
-	failed := errors.New("the metadata is away")
+	failed := errors.New("the metadata is unreachable")
 	if _, err := p.get(version{"other", "1"}, now, func() (*script.Program, error) { return nil, failed }); !errors.Is(err, failed) {
 		t.Error(err)
 	}

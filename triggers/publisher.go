@@ -58,7 +58,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer w.Close() //nolint:errcheck // nothing was written
+	defer w.Close()
 	quiet := time.NewTimer(0)
 	defer quiet.Stop()
 	look := time.NewTicker(pollInterval)
@@ -75,11 +75,11 @@ func (p *Publisher) Run(ctx context.Context) error {
 			}
 			quiet.Reset(debounce)
 		case err := <-w.Errors: // such as a queue overflow: rescan everything
-			p.log.Warn("watching the folder of scripts", "dir", p.host, "err", err)
+			p.log.Warn("error watching the folder of scripts", "dir", p.host, "err", err)
 			quiet.Reset(debounce)
 		case <-quiet.C:
 			if err := p.sync(ctx, w); err != nil && ctx.Err() == nil {
-				p.log.Warn("publishing scripts failed; trying again", "dir", p.host, "err", err)
+				p.log.Warn("cannot publish scripts; retrying", "dir", p.host, "err", err)
 				quiet.Reset(time.Second)
 			}
 		}
@@ -119,7 +119,8 @@ func (p *Publisher) syncFolder(ctx context.Context, w *fsnotify.Watcher, at stri
 		switch {
 		case e.IsDir() && isNamespace(e.Name()) && strings.Count(name, "/") < maxDepth:
 			err := p.syncFolder(ctx, w, name, here)
-			if err != nil && !errors.Is(err, os.ErrNotExist) { // removed concurrently; a notification follows
+			// removed concurrently; a notification follows
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
 		case e.IsDir() || !IsScript(e.Name()):
@@ -154,7 +155,8 @@ func (p *Publisher) followRename(ctx context.Context, name string) error {
 		return nil
 	}
 	for was, info := range p.known {
-		if !os.SameFile(info, now) || !info.ModTime().Equal(now.ModTime()) { // a new file may reuse an inode number
+		// a new file may reuse an inode number
+		if !os.SameFile(info, now) || !info.ModTime().Equal(now.ModTime()) {
 			continue
 		}
 		if _, err := os.Stat(filepath.Join(p.host, was)); !errors.Is(err, os.ErrNotExist) {

@@ -181,13 +181,13 @@ func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Pr
 		if !errors.As(err, &failover) || ctx.Err() != nil {
 			return err
 		}
-		d.o.Log.Warn("a call of a function goes to another node", "trigger", t.Name, "invocation", call[0].ID, "node", node.Name, "id", node.ID, "err", err)
+		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID, "node", node.Name, "id", node.ID, "err", err)
 		e.TakenOver++
 		if len(d.stillWaiting(ctx, call)) == 0 {
 			d.mu.Lock()
 			d.q.MarkEnded(call, d.o.Clock())
 			d.mu.Unlock()
-			e.Output = "(the node was lost when the function had ended, and with it what it printed)\n"
+			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
 			return nil
 		}
 	}
@@ -302,7 +302,7 @@ func (p *Peer) attempt(ctx context.Context, t *fs.Trigger, call []fs.Invocation,
 		err = json.Unmarshal(b, a)
 	}
 	if err != nil {
-		return nil, &failoverError{err: fmt.Errorf("the node gave no answer: %w", err)}
+		return nil, &failoverError{err: fmt.Errorf("the node did not respond: %w", err)}
 	}
 	e.merge(&a.Entry)
 	return a, a.err()

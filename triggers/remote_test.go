@@ -24,7 +24,7 @@ type remoteCluster struct {
 
 const runName = "function.run"
 
-func (c *cluster) company() *remoteCluster {
+func (c *cluster) followers() *remoteCluster {
 	c.t.Helper()
 	m := &remoteCluster{c: c, net: wire.NewMemory(), runs: make(map[string]*Runner)}
 	c.d.o.ID, c.d.o.Name = "a", "a"
@@ -38,7 +38,7 @@ func (m *remoteCluster) serve(name string, register func(*wire.Server)) {
 	must(m.c.t, err)
 	s := wire.NewServer(wire.ServerOptions{Log: slog.New(slog.DiscardHandler)})
 	register(s)
-	go s.Serve(l) //nolint:errcheck // it ends with the test
+	go s.Serve(l)
 	m.c.t.Cleanup(func() {
 		now, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -73,13 +73,13 @@ func (m *remoteCluster) know(name string) {
 // meet waits until the dispatcher knows of every node whether it accepts calls.
 func (m *remoteCluster) meet(takes bool) {
 	m.c.t.Helper()
-	m.c.until("the nodes have met", func() error {
+	m.c.until("all nodes are probed", func() error {
 		m.c.d.Meet(m.c.t.Context(), m.peers)
 		m.c.d.mu.Lock()
 		defer m.c.d.mu.Unlock()
 		for _, p := range m.c.d.peers.list {
 			if p.accepts != takes || p.probing || p.probeAt == 0 && !takes {
-				return fmt.Errorf("%s: it takes calls: %v", p.ID, p.accepts)
+				return fmt.Errorf("%s: accepts calls: %v", p.ID, p.accepts)
 			}
 		}
 		return nil
@@ -139,7 +139,7 @@ func (c *cluster) entries(n int) map[string][]Entry {
 // logged like a local call.
 func TestCallsRunOnOtherNodes(t *testing.T) {
 	c := newCluster(t)
-	m := c.company()
+	m := c.followers()
 	m.add("b", Options{})
 	m.add("c", Options{})
 	m.meet(true)
@@ -182,7 +182,7 @@ func TestCallsFailOver(t *testing.T) {
 	for _, how := range []string{"cut off", "dead"} {
 		t.Run(how, func(t *testing.T) {
 			c := newCluster(t)
-			m := c.company()
+			m := c.followers()
 			m.add("b", Options{})
 			m.meet(true)
 			c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:retry 1\n"+patient)
@@ -218,7 +218,7 @@ func TestCallsFailOver(t *testing.T) {
 				}
 			}
 			if moved == 0 {
-				t.Error("nothing was taken over")
+				t.Error("no call failed over")
 			}
 			m.net.Partition("a", "b", false)
 			c.stop()
@@ -229,7 +229,7 @@ func TestCallsFailOver(t *testing.T) {
 // A node of a release without remote calls gets none, and no call waits for it.
 func TestOlderReleaseGetsNoCalls(t *testing.T) {
 	c := newCluster(t)
-	m := c.company()
+	m := c.followers()
 	m.serve("old", func(s *wire.Server) {
 		s.Handle("status", func(context.Context, []byte) ([]byte, error) { return nil, nil })
 	})
@@ -249,7 +249,7 @@ func TestOlderReleaseGetsNoCalls(t *testing.T) {
 // refuses it.
 func TestAllowlistMustMatch(t *testing.T) {
 	c := newCluster(t)
-	m := c.company()
+	m := c.followers()
 	other, err := NewOutbound([]string{"https://other.example/"})
 	must(t, err)
 	m.add("b", Options{HTTP: other})
@@ -271,7 +271,7 @@ func TestAllowlistMustMatch(t *testing.T) {
 	q := task{trigger: list[0], call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
 	a, err := m.c.d.peers.list[0].attempt(t.Context(), &q.trigger, q.call, &Entry{}, "")
 	if failover, ok := err.(*failoverError); !ok || !failover.unfit || a == nil {
-		t.Errorf("asked all the same: %+v, %v", a, err)
+		t.Errorf("the unfit node responded %+v, %v", a, err)
 	}
 	c.stop()
 }

@@ -110,7 +110,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	defer r.running.Add(-1)
 	err := r.serve(ctx, &q, &a)
 	if ctx.Err() != nil || errors.Is(err, worker.ErrClosed) {
-		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name, "it was ended: the node stops, or nobody waits any more")
+		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name, "canceled: the node is stopping, or the leader no longer waits")
 	}
 	if err != nil {
 		a.Error = err.Error()
@@ -131,7 +131,7 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	}
 	if len(prog.Spec.HTTP) > 0 && q.policy != r.o.HTTP.impl().Policy() {
 		a.Result = wasUnfit
-		return errors.New("it lets functions request other URLs than the node that leads")
+		return errors.New("its HTTP allowlist differs from the leader's")
 	}
 	if len(prog.Spec.Secrets) > 0 {
 		if err := r.o.Secrets.Renew(); err != nil {

@@ -94,12 +94,14 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 		d.record(&e)
 		return nil, used
 	}
-	if failover := (*failoverError)(nil); errors.As(err, &failover) { // leadership was probably lost; not the function's failure
-		d.o.Log.Warn("a function is called once more", "trigger", t.Name, "err", err)
+	// leadership was probably lost; not the function's failure
+	if failover := (*failoverError)(nil); errors.As(err, &failover) {
+		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", err)
 		return d.retryLater(call), used
 	}
-	if start := (*worker.StartError)(nil); errors.As(err, &start) { // the function never ran, so no attempt is used
-		d.o.Log.Warn("a function waits for a worker", "trigger", t.Name, "err", err)
+	// the function never ran, so no attempt is used
+	if start := (*worker.StartError)(nil); errors.As(err, &start) {
+		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", err)
 		return d.retryLater(call), used
 	}
 	if d.gone(ctx, call) {
@@ -110,7 +112,7 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 		}
 	}
 	if conflict(err) && e.Conflicts >= maxConflicts {
-		err = fmt.Errorf("it ran %d times, and each time others had changed what it read before it was done: %w", e.Conflicts+1, err)
+		err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w", e.Conflicts+1, err)
 	}
 	return d.failed(ctx, call, &t, err, e.report(), &e), used
 }
@@ -147,12 +149,12 @@ func (d *Dispatcher) postpone(ctx context.Context, call []fs.Invocation, t *fs.T
 	}
 	if errs := (script.Errors)(nil); errors.As(err, &errs) {
 		if _, known := d.broken.LoadOrStore(t.Name+"@"+t.Version, true); !known {
-			d.o.Log.Error("a function does not compile any more; its events wait until it is saved anew", "trigger", t.Name, "err", err)
+			d.o.Log.Error("a function no longer compiles; its events wait until it is saved again", "trigger", t.Name, "err", err)
 			err = d.Refresh(ctx)
 		}
 	}
 	if err != nil {
-		d.o.Log.Warn("a function cannot be read; trying again", "trigger", t.Name, "err", err)
+		d.o.Log.Warn("cannot load a function; retrying", "trigger", t.Name, "err", err)
 	}
 	return d.retryLater(call)
 }
@@ -248,7 +250,8 @@ const maxBatchError = 1 << 10
 // left attempts remaining. The size shrinks to one at the last attempt, so a poison event does not
 // turn others into dead letters.
 func splitSize(n int, left uint32) int {
-	parts := math.Ceil(math.Pow(float64(n), 1/float64(left)) - 1e-9) // the cube root of 1000 is inexact in floating point
+	// the cube root of 1000 is inexact in floating point
+	parts := math.Ceil(math.Pow(float64(n), 1/float64(left)) - 1e-9)
 	return int(math.Ceil(float64(n) / parts))
 }
 
@@ -267,7 +270,8 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	if !dead {
 		together = splitSize(len(call), t.MaxAttempts-attempts)
 	}
-	at := func(i int) int64 { return retryAt + int64(i/together) } // invocations with the same RetryAt form one batch
+	// invocations with the same RetryAt form one batch
+	at := func(i int) int64 { return retryAt + int64(i/together) }
 	var err error
 	for range 3 {
 		tx := &fs.Tx{Time: d.o.Clock()}
@@ -287,7 +291,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	}
 	again = slices.Clone(call)
 	if err != nil {
-		d.o.Log.Warn("a failed invocation cannot be recorded; it is run again", "trigger", t.Name, "invocation", call[0].ID, "err", err)
+		d.o.Log.Warn("cannot record a failed attempt; the invocation will run again", "trigger", t.Name, "invocation", call[0].ID, "err", err)
 		for i := range again {
 			again[i].RetryAt = at(i)
 		}
@@ -307,7 +311,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 
 func (d *Dispatcher) record(e *Entry) {
 	if err := d.o.Output.Add(*e); err != nil {
-		d.o.Log.Warn("the log of functions cannot be written", "err", err)
+		d.o.Log.Warn("cannot write the function log", "err", err)
 	}
 }
 

@@ -98,9 +98,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		}
 		err = &functionError{out.Reason}
 		if view, ok := h.spec.(*monitoredView); ok && view.lost {
-			err = &failoverError{err: fmt.Errorf("the metadata did not answer: %w", err)}
+			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if !dryRun && e.Conflicts < maxConflicts && r.conflicted(ctx, h, &out) {
-			err = fs.Errorf("call", fs.KindConflict, "", "what it had read was changed meanwhile: %w", err)
+			err = fs.Errorf("call", fs.KindConflict, "", "its reads conflicted with another change: %w", err)
 		}
 	}
 	if err != nil {

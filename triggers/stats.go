@@ -21,17 +21,21 @@ type Pace struct {
 
 // Used holds the totals of a function's calls.
 type Used struct {
-	Calls     map[string]uint64 `json:"calls"` // by result
-	CPU       time.Duration     `json:"cpu_ns"`
-	Wall      time.Duration     `json:"wall_ns"`
-	Woken     uint64            `json:"woken"`                     // first attempts
-	Wake      time.Duration     `json:"wake_ns"`                   // total time from the events to their first attempts
-	Read      int64             `json:"read"`                      // bytes
-	Written   int64             `json:"written"`                   // bytes
-	Ops       int64             `json:"ops"`                       // operations on files
-	ReadNear  int64             `json:"read_near_bytes,omitempty"` // in a cluster: bytes read from the executing node's disks
-	ReadFar   int64             `json:"read_far_bytes,omitempty"`  // in a cluster: bytes read from other nodes
-	Conflicts uint64            `json:"conflicts"`                 // runs repeated because their reads conflicted
+	Calls map[string]uint64 `json:"calls"` // by result
+	CPU   time.Duration     `json:"cpu_ns"`
+	Wall  time.Duration     `json:"wall_ns"`
+	Woken uint64            `json:"woken"` // first attempts
+	// total time from the events to their first attempts
+	Wake    time.Duration `json:"wake_ns"`
+	Read    int64         `json:"read"`    // bytes
+	Written int64         `json:"written"` // bytes
+	Ops     int64         `json:"ops"`     // operations on files
+	// in a cluster: bytes read from the executing node's disks
+	ReadNear int64 `json:"read_near_bytes,omitempty"`
+	// in a cluster: bytes read from other nodes
+	ReadFar int64 `json:"read_far_bytes,omitempty"`
+	// runs repeated because their reads conflicted
+	Conflicts uint64 `json:"conflicts"`
 }
 
 const (

@@ -35,7 +35,7 @@ func TestPace(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	if p.Wake99 != time.Hour {
-		t.Errorf("the ten oldest first attempts are still among the last: %v", p.Wake99)
+		t.Errorf("the ten oldest first attempts are still in the window: %v", p.Wake99)
 	}
 	n := uint64(paceCalls - 10)
 	u := p.Used
@@ -52,6 +52,6 @@ func TestPace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := l.Pace("f"); ok {
-		t.Error("a removed function has figures")
+		t.Error("a removed function still has statistics")
 	}
 }

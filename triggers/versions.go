@@ -50,7 +50,7 @@ func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) 
 		return false, nil, err
 	}
 	if _, err := script.Load(old.Name, src); err != nil {
-		return true, fmt.Errorf("version %.8s, which is live, does not compile any more: %w", old.Version, err), nil
+		return true, fmt.Errorf("the live version %.8s no longer compiles: %w", old.Version, err), nil
 	}
 	if saved[old.Version] > saved[t.Version] {
 		err = d.saveAfter(ctx, t, old, saved[old.Version])

@@ -76,7 +76,8 @@ func TestRolledBackByFirstRelease(t *testing.T) {
 	must(t, err)
 	back, err := Rollback(&list[0], saved[1], src, c.clock())
 	must(t, err)
-	c.do(&fs.PutTrigger{Trigger: back, Source: src}) // with a source it counts as saved now, like a record of the first release
+	// with a source it counts as saved now, like a record of the first release
+	c.do(&fs.PutTrigger{Trigger: back, Source: src})
 	if order, live := c.versions("t"); live != saved[1] || order[0] != saved[1] {
 		t.Fatalf("%.8s is live of %.8s", live, order)
 	}

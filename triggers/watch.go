@@ -51,11 +51,13 @@ func isWatch(t *fs.Trigger) bool { return IsWatch(t.Name) && t.Source == 0 }
 
 // WatchRequest asks for the next events of a watch. The first request creates the watch.
 type WatchRequest struct {
-	Name   string            `json:"name"`              // of the watch
-	Keep   bool              `json:"keep,omitempty"`    // durable: keep events while no client is connected
-	Events string            `json:"events"`            // event types, as in //wake:on
-	Globs  []string          `json:"globs"`             // as in //wake:on
-	Done   []fs.InvocationID `json:"done,omitempty"`    // acknowledges events, which are not delivered again
+	Name string `json:"name"` // of the watch
+	// durable: keep events while no client is connected
+	Keep   bool     `json:"keep,omitempty"`
+	Events string   `json:"events"` // event types, as in //wake:on
+	Globs  []string `json:"globs"`  // as in //wake:on
+	// acknowledges events, which are not delivered again
+	Done   []fs.InvocationID `json:"done,omitempty"`
 	NoWait bool              `json:"no_wait,omitempty"` // return at once if there are no events
 	Busy   bool              `json:"busy,omitempty"`    // keep-alive only: return no events
 	Forget bool              `json:"forget,omitempty"`  // remove the watch instead
@@ -88,7 +90,7 @@ func EventOf(inv *fs.Invocation) WatchEvent {
 // Next returns the oldest unacknowledged events. It returns none if none arrives within 20 seconds.
 func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error) {
 	if q.Name == "" || strings.ContainsAny(q.Name, "/\x00") {
-		return nil, fs.Errorf("watch", fs.KindInvalid, "", "%q is no name for a watch", q.Name)
+		return nil, fs.Errorf("watch", fs.KindInvalid, "", "invalid watch name %q", q.Name)
 	}
 	name := watchPrefix + q.Name
 	if q.Forget {
@@ -209,7 +211,7 @@ func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error
 }
 
 func errFunctionsName(name string) error {
-	return fs.Errorf("watch", fs.KindExists, name, "a function has this name: take another")
+	return fs.Errorf("watch", fs.KindExists, name, "a function has this name: choose another")
 }
 
 // renew restarts the expiry timer of an ephemeral watch.

@@ -26,9 +26,11 @@ import (
 
 // AttachConfig configures a mount of a cluster that runs in other processes.
 type AttachConfig struct {
-	Addr      string        // a node's host:port, or the path of its socket
-	Token     string        // admits this machine; empty if it was admitted before or the node is local
-	State     string        // directory for this machine's credentials; empty for the user's default
+	Addr string // a node's host:port, or the path of its socket
+	// admits this machine; empty if it was admitted before or the node is local
+	Token string
+	// directory for this machine's credentials; empty for the user's default
+	State     string
 	Dir       string        // mount point; empty for none, see Attached.Files
 	Hides     bool          // allow a mount point that is not empty
 	Patience  time.Duration // timeout of requests while the cluster is unreachable; 0 for none
@@ -97,7 +99,8 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	a.group.OnClose(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, unmountWait)
 		defer cancel()
-		if err := session.Close(ctx); ctx.Err() == nil { // after a timeout the session expires by itself
+		// after a timeout the session expires by itself
+		if err := session.Close(ctx); ctx.Err() == nil {
 			return err
 		}
 		return nil
@@ -116,14 +119,14 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 		return a, err
 	}
 	a.group.Go(a.files.Run)
-	a.group.Go(func(background context.Context) { // follow changes of membership
+	a.group.Go(func(ctx context.Context) { // follow changes of membership
 		t := time.NewTicker(mapRefreshInterval)
 		defer t.Stop()
 		for {
 			select {
 			case <-t.C:
-				_ = stripes.Refresh(background) // blocks while the cluster is unreachable
-			case <-background.Done():
+				_ = stripes.Refresh(ctx) // blocks while the cluster is unreachable
+			case <-ctx.Done():
 				return
 			}
 		}
@@ -166,7 +169,7 @@ func localDialer(data string) wire.Dialer {
 		if err != nil {
 			return nil, err
 		}
-		defer dir.Close() //nolint:errcheck // it is only read
+		defer dir.Close()
 		a, err := trust.Open(dir, l.Node, nil, time.Now)
 		if err == nil {
 			err = a.Show(l.System)
@@ -200,7 +203,7 @@ func (cfg *AttachConfig) identity(ctx context.Context) (*trust.Identity, error) 
 		return nil, nil
 	}
 	if _, _, err := net.SplitHostPort(cfg.Addr); err != nil {
-		return nil, badConfig("%s: need the HOST:PORT where a node listens, or its data directory", cfg.Addr)
+		return nil, badConfig("invalid address %s: expected a node's HOST:PORT or its data directory", cfg.Addr)
 	}
 	if cfg.State == "" {
 		cfg.State = stateDir()
@@ -227,7 +230,7 @@ func stateDir() string {
 // waits for an unreachable cluster.
 func (a *Attached) Close(ctx context.Context) error {
 	slow := time.AfterFunc(2*unmountWait, func() {
-		a.log.Warn("waiting for the node: what was written is not stored yet; ^C once more gives it up")
+		a.log.Warn("waiting for the node: buffered writes are not stored yet; press ^C again to discard them")
 	})
 	defer slow.Stop()
 	return errors.Join(a.frontend.close(ctx), a.group.Close(ctx))

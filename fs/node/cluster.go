@@ -44,7 +44,8 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 	if err := errors.Join(guard.CheckGeneration(ctx, n.trust), n.trust.Show(n.layout.System)); err != nil {
 		return err
 	}
-	if n.cfg.Listen == "" && (n.layout.Joined() || len(n.trust.Nodes()) > 1) { // peers must reach this node
+	// peers must reach this node
+	if n.cfg.Listen == "" && (n.layout.Joined() || len(n.trust.Nodes()) > 1) {
 		n.cfg.Listen = cmp.Or(n.layout.Listen, net.JoinHostPort("0.0.0.0", defaultPort))
 	}
 	addr := ""

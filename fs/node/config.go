@@ -27,20 +27,22 @@ type Config struct {
 	Disks      int      // number of folders under Data to use as disks
 	Disk       []string // folders to use as disks instead
 	Listen     string   // TCP address in addition to the socket; empty: none
-	Advertise  string   // address at which other machines reach the node; empty: derived from Listen
-	Join       string   // address of a node to join; empty: none, or the one joined before
-	Token      string   // admits a new node
-	Metrics    string   // TCP address that serves /metrics; empty: none
-	Samples    bool     // install the sample functions
-	Triggers   string   // host folder of scripts to publish; empty: none
-	Relaxed    bool     // durability=fsync
-	Replace    bool     // an empty folder replaces the disk that was there
-	Wipe       []string // disks to erase if they belong to another file system, or to give up if missing
-	Verbose    bool
-	Owner      []string // rate limits for each owner's functions, as in //wake:limit
-	Buffers    uint64   // limit of the write buffers in bytes
-	Workers    int      // concurrent function calls; 0: derived from the number of CPUs
-	AllowHTTP  []string // URL prefixes that functions may request, or "public"; empty: none
+	// address at which other machines reach the node; empty: derived from Listen
+	Advertise string
+	Join      string // address of a node to join; empty: none, or the one joined before
+	Token     string // admits a new node
+	Metrics   string // TCP address that serves /metrics; empty: none
+	Samples   bool   // install the sample functions
+	Triggers  string // host folder of scripts to publish; empty: none
+	Relaxed   bool   // durability=fsync
+	Replace   bool   // an empty folder replaces the disk that was there
+	// disks to erase if they belong to another file system, or to give up if missing
+	Wipe      []string
+	Verbose   bool
+	Owner     []string // rate limits for each owner's functions, as in //wake:limit
+	Buffers   uint64   // limit of the write buffers in bytes
+	Workers   int      // concurrent function calls; 0: derived from the number of CPUs
+	AllowHTTP []string // URL prefixes that functions may request, or "public"; empty: none
 
 	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
 	// permitting. A backup of the metadata remains usable for that long.
@@ -56,7 +58,7 @@ func (c *Config) Validate() error {
 	case c.KeepDeleted < 0:
 		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
 	case c.Workers < 0:
-		return badConfig("--workers %d: need 0 (by the number of CPUs) or more", c.Workers)
+		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}
 	if _, err := c.ownerLimits(); err != nil {
 		return err
@@ -142,7 +144,7 @@ func loopback(addr string) bool {
 func checkNesting(data, dir string) error {
 	d, m := datadir.Abs(data), datadir.Abs(dir)
 	if d == m || strings.HasPrefix(d, m+"/") {
-		return badConfig("--data %s is below the mount point %s: the node would wait for itself", data, dir)
+		return badConfig("--data %s is below the mount point %s: the node would deadlock on its own mount", data, dir)
 	}
 	if strings.HasPrefix(m, d+"/") {
 		return badConfig("--mount %s is below the data directory %s: choose another directory", dir, data)
@@ -174,7 +176,7 @@ func (c *Config) inspect() (l datadir.Layout, slots []datadir.Slot, err error) {
 	}
 	for _, w := range c.Wipe {
 		if !slices.ContainsFunc(slots, func(s datadir.Slot) bool { return datadir.Abs(s.Path) == datadir.Abs(w) }) {
-			return l, nil, badConfig("--wipe %s: that is none of this node's disks, which are %s", w, datadir.Paths(slots))
+			return l, nil, badConfig("--wipe %s: not one of this node's disks, which are %s", w, datadir.Paths(slots))
 		}
 	}
 	return l, slots, nil

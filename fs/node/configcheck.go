@@ -38,7 +38,7 @@ func (c *Config) Check() error {
 		return nil
 	}
 	if st, err := os.Stat(c.Triggers); c.Triggers != "" && (err != nil || !st.IsDir()) {
-		return badConfig("--triggers %s: there is no such folder", c.Triggers)
+		return badConfig("--triggers %s: no such folder", c.Triggers)
 	}
 	n := &Node{cfg: *c}
 	if err := n.findDisks(); err != nil {
@@ -62,7 +62,7 @@ func (c *Config) Check() error {
 // checkToken checks that the token is present and well formed.
 func (c *Config) checkToken() error {
 	if c.Token == "" {
-		return badConfig("--join needs --token: run `wakefs token --role node` where a node runs, and give what it prints")
+		return badConfig("--join needs --token: run `wakefs token --role node` on a running node and pass its output")
 	}
 	if err := trust.CheckToken(c.Token); err != nil {
 		return &ConfigError{fmt.Errorf("--token: %w", err)}

@@ -14,7 +14,8 @@ func TestSeveralMounts(t *testing.T) {
 		{nil, false},
 		{[]string{"mount box:/mnt", "functions", "janitor", "copy box"}, false},
 		{[]string{"mount box:/mnt", "mount box:/other"}, true},
-		{[]string{"mount box:/mnt", "functions", "mount box:/mnt"}, true}, // two machines from one image
+		// two machines from one image
+		{[]string{"mount box:/mnt", "functions", "mount box:/mnt"}, true},
 	} {
 		var list []fs.SessionInfo
 		for _, n := range c.names {

@@ -31,7 +31,8 @@ func (n *Node) openFunctions(ctx context.Context) error {
 	n.group.OnClose(func(context.Context) error { return n.output.Close() })
 	n.pool = worker.NewPool(worker.Options{MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy})
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
-	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() }) // probe the sandbox early; Status reports the result
+	// probe the sandbox early; Status reports the result
+	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() })
 
 	if err := n.openFunctionService(); err != nil {
 		return err

@@ -18,21 +18,21 @@ func (n *Node) openStripes(ctx context.Context) error {
 	if err := n.heartbeat(ctx); err != nil {
 		return err
 	}
-	n.group.Go(func(background context.Context) {
+	n.group.Go(func(ctx context.Context) {
 		t := time.NewTicker(heartbeatInterval)
 		defer t.Stop()
 		for {
 			select {
 			case <-t.C:
-				err := n.heartbeat(background)
+				err := n.heartbeat(ctx)
 				if n.router.Others() && fs.KindOf(err) == fs.KindPermission {
-					n.fence.Trip(n.fence.ConfirmRemoval(background))
+					n.fence.Trip(n.fence.ConfirmRemoval(ctx))
 					return
 				}
-				if err != nil && background.Err() == nil {
-					n.log.Warn("the disks' state cannot be reported", "err", err)
+				if err != nil && ctx.Err() == nil {
+					n.log.Warn("cannot send a heartbeat with the status of the disks", "err", err)
 				}
-			case <-background.Done():
+			case <-ctx.Done():
 				return
 			}
 		}

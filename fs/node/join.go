@@ -39,7 +39,7 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 		return nil // the first node is looking for its moved peers; see peers.Tracker.FindMoved
 	}
 	if lost == nil && old && !n.layout.Joined() {
-		return fmt.Errorf("%s has a file system of its own, so this node cannot join another: give an empty --data", n.cfg.Data)
+		return fmt.Errorf("%s already holds a file system, so this node cannot join another: give an empty --data", n.cfg.Data)
 	}
 	if lost != nil || !n.layout.Joined() {
 		if err := n.cfg.checkToken(); err != nil {

@@ -84,7 +84,7 @@ func (n *Node) openRouter(ctx context.Context) error {
 	}
 	err = n.trust.Enroll(ctx, peers.HostName(), n.peers.Addr(), n.meta.Name())
 	if fs.KindOf(err) == fs.KindNoSpace && !n.router.Others() {
-		n.log.Warn("the disk of the metadata is full: no other node can join", "err", err)
+		n.log.Warn("the metadata disk is full: no other node can join", "err", err)
 		return nil
 	}
 	return err
@@ -94,7 +94,7 @@ func (n *Node) openRouter(ctx context.Context) error {
 // the ID if it has none yet.
 func (n *Node) identify(system fs.SystemID) error {
 	if n.layout.System != "" && n.layout.System != system {
-		return fmt.Errorf("%s is of file system %s, but the metadata in it is of %s: put back the metadata that was there, or bring it back from the disks with `wakefs restore`",
+		return fmt.Errorf("%s belongs to file system %s, but the metadata in it to %s: put the original metadata back, or restore it from the disks with `wakefs restore`",
 			n.cfg.Data, n.layout.System, system)
 	}
 	if n.layout.System == system {

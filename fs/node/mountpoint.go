@@ -32,26 +32,27 @@ func (n *Node) checkMountPoint(ctx context.Context) error {
 			break
 		}
 		if time.Now().After(end) {
-			return fs.Errorf("mount", fs.KindOther, dir, "something is mounted there already: `wakefs umount %s` first, or choose another directory", dir)
+			return fs.Errorf("mount", fs.KindOther, dir, "already a mount point: run `wakefs umount %s` first, or choose another directory", dir)
 		}
 		if err := fs.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}
-	o := mount.Options{Dir: dir, Hides: n.cfg.MountHides, Log: slog.New(slog.DiscardHandler)} // hidden files are logged when mounting
+	// hidden files are logged when mounting
+	o := mount.Options{Dir: dir, Hides: n.cfg.MountHides, Log: slog.New(slog.DiscardHandler)}
 	return o.Check()
 }
 
 // isDead reports whether the process that served a mount has exited. A live mount without a quorum
 // blocks instead, hence the timeout.
 func isDead(at string, wait time.Duration) bool {
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
 		var st unix.Statfs_t
-		answer <- unix.Statfs(at, &st)
+		result <- unix.Statfs(at, &st)
 	}()
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED)
 	case <-time.After(wait):
 		return false

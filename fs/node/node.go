@@ -131,7 +131,8 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	if cfg.Mount != "" {
-		cfg.Mount = datadir.Abs(cfg.Mount) // commands in other working directories are given this path
+		// commands in other working directories are given this path
+		cfg.Mount = datadir.Abs(cfg.Mount)
 	}
 	n := newNode(cfg, now, log)
 	for _, step := range []func(context.Context) error{

@@ -26,9 +26,9 @@ func (n *Node) newServer() *wire.Server {
 func (n *Node) openWire(context.Context) error {
 	n.newServer()
 	serve := func(l net.Listener) {
-		n.group.Go(func(background context.Context) {
-			if err := n.wire.Serve(l); err != nil && background.Err() == nil {
-				n.log.Error("the node no longer listens", "addr", l.Addr(), "err", err)
+		n.group.Go(func(ctx context.Context) {
+			if err := n.wire.Serve(l); err != nil && ctx.Err() == nil {
+				n.log.Error("the node has stopped listening", "addr", l.Addr(), "err", err)
 			}
 		})
 	}

@@ -27,7 +27,7 @@ func (n *Node) Close(ctx context.Context) error {
 	}
 	err := n.frontend.close(flushCtx)
 	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the other nodes are away, so what was written last and never synced is lost: %w", err)
+		err = fmt.Errorf("the other nodes are unreachable, so the last writes that were not synced are lost: %w", err)
 	}
 	err = errors.Join(err, n.closeMountSession(ctx))
 	if n.meta != nil {

@@ -249,7 +249,8 @@ func (x *machine) kill(rng *rand.Rand) {
 	for _, o := range x.c.nodes {
 		x.c.net.CutAll(x.addr, o.addr)
 	}
-	x.data = x.data.Crashed(rng) // first, so the metadata never refers to shards written after the crash
+	// first, so the metadata never refers to shards written after the crash
+	x.data = x.data.Crashed(rng)
 	x.disk = x.disk.Crashed(rng)
 	x.c.cleanup.Go(func() { x.release(l) })
 }

@@ -106,7 +106,8 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 		to.SnapshotBytes, to.RetainBytes, to.Retention = o.SnapshotBytes, o.RetainBytes, o.Retention
 	}
 	s.handle = func(c *wake.Context, e wake.Event) error {
-		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond) // slow enough that some calls go to other nodes
+		// slow enough that some calls go to other nodes
+		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond)
 		w, err := c.Append("/seen/" + path.Base(e.Path))
 		if err == nil {
 			_, err = io.WriteString(w, "once\n")
@@ -151,7 +152,7 @@ func (s *schedule) run() {
 	if err := s.bootstrap(ctx); err != nil {
 		t.Fatal(err)
 	}
-	s.until("all take part in the metadata", func() error {
+	s.until("all nodes are in the raft configuration", func() error {
 		for _, x := range s.nodes {
 			if n := x.process.Load(); n.meta.Leads() {
 				voters := 0
@@ -189,11 +190,11 @@ func (s *schedule) run() {
 	s.until("the function is live", func() error {
 		list, err := s.nodes[0].process.Load().session.Triggers(ctx)
 		if err == nil && (len(list) == 0 || list[0].Version == "") {
-			err = errors.New("it is not")
+			err = errors.New("not live")
 		}
 		return err
 	})
-	s.logf("it is set up")
+	s.logf("setup is complete")
 
 	ended := make(chan struct{})
 	for i := range len(s.nodes) + 1 {
@@ -207,7 +208,7 @@ func (s *schedule) run() {
 	if t.Failed() {
 		return
 	}
-	s.logf("all is well")
+	s.logf("all faults are undone")
 	s.awaitWork()
 	endUsers()
 	finished := make(chan struct{})
@@ -215,9 +216,9 @@ func (s *schedule) run() {
 	select {
 	case <-finished:
 	case <-time.After(2 * time.Minute):
-		t.Fatal("what was asked of the cluster has no answer two minutes after all is well")
+		t.Fatal("requests still hang two minutes after the last fault")
 	}
-	s.logf("nobody asks any more")
+	s.logf("the users have stopped")
 	s.check(ctx)
 	s.logf("%d files, %d lines, %d operations of registers", len(s.files), len(s.lines), len(s.history))
 	t.Log(s.trace[len(s.trace)-1])
@@ -260,7 +261,7 @@ func (s *schedule) until(what string, f func() error) {
 			return
 		}
 		if time.Now().After(end) {
-			s.t.Fatalf("not in minutes: %s: %v", what, err)
+			s.t.Fatalf("timed out waiting until %s: %v", what, err)
 		}
 	}
 }
@@ -297,7 +298,7 @@ func (s *schedule) injectFaults() {
 			time.AfterFunc(scaled(length), func() {
 				defer close(f.undone)
 				undo()
-				s.logf("%s is well again", x.addr)
+				s.logf("%s has recovered", x.addr)
 			})
 		}
 		pause := s.upTo(600 * time.Millisecond)
@@ -312,16 +313,17 @@ func (s *schedule) inject(x *machine) (undo func()) {
 	name := x.addr
 	switch s.rng.IntN(8) {
 	case 0, 1:
-		s.logf("%s loses its power", name)
-		x.kill(rand.New(rand.NewPCG(s.rng.Uint64(), 0))) // its own stream: how much it draws depends on timing
+		s.logf("%s loses power", name)
+		// its own stream: how much it draws depends on timing
+		x.kill(rand.New(rand.NewPCG(s.rng.Uint64(), 0)))
 		undo = func() { s.restart(x) }
 	case 2:
 		o := s.nodes[s.rng.IntN(len(s.nodes))]
-		s.logf("%s and %s are parted", name, o.addr)
+		s.logf("%s and %s are partitioned", name, o.addr)
 		s.net.Partition(x.addr, o.addr, true)
 		undo = func() { s.net.Partition(x.addr, o.addr, false) }
 	case 3:
-		s.logf("%s is cut off", name)
+		s.logf("%s is isolated", name)
 		s.cutOff(x, true)
 		undo = func() { s.cutOff(x, false) }
 	case 4:
@@ -340,12 +342,12 @@ func (s *schedule) inject(x *machine) (undo func()) {
 	case 5:
 		d := []*disk.Faulty{l.data, l.disk}[s.rng.IntN(2)]
 		each := scaled(time.Duration(1+s.rng.IntN(200)) * time.Millisecond)
-		s.logf("a disk of %s takes %v for each sync (its own data: %v)", name, each, d == l.data)
+		s.logf("a disk of %s takes %v for each sync (metadata disk: %v)", name, each, d == l.data)
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		undo = d.Heal
 	case 6:
 		op := []disk.Op{disk.OpSync, disk.OpWrite, disk.OpRead}[s.rng.IntN(3)]
-		s.logf("the disk of %s with shards fails at each %s", name, op)
+		s.logf("the data disk of %s fails every %s", name, op)
 		l.disk.Add(disk.Fault{Op: op, Err: syscall.EIO})
 		undo = l.disk.Heal
 	case 7:
@@ -471,7 +473,7 @@ func (u *user) readBack(l *process) {
 	}
 	b, err := readFile(l.ctx, l.files, "/in/"+name)
 	if u.acked(l, "reading "+name, err) && !bytes.Equal(b, contentOf(name)) {
-		u.s.t.Errorf("%s on %s has %d other bytes than the %d that were written", name, l.addr, len(b), len(contentOf(name)))
+		u.s.t.Errorf("%s on %s: the %d bytes read differ from the %d written", name, l.addr, len(b), len(contentOf(name)))
 	}
 }
 
@@ -618,7 +620,8 @@ func (u *user) read(l *process) {
 		return
 	}
 	if err == nil {
-		err = l.files.Meta().Sync(l.ctx) // the value may be this node's unsynced write, which a crash loses
+		// the value may be this node's unsynced write, which a crash loses
+		err = l.files.Meta().Sync(l.ctx)
 	}
 	if u.acked(l, "reading register "+in.name, err) {
 		op.Output, op.Return = string(b), u.since()
@@ -685,7 +688,7 @@ func (s *schedule) check(ctx context.Context) {
 		}
 	}
 	var first *process
-	s.until("functions have nothing left to do", func() error {
+	s.until("the functions are idle", func() error {
 		first = s.nodes[0].process.Load()
 		list, err := first.session.Triggers(ctx)
 		if err == nil && (list[0].Stats.Backlog != 0 || list[0].Stats.Dead != 0) {
@@ -697,7 +700,8 @@ func (s *schedule) check(ctx context.Context) {
 		s.compare(ctx, x.process.Load())
 	}
 	for _, name := range s.files {
-		s.until(name+" was seen", func() error { // if its writer was killed before the release, only after the session expires
+		// if its writer was killed before the release, only after the session expires
+		s.until(name+" was seen", func() error {
 			_, err := readFile(ctx, first.files, "/seen/"+name)
 			return err
 		})
@@ -715,7 +719,7 @@ func (s *schedule) check(ctx context.Context) {
 			t.Errorf("the function saw %s %q, %v", d.Name, b, err)
 		}
 	}
-	s.until("the same metadata on all nodes", func() error {
+	s.until("all replicas are equal", func() error {
 		sums := make(map[[2]uint64]bool)
 		for _, x := range s.nodes {
 			at, sum, err := x.process.Load().meta.Digest()

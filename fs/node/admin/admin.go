@@ -16,37 +16,40 @@ import (
 type (
 	// Status is the response to "status".
 	Status struct {
-		Version    string        `json:"version"`
-		Uptime     time.Duration `json:"uptime_ns"`
-		Mount      string        `json:"mount,omitempty"`
-		Leader     string        `json:"leader"`
-		Term       uint64        `json:"term"`
-		Applied    uint64        `json:"applied"`
-		Inodes     uint64        `json:"inodes"`
-		Orphans    uint64        `json:"orphans"`
-		Used       uint64        `json:"used"`     // bytes of shards on the disks
-		Capacity   uint64        `json:"capacity"` // bytes of user data
-		Free       uint64        `json:"free"`     // bytes of user data
-		Stripes    uint64        `json:"stripes"`
-		Degraded   uint64        `json:"degraded"`            // stripes with missing shards
-		Lost       uint64        `json:"lost"`                // degraded stripes known to be lost; only the first few thousand are examined
-		Unreadable uint64        `json:"unreadable"`          // stripes with too few reachable disks; only the first few thousand are examined
-		Dead       uint64        `json:"dead"`                // stripes awaiting deletion
-		RepairLeft float64       `json:"repair_left_seconds"` // estimated time until no stripe is degraded; 0 if none is, or if unknown
-		Data       DataDir       `json:"data"`
-		Disks      List[Disk]    `json:"disks"`
-		Groups     List[Group]   `json:"groups"`
-		Mounts     List[Mount]   `json:"mounts"`
-		Sessions   List[string]  `json:"sessions"`
-		Sandbox    List[string]  `json:"sandbox"` // active layers of the functions' sandbox
-		Running    int           `json:"running"` // function calls
-		Repaired   uint64        `json:"repaired"`
-		Compacted  uint64        `json:"compacted"`
-		Packed     uint64        `json:"packed"` // small files moved into shared stripes
-		Swept      uint64        `json:"swept"`
-		RSS        uint64        `json:"rss"`      // bytes
-		CPUIdle    float64       `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1
-		Goroutines int           `json:"goroutines"`
+		Version  string        `json:"version"`
+		Uptime   time.Duration `json:"uptime_ns"`
+		Mount    string        `json:"mount,omitempty"`
+		Leader   string        `json:"leader"`
+		Term     uint64        `json:"term"`
+		Applied  uint64        `json:"applied"`
+		Inodes   uint64        `json:"inodes"`
+		Orphans  uint64        `json:"orphans"`
+		Used     uint64        `json:"used"`     // bytes of shards on the disks
+		Capacity uint64        `json:"capacity"` // bytes of user data
+		Free     uint64        `json:"free"`     // bytes of user data
+		Stripes  uint64        `json:"stripes"`
+		Degraded uint64        `json:"degraded"` // stripes with missing shards
+		// degraded stripes known to be lost; only the first few thousand are examined
+		Lost uint64 `json:"lost"`
+		// stripes with too few reachable disks; only the first few thousand are examined
+		Unreadable uint64 `json:"unreadable"`
+		Dead       uint64 `json:"dead"` // stripes awaiting deletion
+		// estimated time until no stripe is degraded; 0 if none is, or if unknown
+		RepairLeft float64      `json:"repair_left_seconds"`
+		Data       DataDir      `json:"data"`
+		Disks      List[Disk]   `json:"disks"`
+		Groups     List[Group]  `json:"groups"`
+		Mounts     List[Mount]  `json:"mounts"`
+		Sessions   List[string] `json:"sessions"`
+		Sandbox    List[string] `json:"sandbox"` // active layers of the functions' sandbox
+		Running    int          `json:"running"` // function calls
+		Repaired   uint64       `json:"repaired"`
+		Compacted  uint64       `json:"compacted"`
+		Packed     uint64       `json:"packed"` // small files moved into shared stripes
+		Swept      uint64       `json:"swept"`
+		RSS        uint64       `json:"rss"`      // bytes
+		CPUIdle    float64      `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1
+		Goroutines int          `json:"goroutines"`
 	}
 	// DataDir describes the disk of the data directory, which holds the metadata.
 	DataDir struct {
@@ -78,19 +81,21 @@ type (
 	}
 	// Function is an element of the response to "trigger.list".
 	Function struct {
-		Name       string       `json:"name"`
-		Version    string       `json:"version"`           // the live version
-		State      string       `json:"state"`             // one of the State constants
-		Refused    string       `json:"refused,omitempty"` // why the latest save was refused; the previous version stays live
-		On         List[string] `json:"on"`
-		Owner      uint32       `json:"owner"`
-		Deployed   time.Time    `json:"deployed"`             // 1970 if never deployed
-		DeployedAt time.Time    `json:"deployed_at,omitzero"` // like Deployed, but absent if never deployed
-		Queued     uint64       `json:"queued"`
-		Done       uint64       `json:"done"`
-		Failed     uint64       `json:"failed"`
-		Dead       uint64       `json:"dead"`
-		Backlog    uint64       `json:"backlog"`
+		Name    string `json:"name"`
+		Version string `json:"version"` // the live version
+		State   string `json:"state"`   // one of the State constants
+		// why the latest save was refused; the previous version stays live
+		Refused  string       `json:"refused,omitempty"`
+		On       List[string] `json:"on"`
+		Owner    uint32       `json:"owner"`
+		Deployed time.Time    `json:"deployed"` // 1970 if never deployed
+		// like Deployed, but absent if never deployed
+		DeployedAt time.Time `json:"deployed_at,omitzero"`
+		Queued     uint64    `json:"queued"`
+		Done       uint64    `json:"done"`
+		Failed     uint64    `json:"failed"`
+		Dead       uint64    `json:"dead"`
+		Backlog    uint64    `json:"backlog"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.
 		LimitedUntil time.Time `json:"limited_until,omitzero"`
 		// Pace covers the time since this node started. It is absent if the function was not
@@ -135,14 +140,15 @@ type (
 	// FunctionDetail is the response to "trigger.show".
 	FunctionDetail struct {
 		Function
-		Budget   Budget            `json:"budget"`
-		When     List[string]      `json:"when"`
-		HTTP     List[string]      `json:"http"`          // URL prefixes it may request
-		Secrets  List[string]      `json:"secrets"`       // names of the secrets it may read
-		Next     time.Time         `json:"next,omitzero"` // next scheduled run
-		Versions List[Version]     `json:"versions"`
-		Files    map[string]string `json:"files"` // source by file name, of the requested version or else the live one
-		Recent   List[Entry]       `json:"recent"`
+		Budget   Budget        `json:"budget"`
+		When     List[string]  `json:"when"`
+		HTTP     List[string]  `json:"http"`          // URL prefixes it may request
+		Secrets  List[string]  `json:"secrets"`       // names of the secrets it may read
+		Next     time.Time     `json:"next,omitzero"` // next scheduled run
+		Versions List[Version] `json:"versions"`
+		// source by file name, of the requested version or else the live one
+		Files  map[string]string `json:"files"`
+		Recent List[Entry]       `json:"recent"`
 	}
 )
 
@@ -249,16 +255,18 @@ type RunRequest struct {
 	// handled.
 	SinceVersion string `json:"since_version,omitempty"`
 	DryRun       bool   `json:"dry_run,omitempty"` // list the files without queuing events
-	Effects      bool   `json:"effects,omitempty"` // with DryRun: call the function and discard its changes
+	// with DryRun: call the function and discard its changes
+	Effects bool `json:"effects,omitempty"`
 }
 
 // RunReport holds the progress of a backfill.
 type RunReport struct {
-	Scanned uint64       `json:"scanned"`        // directory entries examined
-	Of      uint64       `json:"of,omitempty"`   // total entries; 0 if unknown
-	Matched uint64       `json:"matched"`        // files that match the glob and the time
-	Queued  uint64       `json:"queued"`         // matched files that were queued
-	Waiting uint64       `json:"waiting"`        // matched files skipped because an event is already waiting
+	Scanned uint64 `json:"scanned"`      // directory entries examined
+	Of      uint64 `json:"of,omitempty"` // total entries; 0 if unknown
+	Matched uint64 `json:"matched"`      // files that match the glob and the time
+	Queued  uint64 `json:"queued"`       // matched files that were queued
+	// matched files skipped because an event is already waiting
+	Waiting uint64       `json:"waiting"`
 	Last    string       `json:"last,omitempty"` // everything up to this path is done
 	Paths   List[string] `json:"paths"`          // dry run: the files matched since the last report
 	// Previews describe what the function would have done for the files since the last report.
@@ -280,8 +288,9 @@ func (r *CheckReport) Damaged() bool {
 // Trial describes one call of a script that was run without a node.
 type Trial struct {
 	triggers.Entry
-	Files  []TrialFile `json:"files"`
-	Asleep string      `json:"-"` // why the event would not have woken the script; empty if it would
+	Files []TrialFile `json:"files"`
+	// why the event would not have woken the script; empty if it would
+	Asleep string `json:"-"`
 }
 
 // TrialFile is a file that the call created, changed or removed.

@@ -39,7 +39,8 @@ type (
 	NodeRequest struct {
 		Node string `json:"node"`           // ID or name
 		Undo bool   `json:"undo,omitempty"` // cancel a drain, or allow a replica again
-		Lost bool   `json:"lost,omitempty"` // the node is gone for good: rebuild its shards from the others
+		// the node is gone for good: rebuild its shards from the others
+		Lost bool `json:"lost,omitempty"`
 		// LoseFiles accepts the loss of files that the remaining disks cannot reconstruct.
 		LoseFiles bool `json:"lose_files,omitempty"`
 	}

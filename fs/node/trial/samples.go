@@ -52,12 +52,12 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 	clock := fs.Event{Type: typ, Time: now()}
 	if o.File == "" {
 		if typ != fs.EventEvery {
-			return nil, badOption("--file is missing: give a sample to run the script on, or a folder of them")
+			return nil, badOption("--file is missing: give a sample file, or a folder of samples")
 		}
 		return []fs.Event{clock}, nil
 	}
 	if o.As != "" && !strings.HasPrefix(o.As, "/") {
-		return nil, badOption("--as %s: an absolute path, as it would be in the file system", o.As)
+		return nil, badOption("--as %s: expected an absolute path within the file system", o.As)
 	}
 	files, folder, err := samplesAt(o.File)
 	if err != nil {
@@ -90,7 +90,7 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 		return []fs.Event{clock}, nil
 	}
 	if len(events) == 0 {
-		return nil, badOption("none of the %d files would wake %s, which wakes for: %s; they are at %s, and --as puts them elsewhere", len(files), prog.Spec.Name, rulesOf(prog), root)
+		return nil, badOption("none of the %d files would wake %s, which wakes for: %s; they were placed at %s, and --as changes that", len(files), prog.Spec.Name, rulesOf(prog), root)
 	}
 	return events, nil
 }
@@ -121,7 +121,7 @@ func samplesAt(at string) (files []sample, folder bool, err error) {
 			return err
 		}
 		if size += info.Size(); size > maxSamples {
-			return badOption("--file %s: it has more than %d MiB, which would all be in memory; give a part of it", at, maxSamples>>20)
+			return badOption("--file %s: the samples exceed %d MiB and must fit in memory; give fewer", at, maxSamples>>20)
 		}
 		name, err := filepath.Rel(at, p)
 		files = append(files, sample{p, filepath.ToSlash(name), info})

@@ -57,7 +57,7 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		return err
 	}
 	pool := worker.NewPool(worker.Options{})
-	defer pool.Close() //nolint:errcheck // its processes end with this one
+	defer pool.Close()
 	calls := slices.Collect(slices.Chunk(events, max(1, prog.Spec.Batch)))
 	failed := 0
 	for _, call := range calls {
@@ -106,7 +106,7 @@ func readScript(at string) (name string, files map[string]string, err error) {
 			}
 		}
 		if !slices.Contains(list, name+".go") {
-			return "", nil, badOption("%s: the folder of a function has a %s.go", at, name)
+			return "", nil, badOption("%s: a function's folder must contain %s.go", at, name)
 		}
 	} else {
 		at = filepath.Dir(at)

@@ -37,7 +37,7 @@ func (o *Outbound) mayDial(hostport, address string) error {
 	}
 	_, literal := netip.ParseAddr(strings.Trim(hostport[:strings.LastIndexByte(hostport, ':')], "[]"))
 	if !dialable(at.Addr(), o.named(hostport), literal == nil) {
-		return denied("%s is at the address %s, which is not public: start the node with --allow-http and a prefix that names exactly this host and port", hostport, at.Addr())
+		return denied("%s resolves to %s, which is not public: start the node with --allow-http and a prefix that names exactly this host and port", hostport, at.Addr())
 	}
 	return nil
 }
@@ -63,7 +63,8 @@ func prefixesOf(list ...string) []netip.Prefix {
 // of cloud metadata services, must be named literally.
 func dialable(a netip.Addr, named, literal bool) bool {
 	a = a.Unmap().WithZone("")
-	if nat64.Contains(a) && !literal { // an IPv6-only network reaches a name's IPv4 address this way
+	// an IPv6-only network reaches a name's IPv4 address this way
+	if nat64.Contains(a) && !literal {
 		b := a.As16()
 		return dialable(netip.AddrFrom4([4]byte(b[12:])), false, false)
 	}

@@ -10,8 +10,8 @@
 //     request forgery (SSRF) and DNS rebinding (address.go).
 //   - Every secret value that a function has read is redacted from its logs and errors (redact.go).
 //
-// Outbound and Secrets are safe for concurrent use, and a Scope is not. Secrets.mu is the only lock;
-// it is held while the SecretStore saves.
+// Outbound and Secrets are safe for concurrent use, and a Scope is not. Secrets.mu is the only
+// lock; it is held while the SecretStore saves.
 package egress
 
 import (
@@ -82,9 +82,9 @@ func (o *Outbound) allows(u *url.URL) error {
 	case o.public:
 		return nil // dial checks the address
 	case len(o.prefixes) == 0:
-		return denied("this node lets no function send HTTP requests: start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
+		return denied("this node does not allow functions to send HTTP requests: start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
 	}
-	return denied("this node does not let functions request %s: start it with `wakefs up --allow-http %s` as well", withoutQuery(u), origin)
+	return denied("this node does not allow requests to %s: start it with `wakefs up --allow-http %s` as well", withoutQuery(u), origin)
 }
 
 // deniedError reports a request that is not allowed.

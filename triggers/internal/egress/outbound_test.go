@@ -32,8 +32,9 @@ func scopeOf(t *testing.T, node, says []string) *Scope {
 
 func TestDialable(t *testing.T) {
 	for _, tt := range []struct {
-		addr                   string
-		public, named, literal bool // dialable if not named; if named by host name; if named literally
+		addr string
+		// dialable if not named; if named by host name; if named literally
+		public, named, literal bool
 	}{
 		{"93.184.216.34", true, true, true},
 		{"2606:2800:220:1::1", true, true, true},
@@ -155,7 +156,7 @@ func TestPolicies(t *testing.T) {
 			t.Errorf("%v %v: %v", tt.node, tt.script, err)
 		}
 		if s := fmt.Sprintf("%+v %v", o.calls, err); strings.Contains(s, "hush") {
-			t.Errorf("the query is told: %s", s)
+			t.Errorf("the query was logged: %s", s)
 		}
 	}
 }
@@ -194,7 +195,7 @@ func TestRedirects(t *testing.T) {
 		{"/in/2#part", "a/in/1 sig,a/in/2 sig", ""},
 		{b.URL + "/in/2", "a/in/1 sig,b/in/2 ", ""}, // headers are not forwarded to another host
 		{a.URL + "/out/2", "a/in/1 sig", "the script does not allow"},
-		{b.URL + "/node/", "a/in/1 sig", "this node does not let"},
+		{b.URL + "/node/", "a/in/1 sig", "this node does not allow"},
 		{"http://user@" + b.URL[7:] + "/in/", "a/in/1 sig", "user name"},
 		{"file:///etc/passwd", "a/in/1 sig", "https://"},
 		{"/in/../out", "a/in/1 sig", "not allow"},
@@ -203,7 +204,7 @@ func TestRedirects(t *testing.T) {
 		o := scopeOf(t, []string{a.URL + "/in/", a.URL + "/out/", b.URL + "/in/"}, []string{a.URL + "/in/", b.URL})
 		_, err := o.HTTP(t.Context(), wake.Request{Method: "POST", URL: a.URL + "/in/1?to=" + strings.ReplaceAll(tt.to, "#", "%23"), Header: map[string]string{"X-Signature": "sig"}, Body: []byte("x")})
 		if got := strings.Join(asked, ","); got != tt.asked {
-			t.Errorf("%s: asked %q, want %q", tt.to, got, tt.asked)
+			t.Errorf("%s: requests %q, want %q", tt.to, got, tt.asked)
 		}
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s: %v, want %q", tt.to, err, tt.want)
@@ -249,7 +250,7 @@ func TestCrossOriginRedirects(t *testing.T) {
 		o := scopeOf(t, []string{a.URL, b.URL}, []string{a.URL, b.URL})
 		_, err := o.HTTP(t.Context(), wake.Request{Method: tt.method, URL: a.URL + tt.path, Header: map[string]string{"X-Signature": "sig"}})
 		if got := strings.Join(asked, ","); got != tt.asked {
-			t.Errorf("%s %s: asked %q, want %q", tt.method, tt.path, got, tt.asked)
+			t.Errorf("%s %s: requests %q, want %q", tt.method, tt.path, got, tt.asked)
 		}
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s %s: %v, want %q", tt.method, tt.path, err, tt.want)
@@ -346,7 +347,7 @@ func TestHostileServers(t *testing.T) {
 	defer untrusted.Close()
 	o := scopeOf(t, []string{untrusted.URL}, []string{untrusted.URL})
 	if res, err := o.HTTP(t.Context(), wake.Request{URL: untrusted.URL}); err == nil || !strings.Contains(err.Error(), "certificate") {
-		t.Errorf("a server with a certificate of nobody: %+v, %v", res, err)
+		t.Errorf("a server with an untrusted certificate: %+v, %v", res, err)
 	}
 	o = scopeOf(t, []string{srv.URL}, []string{srv.URL})
 	res, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL + "/gzip"})

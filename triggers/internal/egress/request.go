@@ -34,22 +34,22 @@ func newRequest(ctx context.Context, r *wake.Request) (*http.Request, error) {
 		method = "GET"
 	}
 	if !methods[method] {
-		return nil, fmt.Errorf("the method %q is none of GET, HEAD, POST, PUT, PATCH, DELETE and OPTIONS", method)
+		return nil, fmt.Errorf("unsupported method %q: expected GET, HEAD, POST, PUT, PATCH, DELETE or OPTIONS", method)
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(r.Body))
 	if err != nil {
-		return nil, errors.New("not a request that could be sent")
+		return nil, errors.New("invalid request")
 	}
 	req.Header.Set("User-Agent", "wakefs")
 	for name, value := range r.Header {
 		key := http.CanonicalHeaderKey(name)
 		switch {
 		case !isToken(name):
-			return nil, fmt.Errorf("%q is no name of a header", name)
+			return nil, fmt.Errorf("invalid header name %q", name)
 		case reservedHeaders[key]:
 			return nil, fmt.Errorf("the header %s is set by the node", key)
 		case strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }):
-			return nil, fmt.Errorf("the value of the header %s has a line end or another control character in it", key)
+			return nil, fmt.Errorf("the value of the header %s contains a newline or another control character", key)
 		}
 		req.Header.Set(key, value)
 	}
@@ -88,13 +88,15 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Respo
 		if err := errors.Join(check(u), o.allows(u)); err != nil {
 			return fmt.Errorf("redirected: %w", err)
 		}
-		if next.Method != first.Method && next.Response.StatusCode != http.StatusSeeOther { // it would arrive as a GET without its body
+		// it would arrive as a GET without its body
+		if next.Method != first.Method && next.Response.StatusCode != http.StatusSeeOther {
 			return fmt.Errorf("the %s was redirected by status %d to %s: send it there", first.Method, next.Response.StatusCode, withoutQuery(u))
 		}
 		next.Header.Del("Referer") // it contains the query
 		// net/http copies the first request's headers for every redirect.
 		if away = away || u.Host != first.URL.Host || u.Scheme != first.URL.Scheme; away {
-			next.Header = http.Header{"User-Agent": next.Header["User-Agent"]} // the rest were meant for the first origin
+			// the rest were meant for the first origin
+			next.Header = http.Header{"User-Agent": next.Header["User-Agent"]}
 		}
 		return nil
 	}}

@@ -45,7 +45,8 @@ type Mode int
 const (
 	Live   Mode = iota // requests are sent
 	DryRun             // requests are checked and recorded, but not sent
-	Trial              // a dry run without a node: only the script's allowlist applies, and secrets are placeholders
+	// a dry run without a node: only the script's allowlist applies, and secrets are placeholders
+	Trial
 )
 
 // NewScope returns the Scope of a call of a function with the given directives and owner. secrets
@@ -120,7 +121,7 @@ func (o *Scope) send(ctx context.Context, r *wake.Request, c *Record) (res wake.
 // Secret implements wake.Outbound.
 func (o *Scope) Secret(name string) (string, error) {
 	if !slices.Contains(o.spec.Secrets, name) {
-		return "", denied("the script does not ask for the secret %q: add //wake:secret %s", name, name)
+		return "", denied("the script does not declare the secret %q: add //wake:secret %s", name, name)
 	}
 	if o.trial {
 		return "value-of-" + name, nil

@@ -28,9 +28,10 @@ type SecretStore interface {
 type Secrets struct {
 	store SecretStore
 
-	mu       sync.Mutex
-	values   map[string]secret
-	revealed map[string][]string // by name, every value handed out since the start: a worker may still hold an old one
+	mu     sync.Mutex
+	values map[string]secret
+	// by name, every value handed out since the start: a worker may still hold an old one
+	revealed map[string][]string
 }
 
 type secret struct {
@@ -67,7 +68,7 @@ func (s *Secrets) Renew() error {
 		err = json.Unmarshal(b, &kept)
 	}
 	if err != nil {
-		return fmt.Errorf("the secrets of functions cannot be read: %w", err)
+		return fmt.Errorf("cannot read the secrets of functions: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,11 +83,11 @@ func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {
 	}
 	switch {
 	case len(value) < minSecret:
-		return fmt.Errorf("the value has %d bytes: with less than %d it could not be kept out of the logs", len(value), minSecret)
+		return fmt.Errorf("the value has %d bytes: at least %d are needed to redact it from logs", len(value), minSecret)
 	case len(value) > maxSecret:
 		return fmt.Errorf("the value has more than %d bytes", maxSecret)
 	case !utf8.ValidString(value) || strings.ContainsRune(value, 0):
-		return errors.New("the value is no text: encode it, as by base64, and decode it in the function")
+		return errors.New("the value is not text: encode it, for example with base64, and decode it in the function")
 	}
 	return s.change(func(m map[string]secret) error {
 		m[name] = secret{value, owner, now}
@@ -98,7 +99,7 @@ func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {
 func (s *Secrets) Remove(name string) error {
 	return s.change(func(m map[string]secret) error {
 		if _, ok := m[name]; !ok {
-			return fs.Errorf("secret", fs.KindNotFound, name, "there is no such secret%s; see `wakefs secret list`",
+			return fs.Errorf("secret", fs.KindNotFound, name, "no such secret%s; see `wakefs secret list`",
 				script.DidYouMean(name, slices.Sorted(maps.Keys(m))))
 		}
 		delete(m, name)

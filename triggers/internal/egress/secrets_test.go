@@ -48,7 +48,7 @@ func TestSecrets(t *testing.T) {
 	for owner, ok := range map[uint32]bool{0: true, 1000: true, 1001: false} {
 		v, err := s2.reveal("key", owner)
 		if ok != (err == nil) || ok && v != "second value" || !ok && !errors.Is(err, iofs.ErrPermission) {
-			t.Errorf("told uid %d %q, %v", owner, v, err)
+			t.Errorf("uid %d read %q, %v", owner, v, err)
 		}
 	}
 	if _, err := s2.reveal("none", 0); !errors.Is(err, iofs.ErrNotExist) || !strings.Contains(err.Error(), "`wakefs secret set none`") {
@@ -90,6 +90,6 @@ func TestRedact(t *testing.T) {
 		}
 	}
 	if got := s.redactor([]string{"b"}).Redact("password"); got != "password" {
-		t.Errorf("a secret that the script does not have hides %q", got)
+		t.Errorf("an undeclared secret was redacted: %q", got)
 	}
 }

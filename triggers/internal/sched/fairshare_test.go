@@ -87,7 +87,7 @@ func TestFairShareAmongSlowFunctions(t *testing.T) {
 		q.finish(call, nil, 0, now)
 	}
 	if had["slower"] > had["slow"]*3/2 || had["slow"] > had["slower"]*3/2 {
-		t.Errorf("time had: %v", had)
+		t.Errorf("worker time used: %v", had)
 	}
 }
 

@@ -166,7 +166,8 @@ func (m meter) end(c demand, cpu, now int64) {
 	for i := range m {
 		if a := &m[i]; a.Kind == fs.LimitCPU {
 			a.expire(now)
-			a.reserved = max(0, a.reserved-a.reservation(c)) // the limit may have changed during the call
+			// the limit may have changed during the call
+			a.reserved = max(0, a.reserved-a.reservation(c))
 			a.spend(cpu, now)
 		}
 	}

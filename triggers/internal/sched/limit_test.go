@@ -48,7 +48,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("%d calls too early", n)
 	}
 	if n := count(q.NextWakeup())["few"]; n != 2 || q.NextWakeup() != 0 {
-		t.Errorf("%d calls when the time is over, the next at %d", n, q.NextWakeup())
+		t.Errorf("%d calls after the window, the next at %d", n, q.NextWakeup())
 	}
 
 	// One call of a exceeds the owner's limit. Then b, of the same owner, waits, and other owners
@@ -67,7 +67,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("25 s at 10 s in 100: the next at %v", time.Duration(at))
 	}
 	if n := count(q.NextWakeup()); n["a"] != 1 || n["b"] != 1 {
-		t.Errorf("when there is time again: %v", n)
+		t.Errorf("after the debt is paid: %v", n)
 	}
 
 	// A changed limit starts afresh; an unchanged one keeps its usage.
@@ -76,7 +76,7 @@ func TestLimits(t *testing.T) {
 	rules := q.rules
 	q.Configure(rules)
 	if n := count(2000 * sec)["few"]; n != 0 {
-		t.Errorf("%d calls after the same rules once more", n)
+		t.Errorf("%d calls after reconfiguring with the same rules", n)
 	}
 	rules["few"] = Rule{Concurrency: 100, Order: fs.OrderNone, Limits: []fs.Limit{{Amount: 5, Per: 60 * sec}}}
 	q.Configure(rules)
@@ -94,17 +94,17 @@ func TestLimitHolds(t *testing.T) {
 		cpu := fs.Limit{Kind: fs.LimitCPU, Amount: sec * (1 + rng.Int64N(40)), Per: sec * (1 + rng.Int64N(100))}
 		s := simulate(rng, []fs.Limit{calls, cpu}, rng.Int64N(cpu.Amount/reserveDivisor)+1, rng.IntN(2) == 0)
 		if most := worst(s.begun, calls.Per); most > calls.Amount {
-			t.Fatalf("seed %d: %d calls in one time, limit %+v", seed, most, calls)
+			t.Fatalf("seed %d: %d calls in one window, limit %+v", seed, most, calls)
 		}
 		if most := worst(s.used, cpu.Per); most > cpu.Amount {
-			t.Fatalf("seed %d: %v of the processor in one time, limit %+v", seed, time.Duration(most), cpu)
+			t.Fatalf("seed %d: %v of CPU in one window, limit %+v", seed, time.Duration(most), cpu)
 		}
 		share := max(float64(len(s.begun))/(float64(calls.Amount)*float64(s.end)/float64(calls.Per)), s.total/(float64(cpu.Amount)*float64(s.end)/float64(cpu.Per)))
 		if s.steady && share < 0.7 {
-			t.Errorf("seed %d: with enough to do %.2f of the limits %+v and %+v is used", seed, share, calls, cpu)
+			t.Errorf("seed %d: a backlog uses only %.2f of the limits %+v and %+v", seed, share, calls, cpu)
 		}
 		if s.remembered > 2*buckets+10 {
-			t.Errorf("seed %d: %d moments are remembered", seed, s.remembered)
+			t.Errorf("seed %d: %d buckets are kept", seed, s.remembered)
 		}
 	}
 }
@@ -198,11 +198,11 @@ func TestLargeLimit(t *testing.T) {
 			n++
 		}
 		if len(m[0].spent) > buckets+1 {
-			t.Fatalf("%d moments are remembered", len(m[0].spent))
+			t.Fatalf("%d buckets are kept", len(m[0].spent))
 		}
 	}
 	if n < 980_000 || n > 1_000_000 {
-		t.Errorf("%d calls in ten times", n)
+		t.Errorf("%d calls in ten windows", n)
 	}
 }
 
@@ -227,6 +227,6 @@ func TestOwnerQuotaDoesNotStarve(t *testing.T) {
 		}
 	}
 	if done["much"] < 10 || done["little"] < 10 {
-		t.Errorf("in 20 times of the limit: %v", done)
+		t.Errorf("calls in 20 windows: %v", done)
 	}
 }

@@ -54,7 +54,8 @@ func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 		return nil
 	}
 	timed := q.meters.limitsCPU(l.trigger, r.Owner)
-	if timed && l.peakCPU == 0 && l.running > 0 { // the first call must show how much CPU a call needs
+	// the first call must show how much CPU a call needs
+	if timed && l.peakCPU == 0 && l.running > 0 {
 		l.batchDue, l.limited = 0, 0
 		return nil
 	}

@@ -11,7 +11,8 @@ import (
 const (
 	remoteOverhead = 2 * time.Millisecond // its metadata requests cross the network
 	remoteByteCost = 10                   // ns per remote byte: 100 MB/s
-	minRemoteCall  = 5 * time.Millisecond // shorter calls wait for a local slot instead of going to another node
+	// shorter calls wait for a local slot instead of going to another node
+	minRemoteCall = 5 * time.Millisecond
 )
 
 // Usage is the total of a call's runs.

@@ -20,25 +20,25 @@ func TestChoose(t *testing.T) {
 		want  int
 	}{
 		{"alone", Job{CPU: time.Second}, []Node{busy}, 0},
-		{"all are free: nobody is asked", Job{CPU: time.Second}, []Node{free, free}, 0},
+		{"all nodes free: stay on the leader", Job{CPU: time.Second}, []Node{free, free}, 0},
 		{"a short call stays, however busy this node is", Job{CPU: 100 * time.Microsecond}, []Node{busy, free}, 0},
-		{"a long one goes where a processor is free", Job{CPU: 100 * time.Millisecond}, []Node{busy, busy, free}, 2},
-		{"others' work counts too", Job{CPU: time.Second}, []Node{with(func(s *Node) { s.Idle = 0 }), free}, 1},
-		{"no place here: a short call goes too", Job{CPU: time.Microsecond}, []Node{full, free}, 1},
-		{"no place there", Job{CPU: time.Second}, []Node{busy, full}, 0},
-		{"no place anywhere: it waits", Job{CPU: time.Second}, []Node{full, full}, -1},
-		{"to the bytes", Job{Bytes: 100 * mb, Read: 1}, []Node{near(10 * mb), near(40 * mb), near(50 * mb)}, 2},
-		{"which lie here", Job{Bytes: 100 * mb, Read: 1}, []Node{near(50 * mb), near(50 * mb)}, 0},
-		{"a small file is not worth the way", Job{Bytes: 4096, Read: 1}, []Node{free, near(4096)}, 0},
+		{"a long call goes to a free CPU", Job{CPU: 100 * time.Millisecond}, []Node{busy, busy, free}, 2},
+		{"other programs' load counts too", Job{CPU: time.Second}, []Node{with(func(s *Node) { s.Idle = 0 }), free}, 1},
+		{"no local slot: even a short call moves", Job{CPU: time.Microsecond}, []Node{full, free}, 1},
+		{"no remote slot", Job{CPU: time.Second}, []Node{busy, full}, 0},
+		{"no slot anywhere: wait", Job{CPU: time.Second}, []Node{full, full}, -1},
+		{"prefer the node with most of the data", Job{Bytes: 100 * mb, Read: 1}, []Node{near(10 * mb), near(40 * mb), near(50 * mb)}, 2},
+		{"equal data: stay on the leader", Job{Bytes: 100 * mb, Read: 1}, []Node{near(50 * mb), near(50 * mb)}, 0},
+		{"a small file is not worth a remote call", Job{Bytes: 4096, Read: 1}, []Node{free, near(4096)}, 0},
 		{"nor is one of which little is read", Job{Bytes: 100 * mb, Read: 0.0001}, []Node{free, near(100 * mb)}, 0},
-		{"a busy node may be worth more than a far one", Job{CPU: 10 * time.Millisecond, Bytes: 100 * mb, Read: 1},
+		{"locality can outweigh load", Job{CPU: 10 * time.Millisecond, Bytes: 100 * mb, Read: 1},
 			[]Node{free, with(func(s *Node) { s.Near, s.Running = 100*mb, 4 })}, 1},
-		{"for idle times: where it is quiet", Job{Idle: true}, []Node{busy, busy, free}, 2},
-		{"it has waited for too long: anywhere", Job{Idle: true, CPU: time.Second}, []Node{full, busy}, 1},
-		{"more processors for the same", Job{CPU: time.Second}, []Node{busy, busy, with(func(s *Node) { s.Running, s.CPUs = 4, 16 })}, 2},
+		{"idle-time work prefers an idle node", Job{Idle: true}, []Node{busy, busy, free}, 2},
+		{"aged idle-time work runs anywhere", Job{Idle: true, CPU: time.Second}, []Node{full, busy}, 1},
+		{"prefer more CPUs at equal load", Job{CPU: time.Second}, []Node{busy, busy, with(func(s *Node) { s.Running, s.CPUs = 4, 16 })}, 2},
 	} {
 		if got := x.call.Choose(x.spots); got != x.want {
-			t.Errorf("%s: node %d, not %d", x.name, got, x.want)
+			t.Errorf("%s: got node %d, want %d", x.name, got, x.want)
 		}
 	}
 }
@@ -47,11 +47,11 @@ func TestChoose(t *testing.T) {
 func TestEstimate(t *testing.T) {
 	var u estimate
 	if u.light() {
-		t.Error("a function that nobody has seen end is taken for a short one")
+		t.Error("a function without a finished call counts as short")
 	}
 	u.learn(Usage{})
 	if u.known {
-		t.Error("a call that was not made teaches")
+		t.Error("a call that did not run changed the estimate")
 	}
 	for range 20 {
 		u.learn(Usage{CPU: time.Millisecond, Wall: 2 * time.Millisecond, Read: 10, Size: 100})

@@ -2,8 +2,8 @@
 //
 // The durable queue of invocations is in the metadata. A Queue holds a bounded window of it for
 // each trigger (window.go), so that one long backlog does not hide other triggers' events. The
-// caller offers what it reads from the metadata, takes calls with Pick and returns them with Finish.
-// Pick applies these policies:
+// caller offers what it reads from the metadata, takes calls with Pick and returns them with
+// Finish. Pick applies these policies:
 //
 //   - fair share: worker time is divided evenly among owners, then among each owner's triggers
 //     (fairshare.go)
@@ -16,8 +16,8 @@
 //
 // Invariant: an invocation is in memory at most once, so it never runs twice at the same time.
 //
-// The package does no I/O and reads no clock; times are nanoseconds since the Unix epoch. A Queue is
-// not safe for concurrent use: the dispatcher calls it under its own mutex.
+// The package does no I/O and reads no clock; times are nanoseconds since the Unix epoch. A Queue
+// is not safe for concurrent use: the dispatcher calls it under its own mutex.
 package sched
 
 import (

@@ -47,23 +47,23 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 		q.Offer(i, 0)
 	}
 	if got := fmt.Sprint(q.ids(0)); got != "[3]" {
-		t.Errorf("while file 1 is written %s run", got)
+		t.Errorf("ready while file 1 is open: %s", got)
 	}
 	writers[1] = false
 	if others := fmt.Sprint(q.Released(1, 0)); others != "[1 4]" {
-		t.Errorf("to be forgotten: %s", others)
+		t.Errorf("duplicates: %s", others)
 	}
 	if got := q.ids(0); !slices.Equal(slices.Sorted(slices.Values(got)), []fs.InvocationID{2, 5}) {
-		t.Errorf("when it is complete %v run", got)
+		t.Errorf("ready after the close: %v", got)
 	}
 	if q.openCount.Load() != 0 || len(q.open) != 0 {
-		t.Errorf("%d are still put aside", q.openCount.Load())
+		t.Errorf("%d arrivals are still held", q.openCount.Load())
 	}
 	writers[1] = true
 	q.Offer(arrival(6, "t", 1), 0)
 	q.drop("t")
 	if len(q.open) != 0 || q.known[6] || q.lane("t").held != 0 {
-		t.Error("a removed function's event is still put aside")
+		t.Error("a removed function's arrival is still held")
 	}
 }
 
@@ -84,7 +84,7 @@ func TestOrderOfPath(t *testing.T) {
 	}
 	q.finish([]fs.Invocation{here}, nil, 0, 0)
 	if len(q.busy) != 0 {
-		t.Errorf("places are kept: %v", q.busy)
+		t.Errorf("keys are still held: %v", q.busy)
 	}
 
 	q = newTestQueue(map[string]Rule{"t": {Concurrency: 10, Settle: true}})
@@ -94,7 +94,7 @@ func TestOrderOfPath(t *testing.T) {
 		q.Offer(saved, 10)
 	}
 	if got := fmt.Sprint(q.ids(200)); got != "[3]" || len(q.settling) != 0 {
-		t.Errorf("of three saves %s run; %d places are kept", got, len(q.settling))
+		t.Errorf("of three saves %s run; %d debounce keys are left", got, len(q.settling))
 	}
 }
 
@@ -161,7 +161,7 @@ func TestDebounce(t *testing.T) {
 	q.Offer(at(4, 1, 1200), 1200)
 	q.Offer(at(5, 1, 1300), 1299)
 	if got := q.ids(1300); len(got) != 1 || got[0] != 4 {
-		t.Errorf("%v, want 4, whose time had come when 5 happened", got)
+		t.Errorf("%v, want 4, which was due when 5 happened", got)
 	}
 	q.finish([]fs.Invocation{at(4, 1, 1200)}, nil, 0, 1300)
 	if got := q.ids(1400); len(got) != 1 || got[0] != 5 || len(q.settling) != 0 || q.lanes["t"].held != 0 {
@@ -180,7 +180,7 @@ func TestBatches(t *testing.T) {
 	}
 	// 4 and 5 concern the same files, so they wait for the running batch.
 	if next := q.pick(1000, true); next != nil {
-		t.Fatalf("%v beside events of the same files", idsOf(next))
+		t.Fatalf("%v run concurrently with events of the same files", idsOf(next))
 	}
 	again := make([]fs.Invocation, 2) // 2 was dropped
 	for i, k := range []int{0, 2} {
@@ -188,7 +188,8 @@ func TestBatches(t *testing.T) {
 		again[i].Attempt, again[i].RetryAt = 1, 2000
 	}
 	q.finish(call, again, 0, 1000)
-	if next := q.pick(1999, true); fmt.Sprint(idsOf(next)) != "[4]" { // 2's file is free, and 4 has waited
+	// 2's file is free, and 4 has waited
+	if next := q.pick(1999, true); fmt.Sprint(idsOf(next)) != "[4]" {
 		t.Fatalf("%v before the retry", idsOf(next))
 	}
 	q.Offer(inv(6, "t", 7), 1999)
@@ -261,7 +262,7 @@ func TestIdle(t *testing.T) {
 		t.Fatalf("%v of the aged work", idsOf(call))
 	}
 	if got := q.ids(11); len(got) != 2 {
-		t.Fatalf("%v more on a quiet node, want as many as the concurrency allows", got)
+		t.Fatalf("%v more on an idle node, want as many as the concurrency allows", got)
 	}
 
 	p := IdlePolicy{}

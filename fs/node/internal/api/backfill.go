@@ -37,7 +37,7 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 		return fs.E("call", fs.KindInvalid, "", err)
 	}
 	if b.q.Over != "" && (!strings.HasPrefix(b.q.Over, "/") || !doublestar.ValidatePattern(b.q.Over)) {
-		return fs.Errorf("run", fs.KindInvalid, "", "%q is no glob of absolute paths", b.q.Over)
+		return fs.Errorf("run", fs.KindInvalid, "", "invalid glob %q: expected a pattern of absolute paths", b.q.Over)
 	}
 	t, err := h.find(ctx, b.q.Trigger)
 	if err != nil {
@@ -45,7 +45,7 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	}
 	b.t = &t
 	if t.Version == "" {
-		return fs.Errorf("run", fs.KindInvalid, t.Name, "it has no live version: its script was refused, see `wakefs trigger show %s`", t.Name)
+		return fs.Errorf("run", fs.KindInvalid, t.Name, "the function has no live version because its script was refused; see `wakefs trigger show %s`", t.Name)
 	}
 	if b.q.SinceVersion != "" {
 		if b.q.Since, err = h.handledSince(ctx, &t, b.q.SinceVersion); err != nil {
@@ -73,7 +73,7 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 // runOnce handles one event without a file, as the trigger's schedule would produce.
 func (b *backfill) runOnce(ctx context.Context) error {
 	if b.t.Every == "" {
-		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "no schedule wakes it: say over which files it is to run")
+		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "the function has no schedule: specify the files to run it on")
 	}
 	return b.handle(ctx, fs.Event{Type: fs.EventEvery, Time: b.h.clock()})
 }

@@ -14,14 +14,14 @@ const adviceBelow = 0.9
 
 // terms holds the name and the advice for each term.
 var terms = [...]struct{ name, help string }{
-	conscience.Works:    {admin.TermWorks, "the disk takes no requests: look at its cable, its power and the kernel's log, or replace it"},
-	conscience.Space:    {admin.TermSpace, "delete files, or add a disk or a node: new data goes where there is most room"},
-	conscience.Idle:     {admin.TermIdle, "the node's processors are busy: see what else runs there, and give functions a limit"},
-	conscience.Latency:  {admin.TermLatency, "writes take long: see what else uses the disk, or whether it is about to fail (smartctl)"},
-	conscience.Queue:    {admin.TermQueue, "requests wait: it passes when there is less to do; more disks share the work"},
-	conscience.Errors:   {admin.TermErrors, "requests fail: see the log of the node, and be ready to replace the disk"},
-	conscience.Silence:  {admin.TermSilence, "nothing was heard of it lately: see whether the node runs and its network works"},
-	conscience.Recovery: {admin.TermRecovery, "it was worse a moment ago: the score rises by itself within a minute if it stays well"},
+	conscience.Works:    {admin.TermWorks, "the disk fails requests: check its cable, its power and the kernel log, or replace it"},
+	conscience.Space:    {admin.TermSpace, "delete files, or add a disk or a node: new data goes to the disks with the most free space"},
+	conscience.Idle:     {admin.TermIdle, "the node's CPUs are busy: check what else runs there, and set limits for functions"},
+	conscience.Latency:  {admin.TermLatency, "writes are slow: check what else uses the disk, and whether it is about to fail (smartctl)"},
+	conscience.Queue:    {admin.TermQueue, "requests are queuing: reduce the load, or add disks to spread it"},
+	conscience.Errors:   {admin.TermErrors, "requests are failing: check the node's log, and be ready to replace the disk"},
+	conscience.Silence:  {admin.TermSilence, "no recent heartbeat: check that the node is running and that its network works"},
+	conscience.Recovery: {admin.TermRecovery, "the disk is recovering: its score rises within a minute if it stays healthy"},
 }
 
 // explain returns the breakdown of the score of one disk, given by number, or of all disks of a
@@ -49,7 +49,7 @@ func (h *nodeHandlers) explain(ctx context.Context, q admin.ExplainRequest) ([]a
 	node, err := h.findNode(ctx, q.What)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
-			err = fs.Errorf("explain", fs.KindNotFound, q.What, "there is no such node or disk; `wakefs node list` shows the nodes, `wakefs explain NODE` the disks of one")
+			err = fs.Errorf("explain", fs.KindNotFound, q.What, "no such node or disk; `wakefs node list` shows the nodes, and `wakefs explain NODE` a node's disks")
 		}
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (h *nodeHandlers) explain(ctx context.Context, q admin.ExplainRequest) ([]a
 
 // unreachableAdvice is the advice for a disk whose node is silent. Errors that others report for
 // such a disk are connection errors.
-const unreachableAdvice = "its machine does not answer: see whether it runs, and its network"
+const unreachableAdvice = "its node is unreachable: check that it is running and that its network works"
 
 // stateOf returns the state of a disk. st, from the cluster map, decides whether it is unreachable.
 func stateOf(r *conscience.Reason, st *fs.ServerStatus, draining, slow, known bool) string {

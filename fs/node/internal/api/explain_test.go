@@ -23,7 +23,7 @@ func TestUnreachableDiskIsNotFailed(t *testing.T) {
 		r := conscience.Reason{Last: c.status}
 		r.Terms[conscience.Silence] = c.heard
 		if got := stateOf(&r, &c.status, false, false, true); got != c.want {
-			t.Errorf("%+v, heard of %v: it is %s, not %s", c.status, c.heard, got, c.want)
+			t.Errorf("status %+v, silence term %v: got %s, want %s", c.status, c.heard, got, c.want)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (h *forwarder) dialLeader(ctx context.Context) (*wire.Admin, error) {
 		return nil, err
 	}
 	if addr == h.peers.Addr() && h.peers.Addr() != "" || h.isLeader() {
-		return nil, fs.Errorf("functions", fs.KindUnavailable, "", "they are starting; try again")
+		return nil, fs.Errorf("functions", fs.KindUnavailable, "", "the leader is starting them; try again")
 	}
 	leader := h.peers.Admin(addr)
 	// Any response will do; an older release does not know the call.

@@ -111,7 +111,8 @@ func (h *fsckHandlers) nameLost(ctx context.Context, r *fsckReport) error {
 // fsckBatch is the number of records between two progress reports.
 const fsckBatch = 4096
 
-// fsckInodes checks that every inode can be read, and that every extent's stripe is recorded and covers it.
+// fsckInodes checks that every inode can be read, and that every extent's stripe is recorded and
+// covers it.
 func (h *fsckHandlers) fsckInodes(ctx context.Context, w io.Writer, r *fsckReport) error {
 	for after := fs.Ino(0); ; {
 		list, err := h.session.Inodes(ctx, after, fsckBatch)
@@ -257,7 +258,7 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 			r.lost[st.ID] = true
 		}
 		h.janitor.Degraded(st.ID) // the janitor records the loss for Status
-		r.problem("stripe %x is lost: %d of the %d shards it takes are left", uint64(st.ID), len(errs)-bad, pg.Scheme.K)
+		r.problem("stripe %x is lost: %d shards are left, and %d are needed", uint64(st.ID), len(errs)-bad, pg.Scheme.K)
 		return nil
 	}
 	if !q.Repair {

@@ -82,7 +82,7 @@ func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest, match fun
 				return nil
 			})
 			if err != nil {
-				h.log.Debug("a node does not tell its part of the log", "node", o.Name, "id", o.ID, "err", err)
+				h.log.Debug("cannot read a node's part of the function log", "node", o.Name, "id", o.ID, "err", err)
 				return
 			}
 			var theirs []triggers.Entry
@@ -146,7 +146,7 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 	for {
 		for i := range entries {
 			if err := writeLine(w, admin.Entry{Entry: entries[i]}); err != nil {
-				return fmt.Errorf("the reader is gone: %w", err)
+				return fmt.Errorf("the client has disconnected: %w", err)
 			}
 		}
 		if !q.Follow {

@@ -36,7 +36,8 @@ func (h *mountHandlers) mounts(context.Context, struct{}) ([]admin.Mount, error)
 		all[i].Name = strings.ToValidUTF8(all[i].Name, "\uFFFD")
 	}
 	slices.SortFunc(all, func(a, b meta.Mount) int { return cmp.Or(cmp.Compare(a.Name, b.Name), b.Heard.Compare(a.Heard)) })
-	all = slices.CompactFunc(all, func(a, b meta.Mount) bool { return a.Name == b.Name }) // drop earlier sessions of the same mount
+	// drop earlier sessions of the same mount
+	all = slices.CompactFunc(all, func(a, b meta.Mount) bool { return a.Name == b.Name })
 	out := []admin.Mount{}
 	for i := range all {
 		out = append(out, mountRow(&all[i], time.Now()))

@@ -158,7 +158,7 @@ func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, e
 	})
 	switch len(found) {
 	case 0:
-		return admin.Node{}, fs.Errorf("node", fs.KindNotFound, name, "there is no such node; `wakefs node list` shows them")
+		return admin.Node{}, fs.Errorf("node", fs.KindNotFound, name, "no such node; see `wakefs node list`")
 	case 1:
 		return found[0], nil
 	}
@@ -166,7 +166,7 @@ func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, e
 	for _, o := range found {
 		each = append(each, o.ID+" at "+cmp.Or(o.Addr, "no address"))
 	}
-	return admin.Node{}, fs.Errorf("node", fs.KindInvalid, name, "%d nodes are called so: %s; give the ID or the address", len(found), strings.Join(each, ", "))
+	return admin.Node{}, fs.Errorf("node", fs.KindInvalid, name, "%d nodes have this name: %s; give the ID or the address", len(found), strings.Join(each, ", "))
 }
 
 // changeDisks applies change to the records of a node's disks in one Tx.
@@ -207,7 +207,7 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 			return node, err
 		} else if !ok {
 			return node, fs.Errorf("drain", fs.KindInvalid, q.Node,
-				"no other node is there that could take what it has: let one join first (`wakefs token --role node`), or take back that others are drained (--undo)")
+				"no other node can take its data: add a node first (`wakefs token --role node`), or cancel another node's drain (--undo)")
 		}
 	}
 	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Draining = !q.Undo }); err != nil {
@@ -227,7 +227,7 @@ func (h *nodeHandlers) nodeFar(ctx context.Context, q admin.NodeRequest) (admin.
 		if ok, err := h.hasOther(ctx, node.ID, near); err != nil {
 			return node, err
 		} else if !ok {
-			return node, fs.Errorf("node", fs.KindInvalid, q.Node, "no other node is there that could have the metadata")
+			return node, fs.Errorf("node", fs.KindInvalid, q.Node, "no other node can hold the metadata")
 		}
 	}
 	if err := h.trust.SetFar(ctx, node.ID, !q.Undo); err != nil {
@@ -248,16 +248,16 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 	case node.Disks > 0 && node.State == admin.NodeDraining && !q.Lost:
 		return refuse("%d stripes still need it; `wakefs node list` shows how many are left", node.Left)
 	case node.Disks > 0 && node.State != admin.NodeDrained && !q.Lost:
-		return refuse("others need its data: run `wakefs node drain %s` first, or, if it will never come back, add --lost", q.Node)
+		return refuse("the node still holds data: run `wakefs node drain %s` first, or add --lost if it will never return", q.Node)
 	case q.Lost && node.State != admin.NodeAway && node.Failed < node.Disks:
-		return refuse("it is here and well, so it is not lost: stop it first, or drain it")
+		return refuse("the node is running and healthy, so it is not lost: stop it first, or drain it")
 	}
 	if q.Lost && !q.LoseFiles {
 		if loses, err := disks.LosesFilesWithout(ctx, h.session, h.servers, node.ID); err != nil {
 			return struct{}{}, err
 		} else if loses {
-			return refuse("there are files that need its disks, or those of others that are away: nothing was changed. Bring them back: a node that lost its data directory joins again with " +
-				"its disks. If they are gone for good, and those files with them, add --lose-files")
+			return refuse("files need its disks, or those of other unreachable nodes; nothing was changed. Bring the disks back: a node that lost its data directory can rejoin with " +
+				"its disks. If they are gone for good and you accept the loss of those files, add --lose-files")
 		}
 	}
 	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Lost, s.Draining = true, false }); err != nil {

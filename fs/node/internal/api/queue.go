@@ -29,7 +29,8 @@ func invocations(list []fs.Invocation) (out admin.List[admin.Invocation]) {
 }
 
 func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueRequest) (total uint64, err error) {
-	_, findErr := h.find(ctx, q.Trigger) // the dead letters of a removed function can still be dropped
+	// the dead letters of a removed function can still be dropped
+	_, findErr := h.find(ctx, q.Trigger)
 	if findErr != nil && !q.Drop {
 		return 0, findErr
 	}
@@ -57,7 +58,7 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 			err = fs.KindNotFound
 		}
 		if fs.KindOf(err) == fs.KindNotFound {
-			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger, "no event %d of it is there; see `wakefs trigger dead` and `wakefs trigger waiting`", id)
+			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger, "the function has no event %d; see `wakefs trigger dead` and `wakefs trigger waiting`", id)
 		}
 		if err != nil {
 			return 0, err
@@ -127,7 +128,8 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 	var busy string
 	for idle := 0; idle < 2; {
 		var now string
-		if now, err = h.busyWith(ctx, q.Trigger); err == nil || busy == "" { // keep the previous result if the timeout interrupted this poll
+		// keep the previous result if the timeout interrupted this poll
+		if now, err = h.busyWith(ctx, q.Trigger); err == nil || busy == "" {
 			busy = now
 		}
 		if err == nil {
@@ -141,7 +143,7 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 			}
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return none, fs.Errorf("trigger wait", fs.KindTimeout, "", "after %v there is still something to do: %s", q.Timeout, busy)
+			return none, fs.Errorf("trigger wait", fs.KindTimeout, "", "still busy after %v: %s", q.Timeout, busy)
 		}
 		return none, err
 	}

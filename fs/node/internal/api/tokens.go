@@ -15,11 +15,11 @@ type tokenHandlers struct{ trust *trust.Authority }
 // tokenNew creates a token that admits one machine.
 func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
 	if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
-		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "a token lives %v: need more than nothing and at most %v", q.Expires, admin.MaxTokenLife)
+		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "invalid token lifetime %v: expected more than 0 and at most %v", q.Expires, admin.MaxTokenLife)
 	}
 	role, ok := trust.RoleOf(cmp.Or(q.Role, "mount"))
 	if !ok {
-		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "a token is for a mount or a node, not for %q", q.Role)
+		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "invalid role %q: expected mount or node", q.Role)
 	}
 	text, m, err := h.trust.Token(ctx, role, q.Expires)
 	return admin.Token{Text: text, Member: m}, err

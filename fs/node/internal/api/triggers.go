@@ -140,7 +140,7 @@ func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, er
 		}
 		names = append(names, t.Name)
 	}
-	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "there is no function of that name%s; see `wakefs trigger list`", script.DidYouMean(name, names))
+	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "no such function%s; see `wakefs trigger list`", script.DidYouMean(name, names))
 }
 
 func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionRequest) (admin.FunctionDetail, error) {
@@ -170,7 +170,8 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		if d.Files, err = script.Unpack(t.Name, src); err != nil {
 			return d, err
 		}
-		if spec, err := script.Parse(t.Name, d.Files); err == nil { // it parsed when it was deployed
+		// it parsed when it was deployed
+		if spec, err := script.Parse(t.Name, d.Files); err == nil {
 			d.HTTP, d.Secrets = spec.HTTP, spec.Secrets
 		}
 	}

@@ -40,8 +40,9 @@ type Copier struct {
 	clock   func() int64
 	log     *slog.Logger
 
-	copied atomic.Int64 // when a disk last held the current metadata, ns; at first, the node's start
-	last   uint64       // applied index at the last complete copy; owned by Run, then by Close
+	// when a disk last held the current metadata, ns; at first, the node's start
+	copied atomic.Int64
+	last   uint64 // applied index at the last complete copy; owned by Run, then by Close
 }
 
 // NewCopier returns a Copier from the replica m to the disks that open returns. started is when
@@ -93,11 +94,11 @@ func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout
 	for _, d := range c.disks() {
 		at, err := c.meta.Behind(d.FS)
 		if err != nil {
-			c.log.Warn("copies of the metadata cannot be read", "disk", d.Path, "err", err)
+			c.log.Warn("cannot read the metadata copies on a disk", "disk", d.Path, "err", err)
 		}
 		top, err := d.Server.HighestStripe()
 		if err != nil {
-			c.log.Warn("a disk does not tell its newest stripe", "disk", d.Path, "err", err)
+			c.log.Warn("cannot read a disk's highest stripe ID", "disk", d.Path, "err", err)
 			continue
 		}
 		if top >= first && at.IsZero() {
@@ -120,7 +121,7 @@ func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout
 	if seen.IsZero() { // these disks have seen nothing newer
 		return l.Save(dir)
 	}
-	c.log.Error("the metadata is older than the data on the disks: what was written since is missing. Its data is kept for a week, so that newer metadata can be put back",
+	c.log.Error("the metadata is older than the data on the disks: later writes are missing. Their data is kept for a week, so that newer metadata can be restored",
 		"disks_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
 	return l.Save(dir)
 }
@@ -135,11 +136,11 @@ func (c *Copier) CheckAhead(ctx context.Context, l *datadir.Layout) error {
 	for _, d := range c.disks() {
 		seen, err := meta.Ahead(d.FS, st.Applied)
 		if err != nil {
-			c.log.Warn("copies of the metadata cannot be read", "disk", d.Path, "err", err)
+			c.log.Warn("cannot read the metadata copies on a disk", "disk", d.Path, "err", err)
 		}
 		if !seen.IsZero() {
-			c.log.Error("this disk has seen newer metadata than that which was restored: what was written since is missing. Its data is kept for a week; "+
-				"`wakefs restore` with this disk says from when its copy is", "disk", d.Path, "disk_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
+			c.log.Error("this disk has seen newer metadata than the restored one: later writes are missing. Their data is kept for a week; "+
+				"`wakefs restore` with this disk shows the date of its copy", "disk", d.Path, "disk_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
 		}
 	}
 	return nil
@@ -152,7 +153,7 @@ func (c *Copier) NotePosition() {
 			continue
 		}
 		if err := c.meta.NotePosition(d.FS); err != nil {
-			c.log.Info("the state of the metadata cannot be noted", "disk", d.Path, "err", err)
+			c.log.Info("cannot record the metadata's position on a disk", "disk", d.Path, "err", err)
 		}
 	}
 }
@@ -181,7 +182,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 		case err == nil:
 			good++
 		case ctx.Err() == nil || rate == 0:
-			c.log.Warn("no copy of the metadata on a disk; older ones stay", "disk", to[i].Path, "err", err)
+			c.log.Warn("cannot copy the metadata to a disk; older copies remain", "disk", to[i].Path, "err", err)
 		}
 	}
 	if good > 0 {

@@ -22,7 +22,7 @@ import (
 // sure is set, it only explains the consequences.
 func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *slog.Logger) error {
 	if !meta.Exists(datadir.MetaDir(data)) {
-		return fmt.Errorf("%s has no metadata: take the data directory of a node that had a part in it, or see `wakefs restore`", data)
+		return fmt.Errorf("%s has no metadata: use the data directory of a node that had a replica, or see `wakefs restore`", data)
 	}
 	l, err := datadir.Load(data)
 	if err != nil {
@@ -32,30 +32,30 @@ func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *sl
 	if err != nil {
 		return err
 	}
-	defer dir.Close() //nolint:errcheck // what was written is synced
+	defer dir.Close() // everything is synced already
 	lock, err := dir.Lock("lock")
 	if err == nil {
-		defer lock.Close() //nolint:errcheck // the process ends
+		defer lock.Close()
 	} else if sure {
-		return fmt.Errorf("a node runs on %s: stop it first (%w)", data, err)
+		return fmt.Errorf("a node is running on %s: stop it first (%w)", data, err)
 	}
-	age := "The node runs: stop it, and this command says how old its metadata is."
+	age := "The node is running. Stop it and repeat this command to see the age of its metadata."
 	if lock != nil {
 		if age, err = describeAge(data, log); err != nil {
 			return err
 		}
 	}
 	if !sure {
-		fmt.Fprintf(out, `This makes the metadata in %s the only one. It is for the day on which most
-of the nodes that decide about it are lost for good:
+		fmt.Fprintf(out, `This makes the replica in %s the only voter. Use it only if a quorum of the
+voters is lost for good:
 
-  - whatever they acknowledged after this node last heard from them is lost
-  - the metadata of all other nodes is given up. They come back with a token each, and with
-    what is on their disks
+  - changes that they acknowledged after this node last heard from them are lost
+  - the replicas of all other nodes are fenced. Each node can rejoin with a new token,
+    and keeps the data on its disks
 
 %s
 
-Of several nodes that are left, take the one with the newest metadata, and stop the others.
+If several nodes are left, use the one with the newest metadata, and stop the others.
 If you are sure, add --yes; then start the node as usual. Nothing was changed.
 `, data, age)
 		return nil
@@ -64,7 +64,7 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 	if err != nil {
 		return err
 	}
-	if err := fencing.CheckOthersStopped(ctx, l.System, others, func(string) string { return "this node only has to be started, as always: wakefs up" }); err != nil {
+	if err := fencing.CheckOthersStopped(ctx, l.System, others, func(string) string { return "just start this node as usual: wakefs up" }); err != nil {
 		return err
 	}
 	if err := meta.Promote(meta.Options{Dir: datadir.MetaDir(data), Logger: log}); err != nil {
@@ -72,13 +72,13 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 	}
 	l.Alone = true
 	if err := errors.Join(trust.Renew(dir), l.Save(dir)); err != nil {
-		return fmt.Errorf("it is not finished: run it again (%w)", err)
+		return fmt.Errorf("the recovery is incomplete: run it again (%w)", err)
 	}
 	fmt.Fprintf(out, `%s
-%s decides alone now. Start the node as always. Then bring back each other one
-whose disks are there, with a token of its own (wakefs token --role node):
+%s is now the only voter. Start the node as usual. Then rejoin each other node
+that still has its disks, with a token of its own (wakefs token --role node):
   wakefs up --data DIR --disk DISK --join %s --token TOKEN
-Only those that never come back: wakefs node remove NAME --lost
+Only for nodes that will never return: wakefs node remove NAME --lost
 `, age, data, cmp.Or(own, "HOST:PORT"))
 	return nil
 }
@@ -90,6 +90,6 @@ func describeAge(data string, log *slog.Logger) (string, error) {
 	if err != nil || at.IsZero() {
 		return "The age of this node's metadata is unknown: its log has no dated entry.", err
 	}
-	return fmt.Sprintf("The newest change that this node has is of %s (%s).",
+	return fmt.Sprintf("This node's latest change is from %s (%s).",
 		stamp(at), humanize.RelTime(at, time.Now().Add(time.Second), "ago", "from now")), nil
 }

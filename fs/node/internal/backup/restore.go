@@ -30,14 +30,14 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if err != nil {
 		return err
 	}
-	defer dir.Close() //nolint:errcheck // what was written is synced
+	defer dir.Close() // everything is synced already
 	lock, err := dir.Lock("lock")
 	if err != nil {
 		return err
 	}
-	defer lock.Close() //nolint:errcheck // the process ends
+	defer lock.Close()
 	if meta.Exists(datadir.MetaDir(data)) {
-		return fmt.Errorf("%s has metadata: to replace it by a copy, move it away first (mv %s %s.old)", data, datadir.MetaDir(data), datadir.MetaDir(data))
+		return fmt.Errorf("%s already has metadata: to replace it with a copy, move it away first (mv %s %s.old)", data, datadir.MetaDir(data), datadir.MetaDir(data))
 	}
 	const fresh = "meta.new" // renamed once the disks are verified
 	if err := disk.RemoveAll(dir, fresh); err != nil {
@@ -61,7 +61,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	own, others := addressesOf(servers, slots, l.Node)
 	if err == nil {
 		err = fencing.CheckOthersStopped(context.Background(), c.System, others, func(at string) string {
-			return "bring this node back with what is on its disks: run `wakefs token --role node` there, and here\n" +
+			return "rejoin this node with its disks: run `wakefs token --role node` there, and here\n" +
 				"    wakefs up --data " + data + datadir.DiskFlags(slots) + " --join " + at + " --token TOKEN"
 		})
 	}
@@ -85,7 +85,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 		return err
 	}
 	if len(givenUp) > 0 {
-		fmt.Fprintf(out, "%d disks are given up: at the start their shards are rebuilt from the others, as far as those suffice; `wakefs fsck` names files that are lost\n", len(givenUp))
+		fmt.Fprintf(out, "%d disks are declared lost: after the start their shards are rebuilt, as far as parity allows; `wakefs fsck` lists the lost files\n", len(givenUp))
 	}
 	if len(others) == 0 {
 		own = ""
@@ -93,8 +93,8 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if err := reportRestored(data, own, c, servers, givenUp, slots, out); err != nil || own == "" {
 		return err
 	}
-	fmt.Fprintf(out, `other nodes had disks of this file system, and files need them: %s
-  start each once with a token of its own, from wakefs token --role node --data %s, and with all of its disks:
+	fmt.Fprintf(out, `files also need the disks of these other nodes: %s
+  start each once with all of its disks and its own token, from wakefs token --role node --data %s:
   wakefs up --data DIR --disk DISK --join %s --token TOKEN
 `, strings.Join(others, ", "), data, own)
 	return nil
@@ -162,15 +162,15 @@ func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost
 	var b strings.Builder
 	switch away := len(missing) - unnamed; {
 	case away > lost:
-		fmt.Fprintf(&b, "%d of this node's %d disks are not among those given: %s; nothing was restored\n", away, all, strings.Join(missing, ", "))
+		fmt.Fprintf(&b, "%d of this node's %d disks were not given: %s; nothing was restored\n", away, all, strings.Join(missing, ", "))
 		if len(empty) > 0 {
-			fmt.Fprintf(&b, "  there is no disk of a wakefs in %s: is the name right, and is it mounted?\n", datadir.Paths(empty))
+			fmt.Fprintf(&b, "  no wakefs disk in %s: is the path right, and is the disk mounted?\n", datadir.Paths(empty))
 		}
-		fmt.Fprintf(&b, "  give each disk with --disk; if they are lost for good, and files with them that need them, add --lost %d", away)
+		fmt.Fprintf(&b, "  give each disk with --disk; if they are gone for good and you accept the loss of files that need them, add --lost %d", away)
 	case lost > len(missing):
 		fmt.Fprintf(&b, "--lost %d, but %d of this node's %d disks are missing: nothing was restored", lost, len(missing), all)
 	case len(empty) > lost:
-		fmt.Fprintf(&b, "there is no disk of a wakefs in %s, and all disks are given without: leave it out; nothing was restored", datadir.Paths(empty))
+		fmt.Fprintf(&b, "no wakefs disk in %s, and no disk is missing: leave it out; nothing was restored", datadir.Paths(empty))
 	}
 	if b.Len() > 0 {
 		return nil, errors.New(b.String())
@@ -187,12 +187,12 @@ func restoreFile(to, file string, in io.Reader) (meta.Copy, error) {
 		if err != nil {
 			return meta.Copy{}, err
 		}
-		defer dir.Close() //nolint:errcheck // only read
+		defer dir.Close()
 		f, err := disk.Open(dir, filepath.Base(file))
 		if err != nil {
 			return meta.Copy{}, err
 		}
-		defer f.Close() //nolint:errcheck // only read
+		defer f.Close()
 		in = io.NewSectionReader(f, 0, 1<<62)
 	}
 	return meta.RestoreBackup(to, in)
@@ -210,14 +210,14 @@ func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy,
 		if err != nil {
 			return c, err
 		}
-		defer d.Close() //nolint:errcheck // only read
+		defer d.Close()
 		disks = append(disks, d)
 		if id := slots[i].ID.System; id != "" {
 			systems[id] += " " + slots[i].Path
 		}
 	}
 	if len(systems) > 1 {
-		return c, fmt.Errorf("the disks belong to different file systems: %v; give those of one", systems)
+		return c, fmt.Errorf("the disks belong to different file systems: %v; give only the disks of one", systems)
 	}
 	found, err := meta.FindCopies(disks)
 	if err != nil {
@@ -228,11 +228,11 @@ func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy,
 		if fs.KindOf(err) != fs.KindCorrupt || err == nil {
 			return found[i].Copy, err
 		}
-		fmt.Fprintf(out, "the copy of %s is damaged, an older one is tried: %v\n", stamp(found[i].Taken), err)
+		fmt.Fprintf(out, "the copy from %s is damaged, trying an older one: %v\n", stamp(found[i].Taken), err)
 	}
 	if err == nil {
-		err = fmt.Errorf("there is no copy of the metadata on %s: give the disks of the node with --disk, or a backup's FILE\n"+
-			"  if other nodes have the files, none is needed: this one joins them with its disks (wakefs up --join HOST:PORT --token TOKEN)", datadir.Paths(slots))
+		err = fmt.Errorf("no copy of the metadata on %s: give the node's disks with --disk, or a backup FILE\n"+
+			"  if other nodes still have the files, you need no copy: join them with these disks (wakefs up --join HOST:PORT --token TOKEN)", datadir.Paths(slots))
 	}
 	return c, err
 }
@@ -241,24 +241,24 @@ func stamp(t time.Time) string { return t.Local().Format(time.DateTime) }
 
 // reportRestored describes what was restored and what may be missing.
 func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) error {
-	fmt.Fprintf(out, "the metadata of file system %s is back as it was on %s: %s files and directories\n", c.System, stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
+	fmt.Fprintf(out, "restored the metadata of file system %s as of %s: %s files and directories\n", c.System, stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
 	later, err := writtenSince(c.Taken, slots)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "what was made, changed, renamed or deleted after that is not in it")
+	fmt.Fprintln(out, "files created, changed, renamed or deleted after that time are not reflected")
 	if later.shards > 0 {
 		fmt.Fprintf(out, "  %s in %s shards were written later, the last on %s; they stay on the disks for a week, in case newer metadata is found\n",
 			humanize.IBytes(later.bytes), humanize.Comma(later.shards), stamp(later.last))
 	} else {
-		fmt.Fprintln(out, "  no data was written to the disks later; small files may have been, which are in the metadata alone")
+		fmt.Fprintln(out, "  no data was written to the disks later; small files, which are stored in the metadata, may have been")
 	}
 	fmt.Fprintln(out, "  a file that was deleted later is listed again")
 	if err := listUnrestorable(datadir.MetaDir(data), servers, givenUp, slots, out); err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(data, "trust.json")); errors.Is(err, iofs.ErrNotExist) {
-		fmt.Fprintln(out, "secrets of functions are in no copy: set them again with `wakefs secret set`")
+		fmt.Fprintln(out, "copies do not contain the secrets of functions: set them again with `wakefs secret set`")
 	}
 	if listen != "" {
 		listen = " --listen " + listen
@@ -291,7 +291,7 @@ func (w *written) count(since time.Time, s *datadir.Slot) error {
 	if err != nil {
 		return err
 	}
-	defer d.Close() //nolint:errcheck // the store has synced what it wrote
+	defer d.Close() // the store has synced what it wrote
 	store, err := segment.Open(d, segment.Options{})
 	if err != nil {
 		return err

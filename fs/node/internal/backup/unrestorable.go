@@ -58,7 +58,7 @@ func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slo
 	files := 0
 	err = meta.RestoredFilesOn(dir, gone, func(path string) {
 		if files++; files == 1 {
-			fmt.Fprintln(out, "these files cannot be brought back whole, because data of theirs is no longer on the disks:")
+			fmt.Fprintln(out, "these files cannot be fully restored, because some of their data is no longer on the disks:")
 		}
 		if files <= maxListed {
 			fmt.Fprintf(out, "  %q\n", path)

@@ -32,12 +32,14 @@ const LayoutFile = "node.json"
 type Layout struct {
 	Version int         `json:"version"`
 	System  fs.SystemID `json:"system,omitempty"` // empty if created before file systems had IDs
-	Disks   []string    `json:"disks"`            // folders, absolute or relative to the data directory
-	UUIDs   []string    `json:"uuids"`            // UUIDs of the chunk servers in Disks
-	Node    string      `json:"node,omitempty"`   // this node's ID
-	Home    []string    `json:"home,omitempty"`   // address of the node that this one joined; empty for the first node
-	Fresh   bool        `json:"fresh,omitempty"`  // admitted, but has not completed a start since
-	Listen  string      `json:"listen,omitempty"` // the last listen address
+	// folders, absolute or relative to the data directory
+	Disks []string `json:"disks"`
+	UUIDs []string `json:"uuids"`          // UUIDs of the chunk servers in Disks
+	Node  string   `json:"node,omitempty"` // this node's ID
+	// address of the node that this one joined; empty for the first node
+	Home   []string `json:"home,omitempty"`
+	Fresh  bool     `json:"fresh,omitempty"`  // admitted, but has not completed a start since
+	Listen string   `json:"listen,omitempty"` // the last listen address
 
 	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks to declare lost at the next start
 
@@ -76,7 +78,7 @@ func Load(data string) (Layout, error) {
 		return l, fmt.Errorf("%s: %w", filepath.Join(data, LayoutFile), err)
 	}
 	if l.Version > Version {
-		return l, fmt.Errorf("%s was made by a newer wakefs (layout %d, this one knows %d): run that version", data, l.Version, Version)
+		return l, fmt.Errorf("%s was created by a newer wakefs (layout %d; this one supports %d): run that version", data, l.Version, Version)
 	}
 	return l, nil
 }
@@ -100,7 +102,7 @@ func SessionKey(data string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer dir.Close() //nolint:errcheck // what was written is synced
+	defer dir.Close() // everything is synced already
 	key, err := disk.ReadFile(dir, "session.key", 1024)
 	if err == nil && len(key) >= 32 {
 		return key, nil

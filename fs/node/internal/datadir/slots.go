@@ -87,18 +87,18 @@ func CheckUnused(data string, l *Layout, slots []Slot) error {
 		return nil
 	}
 	if len(used) == 0 {
-		return fmt.Errorf("the metadata in %s is gone, and so are the disks %s: mount what is missing; if all of it may go, remove %s",
+		return fmt.Errorf("the metadata in %s and the disks %s are missing: mount them, or, to start a new file system, remove %s",
 			data, Paths(slots), filepath.Join(data, LayoutFile))
 	}
 	what := "a file system of an earlier release (without an ID)"
 	if system != "" {
 		what = "file system " + string(system)
 	}
-	return fmt.Errorf("%s has no metadata, so it is of no file system, but there is data of %[3]s on %[2]s: nothing was changed\n"+
-		"  if --data is not the right directory, or its disk is not mounted, give the right one\n"+
-		"  if other nodes have the files, this one joins them with its disks: add --join HOST:PORT --token TOKEN\n"+
-		"  if the metadata is lost, bring its newest copy back from the disks: wakefs restore --data %[1]s%[4]s\n"+
-		"  if what is on these disks may go, add %[5]s", data, Paths(used), what, DiskFlags(slots), WipeFlags(used))
+	return fmt.Errorf("%s has no metadata, but there is data of %[3]s on %[2]s; nothing was changed\n"+
+		"  if --data is the wrong directory or its disk is not mounted, correct that\n"+
+		"  if other nodes have the files, join them with these disks: add --join HOST:PORT --token TOKEN\n"+
+		"  if the metadata is lost, restore its newest copy from the disks: wakefs restore --data %[1]s%[4]s\n"+
+		"  to erase these disks, add %[5]s", data, Paths(used), what, DiskFlags(slots), WipeFlags(used))
 }
 
 // DiskFlags returns the --disk flags for the slots outside the data directory.
@@ -138,7 +138,7 @@ func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots [
 			return err
 		}
 		if other, twice := at[s.ID.UUID]; twice {
-			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): leave one out; if what is on one may go, add --wipe for it", other, s.Path, s.ID.UUID)
+			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): leave one out, or add --wipe to erase it", other, s.Path, s.ID.UUID)
 		}
 		s.Wipe = false // never wipe our own disk: the flag meant what was there before
 		at[s.ID.UUID] = s.Path
@@ -152,13 +152,13 @@ func (s *Slot) CheckSystem(system fs.SystemID, known func(uuid string) bool) err
 	case s.ID.System == system:
 		return nil
 	case s.ID.System != "":
-		return fmt.Errorf("the disk %s belongs to file system %s, this node to %s: nothing was changed; "+
-			"give the disk that was here before, or, if what is on this one may go, add --wipe %s", s.Path, s.ID.System, system, s.Path)
+		return fmt.Errorf("the disk %s belongs to file system %s, but this node to %s: nothing was changed; "+
+			"give the disk that was here before, or erase this one with --wipe %s", s.Path, s.ID.System, system, s.Path)
 	case known(s.ID.UUID) || !s.ID.Segments:
 		return nil
 	}
-	return fmt.Errorf("the disk %s has data of another file system (of a release without IDs; its disk %q is unknown here), this node belongs to %s: nothing was changed; "+
-		"give the disk that was here before, or, if what is on this one may go, add --wipe %s", s.Path, s.ID.UUID, system, s.Path)
+	return fmt.Errorf("the disk %s has data of another file system (created by a release without IDs; disk %q is unknown here), but this node belongs to %s: nothing was changed; "+
+		"give the disk that was here before, or erase this one with --wipe %s", s.Path, s.ID.UUID, system, s.Path)
 }
 
 // findLost assigns each missing disk to its former slot or, if disks were swapped, to a free one.
@@ -171,7 +171,7 @@ func findLost(at map[string]string, l *Layout, slots []Slot) error {
 		j := slices.IndexFunc(slots, func(s Slot) bool { return s.Folder == l.Disks[i] })
 		switch {
 		case j < 0:
-			return fmt.Errorf("this node has its data on the disks %q, and that of %s is not among those given: give all of them (more may follow)", l.Disks, l.Disks[i])
+			return fmt.Errorf("this node has its data on the disks %q, but %s was not given: give all of them (you may add more)", l.Disks, l.Disks[i])
 		case slots[j].ID.Blank():
 			slots[j].Lost = uuid
 		default:
@@ -190,7 +190,7 @@ func findLost(at map[string]string, l *Layout, slots []Slot) error {
 func CheckFolders(l *Layout, slots []Slot) error {
 	for i := range slots {
 		if s := &slots[i]; s.ID.Blank() && s.ID.Foreign != "" && l.uuidOf(s.Folder) == "" {
-			return fmt.Errorf("%s is not empty (it has %s) and is no disk of wakefs: give a folder of its own, such as %s", s.Path, s.ID.Foreign, filepath.Join(s.Path, "wakefs"))
+			return fmt.Errorf("%s is not empty (it contains %s) and is not a wakefs disk: give a dedicated folder, such as %s", s.Path, s.ID.Foreign, filepath.Join(s.Path, "wakefs"))
 		}
 	}
 	return nil
@@ -205,7 +205,7 @@ func (s *Slot) CheckPresent(uuid string) error {
 	}
 	id, err := segment.Inspect(dir)
 	if err == nil && id.UUID != uuid {
-		err = fmt.Errorf("%s has disk %q and not %s", s.Path, id.UUID, uuid)
+		err = fmt.Errorf("%s holds disk %q, not %s", s.Path, id.UUID, uuid)
 	}
 	return errors.Join(err, dir.Close())
 }

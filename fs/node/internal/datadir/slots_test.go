@@ -32,7 +32,7 @@ func TestAssign(t *testing.T) {
 		{name: "foreign, wiped", ids: [3]segment.Identity{mine("ua"), mine("ub"), {UUID: "ux", System: theirs}}, wipe: true, lost: "uc"},
 		{name: "ours is never wiped", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("uc")}, wipe: true},
 		{name: "twice", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("ub")}, want: "copies"},
-		{name: "damaged", ids: [3]segment.Identity{mine("ua"), mine("ub"), {Segments: true, Damaged: errors.New("rot")}}},
+		{name: "damaged", ids: [3]segment.Identity{mine("ua"), mine("ub"), {Segments: true, Damaged: errors.New("corrupt")}}},
 	} {
 		slots := []Slot{{Folder: "/a", Path: "/a", ID: c.ids[0]}, {Folder: "/b", Path: "/b", ID: c.ids[1]}, {Folder: "/c", Path: "/c", ID: c.ids[2], Wipe: c.wipe}}
 		err := Assign(ours, known, l, slots)

@@ -43,13 +43,13 @@ func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	if err != nil || !isZombie(string(bytes.TrimSpace(pid))) {
 		return nil
 	}
-	log.Warn("the node before was killed and hangs over its mount: that is ended", "pid", string(bytes.TrimSpace(pid)), "dir", mountPoint)
+	log.Warn("the previous node was killed and is stuck on its mount; aborting the mount", "pid", string(bytes.TrimSpace(pid)), "dir", mountPoint)
 	if err := mount.Abort(mountPoint); err != nil {
 		return err
 	}
 	for end := time.Now().Add(exitWait); !free(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			return fmt.Errorf("process %s was killed and still holds %s; if it had another mount than %s, end that with `sudo umount -f DIR`", bytes.TrimSpace(pid), data, mountPoint)
+			return fmt.Errorf("process %s was killed but still locks %s; if its mount was not %s, abort that mount with `sudo umount -f DIR`", bytes.TrimSpace(pid), data, mountPoint)
 		}
 	}
 	return nil

@@ -42,7 +42,8 @@ func (c *Cluster) Server(id fs.ServerID) (fs.ShardStore, error) {
 func (c *Cluster) Learn(list []fs.ServerInfo) (any bool) {
 	others := slices.Clone(list)
 	for i := range others {
-		if others[i].Addr == c.self { // a former disk of this node: do not forward requests to ourselves
+		// a former disk of this node: do not forward requests to ourselves
+		if others[i].Addr == c.self {
 			others[i].Addr = ""
 		}
 	}

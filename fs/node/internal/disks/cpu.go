@@ -24,7 +24,8 @@ func (c *cpuMeter) sample() {
 		return
 	}
 	cpu := stat.CPUTotal
-	busy := cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ + cpu.Steal // User includes guest time
+	// User includes guest time
+	busy := cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ + cpu.Steal
 	total := busy + cpu.Idle + cpu.Iowait
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,10 +28,10 @@ func (c *Cluster) ReturnMisplaced(ctx context.Context, session fs.Meta, until ti
 		}
 		found, err := c.returnOnce(ctx, session)
 		if found > 0 {
-			log.Warn("shards were brought back to their places, where they were missing", "shards", found)
+			log.Warn("copied misplaced shards to the disks that were missing them", "shards", found)
 		}
 		if err != nil && ctx.Err() == nil {
-			log.Warn("shards cannot be brought to their places; it is tried again", "err", err)
+			log.Warn("cannot copy misplaced shards; will retry", "err", err)
 		}
 	}
 }
@@ -98,5 +98,6 @@ func (c *Cluster) returnShard(ctx context.Context, session fs.Meta, from fs.Shar
 	if err := to.Put(ctx, s.Addr, s.Owner, data); err != nil {
 		return false, err
 	}
-	return true, fs.Sleep(ctx, time.Since(began)) // use at most half of the time, to leave room for users
+	// use at most half of the time, to leave room for users
+	return true, fs.Sleep(ctx, time.Since(began))
 }

@@ -120,10 +120,10 @@ func (p *opener) checkReplace(ctx context.Context, cluster *fs.ClusterMap) error
 	if err != nil || !loses {
 		return err
 	}
-	return fmt.Errorf("%d of this node's %d disks are missing or cannot be used, and there are files that need more of them: "+
-		"to replace disks now would lose those for good, so nothing was replaced\n"+
-		"  bring the disks back (%s), and start without --replace-disks and --wipe\n"+
-		"  if they are gone for good, and those files with them, start with --replace-disks %s", len(a.absent), len(p.Slots), datadir.Paths(missing), datadir.WipeFlags(missing))
+	return fmt.Errorf("%d of this node's %d disks are missing or unusable, which is more than parity covers for some files: "+
+		"replacing disks now would lose those files, so nothing was replaced\n"+
+		"  reattach the disks (%s), and start without --replace-disks and --wipe\n"+
+		"  if they are gone for good and you accept the loss of those files, start with --replace-disks %s", len(a.absent), len(p.Slots), datadir.Paths(missing), datadir.WipeFlags(missing))
 }
 
 // logMissing logs what the operator should do about missing disks.
@@ -143,13 +143,13 @@ func (p *opener) logMissing(ctx context.Context, cluster *fs.ClusterMap) error {
 		return err
 	}
 	if loses {
-		p.Log.Error("more disks are missing than files bear: some or all files cannot be read until the disks are back. Bring them back; do not replace them",
+		p.Log.Error("more disks are missing than parity covers: some or all files are unreadable. Reattach the disks; replacing them loses data",
 			"disks", strings.Join(missing, ", "))
 		return nil
 	}
 	for _, path := range missing {
-		p.Log.Error("a disk is missing: its shards are rebuilt from the others as they are read. "+
-			"Bring it back, or start with --replace-disks to rebuild it on the empty folder", "disk", path)
+		p.Log.Error("a disk is missing: reads reconstruct its shards from the other disks. "+
+			"Reattach it, or start with --replace-disks to rebuild it in the empty folder", "disk", path)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 			if _, err := p.register(ctx, *s); err != nil {
 				return l, cluster, err
 			}
-			p.Log.Warn("a disk is lost, as was said when the metadata was restored; its shards are being rebuilt", "lost", s.ID)
+			p.Log.Warn("a disk was declared lost by the restore; its shards are being rebuilt", "lost", s.ID)
 		}
 	}
 	cache := pebble.NewCache(8 << 20)
@@ -103,7 +103,7 @@ func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, c
 	}
 	server, err := p.openServer(s, cache)
 	if err != nil && s.ID.UUID != "" && broken(err) {
-		p.Log.Error("a disk cannot be used: its shards are rebuilt from the others as they are read", "disk", s.Path, "err", err)
+		p.Log.Error("a disk is unusable: reads reconstruct its shards from the other disks", "disk", s.Path, "err", err)
 		return s.ID.UUID, p.registerAbsent(ctx, s, s.ID.UUID, domain, err, cache)
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, c
 		if _, err := p.register(ctx, fs.ServerInfo{ID: lost, UUID: s.Lost, Domain: domain, Lost: true}); err != nil {
 			return "", err
 		}
-		p.Log.Warn("a lost disk is replaced; its shards are being rebuilt", "disk", s.Path, "lost", lost, "new", id)
+		p.Log.Warn("a lost disk was replaced; its shards are being rebuilt", "disk", s.Path, "lost", lost, "new", id)
 	}
 	return server.UUID(), nil
 }
@@ -197,7 +197,7 @@ func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk,
 		if err := segment.Wipe(dir); err != nil {
 			return o, err
 		}
-		p.Log.Warn("the disk was wiped, as --wipe says", "disk", s.Path)
+		p.Log.Warn("erased the disk, as requested by --wipe", "disk", s.Path)
 	}
 	server, err := chunks.Open(chunks.Options{
 		ID: 1, Disk: dir, Segment: segment.Options{Cache: cache, System: p.Layout.System, UUID: s.ID.UUID},
@@ -229,7 +229,7 @@ func (p *opener) readmit(ctx context.Context, cluster *fs.ClusterMap) error {
 			return err
 		}
 		p.Layout.SweepAfter = datadir.SweepDeadline(p.Clock())
-		p.Log.Warn("a disk is back that was declared lost; it is used again", "disk", p.Slots[i].Path)
+		p.Log.Warn("a disk that was declared lost has returned and is in use again", "disk", p.Slots[i].Path)
 	}
 	return nil
 }

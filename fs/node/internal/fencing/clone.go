@@ -29,7 +29,7 @@ func (f *Fence) CheckClone(ctx context.Context) error {
 	p, err := f.peers.PositionAt(ctx, addr)
 	older := fs.KindOf(err) == fs.KindUnsupported // release 10a41b0 does not know the call
 	if (older || err == nil && p.Process != peers.ProcessID()) && f.peers.Identity().Met(addr) == f.peers.Self() {
-		return cloneError(f.peers.Self(), "already runs at", addr)
+		return cloneError(f.peers.Self(), "is already running at", addr)
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func (f *Fence) CheckDisplaced() {
 }
 
 func cloneError(id, how, addr string) error {
-	return conflictError{fmt.Errorf("node %s %s %s: one of the two machines is a copy of the other\n"+
+	return conflictError{fmt.Errorf("node %s %s %s: one of the two machines is a clone of the other\n"+
 		"  to run the node here, stop it there first\n"+
 		"  to add a node, start it with an empty data directory, empty disks and --join", id, how, addr)}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrRemoved reports that the node was removed from its cluster.
-var ErrRemoved = errors.New("this node was taken out of the file system (wakefs node remove): its data directory and disks may be deleted")
+var ErrRemoved = errors.New("this node was removed from the cluster (wakefs node remove): its data directory and disks may be deleted")
 
 // SupersededError reports that the cluster has moved on to a later generation of the metadata.
 type SupersededError struct {
@@ -16,16 +16,16 @@ type SupersededError struct {
 
 func (e *SupersededError) Error() string {
 	if e.unverified {
-		return e.claim() + "\n  that node has other keys than this one, so its claim cannot be verified: " +
-			"if nobody has run `wakefs restore`, find out what listens at " + e.at
+		return e.claim() + "\n  that node has different keys, so its claim cannot be verified: " +
+			"if no one has run `wakefs restore`, find out what is listening at " + e.at
 	}
 	return e.claim()
 }
 
 func (e *SupersededError) claim() string {
-	return fmt.Sprintf("the file system goes on without the metadata in %s: the node at %s has other metadata of it (wakefs restore, wakefs recover)\n"+
-		"  to bring this node back with what is on its disks, run `wakefs token --role node` there, and start it once with --join %[2]s --token TOKEN\n"+
-		"  if this is the metadata to keep, stop the node there, and start this one again", e.data, e.at)
+	return fmt.Sprintf("the metadata in %s is fenced: the node at %s has a later generation of it (wakefs restore, wakefs recover)\n"+
+		"  to rejoin with this node's disks, run `wakefs token --role node` there, and start this node once with --join %[2]s --token TOKEN\n"+
+		"  to keep this metadata instead, stop the node there, and start this one again", e.data, e.at)
 }
 
 // Reason returns err if it reports that the node is fenced, and nil otherwise.

@@ -36,7 +36,8 @@ const givenUpPrefix = "given-up-"
 
 // CheckGeneration refuses to start with metadata that another node has superseded.
 func (g *Guard) CheckGeneration(ctx context.Context, a *trust.Authority) error {
-	if at := trust.Runs(ctx, g.layout.System, g.layout.Others); at != "" { // a node has started since the restore, with newer metadata
+	// a node has started since the restore, with newer metadata
+	if at := trust.Runs(ctx, g.layout.System, g.layout.Others); at != "" {
 		return &SupersededError{data: g.data, at: at}
 	}
 	past, err := g.Successor(ctx, a, g.knownAddresses(a))
@@ -67,7 +68,7 @@ func (g *Guard) Successor(ctx context.Context, a *trust.Authority, addrs []strin
 	}
 	if !verified {
 		if peer := servingPeer(ctx, a.Identity(), g.knownAddresses(a)); peer != "" {
-			g.log.Warn("a node with other keys claims this file system; it is ignored, since a known node serves it",
+			g.log.Warn("ignoring a node with different keys that claims this file system, because a known node serves it",
 				"claimant", at, "known", peer)
 			return nil, nil
 		}
@@ -113,7 +114,7 @@ func (g *Guard) CheckMetadata() error {
 	if !g.layout.Joined() || g.layout.Fresh || len(g.layout.UUIDs) == 0 || meta.Exists(datadir.MetaDir(g.data)) {
 		return nil
 	}
-	return fmt.Errorf("the metadata in %s is gone, and other nodes have it: run `wakefs token --role node` on one of them, "+
+	return fmt.Errorf("the metadata in %s is missing, but other nodes have replicas: run `wakefs token --role node` on one of them, "+
 		"and start this one once with --join %s --token TOKEN; it keeps its disks", g.data, g.layout.Home[0])
 }
 
@@ -134,7 +135,7 @@ func (g *Guard) SetAside() error {
 	if err := g.dir.Rename("meta", to+"/meta"); err != nil {
 		return err
 	}
-	g.log.Warn("the metadata that was given up is set aside; when all files are there it may be deleted", "folder", datadir.Abs(g.data)+"/"+to)
+	g.log.Warn("moved the fenced metadata aside; delete it once you have checked that all files are present", "folder", datadir.Abs(g.data)+"/"+to)
 	return errors.Join(g.dir.SyncDir(to), g.dir.SyncDir("."))
 }
 
@@ -146,7 +147,7 @@ func CheckOthersStopped(ctx context.Context, system fs.SystemID, addrs []string,
 	if at == "" {
 		return nil
 	}
-	return fmt.Errorf("the node at %s runs, and is of this file system: nothing was changed, or there would be two of it\n"+
-		"  if the files are there, %s\n"+
-		"  if it waits for nodes that are lost, stop it, and run `wakefs recover` on the one that ran last of those that still have metadata", at, then(at))
+	return fmt.Errorf("the node at %s is running and belongs to this file system: nothing was changed, to avoid split brain\n"+
+		"  if it serves the files, %s\n"+
+		"  if it is waiting for a quorum that is lost, stop it, and run `wakefs recover` on the node with the newest metadata", at, then(at))
 }

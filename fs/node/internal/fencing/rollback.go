@@ -23,7 +23,7 @@ func (f *Fence) ExplainRollback(err error) error {
 	if e, ok := errors.AsType[*meta.ForkError](err); ok {
 		return conflictError{fmt.Errorf("%w: was that machine restored from an older image?\n"+
 			"  to keep what this node has, stop all other nodes and run `wakefs recover` here\n"+
-			"  to give it up, move %s away and start this node once with --join %s --token TOKEN\n"+
+			"  to discard it, move %s away and start this node once with --join %s --token TOKEN\n"+
 			"  (from `wakefs token --role node` there); it keeps its disks", e, datadir.MetaDir(f.data), e.Leader)}
 	}
 	return err

@@ -29,12 +29,12 @@ const leadershipPoll = 100 * time.Millisecond
 
 // FollowLeadership starts the dispatcher whenever this node becomes the leader, and stops it when
 // the node loses leadership or ctx is canceled.
-func (sv *Service) FollowLeadership(background context.Context) {
+func (sv *Service) FollowLeadership(ctx context.Context) {
 	end := func() {
 		if f := sv.leader.Load(); sv.Leading() {
 			f.ended.Store(true)
-			if err := f.group.Close(context.WithoutCancel(background)); err != nil && !sv.o.Router.Others() {
-				sv.o.Log.Warn("functions did not end well", "err", err)
+			if err := f.group.Close(context.WithoutCancel(ctx)); err != nil && !sv.o.Router.Others() {
+				sv.o.Log.Warn("functions did not stop cleanly", "err", err)
 			}
 		}
 	}
@@ -43,14 +43,14 @@ func (sv *Service) FollowLeadership(background context.Context) {
 	defer t.Stop()
 	for {
 		select {
-		case <-background.Done():
+		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
 		switch leads := sv.o.IsLeader(); {
 		case leads && !sv.Leading():
-			if err := sv.Lead(background); err != nil && background.Err() == nil {
-				sv.o.Log.Warn("functions cannot be started here; trying again", "err", err)
+			if err := sv.Lead(ctx); err != nil && ctx.Err() == nil {
+				sv.o.Log.Warn("cannot start functions on this node; retrying", "err", err)
 			}
 		case !leads && sv.Leading():
 			end()
@@ -62,7 +62,7 @@ func (sv *Service) FollowLeadership(background context.Context) {
 // FollowLeadership runs.
 func (sv *Service) Lead(ctx context.Context) (err error) {
 	f := &leader{group: lifecycle.New(sv.ctx, sv.o.Log), began: time.Now()}
-	background := f.group.Context()
+	groupCtx := f.group.Context()
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.group.Close(context.WithoutCancel(ctx)))
@@ -75,7 +75,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		}
 	}
 	runs, scripts, logging := sessions[0], sessions[1], sessions[2]
-	if f.secrets, err = triggers.OpenSecrets(secretStore{&sv.o, background}); err != nil {
+	if f.secrets, err = triggers.OpenSecrets(secretStore{&sv.o, groupCtx}); err != nil {
 		return err
 	}
 	others := newRemoteNodes(&sv.o)
@@ -95,7 +95,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	if f.watches, err = triggers.NewWatches(ctx, scripts, sv.o.Writing, sv.o.Clock); err != nil {
 		return err
 	}
-	others.refresh(background, f.dispatcher)
+	others.refresh(groupCtx, f.dispatcher)
 	f.group.KeepAlive(sessions[:]...)
 	f.group.GoLogged("journal", journal.Run)
 	f.group.GoLogged("dispatcher", f.dispatcher.Run)

@@ -32,7 +32,7 @@ func (s secretStore) Load() ([]byte, error) {
 	if sealed != nil {
 		b, err := s.o.Trust.Unseal(secretsNote, sealed)
 		if fs.KindOf(err) == fs.KindCorrupt { // let functions without secrets run
-			s.o.Log.Error("the secrets of functions cannot be read; those that need one fail until it is set again", "err", err)
+			s.o.Log.Error("cannot decrypt the secrets of functions; functions that need one fail until it is set again", "err", err)
 			return nil, nil
 		}
 		return b, err

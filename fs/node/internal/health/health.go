@@ -73,19 +73,19 @@ func (h *Checker) Check(ctx context.Context) admin.Health {
 		return c.OK
 	}
 	a.Ready = add(checkNode, h.serving()) &&
-		add(checkMetadata, h.metadata.run(ctx, h.pingMetadata, "no leader answers: most of the nodes that vote are away, or this one is cut off from them")) &&
-		(h.o.MountPoint == "" || add(checkMount, h.mount.run(ctx, h.statMount, "it does not answer")))
+		add(checkMetadata, h.metadata.run(ctx, h.pingMetadata, "no leader responds: the cluster has no quorum, or this node is partitioned from it")) &&
+		(h.o.MountPoint == "" || add(checkMount, h.mount.run(ctx, h.statMount, "the mount does not respond")))
 	return a
 }
 
 func (h *Checker) serving() error {
 	switch {
 	case h.stopping.Load():
-		return errors.New("it is stopping")
+		return errors.New("the node is stopping")
 	case !h.Started() && h.waits.Load() != nil:
-		return errors.New("it is starting, and waits for " + *h.waits.Load())
+		return errors.New("the node is starting and is waiting for " + *h.waits.Load())
 	case !h.Started():
-		return errors.New("it is starting; its log says if it waits for something")
+		return errors.New("the node is starting; its log shows whether it is waiting for something")
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (h *Checker) statMount() error {
 		return fmt.Errorf("%s: %w", h.o.MountPoint, err)
 	}
 	if st.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s is not mounted any more", h.o.MountPoint)
+		return fmt.Errorf("%s is no longer mounted", h.o.MountPoint)
 	}
 	return nil
 }

@@ -14,9 +14,11 @@ func (h *Checker) Routes(mux *http.ServeMux) {
 		h.serve(w, r, func(a *admin.Health) bool { return a.Ready })
 	})
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
-		h.serve(w, r, func(a *admin.Health) bool { // fails if only the mount hangs, or if the replica has stopped
+		// fails if only the mount hangs, or if the replica has stopped
+		h.serve(w, r, func(a *admin.Health) bool {
 			last := a.Checks[len(a.Checks)-1]
-			if err := h.ReplicaErr(); err != nil && last.OK { // the other replicas keep the node ready
+			// the other replicas keep the node ready
+			if err := h.ReplicaErr(); err != nil && last.OK {
 				a.Checks = append(a.Checks, admin.Check{Name: checkMetadata, Reason: err.Error()})
 			}
 			return (last.Name != checkMount || last.OK) && h.ReplicaErr() == nil

@@ -46,6 +46,6 @@ func (q *probe) run(ctx context.Context, f func() error, silence string) error {
 		}
 		return r.err
 	case <-ctx.Done():
-		return fmt.Errorf("%s (asked %v ago)", silence, time.Since(r.started).Round(time.Second))
+		return fmt.Errorf("%s (no response for %v)", silence, time.Since(r.started).Round(time.Second))
 	}
 }

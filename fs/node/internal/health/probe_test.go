@@ -14,27 +14,27 @@ import (
 func TestHangingProbeRunsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q probe
-		answer := make(chan error)
-		var asked atomic.Int32
+		result := make(chan error)
+		var runs atomic.Int32
 		ask := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
-			return q.run(ctx, func() error { asked.Add(1); return <-answer }, "silence")
+			return q.run(ctx, func() error { runs.Add(1); return <-result }, "silence")
 		}
 		begin := time.Now()
 		for range 3 {
-			if err := ask(); err == nil || !strings.HasPrefix(err.Error(), "silence (asked ") {
-				t.Errorf("a question that hangs: %v", err)
+			if err := ask(); err == nil || !strings.HasPrefix(err.Error(), "silence (no response for ") {
+				t.Errorf("a hanging probe returned %v", err)
 			}
 		}
-		if took := time.Since(begin); asked.Load() != 1 || took != 3*timeout {
-			t.Errorf("asked %d times, in %v", asked.Load(), took)
+		if took := time.Since(begin); runs.Load() != 1 || took != 3*timeout {
+			t.Errorf("the probe ran %d times in %v", runs.Load(), took)
 		}
-		answer <- nil
+		result <- nil
 		synctest.Wait()
-		go func() { answer <- errors.New("broken") }()
-		if err := ask(); err == nil || err.Error() != "broken" || asked.Load() != 2 {
-			t.Errorf("asked again: %v, %d times", err, asked.Load())
+		go func() { result <- errors.New("broken") }()
+		if err := ask(); err == nil || err.Error() != "broken" || runs.Load() != 2 {
+			t.Errorf("the second probe returned %v after %d runs", err, runs.Load())
 		}
 	})
 }

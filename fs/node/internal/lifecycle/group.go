@@ -48,7 +48,7 @@ func (g *Group) Go(f func(context.Context)) { g.running.Go(func() { f(g.ctx) }) 
 func (g *Group) GoLogged(part string, f func(context.Context) error) {
 	g.Go(func(ctx context.Context) {
 		if err := f(ctx); err != nil && ctx.Err() == nil {
-			g.log.Error("a part has stopped", "part", part, "err", err)
+			g.log.Error("a background task has failed", "part", part, "err", err)
 		}
 	})
 }

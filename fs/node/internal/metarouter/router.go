@@ -91,7 +91,7 @@ func (r *Router) Leader() (string, error) {
 			return o.Addr, nil
 		}
 	}
-	return "", fs.Errorf("ask the leader", fs.KindUnavailable, "", "none is known at the moment; try again")
+	return "", fs.Errorf("find the leader", fs.KindUnavailable, "", "no leader is known; try again")
 }
 
 // New returns a Router for a node whose own replica is here and which signs its sessions with key.

@@ -73,17 +73,18 @@ func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error
 		if s, err = client.Lasting(ctx, m.router, name, m.log.With("part", "metadata")); err == nil {
 			return s, nil
 		}
-		if m.router.Others() && fs.KindOf(err) == fs.KindPermission { // the peers recognize this node and reject it
+		// the peers recognize this node and reject it
+		if m.router.Others() && fs.KindOf(err) == fs.KindPermission {
 			return nil, m.fence.ConfirmRemoval(ctx)
 		}
 		if !m.router.Others() || fs.KindOf(err) != fs.KindUnavailable && fs.KindOf(err) != fs.KindNotLeader {
 			return nil, err
 		}
 		addrs := strings.Join(addresses(m.router.Nodes()), ", ")
-		why := "most of the nodes that have the metadata, which were at " + addrs
+		why := "a quorum of the metadata voters, last seen at " + addrs
 		m.waiting(why)
 		if !warned && time.Since(began) > electionWait {
-			m.log.Warn("waiting for a majority of the nodes that have the metadata", "addrs", addrs, "err", err)
+			m.log.Warn("waiting for a quorum of the metadata voters", "addrs", addrs, "err", err)
 			warned = true
 		}
 		select {
@@ -112,7 +113,8 @@ func (m *Sessions) Close(ctx context.Context, s fs.Meta) error {
 	if !m.router.Others() {
 		return s.Close(ctx)
 	}
-	_, _ = s.Status(ctx) // finds the current leader; Close is tried only once, and reports a failure
+	// finds the current leader; Close is tried only once, and reports a failure
+	_, _ = s.Status(ctx)
 	switch err := s.Close(ctx); fs.KindOf(err) {
 	case fs.KindUnavailable, fs.KindNotLeader, fs.KindTimeout, fs.KindCanceled, fs.KindPermission:
 		return nil

@@ -29,9 +29,10 @@ import (
 // A Source supplies the values of a node's metrics. Its functions are called only after the node
 // has started.
 type Source struct {
-	Health      *health.Checker
-	Status      func(context.Context) (admin.Status, error)
-	Leading     func() bool                                     // whether this node dispatches functions
+	Health *health.Checker
+	Status func(context.Context) (admin.Status, error)
+	// whether this node dispatches functions
+	Leading     func() bool
 	Functions   func(context.Context) ([]admin.Function, error) // called only while Leading
 	DataDeleted func() bool
 	CopyAge     func() time.Duration
@@ -43,15 +44,17 @@ type Collector struct {
 	src      Source
 	log      *slog.Logger
 	requests *prometheus.HistogramVec
-	byOp     sync.Map     // caches the observers of requests: a lookup there is slower than many requests
+	// caches the observers of requests: a lookup there is slower than many requests
+	byOp     sync.Map
 	lastSeen atomic.Int64 // time of the mount's last request, ns
 }
 
 // New returns a Collector that reads from src.
 func New(src Source, log *slog.Logger) *Collector {
 	return &Collector{src: src, log: log, requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "wakefs_mount_request_seconds", Help: "Time to answer a request of the mount.",
-		Buckets: prometheus.ExponentialBuckets(50e-6, 2, 20), // 50 µs to 26 s, which caps the quantiles
+		Name: "wakefs_mount_request_seconds", Help: "Latency of FUSE requests.",
+		// 50 µs to 26 s, which caps the quantiles
+		Buckets: prometheus.ExponentialBuckets(50e-6, 2, 20),
 	}, []string{"op"})}
 }
 

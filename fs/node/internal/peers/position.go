@@ -45,7 +45,7 @@ func (s *Set) Furthest(ctx context.Context, log *slog.Logger) (index uint64, add
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				log.Debug("a node's metadata was not compared with this one's", "addr", o.Addr, "err", err)
+				log.Debug("cannot compare a node's raft position with this node's", "addr", o.Addr, "err", err)
 			} else if p.Applied > index {
 				index, addr = p.Applied, o.Addr
 			}

@@ -54,9 +54,9 @@ func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.T
 	for _, o := range nodes {
 		if was, known := t.alive[o.ID]; leading && heard && known && was != alive[o.ID] {
 			if was {
-				t.log.Warn("a node does not answer; the others go on without it", "node", o.Name, "id", o.ID, "addr", o.Addr)
+				t.log.Warn("a node is unreachable; the cluster continues without it", "node", o.Name, "id", o.ID, "addr", o.Addr)
 			} else {
-				t.log.Warn("a node is back", "node", o.Name, "id", o.ID, "addr", o.Addr)
+				t.log.Warn("a node is reachable again", "node", o.Name, "id", o.ID, "addr", o.Addr)
 			}
 		}
 		if o.Meta != "" {

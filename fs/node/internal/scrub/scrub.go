@@ -75,7 +75,7 @@ func (sc *Scrubber) RunMetadata(ctx context.Context) {
 			continue
 		}
 		if _, err := sc.VerifyAsLeader(ctx, admin.CheckRequest{}); err != nil && ctx.Err() == nil {
-			sc.log.Warn("the metadata was not verified; the next try is in an hour", "err", err)
+			sc.log.Warn("cannot verify the metadata; retrying in an hour", "err", err)
 		}
 	}
 }

@@ -17,13 +17,13 @@ func (sc *Scrubber) RunShards(ctx context.Context) {
 		if now := sc.session.Session(); now != session || time.Since(at) >= interval {
 			absent, err := sc.markAbsentShards(ctx)
 			if absent > 0 {
-				sc.log.Warn("this node's disks lack shards that were stored on them, and these are being rebuilt; "+
+				sc.log.Warn("shards are missing from this node's disks and are being rebuilt; "+
 					"was the machine or a disk restored from an older image?", "stripes", absent)
 			}
 			if err == nil {
 				session, at = now, time.Now()
 			} else if ctx.Err() == nil {
-				sc.log.Info("the search for absent shards failed, and is retried", "err", err)
+				sc.log.Info("the scrub for missing shards failed; retrying", "err", err)
 			}
 		}
 		if fs.Sleep(ctx, shardPoll) != nil {
@@ -63,7 +63,8 @@ func (sc *Scrubber) markAbsentShards(ctx context.Context) (marked int, err error
 			}
 			marked += len(marks)
 		}
-		if err := fs.Sleep(ctx, min(time.Since(began), time.Second)); err != nil { // leave room for users
+		// leave room for users
+		if err := fs.Sleep(ctx, min(time.Since(began), time.Second)); err != nil {
 			return marked, err
 		}
 	}

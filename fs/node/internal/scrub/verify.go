@@ -105,7 +105,8 @@ func (sc *Scrubber) VerifyAsLeader(ctx context.Context, q admin.CheckRequest) (v
 		return v, err
 	}
 	v.Violations, v.Repaired = found.Found, found.Found-min(found.Left, found.Found)
-	for _, r := range slices.Backward(replicas) { // the leader last, because its resync gives up leadership
+	// the leader last, because its resync gives up leadership
+	for _, r := range slices.Backward(replicas) {
 		switch r.digest {
 		case trusted:
 			v.Equal = append(v.Equal, r.name)
@@ -113,11 +114,11 @@ func (sc *Scrubber) VerifyAsLeader(ctx context.Context, q admin.CheckRequest) (v
 			v.Unchecked = append(v.Unchecked, r.name)
 		default:
 			v.Different = append(v.Different, r.name)
-			outcome := "it is kept, because the leader's is damaged and no majority agrees"
+			outcome := "it is kept, because the leader's replica is damaged and no majority agrees"
 			if majority || found.Left == 0 {
 				outcome = sc.resync(ctx, r)
 			}
-			sc.log.Error("a node's metadata differs from the others'", "node", r.name, "outcome", outcome)
+			sc.log.Error("a node's metadata differs from the other replicas", "node", r.name, "outcome", outcome)
 			v.Problems = append(v.Problems, fmt.Sprintf("the metadata on %s differs: %s", r.name, outcome))
 		}
 	}
@@ -152,12 +153,13 @@ func (sc *Scrubber) collectDigests(ctx context.Context) ([]*replica, error) {
 		calls.Go(func() {
 			var err error
 			if r.digest, err = sc.digestOf(ctx, r, mark); err != nil {
-				sc.log.Info("a node's metadata was not compared", "node", r.name, "err", err)
+				sc.log.Info("cannot compare a node's metadata", "node", r.name, "err", err)
 			}
 		})
 	}
 	if self.digest, err = sc.meta.DigestAt(ctx, mark); fs.KindOf(err) == fs.KindNotFound {
-		err = fs.E("verify metadata", fs.KindUnavailable, "", err) // a new leader has replaced the mark
+		// a new leader has replaced the mark
+		err = fs.E("verify metadata", fs.KindUnavailable, "", err)
 	}
 	return replicas, err
 }
@@ -178,7 +180,7 @@ func (sc *Scrubber) digestOf(ctx context.Context, r *replica, mark string) (stri
 			return "", err
 		}
 	}
-	return "", errors.New("its address is not known")
+	return "", errors.New("its address is unknown")
 }
 
 // trustedDigest returns the most frequent digest, and whether it is strictly the most frequent. In

@@ -24,7 +24,7 @@ func TestTrustedDigest(t *testing.T) {
 			replicas = append(replicas, &replica{digest: d})
 		}
 		if got, majority := trustedDigest(replicas); got != c.want || majority != c.majority {
-			t.Errorf("of %q it trusts %q (majority %v), want %q (%v)", c.digests, got, majority, c.want, c.majority)
+			t.Errorf("digests %q: got %q (majority %v), want %q (%v)", c.digests, got, majority, c.want, c.majority)
 		}
 	}
 }
