@@ -127,7 +127,8 @@ func (d *Deployer) arrival(ctx context.Context, ino fs.Ino) (fs.Event, error) {
 		return fs.Event{}, ignoreGone(err)
 	}
 	return fs.Event{
-		Type: fs.EventArrive, Path: p, Ino: ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID, Time: a.Ctime,
+		Type: fs.EventArrive, Path: p, Ino: ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID,
+		Time: a.Ctime,
 	}, nil
 }
 

@@ -35,7 +35,10 @@ type Deployer struct {
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
 // runs of every changed registration.
 func NewDeployer(c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger) *Deployer {
-	return &Deployer{c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log, listing: &listing{}, seen: make(map[string]string)}
+	return &Deployer{
+		c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log, listing: &listing{},
+		seen: make(map[string]string),
+	}
 }
 
 // Run deploys saved scripts until ctx is canceled. A single file that compiles goes live at once.
@@ -184,7 +187,8 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			}
 		}
 		for name, f := range d.listing.duplicates {
-			err := fmt.Errorf("%s already defines the function %s: give this script another name", d.listing.scripts[name][0].path, name)
+			err := fmt.Errorf("%s already defines the function %s: give this script another name",
+				d.listing.scripts[name][0].path, name)
 			marked, merr := d.mark(ctx, &f[0].attr, err)
 			if merr != nil {
 				return false, merr
@@ -238,7 +242,9 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
 // deploy makes a script live or records why it is refused, and reports whether a registration
 // changed. Unless quiet is set, it defers a refusal and sets later. old is the script's
 // registration, if any, which has another name after a rename.
-func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.Trigger, quiet bool) (changed, later bool, err error) {
+func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.Trigger,
+	quiet bool,
+) (changed, later bool, err error) {
 	if len(f) == 1 && f[0].attr.Size == 0 {
 		return false, false, nil // an editor has truncated it; the content follows
 	}
@@ -362,7 +368,8 @@ func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[
 		a, base := &f[i].attr, path.Base(f[i].path)
 		// its author would run code as the function's owner
 		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 {
-			return nil, fmt.Errorf("%s belongs to user %d and %s to user %d: all files of a function must have the same owner", f[i].path, a.UID, f[0].path, main.UID), nil
+			return nil, fmt.Errorf("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
+				f[i].path, a.UID, f[0].path, main.UID), nil
 		}
 		d.c.Changed(fs.Change{Ino: a.Ino, Data: true})
 		src, err := d.c.ReadFile(ctx, a.Ino, script.MaxSource)

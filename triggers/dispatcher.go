@@ -19,7 +19,8 @@ import (
 
 // A Pool executes functions. *worker.Pool implements it with processes, and documents the methods.
 type Pool interface {
-	InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (worker.Outcome, error)
+	InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget,
+		host wake.Host) (worker.Outcome, error)
 	Load(ctx context.Context, prog *script.Program) (worker.Outcome, error)
 	Warm()
 }
@@ -358,7 +359,8 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 			d.cond.Signal() // pass the wakeup on
 			return nil
 		}
-		if full := d.active-d.peers.remote >= d.o.Workers; d.exclusive == 0 && (!full || d.peers.roomLocked(d.active-d.peers.remote-d.o.Workers)) {
+		if full := d.active-d.peers.remote >= d.o.Workers; d.exclusive == 0 &&
+			(!full || d.peers.roomLocked(d.active-d.peers.remote-d.o.Workers)) {
 			if trigger, after, ok := d.q.NextRefill(); ok && !d.refilling {
 				d.refillLocked(ctx, trigger, after)
 				continue
@@ -458,7 +460,8 @@ func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 	// a conflict means it is no longer queued
 	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict
 	if failed {
-		d.o.Log.Warn("cannot queue the events for the files in a moved folder; retrying", "folder", inv.Event.Path, "trigger", inv.Trigger, "err", err)
+		d.o.Log.Warn("cannot queue the events for the files in a moved folder; retrying", "folder", inv.Event.Path,
+			"trigger", inv.Trigger, "err", err)
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()

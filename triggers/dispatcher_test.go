@@ -76,7 +76,9 @@ func newCluster(t *testing.T) *cluster {
 	must(t, err)
 	pool := worker.NewPool(worker.Options{})
 	t.Cleanup(func() { _ = pool.Close() })
-	c.d = NewDispatcher(Options{Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4})
+	c.d = NewDispatcher(Options{
+		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
+	})
 	return c
 }
 
@@ -86,7 +88,9 @@ type counted struct {
 	read *atomic.Int64
 }
 
-func (m counted) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+func (m counted) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int,
+	wait bool,
+) ([]fs.Invocation, error) {
 	list, err := m.Meta.Waiting(ctx, trigger, after, limit, wait)
 	m.read.Add(int64(len(list)))
 	return list, err
@@ -287,7 +291,8 @@ func TestDispatchBatch(t *testing.T) {
 		}
 		return nil
 	})
-	if len(entries) != 11 || len(entries[0].Batch) != 10 || slices.ContainsFunc(entries[1:], func(e Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
+	if len(entries) != 11 || len(entries[0].Batch) != 10 ||
+		slices.ContainsFunc(entries[1:], func(e Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
 		t.Errorf("the log of the failures: %+v", entries)
 	}
 	c.stop()
@@ -306,7 +311,8 @@ func TestPoisonEventEndsAlone(t *testing.T) {
 				size = splitSize(size, attempts-failed)
 			}
 			if size != 1 || attempts == 5 && n == 1000 && calls != 5 {
-				t.Fatalf("%d events, %d attempts: batch of %d at the last attempt, after %d batched calls", n, attempts, size, calls)
+				t.Fatalf("%d events, %d attempts: batch of %d at the last attempt, after %d batched calls", n, attempts,
+					size, calls)
 			}
 		}
 	}
@@ -392,7 +398,10 @@ func TestNoLongerCompiles(t *testing.T) {
 	c := newCluster(t)
 	on := "//wake:on arrive /in/**\n//wake:retry 1\n"
 	c.deploy("t", on+handle)
-	old := fs.Trigger{Name: "t", Version: "old", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/in/**"}}}, Concurrency: 1, MaxAttempts: 1}
+	old := fs.Trigger{
+		Name: "t", Version: "old", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/in/**"}}}, Concurrency: 1,
+		MaxAttempts: 1,
+	}
 	c.do(&fs.PutTrigger{Trigger: old, Source: []byte(on + "package main\nfunc Handle() { gone() }\n")})
 	must(t, c.d.Refresh(t.Context()))
 	c.run()

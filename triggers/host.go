@@ -30,7 +30,9 @@ type host struct {
 }
 
 // newHost begins the transaction of an invocation of t.
-func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger, chain []string) *host {
+func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger,
+	chain []string,
+) *host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
 	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock})
 	return &host{ctx: ctx, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
@@ -87,8 +89,9 @@ var modeBits = []struct {
 }
 
 var typeBits = map[uint32]iofs.FileMode{
-	fs.ModeDir: iofs.ModeDir, fs.ModeSymlink: iofs.ModeSymlink, fs.ModeFIFO: iofs.ModeNamedPipe, fs.ModeSocket: iofs.ModeSocket,
-	fs.ModeBlock: iofs.ModeDevice, fs.ModeChar: iofs.ModeDevice | iofs.ModeCharDevice,
+	fs.ModeDir: iofs.ModeDir, fs.ModeSymlink: iofs.ModeSymlink, fs.ModeFIFO: iofs.ModeNamedPipe,
+	fs.ModeSocket: iofs.ModeSocket,
+	fs.ModeBlock:  iofs.ModeDevice, fs.ModeChar: iofs.ModeDevice | iofs.ModeCharDevice,
 }
 
 func toMode(m uint32) iofs.FileMode {

@@ -48,7 +48,8 @@ func (j *Journal) Run(ctx context.Context) error {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		var err error
 		if at, err = j.write(last, at); err != nil {
-			j.log.Warn("cannot write the function logs into the file system; the node's own log has them", "dir", LogDir, "err", err)
+			j.log.Warn("cannot write the function logs into the file system; the node's own log has them",
+				"dir", LogDir, "err", err)
 		}
 		cancel()
 	}
@@ -68,7 +69,8 @@ func (j *Journal) write(ctx context.Context, at uint64) (uint64, error) {
 		if p == nil || e.owner != nil && (p.owner == nil || p.owner.UID != e.owner.UID) {
 			p = &logPart{function: e.Trigger, owner: e.owner}
 			if missed > 0 {
-				p.text = fmt.Appendf(nil, "… up to %d entries were skipped because they came too fast; the node's own log has them\n", missed)
+				p.text = fmt.Appendf(nil,
+					"… up to %d entries were skipped because they came too fast; the node's own log has them\n", missed)
 			}
 			parts, newest[e.Trigger] = append(parts, p), p
 		}
@@ -105,7 +107,8 @@ func (j *Journal) append(ctx context.Context, name string, text []byte, owner *f
 	}
 	a, err := j.c.Lookup(ctx, dir.Ino, LogFile)
 	if err == nil && !a.IsRegular() {
-		err = fs.Errorf("log", fs.KindExists, path.Join(LogDir, name, LogFile), "not a regular file: remove it, so that the function's log can be written")
+		err = fs.Errorf("log", fs.KindExists, path.Join(LogDir, name, LogFile),
+			"not a regular file: remove it, so that the function's log can be written")
 	}
 	if owner == nil {
 		owner = &fs.Cred{}
@@ -146,7 +149,8 @@ func (j *Journal) folder(ctx context.Context, dir fs.Ino, name string) (fs.Attr,
 		return j.c.Make(ctx, &j.self, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeDir | 0o755})
 	}
 	if err == nil && (!a.IsDir() || a.UID != j.self.UID) {
-		err = fs.Errorf("log", fs.KindExists, name, "not a folder of this node's user: move it away, so that the function logs can be written")
+		err = fs.Errorf("log", fs.KindExists, name,
+			"not a folder of this node's user: move it away, so that the function logs can be written")
 	}
 	return a, err
 }
@@ -158,7 +162,8 @@ func (j *Journal) rotate(ctx context.Context, dir fs.Ino) error {
 		if i > 1 {
 			from = fmt.Sprintf("%d.log", i-1)
 		}
-		_, err := j.c.Rename(ctx, &j.self, &fs.Rename{Parent: dir, Name: from, NewParent: dir, NewName: fmt.Sprintf("%d.log", i)})
+		_, err := j.c.Rename(ctx, &j.self,
+			&fs.Rename{Parent: dir, Name: from, NewParent: dir, NewName: fmt.Sprintf("%d.log", i)})
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return err
 		}

@@ -34,7 +34,8 @@ func TestProgramCacheEviction(t *testing.T) {
 		t.Errorf("after 1000 versions %d programs are cached, and %d were compiled", len(p.by), made)
 	}
 	failed := errors.New("the metadata is unreachable")
-	if _, err := p.get(version{"other", "1"}, now, func() (*script.Program, error) { return nil, failed }); !errors.Is(err, failed) {
+	if _, err := p.get(version{"other", "1"}, now,
+		func() (*script.Program, error) { return nil, failed }); !errors.Is(err, failed) {
 		t.Error(err)
 	}
 	get("other", "1")

@@ -181,7 +181,8 @@ func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Pr
 		if !errors.As(err, &failover) || ctx.Err() != nil {
 			return err
 		}
-		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID, "node", node.Name, "id", node.ID, "err", err)
+		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
+			"node", node.Name, "id", node.ID, "err", err)
 		e.TakenOver++
 		if len(d.stillWaiting(ctx, call)) == 0 {
 			d.mu.Lock()
@@ -245,7 +246,9 @@ func (d *Dispatcher) chooseLocked(w *sched.Job, t *fs.Trigger, prog *script.Prog
 			continue
 		}
 		peers = append(peers, p)
-		nodes = append(nodes, sched.Node{Slots: p.freeLocked(), Running: p.running, CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.idle, Near: near[p.ID]})
+		nodes = append(nodes, sched.Node{
+			Slots: p.freeLocked(), Running: p.running, CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.idle, Near: near[p.ID],
+		})
 	}
 	i := w.Choose(nodes)
 	if i < 0 {

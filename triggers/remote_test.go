@@ -65,9 +65,10 @@ func (m *remoteCluster) add(name string, o Options) {
 func (m *remoteCluster) know(name string) {
 	a := wire.NewAdmin(wire.ClientOptions{Dial: m.net.DialFrom("a"), Ping: 500 * time.Millisecond}, name)
 	m.c.t.Cleanup(a.Close)
-	m.peers = append(m.peers, Peer{ID: name, Name: name, Well: true, Idle: 1, Ask: func(ctx context.Context, req []byte) ([]byte, error) {
-		return a.Call(ctx, runName, req)
-	}})
+	m.peers = append(m.peers,
+		Peer{ID: name, Name: name, Well: true, Idle: 1, Ask: func(ctx context.Context, req []byte) ([]byte, error) {
+			return a.Call(ctx, runName, req)
+		}})
 }
 
 // meet waits until the dispatcher knows of every node whether it accepts calls.
@@ -160,7 +161,8 @@ func TestCallsRunOnOtherNodes(t *testing.T) {
 			t.Errorf("node %s ran none", node)
 		}
 		for _, e := range by[node] {
-			if e.Result != "done" || e.TakenOver != 0 || e.Wall < 100*time.Millisecond || len(e.Effects) == 0 || e.Written == 0 {
+			if e.Result != "done" || e.TakenOver != 0 || e.Wall < 100*time.Millisecond || len(e.Effects) == 0 ||
+				e.Written == 0 {
 				t.Errorf("on %s: %+v", node, e)
 			}
 		}

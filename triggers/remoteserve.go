@@ -98,7 +98,9 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 // Serve runs one attempt of a call for the leader and returns the response. An error means that the
 // attempt did not run or that its outcome is unknown.
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
-	a := response{Offer: offer{Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started}}
+	a := response{Offer: offer{
+		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
+	}}
 	if len(req) == 0 {
 		return json.Marshal(&a)
 	}
@@ -110,7 +112,8 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	defer r.running.Add(-1)
 	err := r.serve(ctx, &q, &a)
 	if ctx.Err() != nil || errors.Is(err, worker.ErrClosed) {
-		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name, "canceled: the node is stopping, or the leader no longer waits")
+		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name,
+			"canceled: the node is stopping, or the leader no longer waits")
 	}
 	if err != nil {
 		a.Error = err.Error()

@@ -14,7 +14,7 @@ const maxLinks = 40
 
 // A resolver resolves paths for code that acts as one user in folders that other users can write.
 // It follows a symbolic link only if the link belongs to root, to that user, or to the owner of its
-// target, so no user can direct it to somebody else's files. If the target is missing, the last
+// target, so no user can direct it to another user's files. If the target is missing, the last
 // folder on the way to it counts as the target.
 type resolver struct {
 	c   *client.Client

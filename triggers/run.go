@@ -149,7 +149,8 @@ func (d *Dispatcher) postpone(ctx context.Context, call []fs.Invocation, t *fs.T
 	}
 	if errs := (script.Errors)(nil); errors.As(err, &errs) {
 		if _, known := d.broken.LoadOrStore(t.Name+"@"+t.Version, true); !known {
-			d.o.Log.Error("a function no longer compiles; its events wait until it is saved again", "trigger", t.Name, "err", err)
+			d.o.Log.Error("a function no longer compiles; its events wait until it is saved again", "trigger", t.Name,
+				"err", err)
 			err = d.Refresh(ctx)
 		}
 	}
@@ -167,7 +168,8 @@ func (d *Dispatcher) gone(ctx context.Context, call []fs.Invocation) bool {
 		if ev.Ino == 0 || ev.Type == fs.EventRemove {
 			return false
 		}
-		if a, err := d.o.Meta.GetAttr(ctx, ev.Ino); err == nil && a.Nlink > 0 || err != nil && fs.KindOf(err) != fs.KindNotFound {
+		if a, err := d.o.Meta.GetAttr(ctx, ev.Ino); err == nil && a.Nlink > 0 ||
+			err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return false
 		}
 	}
@@ -257,7 +259,9 @@ func splitSize(n int, left uint32) int {
 
 // failed records a failed attempt. The invocations are retried with exponential backoff, in smaller
 // batches, or become dead letters.
-func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, cause error, report fs.Report, e *Entry) (again []fs.Invocation) {
+func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, cause error, report fs.Report,
+	e *Entry,
+) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
 	wait := min(firstRetry<<(2*min(call[0].Attempt, 10)), longestRetry)
 	retryAt, dead := d.o.Clock()+int64(wait), attempts >= max(1, t.MaxAttempts)
@@ -276,7 +280,8 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	for range 3 {
 		tx := &fs.Tx{Time: d.o.Clock()}
 		for i := range call {
-			tx.Ops = append(tx.Ops, &fs.Fail{ID: call[i].ID, Attempt: call[i].Attempt, RetryAt: at(i), Dead: dead, Report: report})
+			tx.Ops = append(tx.Ops,
+				&fs.Fail{ID: call[i].ID, Attempt: call[i].Attempt, RetryAt: at(i), Dead: dead, Report: report})
 		}
 		_, err = d.o.Meta.Propose(ctx, tx, fs.Accepted)
 		if fs.KindOf(err) != fs.KindConflict {
@@ -291,7 +296,8 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	}
 	again = slices.Clone(call)
 	if err != nil {
-		d.o.Log.Warn("cannot record a failed attempt; the invocation will run again", "trigger", t.Name, "invocation", call[0].ID, "err", err)
+		d.o.Log.Warn("cannot record a failed attempt; the invocation will run again", "trigger", t.Name,
+			"invocation", call[0].ID, "err", err)
 		for i := range again {
 			again[i].RetryAt = at(i)
 		}

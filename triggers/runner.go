@@ -45,7 +45,9 @@ func (e *functionError) Error() string { return e.msg }
 // events if ack is set. It records usage and output in e. The error is a *functionError if the
 // function failed, a *worker.StartError if it was not called, a *failoverError if the node lost the
 // metadata, and otherwise that of the commit.
-func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, ack bool) error {
+func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
+	ack bool,
+) error {
 	h, tx, err := r.call(ctx, t, prog, call, e, r.trial)
 	if err != nil {
 		return err
@@ -72,7 +74,9 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 
 // call calls the function once in a new transaction, and returns that uncommitted. On error the
 // transaction is abandoned. If dryRun is set, no HTTP request is sent.
-func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, dryRun bool) (*host, *fs.Tx, error) {
+func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
+	dryRun bool,
+) (*host, *fs.Tx, error) {
 	e.Effects = nil // clear the previous run
 	chain := chainOf(call)
 	meta := r.o.Meta
@@ -176,7 +180,9 @@ func eventOf(e *fs.Event) wake.Event {
 }
 
 func budgetOf(b *fs.Budget) wake.Budget {
-	return wake.Budget{CPU: time.Duration(b.CPU), Wall: time.Duration(b.Wall), Memory: b.Memory, Read: b.Read, Write: b.Write, Ops: b.Ops}
+	return wake.Budget{
+		CPU: time.Duration(b.CPU), Wall: time.Duration(b.Wall), Memory: b.Memory, Read: b.Read, Write: b.Write, Ops: b.Ops,
+	}
 }
 
 // maxEffects is how many effects a log entry lists.
@@ -221,7 +227,8 @@ func effects(tx *fs.Tx) []string {
 // report returns what the metadata stores about an attempt.
 func (e *Entry) report() fs.Report {
 	return fs.Report{
-		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read, Written: e.Written, Ops: e.Ops,
+		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read,
+		Written: e.Written, Ops: e.Ops,
 	}
 }
 

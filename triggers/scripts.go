@@ -69,7 +69,10 @@ type listing struct {
 
 // list lists Dir recursively.
 func (d *Deployer) list(ctx context.Context) (*listing, error) {
-	l := &listing{scripts: make(map[string]sources), duplicates: make(map[string]sources), dirs: make(map[fs.Ino]bool), files: make(map[fs.Ino]bool)}
+	l := &listing{
+		scripts: make(map[string]sources), duplicates: make(map[string]sources), dirs: make(map[fs.Ino]bool),
+		files: make(map[fs.Ino]bool),
+	}
 	dir, err := d.c.Resolve(ctx, Dir, true)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {

@@ -28,10 +28,14 @@ func TestPace(t *testing.T) {
 	add(time.Hour, 1, Entry{Result: "deployed", Wall: time.Hour}) // not a call
 	add(0, 1, Entry{Result: "dropped", Wall: time.Hour})          // not a call either
 	add(time.Hour, paceCalls, Entry{Result: "done", Wall: time.Hour, Attempt: 1, Latency: time.Hour})
-	add(0, paceCalls-10, Entry{Result: "done", Attempt: 1, Wall: 2 * time.Millisecond, Latency: time.Millisecond, CPU: time.Millisecond, Read: 3, Written: 4, Ops: 5, Conflicts: 1})
+	add(0, paceCalls-10, Entry{
+		Result: "done", Attempt: 1, Wall: 2 * time.Millisecond, Latency: time.Millisecond, CPU: time.Millisecond,
+		Read: 3, Written: 4, Ops: 5, Conflicts: 1,
+	})
 	add(0, 10, Entry{Result: "failed", Attempt: 2, Wall: 9 * time.Millisecond, Latency: time.Minute})
 	p, ok := l.Pace("f")
-	if !ok || p.Calls != paceCalls || p.P50 != 2*time.Millisecond || p.P99 != 9*time.Millisecond || p.Wake50 != time.Millisecond {
+	if !ok || p.Calls != paceCalls || p.P50 != 2*time.Millisecond || p.P99 != 9*time.Millisecond ||
+		p.Wake50 != time.Millisecond {
 		t.Errorf("%+v", p)
 	}
 	if p.Wake99 != time.Hour {
@@ -39,7 +43,8 @@ func TestPace(t *testing.T) {
 	}
 	n := uint64(paceCalls - 10)
 	u := p.Used
-	if u.Calls["done"] != n+paceCalls || u.Calls["failed"] != 10 || u.CPU != time.Duration(n)*time.Millisecond || u.Read != int64(3*n) || u.Written != int64(4*n) || u.Ops != int64(5*n) || u.Conflicts != n {
+	if u.Calls["done"] != n+paceCalls || u.Calls["failed"] != 10 || u.CPU != time.Duration(n)*time.Millisecond ||
+		u.Read != int64(3*n) || u.Written != int64(4*n) || u.Ops != int64(5*n) || u.Conflicts != n {
 		t.Errorf("%+v", u)
 	}
 	if want := paceCalls / time.Minute.Seconds(); p.Rate < want || p.Rate > want*1.2 {

@@ -13,7 +13,9 @@ func Registration(prog *script.Program) fs.Trigger { return triggerOf(prog.Spec)
 
 // Try runs a script once, for one event or a batch, and applies its changes to meta. It needs no
 // node, but uses the same sandbox and the same kind of transaction.
-func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64, prog *script.Program, events ...fs.Event) (Entry, error) {
+func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64,
+	prog *script.Program, events ...fs.Event,
+) (Entry, error) {
 	r := &Runner{o: Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
 	r.o.setDefaults()
 	t := Registration(prog)

@@ -25,7 +25,8 @@ func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger,
 // script that was rolled back, which a restart must not deploy again. refused is set if the version
 // it was rolled back to no longer compiles.
 func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) (same bool, refused, err error) {
-	if old == nil || old.Refused != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID || old.Owner.GID != t.Owner.GID {
+	if old == nil || old.Refused != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID ||
+		old.Owner.GID != t.Owner.GID {
 		return false, nil, nil
 	}
 	if old.Version == t.Version {

@@ -117,7 +117,8 @@ func TestTemporaryOfAnotherRelease(t *testing.T) {
 	want := registered()
 	old := registered()
 	old.On[0].Events, old.On[0].Not[1] = fs.EventArrive, "/**/{*.[pP][aA][rR][tT],*~}"
-	_, err := c.meta.Propose(t.Context(), &fs.Tx{Time: old.Deployed, Ops: []fs.Op{&fs.PutTrigger{Trigger: old}}}, fs.Committed)
+	_, err := c.meta.Propose(t.Context(), &fs.Tx{Time: old.Deployed, Ops: []fs.Op{&fs.PutTrigger{Trigger: old}}},
+		fs.Committed)
 	must(t, err)
 	c.deployer()
 	c.until("it has the list of names of this release", func() error {

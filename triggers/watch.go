@@ -82,7 +82,8 @@ type WatchEvent struct {
 func EventOf(inv *fs.Invocation) WatchEvent {
 	e := &inv.Event
 	return WatchEvent{
-		ID: inv.ID, Type: e.Type.String(), Path: e.Path, OldPath: e.OldPath, Ino: e.Ino, Mode: e.Mode, Size: e.Size, UID: e.UID, GID: e.GID,
+		ID: inv.ID, Type: e.Type.String(), Path: e.Path, OldPath: e.OldPath, Ino: e.Ino, Mode: e.Mode, Size: e.Size,
+		UID: e.UID, GID: e.GID,
 		Time: time.Unix(0, e.Time), Chain: append([]string{}, e.Chain...),
 	}
 }
@@ -197,14 +198,16 @@ func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error
 			if t.Source != 0 {
 				return errFunctionsName(name)
 			}
-			if len(t.On) == 1 && t.On[0].Events == match.Events && slices.Equal(t.On[0].Globs, match.Globs) && slices.Equal(t.On[0].Not, match.Not) {
+			if len(t.On) == 1 && t.On[0].Events == match.Events && slices.Equal(t.On[0].Globs, match.Globs) &&
+				slices.Equal(t.On[0].Not, match.Not) {
 				return nil
 			}
 		}
 	}
 	// Disabled keeps the dispatcher from running it. Idle marks an ephemeral watch.
 	tx := &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.PutTrigger{
-		Trigger: fs.Trigger{Name: name, Version: "watch", Disabled: true, Idle: !q.Keep, On: []fs.Match{match}}, Source: []byte("no script"),
+		Trigger: fs.Trigger{Name: name, Version: "watch", Disabled: true, Idle: !q.Keep, On: []fs.Match{match}},
+		Source:  []byte("no script"),
 	}}}
 	_, err = w.meta.Propose(ctx, tx, fs.Committed)
 	return err

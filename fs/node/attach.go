@@ -107,13 +107,15 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	})
 	servers := wire.NewServers(options, nil)
 	a.group.OnClose(func(context.Context) error { servers.Close(); return nil })
-	stripes := client.NewStripes(remoteMap{session, service, servers, cfg.Addr, id, local}, client.Timely(servers), rand.Uint64())
+	stripes := client.NewStripes(remoteMap{session, service, servers, cfg.Addr, id, local}, client.Timely(servers),
+		rand.Uint64())
 	stripes.Patient.Store(true)
 	if cfg.Buffers > 0 {
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}
 	a.frontend.open(client.Options{
-		Meta: session, Stripes: stripes, Clock: now, Log: files, Postpones: true, Relaxed: cfg.Relaxed, Distant: always, Shared: shared,
+		Meta: session, Stripes: stripes, Clock: now, Log: files, Postpones: true, Relaxed: cfg.Relaxed, Distant: always,
+		Shared: shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err
@@ -138,7 +140,8 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 		return a, err
 	}
 	return a, a.attach(mount.Options{
-		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid, Dev: cfg.Dev, Hides: cfg.Hides,
+		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid,
+		Dev: cfg.Dev, Hides: cfg.Hides,
 	})
 }
 

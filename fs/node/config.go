@@ -49,6 +49,7 @@ type Config struct {
 	KeepDeleted time.Duration
 }
 
+// Validate checks the settings without looking at the data directory.
 func (c *Config) Validate() error {
 	switch {
 	case c.Disks < 1 || c.Disks > 64:

@@ -106,6 +106,7 @@ func severalMounts(sessions []fs.SessionInfo, name string) bool {
 	return false
 }
 
+// openClient creates the mount's client and starts the janitor.
 func (n *Node) openClient(ctx context.Context) error {
 	s, err := n.sessions.Await(ctx, n.mountName())
 	if err != nil {
@@ -114,7 +115,8 @@ func (n *Node) openClient(ctx context.Context) error {
 	n.mountGroup = lifecycle.New(n.group.Context(), n.log)
 	n.mountGroup.OnClose(func(ctx context.Context) error { return n.sessions.Close(ctx, s) })
 	o := client.Options{
-		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true, Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load,
+		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
+		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load,
 		Ragged:   func(ino fs.Ino) { n.janitor.Load().Ragged(ino) },
 		Inlined:  func(ino fs.Ino) { n.janitor.Load().Inlined(ino) },
 		Released: n.functions.Released,
@@ -124,7 +126,9 @@ func (n *Node) openClient(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	janitorFiles := client.New(client.Options{Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor")})
+	janitorFiles := client.New(client.Options{
+		Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor"),
+	})
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
 	n.janitor.Store(janitor)
@@ -135,11 +139,15 @@ func (n *Node) openClient(ctx context.Context) error {
 	return nil
 }
 
+// openMount mounts the file system, if a mount point is configured.
 func (n *Node) openMount(ctx context.Context) error {
 	if n.cfg.Mount == "" {
 		return nil
 	}
-	o := mount.Options{Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid, Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides}
+	o := mount.Options{
+		Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid,
+		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides,
+	}
 	o.Remote, o.Shared = n.router.Others, n.shared.Load
 	if n.router.Others() {
 		if err := fs.Sleep(ctx, sessionPropagation); err != nil {

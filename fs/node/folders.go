@@ -45,7 +45,8 @@ func (n *Node) ownRoot(ctx context.Context, owner *fs.Cred) error {
 	if err != nil || root.UID != 0 {
 		return err
 	}
-	_, err = n.files.SetAttr(ctx, &fs.Cred{}, &fs.SetAttr{Ino: fs.RootIno, Set: fs.SetUID | fs.SetGID, UID: owner.UID, GID: owner.GID})
+	_, err = n.files.SetAttr(ctx, &fs.Cred{},
+		&fs.SetAttr{Ino: fs.RootIno, Set: fs.SetUID | fs.SetGID, UID: owner.UID, GID: owner.GID})
 	return err
 }
 

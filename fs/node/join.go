@@ -35,11 +35,13 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 	if lost != nil && n.cfg.Token == "" {
 		return lost
 	}
-	if lost == nil && old && !n.layout.Joined() && n.layout.System != "" && trust.SystemAt(ctx, n.cfg.Join) == n.layout.System {
+	if lost == nil && old && !n.layout.Joined() && n.layout.System != "" &&
+		trust.SystemAt(ctx, n.cfg.Join) == n.layout.System {
 		return nil // the first node is looking for its moved peers; see peers.Tracker.FindMoved
 	}
 	if lost == nil && old && !n.layout.Joined() {
-		return fmt.Errorf("%s already holds a file system, so this node cannot join another: give an empty --data", n.cfg.Data)
+		return fmt.Errorf("%s already holds a file system, so this node cannot join another: give an empty --data",
+			n.cfg.Data)
 	}
 	if lost != nil || !n.layout.Joined() {
 		if err := n.cfg.checkToken(); err != nil {

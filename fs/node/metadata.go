@@ -16,6 +16,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
+// openMeta opens this node's replica of the metadata.
 func (n *Node) openMeta(ctx context.Context) error {
 	var copies []disk.FS
 	for i := range n.slots {
@@ -30,7 +31,8 @@ func (n *Node) openMeta(ctx context.Context) error {
 		copies = append(copies, d)
 	}
 	o := meta.Options{
-		Dir: datadir.MetaDir(n.cfg.Data), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock, Copies: copies,
+		Dir: datadir.MetaDir(n.cfg.Data), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock,
+		Copies:  copies,
 		Streams: n.raft, Peers: n.tracker.Candidates, Join: n.layout.Joined(), KeepDead: n.cfg.KeepDeleted,
 		Furthest: func() (uint64, string) { return n.peers.Furthest(ctx, n.log) },
 	}
@@ -94,7 +96,8 @@ func (n *Node) openRouter(ctx context.Context) error {
 // the ID if it has none yet.
 func (n *Node) identify(system fs.SystemID) error {
 	if n.layout.System != "" && n.layout.System != system {
-		return fmt.Errorf("%s belongs to file system %s, but the metadata in it to %s: put the original metadata back, or restore it from the disks with `wakefs restore`",
+		return fmt.Errorf("%s belongs to file system %s, but the metadata in it to %s: "+
+			"put the original metadata back, or restore it from the disks with `wakefs restore`",
 			n.cfg.Data, n.layout.System, system)
 	}
 	if n.layout.System == system {

@@ -32,7 +32,8 @@ func (n *Node) checkMountPoint(ctx context.Context) error {
 			break
 		}
 		if time.Now().After(end) {
-			return fs.Errorf("mount", fs.KindOther, dir, "already a mount point: run `wakefs umount %s` first, or choose another directory", dir)
+			return fs.Errorf("mount", fs.KindOther, dir,
+				"already a mount point: run `wakefs umount %s` first, or choose another directory", dir)
 		}
 		if err := fs.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err

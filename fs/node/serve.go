@@ -23,6 +23,7 @@ func (n *Node) newServer() *wire.Server {
 	return n.wire
 }
 
+// openWire starts serving on the socket and, if there is one, the TCP listener.
 func (n *Node) openWire(context.Context) error {
 	n.newServer()
 	serve := func(l net.Listener) {
@@ -62,7 +63,8 @@ func (n *Node) openMetrics(context.Context) error {
 	}
 	l, err := net.Listen("tcp", n.cfg.Metrics)
 	if err != nil {
-		return fs.Errorf("metrics", fs.KindInvalid, n.cfg.Metrics, "%w; give --metrics an address of this machine with a free port", err)
+		return fs.Errorf("metrics", fs.KindInvalid, n.cfg.Metrics,
+			"%w; give --metrics an address of this machine with a free port", err)
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", n.metrics.Handler())

@@ -71,7 +71,10 @@ func newSimCluster(t testing.TB, nodes int) *simCluster {
 		c.log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("test", t.Name())
 	}
 	for i := range nodes {
-		x := &machine{c: c, id: fmt.Sprintf("%08d", i+1), addr: fmt.Sprintf("10.0.0.%d:7400", i+1), data: disk.NewMem(), disk: disk.NewMem()}
+		x := &machine{
+			c: c, id: fmt.Sprintf("%08d", i+1), addr: fmt.Sprintf("10.0.0.%d:7400", i+1), data: disk.NewMem(),
+			disk: disk.NewMem(),
+		}
 		x.data.SetCapacity(1 << 30)
 		x.disk.SetCapacity(1 << 30)
 		c.nodes = append(c.nodes, x)
@@ -117,7 +120,8 @@ func (x *machine) admit(ctx context.Context, by *trust.Authority) error {
 		return err
 	}
 	x.id = m.ID
-	return errors.Join(x.data.MkdirAll("node"), disk.WriteFile(disk.Sub(x.data, "node"), "trust.json", a.Authority), x.data.SyncDir("."))
+	return errors.Join(x.data.MkdirAll("node"), disk.WriteFile(disk.Sub(x.data, "node"), "trust.json", a.Authority),
+		x.data.SyncDir("."))
 }
 
 // close stops all nodes without waiting, as a second signal does.
@@ -174,9 +178,11 @@ func (x *machine) start(ctx context.Context) (err error) {
 	if n.trust, err = trust.Open(n.dir, x.id, []byte("of sessions"), time.Now); err != nil {
 		return err
 	}
-	n.connect(x.addr, n.trust.Identity(), wire.ClientOptions{Dial: l.dialer(x), Ping: scaled(300 * time.Millisecond), MaxBackoff: 50 * time.Millisecond})
+	n.connect(x.addr, n.trust.Identity(),
+		wire.ClientOptions{Dial: l.dialer(x), Ping: scaled(300 * time.Millisecond), MaxBackoff: 50 * time.Millisecond})
 	o := meta.Options{
-		Disk: disk.Sub(l.data, "meta"), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock, Streams: n.raft, Peers: n.tracker.Candidates,
+		Disk: disk.Sub(l.data, "meta"), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock,
+		Streams: n.raft, Peers: n.tracker.Candidates,
 		Reserve: 1 << 20, Cache: 1 << 20, BlockCache: 1 << 20,
 	}
 	if first := x.c.nodes[0]; x != first {
@@ -193,7 +199,9 @@ func (x *machine) start(ctx context.Context) (err error) {
 	}
 	server := n.newServer()
 	l.served.Go(func() { _ = server.Serve(n.listener) }) // always ErrServerClosed
-	for _, open := range []func(context.Context) error{n.openRouter, l.openDisk, n.openStripes, n.openClient, l.openFunctions} {
+	for _, open := range []func(context.Context) error{
+		n.openRouter, l.openDisk, n.openStripes, n.openClient, l.openFunctions,
+	} {
 		if err := open(ctx); err != nil {
 			return err
 		}
@@ -210,7 +218,9 @@ func (l *process) openDisk(ctx context.Context) error {
 	open := func() (chunks.Opened, error) {
 		return chunks.Open(chunks.Options{
 			ID: 1, Disk: l.disk, Logger: l.log.With("part", "chunks"), ProbeEvery: 200 * time.Millisecond, ScrubRate: -1,
-			Segment:   segment.Options{Cache: cache, System: l.layout.System, SegmentSize: 16 << 20, Preallocate: 1 << 20, Reserve: -1},
+			Segment: segment.Options{
+				Cache: cache, System: l.layout.System, SegmentSize: 16 << 20, Preallocate: 1 << 20, Reserve: -1,
+			},
 			OnCorrupt: l.onCorrupt,
 		})
 	}
@@ -218,7 +228,8 @@ func (l *process) openDisk(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	id, err := l.servers.Register(ctx, l.session, l.clock(), fs.ServerInfo{UUID: server.(*chunks.Server).UUID(), Domain: l.layout.Node + "/0"})
+	id, err := l.servers.Register(ctx, l.session, l.clock(),
+		fs.ServerInfo{UUID: server.(*chunks.Server).UUID(), Domain: l.layout.Node + "/0"})
 	if err != nil {
 		return errors.Join(err, server.Close())
 	}
@@ -273,7 +284,9 @@ type inProcess struct {
 	handle func(*wake.Context, wake.Event) error
 }
 
-func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (worker.Outcome, error) {
+func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,
+	budget wake.Budget, host wake.Host,
+) (worker.Outcome, error) {
 	start := time.Now()
 	c := wake.NewContext(host, wake.Invocation{Trigger: prog.Spec.Name, Attempt: attempt, Budget: budget, Started: start})
 	var err error

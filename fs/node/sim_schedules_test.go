@@ -102,7 +102,8 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 		SnapshotBytes: 64 << 10 << rng.IntN(6), RetainBytes: 16 << 10 << rng.IntN(8), Retention: uint64(1 + rng.IntN(64)),
 	}
 	s.tune = func(to *meta.Options) {
-		to.Election, to.Stable, to.Away, to.SessionTTL, to.ServerTTL, to.ServerAway = o.Election, o.Stable, o.Away, o.SessionTTL, o.ServerTTL, o.ServerAway
+		to.Election, to.Stable, to.Away = o.Election, o.Stable, o.Away
+		to.SessionTTL, to.ServerTTL, to.ServerAway = o.SessionTTL, o.ServerTTL, o.ServerAway
 		to.SnapshotBytes, to.RetainBytes, to.Retention = o.SnapshotBytes, o.RetainBytes, o.Retention
 	}
 	s.handle = func(c *wake.Context, e wake.Event) error {
@@ -117,7 +118,8 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 		}
 		return err
 	}
-	s.logf("%d nodes, election %v, away %v, sessions %v, disks %v, replaced after %v, a snapshot every %d bytes", len(s.nodes), o.Election, o.Away, o.SessionTTL, o.ServerTTL, o.ServerAway, o.SnapshotBytes)
+	s.logf("%d nodes, election %v, away %v, sessions %v, disks %v, replaced after %v, a snapshot every %d bytes",
+		len(s.nodes), o.Election, o.Away, o.SessionTTL, o.ServerTTL, o.ServerAway, o.SnapshotBytes)
 	return s
 }
 
@@ -684,7 +686,9 @@ func (s *schedule) check(ctx context.Context) {
 	if got := porcupine.CheckOperationsTimeout(registerModel, s.history, time.Minute); got != porcupine.Ok {
 		t.Errorf("the history of %d operations is %v", len(s.history), got)
 		for _, op := range s.history {
-			s.trace = append(s.trace, fmt.Sprintf("%v %.4f to %.4f: %s", op.ClientId, float64(op.Call)/1e9, float64(op.Return)/1e9, op.Input.(register).name+" "+registerModel.DescribeOperation(op.Input, op.Output)))
+			s.trace = append(s.trace,
+				fmt.Sprintf("%v %.4f to %.4f: %s", op.ClientId, float64(op.Call)/1e9, float64(op.Return)/1e9,
+					op.Input.(register).name+" "+registerModel.DescribeOperation(op.Input, op.Output)))
 		}
 	}
 	var first *process

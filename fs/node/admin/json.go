@@ -167,7 +167,10 @@ type httpCall struct {
 }
 
 func newEntry(e *triggers.Entry) entry {
-	out := entry{*e, e.Wall.Seconds(), e.CPU.Seconds(), e.Latency.Seconds(), e.Memory, e.Read, e.Written, e.Batch, e.Chain, nil, e.Effects}
+	out := entry{
+		*e, e.Wall.Seconds(), e.CPU.Seconds(), e.Latency.Seconds(), e.Memory, e.Read, e.Written, e.Batch, e.Chain, nil,
+		e.Effects,
+	}
 	for _, c := range e.HTTP {
 		out.HTTP = append(out.HTTP, httpCall{c, c.Sent, c.Received, c.Took.Seconds()})
 	}

@@ -24,53 +24,88 @@ var at = time.Date(2026, 1, 2, 3, 4, 5, 600_000_000, time.UTC)
 // outputs returns an example of each output, by the command that prints it.
 func outputs() map[string]any {
 	function := Function{
-		Name: "thumbnail", Version: "6a80c0b513", State: StateLive, Refused: "thumbnail.go:3:1: expected declaration", On: List[string]{"arrive /photos/**"},
-		Owner: 1000, Deployed: at, DeployedAt: at, Queued: 9, Done: 5, Failed: 2, Dead: 1, Backlog: 3, LimitedUntil: at.Add(time.Minute),
+		Name: "thumbnail", Version: "6a80c0b513", State: StateLive, Refused: "thumbnail.go:3:1: expected declaration",
+		On:    List[string]{"arrive /photos/**"},
+		Owner: 1000, Deployed: at, DeployedAt: at, Queued: 9, Done: 5, Failed: 2, Dead: 1, Backlog: 3,
+		LimitedUntil: at.Add(time.Minute),
 		Pace: &Pace{triggers.Pace{
-			Rate: 0.5, Calls: 6, P50: 2 * time.Millisecond, P99: 30 * time.Millisecond, Wake50: 40 * time.Microsecond, Wake99: time.Second,
-			Used: triggers.Used{Calls: map[string]uint64{"done": 5, "dead": 1}, CPU: 1500 * time.Millisecond, Wall: 2 * time.Second, Woken: 6, Wake: time.Second, Read: 4096, Written: 512, Ops: 30, Conflicts: 1, ReadNear: 3072, ReadFar: 1024},
+			Rate: 0.5, Calls: 6, P50: 2 * time.Millisecond, P99: 30 * time.Millisecond, Wake50: 40 * time.Microsecond,
+			Wake99: time.Second,
+			Used: triggers.Used{
+				Calls: map[string]uint64{"done": 5, "dead": 1}, CPU: 1500 * time.Millisecond, Wall: 2 * time.Second,
+				Woken: 6, Wake: time.Second, Read: 4096, Written: 512, Ops: 30, Conflicts: 1, ReadNear: 3072, ReadFar: 1024,
+			},
 			Last: "done", LastAt: at,
 		}},
 	}
 	letter := Invocation{Invocation: fs.Invocation{
 		ID: 17, Trigger: "thumbnail", Attempt: 5, Error: "no such file", Dead: true,
-		Event: fs.Event{Type: fs.EventRename, Path: "/photos/b.jpg", OldPath: "/photos/a.jpg", Ino: 7, Mode: fs.ModeRegular | 0o644, Version: 3, Size: 2048, UID: 1000, GID: 1000, Time: at.UnixNano()},
+		Event: fs.Event{
+			Type: fs.EventRename, Path: "/photos/b.jpg", OldPath: "/photos/a.jpg", Ino: 7, Mode: fs.ModeRegular | 0o644,
+			Version: 3, Size: 2048, UID: 1000, GID: 1000, Time: at.UnixNano(),
+		},
 	}}
 	waiting := letter
 	waiting.Since, waiting.Node = at.Add(2*time.Second), "box1"
 	waiting.Dead, waiting.RetryAt, waiting.Event.Chain = false, at.Add(time.Second).UnixNano(), []string{"photosort"}
 	done := triggers.Entry{
-		Time: at, Trigger: "thumbnail", Version: "6a80c0b513", Invocation: 17, Attempt: 1, Event: "arrive", Path: "/photos/a.jpg", Result: "done", Output: "256 x 128\n",
-		Wall: 8 * time.Millisecond, CPU: 5 * time.Millisecond, Latency: 520 * time.Microsecond, Memory: 1 << 20, Read: 2048, Written: 512, Ops: 7,
-		HTTP:    []triggers.HTTPCall{{Method: "POST", URL: "https://hooks.example.com/", Status: 200, Sent: 10, Received: 2, Took: 90 * time.Millisecond}},
+		Time: at, Trigger: "thumbnail", Version: "6a80c0b513", Invocation: 17, Attempt: 1, Event: "arrive",
+		Path: "/photos/a.jpg", Result: "done", Output: "256 x 128\n",
+		Wall: 8 * time.Millisecond, CPU: 5 * time.Millisecond, Latency: 520 * time.Microsecond, Memory: 1 << 20,
+		Read: 2048, Written: 512, Ops: 7,
+		HTTP: []triggers.HTTPCall{{
+			Method: "POST", URL: "https://hooks.example.com/", Status: 200, Sent: 10, Received: 2,
+			Took: 90 * time.Millisecond,
+		}},
 		Effects: []string{"create a.jpg", "write 512 bytes"},
 		Node:    "box1", NodeID: "0c4a11d2", TakenOver: 1, ReadNear: 1024, ReadFar: 1024,
 	}
 	return map[string]any{
 		"status": Status{
-			Version: "0.1.0", Uptime: 90 * time.Second, Mount: "/mnt/wakefs", Leader: "1", Term: 2, Applied: 300, Inodes: 40, Used: 5000, Capacity: 90000, Free: 80000, Stripes: 6,
-			Data:   DataDir{Path: "/srv/wakefs", Free: 60000, Low: true},
-			Disks:  List[Disk]{{ID: 1, Path: "/disk1", Score: 100, Capacity: 30000, Free: 20000, Shards: 6, Live: 5000, Latency: 0.0015, Failed: "input/output error"}},
-			Groups: List[Group]{{ID: 1, Scheme: "2+1", Members: List[uint32]{1, 2, 3}, Next: List[uint32]{1, 2, 4}, Writable: true}}, Mounts: List[Mount]{{Name: "box2:/mnt/wakefs", State: MountSilent, Silent: 12, Wait: 0.9, Waited: 3.5}}, RSS: 40 << 20, CPUIdle: 0.75, Goroutines: 90,
+			Version: "0.1.0", Uptime: 90 * time.Second, Mount: "/mnt/wakefs", Leader: "1", Term: 2, Applied: 300,
+			Inodes: 40, Used: 5000, Capacity: 90000, Free: 80000, Stripes: 6,
+			Data: DataDir{Path: "/srv/wakefs", Free: 60000, Low: true},
+			Disks: List[Disk]{{
+				ID: 1, Path: "/disk1", Score: 100, Capacity: 30000, Free: 20000, Shards: 6, Live: 5000, Latency: 0.0015,
+				Failed: "input/output error",
+			}},
+			Groups: List[Group]{{
+				ID: 1, Scheme: "2+1", Members: List[uint32]{1, 2, 3}, Next: List[uint32]{1, 2, 4}, Writable: true,
+			}}, Mounts: List[Mount]{{Name: "box2:/mnt/wakefs", State: MountSilent, Silent: 12, Wait: 0.9, Waited: 3.5}},
+			RSS: 40 << 20, CPUIdle: 0.75, Goroutines: 90,
 		},
-		"fsck":         CheckReport{Phase: "stripes", At: 6, Of: 6, Done: true, Inodes: 40, Stripes: 6, Shards: 18},
-		"trigger-list": List[Function]{function, {Name: "new", State: StateRefused, Refused: "new.go:1:1: expected 'package'", Deployed: time.Unix(0, 0).UTC()}},
+		"fsck": CheckReport{Phase: "stripes", At: 6, Of: 6, Done: true, Inodes: 40, Stripes: 6, Shards: 18},
+		"trigger-list": List[Function]{function, {
+			Name: "new", State: StateRefused, Refused: "new.go:1:1: expected 'package'", Deployed: time.Unix(0, 0).UTC(),
+		}},
 		"trigger-show": FunctionDetail{
-			Function: function, Budget: Budget{fs.Budget{CPU: int64(10 * time.Second), Wall: int64(time.Minute), Memory: 128 << 20, Read: 1 << 30, Write: 1 << 30, Ops: 100_000}},
-			When: List[string]{"order file"}, Next: at.Add(time.Hour), Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
-			Files: map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{done}},
+			Function: function, Budget: Budget{fs.Budget{
+				CPU: int64(10 * time.Second), Wall: int64(time.Minute), Memory: 128 << 20, Read: 1 << 30,
+				Write: 1 << 30, Ops: 100_000,
+			}},
+			When: List[string]{"order file"}, Next: at.Add(time.Hour),
+			Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
+			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{done}},
 		},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
 		"trigger-logs":    Entry{done},
 		"trigger-run":     RunReport{Scanned: 9, Matched: 4, Queued: 3, Waiting: 1, Last: "/photos/d.jpg", Done: true},
-		"trigger-test":    Trial{Entry: done, Files: []TrialFile{{Path: "/photos/thumbs/a.jpg", Size: 512}, {Path: "/photos/old.jpg", Size: -1}}},
-		"none":            List[Invocation](nil),
-		"secret-list":     []triggers.SecretInfo{{Name: "hook-token", Owner: 1000, Set: at}},
-		"token":           Token{Text: "wakefs1.…", Member: trust.Member{ID: "358706bc", Role: "mount", Created: at, Expires: at.Add(24 * time.Hour), Name: "laptop", Joined: at}},
-		"node-list":       List[Node]{{ID: "0c4a11d2", Name: "box1", Addr: "10.0.0.1:7400", State: NodeDraining, Disks: 2, Failed: 1, Capacity: 90000, Free: 80000, Stored: 5000, Score: 88, Left: 6, Metadata: MetaLeads, Running: 3}},
+		"trigger-test": Trial{
+			Entry: done, Files: []TrialFile{{Path: "/photos/thumbs/a.jpg", Size: 512}, {Path: "/photos/old.jpg", Size: -1}},
+		},
+		"none":        List[Invocation](nil),
+		"secret-list": []triggers.SecretInfo{{Name: "hook-token", Owner: 1000, Set: at}},
+		"token": Token{Text: "wakefs1.…", Member: trust.Member{
+			ID: "358706bc", Role: "mount", Created: at, Expires: at.Add(24 * time.Hour), Name: "laptop", Joined: at,
+		}},
+		"node-list": List[Node]{{
+			ID: "0c4a11d2", Name: "box1", Addr: "10.0.0.1:7400", State: NodeDraining, Disks: 2, Failed: 1,
+			Capacity: 90000, Free: 80000, Stored: 5000, Score: 88, Left: 6, Metadata: MetaLeads, Running: 3,
+		}},
 		"explain": List[Explained]{{
-			ID: 4, Node: "box1", NodeID: "0c4a11d2", State: DiskFailed, Failed: "input/output error", Terms: List[Term]{{Term: TermWorks, Help: "replace the disk"}, {Term: TermSilence, Worth: 1}},
+			ID: 4, Node: "box1", NodeID: "0c4a11d2", State: DiskFailed, Failed: "input/output error",
+			Terms:    List[Term]{{Term: TermWorks, Help: "replace the disk"}, {Term: TermSilence, Worth: 1}},
 			Capacity: 90000, Free: 80000, CPUIdle: 0.75, Latency: 0.0015, Queue: 0.5, Errors: 0.01, Silent: 1.5,
 		}},
 		"version": Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},

@@ -25,7 +25,8 @@ func TestPlaceFor(t *testing.T) {
 		{"arrive /x/*.{a,{b,c}d}", "t.cd", "/x/t.cd"},
 	} {
 		prog, err := script.Compile("f", map[string]string{"f.go": "//wake:on close /other/*\n//wake:on " + tt.on +
-			"\npackage f\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc Handle(*wake.Context, wake.Event) error { return nil }\n"})
+			"\npackage f\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc Handle(*wake.Context, " +
+			"wake.Event) error { return nil }\n"})
 		if err != nil {
 			t.Fatal(err)
 		}

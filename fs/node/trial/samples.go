@@ -23,7 +23,8 @@ func wakes(prog *script.Program, typ fs.EventType, at string) bool {
 	if typ == fs.EventEvery {
 		return prog.Spec.Every != ""
 	}
-	return prog.Spec.Wakes(wake.EventType(typ.String()), at, "") && at != triggers.Dir && !strings.HasPrefix(at, triggers.Dir+"/")
+	return prog.Spec.Wakes(wake.EventType(typ.String()), at, "") && at != triggers.Dir &&
+		!strings.HasPrefix(at, triggers.Dir+"/")
 }
 
 // defaultEvent returns the event type to use when none is given.
@@ -90,7 +91,8 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 		return []fs.Event{clock}, nil
 	}
 	if len(events) == 0 {
-		return nil, badOption("none of the %d files would wake %s, which wakes for: %s; they were placed at %s, and --as changes that", len(files), prog.Spec.Name, rulesOf(prog), root)
+		return nil, badOption("none of the %d files would wake %s, which wakes for: %s; "+
+			"they were placed at %s, and --as changes that", len(files), prog.Spec.Name, rulesOf(prog), root)
 	}
 	return events, nil
 }
@@ -179,6 +181,7 @@ func (s *scratch) put(ctx context.Context, at string, f sample, typ fs.EventType
 		return ev, err
 	}
 	return fs.Event{
-		Type: typ, Time: now(), Path: at, Ino: attr.Ino, Mode: attr.Mode, Version: attr.Version, Size: attr.Size, UID: attr.UID, GID: attr.GID,
+		Type: typ, Time: now(), Path: at, Ino: attr.Ino, Mode: attr.Mode, Version: attr.Version, Size: attr.Size,
+		UID: attr.UID, GID: attr.GID,
 	}, nil
 }

@@ -44,7 +44,9 @@ func newScratch(ctx context.Context) (*scratch, error) {
 	}
 	const id = 1
 	servers[id] = chunks.NewMem(id)
-	if _, err := s.meta.Propose(ctx, &fs.Tx{Time: now(), Ops: []fs.Op{&fs.PutServer{Info: fs.ServerInfo{UUID: "memory", Domain: "memory"}}}}, fs.Committed); err != nil {
+	if _, err := s.meta.Propose(ctx, &fs.Tx{Time: now(), Ops: []fs.Op{&fs.PutServer{Info: fs.ServerInfo{
+		UUID: "memory", Domain: "memory",
+	}}}}, fs.Committed); err != nil {
 		return nil, err
 	}
 	st, err := servers[id].Status(ctx)

@@ -37,14 +37,17 @@ func (o *Outbound) mayDial(hostport, address string) error {
 	}
 	_, literal := netip.ParseAddr(strings.Trim(hostport[:strings.LastIndexByte(hostport, ':')], "[]"))
 	if !dialable(at.Addr(), o.named(hostport), literal == nil) {
-		return denied("%s resolves to %s, which is not public: start the node with --allow-http and a prefix that names exactly this host and port", hostport, at.Addr())
+		return denied("%s resolves to %s, which is not public: "+
+			"start the node with --allow-http and a prefix that names exactly this host and port", hostport, at.Addr())
 	}
 	return nil
 }
 
 // special lists reserved ranges, which are not public and to which no host name should resolve.
-var special = prefixesOf("0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24",
-	"203.0.113.0/24", "240.0.0.0/4", "::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20",
+var special = prefixesOf("0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24",
+	"198.18.0.0/15", "198.51.100.0/24",
+	"203.0.113.0/24", "240.0.0.0/4", "::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64",
+	"2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20",
 	"5f00::/16", "fd00:ec2::/32", "fec0::/10")
 
 // nat64 embeds all of IPv4 (RFC 6052).

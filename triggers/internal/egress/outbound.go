@@ -82,9 +82,11 @@ func (o *Outbound) allows(u *url.URL) error {
 	case o.public:
 		return nil // dial checks the address
 	case len(o.prefixes) == 0:
-		return denied("this node does not allow functions to send HTTP requests: start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
+		return denied("this node does not allow functions to send HTTP requests: "+
+			"start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
 	}
-	return denied("this node does not allow requests to %s: start it with `wakefs up --allow-http %s` as well", withoutQuery(u), origin)
+	return denied("this node does not allow requests to %s: start it with `wakefs up --allow-http %s` as well",
+		withoutQuery(u), origin)
 }
 
 // deniedError reports a request that is not allowed.

@@ -107,12 +107,17 @@ func TestAddresses(t *testing.T) {
 
 // No spelling of a loopback address gets past the allowlist. The local server must receive nothing.
 func TestLoopbackSpellingsAreRefused(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s %s arrived", r.Method, r.URL) }))
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter,
+		r *http.Request) {
+		t.Errorf("%s %s arrived", r.Method, r.URL)
+	}))
 	defer srv.Close()
 	port := srv.URL[strings.LastIndexByte(srv.URL, ':'):]
 	for _, host := range []string{
-		"127.0.0.1", "[::1]", "[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "0.0.0.0", "[::]", "localhost", "LOCALHOST", "2130706433", "0x7f000001",
-		"0x7f.1", "127.1", "017700000001", "0177.0.0.1", "127.0.0.1.", "user@127.0.0.1", "127.0.0.2@127.0.0.1", "127.0.0.2:80\\@127.0.0.1", "127。0。0。1", "①②⑦.0.0.1",
+		"127.0.0.1", "[::1]", "[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "0.0.0.0", "[::]", "localhost", "LOCALHOST",
+		"2130706433", "0x7f000001",
+		"0x7f.1", "127.1", "017700000001", "0177.0.0.1", "127.0.0.1.", "user@127.0.0.1", "127.0.0.2@127.0.0.1",
+		"127.0.0.2:80\\@127.0.0.1", "127。0。0。1", "①②⑦.0.0.1",
 	} {
 		url := "http://" + host + port + "/"
 		// The script allows the URL; the node allows only public hosts.
@@ -164,7 +169,10 @@ func TestPolicies(t *testing.T) {
 // Set-Cookie values contain commas, so they must not only be joined.
 func TestCookies(t *testing.T) {
 	set := []string{"a=1; Expires=Wed, 21 Oct 2026 07:28:00 GMT", "b=2"}
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["Set-Cookie"] = set }))
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter,
+		_ *http.Request) {
+		w.Header()["Set-Cookie"] = set
+	}))
 	defer srv.Close()
 	res, err := scopeOf(t, []string{srv.URL}, []string{srv.URL}).HTTP(t.Context(), wake.Request{URL: srv.URL})
 	if err != nil || !slices.Equal(res.Cookies, set) || res.Header["Set-Cookie"] != strings.Join(set, ", ") {
@@ -202,7 +210,8 @@ func TestRedirects(t *testing.T) {
 	} {
 		asked = nil
 		o := scopeOf(t, []string{a.URL + "/in/", a.URL + "/out/", b.URL + "/in/"}, []string{a.URL + "/in/", b.URL})
-		_, err := o.HTTP(t.Context(), wake.Request{Method: "POST", URL: a.URL + "/in/1?to=" + strings.ReplaceAll(tt.to, "#", "%23"), Header: map[string]string{"X-Signature": "sig"}, Body: []byte("x")})
+		_, err := o.HTTP(t.Context(), wake.Request{Method: "POST", URL: a.URL + "/in/1?to=" + strings.ReplaceAll(tt.to,
+			"#", "%23"), Header: map[string]string{"X-Signature": "sig"}, Body: []byte("x")})
 		if got := strings.Join(asked, ","); got != tt.asked {
 			t.Errorf("%s: requests %q, want %q", tt.to, got, tt.asked)
 		}
@@ -248,7 +257,8 @@ func TestCrossOriginRedirects(t *testing.T) {
 	} {
 		asked = nil
 		o := scopeOf(t, []string{a.URL, b.URL}, []string{a.URL, b.URL})
-		_, err := o.HTTP(t.Context(), wake.Request{Method: tt.method, URL: a.URL + tt.path, Header: map[string]string{"X-Signature": "sig"}})
+		_, err := o.HTTP(t.Context(),
+			wake.Request{Method: tt.method, URL: a.URL + tt.path, Header: map[string]string{"X-Signature": "sig"}})
 		if got := strings.Join(asked, ","); got != tt.asked {
 			t.Errorf("%s %s: requests %q, want %q", tt.method, tt.path, got, tt.asked)
 		}
@@ -266,14 +276,18 @@ func TestEndlessRedirect(t *testing.T) {
 	}))
 	defer srv.Close()
 	o := scopeOf(t, []string{srv.URL}, []string{srv.URL})
-	if _, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL}); err == nil || !strings.Contains(err.Error(), "more than 10 times") || n != maxRedirects+1 {
+	if _, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL}); err == nil ||
+		!strings.Contains(err.Error(), "more than 10 times") || n != maxRedirects+1 {
 		t.Errorf("%v after %d requests", err, n)
 	}
 }
 
 // Malformed or ambiguous requests are rejected before anything is sent.
 func TestRequestsRefused(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s %s arrived", r.Method, r.URL) }))
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter,
+		r *http.Request) {
+		t.Errorf("%s %s arrived", r.Method, r.URL)
+	}))
 	defer srv.Close()
 	t.Setenv("HTTP_PROXY", srv.URL)
 	t.Setenv("http_proxy", srv.URL)
@@ -284,8 +298,10 @@ func TestRequestsRefused(t *testing.T) {
 		{URL: srv.URL, Method: "CONNECT"}, {URL: srv.URL, Method: "TRACE"}, {URL: srv.URL, Method: "get"},
 		{URL: srv.URL, Method: "GET / HTTP/1.1\r\nX: y"},
 		{URL: srv.URL + "/a\r\nX: y"}, {URL: srv.URL + "/%0d%0aX"},
-		header("X", "a\r\nY: b"), header("X", "a\nb"), header("X", "a\x00b"), header("X\r\nY", "a"), header("X Y", "a"), header("", "a"), header("X:", "a"),
-		header("Host", "evil.org"), header("host", "evil.org"), header("Content-Length", "0"), header("transfer-encoding", "chunked"),
+		header("X", "a\r\nY: b"), header("X", "a\nb"), header("X", "a\x00b"), header("X\r\nY", "a"), header("X Y", "a"),
+		header("", "a"), header("X:", "a"),
+		header("Host", "evil.org"), header("host", "evil.org"), header("Content-Length", "0"),
+		header("transfer-encoding", "chunked"),
 		header("Connection", "close"), header("Upgrade", "h2c"), header("Proxy-Authorization", "x"),
 	} {
 		o := scopeOf(t, []string{srv.URL}, []string{srv.URL})
@@ -336,7 +352,8 @@ func TestHostileServers(t *testing.T) {
 	} {
 		o := scopeOf(t, []string{srv.URL}, []string{srv.URL})
 		ctx, cancel := context.WithTimeout(t.Context(), tt.within)
-		if res, err := o.HTTP(ctx, wake.Request{URL: srv.URL + tt.path}); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if res, err := o.HTTP(ctx, wake.Request{URL: srv.URL + tt.path}); err == nil ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %d bytes, %v", tt.path, len(res.Body), err)
 		}
 		cancel()
@@ -346,7 +363,8 @@ func TestHostileServers(t *testing.T) {
 	untrusted.StartTLS()
 	defer untrusted.Close()
 	o := scopeOf(t, []string{untrusted.URL}, []string{untrusted.URL})
-	if res, err := o.HTTP(t.Context(), wake.Request{URL: untrusted.URL}); err == nil || !strings.Contains(err.Error(), "certificate") {
+	if res, err := o.HTTP(t.Context(), wake.Request{URL: untrusted.URL}); err == nil ||
+		!strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a server with an untrusted certificate: %+v, %v", res, err)
 	}
 	o = scopeOf(t, []string{srv.URL}, []string{srv.URL})

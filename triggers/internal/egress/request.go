@@ -15,11 +15,14 @@ import (
 )
 
 // methods are the HTTP methods that functions may use.
-var methods = map[string]bool{"GET": true, "HEAD": true, "POST": true, "PUT": true, "PATCH": true, "DELETE": true, "OPTIONS": true}
+var methods = map[string]bool{
+	"GET": true, "HEAD": true, "POST": true, "PUT": true, "PATCH": true, "DELETE": true, "OPTIONS": true,
+}
 
 // reservedHeaders control the connection or the routing, so functions may not set them.
 var reservedHeaders = map[string]bool{
-	"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Connection": true, "Keep-Alive": true, "Upgrade": true, "Te": true,
+	"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Connection": true, "Keep-Alive": true,
+	"Upgrade": true, "Te": true,
 	"Trailer": true, "Expect": true, "Proxy-Authorization": true, "Proxy-Connection": true,
 }
 
@@ -90,7 +93,8 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Respo
 		}
 		// it would arrive as a GET without its body
 		if next.Method != first.Method && next.Response.StatusCode != http.StatusSeeOther {
-			return fmt.Errorf("the %s was redirected by status %d to %s: send it there", first.Method, next.Response.StatusCode, withoutQuery(u))
+			return fmt.Errorf("the %s was redirected by status %d to %s: send it there", first.Method,
+				next.Response.StatusCode, withoutQuery(u))
 		}
 		next.Header.Del("Referer") // it contains the query
 		// net/http copies the first request's headers for every redirect.
@@ -111,7 +115,9 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Respo
 		return wake.Response{}, hops, err
 	}
 	defer res.Body.Close()
-	out := wake.Response{Status: res.StatusCode, Header: make(map[string]string, len(res.Header)), Cookies: res.Header.Values("Set-Cookie")}
+	out := wake.Response{
+		Status: res.StatusCode, Header: make(map[string]string, len(res.Header)), Cookies: res.Header.Values("Set-Cookie"),
+	}
 	for name, values := range res.Header {
 		out.Header[name] = strings.Join(values, ", ")
 	}

@@ -36,7 +36,9 @@ func TestSecrets(t *testing.T) {
 	if err := s.Set("key", "second value", 1000, at); err != nil {
 		t.Fatal(err)
 	}
-	for _, bad := range [][2]string{{"key", "short"}, {"a/b", "long enough"}, {"key", "\xff\xfe not text"}, {"key", strings.Repeat("x", maxSecret+1)}} {
+	for _, bad := range [][2]string{
+		{"key", "short"}, {"a/b", "long enough"}, {"key", "\xff\xfe not text"}, {"key", strings.Repeat("x", maxSecret+1)},
+	} {
 		if err := s.Set(bad[0], bad[1], 0, at); err == nil || strings.Contains(err.Error(), bad[1]) {
 			t.Errorf("%.20q: %v", bad, err)
 		}
@@ -51,7 +53,8 @@ func TestSecrets(t *testing.T) {
 			t.Errorf("uid %d read %q, %v", owner, v, err)
 		}
 	}
-	if _, err := s2.reveal("none", 0); !errors.Is(err, iofs.ErrNotExist) || !strings.Contains(err.Error(), "`wakefs secret set none`") {
+	if _, err := s2.reveal("none", 0); !errors.Is(err, iofs.ErrNotExist) ||
+		!strings.Contains(err.Error(), "`wakefs secret set none`") {
 		t.Error(err)
 	}
 	if err := errors.Join(s2.Remove("key"), openSecrets(t, store).Remove("key")); err == nil || len(s2.List()) != 0 {
@@ -65,7 +68,9 @@ func TestSecrets(t *testing.T) {
 
 func TestRedact(t *testing.T) {
 	s := openSecrets(t, &memoryStore{})
-	for name, value := range map[string]string{"a": "password", "b": "password-2", "pem": "--BEGIN--\nabcdefghij\nxyz\n--END--"} {
+	for name, value := range map[string]string{
+		"a": "password", "b": "password-2", "pem": "--BEGIN--\nabcdefghij\nxyz\n--END--",
+	} {
 		if err := s.Set(name, value, 0, time.Time{}); err != nil {
 			t.Fatal(err)
 		}

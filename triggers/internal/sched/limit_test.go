@@ -99,7 +99,8 @@ func TestLimitHolds(t *testing.T) {
 		if most := worst(s.used, cpu.Per); most > cpu.Amount {
 			t.Fatalf("seed %d: %v of CPU in one window, limit %+v", seed, time.Duration(most), cpu)
 		}
-		share := max(float64(len(s.begun))/(float64(calls.Amount)*float64(s.end)/float64(calls.Per)), s.total/(float64(cpu.Amount)*float64(s.end)/float64(cpu.Per)))
+		share := max(float64(len(s.begun))/(float64(calls.Amount)*float64(s.end)/float64(calls.Per)),
+			s.total/(float64(cpu.Amount)*float64(s.end)/float64(cpu.Per)))
 		if s.steady && share < 0.7 {
 			t.Errorf("seed %d: a backlog uses only %.2f of the limits %+v and %+v", seed, share, calls, cpu)
 		}

@@ -48,7 +48,9 @@ func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 
 func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 	r := q.rules[l.trigger]
-	if len(l.items) == 0 || q.lastSlot && l.slow() || l.serial > 0 && l.running > 0 || l.running >= r.allowed(idle, time.Duration(now-l.items[0].Event.Time)) || q.remoteOnly && (l.estimate.light() || now < l.localUntil) {
+	if len(l.items) == 0 || q.lastSlot && l.slow() || l.serial > 0 && l.running > 0 ||
+		l.running >= r.allowed(idle, time.Duration(now-l.items[0].Event.Time)) ||
+		q.remoteOnly && (l.estimate.light() || now < l.localUntil) {
 		l.batchDue, l.limited = 0, 0
 		q.meters.yieldTurn(l.trigger, r.Owner)
 		return nil

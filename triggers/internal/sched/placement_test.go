@@ -27,7 +27,10 @@ func TestChoose(t *testing.T) {
 		{"no local slot: even a short call moves", Job{CPU: time.Microsecond}, []Node{full, free}, 1},
 		{"no remote slot", Job{CPU: time.Second}, []Node{busy, full}, 0},
 		{"no slot anywhere: wait", Job{CPU: time.Second}, []Node{full, full}, -1},
-		{"prefer the node with most of the data", Job{Bytes: 100 * mb, Read: 1}, []Node{near(10 * mb), near(40 * mb), near(50 * mb)}, 2},
+		{
+			"prefer the node with most of the data", Job{Bytes: 100 * mb, Read: 1},
+			[]Node{near(10 * mb), near(40 * mb), near(50 * mb)}, 2,
+		},
 		{"equal data: stay on the leader", Job{Bytes: 100 * mb, Read: 1}, []Node{near(50 * mb), near(50 * mb)}, 0},
 		{"a small file is not worth a remote call", Job{Bytes: 4096, Read: 1}, []Node{free, near(4096)}, 0},
 		{"nor is one of which little is read", Job{Bytes: 100 * mb, Read: 0.0001}, []Node{free, near(100 * mb)}, 0},
@@ -35,7 +38,10 @@ func TestChoose(t *testing.T) {
 			[]Node{free, with(func(s *Node) { s.Near, s.Running = 100*mb, 4 })}, 1},
 		{"idle-time work prefers an idle node", Job{Idle: true}, []Node{busy, busy, free}, 2},
 		{"aged idle-time work runs anywhere", Job{Idle: true, CPU: time.Second}, []Node{full, busy}, 1},
-		{"prefer more CPUs at equal load", Job{CPU: time.Second}, []Node{busy, busy, with(func(s *Node) { s.Running, s.CPUs = 4, 16 })}, 2},
+		{
+			"prefer more CPUs at equal load", Job{CPU: time.Second},
+			[]Node{busy, busy, with(func(s *Node) { s.Running, s.CPUs = 4, 16 })}, 2,
+		},
 	} {
 		if got := x.call.Choose(x.spots); got != x.want {
 			t.Errorf("%s: got node %d, want %d", x.name, got, x.want)

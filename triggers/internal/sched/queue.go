@@ -135,7 +135,8 @@ func New(o Options) *Queue {
 
 func newQueue() *Queue {
 	return &Queue{
-		lanes: make(map[string]*lane), maxWindow: MaxWindow, settling: make(map[orderKey]*delayedItem), known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
+		lanes: make(map[string]*lane), maxWindow: MaxWindow, settling: make(map[orderKey]*delayedItem),
+		known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
 		busy: make(map[orderKey]fs.InvocationID), rules: make(map[string]Rule), open: make(map[fs.Ino][]fs.Invocation),
 		demands: make(map[fs.InvocationID]demand),
 	}
@@ -190,7 +191,8 @@ func (q *Queue) put(inv fs.Invocation, now int64) {
 	if inv.Attempt > 0 || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
 		l.batchDue = 0 // the batch may have changed
 	}
-	i, _ := slices.BinarySearchFunc(l.items, inv.ID, func(x fs.Invocation, id fs.InvocationID) int { return cmp.Compare(x.ID, id) })
+	i, _ := slices.BinarySearchFunc(l.items, inv.ID,
+		func(x fs.Invocation, id fs.InvocationID) int { return cmp.Compare(x.ID, id) })
 	l.items = slices.Insert(l.items, i, inv)
 }
 

@@ -12,7 +12,9 @@ import (
 )
 
 func inv(id fs.InvocationID, trigger string, ino fs.Ino) fs.Invocation {
-	return fs.Invocation{ID: id, Trigger: trigger, Event: fs.Event{Ino: ino, Path: fmt.Sprintf("/d%d/f%d", ino%10, ino), Time: int64(id)}}
+	return fs.Invocation{
+		ID: id, Trigger: trigger, Event: fs.Event{Ino: ino, Path: fmt.Sprintf("/d%d/f%d", ino%10, ino), Time: int64(id)},
+	}
 }
 
 func newTestQueue(rules map[string]Rule) *Queue {
@@ -43,7 +45,9 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 		i.Event.Type = fs.EventArrive
 		return i
 	}
-	for _, i := range []fs.Invocation{arrival(1, "t", 1), arrival(2, "u", 1), arrival(3, "t", 2), arrival(4, "t", 1), arrival(5, "t", 1)} {
+	for _, i := range []fs.Invocation{
+		arrival(1, "t", 1), arrival(2, "u", 1), arrival(3, "t", 2), arrival(4, "t", 1), arrival(5, "t", 1),
+	} {
 		q.Offer(i, 0)
 	}
 	if got := fmt.Sprint(q.ids(0)); got != "[3]" {
@@ -352,7 +356,10 @@ func TestFairShareAmongOwners(t *testing.T) {
 func TestWindow(t *testing.T) {
 	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	q := newTestQueue(map[string]Rule{"a": {Concurrency: 3}, "b": {Concurrency: 200, Order: fs.OrderNone}, "c": {Concurrency: 1, Order: fs.OrderTrigger}, "paused": {}})
+	q := newTestQueue(map[string]Rule{
+		"a": {Concurrency: 3}, "b": {Concurrency: 200, Order: fs.OrderNone},
+		"c": {Concurrency: 1, Order: fs.OrderTrigger}, "paused": {},
+	})
 	q.maxWindow = 20
 	refills, dropped := 0, 0
 	var stored []fs.Invocation // the metadata, by ID

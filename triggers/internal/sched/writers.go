@@ -33,7 +33,8 @@ func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
 	q.openCount.Add(-int32(len(list)))
 	for i, inv := range list {
 		q.lane(inv.Trigger).held--
-		if slices.ContainsFunc(list[i+1:], func(x fs.Invocation) bool { return x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path }) {
+		if slices.ContainsFunc(list[i+1:],
+			func(x fs.Invocation) bool { return x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path }) {
 			others = append(others, inv.ID)
 			continue
 		}

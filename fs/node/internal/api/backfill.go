@@ -45,7 +45,8 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	}
 	b.t = &t
 	if t.Version == "" {
-		return fs.Errorf("run", fs.KindInvalid, t.Name, "the function has no live version because its script was refused; see `wakefs trigger show %s`", t.Name)
+		return fs.Errorf("run", fs.KindInvalid, t.Name,
+			"the function has no live version because its script was refused; see `wakefs trigger show %s`", t.Name)
 	}
 	if b.q.SinceVersion != "" {
 		if b.q.Since, err = h.handledSince(ctx, &t, b.q.SinceVersion); err != nil {
@@ -190,7 +191,8 @@ func (b *backfill) passed(p string, dir bool) bool {
 
 // tooDeep reports whether nothing below dir can match glob.
 func tooDeep(glob, dir string) bool {
-	return !strings.Contains(glob, "**") && !strings.ContainsAny(glob, `{\`) && strings.Count(dir, "/") >= strings.Count(glob, "/")
+	return !strings.Contains(glob, "**") && !strings.ContainsAny(glob, `{\`) &&
+		strings.Count(dir, "/") >= strings.Count(glob, "/")
 }
 
 // excluded reports whether only the exclusions of the trigger's rules keep p from matching. Such
@@ -213,9 +215,11 @@ func excluded(t *fs.Trigger, p string) bool {
 // visit handles a file if the request selects it.
 func (b *backfill) visit(ctx context.Context, p string, a *fs.Attr) error {
 	b.at = p
-	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) && (p == b.q.Over || !excluded(b.t, p)) {
+	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) &&
+		(p == b.q.Over || !excluded(b.t, p)) {
 		return b.handle(ctx, fs.Event{
-			Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID, Time: b.h.clock(),
+			Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID,
+			GID: a.GID, Time: b.h.clock(),
 		})
 	}
 	return b.flushIfFull(ctx)

@@ -14,13 +14,23 @@ const adviceBelow = 0.9
 
 // terms holds the name and the advice for each term.
 var terms = [...]struct{ name, help string }{
-	conscience.Works:    {admin.TermWorks, "the disk fails requests: check its cable, its power and the kernel log, or replace it"},
-	conscience.Space:    {admin.TermSpace, "delete files, or add a disk or a node: new data goes to the disks with the most free space"},
-	conscience.Idle:     {admin.TermIdle, "the node's CPUs are busy: check what else runs there, and set limits for functions"},
-	conscience.Latency:  {admin.TermLatency, "writes are slow: check what else uses the disk, and whether it is about to fail (smartctl)"},
-	conscience.Queue:    {admin.TermQueue, "requests are queuing: reduce the load, or add disks to spread it"},
-	conscience.Errors:   {admin.TermErrors, "requests are failing: check the node's log, and be ready to replace the disk"},
-	conscience.Silence:  {admin.TermSilence, "no recent heartbeat: check that the node is running and that its network works"},
+	conscience.Works: {
+		admin.TermWorks, "the disk fails requests: check its cable, its power and the kernel log, or replace it",
+	},
+	conscience.Space: {
+		admin.TermSpace, "delete files, or add a disk or a node: new data goes to the disks with the most free space",
+	},
+	conscience.Idle: {
+		admin.TermIdle, "the node's CPUs are busy: check what else runs there, and set limits for functions",
+	},
+	conscience.Latency: {
+		admin.TermLatency, "writes are slow: check what else uses the disk, and whether it is about to fail (smartctl)",
+	},
+	conscience.Queue:  {admin.TermQueue, "requests are queuing: reduce the load, or add disks to spread it"},
+	conscience.Errors: {admin.TermErrors, "requests are failing: check the node's log, and be ready to replace the disk"},
+	conscience.Silence: {
+		admin.TermSilence, "no recent heartbeat: check that the node is running and that its network works",
+	},
 	conscience.Recovery: {admin.TermRecovery, "the disk is recovering: its score rises within a minute if it stays healthy"},
 }
 
@@ -49,7 +59,8 @@ func (h *nodeHandlers) explain(ctx context.Context, q admin.ExplainRequest) ([]a
 	node, err := h.findNode(ctx, q.What)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
-			err = fs.Errorf("explain", fs.KindNotFound, q.What, "no such node or disk; `wakefs node list` shows the nodes, and `wakefs explain NODE` a node's disks")
+			err = fs.Errorf("explain", fs.KindNotFound, q.What,
+				"no such node or disk; `wakefs node list` shows the nodes, and `wakefs explain NODE` a node's disks")
 		}
 		return nil, err
 	}
@@ -86,8 +97,10 @@ func stateOf(r *conscience.Reason, st *fs.ServerStatus, draining, slow, known bo
 func (h *nodeHandlers) explainDisk(s *fs.ServerInfo, st *fs.ServerStatus, node string) admin.Explained {
 	r, slow, known := h.meta.Explain(s.ID)
 	d := admin.Explained{
-		ID: uint32(s.ID), Node: node, NodeID: s.Node(), State: stateOf(&r, st, s.Draining, slow, known), Failed: r.Last.Failed, Score: r.Terms.Score(),
-		Capacity: r.Last.Capacity, Free: r.Last.Free, CPUIdle: r.Last.CPUIdle, Latency: r.Last.Latency, Queue: r.Last.Queue, Errors: r.Last.ErrorRate,
+		ID: uint32(s.ID), Node: node, NodeID: s.Node(), State: stateOf(&r, st, s.Draining, slow, known),
+		Failed: r.Last.Failed, Score: r.Terms.Score(),
+		Capacity: r.Last.Capacity, Free: r.Last.Free, CPUIdle: r.Last.CPUIdle, Latency: r.Last.Latency,
+		Queue: r.Last.Queue, Errors: r.Last.ErrorRate,
 		Silent: r.Silent.Seconds(),
 	}
 	for term, worth := range r.Terms {

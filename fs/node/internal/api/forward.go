@@ -27,7 +27,7 @@ type forwarder struct {
 
 // toLeader returns a handler that calls here on the leader, and forwards the call to the leader on
 // other nodes.
-func (h *forwarder) toLeader(name string, here func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
+func (h *forwarder) toLeader(name string, here call) call {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
 		leader, err := h.awaitLeader(ctx)
 		if err != nil {
@@ -42,7 +42,7 @@ func (h *forwarder) toLeader(name string, here func(context.Context, []byte) ([]
 }
 
 // streamToLeader is like toLeader, for streams.
-func (h *forwarder) streamToLeader(name string, here func(context.Context, []byte, io.Writer) error) func(context.Context, []byte, io.Writer) error {
+func (h *forwarder) streamToLeader(name string, here stream) stream {
 	return func(ctx context.Context, req []byte, w io.Writer) error {
 		leader, err := h.awaitLeader(ctx)
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // jsonCall turns a typed function into a handler of JSON requests and responses.
-func jsonCall[Q, A any](f func(context.Context, Q) (A, error)) func(context.Context, []byte) ([]byte, error) {
+func jsonCall[Q, A any](f func(context.Context, Q) (A, error)) call {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
 		var q Q
 		if len(req) > 0 {

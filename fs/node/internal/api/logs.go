@@ -45,15 +45,19 @@ func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*triggers.Ent
 		return q, nil, fs.E("logs", fs.KindInvalid, "", err)
 	}
 	return q, func(e *triggers.Entry) bool {
-		return (q.Trigger == "" || e.Trigger == q.Trigger) && (q.Invocation == 0 || e.Invocation == q.Invocation || slices.Contains(e.Batch, q.Invocation)) &&
+		return (q.Trigger == "" || e.Trigger == q.Trigger) &&
+			(q.Invocation == 0 || e.Invocation == q.Invocation || slices.Contains(e.Batch, q.Invocation)) &&
 			!e.Time.Before(q.Since) && (!q.Failed || slices.Contains(failures, e.Result)) &&
-			(q.Grep == "" || grep.MatchString(e.Path) || grep.MatchString(e.Error) || grep.MatchString(e.Output) || slices.ContainsFunc(e.Paths, grep.MatchString))
+			(q.Grep == "" || grep.MatchString(e.Path) || grep.MatchString(e.Error) || grep.MatchString(e.Output) ||
+				slices.ContainsFunc(e.Paths, grep.MatchString))
 	}, nil
 }
 
 // gather returns the matching entries of all nodes in the order they were written, and the number
 // of this node's next entry.
-func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest, match func(*triggers.Entry) bool) (list []triggers.Entry, next uint64) {
+func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest,
+	match func(*triggers.Entry) bool,
+) (list []triggers.Entry, next uint64) {
 	list, next = h.output.Since(0, match)
 	if !h.router.Others() {
 		return lastOf(list, q.Last), next

@@ -47,7 +47,9 @@ func (h *mountHandlers) mounts(context.Context, struct{}) ([]admin.Mount, error)
 
 func mountRow(m *meta.Mount, now time.Time) admin.Mount {
 	silent := max(now.Sub(m.Heard), 0)
-	row := admin.Mount{Name: m.Name, State: admin.MountOK, Silent: silent.Seconds(), Wait: m.Wait.Seconds(), Waited: m.Waited.Seconds()}
+	row := admin.Mount{
+		Name: m.Name, State: admin.MountOK, Silent: silent.Seconds(), Wait: m.Wait.Seconds(), Waited: m.Waited.Seconds(),
+	}
 	switch {
 	case m.Gone:
 		row.State = admin.MountAway

@@ -166,7 +166,8 @@ func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, e
 	for _, o := range found {
 		each = append(each, o.ID+" at "+cmp.Or(o.Addr, "no address"))
 	}
-	return admin.Node{}, fs.Errorf("node", fs.KindInvalid, name, "%d nodes have this name: %s; give the ID or the address", len(found), strings.Join(each, ", "))
+	return admin.Node{}, fs.Errorf("node", fs.KindInvalid, name,
+		"%d nodes have this name: %s; give the ID or the address", len(found), strings.Join(each, ", "))
 }
 
 // changeDisks applies change to the records of a node's disks in one Tx.
@@ -207,7 +208,8 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 			return node, err
 		} else if !ok {
 			return node, fs.Errorf("drain", fs.KindInvalid, q.Node,
-				"no other node can take its data: add a node first (`wakefs token --role node`), or cancel another node's drain (--undo)")
+				"no other node can take its data: "+
+					"add a node first (`wakefs token --role node`), or cancel another node's drain (--undo)")
 		}
 	}
 	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Draining = !q.Undo }); err != nil {
@@ -248,7 +250,8 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 	case node.Disks > 0 && node.State == admin.NodeDraining && !q.Lost:
 		return refuse("%d stripes still need it; `wakefs node list` shows how many are left", node.Left)
 	case node.Disks > 0 && node.State != admin.NodeDrained && !q.Lost:
-		return refuse("the node still holds data: run `wakefs node drain %s` first, or add --lost if it will never return", q.Node)
+		return refuse("the node still holds data: run `wakefs node drain %s` first, or add --lost if it will never return",
+			q.Node)
 	case q.Lost && node.State != admin.NodeAway && node.Failed < node.Disks:
 		return refuse("the node is running and healthy, so it is not lost: stop it first, or drain it")
 	}
@@ -256,7 +259,8 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 		if loses, err := disks.LosesFilesWithout(ctx, h.session, h.servers, node.ID); err != nil {
 			return struct{}{}, err
 		} else if loses {
-			return refuse("files need its disks, or those of other unreachable nodes; nothing was changed. Bring the disks back: a node that lost its data directory can rejoin with " +
+			return refuse("files need its disks, or those of other unreachable nodes; nothing was changed. " +
+				"Bring the disks back: a node that lost its data directory can rejoin with " +
 				"its disks. If they are gone for good and you accept the loss of those files, add --lose-files")
 		}
 	}

@@ -58,7 +58,8 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 			err = fs.KindNotFound
 		}
 		if fs.KindOf(err) == fs.KindNotFound {
-			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger, "the function has no event %d; see `wakefs trigger dead` and `wakefs trigger waiting`", id)
+			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger,
+				"the function has no event %d; see `wakefs trigger dead` and `wakefs trigger waiting`", id)
 		}
 		if err != nil {
 			return 0, err
@@ -104,7 +105,8 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		}
 	}
 	list, err := h.session.Waiting(ctx, q.Trigger, 0, min(max(q.Limit, 1), maxWaiting), false)
-	l.Invocations = invocations(slices.DeleteFunc(list, func(inv fs.Invocation) bool { return triggers.IsWatch(inv.Trigger) }))
+	l.Invocations = invocations(slices.DeleteFunc(list,
+		func(inv fs.Invocation) bool { return triggers.IsWatch(inv.Trigger) }))
 	underway := h.dispatcher().Underway()
 	for i := range l.Invocations {
 		if u, ok := underway[l.Invocations[i].ID]; ok {

@@ -94,7 +94,9 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 		})
 	}
 	for _, g := range cluster.PGs {
-		row := admin.Group{ID: uint32(g.ID), Scheme: fmt.Sprintf("%d+%d", g.Scheme.K, g.Scheme.M), Writable: g.Writable && g.Weight > 0}
+		row := admin.Group{
+			ID: uint32(g.ID), Scheme: fmt.Sprintf("%d+%d", g.Scheme.K, g.Scheme.M), Writable: g.Writable && g.Weight > 0,
+		}
 		for _, id := range g.Members {
 			row.Members = append(row.Members, uint32(id))
 		}

@@ -15,7 +15,8 @@ type tokenHandlers struct{ trust *trust.Authority }
 // tokenNew creates a token that admits one machine.
 func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
 	if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
-		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "invalid token lifetime %v: expected more than 0 and at most %v", q.Expires, admin.MaxTokenLife)
+		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "",
+			"invalid token lifetime %v: expected more than 0 and at most %v", q.Expires, admin.MaxTokenLife)
 	}
 	role, ok := trust.RoleOf(cmp.Or(q.Role, "mount"))
 	if !ok {

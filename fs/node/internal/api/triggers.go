@@ -58,8 +58,9 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 
 func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	r := admin.Function{
-		Name: t.Name, Version: t.Version, State: admin.StateLive, Refused: t.Refused, Owner: t.Owner.UID, Deployed: time.Unix(0, t.Deployed),
-		Queued: t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
+		Name: t.Name, Version: t.Version, State: admin.StateLive, Refused: t.Refused, Owner: t.Owner.UID,
+		Deployed: time.Unix(0, t.Deployed),
+		Queued:   t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
 	}
 	switch {
 	case t.Disabled:
@@ -95,7 +96,10 @@ func rulesOf(t *fs.Trigger) (rules []string) {
 
 // whenOf formats a trigger's scheduling settings, in the syntax of the directives.
 func whenOf(t *fs.Trigger) []string {
-	out := []string{fmt.Sprintf("concurrency %d", t.Concurrency), fmt.Sprintf("order %v", t.Order), fmt.Sprintf("attempts %d", max(1, t.MaxAttempts))}
+	out := []string{
+		fmt.Sprintf("concurrency %d", t.Concurrency), fmt.Sprintf("order %v", t.Order),
+		fmt.Sprintf("attempts %d", max(1, t.MaxAttempts)),
+	}
 	if t.Settle > 0 {
 		out = append(out, fmt.Sprintf("settle %v", time.Duration(t.Settle)))
 	}
@@ -140,7 +144,8 @@ func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, er
 		}
 		names = append(names, t.Name)
 	}
-	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "no such function%s; see `wakefs trigger list`", script.DidYouMean(name, names))
+	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "no such function%s; see `wakefs trigger list`",
+		script.DidYouMean(name, names))
 }
 
 func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionRequest) (admin.FunctionDetail, error) {
@@ -148,7 +153,10 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	if err != nil {
 		return admin.FunctionDetail{}, err
 	}
-	d := admin.FunctionDetail{Function: h.rowOf(&t), Budget: admin.Budget{Budget: t.Budget}, When: whenOf(&t), Next: nextOf(&t), Files: map[string]string{}}
+	d := admin.FunctionDetail{
+		Function: h.rowOf(&t), Budget: admin.Budget{Budget: t.Budget}, When: whenOf(&t), Next: nextOf(&t),
+		Files: map[string]string{},
+	}
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return d, err
@@ -175,7 +183,8 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 			d.HTTP, d.Secrets = spec.HTTP, spec.Secrets
 		}
 	}
-	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10}, func(e *triggers.Entry) bool { return e.Trigger == t.Name })
+	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10},
+		func(e *triggers.Entry) bool { return e.Trigger == t.Name })
 	for _, e := range entries {
 		d.Recent = append(d.Recent, admin.Entry{Entry: e})
 	}

@@ -45,7 +45,8 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 // versionBefore returns the version that was saved before the live one.
 func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) {
 	if t.Version == "" {
-		return "", fs.Errorf("rollback", fs.KindInvalid, t.Name, "the function has no version yet because its script was refused; see `wakefs trigger show %s`", t.Name)
+		return "", fs.Errorf("rollback", fs.KindInvalid, t.Name,
+			"the function has no version yet because its script was refused; see `wakefs trigger show %s`", t.Name)
 	}
 	var live, before fs.TriggerVersion
 	for _, v := range versions {
@@ -59,7 +60,8 @@ func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) 
 		}
 	}
 	if before.Version == "" {
-		return "", fs.Errorf("version", fs.KindNotFound, fmt.Sprintf("before %.10s of %s", live.Version, t.Name), "the live version is the oldest one kept; see `wakefs trigger history %s`", t.Name)
+		return "", fs.Errorf("version", fs.KindNotFound, fmt.Sprintf("before %.10s of %s", live.Version, t.Name),
+			"the live version is the oldest one kept; see `wakefs trigger history %s`", t.Name)
 	}
 	return before.Version, nil
 }
@@ -70,13 +72,15 @@ func pickVersion(t *fs.Trigger, versions []fs.TriggerVersion, prefix string) (st
 	for _, v := range versions {
 		if strings.HasPrefix(v.Version, prefix) {
 			if want != "" {
-				return "", fs.Errorf("version", fs.KindInvalid, prefix+" of "+t.Name, "the prefix matches several versions: give more characters")
+				return "", fs.Errorf("version", fs.KindInvalid, prefix+" of "+t.Name,
+					"the prefix matches several versions: give more characters")
 			}
 			want = v.Version
 		}
 	}
 	if want == "" {
-		return "", fs.Errorf("version", fs.KindNotFound, prefix+" of "+t.Name, "`wakefs trigger history %s` lists the stored versions", t.Name)
+		return "", fs.Errorf("version", fs.KindNotFound, prefix+" of "+t.Name,
+			"`wakefs trigger history %s` lists the stored versions", t.Name)
 	}
 	return want, nil
 }

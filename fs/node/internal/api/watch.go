@@ -21,7 +21,7 @@ func (h *watchHandlers) watch(ctx context.Context, q triggers.WatchRequest) (a a
 
 // withMountPoint adds this node's mount point to the leader's response, because the watching
 // program reads the files on this machine.
-func (h *watchHandlers) withMountPoint(next func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
+func (h *watchHandlers) withMountPoint(next call) call {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
 		b, err := next(ctx, req)
 		if err != nil {

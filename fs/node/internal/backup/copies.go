@@ -109,7 +109,8 @@ func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout
 		}
 		highest = max(highest, top)
 	}
-	if _, err := c.session.Propose(ctx, &fs.Tx{Time: c.clock(), Ops: []fs.Op{&fs.Begin{Stripe: highest + 1}}}, fs.Committed); err != nil {
+	if _, err := c.session.Propose(ctx, &fs.Tx{Time: c.clock(), Ops: []fs.Op{&fs.Begin{Stripe: highest + 1}}},
+		fs.Committed); err != nil {
 		return err
 	}
 	alone := l.Alone
@@ -121,7 +122,8 @@ func (c *Copier) CheckBehind(ctx context.Context, dir disk.FS, l *datadir.Layout
 	if seen.IsZero() { // these disks have seen nothing newer
 		return l.Save(dir)
 	}
-	c.log.Error("the metadata is older than the data on the disks: later writes are missing. Their data is kept for a week, so that newer metadata can be restored",
+	c.log.Error("the metadata is older than the data on the disks: later writes are missing. "+
+		"Their data is kept for a week, so that newer metadata can be restored",
 		"disks_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
 	return l.Save(dir)
 }
@@ -139,8 +141,11 @@ func (c *Copier) CheckAhead(ctx context.Context, l *datadir.Layout) error {
 			c.log.Warn("cannot read the metadata copies on a disk", "disk", d.Path, "err", err)
 		}
 		if !seen.IsZero() {
-			c.log.Error("this disk has seen newer metadata than the restored one: later writes are missing. Their data is kept for a week; "+
-				"`wakefs restore` with this disk shows the date of its copy", "disk", d.Path, "disk_last_used", seen.Format(time.DateTime), "kept_until", l.SweepAfter.Format(time.DateTime))
+			c.log.Error("this disk has seen newer metadata than the restored one: later writes are missing. "+
+				"Their data is kept for a week; "+
+				"`wakefs restore` with this disk shows the date of its copy",
+				"disk", d.Path, "disk_last_used", seen.Format(time.DateTime),
+				"kept_until", l.SweepAfter.Format(time.DateTime))
 		}
 	}
 	return nil

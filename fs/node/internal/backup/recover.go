@@ -22,7 +22,8 @@ import (
 // sure is set, it only explains the consequences.
 func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *slog.Logger) error {
 	if !meta.Exists(datadir.MetaDir(data)) {
-		return fmt.Errorf("%s has no metadata: use the data directory of a node that had a replica, or see `wakefs restore`", data)
+		return fmt.Errorf("%s has no metadata: use the data directory of a node that had a replica, or see `wakefs restore`",
+			data)
 	}
 	l, err := datadir.Load(data)
 	if err != nil {
@@ -64,7 +65,8 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 	if err != nil {
 		return err
 	}
-	if err := fencing.CheckOthersStopped(ctx, l.System, others, func(string) string { return "just start this node as usual: wakefs up" }); err != nil {
+	if err := fencing.CheckOthersStopped(ctx, l.System, others,
+		func(string) string { return "just start this node as usual: wakefs up" }); err != nil {
 		return err
 	}
 	if err := meta.Promote(meta.Options{Dir: datadir.MetaDir(data), Logger: log}); err != nil {

@@ -37,7 +37,8 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	}
 	defer lock.Close()
 	if meta.Exists(datadir.MetaDir(data)) {
-		return fmt.Errorf("%s already has metadata: to replace it with a copy, move it away first (mv %s %s.old)", data, datadir.MetaDir(data), datadir.MetaDir(data))
+		return fmt.Errorf("%s already has metadata: to replace it with a copy, move it away first (mv %s %s.old)", data,
+			datadir.MetaDir(data), datadir.MetaDir(data))
 	}
 	const fresh = "meta.new" // renamed once the disks are verified
 	if err := disk.RemoveAll(dir, fresh); err != nil {
@@ -74,7 +75,9 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if err := errors.Join(dir.Rename(fresh, filepath.Base(datadir.MetaDir(data))), dir.SyncDir(".")); err != nil {
 		return err
 	}
-	l = datadir.Layout{Version: datadir.Version, System: c.System, SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others}
+	l = datadir.Layout{
+		Version: datadir.Version, System: c.System, SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others,
+	}
 	for i := range slots {
 		l.Disks, l.UUIDs = append(l.Disks, slots[i].Folder), append(l.UUIDs, slots[i].ID.UUID)
 	}
@@ -85,7 +88,9 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 		return err
 	}
 	if len(givenUp) > 0 {
-		fmt.Fprintf(out, "%d disks are declared lost: after the start their shards are rebuilt, as far as parity allows; `wakefs fsck` lists the lost files\n", len(givenUp))
+		fmt.Fprintf(out,
+			"%d disks are declared lost: after the start their shards are rebuilt, as far as parity allows; "+
+				"`wakefs fsck` lists the lost files\n", len(givenUp))
 	}
 	if len(others) == 0 {
 		own = ""
@@ -160,17 +165,22 @@ func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost
 		}
 	}
 	var b strings.Builder
-	switch away := len(missing) - unnamed; {
-	case away > lost:
-		fmt.Fprintf(&b, "%d of this node's %d disks were not given: %s; nothing was restored\n", away, all, strings.Join(missing, ", "))
+	switch absent := len(missing) - unnamed; {
+	case absent > lost:
+		fmt.Fprintf(&b, "%d of this node's %d disks were not given: %s; nothing was restored\n", absent, all,
+			strings.Join(missing, ", "))
 		if len(empty) > 0 {
 			fmt.Fprintf(&b, "  no wakefs disk in %s: is the path right, and is the disk mounted?\n", datadir.Paths(empty))
 		}
-		fmt.Fprintf(&b, "  give each disk with --disk; if they are gone for good and you accept the loss of files that need them, add --lost %d", away)
+		fmt.Fprintf(&b,
+			"  give each disk with --disk; "+
+				"if they are gone for good and you accept the loss of files that need them, add --lost %d", absent)
 	case lost > len(missing):
-		fmt.Fprintf(&b, "--lost %d, but %d of this node's %d disks are missing: nothing was restored", lost, len(missing), all)
+		fmt.Fprintf(&b, "--lost %d, but %d of this node's %d disks are missing: nothing was restored", lost,
+			len(missing), all)
 	case len(empty) > lost:
-		fmt.Fprintf(&b, "no wakefs disk in %s, and no disk is missing: leave it out; nothing was restored", datadir.Paths(empty))
+		fmt.Fprintf(&b, "no wakefs disk in %s, and no disk is missing: leave it out; nothing was restored",
+			datadir.Paths(empty))
 	}
 	if b.Len() > 0 {
 		return nil, errors.New(b.String())
@@ -232,7 +242,8 @@ func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy,
 	}
 	if err == nil {
 		err = fmt.Errorf("no copy of the metadata on %s: give the node's disks with --disk, or a backup FILE\n"+
-			"  if other nodes still have the files, you need no copy: join them with these disks (wakefs up --join HOST:PORT --token TOKEN)", datadir.Paths(slots))
+			"  if other nodes still have the files, you need no copy: "+
+			"join them with these disks (wakefs up --join HOST:PORT --token TOKEN)", datadir.Paths(slots))
 	}
 	return c, err
 }
@@ -240,18 +251,24 @@ func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy,
 func stamp(t time.Time) string { return t.Local().Format(time.DateTime) }
 
 // reportRestored describes what was restored and what may be missing.
-func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) error {
-	fmt.Fprintf(out, "restored the metadata of file system %s as of %s: %s files and directories\n", c.System, stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
+func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot,
+	out io.Writer,
+) error {
+	fmt.Fprintf(out, "restored the metadata of file system %s as of %s: %s files and directories\n", c.System,
+		stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
 	later, err := writtenSince(c.Taken, slots)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "files created, changed, renamed or deleted after that time are not reflected")
 	if later.shards > 0 {
-		fmt.Fprintf(out, "  %s in %s shards were written later, the last on %s; they stay on the disks for a week, in case newer metadata is found\n",
+		fmt.Fprintf(out,
+			"  %s in %s shards were written later, the last on %s; "+
+				"they stay on the disks for a week, in case newer metadata is found\n",
 			humanize.IBytes(later.bytes), humanize.Comma(later.shards), stamp(later.last))
 	} else {
-		fmt.Fprintln(out, "  no data was written to the disks later; small files, which are stored in the metadata, may have been")
+		fmt.Fprintln(out,
+			"  no data was written to the disks later; small files, which are stored in the metadata, may have been")
 	}
 	fmt.Fprintln(out, "  a file that was deleted later is listed again")
 	if err := listUnrestorable(datadir.MetaDir(data), servers, givenUp, slots, out); err != nil {

@@ -19,7 +19,9 @@ const maxListed = 100
 
 // listUnrestorable lists the files in restored metadata whose data is no longer on the disks.
 // givenUp holds the UUIDs of lost disks. The disks of other nodes cannot be checked.
-func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot, out io.Writer) (err error) {
+func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slots []datadir.Slot,
+	out io.Writer,
+) (err error) {
 	here, lost := map[fs.ServerID]*segment.Store{}, map[fs.ServerID]bool{}
 	for _, s := range servers {
 		lost[s.ID] = s.Lost || slices.Contains(givenUp, s.UUID)

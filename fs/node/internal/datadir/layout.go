@@ -26,6 +26,7 @@ import (
 // Version is the format version of the data directory.
 const Version = 1
 
+// LayoutFile is the name of the layout in the data directory.
 const LayoutFile = "node.json"
 
 // Layout is the content of node.json.
@@ -69,7 +70,8 @@ func Load(data string) (Layout, error) {
 		return Layout{Version: Version}, nil
 	}
 	if errors.Is(err, iofs.ErrPermission) {
-		return l, fmt.Errorf("the data directory %s belongs to another user: run this as that user, as root, or with another --data", data)
+		return l, fmt.Errorf("the data directory %s belongs to another user: "+
+			"run this as that user, as root, or with another --data", data)
 	}
 	if err == nil {
 		err = json.Unmarshal(b, &l)
@@ -78,7 +80,8 @@ func Load(data string) (Layout, error) {
 		return l, fmt.Errorf("%s: %w", filepath.Join(data, LayoutFile), err)
 	}
 	if l.Version > Version {
-		return l, fmt.Errorf("%s was created by a newer wakefs (layout %d; this one supports %d): run that version", data, l.Version, Version)
+		return l, fmt.Errorf("%s was created by a newer wakefs (layout %d; this one supports %d): run that version",
+			data, l.Version, Version)
 	}
 	return l, nil
 }
@@ -117,6 +120,7 @@ func SessionKey(data string) ([]byte, error) {
 	return key, disk.WriteFile(dir, "session.key", key)
 }
 
+// Abs returns the absolute form of path, or path itself if the working directory is unknown.
 func Abs(path string) string {
 	if a, err := filepath.Abs(path); err == nil {
 		return a

@@ -54,6 +54,7 @@ func Inspect(data string, folders, wipe []string) ([]Slot, error) {
 	return slots, nil
 }
 
+// Paths lists the paths of the slots for a message.
 func Paths(slots []Slot) string {
 	var list []string
 	for i := range slots {
@@ -87,7 +88,8 @@ func CheckUnused(data string, l *Layout, slots []Slot) error {
 		return nil
 	}
 	if len(used) == 0 {
-		return fmt.Errorf("the metadata in %s and the disks %s are missing: mount them, or, to start a new file system, remove %s",
+		return fmt.Errorf("the metadata in %s and the disks %s are missing: "+
+			"mount them, or, to start a new file system, remove %s",
 			data, Paths(slots), filepath.Join(data, LayoutFile))
 	}
 	what := "a file system of an earlier release (without an ID)"
@@ -138,7 +140,8 @@ func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots [
 			return err
 		}
 		if other, twice := at[s.ID.UUID]; twice {
-			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): leave one out, or add --wipe to erase it", other, s.Path, s.ID.UUID)
+			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): "+
+				"leave one out, or add --wipe to erase it", other, s.Path, s.ID.UUID)
 		}
 		s.Wipe = false // never wipe our own disk: the flag meant what was there before
 		at[s.ID.UUID] = s.Path
@@ -157,7 +160,8 @@ func (s *Slot) CheckSystem(system fs.SystemID, known func(uuid string) bool) err
 	case known(s.ID.UUID) || !s.ID.Segments:
 		return nil
 	}
-	return fmt.Errorf("the disk %s has data of another file system (created by a release without IDs; disk %q is unknown here), but this node belongs to %s: nothing was changed; "+
+	return fmt.Errorf("the disk %s has data of another file system (created by a release without IDs; "+
+		"disk %q is unknown here), but this node belongs to %s: nothing was changed; "+
 		"give the disk that was here before, or erase this one with --wipe %s", s.Path, s.ID.UUID, system, s.Path)
 }
 
@@ -171,7 +175,8 @@ func findLost(at map[string]string, l *Layout, slots []Slot) error {
 		j := slices.IndexFunc(slots, func(s Slot) bool { return s.Folder == l.Disks[i] })
 		switch {
 		case j < 0:
-			return fmt.Errorf("this node has its data on the disks %q, but %s was not given: give all of them (you may add more)", l.Disks, l.Disks[i])
+			return fmt.Errorf("this node has its data on the disks %q, but %s was not given: "+
+				"give all of them (you may add more)", l.Disks, l.Disks[i])
 		case slots[j].ID.Blank():
 			slots[j].Lost = uuid
 		default:
@@ -190,7 +195,8 @@ func findLost(at map[string]string, l *Layout, slots []Slot) error {
 func CheckFolders(l *Layout, slots []Slot) error {
 	for i := range slots {
 		if s := &slots[i]; s.ID.Blank() && s.ID.Foreign != "" && l.uuidOf(s.Folder) == "" {
-			return fmt.Errorf("%s is not empty (it contains %s) and is not a wakefs disk: give a dedicated folder, such as %s", s.Path, s.ID.Foreign, filepath.Join(s.Path, "wakefs"))
+			return fmt.Errorf("%s is not empty (it contains %s) and is not a wakefs disk: give a dedicated folder, such as %s",
+				s.Path, s.ID.Foreign, filepath.Join(s.Path, "wakefs"))
 		}
 	}
 	return nil

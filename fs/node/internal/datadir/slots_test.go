@@ -25,16 +25,28 @@ func TestAssign(t *testing.T) {
 		{name: "as they were", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("uc")}},
 		{name: "swapped", ids: [3]segment.Identity{mine("uc"), mine("ua"), mine("ub")}},
 		{name: "first release", ids: [3]segment.Identity{old("ua"), old("ub"), old("uc")}},
-		{name: "first release, foreign", ids: [3]segment.Identity{old("ua"), old("ub"), old("ux")}, want: "another file system"},
+		{
+			name: "first release, foreign", ids: [3]segment.Identity{old("ua"), old("ub"), old("ux")},
+			want: "another file system",
+		},
 		{name: "one missing", ids: [3]segment.Identity{mine("ua"), mine("ub"), {}}, lost: "uc"},
 		{name: "swapped and missing", ids: [3]segment.Identity{mine("uc"), mine("ub"), {}}, lost: "ua"},
-		{name: "foreign", ids: [3]segment.Identity{mine("ua"), mine("ub"), {UUID: "uc", System: theirs}}, want: string(theirs)},
-		{name: "foreign, wiped", ids: [3]segment.Identity{mine("ua"), mine("ub"), {UUID: "ux", System: theirs}}, wipe: true, lost: "uc"},
+		{
+			name: "foreign", ids: [3]segment.Identity{mine("ua"), mine("ub"), {UUID: "uc", System: theirs}},
+			want: string(theirs),
+		},
+		{
+			name: "foreign, wiped", ids: [3]segment.Identity{mine("ua"), mine("ub"), {UUID: "ux", System: theirs}},
+			wipe: true, lost: "uc",
+		},
 		{name: "ours is never wiped", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("uc")}, wipe: true},
 		{name: "twice", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("ub")}, want: "copies"},
 		{name: "damaged", ids: [3]segment.Identity{mine("ua"), mine("ub"), {Segments: true, Damaged: errors.New("corrupt")}}},
 	} {
-		slots := []Slot{{Folder: "/a", Path: "/a", ID: c.ids[0]}, {Folder: "/b", Path: "/b", ID: c.ids[1]}, {Folder: "/c", Path: "/c", ID: c.ids[2], Wipe: c.wipe}}
+		slots := []Slot{
+			{Folder: "/a", Path: "/a", ID: c.ids[0]}, {Folder: "/b", Path: "/b", ID: c.ids[1]},
+			{Folder: "/c", Path: "/c", ID: c.ids[2], Wipe: c.wipe},
+		}
 		err := Assign(ours, known, l, slots)
 		if c.want != "" {
 			if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -43,13 +43,15 @@ func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	if err != nil || !isZombie(string(bytes.TrimSpace(pid))) {
 		return nil
 	}
-	log.Warn("the previous node was killed and is stuck on its mount; aborting the mount", "pid", string(bytes.TrimSpace(pid)), "dir", mountPoint)
+	log.Warn("the previous node was killed and is stuck on its mount; aborting the mount",
+		"pid", string(bytes.TrimSpace(pid)), "dir", mountPoint)
 	if err := mount.Abort(mountPoint); err != nil {
 		return err
 	}
 	for end := time.Now().Add(exitWait); !free(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			return fmt.Errorf("process %s was killed but still locks %s; if its mount was not %s, abort that mount with `sudo umount -f DIR`", bytes.TrimSpace(pid), data, mountPoint)
+			return fmt.Errorf("process %s was killed but still locks %s; "+
+				"if its mount was not %s, abort that mount with `sudo umount -f DIR`", bytes.TrimSpace(pid), data, mountPoint)
 		}
 	}
 	return nil
@@ -64,7 +66,8 @@ func Lock(dir disk.FS, path string) (io.Closer, error) {
 			return lock, err
 		}
 		pid, unknown := os.ReadFile(filepath.Join(path, "lock"))
-		if _, there := os.Stat(filepath.Join("/proc", filepath.Base(string(bytes.TrimSpace(pid))))); unknown != nil || there == nil {
+		if _, there := os.Stat(filepath.Join("/proc", filepath.Base(string(bytes.TrimSpace(pid))))); unknown != nil ||
+			there == nil {
 			return nil, err
 		}
 	}

@@ -30,6 +30,16 @@ type Cluster struct {
 	self     string     // this node's address
 }
 
+// NewCluster returns a Cluster without any disks, for the node at the address self. The caller
+// must close it.
+func NewCluster(o wire.ClientOptions, self string) *Cluster {
+	remote := wire.NewServers(o, nil)
+	return &Cluster{Local: newLocal(), remote: remote, adaptive: client.Timely(remoteDisks{remote}), self: self}
+}
+
+// Close closes the connections to other nodes.
+func (c *Cluster) Close() { c.remote.Close() }
+
 // Server implements fs.Servers.
 func (c *Cluster) Server(id fs.ServerID) (fs.ShardStore, error) {
 	if s, err := c.Local.Server(id); err == nil {
@@ -50,16 +60,6 @@ func (c *Cluster) Learn(list []fs.ServerInfo) (any bool) {
 	c.remote.Update(others)
 	return slices.ContainsFunc(others, func(s fs.ServerInfo) bool { return s.Addr != "" && !s.Lost })
 }
-
-// NewCluster returns a Cluster without any disks, for the node at the address self. The caller
-// must close it.
-func NewCluster(o wire.ClientOptions, self string) *Cluster {
-	remote := wire.NewServers(o, nil)
-	return &Cluster{Local: newLocal(), remote: remote, adaptive: client.Timely(remoteDisks{remote}), self: self}
-}
-
-// Close closes the connections to other nodes.
-func (c *Cluster) Close() { c.remote.Close() }
 
 // remoteDisks counts reads from other nodes for the functions' statistics. It implements
 // fs.Servers.

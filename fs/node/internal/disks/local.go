@@ -29,7 +29,9 @@ type Local struct {
 }
 
 func newLocal() *Local {
-	return &Local{m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), hostFS: make(map[fs.ServerID]string)}
+	return &Local{
+		m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), hostFS: make(map[fs.ServerID]string),
+	}
 }
 
 // Add adds the chunk server whose folder is path.
@@ -119,6 +121,7 @@ func (l *Local) All() map[fs.ServerID]fs.ShardStore {
 	return out
 }
 
+// Path returns the folder of a server.
 func (l *Local) Path(id fs.ServerID) string {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -172,6 +175,7 @@ func (l *Local) Usage(ctx context.Context) []fs.ServerStatus {
 	return list
 }
 
+// CPUIdle returns the idle fraction of the CPUs between the last two calls of Status.
 func (l *Local) CPUIdle() float64 { return l.cpu.idle() }
 
 // localDisk is a chunk server under the ID that the metadata assigned. Folders on one host file

@@ -75,7 +75,9 @@ func (c *Cluster) returnOnce(ctx context.Context, session fs.Meta) (found int, e
 }
 
 // returnShard copies a shard to the right disk if it is live and absent there.
-func (c *Cluster) returnShard(ctx context.Context, session fs.Meta, from fs.ShardStore, pg *fs.PG, s *fs.ShardInfo) (bool, error) {
+func (c *Cluster) returnShard(ctx context.Context, session fs.Meta, from fs.ShardStore, pg *fs.PG,
+	s *fs.ShardInfo,
+) (bool, error) {
 	st, err := session.Stripe(ctx, s.Addr.Stripe)
 	if fs.KindOf(err) == fs.KindNotFound || err == nil && (st.Live == 0 || st.PG != pg.ID) {
 		return false, nil

@@ -123,7 +123,8 @@ func (p *opener) checkReplace(ctx context.Context, cluster *fs.ClusterMap) error
 	return fmt.Errorf("%d of this node's %d disks are missing or unusable, which is more than parity covers for some files: "+
 		"replacing disks now would lose those files, so nothing was replaced\n"+
 		"  reattach the disks (%s), and start without --replace-disks and --wipe\n"+
-		"  if they are gone for good and you accept the loss of those files, start with --replace-disks %s", len(a.absent), len(p.Slots), datadir.Paths(missing), datadir.WipeFlags(missing))
+		"  if they are gone for good and you accept the loss of those files, start with --replace-disks %s",
+		len(a.absent), len(p.Slots), datadir.Paths(missing), datadir.WipeFlags(missing))
 }
 
 // logMissing logs what the operator should do about missing disks.
@@ -143,7 +144,8 @@ func (p *opener) logMissing(ctx context.Context, cluster *fs.ClusterMap) error {
 		return err
 	}
 	if loses {
-		p.Log.Error("more disks are missing than parity covers: some or all files are unreadable. Reattach the disks; replacing them loses data",
+		p.Log.Error("more disks are missing than parity covers: some or all files are unreadable. "+
+			"Reattach the disks; replacing them loses data",
 			"disks", strings.Join(missing, ", "))
 		return nil
 	}

@@ -138,7 +138,9 @@ func broken(err error) bool {
 }
 
 // registerAbsent registers a disk that is unusable at present.
-func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, domain string, why error, cache *pebble.Cache) error {
+func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, domain string, why error,
+	cache *pebble.Cache,
+) error {
 	id, err := p.register(ctx, fs.ServerInfo{UUID: uuid, Domain: domain})
 	if err == nil {
 		p.serveDisk(id, s, uuid, nil, why, cache)
@@ -225,7 +227,8 @@ func (p *opener) readmit(ctx context.Context, cluster *fs.ClusterMap) error {
 		if st, err := disk.Status(ctx); err != nil || st.Failed != "" {
 			continue
 		}
-		if _, err := p.register(ctx, fs.ServerInfo{ID: s.ID, UUID: s.UUID, Domain: fmt.Sprintf("%s/%d", p.Layout.Node, i)}); err != nil {
+		if _, err := p.register(ctx,
+			fs.ServerInfo{ID: s.ID, UUID: s.UUID, Domain: fmt.Sprintf("%s/%d", p.Layout.Node, i)}); err != nil {
 			return err
 		}
 		p.Layout.SweepAfter = datadir.SweepDeadline(p.Clock())

@@ -6,7 +6,8 @@ import (
 )
 
 // ErrRemoved reports that the node was removed from its cluster.
-var ErrRemoved = errors.New("this node was removed from the cluster (wakefs node remove): its data directory and disks may be deleted")
+var ErrRemoved = errors.New("this node was removed from the cluster (wakefs node remove): " +
+	"its data directory and disks may be deleted")
 
 // SupersededError reports that the cluster has moved on to a later generation of the metadata.
 type SupersededError struct {
@@ -23,8 +24,10 @@ func (e *SupersededError) Error() string {
 }
 
 func (e *SupersededError) claim() string {
-	return fmt.Sprintf("the metadata in %s is fenced: the node at %s has a later generation of it (wakefs restore, wakefs recover)\n"+
-		"  to rejoin with this node's disks, run `wakefs token --role node` there, and start this node once with --join %[2]s --token TOKEN\n"+
+	return fmt.Sprintf("the metadata in %s is fenced: "+
+		"the node at %s has a later generation of it (wakefs restore, wakefs recover)\n"+
+		"  to rejoin with this node's disks, run `wakefs token --role node` there, "+
+		"and start this node once with --join %[2]s --token TOKEN\n"+
 		"  to keep this metadata instead, stop the node there, and start this one again", e.data, e.at)
 }
 

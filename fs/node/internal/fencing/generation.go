@@ -114,7 +114,8 @@ func (g *Guard) CheckMetadata() error {
 	if !g.layout.Joined() || g.layout.Fresh || len(g.layout.UUIDs) == 0 || meta.Exists(datadir.MetaDir(g.data)) {
 		return nil
 	}
-	return fmt.Errorf("the metadata in %s is missing, but other nodes have replicas: run `wakefs token --role node` on one of them, "+
+	return fmt.Errorf("the metadata in %s is missing, but other nodes have replicas: "+
+		"run `wakefs token --role node` on one of them, "+
 		"and start this one once with --join %s --token TOKEN; it keeps its disks", g.data, g.layout.Home[0])
 }
 
@@ -135,7 +136,8 @@ func (g *Guard) SetAside() error {
 	if err := g.dir.Rename("meta", to+"/meta"); err != nil {
 		return err
 	}
-	g.log.Warn("moved the fenced metadata aside; delete it once you have checked that all files are present", "folder", datadir.Abs(g.data)+"/"+to)
+	g.log.Warn("moved the fenced metadata aside; delete it once you have checked that all files are present",
+		"folder", datadir.Abs(g.data)+"/"+to)
 	return errors.Join(g.dir.SyncDir(to), g.dir.SyncDir("."))
 }
 
@@ -149,5 +151,6 @@ func CheckOthersStopped(ctx context.Context, system fs.SystemID, addrs []string,
 	}
 	return fmt.Errorf("the node at %s is running and belongs to this file system: nothing was changed, to avoid split brain\n"+
 		"  if it serves the files, %s\n"+
-		"  if it is waiting for a quorum that is lost, stop it, and run `wakefs recover` on the node with the newest metadata", at, then(at))
+		"  if it is waiting for a quorum that is lost, stop it, "+
+		"and run `wakefs recover` on the node with the newest metadata", at, then(at))
 }

@@ -30,7 +30,8 @@ func (f *Fence) revokePredecessors(ctx context.Context, before, now *fs.ClusterM
 		return slices.ContainsFunc(m.Servers, func(s fs.ServerInfo) bool { return !s.Lost && s.Node() == id })
 	}
 	for _, o := range f.trust.Nodes() {
-		if o.ID == f.peers.Self() || !has(before, o.ID) || has(now, o.ID) || o.Addr != f.peers.Addr() && f.reachable(ctx, &o) {
+		if o.ID == f.peers.Self() || !has(before, o.ID) || has(now, o.ID) ||
+			o.Addr != f.peers.Addr() && f.reachable(ctx, &o) {
 			continue
 		}
 		if err := f.trust.Revoke(ctx, o.ID); err != nil && fs.KindOf(err) != fs.KindNotFound {

@@ -16,7 +16,8 @@ import (
 func (f *Fence) ExplainRollback(err error) error {
 	if e, ok := errors.AsType[*meta.RollbackError](err); ok {
 		return conflictError{fmt.Errorf("%w: was this machine restored from an older image?\n"+
-			"  to keep the newer metadata, stop the node there, run `wakefs recover` on it and start it; then start this one\n"+
+			"  to keep the newer metadata, stop the node there, run `wakefs recover` on it and start it; "+
+			"then start this one\n"+
 			"  once with --join %s --token TOKEN (from `wakefs token --role node` there)\n"+
 			"  to go back to the older metadata, stop the node there and run `wakefs recover` here", e, e.Peer)}
 	}

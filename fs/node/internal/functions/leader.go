@@ -80,13 +80,16 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	}
 	others := newRemoteNodes(&sv.o)
 	f.dispatcher = triggers.NewDispatcher(triggers.Options{
-		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()), Near: others.localBytes,
+		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()),
+		Near: others.localBytes,
 		HTTP: sv.o.HTTP, Secrets: f.secrets, Writing: sv.o.Writing,
-		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock, Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,
+		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
+		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,
 		Idle: sv.o.CPUIdle, OwnerLimits: sv.o.OwnerLimits,
 	})
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
-	f.deployer = triggers.NewDeployer(folder, sv.o.Pool, f.dispatcher, sv.o.Output, sv.o.Clock, sv.o.Log.With("part", "triggers"))
+	f.deployer = triggers.NewDeployer(folder, sv.o.Pool, f.dispatcher, sv.o.Output, sv.o.Clock,
+		sv.o.Log.With("part", "triggers"))
 	journal := triggers.NewJournal(client.New(client.Options{
 		Meta: logging, Stripes: sv.o.Stripes, Clock: sv.o.Clock,
 		Ragged:  sv.o.Janitor.Ragged,

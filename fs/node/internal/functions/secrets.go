@@ -32,7 +32,8 @@ func (s secretStore) Load() ([]byte, error) {
 	if sealed != nil {
 		b, err := s.o.Trust.Unseal(secretsNote, sealed)
 		if fs.KindOf(err) == fs.KindCorrupt { // let functions without secrets run
-			s.o.Log.Error("cannot decrypt the secrets of functions; functions that need one fail until it is set again", "err", err)
+			s.o.Log.Error("cannot decrypt the secrets of functions; functions that need one fail until it is set again",
+				"err", err)
 			return nil, nil
 		}
 		return b, err
@@ -60,6 +61,7 @@ func (s secretStore) Save(b []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.o.Meta.Propose(s.ctx, &fs.Tx{Time: s.o.Clock(), Ops: []fs.Op{&fs.PutNote{Name: secretsNote, Value: sealed, Old: old}}}, fs.Committed)
+	_, err = s.o.Meta.Propose(s.ctx,
+		&fs.Tx{Time: s.o.Clock(), Ops: []fs.Op{&fs.PutNote{Name: secretsNote, Value: sealed, Old: old}}}, fs.Committed)
 	return err
 }

@@ -73,7 +73,8 @@ func (h *Checker) Check(ctx context.Context) admin.Health {
 		return c.OK
 	}
 	a.Ready = add(checkNode, h.serving()) &&
-		add(checkMetadata, h.metadata.run(ctx, h.pingMetadata, "no leader responds: the cluster has no quorum, or this node is partitioned from it")) &&
+		add(checkMetadata, h.metadata.run(ctx, h.pingMetadata,
+			"no leader responds: the cluster has no quorum, or this node is partitioned from it")) &&
 		(h.o.MountPoint == "" || add(checkMount, h.mount.run(ctx, h.statMount, "the mount does not respond")))
 	return a
 }

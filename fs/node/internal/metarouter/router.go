@@ -31,6 +31,29 @@ type Router struct {
 	nodes atomic.Pointer[[]fs.Member] // all known nodes
 }
 
+// New returns a Router for a node whose own replica is here and which signs its sessions with key.
+// It looks for the leader among nodes and at the addresses in seeds. The caller must close it.
+func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds []string) *Router {
+	addrs := slices.Concat(addresses(nodes), seeds)
+	if len(addrs) == 0 {
+		addrs = []string{"nowhere"} // a single node never dials
+	} else if set.Addr() != "" {
+		addrs = append(addrs, set.Addr()) // its own replica may know a leader at a new address
+	}
+	r := &Router{local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self()}
+	r.nodes.Store(&nodes)
+	return r
+}
+
+// Close closes the connections to other nodes.
+func (r *Router) Close() { r.remote.Close() }
+
+// Remote returns the metadata service as reached over the network, whichever node leads.
+func (r *Router) Remote() *wire.MetaClient { return r.remote }
+
+// Nodes returns the known nodes, including this one. The caller must not modify the slice.
+func (r *Router) Nodes() []fs.Member { return *r.nodes.Load() }
+
 // Others implements client.Mover.
 func (r *Router) Others() bool {
 	return slices.ContainsFunc(*r.nodes.Load(), func(o fs.Member) bool { return o.ID != r.self })
@@ -93,26 +116,3 @@ func (r *Router) Leader() (string, error) {
 	}
 	return "", fs.Errorf("find the leader", fs.KindUnavailable, "", "no leader is known; try again")
 }
-
-// New returns a Router for a node whose own replica is here and which signs its sessions with key.
-// It looks for the leader among nodes and at the addresses in seeds. The caller must close it.
-func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds []string) *Router {
-	addrs := slices.Concat(addresses(nodes), seeds)
-	if len(addrs) == 0 {
-		addrs = []string{"nowhere"} // a single node never dials
-	} else if set.Addr() != "" {
-		addrs = append(addrs, set.Addr()) // its own replica may know a leader at a new address
-	}
-	r := &Router{local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self()}
-	r.nodes.Store(&nodes)
-	return r
-}
-
-// Close closes the connections to other nodes.
-func (r *Router) Close() { r.remote.Close() }
-
-// Remote returns the metadata service as reached over the network, whichever node leads.
-func (r *Router) Remote() *wire.MetaClient { return r.remote }
-
-// Nodes returns the known nodes, including this one. The caller must not modify the slice.
-func (r *Router) Nodes() []fs.Member { return *r.nodes.Load() }

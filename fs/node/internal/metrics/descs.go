@@ -10,43 +10,60 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // The metrics that are read during a scrape.
 var (
-	triggerInfo      = desc("trigger_info", "Always 1. The labels give a function's state (live, disabled, refused) and version.", "trigger", "state", "version")
-	triggerQueued    = desc("trigger_events_total", "Events that woke a function.", "trigger")
-	triggerDone      = desc("trigger_done_total", "Events that were handled.", "trigger")
-	triggerFailed    = desc("trigger_failed_attempts_total", "Attempts that failed.", "trigger")
-	triggerDead      = desc("trigger_dead_letters", "Dead letters: events that failed every attempt and await an operator.", "trigger")
-	triggerBacklog   = desc("trigger_backlog", "Events that are queued or being handled.", "trigger")
-	triggerCalls     = desc("trigger_calls_total", "Calls of a function that this node dispatched as the leader, by result.", "trigger", "result")
-	triggerCPU       = desc("trigger_cpu_seconds_total", "CPU time of the calls that this node dispatched as the leader.", "trigger")
-	triggerRead      = desc("trigger_read_bytes_total", "Bytes read by the calls that this node dispatched as the leader.", "trigger")
-	triggerWritten   = desc("trigger_written_bytes_total", "Bytes written by the calls that this node dispatched as the leader.", "trigger")
-	triggerOps       = desc("trigger_operations_total", "File operations of the calls that this node dispatched as the leader.", "trigger")
-	triggerConflicts = desc("trigger_conflicts_total", "Runs that were repeated because their reads conflicted with another change.", "trigger")
-	triggerWall      = desc("trigger_call_seconds", "Duration of a function's recent calls. Reported by the leader.", "trigger")
-	triggerWake      = desc("trigger_wake_seconds", "Time from an event to its first attempt, for a function's recent calls. Reported by the leader.", "trigger")
+	triggerInfo = desc("trigger_info",
+		"Always 1. The labels give a function's state (live, disabled, refused) and version.", "trigger", "state", "version")
+	triggerQueued = desc("trigger_events_total", "Events that woke a function.", "trigger")
+	triggerDone   = desc("trigger_done_total", "Events that were handled.", "trigger")
+	triggerFailed = desc("trigger_failed_attempts_total", "Attempts that failed.", "trigger")
+	triggerDead   = desc("trigger_dead_letters",
+		"Dead letters: events that failed every attempt and await an operator.", "trigger")
+	triggerBacklog = desc("trigger_backlog", "Events that are queued or being handled.", "trigger")
+	triggerCalls   = desc("trigger_calls_total",
+		"Calls of a function that this node dispatched as the leader, by result.", "trigger", "result")
+	triggerCPU = desc("trigger_cpu_seconds_total",
+		"CPU time of the calls that this node dispatched as the leader.", "trigger")
+	triggerRead = desc("trigger_read_bytes_total",
+		"Bytes read by the calls that this node dispatched as the leader.", "trigger")
+	triggerWritten = desc("trigger_written_bytes_total",
+		"Bytes written by the calls that this node dispatched as the leader.", "trigger")
+	triggerOps = desc("trigger_operations_total",
+		"File operations of the calls that this node dispatched as the leader.", "trigger")
+	triggerConflicts = desc("trigger_conflicts_total",
+		"Runs that were repeated because their reads conflicted with another change.", "trigger")
+	triggerWall = desc("trigger_call_seconds", "Duration of a function's recent calls. Reported by the leader.",
+		"trigger")
+	triggerWake = desc("trigger_wake_seconds",
+		"Time from an event to its first attempt, for a function's recent calls. Reported by the leader.", "trigger")
 
-	nodeRunning      = desc("functions_running", "Function calls running on this node.")
-	nodeInodes       = desc("inodes", "Files, directories and other inodes.")
-	nodeUsed         = desc("stored_bytes", "Bytes of shards on the disks.")
-	nodeFree         = desc("free_bytes", "Free space for user data, in bytes.")
-	nodeReady        = desc("ready", "1 if the node is ready, as in /readyz. Most other metrics are present only then.")
-	nodeData         = desc("data_free_bytes", "Free bytes on the disk of the data directory, which holds the metadata.")
-	nodeStopped      = desc("metadata_stopped", "1 if this node's metadata replica has stopped until a restart, for example after a disk error.")
-	nodeDeleted      = desc("data_deleted", "1 if the data directory has been deleted. Its content is lost when the node exits.")
-	nodeCopyAge      = desc("metadata_copy_seconds", "Time since the hourly copy of the metadata to a data disk, or since the node started.")
-	nodeFlush        = desc("data_flush_seconds", "Fsync latency of the disk of the data directory. Every close waits for one fsync.")
-	nodeWritable     = desc("writable", "1 if new data can be stored: enough disks are available and have free space.")
-	nodeUnreadable   = desc("unreadable_stripes", "Stripes that are unreadable because too few disks are reachable. Only the first few thousand are examined.")
-	nodeLost         = desc("lost_stripes", "Stripes that are permanently lost. Only the first few thousand are examined.")
-	nodeDegraded     = desc("degraded_stripes", "Stripes with missing shards.")
-	nodeRepaired     = desc("repaired_stripes_total", "Stripes repaired by this node.")
-	mountSilent      = desc("mount_silent_seconds", "Time since a mount's last heartbeat. Reported by the leader.", "mount")
-	mountWaited      = desc("mount_waited_seconds_total", "Time that changes have waited for a mount to invalidate its cache. Reported by the leader.", "mount")
-	diskScore        = desc("disk_score", "Health score of a disk, 0 to 100.", "disk")
-	diskLatency      = desc("disk_latency_seconds", "Moving average of a disk's write latency.", "disk")
-	diskFree         = desc("disk_free_bytes", "Free bytes of a disk.", "disk")
-	diskFailed       = desc("disk_failed", "1 if a disk has failed.", "disk")
-	scrubViolations  = desc("metadata_violations", "Violations in the metadata that the last scrub or fsck left unrepaired. Reported by the leader.")
+	nodeRunning = desc("functions_running", "Function calls running on this node.")
+	nodeInodes  = desc("inodes", "Files, directories and other inodes.")
+	nodeUsed    = desc("stored_bytes", "Bytes of shards on the disks.")
+	nodeFree    = desc("free_bytes", "Free space for user data, in bytes.")
+	nodeReady   = desc("ready", "1 if the node is ready, as in /readyz. Most other metrics are present only then.")
+	nodeData    = desc("data_free_bytes", "Free bytes on the disk of the data directory, which holds the metadata.")
+	nodeStopped = desc("metadata_stopped",
+		"1 if this node's metadata replica has stopped until a restart, for example after a disk error.")
+	nodeDeleted = desc("data_deleted",
+		"1 if the data directory has been deleted. Its content is lost when the node exits.")
+	nodeCopyAge = desc("metadata_copy_seconds",
+		"Time since the hourly copy of the metadata to a data disk, or since the node started.")
+	nodeFlush = desc("data_flush_seconds",
+		"Fsync latency of the disk of the data directory. Every close waits for one fsync.")
+	nodeWritable   = desc("writable", "1 if new data can be stored: enough disks are available and have free space.")
+	nodeUnreadable = desc("unreadable_stripes",
+		"Stripes that are unreadable because too few disks are reachable. Only the first few thousand are examined.")
+	nodeLost     = desc("lost_stripes", "Stripes that are permanently lost. Only the first few thousand are examined.")
+	nodeDegraded = desc("degraded_stripes", "Stripes with missing shards.")
+	nodeRepaired = desc("repaired_stripes_total", "Stripes repaired by this node.")
+	mountSilent  = desc("mount_silent_seconds", "Time since a mount's last heartbeat. Reported by the leader.", "mount")
+	mountWaited  = desc("mount_waited_seconds_total",
+		"Time that changes have waited for a mount to invalidate its cache. Reported by the leader.", "mount")
+	diskScore       = desc("disk_score", "Health score of a disk, 0 to 100.", "disk")
+	diskLatency     = desc("disk_latency_seconds", "Moving average of a disk's write latency.", "disk")
+	diskFree        = desc("disk_free_bytes", "Free bytes of a disk.", "disk")
+	diskFailed      = desc("disk_failed", "1 if a disk has failed.", "disk")
+	scrubViolations = desc("metadata_violations",
+		"Violations in the metadata that the last scrub or fsck left unrepaired. Reported by the leader.")
 	scrubDifferences = desc("metadata_differences_total", "Diverged metadata replicas that this node found as the leader.")
 	collectProblem   = desc("collect_error", "The metrics could not be collected.")
 )

@@ -76,6 +76,7 @@ func (s *Set) DisplayName(id, name, addr string) string {
 	return name
 }
 
+// HostName returns the name of this machine, or "".
 func HostName() string {
 	host, _ := os.Hostname() // only for display
 	return host

@@ -25,6 +25,7 @@ var processID = sync.OnceValue(rand.Text)
 // positionTimeout is how long PositionAt waits for a peer.
 const positionTimeout = 3 * time.Second
 
+// PositionAt asks the node at addr for its Position.
 func (s *Set) PositionAt(ctx context.Context, addr string) (Position, error) {
 	ctx, cancel := context.WithTimeout(ctx, positionTimeout)
 	defer cancel()

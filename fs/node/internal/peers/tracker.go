@@ -54,13 +54,15 @@ func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.T
 	for _, o := range nodes {
 		if was, known := t.alive[o.ID]; leading && heard && known && was != alive[o.ID] {
 			if was {
-				t.log.Warn("a node is unreachable; the cluster continues without it", "node", o.Name, "id", o.ID, "addr", o.Addr)
+				t.log.Warn("a node is unreachable; the cluster continues without it", "node", o.Name, "id", o.ID,
+					"addr", o.Addr)
 			} else {
 				t.log.Warn("a node is reachable again", "node", o.Name, "id", o.ID, "addr", o.Addr)
 			}
 		}
 		if o.Meta != "" {
-			list = append(list, meta.Candidate{Name: o.Meta, Addr: t.addressOf(&o), Host: o.ID, Alive: alive[o.ID] || o.ID == t.set.self, Leaving: o.Leaving || o.Far})
+			list = append(list, meta.Candidate{Name: o.Meta, Addr: t.addressOf(&o), Host: o.ID, Alive: alive[o.ID] ||
+				o.ID == t.set.self, Leaving: o.Leaving || o.Far})
 		}
 	}
 	if heard {

@@ -72,7 +72,9 @@ func (sc *Scrubber) markAbsentShards(ctx context.Context) (marked int, err error
 
 // absentShards returns a bit mask of the stripe's shards that the given disks should hold but lack.
 // A disk that does not respond is assumed to lack none.
-func absentShards(ctx context.Context, s fs.Stripe, members []fs.ServerID, disks map[fs.ServerID]fs.ShardStore) (absent uint32) {
+func absentShards(ctx context.Context, s fs.Stripe, members []fs.ServerID,
+	disks map[fs.ServerID]fs.ShardStore,
+) (absent uint32) {
 	for i, id := range members {
 		addr := fs.ShardAddr{PG: s.PG, Stripe: s.ID, Index: uint8(i)}
 		if d := disks[id]; d != nil && fs.KindOf(d.Get(ctx, addr, 0, nil)) == fs.KindNotFound {

@@ -124,7 +124,8 @@ func (sc *Scrubber) VerifyAsLeader(ctx context.Context, q admin.CheckRequest) (v
 	}
 	v.Problems = append(v.Problems, found.Problems[:min(len(found.Problems), maxProblems)]...)
 	if found.Left > 0 {
-		sc.log.Error("the metadata is inconsistent; run `wakefs fsck --repair`", "faults", found.Left, "first", found.Problems[0])
+		sc.log.Error("the metadata is inconsistent; run `wakefs fsck --repair`", "faults", found.Left,
+			"first", found.Problems[0])
 	}
 	sc.record(found.Left, len(v.Different))
 	return v, nil

@@ -1,0 +1,40 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestCloseStopsGoroutinesThenClosesInReverse(t *testing.T) {
+	g := New(t.Context(), slog.New(slog.DiscardHandler))
+	var order []string
+	failure := errors.New("failure")
+	g.OnClose(func(context.Context) error { order = append(order, "first"); return nil })
+	g.Go(func(ctx context.Context) {
+		<-ctx.Done()
+		order = append(order, "goroutine")
+	})
+	g.OnClose(func(context.Context) error { order = append(order, "second"); return failure })
+	if err := g.Close(t.Context()); !errors.Is(err, failure) {
+		t.Errorf("Close returned %v, want the closer's error", err)
+	}
+	if err := g.Close(t.Context()); err != nil {
+		t.Errorf("the second Close returned %v", err)
+	}
+	if want := []string{"goroutine", "second", "first"}; !slices.Equal(order, want) {
+		t.Errorf("order = %q, want %q", order, want)
+	}
+}
+
+func TestFirstDeadlineIsShared(t *testing.T) {
+	g := New(t.Context(), slog.New(slog.DiscardHandler))
+	first := time.Unix(100, 0)
+	g.Deadline(first)
+	if got := g.Deadline(first.Add(time.Second)); !got.Equal(first) {
+		t.Errorf("the second deadline is %v, want %v", got, first)
+	}
+}
