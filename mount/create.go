@@ -2,14 +2,13 @@ package mount
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
 // Create implements gofuse.RawFileSystem.
@@ -20,7 +19,7 @@ func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out 
 	if err != nil {
 		return m.status("create", in.NodeId, err)
 	}
-	m.entry(&r, fs.Ino(in.NodeId), name, &a, alwaysApplied, &out.EntryOut)
+	m.entry(&r, fs.Ino(in.NodeId), name, &a, kcache.AlwaysApplied, &out.EntryOut)
 	m.created(&r, h, &a, in.Flags, out)
 	return gofuse.OK
 }
@@ -39,8 +38,8 @@ func (m *Mount) createOrOpen(r *request, in *gofuse.CreateIn, name string) (*cli
 	}
 }
 
-// openExisting opens the file that a CREATE has found. The kernel takes it for a new one and checks
-// no permission (do_open in fs/namei.c), so that is done here.
+// openExisting opens the existing file that a CREATE has found. The kernel treats it as new and
+// skips the permission check (do_open in fs/namei.c), so the mount makes that check.
 func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
 	dir, err := m.c.GetAttr(r.ctx, fs.Ino(in.NodeId))
 	if err != nil {
@@ -61,42 +60,10 @@ func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*cli
 	return m.c.Open(r.ctx, cred(&in.InHeader), a.Ino, openFlags(in.Flags))
 }
 
-// caller is the process behind a request.
-type caller struct {
-	uid     uint32
-	groups  []uint32
-	caps    uint64 // effective capabilities
-	unknown bool   // /proc does not show it: it may have more groups, and capabilities
-}
-
-func callerOf(h *gofuse.InHeader) caller {
-	c := caller{uid: h.Uid, groups: []uint32{h.Gid}, unknown: true}
-	status, err := threadStatus(h.Pid)
-	if err != nil {
-		return c
-	}
-	for line := range strings.Lines(status) {
-		switch key, value, _ := strings.Cut(line, ":"); key {
-		case "Groups":
-			for _, field := range strings.Fields(value) {
-				gid, err := strconv.ParseUint(field, 10, 32)
-				if err != nil {
-					return c
-				}
-				c.groups = append(c.groups, uint32(gid))
-			}
-		case "CapEff":
-			c.caps, err = strconv.ParseUint(strings.TrimSpace(value), 16, 64)
-			c.unknown = err != nil
-		}
-	}
-	return c
-}
-
-// mayOpen decides an open(O_CREAT) of an existing file where the mode bits settle it. For all else,
-// such as ACLs, symbolic links and fs.protected_regular, it returns KindStale: the kernel then
-// walks the path again and opens the file in the ordinary way. It does so only once, which is why
-// not every case is left to it.
+// mayOpen checks an open(O_CREAT) of an existing file if the mode bits are enough to decide. In
+// other cases, such as ACLs, symbolic links and fs.protected_regular, it returns KindStale, so that
+// the kernel repeats the path walk and opens the file normally. The kernel retries only once, so
+// not every case can be left to it.
 func mayOpen(c caller, dir, a *fs.Attr, flags uint32) error {
 	askKernel := fs.E("open", fs.KindStale, "", nil)
 	if a.IsDir() {

@@ -45,23 +45,25 @@ func (m *Mount) SetLk(_ <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	return m.lock(r.ctx, in, lockOf(in))
 }
 
-// lockFreeWithin is how long it takes to get a lock that is free. Those cost no goroutine that waits for a signal.
+// lockFreeWithin is the time allowed for an uncontended lock. Only a longer wait starts a goroutine
+// that watches for interrupts.
 const lockFreeWithin = 10 * time.Millisecond
 
-// SetLkw implements gofuse.RawFileSystem: it waits, until a signal interrupts the caller or the mount is gone.
+// SetLkw implements gofuse.RawFileSystem. It waits until the lock is granted, a signal interrupts
+// the caller, or the mount is gone.
 func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	l := lockOf(in)
 	l.Wait = true
 	m.kernel.MayWait()
-	ctx, giveUp := context.WithCancel(context.Background())
-	defer giveUp()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
 	watch := time.AfterFunc(lockFreeWithin, func() {
 		select {
 		case <-cancel:
 		case <-m.kernel.Gone():
 		case <-ctx.Done():
 		}
-		giveUp()
+		stop()
 	})
 	defer watch.Stop()
 	return m.lock(ctx, in, l)
@@ -69,11 +71,12 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
 	w := owner{l.Owner, l.Flock}
-	if err := m.locks.left(ctx, l.Ino, w); err != nil { // a new process may have the number of one that has ended
+	// a new process may reuse the owner ID of one that has exited
+	if err := m.locks.awaitRelease(ctx, l.Ino, w); err != nil {
 		return m.status("setlk", in.NodeId, err)
 	}
-	if l.Type != fs.Unlock { // noted first, so that a close that comes meanwhile lets go of it
-		m.locks.note(l.Ino, w, in.Fh)
+	if l.Type != fs.Unlock { // record it first, so that a concurrent close releases it
+		m.locks.record(l.Ino, w, in.Fh)
 	}
 	if err := m.guardWAL(ctx, l); err != nil {
 		return m.status("setlk", in.NodeId, err)
@@ -81,17 +84,17 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	return m.status("setlk", in.NodeId, m.setLock(ctx, l))
 }
 
-// setLock takes or lets go of a lock. Beside other mounts the file's content goes with it, as programs know it from one machine and from NFS: who gets a
-// lock reads what was written under the one before.
+// setLock takes or releases a lock. With other mounts, locks also keep the content coherent, as on
+// a local file system or NFS: the holder of a lock reads what was written under the previous one.
 func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	if !m.shared() {
 		return m.c.Meta().Lock(ctx, l)
 	}
 	var unpublished error
-	if l.Type != fs.LockWrite { // one for reading may take the place of one for writing
+	if l.Type != fs.LockWrite { // a read lock may be a downgrade from a write lock
 		unpublished = m.c.Publish(ctx, l.Ino)
 	}
-	if l.Type == fs.Unlock { // in any case: full disks are not to keep others waiting
+	if l.Type == fs.Unlock { // unlock even after an error: full disks must not block other lockers
 		return cmp.Or(m.c.Meta().Lock(ctx, l), unpublished)
 	}
 	if unpublished != nil {
@@ -100,43 +103,43 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	if err := m.c.Meta().Lock(ctx, l); err != nil {
 		return err
 	}
-	m.c.Renew(ctx, l.Ino, m.dropPages)
+	m.c.Renew(ctx, l.Ino, m.cache.DropPages)
 	return nil
 }
 
-// unlock lets go of all that an owner has locked of a file: the kernel leaves that to us when a descriptor is closed. If ctx ends while the cluster
-// is away, it is done when that is back.
+// unlock releases all of an owner's locks on a file, which the kernel leaves to the mount when a
+// descriptor is closed. If ctx ends during an outage, the release completes in the background.
 func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
-	done, ok := m.locks.forget(ino, w)
+	done, ok := m.locks.beginRelease(ino, w)
 	if !ok {
 		return
 	}
-	letGo := func() {
+	release := func() {
 		defer done()
 		l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
-		if err := m.setLock(m.life, l); err != nil {
-			m.log.Error("at a close a lock could not be released, or what was written under it not be stored", "ino", ino, "err", err)
+		if err := m.setLock(m.ctx, l); err != nil {
+			m.log.Error("could not release a lock at close, or store the data written under it", "ino", ino, "err", err)
 		}
 	}
 	if !m.remote() {
-		letGo()
+		release()
 		return
 	}
-	go letGo()
-	_ = m.locks.left(ctx, ino, w) // nobody waits any more
+	go release()
+	_ = m.locks.awaitRelease(ctx, ino, w) // fails only if the caller has stopped waiting
 }
 
-// owner is an owner of locks.
+// owner identifies the holder of POSIX locks or of a flock.
 type owner struct {
 	id    uint64
 	flock bool
 }
 
-// lockTable remembers who may hold locks, and through which handle the last one was taken.
+// lockTable tracks the owners that may hold locks, and the handle through which each last locked.
 type lockTable struct {
-	mu      sync.Mutex
-	m       map[fs.Ino]map[owner]uint64
-	leaving map[ownerOf]chan struct{} // closed when their locks are released
+	mu        sync.Mutex
+	m         map[fs.Ino]map[owner]uint64
+	releasing map[ownerOf]chan struct{} // closed once the owner's locks are released
 }
 
 type ownerOf struct {
@@ -144,11 +147,11 @@ type ownerOf struct {
 	owner
 }
 
-func (t *lockTable) note(ino fs.Ino, w owner, fh uint64) {
+func (t *lockTable) record(ino fs.Ino, w owner, fh uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.m == nil {
-		t.m, t.leaving = make(map[fs.Ino]map[owner]uint64), make(map[ownerOf]chan struct{})
+		t.m, t.releasing = make(map[fs.Ino]map[owner]uint64), make(map[ownerOf]chan struct{})
 	}
 	if t.m[ino] == nil {
 		t.m[ino] = make(map[owner]uint64)
@@ -156,8 +159,9 @@ func (t *lockTable) note(ino fs.Ino, w owner, fh uint64) {
 	t.m[ino][w] = fh
 }
 
-// forget removes an owner and tells whether it was there. Then done is to be called when its locks are released.
-func (t *lockTable) forget(ino fs.Ino, w owner) (done func(), ok bool) {
+// beginRelease removes an owner and reports whether it was present. If so, the caller must call
+// done after releasing its locks.
+func (t *lockTable) beginRelease(ino fs.Ino, w owner) (done func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.m[ino][w]; !ok {
@@ -168,21 +172,21 @@ func (t *lockTable) forget(ino fs.Ino, w owner) (done func(), ok bool) {
 		delete(t.m, ino)
 	}
 	k, end := ownerOf{ino, w}, make(chan struct{})
-	t.leaving[k] = end
+	t.releasing[k] = end
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.leaving[k] == end {
-			delete(t.leaving, k)
+		if t.releasing[k] == end {
+			delete(t.releasing, k)
 		}
 		close(end)
 	}, true
 }
 
-// left waits for that.
-func (t *lockTable) left(ctx context.Context, ino fs.Ino, w owner) error {
+// awaitRelease waits until any release of the owner's locks has completed.
+func (t *lockTable) awaitRelease(ctx context.Context, ino fs.Ino, w owner) error {
 	t.mu.Lock()
-	end := t.leaving[ownerOf{ino, w}]
+	end := t.releasing[ownerOf{ino, w}]
 	t.mu.Unlock()
 	if end == nil {
 		return nil
@@ -195,8 +199,8 @@ func (t *lockTable) left(ctx context.Context, ino fs.Ino, w owner) error {
 	}
 }
 
-// through returns the owners that locked through a handle.
-func (t *lockTable) through(ino fs.Ino, fh uint64) []owner {
+// ownersOf returns the owners that locked through a handle.
+func (t *lockTable) ownersOf(ino fs.Ino, fh uint64) []owner {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var owners []owner

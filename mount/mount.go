@@ -1,17 +1,16 @@
 // Package mount serves a wakefs file system to the kernel through FUSE.
 //
-// It is thin: it translates requests into calls of fs/client and keeps no state of
-// its own but what the kernel holds on to: handles, locks by handle, and what it was last told of an
-// inode. The node ID of the kernel is the inode number.
+// It is a thin layer that translates requests into calls of fs/client. Its only state mirrors what
+// the kernel holds: handles, lock owners, and the contents of the kernel's caches, which package
+// kcache keeps coherent. A FUSE node ID is the inode number.
 //
-// Handles that may write get FOPEN_DIRECT_IO, their bytes go straight into the client's
-// buffer; handles that only read use the page cache, which is kept from open to open while the
-// content is the same. Kernels before 6.6 cannot map such handles shared, as SQLite's WAL and LMDB do: there the page
-// cache is for all. What other sessions change is invalidated by a goroutine of its own,
-// never by a request's handler: an invalidation waits for the kernel's locks, which requests hold.
+// Writable handles use FOPEN_DIRECT_IO, so their data goes straight into the client's buffers.
+// Read-only handles use the page cache and the kernel's read-ahead, and pages survive from one open
+// to the next while the content is unchanged. Kernels before 6.6 cannot create shared mappings of
+// direct handles, which SQLite's WAL and LMDB need, so there all handles use the page cache.
 //
-// Lock order: a nodeShard comes before handles.mu and replies.mu. No mutex is held during a call of
-// the client, or one of the kernel that can wait for a request.
+// Lock order: kcache's locks come before handles.mu. No mutex is held during a call of the client,
+// or a notification that can wait for a request.
 package mount
 
 import (
@@ -20,9 +19,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -32,37 +29,42 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/device"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
 // Options configure a mount. Client and Dir are required.
 type Options struct {
 	Client *client.Client
-	Dir    string // the mount point: an empty directory
-	Hides  bool   // or one that may have files, which are hidden
+	Dir    string // the mount point, normally an empty directory
+	Hides  bool   // allow a non-empty Dir, whose files the mount hides
 	Log    *slog.Logger
 
-	// AllowOther lets other users than the mounting one in. Default: when mounted by root.
+	// AllowOther gives access to users other than the mounting one. It is implied for root.
 	AllowOther bool
-	// Remote is for a mount of a cluster that is elsewhere: requests wait while it does not answer, for as long as Patience says (0: for
-	// ever) or until the caller is killed. It may become so. Nil: never.
+	// Remote reports whether the cluster has nodes on other machines. During an outage, requests
+	// then wait until the timeout Patience expires (0 means never) or the caller is killed. The
+	// result may change from false to true. Nil means false.
 	Remote   func() bool
 	Patience time.Duration
-	// Shared tells whether other mounts may change what this one shows. It must not block. Nil: with Remote always, else never.
+	// Shared reports whether other mounts may change the file system. It must not block. If nil,
+	// Remote is used instead.
 	Shared func() bool
-	// Suid and Dev let setuid programs and device files on the mount work, as a root directory needs it. Root only.
+	// Suid and Dev enable setuid programs and device files, as a root file system needs. Only root
+	// may set them.
 	Suid, Dev bool
-	// LocalLocks leaves locks to the kernel: they hold for the programs of this mount, and cost no request.
+	// LocalLocks leaves file locks to the kernel. They then apply only within this mount, and cost
+	// no request.
 	LocalLocks bool
 	Debug      bool
-	// Observe, if set, is told of each request that a program waited for, and how long it took. It is called by many
-	// goroutines at once and is not to block.
+	// Observe, if set, is called with the latency of each request that a program waited for. It is
+	// called concurrently and must not block.
 	Observe func(op string, took time.Duration)
 }
 
-// maxWrite is the most bytes of one read or write request.
+// maxWrite is the maximum size of a read or write request, in bytes.
 const maxWrite = 1 << 20
 
-// readAheadKB is how far the kernel reads ahead, KiB.
+// readAheadKB is the kernel's read-ahead window, in KiB.
 const readAheadKB = 8 << 10
 
 // Mount is a mounted file system.
@@ -73,27 +75,22 @@ type Mount struct {
 	log    *slog.Logger
 	kernel *device.Conn
 
-	direct bool // handles may have FOPEN_DIRECT_IO; else everything goes through the page cache
+	direct bool // handles may use FOPEN_DIRECT_IO; otherwise all I/O uses the page cache
 
-	nodes   nodes
-	replies replies
+	cache   *kcache.Cache
 	handles handles
-	told    told
-	beliefs beliefs
-	lent    lent
-	places  places
 	locks   lockTable
 	wal     walGuard
-	changes changeQueue
 
-	life    context.Context // of all that is done for the kernel; of a distant mount it ends when nobody is to wait any more
-	expire  context.CancelFunc
+	// the parent of all requests; canceled when Close gives up on a remote mount
+	ctx     context.Context
+	cancel  context.CancelFunc
 	closing sync.Once
-	done    chan struct{} // closed when the kernel has let go
+	done    chan struct{} // closed when the connection to the kernel has ended
 }
 
-// New mounts the file system and returns when it answers. Errors say what is wrong
-// with the mount point or with FUSE and what to do.
+// New mounts the file system and waits until it serves requests. Its errors explain what is wrong
+// with the mount point or with FUSE, and how to fix it.
 func New(o Options) (*Mount, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -110,9 +107,8 @@ func New(o Options) (*Mount, error) {
 		o:             o, c: o.Client, log: o.Log,
 		direct: mapsDirect(), done: make(chan struct{}),
 	}
-	m.life, m.expire = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.handles.init()
-	m.changes.init()
 	m.wal.init()
 	kernel, err := device.Open(m, o.Dir, &gofuse.MountOptions{
 		AllowOther:           o.AllowOther || root,
@@ -126,40 +122,52 @@ func New(o Options) (*Mount, error) {
 		EnableLocks:          !o.LocalLocks,
 		EnableAcl:            true,
 		EnableSymlinkCaching: true,
-		// With the page cache for all, the kernel must not drop pages because mtime changed: it lets go of one before the bytes
-		// written to it have arrived here, and would read the old ones again.
+		// When writes use the page cache, the kernel must not drop pages on a new mtime. It would
+		// drop a page before its data has reached the mount, and then read the old data again.
 		ExplicitDataCacheControl: !m.direct,
-		DirectMountStrict:        root, // fusermount could do no more, and would hide what the kernel says
-		Debug:                    o.Debug,
+		// a fallback to fusermount cannot help, and would hide the kernel's error
+		DirectMountStrict: root,
+		Debug:             o.Debug,
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_ASYNC_DIO |
-			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND | gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
+			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND |
+			gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
 	}, o.Log)
 	if root && (errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)) {
 		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir,
 			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined")
 	}
 	if err != nil {
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "%w; is FUSE there (modprobe fuse), and may this user mount (package fuse3)?", err)
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir,
+			"%w; check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)", err)
 	}
 	m.kernel, m.direct = kernel, m.direct && kernel.Offers(gofuse.CAP_DIRECT_IO_ALLOW_MMAP)
-	kernel.OnAnswer(m.replies.written)
+	m.cache = kcache.New(kernel, kcache.Host{
+		AutoInvalidate: m.direct,
+		Shared:         m.shared,
+		Leased:         m.c.Keeps,
+		GetAttr:        m.c.GetAttr,
+		Readers:        m.handles.readers,
+		Writers:        m.handles.writers,
+	})
+	kernel.OnAnswer(m.cache.Replied)
 	go func() {
 		kernel.Serve()
 		close(m.done)
 	}()
 	if err := kernel.Ready(); err != nil {
 		_ = device.Unmount(o.Dir, true)
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the kernel does not answer: %w", err)
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the new mount is not responding: %w", err)
 	}
 	if err := raiseReadAhead(o.Dir); err != nil {
 		m.log.Debug("read-ahead stays at the kernel's default", "err", err)
 	}
-	go m.invalidator()
+	go m.cache.Run()
 	return m, nil
 }
 
-// mapsDirect tells whether the kernel is new enough to map files shared whose handles have FOPEN_DIRECT_IO. What
-// it says at INIT is final, but comes after the options, one of which an older one needs.
+// mapsDirect reports whether the kernel version supports shared mappings of FOPEN_DIRECT_IO
+// handles. The capability in INIT is authoritative, but arrives too late for an option that older
+// kernels need.
 func mapsDirect() bool {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
@@ -168,7 +176,7 @@ func mapsDirect() bool {
 	return atLeast(unix.ByteSliceToString(u.Release[:]), 6, 6)
 }
 
-// atLeast compares a kernel's release, such as 6.1.0-58-amd64.
+// atLeast reports whether a kernel release, such as 6.1.0-58-amd64, is major.minor or later.
 func atLeast(release string, major, minor int) bool {
 	var a, b int
 	if n, _ := fmt.Sscanf(release, "%d.%d", &a, &b); n != 2 {
@@ -177,7 +185,8 @@ func atLeast(release string, major, minor int) bool {
 	return a > major || a == major && b >= minor
 }
 
-// options are the mount options that go as words. Reads do not change atime: it would cost a change of the metadata each.
+// options returns the textual mount options. Mounts are noatime, because each read would otherwise
+// cost a metadata change.
 func options(root bool) []string {
 	if root {
 		return []string{"default_permissions"}
@@ -185,7 +194,7 @@ func options(root bool) []string {
 	return []string{"default_permissions", "noatime"} // for fusermount
 }
 
-// flags are the mount options of a mount by root.
+// flags returns the mount(2) flags for a mount by root.
 func (o *Options) flags() uintptr {
 	flags := uintptr(unix.MS_NOATIME)
 	if !o.Suid {
@@ -197,7 +206,7 @@ func (o *Options) flags() uintptr {
 	return flags
 }
 
-// shared tells whether other mounts may change what this one shows.
+// shared reports whether other mounts may change the file system.
 func (m *Mount) shared() bool {
 	if m.o.Shared != nil {
 		return m.o.Shared()
@@ -205,31 +214,32 @@ func (m *Mount) shared() bool {
 	return m.remote()
 }
 
-// remote tells whether a request may have to wait for machines elsewhere.
+// remote reports whether a request may have to wait for another machine.
 func (m *Mount) remote() bool { return m.o.Remote != nil && m.o.Remote() }
 
-// Done is closed when the file system is no longer mounted, whoever unmounted it.
+// Done returns a channel that is closed once the file system is unmounted, by Close or otherwise.
 func (m *Mount) Done() <-chan struct{} { return m.done }
 
-// Close unmounts. A mount that is busy is detached: it disappears from the tree at once and is
-// served until its last user lets go, or until ctx ends, which is told to the log.
+// Close unmounts the file system. A busy mount is detached: it leaves the directory tree
+// immediately, and is served until its last file is closed. If ctx ends first, Close logs a warning
+// and returns.
 func (m *Mount) Close(ctx context.Context) error {
 	var err error
 	m.closing.Do(func() {
 		err = m.unmount(ctx)
-		m.changes.close()
+		m.cache.Close()
 	})
 	return err
 }
 
 func (m *Mount) unmount(ctx context.Context) error {
 	select {
-	case <-m.done: // somebody else unmounted it
+	case <-m.done: // already unmounted externally
 		return nil
 	default:
 	}
 	if device.Unmount(m.o.Dir, false) != nil {
-		m.log.Warn("files are open in the mount: it is detached", "dir", m.o.Dir)
+		m.log.Warn("the mount has open files; detaching it", "dir", m.o.Dir)
 		if err := device.Unmount(m.o.Dir, true); err != nil {
 			return fs.Errorf("unmount", fs.KindOther, m.o.Dir, "%w; try `fusermount3 -uz %s`", err, m.o.Dir)
 		}
@@ -238,161 +248,15 @@ func (m *Mount) unmount(ctx context.Context) error {
 	case <-m.done:
 	case <-ctx.Done():
 		if m.remote() {
-			m.expire()
+			m.cancel()
 		}
 		m.log.Warn("files that are still open in the mount will get errors", "dir", m.o.Dir)
 	}
 	return nil
 }
 
-// Check tells early, and in words, what is wrong with a mount point.
-func (o *Options) Check() error {
-	dir := o.Dir
-	refuse := func(format string, args ...any) error {
-		return fs.Errorf("mount", fs.KindOther, dir, format, args...)
-	}
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		return refuse("there is no /dev/fuse: load the kernel module (modprobe fuse); a container needs --device /dev/fuse --cap-add SYS_ADMIN")
-	}
-	st, err := os.Stat(dir)
-	switch {
-	case errors.Is(err, unix.ENOTCONN):
-		return refuse("a dead mount is there (its node was killed): `umount -l %s` and try again", dir)
-	case errors.Is(err, os.ErrNotExist):
-		return refuse("the mount point does not exist: mkdir -p %s", dir)
-	case err != nil:
-		return refuse("%w", err)
-	case !st.IsDir():
-		return refuse("the mount point is not a directory")
-	}
-	if mounted, err := isMountPoint(dir); err != nil {
-		return refuse("%w", err)
-	} else if mounted {
-		return refuse("something is mounted there already: `umount %s` first, or choose another directory", dir)
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return refuse("%w", err)
-	}
-	if len(entries) > 0 && o.Hides {
-		o.Log.Warn("the mount point was not empty: what is in it is hidden by the mount; stop that to see it, and take it away", "dir", dir, "first", entries[0].Name())
-	} else if len(entries) > 0 {
-		return refuse("the mount point is not empty (it has %q): its files would be hidden; choose an empty directory", entries[0].Name())
-	}
-	return nil
-}
-
-// isMountPoint tells whether something is mounted at dir. Devices would not tell: a subvolume of btrfs has its own.
-func isMountPoint(dir string) (bool, error) {
-	var x unix.Statx_t
-	err := unix.Statx(unix.AT_FDCWD, dir, 0, 0, &x)
-	return x.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, err
-}
-
-// detachFor is how long Detach waits for a mount to be found dead: the kernel takes a moment
-// to notice that a killed server's last process is gone.
-const detachFor = 2 * time.Second
-
-// Detach clears a dead mount of ours from dir: what a killed node leaves behind. It does nothing
-// to anything else, such as one that is alive.
-func Detach(dir string) error {
-	abs, err := realPath(dir)
-	if err != nil {
-		return err
-	}
-	for deadline := time.Now().Add(detachFor); ; time.Sleep(20 * time.Millisecond) {
-		ours, err := isOurs(abs)
-		if err != nil || !ours {
-			return err
-		}
-		var st unix.Statfs_t // always asks the server: attributes may come from the kernel's cache
-		err = unix.Statfs(abs, &st)
-		if err == nil && time.Now().Before(deadline) {
-			continue
-		}
-		if !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNABORTED) {
-			return nil
-		}
-		if err := device.Unmount(abs, true); err != nil {
-			return fs.Errorf("mount", fs.KindOther, dir, "a dead mount is there and cannot be detached: %w; try `fusermount3 -uz %s`", err, dir)
-		}
-	}
-}
-
-// Abort ends the connection of the mount at dir, whose process was killed and hangs in the kernel: who waits for it gets an error.
-func Abort(dir string) error {
-	abs, err := realPath(dir)
-	if err != nil {
-		return err
-	}
-	if ours, err := isOurs(abs); err != nil || !ours {
-		return err
-	}
-	// That it is busy it says after it has ended it.
-	if err := unix.Unmount(abs, unix.MNT_FORCE); err != nil && !errors.Is(err, unix.EBUSY) {
-		return fs.Errorf("mount", fs.KindOther, dir, "the mount of a killed process cannot be ended: %w; try `sudo umount -f %s`", err, dir)
-	}
-	return nil
-}
-
-// realPath is the absolute path without symbolic links, as the mount table has it. What is at its end may be a dead mount, which
-// cannot be looked at.
-func realPath(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	for links := 0; err == nil; links++ {
-		var dir string
-		if dir, err = filepath.EvalSymlinks(filepath.Dir(path)); err != nil {
-			break
-		}
-		path = filepath.Join(dir, filepath.Base(path))
-		to, notLink := os.Readlink(path)
-		if notLink != nil {
-			return path, nil
-		}
-		if links > 40 {
-			return "", &os.PathError{Op: "mount", Path: path, Err: unix.ELOOP}
-		}
-		if !filepath.IsAbs(to) {
-			to = filepath.Join(dir, to)
-		}
-		path = to
-	}
-	return path, err
-}
-
-// tableUnescape undoes how the mount table writes spaces, tabs, ends of lines and backslashes.
-var tableUnescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-
-// At returns the path, as the kernel has it, of the wakefs that is mounted at dir, or "" if none is. It does not look at what is mounted, which may be dead or wait
-// for its cluster.
-func At(dir string) (string, error) {
-	abs, err := realPath(dir)
-	if err != nil {
-		return "", err
-	}
-	if ours, err := isOurs(abs); err != nil || !ours {
-		return "", err
-	}
-	return abs, nil
-}
-
-// isOurs tells whether a wakefs, alive or dead, is mounted at a path.
-func isOurs(abs string) (bool, error) {
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return false, err
-	}
-	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line)
-		if len(f) > 4 && tableUnescape.Replace(f[4]) == abs && strings.Contains(line, " fuse.wakefs ") {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
-// raiseReadAhead sets the read-ahead of the mounted device, which the kernel bounds to
-// 128 KiB otherwise.
+// raiseReadAhead raises the mount's read-ahead window, which the kernel otherwise limits to 128
+// KiB.
 func raiseReadAhead(dir string) error {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {

@@ -2,7 +2,6 @@ package mount
 
 import (
 	"context"
-	"slices"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -10,15 +9,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// killPriv clears setuid and setgid before a change of a file's content by somebody who may not keep them, and has the
-// kernel ask for the mode anew. security.capability goes with the change itself, whoever makes it.
+// killPriv clears setuid and setgid before an unprivileged caller changes a file's content, and
+// invalidates the kernel's cached mode. The change itself removes security.capability, for any
+// caller.
 func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) error {
 	a, err := m.c.Meta().GetAttr(ctx, ino)
 	if err != nil || a.Mode&(fs.ModeSetUID|fs.ModeSetGID) == 0 {
 		return err
 	}
 	op := &fs.SetAttr{Ino: ino, Set: fs.SetKillPriv}
-	if a.Mode&(fs.ModeSetGID|0o010) == fs.ModeSetGID { // not executable by the group: its members may keep it
+	// not group-executable, so members of the group keep the bit
+	if a.Mode&(fs.ModeSetGID|0o010) == fs.ModeSetGID {
 		if !member(h, a.GID) {
 			op.Set |= fs.SetKillGroup
 		} else if a.Mode&fs.ModeSetUID == 0 {
@@ -26,12 +27,13 @@ func (m *Mount) killPriv(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) er
 		}
 	}
 	if _, err = m.c.SetAttr(ctx, cred(h), op); err == nil {
-		m.dropAttr(ino)
+		m.cache.DropAttr(ino)
 	}
 	return err
 }
 
-// killPrivOf is killPriv for requests with which the kernel does not say whether the caller may keep the bits.
+// killPrivOf is like killPriv, for requests in which the kernel does not say whether the caller may
+// keep the bits.
 func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) error {
 	if h.Uid == 0 {
 		return nil
@@ -39,16 +41,15 @@ func (m *Mount) killPrivOf(ctx context.Context, h *gofuse.InHeader, ino fs.Ino) 
 	return m.killPriv(ctx, h, ino)
 }
 
-// stillOwner refuses a change that only the owner may make, if another mount has given the file
-// away. For chmod, chown, utimes and ACLs the kernel goes by the owner that it has cached, even
-// after an invalidation (setattr_prepare in fs/attr.c).
+// stillOwner refuses an owner-only change if another mount has changed the file's owner. For chmod,
+// chown, utimes and ACLs, the kernel checks its cached owner even after an invalidation
+// (setattr_prepare in fs/attr.c).
 func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 	if h.Uid == 0 || !m.shared() {
 		return nil
 	}
-	ino, cachedOwner := fs.Ino(h.NodeId), false
-	m.nodes.update(ino, func(c *cachedAttr) { cachedOwner = c.owner == h.Uid })
-	if !cachedOwner { // the kernel has allowed it for another reason
+	ino := fs.Ino(h.NodeId)
+	if !m.cache.CachedOwner(ino, h.Uid) { // the kernel has allowed it for another reason
 		return nil
 	}
 	a, err := m.c.GetAttr(ctx, ino)
@@ -56,10 +57,4 @@ func (m *Mount) stillOwner(ctx context.Context, h *gofuse.InHeader) error {
 		return err
 	}
 	return fs.E("setattr", fs.KindPermission, "", nil)
-}
-
-// member tells whether the caller belongs to a group. A request has the first of its groups only;
-// the others are the process's, which waits for the answer.
-func member(h *gofuse.InHeader, gid uint32) bool {
-	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
 }

@@ -9,18 +9,20 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// fillingMeta is metadata of whose root others make files all the time, in the order of their names, as a copy does.
+// fillingMeta simulates a root directory to which others keep adding files in name order, as a copy
+// does.
 type fillingMeta struct {
 	fs.Meta
-	files, more int // there are; that come with each question
-	asked       int // about the directory itself
+	files, more int // existing files, and files added with each request
+	getAttrs    int // requests for the directory's attributes
 	listed      int // pages of names
 }
 
 func (m *fillingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	m.asked++
+	m.getAttrs++
 	a, err := m.Meta.GetAttr(ctx, ino)
 	a.Version += fs.Version(m.files)
 	return a, err
@@ -29,7 +31,7 @@ func (m *fillingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	m.listed++
 	if m.files += m.more; m.files > 1<<20 {
-		return nil, errors.New("whoever lists it does not come to an end")
+		return nil, errors.New("the listing does not end")
 	}
 	next := 0
 	if after != "" {
@@ -41,18 +43,19 @@ func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int
 	}
 	var list []fs.Dirent
 	for ; next < m.files && len(list) < limit; next++ {
-		list = append(list, fs.Dirent{Name: fmt.Sprintf("%09d", next), Attr: fs.Attr{Ino: fs.Ino(next + 100), Mode: fs.ModeRegular}})
+		list = append(list, fs.Dirent{Name: fmt.Sprintf("%09d", next),
+			Attr: fs.Attr{Ino: fs.Ino(next + 100), Mode: fs.ModeRegular}})
 	}
 	return list, nil
 }
 
-// TestFillingDirectory: who lists a directory comes to an end, however quickly others fill it. For each piece that the kernel wants nothing is asked about the
-// directory: the answer would wait for their commits.
+// TestFillingDirectory checks that a listing ends however fast others add files. It must not fetch
+// the directory's attributes for each page, because that would wait for their commits.
 func TestFillingDirectory(t *testing.T) {
-	w := newWorld(t)
+	w := testcluster.New(t)
 	const files = 10_000
-	filled := &fillingMeta{Meta: w.meta, files: files, more: 5_000}
-	c := client.New(client.Options{Meta: filled, Stripes: w.stripes})
+	filled := &fillingMeta{Meta: w.Meta, files: files, more: 5_000}
+	c := client.New(client.Options{Meta: filled, Stripes: w.Stripes})
 	d, err := c.OpenDir(t.Context(), fs.RootIno)
 	if err != nil {
 		t.Fatal(err)
@@ -72,17 +75,19 @@ func TestFillingDirectory(t *testing.T) {
 		}
 		more = room < 0
 	}
-	if seen < files || filled.asked > 2 {
-		t.Errorf("%d files were listed, with %d questions about the directory, want the %d that were there, and a question or two", seen, filled.asked, files)
+	if seen < files || filled.getAttrs > 2 {
+		t.Errorf("listed %d files with %d GetAttr calls, want at least %d files and at most 2 calls", seen,
+			filled.getAttrs, files)
 	}
 }
 
-// TestDirectoryInPieces: an NFS server opens a directory anew for each piece of it. That reads a large one once, not once for each.
+// TestDirectoryInPieces reopens a large directory for each page, as an NFS server does, and checks
+// that it is not listed again each time.
 func TestDirectoryInPieces(t *testing.T) {
-	w := newWorld(t)
+	w := testcluster.New(t)
 	const files = 20_000
-	counted := &fillingMeta{Meta: w.meta, files: files}
-	c := client.New(client.Options{Meta: counted, Stripes: w.stripes})
+	counted := &fillingMeta{Meta: w.Meta, files: files}
+	c := client.New(client.Options{Meta: counted, Stripes: w.Stripes})
 	seen, last, pieces := 0, client.Position(0), 0
 	for more := true; more; pieces++ {
 		d, err := c.OpenDir(t.Context(), fs.RootIno)
@@ -103,7 +108,7 @@ func TestDirectoryInPieces(t *testing.T) {
 		more = room < 0
 	}
 	if seen != files || counted.listed > pieces/10 {
-		t.Errorf("%d of %d files were listed in %d pieces, for which names were asked for %d times", seen, files, pieces, counted.listed)
+		t.Errorf("listed %d of %d files in %d pages with %d Names calls", seen, files, pieces, counted.listed)
 	}
 	counted.files++
 	d, err := c.OpenDir(t.Context(), fs.RootIno)
@@ -112,17 +117,17 @@ func TestDirectoryInPieces(t *testing.T) {
 	}
 	seen = 0
 	if err := d.Read(t.Context(), 0, func(*client.Place) bool { seen++; return true }); err != nil || seen != files+1 {
-		t.Errorf("who begins anew sees %d files, want %d; %v", seen, files+1, err)
+		t.Errorf("a new listing has %d files, want %d; %v", seen, files+1, err)
 	}
 }
 
-// TestHandlesShareListing: handles of one directory hold one listing between them, also if it
-// changes between the opens, and each still gets the entries that were there when it began.
+// TestHandlesShareListing checks that the handles of a directory share one listing even if it
+// changes between opens, and that each returns the entries that existed when it started.
 func TestHandlesShareListing(t *testing.T) {
-	w := newWorld(t)
+	w := testcluster.New(t)
 	const files, handles = 1000, 20
-	growing := &fillingMeta{Meta: w.meta, files: files}
-	c := client.New(client.Options{Meta: growing, Stripes: w.stripes})
+	growing := &fillingMeta{Meta: w.Meta, files: files}
+	c := client.New(client.Options{Meta: growing, Stripes: w.Stripes})
 	var dirs []*client.Dir
 	var first client.Position
 	for range handles {

@@ -20,7 +20,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// anyFS has a file of every name, as large as the name is long. An extended attribute is as large as its name says.
+// anyFS has a file for every name, whose size is the length of the name. The size of an extended
+// attribute is the number in its name.
 type anyFS struct {
 	gofuse.RawFileSystem
 	lookup func(name string)
@@ -64,13 +65,15 @@ func (f *anyFS) SetXAttr(_ <-chan struct{}, _ *gofuse.SetXAttrIn, attr string, d
 	return gofuse.OK
 }
 
-// mounted serves an anyFS until the test ends, and fails that if Serve does not return then.
+// mounted serves an anyFS until the test ends, and fails the test if Serve does not return then.
 func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
 	t.Helper()
 	if unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil {
 		t.Skip("there is no /dev/fuse here")
 	}
-	o := &gofuse.MountOptions{FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: !byHelper && os.Geteuid() == 0}
+	o := &gofuse.MountOptions{
+		FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: !byHelper && os.Geteuid() == 0,
+	}
 	if !o.DirectMountStrict && helper().Err != nil {
 		t.Skip("there is no fusermount here: install fuse3")
 	}
@@ -103,12 +106,13 @@ func (c *Conn) stat(name string) error {
 	if err := unix.Stat(filepath.Join(c.dir, name), &st); err != nil || st.Size == int64(len(name)) {
 		return err
 	}
-	return fmt.Errorf("%s has %d bytes: the answer is another's", name, st.Size)
+	return fmt.Errorf("%s has %d bytes: it got another request's reply", name, st.Size)
 }
 
-// TestHandlersWaitForEachOther: requests of a kind that has always been quick wait until hundreds of them are there.
+// TestHandlersWaitForEachOther checks that hundreds of handlers can block at once, even if their
+// opcode has always been quick.
 func TestHandlersWaitForEachOther(t *testing.T) {
-	const n = 3 * mostSpare
+	const n = 3 * maxParked
 	var came atomic.Int32
 	all := make(chan struct{})
 	c := mounted(t, false, func(string) {
@@ -128,15 +132,17 @@ func TestHandlersWaitForEachOther(t *testing.T) {
 	testkit.Until(t, "all requests are taken", func() bool { return came.Load() == n })
 }
 
-// TestAnyPace: each request gets its own answer, whichever are slow and whichever say so, and afterwards the mount is at rest.
-func TestAnyPace(t *testing.T) {
+// TestMixedLatencies checks that each request gets its own reply, whichever handlers are slow or
+// call MayWait, and that the connection is idle afterwards.
+func TestMixedLatencies(t *testing.T) {
 	var conn atomic.Pointer[Conn]
 	c := mounted(t, false, func(name string) {
 		switch name[0] {
 		case 'a':
 			conn.Load().MayWait()
 		case 'b':
-			time.Sleep(time.Duration(len(name)) * watchEvery / 32) // about as long as it takes to lose the post
+			// close to the watchdog's interval
+			time.Sleep(time.Duration(len(name)) * watchEvery / 32)
 		}
 	})
 	conn.Store(c)
@@ -157,17 +163,17 @@ func TestAnyPace(t *testing.T) {
 	}
 	wg.Wait()
 	testkit.Until(t, "nothing runs", func() bool {
-		p := &c.post
+		p := &c.reader
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return !p.taken && !p.watched && p.resting > 0 && p.resting <= mostResting
+		return !p.taken && !p.watched && p.idle > 0 && p.idle <= maxIdle
 	})
 }
 
-// TestSizes: requests and answers on both sides of what a small buffer takes.
+// TestSizes sends requests and replies just below and above the size of the small buffers.
 func TestSizes(t *testing.T) {
 	file := filepath.Join(mounted(t, false, func(string) {}).dir, "file")
-	sizes := []int{1, mostQuick, mostXattr}
+	sizes := []int{1, maxQuickBytes, maxXattr}
 	for n := smallMessage - fixedPart - 1; n <= smallMessage+1; n++ {
 		sizes = append(sizes, n)
 	}
@@ -175,21 +181,22 @@ func TestSizes(t *testing.T) {
 		attr, got := fmt.Sprint("user.", n), make([]byte, n)
 		_, err := unix.Getxattr(file, attr, got)
 		if err = errors.Join(err, unix.Setxattr(file, attr, value(attr), 0)); err != nil || !bytes.Equal(got, value(attr)) {
-			t.Fatalf("%d bytes do not arrive: %v", n, err)
+			t.Fatalf("round trip of %d bytes failed: %v", n, err)
 		}
 	}
 }
 
-// TestBothWaysToMount: the kernel asks again for what it was told to drop, and no child process keeps the connection open.
+// TestBothWaysToMount checks, with and without fusermount, that an invalidated name is looked up
+// again and that child processes do not inherit the connection.
 func TestBothWaysToMount(t *testing.T) {
 	for _, byHelper := range []bool{false, true} {
-		var asked atomic.Int32
-		c := mounted(t, byHelper, func(string) { asked.Add(1) })
+		var lookups atomic.Int32
+		c := mounted(t, byHelper, func(string) { lookups.Add(1) })
 		err := errors.Join(c.stat("a"), c.stat("b"))
 		c.DropName(gofuse.FUSE_ROOT_ID, "a")
-		before := asked.Load()
-		if err = errors.Join(err, c.stat("a")); err != nil || asked.Load() != before+1 {
-			t.Errorf("by fusermount %v: %d lookups of a name that was dropped: %v", byHelper, asked.Load()-before, err)
+		before := lookups.Load()
+		if err = errors.Join(err, c.stat("a")); err != nil || lookups.Load() != before+1 {
+			t.Errorf("by fusermount %v: %d lookups of a name that was dropped: %v", byHelper, lookups.Load()-before, err)
 		}
 		if flags, err := unix.FcntlInt(uintptr(c.fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC == 0 {
 			t.Errorf("by fusermount %v: children inherit the connection: %v", byHelper, err)
@@ -197,7 +204,7 @@ func TestBothWaysToMount(t *testing.T) {
 	}
 }
 
-// TestAborted: a handler that waits learns that the connection has ended.
+// TestAborted checks that a blocked handler learns that the connection has ended.
 func TestAborted(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can end a connection that is in use")
@@ -215,6 +222,6 @@ func TestAborted(t *testing.T) {
 		t.Errorf("umount -f: %v", err)
 	}
 	if err := <-ended; err == nil {
-		t.Error("the request was answered")
+		t.Error("the aborted request succeeded")
 	}
 }

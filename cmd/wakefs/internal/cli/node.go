@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newNodes() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "node",
+		Short: "List, drain and remove the nodes of the cluster",
+		Args:  args(cobra.NoArgs),
+	}
+	cmd.AddCommand(newList("node.list", "List the nodes, with their space and state", printNodes), newNodeDrain(), newNodeFar(), newNodeRemove())
+	return cmd
+}
+
+func printNodes(out io.Writer, list []admin.Node) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NODE\tID\tADDRESS\tSCORE\tFREE\tDATA\tDISKS\tMETADATA\tSTATE")
+	voters, alone := 0, (*admin.Node)(nil)
+	for i := range list {
+		n := &list[i]
+		addr := n.Addr
+		if addr == "" {
+			addr = "-"
+		}
+		state := n.State
+		switch {
+		case n.State == admin.NodeDraining:
+			state = fmt.Sprintf("draining: %s left", plural(int(n.Left), "stripe", "stripes"))
+		case n.State == admin.NodeFailing:
+			state = fmt.Sprintf("%d of %d disks cannot be used", n.Failed, n.Disks)
+		}
+		if n.Metadata == admin.MetaLeads || n.Metadata == admin.MetaVotes {
+			voters, alone = voters+1, n
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%d\t%s\t%s\n", n.Name, n.ID, addr, n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks, n.Metadata, state)
+	}
+	if err := w.Flush(); err != nil || voters != 1 || len(list) == 1 {
+		return err
+	}
+	fmt.Fprintf(out, "\n%s must not fail: it is the only voter. %s\n", displayName(alone, list), wouldHelp(list))
+	return nil
+}
+
+// minVoters is the smallest number of voters that keeps a quorum when one fails.
+const minVoters = 3
+
+// wouldHelp explains what a cluster with a single voter needs to survive the loss of any node.
+func wouldHelp(list []admin.Node) string {
+	var far []string
+	for i := range list {
+		if list[i].Metadata == admin.MetaFar {
+			far = append(far, displayName(&list[i], list))
+		}
+	}
+	switch {
+	case len(list)-len(far) >= minVoters:
+		return "The others become voters after ten seconds in the cluster; then any one node may fail."
+	case len(list) >= minVoters:
+		return fmt.Sprintf("Surviving a failure takes three voters, and %s cannot vote: add a node, or run `wakefs node far --undo %s`.", strings.Join(far, ", "), far[0])
+	}
+	return "With three nodes, any one may fail."
+}
+
+// displayName returns a node's name, with its address if the name is ambiguous.
+func displayName(n *admin.Node, list []admin.Node) string {
+	if slices.ContainsFunc(list, func(o admin.Node) bool { return o.ID != n.ID && o.Name == n.Name }) {
+		return fmt.Sprintf("%s (%s)", n.Name, cmp.Or(n.Addr, n.ID))
+	}
+	return n.Name
+}
+
+func newNodeFar() *cobra.Command {
+	var undo bool
+	cmd := &cobra.Command{
+		Use:   "far NODE",
+		Short: "Exclude a node with a slow link from metadata replication",
+		Long: `Exclude a node with a slow link from metadata replication. It still serves and stores files
+and runs functions, but it is not part of the quorum, so no commit waits for it. NODE is its name,
+ID or address. The change takes effect within seconds.`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if _, err := call[admin.Node](cmd.Context(), "node.far", admin.NodeRequest{Node: a[0], Undo: undo}); err != nil || undo {
+				return err
+			}
+			list, err := call[[]admin.Node](cmd.Context(), "node.list", nil)
+			near := slices.DeleteFunc(slices.Clone(list), func(o admin.Node) bool {
+				return o.Metadata == admin.MetaFar || o.ID == a[0] || o.Name == a[0] || o.Addr == a[0]
+			})
+			if err == nil && len(near) < minVoters && len(list) >= minVoters {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Only %s left that can vote, so the cluster will have a single voter, which must not fail: `wakefs node list` shows which. With three voters, any one may fail.\n",
+					plural(len(near), "node is", "nodes are"))
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&undo, "undo", false, "let the node replicate the metadata again")
+	return cmd
+}
+
+// drainEvery is how often the progress of a drain is polled.
+const drainEvery = time.Second
+
+func newNodeDrain() *cobra.Command {
+	var undo, wait bool
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Move a node's data to the other nodes",
+		Long: `Move a node's data to the other nodes, so that it can be removed. NODE is its name, ID or
+address. The node keeps serving meanwhile. The command returns when no data is left; ^C stops
+waiting, but not the drain.`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			n, err := call[admin.Node](cmd.Context(), "node.drain", admin.NodeRequest{Node: a[0], Undo: undo})
+			if err != nil || undo || !wait {
+				return err
+			}
+			return awaitDrained(cmd.Context(), n, cmd.OutOrStdout())
+		},
+	}
+	cmd.Flags().BoolVar(&undo, "undo", false, "let the node receive new data again")
+	cmd.Flags().BoolVar(&wait, "wait", true, "wait until nothing is left")
+	return cmd
+}
+
+// awaitDrained prints the progress of a drain until it is complete.
+func awaitDrained(ctx context.Context, n admin.Node, out io.Writer) error {
+	for last := uint64(0); ; {
+		if n.State != admin.NodeDraining {
+			fmt.Fprintf(out, "%s is %s; `wakefs node remove %s` removes it\n", n.Name, n.State, n.ID)
+			return nil
+		}
+		if n.Left != last {
+			fmt.Fprintf(out, "%s left\n", plural(int(n.Left), "stripe", "stripes"))
+			last = n.Left
+		}
+		if err := fs.Sleep(ctx, drainEvery); err != nil {
+			return fmt.Errorf("%s is still being drained; `wakefs node drain --undo %s` cancels that", n.Name, n.ID)
+		}
+		list, err := call[[]admin.Node](ctx, "node.list", nil)
+		if err != nil {
+			return err
+		}
+		for _, o := range list {
+			if o.ID == n.ID {
+				n = o
+			}
+		}
+	}
+}
+
+func newNodeRemove() *cobra.Command {
+	var lost, files bool
+	cmd := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Remove a drained or lost node from the cluster",
+		Long: `Remove a node permanently and revoke its access. It must have been drained or, with --lost,
+be unreachable for good; its data is then rebuilt from the other nodes. If they cannot rebuild
+every file, the command changes nothing unless --lose-files is given.`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			_, err := call[struct{}](cmd.Context(), "node.remove", admin.NodeRequest{Node: a[0], Lost: lost, LoseFiles: files})
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&lost, "lost", false, "the node will never come back")
+	cmd.Flags().BoolVar(&files, "lose-files", false, "with --lost: remove it even if files are lost")
+	return cmd
+}

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+func newSecret() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "secret",
+		Short: "Manage keys and passwords for functions",
+		Long: `Manage keys and passwords for functions. A function reads one with c.Secret(NAME) if its
+script declares //wake:secret NAME and belongs to the secret's owner or to root. Secrets are
+stored in the node's data directory, readable only by its user, and are redacted to *** in the
+output and errors of functions.`,
+		Args: subcommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newSecretSet(), newList("secret.list", "List the names of the secrets", printSecrets), &cobra.Command{
+		Use: "rm NAME", Short: "Delete a secret", Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			_, err := call[struct{}](cmd.Context(), "secret.remove", admin.SecretRequest{Name: a[0]})
+			return err
+		},
+	})
+	return cmd
+}
+
+func newSecretSet() *cobra.Command {
+	var file string
+	q := admin.SecretRequest{Owner: uint32(os.Getuid())}
+	cmd := &cobra.Command{
+		Use: "set NAME", Short: "Set a secret from standard input, without the final newline", Args: args(cobra.ExactArgs(1)),
+		Example: "  printf %s \"$KEY\" | wakefs secret set webhook-key\n  wakefs secret set webhook-key --file key.txt",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if err := script.CheckSecretName(a[0]); err != nil {
+				return usagef("%w", err)
+			}
+			in := cmd.InOrStdin()
+			if file != "" {
+				f, err := os.Open(file)
+				if err != nil {
+					return err
+				}
+				defer f.Close() // it was only read
+				in = f
+			}
+			b, err := io.ReadAll(io.LimitReader(in, 1<<20))
+			if err != nil {
+				return err
+			}
+			q.Name, q.Value = a[0], strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+			_, err = call[struct{}](cmd.Context(), "secret.set", q)
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&file, "file", "", "a file that holds the value")
+	cmd.Flags().Uint32Var(&q.Owner, "owner", q.Owner, "UID whose functions may use it, in addition to root's (default: you)")
+	return cmd
+}
+
+func printSecrets(out io.Writer, list []triggers.SecretInfo) error {
+	if len(list) == 0 {
+		fmt.Fprintln(out, "No secrets.")
+		return nil
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tOWNER\tSET")
+	for _, s := range list {
+		fmt.Fprintf(w, "%s\tuid %d\t%s\n", s.Name, s.Owner, humanize.Time(s.Set))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,275 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+func newWatch() *cobra.Command {
+	w := watcher{q: triggers.WatchRequest{}}
+	var forget bool
+	cmd := &cobra.Command{
+		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print file events as they happen",
+		Long: `Print file events from the whole cluster, including changes by functions and other machines,
+which inotify does not see. Globs are as in //wake:on, from the root of the file system; the
+default is /**.
+
+With --name the watch is durable: events are retained for the next watch of that name until they
+have been printed or their command has succeeded. --forget deletes a durable watch.
+
+--exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
+system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch
+exits with code 1, and a durable watch resumes at that event. With --attempts N the command is
+tried up to N times; then watch reports the failure and continues with the next event.
+
+A durable watch survives an outage of its node.
+
+On a machine without a node, use --node with the credentials that "wakefs mount" created there, or
+with --token. Commands then find files below --mount.`,
+		Example: `  wakefs watch
+  wakefs watch '/in/**/*.csv' --json
+  wakefs watch --node box:7400 --mount /mnt/wakefs --exec 'echo "$WAKEFS_FILE"'
+  wakefs watch '/in/**' --on arrive --name backup --exec 'rsync "$WAKEFS_FILE" backup:in/'
+  wakefs watch '/video/*.mov' --on arrive --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, globs []string) error {
+			if w.q.Globs = globs; len(globs) == 0 {
+				w.q.Globs = []string{"/**"}
+			}
+			w.out, w.errs = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			w.q.Keep = w.q.Name != ""
+			if forget {
+				if !w.q.Keep {
+					return usagef("--forget needs the --name of a watch")
+				}
+				return w.forget(cmd.Context())
+			}
+			if !w.q.Keep {
+				w.q.Name = strings.ToLower(rand.Text())
+			}
+			return w.run(cmd.Context())
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib", "events, as in //wake:on; add folder to include the files in a moved folder")
+	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
+	f.BoolVar(&forget, "forget", false, "delete the watch with that --name, and its retained events")
+	f.StringVar(&w.command, "exec", "", "run this command for each event instead of printing it")
+	f.IntVar(&w.attempts, "attempts", 0, "how often to try the --exec command before skipping an event; 0 exits on failure")
+	f.IntVarP(&w.count, "count", "n", 0, "exit after this many events; 0 means never")
+	f.BoolVar(&w.once, "once", false, "exit when no events are left, to poll a durable watch")
+	f.BoolVar(&w.json, "json", false, "print JSON, one event per line")
+	f.StringVar(&w.at.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
+	f.StringVar(&w.at.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
+	f.StringVar(&w.at.State, "state", "", "with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
+	return cmd
+}
+
+// watcher is the client side of a watch.
+type watcher struct {
+	q           triggers.WatchRequest
+	command     string
+	attempts    int
+	count       int
+	once        bool
+	json        bool
+	at          node.AttachConfig // a remote node; the local one if Addr is empty
+	mount       string            // the local mount point; the node's if empty
+	out         io.Writer
+	errs        io.Writer
+	started     bool // the node has responded at least once
+	unreachable bool // the last request failed to reach it
+}
+
+// send sends a request to the local node, or to the one named by --node.
+func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
+	if w.at.Addr == "" {
+		if a, err = call[admin.WatchAnswer](ctx, "watch", q); w.mount != "" {
+			a.Mount = w.mount
+		}
+		return a, err
+	}
+	there, err := node.Ask(ctx, w.at)
+	if err == nil {
+		defer there.Close()
+		a, err = admin.Call[admin.WatchAnswer](ctx, there, "watch", q)
+	}
+	a.Mount = w.mount // the remote node's mount point is meaningless here
+	if fs.KindOf(err) == fs.KindUnavailable {
+		err = &exitError{exitNoNode, fmt.Errorf("no node answers at %s: %w", w.at.Addr, err)}
+	}
+	return a, err
+}
+
+func (w *watcher) run(ctx context.Context) error {
+	err := w.watch(ctx)
+	if err != nil && !w.started {
+		return err // the watch never started
+	}
+	if !w.q.Keep || len(w.q.Done) > 0 { // acknowledge handled events, even after ^C
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		defer cancel()
+		w.q.Forget = !w.q.Keep
+		w.q.NoWait = true
+		_, last := w.send(ctx, w.q)
+		err = errors.Join(err, last)
+	}
+	return err
+}
+
+func (w *watcher) watch(ctx context.Context) error {
+	w.q.NoWait = w.once
+	for delivered := 0; ; {
+		a, err := w.send(ctx, w.q)
+		if ctx.Err() != nil {
+			return nil // ^C is the normal way to stop
+		}
+		if w.shouldRetry(ctx, err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		w.q.Done, w.started, w.unreachable = nil, true, false
+		if w.once && len(a.Events) == 0 {
+			return nil
+		}
+		for i := range a.Events {
+			e := &a.Events[i]
+			if err := w.deliver(ctx, e, a.Mount); err != nil {
+				return err
+			}
+			w.q.Done = append(w.q.Done, e.ID)
+			// Acknowledge at once: the command may have taken hours, and must not run again if this
+			// process dies.
+			if w.command != "" {
+				w.heartbeat(ctx)
+			}
+			if delivered++; delivered == w.count || ctx.Err() != nil {
+				return nil
+			}
+		}
+	}
+}
+
+// watchRetry is the time between attempts to reach an unreachable node.
+const watchRetry = time.Second
+
+// shouldRetry reports whether err is a temporary outage of the node, and if so waits before
+// returning. The node retains the events of a named watch in the meantime.
+func (w *watcher) shouldRetry(ctx context.Context, err error) bool {
+	if e := (*exitError)(nil); !errors.As(err, &e) || e.code != exitNoNode || !w.started || !w.q.Keep || w.once {
+		return false
+	}
+	if !w.unreachable {
+		fmt.Fprintln(printable(w.errs), "wakefs: "+err.Error()+" The watch resumes when it returns.")
+	}
+	w.unreachable = true
+	return fs.Sleep(ctx, watchRetry) == nil
+}
+
+// heartbeat acknowledges handled events and keeps the watch alive. If it fails, the next request
+// carries the acknowledgements.
+func (w *watcher) heartbeat(ctx context.Context) {
+	q := w.q
+	q.Busy = true
+	if _, err := w.send(ctx, q); err == nil {
+		w.q.Done = nil
+	}
+}
+
+// heartbeatEvery is the time between heartbeats while a command runs.
+const heartbeatEvery = time.Minute
+
+func (w *watcher) deliver(ctx context.Context, e *triggers.WatchEvent, mount string) error {
+	switch {
+	case w.command != "":
+		return w.exec(ctx, e, mount)
+	case w.json:
+		return json.NewEncoder(printable(w.out)).Encode(e)
+	case e.OldPath != "" && e.Type == fs.EventRename.String():
+		_, err := fmt.Fprintf(w.out, "%s %s → %s\n", e.Type, readable(e.OldPath), readable(e.Path))
+		return err
+	}
+	_, err := fmt.Fprintf(w.out, "%s %s\n", e.Type, readable(e.Path))
+	return err
+}
+
+func (w *watcher) exec(ctx context.Context, e *triggers.WatchEvent, mount string) error {
+	for attempt := 1; ; attempt++ {
+		err := w.runCommand(ctx, e, mount)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if w.attempts == 0 {
+			next := "with --name the next watch would begin with this event"
+			if w.q.Keep {
+				next = "the next watch of this name begins with this event"
+			}
+			return fmt.Errorf("%w. The watch has ended: %s, and with --attempts N it skips an event after N tries", err, next)
+		}
+		if attempt >= w.attempts {
+			fmt.Fprintf(w.errs, "wakefs: %v; after %d attempts the event is skipped\n", err, attempt)
+			return nil
+		}
+		if err := fs.Sleep(ctx, min(time.Second<<(attempt-1), time.Minute)); err != nil {
+			return err
+		}
+	}
+}
+
+func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount string) error {
+	cmd := exec.CommandContext(ctx, "sh", "-c", w.command)
+	cmd.Stdout, cmd.Stderr = w.out, w.errs
+	cmd.Env = append(os.Environ(), "WAKEFS_EVENT="+e.Type, "WAKEFS_PATH="+e.Path, "WAKEFS_OLD_PATH="+e.OldPath, fmt.Sprint("WAKEFS_SIZE=", e.Size))
+	if mount != "" {
+		cmd.Env = append(cmd.Env, "WAKEFS_FILE="+filepath.Join(mount, e.Path))
+	}
+	err := cmd.Start()
+	if err == nil {
+		ended := make(chan error, 1)
+		go func() { ended <- cmd.Wait() }()
+		err = w.await(ctx, ended)
+	}
+	if err != nil {
+		return fmt.Errorf("the command of --exec failed for %s %s: %w", e.Type, readable(e.Path), err)
+	}
+	return nil
+}
+
+// await waits for a command to exit, and sends heartbeats meanwhile.
+func (w *watcher) await(ctx context.Context, ended <-chan error) error {
+	t := time.NewTicker(heartbeatEvery)
+	defer t.Stop()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-t.C:
+			w.heartbeat(ctx)
+		}
+	}
+}
+
+func (w *watcher) forget(ctx context.Context) error {
+	w.q.Forget = true
+	_, err := w.send(ctx, w.q)
+	return err
+}

@@ -1,0 +1,290 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/janitor"
+)
+
+// flushOptions describe the purpose of a commit.
+type flushOptions struct {
+	wait  fs.Wait
+	close bool // a writer is closing: announce the file as complete if it was written
+	// the last writer is gone: announce the file even if it was only created or truncated
+	released bool
+	sync     bool // if there is nothing to commit, still wait for the session's accepted Txs
+	stored   bool // to free memory, commit only the buffers that storedLocked returns
+}
+
+// commit stores the file's dirty data and adds it to the file in one Tx. It does nothing if there
+// is nothing to commit. After an error, the data stays buffered and can be committed again.
+func (f *file) commit(ctx context.Context, o flushOptions) error {
+	if !f.c.remote() {
+		return f.commitNow(ctx, o)
+	}
+	// Finish the commit even if the caller is killed during an outage. Otherwise the Tx would stay
+	// in doubt, and the next commit could append the same data twice.
+	done := make(chan error, 1)
+	go func() {
+		done <- f.commitNow(context.WithoutCancel(ctx), o)
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (f *file) commitNow(ctx context.Context, o flushOptions) error {
+	f.flush.Lock()
+	defer f.flush.Unlock()
+
+	f.mu.Lock()
+	complete := o.released || o.close && !f.c.remote() && f.mu.wrote
+	announce := complete && (f.mu.wrote || f.mu.touched)
+	hold := o.close && !announce && (f.mu.wrote || f.mu.touched) && !f.mu.held
+	if f.mu.dirty == 0 && !announce && !hold && !f.mu.deferred.pending() {
+		// Another commit, perhaps one that we waited for, has taken the writes. A Sync may still be
+		// needed, for example so that a new empty file survives a crash. A commit with data needs
+		// none: it makes all earlier Txs of the session durable.
+		sync := o.sync || o.wait == fs.Committed && (f.mu.unsynced || o.close && f.mu.touched)
+		f.mu.unsynced = f.mu.unsynced && !sync
+		f.mu.Unlock()
+		if !sync {
+			return nil
+		}
+		err := f.c.meta.Sync(ctx)
+		if err != nil {
+			f.mu.Lock()
+			f.mu.unsynced = true
+			f.mu.Unlock()
+		}
+		return err
+	}
+	op := &fs.Commit{
+		Ino: f.ino, Mtime: f.mu.mtime, Close: announce, KeepTimes: f.mu.keepTimes || f.mu.dirty == 0,
+		Held: hold || announce && f.mu.held,
+	}
+	bufs := f.mu.bufs[:len(f.mu.bufs):len(f.mu.bufs)]
+	spans := append(spanMap(nil), f.mu.spans...)
+	if o.stored {
+		if bufs = f.storedLocked(); len(bufs) == 0 {
+			f.mu.Unlock()
+			return nil
+		}
+		spans.drop(func(b *buffer) bool { return !slices.Contains(bufs, b) })
+	}
+	if op.Append = f.mu.appends && len(spans) > 0; op.Append {
+		op.Base = spans[0].off
+	}
+	f.mu.committing, f.mu.fresh = true, false
+	attrs := f.mu.deferred
+	saved := struct {
+		dirty          int64
+		wrote, touched bool
+	}{f.mu.dirty, f.mu.wrote, f.mu.touched}
+	if !o.stored {
+		f.mu.cur, f.mu.dirty = nil, 0
+	}
+	if announce {
+		f.mu.wrote, f.mu.touched = false, false
+	}
+	f.mu.Unlock()
+
+	err := f.store(ctx, op, bufs, spans)
+	undecided := false
+	var refused error // the error for the deferred attributes
+	var attr fs.Attr
+	if err == nil {
+		attr, refused, err = f.proposeAndResolve(ctx, o.wait, op, &attrs)
+		undecided = err != nil && fs.Undecided(err)
+		if err == nil && f.c.cache != nil {
+			f.c.cache.Committed(&attr, op)
+		}
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.committing = false
+	if err != nil {
+		f.mu.undecided = f.mu.undecided || undecided
+		f.mu.dirty = saved.dirty
+		f.mu.wrote, f.mu.touched = f.mu.wrote || saved.wrote, f.mu.touched || saved.touched
+		return err
+	}
+	f.mu.unsynced = o.wait != fs.Committed
+	if len(op.Extents) > 0 {
+		f.ownVersionLocked(attr.Version)
+	}
+	f.clearDeferredLocked()
+	if f.c.o.Ragged != nil && leavesFragments(op) {
+		f.c.o.Ragged(f.ino)
+	}
+	if f.c.o.Inlined != nil && len(op.Extents) > 0 && op.Extents[0].Inline != nil {
+		f.c.o.Inlined(f.ino)
+	}
+	f.mu.bufs = append([]*buffer(nil), f.mu.bufs[len(bufs):]...)
+	f.mu.spans.drop(func(b *buffer) bool { return slices.Contains(bufs, b) })
+	for _, b := range bufs {
+		b.release(f.c.budget)
+	}
+	if op.Held {
+		f.mu.held = hold
+	}
+	f.invalidateLocked()
+	return refused
+}
+
+// proposeAndResolve is like proposeCommit, but resolves a commit that an expired session has left
+// in doubt. The session layer cannot replay such a Tx, because deduplication ends with the session.
+func (f *file) proposeAndResolve(
+	ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr,
+) (a fs.Attr, refused, err error) {
+	a, refused, err = f.proposeCommit(ctx, wait, op, attrs)
+	if fs.KindOf(err) != fs.KindTimeout || ctx.Err() != nil {
+		return a, refused, err
+	}
+	switch applied, sure := f.checkInDoubt(ctx, op); {
+	case applied:
+		return a, refused, f.c.meta.Sync(ctx)
+	case sure:
+		return f.proposeCommit(ctx, wait, op, attrs)
+	}
+	return a, refused, err
+}
+
+// proposeCommit proposes op, preceded in the same Tx by any deferred attributes. If that Tx is
+// refused, for example because the file has become immutable, it proposes op alone so that the data
+// is not lost, and returns the first error as refused.
+func (f *file) proposeCommit(
+	ctx context.Context, wait fs.Wait, op *fs.Commit, attrs *deferredAttr,
+) (a fs.Attr, refused, err error) {
+	var res fs.Result
+	if attrs.pending() {
+		tx := &fs.Tx{Time: attrs.at, Cred: attrs.cred, Ops: []fs.Op{&attrs.op, op}}
+		if !op.KeepTimes { // the file was written after the attributes changed
+			tx.Time = f.c.o.Clock()
+		}
+		res, refused = f.c.meta.Propose(ctx, tx, wait)
+		if refused != nil && fs.Undecided(refused) {
+			return a, nil, refused
+		}
+	}
+	if !attrs.pending() || refused != nil {
+		res, err = f.c.propose(ctx, nil, wait, op)
+	}
+	if n := len(res.Ops); err == nil && n > 0 {
+		a = res.Ops[n-1].Attr
+	}
+	return a, refused, err
+}
+
+// checkInDoubt determines the outcome of a commit whose session expired before the response
+// arrived, as after a long outage. If the commit was not applied and sure is true, it is safe to
+// propose again: the expired session can no longer apply it, or it is idempotent. The outcome of an
+// inline append cannot be determined.
+func (f *file) checkInDoubt(ctx context.Context, op *fs.Commit) (applied, sure bool) {
+	if len(op.Stripes) == 0 {
+		return false, !op.Append
+	}
+	_, extents, err := f.c.meta.Extents(ctx, f.ino, 0, fs.MaxSize)
+	applied = slices.ContainsFunc(extents, func(e fs.Extent) bool {
+		return e.Inline == nil && e.Stripe == op.Stripes[0].ID
+	})
+	return applied, err == nil
+}
+
+// storedLocked returns the first full buffer and the full buffers directly after it whose uploads
+// have ended.
+func (f *file) storedLocked() []*buffer {
+	n := 0
+	for n < len(f.mu.bufs) && f.mu.bufs[n] != f.mu.cur && (n == 0 || f.mu.bufs[n].isDone()) {
+		n++
+	}
+	return f.mu.bufs[:n:n]
+}
+
+// leavesFragments reports whether a commit writes a small extent after the start of the file, which
+// makes the file a candidate for compaction.
+func leavesFragments(op *fs.Commit) bool {
+	for i := range op.Extents {
+		if op.Extents[i].Off > 0 && op.Extents[i].Len < janitor.FragmentSize {
+			return true
+		}
+	}
+	return false
+}
+
+// store makes the buffers durable and fills in the extents and stripes of op.
+func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans spanMap) error {
+	if len(bufs) == 1 && bufs[0].done == nil && len(bufs[0].data) <= f.c.o.InlineMax {
+		for i := range spans {
+			s := &spans[i]
+			op.Extents = append(op.Extents, fs.Extent{Off: s.off, Len: s.end - s.off, Inline: s.bytes()})
+		}
+		return nil
+	}
+	var errs error
+	var kinds []fs.Kind // report each kind once: full disks fail all buffers alike
+	for _, b := range bufs {
+		if b.done != nil {
+			select {
+			case <-b.done:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		if b.done == nil || b.err != nil { // retry a failed upload on behalf of this caller
+			b.done = make(chan struct{})
+			f.upload(ctx, b)
+		}
+		if k := fs.KindOf(b.err); b.err != nil && !slices.Contains(kinds, k) {
+			errs, kinds = errors.Join(errs, b.err), append(kinds, k)
+		}
+	}
+	if errs != nil {
+		return errs
+	}
+	used := make(map[*buffer]bool, len(bufs))
+	for i := range spans {
+		s := &spans[i]
+		st := &s.buf.stripe
+		used[s.buf] = true
+		op.Extents = append(op.Extents, fs.Extent{
+			Off: s.off, Len: s.end - s.off, PG: st.PG, Stripe: st.ID, StripeLen: st.Len, StripeOff: uint32(s.pos),
+		})
+	}
+	for _, b := range bufs {
+		if used[b] {
+			op.Stripes = append(op.Stripes, b.stripe)
+		} else if !f.isUndecided() { // completely overwritten before its first commit
+			_ = f.c.stripes.Delete(ctx, b.stripe) // the janitor sweeps any shards that remain
+		}
+	}
+	return nil
+}
+
+// discardLocked drops all uncommitted writes. The caller holds f.flush.
+func (f *file) discardLocked(ctx context.Context) {
+	f.mu.Lock()
+	bufs, undecided := f.mu.bufs, f.mu.undecided
+	f.mu.bufs, f.mu.cur, f.mu.spans, f.mu.dirty = nil, nil, nil, 0
+	f.mu.Unlock()
+	for _, b := range bufs {
+		if b.done != nil {
+			select {
+			case <-b.done:
+			case <-ctx.Done(): // the caller has stopped waiting for the cluster
+				continue
+			}
+			if b.err == nil && !undecided {
+				_ = f.c.stripes.Delete(ctx, b.stripe) // the janitor sweeps any shards that remain
+			}
+		}
+		b.release(f.c.budget)
+	}
+}

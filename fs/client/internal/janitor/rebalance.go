@@ -1,0 +1,220 @@
+package janitor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/chunks/ec"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+)
+
+// Rebalancing moves the slots of a placement group to the servers in PG.Next. The node of each new
+// member copies the slot's shards from the old member, or reconstructs them from the other shards.
+// When a full pass finds nothing left to copy, the new member takes over the slot.
+//
+// A group is closed to writes while it moves. But a writer may have a stale cluster map, and a
+// long-running function commits late, so readers also look for a shard on the previous member
+// (PG.Past).
+
+// slot is the position of one member in a placement group.
+type slot struct {
+	pg    fs.PGID
+	index int
+}
+
+// migration is the move of a slot to one of this node's servers.
+type migration struct {
+	slot
+	pg      fs.PG // as of the start of the pass, with one more parity shard if the slot is new
+	store   fs.ShardStore
+	stripes []fs.StripeID // stripes that have a shard in the slot
+
+	mu     sync.Mutex
+	copied int
+	failed error
+}
+
+// Interval and page size of the rebalance passes.
+const (
+	rebalanceEvery = 2 * time.Second
+	stripeBatch    = 1024
+)
+
+func (j *Janitor) runRebalance(ctx context.Context) {
+	move, restripe := time.NewTicker(rebalanceEvery), time.NewTicker(restripeEvery)
+	defer move.Stop()
+	defer restripe.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-move.C:
+			j.warn("rebalancing", j.rebalance(ctx))
+		case <-restripe.C:
+			j.warn("restriping", j.restripe(ctx))
+		}
+	}
+}
+
+// incoming returns the slots that are moving to this node's servers.
+func (j *Janitor) incoming() map[fs.PGID][]*migration {
+	var list map[fs.PGID][]*migration
+	for _, pg := range j.stripes.Map().PGs {
+		if len(pg.Next) == 0 {
+			continue
+		}
+		for i, id := range pg.Next {
+			store := j.servers()[id]
+			if store == nil || i < len(pg.Members) && pg.Members[i] == id {
+				continue
+			}
+			if list == nil {
+				list = make(map[fs.PGID][]*migration)
+			}
+			m := &migration{slot: slot{pg.ID, i}, pg: pg, store: store}
+			if i == len(pg.Members) {
+				m.pg.Scheme.M++
+			}
+			list[pg.ID] = append(list[pg.ID], m)
+		}
+	}
+	return list
+}
+
+// rebalance runs one pass over all stripes for the incoming slots, and takes over those that are
+// complete.
+func (j *Janitor) rebalance(ctx context.Context) error {
+	list := j.incoming()
+	if len(list) == 0 {
+		clear(j.passed)
+		return nil
+	}
+	if err := j.copyAll(ctx, list); err != nil {
+		return err
+	}
+	var failed error
+	before := j.passed
+	j.passed = make(map[slot]bool)
+	for _, migrations := range list {
+		for _, m := range migrations {
+			j.passed[m.slot] = true
+			if m.failed != nil { // one failing slot does not hold up the others
+				failed = m.failed
+				continue
+			}
+			if m.copied > 0 || !before[m.slot] {
+				continue
+			}
+			if err := j.takeOver(ctx, m); err != nil {
+				return err
+			}
+		}
+	}
+	return failed
+}
+
+// copyAll copies every shard that the incoming slots still lack.
+func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (err error) {
+	w := newWorkers(ctx, j.busy)
+	defer func() { err = cmp.Or(w.wait(), err) }()
+	for after := fs.StripeID(0); ; {
+		stripes, err := j.meta.Stripes(ctx, fs.AllStripes, after, stripeBatch)
+		if err != nil {
+			return err
+		}
+		for _, st := range stripes {
+			after = st.ID
+			for _, m := range list[st.PG] {
+				if st.Live == 0 {
+					continue
+				}
+				m.stripes = append(m.stripes, st.ID)
+				if err := w.start(st.Len, func() error { return j.copyShard(ctx, m, st) }); err != nil {
+					return err
+				}
+			}
+		}
+		if len(stripes) < stripeBatch {
+			return nil
+		}
+	}
+}
+
+// copyShard copies one shard to its new server. It returns only errors of ctx and of that server.
+// If the shard cannot be read for now, it records that in the migration.
+func (j *Janitor) copyShard(ctx context.Context, m *migration, st fs.Stripe) error {
+	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(m.index)}
+	if err := m.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
+		return err
+	}
+	began := time.Now()
+	n := m.pg.Scheme.ShardLen(int(st.Len))
+	data := stripe.GetBuffer(n)[:n]
+	defer stripe.PutBuffer(data)
+	err := j.stripes.ReadShard(ctx, m.pg, st.ID, m.index, 0, data)
+	if err != nil {
+		// gone already, so moving on without it loses nothing
+		lost := fs.KindOf(err) != fs.KindUnavailable
+		err = j.stripes.RebuildShard(ctx, m.pg, st.ID, ec.Piece{Shard: m.index, Len: n}, data, err)
+		if err != nil && lost && m.index < len(m.pg.Members) {
+			return ctx.Err()
+		}
+	}
+	if err != nil {
+		m.mu.Lock()
+		m.failed = err
+		m.mu.Unlock()
+		return ctx.Err()
+	}
+	if err := m.store.Put(ctx, addr, fs.Owner{}, data); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	m.copied++
+	m.mu.Unlock()
+	j.count(func(c *Counts) { c.Moved++ })
+	return fs.Sleep(ctx, time.Since(began)) // leave half of the time to foreground I/O
+}
+
+// takeOver makes the new server the slot's member and deletes the shards from the old one. The
+// caller has completed one pass that began after writers knew the group was closed, and a further
+// pass that found nothing to copy.
+func (j *Janitor) takeOver(ctx context.Context, m *migration) error {
+	pg, old := m.pg, fs.ServerID(0)
+	pg.Epoch++
+	pg.Past = append(slices.Clone(pg.Past), make([]fs.ServerID, len(pg.Next)-len(pg.Past))...)
+	if pg.Members = slices.Clone(pg.Members); m.index < len(pg.Members) {
+		old, pg.Members[m.index] = pg.Members[m.index], pg.Next[m.index]
+	} else {
+		pg.Members = append(pg.Members, pg.Next[m.index])
+	}
+	pg.Past[m.index] = old
+	if slices.Equal(pg.Members, pg.Next) {
+		pg.Next = nil
+	}
+	err := j.commit(ctx, &fs.PutPG{PG: pg})
+	// another slot was taken over first, or the plan has changed
+	if fs.KindOf(err) == fs.KindConflict {
+		return nil
+	}
+	if err == nil {
+		err = j.stripes.Refresh(ctx)
+	}
+	if err != nil || old == 0 {
+		return err
+	}
+	for len(m.stripes) > 0 && err == nil {
+		part := m.stripes[:min(len(m.stripes), stripeBatch)]
+		m.stripes = m.stripes[len(part):]
+		addrs := make([]fs.ShardAddr, len(part))
+		for i, id := range part {
+			addrs[i] = fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(m.index)}
+		}
+		err = j.stripes.DeleteShards(ctx, old, addrs)
+	}
+	return nil // Sweep removes any shards that remain
+}

@@ -1,0 +1,139 @@
+package client
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// AllocMode is the mode of fallocate(2).
+type AllocMode uint8
+
+// The modes of Allocate.
+const (
+	AllocKeepSize AllocMode = 1 << iota // the size does not grow
+	AllocPunch                          // make a hole; the size stays
+	AllocZero                           // make the range read as zeros
+)
+
+// Allocate implements fallocate(2). It reserves no space: an allocated range reads as zeros. It
+// returns KindNoSpace if the file system has less than length bytes free.
+func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64) error {
+	f, c := h.f, h.f.c
+	if off < 0 || length <= 0 {
+		return fs.E("fallocate", fs.KindInvalid, "", nil)
+	}
+	if off > fs.MaxSize-length {
+		return fs.E("fallocate", fs.KindTooBig, "", nil)
+	}
+	if mode&(AllocPunch|AllocZero) == 0 {
+		if st, err := c.meta.StatFS(ctx); err != nil {
+			return err
+		} else if uint64(length) > st.Free {
+			return fs.E("fallocate", fs.KindNoSpace, "", nil)
+		}
+	}
+	if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
+		return err
+	}
+	var ops []fs.Op
+	if mode&(AllocPunch|AllocZero) != 0 {
+		ops = append(ops, &fs.Punch{Ino: f.ino, Off: off, Len: length})
+	}
+	grow := &fs.Commit{Ino: f.ino, Mtime: c.o.Clock()} // always updates mtime, as on a local disk
+	if mode&(AllocPunch|AllocKeepSize) == 0 {
+		grow.MinSize = off + length
+	}
+	f.flush.Lock()
+	defer f.flush.Unlock()
+	_, err := c.propose(ctx, nil, fs.Accepted, append(ops, grow)...)
+	f.mu.Lock()
+	f.mu.touched = true
+	f.invalidateLocked()
+	f.mu.Unlock()
+	return err
+}
+
+// Seek implements lseek(2) with SEEK_DATA or, if hole is set, SEEK_HOLE. It returns the first such
+// offset at or after off. Every file has a hole at its end. KindNotFound stands for ENXIO.
+func (h *Handle) Seek(ctx context.Context, off int64, hole bool) (int64, error) {
+	f := h.f
+	if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
+		return 0, err
+	}
+	size, err := f.size(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if off < 0 || off >= size {
+		return 0, fs.E("lseek", fs.KindNotFound, "", nil)
+	}
+	for start := off; off < size; {
+		crossed := off - start // the length of the hole so far, which widens the next step
+		if hole {
+			crossed = 0
+		}
+		end := min(off+fs.Stride(off, crossed), size)
+		l, err := f.committed(ctx, off, end)
+		if err != nil {
+			return 0, err
+		}
+		for i := range l.extents {
+			e := &l.extents[i]
+			switch {
+			case e.End() <= off:
+				continue
+			case e.Off > off && hole:
+				return off, nil
+			case !hole:
+				if e.Off < end {
+					return max(e.Off, off), nil
+				}
+			}
+			if e.Off >= end {
+				break
+			}
+			off = e.End()
+		}
+		if hole && off < end {
+			return off, nil
+		}
+		off = max(off, end)
+	}
+	if hole {
+		return size, nil
+	}
+	return 0, fs.E("lseek", fs.KindNotFound, "", nil)
+}
+
+// CopyRange implements copy_file_range(2) by making dst share the data of src. It returns the
+// number of bytes copied, which is less than length at the end of src. It returns KindInvalid for
+// overlapping ranges of one file.
+func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstOff, length int64) (int64, error) {
+	c := src.f.c
+	for _, f := range []*file{src.f, dst.f} {
+		if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
+			return 0, err
+		}
+	}
+	size, err := src.f.size(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if length = min(length, size-srcOff); length <= 0 {
+		return 0, nil
+	}
+	f := dst.f
+	f.flush.Lock()
+	defer f.flush.Unlock()
+	_, err = c.propose(ctx, nil, fs.Accepted,
+		&fs.Clone{Src: src.f.ino, SrcOff: srcOff, Dst: f.ino, DstOff: dstOff, Len: length})
+	if err != nil {
+		return 0, err
+	}
+	f.mu.Lock()
+	f.mu.wrote = true
+	f.invalidateLocked()
+	f.mu.Unlock()
+	return length, nil
+}

@@ -1,0 +1,108 @@
+package kcache
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// inodeTable tracks the inodes that the kernel references. Until FORGET, the kernel can reach an
+// inode without a name: through an open directory, an O_PATH descriptor or a working directory.
+type inodeTable struct {
+	shards [64]inodeShard
+	// revocations counts the calls of beginRevoke. A request saves it before reading attributes.
+	revocations atomic.Uint64
+}
+
+type inodeShard struct {
+	mu sync.Mutex
+	m  map[fs.Ino]inode
+	// revokedAt holds inodeTable.revocations as of the last revocation, by a hash of the inode
+	// number. It also covers inodes that the kernel does not know yet.
+	revokedAt [64]uint64
+}
+
+// inode is the kernel's state of one inode.
+type inode struct {
+	lookups uint32 // the FUSE lookup count
+	cached  cachedAttr
+}
+
+// lock returns the shard of an inode, locked.
+func (n *inodeTable) lock(ino fs.Ino) *inodeShard {
+	p := &n.shards[uint64(ino)%uint64(len(n.shards))]
+	p.mu.Lock()
+	if p.m == nil {
+		p.m = make(map[fs.Ino]inode)
+	}
+	return p
+}
+
+func (p *inodeShard) revokedLocked(ino fs.Ino) *uint64 {
+	return &p.revokedAt[uint64(ino)>>6%uint64(len(p.revokedAt))]
+}
+
+// update calls change on an inode's record, if the kernel knows the inode.
+func (n *inodeTable) update(ino fs.Ino, change func(*cachedAttr)) {
+	p := n.lock(ino)
+	defer p.mu.Unlock()
+	if v, ok := p.m[ino]; ok {
+		change(&v.cached)
+		p.m[ino] = v
+	}
+}
+
+// forget decrements an inode's lookup count, and reports whether it has reached zero.
+func (n *inodeTable) forget(ino fs.Ino, replies uint64) bool {
+	p := n.lock(ino)
+	defer p.mu.Unlock()
+	if v := p.m[ino]; uint64(v.lookups) > replies {
+		v.lookups -= uint32(replies)
+		p.m[ino] = v
+		return false
+	}
+	delete(p.m, ino)
+	return true
+}
+
+// each calls f for every inode in the table.
+func (n *inodeTable) each(f func(fs.Ino)) {
+	for i := range n.shards {
+		p := &n.shards[i]
+		p.mu.Lock()
+		list := slices.Collect(maps.Keys(p.m))
+		p.mu.Unlock()
+		for _, ino := range list {
+			f(ino)
+		}
+	}
+}
+
+// known reports whether the kernel has an inode. It always has the root.
+func (n *inodeTable) known(ino fs.Ino) bool {
+	p := n.lock(ino)
+	defer p.mu.Unlock()
+	return ino == fs.RootIno || p.m[ino].lookups > 0
+}
+
+// Holds reports whether the kernel still references an inode, with or without a name.
+func (k *Cache) Holds(ino fs.Ino) bool { return k.inodes.known(ino) }
+
+// Forget handles FORGET for a number of lookups, and reports whether the kernel has dropped its
+// last reference to the inode.
+func (k *Cache) Forget(ino fs.Ino, lookups uint64) bool {
+	gone := k.inodes.forget(ino, lookups)
+	if gone {
+		k.dirs.forget(ino)
+	}
+	return gone
+}
+
+// CachedOwner reports whether the kernel has cached uid as the inode's owner.
+func (k *Cache) CachedOwner(ino fs.Ino, uid uint32) (owns bool) {
+	k.inodes.update(ino, func(c *cachedAttr) { owns = c.owner == uid })
+	return owns
+}

@@ -1,0 +1,158 @@
+package mount
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/device"
+)
+
+// Check validates the mount point before mounting. Its errors say how to fix the problem.
+func (o *Options) Check() error {
+	dir := o.Dir
+	refuse := func(format string, args ...any) error {
+		return fs.Errorf("mount", fs.KindOther, dir, format, args...)
+	}
+	if _, err := os.Stat("/dev/fuse"); err != nil {
+		return refuse("there is no /dev/fuse: load the kernel module (modprobe fuse); " +
+			"a container needs --device /dev/fuse --cap-add SYS_ADMIN")
+	}
+	st, err := os.Stat(dir)
+	switch {
+	case errors.Is(err, unix.ENOTCONN):
+		return refuse("a killed node left a dead mount here: run `umount -l %s` and try again", dir)
+	case errors.Is(err, os.ErrNotExist):
+		return refuse("the mount point does not exist: mkdir -p %s", dir)
+	case err != nil:
+		return refuse("%w", err)
+	case !st.IsDir():
+		return refuse("the mount point is not a directory")
+	}
+	if mounted, err := isMountPoint(dir); err != nil {
+		return refuse("%w", err)
+	} else if mounted {
+		return refuse("something is mounted there already: `umount %s` first, or choose another directory", dir)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return refuse("%w", err)
+	}
+	if len(entries) > 0 && o.Hides {
+		o.Log.Warn("the mount point is not empty, so the mount hides its files; unmount and move them elsewhere",
+			"dir", dir, "first", entries[0].Name())
+	} else if len(entries) > 0 {
+		return refuse("the mount point is not empty (it has %q): its files would be hidden; choose an empty directory", entries[0].Name())
+	}
+	return nil
+}
+
+// isMountPoint reports whether something is mounted at dir. Comparing device numbers would not
+// work, because a btrfs subvolume has its own.
+func isMountPoint(dir string) (bool, error) {
+	var x unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, dir, 0, 0, &x)
+	return x.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, err
+}
+
+// detachTimeout is how long Detach waits for a mount to turn out dead. The kernel takes a moment to
+// notice that the last process of a killed server is gone.
+const detachTimeout = 2 * time.Second
+
+// Detach removes the dead wakefs mount that a killed node leaves at dir. It leaves live mounts and
+// other file systems alone.
+func Detach(dir string) error {
+	abs, err := realPath(dir)
+	if err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(detachTimeout); ; time.Sleep(20 * time.Millisecond) {
+		ours, err := isOurs(abs)
+		if err != nil || !ours {
+			return err
+		}
+		var st unix.Statfs_t // unlike stat, statfs is never served from the kernel's cache
+		err = unix.Statfs(abs, &st)
+		if err == nil && time.Now().Before(deadline) {
+			continue
+		}
+		if !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNABORTED) {
+			return nil
+		}
+		if err := device.Unmount(abs, true); err != nil {
+			return fs.Errorf("mount", fs.KindOther, dir,
+				"cannot detach the dead mount: %w; try `fusermount3 -uz %s`", err, dir)
+		}
+	}
+}
+
+// Abort aborts the FUSE connection of the mount at dir, whose server was killed but is stuck in the
+// kernel. Programs that wait for the mount get an error.
+func Abort(dir string) error {
+	abs, err := realPath(dir)
+	if err != nil {
+		return err
+	}
+	if ours, err := isOurs(abs); err != nil || !ours {
+		return err
+	}
+	// A forced unmount aborts the connection even if it then fails with EBUSY.
+	if err := unix.Unmount(abs, unix.MNT_FORCE); err != nil && !errors.Is(err, unix.EBUSY) {
+		return fs.Errorf("mount", fs.KindOther, dir,
+			"cannot abort the mount of a killed process: %w; try `sudo umount -f %s`", err, dir)
+	}
+	return nil
+}
+
+// realPath returns the absolute path without symbolic links, as it appears in the mount table. It
+// never stats the last element, which may be a dead mount.
+func realPath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	for links := 0; err == nil; links++ {
+		var dir string
+		if dir, err = filepath.EvalSymlinks(filepath.Dir(path)); err != nil {
+			break
+		}
+		path = filepath.Join(dir, filepath.Base(path))
+		to, notLink := os.Readlink(path)
+		if notLink != nil {
+			return path, nil
+		}
+		if links > 40 {
+			return "", &os.PathError{Op: "mount", Path: path, Err: unix.ELOOP}
+		}
+		if !filepath.IsAbs(to) {
+			to = filepath.Join(dir, to)
+		}
+		path = to
+	}
+	return path, err
+}
+
+// At returns the canonical path of the wakefs mount at dir, or "" if there is none. It does not
+// access the mount, which may be dead or waiting for its cluster.
+func At(dir string) (string, error) {
+	abs, err := realPath(dir)
+	if err != nil {
+		return "", err
+	}
+	if ours, err := isOurs(abs); err != nil || !ours {
+		return "", err
+	}
+	return abs, nil
+}
+
+// isOurs reports whether a wakefs, dead or alive, is mounted at an absolute path. It reads only
+// the mount table: mountinfo.Mounted would stat the path, which fails or hangs on a dead mount.
+func isOurs(abs string) (bool, error) {
+	found, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
+		ours := m.Mountpoint == abs && m.FSType == "fuse.wakefs"
+		return !ours, ours
+	})
+	return len(found) > 0, err
+}
