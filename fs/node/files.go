@@ -97,7 +97,7 @@ func (n *Node) mountName() string {
 func severalMounts(sessions []fs.SessionInfo, name string) bool {
 	mine := 0
 	for i := range sessions {
-		if s := &sessions[i]; s.Keeps() {
+		if s := &sessions[i]; s.Kind().Caches() {
 			if mine++; s.Name != name || mine > 1 {
 				return true
 			}
