@@ -270,10 +270,17 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 	if err := h.leaveRaft(ctx, node.ID); err != nil {
 		return struct{}{}, err
 	}
-	if err := h.trust.Revoke(ctx, node.ID); err != nil && fs.KindOf(err) != fs.KindNotFound {
-		return struct{}{}, err
+	return struct{}{}, h.revoke(ctx, node.ID)
+}
+
+// revoke ends a node's membership. A former leader that removes itself can be rejected by the new
+// leader before Revoke returns, which shows that the revocation has taken effect.
+func (h *nodeHandlers) revoke(ctx context.Context, id string) error {
+	err := h.trust.Revoke(ctx, id)
+	if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindPermission && id == h.peers.Self() {
+		return nil
 	}
-	return struct{}{}, nil
+	return err
 }
 
 // leaveRaft removes a node from the raft configuration and waits until that is committed.
