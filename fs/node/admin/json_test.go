@@ -117,7 +117,7 @@ func outputs() map[string]any {
 // must stay readable for other releases and for case-insensitive decoders.
 func TestJSON(t *testing.T) {
 	time.Local = time.UTC
-	doc, err := os.ReadFile("../../../docs/PROGRAMS.md")
+	doc, err := os.ReadFile("../../../docs/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func TestJSON(t *testing.T) {
 			sameInAnyCase(t, plain)
 			for _, m := range regexp.MustCompile(`(?m)^ *"(\w+)": `).FindAllSubmatch(text.Bytes(), -1) {
 				if !bytes.Contains(doc, append(append([]byte("`"), m[1]...), '`')) {
-					t.Errorf("docs/PROGRAMS.md does not have `%s`", m[1])
+					t.Errorf("docs/COMPATIBILITY.md does not have `%s`", m[1])
 				}
 			}
 		})
