@@ -14,12 +14,12 @@ const maxLinks = 40
 
 // A resolver resolves paths for code that acts as one user in folders that other users can write.
 // It follows a symbolic link only if the link belongs to root, to that user, or to the owner of its
-// target, so no user can direct it to somebody else's files. If the target is missing, the last
+// target, so no user can direct it to another user's files. If the target is missing, the last
 // folder on the way to it counts as the target.
 type resolver struct {
 	c   *client.Client
 	uid uint32
-	// refused says which link was last not followed, and why; nil if all were.
+	// refused explains the last link that was not followed; nil if all were.
 	refused error
 }
 
@@ -119,8 +119,8 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	}
 	err = w.along(ctx, target, true)
 	// These errors would tell the link's owner what exists in other users' folders.
-	telling := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
-	if foreign && w.at.end().UID != link.UID && (err == nil || slices.Contains(telling, fs.KindOf(err))) {
+	revealing := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
+	if foreign && w.at.end().UID != link.UID && (err == nil || slices.Contains(revealing, fs.KindOf(err))) {
 		return w.refuse(name, link, "its target does not")
 	}
 	return err

@@ -1,0 +1,158 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/mount"
+)
+
+// frontend is a process's access to the files: a client and, optionally, its FUSE mount.
+type frontend struct {
+	files *client.Client
+	mount atomic.Pointer[mount.Mount]
+
+	shared atomic.Bool // other mounts exist, so the kernel's caches can become stale
+}
+
+// open creates the client. The mount may follow later.
+func (v *frontend) open(o client.Options) {
+	o.Holds = func(ino fs.Ino) bool {
+		m := v.mount.Load()
+		return m != nil && m.Holds(ino)
+	}
+	o.Changed = func(c fs.Change) {
+		if m := v.mount.Load(); m != nil {
+			m.Changed(c)
+		}
+	}
+	o.Prompt = func() bool {
+		m := v.mount.Load()
+		return m != nil && !m.DropsPages()
+	}
+	o.Recalled = func(list []fs.Change) {
+		if m := v.mount.Load(); m != nil {
+			m.Recalled(list)
+		}
+	}
+	v.files = client.New(o)
+}
+
+// attach mounts the file system, after removing a dead mount that a killed process left behind.
+func (v *frontend) attach(o mount.Options) error {
+	if err := mount.Detach(o.Dir); err != nil {
+		return err
+	}
+	o.Client = v.files
+	m, err := mount.New(o)
+	if err == nil {
+		v.mount.Store(m)
+	}
+	return err
+}
+
+// Unmounted returns a channel that is closed when the mount ends for any reason, or nil if there is
+// no mount.
+func (v *frontend) Unmounted() <-chan struct{} {
+	if m := v.mount.Load(); m != nil {
+		return m.Done()
+	}
+	return nil
+}
+
+// unmountWait is how long an unmount waits for programs to close their files.
+const unmountWait = 5 * time.Second
+
+// close unmounts and makes all writes durable.
+func (v *frontend) close(ctx context.Context) error {
+	var err error
+	if m := v.mount.Load(); m != nil {
+		timeout, cancel := context.WithTimeout(ctx, unmountWait)
+		err = m.Close(timeout)
+		cancel()
+	}
+	if v.files != nil {
+		err = errors.Join(err, v.files.SyncAll(ctx))
+	}
+	return err
+}
+
+// mountName returns the name of the mount's session, which is stable across restarts.
+func (n *Node) mountName() string {
+	if n.cfg.Mount == "" {
+		return fs.SessionMount.Name(peers.HostName() + ", node on " + datadir.Abs(n.cfg.Data))
+	}
+	return fs.SessionMount.Name(peers.HostName() + ":" + n.cfg.Mount)
+}
+
+// severalMounts reports whether a mount other than the named one has a session. Identically
+// configured machines may use the same name, so a duplicate counts too.
+func severalMounts(sessions []fs.SessionInfo, name string) bool {
+	mine := 0
+	for i := range sessions {
+		if s := &sessions[i]; s.Kind().Caches() {
+			if mine++; s.Name != name || mine > 1 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// openClient creates the mount's client and starts the janitor.
+func (n *Node) openClient(ctx context.Context) error {
+	s, err := n.sessions.Await(ctx, n.mountName())
+	if err != nil {
+		return err
+	}
+	n.mountGroup = lifecycle.New(n.group.Context(), n.log)
+	n.mountGroup.OnClose(func(ctx context.Context) error { return n.sessions.Close(ctx, s) })
+	o := client.Options{
+		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
+		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load,
+		Ragged:   func(ino fs.Ino) { n.janitor.Load().Ragged(ino) },
+		Inlined:  func(ino fs.Ino) { n.janitor.Load().Inlined(ino) },
+		Released: n.functions.Released,
+	}
+	n.frontend.open(o)
+	own, err := n.sessions.Open(ctx, n.group, "janitor")
+	if err != nil {
+		return err
+	}
+	janitorFiles := client.New(client.Options{
+		Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor"),
+	})
+	janitor := client.NewJanitor(janitorFiles, n.servers.All)
+	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
+	n.janitor.Store(janitor)
+	n.stripes.Degraded = janitor.Degraded
+	n.mountGroup.Go(n.files.Run)
+	n.group.Go(janitorFiles.Run)
+	n.group.Go(janitor.Run)
+	return nil
+}
+
+// openMount mounts the file system, if a mount point is configured.
+func (n *Node) openMount(ctx context.Context) error {
+	if n.cfg.Mount == "" {
+		return nil
+	}
+	o := mount.Options{
+		Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid,
+		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides,
+	}
+	o.Remote, o.Shared = n.router.Others, n.shared.Load
+	if n.router.Others() {
+		if err := fs.Sleep(ctx, sessionPropagation); err != nil {
+			return err
+		}
+	}
+	return n.attach(o)
+}

@@ -1,0 +1,133 @@
+// Package api implements the admin API of a node. Package admin has its request and response types
+// and a client.
+//
+// The handlers form groups, one for each command and file, and each group holds only the parts of
+// the node that it uses. A node listens before those parts exist, so a Server is set up in two
+// steps: Register adds the routes, and Bind supplies the parts before the node is marked as
+// started. Calls about functions and nodes are forwarded to the leader (forward.go).
+//
+// Handlers keep no state between calls and take no locks. To add a call, write a method of its
+// group and add a route in api.go; package wire decides which roles may make it.
+package api
+
+import (
+	"context"
+	"io"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/functions"
+	"github.com/wakefs/wakefs/fs/node/internal/health"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/node/internal/scrub"
+	"github.com/wakefs/wakefs/fs/wire"
+)
+
+// A call handles a request that has one response; a stream writes any number of them.
+type (
+	call   = func(context.Context, []byte) ([]byte, error)
+	stream = func(context.Context, []byte, io.Writer) error
+)
+
+// A Server is the admin API of one node. The zero value is ready for Register.
+type Server struct {
+	forward  forwarder
+	fsck     fsckHandlers
+	logs     logHandlers
+	mounts   mountHandlers
+	nodes    nodeHandlers
+	peer     peerHandlers
+	secrets  secretHandlers
+	status   statusHandlers
+	tokens   tokenHandlers
+	triggers triggerHandlers
+	watch    watchHandlers
+}
+
+var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is starting; try again")
+
+// Register adds the routes to w. Until h reports that the node has started, only the health and
+// the replica's position, which applied returns, are served; other calls fail with
+// KindUnavailable.
+func (s *Server) Register(w *wire.Server, h *health.Checker, applied func() uint64) {
+	w.Handle(peers.HealthCall, jsonCall(func(ctx context.Context, _ struct{}) (admin.Health, error) {
+		return h.Check(ctx), nil
+	}))
+	w.Handle(peers.PositionCall, jsonCall(func(context.Context, struct{}) (peers.Position, error) {
+		return peers.Position{Process: peers.ProcessID(), Applied: applied()}, nil
+	}))
+	for name, f := range s.calls() {
+		w.Handle(name, func(ctx context.Context, req []byte) ([]byte, error) {
+			if !h.Started() {
+				return nil, errStarting
+			}
+			return f(ctx, req)
+		})
+	}
+	for name, f := range s.streams() {
+		w.HandleStream(name, func(ctx context.Context, req []byte, w io.Writer) error {
+			if !h.Started() {
+				return errStarting
+			}
+			return f(ctx, req, w)
+		})
+	}
+}
+
+func (s *Server) calls() map[string]call {
+	routes := map[string]call{
+		wire.Admission:    jsonCall(s.tokens.admit),
+		"status":          jsonCall(s.status.status),
+		"token.new":       jsonCall(s.tokens.tokenNew),
+		"token.list":      jsonCall(s.tokens.tokenList),
+		"token.revoke":    jsonCall(s.tokens.tokenRevoke),
+		"watch":           s.watch.withMountPoint(s.forward.toLeader("watch", jsonCall(s.watch.watch))),
+		scrub.VerifyCall:  jsonCall(s.peer.verify),
+		scrub.DigestCall:  jsonCall(s.peer.digest),
+		scrub.ResyncCall:  jsonCall(s.peer.resync),
+		functions.RunCall: s.peer.runFunction,
+	}
+	for name, f := range map[string]call{ // served by the leader
+		mountList:          jsonCall(s.mounts.mounts),
+		"explain":          jsonCall(s.nodes.explain),
+		"node.list":        jsonCall(s.nodes.nodeList),
+		"node.drain":       jsonCall(s.nodes.nodeDrain),
+		"node.far":         jsonCall(s.nodes.nodeFar),
+		"node.remove":      jsonCall(s.nodes.nodeRemove),
+		"trigger.list":     jsonCall(s.triggers.triggerList),
+		"trigger.show":     jsonCall(s.triggers.triggerShow),
+		"trigger.set":      jsonCall(s.triggers.triggerSet),
+		"trigger.rollback": jsonCall(s.triggers.triggerRollback),
+		"trigger.remove":   jsonCall(s.triggers.triggerRemove),
+		"trigger.dead":     jsonCall(s.triggers.triggerDead),
+		"trigger.wait":     jsonCall(s.triggers.triggerWait),
+		"trigger.waiting":  jsonCall(s.triggers.triggerWaiting),
+		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
+		"secret.set":       jsonCall(s.secrets.secretSet),
+		"secret.list":      jsonCall(s.secrets.secretList),
+		"secret.remove":    jsonCall(s.secrets.secretRemove),
+	} {
+		routes[name] = s.forward.toLeader(name, f)
+	}
+	return routes
+}
+
+func (s *Server) streams() map[string]stream {
+	return map[string]stream{
+		ownLogs:        s.logs.logsHere,
+		"fsck":         s.fsck.fsck,
+		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
+		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
+		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
+	}
+}
+
+// Status returns the response to the call "status". Bind must have been called.
+func (s *Server) Status(ctx context.Context) (admin.Status, error) {
+	return s.status.status(ctx, struct{}{})
+}
+
+// Functions returns the state of every function. It may be called only on the leader.
+func (s *Server) Functions(ctx context.Context) ([]admin.Function, error) {
+	return s.triggers.rows(ctx)
+}

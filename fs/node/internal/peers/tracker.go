@@ -1,0 +1,72 @@
+package peers
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// A Tracker follows which nodes may be in the raft configuration and whether they are alive.
+// Update must be called from one goroutine at a time; the other methods are safe for concurrent
+// use.
+type Tracker struct {
+	set *Set
+	log *slog.Logger
+
+	alive      map[string]bool // by node ID, as of the last heartbeat; owned by Update
+	candidates atomic.Pointer[[]meta.Candidate]
+	moved      atomic.Pointer[movedNode]
+}
+
+// NewTracker returns a Tracker that knows no candidates yet.
+func NewTracker(set *Set, log *slog.Logger) *Tracker { return &Tracker{set: set, log: log} }
+
+// Candidates returns the nodes that may be in the raft configuration.
+func (t *Tracker) Candidates() []meta.Candidate {
+	known := t.candidates.Load()
+	if known == nil {
+		return nil
+	}
+	return *known
+}
+
+// heartbeatGrace is how long a new leader waits for heartbeats before it considers a node down.
+const heartbeatGrace = 5 * time.Second
+
+// Update derives the candidates from the nodes and the status of their disks. leaderSince is when
+// this node became the leader, or zero if it is not; the leader logs nodes that go down or return.
+func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.Time) {
+	leading := !leaderSince.IsZero()
+	alive, heard := map[string]bool{}, true // heard: every disk has reported to this leader
+	for i := range m.Servers {
+		if i < len(m.Status) && !m.Servers[i].Lost {
+			alive[m.Servers[i].Node()] = alive[m.Servers[i].Node()] || m.Status[i].Failed == ""
+			heard = heard && m.Status[i].Failed != meta.Unheard
+		}
+	}
+	if leading && time.Since(leaderSince) > heartbeatGrace {
+		heard = true // a node that has not reported by now is down
+	}
+	list := make([]meta.Candidate, 0, len(nodes))
+	for _, o := range nodes {
+		if was, known := t.alive[o.ID]; leading && heard && known && was != alive[o.ID] {
+			if was {
+				t.log.Warn("a node is unreachable; the cluster continues without it", "node", o.Name, "id", o.ID,
+					"addr", o.Addr)
+			} else {
+				t.log.Warn("a node is reachable again", "node", o.Name, "id", o.ID, "addr", o.Addr)
+			}
+		}
+		if o.Meta != "" {
+			list = append(list, meta.Candidate{Name: o.Meta, Addr: t.addressOf(&o), Host: o.ID, Alive: alive[o.ID] ||
+				o.ID == t.set.self, Leaving: o.Leaving || o.Far})
+		}
+	}
+	if heard {
+		t.alive = alive
+	}
+	t.candidates.Store(&list)
+}

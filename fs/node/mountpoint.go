@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount"
+)
+
+// unmountGrace is how long the start waits for an existing mount, which may be unmounting, to go
+// away.
+const unmountGrace = time.Second
+
+// checkMountPoint fails early if the mount would fail. The mount is the last step, after the node
+// has created a file system or waited for a quorum.
+func (n *Node) checkMountPoint(ctx context.Context) error {
+	dir := n.cfg.Mount
+	if dir == "" {
+		return nil
+	}
+	for end := time.Now().Add(unmountGrace); ; {
+		at, err := mount.At(dir)
+		if err != nil || at != "" && isDead(at, time.Until(end)) {
+			return nil // a dead mount is removed before mounting
+		}
+		if at == "" {
+			break
+		}
+		if time.Now().After(end) {
+			return fs.Errorf("mount", fs.KindOther, dir,
+				"already a mount point: run `wakefs umount %s` first, or choose another directory", dir)
+		}
+		if err := fs.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	// hidden files are logged when mounting
+	o := mount.Options{Dir: dir, Hides: n.cfg.MountHides, Log: slog.New(slog.DiscardHandler)}
+	return o.Check()
+}
+
+// isDead reports whether the process that served a mount has exited. A live mount without a quorum
+// blocks instead, hence the timeout.
+func isDead(at string, wait time.Duration) bool {
+	result := make(chan error, 1)
+	go func() {
+		var st unix.Statfs_t
+		result <- unix.Statfs(at, &st)
+	}()
+	select {
+	case err := <-result:
+		return errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED)
+	case <-time.After(wait):
+		return false
+	}
+}

@@ -1,0 +1,101 @@
+package sched
+
+import (
+	"container/heap"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// delay holds an invocation until its RetryAt. When debouncing, it supersedes an older event of the
+// same file, as the metadata does.
+func (q *Queue) delay(l *lane, inv fs.Invocation) {
+	w := &delayedItem{inv: inv, retry: inv.Attempt > 0 || !q.rules[inv.Trigger].Settle}
+	heap.Push(&q.delayed, w)
+	if w.retry {
+		l.retrying++
+		return
+	}
+	l.held++
+	for _, at := range debounceKeys(&inv) {
+		old := q.settling[at]
+		if old != nil && old.inv.ID > inv.ID {
+			continue
+		}
+		if old != nil && old != w && old.inv.RetryAt > inv.Event.Time && !old.inv.Event.Twin(&inv.Event) {
+			q.settled(old)
+			heap.Remove(&q.delayed, old.at)
+			l.held--
+			delete(q.known, old.inv.ID)
+		}
+		q.settling[at] = w
+	}
+}
+
+// debounceKeys returns what must be quiet before an invocation runs: its inode, and its path, to
+// which editors give a new inode at each save.
+func debounceKeys(inv *fs.Invocation) [2]orderKey {
+	return [2]orderKey{{trigger: inv.Trigger, ino: inv.Event.Ino}, {trigger: inv.Trigger, path: inv.Event.Path}}
+}
+
+// settled removes an invocation from the debounce table.
+func (q *Queue) settled(w *delayedItem) {
+	for _, at := range debounceKeys(&w.inv) {
+		if q.settling[at] == w {
+			delete(q.settling, at)
+		}
+	}
+}
+
+// Promote makes the delayed invocations that are due ready to run.
+func (q *Queue) Promote(now int64) {
+	for len(q.delayed) > 0 && q.delayed[0].inv.RetryAt <= now {
+		w := heap.Pop(&q.delayed).(*delayedItem)
+		q.undelay(w)
+		q.put(w.inv, now)
+	}
+}
+
+func (q *Queue) undelay(w *delayedItem) {
+	l := q.lane(w.inv.Trigger)
+	if w.retry {
+		l.retrying--
+		return
+	}
+	l.held--
+	q.settled(w)
+}
+
+// delayedItem is an invocation that waits for its RetryAt.
+type delayedItem struct {
+	inv   fs.Invocation
+	retry bool // backing off after a failure, rather than debouncing
+	at    int  // its index in the heap
+}
+
+// delayHeap is a min-heap by RetryAt, then by ID.
+type delayHeap []*delayedItem
+
+func (d delayHeap) Len() int { return len(d) }
+
+func (d delayHeap) Less(i, j int) bool {
+	a, b := &d[i].inv, &d[j].inv
+	return a.RetryAt < b.RetryAt || a.RetryAt == b.RetryAt && a.ID < b.ID
+}
+
+func (d delayHeap) Swap(i, j int) {
+	d[i], d[j] = d[j], d[i]
+	d[i].at, d[j].at = i, j
+}
+
+func (d *delayHeap) Push(x any) {
+	w := x.(*delayedItem)
+	w.at = len(*d)
+	*d = append(*d, w)
+}
+
+func (d *delayHeap) Pop() any {
+	old := *d
+	w := old[len(old)-1]
+	*d = old[:len(old)-1]
+	return w
+}

@@ -1,0 +1,308 @@
+// Package sched decides which function call runs next, and on which node.
+//
+// The durable queue of invocations is in the metadata. A Queue holds a bounded window of it for
+// each trigger (window.go), so that one long backlog does not hide other triggers' events. The
+// caller offers what it reads from the metadata, takes calls with Pick and returns them with
+// Finish. Pick applies these policies:
+//
+//   - fair share: worker time is divided evenly among owners, then among each owner's triggers
+//     (fairshare.go)
+//   - ordering: events of one file, directory or trigger run one at a time (order.go)
+//   - retry backoff and debouncing: an invocation waits for its RetryAt (delay.go)
+//   - rate limits on calls and CPU time, in sliding windows (limit.go)
+//   - batching (batch.go), and running only on idle nodes (idle.go)
+//
+// Job.Choose then selects the node (placement.go).
+//
+// Invariant: an invocation is in memory at most once, so it never runs twice at the same time.
+//
+// The package does no I/O and reads no clock; times are nanoseconds since the Unix epoch. A Queue
+// is not safe for concurrent use: the dispatcher calls it under its own mutex.
+package sched
+
+import (
+	"cmp"
+	"container/heap"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// A Queue holds the invocations that are in memory: ready, delayed or running.
+type Queue struct {
+	lanes      map[string]*lane
+	order      []*lane // all lanes, in order of creation
+	owners     []*owner
+	maxWindow  int // largest window of a lane
+	delayed    delayHeap
+	settling   map[orderKey]*delayedItem    // the invocation that is being debounced
+	known      map[fs.InvocationID]bool     // queued, delayed or running
+	ended      map[fs.InvocationID]int64    // ignore offers of these until this time; see MarkEnded
+	reads      int                          // metadata reads in flight
+	busy       map[orderKey]fs.InvocationID // holder of each key: running, or awaiting a retry
+	rules      map[string]Rule              // by trigger
+	folders    []fs.Invocation              // moved folders awaiting expansion
+	expanding  bool                         // a folder is being expanded
+	open       map[fs.Ino][]fs.Invocation   // arrivals of files that are still open for writing
+	writing    func(fs.Ino) bool            // nil: never
+	openCount  atomic.Int32                 // invocations in open; read without the lock
+	remoteOnly bool                         // see Capacity.RemoteOnly
+	lastSlot   bool                         // see Capacity.LastSlot
+	floor      int64                        // virtual time of the owner served last
+	meters     meters
+	demands    map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
+
+	eventSize    func(*fs.Event) int // nil: batches have no size limit
+	maxBatchSize int
+}
+
+// A Rule is the part of a registration that controls scheduling.
+type Rule struct {
+	Concurrency int // concurrent calls; 0: paused
+	Batch       int // most events per call; 0: no batching
+	BatchWait   time.Duration
+	Settle      bool // debounce first attempts until their file is quiet
+	Idle        bool
+	Watch       bool // a watch: its client reads the events from the metadata
+	Order       fs.Order
+	Owner       uint32
+	Limits      []fs.Limit
+	Version     string
+	CPU         int64 // CPU budget of a call, ns; 0: none
+}
+
+// A lane is one trigger's invocations in memory.
+type lane struct {
+	fairShare
+	trigger  string
+	items    []fs.Invocation           // ready to run, sorted by ID
+	running  int                       // number of calls
+	began    map[fs.InvocationID]int64 // start of each running call, by first invocation
+	held     int                       // items plus delayed first attempts
+	retrying int                       // backing off after a failure
+	// skipped is the lowest ID that was seen but did not fit, or 0. All waiting invocations below
+	// it are in memory; those from it on may not be.
+	skipped    fs.InvocationID
+	batchDue   int64 // when a partial batch is due; 0 if there is none
+	limited    int64 // when the rate limits allow the next call; 0 if they did at the last pick
+	estimate   estimate
+	peakCPU    int64 // recent peak CPU time of this version's calls; 0 if none has finished
+	localUntil int64 // see KeepLocal
+	contention
+}
+
+// owner is one user's lanes. Owners share worker time equally, and each owner's triggers share its
+// part, so more or slower triggers earn an owner no more time.
+type owner struct {
+	fairShare
+	uid   uint32
+	lanes []*lane
+	floor int64 // virtual time of the lane served last
+}
+
+const (
+	// windowAll bounds the invocations in memory of all triggers. It is divided among them, but
+	// each window holds at least windowMin and, unless batches need more, at most MaxWindow.
+	windowAll = 1 << 14
+	windowMin = 16
+	MaxWindow = 512
+	// maxSkip is how many blocked invocations of one trigger a pick looks past.
+	maxSkip = 64
+	// idleAging is how long idle-time work waits before it runs on a busy node, one call at a time.
+	idleAging = 10 * time.Minute
+)
+
+// Options configure a Queue. All are optional.
+type Options struct {
+	OwnerLimits []fs.Limit        // apply to the functions of each owner except root
+	History     []PastCall        // oldest first; counted against the limits after a restart
+	Writing     func(fs.Ino) bool // reports whether a file is open for writing
+
+	// EventSize returns the encoded size of an event. A batch holds at most MaxBatchSize bytes.
+	EventSize    func(*fs.Event) int
+	MaxBatchSize int
+}
+
+// New returns an empty Queue. Nothing runs until Configure has been called.
+func New(o Options) *Queue {
+	q := newQueue()
+	q.meters.ofOwner, q.meters.history, q.writing = o.OwnerLimits, o.History, o.Writing
+	q.eventSize, q.maxBatchSize = o.EventSize, o.MaxBatchSize
+	return q
+}
+
+func newQueue() *Queue {
+	return &Queue{
+		lanes: make(map[string]*lane), maxWindow: MaxWindow, settling: make(map[orderKey]*delayedItem),
+		known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
+		busy: make(map[orderKey]fs.InvocationID), rules: make(map[string]Rule), open: make(map[fs.Ino][]fs.Invocation),
+		demands: make(map[fs.InvocationID]demand),
+	}
+}
+
+func (q *Queue) lane(trigger string) *lane {
+	l := q.lanes[trigger]
+	if l == nil {
+		l = &lane{fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64)}
+		q.lanes[trigger] = l
+		q.order = append(q.order, l)
+		q.attach(l)
+	}
+	return l
+}
+
+// attach adds a lane to its owner.
+func (q *Queue) attach(l *lane) {
+	uid := q.rules[l.trigger].Owner
+	i := slices.IndexFunc(q.owners, func(o *owner) bool { return o.uid == uid })
+	if i < 0 {
+		i = len(q.owners)
+		q.owners = append(q.owners, &owner{fairShare: fairShare{idle: true}, uid: uid})
+	}
+	q.owners[i].lanes = append(q.owners[i].lanes, l)
+}
+
+// add adds an invocation that is not known yet.
+func (q *Queue) add(inv fs.Invocation, now int64) {
+	q.known[inv.ID] = true
+	if inv.Attempt > 0 && inv.RetryAt > now {
+		q.claim(&inv) // its retry precedes later events
+	}
+	q.put(inv, now)
+}
+
+func (q *Queue) put(inv fs.Invocation, now int64) {
+	l := q.lane(inv.Trigger)
+	if inv.Event.Type == fs.EventFolder {
+		l.held++
+		q.folders = append(q.folders, inv)
+		return
+	}
+	if inv.RetryAt > now {
+		q.delay(l, inv)
+		return
+	}
+	if inv.Event.Type == fs.EventArrive && inv.Attempt == 0 && q.writing != nil && q.holdIfOpen(l, inv) {
+		return
+	}
+	l.held++
+	if inv.Attempt > 0 || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
+		l.batchDue = 0 // the batch may have changed
+	}
+	i, _ := slices.BinarySearchFunc(l.items, inv.ID,
+		func(x fs.Invocation, id fs.InvocationID) int { return cmp.Compare(x.ID, id) })
+	l.items = slices.Insert(l.items, i, inv)
+}
+
+// NextWakeup returns when the next delayed, batched or rate-limited work is due, or 0 if there is
+// none.
+func (q *Queue) NextWakeup() int64 {
+	at := int64(0)
+	if len(q.delayed) > 0 {
+		at = q.delayed[0].inv.RetryAt
+	}
+	for _, l := range q.order {
+		for _, t := range []int64{l.batchDue, l.limited} {
+			if t != 0 && (at == 0 || t < at) {
+				at = t
+			}
+		}
+	}
+	return at
+}
+
+// HasIdleWork reports whether idle-time work is waiting.
+func (q *Queue) HasIdleWork() bool {
+	return slices.ContainsFunc(q.order, func(l *lane) bool { return len(l.items) > 0 && q.rules[l.trigger].Idle })
+}
+
+// Configure replaces the rules. It discards the waiting invocations of triggers that have none.
+func (q *Queue) Configure(rules map[string]Rule) {
+	q.meters.configure(rules)
+	for name, r := range q.rules {
+		next, ok := rules[name]
+		if l := q.lanes[name]; l != nil && next.Version != r.Version {
+			l.peakCPU = 0
+		}
+		if !ok {
+			q.drop(name)
+		} else if next.Order != r.Order {
+			// The keys have changed. A call under the old order may overlap the first under the
+			// new.
+			for at := range q.busy {
+				if at.trigger == name {
+					delete(q.busy, at)
+				}
+			}
+		}
+	}
+	q.rules = rules
+	for _, o := range q.owners {
+		o.lanes = o.lanes[:0]
+	}
+	for _, l := range q.order {
+		q.attach(l)
+	}
+}
+
+// drop discards a trigger's waiting invocations.
+func (q *Queue) drop(trigger string) {
+	l := q.lanes[trigger]
+	if l == nil {
+		return
+	}
+	gone := l.items
+	for i := 0; i < len(q.delayed); {
+		w := q.delayed[i]
+		if w.inv.Trigger != trigger {
+			i++
+			continue
+		}
+		heap.Remove(&q.delayed, i)
+		q.undelay(w)
+		gone = append(gone, w.inv)
+	}
+	for ino, list := range q.open {
+		rest := slices.DeleteFunc(slices.Clone(list), func(inv fs.Invocation) bool { return inv.Trigger == trigger })
+		q.openCount.Add(int32(len(rest) - len(list)))
+		for _, inv := range list {
+			if inv.Trigger == trigger {
+				gone = append(gone, inv)
+			}
+		}
+		if q.open[ino] = rest; len(rest) == 0 {
+			delete(q.open, ino)
+		}
+	}
+	q.folders = slices.DeleteFunc(q.folders, func(inv fs.Invocation) bool {
+		if inv.Trigger == trigger {
+			gone = append(gone, inv)
+		}
+		return inv.Trigger == trigger
+	})
+	for _, inv := range gone {
+		delete(q.known, inv.ID)
+		q.yield(&inv)
+	}
+	l.items, l.held, l.skipped, l.batchDue, l.limited = nil, 0, 0, 0, 0
+}
+
+// Len returns the number of waiting invocations in memory.
+func (q *Queue) Len() (n int) {
+	for _, l := range q.order {
+		n += l.held + l.retrying
+	}
+	return n
+}
+
+// LimitedUntil returns the time until which rate limits hold back a trigger's waiting invocations,
+// or 0 if they do not.
+func (q *Queue) LimitedUntil(trigger string, now int64) int64 {
+	l := q.lanes[trigger]
+	if l == nil || len(l.items) == 0 || l.limited <= now {
+		return 0
+	}
+	return l.limited
+}

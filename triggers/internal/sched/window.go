@@ -1,0 +1,123 @@
+package sched
+
+import (
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// window returns how many invocations of a trigger may be in memory.
+func (q *Queue) window(l *lane) int {
+	return max(min(windowAll/len(q.order), q.maxWindow), windowMin, 2*q.rules[l.trigger].Batch)
+}
+
+func (q *Queue) room(l *lane) bool {
+	w := q.window(l)
+	return l.held < w && l.retrying < 4*w
+}
+
+// emptiest returns the lane that most needs a refill, or nil.
+func (q *Queue) emptiest() *lane {
+	var best *lane
+	for _, l := range q.order {
+		if l.skipped != 0 && 2*l.held < q.window(l) && q.room(l) && (best == nil || l.held < best.held) {
+			best = l
+		}
+	}
+	return best
+}
+
+// Offer adds an invocation that was read from the metadata, if it is new and its window has room.
+func (q *Queue) Offer(inv fs.Invocation, now int64) {
+	l := q.lane(inv.Trigger)
+	switch {
+	case q.rules[inv.Trigger].Watch && inv.Event.Type != fs.EventFolder:
+	case q.known[inv.ID] || now < q.ended[inv.ID] || l.skipped != 0 && inv.ID >= l.skipped:
+	case !q.room(l):
+		l.skipped = inv.ID
+	default:
+		q.add(inv, now)
+	}
+}
+
+// refill adds skipped invocations to a lane. page holds those from l.skipped up to through. The
+// lane has caught up when through reaches cursor.
+func (q *Queue) refill(l *lane, page []fs.Invocation, through, cursor fs.InvocationID, now int64) {
+	for _, inv := range page {
+		if !q.known[inv.ID] && now >= q.ended[inv.ID] && (!q.rules[l.trigger].Watch || inv.Event.Type == fs.EventFolder) {
+			if !q.room(l) {
+				l.skipped = inv.ID
+				return
+			}
+			q.add(inv, now)
+		}
+		l.skipped = inv.ID + 1
+	}
+	if l.skipped = max(l.skipped, through+1); through >= cursor {
+		l.skipped = 0
+	}
+}
+
+// NextRefill reports whether a trigger's window is running low. If so, the caller should read the
+// trigger's invocations with IDs above after, and pass them to Refill.
+func (q *Queue) NextRefill() (trigger string, after fs.InvocationID, ok bool) {
+	l := q.emptiest()
+	if l == nil {
+		return "", 0, false
+	}
+	return l.trigger, l.skipped - 1, true
+}
+
+// Refill adds the page that NextRefill asked for, which is complete up to the ID through. cursor is
+// the highest ID that was offered. Refill returns false and does nothing if the window has moved
+// since.
+func (q *Queue) Refill(trigger string, after fs.InvocationID, page []fs.Invocation,
+	through, cursor fs.InvocationID, now int64,
+) bool {
+	l := q.lane(trigger)
+	if l.skipped != after+1 {
+		return false
+	}
+	q.refill(l, page, through, cursor, now)
+	return true
+}
+
+// BeginRead and EndRead bracket a read of old invocations from the metadata. A call that finishes
+// in between may still appear in the result, so the queue remembers it.
+func (q *Queue) BeginRead() { q.reads++ }
+
+// EndRead ends what BeginRead began.
+func (q *Queue) EndRead() { q.reads-- }
+
+// Reload discards a trigger's waiting invocations, so that they are read from the metadata again.
+func (q *Queue) Reload(trigger string) {
+	q.drop(trigger)
+	q.Rewind(trigger)
+}
+
+// Rewind makes the next refill read all of a trigger's waiting invocations again.
+func (q *Queue) Rewind(trigger string) {
+	q.lane(trigger).skipped = 1
+	clear(q.ended)
+}
+
+// endedFor is how long a finished invocation may still appear as waiting.
+const endedFor = 30 * time.Second
+
+// MarkEnded remembers finished invocations that the metadata may still show as waiting: another
+// node's acknowledgement is visible only once it commits, and a read may have begun before they
+// finished.
+func (q *Queue) MarkEnded(call []fs.Invocation, now int64) {
+	for i := range call {
+		q.ended[call[i].ID] = now + int64(endedFor)
+	}
+}
+
+// ExpireEnded forgets the expired entries of MarkEnded.
+func (q *Queue) ExpireEnded(now int64) {
+	for id, until := range q.ended {
+		if until <= now {
+			delete(q.ended, id)
+		}
+	}
+}

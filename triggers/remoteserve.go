@@ -1,0 +1,174 @@
+package triggers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"runtime"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// This file is the protocol for calls on other nodes. A request uses the binary encoding of package
+// fs, because paths are arbitrary bytes. A response is JSON, like log entries. Each release skips
+// the fields it does not know.
+
+// task is a request to run one attempt of a call.
+type task struct {
+	trigger fs.Trigger
+	started int64  // ns, by the leader's clock
+	policy  string // the leader's HTTP allowlist
+	call    []fs.Invocation
+}
+
+func (q *task) append(b []byte) []byte {
+	b = q.trigger.Append(b)
+	b = fs.AppendInt(b, q.started)
+	b = fs.AppendBytes(b, q.policy)
+	b = fs.AppendUint(b, uint(len(q.call)))
+	for i := range q.call {
+		b = q.call[i].Append(b)
+	}
+	return b
+}
+
+func (q *task) decode(b []byte) error {
+	d := fs.Decoder{B: b}
+	q.trigger.Decode(&d)
+	q.started, q.policy = d.Int(), d.String()
+	for n := d.Count(); n > 0 && d.Err == nil; n-- {
+		var inv fs.Invocation
+		inv.Decode(&d)
+		q.call = append(q.call, inv)
+	}
+	if d.Err == nil && len(q.call) == 0 {
+		return errors.New("a call without events")
+	}
+	return d.Err
+}
+
+// offer describes a node's capabilities to the leader.
+type offer struct {
+	Workers int    `json:"workers"` // concurrent calls
+	CPUs    int    `json:"cpus"`
+	HTTP    string `json:"http,omitempty"` // its HTTP allowlist
+	Started int64  `json:"started"`        // ns; a change may mean an upgrade
+}
+
+// outcome is how an attempt ended.
+type outcome string
+
+const (
+	wasDone     outcome = "done"
+	wasFailure  outcome = "failed"    // the function failed
+	wasRefused  outcome = "refused"   // the metadata rejected the commit; see Kind
+	wasUnfit    outcome = "unfit"     // not run: the node cannot run this version
+	wasFailover outcome = "elsewhere" // not run, or unknown: fail over
+)
+
+// response is the reply to a task. The reply to an empty request has only Offer.
+type response struct {
+	Offer  offer   `json:"offer"`
+	Result outcome `json:"result,omitempty"`
+	Kind   fs.Kind `json:"kind,omitempty"`
+	Error  string  `json:"error,omitempty"`
+	Entry  Entry   `json:"entry"` // the attempt's usage, output and effects
+}
+
+// err returns the error that a local attempt would have returned.
+func (a *response) err() error {
+	cause := errors.New(a.Error)
+	switch a.Result {
+	case wasDone:
+		return nil
+	case wasFailure:
+		return &functionError{a.Error}
+	case wasRefused:
+		return fs.E("propose", a.Kind, "", cause)
+	}
+	return &failoverError{err: cause, unfit: a.Result == wasUnfit}
+}
+
+// Running returns the number of calls that are executing for another node.
+func (r *Runner) Running() int { return int(r.running.Load()) }
+
+// Serve runs one attempt of a call for the leader and returns the response. An error means that the
+// attempt did not run or that its outcome is unknown.
+func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
+	a := response{Offer: offer{
+		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
+	}}
+	if len(req) == 0 {
+		return json.Marshal(&a)
+	}
+	var q task
+	if err := q.decode(req); err != nil {
+		return nil, fs.E("run function", fs.KindInvalid, "", err)
+	}
+	r.running.Add(1)
+	defer r.running.Add(-1)
+	err := r.serve(ctx, &q, &a)
+	if ctx.Err() != nil || errors.Is(err, worker.ErrClosed) {
+		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name,
+			"canceled: the node is stopping, or the leader no longer waits")
+	}
+	if err != nil {
+		a.Error = err.Error()
+	}
+	return json.Marshal(&a)
+}
+
+// serve runs the attempt and sets a.Result. The error gives the details.
+func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
+	t := &q.trigger
+	a.Result = wasFailover
+	prog, err := r.program(ctx, t)
+	if err != nil {
+		if errs := (script.Errors)(nil); errors.As(err, &errs) { // this node runs another release
+			a.Result = wasUnfit
+		}
+		return err
+	}
+	if len(prog.Spec.HTTP) > 0 && q.policy != r.o.HTTP.impl().Policy() {
+		a.Result = wasUnfit
+		return errors.New("its HTTP allowlist differs from the leader's")
+	}
+	if len(prog.Spec.Secrets) > 0 {
+		if err := r.o.Secrets.Renew(); err != nil {
+			return err
+		}
+	}
+	a.Entry.Time = time.Unix(0, q.started)
+	var n reads
+	err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, true)
+	a.Entry.noteReads(&n)
+	var failed *functionError
+	var start *worker.StartError
+	var failover *failoverError
+	switch {
+	case err == nil:
+		a.Result = wasDone
+	case errors.As(err, &failover):
+	case errors.As(err, &failed):
+		a.Result = wasFailure
+	case errors.As(err, &start):
+	case conflict(err) && !fs.Undecided(err):
+		a.Result, a.Kind = wasRefused, fs.KindOf(err)
+	}
+	return err
+}
+
+// merge adds the results of an attempt on another node.
+func (e *Entry) merge(x *Entry) {
+	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
+	e.Effects, e.ReadNear, e.ReadFar = x.Effects, e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
+	e.HTTP = append(e.HTTP, x.HTTP[:min(len(x.HTTP), maxCalls-len(e.HTTP))]...)
+}
+
+// noteReads adds the bytes that an attempt read from disks.
+func (e *Entry) noteReads(r *reads) {
+	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
+}
