@@ -233,8 +233,8 @@ func TestTxResentToNewLeaderWaitsForOldLeases(t *testing.T) {
 		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
 			t.Fatal(err)
 		}
-		if waited := time.Since(began); waited != fs.KeptFor {
-			t.Errorf("acknowledged after %v, and a mount may cache the old state for %v", waited, fs.KeptFor)
+		if waited := time.Since(began); waited != fs.LeaseExpiry {
+			t.Errorf("acknowledged after %v, and a mount may cache the old state for %v", waited, fs.LeaseExpiry)
 		}
 	})
 }

@@ -47,7 +47,7 @@ type Options struct {
 	// true, the client caches metadata under leases. Shared must not block.
 	//
 	// Recalled, if set, receives the cache's invalidations before the leader acknowledges the
-	// changes, so that a mount can invalidate its kernel. It may block for up to fs.KeepFor.
+	// changes, so that a mount can invalidate its kernel. It may block for up to fs.LeaseTTL.
 	Shared   func() bool
 	Recalled func([]fs.Change)
 	// Changed, if set, is called for each change by another session. It must not block.
@@ -113,7 +113,7 @@ func (c *Client) Meta() fs.Meta { return c.meta }
 func (c *Client) Stripes() *Stripes { return c.o.Stripes }
 
 // Keeps reports whether the metadata cache is active. If so, a kernel may cache metadata for
-// fs.KeepFor despite other mounts, because Options.Recalled is called for each change.
+// fs.LeaseTTL despite other mounts, because Options.Recalled is called for each change.
 func (c *Client) Keeps() bool { return c.cache != nil && c.cache.Active() }
 
 // Intervals of Run.

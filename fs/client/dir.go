@@ -64,7 +64,7 @@ func position(ino fs.Ino, name string) Position {
 // entries, as do all pages while the metadata cache is active.
 const (
 	dirPage      = 4096
-	largeDirPage = fs.MostKept / 4
+	largeDirPage = fs.MaxLeased / 4
 )
 
 // OpenDir opens a directory. Errors: KindNotFound, KindNotDir.

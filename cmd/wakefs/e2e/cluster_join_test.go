@@ -139,7 +139,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 	}
 	c.ok("node", "drain", id)
 	a.ok("node", "remove", id)
-	if err := <-b.ended; err == nil || !strings.Contains(b.log.String(), "taken out") {
+	if err := <-b.ended; err == nil || !strings.Contains(b.log.String(), "was removed from the cluster") {
 		t.Errorf("the node that was taken out ended with %v:\n%s", err, b.log)
 	}
 	b.cmd = nil
@@ -163,7 +163,7 @@ func TestNewMachine(t *testing.T) {
 	b := old.join(at)
 	b.ok("node", "drain", at)
 	b.ok("node", "remove", at)
-	if err := <-old.ended; err == nil || !strings.Contains(old.log.String(), "taken out") {
+	if err := <-old.ended; err == nil || !strings.Contains(old.log.String(), "was removed from the cluster") {
 		t.Errorf("the old node ended with %v:\n%s", err, old.log)
 	}
 	old.cmd = nil

@@ -87,7 +87,7 @@ func TestClusterRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	restore := append([]string{"restore", backup}, a.ownDisk()...)
-	if _, stderr, code := a.run(restore...); code != exitFailed || !strings.Contains(stderr, "runs, and is of this file system") {
+	if _, stderr, code := a.run(restore...); code != exitFailed || !strings.Contains(stderr, "is running and belongs to this file system") {
 		t.Errorf("restore beside nodes that have the metadata: exit %d, %s", code, stderr)
 	}
 	b.kill()
@@ -104,16 +104,16 @@ func TestClusterRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.eventually("the second node waits for the first", func() error {
-		if !strings.Contains(log.String(), "waiting for a majority") {
+		if !strings.Contains(log.String(), "waiting for a quorum") {
 			return errors.New(log.String())
 		}
 		return nil
 	})
-	a.expectFenced("goes on without the metadata")
+	a.expectFenced("is fenced")
 	_ = old.Process.Kill() // it does not serve anything
 	_ = old.Wait()
 	a.start()
-	b.expectFenced("goes on without the metadata", "--join "+at)
+	b.expectFenced("is fenced", "--join "+at)
 	b.rejoin(a, at)
 	c.rejoin(a, at)
 	checkIntact(t, nodes, files)
@@ -185,7 +185,7 @@ func TestMetadataLostOfOne(t *testing.T) {
 	if err := os.RemoveAll(b.data + "/meta"); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code := b.run(append([]string{"up"}, b.ownDisk()...)...); code != exitFailed || !strings.Contains(stderr, "is gone, and other nodes have it") {
+	if _, stderr, code := b.run(append([]string{"up"}, b.ownDisk()...)...); code != exitFailed || !strings.Contains(stderr, "is missing, but other nodes have replicas") {
 		t.Errorf("a start without metadata: exit %d, %s", code, stderr)
 	}
 	b.rejoin(a, at)
@@ -204,7 +204,7 @@ func TestRecoveredAlone(t *testing.T) {
 	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	c.kill()
-	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed || !strings.Contains(stderr, "runs, and is of this file system") {
+	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed || !strings.Contains(stderr, "is running and belongs to this file system") {
 		t.Errorf("recover beside nodes that are well: exit %d, %s", code, stderr)
 	}
 	a.kill()
@@ -217,12 +217,12 @@ func TestRecoveredAlone(t *testing.T) {
 	startAll(a, b)
 	c.start()
 	for _, n := range []*testNode{a, b} {
-		if err := <-n.ended; err == nil || !strings.Contains(n.log.String(), "goes on without the metadata") {
+		if err := <-n.ended; err == nil || !strings.Contains(n.log.String(), "is fenced") {
 			t.Errorf("a node whose metadata was given up ended with %v:\n%s", err, n.log)
 		}
 		n.cmd = nil
 	}
-	a.expectFenced("goes on without the metadata", "--join "+c.flags[3])
+	a.expectFenced("is fenced", "--join "+c.flags[3])
 	remove := []string{"node", "remove", c.nodes()[at].ID, "--lost"}
 	if _, stderr, code := c.run(remove...); code != exitFailed || !strings.Contains(stderr, "--lose-files") {
 		t.Errorf("giving up a disk that files need: exit %d, %s", code, stderr)

@@ -42,10 +42,10 @@ func TestCloneIsRefused(t *testing.T) {
 	original.imageTo(clone)
 
 	original.start()
-	clone.refusedToStart("one of the two machines is a copy")
+	clone.refusedToStart("one of the two machines is a clone")
 	original.stop()
 	clone.start() // the node has moved
-	original.refusedToStart("one of the two machines is a copy")
+	original.refusedToStart("one of the two machines is a clone")
 	checkIntact(t, []*testNode{nodes[0], nodes[1], clone}, files)
 }
 
@@ -71,7 +71,7 @@ func TestRolledBackNodeRebuildsShards(t *testing.T) {
 		}
 		return nil
 	})
-	if !strings.Contains(n.log.String(), "lack shards") {
+	if !strings.Contains(n.log.String(), "shards are missing from this node's disks") {
 		t.Errorf("the node does not say that shards were absent:\n%s", n.log)
 	}
 	checkIntact(t, nodes, files)
@@ -96,7 +96,7 @@ func TestRolledBackVoterIsRefused(t *testing.T) {
 	voter.refusedToStart("is older than the copy at " + other.flags[3])
 
 	other.kill()
-	if out := other.ok("recover"); !strings.Contains(out, "The newest change that this node has is of") {
+	if out := other.ok("recover"); !strings.Contains(out, "This node's latest change is from") {
 		t.Errorf("recover does not say how old the metadata is:\n%s", out)
 	}
 	other.ok("recover", "--yes")
@@ -129,7 +129,7 @@ func TestOneRefusalDeletesNoKeys(t *testing.T) {
 	}
 	image.imageTo(first)
 	first.start()
-	third.refusedToStart("most of the others do not confirm")
+	third.refusedToStart("a majority of the other nodes does not confirm")
 	if keys, err := os.ReadFile(third.data + "/trust.json"); err != nil || strings.Contains(string(keys), `"removed"`) {
 		t.Errorf("the keys were deleted (%v)", err)
 	}

@@ -310,7 +310,7 @@ func TestTriggerRemove(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"upper", "999999"}, exitFailed, "no event 999999 of it is there"},
+		{[]string{"upper", "999999"}, exitFailed, "the function has no event 999999"},
 		{[]string{"upper", "1", "--waiting"}, exitUsage, "omit it or the invocation IDs"},
 		{[]string{"nobody", "--waiting"}, exitFailed, "wakefs trigger list"},
 		{[]string{"upper"}, 0, "0 discarded\n"},

@@ -63,7 +63,7 @@ func TestLogFolder(t *testing.T) {
 	}
 	n.write("inbox/b.txt", "x")
 	n.eventually("a complaint", func() error {
-		if !strings.Contains(n.log.String(), "cannot be written into the file system") {
+		if !strings.Contains(n.log.String(), "cannot write the function logs into the file system") {
 			return fmt.Errorf("the node says %q", n.log.String())
 		}
 		return nil

@@ -99,7 +99,7 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead", "other"); !strings.Contains(out, "this node does not let functions request "+srv.URL+"/elsewhere: start it with `wakefs up --allow-http") || !strings.Contains(out, "with ***") {
+	if out := n.ok("trigger", "dead", "other"); !strings.Contains(out, "this node does not allow requests to "+srv.URL+"/elsewhere: start it with `wakefs up --allow-http") || !strings.Contains(out, "with ***") {
 		t.Error(out)
 	}
 	mu.Lock()
@@ -195,7 +195,7 @@ func TestOutboundIsOff(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "this node lets no function send HTTP requests: start it with `wakefs up --allow-http "+srv.URL+"/`") {
+	if out := n.ok("trigger", "dead"); !strings.Contains(out, "this node does not allow functions to send HTTP requests: start it with `wakefs up --allow-http "+srv.URL+"/`") {
 		t.Error(out)
 	}
 	n.stop()

@@ -125,7 +125,7 @@ func TestSeveralFiles(t *testing.T) {
 	n.eventually("the second of a name is refused", func() error {
 		b := make([]byte, 1000)
 		size, err := unix.Getxattr(n.path("triggers/team.stamp.go"), "user.wakefs.refused", b)
-		if err == nil && string(b[:size]) != "/triggers/team/stamp/stamp.go is the function team.stamp already: give this one another name" {
+		if err == nil && string(b[:size]) != "/triggers/team/stamp/stamp.go already defines the function team.stamp: give this script another name" {
 			t.Errorf("attribute: %q", b[:size])
 		}
 		return err

@@ -68,7 +68,7 @@ func TestHealth(t *testing.T) {
 		if err := json.Unmarshal([]byte(body), &h); err != nil {
 			t.Fatal(err)
 		}
-		if last := h.Checks[len(h.Checks)-1]; code != http.StatusServiceUnavailable || h.Ready || last.Name != "metadata" || !strings.Contains(last.Reason, "no leader answers") {
+		if last := h.Checks[len(h.Checks)-1]; code != http.StatusServiceUnavailable || h.Ready || last.Name != "metadata" || !strings.Contains(last.Reason, "no leader responds") {
 			return fmt.Errorf("%d %s", code, body)
 		}
 		return nil

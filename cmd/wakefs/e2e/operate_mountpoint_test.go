@@ -16,7 +16,7 @@ func TestMountPointFirst(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(full, "x"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for at, want := range map[string]string{n.mnt: "something is mounted there already", full: `is not empty (it has "x")`} {
+	for at, want := range map[string]string{n.mnt: "already a mount point", full: `is not empty (it has "x")`} {
 		data := filepath.Join(t.TempDir(), "data")
 		_, stderr, code := runWakefs(t, "up", "--data", data, "--mount", at)
 		if code != exitFailed || !strings.Contains(stderr, want) {

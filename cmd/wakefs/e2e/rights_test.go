@@ -123,7 +123,7 @@ func TestRemovedNodeWipesItsKeys(t *testing.T) {
 			t.Errorf("the removed node has keys in %q", found)
 		}
 		_, stderr, code := b.run(append([]string{"up"}, flags...)...)
-		if code != exitRemoved || !strings.Contains(stderr, "taken out") {
+		if code != exitRemoved || !strings.Contains(stderr, "was removed from the cluster") {
 			t.Errorf("started again with %q: exit %d, %s", flags, code, stderr)
 		}
 	}

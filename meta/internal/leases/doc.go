@@ -1,6 +1,6 @@
 // Package leases keeps the metadata caches of mounts coherent.
 //
-// A mount caches dentries and attributes under a lease of fs.KeptFor. The leader's Table tracks
+// A mount caches dentries and attributes under a lease of fs.LeaseExpiry. The leader's Table tracks
 // what each lease holder may have cached. Before a change is acknowledged, the Table sends
 // invalidations to the other holders, and waits until each has confirmed them or its lease has
 // expired.

@@ -48,7 +48,7 @@ type holder struct {
 }
 
 // maxTracked limits the keys per holder. Mounts clear their caches long before they reach it.
-const maxTracked = 4 * fs.MostKept
+const maxTracked = 4 * fs.MaxLeased
 
 // New returns an empty table.
 func New() *Table {
@@ -64,7 +64,7 @@ func (t *Table) Lead(sessions []fs.SessionInfo, since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resignLocked()
-	t.unclaimed, t.oldLeasesEnd = map[fs.SessionID]string{}, since.Add(fs.KeptFor)
+	t.unclaimed, t.oldLeasesEnd = map[fs.SessionID]string{}, since.Add(fs.LeaseExpiry)
 	t.lockGraceEnd = time.Now().Add(lockGrace)
 	for _, s := range sessions {
 		if s.Kind().Caches() {
@@ -192,7 +192,7 @@ func (t *Table) Renew(id fs.SessionID) uint64 {
 	if h == nil {
 		return 0
 	}
-	h.leaseEnd = time.Now().Add(fs.KeptFor)
+	h.leaseEnd = time.Now().Add(fs.LeaseExpiry)
 	return h.next
 }
 

@@ -71,7 +71,7 @@ func (t *Table) track(id fs.SessionID, keys []uint64) {
 }
 
 func (t *Table) trackLocked(h *holder, keys []uint64) {
-	h.leaseEnd = time.Now().Add(fs.KeptFor) // a response may be cached even without a lease
+	h.leaseEnd = time.Now().Add(fs.LeaseExpiry) // a response may be cached even without a lease
 	if h.overflowed = h.overflowed || len(h.cached)+len(keys) > maxTracked; h.overflowed {
 		return
 	}
@@ -115,7 +115,7 @@ func (t *Table) trackAll(id fs.SessionID) (done func()) {
 		return func() {}
 	}
 	h.openReads++
-	h.leaseEnd = time.Now().Add(fs.KeptFor)
+	h.leaseEnd = time.Now().Add(fs.LeaseExpiry)
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()

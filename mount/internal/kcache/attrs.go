@@ -28,7 +28,7 @@ import (
 
 const (
 	// crossFor is how long after an invalidation an incoming request may still predate it.
-	crossFor = fs.KeepFor
+	crossFor = fs.LeaseTTL
 	// maxRereads limits rule 4 for an inode that changes constantly. The reply then has no lease.
 	maxRereads = 2
 )

@@ -83,7 +83,7 @@ func (k *Cache) Begin(thread uint32, unique uint64) Request {
 	r := Request{thread: thread, unique: unique, longGen: k.longNames.gen.Load(), revocations: k.inodes.revocations.Load()}
 	k.replies.began(thread)
 	if k.host.Shared() && k.host.Leased() {
-		r.leaseEnd, r.leaseGen = time.Now().Add(fs.KeepFor), k.leases.generation()
+		r.leaseEnd, r.leaseGen = time.Now().Add(fs.LeaseTTL), k.leases.generation()
 	}
 	return r
 }

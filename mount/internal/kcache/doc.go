@@ -9,7 +9,7 @@
 //
 //   - A sole mount grants long TTLs (ttl.go). Changes by other sessions, such as functions, are
 //     invalidated asynchronously (Changed, Run).
-//   - When other mounts exist, a TTL is a lease of at most fs.KeepFor (leases.go, attrs.go). It is
+//   - When other mounts exist, a TTL is a lease of at most fs.LeaseTTL (leases.go, attrs.go). It is
 //     revoked before the leader acknowledges a conflicting change (Recalled), so an acknowledged
 //     change is visible on every mount.
 //

@@ -19,7 +19,7 @@ type dentryLeases struct {
 	mu sync.Mutex
 	// incremented when another mount changes a name; earlier lookups may be stale
 	gen        uint64
-	young, old map[Dentry]time.Time // expiry times, in two generations that rotate every fs.KeepFor
+	young, old map[Dentry]time.Time // expiry times, in two generations that rotate every fs.LeaseTTL
 	since      time.Time            // when young was started
 	contended  map[fs.Ino]contention
 	resume     time.Time // no lease is granted before this time
@@ -34,7 +34,7 @@ const (
 	maxContended      = 4 << 10
 	contentionBackoff = 30 * time.Second
 	// replyLatency allows for a reply's way to the kernel, which starts the TTL only on arrival.
-	replyLatency = fs.KeepFor / 4
+	replyLatency = fs.LeaseTTL / 4
 )
 
 func (l *dentryLeases) generation() uint64 {
@@ -49,7 +49,7 @@ func (l *dentryLeases) grant(d Dentry, dir bool, gen uint64, leaseEnd time.Time)
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.since) > fs.KeepFor {
+	if now.Sub(l.since) > fs.LeaseTTL {
 		l.young, l.old, l.since = make(map[Dentry]time.Time), l.young, now
 	}
 	left := leaseEnd.Sub(now) - replyLatency

@@ -13,11 +13,11 @@ func TestDentryLeases(t *testing.T) {
 	var l dentryLeases
 	file, subdir, other := Dentry{1, "a"}, Dentry{1, "b"}, Dentry{2, "c"}
 	grant := func(k Dentry, at uint64) time.Duration {
-		return l.grant(k, k == subdir, at, time.Now().Add(fs.KeepFor))
+		return l.grant(k, k == subdir, at, time.Now().Add(fs.LeaseTTL))
 	}
 	change := func(k Dentry) int {
 		revoked, until := l.changed([]fs.Change{{Ino: 7}, {Parent: k.Dir, Name: k.Name}})
-		if wait := time.Until(until); len(revoked) > 0 && (wait <= 0 || wait > fs.KeepFor) {
+		if wait := time.Until(until); len(revoked) > 0 && (wait <= 0 || wait > fs.LeaseTTL) {
 			t.Errorf("a change waits for %v at most", wait)
 		}
 		return len(revoked)
@@ -25,7 +25,7 @@ func TestDentryLeases(t *testing.T) {
 
 	began := l.generation()
 	for _, k := range []Dentry{file, subdir, other} {
-		if ttl := grant(k, began); ttl <= 0 || ttl >= fs.KeepFor {
+		if ttl := grant(k, began); ttl <= 0 || ttl >= fs.LeaseTTL {
 			t.Errorf("%v has TTL %v", k, ttl)
 		}
 	}
@@ -67,13 +67,13 @@ func TestDentryLeasesAreBounded(t *testing.T) {
 	for i := range maxContended + 1 {
 		l.changed([]fs.Change{{Parent: fs.Ino(i + 1), Name: "a"}})
 	}
-	if ttl := l.grant(Dentry{1, "b"}, false, l.generation(), time.Now().Add(fs.KeepFor)); ttl != 0 ||
+	if ttl := l.grant(Dentry{1, "b"}, false, l.generation(), time.Now().Add(fs.LeaseTTL)); ttl != 0 ||
 		len(l.contended) > maxContended {
 		t.Errorf("a name has TTL %v with %d contended directories tracked", ttl, len(l.contended))
 	}
 	for i := range 2 * maxLeases {
 		l.resume = time.Time{}
-		l.grant(Dentry{maxContended + 9, string(rune(i))}, false, l.generation(), time.Now().Add(fs.KeepFor))
+		l.grant(Dentry{maxContended + 9, string(rune(i))}, false, l.generation(), time.Now().Add(fs.LeaseTTL))
 	}
 	if len(l.young) > maxLeases {
 		t.Errorf("%d names are leased", len(l.young))

@@ -15,7 +15,7 @@ import (
 const (
 	// applyWithin is the time after which a reply counts as applied, even without evidence. It is
 	// shorter than the lease, after which the leader stops waiting for this mount.
-	applyWithin = fs.KeepFor * 3 / 4
+	applyWithin = fs.LeaseTTL * 3 / 4
 	// applyTakes is an upper bound on the CPU time that a thread needs to apply a reply.
 	applyTakes = 500 * time.Microsecond
 	pollEvery  = 100 * time.Microsecond

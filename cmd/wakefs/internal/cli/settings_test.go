@@ -121,10 +121,10 @@ func TestWrongSettings(t *testing.T) {
 		"join: box1:7400":                "--join needs --token",
 		"join: box1:7400\ntoken: a":      "--token: token: invalid argument: this is no token",
 		"join: box1:7400\ntoken-file: a": "--join needs --token",
-		"triggers: none":                 "--triggers none: there is no such folder",
+		"triggers: none":                 "--triggers none: no such folder",
 		"data: a/b\nmount: a":            "--data a/b is below the mount point",
 		"mount: none/mnt":                "mkdir -p none/mnt",
-		"disk: foreign":                  "is no disk of wakefs",
+		"disk: foreign":                  "is not a wakefs disk",
 		"disk: new":                      "",
 	} {
 		out, err := printSettings(t, file)

@@ -82,7 +82,7 @@ type listEntry struct {
 type Config struct {
 	// Invalidate is called with each batch of invalidations, after the cache has applied them and
 	// before it acknowledges them to the leader. The host invalidates its own caches and the
-	// kernel's. It may block for up to fs.KeepFor.
+	// kernel's. It may block for up to fs.LeaseTTL.
 	Invalidate func([]fs.Change)
 	// ReadExtent reads a striped extent, starting skip bytes into it. Read-ahead calls it.
 	ReadExtent func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error
@@ -122,7 +122,7 @@ func (c *Cache) Run(ctx context.Context, wanted func() bool) {
 	}()
 	for {
 		c.deactivate()
-		pause := fs.KeepFor // lets the kernel's leases expire too
+		pause := fs.LeaseTTL // lets the kernel's leases expire too
 		if !wanted() {
 			pause = time.Second
 		}
@@ -151,7 +151,7 @@ func (c *Cache) beginLocked() request {
 // whatever was invalidated after the request was sent. An a.Ino of 0 with a non-nil err makes a
 // negative entry. It returns false if the dentry was not cached.
 func (c *Cache) insertLocked(req request, n dentry, a *fs.Attr, err error) (all bool) {
-	if c.inserted++; c.inserted > fs.MostKept {
+	if c.inserted++; c.inserted > fs.MaxLeased {
 		c.resubscribe()
 		return false
 	}

@@ -190,7 +190,7 @@ func TestEntriesOutliveLeases(t *testing.T) {
 	}
 	atMost("names after a move", files/10)
 	for range 2 {
-		if err := fs.Sleep(ctx, fs.KeptFor+fs.KeepFor); err != nil { // the lease expires
+		if err := fs.Sleep(ctx, fs.LeaseExpiry+fs.LeaseTTL); err != nil { // the lease expires
 			t.Fatal(err)
 		}
 		w.Eventually("the first requests after a pause renew the lease", func() error {

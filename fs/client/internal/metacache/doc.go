@@ -11,7 +11,7 @@
 // the session an invalidation (fs.Meta.Recalls) and waits until the session has applied it or the
 // session's lease has expired. The cache keeps these invariants:
 //
-//  1. An entry is valid for fs.KeepFor after its request was sent. After that, it is valid only
+//  1. An entry is valid for fs.LeaseTTL after its request was sent. After that, it is valid only
 //     under a lease, and only once all invalidations from before that lease have been applied
 //     (lease.go).
 //  2. A response is not cached if its subject was invalidated while the request was in flight

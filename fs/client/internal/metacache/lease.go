@@ -16,9 +16,9 @@ const (
 	renewIdleFor = monotime(time.Second)
 	// minRenewInterval is the shortest interval between lease requests. On a slow link, several are
 	// in flight at once.
-	minRenewInterval = fs.KeepFor / 8
+	minRenewInterval = fs.LeaseTTL / 8
 	// maxUsefulRTT is the longest round-trip time at which a lease is still useful when it arrives.
-	maxUsefulRTT = monotime(fs.KeepFor - minRenewInterval)
+	maxUsefulRTT = monotime(fs.LeaseTTL - minRenewInterval)
 )
 
 // renewLeases renews the lease for as long as it is in use. It sends each request early enough that
@@ -35,9 +35,9 @@ func (c *Cache) renewLeases(ctx context.Context) {
 		for used := true; used; {
 			requests.Go(func() { c.requestLease(ctx) })
 			c.mu.Lock()
-			pause := max(fs.KeepFor-time.Duration(c.rtt)-2*minRenewInterval, minRenewInterval)
+			pause := max(fs.LeaseTTL-time.Duration(c.rtt)-2*minRenewInterval, minRenewInterval)
 			if c.rtt > maxUsefulRTT {
-				pause = fs.KeepFor
+				pause = fs.LeaseTTL
 			}
 			c.mu.Unlock()
 			if fs.Sleep(ctx, pause) != nil {
@@ -66,14 +66,14 @@ func (c *Cache) requestLease(ctx context.Context) {
 	}
 	c.rtt = c.now() - sent
 	// responses may arrive out of order
-	if lease := sent + monotime(fs.KeepFor); lease > c.leaseEnd {
+	if lease := sent + monotime(fs.LeaseTTL); lease > c.leaseEnd {
 		c.leaseEnd, c.leasePos = lease, at
 	}
 }
 
 // validLocked reports whether an entry whose request was sent at the given time is still valid.
 func (c *Cache) validLocked(sent, now monotime) bool {
-	if now < sent+monotime(fs.KeepFor) {
+	if now < sent+monotime(fs.LeaseTTL) {
 		return true
 	}
 	return now < c.leaseEnd && c.applied >= c.leasePos && now < sent+maxAge

@@ -30,7 +30,7 @@ func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) 
 		}
 		return list, nil
 	}
-	many := after != "" && c.inserted+limit > fs.MostKept/2
+	many := after != "" && c.inserted+limit > fs.MaxLeased/2
 	c.mu.Unlock()
 	if many {
 		return c.Meta.Names(ctx, dir, after, limit)

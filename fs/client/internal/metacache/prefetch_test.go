@@ -71,7 +71,7 @@ func simulatePrefetchOnSlowLink(t *testing.T) {
 	}
 
 	for range 4 { // a program that pauses to compute, or waits for a large file
-		time.Sleep(fs.KeepFor + fs.KeepFor/2)
+		time.Sleep(fs.LeaseTTL + fs.LeaseTTL/2)
 		lookup(dir.Ino, "001", 0)
 	}
 	atMost("names after pauses", 2)
