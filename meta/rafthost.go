@@ -66,7 +66,9 @@ func (n *Node) restore(r io.Reader) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.scans.Abort()
-	if err := n.store.Close(); err != nil {
+	old := n.store
+	n.store = statestore.Closed{} // stays if a later step fails
+	if err := old.Close(); err != nil {
 		return err
 	}
 	if err := datadir.Replace(n.dir.FS, "state"); err != nil {

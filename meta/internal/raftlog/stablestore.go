@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -105,19 +107,34 @@ type termStore struct {
 }
 
 // SetUint64 implements raft.StableStore.
+//
+// If a term cannot be stored, raft v1.7.3 panics, and it must not continue in that term either. So
+// once raft runs, SetUint64 stops the node and ends the calling goroutine, which is raft's main
+// loop. Raft's deferred calls still reject the current request and complete its shutdown.
 func (s termStore) SetUint64(key []byte, v uint64) error {
-	if bytes.Equal(key, termKey) {
-		last, err := s.l.wal.LastIndex()
-		if err == nil {
-			err = s.l.sync(last) // see asyncsync.go
-		}
-		if err != nil {
-			return err
-		}
-		s.l.members.lease.setTerm(v)
-		s.l.term.Store(v)
+	if !bytes.Equal(key, termKey) {
+		return s.stableStore.SetUint64(key, v)
 	}
-	return s.stableStore.SetUint64(key, v)
+	err := s.setTerm(v)
+	if err != nil && s.l.transport.raft.Load() != nil {
+		s.l.Halt()
+		go s.l.host.Fail(fmt.Errorf("the log can't be written: storing term %d: %w", v, err))
+		runtime.Goexit()
+	}
+	return err
+}
+
+func (s termStore) setTerm(term uint64) error {
+	last, err := s.l.wal.LastIndex()
+	if err == nil {
+		err = s.l.sync(last) // see asyncsync.go
+	}
+	if err != nil {
+		return err
+	}
+	s.l.members.lease.setTerm(term)
+	s.l.term.Store(term)
+	return s.stableStore.SetUint64(termKey, term)
 }
 
 // termKey is where raft keeps its term in the stable store.
