@@ -3,55 +3,115 @@ package fs_test
 import (
 	"encoding/json"
 	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io"
 	"os/exec"
+	"path"
+	"path/filepath"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 const module = "github.com/wakefs/wakefs"
 
-// allowed lists the packages of this module that each package may import. A package without a rule
-// inherits that of the nearest directory above it. docs/DESIGN.md gives the reasons.
-var allowed = map[string][]string{
-	"fs":          {},
-	"fs/disk":     {"fs", "fs/disk/..."},
-	"fs/wire":     {"fs"},
-	"fs/trust":    {"fs", "fs/disk", "fs/wire"},
-	"fs/client":   {"fs", "chunks/ec", "chunks/conscience"},
-	"fs/transfer": {"fs", "fs/client"},
-	// assembles them
-	"fs/node":                  {"fs/...", "meta/...", "chunks/...", "mount", "triggers/..."},
-	"fs/conformance":           {"fs", "fs/disk", "fs/testkit"},
-	"fs/testkit":               {},
-	"meta":                     {"fs", "fs/disk/...", "meta/...", "chunks/conscience"},
-	"meta/kv":                  {"fs", "fs/disk/..."},
-	"meta/state":               {"fs", "meta/kv"},
-	"chunks":                   {"fs", "fs/disk/...", "chunks/..."},
-	"chunks/ec":                {"fs"},
-	"chunks/conscience":        {"fs"},
-	"chunks/segment":           {"fs", "fs/disk/..."},
-	"mount":                    {"fs", "fs/client", "mount/device"},
-	"mount/device":             {"fs"},
-	"mount/posixtest":          {},
-	"triggers":                 {"fs", "fs/client", "fs/disk", "triggers/..."},
-	"triggers/wake":            {"triggers/wake"},
-	"triggers/script":          {"triggers/wake", "triggers/script/..."},
-	"triggers/worker":          {"triggers/wake", "triggers/script", "triggers/script/object", "triggers/script/calc", "triggers/worker/..."},
-	"triggers/worker/internal": {"triggers/wake/...", "triggers/script/...", "triggers/worker/..."},
-	"triggers/examples":        {"triggers/wake"},
-	"cmd":                      {"fs/...", "meta/...", "chunks/...", "mount", "triggers/...", "cmd/..."},
-	"bench":                    {"fs/...", "meta/...", "chunks/...", "mount", "mount/device", "triggers/...", "bench/..."},
+// allowed lists the packages of this module that each package may import. "./x" is a sibling of the
+// package, and "x/..." is x with all below it. A package without a rule inherits that of the
+// nearest directory above it. docs/DESIGN.md gives the reasons.
+var allowed = map[string]string{
+	"fs":                 "",
+	"fs/internal/replay": "fs",
+	"fs/disk":            "fs fs/disk/...",
+	"fs/wire":            "fs fs/internal/replay",
+	"fs/trust":           "fs fs/disk fs/wire",
+	"fs/transfer":        "fs fs/client",
+	"fs/conformance":     "fs fs/disk fs/testkit",
+	"fs/testkit":         "",
+
+	"fs/client":                      "fs fs/client/internal/...",
+	"fs/client/internal/session":     "fs fs/internal/replay",
+	"fs/client/internal/metacache":   "fs ./session",
+	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience",
+	"fs/client/internal/janitor":     "fs chunks/ec ./stripe",
+	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
+
+	"fs/node":                     "fs/... meta chunks/... mount triggers/...",
+	"fs/node/internal/lifecycle":  "fs fs/client",
+	"fs/node/internal/health":     "fs fs/node/admin",
+	"fs/node/internal/metrics":    "fs/node/admin ./health",
+	"fs/node/internal/datadir":    "fs fs/disk chunks/segment mount",
+	"fs/node/internal/peers":      "fs fs/node/admin fs/trust fs/wire meta",
+	"fs/node/internal/scrub":      "fs fs/node/admin meta ./peers",
+	"fs/node/internal/metarouter": "fs fs/client fs/wire meta ./lifecycle ./peers",
+	"fs/node/internal/fencing":    "fs fs/disk fs/node/admin fs/trust fs/wire meta ./datadir ./peers",
+	"fs/node/internal/disks":      "fs fs/client fs/disk fs/wire chunks/... triggers ./datadir ./lifecycle",
+	"fs/node/internal/backup":     "fs fs/disk fs/trust chunks/segment meta ./datadir ./disks ./fencing",
+	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
+		./lifecycle ./metarouter ./peers`,
+	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience meta
+		triggers triggers/script ./datadir ./disks ./functions ./health ./metarouter ./peers ./scrub`,
+
+	"meta":                     "fs fs/disk/... meta/... chunks/conscience",
+	"meta/kv":                  "fs fs/disk/...",
+	"meta/wal":                 "fs fs/disk",
+	"meta/state":               "fs meta/kv",
+	"meta/internal/membership": "",
+	"meta/internal/raftgate":   "",
+	"meta/internal/feed":       "fs",
+	"meta/internal/idalloc":    "fs",
+	"meta/internal/leases":     "fs",
+	"meta/internal/locks":      "fs",
+	"meta/internal/datadir":    "fs fs/disk/...",
+	"meta/internal/raftsnap":   "fs fs/disk",
+	"meta/internal/gc":         "fs meta/kv meta/state",
+	"meta/internal/pending":    "fs meta/kv meta/state",
+	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience",
+	"meta/internal/archive":    "fs fs/disk meta/kv meta/state ./datadir ./raftsnap",
+	"meta/internal/statestore": "fs fs/disk meta/kv meta/state ./archive ./datadir",
+	"meta/internal/raftlog":    "fs fs/disk meta/wal ./datadir ./membership ./raftgate ./raftsnap",
+
+	"chunks":            "fs fs/disk/... chunks/...",
+	"chunks/ec":         "fs",
+	"chunks/conscience": "fs",
+	"chunks/segment":    "fs fs/disk/...",
+
+	"mount":                 "fs fs/client mount/device mount/internal/kcache",
+	"mount/internal/kcache": "fs",
+	"mount/device":          "fs",
+	"mount/posixtest":       "",
+
+	"triggers":                 "fs fs/client fs/disk triggers/...",
+	"triggers/internal/sched":  "fs",
+	"triggers/internal/egress": "fs triggers/script triggers/wake",
+	"triggers/wake":            "triggers/wake",
+	"triggers/examples":        "triggers/wake",
+	"triggers/script":          "triggers/wake triggers/script/...",
+	"triggers/script/internal": "triggers/script/...",
+	"triggers/worker": `triggers/wake triggers/script triggers/script/object triggers/script/calc
+		triggers/worker/...`,
+	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
+
+	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
+	"cmd/wakefs/internal/cli":        "fs/... mount triggers/... ./mountpoint",
+	"cmd/wakefs/internal/mountpoint": "mount",
+
+	"bench": "fs/... chunks/... mount/device bench/...",
 }
 
 // pure packages import nothing that reaches outside the process.
-var pure = map[string]bool{"fs": true, "meta/state": true, "chunks/ec": true, "chunks/conscience": true}
+var pure = map[string]bool{
+	"fs": true, "fs/internal/replay": true, "meta/state": true, "meta/internal/membership": true,
+	"chunks/ec": true, "chunks/conscience": true, "triggers/internal/sched": true,
+}
 
 // impure is what a pure package may not import.
 var impure = map[string]bool{"os": true, "net": true, "syscall": true, "math/rand": true}
 
 type pkg struct {
 	ImportPath string
+	Dir        string
 	Doc        string
 	Imports    []string
 	GoFiles    []string
@@ -59,7 +119,7 @@ type pkg struct {
 
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Doc,Imports,GoFiles", module+"/...").Output()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,Imports,GoFiles", module+"/...").Output()
 	if err != nil {
 		var ee *exec.ExitError
 		if errors.As(err, &ee) {
@@ -79,17 +139,18 @@ func packages(t *testing.T) []pkg {
 	}
 }
 
-func ruleOf(path string) []string {
-	for {
-		if r, ok := allowed[path]; ok {
-			return r
+// ruleOf returns what a package may import. A package in an internal directory does not inherit the
+// rule of its host, which would allow it to import the host.
+func ruleOf(name string) (rule []string, ok bool) {
+	for dir := name; dir != "."; dir = path.Dir(dir) {
+		if r, ok := allowed[dir]; ok {
+			return strings.Fields(strings.ReplaceAll(r, "./", path.Dir(dir)+"/")), true
 		}
-		i := strings.LastIndexByte(path, '/')
-		if i < 0 {
-			return nil
+		if path.Base(dir) == "internal" {
+			break
 		}
-		path = path[:i]
 	}
+	return nil, false
 }
 
 func permits(rule []string, ours string) bool {
@@ -103,21 +164,74 @@ func permits(rule []string, ours string) bool {
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range packages(t) {
-		path := strings.TrimPrefix(p.ImportPath, module+"/")
-		rule := ruleOf(path)
-		if rule == nil {
-			t.Errorf("%s has no rule for its imports: add one", path)
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		rule, ok := ruleOf(name)
+		if !ok {
+			t.Errorf("%s has no rule for its imports: add one", name)
 		}
 		for _, imp := range p.Imports {
 			ours, isOurs := strings.CutPrefix(imp, module+"/")
 			if isOurs && !permits(rule, ours) {
-				t.Errorf("%s imports %s, which its rule %v does not allow", path, ours, rule)
+				t.Errorf("%s imports %s, which its rule %v does not allow", name, ours, rule)
 			}
-			if pure[path] && impure[imp] {
-				t.Errorf("%s is pure, but imports %s", path, imp)
+			if pure[name] && impure[imp] {
+				t.Errorf("%s is pure, but imports %s", name, imp)
 			}
-			if strings.HasPrefix(imp, "github.com/traefik/yaegi") && !strings.HasPrefix(path, "triggers/worker") {
-				t.Errorf("%s imports %s: only triggers/worker may", path, imp)
+			if strings.HasPrefix(imp, "github.com/traefik/yaegi") && !strings.HasPrefix(name, "triggers/worker") {
+				t.Errorf("%s imports %s: only triggers/worker may", name, imp)
+			}
+		}
+	}
+}
+
+// maxFiles is how many source files a package may have, not counting generated ones.
+const maxFiles = 32
+
+func TestPackageSizes(t *testing.T) {
+	for _, p := range packages(t) {
+		files := 0
+		for _, name := range p.GoFiles {
+			if f, _ := parseFile(t, filepath.Join(p.Dir, name)); !ast.IsGenerated(f) {
+				files++
+			}
+		}
+		if files > maxFiles {
+			t.Errorf("%s has %d source files, over the limit of %d: move a mechanism below internal/",
+				p.ImportPath, files, maxFiles)
+		}
+	}
+}
+
+func parseFile(t *testing.T, name string) (*ast.File, *token.FileSet) {
+	t.Helper()
+	fset := token.NewFileSet()
+	f, err := parser.ParseFile(fset, name, nil, parser.ParseComments|parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f, fset
+}
+
+// TestCommentWidth checks that comments wrap at 100 columns. Directives and indented examples, which
+// cannot be wrapped, are exempt.
+func TestCommentWidth(t *testing.T) {
+	for _, p := range packages(t) {
+		names, err := filepath.Glob(p.Dir + "/*.go")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range names {
+			f, fset := parseFile(t, name)
+			if ast.IsGenerated(f) {
+				continue
+			}
+			for _, group := range f.Comments {
+				for _, c := range group.List {
+					at := fset.Position(c.Pos())
+					if strings.HasPrefix(c.Text, "// ") && at.Column-1+utf8.RuneCountInString(c.Text) > 100 {
+						t.Errorf("%s: the comment passes column 100", at)
+					}
+				}
 			}
 		}
 	}
@@ -125,12 +239,12 @@ func TestImportDirections(t *testing.T) {
 
 func TestPackageDocs(t *testing.T) {
 	for _, p := range packages(t) {
-		path := strings.TrimPrefix(p.ImportPath, module+"/")
-		if len(p.GoFiles) == 0 || strings.HasPrefix(path, "triggers/examples/") {
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		if len(p.GoFiles) == 0 || strings.HasPrefix(name, "triggers/examples/") {
 			continue // an example's doc is its directives
 		}
 		if len(p.Doc) < 40 {
-			t.Errorf("%s has no package comment that a newcomer could start from", path)
+			t.Errorf("%s has no package comment that a newcomer could start from", name)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (l *Log) sync(index uint64) error {
 	l.cfg.BeforeSync()
 	err := l.watchdog.timeSync(l.wal.Sync)
 	if err != nil {
-		go l.host.Fail(fmt.Errorf("the log can't be written: %w", err))
+		go l.host.Fail(fmt.Errorf("cannot write the raft log: %w", err))
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func (s logStore) StoreLogs(logs []*raft.Log) error {
 	if err := l.write(logs, !async); err != nil {
 		l.members.truncated(logs[0].Index)
 		if !errors.Is(err, fs.KindNoSpace) {
-			go l.host.Fail(fmt.Errorf("the log can't be written: %w", err))
+			go l.host.Fail(fmt.Errorf("cannot write the raft log: %w", err))
 		}
 		return err
 	}

@@ -118,7 +118,7 @@ func (s termStore) SetUint64(key []byte, v uint64) error {
 	err := s.setTerm(v)
 	if err != nil && s.l.transport.raft.Load() != nil {
 		s.l.Halt()
-		go s.l.host.Fail(fmt.Errorf("the log can't be written: storing term %d: %w", v, err))
+		go s.l.host.Fail(fmt.Errorf("cannot write the raft log: storing term %d: %w", v, err))
 		runtime.Goexit()
 	}
 	return err
