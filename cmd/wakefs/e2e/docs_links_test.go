@@ -65,26 +65,55 @@ func checkLinks(t *testing.T, root string) {
 
 func TestManualLinks(t *testing.T) { checkLinks(t, repoRoot) }
 
-// TestManualNamesExistingCode checks the tests and source paths that the manual mentions.
-func TestManualNamesExistingCode(t *testing.T) {
-	tests := map[string]bool{}
-	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+// goSource returns the repository's Go source: that of the tests, and that of the product.
+func goSource(t *testing.T) (tests, product string) {
+	t.Helper()
+	var testSrc, productSrc strings.Builder
 	err := filepath.WalkDir(repoRoot, func(path string, d iofs.DirEntry, err error) error {
 		switch {
 		case path == repoRoot+"/mnt" || path == repoRoot+"/.wakefs": // of `make run`
 			return iofs.SkipDir
-		case err != nil || d.IsDir() || !strings.HasSuffix(path, "_test.go"):
+		case err != nil || d.IsDir() || !strings.HasSuffix(path, ".go"):
 			return err
 		}
 		src, err := os.ReadFile(path)
-		for _, m := range declaration.FindAllSubmatch(src, -1) {
-			tests[string(m[1])] = true
+		if strings.HasSuffix(path, "_test.go") {
+			testSrc.Write(src)
+		} else {
+			productSrc.Write(src)
 		}
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	return testSrc.String(), productSrc.String()
+}
+
+// TestTroubleshootingQuotesExistingMessages checks that each message that the page quotes in its
+// first column is in the source, where "…" and "N" stand for formatting verbs.
+func TestTroubleshootingQuotesExistingMessages(t *testing.T) {
+	_, product := goSource(t)
+	product = regexp.MustCompile(`"\s*\+\s*"`).ReplaceAllString(product, "")
+	page := manualPages(t, repoRoot)[repoRoot+"/docs/TROUBLESHOOTING.md"]
+	quoted, placeholder := regexp.MustCompile("`([^`]+)`"), regexp.MustCompile(`…|\bN\b`)
+	checked := 0
+	for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(page, -1) {
+		for _, m := range quoted.FindAllStringSubmatch(cell, -1) {
+			checked++
+			if !regexp.MustCompile(placeholder.ReplaceAllString(regexp.QuoteMeta(m[1]), `.*`)).MatchString(product) {
+				t.Errorf("TROUBLESHOOTING.md quotes %q, which the source does not contain", m[1])
+			}
+		}
+	}
+	if checked == 0 {
+		t.Error("TROUBLESHOOTING.md quotes no messages")
+	}
+}
+
+// TestManualNamesExistingCode checks the tests and source paths that the manual mentions.
+func TestManualNamesExistingCode(t *testing.T) {
+	tests, _ := goSource(t)
 	testName := regexp.MustCompile(`\bTest[A-Z]\w+`)
 	sourcePath := regexp.MustCompile("`((?:fs|meta|chunks|mount|triggers|cmd|bench)/[\\w/.]+)`")
 	for _, name := range []string{"DESIGN", "GUARANTEES", "CONTRIBUTING", "PERFORMANCE", "COMPATIBILITY"} {
@@ -93,7 +122,7 @@ func TestManualNamesExistingCode(t *testing.T) {
 			t.Errorf("the manual has no %s.md", name)
 		}
 		for _, test := range testName.FindAllString(text, -1) {
-			if !tests[test] {
+			if !strings.Contains(tests, "\nfunc "+test+"(") {
 				t.Errorf("%s.md names the test %s, which does not exist", name, test)
 			}
 		}
