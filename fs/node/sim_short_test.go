@@ -1,5 +1,3 @@
-//go:build !schedules
-
 package node
 
 import (
@@ -8,8 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestSchedules runs a few clusters under random faults. The build tag schedules replaces it with
-// TestManySchedules.
+// TestSchedules runs a few clusters under random faults. `make schedules` runs many more.
 func TestSchedules(t *testing.T) {
 	count := uint64(20)
 	if testkit.Race {
