@@ -99,7 +99,7 @@ func TestLogsFollow(t *testing.T) {
 	}
 	n.cmd = nil
 	n.checkRaces()
-	if _, stderr, code := n.run("umount", n.mnt); code != exitFailed || !strings.Contains(stderr, "nothing of wakefs is mounted") {
+	if _, stderr, code := n.run("umount", n.mnt); code != exitFailed || !strings.Contains(stderr, "wakefs is not mounted at") {
 		t.Errorf("unmounted twice: exit %d, %s", code, stderr)
 	}
 }

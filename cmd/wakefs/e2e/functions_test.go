@@ -165,7 +165,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	})
 	n.ok("trigger", "rm", "picky")
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs trigger drop picky` forgets") || strings.Contains(out, "trigger retry") {
+	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs trigger drop picky` discards") || strings.Contains(out, "trigger retry") {
 		t.Errorf("dead letters of a removed function: %s", out)
 	}
 	if out := n.ok("trigger", "drop", "picky"); out != "1 discarded\n" {

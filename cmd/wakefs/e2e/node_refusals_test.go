@@ -39,7 +39,7 @@ func TestRefusals(t *testing.T) {
 		{[]string{"up", "--data", fresh, "--mount", n.mnt}, exitFailed, "already a mount point"},
 		{[]string{"up", "--data", filepath.Join(other, "m", "data"), "--mount", filepath.Join(other, "m")}, exitUsage, "below the mount point"},
 		{[]string{"up", "--data", newer}, exitFailed, "newer wakefs"},
-		{[]string{"up", "--data", n.dir}, exitUsage, n.data + " is one"},
+		{[]string{"up", "--data", n.dir}, exitUsage, n.data + " is: use that"},
 		{[]string{"status", "--data", n.dir}, exitNoNode, "did you mean --data " + n.data},
 		{[]string{"up", "--data", fresh, "--disks", "0"}, exitUsage, "--disks 0"},
 		{[]string{"up", "--data", fresh, "--disk", other, "--disk", other}, exitUsage, "given twice"},
