@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -26,16 +27,16 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// cluster is a file system in memory with a dispatcher over it.
+// cluster is an in-memory file system with a dispatcher.
 type cluster struct {
 	t     *testing.T
 	home  fs.MetaService
-	meta  fs.Meta // of those who make work
+	meta  fs.Meta // the session that produces events
 	disks fs.Servers
 	files *client.Client
 	d     *Dispatcher
 	out   *Log
-	skew  atomic.Int64 // ns that the clock is ahead
+	skew  atomic.Int64 // clock offset, ns
 	calls atomic.Int64
 	stop  func()
 }
@@ -75,7 +76,9 @@ func newCluster(t *testing.T) *cluster {
 	must(t, err)
 	pool := worker.NewPool(worker.Options{})
 	t.Cleanup(func() { _ = pool.Close() })
-	c.d = NewDispatcher(Options{Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4})
+	c.d = NewDispatcher(Options{
+		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
+	})
 	return c
 }
 
@@ -85,7 +88,9 @@ type counted struct {
 	read *atomic.Int64
 }
 
-func (m counted) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+func (m counted) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int,
+	wait bool,
+) ([]fs.Invocation, error) {
 	list, err := m.Meta.Waiting(ctx, trigger, after, limit, wait)
 	m.read.Add(int64(len(list)))
 	return list, err
@@ -152,7 +157,7 @@ func (c *cluster) stats(name string) fs.TriggerStats {
 	return fs.TriggerStats{}
 }
 
-// until waits until check has no error.
+// until waits until check succeeds.
 func (c *cluster) until(what string, check func() error) {
 	c.t.Helper()
 	testkit.Eventually(c.t, what, func() error {
@@ -194,7 +199,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 }
 `
 
-// TestDispatchSettle: the handler is called once for a file that was written many times, with the newest event.
+// A file that is written many times causes one call, with the newest event.
 func TestDispatchSettle(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:settle 1h\n"+handle)
@@ -204,16 +209,16 @@ func TestDispatchSettle(t *testing.T) {
 	}
 	c.write("/in/b", "y")
 	if s := c.stats("t"); s.Backlog != 2 || s.Done != 0 {
-		t.Fatalf("before they were quiet: %+v", s)
+		t.Fatalf("called before the files were quiet: %+v", s)
 	}
 	c.skew.Add(int64(time.Hour + time.Minute))
-	c.d.pokeKeeper()
+	c.d.wakeTimerLoop()
 	c.until("both are handled once", c.ended("t", 2))
 	var entries []Entry
-	c.until("the log has it", func() error { // which is written after the commit
+	c.until("the log has the entry", func() error { // the log is written after the commit
 		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Path == "/in/a" })
 		if len(entries) == 0 {
-			return errors.New("it has not")
+			return errors.New("no entry yet")
 		}
 		return nil
 	})
@@ -223,7 +228,7 @@ func TestDispatchSettle(t *testing.T) {
 	c.stop()
 }
 
-// TestDispatchSchedule: a time that passed while nobody was there is made up for once.
+// Scheduled times that were missed while no node ran cause one call.
 func TestDispatchSchedule(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("t", "//wake:every @hourly\n"+handle)
@@ -235,7 +240,7 @@ func TestDispatchSchedule(t *testing.T) {
 		t.Errorf("due at %v, now it is %v", time.Unix(0, first).UTC(), time.Unix(0, c.clock()).UTC())
 	}
 	c.stop()
-	// The next node takes over where this one ended.
+	// A new leader continues where this one stopped.
 	d := NewDispatcher(c.d.o)
 	must(t, d.Refresh(t.Context()))
 	must(t, d.schedule(t.Context()))
@@ -243,7 +248,7 @@ func TestDispatchSchedule(t *testing.T) {
 		t.Errorf("a second node queues the same time: %+v", s)
 	}
 	c.skew.Add(int64(time.Hour))
-	for range 2 { // two nodes: one of them is too late
+	for range 2 { // two nodes race, and one loses
 		other := NewDispatcher(c.d.o)
 		other.triggers = d.triggers
 		must(t, other.schedule(t.Context()))
@@ -253,7 +258,8 @@ func TestDispatchSchedule(t *testing.T) {
 	}
 }
 
-// TestDispatchBatch: many events are one call; those of a failing batch end as dead letters only when each has failed by itself.
+// Many events form one call. Those of a failing batch become dead letters only after each has
+// failed alone.
 func TestDispatchBatch(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:batch 10 1h\n//wake:retry 2\n"+handle)
@@ -281,18 +287,20 @@ func TestDispatchBatch(t *testing.T) {
 			return fmt.Errorf("%+v", s)
 		}
 		if entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Error != "" }); len(entries) < 11 {
-			return fmt.Errorf("the log of the failures: %+v", entries) // it is written last
+			return fmt.Errorf("the log of the failures: %+v", entries) // the log is written last
 		}
 		return nil
 	})
-	if len(entries) != 11 || len(entries[0].Batch) != 10 || slices.ContainsFunc(entries[1:], func(e Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
+	if len(entries) != 11 || len(entries[0].Batch) != 10 ||
+		slices.ContainsFunc(entries[1:], func(e Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
 		t.Errorf("the log of the failures: %+v", entries)
 	}
 	c.stop()
 }
 
-// TestApart: whatever fails together, and however often it may, is alone at its last attempt, and not much earlier.
-func TestApart(t *testing.T) {
+// For any batch size and number of attempts, an event is alone at its last attempt, and not much
+// earlier.
+func TestPoisonEventEndsAlone(t *testing.T) {
 	for _, attempts := range []uint32{2, 3, 4, 5, 20, 100} {
 		for n := 1; n <= 1000; n++ {
 			size, calls := n, 1
@@ -300,18 +308,19 @@ func TestApart(t *testing.T) {
 				if size > 1 {
 					calls++
 				}
-				size = apart(size, attempts-failed)
+				size = splitSize(size, attempts-failed)
 			}
 			if size != 1 || attempts == 5 && n == 1000 && calls != 5 {
-				t.Fatalf("%d events, %d attempts: %d at the last, after %d calls of several", n, attempts, size, calls)
+				t.Fatalf("%d events, %d attempts: batch of %d at the last attempt, after %d batched calls", n, attempts,
+					size, calls)
 			}
 		}
 	}
 }
 
-// TestFairness: with a backlog of 100,000 of a trigger that takes all the workers it can, another trigger's new event runs
-// long before the end, and all that waits is read about once.
-func TestFairness(t *testing.T) {
+// While one trigger saturates the workers with a backlog of 100,000, another's new event runs long
+// before the end, and the backlog is read about once.
+func TestBacklogDoesNotStarveOthers(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("big", "//wake:every @yearly\n//wake:concurrency 100\n//wake:order none\n"+handle)
 	c.deploy("small", "//wake:on arrive /in/**\n"+handle)
@@ -331,21 +340,21 @@ func TestFairness(t *testing.T) {
 		return nil
 	})
 	c.write("/in/a", "x")
-	c.until("the small one's event", c.ended("small", 1))
+	c.until("the other trigger's event is handled", c.ended("small", 1))
 	if s := c.stats("big"); s.Done > backlog/2 {
-		t.Errorf("%d of the backlog were done before", s.Done)
+		t.Errorf("%d events of the backlog were handled first", s.Done)
 	}
-	if _, queued, _ := c.d.Load(); queued > 2*windowMax {
+	if _, queued, _ := c.d.Load(); queued > 2*sched.MaxWindow {
 		t.Errorf("%d in memory", queued)
 	}
 	c.stop()
-	// Each is read when it is new, and once more when there is room for it; a page has some that were taken already.
+	// Each is read when new and again when its window has room. Pages overlap somewhat.
 	if read := c.calls.Load(); read > 4*backlog {
 		t.Errorf("%d invocations were read from the metadata", read)
 	}
 }
 
-// TestRequeueBehindBacklog: dead letters that are sent once more are found though many older ones wait.
+// Requeued dead letters are found even behind many older invocations.
 func TestRequeueBehindBacklog(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("paused", "//wake:every @yearly\n"+handle)
@@ -367,7 +376,7 @@ func TestRequeueBehindBacklog(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, c.d.Refresh(t.Context())) // sees it; the keeper would within two seconds
+	must(t, c.d.Refresh(t.Context())) // the timer loop would do this within two seconds
 	dead, err := c.meta.DeadLetters(t.Context(), "t", 0, 10)
 	must(t, err)
 	forbidden, err := c.files.Resolve(t.Context(), "/forbidden", true)
@@ -384,12 +393,15 @@ func TestRequeueBehindBacklog(t *testing.T) {
 	c.stop()
 }
 
-// TestNoLongerCompiles: the events of a script that was live and does not compile any more wait for its next version.
+// The events of a live script that no longer compiles wait for its next version.
 func TestNoLongerCompiles(t *testing.T) {
 	c := newCluster(t)
 	on := "//wake:on arrive /in/**\n//wake:retry 1\n"
 	c.deploy("t", on+handle)
-	old := fs.Trigger{Name: "t", Version: "old", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/in/**"}}}, Concurrency: 1, MaxAttempts: 1}
+	old := fs.Trigger{
+		Name: "t", Version: "old", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/in/**"}}}, Concurrency: 1,
+		MaxAttempts: 1,
+	}
 	c.do(&fs.PutTrigger{Trigger: old, Source: []byte(on + "package main\nfunc Handle() { gone() }\n")})
 	must(t, c.d.Refresh(t.Context()))
 	c.run()
@@ -408,7 +420,7 @@ func TestNoLongerCompiles(t *testing.T) {
 	c.stop()
 }
 
-// TestLogReopened: the log is read back whatever a function has written into it.
+// The log can be read back, whatever a function has printed.
 func TestLogReopened(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
 	l, err := OpenLog(name)
@@ -427,4 +439,20 @@ func TestLogReopened(t *testing.T) {
 		t.Errorf("%d entries", len(list))
 	}
 	must(t, l.Close())
+}
+
+// A starving function blocks others only occasionally, and a slow one never does.
+func TestExclusiveRunsAreBounded(t *testing.T) {
+	exclusive := 0
+	for conflicts := range maxConflicts {
+		if needsExclusive(conflicts, maxExclusive) {
+			exclusive++
+		}
+		if needsExclusive(conflicts, maxExclusive+1) {
+			t.Errorf("a slow call blocks others after %d conflicts", conflicts)
+		}
+	}
+	if exclusive == 0 || exclusive > maxConflicts/5 {
+		t.Errorf("others are blocked during %d of %d runs", exclusive, maxConflicts)
+	}
 }

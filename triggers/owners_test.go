@@ -23,7 +23,7 @@ func Handle(c *wake.Context, e wake.Event) error { return nil }
 
 var discard = slog.New(slog.DiscardHandler)
 
-// save saves a script as a user's and lets the deployer look at it.
+// save saves a script as the given user and runs a scan.
 func (c *cluster) save(d *Deployer, name string, uid uint32) {
 	c.t.Helper()
 	c.asRoot(func(w world, _ *host) {
@@ -34,7 +34,7 @@ func (c *cluster) save(d *Deployer, name string, uid uint32) {
 	must(c.t, err)
 }
 
-// idleDeployer returns a Deployer that only save makes look.
+// idleDeployer returns a Deployer that scans only when save is called.
 func (c *cluster) idleDeployer() *Deployer {
 	return NewDeployer(c.files, c.d.o.Pool, c.d, c.out, c.clock, discard)
 }
@@ -91,11 +91,11 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 	c.save(d, "f", 0)
 	c.asRoot(func(w world, _ *host) { w.homes() })
 	if paths, _ := c.waitingFor("f"); len(paths) != 2 {
-		t.Fatalf("for root wait %q", paths)
+		t.Fatalf("waiting for root: %q", paths)
 	}
 	c.save(d, "f", ada)
 	if paths, _ := c.waitingFor("f"); !slices.Equal(paths, []string{"/ada/own"}) {
-		t.Errorf("for the next owner wait %q", paths)
+		t.Errorf("waiting for the next owner: %q", paths)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestUsersFunctionIsRestricted(t *testing.T) {
 		c.write("/ada/own", when)
 		paths, ids := c.waitingFor("f")
 		if !slices.Equal(slices.Compact(paths), []string{"/ada/own"}) {
-			t.Errorf("%s: %q wait", when, paths)
+			t.Errorf("%s: waiting: %q", when, paths)
 		}
 		c.do(&fs.Requeue{IDs: ids, Drop: true})
 	}
@@ -154,12 +154,12 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	}
 	for name, want := range map[string]int{"watch:mine": 0, "watch:other": 1, "watch:script": 1, "f": 1} {
 		if paths, _ := c.waitingFor(name); len(paths) != want {
-			t.Errorf("for %s wait %q", name, paths)
+			t.Errorf("waiting for %s: %q", name, paths)
 		}
 	}
 
 	c.save(d, "watch:other", ada)
-	ask("other", nil) // fails if the script has taken its place
+	ask("other", nil) // fails if the script has replaced the watch
 }
 
 func TestPublisherWritesThroughNoLink(t *testing.T) {

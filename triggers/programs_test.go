@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// TestPrograms: a function that is saved again and again has few versions in memory, one that is called keeps its own, and an error is tried again.
-func TestPrograms(t *testing.T) {
+// Replaced versions are evicted, a version in use stays, and errors are not cached.
+func TestProgramCacheEviction(t *testing.T) {
 	var p programs
 	now := time.Unix(0, 0)
 	made := 0
@@ -27,14 +27,15 @@ func TestPrograms(t *testing.T) {
 		now = now.Add(30 * time.Second)
 		get("edited", fmt.Sprint(i))
 		if get("steady", "1") != steady {
-			t.Fatal("a version that is in use was made again")
+			t.Fatal("a version in use was compiled again")
 		}
 	}
 	if len(p.by) > 5 || made != 1001 {
-		t.Errorf("after 1000 versions there are %d programs, %d were made", len(p.by), made)
+		t.Errorf("after 1000 versions %d programs are cached, and %d were compiled", len(p.by), made)
 	}
-	failed := errors.New("the metadata is away")
-	if _, err := p.get(version{"other", "1"}, now, func() (*script.Program, error) { return nil, failed }); !errors.Is(err, failed) {
+	failed := errors.New("the metadata is unreachable")
+	if _, err := p.get(version{"other", "1"}, now,
+		func() (*script.Program, error) { return nil, failed }); !errors.Is(err, failed) {
 		t.Error(err)
 	}
 	get("other", "1")

@@ -1,13 +1,8 @@
 package node
 
 import (
-	"crypto/rand"
-	"encoding/json"
-	"errors"
 	"fmt"
-	iofs "io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,43 +10,46 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Config is what `up` is told.
+// Config holds the settings of `wakefs up`.
 type Config struct {
-	Data      string // data directory: metadata, logs, the socket, and the disks' folders by default
+	Data      string // data directory: metadata, logs, the socket and, by default, the disks
 	Mount     string // mount point; empty: none
-	Suid, Dev bool   // setuid programs and device files on the mount work
-	// MountHides lets the mount point have files, which nobody sees while it is mounted. Else nothing is mounted there.
+	Suid, Dev bool   // honor setuid bits and device files on the mount
+	// MountHides allows a mount point that is not empty. The mount hides its files.
 	MountHides bool
-	// LocalLocks says that the kernel keeps locks of files for the programs on this mount, and no other mount sees them.
+	// LocalLocks leaves file locks to the local kernel, so other mounts do not see them.
 	LocalLocks bool
-	Disks      int      // folders under Data to use as disks
+	Disks      int      // number of folders under Data to use as disks
 	Disk       []string // folders to use as disks instead
-	Listen     string   // TCP address besides the socket; empty: none
-	Advertise  string   // address at which other machines reach it; empty: what Listen says
-	Join       string   // a node of the file system to join; empty: none, or the one joined before
-	Token      string   // lets a new node in
-	Metrics    string   // TCP address that serves /metrics; empty: none
-	Samples    bool     // install the sample functions
-	Triggers   string   // host folder of scripts to publish; empty: none
-	Relaxed    bool     // durability=fsync
-	Replace    bool     // a disk's folder that is empty replaces the disk that was there
-	Wipe       []string // disks whose content may go if it is of another file system, and missing ones that do not come back
-	Verbose    bool
-	Owner      []string // limits of each owner's functions, as in //wake:limit
-	Buffers    uint64   // bounds what is written and not on disks yet, bytes
-	Workers    int      // invocations at once; 0: by the number of CPUs
-	AllowHTTP  []string // URL prefixes that functions may request, or "public"; empty: none
+	Listen     string   // TCP address in addition to the socket; empty: none
+	// address at which other machines reach the node; empty: derived from Listen
+	Advertise string
+	Join      string // address of a node to join; empty: none, or the one joined before
+	Token     string // admits a new node
+	Metrics   string // TCP address that serves /metrics; empty: none
+	Samples   bool   // install the sample functions
+	Triggers  string // host folder of scripts to publish; empty: none
+	Relaxed   bool   // durability=fsync
+	Replace   bool   // an empty folder replaces the disk that was there
+	// disks to erase if they belong to another file system, or to give up if missing
+	Wipe      []string
+	Verbose   bool
+	Owner     []string // rate limits for each owner's functions, as in //wake:limit
+	Buffers   uint64   // limit of the write buffers in bytes
+	Workers   int      // concurrent function calls; 0: derived from the number of CPUs
+	AllowHTTP []string // URL prefixes that functions may request, or "public"; empty: none
 
-	// KeepDeleted is how long data that no file refers to stays on the disks while this node leads,
-	// space permitting. A backup of the metadata is good for that long.
+	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
+	// permitting. A backup of the metadata remains usable for that long.
 	KeepDeleted time.Duration
 }
 
+// Validate checks the settings without looking at the data directory.
 func (c *Config) Validate() error {
 	switch {
 	case c.Disks < 1 || c.Disks > 64:
@@ -61,7 +59,7 @@ func (c *Config) Validate() error {
 	case c.KeepDeleted < 0:
 		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
 	case c.Workers < 0:
-		return badConfig("--workers %d: need 0 (by the number of CPUs) or more", c.Workers)
+		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}
 	if _, err := c.ownerLimits(); err != nil {
 		return err
@@ -91,47 +89,12 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Mount != "" {
-		return insideEachOther(c.Data, c.Mount)
+		return checkNesting(c.Data, c.Mount)
 	}
 	return nil
 }
 
-// dataVersion is the version of the layout of a data directory.
-const dataVersion = 1
-
-// layout is the file node.json of a data directory.
-type layout struct {
-	Version int         `json:"version"`
-	System  fs.SystemID `json:"system,omitempty"` // the file system; empty: of before there were IDs
-	Disks   []string    `json:"disks"`            // folders, absolute or relative to the data directory
-	UUIDs   []string    `json:"uuids"`            // of the chunk servers in them
-	Node    string      `json:"node,omitempty"`   // this node's ID
-	Home    []string    `json:"home,omitempty"`   // a node that this one has joined; empty: it began the file system
-	Fresh   bool        `json:"fresh,omitempty"`  // it was let in, and has not run since
-	Listen  string      `json:"listen,omitempty"` // where it listened last
-
-	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks that are to be declared lost at the next start
-
-	// Alone says that the metadata was restored or recovered since the node last ran.
-	Alone bool `json:"alone,omitempty"`
-	// Others is where other nodes were when it was restored: none may run when this one starts.
-	Others []string `json:"others,omitempty"`
-
-	// SweepAfter is when shards that the metadata does not know may be deleted again; zero: now.
-	SweepAfter time.Time `json:"sweep_after,omitzero"`
-}
-
-// uuidOf is the UUID of the disk that a folder had when the node last ran; empty: none.
-func (l *layout) uuidOf(folder string) string {
-	if i := slices.Index(l.Disks, folder); i >= 0 && i < len(l.UUIDs) {
-		return l.UUIDs[i]
-	}
-	return ""
-}
-
-const layoutFile = "node.json"
-
-// ownerLimits are the limits of each owner's functions.
+// ownerLimits parses c.Owner.
 func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	var list []fs.Limit
 	for _, s := range c.Owner {
@@ -144,40 +107,9 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	return list, nil
 }
 
-// loadLayout reads node.json; a directory without one is new.
-func loadLayout(data string) (layout, error) {
-	var l layout
-	b, err := os.ReadFile(filepath.Join(data, layoutFile))
-	if errors.Is(err, iofs.ErrNotExist) {
-		return layout{Version: dataVersion}, nil
-	}
-	if errors.Is(err, iofs.ErrPermission) {
-		return l, fmt.Errorf("the data directory %s belongs to another user: run this as that user, as root, or with another --data", data)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &l)
-	}
-	if err != nil {
-		return l, fmt.Errorf("%s: %w", filepath.Join(data, layoutFile), err)
-	}
-	if l.Version > dataVersion {
-		return l, fmt.Errorf("%s was made by a newer wakefs (layout %d, this one knows %d): run that version", data, l.Version, dataVersion)
-	}
-	return l, nil
-}
-
-// save writes node.json whole or not at all.
-func (l *layout) save(fsys disk.FS) error {
-	b, err := json.MarshalIndent(l, "", "  ")
-	if err != nil {
-		return err
-	}
-	return disk.WriteFile(fsys, layoutFile, append(b, '\n'))
-}
-
-// folders says which folders are this node's disks: those it is told, or else those it has, or for a new node some in the data directory.
-// A node that has data must find all its disks there, see findLost.
-func (c *Config) folders(l *layout) ([]string, error) {
+// folders returns the node's disk folders: the configured ones, or else those in the layout, or,
+// for a new node, folders in the data directory. datadir.Assign checks later that none is left out.
+func (c *Config) folders(l *datadir.Layout) ([]string, error) {
 	var want []string
 	for _, d := range c.Disk {
 		abs, err := filepath.Abs(d)
@@ -198,36 +130,7 @@ func (c *Config) folders(l *layout) ([]string, error) {
 	return want, nil
 }
 
-// sessionKey is the secret with which clients of this node's metadata claim their sessions
-// after a restart: made once, kept in the data directory.
-func sessionKey(data string) ([]byte, error) {
-	dir, err := disk.OpenReal(data)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close() //nolint:errcheck // what was written is synced
-	key, err := disk.ReadFile(dir, "session.key", 1024)
-	if err == nil && len(key) >= 32 {
-		return key, nil
-	}
-	if err != nil && fs.KindOf(err) != fs.KindNotFound && !errors.Is(err, iofs.ErrNotExist) {
-		return nil, err
-	}
-	key = make([]byte, 32)
-	if _, err := rand.Read(key); err != nil {
-		return nil, err
-	}
-	return key, disk.WriteFile(dir, "session.key", key)
-}
-
-func abs(path string) string {
-	if a, err := filepath.Abs(path); err == nil {
-		return a
-	}
-	return path
-}
-
-// loopback tells whether an address is reachable from this machine only.
+// loopback reports whether addr is reachable only from this machine.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -237,12 +140,12 @@ func loopback(addr string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// insideEachOther refuses a mount point that has the data directory below it, or is below it:
-// the node would wait for itself.
-func insideEachOther(data, dir string) error {
-	d, m := abs(data), abs(dir)
+// checkNesting rejects a mount point and a data directory of which one contains the other. The node
+// would deadlock on its own mount.
+func checkNesting(data, dir string) error {
+	d, m := datadir.Abs(data), datadir.Abs(dir)
 	if d == m || strings.HasPrefix(d, m+"/") {
-		return badConfig("--data %s is below the mount point %s: the node would wait for itself", data, dir)
+		return badConfig("--data %s is below the mount point %s: the node would deadlock on its own mount", data, dir)
 	}
 	if strings.HasPrefix(m, d+"/") {
 		return badConfig("--mount %s is below the data directory %s: choose another directory", dir, data)
@@ -250,12 +153,32 @@ func insideEachOther(data, dir string) error {
 	return nil
 }
 
-// ConfigError is a Config that cannot be, in words that tell which flag to change.
+// ConfigError reports an invalid Config. Its message names the flag to change.
 type ConfigError struct{ err error }
 
 func (e *ConfigError) Error() string { return e.err.Error() }
 
-// Unwrap returns the reason.
+// Unwrap returns the underlying error.
 func (e *ConfigError) Unwrap() error { return e.err }
 
 func badConfig(format string, args ...any) error { return &ConfigError{fmt.Errorf(format, args...)} }
+
+// inspect returns the node's layout and what is in each of its disk folders.
+func (c *Config) inspect() (l datadir.Layout, slots []datadir.Slot, err error) {
+	if l, err = datadir.Load(c.Data); err != nil {
+		return l, nil, err
+	}
+	folders, err := c.folders(&l)
+	if err != nil {
+		return l, nil, err
+	}
+	if slots, err = datadir.Inspect(c.Data, folders, c.Wipe); err != nil {
+		return l, nil, err
+	}
+	for _, w := range c.Wipe {
+		if !slices.ContainsFunc(slots, func(s datadir.Slot) bool { return datadir.Abs(s.Path) == datadir.Abs(w) }) {
+			return l, nil, badConfig("--wipe %s: not one of this node's disks, which are %s", w, datadir.Paths(slots))
+		}
+	}
+	return l, slots, nil
+}

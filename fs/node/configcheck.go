@@ -8,11 +8,12 @@ import (
 	"os"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
 )
 
-// checkAddress refuses what cannot be an address with a port.
+// checkAddress rejects a flag value that is not host:port.
 func checkAddress(flag, addr, need string) error {
 	if addr == "" {
 		return nil
@@ -27,8 +28,8 @@ func checkAddress(flag, addr, need string) error {
 	return nil
 }
 
-// Check tells what would keep a node from starting with these settings here, as far as that is seen without starting it. It changes nothing. What another user's
-// node has is not looked at.
+// Check returns an error that would prevent a node from starting with these settings, as far as it
+// can tell without starting one. It changes nothing, and skips files that belong to another user.
 func (c *Config) Check() error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -37,7 +38,7 @@ func (c *Config) Check() error {
 		return nil
 	}
 	if st, err := os.Stat(c.Triggers); c.Triggers != "" && (err != nil || !st.IsDir()) {
-		return badConfig("--triggers %s: there is no such folder", c.Triggers)
+		return badConfig("--triggers %s: no such folder", c.Triggers)
 	}
 	n := &Node{cfg: *c}
 	if err := n.findDisks(); err != nil {
@@ -47,21 +48,21 @@ func (c *Config) Check() error {
 		return err
 	}
 	if n.layout.System != "" {
-		return assign(n.layout.System, func(string) bool { return true }, &n.layout, n.slots)
+		return datadir.Assign(n.layout.System, func(string) bool { return true }, &n.layout, n.slots)
 	}
-	if c.Join == "" || n.joined() {
+	if c.Join == "" || n.layout.Joined() {
 		return nil
 	}
-	if meta.Exists(metaDir(c.Data)) {
-		return nil // the node there may know it
+	if meta.Exists(datadir.MetaDir(c.Data)) {
+		return nil // the cluster may already know this node
 	}
 	return c.checkToken()
 }
 
-// checkToken tells whether a new node could join with its token.
+// checkToken checks that the token is present and well formed.
 func (c *Config) checkToken() error {
 	if c.Token == "" {
-		return badConfig("--join needs --token: run `wakefs token --role node` where a node runs, and give what it prints")
+		return badConfig("--join needs --token: run `wakefs token --role node` on a running node and pass its output")
 	}
 	if err := trust.CheckToken(c.Token); err != nil {
 		return &ConfigError{fmt.Errorf("--token: %w", err)}

@@ -8,11 +8,14 @@ import (
 	"github.com/wakefs/wakefs/triggers/examples"
 )
 
-// sampleFolders are those that the samples watch: made, so that there is a place to drop files.
+// sampleFolders are the folders that the sample functions watch.
 var sampleFolders = []string{"/photos", "/inbox", "/data", "/docs"}
 
-// makeFolders makes the folder of scripts, and with --samples the sample scripts and the folders they watch.
-func (n *Node) makeFolders(ctx, _ context.Context) error {
+// makeFolders creates the script folder and, with --samples, the samples and their folders.
+func (n *Node) makeFolders(ctx context.Context) error {
+	if n.layout.Joined() {
+		return nil // the first node has made them
+	}
 	owner := n.user()
 	if err := n.ownRoot(ctx, &owner); err != nil {
 		return err
@@ -32,7 +35,8 @@ func (n *Node) makeFolders(ctx, _ context.Context) error {
 	return nil
 }
 
-// ownRoot gives the root directory to an ordinary user who runs the node, and who alone reaches its mount.
+// ownRoot gives the root directory to the unprivileged user who runs the node. No other user can
+// access that user's mount.
 func (n *Node) ownRoot(ctx context.Context, owner *fs.Cred) error {
 	if owner.UID == 0 {
 		return nil
@@ -41,16 +45,17 @@ func (n *Node) ownRoot(ctx context.Context, owner *fs.Cred) error {
 	if err != nil || root.UID != 0 {
 		return err
 	}
-	_, err = n.files.SetAttr(ctx, &fs.Cred{}, &fs.SetAttr{Ino: fs.RootIno, Set: fs.SetUID | fs.SetGID, UID: owner.UID, GID: owner.GID})
+	_, err = n.files.SetAttr(ctx, &fs.Cred{},
+		&fs.SetAttr{Ino: fs.RootIno, Set: fs.SetUID | fs.SetGID, UID: owner.UID, GID: owner.GID})
 	return err
 }
 
-// installSamples puts the sample scripts where they are not yet.
+// installSamples writes the sample scripts that do not exist yet.
 func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 	for _, s := range examples.Samples() {
 		path := triggers.Dir + "/" + s.Name + ".go"
 		if _, err := n.files.Resolve(ctx, path, true); err == nil {
-			continue // somebody may have changed it
+			continue // the user may have edited it
 		}
 		if err := n.files.WriteFile(ctx, owner, path, s.Source, 0o644); err != nil {
 			return err

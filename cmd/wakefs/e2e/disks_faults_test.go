@@ -42,7 +42,7 @@ func TestDiskVanishes(t *testing.T) {
 	}
 	dropCaches(t)
 	check("during0")
-	n.eventually("status tells of the failed disk", func() error {
+	n.eventually("status shows the failed disk", func() error {
 		if out := n.ok("status"); !strings.Contains(out, "FAILED") {
 			return errors.New(out)
 		}
@@ -121,7 +121,7 @@ func TestReplaceTooMany(t *testing.T) {
 	}
 	output := n.refused("--replace-disks")
 	gone := []string{"--replace-disks", "--wipe", disks[1], "--wipe", disks[2]}
-	for _, want := range []string{"2 of this node's 3 disks are missing", "lose", "bring the disks back", strings.Join(gone, " ")} {
+	for _, want := range []string{"2 of this node's 3 disks are missing", "lose", "reattach the disks", strings.Join(gone, " ")} {
 		if !strings.Contains(output, want) {
 			t.Errorf("it does not say %q:\n%s", want, output)
 		}
@@ -130,7 +130,7 @@ func TestReplaceTooMany(t *testing.T) {
 		t.Errorf("with one of the two given up: %s", output)
 	}
 	n.start() // without them
-	if log := n.log.String(); !strings.Contains(log, "more disks are missing than files bear") || strings.Contains(log, "--replace-disks") {
+	if log := n.log.String(); !strings.Contains(log, "more disks are missing than parity covers") || strings.Contains(log, "--replace-disks") {
 		t.Errorf("the log says:\n%s", log)
 	}
 	n.stop()
@@ -191,9 +191,9 @@ func TestCorruptShards(t *testing.T) {
 	dropCaches(t)
 	b, err := os.ReadFile(n.path("f"))
 	if err != nil || !bytes.Equal(b, big) {
-		t.Fatalf("rotten bytes were returned, or: %v", err)
+		t.Fatalf("corrupt bytes were returned, or: %v", err)
 	}
-	n.eventually("the rot is repaired", func() error {
+	n.eventually("the corruption is repaired", func() error {
 		out, _, code := n.run("fsck", "--repair")
 		if code != 0 {
 			return errors.New(out)

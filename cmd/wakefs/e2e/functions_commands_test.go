@@ -99,7 +99,7 @@ func TestLogsFollow(t *testing.T) {
 	}
 	n.cmd = nil
 	n.checkRaces()
-	if _, stderr, code := n.run("umount", n.mnt); code != exitFailed || !strings.Contains(stderr, "nothing of wakefs is mounted") {
+	if _, stderr, code := n.run("umount", n.mnt); code != exitFailed || !strings.Contains(stderr, "wakefs is not mounted at") {
 		t.Errorf("unmounted twice: exit %d, %s", code, stderr)
 	}
 }
@@ -310,7 +310,7 @@ func TestTriggerRemove(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"upper", "999999"}, exitFailed, "no event 999999 of it is there"},
+		{[]string{"upper", "999999"}, exitFailed, "the function has no event 999999"},
 		{[]string{"upper", "1", "--waiting"}, exitUsage, "omit it or the invocation IDs"},
 		{[]string{"nobody", "--waiting"}, exitFailed, "wakefs trigger list"},
 		{[]string{"upper"}, 0, "0 discarded\n"},
@@ -526,7 +526,7 @@ func TestWhy(t *testing.T) {
 	for _, name := range []string{"1", "2", "3"} {
 		n.write("pile/"+name, "x")
 	}
-	n.eventually("each file's fate is told", func() error {
+	n.eventually("each file's outcome is explained", func() error {
 		for _, want := range [][2]string{
 			{n.path("inbox/a.txt"), `upper  done  #`}, {"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
 			{"/inbox/c.txt", "the function is disabled"}, {"/inbox/old.txt", "wakefs trigger run upper --over '/inbox/old.txt'"},

@@ -125,7 +125,7 @@ func TestSeveralFiles(t *testing.T) {
 	n.eventually("the second of a name is refused", func() error {
 		b := make([]byte, 1000)
 		size, err := unix.Getxattr(n.path("triggers/team.stamp.go"), "user.wakefs.refused", b)
-		if err == nil && string(b[:size]) != "/triggers/team/stamp/stamp.go is the function team.stamp already: give this one another name" {
+		if err == nil && string(b[:size]) != "/triggers/team/stamp/stamp.go already defines the function team.stamp: give this script another name" {
 			t.Errorf("attribute: %q", b[:size])
 		}
 		return err
@@ -138,7 +138,7 @@ func TestSeveralFiles(t *testing.T) {
 		if err := os.Chown(n.path("triggers/team/stamp/words.go"), 1000, 1000); err != nil {
 			t.Fatal(err)
 		}
-		n.eventually("a file of somebody else is refused", func() error {
+		n.eventually("another user's file is refused", func() error {
 			if r := n.triggers()["team.stamp"]; !strings.Contains(r.Refused, "words.go belongs to user 1000 and /triggers/team/stamp/stamp.go to user 0") {
 				return fmt.Errorf("%+v", r)
 			}

@@ -1,0 +1,97 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/fencing"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// Recover makes the stopped node in data the only voter, after the quorum is lost for good. Unless
+// sure is set, it only explains the consequences.
+func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *slog.Logger) error {
+	if !meta.Exists(datadir.MetaDir(data)) {
+		return fmt.Errorf("%s has no metadata: use the data directory of a node that had a replica, or see `wakefs restore`",
+			data)
+	}
+	l, err := datadir.Load(data)
+	if err != nil {
+		return err
+	}
+	dir, err := disk.OpenReal(data)
+	if err != nil {
+		return err
+	}
+	defer dir.Close() // everything is synced already
+	lock, err := dir.Lock("lock")
+	if err == nil {
+		defer lock.Close()
+	} else if sure {
+		return fmt.Errorf("a node is running on %s: stop it first (%w)", data, err)
+	}
+	age := "The node is running. Stop it and repeat this command to see the age of its metadata."
+	if lock != nil {
+		if age, err = describeAge(data, log); err != nil {
+			return err
+		}
+	}
+	if !sure {
+		fmt.Fprintf(out, `This makes the replica in %s the only voter. Use it only if a quorum of the
+voters is lost for good:
+
+  - changes that they acknowledged after this node last heard from them are lost
+  - the replicas of all other nodes are fenced. Each node can rejoin with a new token,
+    and keeps the data on its disks
+
+%s
+
+If several nodes are left, use the one with the newest metadata, and stop the others.
+If you are sure, add --yes; then start the node as usual. Nothing was changed.
+`, data, age)
+		return nil
+	}
+	own, others, err := trust.Addresses(dir, l.Node)
+	if err != nil {
+		return err
+	}
+	if err := fencing.CheckOthersStopped(ctx, l.System, others,
+		func(string) string { return "just start this node as usual: wakefs up" }); err != nil {
+		return err
+	}
+	if err := meta.Promote(meta.Options{Dir: datadir.MetaDir(data), Logger: log}); err != nil {
+		return err
+	}
+	l.Alone = true
+	if err := errors.Join(trust.Renew(dir), l.Save(dir)); err != nil {
+		return fmt.Errorf("the recovery is incomplete: run it again (%w)", err)
+	}
+	fmt.Fprintf(out, `%s
+%s is now the only voter. Start the node as usual. Then rejoin each other node
+that still has its disks, with a token of its own (wakefs token --role node):
+  wakefs up --data DIR --disk DISK --join %s --token TOKEN
+Only for nodes that will never return: wakefs node remove NAME --lost
+`, age, data, cmp.Or(own, "HOST:PORT"))
+	return nil
+}
+
+// describeAge describes the last change in a stopped node's replica. A node that was excluded from
+// the raft group, or unreachable, has missed everything since.
+func describeAge(data string, log *slog.Logger) (string, error) {
+	at, err := meta.LastChange(meta.Options{Dir: datadir.MetaDir(data), Logger: log})
+	if err != nil || at.IsZero() {
+		return "The age of this node's metadata is unknown: its log has no dated entry.", err
+	}
+	return fmt.Sprintf("This node's latest change is from %s (%s).",
+		stamp(at), humanize.RelTime(at, time.Now().Add(time.Second), "ago", "from now")), nil
+}

@@ -1,0 +1,63 @@
+package sched
+
+import (
+	"github.com/wakefs/wakefs/fs"
+)
+
+// pickBatch returns a batch that is ready: it is full, its oldest event has waited long enough, or
+// it is a retry. A failed batch is never mixed with other events. Its members are recognized by
+// their common RetryAt.
+func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
+	if now < l.batchDue && len(l.items) < r.Batch {
+		return nil // not due, and newer events cannot change that
+	}
+	l.batchDue = 0
+	var call []fs.Invocation
+	var taken []int
+	mine := make(map[fs.InvocationID]bool)
+	size, full := 0, false
+	oldest := int64(0)
+	for i := 0; i < len(l.items) && i < maxSkip+r.Batch && !full; i++ {
+		inv := l.items[i]
+		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
+			continue
+		}
+		if !q.unblocked(&inv, mine) {
+			continue
+		}
+		if q.eventSize != nil {
+			size += q.eventSize(&inv.Event)
+		}
+		if size > q.maxBatchSize && len(call) > 0 {
+			full = true
+			break
+		}
+		q.claim(&inv)
+		mine[inv.ID] = true
+		call, taken = append(call, inv), append(taken, i)
+		if since := max(inv.Event.Time, inv.RetryAt); oldest == 0 || since < oldest {
+			oldest = since
+		}
+		full = len(call) >= r.Batch
+	}
+	if len(call) == 0 {
+		return nil
+	}
+	if due := oldest + int64(r.BatchWait); !full && call[0].Attempt == 0 && now < due {
+		l.batchDue = due
+		for _, inv := range call {
+			q.yield(&inv)
+		}
+		return nil
+	}
+	kept := l.items[:0]
+	for i, inv := range l.items {
+		if len(taken) > 0 && taken[0] == i {
+			taken = taken[1:]
+			continue
+		}
+		kept = append(kept, inv)
+	}
+	l.items = kept
+	return call
+}

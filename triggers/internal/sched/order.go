@@ -1,0 +1,60 @@
+package sched
+
+import (
+	"path"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// An orderKey is shared by the events of a trigger that must run one at a time.
+type orderKey struct {
+	trigger string
+	ino     fs.Ino
+	path    string
+}
+
+// orderKeys returns the keys of an invocation. Per-file order uses both the inode and the path,
+// which may have another inode by now.
+func (q *Queue) orderKeys(inv *fs.Invocation) []orderKey {
+	t := inv.Trigger
+	switch q.rules[t].Order {
+	case fs.OrderNone:
+		return nil
+	case fs.OrderFile:
+		if inv.Event.Path == "" { // a scheduled event
+			return []orderKey{{trigger: t}}
+		}
+		return []orderKey{{trigger: t, ino: inv.Event.Ino}, {trigger: t, path: inv.Event.Path}}
+	case fs.OrderDirectory:
+		return []orderKey{{trigger: t, path: path.Dir(inv.Event.Path)}}
+	}
+	return []orderKey{{trigger: t}}
+}
+
+// unblocked reports whether no invocation outside call holds one of inv's keys.
+func (q *Queue) unblocked(inv *fs.Invocation, call map[fs.InvocationID]bool) bool {
+	for _, at := range q.orderKeys(inv) {
+		if id := q.busy[at]; id != 0 && id != inv.ID && !call[id] {
+			return false
+		}
+	}
+	return true
+}
+
+// claim takes those of inv's keys that are free, so that later invocations wait for it.
+func (q *Queue) claim(inv *fs.Invocation) {
+	for _, at := range q.orderKeys(inv) {
+		if q.busy[at] == 0 {
+			q.busy[at] = inv.ID
+		}
+	}
+}
+
+// yield releases inv's keys.
+func (q *Queue) yield(inv *fs.Invocation) {
+	for _, at := range q.orderKeys(inv) {
+		if q.busy[at] == inv.ID {
+			delete(q.busy, at)
+		}
+	}
+}

@@ -1,0 +1,170 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Capacity describes the workers that are available for the next call.
+type Capacity struct {
+	Idle       bool // some node is idle, so functions with //wake:idle may run
+	RemoteOnly bool // this node is full: only calls worth sending to another node may start
+	LastSlot   bool // a single slot is left, which is reserved for fast functions
+}
+
+// Pick returns the invocations of the next call, or nil if none may start now. The caller must
+// pass them to Finish.
+func (q *Queue) Pick(now int64, c Capacity) []fs.Invocation {
+	q.remoteOnly, q.lastSlot = c.RemoteOnly, c.LastSlot
+	return q.pick(now, c.Idle)
+}
+
+// Finish ends a call and updates the estimates for its function. again holds those of its
+// invocations that are to be retried at their RetryAt.
+func (q *Queue) Finish(call, again []fs.Invocation, used Usage, now int64) {
+	l := q.lane(call[0].Trigger)
+	l.estimate.learn(used)
+	l.observe(used.Conflicts)
+	q.finish(call, again, int64(used.CPU), now)
+}
+
+// pick returns the next call in fair-share order: first by owner, then by trigger. It respects each
+// trigger's concurrency and ordering. idle says whether idle-time work may run.
+func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
+	q.Promote(now)
+	q.sortByShare(now)
+	for i, o := range q.owners {
+		for j, l := range o.lanes {
+			if call := q.pickLane(l, now, idle); call != nil {
+				q.startCall(i, j, call[0].ID, now)
+				return call
+			}
+		}
+	}
+	return nil
+}
+
+func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
+	r := q.rules[l.trigger]
+	if len(l.items) == 0 || q.lastSlot && l.slow() || l.serial > 0 && l.running > 0 ||
+		l.running >= r.allowed(idle, time.Duration(now-l.items[0].Event.Time)) ||
+		q.remoteOnly && (l.estimate.light() || now < l.localUntil) {
+		l.batchDue, l.limited = 0, 0
+		q.meters.yieldTurn(l.trigger, r.Owner)
+		return nil
+	}
+	timed := q.meters.limitsCPU(l.trigger, r.Owner)
+	// the first call must show how much CPU a call needs
+	if timed && l.peakCPU == 0 && l.running > 0 {
+		l.batchDue, l.limited = 0, 0
+		return nil
+	}
+	needs := demand{r.CPU, l.peakCPU}
+	if l.limited = q.meters.wait(l.trigger, r.Owner, needs, now); l.limited != 0 {
+		l.batchDue = 0
+		return nil
+	}
+	if r.Batch > 0 {
+		call = q.pickBatch(l, &r, now)
+	} else {
+		call = q.pickOne(l)
+	}
+	if call != nil {
+		q.meters.begin(l.trigger, r.Owner, needs, now)
+		if timed {
+			q.demands[call[0].ID] = needs
+		}
+		l.running++
+		l.held -= len(call)
+	}
+	return call
+}
+
+// allowed returns how many calls may run at once. waited is the age of the oldest invocation.
+func (r *Rule) allowed(idle bool, waited time.Duration) int {
+	if r.Idle && !idle {
+		if waited < idleAging {
+			return 0
+		}
+		return min(1, r.Concurrency)
+	}
+	return r.Concurrency
+}
+
+func (q *Queue) pickOne(l *lane) []fs.Invocation {
+	for i := 0; i < len(l.items) && i < maxSkip; i++ {
+		inv := l.items[i]
+		if !q.unblocked(&inv, nil) {
+			continue
+		}
+		q.claim(&inv)
+		if i == 0 {
+			l.items = l.items[1:]
+		} else {
+			l.items = slices.Delete(l.items, i, i+1)
+		}
+		return []fs.Invocation{inv}
+	}
+	return nil
+}
+
+// finish ends a call that used cpu ns. The invocations in again wait for their RetryAt; the others
+// are forgotten.
+func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
+	l := q.lane(call[0].Trigger)
+	q.meters.end(l.trigger, q.rules[l.trigger].Owner, q.demands[call[0].ID], cpu, now)
+	delete(q.demands, call[0].ID)
+	if cpu > 0 {
+		l.peakCPU = max(cpu, l.peakCPU-l.peakCPU/64) // outliers decay
+	}
+	l.running--
+	q.charge(l, call[0].ID, now)
+	for _, inv := range call {
+		if slices.ContainsFunc(again, func(x fs.Invocation) bool { return x.ID == inv.ID }) {
+			continue
+		}
+		q.yield(&inv)
+		delete(q.known, inv.ID)
+	}
+	if q.reads > 0 && len(again) == 0 {
+		q.MarkEnded(call, now)
+	}
+	for _, inv := range again { // a retry keeps its keys, so later events wait for it
+		q.claim(&inv) // another member of the batch may have held them
+		q.put(inv, now)
+	}
+}
+
+// PickFolder returns a moved folder to expand into file events, one folder at a time. It waits
+// while the trigger has enough work, so that a large folder does not flood the queue. The caller
+// must call FinishFolder.
+func (q *Queue) PickFolder() (fs.Invocation, bool) {
+	if q.expanding {
+		return fs.Invocation{}, false
+	}
+	i := slices.IndexFunc(q.folders, func(inv fs.Invocation) bool {
+		l := q.lane(inv.Trigger)
+		r := q.rules[inv.Trigger]
+		return r.Watch || r.Concurrency > 0 && 2*len(l.items) < q.window(l)
+	})
+	if i < 0 {
+		return fs.Invocation{}, false
+	}
+	inv := q.folders[i]
+	q.folders = slices.Delete(q.folders, i, i+1)
+	q.lane(inv.Trigger).held--
+	q.expanding = true
+	return inv, true
+}
+
+// FinishFolder ends the expansion of a folder that PickFolder returned. If it failed, the folder is
+// queued again.
+func (q *Queue) FinishFolder(inv fs.Invocation, failed bool, now int64) {
+	q.expanding = false
+	delete(q.known, inv.ID)
+	if failed {
+		q.Offer(inv, now)
+	}
+}

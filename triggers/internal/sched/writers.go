@@ -1,0 +1,56 @@
+package sched
+
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// holdIfOpen holds back the arrival of a file that is still open for writing, and reports whether
+// it did. Every close of a descriptor queues an arrival, including those that a shell's commands
+// inherit.
+func (q *Queue) holdIfOpen(l *lane, inv fs.Invocation) bool {
+	ino := inv.Event.Ino
+	if !q.writing(ino) {
+		return false
+	}
+	q.openCount.Add(1)
+	if !q.writing(ino) { // closed before WaitsForWriters could see the count
+		q.openCount.Add(-1)
+		return false
+	}
+	l.held++
+	q.open[ino] = append(q.open[ino], inv)
+	return true
+}
+
+// Released makes the arrivals of a file ready after its last writer has closed it. It keeps the
+// newest of each trigger, and returns the duplicates, which the caller must drop and pass to
+// Forget.
+func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
+	list := q.open[ino]
+	delete(q.open, ino)
+	q.openCount.Add(-int32(len(list)))
+	for i, inv := range list {
+		q.lane(inv.Trigger).held--
+		if slices.ContainsFunc(list[i+1:],
+			func(x fs.Invocation) bool { return x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path }) {
+			others = append(others, inv.ID)
+			continue
+		}
+		q.put(inv, now)
+	}
+	return others
+}
+
+// WaitsForWriters reports whether any arrival is waiting for its file to be closed. Unlike the
+// other methods, it may be called without the caller's lock.
+func (q *Queue) WaitsForWriters() bool { return q.openCount.Load() != 0 }
+
+// Forget allows invocations that Released returned to be offered again. The caller has tried to
+// drop them from the metadata.
+func (q *Queue) Forget(ids ...fs.InvocationID) {
+	for _, id := range ids {
+		delete(q.known, id)
+	}
+}

@@ -1,0 +1,312 @@
+package triggers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// This file is the leader's side of calls on other nodes. Only the leader has the queue. It hands
+// another node one attempt of a call, which that node commits together with the acknowledgement. If
+// the node fails, the leader cannot know whether it committed, and runs the call again. At most one
+// of the two acknowledgements succeeds.
+
+// A Peer is another node that can execute calls.
+type Peer struct {
+	ID, Name string
+	Well     bool    // it is healthy and may be given calls
+	Idle     float64 // recent idle fraction of its CPUs, 0 to 1
+	// Ask sends a request to the node's Runner.Serve. A response may take arbitrarily long, but Ask
+	// must fail soon after the node stops responding to pings.
+	Ask func(ctx context.Context, req []byte) ([]byte, error)
+}
+
+// peer is the dispatcher's state for a Peer.
+type peer struct {
+	Peer
+	offer    offer
+	accepts  bool // it has confirmed that it accepts calls
+	probing  bool // a probe is in flight
+	probeAt  int64
+	failures int // consecutive calls that it could not run
+	running  int // calls from this dispatcher
+	policy   sched.IdlePolicy
+	idle     bool
+	unfit    map[string]bool // function versions that it cannot run
+}
+
+// peerSet is the other nodes. Dispatcher.mu guards all fields except any.
+type peerSet struct {
+	any         atomic.Bool // list is not empty
+	list        []*peer
+	remote      int  // calls running on other nodes
+	waiting     int  // calls waiting for a slot on any node
+	surplus     int  // runners that should exit
+	extraRunner bool // an extra runner exists, to send calls away while all others are busy
+}
+
+const (
+	probeBackoff       = time.Second // first backoff after a failure; doubles up to 64 times that
+	unsupportedBackoff = time.Minute // backoff for a release that cannot run remote calls
+	probeTimeout       = 5 * time.Second
+
+	// keepLocalFor is how long a function's calls stay local after no other node could take one.
+	keepLocalFor = 2 * time.Second
+	// placeRetry is how often a call looks for a slot when its node has failed and all others are
+	// full.
+	placeRetry = 20 * time.Millisecond
+)
+
+// Meet updates the list of other nodes. The host calls it about once a second.
+func (d *Dispatcher) Meet(ctx context.Context, now []Peer) {
+	if len(now) == 0 && !d.peers.any.Load() {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	o := &d.peers
+	list := make([]*peer, len(now))
+	for i := range now {
+		if at := slices.IndexFunc(o.list, func(p *peer) bool { return p.ID == now[i].ID }); at >= 0 {
+			list[i] = o.list[at]
+		} else {
+			list[i] = &peer{unfit: make(map[string]bool)}
+		}
+		p := list[i]
+		p.Peer = now[i]
+		p.idle = p.policy.Update(p.Idle)
+		if p.Well && !p.accepts && !p.probing && p.probeAt <= d.o.Clock() {
+			p.probing = true
+			go d.probe(ctx, p, p.Ask)
+		}
+	}
+	o.list = list
+	o.any.Store(len(list) > 0)
+	d.local.clustered.Store(len(list) > 0)
+}
+
+// probe asks a node whether it accepts calls.
+func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Context, []byte) ([]byte, error)) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	b, err := ask(ctx, nil)
+	var a response
+	if err == nil {
+		err = json.Unmarshal(b, &a)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p.probing = false
+	if err != nil {
+		p.backOffLocked(err, d.o.Clock())
+		return
+	}
+	p.accepts = true
+	p.setOfferLocked(a.Offer)
+	d.cond.Broadcast()
+}
+
+// setOfferLocked records a node's capabilities.
+func (p *peer) setOfferLocked(o offer) {
+	if o != p.offer {
+		clear(p.unfit) // it may have been upgraded
+	}
+	p.offer = o
+}
+
+// backOffLocked stops sending calls to a node for a while, with exponential backoff.
+func (p *peer) backOffLocked(err error, now int64) {
+	p.accepts, p.probeAt = false, now+int64(probeBackoff<<min(p.failures, 6))
+	if fs.KindOf(err) == fs.KindUnsupported {
+		p.probeAt = now + int64(unsupportedBackoff)
+	}
+}
+
+// freeLocked returns the node's number of free slots.
+func (p *peer) freeLocked() int {
+	if !p.accepts || !p.Well {
+		return 0
+	}
+	return max(0, p.offer.Workers-p.running)
+}
+
+// roomLocked reports whether the other nodes have a free slot after taking waiting more calls.
+func (o *peerSet) roomLocked(waiting int) bool {
+	for _, p := range o.list {
+		waiting -= p.freeLocked()
+	}
+	return waiting < 0
+}
+
+// anyIdleLocked reports whether an idle node has a free slot.
+func (o *peerSet) anyIdleLocked() bool {
+	return slices.ContainsFunc(o.list, func(p *peer) bool { return p.idle && p.freeLocked() > 0 })
+}
+
+// dismissLocked reports whether the calling runner is surplus and must exit.
+func (o *peerSet) dismissLocked() bool {
+	if o.surplus == 0 {
+		return false
+	}
+	o.surplus--
+	return true
+}
+
+// attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
+// is lost.
+func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
+	for {
+		p, node := d.place(ctx, t, prog, call)
+		if p == nil {
+			var r reads
+			e.Node, e.NodeID = d.o.Name, d.o.ID
+			err := d.local.attempt(r.counting(ctx), t, prog, call, e, true)
+			e.noteReads(&r)
+			return err
+		}
+		e.Node, e.NodeID = node.Name, node.ID
+		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.impl().Policy())
+		d.release(p, t, call, a, err)
+		var failover *failoverError
+		if !errors.As(err, &failover) || ctx.Err() != nil {
+			return err
+		}
+		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
+			"node", node.Name, "id", node.ID, "err", err)
+		e.TakenOver++
+		if len(d.stillWaiting(ctx, call)) == 0 {
+			d.mu.Lock()
+			d.q.MarkEnded(call, d.o.Clock())
+			d.mu.Unlock()
+			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
+			return nil
+		}
+	}
+}
+
+// place chooses the node for a call, waiting until one has a free slot. It returns nil for this
+// node. Otherwise it also returns a copy of the Peer, and the caller must call release.
+func (d *Dispatcher) place(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation) (*peer, Peer) {
+	bytes := bytesOf(call)
+	if t.Budget.Read > 0 {
+		bytes = min(bytes, t.Budget.Read)
+	}
+	d.mu.Lock()
+	w := d.q.Job(t.Name, bytes, t.Idle)
+	d.mu.Unlock()
+	var near map[string]int64
+	if d.o.Near != nil && w.LocalityMatters() {
+		near = d.o.Near(ctx, call)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for {
+		p, ok := d.chooseLocked(&w, t, prog, near)
+		if ok && p != nil {
+			p.running++
+			d.peers.remote++
+			for i := range call {
+				d.underway[call[i].ID] = Underway{Since: d.o.Clock(), Node: p.Name}
+			}
+			d.runners.Go(func() { d.work(ctx) }) // replaces this runner, which will only wait
+			d.cond.Signal()
+			return p, p.Peer
+		}
+		if ok || ctx.Err() != nil {
+			return nil, Peer{}
+		}
+		d.peers.waiting++
+		d.mu.Unlock()
+		_ = fs.Sleep(ctx, placeRetry)
+		d.mu.Lock()
+		d.peers.waiting--
+	}
+}
+
+// chooseLocked returns the best node for a call, nil for this one. It returns false if no node has
+// a free slot.
+func (d *Dispatcher) chooseLocked(w *sched.Job, t *fs.Trigger, prog *script.Program, near map[string]int64) (*peer, bool) {
+	o := &d.peers
+	here := d.runningHereLocked() - 1 // excluding this call
+	peers, nodes := []*peer{nil}, []sched.Node{{
+		Slots: d.o.Workers - here, Running: here, CPUs: runtime.NumCPU(), Idle: d.cpuIdle, Quiet: d.idle, Near: near[d.o.ID],
+	}}
+	for _, p := range o.list {
+		if p.unfit[t.Version] || len(prog.Spec.HTTP) > 0 && p.offer.HTTP != d.o.HTTP.impl().Policy() {
+			continue
+		}
+		peers = append(peers, p)
+		nodes = append(nodes, sched.Node{
+			Slots: p.freeLocked(), Running: p.running, CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.idle, Near: near[p.ID],
+		})
+	}
+	i := w.Choose(nodes)
+	if i < 0 {
+		d.q.KeepLocal(t.Name, d.o.Clock()+int64(keepLocalFor))
+		return nil, false
+	}
+	return peers[i], true
+}
+
+// release frees the slot that place took, and updates the node's state from the outcome.
+func (d *Dispatcher) release(p *peer, t *fs.Trigger, call []fs.Invocation, a *response, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p.running--
+	d.peers.remote--
+	d.peers.surplus++
+	if a != nil {
+		p.setOfferLocked(a.Offer)
+	}
+	if err == nil {
+		d.q.MarkEnded(call, d.o.Clock())
+	}
+	var failover *failoverError
+	switch {
+	case !errors.As(err, &failover):
+		p.failures = 0
+	case failover.unfit:
+		p.unfit[t.Version] = true
+	default:
+		if a != nil {
+			p.failures++
+		}
+		p.backOffLocked(failover.err, d.o.Clock())
+	}
+}
+
+// failoverError reports that another node must run the call.
+type failoverError struct {
+	err   error
+	unfit bool // the node is healthy but cannot run this version
+}
+
+func (e *failoverError) Error() string { return e.err.Error() }
+func (e *failoverError) Unwrap() error { return e.err }
+
+// attempt runs one attempt on the node. The response is nil if none arrived.
+func (p *Peer) attempt(ctx context.Context, t *fs.Trigger, call []fs.Invocation, e *Entry, policy string) (*response, error) {
+	e.note(&worker.Outcome{}) // clear the previous attempt
+	e.Effects = nil
+	q := task{trigger: *t, started: e.Time.UnixNano(), policy: policy, call: call}
+	b, err := p.Ask(ctx, q.append(nil))
+	a := new(response)
+	if err == nil {
+		err = json.Unmarshal(b, a)
+	}
+	if err != nil {
+		return nil, &failoverError{err: fmt.Errorf("the node did not respond: %w", err)}
+	}
+	e.merge(&a.Entry)
+	return a, a.err()
+}

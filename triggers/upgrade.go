@@ -1,0 +1,57 @@
+package triggers
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// upgradeTemporary replaces the exclusion !temporary in a rule with this release's definition, and
+// reports whether that changed the rule.
+func upgradeTemporary(m *fs.Match) (changed bool) {
+	for i, not := range m.Not {
+		if script.ExclusionText(not) == script.ExclusionText(script.Temporary) {
+			was := m.Events
+			if was&fs.EventArrive != 0 {
+				m.Events |= fs.EventUncovered
+			}
+			m.Not[i] = script.Temporary
+			changed = changed || not != script.Temporary || m.Events != was
+		}
+	}
+	return changed
+}
+
+// restrict limits a function that is not root's to the events of files that its owner can find. It
+// reports whether that changes the registration.
+func restrict(t *fs.Trigger) (changed bool) {
+	for i := range t.On {
+		if m := &t.On[i]; t.Owner.UID != 0 && m.Events&fs.EventRestricted == 0 {
+			m.Events |= fs.EventRestricted
+			changed = true
+		}
+	}
+	return changed
+}
+
+// upgrade updates registrations made by another release: it redefines !temporary and applies
+// restrict. Rules are stored as globs, and an unchanged script is never deployed again, so they
+// would otherwise stay outdated. Versions and their dates do not change.
+func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) error {
+	for i := range registered {
+		t := &registered[i]
+		changed := restrict(t)
+		for k := range t.On {
+			changed = upgradeTemporary(&t.On[k]) || changed
+		}
+		if !changed || t.Version == "" {
+			continue
+		}
+		_, err := d.c.Meta().Propose(ctx, &fs.Tx{Time: t.Deployed, Ops: []fs.Op{&fs.PutTrigger{Trigger: *t}}}, fs.Committed)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
