@@ -286,7 +286,7 @@ func TestUnadmittedPeersAreLimited(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer nc.Close() //nolint:errcheck // nothing was said that matters
+		defer nc.Close()
 		if _, err := nc.Write([]byte(say)); err != nil {
 			t.Error(err)
 		}
@@ -315,7 +315,7 @@ func TestNodeJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer data.Close() //nolint:errcheck // what was written is synced
+	defer data.Close()
 	if _, err := JoinNode(t.Context(), data, first.addr, first.token(t), "box2", nothing); fs.KindOf(err) != fs.KindPermission {
 		t.Errorf("a node with a mount's token: %v", err)
 	}

@@ -17,7 +17,7 @@ func TestAdopt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer service.Close() //nolint:errcheck // nothing is kept
+	defer service.Close()
 	key := []byte("the key of all servers")
 	server := wire.NewServer(wire.ServerOptions{Log: slog.New(slog.DiscardHandler), SessionKey: key})
 	server.ServeMeta(service)
@@ -26,7 +26,7 @@ func TestAdopt(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _ = server.Serve(l) }() // until Close
-	defer server.Close(t.Context())     //nolint:errcheck // the test is over
+	defer server.Close(t.Context())
 	far := wire.NewMetaClient(wire.ClientOptions{Dial: wire.NetDialer(nil)}, l.Addr().String())
 	defer far.Close()
 
