@@ -1,4 +1,4 @@
-// Package wire is the RPC layer. It carries the interfaces of package fs between processes:
+// Package wire is the RPC layer that carries the interfaces of package fs between processes:
 // metadata (fs.MetaService), chunk servers (fs.ShardStore) and administration.
 //
 // # Use
