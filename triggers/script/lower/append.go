@@ -6,7 +6,8 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// findAppends finds the calls of append with elements. Package ssa puts them into an array; the interpreter takes them as they are.
+// findAppends finds calls of append with individual elements. Package ssa collects these in a
+// temporary array; the interpreter can take them directly.
 func (f *body) findAppends() {
 	f.appended, f.unwritten = map[*ssa.Call][]ssa.Value{}, map[ssa.Instruction]*ssa.Call{}
 	for _, b := range f.fn.Blocks {
@@ -45,7 +46,8 @@ func (f *body) findElements(call *ssa.Call) {
 		if !ok || store.Addr != addr {
 			return
 		}
-		// The interpreter takes what is like a slice itself for one to append, and wraps interfaces and functions.
+		// The interpreter mistakes an element of the slice's own type for a slice to spread, and it
+		// wraps interfaces and functions.
 		k := f.rep(store.Val.Type())
 		if k.kind == reflect.Interface || k.kind == reflect.Func || k == f.rep(call.Type()) {
 			return

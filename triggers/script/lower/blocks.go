@@ -9,36 +9,38 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// blocks writes the blocks of a function. One that is reached from a single place is written there, within an if or behind it,
-// and so is a short one; others have a label.
+// blocks writes the basic blocks of a function. A block with a single predecessor is written inside
+// or after that predecessor's if statement, and a short block is duplicated. All others get a
+// label.
 func (f *body) blocks() {
 	f.reached = map[*ssa.BasicBlock]bool{}
-	f.reach(f.fn.Blocks[0])
+	f.markReachable(f.fn.Blocks[0])
 	f.block(f.fn.Blocks[0])
 	f.labeled(nil)
 }
 
-// reach notes the blocks that are not behind a condition that never holds.
-func (f *body) reach(b *ssa.BasicBlock) {
+// markReachable marks the blocks reachable from b, skipping branches whose condition is constant.
+func (f *body) markReachable(b *ssa.BasicBlock) {
 	if f.reached[b] {
 		return
 	}
 	f.reached[b] = true
 	if i, ok := b.Instrs[len(b.Instrs)-1].(*ssa.If); ok {
-		if holds, known := f.settled(i.Cond); known {
-			f.reach(b.Succs[map[bool]int{true: 0, false: 1}[holds]])
+		if holds, known := f.constantCond(i.Cond); known {
+			f.markReachable(b.Succs[map[bool]int{true: 0, false: 1}[holds]])
 			return
 		}
 	}
 	for _, s := range b.Succs {
-		f.reach(s)
+		f.markReachable(s)
 	}
 }
 
-// labeled writes the blocks with labels that are in a loop, but not in one within it. The loop is nil for those in none.
+// labeled writes the labeled blocks whose innermost loop is within, or those outside all loops if
+// within is nil.
 func (f *body) labeled(within *rangeLoop) {
 	for _, b := range f.fn.Blocks {
-		if !f.reached[b] || len(b.Preds) < 2 || f.loopAt[b] != within || f.loops[b] != nil || f.short(b) {
+		if !f.reached[b] || len(b.Preds) < 2 || f.loopAt[b] != within || f.loops[b] != nil || f.duplicable(b) {
 			continue
 		}
 		f.marked = 0
@@ -47,8 +49,9 @@ func (f *body) labeled(within *rangeLoop) {
 	}
 }
 
-// short reports whether a block is written in each place that goes there, which takes less time than a goto and a label.
-func (f *body) short(b *ssa.BasicBlock) bool {
+// duplicable reports whether b is short enough to be copied into each predecessor, which runs
+// faster than a goto and a label.
+func (f *body) duplicable(b *ssa.BasicBlock) bool {
 	n := 0
 	for _, in := range b.Instrs[:len(b.Instrs)-1] {
 		switch in.(type) {
@@ -64,12 +67,12 @@ func (f *body) short(b *ssa.BasicBlock) bool {
 		return n <= 1
 	case *ssa.Jump:
 		to := b.Succs[0]
-		return n <= 1 && to != b && len(to.Preds) > 1 && (f.loops[to] == nil || f.loops[to].blocks[b]) && !f.short(to)
+		return n <= 1 && to != b && len(to.Preds) > 1 && (f.loops[to] == nil || f.loops[to].blocks[b]) && !f.duplicable(to)
 	}
 	return false
 }
 
-// block writes the instructions of a block and where it goes.
+// block writes the instructions of a block, including its terminator.
 func (f *body) block(b *ssa.BasicBlock) {
 	last := len(b.Instrs) - 1
 	for _, in := range b.Instrs[:last] {
@@ -82,7 +85,7 @@ func (f *body) block(b *ssa.BasicBlock) {
 		f.branch(i, b)
 	case *ssa.Return:
 		if t, ok := f.tails.tails[i]; ok {
-			f.beginAgain(t)
+			f.tailCall(t)
 			return
 		}
 		f.instr(i, b)
@@ -91,10 +94,11 @@ func (f *body) block(b *ssa.BasicBlock) {
 	}
 }
 
-// move is an assignment of a phi on the edge to its block.
+// move is the assignment to a phi on an edge into its block.
 type move struct{ dst, src, typ string }
 
-// edge returns the index in the predecessors of a block of the nth edge from another; -1 if there is none.
+// edge returns the index in to.Preds of the nth edge that comes from the block from, or -1 if there
+// is none.
 func edge(from, to *ssa.BasicBlock, nth int) int {
 	for i, p := range to.Preds {
 		if p == from {
@@ -107,8 +111,8 @@ func edge(from, to *ssa.BasicBlock, nth int) int {
 	return -1
 }
 
-// jump writes how block from goes on to another: the assignments of its phis, and then the block itself or a goto. Of several
-// edges between the two, nth tells which.
+// jump writes an edge: the moves for the target's phis, followed by the target itself or a goto. If
+// several edges connect the two blocks, nth selects one.
 func (f *body) jump(from, to *ssa.BasicBlock, nth int) {
 	k := edge(from, to, nth)
 	var moves []move
@@ -129,7 +133,8 @@ func (f *body) jump(from, to *ssa.BasicBlock, nth int) {
 		}
 	}
 	for len(moves) > 0 {
-		// One whose variable no other reads any more; if there is none, they form a cycle, which a further variable opens.
+		// Pick a move whose destination no other move still reads. If there is none, the moves form
+		// a cycle, which a temporary breaks.
 		free := slices.IndexFunc(moves, func(m move) bool {
 			return !slices.ContainsFunc(moves, func(o move) bool { return o != m && o.src == m.dst })
 		})
@@ -142,34 +147,35 @@ func (f *body) jump(from, to *ssa.BasicBlock, nth int) {
 		f.p("%s = %s", moves[free].dst, moves[free].src)
 		moves = slices.Delete(moves, free, free+1)
 	}
-	f.readBefore(from, to)
+	f.writeHoisted(from, to)
 	switch {
 	case f.loops[to] != nil && !f.loops[to].blocks[from]:
 		f.loop(f.loops[to])
 	case f.loops[to] != nil:
-		f.turn(f.loops[to])
-	case len(to.Preds) == 1 || f.short(to):
+		f.continueLoop(f.loops[to])
+	case len(to.Preds) == 1 || f.duplicable(to):
 		f.block(to)
 	default:
 		f.p("goto L%d", f.base+to.Index)
 	}
 }
 
-// onlyReturned reports whether a phi is only the result of a return that is written wherever its block is gone to.
+// onlyReturned reports whether phi is used only by a return that is duplicated into every
+// predecessor.
 func (f *body) onlyReturned(phi *ssa.Phi) bool {
 	b := phi.Block()
 	r, ok := b.Instrs[len(b.Instrs)-1].(*ssa.Return)
 	_, alone := b.Instrs[len(b.Instrs)-2].(*ssa.Phi)
-	return ok && alone && f.caller != nil && len(*phi.Referrers()) == 1 && (*phi.Referrers())[0] == ssa.Instruction(r) && len(r.Results) == 1 && f.short(b)
+	return ok && alone && f.caller != nil && len(*phi.Referrers()) == 1 && (*phi.Referrers())[0] == ssa.Instruction(r) && len(r.Results) == 1 && f.duplicable(b)
 }
 
 // branch writes an If.
 func (f *body) branch(i *ssa.If, b *ssa.BasicBlock) {
 	if l := f.loops[b.Succs[0]]; l != nil && l.leaves == b {
-		f.jump(b, l.header, 0) // the loop compares itself
+		f.jump(b, l.header, 0) // the range statement tests the condition
 		return
 	}
-	if holds, known := f.settled(i.Cond); known {
+	if holds, known := f.constantCond(i.Cond); known {
 		f.cond = ""
 		k := 1
 		if holds {
@@ -183,7 +189,7 @@ func (f *body) branch(i *ssa.If, b *ssa.BasicBlock) {
 		nth = 1
 	}
 	if call, ok := i.Cond.(*ssa.Call); ok && f.inlined[call] != nil && decides(call) {
-		f.decide(b, f.decided, nth)
+		f.inlinedBranch(b, f.decided, nth)
 		return
 	}
 	cond := f.cond
@@ -198,8 +204,8 @@ func (f *body) branch(i *ssa.If, b *ssa.BasicBlock) {
 	f.jump(b, b.Succs[1], nth)
 }
 
-// decide writes where a branch goes whose condition is a function that has been written in place.
-func (f *body) decide(b *ssa.BasicBlock, label, nth int) {
+// inlinedBranch writes the two targets of a branch whose condition is an inlined call.
+func (f *body) inlinedBranch(b *ssa.BasicBlock, label, nth int) {
 	for k, name := range []string{"T", "F"} {
 		f.marked = 0
 		jump := fmt.Sprintf("\tgoto %s%d\n", name, label)
@@ -211,8 +217,8 @@ func (f *body) decide(b *ssa.BasicBlock, label, nth int) {
 	}
 }
 
-// settled returns the value of a condition that does not depend on variables.
-func (f *body) settled(cond ssa.Value) (holds, known bool) {
+// constantCond returns the value of a condition that compares two constants.
+func (f *body) constantCond(cond ssa.Value) (holds, known bool) {
 	b, ok := cond.(*ssa.BinOp)
 	if !ok {
 		return false, false

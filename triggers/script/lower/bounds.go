@@ -9,14 +9,16 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// Tests of indexes cost as much as what they guard, so there are none where a comparison before, or the way that a loop counts,
-// tells that they hold. This does not look at overflow: then the interpreter finds the wrong index, and the panic lacks the
-// numbers.
+// Bounds-check elimination. An explicit check costs as much as the access that it guards, so it is
+// omitted where a dominating comparison or a loop's induction variable proves the index in range.
+// The proofs ignore overflow. If one is wrong for that reason, the interpreter still catches the
+// bad index, but the panic message lacks the numbers.
 
-// linear is base + offset. The base is an integer, the length of a slice or string, or 0 if it is nil.
+// linear is the expression base + offset. The base is an integer, the length of a slice or string,
+// or nil for 0.
 type linear struct {
 	base   ssa.Value
-	length bool // of base
+	length bool // base stands for len(base)
 	offset int64
 }
 
@@ -24,9 +26,9 @@ func (l linear) plus(n int64) linear { l.offset += n; return l }
 
 func (l linear) sameBase(o linear) bool { return l.base == o.base && l.length == o.length }
 
-// linearOf returns an integer as a sum.
+// linearOf returns an integer value as a linear expression.
 func (f *body) linearOf(x ssa.Value) linear {
-	x = f.first(x)
+	x = f.canonical(x)
 	switch x := x.(type) {
 	case *ssa.Const:
 		if v := constant.ToInt(x.Value); v.Kind() == constant.Int {
@@ -55,7 +57,7 @@ func (f *body) linearOf(x ssa.Value) linear {
 
 // lengthOf returns the length of a slice, string, array or pointer to an array.
 func (f *body) lengthOf(x ssa.Value) linear {
-	x = f.first(x)
+	x = f.canonical(x)
 	t := x.Type().Underlying()
 	if p, ok := t.(*types.Pointer); ok {
 		t = p.Elem().Underlying()
@@ -101,10 +103,10 @@ func isBytes(t types.Type) bool {
 	return false
 }
 
-// maxProof bounds how long a proof is looked for, in steps.
+// maxProof limits the search for a proof, in steps.
 const maxProof = 100
 
-// proof looks for reasons why one integer is less than another before an instruction.
+// proof is the search for a proof that one integer is less than another before an instruction.
 type proof struct {
 	f       *body
 	before  ssa.Instruction
@@ -143,10 +145,11 @@ func (p *proof) less(a, b linear, at *ssa.BasicBlock) bool {
 			return true
 		}
 	}
-	return p.counts(a, b)
+	return p.byInduction(a, b)
 }
 
-// findIndexed lists the instructions with an index. Behind each, the index is known to be right.
+// findIndexed lists the indexing instructions. After each of them, its index is known to be in
+// range.
 func (f *body) findIndexed() {
 	for _, b := range f.fn.Blocks {
 		for _, in := range b.Instrs {
@@ -157,7 +160,7 @@ func (f *body) findIndexed() {
 	}
 }
 
-// indexing returns what an instruction indexes and with what, if it does.
+// indexing returns the operand and the index of an indexing instruction, or nil for any other.
 func indexing(in ssa.Instruction) (x, index ssa.Value) {
 	switch i := in.(type) {
 	case *ssa.IndexAddr:
@@ -170,7 +173,7 @@ func indexing(in ssa.Instruction) (x, index ssa.Value) {
 
 var opposite = map[token.Token]token.Token{token.LSS: token.GEQ, token.GEQ: token.LSS, token.GTR: token.LEQ, token.LEQ: token.GTR, token.NEQ: token.EQL}
 
-// branch reports whether the condition of going from one block to the next tells that a < b.
+// branch reports whether the condition on the edge between two blocks implies a < b.
 func (p *proof) branch(a, b linear, from, to *ssa.BasicBlock) bool {
 	i, ok := from.Instrs[len(from.Instrs)-1].(*ssa.If)
 	if !ok || from.Succs[0] == from.Succs[1] {
@@ -202,7 +205,7 @@ func (p *proof) branch(a, b linear, from, to *ssa.BasicBlock) bool {
 	return false
 }
 
-// follows reports whether x < y tells that a < b.
+// follows reports whether x < y implies a < b.
 func (p *proof) follows(a, b, x, y linear, at *ssa.BasicBlock) bool {
 	if a.base != nil && a.sameBase(x) && p.less(y.plus(a.offset-x.offset-1), b, at) {
 		return true
@@ -210,8 +213,8 @@ func (p *proof) follows(a, b, x, y linear, at *ssa.BasicBlock) bool {
 	return b.base != nil && b.sameBase(y) && p.less(a, x.plus(b.offset-y.offset+1), at)
 }
 
-// counts reports whether a < b as all that the loop variable in a ever gets is less.
-func (p *proof) counts(a, b linear) bool {
+// byInduction reports whether a < b holds for every value that the loop variable in a can take.
+func (p *proof) byInduction(a, b linear) bool {
 	phi, ok := a.base.(*ssa.Phi)
 	if !ok || a.length || p.assumed[phi] {
 		return false
@@ -234,7 +237,7 @@ func (p *proof) counts(a, b linear) bool {
 	return true
 }
 
-// nonNegative reports whether an integer is known not to be less than 0. It does not look at overflow.
+// nonNegative reports whether an integer is known to be at least 0. It ignores overflow.
 func (f *body) nonNegative(x ssa.Value, depth int) bool {
 	if k := f.rep(x.Type()).kind; k >= reflect.Uint && k <= reflect.Uintptr {
 		return true
@@ -248,7 +251,7 @@ func (f *body) nonNegative(x ssa.Value, depth int) bool {
 	case *ssa.BinOp:
 		switch x.Op {
 		case token.ADD, token.MUL, token.QUO, token.SHR, token.OR:
-			return f.nonNegative(x.X, depth+1) && f.nonNegative(x.Y, depth+1) || x.Op == token.ADD && startsBelow(x)
+			return f.nonNegative(x.X, depth+1) && f.nonNegative(x.Y, depth+1) || x.Op == token.ADD && isRangeIndex(x)
 		case token.REM:
 			return f.nonNegative(x.X, depth+1)
 		case token.AND:
@@ -274,8 +277,9 @@ func (f *body) nonNegative(x ssa.Value, depth int) bool {
 	return false
 }
 
-// startsBelow recognizes the index of a range loop, which starts at -1 and is counted up before it is used.
-func startsBelow(x *ssa.BinOp) bool {
+// isRangeIndex reports whether x is the index of a range loop, which starts at -1 and is
+// incremented before it is used.
+func isRangeIndex(x *ssa.BinOp) bool {
 	phi, ok := x.X.(*ssa.Phi)
 	return ok && phi.Comment == "rangeindex"
 }

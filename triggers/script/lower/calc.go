@@ -13,17 +13,18 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// A function that only calculates, with numbers, strings and slices of numbers, is also written for the machine of package calc, if
-// it has a loop or calls itself. To let the machine do something takes as long as some sixty instructions of the interpreter, so the
-// program does that as long as package rt finds that it pays, and else calls the function as any other. A block that ends in a panic is
-// left to the interpreter.
+// A numeric function that loops or recurses is also compiled to bytecode for package calc. Entering
+// the calc machine costs about as much as sixty interpreted operations, so a call site uses it only
+// while package rt finds that profitable, and otherwise calls the interpreted version. Blocks that
+// end in a panic are left to the interpreter.
 
-// maxCalc is how long the machine's program for a function may be, in instructions.
+// maxCalc limits the bytecode of one function, in instructions.
 const maxCalc = 5000
 
-// calculation reports whether the machine may run a function, and declares what a call needs then: numN, which does so and says when it
-// does not pay, and onN, which is true until then.
-func (l *lowerer) calculation(fn *ssa.Function) bool {
+// declareCalc reports whether fn has bytecode. If so, it declares two variables for its call sites:
+// numN, which runs the bytecode and reports when that has become unprofitable, and onN, which is
+// true until then.
+func (l *lowerer) declareCalc(fn *ssa.Function) bool {
 	n := l.number(fn)
 	name := fmt.Sprint("num", n)
 	if !l.machine.has(fn) {
@@ -34,9 +35,9 @@ func (l *lowerer) calculation(fn *ssa.Function) bool {
 	}
 	otherwise := ""
 	if slices.ContainsFunc(fn.Params, func(p *ssa.Parameter) bool { return hasFloat(p.Type()) }) {
-		otherwise = l.funcValue(fn) // see maybeNegative
+		otherwise = l.funcValue(fn) // see negativeZeroGuard
 	} else {
-		otherwise = l.calling(fn)
+		otherwise = l.forwarder(fn)
 	}
 	s := valueType(fn).(*types.Signature)
 	results := append(slices.Collect(s.Results().Variables()), types.NewParam(token.NoPos, nil, "", types.Typ[types.Bool]))
@@ -46,21 +47,21 @@ func (l *lowerer) calculation(fn *ssa.Function) bool {
 	return true
 }
 
-// calculate returns the statements that let the machine do a call.
-func (f *body) calculate(i *ssa.Call, results []string) string {
+// calcCall returns the statements that run a call on the calc machine.
+func (f *body) calcCall(i *ssa.Call, results []string) string {
 	n := f.numeric[i]
 	f.noteSite(i, n)
 	var args []string
 	for _, a := range i.Call.Args {
 		args = append(args, f.v(a))
 	}
-	enough := f.take("bool")
-	defer f.release([]variable{enough})
-	return fmt.Sprintf("%s, %s = num%d(%s)\nif %[2]s {\non%[3]d = false\n}", strings.Join(results, ", "), enough.name, n, strings.Join(args, ", "))
+	unprofitable := f.take("bool")
+	defer f.release([]variable{unprofitable})
+	return fmt.Sprintf("%s, %s = num%d(%s)\nif %[2]s {\non%[3]d = false\n}", strings.Join(results, ", "), unprofitable.name, n, strings.Join(args, ", "))
 }
 
-// calling returns the text of a function value that only calls fn, which is so written once.
-func (l *lowerer) calling(fn *ssa.Function) string {
+// forwarder returns a function value that only calls fn, so that the body of fn is written once.
+func (l *lowerer) forwarder(fn *ssa.Function) string {
 	name := fmt.Sprint("calc", l.number(fn))
 	var params, args, results []string
 	for i, p := range fn.Params {
@@ -77,17 +78,18 @@ func (l *lowerer) calling(fn *ssa.Function) string {
 	return name + "()"
 }
 
-// calculated reports whether the machine may do a call of fn here. Functions that it runs are in the program only for what it cannot do,
-// or not so fast, so they call each other as others do.
-func (f *body) calculated(fn *ssa.Function) bool {
+// usesCalc reports whether a call of fn from here may run on the calc machine. The interpreted
+// version of a function with bytecode runs only when the machine failed or was unprofitable, so its
+// own calls stay in the interpreter.
+func (f *body) usesCalc(fn *ssa.Function) bool {
 	root := f
 	for root.caller != nil {
 		root = root.caller
 	}
-	return f.calculates(fn) && !(f.calculates(root.fn) && f.machine.has(root.fn)) && f.calculation(fn)
+	return f.calculates(fn) && !(f.calculates(root.fn) && f.machine.has(root.fn)) && f.declareCalc(fn)
 }
 
-// callees returns the functions that fn calls, other than in a panic.
+// callees returns the static callees of fn, except those in blocks that panic.
 func callees(fn *ssa.Function) (list []*ssa.Function) {
 	for _, b := range fn.Blocks {
 		if panics(b) {
@@ -102,7 +104,7 @@ func callees(fn *ssa.Function) (list []*ssa.Function) {
 	return list
 }
 
-// has reports whether the machine is to run a function that the program calls.
+// has compiles fn if it has not been tried yet, and reports whether it has bytecode.
 func (w *calcWriter) has(fn *ssa.Function) bool {
 	yes, known := w.runs[fn]
 	if !known {
@@ -112,10 +114,11 @@ func (w *calcWriter) has(fn *ssa.Function) bool {
 	return yes
 }
 
-// write writes a function for the machine, with those that it calls, if it pays.
+// write compiles fn and its callees, if all of them are supported and at least one loops or
+// recurses.
 func (w *calcWriter) write(fn *ssa.Function) bool {
 	var all []*ssa.Function
-	pays := false
+	profitable := false
 	for next := []*ssa.Function{fn}; len(next) > 0; next = next[1:] {
 		if !w.calculates(next[0]) {
 			return false
@@ -124,10 +127,10 @@ func (w *calcWriter) write(fn *ssa.Function) bool {
 			continue
 		}
 		all = append(all, next[0])
-		pays = pays || loopsOrRecurs(next[0])
+		profitable = profitable || loopsOrRecurs(next[0])
 		next = append(next, callees(next[0])...)
 	}
-	if !pays {
+	if !profitable {
 		return false
 	}
 	code, calls := len(w.code), len(w.calls)
@@ -151,7 +154,7 @@ func (w *calcWriter) write(fn *ssa.Function) bool {
 	return true
 }
 
-// loopsOrRecurs reports whether a function has a loop or calls itself, also by way of others.
+// loopsOrRecurs reports whether fn has a loop or is recursive, directly or indirectly.
 func loopsOrRecurs(fn *ssa.Function) bool {
 	for _, b := range fn.Blocks {
 		for _, s := range b.Succs {

@@ -11,21 +11,23 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// What the machine of package calc can do: numbers, reading strings and slices of numbers, and tables that a function makes for itself.
+// The machine supports numbers, reads from strings and slices of numbers, and writes to arrays and
+// slices that the function itself has allocated.
 
 func isFunc(t types.Type) bool {
 	_, ok := t.Underlying().(*types.Signature)
 	return ok
 }
 
-// calculable reports whether t is a type of numbers that the machine has.
+// calculable reports whether t is a numeric type that the machine supports.
 func (l *lowerer) calculable(t types.Type) bool {
 	b, ok := t.Underlying().(*types.Basic)
 	return ok && b.Info()&types.IsUntyped == 0 && calc.Calculable(l.rep(t).kind)
 }
 
-// listed reports whether t is a type of strings or slices that the machine can read, and returns the kind of the elements.
-func (l *lowerer) listed(t types.Type) (elem reflect.Kind, ok bool) {
+// listElem reports whether t is a string or slice type that the machine can read, and returns its
+// element kind.
+func (l *lowerer) listElem(t types.Type) (elem reflect.Kind, ok bool) {
 	switch u := t.Underlying().(type) {
 	case *types.Basic:
 		return reflect.Uint8, u.Kind() == types.String
@@ -35,13 +37,14 @@ func (l *lowerer) listed(t types.Type) (elem reflect.Kind, ok bool) {
 	return 0, false
 }
 
-// inRegister reports whether the machine can have a value of type t.
+// inRegister reports whether a register can hold a value of type t.
 func (l *lowerer) inRegister(t types.Type) bool {
-	_, ok := l.listed(t)
+	_, ok := l.listElem(t)
 	return ok || l.calculable(t)
 }
 
-// calculates reports whether the machine has instructions for what a function does, but for the functions that it calls.
+// calculates reports whether the machine supports every instruction of fn. It does not examine the
+// callees.
 func (l *lowerer) calculates(fn *ssa.Function) bool {
 	yes, known := l.calculating[fn]
 	if !known {
@@ -84,7 +87,7 @@ func panics(b *ssa.BasicBlock) bool {
 	return ok
 }
 
-// onlyPassed reports whether a parameter is only an argument.
+// onlyPassed reports whether a parameter is only passed on to static calls.
 func onlyPassed(p *ssa.Parameter) bool {
 	for _, r := range *p.Referrers() {
 		switch r := r.(type) {
@@ -116,10 +119,10 @@ func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
 		_, ok := l.scratch(i)
 		return ok || neverSet(i)
 	case *ssa.MakeSlice:
-		elem, ok := l.listed(i.Type())
+		elem, ok := l.listElem(i.Type())
 		return ok && elem != 0 && i.Len == i.Cap
 	case *ssa.Slice:
-		return l.part(i)
+		return l.canSlice(i)
 	case *ssa.Store:
 		addr, ok := i.Addr.(*ssa.IndexAddr)
 		return ok && l.element(addr) && l.private(addr.X, nil)
@@ -128,7 +131,7 @@ func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
 	case *ssa.FieldAddr:
 		return partOf(i) != nil
 	case *ssa.Index:
-		_, ok := l.listed(i.X.Type())
+		_, ok := l.listElem(i.X.Type())
 		return ok && !isConstList(i.X)
 	case *ssa.Range:
 		b, ok := i.X.Type().Underlying().(*types.Basic)
@@ -145,7 +148,7 @@ func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
 		if b, ok := i.Call.Value.(*ssa.Builtin); ok {
 			switch b.Name() {
 			case "len":
-				_, ok := l.listed(i.Call.Args[0].Type())
+				_, ok := l.listElem(i.Call.Args[0].Type())
 				return ok && !isConstList(i.Call.Args[0])
 			case "min", "max":
 				return l.calculable(i.Type()) && l.rep(i.Type()).kind != reflect.Float64 && len(i.Call.Args) == 2
@@ -167,19 +170,20 @@ func isConstList(x ssa.Value) bool {
 	return !ok || b.Info()&types.IsString != 0
 }
 
-// element reports whether an address is that of a number in a slice or array, and only used to read and write that.
+// element reports whether i addresses a number in a slice or array and is used only by loads and
+// stores.
 func (l *lowerer) element(i *ssa.IndexAddr) bool {
 	if a, ok := i.X.(*ssa.Alloc); ok {
 		_, ok := l.scratch(a)
 		return ok
 	}
-	if _, ok := l.listed(i.X.Type()); !ok || isConstList(i.X) {
+	if _, ok := l.listElem(i.X.Type()); !ok || isConstList(i.X) {
 		return false
 	}
 	return accessed(i)
 }
 
-// accessed reports whether an address is only used to read and write what is there.
+// accessed reports whether an address is used only by loads and stores.
 func accessed(i *ssa.IndexAddr) bool {
 	for _, r := range *i.Referrers() {
 		switch r := r.(type) {
@@ -195,7 +199,8 @@ func accessed(i *ssa.IndexAddr) bool {
 	return true
 }
 
-// scratch reports whether an Alloc is an array of numbers that is only used by its elements or as a slice, and returns their kind.
+// scratch reports whether i allocates an array of numbers that is only indexed or sliced, and
+// returns its element kind.
 func (l *lowerer) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
 	a, ok := i.Type().Underlying().(*types.Pointer).Elem().Underlying().(*types.Array)
 	if !ok || !l.calculable(a.Elem()) {
@@ -216,19 +221,20 @@ func (l *lowerer) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
 	return l.rep(a.Elem()).kind, true
 }
 
-// part reports whether the machine can slice what i does.
-func (l *lowerer) part(i *ssa.Slice) bool {
+// canSlice reports whether the machine supports a slice expression.
+func (l *lowerer) canSlice(i *ssa.Slice) bool {
 	if a, ok := i.X.(*ssa.Alloc); ok {
 		if _, ok := l.scratch(a); !ok {
 			return false
 		}
-	} else if _, ok := l.listed(i.X.Type()); !ok || isConstList(i.X) {
+	} else if _, ok := l.listElem(i.X.Type()); !ok || isConstList(i.X) {
 		return false
 	}
 	return i.Max == nil
 }
 
-// private reports whether a slice has been made in the function. seen has the phis on the way to it.
+// private reports whether the function itself allocated the slice x. seen holds the phis visited so
+// far.
 func (l *lowerer) private(x ssa.Value, seen []ssa.Value) bool {
 	switch x := x.(type) {
 	case *ssa.MakeSlice:
@@ -248,7 +254,7 @@ func (l *lowerer) private(x ssa.Value, seen []ssa.Value) bool {
 	return false
 }
 
-// neverSet reports whether what is at an Alloc is only read.
+// neverSet reports whether the memory at an address is only read.
 func neverSet(x ssa.Value) bool {
 	for _, r := range *x.Referrers() {
 		switch r := r.(type) {
@@ -269,7 +275,7 @@ func neverSet(x ssa.Value) bool {
 	return true
 }
 
-// partOf returns the Alloc that x is the address of a part of, if that is only read, or nil.
+// partOf returns the Alloc that x points into if that is never written, or else nil.
 func partOf(x ssa.Value) *ssa.Alloc {
 	for {
 		switch v := x.(type) {

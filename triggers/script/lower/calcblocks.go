@@ -11,9 +11,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// Blocks of functions that the machine of package calc runs. Loops compare at their end.
+// Control flow. Loops are inverted, so that they test their condition at the bottom.
 
-// choose decides which block is written behind b.
+// choose selects the successor that is laid out directly after b.
 func (w *calcWriter) choose(b *ssa.BasicBlock) {
 	w.next = nil
 	for _, s := range b.Succs {
@@ -52,7 +52,7 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 			w.convert(i, i.X)
 		case *ssa.Index:
 			x := w.register(i.X)
-			elem, _ := w.listed(i.X.Type())
+			elem, _ := w.listElem(i.X.Type())
 			w.emit(calc.At(elem), w.register(i), x, w.register(i.Index), 0)
 		case *ssa.Alloc:
 			if elem, ok := w.scratch(i); ok && sliced(i) {
@@ -62,7 +62,7 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 				w.emit(calc.Clear, 0, w.register(i), 0, int64(size))
 			}
 		case *ssa.MakeSlice:
-			elem, _ := w.listed(i.Type())
+			elem, _ := w.listElem(i.Type())
 			_, size := calc.SetAt(elem)
 			n := w.register(i.Len)
 			w.emit(calc.Make, w.register(i), n, 0, int64(size))
@@ -89,9 +89,9 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 		case *ssa.If:
 			w.branch(i, b)
 		case *ssa.Return:
-			var moves []shift
+			var moves []regMove
 			for k, x := range i.Results {
-				moves = append(moves, shift{k, x})
+				moves = append(moves, regMove{k, x})
 			}
 			w.move(moves)
 			w.emit(calc.Return, 0, 0, 0, 0)
@@ -99,17 +99,17 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 	}
 }
 
-// shift is a register that gets a value.
-type shift struct {
+// regMove is the assignment of a value to a register.
+type regMove struct {
 	to   int
 	from ssa.Value
 }
 
-// move sets registers as if at once.
-func (w *calcWriter) move(list []shift) {
+// move emits a parallel move.
+func (w *calcWriter) move(list []regMove) {
 	type pair struct{ to, from int }
 	var pairs []pair
-	var constants []shift
+	var constants []regMove
 	for _, m := range list {
 		if _, ok := w.number(m.from); ok {
 			constants = append(constants, m)
@@ -121,7 +121,7 @@ func (w *calcWriter) move(list []shift) {
 		free := slices.IndexFunc(pairs, func(p pair) bool {
 			return !slices.ContainsFunc(pairs, func(o pair) bool { return o != p && o.from == p.to })
 		})
-		if free < 0 { // they form a cycle, which a further register opens
+		if free < 0 { // a cycle; break it with a temporary
 			r := w.fresh()
 			w.emit(calc.Move, r, pairs[0].from, 0, 0)
 			pairs[0].from = r
@@ -136,8 +136,8 @@ func (w *calcWriter) move(list []shift) {
 	}
 }
 
-// phis returns what the phis of a block get from another; see jump in blocks.go.
-func (w *calcWriter) phis(from, to *ssa.BasicBlock, nth int) (list []shift) {
+// phis returns the moves for the phis of to, on its nth edge from the block from.
+func (w *calcWriter) phis(from, to *ssa.BasicBlock, nth int) (list []regMove) {
 	k := edge(from, to, nth)
 	for _, in := range to.Instrs {
 		phi, ok := in.(*ssa.Phi)
@@ -145,7 +145,7 @@ func (w *calcWriter) phis(from, to *ssa.BasicBlock, nth int) (list []shift) {
 			break
 		}
 		if r := w.register(phi); r != w.registers[phi.Edges[k]] || w.isConst(phi.Edges[k]) {
-			list = append(list, shift{r, phi.Edges[k]})
+			list = append(list, regMove{r, phi.Edges[k]})
 		}
 	}
 	return list
@@ -170,8 +170,8 @@ func (w *calcWriter) jump(from, to *ssa.BasicBlock, nth int) {
 	}
 }
 
-// onlyBranches reports whether a block does nothing but to decide where to go, as the one that a loop begins with: this is written
-// again at the end of each turn, which saves a jump.
+// onlyBranches reports whether a block only tests a condition, like a typical loop header. Such a
+// block is duplicated at the end of the loop body, which saves a jump.
 func onlyBranches(b *ssa.BasicBlock) bool {
 	for _, in := range b.Instrs {
 		switch i := in.(type) {
@@ -220,7 +220,8 @@ func (w *calcWriter) branch(i *ssa.If, b *ssa.BasicBlock) {
 	w.jump(b, yes, 0)
 }
 
-// condition writes an instruction that goes to a block if x holds, or if it does not. It reports whether there is one.
+// condition emits a jump to a block that is taken if x is true or, with not, if x is false. It
+// reports whether the machine has such an instruction.
 func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	cmp, ok := x.(*ssa.BinOp)
 	if !ok || !decides(cmp) {
@@ -238,7 +239,7 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	kind := w.rep(a.Type()).kind
 	if kind == reflect.Float64 {
 		if not {
-			return false // neither may hold
+			return false // with NaN, a comparison and its opposite are both false
 		}
 		switch op {
 		case token.GTR, token.GEQ:
@@ -255,7 +256,7 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 		op = opposite[op]
 	}
 	n, isConst := w.number(b)
-	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr // others are never negative as signed numbers
+	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr // narrower unsigned kinds compare correctly as signed
 	if isConst && (!whole || op == token.EQL || op == token.NEQ) {
 		if (op == token.LEQ || op == token.GTR) && n < math.MaxInt64 {
 			op, n = map[token.Token]token.Token{token.LEQ: token.LSS, token.GTR: token.GEQ}[op], n+1

@@ -12,10 +12,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// The operators and calls of functions that the machine of package calc runs.
+// Instruction selection for operators and calls.
 
-// arrays makes those that the function needs, once for all turns of its loops, but for those that a slice of an earlier turn may
-// refer to.
+// arrays allocates the arrays of fn once, ahead of its loops. It skips arrays that are sliced,
+// because a slice from an earlier iteration may still refer to one.
 func (w *calcWriter) arrays(fn *ssa.Function) {
 	for _, b := range fn.Blocks {
 		for _, in := range b.Instrs {
@@ -39,7 +39,7 @@ func (w *calcWriter) array(a *ssa.Alloc) {
 	w.emit(calc.Make, w.register(a), n, 0, int64(size))
 }
 
-// numbersOf returns the arguments of a call that are numbers.
+// numbersOf returns the arguments of a call that are passed in registers: all except functions.
 func numbersOf(call *ssa.Call) (list []ssa.Value) {
 	for _, a := range call.Call.Args {
 		if !isFunc(a.Type()) {
@@ -49,7 +49,8 @@ func numbersOf(call *ssa.Call) (list []ssa.Value) {
 	return list
 }
 
-// operation is what does an operator, on signed and on other whole numbers, and with a constant on the right.
+// operation holds the opcodes of an operator for signed and unsigned integers, each with a register
+// or a constant (K) as the right operand.
 type operation struct{ signed, unsigned, signedK, unsignedK calc.Do }
 
 var operations = map[token.Token]operation{
@@ -127,7 +128,7 @@ func (w *calcWriter) binop(i *ssa.BinOp) {
 	}
 }
 
-// extend makes what an operation has left of a number of a kind one of 64 bits again.
+// extend sign- or zero-extends a result of a narrow integer kind to 64 bits.
 func (w *calcWriter) extend(r int, kind reflect.Kind) {
 	switch kind {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Uint8, reflect.Uint16, reflect.Uint32:
@@ -142,7 +143,7 @@ func (w *calcWriter) unop(i *ssa.UnOp) {
 		at := i.X.(*ssa.IndexAddr)
 		x := w.register(at.X)
 		w.emit(calc.At(kind), to, x, w.register(at.Index), 0)
-	case i.Op == token.MUL: // of what is never set
+	case i.Op == token.MUL: // a load from memory that is never written
 		w.emit(calc.Set, to, 0, 0, 0)
 	case i.Op == token.NOT:
 		w.emit(calc.XorK, to, w.register(i.X), 0, 1)
@@ -175,7 +176,7 @@ func (w *calcWriter) convert(i, from ssa.Value) {
 }
 
 func (w *calcWriter) slice(i *ssa.Slice) {
-	elem, _ := w.listed(i.Type())
+	elem, _ := w.listElem(i.Type())
 	_, size := calc.SetAt(elem)
 	x := w.register(i.X)
 	var low, high int
@@ -209,7 +210,7 @@ func (w *calcWriter) builtin(i *ssa.Call, name string) {
 	if name == "max" {
 		least, other = y, x
 	}
-	t := w.fresh() // to may be an argument
+	t := w.fresh() // the destination may be an argument's register
 	w.emit(calc.Move, t, x, 0, 0)
 	at := w.emit(do, 0, least, other, 0)
 	w.emit(calc.Move, t, y, 0, 0)
@@ -218,9 +219,9 @@ func (w *calcWriter) builtin(i *ssa.Call, name string) {
 }
 
 func (w *calcWriter) call(i *ssa.Call) {
-	var args []shift
+	var args []regMove
 	for k, a := range numbersOf(i) {
-		args = append(args, shift{inWindow + k, a})
+		args = append(args, regMove{inWindow + k, a})
 	}
 	w.move(args)
 	w.calls = append(w.calls, callOf{w.emit(calc.Call, inWindow, 0, 0, 0), i.Call.StaticCallee()})

@@ -12,24 +12,24 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// calcWriter writes programs for the machine.
+// calcWriter compiles functions to bytecode.
 type calcWriter struct {
 	*lowerer
 	code   calc.Program
 	begins map[*ssa.Function]int
-	runs   map[*ssa.Function]bool // answers of has
+	runs   map[*ssa.Function]bool // caches the results of has
 	calls  []callOf
 
-	// Of the function that is being written:
+	// State of the function being compiled.
 	registers map[ssa.Value]int
-	n         int // of them
+	n         int // registers allocated so far
 	starts    map[*ssa.BasicBlock]int
 	jumps     []jumpTo
 	windows   []windowUse
 	pending   []*ssa.BasicBlock
-	next      *ssa.BasicBlock // which will be written behind the current one
-	full      bool            // there are too many registers
-	again     bool            // a block is being written once more
+	next      *ssa.BasicBlock // the block laid out after the current one
+	full      bool            // the function needs too many registers
+	again     bool            // a loop header is being duplicated
 }
 
 type callOf struct {
@@ -42,15 +42,17 @@ type jumpTo struct {
 	to *ssa.BasicBlock
 }
 
-// windowUse is an instruction with a register of the next call's window, which begins behind the function's own.
+// windowUse is an operand in the callee's register window. That window starts after the function's
+// own registers, so the operand is patched once their number is known.
 type windowUse struct {
 	at, operand int // 0: A, 1: B, 2: C
 }
 
-// inWindow is added to the numbers of such registers.
+// inWindow is added to a register number to place it in the callee's window.
 const inWindow = 1 << 16
 
-// maxArgs is how many arguments and results a function may have. So many registers are left for those of a call.
+// maxArgs limits the arguments and the results of a function. This many registers are reserved for
+// calls.
 const maxArgs = 16
 
 func (w *calcWriter) function(fn *ssa.Function) bool {
@@ -62,7 +64,7 @@ func (w *calcWriter) function(fn *ssa.Function) bool {
 		}
 	}
 	w.n = max(w.n, fn.Signature.Results().Len())
-	w.mergePhis(fn)
+	w.coalescePhis(fn)
 	w.arrays(fn)
 	w.pending = []*ssa.BasicBlock{fn.Blocks[0]}
 	for len(w.pending) > 0 {
@@ -92,8 +94,9 @@ func (w *calcWriter) fresh() int {
 	return w.n - 1
 }
 
-// mergePhis gives the value that a phi has in the next turn of a loop the phi's register, where nothing reads that any more.
-func (w *calcWriter) mergePhis(fn *ssa.Function) {
+// coalescePhis gives a loop phi and its next value the same register, if the phi is dead by the
+// time that value is computed.
+func (w *calcWriter) coalescePhis(fn *ssa.Function) {
 	for _, b := range fn.Blocks {
 		for _, in := range b.Instrs {
 			phi, ok := in.(*ssa.Phi)
@@ -113,8 +116,8 @@ func (w *calcWriter) mergePhis(fn *ssa.Function) {
 	}
 }
 
-// replaces reports whether x, which phi gets from the k-th block before it, is computed there when nothing reads phi any more, and
-// read only there.
+// replaces reports whether x, the value of phi on edge k, is computed in that predecessor after the
+// last use of phi, and is used nowhere else.
 func replaces(x *ssa.BinOp, phi *ssa.Phi, k int) bool {
 	from := phi.Block().Preds[k]
 	if x.Block() != from || len(from.Succs) != 1 {
@@ -141,7 +144,8 @@ func isPhi(in ssa.Instruction) bool {
 	return ok
 }
 
-// emit writes an instruction. Registers of the next window are noted.
+// emit appends an instruction and returns its index. It records operands in the callee's window for
+// patching.
 func (w *calcWriter) emit(do calc.Do, a, b, c int, k int64) int {
 	at := len(w.code)
 	for operand, r := range []*int{&a, &b, &c} {
@@ -156,12 +160,12 @@ func (w *calcWriter) emit(do calc.Do, a, b, c int, k int64) int {
 	return at
 }
 
-// goTo writes an instruction that may go to a block.
+// goTo emits a jump to a block, which may be conditional.
 func (w *calcWriter) goTo(to *ssa.BasicBlock, do calc.Do, b, c int, k int64) {
 	w.jumps = append(w.jumps, jumpTo{w.emit(do, 0, b, c, k), to})
 }
 
-// number returns a constant as a register has it.
+// number returns the register representation of x if x is a constant.
 func (w *calcWriter) number(x ssa.Value) (n int64, ok bool) {
 	c, ok := x.(*ssa.Const)
 	if !ok {
@@ -182,7 +186,7 @@ func (w *calcWriter) number(x ssa.Value) (n int64, ok bool) {
 	return n, true
 }
 
-// register returns where x is. A constant is put into a register first.
+// register returns the register that holds x. It loads a constant into a new one.
 func (w *calcWriter) register(x ssa.Value) int {
 	if n, ok := w.number(x); ok {
 		r := w.fresh()
@@ -200,7 +204,8 @@ func (w *calcWriter) register(x ssa.Value) int {
 	return r
 }
 
-// place chooses the register of a value: that of an argument, if it is only one.
+// place allocates a register for x. A value used only as a call argument goes directly into the
+// callee's window.
 func (w *calcWriter) place(x ssa.Value) int {
 	if t, ok := x.Type().(*types.Tuple); ok {
 		r := w.n

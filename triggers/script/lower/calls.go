@@ -13,7 +13,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// closure makes a function with free variables a value, unless it is only called, with these as arguments.
+// closure writes the creation of a closure. One that is only called needs no value, because its
+// free variables are passed as arguments.
 func (f *body) closure(i *ssa.MakeClosure) {
 	if f.onlyStatic(i) {
 		return
@@ -25,8 +26,8 @@ func (f *body) closure(i *ssa.MakeClosure) {
 	f.p("%s = %s(%s)", f.v(i), f.makerFor(i, f.maker(i.Fn.(*ssa.Function)), i.Type()), strings.Join(args, ", "))
 }
 
-// makerFor returns what to call to make the closure i, of type t, instead of the function maker: a variable that holds it, if it is a
-// method value whose receiver may be -0; see maybeNegative.
+// makerFor returns the function that creates the closure i of type t. That is maker itself, or a
+// variable that holds maker if i is a method value whose receiver may be -0; see negativeZeroGuard.
 func (f *body) makerFor(i *ssa.MakeClosure, maker string, t types.Type) string {
 	if !slices.ContainsFunc(i.Bindings, func(x ssa.Value) bool { return hasFloat(f.variableType(x)) }) {
 		return maker
@@ -43,7 +44,8 @@ func (f *body) makerFor(i *ssa.MakeClosure, maker string, t types.Type) string {
 	return name
 }
 
-// onlyStatic reports whether a closure needs no value: it is only called, or given to functions that know it.
+// onlyStatic reports whether a closure needs no value: it is only called, or passed to functions
+// that are inlined or specialized for it.
 func (f *body) onlyStatic(i *ssa.MakeClosure) bool {
 	for _, r := range *i.Referrers() {
 		c, ok := r.(ssa.CallInstruction)
@@ -55,7 +57,7 @@ func (f *body) onlyStatic(i *ssa.MakeClosure) bool {
 			if a != i || f.inlined[call] != nil || f.sorted[call] {
 				continue
 			}
-			v := f.special[call]
+			v := f.specialized[call]
 			if v == nil {
 				return false
 			}
@@ -67,20 +69,20 @@ func (f *body) onlyStatic(i *ssa.MakeClosure) bool {
 	return true
 }
 
-// callee is a function as the program calls it.
+// callee is a call as the generated program spells it.
 type callee struct {
-	name   string
-	args   []string
-	spread bool // the last argument has dots
-	looks  bool // it is compiled, and prints what it is given
+	name    string
+	args    []string
+	spread  bool // the last argument is followed by ...
+	formats bool // a compiled function that formats its arguments
 }
 
-// String is the call.
+// String returns the call expression.
 func (c callee) String() string {
 	dots := ""
 	if c.spread {
 		dots = "..."
-		if c.looks {
+		if c.formats {
 			last := len(c.args) - 1
 			c.args = append(slices.Clone(c.args[:last]), "rt.Args("+c.args[last]+")")
 		}
@@ -88,7 +90,7 @@ func (c callee) String() string {
 	return c.name + "(" + strings.Join(c.args, ", ") + dots + ")"
 }
 
-// callee finds out what is called. defers is the variable with the deferred calls, for a function that recovers.
+// callee resolves a call. defers names the defer stack to pass to a function that recovers.
 func (f *body) callee(c *ssa.CallCommon, defers string) callee {
 	var args []string
 	for _, a := range c.Args {
@@ -143,18 +145,19 @@ func (f *body) compiledCallee(fn *ssa.Function, args []string) callee {
 	return callee{f.imported(path, fn.Name()), args, variadic, strings.HasPrefix(path, "log") && takesAny(fn.Signature)}
 }
 
-// method is the call of a compiled method. One like fmt.Printf is given a format that fits what its arguments are here.
+// method returns the call of a compiled method. For a method like fmt.Printf, it adapts the format
+// to the representation of the arguments.
 func (f *body) method(recv, name string, s *types.Signature, args []string) callee {
-	looks, n := takesAny(s), len(args)
-	if looks && strings.HasSuffix(name, "f") && n > 1 && f.rep(s.Params().At(n-2).Type()).kind == reflect.String {
+	formats, n := takesAny(s), len(args)
+	if formats && strings.HasSuffix(name, "f") && n > 1 && f.rep(s.Params().At(n-2).Type()).kind == reflect.String {
 		format, list := f.fresh("string"), f.fresh(f.typ(s.Params().At(n-1).Type()))
 		f.p("%s, %s = rt.Format(%s, %s)", format, list, args[n-2], args[n-1])
-		args, looks = append(slices.Clone(args[:n-2]), format, list), false
+		args, formats = append(slices.Clone(args[:n-2]), format, list), false
 	}
-	return callee{recv + "." + name, args, s.Variadic(), looks}
+	return callee{recv + "." + name, args, s.Variadic(), formats}
 }
 
-// takesAny reports whether a function is like fmt.Println.
+// takesAny reports whether the last parameter of s is ...any, as in fmt.Println.
 func takesAny(s *types.Signature) bool {
 	if !s.Variadic() {
 		return false
@@ -177,15 +180,15 @@ func (f *body) call(i *ssa.Call) {
 			f.mark(i.Pos())
 		}
 		results := f.resultsOf(i)
-		f.p("if on%d {\n%s\n} else {", f.numeric[i], f.calculate(i, results))
+		f.p("if on%d {\n%s\n} else {", f.numeric[i], f.calcCall(i, results))
 		defer f.p("}")
 	}
 	if fn := f.inlined[i]; fn != nil {
 		f.inline(i, fn)
 		return
 	}
-	if list := f.guessed[i]; list != nil {
-		f.guess(i, list)
+	if list := f.devirtualized[i]; list != nil {
+		f.devirtualize(i, list)
 		return
 	}
 	if f.sorted[i] {
@@ -195,11 +198,11 @@ func (f *body) call(i *ssa.Call) {
 	f.plainCall(i)
 }
 
-// plainCall writes a call as one.
+// plainCall writes a call that is not inlined.
 func (f *body) plainCall(i *ssa.Call) {
 	fn, _ := f.target(&i.Call)
 	if fn != nil && isCompiled(fn) && fn.Name() == "init" && fn.Object() == nil {
-		return // of a compiled package
+		return // the initializer of a compiled package
 	}
 	if fn == nil || isCompiled(fn) || !f.own(fn) {
 		f.mark(i.Pos())
@@ -211,7 +214,7 @@ func (f *body) plainCall(i *ssa.Call) {
 		}
 	}()
 	v := f.assigned(i)
-	if zero := f.maybeNegative(fn, &i.Call); zero != "" {
+	if zero := f.negativeZeroGuard(fn, &i.Call); zero != "" {
 		f.p("if %s {", zero)
 		exact := f.asValue(fn, &i.Call, f.passed())
 		f.p("%s%s\n} else {\n%s%s\n}", v, exact, v, call)
@@ -220,7 +223,7 @@ func (f *body) plainCall(i *ssa.Call) {
 	f.p("%s%s", v, call)
 }
 
-// assigned returns the left side of an assignment of a call's results.
+// assigned returns the left side of the assignment of a call's results, or "".
 func (f *body) assigned(i *ssa.Call) string {
 	if list := f.resultsOf(i); len(list) > 0 {
 		return strings.Join(list, ", ") + " = "
@@ -228,11 +231,11 @@ func (f *body) assigned(i *ssa.Call) string {
 	return ""
 }
 
-// called returns the text of a call, and notes where it is if a function of the program may be called.
+// called returns the text of a call, and records the call site if the callee may be interpreted.
 func (f *body) called(i *ssa.Call) callee {
-	if v := f.special[i]; v != nil {
+	if v := f.specialized[i]; v != nil {
 		f.noteSite(i, v.n)
-		return f.callVersion(&i.Call, v)
+		return f.callSpecialized(&i.Call, v)
 	}
 	if fn, _ := f.target(&i.Call); fn == nil {
 		f.noteSite(i, 0)
@@ -242,7 +245,8 @@ func (f *body) called(i *ssa.Call) callee {
 	return f.callee(&i.Call, f.passed())
 }
 
-// noteSite notes where a function of the program is called, or one that is not known, 0.
+// noteSite records a call site for stack traces. fn is the number of the callee, or 0 if that is
+// unknown.
 func (f *body) noteSite(i *ssa.Call, fn int) {
 	site := object.Site{Callee: fn, Line: f.at(i.Pos())}
 	if site.Line == 0 {
@@ -253,9 +257,10 @@ func (f *body) noteSite(i *ssa.Call, fn int) {
 	}
 }
 
-// maybeNegative returns the condition that an argument for a function of the program is zero: the interpreter would pass one of
-// floating point as positive, but not to a function that is called as a value.
-func (f *body) maybeNegative(fn *ssa.Function, c *ssa.CallCommon) string {
+// negativeZeroGuard returns the condition that a floating-point argument of an interpreted function
+// is zero, or "" if there is no such argument. The interpreter turns -0 into +0 in a direct call,
+// but not in a call through a function value.
+func (f *body) negativeZeroGuard(fn *ssa.Function, c *ssa.CallCommon) string {
 	if fn == nil && (!c.IsInvoke() || f.rep(c.Value.Type()) != f.any) || fn != nil && isCompiled(fn) {
 		return ""
 	}
@@ -276,7 +281,7 @@ func (f *body) maybeNegative(fn *ssa.Function, c *ssa.CallCommon) string {
 	return strings.Join(list, " || ")
 }
 
-// zeros is maybeNegative for a method that is called with variables.
+// zeros is negativeZeroGuard for a method whose arguments are in the given variables.
 func (l *lowerer) zeros(fn *ssa.Function, vars []string) string {
 	var list []string
 	for i, p := range fn.Params {
@@ -287,7 +292,7 @@ func (l *lowerer) zeros(fn *ssa.Function, vars []string) string {
 	return strings.Join(list, " || ")
 }
 
-// isZero returns the condition that a variable of type t is zero, or true if it cannot be compared.
+// isZero returns the condition that variable v of type t is zero, or "true" if t is not comparable.
 func (l *lowerer) isZero(v string, t types.Type) string {
 	switch {
 	case l.rep(t).kind <= reflect.Complex128:
@@ -298,7 +303,7 @@ func (l *lowerer) isZero(v string, t types.Type) string {
 	return "true"
 }
 
-// hasFloat reports whether there is a number of floating point in a value of type t itself.
+// hasFloat reports whether a value of type t directly contains a floating-point number.
 func hasFloat(t types.Type) bool {
 	switch u := t.Underlying().(type) {
 	case *types.Basic:
@@ -315,7 +320,7 @@ func hasFloat(t types.Type) bool {
 	return false
 }
 
-// asValue returns the call of a function of the program by way of a variable with it.
+// asValue returns a call of an interpreted function through a variable that holds it.
 func (f *body) asValue(fn *ssa.Function, c *ssa.CallCommon, defers string) callee {
 	if c.IsInvoke() {
 		name, args := f.dispatched(c, defers)
@@ -341,7 +346,7 @@ func (f *body) asValue(fn *ssa.Function, c *ssa.CallCommon, defers string) calle
 	return callee{name: t, args: args}
 }
 
-// builtin writes the call of a function of the language, or of package ssa.
+// builtin writes a call of a builtin function of Go or of package ssa.
 func (f *body) builtin(i *ssa.Call, name string, args []ssa.Value) {
 	a := func(k int) string { return f.v(args[k]) }
 	switch name {
@@ -367,7 +372,7 @@ func (f *body) builtin(i *ssa.Call, name string, args []ssa.Value) {
 	case "clear":
 		f.p("rt.Clear(%s)", a(0))
 	case "min", "max":
-		f.extreme(i, map[string]string{"min": "<", "max": ">"}[name], args)
+		f.minMax(i, map[string]string{"min": "<", "max": ">"}[name], args)
 	case "recover":
 		f.p("%s = dp.Recover()", f.v(i))
 	case "ssa:deferstack":
@@ -385,7 +390,7 @@ func (f *body) builtin(i *ssa.Call, name string, args []ssa.Value) {
 	}
 }
 
-// bytes returns a slice, also for a string that is appended or copied.
+// bytes returns x as a slice, converting a string that is appended or copied.
 func (f *body) bytes(x ssa.Value) string {
 	if f.rep(x.Type()).kind != reflect.String {
 		return f.v(x)
@@ -412,8 +417,8 @@ func (f *body) appends(i *ssa.Call, args []ssa.Value) {
 	f.p("%s = append(%s, %s...)", f.v(i), f.v(args[0]), f.bytes(args[1]))
 }
 
-// extreme writes min and max. Of floating-point numbers, one that is none wins.
-func (f *body) extreme(i *ssa.Call, op string, args []ssa.Value) {
+// minMax writes min or max. The result is NaN if any argument is.
+func (f *body) minMax(i *ssa.Call, op string, args []ssa.Value) {
 	v := f.v(i)
 	f.p("%s = %s", v, f.v(args[0]))
 	kind := f.rep(i.Type()).kind

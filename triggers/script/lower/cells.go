@@ -8,11 +8,12 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A variable that functions within the function use is an Alloc, to which all have a pointer. If it is set once, before anything
-// reads it, it needs none: it is a cell, a variable in the program, and the functions get its value. Not so numbers of floating point, of
-// which a function would get -0 as 0; see maybeNegative.
+// Package ssa turns a captured variable into an Alloc that the closures point to. If the variable
+// is assigned once, before any read, it can be captured by value instead. Such a variable is called
+// a cell. Floating-point variables are excluded, because a closure would receive -0 as +0; see
+// negativeZeroGuard.
 
-// findCells finds the cells of a function, and gives the names of their variables to what is loaded from them.
+// findCells finds the cells of a function, and makes loads from a cell use its variable.
 func (f *body) findCells() {
 	for _, v := range f.fn.FreeVars {
 		if f.byValue[v] {
@@ -30,7 +31,8 @@ func (f *body) findCells() {
 	}
 }
 
-// alias gives what is loaded from x, a cell or a free variable with the value of one, x's variable.
+// alias makes loads from x use the variable of x, which is a cell or a free variable captured by
+// value.
 func (f *body) alias(x ssa.Value) {
 	for _, r := range *x.Referrers() {
 		switch r := r.(type) {
@@ -47,7 +49,8 @@ func (f *body) alias(x ssa.Value) {
 	}
 }
 
-// variableType is the type of x's variable: for a cell or local, that of what is in it.
+// variableType returns the type of the variable for x. For a cell or a local, that is the type that
+// x points to.
 func (f *body) variableType(x ssa.Value) types.Type {
 	v, _ := x.(*ssa.FreeVar)
 	if a, ok := x.(*ssa.Alloc); ok && (f.cells[a] || f.locals[a]) || v != nil && f.byValue[v] {
@@ -84,7 +87,8 @@ func (f *body) isCell(a *ssa.Alloc) bool {
 	return true
 }
 
-// repeats reports whether block b may run again before the one where its variable is made does.
+// repeats reports whether block b can run twice without passing through made, the block that
+// allocates the variable.
 func repeats(b, made *ssa.BasicBlock) bool {
 	if b == made {
 		return false
@@ -108,7 +112,8 @@ func repeats(b, made *ssa.BasicBlock) bool {
 	return reaches(b)
 }
 
-// onlyLoaded reports whether an address is only used to read what is there and, once, to set it.
+// onlyLoaded reports whether an address is used only by loads, apart from stores directly to the
+// Alloc.
 func onlyLoaded(x ssa.Value) bool {
 	for _, r := range *x.Referrers() {
 		switch r := r.(type) {
@@ -134,7 +139,7 @@ func onlyLoaded(x ssa.Value) bool {
 	return true
 }
 
-// before reports whether a is always executed before b.
+// before reports whether instruction a dominates instruction b.
 func before(a, b ssa.Instruction) bool {
 	if a.Block() != b.Block() {
 		return a.Block().Dominates(b.Block())

@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// The interpreter's own operations on channels of compiled types are wrong, so package rt has them.
+// The interpreter's own operations on channels of compiled types are incorrect, so package rt
+// implements them.
 
 func (f *body) receive(i *ssa.UnOp) {
 	f.mark(i.Pos())
@@ -23,7 +24,7 @@ func (f *body) receive(i *ssa.UnOp) {
 	}
 }
 
-func (f *body) selects(i *ssa.Select) {
+func (f *body) selectStmt(i *ssa.Select) {
 	f.mark(i.Pos())
 	s := f.fresh("rt.SP")
 	v := f.v(i)
@@ -47,7 +48,7 @@ func (f *body) selects(i *ssa.Select) {
 	}
 }
 
-// iteration is where a Range is: the names of variables.
+// iteration names the variables that hold the state of a range over a map or string.
 type iteration struct{ index, keys, iterator, next, key, value string }
 
 func (f *body) rangeOver(i *ssa.Range) {
@@ -55,7 +56,7 @@ func (f *body) rangeOver(i *ssa.Range) {
 	f.p("%s = 0", it.index)
 	m, ok := i.X.Type().Underlying().(*types.Map)
 	id := f.id(f.rep(i.X.Type()).t)
-	if ok && unlikeItself(m.Key()) {
+	if ok && mayContainNaN(m.Key()) {
 		it.iterator = f.fresh("rt.KP")
 		it.key = f.symbol(fmt.Sprint("NK", id), object.Symbol{Op: object.Key, Type: id})
 		it.value = f.symbol(fmt.Sprint("NV", id), object.Symbol{Op: object.Value, Type: id})
@@ -69,18 +70,19 @@ func (f *body) rangeOver(i *ssa.Range) {
 	f.iterations[i] = it
 }
 
-// unlikeItself reports whether there are values of t that are not equal to themselves, which cannot be looked up in a map.
-func unlikeItself(t types.Type) bool {
+// mayContainNaN reports whether a value of type t can be unequal to itself. Such a key cannot be
+// looked up in a map.
+func mayContainNaN(t types.Type) bool {
 	switch u := t.Underlying().(type) {
 	case *types.Basic:
 		return u.Info()&(types.IsFloat|types.IsComplex) != 0
 	case *types.Interface:
 		return true
 	case *types.Array:
-		return unlikeItself(u.Elem())
+		return mayContainNaN(u.Elem())
 	case *types.Struct:
 		for f := range u.Fields() {
-			if unlikeItself(f.Type()) {
+			if mayContainNaN(f.Type()) {
 				return true
 			}
 		}
@@ -91,7 +93,7 @@ func unlikeItself(t types.Type) bool {
 func (f *body) next(i *ssa.Next) {
 	v, it, x := f.v(i), f.iterations[i.Iter], i.Iter.(*ssa.Range).X
 	tuple := i.Type().(*types.Tuple)
-	part := func(k int, typ types.Type) string { // the type of a part that is not used is invalid
+	part := func(k int, typ types.Type) string { // an unused component has an invalid type
 		if tuple.At(k).Type() == types.Typ[types.Invalid] {
 			return f.fresh(f.typ(typ))
 		}
@@ -114,8 +116,8 @@ func (f *body) next(i *ssa.Next) {
 		return
 	}
 	f.n++
-	// The keys come in portions, since all at once would make a loop that leaves at the first one slow. Those that have been
-	// deleted meanwhile are left out.
+	// Keys are fetched in batches, because fetching all of them would slow down a loop that exits
+	// early. Keys deleted in the meantime are skipped.
 	f.p("%s", strings.NewReplacer("VAL", val, "OK", v+"_0", "LABEL", fmt.Sprint("N", f.n), "INDEX", it.index, "KEYS", it.keys, "ITERATOR", it.iterator,
 		"NEXT", it.next, "KEY", key, "MAP", f.v(x)).Replace(`OK = false
 LABEL:

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A loop that counts from 0 to a number that does not change is a range too, over the first elements of an endless slice of
-// nothing: the interpreter counts and compares in one turn.
+// A loop that counts from 0 to an invariant bound also becomes a range, over a prefix of a huge
+// slice of empty structs. The interpreter then increments and compares in one step.
 
-// endless is the name of that slice.
+// endless returns the name of the slice that counted loops range over.
 func (l *lowerer) endless() string {
 	if l.once("endless") {
 		t := l.typ(types.NewSlice(types.NewStruct(nil, nil)))
@@ -22,8 +22,8 @@ func (l *lowerer) endless() string {
 	return "endless"
 }
 
-// countsUp returns the phi and the sum of a condition that compares a count from 0 with a bound, or nil. The count is used only
-// where within says.
+// countsUp returns the phi and the increment of the induction variable if cond compares one that
+// starts at 0 with a bound. It returns nil otherwise, or if the variable is used outside blocks.
 func (f *body) countsUp(cond *ssa.BinOp, h *ssa.BasicBlock, blocks map[*ssa.BasicBlock]bool) (phi *ssa.Phi, next *ssa.BinOp) {
 	if cond.Op != token.LSS || len(*cond.Referrers()) != 1 || !f.isInt(cond.X) {
 		return nil, nil
@@ -64,7 +64,8 @@ func (f *body) countsUp(cond *ssa.BinOp, h *ssa.BasicBlock, blocks map[*ssa.Basi
 	return phi, next
 }
 
-// usedWithin reports whether x is used in some blocks only, and not when the loop that they are has ended from the block leaves.
+// usedWithin reports whether x is used only in the blocks of a loop, and not on the exit edge from
+// the block leaves.
 func (f *body) usedWithin(blocks map[*ssa.BasicBlock]bool, leaves *ssa.BasicBlock, x ssa.Value) bool {
 	uses := f.usesOf(x)
 	for u := range uses.by {
@@ -77,7 +78,7 @@ func (f *body) usedWithin(blocks map[*ssa.BasicBlock]bool, leaves *ssa.BasicBloc
 		}
 		for k, e := range phi.Edges {
 			from := phi.Block().Preds[k]
-			if uses.as[f.first(e)] && (!blocks[from] || from == leaves && !blocks[phi.Block()]) {
+			if uses.as[f.canonical(e)] && (!blocks[from] || from == leaves && !blocks[phi.Block()]) {
 				return false
 			}
 		}
@@ -85,7 +86,8 @@ func (f *body) usedWithin(blocks map[*ssa.BasicBlock]bool, leaves *ssa.BasicBloc
 	return true
 }
 
-// forLoop returns the loop that begins with block h and compares there, as for i := 0; i < n; i++ does, or nil.
+// forLoop returns the counted loop that tests its condition in its header h, like for i := 0; i <
+// n; i++, or nil.
 func (f *body) forLoop(h *ssa.BasicBlock) *rangeLoop {
 	l := newLoop(h)
 	branch, ok := h.Instrs[len(h.Instrs)-1].(*ssa.If)
@@ -126,7 +128,7 @@ func (f *body) forLoop(h *ssa.BasicBlock) *rangeLoop {
 	return l
 }
 
-// fixedLength reports whether x is a slice or string that is the same at each turn.
+// fixedLength reports whether x is a loop-invariant slice or string.
 func fixedLength(x ssa.Value, blocks map[*ssa.BasicBlock]bool) bool {
 	switch x.Type().Underlying().(type) {
 	case *types.Slice, *types.Basic:
@@ -136,8 +138,9 @@ func fixedLength(x ssa.Value, blocks map[*ssa.BasicBlock]bool) bool {
 	return false
 }
 
-// countedLoops finds the loops that compare behind their body, as range over an integer does. The variables of all values have
-// been chosen: nothing may be copied at the end of a turn, because the loop ends only after that.
+// countedLoops finds counted loops that test their condition after the body, like a range over an
+// integer. It runs after variable allocation, because the back edge must need no moves: the range
+// statement would execute them before it ends the loop.
 func (f *body) countedLoops() {
 	for _, h := range f.fn.Blocks {
 		l := newLoop(h)
@@ -170,7 +173,7 @@ func (f *body) countedLoops() {
 	}
 }
 
-// copiesAt reports whether a phi of block h, other than one, is copied on an edge.
+// copiesAt reports whether an edge into h needs a move for any phi other than but.
 func (f *body) copiesAt(h *ssa.BasicBlock, edge int, but *ssa.Phi) bool {
 	for _, in := range h.Instrs {
 		phi, ok := in.(*ssa.Phi)

@@ -8,32 +8,34 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A function with deferred calls runs its body within Run of an rt.Defers, which has them. A deferred call, or one in a
-// goroutine, is a thunk: a function without parameters that keeps the arguments of now.
+// A function with defer statements runs its body inside rt.Defers.Run. The call in a defer or go
+// statement becomes a thunk: a function without parameters that captures the current values of the
+// arguments.
 
-func (f *body) goes(i *ssa.Go) {
+func (f *body) goStmt(i *ssa.Go) {
 	f.checkMethod(&i.Call)
 	f.mark(i.Pos())
 	f.p("rt.Go(%s)", f.thunk(&i.Call, "none"))
 }
 
-func (f *body) defers(i *ssa.Defer) {
+func (f *body) deferStmt(i *ssa.Defer) {
 	f.checkMethod(&i.Call)
 	d := "dd"
-	if i.DeferStack != nil { // of a function around the body of a range over a function
+	if i.DeferStack != nil { // that of the function enclosing a range-over-func body
 		d = f.v(i.DeferStack)
 	}
 	f.p("%s.Add(%s)", d, f.thunk(&i.Call, d))
 }
 
-// checkMethod writes the panic of a go or defer statement with a method of a nil interface.
+// checkMethod writes the nil check for a go or defer statement that calls an interface method.
 func (f *body) checkMethod(c *ssa.CallCommon) {
 	if c.IsInvoke() {
 		f.fail(f.v(c.Value)+" == nil", c.Pos(), "rt.PanicNil()")
 	}
 }
 
-// thunk returns the call of a function that returns a func() which does c with the arguments of now.
+// thunk returns an expression of type func() that performs c with the current values of its
+// arguments.
 func (f *body) thunk(c *ssa.CallCommon, defers string) string {
 	f.thunks++
 	name := fmt.Sprint("th", f.thunks)
@@ -51,7 +53,7 @@ func (f *body) thunk(c *ssa.CallCommon, defers string) string {
 		t.params[x] = true
 		name, typ, arg := fmt.Sprint("a", len(params)), f.variableType(x), f.v(x)
 		t.names[x] = name
-		if hasFloat(typ) { // see maybeNegative
+		if hasFloat(typ) { // see negativeZeroGuard
 			t.names[x] = "(*" + name + ")"
 			copied := f.fresh(f.typ(types.NewPointer(typ)))
 			f.p("%s = new(%s)\n*%s = %s", copied, f.typ(typ), copied, arg)
@@ -81,7 +83,7 @@ func (f *body) thunkCall(c *ssa.CallCommon) {
 	switch {
 	case !ok:
 		call := f.callee(c, "dp")
-		if f.maybeNegative(c.StaticCallee(), c) != "" {
+		if f.negativeZeroGuard(c.StaticCallee(), c) != "" {
 			call = f.asValue(c.StaticCallee(), c, "dp")
 		}
 		f.p("%s", call)

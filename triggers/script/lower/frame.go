@@ -7,20 +7,20 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// frame is what a function of the program has: its variables and labels, also those of the functions that are written in the
-// place of their calls.
+// frame holds the variables and labels of a generated function, including those of the functions
+// inlined into it.
 type frame struct {
 	vars  map[string][]string // names of variables by type
-	types []string            // in the order in which they were needed
-	free  map[string][]string // by type, variables of functions written in place that others may have
+	types []string            // in order of first use
+	free  map[string][]string // variables released by inlined functions, by type
 	n     int                 // numbers the variables
 	sites []object.Site       // calls of functions of the script
 
 	blockCount int // numbers the labels
-	inlineSize int // of the functions written in place, in instructions
+	inlineSize int // instructions inlined so far
 }
 
-// variable is one of the program.
+// variable is a variable of the generated program.
 type variable struct{ name, typ string }
 
 func newFrame() *frame { return &frame{vars: map[string][]string{}, free: map[string][]string{}} }
@@ -40,7 +40,7 @@ func (f *frame) declare(name, typ string) {
 	f.vars[typ] = append(f.vars[typ], name)
 }
 
-// take returns a variable of a type that nothing uses any more, or a new one.
+// take returns a released variable of the given type, or a new one.
 func (f *frame) take(typ string) variable {
 	if free := f.free[typ]; len(free) > 0 {
 		f.free[typ] = free[:len(free)-1]
@@ -49,7 +49,7 @@ func (f *frame) take(typ string) variable {
 	return variable{f.fresh(typ), typ}
 }
 
-// release gives back variables that take has returned.
+// release makes variables from take available for reuse.
 func (f *frame) release(list []variable) {
 	for _, v := range list {
 		f.free[v.typ] = append(f.free[v.typ], v.name)
@@ -64,22 +64,23 @@ func (f *frame) declarations() string {
 	return o.String()
 }
 
-// tidy removes each goto to the label behind it and the labels that nothing goes to: both are turns of the interpreter.
+// tidy removes jumps to the next line and unused labels, each of which costs the interpreter a
+// step.
 func tidy(text string) string {
 	lines := strings.SplitAfter(text, "\n")
 	for changed := true; changed; {
 		changed = false
-		gone := map[string]bool{}
+		targeted := map[string]bool{}
 		for _, l := range lines {
 			if label, ok := strings.CutPrefix(strings.TrimSpace(l), "goto "); ok {
-				gone[label] = true
+				targeted[label] = true
 			}
 		}
 		kept := lines[:0]
 		for i, l := range lines {
 			word := strings.TrimSpace(l)
 			label, isGoto := strings.CutPrefix(word, "goto ")
-			if isGoto && i+1 < len(lines) && strings.TrimSpace(lines[i+1]) == label+":" || isLabel(word) && !gone[word[:len(word)-1]] {
+			if isGoto && i+1 < len(lines) && strings.TrimSpace(lines[i+1]) == label+":" || isLabel(word) && !targeted[word[:len(word)-1]] {
 				changed = true
 				continue
 			}
@@ -96,12 +97,12 @@ func isLabel(line string) bool {
 	return ok && name != "" && strings.IndexFunc(name, func(r rune) bool { return (r < 'A' || r > 'Z') && (r < '0' || r > '9') }) < 0
 }
 
-// separate puts an empty statement between a label and a jump, another label or a loop. Without it, the interpreter would loop
-// for ever.
+// separate inserts an empty statement between a label and a following jump, label or loop. Without
+// it, the interpreter loops forever.
 func separate(text string) string {
 	var b strings.Builder
 	b.Grow(len(text) + 16)
-	label := false // before
+	label := false // the previous statement is a label
 	for l := range strings.Lines(text) {
 		word := strings.TrimSpace(l)
 		next := isLabel(word)

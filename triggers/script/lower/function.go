@@ -14,45 +14,46 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// body writes one function.
+// body generates the code of one function, or of one inlined call.
 type body struct {
 	*lowerer
 	fn *ssa.Function
 	b  strings.Builder
 
 	*frame
-	names map[ssa.Value]string // of variables; see name
-	taken []variable           // those that share has chosen
+	names map[ssa.Value]string // variable names; see name
+	taken []variable           // variables chosen by allocateVariables
 
-	deferring  bool     // it has deferred calls, and its body is a function within it
-	results    []string // variables, if deferring or written in place
-	marked     int      // the line that the variable at has here, or 0
-	cond       string   // of the branch that comes next
+	deferring  bool     // the function defers calls, so its body is wrapped in a closure
+	results    []string // result variables, if deferring or inlined
+	marked     int      // the current value of the variable at, or 0 if unknown
+	cond       string   // the condition of the next branch
 	iterations map[ssa.Value]iteration
-	params     map[ssa.Value]bool // not nil in a thunk, where these are parameters
+	params     map[ssa.Value]bool // the parameters of a thunk; nil elsewhere
 	reached    map[*ssa.BasicBlock]bool
 
-	inlining
+	inlineState
 	tails
-	looping
-	remembering
+	loopState
+	memoryState
 	cells   map[*ssa.Alloc]bool // see findCells
-	aliased map[ssa.Value]bool  // values that are not computed: they are in the variable of something else, or not needed
-	nested  map[ssa.Value]bool  // values that are written as expressions where they are used
-	fused   map[ssa.Value]bool  // addresses that are written where they are used
+	aliased map[ssa.Value]bool  // values that need no code: dead, or held in another value's variable
+	nested  map[ssa.Value]bool  // values written as subexpressions of their user
+	fused   map[ssa.Value]bool  // addresses folded into their loads and stores
 }
 
 func (l *lowerer) newBody(fn *ssa.Function) *body {
 	return &body{
 		lowerer: l, fn: fn, names: map[ssa.Value]string{}, frame: newFrame(), iterations: map[ssa.Value]iteration{},
-		inlining: inlining{chosen: map[ssa.Value]ssa.Value{}},
-		cells:    map[*ssa.Alloc]bool{}, aliased: map[ssa.Value]bool{}, nested: map[ssa.Value]bool{}, fused: map[ssa.Value]bool{},
+		inlineState: inlineState{chosen: map[ssa.Value]ssa.Value{}},
+		cells:       map[*ssa.Alloc]bool{}, aliased: map[ssa.Value]bool{}, nested: map[ssa.Value]bool{}, fused: map[ssa.Value]bool{},
 	}
 }
 
 func (f *body) p(format string, args ...any) { fmt.Fprintf(&f.b, "\t"+format+"\n", args...) }
 
-// at numbers a position for the variable at, or returns 0.
+// at encodes a position for the variable at, which holds the current source line. It returns 0 if
+// there is none.
 func (f *body) at(pos token.Pos) int {
 	n := f.line(f.fn, pos)
 	if n != 0 {
@@ -61,7 +62,7 @@ func (f *body) at(pos token.Pos) int {
 	return n
 }
 
-// mark says where the function is, before something that may panic.
+// mark records the current position, ahead of an operation that may panic.
 func (f *body) mark(pos token.Pos) {
 	if n := f.at(pos); n != 0 && n != f.marked {
 		f.p("at = %d", n)
@@ -69,7 +70,7 @@ func (f *body) mark(pos token.Pos) {
 	}
 }
 
-// fail writes a statement that panics, for a condition that hardly ever holds.
+// fail writes a check that panics with statement if cond, which is rarely true, holds.
 func (f *body) fail(cond string, pos token.Pos, statement string) {
 	at := ""
 	if n := f.at(pos); n != 0 && n != f.marked {
@@ -78,7 +79,7 @@ func (f *body) fail(cond string, pos token.Pos, statement string) {
 	f.p("if %s {\n%s%s\n}", cond, at, statement)
 }
 
-// v returns a variable with the value of x.
+// v returns a variable or an expression with the value of x.
 func (f *body) v(x ssa.Value) string { return f.value(x, false) }
 
 // lit is like v, but may return a literal.
@@ -88,7 +89,7 @@ func (f *body) value(x ssa.Value, inline bool) string {
 	if f.params[x] {
 		return f.names[x]
 	}
-	x = f.first(x)
+	x = f.canonical(x)
 	if a := f.args[x]; a != nil {
 		return f.caller.value(a, inline)
 	}
@@ -121,7 +122,7 @@ func (f *body) value(x ssa.Value, inline bool) string {
 	return f.name(x)
 }
 
-// name returns the variable of x. The parts of a tuple have its name with _0, _1 behind it.
+// name returns the variable of x. The components of a tuple have the suffixes _0, _1 and so on.
 func (f *body) name(x ssa.Value) string {
 	if n, ok := f.names[x]; ok {
 		return n
@@ -130,7 +131,7 @@ func (f *body) name(x ssa.Value) string {
 		f.n++
 		n := fmt.Sprint("v", f.n)
 		for i := range t.Len() {
-			if t.At(i).Type() != types.Typ[types.Invalid] { // a part of a Next that nobody uses
+			if t.At(i).Type() != types.Typ[types.Invalid] { // an unused component of a Next is invalid
 				f.declare(fmt.Sprint(n, "_", i), f.typ(t.At(i).Type()))
 			}
 		}
@@ -138,7 +139,7 @@ func (f *body) name(x ssa.Value) string {
 		return n
 	}
 	typ := f.typ(f.variableType(x))
-	if f.rep(x.Type()).kind == reflect.Func { // the interpreter replaces such a variable instead of setting it
+	if f.rep(x.Type()).kind == reflect.Func { // the interpreter rebinds such a variable instead of assigning to it
 		f.names[x] = f.fresh(typ)
 		return f.names[x]
 	}
@@ -148,8 +149,9 @@ func (f *body) name(x ssa.Value) string {
 	return f.names[x]
 }
 
-// writeFunc writes a function, or one that returns it as a value: the interpreter needs a new frame for each closure.
-func (l *lowerer) writeFunc(v *version, maker bool) {
+// writeFunc writes a function. With maker, it writes a constructor that returns the function as a
+// value, because the interpreter needs a new frame for each closure.
+func (l *lowerer) writeFunc(v *specialization, maker bool) {
 	fn := v.fn
 	was := l.current
 	defer func() { l.current = was }()
@@ -181,7 +183,7 @@ func (l *lowerer) writeFunc(v *version, maker bool) {
 	fmt.Fprintf(&l.out, "func f%d(%s)%s {\n%s}\n\n", v.n, strings.Join(slices.Concat(dp, free, params), ", "), result, text)
 }
 
-// prepare decides how values are written.
+// prepare runs the optimization passes, which decide how each value is written.
 func (f *body) prepare() {
 	f.base = f.blockCount
 	f.blockCount += len(f.fn.Blocks)
@@ -193,15 +195,15 @@ func (f *body) prepare() {
 	f.findIndexed()
 	f.findInlined()
 	f.findLoops()
-	f.reuse()
+	f.eliminateLoads()
 	f.findDerefs()
 	f.hoist()
 	f.nest()
-	f.share()
+	f.allocateVariables()
 	f.countedLoops()
 }
 
-// text returns what is between the braces of the function.
+// text returns the body of the generated function.
 func (f *body) text() string {
 	if f.deferring {
 		for v := range f.fn.Signature.Results().Variables() {
@@ -221,12 +223,12 @@ func (f *body) text() string {
 	}
 	var o strings.Builder
 	if !deferring {
-		body = separate(f.repeated(body))
+		body = separate(f.withTailPrologue(body))
 		if f.types == nil {
 			return body
 		}
-		// The interpreter makes all variables of a function when it is called, and again where they are declared, so it is led
-		// around that place.
+		// The interpreter allocates all variables on entry and again at their declarations, so jump
+		// over the declarations.
 		return "\tgoto BEGIN\n" + f.declarations() + separate("BEGIN:\n"+body)
 	}
 	o.WriteString(f.declarations())
@@ -248,7 +250,7 @@ func (l *lowerer) resultTypes(s *types.Signature) string {
 	return " (" + strings.Join(list, ", ") + ")"
 }
 
-// calls reports whether a function calls one of the builtins of package ssa or of Go.
+// calls reports whether fn calls the named builtin of Go or of package ssa.
 func calls(fn *ssa.Function, builtin string) bool {
 	for _, b := range fn.Blocks {
 		for _, i := range b.Instrs {
@@ -273,8 +275,9 @@ func hasDefers(fn *ssa.Function) bool {
 	return calls(fn, "ssa:deferstack")
 }
 
-// lent reports whether only the bodies of ranges over functions defer calls in fn. Package ssa does not say then where these run.
-func lent(fn *ssa.Function) bool {
+// onlyRangeFuncDefers reports whether all defer statements of fn are in range-over-func bodies.
+// Package ssa then emits no RunDefers instruction.
+func onlyRangeFuncDefers(fn *ssa.Function) bool {
 	for _, b := range fn.Blocks {
 		for _, i := range b.Instrs {
 			if _, ok := i.(*ssa.RunDefers); ok {
@@ -285,10 +288,10 @@ func lent(fn *ssa.Function) bool {
 	return calls(fn, "ssa:deferstack")
 }
 
-// ret writes a return. A dead one follows a panic: the interpreter must see one.
+// ret writes a return. A dead return follows a panic, where the interpreter requires one.
 func (f *body) ret(results []ssa.Value, dead bool) {
 	if f.caller != nil {
-		f.leave(results)
+		f.inlinedReturn(results)
 		return
 	}
 	var list []string
@@ -308,9 +311,9 @@ func (f *body) ret(results []ssa.Value, dead bool) {
 		return
 	}
 	if !dead {
-		if lent(f.fn) {
+		if onlyRangeFuncDefers(f.fn) {
 			f.p("dd.RunAll()")
-			for i, x := range results { // which the calls may have changed
+			for i, x := range results { // the deferred calls may have changed them
 				if load, ok := x.(*ssa.UnOp); ok && load.Op == token.MUL {
 					if a, ok := load.X.(*ssa.Alloc); ok && !f.cells[a] {
 						list[i] = f.place(a)
@@ -325,7 +328,8 @@ func (f *body) ret(results []ssa.Value, dead bool) {
 	f.p("return")
 }
 
-// isInt reports whether x is an int for the interpreter, as types of the script are that are based on it. Those of packages, such as time.Month, are not.
+// isInt reports whether the interpreter sees x as an int. Script types based on int qualify;
+// compiled types such as time.Month do not.
 func (f *body) isInt(x ssa.Value) bool {
 	r := f.rep(x.Type())
 	return r.basic() && r.kind == reflect.Int

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// fuse finds addresses that are only used to load and store, which are written as the left or right side instead.
+// fuse finds addresses that are used only by loads and stores. These are folded into the
+// assignments instead of being computed.
 func (f *body) fuse() {
 	var ok func(x ssa.Value) bool
 	ok = func(x ssa.Value) bool {

@@ -7,13 +7,14 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// The method of what is in an interface is found by a function that tries all types. Where few types of the script have the
-// method, they are tried in the place of the call, which saves that function's call and often the method's.
+// Devirtualization. An interface method is normally called through a dispatch function that tries
+// every type. If only a few script types have the method, the call site tests for them itself,
+// which saves the dispatch call and often lets the method be inlined.
 
-// maxGuesses is how many types are tried.
-const maxGuesses = 3
+// maxCandidates limits the types that a call site tests for.
+const maxCandidates = 3
 
-// findConcrete lists the types that the script's functions make interfaces of.
+// findConcrete lists the types that the script converts to interfaces.
 func (l *lowerer) findConcrete() {
 	seen := map[*ssa.Function]bool{}
 	var visit func(fn *ssa.Function)
@@ -49,7 +50,8 @@ func (l *lowerer) findConcrete() {
 	visit(l.Main.Func("init"))
 }
 
-// candidates returns the types whose method a call of one of an interface of the script may mean, or nil if they are too many.
+// candidates returns the types that may implement an interface method call, or nil if there are too
+// many.
 func (f *body) candidates(c *ssa.CallCommon) (list []types.Type) {
 	if f.rep(c.Value.Type()) != f.any {
 		return nil
@@ -61,17 +63,18 @@ func (f *body) candidates(c *ssa.CallCommon) (list []types.Type) {
 			continue
 		}
 		if slices.ContainsFunc(fn.Params, func(p *ssa.Parameter) bool { return hasFloat(p.Type()) }) {
-			return nil // see maybeNegative
+			return nil // see negativeZeroGuard
 		}
-		if list = append(list, t); len(list) > maxGuesses {
+		if list = append(list, t); len(list) > maxCandidates {
 			return nil
 		}
 	}
 	return list
 }
 
-// guess writes the call of a method of an interface that has a value of one of the types in it, or perhaps another.
-func (f *body) guess(i *ssa.Call, list []types.Type) {
+// devirtualize writes an interface method call as type tests for the candidates, with dynamic
+// dispatch as the fallback.
+func (f *body) devirtualize(i *ssa.Call, list []types.Type) {
 	x := f.v(i.Call.Value)
 	end := f.blockCount
 	f.blockCount++
@@ -101,9 +104,9 @@ func (f *body) guess(i *ssa.Call, list []types.Type) {
 	f.release(taken)
 }
 
-// callMethod writes the call of a method of the script with a receiver that is in a variable.
+// callMethod writes a direct call of a script's method on the receiver variable recv.
 func (f *body) callMethod(i *ssa.Call, fn *ssa.Function, recv string) {
-	if f.fits(fn) {
+	if f.reserveInline(fn) {
 		args := map[ssa.Value]ssa.Value{}
 		for k, p := range fn.Params[1:] {
 			args[p] = i.Call.Args[k]

@@ -7,37 +7,38 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// What a loop reads again and again though it does not change, such as the row of a matrix, is read once before the loop, if that
-// cannot fail. So are the lengths that indexes are compared with.
+// Loop-invariant code motion. A load that yields the same value in every iteration, such as the row
+// of a matrix, is hoisted out of the loop if it cannot panic. So are the lengths that bounds checks
+// use.
 
-// natural is a loop: all blocks from which its header is reached without leaving it.
-type natural struct {
-	header, before *ssa.BasicBlock // before is where it is entered from
-	blocks         map[*ssa.BasicBlock]bool
-	writes         []types.Type // what the loop stores
-	calls          bool         // it does what may store anything
-	reads          []*ssa.UnOp  // what is read before it
-	lengths        []length
+// naturalLoop is a header and all blocks that reach it through a back edge.
+type naturalLoop struct {
+	header, preheader *ssa.BasicBlock // the only block that enters the loop
+	blocks            map[*ssa.BasicBlock]bool
+	writes            []types.Type // the types that the loop stores
+	calls             bool         // the loop may store anything
+	reads             []*ssa.UnOp  // hoisted loads
+	lengths           []length
 }
 
-// length is a variable with the length of a slice or string.
+// length is a variable that holds the length of a slice or string.
 type length struct {
 	of   ssa.Value
 	name string
 }
 
-// findNatural returns the loops that are entered from a single place, by header.
-func (f *body) findNatural() map[*ssa.BasicBlock]*natural {
-	all := map[*ssa.BasicBlock]*natural{}
+// findNatural returns the loops that have a single entry edge, by header.
+func (f *body) findNatural() map[*ssa.BasicBlock]*naturalLoop {
+	all := map[*ssa.BasicBlock]*naturalLoop{}
 	for _, h := range f.fn.Blocks {
 		blocks, before := loopOf(h)
 		if blocks == nil {
 			continue
 		}
-		l := &natural{header: h, before: before, blocks: blocks}
+		l := &naturalLoop{header: h, preheader: before, blocks: blocks}
 		for b := range blocks {
 			for _, in := range b.Instrs {
-				f.changes(l, in)
+				f.noteWrites(l, in)
 			}
 		}
 		all[h] = l
@@ -45,8 +46,8 @@ func (f *body) findNatural() map[*ssa.BasicBlock]*natural {
 	return all
 }
 
-// loopOf returns the blocks of the loop that begins with block h, and the one from which it is entered; nil if there is none that is entered from a
-// single place.
+// loopOf returns the blocks and the preheader of the natural loop with header h. It returns nil
+// unless h heads a loop with a single entry edge.
 func loopOf(h *ssa.BasicBlock) (blocks map[*ssa.BasicBlock]bool, before *ssa.BasicBlock) {
 	blocks = map[*ssa.BasicBlock]bool{h: true}
 	entries := 0
@@ -64,7 +65,7 @@ func loopOf(h *ssa.BasicBlock) (blocks map[*ssa.BasicBlock]bool, before *ssa.Bas
 	return blocks, before
 }
 
-// addLoop adds block b of a loop and all from which it is reached.
+// addLoop adds b and its transitive predecessors to blocks, stopping at those already present.
 func addLoop(blocks map[*ssa.BasicBlock]bool, b *ssa.BasicBlock) {
 	if blocks[b] {
 		return
@@ -75,8 +76,8 @@ func addLoop(blocks map[*ssa.BasicBlock]bool, b *ssa.BasicBlock) {
 	}
 }
 
-// changes notes what an instruction of a loop may store.
-func (f *body) changes(l *natural, in ssa.Instruction) {
+// noteWrites records what an instruction in loop l may store.
+func (f *body) noteWrites(l *naturalLoop, in ssa.Instruction) {
 	switch i := in.(type) {
 	case *ssa.Store:
 		l.writes = append(l.writes, i.Val.Type())
@@ -90,9 +91,9 @@ func (f *body) changes(l *natural, in ssa.Instruction) {
 	}
 }
 
-// hoist finds what is read before loops.
+// hoist selects the loads and lengths to move out of loops.
 func (f *body) hoist() {
-	f.hoisted = map[ssa.Value]*natural{}
+	f.hoisted = map[ssa.Value]*naturalLoop{}
 	f.naturals = f.findNatural()
 	for _, b := range f.fn.Blocks {
 		for _, in := range b.Instrs {
@@ -103,9 +104,9 @@ func (f *body) hoist() {
 			if !ok || !f.fused[load.X] || f.aliased[load] || decides(load) || f.rep(load.Type()).kind == reflect.Func {
 				continue
 			}
-			var best *natural
+			var best *naturalLoop
 			for _, l := range f.naturals {
-				if l.blocks[b] && (best == nil || len(l.blocks) > len(best.blocks)) && f.constantIn(load, l) {
+				if l.blocks[b] && (best == nil || len(l.blocks) > len(best.blocks)) && f.isInvariant(load, l) {
 					best = l
 				}
 			}
@@ -117,12 +118,12 @@ func (f *body) hoist() {
 	}
 }
 
-// hoistLength lets the test of an index in a loop compare with a variable.
+// hoistLength hoists the length that a bounds check in a loop compares with.
 func (f *body) hoistLength(x, index ssa.Value, in ssa.Instruction) {
 	if _, fixed := f.length(x); fixed >= 0 || f.constantOf(x) != nil || !f.own(f.fn) || f.less(f.linearOf(index), f.lengthOf(x), in) {
 		return
 	}
-	var best *natural
+	var best *naturalLoop
 	for _, l := range f.naturals {
 		if l.blocks[in.Block()] && (best == nil || len(l.blocks) > len(best.blocks)) && f.outside(x, l) {
 			best = l
@@ -133,7 +134,7 @@ func (f *body) hoistLength(x, index ssa.Value, in ssa.Instruction) {
 	}
 }
 
-// lengthIn returns the variable that has the length of x in a block, or "".
+// lengthIn returns the variable that holds the hoisted length of x in block b, or "".
 func (f *body) lengthIn(x ssa.Value, b *ssa.BasicBlock) string {
 	for _, l := range f.naturals {
 		if l.blocks[b] {
@@ -147,10 +148,10 @@ func (f *body) lengthIn(x ssa.Value, b *ssa.BasicBlock) string {
 	return ""
 }
 
-// readBefore writes what is read before a loop, on the way from a block to its header.
-func (f *body) readBefore(from, header *ssa.BasicBlock) {
+// writeHoisted writes the hoisted code of a loop, if from is the preheader of header.
+func (f *body) writeHoisted(from, header *ssa.BasicBlock) {
 	l := f.naturals[header]
-	if l == nil || l.before != from {
+	if l == nil || l.preheader != from {
 		return
 	}
 	for _, x := range l.reads {
@@ -161,17 +162,18 @@ func (f *body) readBefore(from, header *ssa.BasicBlock) {
 	}
 }
 
-// constantIn reports whether a load gives the same at each turn of a loop, and could be made before it.
-func (f *body) constantIn(load *ssa.UnOp, l *natural) bool {
+// isInvariant reports whether a load yields the same value in every iteration and is safe to
+// execute before the loop.
+func (f *body) isInvariant(load *ssa.UnOp, l *naturalLoop) bool {
 	if l.calls {
 		return false
 	}
 	for _, t := range l.writes {
-		if overlaps(t, load.Type()) {
+		if mayAlias(t, load.Type()) {
 			return false
 		}
 	}
-	last := l.before.Instrs[len(l.before.Instrs)-1]
+	last := l.preheader.Instrs[len(l.preheader.Instrs)-1]
 	x := load.X
 	for {
 		switch a := x.(type) {
@@ -192,7 +194,7 @@ func (f *body) constantIn(load *ssa.UnOp, l *natural) bool {
 				continue
 			}
 		}
-		if a, ok := x.(*ssa.Alloc); ok && f.locals[a] { // it may be set within the loop
+		if a, ok := x.(*ssa.Alloc); ok && f.locals[a] { // it may be assigned inside the loop
 			return false
 		}
 		return f.outside(x, l) && f.notNil(x, last)
@@ -200,8 +202,8 @@ func (f *body) constantIn(load *ssa.UnOp, l *natural) bool {
 }
 
 // outside reports whether a value is computed before a loop.
-func (f *body) outside(x ssa.Value, l *natural) bool {
-	x = f.first(x)
+func (f *body) outside(x ssa.Value, l *naturalLoop) bool {
+	x = f.canonical(x)
 	in, ok := x.(ssa.Instruction)
 	if !ok || !l.blocks[in.Block()] {
 		return true
@@ -210,8 +212,8 @@ func (f *body) outside(x ssa.Value, l *natural) bool {
 	return h != nil && (h == l || h.blocks[l.header])
 }
 
-// overlaps reports whether values of two types may share memory.
-func overlaps(a, b types.Type) bool {
+// mayAlias reports whether values of two types may share memory.
+func mayAlias(a, b types.Type) bool {
 	for _, t := range []types.Type{a, b} {
 		switch t.Underlying().(type) {
 		case *types.Struct, *types.Array:

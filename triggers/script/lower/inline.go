@@ -11,36 +11,37 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// A call costs the interpreter as much as forty operations. So short functions are written in the place of their calls, with the
-// variables that hold the arguments as their parameters.
+// Inlining. A call costs the interpreter as much as forty operations, so short functions are
+// inlined. The variables that hold the arguments serve as their parameters.
 
 const (
-	maxInline     = 40  // instructions of a function that is written in place
-	maxInlined    = 400 // instructions of all those in one function
-	maxInlineDeep = 5   // how many are within each other
+	maxInline      = 40  // instructions in an inlined function
+	maxInlined     = 400 // instructions inlined into one function, in total
+	maxInlineDepth = 5   // nesting depth
 )
 
-// inlining is what a function knows of its calls, and of its own if it is written in the place of one.
-type inlining struct {
-	caller   *body                   // nil, or fn is written in the place of a call there
-	site     *ssa.Call               // that call
+// inlineState describes how the calls of a function are lowered, and its own call site if it is
+// inlined.
+type inlineState struct {
+	caller   *body                   // the function that fn is inlined into, or nil
+	site     *ssa.Call               // the inlined call
 	args     map[ssa.Value]ssa.Value // its arguments, by parameter
-	from     int                     // where that call is
+	from     int                     // its position
 	instance int                     // its number in File.Inlined, or 0
-	base     int                     // number of the label of the first block
-	branches bool                    // its result only decides a branch; see leave
-	chosen   map[ssa.Value]ssa.Value // of phis that are returned at once, their value here
-	given    map[ssa.Value]closure   // parameters that are always the same function; see version
+	base     int                     // label number of the first block
+	branches bool                    // the result is only a branch condition; see inlinedReturn
+	chosen   map[ssa.Value]ssa.Value // the value on the current edge of each phi that is only returned
+	given    map[ssa.Value]closure   // parameters bound to a known function; see specialization
 
-	inlined map[*ssa.Call]*ssa.Function // calls in whose place functions are written
-	decided int                         // number of the labels of the branch that the last of them goes to
-	special map[*ssa.Call]*version      // calls of functions that know some of their arguments
-	guessed map[*ssa.Call][]types.Type  // calls of methods of interfaces, with what is probably in them
-	sorted  map[*ssa.Call]bool          // see sorting
-	numeric map[*ssa.Call]int           // numbers of the functions that the machine may run; see calculation
+	inlined       map[*ssa.Call]*ssa.Function   // calls to inline
+	decided       int                           // label number of the branch targets of the last inlined call
+	specialized   map[*ssa.Call]*specialization // calls of specialized functions
+	devirtualized map[*ssa.Call][]types.Type    // interface method calls, with their candidate types
+	sorted        map[*ssa.Call]bool            // see sorting
+	numeric       map[*ssa.Call]int             // numbers of callees that have bytecode; see declareCalc
 }
 
-// inlinable reports whether calls of fn may be written as what it does.
+// inlinable reports whether calls of fn may be inlined.
 func (l *lowerer) inlinable(fn *ssa.Function) bool {
 	known, ok := l.inlinables[fn]
 	if !ok {
@@ -65,7 +66,7 @@ func (l *lowerer) isSmall(fn *ssa.Function) bool {
 	return true
 }
 
-// size counts the instructions of a function that are written.
+// size counts the instructions of fn that generate code.
 func size(fn *ssa.Function) int {
 	n := 0
 	for _, b := range fn.Blocks {
@@ -80,9 +81,10 @@ func size(fn *ssa.Function) int {
 	return n
 }
 
-// findInlined decides which calls are written in place.
+// findInlined decides for each call whether it is inlined, specialized, devirtualized or run as
+// bytecode.
 func (f *body) findInlined() {
-	f.inlined, f.special, f.guessed = map[*ssa.Call]*ssa.Function{}, map[*ssa.Call]*version{}, map[*ssa.Call][]types.Type{}
+	f.inlined, f.specialized, f.devirtualized = map[*ssa.Call]*ssa.Function{}, map[*ssa.Call]*specialization{}, map[*ssa.Call][]types.Type{}
 	f.sorted, f.numeric = map[*ssa.Call]bool{}, map[*ssa.Call]int{}
 	for _, b := range f.fn.Blocks {
 		for _, in := range b.Instrs {
@@ -91,7 +93,7 @@ func (f *body) findInlined() {
 				continue
 			}
 			if call.Call.IsInvoke() {
-				f.guessed[call] = f.candidates(&call.Call)
+				f.devirtualized[call] = f.candidates(&call.Call)
 				continue
 			}
 			fn, _ := f.target(&call.Call)
@@ -102,40 +104,41 @@ func (f *body) findInlined() {
 				f.sorted[call] = true
 				continue
 			}
-			if f.calculated(fn) {
+			if f.usesCalc(fn) {
 				f.numeric[call] = f.number(fn)
 			}
-			if f.fits(fn) {
+			if f.reserveInline(fn) {
 				f.inlined[call] = fn
-			} else if v := f.versionFor(&call.Call, fn); v != nil {
-				f.special[call] = v
+			} else if v := f.specializationFor(&call.Call, fn); v != nil {
+				f.specialized[call] = v
 			}
 		}
 	}
 }
 
-// fits reports whether a function may be written here, which it then must be.
-func (f *body) fits(fn *ssa.Function) bool {
-	again := fn == f.fn && f.caller == nil // a function that calls itself does so half as often if it is written there once
-	if !f.inlinable(fn) || f.running(fn) && !again || f.inlineSize+size(fn) > maxInlined {
+// reserveInline reports whether fn can be inlined here. If so, it charges the inlining budget, and
+// the caller must inline fn.
+func (f *body) reserveInline(fn *ssa.Function) bool {
+	again := fn == f.fn && f.caller == nil // inlining a recursive function once halves its calls
+	if !f.inlinable(fn) || f.recursiveOrDeep(fn) && !again || f.inlineSize+size(fn) > maxInlined {
 		return false
 	}
 	f.inlineSize += size(fn)
 	return true
 }
 
-// running reports whether a call of fn would be within fn, or too deep.
-func (f *body) running(fn *ssa.Function) bool {
+// recursiveOrDeep reports whether inlining fn here would be recursive or nest too deeply.
+func (f *body) recursiveOrDeep(fn *ssa.Function) bool {
 	deep := 0
 	for c := f; c != nil; c = c.caller {
-		if deep++; c.fn == fn || deep > maxInlineDeep {
+		if deep++; c.fn == fn || deep > maxInlineDepth {
 			return true
 		}
 	}
 	return false
 }
 
-// target returns the function that is called, if that is known, and the variables that it gets from around it.
+// target returns the callee, if it is known statically, and the variables that it captures.
 func (f *body) target(c *ssa.CallCommon) (fn *ssa.Function, free []string) {
 	if c.IsInvoke() {
 		return nil, nil
@@ -144,7 +147,7 @@ func (f *body) target(c *ssa.CallCommon) (fn *ssa.Function, free []string) {
 	return known.fn, known.free
 }
 
-// inline writes what fn does in the place of its call.
+// inline writes the body of fn in place of call i.
 func (f *body) inline(i *ssa.Call, fn *ssa.Function) {
 	args, names := map[ssa.Value]ssa.Value{}, map[ssa.Value]string{}
 	for k, p := range fn.Params {
@@ -161,8 +164,8 @@ func (f *body) inline(i *ssa.Call, fn *ssa.Function) {
 	f.expand(i, fn, args, names, results)
 }
 
-// expand writes what fn does in the place of a call. args are the values of its parameters, and names the variables that hold
-// others. The results go to variables.
+// expand writes the body of fn in place of call i. args binds parameters to values of the caller,
+// names binds parameters and free variables to variables, and results receives the results.
 func (f *body) expand(i *ssa.Call, fn *ssa.Function, args map[ssa.Value]ssa.Value, names map[ssa.Value]string, results []string) {
 	was := f.current
 	defer func() { f.current = was }()
@@ -185,7 +188,7 @@ func (f *body) expand(i *ssa.Call, fn *ssa.Function, args map[ssa.Value]ssa.Valu
 	g.prepare()
 	if n := f.numeric[i]; n != 0 && g.branches {
 		v := f.take("bool")
-		f.p("if on%d {\n%s\nif %s {\ngoto T%d\n}\ngoto F%d\n}", n, f.calculate(i, []string{v.name}), v.name, g.base, g.base)
+		f.p("if on%d {\n%s\nif %s {\ngoto T%d\n}\ngoto F%d\n}", n, f.calcCall(i, []string{v.name}), v.name, g.base, g.base)
 		f.release([]variable{v})
 	}
 	g.blocks()
@@ -201,7 +204,7 @@ func (f *body) expand(i *ssa.Call, fn *ssa.Function, args map[ssa.Value]ssa.Valu
 	f.release(g.taken)
 }
 
-// resultsOf returns the variables that get the results of a call.
+// resultsOf returns the variables that receive the results of a call.
 func (f *body) resultsOf(i *ssa.Call) (list []string) {
 	t, ok := i.Type().(*types.Tuple)
 	if !ok {
@@ -213,11 +216,11 @@ func (f *body) resultsOf(i *ssa.Call) (list []string) {
 	return list
 }
 
-// leave writes the return of a function that is written in place. If its result is the condition of a branch, that goes to the
-// labels T and F of the branch.
-func (f *body) leave(results []ssa.Value) {
+// inlinedReturn writes a return from an inlined function. If the result is a branch condition, it
+// jumps directly to the branch's label T or F.
+func (f *body) inlinedReturn(results []ssa.Value) {
 	if f.branches {
-		cond := "false" // behind a panic
+		cond := "false" // after a panic
 		if len(results) > 0 {
 			cond = f.lit(results[0])
 		}
@@ -241,7 +244,7 @@ func (f *body) leave(results []ssa.Value) {
 	f.p("goto E%d", f.base)
 }
 
-// nameOf is how traces name a function.
+// nameOf returns the name of fn in stack traces.
 func (l *lowerer) nameOf(fn *ssa.Function) string {
 	return strings.ReplaceAll(fn.RelString(l.Main.Pkg), "$", ".func")
 }

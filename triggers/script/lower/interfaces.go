@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// boxed returns a variable with what an interface holds for x.
+// boxed returns a variable with the value that an interface holds for x.
 func (f *body) boxed(x ssa.Value) string {
 	f.make(x.Type())
 	name, box := f.dynamic(x.Type())
@@ -24,8 +24,8 @@ func (f *body) boxed(x ssa.Value) string {
 	return t
 }
 
-// make notes that values of type t are in interfaces.
-func (w *world) make(t types.Type) {
+// make records that values of type t are converted to interfaces.
+func (w *typeTable) make(t types.Type) {
 	if id := w.id(t); !w.made[id] {
 		w.made[id] = true
 		w.order = append(w.order, id)
@@ -45,15 +45,16 @@ func (f *body) makeInterface(i *ssa.MakeInterface) {
 	}
 }
 
-// foreign reports whether t has its methods in the program: it is a type of a compiled package, or a pointer to one.
-func (w *world) foreign(t types.Type) bool {
+// foreign reports whether t keeps its methods in the generated program: it is a type of a compiled
+// package, or a pointer to one.
+func (w *typeTable) foreign(t types.Type) bool {
 	if p, ok := types.Unalias(t).(*types.Pointer); ok {
 		t = p.Elem()
 	}
 	return w.compiled(t) != nil
 }
 
-// wrap returns the function that makes an interface of a compiled package.
+// wrap returns the function that converts to an interface type of a compiled package.
 func (f *body) wrap(to types.Type) string {
 	id := f.id(f.rep(to).t)
 	return f.symbol(fmt.Sprint("W", id), object.Symbol{Op: object.Wrap, Type: id})
@@ -94,8 +95,8 @@ func (f *body) typeAssert(i *ssa.TypeAssert) {
 	}
 }
 
-// isMethodCheck reports whether an assertion is none of the script's: package ssa sees to it so that an interface whose method becomes
-// a value is not nil.
+// isMethodCheck reports whether i is the nil check that package ssa inserts before it takes a
+// method value of an interface, rather than an assertion in the script.
 func isMethodCheck(i *ssa.TypeAssert) bool {
 	if i.CommaOk || len(*i.Referrers()) > 0 || !types.Identical(i.X.Type(), i.AssertedType) {
 		return false
@@ -109,7 +110,8 @@ func isMethodCheck(i *ssa.TypeAssert) bool {
 	})
 }
 
-// assertValue asserts a type that is no interface. The interpreter leaves the old value if it is another.
+// assertValue writes an assertion to a concrete type. It clears the result first, because the
+// interpreter keeps the old value on failure.
 func (f *body) assertValue(i *ssa.TypeAssert, val, ok string) {
 	x := f.v(i.X)
 	if f.rep(i.X.Type()) != f.any {
@@ -126,7 +128,7 @@ func (f *body) assertValue(i *ssa.TypeAssert, val, ok string) {
 	f.p("%s = %s\n%s, %s = %s.(%s)\n%s = %s.V", t, f.zero(name), t, ok, x, name, val, t)
 }
 
-// invoke is a function that calls a method of whatever is in an interface.
+// invoke describes a dispatch function, which calls one method of the value in an interface.
 type invoke struct {
 	n        int
 	method   *types.Func
@@ -134,7 +136,7 @@ type invoke struct {
 	key      string
 }
 
-// dispatch returns the name of the function that calls m.
+// dispatch returns the name of the dispatch function for m.
 func (l *lowerer) dispatch(m *types.Func, deferred bool) string {
 	o := l.method(m)
 	key := fmt.Sprint(o.Pkg, ".", o.Name, " ", o.Type, deferred)
@@ -147,7 +149,8 @@ func (l *lowerer) dispatch(m *types.Func, deferred bool) string {
 	return fmt.Sprint("inv", len(l.invokes))
 }
 
-// dispatched returns the function that calls a method of what is in an interface, and its arguments. defers is as for callee.
+// dispatched returns the dispatch function and the arguments for an interface method call. defers
+// is as for callee.
 func (f *body) dispatched(c *ssa.CallCommon, defers string) (name string, args []string) {
 	deferred := defers != "none" && f.recoveringMethod(c.Method.Name())
 	if deferred {
@@ -160,7 +163,7 @@ func (f *body) dispatched(c *ssa.CallCommon, defers string) (name string, args [
 	return f.dispatch(c.Method, deferred), args
 }
 
-// dispatchValue returns a variable that holds such a function.
+// dispatchValue returns a variable that holds the named dispatch function.
 func (l *lowerer) dispatchValue(name string, m *types.Func, deferred bool) string {
 	if l.once("value " + name) {
 		params := []*types.Var{types.NewParam(token.NoPos, nil, "", l.any.t)}
@@ -174,8 +177,8 @@ func (l *lowerer) dispatchValue(name string, m *types.Func, deferred bool) strin
 	return "v" + name
 }
 
-// writeDispatch returns the text of such a function: it tries each type that becomes an interface and has the method, and
-// then asks package rt, for values of compiled packages.
+// writeDispatch returns the text of a dispatch function. It tests for each type that is converted
+// to an interface and has the method, and falls back to package rt for values of compiled types.
 func (l *lowerer) writeDispatch(v *invoke) string {
 	sig := v.method.Signature()
 	var params, args, results []string
@@ -234,7 +237,7 @@ func (l *lowerer) writeDispatch(v *invoke) string {
 	return o.String()
 }
 
-// implementation returns the function of the program that is t's method for v, or nil.
+// implementation returns the interpreted method of t that v dispatches to, or nil.
 func (l *lowerer) implementation(t types.Type, v *invoke) *ssa.Function {
 	sel := l.Program.MethodSets.MethodSet(t).Lookup(v.method.Pkg(), v.method.Name())
 	if l.foreign(t) || sel == nil || l.method(sel.Obj().(*types.Func)).Type != l.method(v.method).Type {

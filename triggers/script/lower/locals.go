@@ -6,13 +6,15 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// Package ssa keeps a struct or array whose parts are used in memory, by an Alloc. If its address goes nowhere, it is a variable
-// of the program instead; if it is only a copy that nobody changes, it is the variable that it was copied from.
+// Escape analysis and copy propagation for aggregates. Package ssa uses an Alloc for a struct or
+// array whose parts are accessed. If its address does not escape, it becomes a local variable
+// instead. If it is an unmodified copy, the original's variable is used.
 
-// maxLocal is how long an array may be that is a variable, in elements: the interpreter makes it at each call.
+// maxLocal limits an array that becomes a local variable, in elements, because the interpreter
+// allocates it on every call.
 const maxLocal = 64
 
-// findLocals finds these.
+// findLocals finds the Allocs that become local variables, and the copies among them.
 func (f *body) findLocals() {
 	f.locals, f.copies = map[*ssa.Alloc]bool{}, map[ssa.Value]ssa.Value{}
 	if f.deferring || f.fn.Recover != nil {
@@ -58,10 +60,10 @@ func (f *body) isLocal(a *ssa.Alloc) bool {
 	return true
 }
 
-// elem is the type of what is at an Alloc.
+// elem returns the type that a allocates.
 func elem(a *ssa.Alloc) types.Type { return a.Type().Underlying().(*types.Pointer).Elem() }
 
-// copied returns the value that is all that a ever holds, or nil.
+// copied returns the only value that a ever holds, or nil.
 func copied(a *ssa.Alloc) ssa.Value {
 	var store *ssa.Store
 	for _, r := range *a.Referrers() {
@@ -83,7 +85,7 @@ func copied(a *ssa.Alloc) ssa.Value {
 	return store.Val
 }
 
-// writes reports whether a part of an address is stored to.
+// writes reports whether anything is stored through the address that in computes.
 func writes(in ssa.Instruction) bool {
 	v, ok := in.(ssa.Value)
 	if !ok {
@@ -100,7 +102,7 @@ func writes(in ssa.Instruction) bool {
 	return false
 }
 
-// setAtOnce reports whether the first thing that happens to a is that all of it is set.
+// setAtOnce reports whether a is overwritten entirely right after its allocation.
 func setAtOnce(a *ssa.Alloc) bool {
 	list := a.Block().Instrs
 	for i, in := range list {

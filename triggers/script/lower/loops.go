@@ -9,33 +9,34 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// The interpreter's own range over a slice does in one turn what takes five with an index: it counts, compares and gets the
-// element. So the loops that package ssa has made of such ranges become ranges again, with all their blocks within the braces.
+// The interpreter's range over a slice increments, compares and loads the element in one step,
+// where an indexed loop takes five. The loops that package ssa made of such ranges are therefore
+// turned back into range statements that enclose all their blocks.
 
-// looping is what a function knows of its loops.
-type looping struct {
-	loops    map[*ssa.BasicBlock]*rangeLoop // by header
-	loopAt   map[*ssa.BasicBlock]*rangeLoop // the innermost that a block is in
-	inLoop   *rangeLoop                     // whose blocks are being written
-	naturals map[*ssa.BasicBlock]*natural   // all loops, by header; see hoist
-	hoisted  map[ssa.Value]*natural         // what is read before a loop
+// loopState describes the loops of a function.
+type loopState struct {
+	loops    map[*ssa.BasicBlock]*rangeLoop   // by header
+	loopAt   map[*ssa.BasicBlock]*rangeLoop   // the innermost loop of each block
+	inLoop   *rangeLoop                       // the loop being written
+	naturals map[*ssa.BasicBlock]*naturalLoop // all loops, by header; see hoist
+	hoisted  map[ssa.Value]*naturalLoop       // the loop that each load is hoisted out of
 }
 
-// rangeLoop is a range over a slice.
+// rangeLoop is a loop that is written as a range over a slice.
 type rangeLoop struct {
 	header, exit *ssa.BasicBlock
 	body         *ssa.BasicBlock
 	blocks       map[*ssa.BasicBlock]bool
-	leaves       *ssa.BasicBlock // the block from which it ends
-	over         ssa.Value       // the slice, or nil if it counts
-	count        ssa.Value       // to this,
-	length       ssa.Value       // or to the length of this
-	positive     bool            // count is known to be more than 0
+	leaves       *ssa.BasicBlock // the block that tests the exit condition
+	over         ssa.Value       // the slice, or nil for a counted loop
+	count        ssa.Value       // the bound of a counted loop,
+	length       ssa.Value       // or the value whose length is the bound
+	positive     bool            // count is known to be positive
 	index, value string          // variables, or ""
-	left         bool            // a loop within goes on with the next turn
+	left         bool            // an inner loop continues this one
 }
 
-// findLoops finds the ranges over slices, and the loops that may be ones.
+// findLoops finds ranges over slices, and counted loops that can become ranges.
 func (f *body) findLoops() {
 	f.loops, f.loopAt = map[*ssa.BasicBlock]*rangeLoop{}, map[*ssa.BasicBlock]*rangeLoop{}
 	for _, b := range f.fn.Blocks {
@@ -58,7 +59,7 @@ func (f *body) addLoop(l *rangeLoop) {
 	}
 }
 
-// newLoop returns the loop that begins with block h, or nil if there is none that is entered from a single place.
+// newLoop returns the loop with header h, or nil unless h heads a loop with a single entry edge.
 func newLoop(h *ssa.BasicBlock) *rangeLoop {
 	if blocks, _ := loopOf(h); blocks != nil {
 		return &rangeLoop{header: h, blocks: blocks}
@@ -66,7 +67,8 @@ func newLoop(h *ssa.BasicBlock) *rangeLoop {
 	return nil
 }
 
-// rangeLoop returns the loop that begins with block h, or nil if it is none over a slice or uses its index elsewhere.
+// rangeLoop returns the range over a slice with header h. It returns nil if there is none, or if
+// its index is used outside the loop.
 func (f *body) rangeLoop(h *ssa.BasicBlock) *rangeLoop {
 	branch, ok := h.Instrs[len(h.Instrs)-1].(*ssa.If)
 	if !ok || !strings.HasPrefix(h.Comment, "rangeindex") {
@@ -77,7 +79,7 @@ func (f *body) rangeLoop(h *ssa.BasicBlock) *rangeLoop {
 		return nil
 	}
 	next, ok := cond.X.(*ssa.BinOp)
-	if !ok || !startsBelow(next) || next.Block() != h || len(*next.X.Referrers()) != 1 {
+	if !ok || !isRangeIndex(next) || next.Block() != h || len(*next.X.Referrers()) != 1 {
 		return nil
 	}
 	length, ok := cond.Y.(*ssa.Call)
@@ -104,7 +106,7 @@ func (f *body) rangeLoop(h *ssa.BasicBlock) *rangeLoop {
 	return l
 }
 
-// element finds the load of the element at the begin of the body.
+// element finds the load of the current element at the start of the body.
 func (l *rangeLoop) element(f *body, next ssa.Value) {
 	for i, in := range l.body.Instrs {
 		addr, ok := in.(*ssa.IndexAddr)
@@ -112,7 +114,7 @@ func (l *rangeLoop) element(f *body, next ssa.Value) {
 			continue
 		}
 		load, ok := (*addr.Referrers())[0].(*ssa.UnOp)
-		if !ok || load.Block() != l.body || !quiet(l.body.Instrs[:i+1], addr) || !quiet(l.body.Instrs[i+1:], load) {
+		if !ok || load.Block() != l.body || !noWritesBefore(l.body.Instrs[:i+1], addr) || !noWritesBefore(l.body.Instrs[i+1:], load) {
 			continue
 		}
 		if k := f.rep(load.Type()).kind; k == reflect.Func || k == reflect.Chan { // the interpreter would range over the element
@@ -130,13 +132,13 @@ func (l *rangeLoop) element(f *body, next ssa.Value) {
 	}
 }
 
-// loop writes a loop and what comes after it.
+// loop writes a loop and the code after it.
 func (f *body) loop(l *rangeLoop) {
 	vars := l.index
 	if l.value != "" {
 		vars += ", " + l.value
 	}
-	over, guarded := f.overWhat(l)
+	over, guarded := f.rangeOperand(l)
 	if guarded {
 		f.p("if %s > 0 {", f.v(l.count))
 	}
@@ -144,7 +146,7 @@ func (f *body) loop(l *rangeLoop) {
 	f.marked = 0
 	outer := f.inLoop
 	f.inLoop = l
-	if l.body == nil { // it begins with the header
+	if l.body == nil { // the body starts with the header
 		f.block(l.header)
 	} else {
 		f.jump(l.header, l.body, 0)
@@ -162,12 +164,13 @@ func (f *body) loop(l *rangeLoop) {
 	if f.reached[l.leaves] {
 		f.jump(l.leaves, l.exit, 0)
 	} else {
-		f.ret(nil, true) // it never ends by itself
+		f.ret(nil, true) // the exit is unreachable
 	}
 }
 
-// overWhat returns what a loop ranges over, and whether that must be tested not to be negative before.
-func (f *body) overWhat(l *rangeLoop) (text string, guarded bool) {
+// rangeOperand returns the expression that a loop ranges over, and whether its count needs a guard
+// against negative values.
+func (f *body) rangeOperand(l *rangeLoop) (text string, guarded bool) {
 	switch {
 	case l.over != nil:
 		return f.v(l.over), false
@@ -180,8 +183,8 @@ func (f *body) overWhat(l *rangeLoop) (text string, guarded bool) {
 	return fmt.Sprintf("%s[:%s]", f.endless(), f.lit(l.count)), !l.positive && !f.nonNegative(l.count, 0)
 }
 
-// turn goes on with the next turn of a loop.
-func (f *body) turn(l *rangeLoop) {
+// continueLoop writes a jump to the next iteration of l.
+func (f *body) continueLoop(l *rangeLoop) {
 	if f.inLoop == l {
 		f.p("continue")
 		return

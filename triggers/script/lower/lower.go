@@ -1,11 +1,12 @@
-// Package lower writes a script that is in SSA form out again as a program in a very small Go, which the interpreter runs
-// right. The interpreter is wrong about much of Go, without a word; about this it is not.
+// Package lower translates a script from SSA form to a small subset of Go that the interpreter
+// executes correctly. The interpreter silently miscomputes much of the full language.
 //
-// # The small Go
+// # The subset
 //
-// A program has functions, variables, assignments of simple expressions, calls, if, goto, return, and range over a slice. It
-// has no types of its own: each is made by the worker, with package reflect, and is to the interpreter a compiled one,
-// rt.T5. So there are no methods, interfaces, literals of structs, switches, selects or defers either.
+// A generated program has functions, variables, assignments of simple expressions, calls, if, goto,
+// return, and range over a slice. It declares no types: the worker creates each one with package
+// reflect, and the interpreter sees it as a compiled type such as rt.T5. There are no methods,
+// interfaces, struct literals, switches, selects or defers.
 //
 //	func f12(p0 rt.T5, p1 int) string {
 //		var v1, v2 int
@@ -15,35 +16,40 @@
 //		}
 //		…
 //
-// # The way of a value
+// "Compiled" in this package means compiled into the worker by the Go compiler, as most of the
+// standard library is; everything else is "interpreted".
 //
-// A variable of a script's type T is in the program one of the type's [rep]. When it becomes an interface of the script, it is
-// an any that holds the rep, or a box with the rep in it if that would not tell T from other types; see world.tells. When it
-// becomes an interface of a compiled package, such as error or io.Reader, package rt wraps that any in a value which has the
-// methods; when it comes back, package rt takes the any out again. What compiled code is given as an any, it can hold and give
-// back; packages that look into it, such as fmt, are given by package rt what they would see of a compiled program's.
+// # Representation of values
 //
-// # Time
+// A variable of the script's type T has T's representation type, its [rep]. An interface of the
+// script is an any that holds the rep, or a box around it if the rep alone does not identify T; see
+// typeTable.identifies. To convert to an interface of a compiled package, such as error or
+// io.Reader, package rt wraps that any in a value with the required methods, and unwraps it on the
+// way back. Compiled code can store and return an any unchanged. For packages that inspect values,
+// such as fmt, package rt supplies what they would see in a compiled program.
 //
-// The interpreter walks from operation to operation, each a closure that takes 5 to 20 ns. A copy of a variable takes as long as
-// a sum, a test of an index twice that, a call as long as forty sums and forty more for each variable of the function. So the
-// program has few operations and variables, and few calls:
+// # Optimizations
 //
-//   - inline.go writes short functions in the place of their calls, versions.go those that get functions as arguments anew for each,
-//     guess.go tries the types that are probably in an interface, tail.go begins again where a function returns a call of itself.
-//   - share.go lets values share variables, locals.go keeps structs in them, nest.go writes values where they are used, reuse.go reads
-//     nothing twice, append.go makes no array for what is appended.
-//   - loops.go and counted.go find loops that the interpreter can count itself, hoist.go reads before a loop what does not change in it.
-//   - calc.go has functions that only calculate run by a machine of their own.
-//   - bounds.go and nil.go prove that indexes are right and pointers are not nil.
+// The interpreter executes each operation as a closure call of 5 to 20 ns. A copy costs as much as
+// an addition, and a bounds check twice that. A call costs forty additions, plus forty for each
+// variable of the callee. The passes therefore minimize operations, variables and calls:
 //
-// # The files
+//   - Calls: inlining (inline.go), specialization for function arguments (specialize.go),
+//     devirtualization (devirtualize.go) and tail-call elimination (tailcall.go).
+//   - Variables: register allocation and coalescing (regalloc.go), escape analysis (locals.go),
+//     capture by value (cells.go), nesting of expressions (nest.go), common subexpression
+//     elimination for loads (cse.go), and append without a temporary array (append.go).
+//   - Loops: range statements (loops.go) and loop-invariant code motion (hoist.go).
+//   - Checks: bounds-check elimination (bounds.go) and nil-check elimination (nilcheck.go).
+//   - Numeric functions also run as bytecode (calc.go), which package calcgen generates.
 //
-// types.go has the types, values.go constants, variables and functions as values, function.go a function, frame.go its variables,
-// blocks.go jumps. Then each family of instructions: memory.go with fuse.go and cells.go, operators.go, interfaces.go,
-// channels.go (with ranges over maps and strings), calls.go, sorting.go, defers.go. methods.go lists what compiled code may call.
-// For functions that only calculate, calcable.go tells what the machine can do, calcwriter.go writes a function for it, with its
-// jumps in calcblocks.go and the operators in calcops.go.
+// # Code generation
+//
+// types.go maps types to representations, and methods.go builds the method tables for compiled
+// code. values.go writes constants, globals and function values; function.go a function, frame.go
+// its variables, and blocks.go its control flow. Each family of instructions has a file: memory.go,
+// operators.go, interfaces.go, channels.go (with ranges over maps and strings), calls.go,
+// sorting.go, defers.go and recover.go.
 package lower
 
 import (
@@ -59,55 +65,56 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// Script is what there is to lower.
+// Script is the input of [Program].
 type Script struct {
 	Program     *ssa.Program
 	Main        *ssa.Package
-	Entry       string                    // name of the function that runs it
-	Interpreted func(*types.Package) bool // tells the packages whose functions are in Program
+	Entry       string                    // name of the entry function
+	Interpreted func(*types.Package) bool // reports whether a package's function bodies are in Program
 	Refuse      func(pos token.Pos, why string)
 }
 
-// lowerer writes one script.
+// lowerer generates the program for one script.
 type lowerer struct {
-	*world
+	*typeTable
 	Script
-	out          strings.Builder // functions
-	decls        strings.Builder // variables
-	setup        strings.Builder // statements that set them
-	imports      map[string]string
-	symbols      []object.Symbol
-	known        map[string]bool // of what has been written once
-	funcs        map[*ssa.Function]int
-	queue        []*version
-	numbered     int // functions
-	versions     map[string]*version
-	versionCount map[*ssa.Function]int
-	thunks       int
-	konsts       map[string]string // names of constants
-	invokes      []*invoke
-	files        []string // that positions are in
-	current      *ssa.Function
-	places       map[int]object.Function // by number
-	byValue      map[*ssa.FreeVar]bool   // free variables that are values of cells
+	out                 strings.Builder // functions
+	decls               strings.Builder // variables
+	setup               strings.Builder // statements that initialize the variables
+	imports             map[string]string
+	symbols             []object.Symbol
+	known               map[string]bool // see once
+	funcs               map[*ssa.Function]int
+	queue               []*specialization
+	numbered            int // functions
+	specializations     map[string]*specialization
+	specializationCount map[*ssa.Function]int
+	thunks              int
+	konsts              map[string]string // names of constants
+	invokes             []*invoke
+	files               []string // source files that positions refer to
+	current             *ssa.Function
+	places              map[int]object.Function // by number
+	byValue             map[*ssa.FreeVar]bool   // free variables captured by value; see findCells
 
 	inlinables map[*ssa.Function]bool // see inlinable
 	concrete   []types.Type           // see findConcrete
 	inlines    []object.Inlined
 
-	calculating map[*ssa.Function]bool // answers of calculates
+	calculating map[*ssa.Function]bool // caches the results of calculates
 	machine     *calcWriter
 
-	recovering map[*ssa.Function]bool // answers of recovers
+	recovering map[*ssa.Function]bool // caches the results of recovers
 	recoverers map[string]bool        // see recoveringMethod
 }
 
-// Program returns the script as the worker takes it. What cannot be written is given to s.Refuse.
+// Program lowers a script to the form that the worker loads. It reports unsupported constructs to
+// s.Refuse.
 func Program(s Script) *object.File {
 	l := &lowerer{
-		world: newWorld(s.Interpreted), Script: s, imports: map[string]string{}, known: map[string]bool{}, konsts: map[string]string{}, places: map[int]object.Function{}, byValue: map[*ssa.FreeVar]bool{}, funcs: map[*ssa.Function]int{},
+		typeTable: newTypeTable(s.Interpreted), Script: s, imports: map[string]string{}, known: map[string]bool{}, konsts: map[string]string{}, places: map[int]object.Function{}, byValue: map[*ssa.FreeVar]bool{}, funcs: map[*ssa.Function]int{},
 		calculating: map[*ssa.Function]bool{},
-		inlinables:  map[*ssa.Function]bool{}, versions: map[string]*version{}, versionCount: map[*ssa.Function]int{}, recovering: map[*ssa.Function]bool{},
+		inlinables:  map[*ssa.Function]bool{}, specializations: map[string]*specialization{}, specializationCount: map[*ssa.Function]int{}, recovering: map[*ssa.Function]bool{},
 	}
 	l.machine = &calcWriter{lowerer: l, begins: map[*ssa.Function]int{}, runs: map[*ssa.Function]bool{}}
 	l.findConcrete()
@@ -119,7 +126,7 @@ func Program(s Script) *object.File {
 	var text strings.Builder
 	text.WriteString("package main\n\nimport (\n\trt \"rt\"\n")
 	for _, path := range slices.Sorted(maps.Keys(l.imports)) {
-		fmt.Fprintf(&text, "\t%s %q\n", l.imports[path], "x/"+path) // the interpreter treats the standard library's own paths in special ways
+		fmt.Fprintf(&text, "\t%s %q\n", l.imports[path], "x/"+path) // the interpreter special-cases standard import paths
 	}
 	fmt.Fprintf(&text, ")\n\nvar at int\n\nvar none rt.DP\n%s\nfunc At() int { return at }\n\nfunc Setup() {\n%s}\n\nfunc Init() {\n\t%s()\n}\n\nfunc Entry() %s {\n\treturn %s\n}\n\n",
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)
@@ -128,8 +135,9 @@ func Program(s Script) *object.File {
 	return &object.File{Text: text.String(), Imports: slices.Sorted(maps.Keys(l.imports)), Types: table, Symbols: l.symbols, Files: l.files, Functions: l.places, Inlined: l.inlines, Calc: l.machine.code.Encode()}
 }
 
-// functions writes all that the script may call, and returns the functions that call methods of interfaces. These depend on
-// which types become interfaces, and that on the functions.
+// functions writes every reachable function and returns the dispatch functions. It iterates to a
+// fixed point, because dispatch depends on which types are converted to interfaces, and that
+// depends on the reachable functions.
 func (l *lowerer) functions() (dispatch string) {
 	registered := map[object.ID]bool{}
 	for {
@@ -152,7 +160,7 @@ func (l *lowerer) functions() (dispatch string) {
 	}
 }
 
-// refuse reports what the program cannot have.
+// refuse reports an unsupported construct.
 func (l *lowerer) refuse(pos token.Pos, format string, args ...any) {
 	if !pos.IsValid() && l.current != nil {
 		pos = l.current.Pos()
@@ -169,7 +177,8 @@ func (l *lowerer) once(name string) bool {
 	return true
 }
 
-// symbol returns how the program spells something that the worker makes for it. Symbols with the same name are the same.
+// symbol asks the worker to create a symbol, and returns its qualified name. Symbols with the same
+// name are identical.
 func (l *lowerer) symbol(name string, s object.Symbol) string {
 	if l.once("rt." + name) {
 		s.Name = name
@@ -200,9 +209,10 @@ func (l *lowerer) boxType(t types.Type) string {
 	return l.symbol(fmt.Sprint("B", id), object.Symbol{Op: object.Box, Type: id})
 }
 
-// dynamic returns the type of what is in an interface for a value of type t, and whether it is a box.
+// dynamic returns the dynamic type of an interface that holds a value of type t, and whether that
+// is a box.
 func (l *lowerer) dynamic(t types.Type) (name string, box bool) {
-	if l.tells(t) {
+	if l.identifies(t) {
 		return l.typ(t), false
 	}
 	return l.boxType(t), true
@@ -216,7 +226,8 @@ func (l *lowerer) imported(path, name string) string {
 	return l.imports[path] + "." + name
 }
 
-// own reports whether a function is in the script's files, other than one of a package that is compiled with it.
+// own reports whether fn is declared in the script, rather than in a generic package that is
+// interpreted with it.
 func (l *lowerer) own(fn *ssa.Function) bool {
 	for fn.Parent() != nil {
 		fn = fn.Parent()
@@ -227,8 +238,8 @@ func (l *lowerer) own(fn *ssa.Function) bool {
 	return fn.Pkg == l.Main
 }
 
-// line numbers a position for the variable at: the file, counted from 1, and the line. It is 0 in packages that are not the
-// script's own, where the caller's is of interest.
+// line encodes a position for the variable at: the file, counted from 1, and the line. It returns 0
+// outside the script's own files, where the caller's position is more useful.
 func (l *lowerer) line(fn *ssa.Function, pos token.Pos) int {
 	if !pos.IsValid() || !l.own(fn) {
 		return 0

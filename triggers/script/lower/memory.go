@@ -71,15 +71,15 @@ func (f *body) instr(in ssa.Instruction, b *ssa.BasicBlock) {
 		f.mark(i.Pos())
 		f.p("rt.Send(%s, %s)", f.v(i.Chan), f.v(i.X))
 	case *ssa.Select:
-		f.selects(i)
+		f.selectStmt(i)
 	case *ssa.MakeClosure:
 		f.closure(i)
 	case *ssa.Call:
 		f.call(i)
 	case *ssa.Go:
-		f.goes(i)
+		f.goStmt(i)
 	case *ssa.Defer:
-		f.defers(i)
+		f.deferStmt(i)
 	case *ssa.RunDefers:
 		f.p("dd.RunAll()")
 	case *ssa.Panic:
@@ -93,11 +93,11 @@ func (f *body) instr(in ssa.Instruction, b *ssa.BasicBlock) {
 	}
 }
 
-// memory writes the instructions that make, read and write values in memory.
+// memory writes the instructions that allocate, load and store.
 func (f *body) memory(in ssa.Instruction) {
 	switch i := in.(type) {
 	case *ssa.Alloc:
-		if f.cells[i] || makes(i) {
+		if f.cells[i] || isMakeSlice(i) {
 			return
 		}
 		switch {
@@ -165,11 +165,11 @@ func (f *body) lookup(i *ssa.Lookup) {
 		return
 	}
 	v := f.v(i)
-	f.p("%s_0 = %s", v, f.zero(f.typ(i.X.Type().Underlying().(*types.Map).Elem()))) // the interpreter leaves the old value if there is none
+	f.p("%s_0 = %s", v, f.zero(f.typ(i.X.Type().Underlying().(*types.Map).Elem()))) // the interpreter keeps the old value if the key is missing
 	f.p("%s_0, %s_1 = %s[%s]", v, v, f.v(i.X), f.v(i.Index))
 }
 
-// place is the addressable expression at which x points.
+// place returns the addressable expression that x points to.
 func (f *body) place(x ssa.Value) string {
 	if f.fused[x] {
 		return f.element(x)
@@ -183,8 +183,8 @@ func (f *body) place(x ssa.Value) string {
 	return "*" + f.v(x)
 }
 
-// index returns an index of x. The interpreter refuses a literal that is no index of an array, as the argument of a function that is
-// written in place may be.
+// index returns an index expression for x. The interpreter rejects a literal that is out of an
+// array's range, which an argument of an inlined call can be.
 func (f *body) index(x, index ssa.Value) string {
 	if _, n := f.length(x); n >= 0 {
 		if c := f.constantOf(index); c != nil && c.Value != nil && constant.Compare(c.Value, token.GEQ, constant.MakeInt64(n)) {
@@ -194,7 +194,7 @@ func (f *body) index(x, index ssa.Value) string {
 	return f.lit(index)
 }
 
-// element writes what a FieldAddr or IndexAddr takes the address of.
+// element returns the expression whose address a FieldAddr or IndexAddr takes.
 func (f *body) element(x ssa.Value) string {
 	switch x := x.(type) {
 	case *ssa.FieldAddr:
@@ -211,14 +211,14 @@ func (f *body) element(x ssa.Value) string {
 			if a, ok := x.X.(*ssa.Alloc); ok && f.locals[a] {
 				return f.v(a) + "[" + f.index(x.X, x.Index) + "]"
 			}
-			return "(*" + f.v(x.X) + ")[" + f.index(x.X, x.Index) + "]" // the interpreter does not take p[i]
+			return "(*" + f.v(x.X) + ")[" + f.index(x.X, x.Index) + "]" // the interpreter rejects p[i]
 		}
 		return f.v(x.X) + "[" + f.index(x.X, x.Index) + "]"
 	}
 	panic("no element")
 }
 
-// field is the name of field i of a struct type in the program.
+// field returns the generated name of field i of a struct type.
 func (f *body) field(t types.Type, i int) string {
 	name := t.Underlying().(*types.Struct).Field(i).Name()
 	if n, ok := types.Unalias(t).(*types.Named); ok && f.named(n) == nil {
@@ -249,7 +249,7 @@ func (f *body) unop(i *ssa.UnOp) {
 			return
 		}
 		if numeric(f.rep(i.Type())) {
-			place += " - 0" // the interpreter copies a result faster than a value
+			place += " - 0" // the interpreter stores an arithmetic result faster than it copies a value
 		}
 		if v := f.v(i); v != place {
 			f.p("%s = %s", v, place)

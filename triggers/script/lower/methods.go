@@ -11,7 +11,8 @@ import (
 
 var emptySignature = types.NewSignatureType(nil, nil, nil, nil, nil, false)
 
-// register gives package rt the methods of t and of all types in it: compiled code may find them there.
+// register adds the methods of t, and of all types that it contains, to the method tables of
+// package rt, where compiled code may look them up.
 func (l *lowerer) register(t types.Type, seen map[object.ID]bool) {
 	t = types.Unalias(t)
 	id := l.id(t)
@@ -43,12 +44,12 @@ func (l *lowerer) register(t types.Type, seen map[object.ID]bool) {
 		l.register(u.Elem(), seen)
 	}
 	if l.named(t) != nil && !types.IsInterface(t) {
-		l.register(types.NewPointer(t), seen) // of what can be addressed
+		l.register(types.NewPointer(t), seen) // for addressable values
 	}
 }
 
-// embedded returns the field of a struct of the script that has a method of it, if the field is of a compiled type: compiled code then need not go
-// through the interpreter to call the method.
+// embedded returns the index of the embedded field that a method is promoted from, if that field
+// has a compiled type. Compiled code can then call the method without entering the interpreter.
 func (l *lowerer) embedded(sel *types.Selection) (field int, ok bool) {
 	m := sel.Obj().(*types.Func)
 	if len(sel.Index()) != 2 || !m.Exported() || types.IsInterface(m.Signature().Recv().Type()) || l.Interpreted(m.Pkg()) {
@@ -57,7 +58,7 @@ func (l *lowerer) embedded(sel *types.Selection) (field int, ok bool) {
 	return sel.Index()[0], true
 }
 
-// eachMethod calls f for the methods of t that the program has.
+// eachMethod calls f for each interpreted method of t.
 func (l *lowerer) eachMethod(t types.Type, f func(*types.Func, *ssa.Function)) {
 	if l.foreign(t) {
 		return
@@ -70,8 +71,8 @@ func (l *lowerer) eachMethod(t types.Type, f func(*types.Func, *ssa.Function)) {
 	}
 }
 
-// methodValue returns a method as a function of the program, or nil. Methods that compiled packages keep to themselves are none,
-// even if a struct of the script has one embedded.
+// methodValue returns the interpreted function of a method, or nil. Unexported methods of compiled
+// packages have none, even if a script's struct embeds their type.
 func (l *lowerer) methodValue(sel *types.Selection) *ssa.Function {
 	if m := sel.Obj(); !m.Exported() && !l.Interpreted(m.Pkg()) {
 		return nil
@@ -82,7 +83,7 @@ func (l *lowerer) methodValue(sel *types.Selection) *ssa.Function {
 	return nil
 }
 
-// methodsOf lists the method set of a type of the script for the table.
+// methodsOf returns the method set of a script's type, for the type table.
 func (l *lowerer) methodsOf(t types.Type) []object.Method {
 	var list []object.Method
 	l.eachMethod(t, func(m *types.Func, _ *ssa.Function) { list = append(list, l.method(m)) })

@@ -11,10 +11,11 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A number that is used once, soon after it was computed, is written as an expression where it is used: each variable and each
-// statement costs the interpreter time. It gets numbers right also within expressions.
+// A number that is used once, soon after it is computed, is written as a subexpression of its user,
+// because every variable and every statement costs the interpreter time. The interpreter evaluates
+// nested numeric expressions correctly.
 
-// nest finds these values.
+// nest finds the values to write as subexpressions.
 func (f *body) nest() {
 	for _, b := range f.fn.Blocks {
 		for i, in := range b.Instrs {
@@ -26,7 +27,7 @@ func (f *body) nest() {
 			if phi, ok := user.(*ssa.Phi); ok && i == len(b.Instrs)-2 && len(b.Succs) == 1 && f.onlyReturned(phi) && isComparison(x) {
 				f.nested[x] = true
 			}
-			if user.Block() == b && f.takesExpression(user, x) && (!f.reads(x) || quiet(b.Instrs[i+1:], user)) {
+			if user.Block() == b && f.takesExpression(user, x) && (!f.reads(x) || noWritesBefore(b.Instrs[i+1:], user)) {
 				f.nested[x] = true
 			}
 		}
@@ -43,11 +44,12 @@ func isComparison(x ssa.Value) bool {
 	return ok && b.Op.Precedence() == token.LSS.Precedence()
 }
 
-// nestableCall reports whether a call of a function of the program can be written within the expression that uses its result: all
-// that comes until then is in that expression too, and cannot fail. after is what follows the call.
+// nestableCall reports whether a call of an interpreted function can be nested in the expression
+// that uses its result. Every instruction in between must belong to that expression and be unable
+// to panic. after holds the instructions that follow the call.
 func (f *body) nestableCall(x *ssa.Call, after []ssa.Instruction) bool {
 	fn, _ := f.target(&x.Call)
-	if fn == nil || isCompiled(fn) || f.aliased[x] || f.inlined[x] != nil || f.numeric[x] != 0 || !f.own(fn) || len(*x.Referrers()) != 1 || f.maybeNegative(fn, &x.Call) != "" {
+	if fn == nil || isCompiled(fn) || f.aliased[x] || f.inlined[x] != nil || f.numeric[x] != 0 || !f.own(fn) || len(*x.Referrers()) != 1 || f.negativeZeroGuard(fn, &x.Call) != "" {
 		return false
 	}
 	if r := f.rep(x.Type()); !numeric(r) {
@@ -87,7 +89,7 @@ func (f *body) nestableCall(x *ssa.Call, after []ssa.Instruction) bool {
 	return false
 }
 
-// root returns the instruction in whose text a nested value is.
+// root returns the instruction whose statement contains the nested value x.
 func (f *body) root(x ssa.Value) ssa.Instruction {
 	user := (*x.Referrers())[0]
 	for {
@@ -99,7 +101,8 @@ func (f *body) root(x ssa.Value) ssa.Instruction {
 	}
 }
 
-// nestable reports whether x is computed without an effect and of a type that the interpreter computes with.
+// nestable reports whether x has a single use, no side effects, and a type that the interpreter
+// computes with natively.
 func (f *body) nestable(x ssa.Value) bool {
 	if _, isTuple := x.Type().(*types.Tuple); isTuple || x.Referrers() == nil || len(*x.Referrers()) != 1 || f.fused[x] || f.aliased[x] || f.hoisted[x] != nil {
 		return false
@@ -131,7 +134,7 @@ func (f *body) nestable(x ssa.Value) bool {
 	case *ssa.Lookup:
 		return !x.CommaOk
 	case *ssa.UnOp:
-		return x.Op == token.MUL && f.rep(x.Type()).kind != reflect.Bool && (f.fused[x.X] || neverNil(x.X)) // *p without a value would go on
+		return x.Op == token.MUL && f.rep(x.Type()).kind != reflect.Bool && (f.fused[x.X] || neverNil(x.X)) // a nested *p would not panic on nil
 	case *ssa.Call:
 		b, ok := x.Call.Value.(*ssa.Builtin)
 		return ok && (b.Name() == "len" || b.Name() == "cap")
@@ -139,7 +142,7 @@ func (f *body) nestable(x ssa.Value) bool {
 	return false
 }
 
-// reads reports whether the value depends on when it is computed.
+// reads reports whether x reads memory, so that its value depends on when it is evaluated.
 func (f *body) reads(x ssa.Value) bool {
 	switch x := x.(type) {
 	case *ssa.BinOp:
@@ -155,8 +158,8 @@ func (f *body) reads(x ssa.Value) bool {
 	return false
 }
 
-// quiet reports whether no instruction before the user changes memory.
-func quiet(list []ssa.Instruction, user ssa.Instruction) bool {
+// noWritesBefore reports whether user occurs in list before any instruction that may write memory.
+func noWritesBefore(list []ssa.Instruction, user ssa.Instruction) bool {
 	for _, in := range list {
 		if in == user {
 			return true
@@ -178,7 +181,7 @@ func quiet(list []ssa.Instruction, user ssa.Instruction) bool {
 	return false
 }
 
-// takesExpression reports whether an instruction is written with its operand x once.
+// takesExpression reports whether the code for an instruction mentions its operand x exactly once.
 func (f *body) takesExpression(in ssa.Instruction, x ssa.Value) bool {
 	switch i := in.(type) {
 	case *ssa.BinOp:
@@ -196,7 +199,7 @@ func (f *body) takesExpression(in ssa.Instruction, x ssa.Value) bool {
 		return !isCall || len(i.Results) == 1 // the interpreter returns len(x) as the first result
 	case *ssa.Call:
 		b, _ := x.Type().Underlying().(*types.Basic)
-		if _, isBuiltin := i.Call.Value.(*ssa.Builtin); isBuiltin || f.inlined[i] != nil || f.guessed[i] != nil || b != nil && b.Info()&types.IsFloat != 0 { // see maybeNegative
+		if _, isBuiltin := i.Call.Value.(*ssa.Builtin); isBuiltin || f.inlined[i] != nil || f.devirtualized[i] != nil || b != nil && b.Info()&types.IsFloat != 0 { // see negativeZeroGuard
 			return false
 		}
 		n := 0
@@ -210,12 +213,12 @@ func (f *body) takesExpression(in ssa.Instruction, x ssa.Value) bool {
 	return false
 }
 
-// operand is v, or lit if it may be a literal, for an operand of op. Parentheses cost the interpreter a turn of their own, so there
-// are only those that must be.
+// operand returns x as an operand of op, as a literal if that is allowed. It adds parentheses only
+// where needed, because they cost the interpreter a step.
 func (f *body) operand(x ssa.Value, literal bool, op token.Token, right bool) string {
 	text := f.value(x, literal)
 	if text == "0" && (op == token.QUO || op == token.REM) {
-		return f.v(x) // the interpreter refuses the literal
+		return f.v(x) // the interpreter rejects division by a literal 0
 	}
 	if f.binds(x, op, right) {
 		return text
@@ -229,8 +232,8 @@ func (f *body) binds(x ssa.Value, op token.Token, right bool) bool {
 	return !ok || !f.nested[x] || inner.Op.Precedence() > op.Precedence() || !right && inner.Op.Precedence() == op.Precedence()
 }
 
-// compute writes v = x op y, for operators whose result is of the type of x. What can be computed in v itself, step by step, needs
-// no further variables.
+// compute writes v = x op y for an operator whose result has the type of x. Where possible it
+// accumulates in v, which avoids temporaries.
 func (f *body) compute(v string, i *ssa.BinOp) {
 	a, op, b := f.sides(i)
 	y := f.operand(b, true, op, true)
@@ -256,7 +259,8 @@ var mirrored = map[token.Token]token.Token{
 	token.LSS: token.GTR, token.LEQ: token.GEQ, token.GTR: token.LSS, token.GEQ: token.LEQ,
 }
 
-// sides returns an operation with a constant on the right, where it may be a literal.
+// sides returns the operands and the operator of i, swapped if that moves a constant to the right,
+// where it may be a literal.
 func (f *body) sides(i *ssa.BinOp) (ssa.Value, token.Token, ssa.Value) {
 	op, ok := mirrored[i.Op]
 	if ok && f.constantOf(i.X) != nil && f.constantOf(i.Y) == nil && numeric(f.rep(i.X.Type())) {
@@ -265,7 +269,7 @@ func (f *body) sides(i *ssa.BinOp) (ssa.Value, token.Token, ssa.Value) {
 	return i.X, i.Op, i.Y
 }
 
-// constantOf returns x if it is constant, also as the argument of a call that is written in place, or nil.
+// constantOf returns x as a constant, looking through the parameters of inlined calls, or nil.
 func (f *body) constantOf(x ssa.Value) *ssa.Const {
 	for f.args[x] != nil {
 		f, x = f.caller, f.args[x]
@@ -274,7 +278,7 @@ func (f *body) constantOf(x ssa.Value) *ssa.Const {
 	return c
 }
 
-// mentions reports whether an expression has a variable in it.
+// mentions reports whether an expression refers to the named variable.
 func mentions(expression, name string) bool {
 	for _, word := range strings.FieldsFunc(expression, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
 		if word == name {
@@ -284,7 +288,8 @@ func mentions(expression, name string) bool {
 	return false
 }
 
-// updates reports whether a store changes a number in its place, as x[i] += y does, and returns the operator and y.
+// updates reports whether a store updates a number in place, like x[i] += y, and returns the
+// operator and y.
 func (f *body) updates(i *ssa.Store) (op, y string, ok bool) {
 	sum, ok := i.Val.(*ssa.BinOp)
 	if !ok || !f.nested[sum] || !f.nested[sum.X] || f.v(sum.X) != f.place(i.Addr) {
@@ -293,7 +298,7 @@ func (f *body) updates(i *ssa.Store) (op, y string, ok bool) {
 	return sum.Op.String(), f.value(sum.Y, true), true
 }
 
-// expression writes a nested value.
+// expression returns the text of a nested value.
 func (f *body) expression(x ssa.Value) string {
 	switch x := x.(type) {
 	case *ssa.BinOp:

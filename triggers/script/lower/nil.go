@@ -7,10 +7,11 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// Before a use of a pointer that may be nil, the program says where it is. Of several uses of one pointer, only the first can fail.
+// Nil-check elimination. The program records its position before it dereferences a pointer that may
+// be nil. Of several dereferences of one pointer, only the first can panic.
 
-// pointer returns the pointer by which an instruction reaches address x, and the position of the expression with it. It is nil if
-// there is none that could be nil.
+// pointer returns the pointer that is dereferenced to reach address x, and the position of that
+// expression. It returns nil if no such pointer can be nil.
 func pointer(x ssa.Value, pos token.Pos) (ssa.Value, token.Pos) {
 	for {
 		switch a := x.(type) {
@@ -42,7 +43,7 @@ func neverNil(x ssa.Value) bool {
 	return false
 }
 
-// findDerefs lists the instructions that go by a pointer.
+// findDerefs lists the instructions that dereference each pointer.
 func (f *body) findDerefs() {
 	f.derefs = map[ssa.Value][]ssa.Instruction{}
 	for _, b := range f.fn.Blocks {
@@ -64,14 +65,15 @@ func (f *body) findDerefs() {
 				continue
 			}
 			if p, _ := pointer(addr, token.NoPos); p != nil {
-				p = f.first(p)
+				p = f.canonical(p)
 				f.derefs[p] = append(f.derefs[p], in)
 			}
 		}
 	}
 }
 
-// markNil is mark for the use of an address by an instruction, unless that is known not to be nil.
+// markNil records the position of an instruction that uses address x, unless its pointer is known
+// to be non-nil.
 func (f *body) markNil(x ssa.Value, in ssa.Instruction) {
 	if p, pos := pointer(x, in.Pos()); p != nil && !f.notNil(p, in) {
 		f.mark(pos)
@@ -80,7 +82,7 @@ func (f *body) markNil(x ssa.Value, in ssa.Instruction) {
 
 // notNil reports whether pointer p cannot be nil when an instruction is executed.
 func (f *body) notNil(p ssa.Value, in ssa.Instruction) bool {
-	if p = f.first(p); neverNil(p) {
+	if p = f.canonical(p); neverNil(p) {
 		return true
 	}
 	for _, d := range f.derefs[p] {
@@ -98,7 +100,7 @@ func (f *body) notNil(p ssa.Value, in ssa.Instruction) bool {
 			continue
 		}
 		cond, ok := i.Cond.(*ssa.BinOp)
-		if !ok || f.first(cond.X) != p || !isNil(cond.Y) {
+		if !ok || f.canonical(cond.X) != p || !isNil(cond.Y) {
 			continue
 		}
 		if cond.Op == token.NEQ && up.Succs[0] == b || cond.Op == token.EQL && up.Succs[1] == b {

@@ -23,7 +23,7 @@ func (f *body) binop(i *ssa.BinOp) {
 			return
 		}
 		if r.kind == reflect.Interface {
-			f.mark(i.Pos()) // what is in it may not be comparable
+			f.mark(i.Pos()) // the dynamic type may not be comparable
 		}
 	case token.SHL, token.SHR:
 		if !f.nonNegative(i.Y, 0) {
@@ -34,8 +34,8 @@ func (f *body) binop(i *ssa.BinOp) {
 			f.mark(i.Pos())
 		}
 	}
-	if o := f.rep(i.Y.Type()); r != o && (i.Op == token.EQL || i.Op == token.NEQ) { // one can be assigned to the other
-		if r.kind == reflect.Chan { // of different directions
+	if o := f.rep(i.Y.Type()); r != o && (i.Op == token.EQL || i.Op == token.NEQ) { // one type is assignable to the other
+		if r.kind == reflect.Chan { // the directions differ
 			receive := f.typ(types.NewChan(types.RecvOnly, i.X.Type().Underlying().(*types.Chan).Elem()))
 			x, y = receive+"("+x+")", receive+"("+y+")"
 		} else {
@@ -83,7 +83,7 @@ func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 	return true
 }
 
-// decides reports whether i is only the condition of the branch that follows it.
+// decides reports whether i is used only as the condition of the branch that directly follows it.
 func decides(i ssa.Value) bool {
 	b := i.(ssa.Instruction).Block()
 	n := len(b.Instrs)
@@ -100,19 +100,19 @@ func (f *body) convert(to, from ssa.Value) {
 		return
 	}
 	if a, b := f.rep(from.Type()), f.rep(to.Type()); a != b && numeric(a) && numeric(b) {
-		// The interpreter computes in the type of the variable that it assigns to, whatever those of the operands are. This takes a
-		// fifth of the time of its conversions, which go through package reflect.
+		// The interpreter computes in the type of the destination, whatever the types of the
+		// operands. That takes a fifth of the time of its conversions, which use package reflect.
 		f.p("%s = %s - 0", f.v(to), f.v(from))
 		return
 	}
 	v := f.v(to)
 	f.p("%s = %s", v, f.conversion(to.Type(), from.Type(), f.v(from)))
 	if c, ok := from.(*ssa.Const); ok && c.Value != nil && c.Value.Kind() == constant.String && f.rep(to.Type()).kind == reflect.Slice {
-		f.p("%s = %s[:len(%s):len(%s)]", v, v, v, v) // a constant is copied without room for more
+		f.p("%s = %s[:len(%s):len(%s)]", v, v, v, v) // a converted constant has no spare capacity
 	}
 }
 
-// conversion is the variable v, of type from, as a value of type to.
+// conversion returns an expression that converts variable v between two types.
 func (f *body) conversion(to, from types.Type, v string) string {
 	switch {
 	case f.rep(from) == f.rep(to):
@@ -133,10 +133,10 @@ func isStruct(t types.Type) bool {
 	return ok
 }
 
-// numeric reports whether r is a type of integers or real numbers.
+// numeric reports whether r is a built-in integer or floating-point type.
 func numeric(r *rep) bool { return r.basic() && r.kind >= reflect.Int && r.kind <= reflect.Float64 }
 
-// length returns what indexes of x are compared with, and the number if it is constant.
+// length returns an expression for the length of x, and its value for an array or else -1.
 func (f *body) length(x ssa.Value) (text string, fixed int64) {
 	t := x.Type().Underlying()
 	if p, ok := t.(*types.Pointer); ok {
@@ -148,15 +148,15 @@ func (f *body) length(x ssa.Value) (text string, fixed int64) {
 	return "len(" + f.v(x) + ")", -1
 }
 
-// checkIndex writes the test of an index: the panic is to have the numbers. The interpreter finds wrong ones, but does not say
-// them.
+// checkIndex writes a bounds check. The interpreter detects a bad index by itself, but its panic
+// message lacks the index and the length.
 func (f *body) checkIndex(x, index ssa.Value, in ssa.Instruction) {
 	n, fixed := f.length(x)
 	if _, ok := index.(*ssa.Const); ok && fixed >= 0 {
-		return // the type checker has seen to it
+		return // the type checker has verified it
 	}
 	i := f.integer(index)
-	if f.sorts(index) || !f.own(f.fn) { // packages such as slices test what they are given
+	if f.isSortIndex(index) || !f.own(f.fn) { // packages such as slices validate their arguments
 		return
 	}
 	if !f.nonNegative(index, 0) && !f.less(linear{offset: -1}, f.linearOf(index), in) {
@@ -171,9 +171,9 @@ func (f *body) checkIndex(x, index ssa.Value, in ssa.Instruction) {
 	}
 }
 
-// sorts reports whether x is a parameter of a function that is only given to package sort, which calls it with right indexes.
-// This is where programs spend their time, and each test makes a call slower.
-func (f *body) sorts(x ssa.Value) bool {
+// isSortIndex reports whether x is a parameter of a function that is passed only to package sort,
+// which calls it with valid indexes. Such functions are hot, so their bounds checks are omitted.
+func (f *body) isSortIndex(x ssa.Value) bool {
 	if _, ok := x.(*ssa.Parameter); !ok || f.fn.Parent() == nil {
 		return false
 	}
@@ -210,7 +210,8 @@ func (f *body) integer(x ssa.Value) string {
 	return t
 }
 
-// bound is integer for a bound of a slice expression and the one before it. The interpreter refuses literals in the wrong order.
+// bound is like integer for a bound of a slice expression, given the preceding bound. The
+// interpreter rejects literal bounds that are out of order.
 func (f *body) bound(x, before ssa.Value) string {
 	_, literal := x.(*ssa.Const)
 	if _, both := before.(*ssa.Const); literal && both && f.isInt(x) {
@@ -219,15 +220,16 @@ func (f *body) bound(x, before ssa.Value) string {
 	return f.integer(x)
 }
 
-// makes tells whether an Alloc is what package ssa has for a make with a constant capacity, an array that is sliced at once. The interpreter would
-// have room for such an array at each call of the function, whatever way that goes.
-func makes(x ssa.Value) bool {
+// isMakeSlice reports whether x is the array that package ssa allocates and slices for a make with
+// a constant capacity. The interpreter would allocate that array on every call of the function,
+// whichever path it takes.
+func isMakeSlice(x ssa.Value) bool {
 	a, ok := x.(*ssa.Alloc)
 	return ok && a.Comment == "makeslice"
 }
 
 func (f *body) slice(i *ssa.Slice) {
-	made, x := makes(i.X), ""
+	made, x := isMakeSlice(i.X), ""
 	if !made {
 		x = f.v(i.X)
 	}
@@ -244,7 +246,7 @@ func (f *body) slice(i *ssa.Slice) {
 	}
 	if i.High != nil {
 		hi = f.bound(i.High, i.Low)
-		if c, err := strconv.ParseInt(hi, 10, 64); err == nil && fixed >= 0 && c > fixed { // the interpreter refuses it, as in make([]int, 2, 1)
+		if c, err := strconv.ParseInt(hi, 10, 64); err == nil && fixed >= 0 && c > fixed { // the interpreter rejects the literal, as in make([]int, 2, 1)
 			hi = f.v(i.High)
 		}
 	}
@@ -268,14 +270,14 @@ func (f *body) slice(i *ssa.Slice) {
 	f.p("%s = %s[%s:%s%s]", f.v(i), x, lo, hi, limit)
 }
 
-// checkSlice writes the tests of the bounds of a slice expression: the panic is to have the numbers.
+// checkSlice writes the bounds checks of a slice expression, so that a panic reports the numbers.
 func (f *body) checkSlice(i *ssa.Slice, x, lo, hi, limit string) {
-	made := makes(i.X)
+	made := isMakeSlice(i.X)
 	max := limit
 	if max == "" {
 		max = "-1"
 	}
-	less := func(a, b string) { // a panic if a < b
+	less := func(a, b string) { // panics if a < b
 		na, err1 := strconv.Atoi(a)
 		nb, err2 := strconv.Atoi(b)
 		if err1 == nil && err2 == nil && na >= nb {

@@ -13,9 +13,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// Only the function that a defer statement names can recover, not one that it calls. So a function that calls recover has a further
-// parameter in the program, dp: the deferred calls of the function that has deferred it, or none. A value of such a function has
-// the type that the script knows, without dp; package rt finds the function itself by the value when that is deferred.
+// Only the function that a defer statement calls directly can recover. A function that calls
+// recover therefore gets an extra parameter, dp: the defer stack of the function that deferred it,
+// or none. As a value, such a function has the type that the script declared, without dp. When the
+// value is deferred, package rt maps it back to the underlying function.
 
 // deferStack is the type of dp.
 var deferStack = types.NewNamed(types.NewTypeName(token.NoPos, types.NewPackage("$ssa", "ssa"), "deferStack", nil), types.Typ[types.UnsafePointer], nil)
@@ -38,7 +39,8 @@ func (l *lowerer) recovers(fn *ssa.Function) bool {
 	return yes
 }
 
-// wrapped returns the call that a function consists of if package ssa has made it to call a method, or nil.
+// wrapped returns the call inside fn if fn is a method wrapper that package ssa generated, or else
+// nil.
 func wrapped(fn *ssa.Function) *ssa.CallCommon {
 	if !strings.Contains(fn.Synthetic, "wrapper for ") && !strings.Contains(fn.Synthetic, "thunk for ") {
 		return nil
@@ -55,7 +57,7 @@ func wrapped(fn *ssa.Function) *ssa.CallCommon {
 	return nil
 }
 
-// passed returns what an ordinary call in the function passes as dp: a wrapper hands on its own.
+// passed returns the dp argument for an ordinary call in this function. A wrapper forwards its own.
 func (f *body) passed() string {
 	if wrapped(f.fn) != nil && f.recovers(f.fn) {
 		return "dp"
@@ -86,7 +88,8 @@ func (l *lowerer) recoveringMethod(name string) bool {
 	return l.recoverers[name]
 }
 
-// deferred returns a function value as it is to be called by a defer statement whose deferred calls are in the variable defers.
+// deferred returns the function value fn bound to the defer stack in the variable defers, for a
+// defer statement to call.
 func (f *body) deferred(fn ssa.Value, defers string) string {
 	if defers == "none" {
 		return f.v(fn)
@@ -97,7 +100,8 @@ func (f *body) deferred(fn ssa.Value, defers string) string {
 	return t
 }
 
-// exactType is the type of a function with all its parameters: valueType, and dp before them if it recovers.
+// exactType returns the type of fn with all its parameters: valueType, preceded by dp if fn
+// recovers.
 func (l *lowerer) exactType(fn *ssa.Function) types.Type {
 	t := valueType(fn).(*types.Signature)
 	if !l.recovers(fn) {
@@ -107,7 +111,8 @@ func (l *lowerer) exactType(fn *ssa.Function) types.Type {
 	return types.NewSignatureType(nil, nil, nil, types.NewTuple(params...), t.Results(), t.Variadic())
 }
 
-// exactMaker returns the name of a function that returns fn as a value of its exact type, with its free variables as arguments.
+// exactMaker returns the name of a constructor that takes the free variables of fn and returns fn
+// as a value of its exact type.
 func (l *lowerer) exactMaker(fn *ssa.Function) string {
 	name := fmt.Sprint("mk", l.number(fn))
 	if l.once(name) {
@@ -116,7 +121,7 @@ func (l *lowerer) exactMaker(fn *ssa.Function) string {
 	return name
 }
 
-// exact returns a variable that holds a function of its exact type.
+// exact returns a variable that holds fn with its exact type.
 func (l *lowerer) exact(fn *ssa.Function) string {
 	if !l.recovers(fn) {
 		return l.funcValue(fn)
@@ -128,7 +133,8 @@ func (l *lowerer) exact(fn *ssa.Function) string {
 	return name
 }
 
-// maker returns the name of a function that returns fn as a value, with its free variables as arguments.
+// maker returns the name of a constructor that takes the free variables of fn and returns fn as a
+// value.
 func (l *lowerer) maker(fn *ssa.Function) string {
 	exact := l.exactMaker(fn)
 	if !l.recovers(fn) {

@@ -9,40 +9,41 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A field or element that has just been read or set is not read again: s.items[len(s.items)-1] needs s.items once. It is
-// remembered along blocks that follow each other, until something may have changed it.
+// Common subexpression elimination for loads. A field or element that was just loaded or stored is
+// not loaded again: s.items[len(s.items)-1] reads s.items once. A value stays available along an
+// extended basic block, until something may have overwritten it.
 
-// remembering is what a function knows of what is in memory, and of its places.
-type remembering struct {
-	same      map[ssa.Value]ssa.Value         // loads that give a value that is known
+// memoryState holds the results of the analyses of a function's loads and stores.
+type memoryState struct {
+	same      map[ssa.Value]ssa.Value         // redundant loads, with the value that replaces each
 	again     map[ssa.Value][]ssa.Value       // the inverse of same
 	locals    map[*ssa.Alloc]bool             // see findLocals
-	copies    map[ssa.Value]ssa.Value         // of these, those that are copies of a value
-	indexed   []ssa.Instruction               // all that have an index
-	derefs    map[ssa.Value][]ssa.Instruction // those that go by a pointer
-	appended  map[*ssa.Call][]ssa.Value       // elements of calls of append
-	unwritten map[ssa.Instruction]*ssa.Call   // what would put them into an array
+	copies    map[ssa.Value]ssa.Value         // locals that are unmodified copies of a value
+	indexed   []ssa.Instruction               // indexing instructions
+	derefs    map[ssa.Value][]ssa.Instruction // dereferences, by pointer
+	appended  map[*ssa.Call][]ssa.Value       // the elements of append calls
+	unwritten map[ssa.Instruction]*ssa.Call   // omitted stores to their temporary arrays
 }
 
-// remembered is what is known to be in memory, by place.
-type remembered map[string]memory
+// available holds the values known to be in memory, by placeKey.
+type available map[string]memory
 
 type memory struct {
 	value ssa.Value
 	typ   types.Type
 }
 
-// reuse finds the loads that give what is known.
-func (f *body) reuse() {
+// eliminateLoads finds redundant loads.
+func (f *body) eliminateLoads() {
 	f.same, f.again = map[ssa.Value]ssa.Value{}, map[ssa.Value][]ssa.Value{}
 	for _, b := range f.fn.Blocks {
 		if len(b.Preds) != 1 {
-			f.reuseIn(b, remembered{})
+			f.eliminateLoadsIn(b, available{})
 		}
 	}
 }
 
-func (f *body) reuseIn(b *ssa.BasicBlock, known remembered) {
+func (f *body) eliminateLoadsIn(b *ssa.BasicBlock, known available) {
 	for _, in := range b.Instrs {
 		switch i := in.(type) {
 		case *ssa.UnOp:
@@ -54,7 +55,7 @@ func (f *body) reuseIn(b *ssa.BasicBlock, known remembered) {
 				continue
 			}
 			if m, ok := known[place]; ok && !f.aliased[i] && types.Identical(m.typ, i.Type()) {
-				x := f.first(m.value)
+				x := f.canonical(m.value)
 				f.same[i], f.aliased[i] = x, true
 				f.again[x] = append(f.again[x], i)
 			} else {
@@ -65,7 +66,7 @@ func (f *body) reuseIn(b *ssa.BasicBlock, known remembered) {
 				continue
 			}
 			place := f.placeKey(i.Addr)
-			maps.DeleteFunc(known, func(_ string, m memory) bool { return overlaps(m.typ, i.Val.Type()) })
+			maps.DeleteFunc(known, func(_ string, m memory) bool { return mayAlias(m.typ, i.Val.Type()) })
 			if place != "" {
 				known[place] = memory{i.Val, i.Val.Type()}
 			}
@@ -79,12 +80,13 @@ func (f *body) reuseIn(b *ssa.BasicBlock, known remembered) {
 	}
 	for _, s := range b.Succs {
 		if len(s.Preds) == 1 {
-			f.reuseIn(s, maps.Clone(known))
+			f.eliminateLoadsIn(s, maps.Clone(known))
 		}
 	}
 }
 
-// placeKey is the same for addresses that are the same, or "" for one that is not worth it: numbers are read where they are needed.
+// placeKey returns a key that is equal for equal addresses. It returns "" for addresses not worth
+// tracking: basic values are loaded where they are used.
 func (f *body) placeKey(addr ssa.Value) string {
 	switch addr.(type) {
 	case *ssa.Global, *ssa.FreeVar, *ssa.Alloc:
@@ -112,11 +114,11 @@ func (f *body) addressKey(addr ssa.Value) string {
 	case *ssa.Const:
 		return a.Name()
 	}
-	return fmt.Sprintf("%p", f.first(addr))
+	return fmt.Sprintf("%p", f.canonical(addr))
 }
 
-// first returns the value that x is the same as, or x.
-func (f *body) first(x ssa.Value) ssa.Value {
+// canonical returns the value that replaces x if x is a redundant load, or else x.
+func (f *body) canonical(x ssa.Value) ssa.Value {
 	for f.same[x] != nil {
 		x = f.same[x]
 	}

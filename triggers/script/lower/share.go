@@ -8,18 +8,19 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// The interpreter allocates each variable of a function at every call, and each copy costs a turn of its loop. So values share
-// variables: first a phi and what it takes its value from, then all that are never alive at the same time.
+// Register allocation, with the interpreter's variables as registers. The interpreter allocates
+// every variable of a function on each call, and each copy costs it a step. So phis are first
+// coalesced with their operands, and then values whose live ranges do not overlap share a variable.
 //
-// A value is alive from the instruction that sets its variable to the last one that reads it. Points are instructions, and the
-// entry of each block, where phis get their values.
+// A value is live from the instruction that defines it to its last use. The program points are the
+// instructions and the entry of each block, where phis are defined.
 
-// span is the set of points at which something is alive.
-type span []uint64
+// liveSet is a bit set of program points.
+type liveSet []uint64
 
-func (s span) add(point int) { s[point/64] |= 1 << (point % 64) }
+func (s liveSet) add(point int) { s[point/64] |= 1 << (point % 64) }
 
-func (s span) meets(o span) bool {
+func (s liveSet) overlaps(o liveSet) bool {
 	for i, w := range s {
 		if w&o[i] != 0 {
 			return true
@@ -28,32 +29,32 @@ func (s span) meets(o span) bool {
 	return false
 }
 
-func (s span) join(o span) {
+func (s liveSet) join(o liveSet) {
 	for i, w := range o {
 		s[i] |= w
 	}
 }
 
-// group is values that have the same variable.
+// group is a set of coalesced values.
 type group struct {
-	alive  span
+	live   liveSet
 	typ    string
 	values []ssa.Value
 }
 
-// sharing gives the values of a function their variables.
-type sharing struct {
+// allocator assigns variables to the values of a function.
+type allocator struct {
 	*body
 	points map[ssa.Instruction]int
 	entry  map[*ssa.BasicBlock]int
-	size   int // of a span, in words
+	size   int // of a liveSet, in words
 	groups map[ssa.Value]*group
 	order  []*group
 }
 
-// share names the variables of all values.
-func (f *body) share() {
-	s := &sharing{body: f, points: map[ssa.Instruction]int{}, entry: map[*ssa.BasicBlock]int{}, groups: map[ssa.Value]*group{}}
+// allocateVariables assigns a variable to every value that needs one.
+func (f *body) allocateVariables() {
+	s := &allocator{body: f, points: map[ssa.Instruction]int{}, entry: map[*ssa.BasicBlock]int{}, groups: map[ssa.Value]*group{}}
 	n := 0
 	for _, b := range f.fn.Blocks {
 		s.entry[b] = n
@@ -67,18 +68,18 @@ func (f *body) share() {
 	for _, b := range f.fn.Blocks {
 		for _, in := range b.Instrs {
 			if x, ok := in.(ssa.Value); ok && s.hasVariable(x) {
-				g := &group{s.alive(x), s.variableKey(x), []ssa.Value{x}}
+				g := &group{s.liveRange(x), s.variableKey(x), []ssa.Value{x}}
 				s.groups[x] = g
 				s.order = append(s.order, g)
 			}
 		}
 	}
-	s.joinPhis()
+	s.coalescePhis()
 	s.assign()
 }
 
 // hasVariable reports whether x is kept in a variable that may be shared.
-func (s *sharing) hasVariable(x ssa.Value) bool {
+func (s *allocator) hasVariable(x ssa.Value) bool {
 	if s.fused[x] || s.nested[x] || s.names[x] != "" || s.copies[x] != nil || s.aliased[x] || x.Referrers() == nil {
 		return false
 	}
@@ -99,9 +100,9 @@ func (s *sharing) hasVariable(x ssa.Value) bool {
 	return s.variableKey(x) != ""
 }
 
-// variableKey is the same for values that could have the same variable, or "" if x must have its own: the interpreter replaces
-// variables of functions instead of setting them.
-func (s *sharing) variableKey(x ssa.Value) string {
+// variableKey returns a key that is equal for values that may share a variable. It returns "" if x
+// needs its own, because the interpreter rebinds function variables instead of assigning to them.
+func (s *allocator) variableKey(x ssa.Value) string {
 	t, ok := x.Type().(*types.Tuple)
 	if !ok {
 		if s.rep(x.Type()).kind == reflect.Func {
@@ -123,21 +124,21 @@ func (s *sharing) variableKey(x ssa.Value) string {
 	return key
 }
 
-// alive returns where x is.
-func (s *sharing) alive(x ssa.Value) span {
-	a := make(span, s.size)
+// liveRange returns the points at which x is live.
+func (s *allocator) liveRange(x ssa.Value) liveSet {
+	a := make(liveSet, s.size)
 	in := x.(ssa.Instruction)
 	home, begin := in.Block(), s.points[in]
 	if _, ok := x.(*ssa.Phi); ok {
 		begin = s.entry[home]
 	}
 	if l := s.hoisted[x]; l != nil {
-		home = l.before
+		home = l.preheader
 		begin = s.end(home)
-		a.add(s.entry[l.header]) // it is read behind the copies of the phis there
+		a.add(s.entry[l.header]) // the hoisted load runs after the header's phi moves
 	}
 	a.add(begin)
-	left := map[*ssa.BasicBlock]bool{} // blocks at whose end x is alive
+	left := map[*ssa.BasicBlock]bool{} // blocks where x is live on exit
 	var reach func(b *ssa.BasicBlock, end int)
 	reach = func(b *ssa.BasicBlock, end int) {
 		from := s.entry[b]
@@ -167,7 +168,7 @@ func (s *sharing) alive(x ssa.Value) span {
 		}
 		if phi, ok := u.(*ssa.Phi); ok {
 			for k, e := range phi.Edges {
-				if p := phi.Block().Preds[k]; uses.as[s.first(e)] && !left[p] {
+				if p := phi.Block().Preds[k]; uses.as[s.canonical(e)] && !left[p] {
 					left[p] = true
 					reach(p, s.end(p))
 				}
@@ -183,11 +184,11 @@ func (s *sharing) alive(x ssa.Value) span {
 	return a
 }
 
-// end is the last point of a block.
-func (s *sharing) end(b *ssa.BasicBlock) int { return s.entry[b] + len(b.Instrs) }
+// end returns the last point of a block.
+func (s *allocator) end(b *ssa.BasicBlock) int { return s.entry[b] + len(b.Instrs) }
 
-// readsFirst reports whether an instruction is written so that it reads all its operands before it sets its variable, which may
-// be that of an operand then.
+// readsFirst reports whether the code for an instruction reads all operands before it assigns the
+// result, which may then share an operand's variable.
 func readsFirst(in ssa.Instruction) bool {
 	switch i := in.(type) {
 	case *ssa.BinOp, *ssa.UnOp, *ssa.Convert, *ssa.ChangeType, *ssa.Field, *ssa.Index, *ssa.Slice, *ssa.FieldAddr, *ssa.IndexAddr, *ssa.Store, *ssa.MapUpdate:
@@ -202,9 +203,9 @@ func readsFirst(in ssa.Instruction) bool {
 	return false
 }
 
-// joinPhis lets phis have the variables of what they take their values from, which saves the copies. Loops come first: their copies
-// are made at each turn.
-func (s *sharing) joinPhis() {
+// coalescePhis merges each phi with its operands where possible, which saves the moves. Back edges
+// go first, because their moves run in every iteration.
+func (s *allocator) coalescePhis() {
 	for _, back := range []bool{true, false} {
 		for _, b := range s.fn.Blocks {
 			for _, in := range b.Instrs {
@@ -214,7 +215,7 @@ func (s *sharing) joinPhis() {
 				}
 				for k, e := range phi.Edges {
 					if b.Dominates(b.Preds[k]) == back {
-						s.join(phi, s.first(e))
+						s.join(phi, s.canonical(e))
 					}
 				}
 			}
@@ -222,12 +223,12 @@ func (s *sharing) joinPhis() {
 	}
 }
 
-func (s *sharing) join(x, y ssa.Value) {
+func (s *allocator) join(x, y ssa.Value) {
 	g, h := s.groups[x], s.groups[y]
-	if g == nil || h == nil || g == h || g.typ != h.typ || g.alive.meets(h.alive) {
+	if g == nil || h == nil || g == h || g.typ != h.typ || g.live.overlaps(h.live) {
 		return
 	}
-	g.alive.join(h.alive)
+	g.live.join(h.live)
 	g.values = append(g.values, h.values...)
 	for _, v := range h.values {
 		s.groups[v] = g
@@ -235,37 +236,38 @@ func (s *sharing) join(x, y ssa.Value) {
 	h.values = nil
 }
 
-// assign names the variables of all groups.
-func (s *sharing) assign() {
+// assign gives each group a variable.
+func (s *allocator) assign() {
 	type slot struct {
 		name  string
-		alive span
+		alive liveSet
 	}
 	slots := map[string][]*slot{}
 	for _, g := range s.order {
 		if len(g.values) == 0 {
 			continue
 		}
-		i := slices.IndexFunc(slots[g.typ], func(v *slot) bool { return !v.alive.meets(g.alive) })
+		i := slices.IndexFunc(slots[g.typ], func(v *slot) bool { return !v.alive.overlaps(g.live) })
 		if i < 0 {
 			i = len(slots[g.typ])
-			slots[g.typ] = append(slots[g.typ], &slot{s.name(g.values[0]), make(span, s.size)})
+			slots[g.typ] = append(slots[g.typ], &slot{s.name(g.values[0]), make(liveSet, s.size)})
 		}
 		v := slots[g.typ][i]
-		v.alive.join(g.alive)
+		v.alive.join(g.live)
 		for _, x := range g.values {
 			s.names[x] = v.name
 		}
 	}
 }
 
-// usage is where a variable is read.
+// usage describes where a variable is read.
 type usage struct {
 	by map[ssa.Instruction]bool
-	as map[ssa.Value]bool // the value in it, and those that are written as expressions with it or as parts of it
+	as map[ssa.Value]bool // the value itself, and nested values and components derived from it
 }
 
-// usesOf returns where the variable of x is read, a fused address as late as it is used.
+// usesOf returns the instructions that read the variable of x. A fused address counts where it is
+// used.
 func (f *body) usesOf(x ssa.Value) usage {
 	u := usage{map[ssa.Instruction]bool{}, map[ssa.Value]bool{}}
 	f.uses(x, u)
@@ -291,11 +293,11 @@ func (f *body) uses(x ssa.Value, all usage) {
 		}
 		later := f.fused[v] || f.nested[v]
 		switch v := v.(type) {
-		case *ssa.Extract, *ssa.Range: // a Next reads what the Range is over
+		case *ssa.Extract, *ssa.Range: // a Next reads the operand of its Range
 			later = true
 		case *ssa.MakeClosure:
 			later = f.onlyStatic(v)
-		case *ssa.Call: // the length for a range, which reads x itself
+		case *ssa.Call: // len(x) for a range loop, which reads x itself
 			later = later || f.aliased[v]
 		}
 		if later {

@@ -7,11 +7,12 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// When compiled code calls a function of the script, the interpreter makes a new frame, variable by variable, which takes longer
-// than the comparison of two elements. So sort.Slice runs beside the function that calls it and asks for each comparison, which is
-// written in a loop there.
+// When compiled code calls an interpreted function, the interpreter builds a new frame, which takes
+// longer than comparing two elements. So sort.Slice runs as a coroutine of its caller and requests
+// each comparison from a loop that is generated at the call site.
 
-// sorting reports whether a call is of a function of package sort whose less function is known.
+// sorting reports whether c calls sort.Slice or sort.SliceStable with a statically known less
+// function.
 func (f *body) sorting(c *ssa.CallCommon) bool {
 	fn, _ := f.target(c)
 	if fn == nil || !isCompiled(fn) || fn.Pkg == nil || fn.Pkg.Pkg.Path() != "sort" || fn.Name() != "Slice" && fn.Name() != "SliceStable" {
@@ -28,10 +29,10 @@ func (f *body) sorting(c *ssa.CallCommon) bool {
 	if !ok || isCompiled(less.fn) || f.recovers(less.fn) {
 		return false
 	}
-	return !slices.ContainsFunc(less.fn.FreeVars, func(v *ssa.FreeVar) bool { return hasFloat(f.variableType(v)) }) // see maybeNegative
+	return !slices.ContainsFunc(less.fn.FreeVars, func(v *ssa.FreeVar) bool { return hasFloat(f.variableType(v)) }) // see negativeZeroGuard
 }
 
-// sort writes the loop that compares for such a call.
+// sort writes the comparison loop for a call that sorting accepted.
 func (f *body) sort(i *ssa.Call) {
 	fn, _ := f.target(&i.Call)
 	less, _ := f.closureOf(i.Call.Args[1])
@@ -43,7 +44,7 @@ func (f *body) sort(i *ssa.Call) {
 	f.p("L%d:\n\trt.Ask(%s)\n\tif %s.Done {\ngoto E%d\n}", loop, s.name, s.name, loop)
 	f.p("%s = %s.I\n\t%s = %s.J", first.name, s.name, second.name, s.name)
 	f.marked = 0
-	if f.fits(less.fn) {
+	if f.reserveInline(less.fn) {
 		names := map[ssa.Value]string{less.fn.Params[0]: first.name, less.fn.Params[1]: second.name}
 		for k, v := range less.fn.FreeVars {
 			names[v] = less.free[k]

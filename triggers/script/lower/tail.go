@@ -9,24 +9,25 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A function that returns what it returns for other arguments, as return gcd(b, a%b) does, begins again with these instead of calling
-// itself. So does one that adds something to that or multiplies it, as return 1 + length(l.next): what comes together is in
-// a further variable. The arithmetic of integers gives the same in any order.
+// Tail-call elimination. A self-recursive tail call, as in return gcd(b, a%b), becomes a jump to
+// the start of the function. So does a call whose result is only added or multiplied, as in return
+// 1 + length(l.next), with an accumulator variable. That is valid because these integer operations
+// are associative and commutative.
 
-// tail is a return of that kind.
+// tail is a return statement with a self-recursive tail call.
 type tail struct {
-	call *ssa.Call
-	more ssa.Value // to be added or multiplied, or nil
+	call    *ssa.Call
+	operand ssa.Value // the value to accumulate, or nil
 }
 
-// tails is what a function knows of its own.
+// tails describes the tail calls of a function.
 type tails struct {
 	tails map[*ssa.Return]tail
-	op    token.Token // of all that have more
-	sum   string      // the variable for it, or ""
+	op    token.Token // the operator of all accumulating calls
+	sum   string      // the accumulator variable, or ""
 }
 
-// findTails finds the returns after which the function begins again.
+// findTails finds the tail calls to eliminate.
 func (f *body) findTails() {
 	f.tails.tails = map[*ssa.Return]tail{}
 	if f.caller != nil || f.deferring || f.fn.Recover != nil || f.recovers(f.fn) || len(f.fn.FreeVars) > 0 {
@@ -56,11 +57,11 @@ func (f *body) findTails() {
 	}
 }
 
-// tailOf returns the call of the function by itself whose results a return has, and the operation on them, if there is one.
-// Nothing may happen between the call and the return.
+// tailOf returns the recursive call whose results r returns, and the operation applied to them, if
+// any. Nothing else may happen between the call and the return.
 func (f *body) tailOf(r *ssa.Return) (t tail, sum *ssa.BinOp) {
 	list := r.Block().Instrs
-	used := 0 // of the results of the call
+	used := 0 // results of the call that are returned
 	for k := len(list) - 2; k >= 0 && t.call == nil; k-- {
 		switch i := list[k].(type) {
 		case *ssa.DebugRef:
@@ -80,7 +81,7 @@ func (f *body) tailOf(r *ssa.Return) (t tail, sum *ssa.BinOp) {
 			return tail{}, nil
 		}
 	}
-	if t.call == nil || t.call.Call.IsInvoke() || t.call.Call.StaticCallee() != f.fn || !f.passes(t.call) {
+	if t.call == nil || t.call.Call.IsInvoke() || t.call.Call.StaticCallee() != f.fn || !f.canReassign(t.call) {
 		return tail{}, nil
 	}
 	switch refs := *t.call.Referrers(); {
@@ -88,11 +89,11 @@ func (f *body) tailOf(r *ssa.Return) (t tail, sum *ssa.BinOp) {
 		if len(refs) != 1 || (sum.X == ssa.Value(t.call)) == (sum.Y == ssa.Value(t.call)) {
 			return tail{}, nil
 		}
-		if t.more = sum.X; t.more == ssa.Value(t.call) {
-			t.more = sum.Y
+		if t.operand = sum.X; t.operand == ssa.Value(t.call) {
+			t.operand = sum.Y
 		}
 	case len(r.Results) == 0:
-		return tail{}, nil // endless recursion without results is to be told from a loop by the memory that it takes
+		return tail{}, nil // keep the call, so that infinite recursion runs out of memory instead of looping
 	case len(r.Results) == 1:
 		if len(refs) != 1 || r.Results[0] != ssa.Value(t.call) {
 			return tail{}, nil
@@ -108,8 +109,9 @@ func (f *body) sums(i *ssa.BinOp) bool {
 	return ok && b.Info()&types.IsInteger != 0 && (i.Op == token.ADD || i.Op == token.MUL)
 }
 
-// passes reports whether the parameters can be set to the arguments of a call: the interpreter replaces variables of functions.
-func (f *body) passes(c *ssa.Call) bool {
+// canReassign reports whether the arguments of c can be assigned to the parameters. The interpreter
+// rebinds function variables instead of assigning to them.
+func (f *body) canReassign(c *ssa.Call) bool {
 	for k, p := range f.fn.Params {
 		if c.Call.Args[k] != ssa.Value(p) && (f.rep(p.Type()).kind == reflect.Func || hasFloat(p.Type())) {
 			return false
@@ -118,10 +120,10 @@ func (f *body) passes(c *ssa.Call) bool {
 	return true
 }
 
-// beginAgain writes a return of that kind.
-func (f *body) beginAgain(t tail) {
-	if t.more != nil {
-		f.p("%s %s= %s", f.sum, f.op, f.lit(t.more))
+// tailCall writes a tail call as assignments to the parameters and a jump.
+func (f *body) tailCall(t tail) {
+	if t.operand != nil {
+		f.p("%s %s= %s", f.sum, f.op, f.lit(t.operand))
 	}
 	var moves []move
 	for k, p := range f.fn.Params {
@@ -145,8 +147,9 @@ func (f *body) beginAgain(t tail) {
 	f.p("goto AGAIN")
 }
 
-// repeated puts what the function begins with before its text.
-func (f *body) repeated(text string) string {
+// withTailPrologue prepends the target of tail calls, and the accumulator's initialization, to a
+// function's text.
+func (f *body) withTailPrologue(text string) string {
 	if len(f.tails.tails) == 0 {
 		return text
 	}

@@ -11,39 +11,40 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// rep is how the program holds values of a type. Go types with the same rep can be assigned to each other in the program.
-// Package rt makes the reflect.Type of a rep from the table; see world.table.
+// rep is the representation of a Go type in the generated program. Values of types with the same
+// rep are assignable to each other there. Package rt builds the reflect.Type of a rep from the type
+// table; see typeTable.table.
 type rep struct {
 	n    int
 	kind reflect.Kind
-	t    types.Type // one that it stands for
-	name string     // how the program spells it, or "" before it has
+	t    types.Type // one of the types with this rep
+	name string     // its name in the program, or "" until first used
 }
 
-// basic reports whether the rep is a type that Go has built in.
+// basic reports whether the rep is a predeclared type.
 func (r *rep) basic() bool { return r.name != "" && !strings.Contains(r.name, ".") }
 
-// world knows the types of one script.
-type world struct {
-	interpreted func(*types.Package) bool // tells the packages whose functions are in the program
+// typeTable numbers the types of one script and maps them to representations.
+type typeTable struct {
+	interpreted func(*types.Package) bool // reports whether a package's functions are in the program
 
 	ids   typeutil.Map // types.Type -> object.ID
 	types []types.Type // by ID
 	reps  typeutil.Map // types.Type -> *rep
 	byKey map[string]*rep
 	any   *rep
-	made  map[object.ID]bool // types that become interfaces
-	order []object.ID        // of made
+	made  map[object.ID]bool // types that are converted to interfaces
+	order []object.ID        // the keys of made, in order of insertion
 }
 
-func newWorld(interpreted func(*types.Package) bool) *world {
-	w := &world{interpreted: interpreted, types: make([]types.Type, 1), byKey: map[string]*rep{}, made: map[object.ID]bool{}}
+func newTypeTable(interpreted func(*types.Package) bool) *typeTable {
+	w := &typeTable{interpreted: interpreted, types: make([]types.Type, 1), byKey: map[string]*rep{}, made: map[object.ID]bool{}}
 	w.any = w.rep(types.NewInterfaceType(nil, nil))
 	return w
 }
 
-// id returns the number of a type, which will be in the table.
-func (w *world) id(t types.Type) object.ID {
+// id returns the number of a type, adding it to the table if needed.
+func (w *typeTable) id(t types.Type) object.ID {
 	t = types.Unalias(t)
 	if v := w.ids.At(t); v != nil {
 		return v.(object.ID)
@@ -55,15 +56,15 @@ func (w *world) id(t types.Type) object.ID {
 }
 
 // named returns t as a declared type of the script, or nil.
-func (w *world) named(t types.Type) *types.Named {
+func (w *typeTable) named(t types.Type) *types.Named {
 	if n, ok := types.Unalias(t).(*types.Named); ok && n.Obj().Pkg() != nil && w.interpreted(n.Obj().Pkg()) {
 		return n
 	}
 	return nil
 }
 
-// compiled returns t as a declared type of a compiled package, as far as the worker can know it, or nil.
-func (w *world) compiled(t types.Type) *types.Named {
+// compiled returns t if it is a non-generic named type of a compiled package, or else nil.
+func (w *typeTable) compiled(t types.Type) *types.Named {
 	n, ok := types.Unalias(t).(*types.Named)
 	if !ok || n.TypeArgs().Len() > 0 || n.Obj().Pkg() != nil && w.interpreted(n.Obj().Pkg()) {
 		return nil
@@ -71,7 +72,7 @@ func (w *world) compiled(t types.Type) *types.Named {
 	return n
 }
 
-func (w *world) rep(t types.Type) *rep {
+func (w *typeTable) rep(t types.Type) *rep {
 	t = types.Unalias(t)
 	if r := w.reps.At(t); r != nil {
 		return r.(*rep)
@@ -89,8 +90,8 @@ func (w *world) rep(t types.Type) *rep {
 	return r
 }
 
-// key is the same for types with the same rep.
-func (w *world) key(t types.Type) string {
+// key returns a key that is equal for types with the same rep.
+func (w *typeTable) key(t types.Type) string {
 	switch t := t.(type) {
 	case *types.Basic:
 		return basicName(t)
@@ -140,7 +141,7 @@ func (w *world) key(t types.Type) string {
 	panic(fmt.Sprintf("no representation for %T %v", t, t))
 }
 
-// special names the types that package rt knows by another name than their own.
+// special returns the name under which package rt knows n, if that differs from its own.
 func special(n *types.Named) (string, bool) {
 	o := n.Obj()
 	switch {
@@ -158,9 +159,9 @@ func special(n *types.Named) (string, bool) {
 
 func typePath(n *types.Named) string { return n.Obj().Pkg().Path() + "." + n.Obj().Name() }
 
-// recursive reports whether a declared type leads back to itself without passing through a declared struct, as in type F
-// func() F.
-func (w *world) recursive(n *types.Named) bool {
+// recursive reports whether a named type refers to itself without passing through a named struct,
+// as in type F func() F.
+func (w *typeTable) recursive(n *types.Named) bool {
 	seen := map[types.Type]bool{}
 	var leads func(t types.Type) bool
 	leads = func(t types.Type) bool {
@@ -185,7 +186,7 @@ func (w *world) recursive(n *types.Named) bool {
 	return leads(n.Underlying())
 }
 
-// parts calls f for the types that t is made of, but not for those of an interface's methods.
+// parts calls f for the component types of t, except those in an interface's methods.
 func parts(t types.Type, f func(types.Type)) {
 	switch t := t.(type) {
 	case *types.Map:
@@ -207,12 +208,12 @@ func parts(t types.Type, f func(types.Type)) {
 	}
 }
 
-// tells reports whether the representation of t tells it from all other Go types. If not, its values are boxed in an
-// interface.
-func (w *world) tells(t types.Type) bool {
+// identifies reports whether the representation of t distinguishes it from all other Go types. If
+// not, its values are boxed in interfaces.
+func (w *typeTable) identifies(t types.Type) bool {
 	seen := map[types.Type]bool{}
-	var tells func(t types.Type) bool
-	tells = func(t types.Type) bool {
+	var identifies func(t types.Type) bool
+	identifies = func(t types.Type) bool {
 		t = types.Unalias(t)
 		if seen[t] {
 			return true
@@ -239,13 +240,13 @@ func (w *world) tells(t types.Type) bool {
 			return t.NumMethods() == 0
 		}
 		all := true
-		parts(t, func(p types.Type) { all = all && tells(p) })
+		parts(t, func(p types.Type) { all = all && identifies(p) })
 		return all
 	}
-	return tells(t)
+	return identifies(t)
 }
 
-// kindOf is the reflect.Kind of t.
+// kindOf returns the reflect.Kind of t.
 func kindOf(t types.Type) reflect.Kind {
 	switch u := t.Underlying().(type) {
 	case *types.Basic:
@@ -283,14 +284,14 @@ var basicKinds = map[types.BasicKind]reflect.Kind{
 	types.UnsafePointer: reflect.UnsafePointer, types.UntypedNil: reflect.Interface,
 }
 
-// table describes all types that have a number, and what they are made of.
-func (w *world) table(methods func(types.Type) []object.Method) []object.Type {
+// table describes all numbered types and their components.
+func (w *typeTable) table(methods func(types.Type) []object.Method) []object.Type {
 	table := make([]object.Type, 1, len(w.types))
-	for i := 1; i < len(w.types); i++ { // grows on the way
+	for i := 1; i < len(w.types); i++ { // entry may add types
 		t := w.types[i]
 		e := w.entry(t)
 		e.Made = w.made[object.ID(i)]
-		e.Boxed = !types.IsInterface(t) && !w.tells(t)
+		e.Boxed = !types.IsInterface(t) && !w.identifies(t)
 		if !types.IsInterface(t) {
 			e.Methods = methods(t)
 		}
@@ -299,7 +300,7 @@ func (w *world) table(methods func(types.Type) []object.Method) []object.Type {
 	return table
 }
 
-func (w *world) entry(t types.Type) object.Type {
+func (w *typeTable) entry(t types.Type) object.Type {
 	e := object.Type{Kind: kindOf(t)}
 	if n, ok := t.(*types.Named); ok {
 		name, isSpecial := special(n)
@@ -348,8 +349,8 @@ func (w *world) entry(t types.Type) object.Type {
 	return e
 }
 
-// base returns the type of a compiled package whose fields a struct has, as in type Stamp time.Time, or 0.
-func (w *world) base(s *types.Struct) object.ID {
+// base returns the compiled type whose fields a struct has, as in type Stamp time.Time, or 0.
+func (w *typeTable) base(s *types.Struct) object.ID {
 	if s.NumFields() == 0 || w.interpreted(s.Field(0).Pkg()) {
 		return 0
 	}
@@ -362,7 +363,7 @@ func (w *world) base(s *types.Struct) object.ID {
 	return 0
 }
 
-func (w *world) interfaceMethods(t types.Type) []object.Method {
+func (w *typeTable) interfaceMethods(t types.Type) []object.Method {
 	i, ok := t.Underlying().(*types.Interface)
 	if !ok {
 		return nil
@@ -374,7 +375,7 @@ func (w *world) interfaceMethods(t types.Type) []object.Method {
 	return list
 }
 
-func (w *world) method(m *types.Func) object.Method {
+func (w *typeTable) method(m *types.Func) object.Method {
 	pkg := ""
 	if !m.Exported() {
 		pkg = m.Pkg().Path()

@@ -15,7 +15,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// zero returns a variable with the zero value of a type, which is never assigned to.
+// zero returns a read-only variable with the zero value of a type.
 func (l *lowerer) zero(typ string) string {
 	name := "z_" + strings.ReplaceAll(typ, ".", "_")
 	if l.once(name) {
@@ -24,10 +24,11 @@ func (l *lowerer) zero(typ string) string {
 	return name
 }
 
-// maxLiteral is how long a text may be that is written where it is used, in bytes.
+// maxLiteral limits a string that is written as a literal, in bytes.
 const maxLiteral = 1000
 
-// constant returns a literal if inline is set and the interpreter gets it right, else a variable.
+// constant returns a literal if inline is set and the interpreter handles that literal correctly,
+// or else a variable.
 func (l *lowerer) constant(c *ssa.Const, inline bool) string {
 	r := l.rep(c.Type())
 	if c.Value == nil {
@@ -83,7 +84,7 @@ func (l *lowerer) global(name, typ, value string) {
 	fmt.Fprintf(&l.setup, "\t%s = %s\n", name, value)
 }
 
-// variable returns the address of a variable of a package.
+// variable returns a variable that holds the address of a package-level variable.
 func (l *lowerer) variable(g *ssa.Global) string {
 	path := g.Pkg.Pkg.Path()
 	name := fmt.Sprintf("g_%s_%s", strings.NewReplacer("/", "_", ".", "_", "-", "_").Replace(path), strings.ReplaceAll(g.Name(), "$", "_"))
@@ -99,7 +100,7 @@ func (l *lowerer) variable(g *ssa.Global) string {
 	return name
 }
 
-// static returns the name of a function that the program has.
+// static returns the name of an interpreted function, and queues it for generation.
 func (l *lowerer) static(fn *ssa.Function) string {
 	n := l.number(fn)
 	name := fmt.Sprint("f", n)
@@ -119,7 +120,7 @@ func (l *lowerer) number(fn *ssa.Function) int {
 	return n
 }
 
-// isCompiled reports whether a function is one of the worker's.
+// isCompiled reports whether fn is compiled into the worker rather than interpreted.
 func isCompiled(fn *ssa.Function) bool { return len(fn.Blocks) == 0 }
 
 // funcValue returns a variable that holds a function.
@@ -150,14 +151,15 @@ func (l *lowerer) funcValue(fn *ssa.Function) string {
 	return name
 }
 
-// checkGeneric refuses an instance of a generic function of a compiled package that the worker does not have.
+// checkGeneric rejects an instance of a compiled generic function that the worker does not
+// implement.
 func (l *lowerer) checkGeneric(fn *ssa.Function) {
 	if name := fn.Origin().String(); !object.Generics[name] {
 		l.refuse(token.NoPos, "%s is not available to scripts", name)
 	}
 }
 
-// valueType is the type of a function as a value, where the receiver is the first parameter.
+// valueType returns the type of fn as a value, with the receiver as the first parameter.
 func valueType(fn *ssa.Function) types.Type {
 	s := fn.Signature
 	if s.Recv() == nil {

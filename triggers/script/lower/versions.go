@@ -9,32 +9,34 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// The call of a function value costs the interpreter three times as much as that of a function that the program knows. So a
-// function that gets another as an argument, such as slices.SortFunc, has a version for each that it is given: there, the calls
-// are of known functions, which may be written in their place.
+// Specialization. Calling a function value costs the interpreter three times as much as a direct
+// call. A higher-order function such as slices.SortFunc is therefore cloned for each function that
+// is passed to it. In the clone the calls are direct, and can be inlined.
 
 const (
-	maxVersions    = 6   // of one function
-	maxVersionSize = 300 // of a function with versions, in instructions
+	maxSpecializations = 6   // per function
+	maxSpecializedSize = 300 // instructions in a specialized function
 )
 
-// closure is a function value that is known, and the variables that it gets from around it.
+// closure is a statically known function value and the variables that it captures.
 type closure struct {
 	fn   *ssa.Function
 	free []string
 }
 
-// version is a function of the program.
-type version struct {
+// specialization is one generated copy of a function.
+type specialization struct {
 	fn    *ssa.Function
 	n     int                   // its number
-	known map[ssa.Value]closure // parameters that are always the same function
+	known map[ssa.Value]closure // parameters bound to a known function
 }
 
-// plain returns the version of a function that may get any arguments.
-func (l *lowerer) plain(fn *ssa.Function) *version { return &version{fn: fn, n: l.number(fn)} }
+// plain returns the unspecialized copy of fn.
+func (l *lowerer) plain(fn *ssa.Function) *specialization {
+	return &specialization{fn: fn, n: l.number(fn)}
+}
 
-// closureOf returns the function that x is, if that is known.
+// closureOf returns the function that x refers to, if that is known statically.
 func (f *body) closureOf(x ssa.Value) (c closure, ok bool) {
 	for f.args[x] != nil {
 		f, x = f.caller, f.args[x]
@@ -55,9 +57,10 @@ func (f *body) closureOf(x ssa.Value) (c closure, ok bool) {
 	return closure{}, false
 }
 
-// versionFor returns the version of a function that a call means, or nil if it is the plain one.
-func (f *body) versionFor(c *ssa.CallCommon, fn *ssa.Function) *version {
-	if isCompiled(fn) || f.recovers(fn) || size(fn) > maxVersionSize {
+// specializationFor returns the specialization of fn to use for call c, or nil to use the plain
+// copy.
+func (f *body) specializationFor(c *ssa.CallCommon, fn *ssa.Function) *specialization {
+	if isCompiled(fn) || f.recovers(fn) || size(fn) > maxSpecializedSize {
 		return nil
 	}
 	key := fmt.Sprint(f.number(fn))
@@ -78,22 +81,22 @@ func (f *body) versionFor(c *ssa.CallCommon, fn *ssa.Function) *version {
 	if len(known) == 0 {
 		return nil
 	}
-	if v := f.versions[key]; v != nil {
+	if v := f.specializations[key]; v != nil {
 		return v
 	}
-	if f.versionCount[fn] == maxVersions {
+	if f.specializationCount[fn] == maxSpecializations {
 		return nil
 	}
-	f.versionCount[fn]++
+	f.specializationCount[fn]++
 	f.numbered++
-	v := &version{fn, f.numbered, known}
-	f.versions[key] = v
+	v := &specialization{fn, f.numbered, known}
+	f.specializations[key] = v
 	f.queue = append(f.queue, v)
 	return v
 }
 
-// callVersion returns the call of a version.
-func (f *body) callVersion(c *ssa.CallCommon, v *version) callee {
+// callSpecialized returns the call of a specialization.
+func (f *body) callSpecialized(c *ssa.CallCommon, v *specialization) callee {
 	_, args := f.target(c)
 	args = slices.Clone(args)
 	for i, p := range v.fn.Params {
@@ -107,8 +110,8 @@ func (f *body) callVersion(c *ssa.CallCommon, v *version) callee {
 	return callee{name: fmt.Sprint("f", v.n), args: args}
 }
 
-// parameters returns the parameters of a version, and gives them their names.
-func (f *body) parameters(v *version) (list []string) {
+// parameters names the parameters of a specialization and returns their declarations.
+func (f *body) parameters(v *specialization) (list []string) {
 	for i, p := range v.fn.Params {
 		known, ok := v.known[p]
 		if !ok {
@@ -123,7 +126,7 @@ func (f *body) parameters(v *version) (list []string) {
 	return list
 }
 
-// value returns a known function as a value.
+// closureValue returns a known function as a value.
 func (f *body) closureValue(c closure) string {
 	if len(c.fn.FreeVars) == 0 {
 		return f.funcValue(c.fn)
