@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // blocks writes the basic blocks of a function. A block with a single predecessor is written inside
@@ -97,24 +99,10 @@ func (f *body) block(b *ssa.BasicBlock) {
 // move is the assignment to a phi on an edge into its block.
 type move struct{ dst, src, typ string }
 
-// edge returns the index in to.Preds of the nth edge that comes from the block from, or -1 if there
-// is none.
-func edge(from, to *ssa.BasicBlock, nth int) int {
-	for i, p := range to.Preds {
-		if p == from {
-			if nth == 0 {
-				return i
-			}
-			nth--
-		}
-	}
-	return -1
-}
-
 // jump writes an edge: the moves for the target's phis, followed by the target itself or a goto. If
 // several edges connect the two blocks, nth selects one.
 func (f *body) jump(from, to *ssa.BasicBlock, nth int) {
-	k := edge(from, to, nth)
+	k := flow.Edge(from, to, nth)
 	var moves []move
 	for _, in := range to.Instrs {
 		phi, ok := in.(*ssa.Phi)
@@ -188,7 +176,7 @@ func (f *body) branch(i *ssa.If, b *ssa.BasicBlock) {
 	if b.Succs[0] == b.Succs[1] {
 		nth = 1
 	}
-	if call, ok := i.Cond.(*ssa.Call); ok && f.inlined[call] != nil && decides(call) {
+	if call, ok := i.Cond.(*ssa.Call); ok && f.inlined[call] != nil && flow.IsBranchCond(call) {
 		f.inlinedBranch(b, f.decided, nth)
 		return
 	}

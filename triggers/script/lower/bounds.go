@@ -7,6 +7,8 @@ import (
 	"reflect"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Bounds-check elimination. An explicit check costs as much as the access that it guards, so it is
@@ -137,7 +139,7 @@ func (p *proof) less(a, b linear, at *ssa.BasicBlock) bool {
 		}
 	}
 	for _, i := range p.f.indexed {
-		if at == p.before.Block() && (i == p.before || !before(i, p.before)) || !i.Block().Dominates(at) {
+		if at == p.before.Block() && (i == p.before || !flow.Dominates(i, p.before)) || !i.Block().Dominates(at) {
 			continue
 		}
 		x, index := indexing(i)
@@ -171,8 +173,6 @@ func indexing(in ssa.Instruction) (x, index ssa.Value) {
 	return nil, nil
 }
 
-var opposite = map[token.Token]token.Token{token.LSS: token.GEQ, token.GEQ: token.LSS, token.GTR: token.LEQ, token.LEQ: token.GTR, token.NEQ: token.EQL}
-
 // branch reports whether the condition on the edge between two blocks implies a < b.
 func (p *proof) branch(a, b linear, from, to *ssa.BasicBlock) bool {
 	i, ok := from.Instrs[len(from.Instrs)-1].(*ssa.If)
@@ -188,7 +188,7 @@ func (p *proof) branch(a, b linear, from, to *ssa.BasicBlock) bool {
 	}
 	x, y, op := p.f.linearOf(cond.X), p.f.linearOf(cond.Y), cond.Op
 	if from.Succs[0] != to {
-		op = opposite[op]
+		op = flow.Opposite[op]
 	}
 	switch op {
 	case token.LSS:

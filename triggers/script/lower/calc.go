@@ -18,16 +18,14 @@ import (
 // while package rt finds that profitable, and otherwise calls the interpreted version. Blocks that
 // end in a panic are left to the interpreter.
 
-// maxCalc limits the bytecode of one function, in instructions.
-const maxCalc = 5000
-
 // declareCalc reports whether fn has bytecode. If so, it declares two variables for its call sites:
 // numN, which runs the bytecode and reports when that has become unprofitable, and onN, which is
 // true until then.
 func (l *lowerer) declareCalc(fn *ssa.Function) bool {
 	n := l.number(fn)
 	name := fmt.Sprint("num", n)
-	if !l.machine.has(fn) {
+	entry, ok := l.calc.Compile(fn)
+	if !ok {
 		return false
 	}
 	if !l.once(name) {
@@ -42,7 +40,7 @@ func (l *lowerer) declareCalc(fn *ssa.Function) bool {
 	s := valueType(fn).(*types.Signature)
 	results := append(slices.Collect(s.Results().Variables()), types.NewParam(token.NoPos, nil, "", types.Typ[types.Bool]))
 	t := types.NewSignatureType(nil, nil, nil, s.Params(), types.NewTuple(results...), false)
-	l.global(name, l.typ(t), l.symbol(fmt.Sprint("Calc", n), object.Symbol{Op: object.Calculate, Type: l.id(s), To: l.id(t), Data: []byte(strconv.Itoa(l.machine.begins[fn]))})+"("+otherwise+")")
+	l.global(name, l.typ(t), l.symbol(fmt.Sprint("Calc", n), object.Symbol{Op: object.Calculate, Type: l.id(s), To: l.id(t), Data: []byte(strconv.Itoa(entry))})+"("+otherwise+")")
 	l.global(fmt.Sprint("on", n), "bool", "true")
 	return true
 }
@@ -86,93 +84,9 @@ func (f *body) usesCalc(fn *ssa.Function) bool {
 	for root.caller != nil {
 		root = root.caller
 	}
-	return f.calculates(fn) && !(f.calculates(root.fn) && f.machine.has(root.fn)) && f.declareCalc(fn)
-}
-
-// callees returns the static callees of fn, except those in blocks that panic.
-func callees(fn *ssa.Function) (list []*ssa.Function) {
-	for _, b := range fn.Blocks {
-		if panics(b) {
-			continue
-		}
-		for _, in := range b.Instrs {
-			if c, ok := in.(*ssa.Call); ok && c.Call.StaticCallee() != nil {
-				list = append(list, c.Call.StaticCallee())
-			}
-		}
-	}
-	return list
-}
-
-// has compiles fn if it has not been tried yet, and reports whether it has bytecode.
-func (w *calcWriter) has(fn *ssa.Function) bool {
-	yes, known := w.runs[fn]
-	if !known {
-		yes = w.write(fn)
-		w.runs[fn] = yes
-	}
-	return yes
-}
-
-// write compiles fn and its callees, if all of them are supported and at least one loops or
-// recurses.
-func (w *calcWriter) write(fn *ssa.Function) bool {
-	var all []*ssa.Function
-	profitable := false
-	for next := []*ssa.Function{fn}; len(next) > 0; next = next[1:] {
-		if !w.calculates(next[0]) {
-			return false
-		}
-		if slices.Contains(all, next[0]) {
-			continue
-		}
-		all = append(all, next[0])
-		profitable = profitable || loopsOrRecurs(next[0])
-		next = append(next, callees(next[0])...)
-	}
-	if !profitable {
+	if !f.calc.Supported(fn) {
 		return false
 	}
-	code, calls := len(w.code), len(w.calls)
-	var written []*ssa.Function
-	for _, fn := range all {
-		if _, ok := w.begins[fn]; ok {
-			continue
-		}
-		written = append(written, fn)
-		if begin := len(w.code); !w.function(fn) || len(w.code)-begin > maxCalc {
-			for _, fn := range written {
-				delete(w.begins, fn)
-			}
-			w.code, w.calls = w.code[:code], w.calls[:calls]
-			return false
-		}
-	}
-	for _, c := range w.calls[calls:] {
-		w.code[c.at].To = int32(w.begins[c.fn])
-	}
-	return true
-}
-
-// loopsOrRecurs reports whether fn has a loop or is recursive, directly or indirectly.
-func loopsOrRecurs(fn *ssa.Function) bool {
-	for _, b := range fn.Blocks {
-		for _, s := range b.Succs {
-			if s.Dominates(b) {
-				return true
-			}
-		}
-	}
-	seen := callees(fn)
-	for i := 0; i < len(seen); i++ {
-		if seen[i] == fn {
-			return true
-		}
-		for _, c := range callees(seen[i]) {
-			if !slices.Contains(seen, c) {
-				seen = append(seen, c)
-			}
-		}
-	}
-	return false
+	_, isFallback := f.calc.Compile(root.fn)
+	return !isFallback && f.declareCalc(fn)
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -175,7 +176,7 @@ func (f *body) call(i *ssa.Call) {
 		f.builtin(i, b.Name(), i.Call.Args)
 		return
 	}
-	if f.numeric[i] != 0 && (f.inlined[i] == nil || !decides(i)) {
+	if f.numeric[i] != 0 && (f.inlined[i] == nil || !flow.IsBranchCond(i)) {
 		if fn, _ := f.target(&i.Call); !f.own(fn) {
 			f.mark(i.Pos())
 		}

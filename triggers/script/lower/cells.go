@@ -3,9 +3,10 @@ package lower
 import (
 	"go/token"
 	"go/types"
-	"slices"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Package ssa turns a captured variable into an Alloc that the closures point to. If the variable
@@ -80,7 +81,7 @@ func (f *body) isCell(a *ssa.Alloc) bool {
 		return false
 	}
 	for _, r := range *a.Referrers() {
-		if r != store && !before(store, r) {
+		if r != store && !flow.Dominates(store, r) {
 			return false
 		}
 	}
@@ -137,12 +138,4 @@ func onlyLoaded(x ssa.Value) bool {
 		}
 	}
 	return true
-}
-
-// before reports whether instruction a dominates instruction b.
-func before(a, b ssa.Instruction) bool {
-	if a.Block() != b.Block() {
-		return a.Block().Dominates(b.Block())
-	}
-	return slices.Index(a.Block().Instrs, a) < slices.Index(a.Block().Instrs, b)
 }

@@ -5,6 +5,8 @@ import (
 	"reflect"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Loop-invariant code motion. A load that yields the same value in every iteration, such as the row
@@ -31,7 +33,7 @@ type length struct {
 func (f *body) findNatural() map[*ssa.BasicBlock]*naturalLoop {
 	all := map[*ssa.BasicBlock]*naturalLoop{}
 	for _, h := range f.fn.Blocks {
-		blocks, before := loopOf(h)
+		blocks, before := flow.NaturalLoop(h)
 		if blocks == nil {
 			continue
 		}
@@ -44,36 +46,6 @@ func (f *body) findNatural() map[*ssa.BasicBlock]*naturalLoop {
 		all[h] = l
 	}
 	return all
-}
-
-// loopOf returns the blocks and the preheader of the natural loop with header h. It returns nil
-// unless h heads a loop with a single entry edge.
-func loopOf(h *ssa.BasicBlock) (blocks map[*ssa.BasicBlock]bool, before *ssa.BasicBlock) {
-	blocks = map[*ssa.BasicBlock]bool{h: true}
-	entries := 0
-	for _, p := range h.Preds {
-		if h.Dominates(p) {
-			addLoop(blocks, p)
-		} else {
-			entries++
-			before = p
-		}
-	}
-	if entries != 1 || len(h.Preds) == 1 {
-		return nil, nil
-	}
-	return blocks, before
-}
-
-// addLoop adds b and its transitive predecessors to blocks, stopping at those already present.
-func addLoop(blocks map[*ssa.BasicBlock]bool, b *ssa.BasicBlock) {
-	if blocks[b] {
-		return
-	}
-	blocks[b] = true
-	for _, p := range b.Preds {
-		addLoop(blocks, p)
-	}
 }
 
 // noteWrites records what an instruction in loop l may store.
@@ -101,7 +73,7 @@ func (f *body) hoist() {
 			if x, index := indexing(in); x != nil && !f.aliased[in.(ssa.Value)] {
 				f.hoistLength(x, index, in)
 			}
-			if !ok || !f.fused[load.X] || f.aliased[load] || decides(load) || f.rep(load.Type()).kind == reflect.Func {
+			if !ok || !f.fused[load.X] || f.aliased[load] || flow.IsBranchCond(load) || f.rep(load.Type()).kind == reflect.Func {
 				continue
 			}
 			var best *naturalLoop

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -51,8 +52,13 @@ func (l *lowerer) inlinable(fn *ssa.Function) bool {
 	return known
 }
 
+// isSimple reports whether fn is interpreted and neither defers calls nor recovers.
+func (l *lowerer) isSimple(fn *ssa.Function) bool {
+	return !isCompiled(fn) && fn.Recover == nil && !hasDefers(fn) && !l.recovers(fn)
+}
+
 func (l *lowerer) isSmall(fn *ssa.Function) bool {
-	if isCompiled(fn) || fn.Recover != nil || hasDefers(fn) || l.recovers(fn) || size(fn) > maxInline {
+	if !l.isSimple(fn) || size(fn) > maxInline {
 		return false
 	}
 	for _, b := range fn.Blocks {
@@ -158,7 +164,7 @@ func (f *body) inline(i *ssa.Call, fn *ssa.Function) {
 		names[v] = free[k]
 	}
 	var results []string
-	if !decides(i) {
+	if !flow.IsBranchCond(i) {
 		results = f.resultsOf(i)
 	}
 	f.expand(i, fn, args, names, results)
@@ -182,7 +188,7 @@ func (f *body) expand(i *ssa.Call, fn *ssa.Function, args map[ssa.Value]ssa.Valu
 		f.inlines = append(f.inlines, object.Inlined{Name: f.nameOf(fn), Call: g.from})
 		g.instance = len(f.inlines)
 	}
-	if g.branches = f.inlined[i] != nil && decides(i); !g.branches {
+	if g.branches = f.inlined[i] != nil && flow.IsBranchCond(i); !g.branches {
 		g.results = results
 	}
 	g.prepare()

@@ -4,6 +4,8 @@ import (
 	"go/types"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Escape analysis and copy propagation for aggregates. Package ssa uses an Alloc for a struct or
@@ -78,7 +80,7 @@ func copied(a *ssa.Alloc) ssa.Value {
 		return nil
 	}
 	for _, r := range *a.Referrers() {
-		if r != store && !before(store, r) || writes(r) {
+		if r != store && !flow.Dominates(store, r) || writes(r) {
 			return nil
 		}
 	}

@@ -57,11 +57,13 @@ import (
 	"go/token"
 	"go/types"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/calcgen"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -101,8 +103,7 @@ type lowerer struct {
 	concrete   []types.Type           // see findConcrete
 	inlines    []object.Inlined
 
-	calculating map[*ssa.Function]bool // caches the results of calculates
-	machine     *calcWriter
+	calc *calcgen.Compiler
 
 	recovering map[*ssa.Function]bool // caches the results of recovers
 	recoverers map[string]bool        // see recoveringMethod
@@ -113,10 +114,12 @@ type lowerer struct {
 func Program(s Script) *object.File {
 	l := &lowerer{
 		typeTable: newTypeTable(s.Interpreted), Script: s, imports: map[string]string{}, known: map[string]bool{}, konsts: map[string]string{}, places: map[int]object.Function{}, byValue: map[*ssa.FreeVar]bool{}, funcs: map[*ssa.Function]int{},
-		calculating: map[*ssa.Function]bool{},
-		inlinables:  map[*ssa.Function]bool{}, specializations: map[string]*specialization{}, specializationCount: map[*ssa.Function]int{}, recovering: map[*ssa.Function]bool{},
+		inlinables: map[*ssa.Function]bool{}, specializations: map[string]*specialization{}, specializationCount: map[*ssa.Function]int{}, recovering: map[*ssa.Function]bool{},
 	}
-	l.machine = &calcWriter{lowerer: l, begins: map[*ssa.Function]int{}, runs: map[*ssa.Function]bool{}}
+	l.calc = calcgen.New(calcgen.Config{
+		Kind:     func(t types.Type) reflect.Kind { return l.rep(t).kind },
+		Eligible: l.isSimple,
+	})
 	l.findConcrete()
 	begin := l.static(s.Main.Func("init"))
 	entry := s.Main.Func(s.Entry)
@@ -132,7 +135,7 @@ func Program(s Script) *object.File {
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)
 	text.WriteString(l.out.String())
 	text.WriteString(dispatch)
-	return &object.File{Text: text.String(), Imports: slices.Sorted(maps.Keys(l.imports)), Types: table, Symbols: l.symbols, Files: l.files, Functions: l.places, Inlined: l.inlines, Calc: l.machine.code.Encode()}
+	return &object.File{Text: text.String(), Imports: slices.Sorted(maps.Keys(l.imports)), Types: table, Symbols: l.symbols, Files: l.files, Functions: l.places, Inlined: l.inlines, Calc: l.calc.Program().Encode()}
 }
 
 // functions writes every reachable function and returns the dispatch functions. It iterates to a

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -244,7 +245,7 @@ func (f *body) unop(i *ssa.UnOp) {
 	case token.MUL:
 		f.markNil(i.X, i)
 		place := f.place(i.X)
-		if f.fused[i.X] && decides(i) {
+		if f.fused[i.X] && flow.IsBranchCond(i) {
 			f.cond = place
 			return
 		}
@@ -258,5 +259,49 @@ func (f *body) unop(i *ssa.UnOp) {
 		f.receive(i)
 	default:
 		f.p("%s = %s%s", f.v(i), i.Op, f.v(i.X))
+	}
+}
+
+// fuse finds addresses that are used only by loads and stores. These are folded into the
+// assignments instead of being computed.
+func (f *body) fuse() {
+	var ok func(x ssa.Value) bool
+	ok = func(x ssa.Value) bool {
+		switch x.(type) {
+		case *ssa.FieldAddr, *ssa.IndexAddr:
+		default:
+			return false
+		}
+		for _, r := range *x.Referrers() {
+			switch r := r.(type) {
+			case *ssa.Store:
+				if r.Addr != x || r.Val == x {
+					return false
+				}
+			case *ssa.UnOp:
+				if r.Op != token.MUL {
+					return false
+				}
+			case *ssa.FieldAddr:
+				if !ok(r) {
+					return false
+				}
+			case *ssa.IndexAddr:
+				if r.X != x || !ok(r) {
+					return false
+				}
+			case *ssa.DebugRef:
+			default:
+				return false
+			}
+		}
+		return true
+	}
+	for _, b := range f.fn.Blocks {
+		for _, i := range b.Instrs {
+			if v, isValue := i.(ssa.Value); isValue && ok(v) {
+				f.fused[v] = true
+			}
+		}
 	}
 }

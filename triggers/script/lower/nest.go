@@ -9,6 +9,8 @@ import (
 	"unicode"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // A number that is used once, soon after it is computed, is written as a subexpression of its user,
@@ -254,15 +256,10 @@ func (f *body) compute(v string, i *ssa.BinOp) {
 	f.p("%s = %s %s %s", v, x, op, y)
 }
 
-var mirrored = map[token.Token]token.Token{
-	token.ADD: token.ADD, token.MUL: token.MUL, token.AND: token.AND, token.OR: token.OR, token.XOR: token.XOR, token.EQL: token.EQL, token.NEQ: token.NEQ,
-	token.LSS: token.GTR, token.LEQ: token.GEQ, token.GTR: token.LSS, token.GEQ: token.LEQ,
-}
-
 // sides returns the operands and the operator of i, swapped if that moves a constant to the right,
 // where it may be a literal.
 func (f *body) sides(i *ssa.BinOp) (ssa.Value, token.Token, ssa.Value) {
-	op, ok := mirrored[i.Op]
+	op, ok := flow.Mirrored[i.Op]
 	if ok && f.constantOf(i.X) != nil && f.constantOf(i.Y) == nil && numeric(f.rep(i.X.Type())) {
 		return i.Y, op, i.X
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -44,7 +45,7 @@ func (f *body) binop(i *ssa.BinOp) {
 			y = t
 		}
 	}
-	if decides(i) {
+	if flow.IsBranchCond(i) {
 		f.cond = fmt.Sprintf("%s %s %s", x, op, y)
 		return
 	}
@@ -67,7 +68,7 @@ func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 		x = f.v(i.Y)
 	}
 	switch {
-	case (isNil(i.X) || isNil(i.Y)) && decides(i):
+	case (isNil(i.X) || isNil(i.Y)) && flow.IsBranchCond(i):
 		f.cond = fmt.Sprintf("%s %s nil", x, i.Op)
 	case isNil(i.X) || isNil(i.Y):
 		f.p("%s = %s %s nil", f.v(i), x, i.Op)
@@ -81,17 +82,6 @@ func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 		return false
 	}
 	return true
-}
-
-// decides reports whether i is used only as the condition of the branch that directly follows it.
-func decides(i ssa.Value) bool {
-	b := i.(ssa.Instruction).Block()
-	n := len(b.Instrs)
-	if len(*i.Referrers()) != 1 || n < 2 || b.Instrs[n-2] != i.(ssa.Instruction) {
-		return false
-	}
-	c, ok := b.Instrs[n-1].(*ssa.If)
-	return ok && c.Cond == i
 }
 
 func (f *body) convert(to, from ssa.Value) {

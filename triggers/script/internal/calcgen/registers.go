@@ -1,4 +1,4 @@
-package lower
+package calcgen
 
 import (
 	"go/constant"
@@ -10,37 +10,8 @@ import (
 	"golang.org/x/tools/go/ssa"
 
 	"github.com/wakefs/wakefs/triggers/script/calc"
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
-
-// calcWriter compiles functions to bytecode.
-type calcWriter struct {
-	*lowerer
-	code   calc.Program
-	begins map[*ssa.Function]int
-	runs   map[*ssa.Function]bool // caches the results of has
-	calls  []callOf
-
-	// State of the function being compiled.
-	registers map[ssa.Value]int
-	n         int // registers allocated so far
-	starts    map[*ssa.BasicBlock]int
-	jumps     []jumpTo
-	windows   []windowUse
-	pending   []*ssa.BasicBlock
-	next      *ssa.BasicBlock // the block laid out after the current one
-	full      bool            // the function needs too many registers
-	again     bool            // a loop header is being duplicated
-}
-
-type callOf struct {
-	at int
-	fn *ssa.Function
-}
-
-type jumpTo struct {
-	at int
-	to *ssa.BasicBlock
-}
 
 // windowUse is an operand in the callee's register window. That window starts after the function's
 // own registers, so the operand is patched once their number is known.
@@ -55,48 +26,14 @@ const inWindow = 1 << 16
 // calls.
 const maxArgs = 16
 
-func (w *calcWriter) function(fn *ssa.Function) bool {
-	w.begins[fn] = len(w.code)
-	w.registers, w.n, w.starts, w.jumps, w.windows, w.full = map[ssa.Value]int{}, 0, map[*ssa.BasicBlock]int{}, nil, nil, false
-	for _, p := range fn.Params {
-		if !isFunc(p.Type()) {
-			w.registers[p] = w.fresh()
-		}
-	}
-	w.n = max(w.n, fn.Signature.Results().Len())
-	w.coalescePhis(fn)
-	w.arrays(fn)
-	w.pending = []*ssa.BasicBlock{fn.Blocks[0]}
-	for len(w.pending) > 0 {
-		b := w.pending[len(w.pending)-1]
-		w.pending = w.pending[:len(w.pending)-1]
-		for b != nil {
-			if _, written := w.starts[b]; written {
-				break
-			}
-			w.choose(b)
-			w.block(b)
-			b = w.next
-		}
-	}
-	for _, j := range w.jumps {
-		w.code[j.at].To = int32(w.starts[j.to])
-	}
-	for _, u := range w.windows {
-		i := &w.code[u.at]
-		*[]*uint8{&i.A, &i.B, &i.C}[u.operand] += uint8(w.n)
-	}
-	return !w.full && w.n < calc.MaxWindow-maxArgs
-}
-
-func (w *calcWriter) fresh() int {
+func (w *Compiler) fresh() int {
 	w.n++
 	return w.n - 1
 }
 
 // coalescePhis gives a loop phi and its next value the same register, if the phi is dead by the
 // time that value is computed.
-func (w *calcWriter) coalescePhis(fn *ssa.Function) {
+func (w *Compiler) coalescePhis(fn *ssa.Function) {
 	for _, b := range fn.Blocks {
 		for _, in := range b.Instrs {
 			phi, ok := in.(*ssa.Phi)
@@ -129,7 +66,7 @@ func replaces(x *ssa.BinOp, phi *ssa.Phi, k int) bool {
 		}
 	}
 	for _, r := range *phi.Referrers() {
-		if r.Block() == from && !isPhi(r) && before(x, r) {
+		if r.Block() == from && !isPhi(r) && flow.Dominates(x, r) {
 			return false
 		}
 		if o, ok := r.(*ssa.Phi); ok && o.Block() == phi.Block() && o.Edges[k] == phi {
@@ -146,7 +83,7 @@ func isPhi(in ssa.Instruction) bool {
 
 // emit appends an instruction and returns its index. It records operands in the callee's window for
 // patching.
-func (w *calcWriter) emit(do calc.Do, a, b, c int, k int64) int {
+func (w *Compiler) emit(do calc.Do, a, b, c int, k int64) int {
 	at := len(w.code)
 	for operand, r := range []*int{&a, &b, &c} {
 		if *r >= inWindow {
@@ -161,17 +98,17 @@ func (w *calcWriter) emit(do calc.Do, a, b, c int, k int64) int {
 }
 
 // goTo emits a jump to a block, which may be conditional.
-func (w *calcWriter) goTo(to *ssa.BasicBlock, do calc.Do, b, c int, k int64) {
+func (w *Compiler) goTo(to *ssa.BasicBlock, do calc.Do, b, c int, k int64) {
 	w.jumps = append(w.jumps, jumpTo{w.emit(do, 0, b, c, k), to})
 }
 
 // number returns the register representation of x if x is a constant.
-func (w *calcWriter) number(x ssa.Value) (n int64, ok bool) {
+func (w *Compiler) number(x ssa.Value) (n int64, ok bool) {
 	c, ok := x.(*ssa.Const)
 	if !ok {
 		return 0, false
 	}
-	switch k := w.rep(c.Type()).kind; {
+	switch k := w.config.Kind(c.Type()); {
 	case k == reflect.Bool:
 		if constant.BoolVal(c.Value) {
 			n = 1
@@ -187,7 +124,7 @@ func (w *calcWriter) number(x ssa.Value) (n int64, ok bool) {
 }
 
 // register returns the register that holds x. It loads a constant into a new one.
-func (w *calcWriter) register(x ssa.Value) int {
+func (w *Compiler) register(x ssa.Value) int {
 	if n, ok := w.number(x); ok {
 		r := w.fresh()
 		w.emit(calc.Set, r, 0, 0, n)
@@ -206,7 +143,7 @@ func (w *calcWriter) register(x ssa.Value) int {
 
 // place allocates a register for x. A value used only as a call argument goes directly into the
 // callee's window.
-func (w *calcWriter) place(x ssa.Value) int {
+func (w *Compiler) place(x ssa.Value) int {
 	if t, ok := x.Type().(*types.Tuple); ok {
 		r := w.n
 		w.n += t.Len()

@@ -1,4 +1,4 @@
-package lower
+package calcgen
 
 import (
 	"go/token"
@@ -20,51 +20,51 @@ func isFunc(t types.Type) bool {
 }
 
 // calculable reports whether t is a numeric type that the machine supports.
-func (l *lowerer) calculable(t types.Type) bool {
+func (w *Compiler) calculable(t types.Type) bool {
 	b, ok := t.Underlying().(*types.Basic)
-	return ok && b.Info()&types.IsUntyped == 0 && calc.Calculable(l.rep(t).kind)
+	return ok && b.Info()&types.IsUntyped == 0 && calc.Calculable(w.config.Kind(t))
 }
 
 // listElem reports whether t is a string or slice type that the machine can read, and returns its
 // element kind.
-func (l *lowerer) listElem(t types.Type) (elem reflect.Kind, ok bool) {
+func (w *Compiler) listElem(t types.Type) (elem reflect.Kind, ok bool) {
 	switch u := t.Underlying().(type) {
 	case *types.Basic:
 		return reflect.Uint8, u.Kind() == types.String
 	case *types.Slice:
-		return l.rep(u.Elem()).kind, l.calculable(u.Elem())
+		return w.config.Kind(u.Elem()), w.calculable(u.Elem())
 	}
 	return 0, false
 }
 
 // inRegister reports whether a register can hold a value of type t.
-func (l *lowerer) inRegister(t types.Type) bool {
-	_, ok := l.listElem(t)
-	return ok || l.calculable(t)
+func (w *Compiler) inRegister(t types.Type) bool {
+	_, ok := w.listElem(t)
+	return ok || w.calculable(t)
 }
 
-// calculates reports whether the machine supports every instruction of fn. It does not examine the
+// Supported reports whether the machine supports every instruction of fn. It does not examine the
 // callees.
-func (l *lowerer) calculates(fn *ssa.Function) bool {
-	yes, known := l.calculating[fn]
+func (w *Compiler) Supported(fn *ssa.Function) bool {
+	yes, known := w.supported[fn]
 	if !known {
-		yes = l.onlyNumbers(fn)
-		l.calculating[fn] = yes
+		yes = w.onlyNumbers(fn)
+		w.supported[fn] = yes
 	}
 	return yes
 }
 
-func (l *lowerer) onlyNumbers(fn *ssa.Function) bool {
-	if isCompiled(fn) || len(fn.FreeVars) > 0 || fn.Recover != nil || hasDefers(fn) || l.recovers(fn) || fn.Signature.Variadic() || fn.Signature.Results().Len() == 0 {
+func (w *Compiler) onlyNumbers(fn *ssa.Function) bool {
+	if !w.config.Eligible(fn) || len(fn.FreeVars) > 0 || fn.Signature.Variadic() || fn.Signature.Results().Len() == 0 {
 		return false
 	}
 	for _, p := range fn.Params {
-		if !l.inRegister(p.Type()) && !(isFunc(p.Type()) && onlyPassed(p)) {
+		if !w.inRegister(p.Type()) && !(isFunc(p.Type()) && onlyPassed(p)) {
 			return false
 		}
 	}
 	for r := range fn.Signature.Results().Variables() {
-		if !l.calculable(r.Type()) {
+		if !w.calculable(r.Type()) {
 			return false
 		}
 	}
@@ -73,7 +73,7 @@ func (l *lowerer) onlyNumbers(fn *ssa.Function) bool {
 			continue
 		}
 		for _, in := range b.Instrs {
-			if !l.calculatesIn(in) {
+			if !w.supportsInstr(in) {
 				return false
 			}
 		}
@@ -103,35 +103,35 @@ func onlyPassed(p *ssa.Parameter) bool {
 	return true
 }
 
-func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
+func (w *Compiler) supportsInstr(in ssa.Instruction) bool {
 	switch i := in.(type) {
 	case *ssa.DebugRef, *ssa.If, *ssa.Jump, *ssa.Return, *ssa.Extract:
 		return true
 	case *ssa.Phi:
-		return l.inRegister(i.Type()) && !slices.ContainsFunc(i.Edges, func(x ssa.Value) bool { return isConstList(x) })
+		return w.inRegister(i.Type()) && !slices.ContainsFunc(i.Edges, func(x ssa.Value) bool { return isConstList(x) })
 	case *ssa.BinOp:
-		return l.calculable(i.X.Type()) && l.calculable(i.Y.Type())
+		return w.calculable(i.X.Type()) && w.calculable(i.Y.Type())
 	case *ssa.Convert:
-		return l.calculable(i.Type()) && l.calculable(i.X.Type())
+		return w.calculable(i.Type()) && w.calculable(i.X.Type())
 	case *ssa.ChangeType:
-		return l.calculable(i.Type()) && l.calculable(i.X.Type())
+		return w.calculable(i.Type()) && w.calculable(i.X.Type())
 	case *ssa.Alloc:
-		_, ok := l.scratch(i)
+		_, ok := w.scratch(i)
 		return ok || neverSet(i)
 	case *ssa.MakeSlice:
-		elem, ok := l.listElem(i.Type())
+		elem, ok := w.listElem(i.Type())
 		return ok && elem != 0 && i.Len == i.Cap
 	case *ssa.Slice:
-		return l.canSlice(i)
+		return w.canSlice(i)
 	case *ssa.Store:
 		addr, ok := i.Addr.(*ssa.IndexAddr)
-		return ok && l.element(addr) && l.private(addr.X, nil)
+		return ok && w.element(addr) && w.private(addr.X, nil)
 	case *ssa.IndexAddr:
-		return partOf(i) != nil || l.element(i)
+		return partOf(i) != nil || w.element(i)
 	case *ssa.FieldAddr:
 		return partOf(i) != nil
 	case *ssa.Index:
-		_, ok := l.listElem(i.X.Type())
+		_, ok := w.listElem(i.X.Type())
 		return ok && !isConstList(i.X)
 	case *ssa.Range:
 		b, ok := i.X.Type().Underlying().(*types.Basic)
@@ -141,17 +141,17 @@ func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
 	case *ssa.UnOp:
 		if i.Op == token.MUL {
 			addr, ok := i.X.(*ssa.IndexAddr)
-			return l.calculable(i.Type()) && (partOf(i.X) != nil || ok && l.element(addr))
+			return w.calculable(i.Type()) && (partOf(i.X) != nil || ok && w.element(addr))
 		}
-		return i.Op != token.ARROW && l.calculable(i.X.Type())
+		return i.Op != token.ARROW && w.calculable(i.X.Type())
 	case *ssa.Call:
 		if b, ok := i.Call.Value.(*ssa.Builtin); ok {
 			switch b.Name() {
 			case "len":
-				_, ok := l.listElem(i.Call.Args[0].Type())
+				_, ok := w.listElem(i.Call.Args[0].Type())
 				return ok && !isConstList(i.Call.Args[0])
 			case "min", "max":
-				return l.calculable(i.Type()) && l.rep(i.Type()).kind != reflect.Float64 && len(i.Call.Args) == 2
+				return w.calculable(i.Type()) && w.config.Kind(i.Type()) != reflect.Float64 && len(i.Call.Args) == 2
 			}
 			return false
 		}
@@ -172,12 +172,12 @@ func isConstList(x ssa.Value) bool {
 
 // element reports whether i addresses a number in a slice or array and is used only by loads and
 // stores.
-func (l *lowerer) element(i *ssa.IndexAddr) bool {
+func (w *Compiler) element(i *ssa.IndexAddr) bool {
 	if a, ok := i.X.(*ssa.Alloc); ok {
-		_, ok := l.scratch(a)
+		_, ok := w.scratch(a)
 		return ok
 	}
-	if _, ok := l.listElem(i.X.Type()); !ok || isConstList(i.X) {
+	if _, ok := w.listElem(i.X.Type()); !ok || isConstList(i.X) {
 		return false
 	}
 	return accessed(i)
@@ -201,9 +201,9 @@ func accessed(i *ssa.IndexAddr) bool {
 
 // scratch reports whether i allocates an array of numbers that is only indexed or sliced, and
 // returns its element kind.
-func (l *lowerer) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
+func (w *Compiler) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
 	a, ok := i.Type().Underlying().(*types.Pointer).Elem().Underlying().(*types.Array)
-	if !ok || !l.calculable(a.Elem()) {
+	if !ok || !w.calculable(a.Elem()) {
 		return 0, false
 	}
 	for _, r := range *i.Referrers() {
@@ -218,16 +218,16 @@ func (l *lowerer) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
 			return 0, false
 		}
 	}
-	return l.rep(a.Elem()).kind, true
+	return w.config.Kind(a.Elem()), true
 }
 
 // canSlice reports whether the machine supports a slice expression.
-func (l *lowerer) canSlice(i *ssa.Slice) bool {
+func (w *Compiler) canSlice(i *ssa.Slice) bool {
 	if a, ok := i.X.(*ssa.Alloc); ok {
-		if _, ok := l.scratch(a); !ok {
+		if _, ok := w.scratch(a); !ok {
 			return false
 		}
-	} else if _, ok := l.listElem(i.X.Type()); !ok || isConstList(i.X) {
+	} else if _, ok := w.listElem(i.X.Type()); !ok || isConstList(i.X) {
 		return false
 	}
 	return i.Max == nil
@@ -235,21 +235,21 @@ func (l *lowerer) canSlice(i *ssa.Slice) bool {
 
 // private reports whether the function itself allocated the slice x. seen holds the phis visited so
 // far.
-func (l *lowerer) private(x ssa.Value, seen []ssa.Value) bool {
+func (w *Compiler) private(x ssa.Value, seen []ssa.Value) bool {
 	switch x := x.(type) {
 	case *ssa.MakeSlice:
 		return true
 	case *ssa.Alloc:
-		_, ok := l.scratch(x)
+		_, ok := w.scratch(x)
 		return ok
 	case *ssa.Slice:
-		return l.private(x.X, seen)
+		return w.private(x.X, seen)
 	case *ssa.Phi:
 		if slices.Contains(seen, ssa.Value(x)) {
 			return true
 		}
 		seen = append(seen, x)
-		return !slices.ContainsFunc(x.Edges, func(e ssa.Value) bool { return !l.private(e, seen) })
+		return !slices.ContainsFunc(x.Edges, func(e ssa.Value) bool { return !w.private(e, seen) })
 	}
 	return false
 }

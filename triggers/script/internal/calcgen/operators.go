@@ -1,4 +1,4 @@
-package lower
+package calcgen
 
 import (
 	"go/token"
@@ -10,13 +10,14 @@ import (
 	"golang.org/x/tools/go/ssa"
 
 	"github.com/wakefs/wakefs/triggers/script/calc"
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Instruction selection for operators and calls.
 
 // arrays allocates the arrays of fn once, ahead of its loops. It skips arrays that are sliced,
 // because a slice from an earlier iteration may still refer to one.
-func (w *calcWriter) arrays(fn *ssa.Function) {
+func (w *Compiler) arrays(fn *ssa.Function) {
 	for _, b := range fn.Blocks {
 		for _, in := range b.Instrs {
 			a, ok := in.(*ssa.Alloc)
@@ -31,7 +32,7 @@ func sliced(a *ssa.Alloc) bool {
 	return slices.ContainsFunc(*a.Referrers(), func(r ssa.Instruction) bool { _, ok := r.(*ssa.Slice); return ok })
 }
 
-func (w *calcWriter) array(a *ssa.Alloc) {
+func (w *Compiler) array(a *ssa.Alloc) {
 	elem, _ := w.scratch(a)
 	_, size := calc.SetAt(elem)
 	n := w.fresh()
@@ -68,11 +69,11 @@ var floatOperations = map[token.Token]calc.Do{
 	token.EQL: calc.EqualFloat, token.LSS: calc.LessFloat, token.LEQ: calc.LessEqualFloat,
 }
 
-func (w *calcWriter) binop(i *ssa.BinOp) {
+func (w *Compiler) binop(i *ssa.BinOp) {
 	a, op, b := i.X, i.Op, i.Y
-	kind, to := w.rep(a.Type()).kind, w.register(i)
+	kind, to := w.config.Kind(a.Type()), w.register(i)
 	if op == token.GTR || op == token.GEQ {
-		a, op, b = b, mirrored[op], a
+		a, op, b = b, flow.Mirrored[op], a
 	}
 	if kind == reflect.Float64 {
 		not := op == token.NEQ
@@ -99,13 +100,13 @@ func (w *calcWriter) binop(i *ssa.BinOp) {
 			return
 		}
 	case token.SHL, token.SHR:
-		if w.rep(b.Type()).kind < reflect.Uint && !w.isConst(b) { // a negative count panics
+		if w.config.Kind(b.Type()) < reflect.Uint && !w.isConst(b) { // a negative count panics
 			at := w.emit(calc.IfGreaterEqualK, 0, w.register(b), 0, 0)
 			w.emit(calc.Fail, 0, 0, 0, 0)
 			w.code[at].To = int32(len(w.code))
 		}
 	}
-	if _, ok := a.(*ssa.Const); ok && mirrored[op] == op {
+	if _, ok := a.(*ssa.Const); ok && flow.Mirrored[op] == op {
 		a, b = b, a
 	}
 	o, signed := operations[op], kind < reflect.Uint && kind != reflect.Bool
@@ -129,15 +130,15 @@ func (w *calcWriter) binop(i *ssa.BinOp) {
 }
 
 // extend sign- or zero-extends a result of a narrow integer kind to 64 bits.
-func (w *calcWriter) extend(r int, kind reflect.Kind) {
+func (w *Compiler) extend(r int, kind reflect.Kind) {
 	switch kind {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Uint8, reflect.Uint16, reflect.Uint32:
 		w.emit(calc.Extend, r, r, int(kind), 0)
 	}
 }
 
-func (w *calcWriter) unop(i *ssa.UnOp) {
-	to, kind := w.register(i), w.rep(i.Type()).kind
+func (w *Compiler) unop(i *ssa.UnOp) {
+	to, kind := w.register(i), w.config.Kind(i.Type())
 	switch {
 	case i.Op == token.MUL && partOf(i.X) == nil:
 		at := i.X.(*ssa.IndexAddr)
@@ -158,9 +159,9 @@ func (w *calcWriter) unop(i *ssa.UnOp) {
 	}
 }
 
-func (w *calcWriter) convert(i, from ssa.Value) {
+func (w *Compiler) convert(i, from ssa.Value) {
 	to, x := w.register(i), w.register(from)
-	a, b := w.rep(from.Type()).kind, w.rep(i.Type()).kind
+	a, b := w.config.Kind(from.Type()), w.config.Kind(i.Type())
 	switch {
 	case a == b:
 		w.emit(calc.Move, to, x, 0, 0)
@@ -175,7 +176,7 @@ func (w *calcWriter) convert(i, from ssa.Value) {
 	}
 }
 
-func (w *calcWriter) slice(i *ssa.Slice) {
+func (w *Compiler) slice(i *ssa.Slice) {
 	elem, _ := w.listElem(i.Type())
 	_, size := calc.SetAt(elem)
 	x := w.register(i.X)
@@ -196,14 +197,14 @@ func (w *calcWriter) slice(i *ssa.Slice) {
 	w.code[w.emit(calc.Part, w.register(i), x, low, int64(size))].To = int32(high)
 }
 
-func (w *calcWriter) builtin(i *ssa.Call, name string) {
+func (w *Compiler) builtin(i *ssa.Call, name string) {
 	to, x := w.register(i), w.register(i.Call.Args[0])
 	if name == "len" {
 		w.emit(calc.Len, to, x, 0, 0)
 		return
 	}
 	y, do := w.register(i.Call.Args[1]), calc.IfLess
-	if k := w.rep(i.Type()).kind; k >= reflect.Uint {
+	if k := w.config.Kind(i.Type()); k >= reflect.Uint {
 		do = calc.IfLessUint
 	}
 	least, other := x, y
@@ -218,7 +219,7 @@ func (w *calcWriter) builtin(i *ssa.Call, name string) {
 	w.emit(calc.Move, to, t, 0, 0)
 }
 
-func (w *calcWriter) call(i *ssa.Call) {
+func (w *Compiler) call(i *ssa.Call) {
 	var args []regMove
 	for k, a := range numbersOf(i) {
 		args = append(args, regMove{inWindow + k, a})

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Register allocation, with the interpreter's variables as registers. The interpreter allocates
@@ -89,11 +91,11 @@ func (s *allocator) hasVariable(x ssa.Value) bool {
 	case *ssa.MakeClosure:
 		return false
 	case *ssa.BinOp, *ssa.UnOp:
-		if decides(x) {
+		if flow.IsBranchCond(x) {
 			return false
 		}
 	case *ssa.Call:
-		if t, ok := x.Type().(*types.Tuple); ok && t.Len() == 0 || s.inlined[x] != nil && decides(x) {
+		if t, ok := x.Type().(*types.Tuple); ok && t.Len() == 0 || s.inlined[x] != nil && flow.IsBranchCond(x) {
 			return false
 		}
 	}

@@ -1,4 +1,4 @@
-package lower
+package calcgen
 
 import (
 	"go/token"
@@ -9,12 +9,13 @@ import (
 	"golang.org/x/tools/go/ssa"
 
 	"github.com/wakefs/wakefs/triggers/script/calc"
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Control flow. Loops are inverted, so that they test their condition at the bottom.
 
 // choose selects the successor that is laid out directly after b.
-func (w *calcWriter) choose(b *ssa.BasicBlock) {
+func (w *Compiler) choose(b *ssa.BasicBlock) {
 	w.next = nil
 	for _, s := range b.Succs {
 		if _, written := w.starts[s]; written || s == b {
@@ -28,7 +29,7 @@ func (w *calcWriter) choose(b *ssa.BasicBlock) {
 	}
 }
 
-func (w *calcWriter) block(b *ssa.BasicBlock) {
+func (w *Compiler) block(b *ssa.BasicBlock) {
 	w.starts[b] = len(w.code)
 	if panics(b) {
 		w.emit(calc.Fail, 0, 0, 0, 0)
@@ -37,11 +38,11 @@ func (w *calcWriter) block(b *ssa.BasicBlock) {
 	w.instructions(b)
 }
 
-func (w *calcWriter) instructions(b *ssa.BasicBlock) {
+func (w *Compiler) instructions(b *ssa.BasicBlock) {
 	for _, in := range b.Instrs {
 		switch i := in.(type) {
 		case *ssa.BinOp:
-			if !decides(i) {
+			if !flow.IsBranchCond(i) {
 				w.binop(i)
 			}
 		case *ssa.UnOp:
@@ -70,7 +71,7 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 			w.slice(i)
 		case *ssa.Store:
 			addr := i.Addr.(*ssa.IndexAddr)
-			do, _ := calc.SetAt(w.rep(i.Val.Type()).kind)
+			do, _ := calc.SetAt(w.config.Kind(i.Val.Type()))
 			list, index := w.register(addr.X), w.register(addr.Index)
 			w.emit(do, w.register(i.Val), list, index, 0)
 		case *ssa.Range:
@@ -106,7 +107,7 @@ type regMove struct {
 }
 
 // move emits a parallel move.
-func (w *calcWriter) move(list []regMove) {
+func (w *Compiler) move(list []regMove) {
 	type pair struct{ to, from int }
 	var pairs []pair
 	var constants []regMove
@@ -137,8 +138,8 @@ func (w *calcWriter) move(list []regMove) {
 }
 
 // phis returns the moves for the phis of to, on its nth edge from the block from.
-func (w *calcWriter) phis(from, to *ssa.BasicBlock, nth int) (list []regMove) {
-	k := edge(from, to, nth)
+func (w *Compiler) phis(from, to *ssa.BasicBlock, nth int) (list []regMove) {
+	k := flow.Edge(from, to, nth)
 	for _, in := range to.Instrs {
 		phi, ok := in.(*ssa.Phi)
 		if !ok {
@@ -151,12 +152,12 @@ func (w *calcWriter) phis(from, to *ssa.BasicBlock, nth int) (list []regMove) {
 	return list
 }
 
-func (w *calcWriter) isConst(x ssa.Value) bool {
+func (w *Compiler) isConst(x ssa.Value) bool {
 	_, ok := x.(*ssa.Const)
 	return ok
 }
 
-func (w *calcWriter) jump(from, to *ssa.BasicBlock, nth int) {
+func (w *Compiler) jump(from, to *ssa.BasicBlock, nth int) {
 	w.move(w.phis(from, to, nth))
 	_, written := w.starts[to]
 	switch {
@@ -177,7 +178,7 @@ func onlyBranches(b *ssa.BasicBlock) bool {
 		switch i := in.(type) {
 		case *ssa.Phi, *ssa.DebugRef, *ssa.If:
 		case *ssa.BinOp:
-			if !decides(i) {
+			if !flow.IsBranchCond(i) {
 				return false
 			}
 		case *ssa.Call:
@@ -191,7 +192,7 @@ func onlyBranches(b *ssa.BasicBlock) bool {
 	return true
 }
 
-func (w *calcWriter) branch(i *ssa.If, b *ssa.BasicBlock) {
+func (w *Compiler) branch(i *ssa.If, b *ssa.BasicBlock) {
 	yes, no := b.Succs[0], b.Succs[1]
 	nth := 0
 	if yes == no {
@@ -222,9 +223,9 @@ func (w *calcWriter) branch(i *ssa.If, b *ssa.BasicBlock) {
 
 // condition emits a jump to a block that is taken if x is true or, with not, if x is false. It
 // reports whether the machine has such an instruction.
-func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
+func (w *Compiler) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	cmp, ok := x.(*ssa.BinOp)
-	if !ok || !decides(cmp) {
+	if !ok || !flow.IsBranchCond(cmp) {
 		do := calc.IfTrue
 		if not {
 			do = calc.IfFalse
@@ -234,16 +235,16 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	}
 	a, op, b := cmp.X, cmp.Op, cmp.Y
 	if _, ok := a.(*ssa.Const); ok {
-		a, op, b = b, mirrored[op], a
+		a, op, b = b, flow.Mirrored[op], a
 	}
-	kind := w.rep(a.Type()).kind
+	kind := w.config.Kind(a.Type())
 	if kind == reflect.Float64 {
 		if not {
 			return false // with NaN, a comparison and its opposite are both false
 		}
 		switch op {
 		case token.GTR, token.GEQ:
-			a, op, b = b, mirrored[op], a
+			a, op, b = b, flow.Mirrored[op], a
 		}
 		do := map[token.Token]calc.Do{token.EQL: calc.IfEqualFloat, token.NEQ: calc.IfNotEqualFloat, token.LSS: calc.IfLessFloat, token.LEQ: calc.IfLessEqualFloat}[op]
 		x := w.register(a)
@@ -253,7 +254,7 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	if not && op == token.EQL {
 		op = token.NEQ
 	} else if not {
-		op = opposite[op]
+		op = flow.Opposite[op]
 	}
 	n, isConst := w.number(b)
 	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr // narrower unsigned kinds compare correctly as signed
@@ -267,7 +268,7 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 		}
 	}
 	if op == token.LEQ || op == token.GTR {
-		a, op, b = b, mirrored[op], a
+		a, op, b = b, flow.Mirrored[op], a
 	}
 	do := map[token.Token]calc.Do{token.EQL: calc.IfEqual, token.NEQ: calc.IfNotEqual, token.LSS: calc.IfLess, token.GEQ: calc.IfGreaterEqual}[op]
 	if whole && op == token.LSS {

@@ -5,6 +5,8 @@ import (
 	"go/types"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Nil-check elimination. The program records its position before it dereferences a pointer that may
@@ -89,7 +91,7 @@ func (f *body) notNil(p ssa.Value, in ssa.Instruction) bool {
 		if v, ok := d.(ssa.Value); ok && f.nested[v] {
 			continue // it is executed later
 		}
-		if d != in && before(d, in) {
+		if d != in && flow.Dominates(d, in) {
 			return true
 		}
 	}
