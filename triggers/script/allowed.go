@@ -8,8 +8,9 @@ import (
 // WakePath is the import path of the package that every script imports.
 const WakePath = "github.com/wakefs/wakefs/triggers/wake"
 
-// allowed are the packages that scripts may import, with the names in them that they may not use. What is here can
-// compute, but not reach anything: neither files, network and processes nor the memory of the interpreter.
+// allowed maps the packages that scripts may import to the names in them that scripts may not use.
+// What remains can only compute: it has no access to files, the network, processes or the
+// interpreter's memory.
 var allowed = map[string][]string{
 	"archive/tar":          {"FileInfoHeader"},
 	"archive/zip":          {"OpenReader", "FileInfoHeader"},
@@ -94,32 +95,33 @@ var allowed = map[string][]string{
 	"unicode/utf16":        nil,
 	"unicode/utf8":         nil,
 
-	// What runners of scripts need, not scripts.
+	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead", "OpenWrite", "OpenCreate",
 		"OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate", "XattrReplace"},
 }
 
-// Packages returns the import paths that scripts may use, in ascending order. It and Hidden serve the generators of
-// what package worker and this package embed.
+// Packages returns the import paths that scripts may use, sorted. The generators of the data that
+// this package and package worker embed call it and Hidden.
 func Packages() []string { return slices.Sorted(maps.Keys(allowed)) }
 
 // Hidden returns the exported names of a package that scripts may not use.
 func Hidden(path string) []string { return slices.Clone(allowed[path]) }
 
-// generic are the packages of generic functions, whose source is compiled with the script, with those of their functions that
-// the worker has.
+// generic lists the packages of generic functions, whose source is compiled with the script. The
+// values name the functions that the worker implements natively.
 var generic = map[string][]string{
 	"cmp": nil, "maps": {"clone"}, "slices": {"overlaps"},
 }
 
-// Generic returns the import paths of the packages whose source is embedded, in ascending order, for the generator.
+// Generic returns the import paths of the packages whose source is embedded, sorted, for the
+// generator.
 func Generic() []string { return slices.Sorted(maps.Keys(generic)) }
 
-// Native reports whether the worker has a function of such a package.
+// Native reports whether the worker implements the named function of a generic package.
 func Native(path, name string) bool { return slices.Contains(generic[path], name) }
 
-// instead says what to do without a package that people are likely to import.
-var instead = map[string]string{
+// alternatives holds the advice for unavailable packages that script authors are likely to import.
+var alternatives = map[string]string{
 	"os":            "use the methods of wake.Context",
 	"io/ioutil":     "use the methods of wake.Context",
 	"path/filepath": "use package path and the methods of wake.Context",
@@ -130,7 +132,7 @@ var instead = map[string]string{
 	"os/exec":       "scripts cannot start programs",
 	"flag":          "scripts have no arguments; read a file with wake.Context.ReadFile",
 	"reflect":       "scripts run without reflection",
-	"unsafe":        "scripts run without it",
+	"unsafe":        "scripts run without unsafe code",
 	"syscall":       "scripts run without system calls",
 	"runtime":       "scripts cannot reach the runtime",
 	"embed":         "read the file with wake.Context.ReadFile",

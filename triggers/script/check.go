@@ -8,21 +8,22 @@ import (
 	"strings"
 )
 
-// goVersion is the language of scripts.
+// goVersion is the language version of scripts.
 const goVersion = "go1.26"
 
-// sizes are those of the machines that wakefs runs on.
+// sizes gives the type sizes on all architectures that wakefs supports.
 var sizes = types.SizesFor("gc", "amd64")
 
-// checked is a script with its types.
+// checked is a type-checked script.
 type checked struct {
 	*source
 	pkg  *types.Package
 	info *types.Info
-	spec *Spec // nil of an ordinary program
+	spec *Spec // nil for an ordinary program
 }
 
-// check type-checks the script with the packages of lib and refuses what scripts may not do. It reports to s.errs.
+// check type-checks the script against the packages of lib and rejects what scripts may not do. It
+// appends errors to s.errs.
 func (s *source) check(lib *library, spec *Spec) *checked {
 	s.imports()
 	c := &checked{source: s, info: newInfo(), spec: spec}
@@ -37,7 +38,7 @@ func (s *source) check(lib *library, spec *Spec) *checked {
 			}
 		},
 	}
-	c.pkg, _ = conf.Check("main", s.fset, s.files, c.info) // its error has been reported
+	c.pkg, _ = conf.Check("main", s.fset, s.files, c.info) // conf.Error has reported the error
 	if len(s.errs) == 0 {
 		if spec != nil {
 			c.handler()
@@ -47,7 +48,7 @@ func (s *source) check(lib *library, spec *Spec) *checked {
 	return c
 }
 
-// imports refuses packages that scripts may not use, which is a better message than that they cannot be found.
+// imports rejects packages that scripts may not use, with a better message than the type checker's.
 func (s *source) imports() {
 	for _, f := range s.files {
 		for _, spec := range f.Imports {
@@ -57,14 +58,14 @@ func (s *source) imports() {
 				continue
 			}
 			if _, ok := allowed[path]; !ok {
-				what := instead[path]
+				what := alternatives[path]
 				first, _, _ := strings.Cut(path, "/")
 				switch {
 				case what != "":
 				case strings.HasSuffix("/"+path, "/wake"):
 					what = "its path is " + strconv.Quote(WakePath)
 				case strings.Contains(first, "."):
-					what = "they have packages of the standard library only; files of another may lie in the function's folder, as part of its package"
+					what = "only the standard library is supported; copy the package's files into the function's folder and give them its package name"
 				}
 				s.errorf(spec.Path.Pos(), "package %q is not available to scripts%s", path, advice(what))
 			}
@@ -79,8 +80,8 @@ func advice(s string) string {
 	return ": " + s
 }
 
-// handler checks that there is func Handle(*wake.Context, wake.Event) error, or for batches func
-// HandleBatch(*wake.Context, []wake.Event) error.
+// handler checks that the script declares func Handle(*wake.Context, wake.Event) error or, for
+// batches, func HandleBatch(*wake.Context, []wake.Event) error.
 func (c *checked) handler() {
 	name, want := c.spec.Handler(), "func Handle(c *wake.Context, e wake.Event) error"
 	if c.spec.Batch > 0 {
@@ -121,7 +122,7 @@ func isNamed(t types.Type, path, name string) bool {
 	return ok && n.Obj().Pkg() != nil && n.Obj().Pkg().Path() == path && n.Obj().Name() == name
 }
 
-// names refuses the names of other packages that scripts may not use, however they are reached.
+// names rejects imported names that scripts may not use, however they are reached.
 func (c *checked) names() {
 	for id, obj := range c.info.Uses {
 		if what, hidden := hiddenName(obj); hidden {
@@ -144,8 +145,9 @@ func (c *checked) names() {
 	}
 }
 
-// hiddenName reports whether obj is a name that scripts may not use, and what to call it. Some types of packages that scripts may
-// not import are in those that they may, such as a reflect.Type in an error of encoding/json: they may be printed, but not used.
+// hiddenName returns the qualified name of obj and reports whether scripts may not use it. Allowed
+// packages expose some types of forbidden ones, such as the reflect.Type in an encoding/json error.
+// Scripts may print such values but not use them.
 func hiddenName(obj types.Object) (name string, hidden bool) {
 	if obj.Pkg() == nil {
 		return "", false
@@ -154,11 +156,11 @@ func hiddenName(obj types.Object) (name string, hidden bool) {
 	name = obj.Name()
 	if f, ok := obj.(*types.Func); ok && f.Signature().Recv() != nil {
 		name = strings.TrimPrefix(types.TypeString(f.Signature().Recv().Type(), func(*types.Package) string { return "" }), "*") + "." + name
-	} else if obj.Parent() != obj.Pkg().Scope() && !closed[path] {
+	} else if obj.Parent() != obj.Pkg().Scope() && !forbidden[path] {
 		return "", false
 	}
-	return obj.Pkg().Name() + "." + name, closed[path] || slices.Contains(allowed[path], name)
+	return obj.Pkg().Name() + "." + name, forbidden[path] || slices.Contains(allowed[path], name)
 }
 
-// closed are packages that would give a script more than computation.
-var closed = map[string]bool{"reflect": true, "unsafe": true, "os": true, "runtime": true, "syscall": true, "net": true, "internal/reflectlite": true}
+// forbidden lists the packages that would let a script do more than compute.
+var forbidden = map[string]bool{"reflect": true, "unsafe": true, "os": true, "runtime": true, "syscall": true, "net": true, "internal/reflectlite": true}

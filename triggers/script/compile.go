@@ -12,10 +12,11 @@ import (
 // Program is a compiled script in the form that package worker runs.
 type Program struct {
 	Spec  *Spec
-	Image []byte // an object.File
+	Image []byte // an encoded object.File
 }
 
-// Compile parses, checks and compiles a script. It returns Errors if it is refused.
+// Compile parses, checks and compiles a script. If it rejects the script, the error is of type
+// Errors.
 func Compile(name string, files map[string]string) (*Program, error) {
 	return compileScript(name, files, false)
 }
@@ -33,13 +34,14 @@ func compileScript(name string, files map[string]string, stored bool) (*Program,
 	return &Program{Spec: spec, Image: file.Encode()}, nil
 }
 
-// CompileMain compiles an ordinary program of Go with a func main, of packages that scripts may use. It is for tests of the
-// compiler.
+// CompileMain compiles an ordinary Go program with a func main, which may import the same packages
+// as scripts. It exists for tests of the compiler.
 func CompileMain(name string, files map[string]string) (*object.File, error) {
 	return compile(name, files, func(*source) *Spec { return nil })
 }
 
-// compile compiles the files of a script. head reads their directives, or returns nil for an ordinary program.
+// compile compiles the files of a script. head parses their directives, or returns nil for an
+// ordinary program.
 func compile(name string, files map[string]string, head func(*source) *Spec) (file *object.File, err error) {
 	if err := shared.open(); err != nil {
 		return nil, err
@@ -47,15 +49,15 @@ func compile(name string, files map[string]string, head func(*source) *Spec) (fi
 	defer shared.mu.Unlock()
 	s, err := parseFiles(shared.fset, name, files)
 	if s != nil {
-		defer shared.forget(s.files)
+		defer shared.removeFiles(s.files)
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		// A script that the compiler was not made for must not end the node.
+		// A compiler bug must not crash the node.
 		if r := recover(); r != nil {
-			file, err = nil, Errors{{File: name, Msg: fmt.Sprint("could not be compiled, which is a defect of wakefs: ", r)}}
+			file, err = nil, Errors{{File: name, Msg: fmt.Sprint("internal compiler error (a bug in wakefs): ", r)}}
 		}
 	}()
 	spec, entry := head(s), "main"

@@ -5,11 +5,12 @@ import (
 	"go/types"
 )
 
-// What the Go compiler does with a value that becomes an interface depends on its type: some it takes from where they are when the
-// interface is made, others it copies before the calls that follow in the statement. Of a variable in registers that holds if it has
-// inlined the functions that change the variable, as it does with short ones; this is taken for granted.
+// When the Go compiler converts a value to an interface, the value's type decides when it is read:
+// either at the conversion, or earlier, as a copy made before the statement's later calls. For a
+// variable in registers, this depends on the functions that modify it being inlined. Short
+// functions are, so this file assumes it.
 
-// isCopied reports whether the compiler copies e, of type t.
+// isCopied reports whether the Go compiler copies e, of type t, before later calls.
 func (o *orderer) isCopied(e ast.Expr, t types.Type) bool {
 	if isDirect(t) {
 		return true
@@ -17,7 +18,7 @@ func (o *orderer) isCopied(e ast.Expr, t types.Type) bool {
 	size, align := sizes.Sizeof(t), sizes.Alignof(t)
 	switch {
 	case size == 2 && align == 2, (size == 4 || size == 8) && align == size && !hasPointers(t):
-		return false // by value
+		return false // passed by value to the conversion
 	}
 	switch u := soleComponent(t).Underlying().(type) {
 	case *types.Slice:
@@ -52,7 +53,7 @@ func (o *orderer) isCopied(e ast.Expr, t types.Type) bool {
 	}
 }
 
-// isDirect reports whether a value of type t is one pointer.
+// isDirect reports whether a value of type t is a single pointer.
 func isDirect(t types.Type) bool {
 	switch u := t.Underlying().(type) {
 	case *types.Pointer, *types.Map, *types.Chan, *types.Signature:
@@ -84,7 +85,7 @@ func hasPointers(t types.Type) bool {
 	return true
 }
 
-// soleComponent returns what structs of one field and arrays of one element consist of.
+// soleComponent returns the type inside single-field structs and single-element arrays.
 func soleComponent(t types.Type) types.Type {
 	switch u := t.Underlying().(type) {
 	case *types.Struct:

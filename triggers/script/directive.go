@@ -15,8 +15,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Parse reads the directives of a script, whose files are given by name. It returns Errors if the source is not Go or a
-// directive is unknown, malformed or contradicts another. It does not check types; see Compile.
+// Parse reads the directives of a script, given its files by name. It returns Errors if the source
+// is not valid Go, or if a directive is unknown, is malformed or contradicts another. It does not
+// check types; see Compile.
 func Parse(name string, files map[string]string) (*Spec, error) {
 	s, err := parseFiles(token.NewFileSet(), name, files)
 	if err != nil {
@@ -28,11 +29,11 @@ func Parse(name string, files map[string]string) (*Spec, error) {
 
 const prefix = "//wake:"
 
-// directives gathers what the comments say.
+// directives parses a script's directives into a Spec.
 type directives struct {
 	*source
 	spec *Spec
-	seen map[string]token.Pos // of what may be said only once
+	seen map[string]token.Pos // positions of the settings that may appear only once
 }
 
 func (s *source) parseDirectives() *Spec {
@@ -45,12 +46,12 @@ func (s *source) parseDirectives() *Spec {
 			for _, c := range group.List {
 				if strings.HasPrefix(c.Text, prefix) {
 					if main := s.name + ".go"; len(s.files) > 1 && s.fset.File(c.Pos()).Name() != main {
-						d.errorf(c.Pos(), "directives are in %s", main)
+						d.errorf(c.Pos(), "directives must be in %s", main)
 						continue
 					}
 					d.directive(c.Pos(), strings.TrimRight(c.Text, " \t\r"))
 				} else if t := strings.TrimLeft(c.Text, "/ \t"); strings.HasPrefix(t, "wake:") && strings.HasPrefix(c.Text, "//") {
-					d.errorf(c.Pos(), "a directive starts with %q, without a space", prefix)
+					d.errorf(c.Pos(), "a directive must start with %q, without a space", prefix)
 				}
 			}
 		}
@@ -61,7 +62,7 @@ func (s *source) parseDirectives() *Spec {
 	return d.spec
 }
 
-// word is one blank-separated part of a directive.
+// word is a whitespace-separated part of a directive.
 type word struct {
 	text string
 	pos  token.Pos
@@ -94,7 +95,7 @@ func (d *directives) directive(pos token.Pos, text string) {
 		d.budget(pos, args)
 	case "concurrency":
 		d.number(pos, verb, args, &d.spec.Concurrency, 10_000)
-	case "attempts", "retry": // so it was called first
+	case "attempts", "retry": // retry is the old name
 		d.number(pos, verb, args, &d.spec.Attempts, 100)
 	case "settle":
 		d.settle(pos, args)
@@ -117,13 +118,13 @@ func (d *directives) directive(pos token.Pos, text string) {
 	case "order":
 		d.order(pos, args)
 	default:
-		d.errorf(pos, "unknown directive %s%s%s; there are %s", prefix, verb, DidYouMean(verb, strings.Fields(strings.ReplaceAll(directiveNames, ",", ""))), directiveNames)
+		d.errorf(pos, "unknown directive %s%s%s; valid directives are %s", prefix, verb, DidYouMean(verb, strings.Fields(strings.ReplaceAll(directiveNames, ",", ""))), directiveNames)
 	}
 }
 
 const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret and idle"
 
-// once refuses what was said before.
+// once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {
 	if at, ok := d.seen[what]; ok {
 		d.errorf(pos, "%s was already given at %s", what, d.fset.Position(at))
@@ -145,17 +146,17 @@ func (d *directives) on(pos token.Pos, args []word) {
 		case name == Folder && !rule.Folder:
 			rule.Folder = true
 		case typ == wake.Every:
-			d.errorf(args[0].pos, "a schedule has a directive of its own: //wake:every \"0 * * * *\"")
+			d.errorf(args[0].pos, "schedules need their own directive, such as //wake:every \"0 * * * *\"")
 		case slices.Contains(rule.Events, typ) || name == Folder:
-			d.errorf(args[0].pos, "event %q is named twice", name)
+			d.errorf(args[0].pos, "event %q is listed twice", name)
 		case !slices.Contains(wake.EventTypes(), typ):
-			d.errorf(args[0].pos, "unknown event %q; there are arrive, create, close, rename, remove, attrib and folder", name)
+			d.errorf(args[0].pos, "unknown event %q; valid events are arrive, create, close, rename, remove, attrib and folder", name)
 		default:
 			rule.Events = append(rule.Events, typ)
 		}
 	}
 	if rule.Folder && !slices.Contains(rule.Events, wake.Arrive) && !slices.Contains(rule.Events, wake.Rename) {
-		d.errorf(args[0].pos, "folder says that the files in a moved folder have the events arrive and rename too: name one of these beside it")
+		d.errorf(args[0].pos, "folder extends arrive and rename to the files in a moved folder; list one of these events with it")
 	}
 	for _, a := range args[1:] {
 		glob, exclude := strings.CutPrefix(a.text, "!")
@@ -163,27 +164,28 @@ func (d *directives) on(pos token.Pos, args []word) {
 		case exclude && glob == wordTemporary:
 			rule.Exclude = append(rule.Exclude, Temporary)
 		case glob == wordTemporary:
-			d.errorf(a.pos, "glob %q does not start with /; to leave out such files write !%[1]s", glob)
+			d.errorf(a.pos, "glob %q does not start with /; to exclude temporary files, write !%[1]s", glob)
 		case !strings.HasPrefix(glob, "/"):
-			d.errorf(a.pos, "glob %q does not start with /, the top of the file system; did you mean %q?", glob, path.Join("/", glob))
+			d.errorf(a.pos, "glob %q does not start with /, the root of the file system; did you mean %q?", glob, path.Join("/", glob))
 		case path.Clean(glob)+"/" == glob:
-			d.errorf(a.pos, "no path is like %q; did you mean %q, for all that is in there?", glob, glob+"**")
+			d.errorf(a.pos, "no path can match %q; did you mean %q, for everything in that folder?", glob, glob+"**")
 		case path.Clean(glob) != glob && !strings.ContainsAny(glob, `{\`):
-			d.errorf(a.pos, "no path is like %q; did you mean %q?", glob, path.Clean(glob))
+			d.errorf(a.pos, "no path can match %q; did you mean %q?", glob, path.Clean(glob))
 		case !doublestar.ValidatePattern(glob):
 			d.errorf(a.pos, "malformed glob %q", glob)
 		case exclude:
 			rule.Exclude = append(rule.Exclude, glob)
 		case !d.stored && separateGlobs(glob) != glob:
-			d.errorf(a.pos, "%q is one glob: separate them by spaces, as in %s (or write \\, if a name has the comma)", glob, separateGlobs(glob))
-		case !d.stored && strings.HasPrefix(glob, scriptDir+"/") && !slices.Contains(rule.Events, wake.Rename): // out of there
-			d.errorf(a.pos, "glob %q matches nothing: what happens in %s wakes no function", glob, scriptDir)
+			d.errorf(a.pos, "%q is a single glob; separate globs with spaces, as in %s (or write \\, if the comma is part of a name)", glob, separateGlobs(glob))
+		case !d.stored && strings.HasPrefix(glob, scriptDir+"/") && !slices.Contains(rule.Events, wake.Rename):
+			// a rename out of scriptDir does match
+			d.errorf(a.pos, "glob %q matches nothing: changes in %s never wake a function", glob, scriptDir)
 		default:
 			rule.Globs = append(rule.Globs, glob)
 		}
 	}
 	if len(rule.Globs) == 0 && len(d.errs) == 0 {
-		d.errorf(pos, "only exclusions; name what wakes the script, such as /**")
+		d.errorf(pos, "the rule has only exclusions; add a glob to match, such as /**")
 	}
 	for _, glob := range rule.Globs {
 		if slices.Contains(rule.Exclude, glob) {
@@ -193,10 +195,11 @@ func (d *directives) on(pos token.Pos, args []word) {
 	d.spec.Rules = append(d.spec.Rules, rule)
 }
 
-// scriptDir is where the scripts are, as fs has it.
+// scriptDir is the directory of scripts. Package fs has the same constant.
 const scriptDir = "/triggers"
 
-// separateGlobs puts spaces for the commas between what was meant as several globs: outside of braces, before a / or at the end.
+// separateGlobs replaces commas with spaces where the author probably meant several globs: outside
+// braces, and before a slash or at the end.
 func separateGlobs(glob string) string {
 	var out strings.Builder
 	depth := 0
@@ -250,7 +253,7 @@ func (d *directives) budget(pos token.Pos, args []word) {
 				err = fmt.Errorf("%q is not a number of operations", value)
 			}
 		default:
-			d.errorf(a.pos, "unknown budget %q; there are cpu, wall, memory, read, write and ops", key)
+			d.errorf(a.pos, "unknown budget %q; valid budgets are cpu, wall, memory, read, write and ops", key)
 			continue
 		}
 		if err != nil {
@@ -286,7 +289,7 @@ func parseDuration(s string) (time.Duration, error) {
 	return v, nil
 }
 
-// units of sizes, longest suffix first.
+// units lists the size suffixes, longest first.
 var units = []struct {
 	suffix string
 	bytes  int64

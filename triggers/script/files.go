@@ -6,10 +6,11 @@ import (
 	"fmt"
 )
 
-// A function of one file is stored as that file, and one of several as a JSON object of their contents by name, which no Go file
-// begins like.
+// A single-file function is stored as that file. A multi-file function is stored as a JSON object
+// that maps names to contents. The two are distinct, because no Go file starts with a brace.
 
-// Pack is the stored form of a script's files, as [Unpack] takes it. They are text in UTF-8, as all that [Compile] accepts is.
+// Pack returns the stored form of a script's files; see [Unpack]. The files must be UTF-8, as is
+// everything that [Compile] accepts.
 func Pack(name string, files map[string]string) []byte {
 	if main, ok := files[name+".go"]; ok && len(files) == 1 {
 		return []byte(main)
@@ -18,24 +19,25 @@ func Pack(name string, files map[string]string) []byte {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(files); err != nil {
-		panic(err) // strings can be encoded
+		panic(err) // cannot happen for strings
 	}
 	return b.Bytes()
 }
 
-// Unpack returns the files of a script's stored form by name; the one with the directives is name.go.
+// Unpack returns the files of a stored script by name. The directives are in name.go.
 func Unpack(name string, stored []byte) (map[string]string, error) {
 	if len(stored) == 0 || stored[0] != '{' {
 		return map[string]string{name + ".go": string(stored)}, nil
 	}
 	var files map[string]string
 	if err := json.Unmarshal(stored, &files); err != nil {
-		return nil, fmt.Errorf("the stored files of %s are damaged: %w", name, err)
+		return nil, fmt.Errorf("the stored files of %s are corrupt: %w", name, err)
 	}
 	return files, nil
 }
 
-// Load compiles a script's stored form. It takes rules that can match nothing, which Compile refuses: releases before did not.
+// Load compiles a stored script. Unlike Compile, it accepts rules that can never match, because
+// earlier releases stored such scripts.
 func Load(name string, stored []byte) (*Program, error) {
 	files, err := Unpack(name, stored)
 	if err != nil {

@@ -13,16 +13,16 @@ var (
 	missingMember = regexp.MustCompile(`\(type \*?wake\.(\w+) has no field or method (\w+)\)$`)
 )
 
-// hint returns what to do about an error of the type checker, where that is easy to tell: a package that is used but not imported,
-// and a misspelled method of package wake.
+// hint returns advice for two common type errors: a package that is used but not imported, and a
+// misspelled member of a type in package wake. Otherwise it returns "".
 func hint(msg string, lib types.Importer) string {
 	if m := undefinedName.FindStringSubmatch(msg); m != nil {
-		for _, p := range slices.Backward(Packages()) { // text/template rather than html/template
+		for _, p := range slices.Backward(Packages()) { // prefer text/template to html/template
 			if path.Base(p) == m[1] {
 				return fmt.Sprintf(": add import %q", p)
 			}
 		}
-		if what := instead[m[1]]; what != "" {
+		if what := alternatives[m[1]]; what != "" {
 			return fmt.Sprintf(", and package %s is not available to scripts: %s", m[1], what)
 		}
 	}

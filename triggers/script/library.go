@@ -24,13 +24,14 @@ import (
 //go:embed export.zip
 var exportZip []byte
 
-// library has the packages that scripts import. They are read once and then serve every compilation, one at a time.
+// library holds the packages that scripts import. They are loaded once and shared by all
+// compilations, which run one at a time.
 type library struct {
 	mu       sync.Mutex // held while a script is compiled
 	fset     *token.FileSet
 	files    map[string]*zip.File
 	packages map[string]*types.Package
-	sources  map[string]*sourcePackage // those whose functions are compiled with the script
+	sources  map[string]*sourcePackage // packages whose functions are compiled with the script
 }
 
 type sourcePackage struct {
@@ -41,7 +42,7 @@ type sourcePackage struct {
 
 var shared library
 
-// open returns the library for one compilation, which ends with Unlock.
+// open locks the library for one compilation. If it succeeds, the caller must unlock l.mu.
 func (l *library) open() error {
 	l.mu.Lock()
 	if l.files != nil {
@@ -104,7 +105,7 @@ func (l *library) importSource(importPath string) (*types.Package, error) {
 		}
 		s.files = append(s.files, f)
 	}
-	// Functions without a body and what only those used are reported, and no fault.
+	// Ignore errors: genexport removes some function bodies, which leaves unused imports.
 	conf := types.Config{Importer: l, GoVersion: goVersion, Sizes: sizes, Error: func(error) {}}
 	s.pkg, _ = conf.Check(importPath, l.fset, s.files, s.info)
 	l.packages[importPath], l.sources[importPath] = s.pkg, s
@@ -139,8 +140,8 @@ func (l *library) program(pkg *types.Package, files []*ast.File, info *types.Inf
 // interpreted reports whether the functions of a package are compiled with the script.
 func (l *library) interpreted(p *types.Package) bool { return l.sources[p.Path()] != nil }
 
-// forget removes the files of a script, so that the library does not grow.
-func (l *library) forget(files []*ast.File) {
+// removeFiles removes the files of a script from the file set, which would otherwise keep growing.
+func (l *library) removeFiles(files []*ast.File) {
 	for _, f := range files {
 		if at := l.fset.File(f.FileStart); at != nil {
 			l.fset.RemoveFile(at)

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// A Limit bounds what all calls of a script together use in any time of a length: calls, or processor time. All of it may be
-// used at once.
+// A Limit is a rate limit on all calls of a script together: a number of calls, or an amount of CPU
+// time, in any period of length Per. The whole amount may be used in a burst.
 type Limit struct {
-	Calls int           `json:"calls,omitempty"`  // 0: it is of processor time
-	CPU   time.Duration `json:"cpu_ns,omitempty"` // 0: it is of calls
+	Calls int           `json:"calls,omitempty"`  // 0 for a CPU limit
+	CPU   time.Duration `json:"cpu_ns,omitempty"` // 0 for a limit on calls
 	Per   time.Duration `json:"per_ns"`
 }
 
-// maxLimitPer bounds the time of a limit.
+// maxLimitPer is the longest period of a limit.
 const maxLimitPer = 31 * 24 * time.Hour
 
-// ParseLimit reads calls=NUMBER/DURATION or cpu=DURATION/DURATION.
+// ParseLimit parses calls=NUMBER/DURATION or cpu=DURATION/DURATION.
 func ParseLimit(s string) (l Limit, err error) {
 	key, value, ok := strings.Cut(s, "=")
 	amount, per, both := strings.Cut(value, "/")
@@ -39,7 +39,7 @@ func ParseLimit(s string) (l Limit, err error) {
 			return l, err
 		}
 	default:
-		return l, fmt.Errorf("unknown limit %q; there are calls and cpu", key)
+		return l, fmt.Errorf("unknown limit %q; valid limits are calls and cpu", key)
 	}
 	return l, nil
 }

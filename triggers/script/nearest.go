@@ -2,14 +2,14 @@ package script
 
 import "strings"
 
-// Nearest returns which of the known words somebody may have meant by a word that is none of them: one that begins with it, or that few slips
-// of a finger lead to. It returns "" if none is near.
+// Nearest returns the known word that an unknown one most likely means: one that starts with it, or
+// is within a small edit distance. It returns "" if none is close.
 func Nearest(word string, known []string) string {
 	word = strings.ToLower(word)
 	best, least := "", 1+min(3, (len(word)+2)/3)
 	for _, k := range known {
 		lower := strings.ToLower(k)
-		d := slips(word, lower)
+		d := editDistance(word, lower)
 		if len(word) >= 3 && strings.HasPrefix(lower, word) {
 			d = 1
 		}
@@ -20,7 +20,7 @@ func Nearest(word string, known []string) string {
 	return best
 }
 
-// DidYouMean goes behind a word that is not known.
+// DidYouMean returns a suggestion to append to a message about an unknown word, or "".
 func DidYouMean(word string, known []string) string {
 	if k := Nearest(word, known); k != "" {
 		return " (did you mean " + k + "?)"
@@ -28,9 +28,10 @@ func DidYouMean(word string, known []string) string {
 	return ""
 }
 
-// slips is the number of letters to put in, leave out, replace, or exchange with the next, that make b of a.
-func slips(a, b string) int {
-	var rows [3][]int // of the prefix of a with two letters less, one less, and all
+// editDistance returns the number of insertions, deletions, substitutions and adjacent
+// transpositions that turn a into b.
+func editDistance(a, b string) int {
+	var rows [3][]int // the last three rows of the distance matrix
 	for i := range rows {
 		rows[i] = make([]int, len(b)+1)
 	}

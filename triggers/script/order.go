@@ -7,23 +7,26 @@ import (
 	"go/types"
 )
 
-// The language leaves open when a variable is read in a statement whose calls may change it, as in
+// Evaluation order. The language does not specify when a variable is read in a statement whose
+// calls may modify it, as in
 //
 //	return n, c.EachLine(name, func(string) error { n++; return nil })
 //
-// The SSA form reads it where it stands, the Go compiler after all calls, which is what people rely on. So in such a statement each
-// call becomes one of its own, before it. What the compiler copies in its place, mostly on the way into an interface, is copied there.
+// Package ssa reads it in source order. The Go compiler reads it after all calls, and programs rely
+// on that. In such a statement, each call is therefore hoisted into a statement of its own. Values
+// that the Go compiler copies early, mostly for conversion to an interface, are hoisted too.
 
 type orderer struct {
 	*checked
-	shared  map[types.Object]bool // local variables that a call may change: functions have them, or there are pointers to them
+	// locals that a call may modify: captured, or with their address taken
+	shared  map[types.Object]bool
 	results map[*ast.ReturnStmt]*types.Tuple
-	late    bool       // a call comes after something that it may change has been read
-	before  []ast.Stmt // calls and copies of the statement at hand
-	n       int        // numbers the variables that have them
+	hazard  bool       // a call follows a read that it may invalidate
+	before  []ast.Stmt // calls and copies hoisted from the current statement
+	n       int        // numbers the temporaries
 }
 
-// order changes the statements whose calls come after something that they may change.
+// order rewrites the statements in which a call follows a read that it may invalidate.
 func (c *checked) order() {
 	o := &orderer{checked: c, shared: map[types.Object]bool{}, results: map[*ast.ReturnStmt]*types.Tuple{}}
 	for _, f := range c.files {
@@ -45,7 +48,7 @@ func (c *checked) order() {
 			case *ast.ForStmt:
 				o.loop(n)
 			case *ast.IfStmt:
-				if other, ok := n.Else.(*ast.IfStmt); ok && o.isLate(other.Cond) {
+				if other, ok := n.Else.(*ast.IfStmt); ok && o.hasHazard(other.Cond) {
 					n.Else = &ast.BlockStmt{Lbrace: other.Pos(), List: []ast.Stmt{other}, Rbrace: other.End()}
 				}
 			}
@@ -88,7 +91,7 @@ func (o *orderer) survey(fn ast.Node, body *ast.BlockStmt, s *types.Signature) {
 			share(n.X)
 		case *ast.SelectorExpr:
 			if sel := o.info.Selections[n]; sel != nil && sel.Kind() == types.MethodVal {
-				share(n.X) // by its address, perhaps
+				share(n.X) // the method may take its address
 			}
 		case *ast.ReturnStmt:
 			o.results[n] = s.Results()
@@ -102,7 +105,8 @@ func (o *orderer) list(stmts []ast.Stmt) []ast.Stmt {
 	for _, s := range stmts {
 		if l, ok := s.(*ast.LabeledStmt); ok {
 			switch l.Stmt.(type) {
-			case *ast.AssignStmt, *ast.ExprStmt, *ast.IfStmt, *ast.SendStmt, *ast.ReturnStmt: // who jumps there also does what comes before
+			case *ast.AssignStmt, *ast.ExprStmt, *ast.IfStmt, *ast.SendStmt, *ast.ReturnStmt:
+				// the label must precede the hoisted code
 				all = append(all, l)
 				s, l.Stmt = l.Stmt, &ast.EmptyStmt{Semicolon: l.Colon}
 			}
@@ -114,30 +118,30 @@ func (o *orderer) list(stmts []ast.Stmt) []ast.Stmt {
 	return all
 }
 
-// statement takes the calls out of a statement that needs it, and returns what is to stand in its place.
+// statement hoists the calls out of s if necessary, and returns its replacement.
 func (o *orderer) statement(s ast.Stmt) ast.Stmt {
 	switch s := s.(type) {
 	case *ast.ExprStmt:
-		if o.isLate(s.X) {
-			o.settle(&s.X, true)
+		if o.hasHazard(s.X) {
+			o.hoist(&s.X, true)
 		}
 	case *ast.DeferStmt:
-		if o.isLate(s.Call) {
+		if o.hasHazard(s.Call) {
 			o.operands(s.Call)
 		}
 	case *ast.GoStmt:
-		if o.isLate(s.Call) {
+		if o.hasHazard(s.Call) {
 			o.operands(s.Call)
 		}
 	case *ast.SendStmt:
-		if o.isLate(s.Chan, s.Value) {
-			o.settle(&s.Chan, false)
-			o.settle(&s.Value, false)
+		if o.hasHazard(s.Chan, s.Value) {
+			o.hoist(&s.Chan, false)
+			o.hoist(&s.Value, false)
 		}
 	case *ast.ReturnStmt:
-		if o.isLate(s.Results...) {
+		if o.hasHazard(s.Results...) {
 			for i := range s.Results {
-				o.settle(&s.Results[i], len(s.Results) == 1)
+				o.hoist(&s.Results[i], len(s.Results) == 1)
 				if t := o.results[s]; t.Len() == len(s.Results) {
 					o.convert(&s.Results[i], t.At(i).Type())
 				}
@@ -146,16 +150,16 @@ func (o *orderer) statement(s ast.Stmt) ast.Stmt {
 	case *ast.AssignStmt:
 		o.assignment(s)
 	case *ast.RangeStmt:
-		if o.isLate(s.X) {
-			o.settle(&s.X, true)
+		if o.hasHazard(s.X) {
+			o.hoist(&s.X, true)
 		}
 	case *ast.IfStmt:
-		if o.isLate(s.Cond) {
-			return o.headed(s, &s.Init, &s.Cond)
+		if o.hasHazard(s.Cond) {
+			return o.hoistHeader(s, &s.Init, &s.Cond)
 		}
 	case *ast.SwitchStmt:
-		if s.Tag != nil && o.isLate(s.Tag) {
-			return o.headed(s, &s.Init, &s.Tag)
+		if s.Tag != nil && o.hasHazard(s.Tag) {
+			return o.hoistHeader(s, &s.Init, &s.Tag)
 		}
 	}
 	return s
@@ -163,11 +167,11 @@ func (o *orderer) statement(s ast.Stmt) ast.Stmt {
 
 // loop moves the condition of a loop to the beginning of its body.
 func (o *orderer) loop(s *ast.ForStmt) {
-	if s.Cond == nil || !o.isLate(s.Cond) {
+	if s.Cond == nil || !o.hasHazard(s.Cond) {
 		return
 	}
 	o.before = nil
-	o.settle(&s.Cond, true)
+	o.hoist(&s.Cond, true)
 	leave := &ast.IfStmt{If: s.Cond.Pos(), Cond: o.not(s.Cond), Body: &ast.BlockStmt{List: []ast.Stmt{&ast.BranchStmt{TokPos: s.Cond.Pos(), Tok: token.BREAK}}}}
 	s.Body.List = append(append(o.before, leave), s.Body.List...)
 	s.Cond, o.before = nil, nil
@@ -179,9 +183,10 @@ func (o *orderer) not(e ast.Expr) ast.Expr {
 	return n
 }
 
-// headed settles the expression of an if or switch, behind the statement that it may begin with.
-func (o *orderer) headed(s ast.Stmt, init *ast.Stmt, e *ast.Expr) ast.Stmt {
-	o.settle(e, true)
+// hoistHeader hoists the calls out of the expression of an if or switch, and places them after its
+// init statement.
+func (o *orderer) hoistHeader(s ast.Stmt, init *ast.Stmt, e *ast.Expr) ast.Stmt {
+	o.hoist(e, true)
 	if *init == nil {
 		return s
 	}
@@ -191,7 +196,7 @@ func (o *orderer) headed(s ast.Stmt, init *ast.Stmt, e *ast.Expr) ast.Stmt {
 }
 
 func (o *orderer) assignment(s *ast.AssignStmt) {
-	var places []ast.Expr // what is read to find the variables
+	var places []ast.Expr // left sides whose evaluation reads memory
 	if s.Tok != token.DEFINE {
 		for _, l := range s.Lhs {
 			if _, ok := ast.Unparen(l).(*ast.Ident); !ok {
@@ -199,37 +204,39 @@ func (o *orderer) assignment(s *ast.AssignStmt) {
 			}
 		}
 	}
-	if !o.isLate(append(places, s.Rhs...)...) {
+	if !o.hasHazard(append(places, s.Rhs...)...) {
 		return
 	}
 	for _, l := range places {
 		o.operands(l)
 	}
 	if len(s.Lhs) != len(s.Rhs) {
-		if o.settle(&s.Rhs[0], true); places != nil {
+		if o.hoist(&s.Rhs[0], true); places != nil {
 			o.split(s)
 		}
 		return
 	}
 	for i := range s.Rhs {
-		o.settle(&s.Rhs[i], places == nil && len(s.Rhs) == 1)
+		o.hoist(&s.Rhs[i], places == nil && len(s.Rhs) == 1)
 		if t := o.info.TypeOf(s.Lhs[i]); t != nil && len(s.Rhs) > 1 {
 			o.convert(&s.Rhs[i], t)
 		}
 	}
 }
 
-// isLate reports whether a call in expressions that are evaluated one after the other may change what has been read before it.
-func (o *orderer) isLate(list ...ast.Expr) bool {
-	o.late = false
+// hasHazard reports whether, in expressions evaluated from left to right, a call may modify
+// something that was read before it.
+func (o *orderer) hasHazard(list ...ast.Expr) bool {
+	o.hazard = false
 	read := false
 	for _, e := range list {
 		read = o.reads(e, read)
 	}
-	return o.late
+	return o.hazard
 }
 
-// reads reports whether something is read, and not used yet, that a call may change. read: that is so before e.
+// reads reports whether, after e, a value that a call may modify has been read but not yet used.
+// read gives that state before e.
 func (o *orderer) reads(e ast.Expr, read bool) bool {
 	all := func(list ...ast.Expr) bool {
 		now := read
@@ -246,23 +253,23 @@ func (o *orderer) reads(e ast.Expr, read bool) bool {
 		return read || ok && (o.shared[v] || v.Parent() == o.pkg.Scope())
 	case *ast.CallExpr:
 		now := all(append([]ast.Expr{x.Fun}, x.Args...)...)
-		switch o.moment(x) {
-		case lastly:
+		switch o.timing(x) {
+		case onUse:
 			return now
-		case inPlace:
-			o.late = o.late || read
+		case inOrder:
+			o.hazard = o.hazard || read
 		}
 		return read
 	case *ast.BinaryExpr:
 		now := all(x.X, x.Y)
 		if x.Op == token.LAND || x.Op == token.LOR {
-			return read // it is one value, like that of a call
+			return read // a single value, like the result of a call
 		}
 		return now
 	case *ast.UnaryExpr:
 		now := all(x.X)
 		if x.Op == token.ARROW {
-			o.late = o.late || read
+			o.hazard = o.hazard || read
 			return read
 		}
 		return now
@@ -294,31 +301,31 @@ func (o *orderer) reads(e ast.Expr, read bool) bool {
 	return read
 }
 
-// moment is when the compiler does what is written as a call.
-type moment int
+// timing says when the Go compiler evaluates a call expression.
+type timing int
 
 const (
-	inPlace  moment = iota
-	silently        // in its place, and it changes nothing
-	lastly          // when the result is used
+	inOrder timing = iota
+	pure           // in order, without side effects
+	onUse          // when the result is used
 )
 
-func (o *orderer) moment(x *ast.CallExpr) moment {
+func (o *orderer) timing(x *ast.CallExpr) timing {
 	if o.info.Types[x.Fun].IsType() {
 		if _, ok := o.info.TypeOf(x).Underlying().(*types.Slice); ok && isText(o.info.TypeOf(x.Args[0])) {
-			return silently
+			return pure
 		}
-		return lastly
+		return onUse
 	}
 	id, ok := ast.Unparen(x.Fun).(*ast.Ident)
 	if !ok || !o.info.Types[id].IsBuiltin() {
-		return inPlace
+		return inOrder
 	}
 	switch id.Name {
 	case "len", "cap", "min", "max", "real", "imag", "complex":
-		return silently
+		return pure
 	}
-	return inPlace
+	return inOrder
 }
 
 func isText(t types.Type) bool {
@@ -326,14 +333,15 @@ func isText(t types.Type) bool {
 	return ok && b.Info()&types.IsString != 0
 }
 
-// settle takes the calls in an expression out of it, in their order, and the expression itself if it is one and not to stay.
-func (o *orderer) settle(p *ast.Expr, stays bool) {
+// hoist moves the calls in an expression into temporaries, in order. Unless stays is set, that
+// includes the expression itself.
+func (o *orderer) hoist(p *ast.Expr, stays bool) {
 	o.operands(*p)
 	switch x := ast.Unparen(*p).(type) {
 	case *ast.CallExpr:
-		stays = stays || o.moment(x) == lastly
+		stays = stays || o.timing(x) == onUse
 	case *ast.BinaryExpr:
-		if logical := x.Op == token.LAND || x.Op == token.LOR; logical && o.info.Types[x.X].Value == nil && o.isLate(x.Y) {
+		if logical := x.Op == token.LAND || x.Op == token.LOR; logical && o.info.Types[x.X].Value == nil && o.hasHazard(x.Y) {
 			o.branch(p, x)
 			return
 		} else if !logical {
@@ -348,13 +356,14 @@ func (o *orderer) settle(p *ast.Expr, stays bool) {
 		return
 	}
 	if !stays {
-		o.keep(p)
+		o.spill(p)
 	}
 }
 
-// branch puts the value of x && y, or x || y, into a variable, with y in a branch where its calls have their own statements.
+// branch stores x && y or x || y in a temporary. It evaluates y in an if statement, inside which
+// the calls of y can be hoisted.
 func (o *orderer) branch(p *ast.Expr, x *ast.BinaryExpr) {
-	o.keep(&x.X)
+	o.spill(&x.X)
 	v := x.X.(*ast.Ident)
 	cond := ast.Expr(v)
 	if x.Op == token.LOR {
@@ -362,50 +371,50 @@ func (o *orderer) branch(p *ast.Expr, x *ast.BinaryExpr) {
 	}
 	outside := o.before
 	o.before = nil
-	o.settle(&x.Y, true)
+	o.hoist(&x.Y, true)
 	set := &ast.AssignStmt{Lhs: []ast.Expr{v}, TokPos: x.OpPos, Tok: token.ASSIGN, Rhs: []ast.Expr{x.Y}}
 	o.before = append(outside, &ast.IfStmt{If: x.OpPos, Cond: cond, Body: &ast.BlockStmt{List: append(o.before, set)}})
 	*p = v
 }
 
-// operands settles what an expression is made of.
+// operands hoists the calls out of the operands of e.
 func (o *orderer) operands(e ast.Expr) {
 	switch x := e.(type) {
 	case *ast.ParenExpr:
-		o.settle(&x.X, true)
+		o.hoist(&x.X, true)
 	case *ast.CallExpr:
 		o.call(x)
 	case *ast.BinaryExpr:
-		o.settle(&x.X, false)
-		if x.Op != token.LAND && x.Op != token.LOR { // else what is behind it may not be evaluated
-			o.settle(&x.Y, false)
+		o.hoist(&x.X, false)
+		if x.Op != token.LAND && x.Op != token.LOR { // otherwise the right side is conditional
+			o.hoist(&x.Y, false)
 		}
 	case *ast.UnaryExpr:
 		if _, literal := ast.Unparen(x.X).(*ast.CompositeLit); literal || x.Op != token.AND {
-			o.settle(&x.X, false)
+			o.hoist(&x.X, false)
 		} else {
 			o.operands(x.X)
 		}
 	case *ast.StarExpr:
-		o.settle(&x.X, false)
+		o.hoist(&x.X, false)
 	case *ast.SelectorExpr:
 		if o.info.Selections[x] != nil {
-			o.settle(&x.X, false)
+			o.hoist(&x.X, false)
 		}
 	case *ast.IndexExpr:
 		if !o.info.Types[x.Index].IsType() {
-			o.settle(&x.X, false)
-			o.settle(&x.Index, false)
+			o.hoist(&x.X, false)
+			o.hoist(&x.Index, false)
 		}
 	case *ast.SliceExpr:
 		o.operands(x.X)
 		for _, bound := range []*ast.Expr{&x.Low, &x.High, &x.Max} {
 			if *bound != nil {
-				o.settle(bound, false)
+				o.hoist(bound, false)
 			}
 		}
 	case *ast.TypeAssertExpr:
-		o.settle(&x.X, false)
+		o.hoist(&x.X, false)
 	case *ast.CompositeLit:
 		o.elements(x)
 	}
@@ -413,7 +422,7 @@ func (o *orderer) operands(e ast.Expr) {
 
 func (o *orderer) call(x *ast.CallExpr) {
 	if o.info.Types[x.Fun].IsType() {
-		o.settle(&x.Args[0], false)
+		o.hoist(&x.Args[0], false)
 		return
 	}
 	if fn := ast.Unparen(x.Fun); !o.info.Types[fn].IsBuiltin() {
@@ -424,7 +433,7 @@ func (o *orderer) call(x *ast.CallExpr) {
 		if o.info.Types[x.Args[i]].IsType() {
 			continue
 		}
-		o.settle(&x.Args[i], len(x.Args) == 1)
+		o.hoist(&x.Args[i], len(x.Args) == 1)
 		switch {
 		case s == nil || x.Ellipsis.IsValid() || s.Params().Len() == 0:
 		case s.Variadic() && i >= s.Params().Len()-1:
@@ -445,29 +454,30 @@ func (o *orderer) elements(x *ast.CompositeLit) {
 	for i := range x.Elts {
 		p := &x.Elts[i]
 		if kv, ok := (*p).(*ast.KeyValueExpr); ok {
-			if _, isMap := o.info.TypeOf(x).Underlying().(*types.Map); isMap { // one entry after the other
+			// entries are evaluated one at a time
+			if _, isMap := o.info.TypeOf(x).Underlying().(*types.Map); isMap {
 				if _, ok := kv.Key.(*ast.CompositeLit); !ok {
-					o.settle(&kv.Key, true)
-					o.keep(&kv.Key)
+					o.hoist(&kv.Key, true)
+					o.spill(&kv.Key)
 				}
 				if _, ok := kv.Value.(*ast.CompositeLit); !ok {
-					o.settle(&kv.Value, true)
-					o.keep(&kv.Value)
+					o.hoist(&kv.Value, true)
+					o.spill(&kv.Value)
 				}
 			}
 			p = &kv.Value
 		}
 		if lit, ok := (*p).(*ast.CompositeLit); ok {
-			o.elements(lit) // its type may be left out
+			o.elements(lit) // its type may be elided
 			continue
 		}
-		if o.settle(p, false); elem != nil {
+		if o.hoist(p, false); elem != nil {
 			o.convert(p, elem)
 		}
 	}
 }
 
-// split assigns the results of a call to variables of their own first.
+// split assigns the results of a multi-valued expression to temporaries first.
 func (o *orderer) split(s *ast.AssignStmt) {
 	tv := o.info.Types[s.Rhs[0]]
 	results, ok := tv.Type.(*types.Tuple)
@@ -484,7 +494,7 @@ func (o *orderer) split(s *ast.AssignStmt) {
 	o.before = append(o.before, first)
 }
 
-// variable returns where a new variable for the value of e is defined and used.
+// variable declares a temporary for the value of e, and returns identifiers that define and use it.
 func (o *orderer) variable(e ast.Expr, tv types.TypeAndValue) (def, use *ast.Ident) {
 	tv.Type = types.Default(tv.Type)
 	o.n++
@@ -495,8 +505,8 @@ func (o *orderer) variable(e ast.Expr, tv types.TypeAndValue) (def, use *ast.Ide
 	return def, use
 }
 
-// keep puts the value of an expression into a variable of its own, before the statement.
-func (o *orderer) keep(p *ast.Expr) {
+// spill evaluates an expression into a temporary before the statement.
+func (o *orderer) spill(p *ast.Expr) {
 	e := *p
 	tv := o.info.Types[e]
 	if _, several := tv.Type.(*types.Tuple); several || !tv.IsValue() || tv.Value != nil || tv.IsNil() {
@@ -507,10 +517,10 @@ func (o *orderer) keep(p *ast.Expr) {
 	*p = use
 }
 
-// convert keeps a value that becomes an interface if the compiler copies it in its place.
+// convert spills a value that is converted to an interface, if the Go compiler copies it early.
 func (o *orderer) convert(p *ast.Expr, to types.Type) {
 	tv := o.info.Types[*p]
 	if tv.IsValue() && !tv.IsNil() && tv.Value == nil && types.IsInterface(to) && !types.IsInterface(tv.Type) && o.isCopied(*p, tv.Type) {
-		o.keep(p)
+		o.spill(p)
 	}
 }

@@ -13,37 +13,38 @@ import (
 	"strings"
 )
 
-// A Prefix says which URLs may be requested: those of one scheme, host and port whose path begins with Path.
+// A Prefix is a set of URLs that a script may request: those with one scheme, host and port whose
+// path starts with Path.
 type Prefix struct {
 	Scheme string // http or https
-	Host   string // lower case; "*.example.com" is every host below example.com, but not itself
+	Host   string // lower case; "*.example.com" matches all subdomains, but not example.com
 	Port   string // never empty
-	Path   string // escaped; "/a" covers /a and what is below it, "/a/" only what is below, "/" everything
+	Path   string // escaped; "/a" matches /a and below, "/a/" only below, "/" everything
 }
 
-// ParsePrefix reads SCHEME://HOST[:PORT][/PATH].
+// ParsePrefix parses SCHEME://HOST[:PORT][/PATH].
 func ParsePrefix(s string) (Prefix, error) {
 	u, err := ParseURL(s)
 	switch {
 	case err != nil:
 		return Prefix{}, err
 	case strings.Contains(s, "?"):
-		return Prefix{}, fmt.Errorf("%q has a query; a prefix ends with the path", s)
+		return Prefix{}, fmt.Errorf("%q has a query; a prefix must end with the path", s)
 	}
 	p := Prefix{Scheme: u.Scheme, Host: u.Hostname(), Port: portOf(u), Path: u.EscapedPath()}
 	if rest, wild := strings.CutPrefix(p.Host, "*."); wild && !strings.Contains(rest, ".") || strings.Contains(rest, "*") {
-		return Prefix{}, fmt.Errorf("%q is too wide; a * stands for the labels in front of a domain, as in https://*.example.com/", s)
+		return Prefix{}, fmt.Errorf("%q is too broad; * may only replace the labels before a domain, as in https://*.example.com/", s)
 	}
 	return p, nil
 }
 
-// hostName is what a host may look like beside an address in brackets: labels, the first of which may be *.
+// hostName matches a host other than a bracketed address: DNS labels, the first of which may be *.
 var hostName = regexp.MustCompile(`^(\*\.)?[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*$`)
 
-// ParseURL reads the URL of a request, or of a prefix. It refuses what two readers may understand differently. The host of
-// the answer is in lower case.
+// ParseURL parses the URL of a request or a prefix. It rejects URLs that different parsers may
+// interpret differently. The returned host is in lower case.
 func ParseURL(s string) (*url.URL, error) {
-	shown, _, _ := strings.Cut(s, "?") // a query may have what nobody is to see
+	shown, _, _ := strings.Cut(s, "?") // the query may contain secrets
 	u, err := url.Parse(s)
 	if err != nil || u.Opaque != "" || strings.ContainsAny(s, "\\ ") {
 		return nil, errors.New("not a URL")
@@ -56,12 +57,12 @@ func ParseURL(s string) (*url.URL, error) {
 		return nil, fmt.Errorf("%q does not start with https:// or http://", shown)
 	case strings.Contains(u.Host, "["):
 		if a, err := netip.ParseAddr(host); err != nil || !a.Is6() || a.Zone() != "" {
-			return nil, fmt.Errorf("%q has no address between its brackets", shown)
+			return nil, fmt.Errorf("%q has no valid IPv6 address in its brackets", shown)
 		}
 	case len(host) > 253 || !hostName.MatchString(host):
-		return nil, fmt.Errorf("%q has no host name that could be looked up (write one with other letters in its xn-- form)", shown)
+		return nil, fmt.Errorf("%q has no valid host name (write an internationalized name in its xn-- form)", shown)
 	case strings.HasSuffix(u.Host, ":"):
-		return nil, fmt.Errorf("%q has no port behind its colon", shown)
+		return nil, fmt.Errorf("%q has no port after the colon", shown)
 	}
 	if strings.Contains(s, "#") {
 		return nil, fmt.Errorf("%q has a fragment, which is never sent", shown)
@@ -70,7 +71,7 @@ func ParseURL(s string) (*url.URL, error) {
 		u.Path = "/"
 	}
 	if strings.ContainsFunc(u.Path, func(r rune) bool { return r < ' ' || r == 0x7f || r == '\\' }) {
-		return nil, fmt.Errorf("%q has a character in its path that does not belong there", shown)
+		return nil, fmt.Errorf("%q has a control character or backslash in its path", shown)
 	}
 	if slices.ContainsFunc(strings.Split(u.Path, "/"), func(part string) bool { return part == "." || part == ".." }) {
 		return nil, fmt.Errorf("%q has . or .. in its path; write %q", shown, path.Clean(u.Path))
@@ -104,7 +105,7 @@ func (p *Prefix) Allows(u *url.URL) bool {
 	return ok && (rest == "" || rest[0] == '/' || strings.HasSuffix(p.Path, "/"))
 }
 
-// Names reports whether the prefix names a host and port literally: without a *.
+// Names reports whether the prefix names the host and port literally, without a wildcard.
 func (p *Prefix) Names(hostport string) bool {
 	host, port, err := net.SplitHostPort(hostport)
 	return err == nil && port == p.Port && strings.EqualFold(host, p.Host)
@@ -112,7 +113,7 @@ func (p *Prefix) Names(hostport string) bool {
 
 func (p *Prefix) String() string { return p.Scheme + "://" + net.JoinHostPort(p.Host, p.Port) + p.Path }
 
-// allow takes //wake:allow http URLPREFIX….
+// allow parses //wake:allow http URLPREFIX….
 func (d *directives) allow(pos token.Pos, args []word) {
 	if len(args) < 2 || args[0].text != "http" {
 		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, as in //wake:allow http https://hooks.example.com/path/")
@@ -129,15 +130,15 @@ func (d *directives) allow(pos token.Pos, args []word) {
 
 var secretName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
 
-// CheckSecretName says what is wrong with the name of a secret.
+// CheckSecretName returns an error if name is not a valid secret name.
 func CheckSecretName(name string) error {
 	if !secretName.MatchString(name) {
-		return fmt.Errorf("%q is not the name of a secret: up to 64 letters, digits, _, - and ., a letter first", name)
+		return fmt.Errorf("%q is not a valid secret name: start with a letter, and use up to 64 letters, digits, _, - and .", name)
 	}
 	return nil
 }
 
-// secret takes //wake:secret NAME….
+// secret parses //wake:secret NAME….
 func (d *directives) secret(pos token.Pos, args []word) {
 	if len(args) == 0 {
 		d.errorf(pos, "usage: //wake:secret NAME…")

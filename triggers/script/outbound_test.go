@@ -55,7 +55,7 @@ func TestMalformedURLs(t *testing.T) {
 		"/path":                            "https://",
 		"ftp://a.example.com/":             "https://",
 		"https:a.example.com":              "not a URL",
-		"https:///path":                    "no host name",
+		"https:///path":                    "no valid host name",
 		"https://user@a.example.com/":      "user name",
 		"https://a.example.com:x@evil.org": "user name",
 		"https://a.example.com\\@evil.org": "URL",
@@ -97,9 +97,9 @@ func TestOutboundDirectives(t *testing.T) {
 		"//wake:allow http":                            "x.go:2:1: usage",
 		"//wake:allow ftp https://a.example.com":       "x.go:2:1: usage",
 		"//wake:allow http https://u@a.example.com/":   "x.go:2:19: a URL must not have a user name",
-		"//wake:allow http https://a.org https://*.x/": "x.go:2:33: \"https://*.x/\" is too wide",
+		"//wake:allow http https://a.org https://*.x/": "x.go:2:33: \"https://*.x/\" is too broad",
 		"//wake:secret":                                "x.go:2:1: usage",
-		"//wake:secret a/b":                            "x.go:2:15: \"a/b\" is not the name of a secret",
+		"//wake:secret a/b":                            "x.go:2:15: \"a/b\" is not a valid secret name",
 		"//wake:secret a a":                            "x.go:2:17: secret a was already given",
 	} {
 		if _, err := parse(directive); err == nil || !strings.Contains(err.Error(), want) {

@@ -5,7 +5,8 @@ import (
 	"go/types"
 )
 
-// ranges mends what the SSA form has wrong: for i := range *p does not look at the array, so p may be nil.
+// ranges works around a flaw of package ssa: for i := range *p must not dereference p, which may be
+// nil.
 func (c *checked) ranges() {
 	for _, f := range c.files {
 		ast.Inspect(f, func(n ast.Node) bool {
@@ -25,7 +26,7 @@ func (c *checked) ranges() {
 	}
 }
 
-// calls reports whether an expression has a call or a receive in it.
+// calls reports whether an expression contains a call or a receive.
 func (c *checked) calls(e ast.Expr) bool {
 	found := false
 	ast.Inspect(e, func(n ast.Node) bool {

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestReleasedDirectives: what scripts say that people saved with release 7327b49 means the same for ever.
+// TestReleasedDirectives checks that directives saved with release 7327b49 keep their meaning.
 func TestReleasedDirectives(t *testing.T) {
 	spec, err := Parse("s", one(`//wake:on arrive,create,close,rename,remove,attrib /in/** /more/*.{a,b} !/in/not/**
 //wake:every "*/5 2 * * *"
@@ -41,7 +41,8 @@ func TestReleasedDirectives(t *testing.T) {
 	}
 }
 
-// TestReleasedUselessRules: a function is live that has rules which match nothing, as long as nobody saves it again.
+// TestReleasedUselessRules checks that a stored function whose rules can never match still loads,
+// although a new one is rejected.
 func TestReleasedUselessRules(t *testing.T) {
 	files := one("//wake:on arrive /x/* /x/*,/y/* /triggers/*" + body)
 	if _, err := Compile("s", files); err == nil {
@@ -57,6 +58,6 @@ func TestReleasedUselessRules(t *testing.T) {
 		}
 	}
 	if _, err := Compile("s", one("//wake:on rename /triggers/*"+body)); err != nil {
-		t.Errorf("a file that is moved out of /triggers wakes it: %v", err)
+		t.Errorf("a rule for renames out of /triggers was rejected: %v", err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"go/token"
 )
 
-// ParseRule reads what stands behind //wake:on, given as words: types of events with commas between them, and globs.
+// ParseRule parses the arguments of //wake:on: comma-separated event types, and globs.
 func ParseRule(events string, globs []string) (*Rule, error) {
 	d := &directives{source: &source{fset: token.NewFileSet()}, spec: new(Spec)}
 	args := []word{{text: events}}

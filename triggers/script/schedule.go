@@ -8,17 +8,17 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// Schedule is when a trigger with //wake:every wakes. Times are UTC. It is immutable.
+// Schedule is the timetable of a trigger with //wake:every, in UTC. It is immutable.
 type Schedule struct{ cron cron.Schedule }
 
-// minEvery is the shortest time between two wakes.
+// minEvery is the shortest interval of a schedule.
 const minEvery = time.Second
 
-// ParseSchedule reads five fields of cron (minute, hour, day of the month, month, day of the week), a name such as
-// @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration.
+// ParseSchedule parses five cron fields (minute, hour, day of month, month, day of week), a name
+// such as @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration.
 func ParseSchedule(text string) (Schedule, error) {
 	if strings.HasPrefix(text, "TZ=") || strings.HasPrefix(text, "CRON_TZ=") {
-		return Schedule{}, errors.New("schedules are in UTC, without a time zone")
+		return Schedule{}, errors.New("time zones are not supported; schedules are in UTC")
 	}
 	if _, err := time.ParseDuration(text); err == nil {
 		return Schedule{}, errors.New("write @every " + text)
@@ -34,16 +34,17 @@ func ParseSchedule(text string) (Schedule, error) {
 		return Schedule{}, err
 	}
 	if s.Next(time.Unix(0, 0).UTC()).IsZero() {
-		return Schedule{}, errors.New("no day is like this")
+		return Schedule{}, errors.New("no date matches it")
 	}
 	return Schedule{s}, nil
 }
 
-// Next returns the first time of the schedule after base. For @every, base is itself a time of the schedule.
+// Next returns the first scheduled time after base. For @every, base must itself be a scheduled
+// time.
 func (s Schedule) Next(base time.Time) time.Time { return s.cron.Next(base.UTC()) }
 
-// Due returns the last time of the schedule after base and not after now; zero if there is none. Whoever was away
-// for several of them makes up for one.
+// Due returns the last scheduled time after base and not after now, or zero if there is none. A
+// caller that missed several times thus catches up with a single run.
 func (s Schedule) Due(base, now time.Time) time.Time {
 	base, now = base.UTC(), now.UTC()
 	first := s.Next(base)
@@ -53,7 +54,8 @@ func (s Schedule) Due(base, now time.Time) time.Time {
 	if c, ok := s.cron.(cron.ConstantDelaySchedule); ok {
 		return first.Add(now.Sub(first) / c.Delay * c.Delay)
 	}
-	// A window before now that has a time in it and is no longer than it must be, so that few are to be gone through.
+	// Double a window that ends at now until it contains a scheduled time, so that few times remain
+	// to step through.
 	due := first
 	for w := time.Minute; now.Add(-w).After(first); w *= 2 {
 		if at := s.Next(now.Add(-w)); !at.IsZero() && !at.After(now) {

@@ -16,14 +16,14 @@ func TestSchedule(t *testing.T) {
 	for _, tt := range []struct{ schedule, base, now, due, next string }{
 		{"*/5 * * * *", "2026-03-01T10:00:00Z", "2026-03-01T10:04:59Z", "", "2026-03-01T10:05:00Z"},
 		{"*/5 * * * *", "2026-03-01T10:00:00Z", "2026-03-01T10:05:00Z", "2026-03-01T10:05:00Z", "2026-03-01T10:10:00Z"},
-		// Away for long: the last one only.
+		// After a long outage, only the last time is due.
 		{"*/5 * * * *", "2006-03-01T10:00:00Z", "2026-03-01T10:13:20Z", "2026-03-01T10:10:00Z", "2026-03-01T10:15:00Z"},
 		{"@hourly", "2026-03-01T10:00:00Z", "2026-03-01T12:30:00Z", "2026-03-01T12:00:00Z", "2026-03-01T13:00:00Z"},
 		{"30 4 29 2 *", "2016-03-01T10:00:00Z", "2026-03-01T10:00:00Z", "2024-02-29T04:30:00Z", "2028-02-29T04:30:00Z"},
 		{"@every 30s", "2026-03-01T10:00:01Z", "2026-03-01T10:00:30Z", "", "2026-03-01T10:00:31Z"},
 		{"@every 30s", "2026-03-01T10:00:01Z", "2026-03-01T10:01:59Z", "2026-03-01T10:01:31Z", "2026-03-01T10:02:01Z"},
 		{"@every 1s", "1990-03-01T10:00:01Z", "2026-03-01T10:01:59Z", "2026-03-01T10:01:59Z", "2026-03-01T10:02:00Z"},
-		// The hour is UTC's, whatever zone the base came in.
+		// The hour is in UTC, whatever the zone of the base.
 		{"0 12 * * *", "2026-03-01T14:30:00+03:00", "2026-03-01T12:00:00Z", "2026-03-01T12:00:00Z", "2026-03-02T12:00:00Z"},
 	} {
 		s, err := ParseSchedule(tt.schedule)
@@ -44,7 +44,7 @@ func TestSchedule(t *testing.T) {
 	}
 	for _, bad := range []string{"", "* * * *", "* * * * * *", "61 * * * *", "@never", "@every", "@every 10ms", "@every 1.5s", "TZ=Asia/Tokyo 0 1 * * *", "0 0 30 2 *"} {
 		if _, err := ParseSchedule(bad); err == nil {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }

@@ -1,23 +1,26 @@
-// Package script compiles trigger scripts: it reads their directives and turns their Go into what a worker can run.
+// Package script compiles trigger scripts: it parses their directives and translates their Go code
+// into a form that a worker can run.
 //
-// [Parse] reads the directives into a [Spec], which is plain data. [Compile] also compiles and returns the [Program] that
-// package worker runs. Neither needs Go to be installed: the types of the packages that scripts may import are embedded, and the
-// source of those whose functions are generic. All functions are safe for concurrent use and do no I/O.
+// [Parse] reads the directives into a [Spec], which is plain data. [Compile] also compiles the
+// code, and returns the [Program] that package worker runs. Neither needs a Go installation: the
+// types of the packages that scripts may import are embedded, as is the source of the generic ones.
+// All functions are safe for concurrent use and do no I/O.
 //
-// What is refused comes as [Errors], each with file, line and column.
+// A rejected script yields [Errors], each with a file, line and column.
 //
-// # The way of a script
+// # Pipeline
 //
-//	go/parser        the files; directive.go and its like read the comments
-//	go/types         check.go, against the packages of allowed.go, which library.go has
-//	ranges, order    change the syntax tree where the SSA form would do something else than the Go compiler
-//	x/tools/go/ssa   library.go; from here on there are no generics, promoted methods, loop variables or closures in defers
-//	lower            a program in a very small Go, and tables of types and constants: an object.File; functions that only
-//	                 calculate are in it also for the machine of package calc
-//	worker/rt        makes the types and the functions of the tables, in the worker
-//	yaegi            runs the program
+//	go/parser        parses the files; directive.go parses the directives in their comments
+//	go/types         checks types (check.go) against the allowed packages (allowed.go, library.go)
+//	ranges, order    rewrite the syntax tree where package ssa would differ from the Go compiler
+//	x/tools/go/ssa   builds SSA form (library.go), which resolves generics, promoted methods,
+//	                 loop variables and deferred closures
+//	lower            emits an object.File: a program in a small subset of Go, tables of types and
+//	                 constants, and calc bytecode for numeric functions
+//	worker/rt        creates the types and functions of the tables, in the worker
+//	yaegi            interprets the program
 //
-// Package lower tells how a value travels through all that.
+// Package lower describes how values are represented along the way.
 package script
 
 import (
@@ -34,13 +37,13 @@ import (
 	"strings"
 )
 
-// MaxSource bounds the source of a script, in bytes over all its files.
+// MaxSource limits the total size of a script's files, in bytes.
 const MaxSource = 1 << 20
 
-// An Error is one reason to refuse a script.
+// An Error is one reason why a script was rejected.
 type Error struct {
 	File string
-	Line int // from 1; 0 if the error is of the whole script
+	Line int // from 1; 0 if the error concerns the whole script
 	Col  int // from 1, in bytes
 	Msg  string
 }
@@ -52,7 +55,7 @@ func (e Error) Error() string {
 	return fmt.Sprintf("%s:%d:%d: %s", e.File, e.Line, e.Col, e.Msg)
 }
 
-// Errors are the reasons to refuse a script, in the order of their positions; never empty when returned.
+// Errors lists the reasons why a script was rejected, in source order. It is never returned empty.
 type Errors []Error
 
 func (e Errors) Error() string {
@@ -63,7 +66,7 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// maxErrors bounds how many errors of one script are reported.
+// maxErrors limits the errors reported for one script.
 const maxErrors = 20
 
 // source is a parsed script.
@@ -75,7 +78,7 @@ type source struct {
 	text  map[string]string
 	errs  Errors
 
-	stored bool // it was accepted once: what is of no use in it is no reason to refuse it now
+	stored bool // already deployed, so rules that never match are tolerated
 }
 
 func (s *source) errorf(pos token.Pos, format string, args ...any) {
@@ -83,7 +86,7 @@ func (s *source) errorf(pos token.Pos, format string, args ...any) {
 	s.errs = append(s.errs, Error{p.Filename, p.Line, p.Column, fmt.Sprintf(format, args...)})
 }
 
-// err returns the errors so far, sorted and bounded, or nil.
+// err returns the errors so far, sorted and limited to maxErrors, or nil.
 func (s *source) err() error {
 	if len(s.errs) == 0 {
 		return nil
@@ -101,7 +104,7 @@ func (s *source) err() error {
 	return s.errs[:min(len(s.errs), maxErrors)]
 }
 
-// parseFiles parses the files of a script; those that end in _test.go are left out.
+// parseFiles parses the files of a script, skipping those that end in _test.go.
 func parseFiles(fset *token.FileSet, name string, files map[string]string) (*source, error) {
 	s := &source{name: name, fset: fset, text: map[string]string{}}
 	whole := func(format string, args ...any) (*source, error) {
@@ -132,7 +135,7 @@ func parseFiles(fset *token.FileSet, name string, files map[string]string) (*sou
 		return whole("there is no Go file")
 	}
 	if len(s.names) > 1 && s.text[name+".go"] == "" {
-		return whole("of its files none is %s.go, which has the directives", name)
+		return whole("%s.go is missing; it must hold the directives", name)
 	}
 	return s, s.err()
 }
@@ -148,8 +151,8 @@ func (s *source) addSyntax(file string, err error) {
 	}
 }
 
-// version is the content hash that names a version of a script: the SHA-256 over the names and contents of its files,
-// in hexadecimal digits.
+// version returns the content hash that identifies a version of a script: the hexadecimal SHA-256
+// of the names and contents of its files.
 func (s *source) version() string {
 	h := sha256.New()
 	for _, name := range s.names {

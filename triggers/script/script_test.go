@@ -59,7 +59,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestParseWhen is about the directives that say when and in what order.
+// TestParseWhen tests the directives for timing and order.
 func TestParseWhen(t *testing.T) {
 	spec, err := Parse("s", one(`//wake:every "*/5 2 * * *"
 //wake:on arrive /**
@@ -84,10 +84,10 @@ func TestParseWhen(t *testing.T) {
 		" calls=0/1m":            "2:14: \"0\" is not a number of calls",
 		" calls=3/1ms":           "2:14: \"1ms\" is not a duration between 1s and 744h",
 		" cpu=3/1m":              "2:14: \"3\" is not a duration such as 500ms or 2s",
-		" reads=3/1m":            "2:14: unknown limit \"reads\"; there are calls and cpu",
+		" reads=3/1m":            "2:14: unknown limit \"reads\"; valid limits are calls and cpu",
 		" calls=3/1m calls=4/1m": "2:25: limit calls was already given at s.go:2:14",
 	} {
-		refused(t, "//wake:on arrive /**\n//wake:limit"+args+body, "s.go:"+want)
+		wantError(t, "//wake:on arrive /**\n//wake:limit"+args+body, "s.go:"+want)
 	}
 	for _, line := range []string{"//wake:every @every 30s", "//wake:every   \"@every 30s\"  "} {
 		if spec, err = Parse("s", one(line+body)); err != nil || spec.Every != "@every 30s" || len(spec.Rules) != 0 || spec.Order != "file" {
@@ -98,9 +98,9 @@ func TestParseWhen(t *testing.T) {
 	if prog, err := Compile("s", one("//wake:on arrive /**\n//wake:batch 100 5s"+batch)); err != nil || prog.Spec.Handler() != "HandleBatch" {
 		t.Error(err)
 	}
-	refused(t, "//wake:on arrive /**"+batch, "s.go:2:1: the script needs a func Handle(c *wake.Context, e wake.Event) error; HandleBatch is for scripts with //wake:batch")
+	wantError(t, "//wake:on arrive /**"+batch, "s.go:2:1: the script needs a func Handle(c *wake.Context, e wake.Event) error; HandleBatch is for scripts with //wake:batch")
 	wrong := strings.Replace(batch, "[]wake.Event", "wake.Event", 1)
-	refused(t, "//wake:on arrive /**\n//wake:batch 100 5s"+wrong, "s.go:7:6: HandleBatch must be a func HandleBatch(c *wake.Context, events []wake.Event) error")
+	wantError(t, "//wake:on arrive /**\n//wake:batch 100 5s"+wrong, "s.go:7:6: HandleBatch must be a func HandleBatch(c *wake.Context, events []wake.Event) error")
 }
 
 func TestDefaultsAndVersion(t *testing.T) {
@@ -113,26 +113,26 @@ func TestDefaultsAndVersion(t *testing.T) {
 	}
 	b, err := Parse("other", one("//wake:on arrive /**"+body))
 	if err != nil || a.Version != b.Version {
-		t.Errorf("the version is not of the content: %v", err)
+		t.Errorf("the same content has different versions: %v", err)
 	}
 	c, err := Parse("s", one("//wake:on arrive /**"+body+"\n"))
 	if err != nil || a.Version == c.Version {
-		t.Errorf("another content has the same version: %v", err)
+		t.Errorf("different content has the same version: %v", err)
 	}
 	withTest := one("//wake:on arrive /**" + body)
 	withTest["s_test.go"] = "package main // not Go at all {"
 	if d, err := Parse("s", withTest); err != nil || d.Version != a.Version {
-		t.Errorf("a test changes the script: %v", err)
+		t.Errorf("a test file changes the version: %v", err)
 	}
 }
 
-// refused checks that Compile returns an error that starts with want, or for Parse alone.
-func refused(t *testing.T, src, want string) {
+// wantError checks that Compile rejects src with an error that starts with want.
+func wantError(t *testing.T, src, want string) {
 	t.Helper()
 	_, err := Compile("s", one(src))
 	var errs Errors
 	if !errors.As(err, &errs) || len(errs) == 0 {
-		t.Fatalf("not refused: %v", err)
+		t.Fatalf("not rejected: %v", err)
 	}
 	if !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got\n%v\nwant\n%s", err, want)
@@ -145,18 +145,18 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on", "s.go:1:1: usage: //wake:on"},
 		{"//wake:on arrive", "s.go:1:1: usage: //wake:on"},
 		{"//wake:on arive /x", `s.go:1:11: unknown event "arive"`},
-		{"//wake:on arrive,arrive /x", `s.go:1:11: event "arrive" is named twice`},
-		{"//wake:on arrive x", `s.go:1:18: glob "x" does not start with /, the top of the file system; did you mean "/x"?`},
-		{"//wake:on arrive /x/", `s.go:1:18: no path is like "/x/"; did you mean "/x/**", for all that is in there?`},
-		{"//wake:on arrive /x//y", `s.go:1:18: no path is like "/x//y"; did you mean "/x/y"?`},
-		{"//wake:on arrive /x/*,/y/{a,b}", `s.go:1:18: "/x/*,/y/{a,b}" is one glob: separate them by spaces, as in /x/* /y/{a,b} (or write \, if`},
-		{"//wake:on arrive /x/*, /y/*", `s.go:1:18: "/x/*," is one glob: separate them by spaces, as in /x/* (`},
-		{"//wake:on arrive /triggers/*", `s.go:1:18: glob "/triggers/*" matches nothing: what happens in /triggers wakes no function`},
+		{"//wake:on arrive,arrive /x", `s.go:1:11: event "arrive" is listed twice`},
+		{"//wake:on arrive x", `s.go:1:18: glob "x" does not start with /, the root of the file system; did you mean "/x"?`},
+		{"//wake:on arrive /x/", `s.go:1:18: no path can match "/x/"; did you mean "/x/**", for everything in that folder?`},
+		{"//wake:on arrive /x//y", `s.go:1:18: no path can match "/x//y"; did you mean "/x/y"?`},
+		{"//wake:on arrive /x/*,/y/{a,b}", `s.go:1:18: "/x/*,/y/{a,b}" is a single glob; separate globs with spaces, as in /x/* /y/{a,b} (or write \, if`},
+		{"//wake:on arrive /x/*, /y/*", `s.go:1:18: "/x/*," is a single glob; separate globs with spaces, as in /x/* (`},
+		{"//wake:on arrive /triggers/*", `s.go:1:18: glob "/triggers/*" matches nothing: changes in /triggers never wake a function`},
 		{"//wake:on arrive /[a", `s.go:1:18: malformed glob "/[a"`},
-		{"//wake:on arrive !/x", "s.go:1:1: only exclusions"},
+		{"//wake:on arrive !/x", "s.go:1:1: the rule has only exclusions"},
 		{"//wake:on arrive /x !/x", `s.go:1:1: "/x" is both included and excluded`},
 		{"//wake:one arrive /x", "s.go:1:1: unknown directive //wake:one"},
-		{"// wake:on arrive /x", "s.go:1:1: a directive starts with"},
+		{"// wake:on arrive /x", "s.go:1:1: a directive must start with"},
 		{"//wake:on arrive /x\n//wake:budget", "s.go:2:1: usage: //wake:budget"},
 		{"//wake:on arrive /x\n//wake:budget cpu", `s.go:2:15: "cpu" is not of the form key=value`},
 		{"//wake:on arrive /x\n//wake:budget cpu=2", `s.go:2:15: cpu: "2" is not a duration`},
@@ -166,18 +166,18 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on arrive /x\n//wake:budget memory=9999999999GiB", `s.go:2:15: memory: "9999999999GiB" is not a size`},
 		{"//wake:on arrive /x\n//wake:budget ops=many", `s.go:2:15: ops: "many" is not a number`},
 		{"//wake:on arrive /x\n//wake:budget cpu=1s cpu=2s", "s.go:2:22: budget cpu was already given at s.go:2:15"},
-		{"//wake:on arrive /x\n//wake:retry 1\n//wake:attempts 2", "s.go:2:1: //wake:retry is the old name of //wake:attempts: give one of them"},
+		{"//wake:on arrive /x\n//wake:retry 1\n//wake:attempts 2", "s.go:2:1: //wake:retry is the old name of //wake:attempts; use only one of them"},
 		{"//wake:on arrive /x\n//wake:retry 0", `s.go:2:14: "0" is not a number from 1 to 100`},
 		{"//wake:on arrive /x\n//wake:retry 1\n//wake:retry 2", "s.go:3:1: retry was already given at s.go:2:1"},
 		{"//wake:on arrive /x\n//wake:concurrency", "s.go:2:1: usage: //wake:concurrency NUMBER"},
-		{"//wake:on every /x", `s.go:1:11: a schedule has a directive of its own`},
+		{"//wake:on every /x", `s.go:1:11: schedules need their own directive`},
 		{"//wake:every", "s.go:1:1: usage: //wake:every"},
-		{"//wake:every \"* * *\"", `s.go:1:14: "* * *" is no schedule: `},
-		{"//wake:every @every 5ms", `s.go:1:14: "@every 5ms" is no schedule: @every takes`},
-		{"//wake:every 5m", `s.go:1:14: "5m" is no schedule: write @every 5m`},
+		{"//wake:every \"* * *\"", `s.go:1:14: "* * *" is not a valid schedule: `},
+		{"//wake:every @every 5ms", `s.go:1:14: "@every 5ms" is not a valid schedule: @every takes`},
+		{"//wake:every 5m", `s.go:1:14: "5m" is not a valid schedule: write @every 5m`},
 		{"//wake:every @hourly\n//wake:every @daily", "s.go:2:1: every was already given at s.go:1:1"},
-		{"//wake:every @hourly\n//wake:settle 2s", "s.go:2:1: //wake:settle is about events of files, and there is no //wake:on"},
-		{"//wake:every @hourly\n//wake:batch 2 2s", "s.go:2:1: //wake:batch is about events of files"},
+		{"//wake:every @hourly\n//wake:settle 2s", "s.go:2:1: //wake:settle applies to file events, but there is no //wake:on"},
+		{"//wake:every @hourly\n//wake:batch 2 2s", "s.go:2:1: //wake:batch applies to file events"},
 		{"//wake:on arrive /x\n//wake:settle", "s.go:2:1: usage: //wake:settle"},
 		{"//wake:on arrive /x\n//wake:settle 2", `s.go:2:15: "2" is not a duration`},
 		{"//wake:on arrive /x\n//wake:settle 2s\n//wake:settle 2s", "s.go:3:1: settle was already given"},
@@ -191,11 +191,11 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on arrive /x\n//wake:order random", "s.go:2:1: usage: //wake:order"},
 		{"//wake:on arrive /x\n//wake:order trigger\n//wake:concurrency 2", "s.go:3:1: concurrency 2 contradicts //wake:order trigger"},
 	} {
-		t.Run(tt.directives, func(t *testing.T) { refused(t, tt.directives+body, tt.want) })
+		t.Run(tt.directives, func(t *testing.T) { wantError(t, tt.directives+body, tt.want) })
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestRejected(t *testing.T) {
 	const head = "//wake:on arrive /**\npackage main\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n"
 	const handle = "func Handle(c *wake.Context, e wake.Event) error { "
 	for _, tt := range []struct{ name, src, want string }{
@@ -204,7 +204,7 @@ func TestRefused(t *testing.T) {
 		{"unused variable", head + handle + "x := 1; return nil }", "s.go:4:52: declared and not used: x"},
 		{"unused import", head + "import \"fmt\"\n" + handle + "return nil }", `s.go:4:8: "fmt" imported and not used`},
 		{"missing import", head + handle + "fmt.Println(); return nil }", `s.go:4:52: undefined: fmt: add import "fmt"`},
-		{"neither import", head + handle + "os.Exit(1); return nil }", "s.go:4:52: undefined: os, and package os is not available to scripts: use the methods"},
+		{"forbidden package without import", head + handle + "os.Exit(1); return nil }", "s.go:4:52: undefined: os, and package os is not available to scripts: use the methods"},
 		{"misspelled", head + handle + "c.Lgo(e.Path); return nil }", "s.go:4:54: c.Lgo undefined (type *wake.Context has no field or method Lgo) (did you mean Log?)"},
 		{"missing return", head + handle + "}", "s.go:4:52: missing return"},
 		{"no handler", head + "var _ *wake.Context", "s.go:2:1: the script needs a func Handle"},
@@ -221,7 +221,7 @@ func TestRefused(t *testing.T) {
 		{"embed", head + "import _ \"embed\"\n" + handle + "return nil }", `s.go:4:10: package "embed"`},
 		{"blank os", head + "import _ \"os\"\n" + handle + "return nil }", `s.go:4:10: package "os"`},
 		{"the API by its name", "//wake:on arrive /**\npackage main\nimport \"wake\"\n" + handle + "return nil }", `s.go:3:8: package "wake" is not available to scripts: its path is "github.com/wakefs/wakefs/triggers/wake"`},
-		{"third party", head + "import \"example.org/x\"\n" + handle + "return nil }", `s.go:4:8: package "example.org/x" is not available to scripts: they have packages of the standard library only`},
+		{"third party", head + "import \"example.org/x\"\n" + handle + "return nil }", `s.go:4:8: package "example.org/x" is not available to scripts: only the standard library is supported`},
 		{"interpreter", head + "import \"github.com/traefik/yaegi/interp\"\n" + handle + "return nil }", `s.go:4:8: package "github.com/traefik/yaegi/interp"`},
 		{"runtime of scripts", head + "import \"wakefs/rt\"\n" + handle + "return nil }", `s.go:4:8: package "wakefs/rt"`},
 		{"linkname", head + handle + "return nil }\n//go:linkname f runtime.f\nfunc f()", "s.go:5:1: //go:linkname is not available"},
@@ -231,11 +231,11 @@ func TestRefused(t *testing.T) {
 		{"files in template", head + "import `text/template`\n" + handle + "_, err := template.New(``).ParseFiles(`a`); return err }", "s.go:5:79: template.Template.ParseFiles is not available"},
 		{"type of package reflect", head + "import \"encoding/json\"\n" + handle + "var u json.UnmarshalTypeError; u.Type.Method(0); return nil }", "s.go:5:90: reflect.Type.Method is not available"},
 	} {
-		t.Run(tt.name, func(t *testing.T) { refused(t, tt.src, tt.want) })
+		t.Run(tt.name, func(t *testing.T) { wantError(t, tt.src, tt.want) })
 	}
 }
 
-// TestAccepted has what the interpreter alone would not run, or not as Go does.
+// TestAccepted compiles constructs that the interpreter alone would reject or get wrong.
 func TestAccepted(t *testing.T) {
 	const head = "//wake:on arrive /**\npackage main\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n"
 	const handle = "func Handle(c *wake.Context, e wake.Event) error { "
@@ -274,7 +274,7 @@ func TestAccepted(t *testing.T) {
 		{"interface key", head + "type I interface{ M() }\n" + handle + "_ = map[I]int{}; return nil }"},
 		{"variables of a later function", head + handle + "return nil }\nvar a, b = f()\nfunc f() (int, int) { return 1, 2 }"},
 		{"initialization order", head + handle + "return nil }\nvar a = f()\nvar b = 1\nfunc f() int { return g() }\nfunc g() int { return b }"},
-		{"initialization put off", head + handle + "return nil }\nvar a = b\nvar b = 1\nvar x = f()\nfunc f() int { return a }"},
+		{"deferred initialization", head + handle + "return nil }\nvar a = b\nvar b = 1\nvar x = f()\nfunc f() int { return a }"},
 		{"comma-ok with var", head + handle + "var v, ok = map[int]int{}[1]; c.Log(v, ok); return nil }"},
 		{"type that hides another", head + "type T int\n" + handle + "type T struct{ n int }; c.Log(T{1}.n); return nil }"},
 		{"var with a literal", head + handle + "return nil }\nvar a, b = 1, []int{1}"},
@@ -303,15 +303,15 @@ func TestSeveralFiles(t *testing.T) {
 		{"same import", map[string]string{"s.go": main, "b.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, ""},
 		{"blank imports", map[string]string{"s.go": main, "b.go": "package main\nimport _ \"image/png\"", "c.go": "package main\nimport _ \"image/jpeg\""}, ""},
 		{"only imports", map[string]string{"s.go": main, "b.go": "package main"}, ""},
-		{"tests are left out", map[string]string{"s.go": main, "b_test.go": "package other"}, ""},
+		{"tests are ignored", map[string]string{"s.go": main, "b_test.go": "package other"}, ""},
 		{"one name, two packages", map[string]string{"s.go": main, "b.go": "package main\nimport \"text/tabwriter\"\nvar _ tabwriter.Writer", "c.go": "package main\nimport tabwriter \"fmt\"\nvar _ = tabwriter.Sprint()"}, ""},
 		{"unused import", map[string]string{"s.go": main, "b.go": "package main\nimport \"fmt\"", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, "b.go:2:8: \"fmt\" imported and not used"},
 		{"import of another file", map[string]string{"s.go": main, "b.go": "package main\nvar _ = fmt.Sprint()", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, "b.go:2:9: undefined: fmt"},
 		{"import hides a name of another file", map[string]string{"s.go": main, "b.go": "package main\nfunc f(fmt int) int { return fmt }", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, ""},
 		{"type error", map[string]string{"s.go": main, "b.go": "package main\n\nvar x int =\n\t``"}, "b.go:4:2: cannot use ``"},
 		{"declared twice", map[string]string{"s.go": main, "b.go": "package main\nfunc Handle() {}"}, "Handle redeclared"},
-		{"directive", map[string]string{"s.go": main, "b.go": "//wake:idle\npackage main"}, "b.go:1:1: directives are in s.go"},
-		{"no main", map[string]string{"a.go": main, "b.go": "package main"}, "of its files none is s.go"},
+		{"directive", map[string]string{"s.go": main, "b.go": "//wake:idle\npackage main"}, "b.go:1:1: directives must be in s.go"},
+		{"no main", map[string]string{"a.go": main, "b.go": "package main"}, "s.go is missing"},
 		{"no file", map[string]string{}, "there is no Go file"},
 		{"no Go file", map[string]string{"x.txt": ""}, "not the name of a Go file"},
 		{"path", map[string]string{"../x.go": "package x"}, "not the name of a Go file"},
@@ -338,11 +338,12 @@ func TestPack(t *testing.T) {
 		}
 	}
 	if _, err := Unpack("s", []byte("{")); err == nil {
-		t.Error("damage was not seen")
+		t.Error("corrupt data was accepted")
 	}
 }
 
-// TestPackagesDocumented: docs/FUNCTIONS.md lists the packages that scripts may import, and no other.
+// TestPackagesDocumented checks that docs/FUNCTIONS.md lists exactly the packages that scripts may
+// import.
 func TestPackagesDocumented(t *testing.T) {
 	doc, err := os.ReadFile("../../docs/FUNCTIONS.md")
 	if err != nil {
@@ -360,7 +361,7 @@ func TestPackagesDocumented(t *testing.T) {
 func FuzzCompile(f *testing.F) {
 	f.Add("//wake:on arrive /**" + body)
 	f.Fuzz(func(t *testing.T, src string) {
-		if _, err := Compile("s", one(src)); err != nil && strings.Contains(err.Error(), "defect of wakefs") {
+		if _, err := Compile("s", one(src)); err != nil && strings.Contains(err.Error(), "a bug in wakefs") {
 			t.Fatalf("%v\n%s", err, src)
 		}
 	})

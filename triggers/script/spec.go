@@ -9,45 +9,53 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Spec is what the directives of a script say. It is plain data and may be stored and sent.
+// Spec holds the settings from a script's directives. It is plain data, and may be stored and sent.
 type Spec struct {
-	Name        string      `json:"name"`        // of the trigger
-	Version     string      `json:"version"`     // SHA-256 of the source, 64 hexadecimal digits
-	Rules       []Rule      `json:"rules"`       // at least one, or Every is set
-	Budget      wake.Budget `json:"budget"`      // of one invocation
-	Concurrency int         `json:"concurrency"` // invocations at a time in the cluster, at least 1
-	Attempts    int         `json:"attempts"`    // including the first; afterwards the event is a dead letter
+	Name    string      `json:"name"`    // of the trigger
+	Version string      `json:"version"` // SHA-256 of the source, 64 hexadecimal digits
+	Rules   []Rule      `json:"rules"`   // at least one, unless Every is set
+	Budget  wake.Budget `json:"budget"`  // of one invocation
+	// concurrent invocations in the cluster, at least 1
+	Concurrency int `json:"concurrency"`
+	// including the first; then the event is a dead letter
+	Attempts int `json:"attempts"`
 
-	Settle    time.Duration `json:"settle_ns,omitempty"`     // how long a file must have been quiet; 0: its events do not wait
-	Every     string        `json:"every,omitempty"`         // see ParseSchedule; empty: no schedule
-	Batch     int           `json:"batch,omitempty"`         // events that HandleBatch gets at most; 0: Handle gets one
-	BatchWait time.Duration `json:"batch_wait_ns,omitempty"` // that an event waits for its batch to be full
-	Idle      bool          `json:"idle,omitempty"`          // runs only while the node has little else to do
-	Limits    []Limit       `json:"limits,omitempty"`        // of all calls together
-	Order     string        `json:"order"`                   // which events are handled one after the other: one of Orders
+	// how long a file must be unchanged; 0 for no delay
+	Settle time.Duration `json:"settle_ns,omitempty"`
+	// see ParseSchedule; empty for no schedule
+	Every string `json:"every,omitempty"`
+	// most events per HandleBatch; 0 for Handle
+	Batch int `json:"batch,omitempty"`
+	// how long an event waits for a full batch
+	BatchWait time.Duration `json:"batch_wait_ns,omitempty"`
+	// runs only while the node is mostly idle
+	Idle   bool    `json:"idle,omitempty"`
+	Limits []Limit `json:"limits,omitempty"` // rate limits across all calls
+	// which events are serialized; one of Orders
+	Order string `json:"order"`
 
-	HTTP    []string `json:"http,omitempty"`    // what it may request; see ParsePrefix
-	Secrets []string `json:"secrets,omitempty"` // names of those that it may ask for
+	HTTP    []string `json:"http,omitempty"`    // URL prefixes that it may request; see ParsePrefix
+	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read
 }
 
-// A Rule says which events wake a trigger: those of one of its types, whose path matches one of its globs and none of
-// its exclusions. Globs match whole absolute paths: * and ? stay within a name, ** spans any number of directories,
-// {a,b} is either, [a-c] a class, \ quotes.
+// A Rule selects the events that wake a trigger: those with one of its types whose path matches one
+// of its globs and none of its exclusions. Globs match whole absolute paths: * and ? stay within a
+// name, ** spans any number of directories, {a,b} matches either, [a-c] is a class, and \ escapes.
 type Rule struct {
 	Events  []wake.EventType `json:"events"`
-	Folder  bool             `json:"folder,omitempty"` // also of the files in a folder that is moved
+	Folder  bool             `json:"folder,omitempty"` // also for the files inside a moved folder
 	Globs   []string         `json:"globs"`
 	Exclude []string         `json:"exclude,omitempty"`
 }
 
-// Folder stands among the events of a rule for Rule.Folder.
+// Folder is the word in a rule's event list that sets Rule.Folder.
 const Folder = "folder"
 
-// Orders are the values of Spec.Order: the events of one file (the default), none, those in one directory, all of the
-// trigger.
+// Orders lists the values of Spec.Order. They serialize the events of one file (the default), no
+// events, those in one directory, or all of the trigger's.
 var Orders = []string{"file", "none", "directory", "trigger"}
 
-// Defaults for what a script does not say.
+// Defaults for settings that a script omits.
 const (
 	DefaultConcurrency = 4
 	DefaultAttempts    = 5
@@ -61,8 +69,8 @@ func DefaultBudget() wake.Budget {
 	}
 }
 
-// Wakes reports whether an event wakes the trigger. A rename wakes if the new or the old path matches; for the other
-// types oldPath is not looked at.
+// Wakes reports whether an event wakes the trigger. A rename does if its new or old path matches;
+// other types ignore oldPath.
 func (s *Spec) Wakes(typ wake.EventType, path, oldPath string) bool {
 	for i := range s.Rules {
 		if s.Rules[i].Matches(typ, path) || typ == wake.Rename && s.Rules[i].Matches(typ, oldPath) {
@@ -72,13 +80,13 @@ func (s *Spec) Wakes(typ wake.EventType, path, oldPath string) bool {
 	return false
 }
 
-// Matches reports whether the rule covers events of a type about path.
+// Matches reports whether the rule selects events of the given type for path.
 func (r *Rule) Matches(typ wake.EventType, path string) bool {
 	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, path) }
 	return slices.Contains(r.Events, typ) && slices.ContainsFunc(r.Globs, match) && !slices.ContainsFunc(r.Exclude, match)
 }
 
-// Handler returns the name of the function that the script has to have.
+// Handler returns the name of the function that the script must declare.
 func (s *Spec) Handler() string {
 	if s.Batch > 0 {
 		return "HandleBatch"

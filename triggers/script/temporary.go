@@ -2,50 +2,67 @@ package script
 
 import "strings"
 
-// Temporary is the exclusion that !temporary stands for in a //wake:on directive: the names under which programs keep what
-// they are still writing, and of what they leave beside people's files. What gets its real name afterwards arrives there.
+// Temporary is the exclusion that !temporary stands for in a //wake:on directive. It matches the
+// names that programs use for incomplete files and for auxiliary files next to a user's own. A file
+// that is later renamed to its final name arrives under that name.
 var Temporary = "/**/{" + eitherCase(strings.Join(temporaryFiles, ",")+",{"+strings.Join(temporaryFolders, ",")+"}/**") + "}"
 
-// wordTemporary is how the exclusion is written.
+// wordTemporary is the exclusion's name in a directive.
 const wordTemporary = "temporary"
 
-// temporaryFiles are globs of names, where a small letter is also a capital. By the first of them ExclusionText knows the
-// exclusions of other versions, so it stays the first. People name folders like some of them: see temporaryFolders.
+// temporaryFiles holds globs of file names; lower-case letters outside classes match either case.
+// The first entry must stay first, because ExclusionText uses it to recognize the exclusions of
+// other versions. Users give folders names like some of these, so folders have their own list,
+// temporaryFolders.
 var temporaryFiles = []string{
 	"*.part", "*.filepart", // many; WinSCP
 	"*.part-frag*", "*.ytdl", "{*.temp,*.f[0-9][0-9][0-9],*].f[0-9]*}.{mp4,mkv,webm,m4a}", // yt-dlp
-	"*.aria2", "*.aria2__temp", "*.fdmdownload", "*.!{sync,ut,qb}", "*.bc!", // aria2, FDM, Resilio, µTorrent, qBittorrent, BitComet
-	"*.~*", ".*." + strings.Repeat("[a-zA-Z0-9]", 6), // the clients of Nextcloud and ownCloud, locks of LibreOffice; rsync
+	// aria2, FDM, Resilio, µTorrent, qBittorrent, BitComet
+	"*.aria2", "*.aria2__temp", "*.fdmdownload", "*.!{sync,ut,qb}", "*.bc!",
+	// Nextcloud and ownCloud clients, LibreOffice locks; rsync
+	"*.~*", ".*." + strings.Repeat("[a-zA-Z0-9]", 6),
 	".in.*", ".pureftpd-upload.*", ".davfs.tmp*", // ProFTPD, lftp; Pure-FTPd; Apache
-	"*.*.000" + strings.Repeat("[0-9]", 7),                        // nginx; not the times and dates behind names of logs
+	// nginx; not the timestamps in log file names
+	"*.*.000" + strings.Repeat("[0-9]", 7),
 	"*_exiftool_tmp", "*.[a-z]??_original", "*.[a-z]???_original", // ExifTool
-	"*~", "~$*", ".#*", "#*#", // backups of editors; open in Office; Emacs
+	"*~", "~$*", ".#*", "#*#", // editor backups; Office locks; Emacs
 	"*.swp", ".*.sw[a-pxA-PX]", "*.kate-swp", "*___jb_{tmp,old}___", // Vim, Kate, JetBrains
-	".goutputstream-*", ".fuse_hidden*", ".nfs*", ".smbdelete*", ".afpdeleted*", // GNOME; removed while open
+	// GNOME; files removed while open
+	".goutputstream-*", ".fuse_hidden*", ".nfs*", ".smbdelete*", ".afpdeleted*",
 	strings.Repeat("[0-9a-fA-F]", 6) + "00",                                 // Excel
 	"[s][e][d]" + random("[A-Z]", "[0-9][a-z]"), "*.[or]" + random("[A-Z]"), // sed -i; patch
-	"{XX,[C][u],[s][t],[z][i]}" + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]", "[0-9][a-z]"), // perl -i; ln -f; strip, ar; zip
-	"*." + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]"),                                      // programs of KDE
-	"tmp{,file}" + strings.Repeat("[0-9A-Za-z]", 6), "tmp" + strings.Repeat("[0-9a-z_]", 8),   // Emacs, gphoto2; Python
-	"tmp_{obj,pack,idx,rev}_*", "*.git/**/{*.lock,.tmp-*}", // Git; other locks are people's: Cargo.lock
-	"*.{db,db3,sqlite,sqlite3}-{journal,wal,shm}",                       // SQLite
-	"*.{laccdb,idlk,dwl,dwl2,sv$,ac$}",                                  // locks of Access, InDesign and AutoCAD, and what that saves by itself
-	"._*", ".ds_store", "thumbs.db", "desktop.ini", "*:zone.identifier", // no documents: of macOS, of Windows
+	// perl -i; ln -f; strip, ar; zip
+	"{XX,[C][u],[s][t],[z][i]}" + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]", "[0-9][a-z]"),
+	// KDE programs
+	"*." + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]"),
+	// Emacs, gphoto2; Python
+	"tmp{,file}" + strings.Repeat("[0-9A-Za-z]", 6), "tmp" + strings.Repeat("[0-9a-z_]", 8),
+	// Git; other lock files, such as Cargo.lock, are the user's
+	"tmp_{obj,pack,idx,rev}_*", "*.git/**/{*.lock,.tmp-*}",
+	"*.{db,db3,sqlite,sqlite3}-{journal,wal,shm}", // SQLite
+	// Access, InDesign and AutoCAD locks; AutoCAD autosaves
+	"*.{laccdb,idlk,dwl,dwl2,sv$,ac$}",
+	// macOS and Windows metadata
+	"._*", ".ds_store", "thumbs.db", "desktop.ini", "*:zone.identifier",
 }
 
-// temporaryFolders are the same for folders, with all that is in them, and for files too.
+// temporaryFolders is like temporaryFiles, but also matches folders and everything in them.
 var temporaryFolders = []string{
-	"*.part", "*.partial", "*.crdownload", "*.opdownload", "*.download", // Firefox, Nextcloud, KDE; rclone, Edge; Chrome; Opera; Safari
+	// Firefox, Nextcloud, KDE; rclone, Edge; Chrome; Opera; Safari
+	"*.part", "*.partial", "*.crdownload", "*.opdownload", "*.download",
 	"*.tmp", ".~tmp~", ".rsync-partial", // Office, Syncthing, Unison; rsync
-	"tmp." + strings.Repeat("[0-9A-Za-z]", 10), ".fr-" + strings.Repeat("[0-9A-Za-z]", 6), // mktemp; GNOME's archives
+	// mktemp; GNOME's archives
+	"tmp." + strings.Repeat("[0-9A-Za-z]", 10), ".fr-" + strings.Repeat("[0-9A-Za-z]", 6),
 	"node_modules/.*-" + strings.Repeat("[0-9A-Za-z]", 8),   // npm
 	"*.sb-????????-??????", "(a document being saved by *)", // macOS
-	".trash-*", ".trashes", "$recycle.bin", "#recycle", "@recycle", // thrown away
-	"@eadir", ".@__thumb", ".stfolder", ".stversions", ".dropbox.cache", // thumbnails of Synology and QNAP; Syncthing; Dropbox
+	".trash-*", ".trashes", "$recycle.bin", "#recycle", "@recycle", // trash folders
+	// thumbnails of Synology and QNAP; Syncthing; Dropbox
+	"@eadir", ".@__thumb", ".stfolder", ".stversions", ".dropbox.cache",
 }
 
-// random is a glob of six letters and digits as mkstemp(3) makes them, with one of the parts somewhere. The parts are such as are not in
-// what people write: words, and numbers behind them.
+// random returns a glob for six letters and digits, as mkstemp(3) generates them, that contain one
+// of the parts. The parts are sequences that do not occur in names that people choose: words,
+// optionally followed by numbers.
 func random(parts ...string) string {
 	const one = "[0-9A-Za-z]"
 	var all []string
@@ -57,7 +74,7 @@ func random(parts ...string) string {
 	return "{" + strings.Join(all, ",") + "}"
 }
 
-// eitherCase makes a glob match capitals where it has small letters, but for its classes.
+// eitherCase makes the lower-case letters of a glob match either case, except inside classes.
 func eitherCase(glob string) string {
 	var out strings.Builder
 	class := false
@@ -74,7 +91,7 @@ func eitherCase(glob string) string {
 	return out.String()
 }
 
-// ExclusionText returns an exclusion of a rule as a directive has it, without the exclamation mark.
+// ExclusionText returns a rule's exclusion as written in a directive, without the exclamation mark.
 func ExclusionText(glob string) string {
 	if strings.HasPrefix(glob, "/**/{"+eitherCase(temporaryFiles[0])+",") {
 		return wordTemporary

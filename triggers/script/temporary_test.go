@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// temporaries are names that programs give, and documents names that people give. Two blanks separate them.
+// temporaries holds names that programs generate, and documents names that users choose. Two spaces
+// separate names.
 const (
 	temporaries = `
 		a.pdf.part  A.PDF.PART  aBcD1234.pdf.part  a.pdf.crdownload  Unconfirmed 12345.crdownload  a.pdf.partial  a.pdf.opdownload
@@ -55,6 +56,6 @@ func TestTemporary(t *testing.T) {
 	if not := spec.Rules[0].Exclude; len(not) != 2 || ExclusionText(not[0]) != "/in/old/**" || ExclusionText(not[1]) != "temporary" {
 		t.Errorf("%q", not)
 	}
-	refused(t, "//wake:on arrive !temporary"+body, "s.go:1:1: only exclusions")
-	refused(t, "//wake:on arrive /** temporary"+body, `s.go:1:22: glob "temporary" does not start with /; to leave out such files write !temporary`)
+	wantError(t, "//wake:on arrive !temporary"+body, "s.go:1:1: the rule has only exclusions")
+	wantError(t, "//wake:on arrive /** temporary"+body, `s.go:1:22: glob "temporary" does not start with /; to exclude temporary files, write !temporary`)
 }

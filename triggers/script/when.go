@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// The directives that say when, in what order and in what company events are handled.
+// The directives that control the timing, order and batching of events.
 
-// maxBatch bounds the events of one call.
+// maxBatch limits the events in one call.
 const maxBatch = 1000
 
-// duration reads the one argument of a directive.
+// duration parses a directive's argument as a duration.
 func (d *directives) duration(a word) (time.Duration, bool) {
 	v, err := parseDuration(a.text)
 	if err != nil {
@@ -31,7 +31,7 @@ func (d *directives) settle(pos token.Pos, args []word) {
 	}
 }
 
-// every takes the rest of the line, with or without quotes around it.
+// every parses the rest of the line, which may be quoted, as a schedule.
 func (d *directives) every(pos token.Pos, args []word, text string) {
 	if len(args) == 0 {
 		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY\", or @hourly, or @every 30s")
@@ -42,7 +42,7 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 		rest = rest[1 : n-1]
 	}
 	if _, err := ParseSchedule(rest); err != nil {
-		d.errorf(args[0].pos, "%q is no schedule: %v", rest, err)
+		d.errorf(args[0].pos, "%q is not a valid schedule: %v", rest, err)
 		return
 	}
 	if d.once(pos, "every") {
@@ -72,7 +72,7 @@ func (d *directives) order(pos token.Pos, args []word) {
 	}
 }
 
-// contradictions refuses directives that cannot all be followed.
+// contradictions rejects directives that conflict with each other.
 func (d *directives) contradictions() {
 	s := d.spec
 	if len(s.Rules) == 0 && s.Every == "" {
@@ -81,13 +81,13 @@ func (d *directives) contradictions() {
 	}
 	for _, what := range []string{"settle", "batch"} {
 		if at, ok := d.seen[what]; ok && len(s.Rules) == 0 {
-			d.errorf(at, "%s%s is about events of files, and there is no //wake:on", prefix, what)
+			d.errorf(at, "%s%s applies to file events, but there is no //wake:on", prefix, what)
 		}
 	}
 	if at, ok := d.seen["retry"]; ok && d.seen["attempts"] != 0 {
-		d.errorf(at, "%sretry is the old name of %sattempts: give one of them", prefix, prefix)
+		d.errorf(at, "%sretry is the old name of %sattempts; use only one of them", prefix, prefix)
 	}
 	if at, ok := d.seen["concurrency"]; ok && s.Order == "trigger" && s.Concurrency > 1 {
-		d.errorf(at, "concurrency %d contradicts //wake:order trigger, which handles one event after the other", s.Concurrency)
+		d.errorf(at, "concurrency %d contradicts //wake:order trigger, which handles one event at a time", s.Concurrency)
 	}
 }

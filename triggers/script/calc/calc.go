@@ -1,13 +1,19 @@
-// Package calc is a small machine for functions that only calculate, with numbers, and read strings and slices of numbers. Package
-// lower writes programs for it, besides the text that the interpreter has of each such function, and the worker's package rt runs
-// them, some thirty times as fast.
+// Package calc is a small register machine for numeric functions: those that compute with numbers
+// and read strings and slices of numbers. The compiler emits such a function both as bytecode and
+// for the interpreter, and the worker's package rt runs the bytecode.
 //
-// A program can change nothing but slices that it has made. So where it meets what it has no instruction for, such as a panic, it
-// ends with Fail, and the text is run instead, from the begin.
+// Of the 21 loops in go test -run '^$' -bench Loops ./triggers/worker/engine, six run as bytecode.
+// Five of them are 2 to 5 times as fast as in the interpreter, and recursive Fibonacci 22 times.
+// They take 11 to 56 times the CPU time of compiled Go, against 69 to 250 times without bytecode.
 //
-// The machine has registers of 64 bits. Each call sees its own window of MaxWindow of them, which begins with its arguments and, when
-// it returns, with its results. Numbers are kept extended to 64 bits: signed ones with their sign, others with zeros. Those of
-// floating point are float64, and a bool is 0 or 1. Of a string or slice, a register has the number.
+// A program can modify only slices that it has allocated. When it meets something that it has no
+// instruction for, such as a panic, it can therefore stop with Fail, and the interpreter runs the
+// call again from the start.
+//
+// Registers have 64 bits. Each call sees its own window of MaxWindow registers, which starts with
+// the arguments on entry and with the results on return. Signed integers are sign-extended and
+// unsigned ones zero-extended. Floating-point numbers are float64, and a bool is 0 or 1. For a
+// string or slice, a register holds an index into the machine's table of them.
 package calc
 
 import (
@@ -16,27 +22,27 @@ import (
 	"reflect"
 )
 
-// MaxWindow is how many registers a call can have.
+// MaxWindow is the number of registers that a call can use.
 const MaxWindow = 256
 
-// Program is a function, and behind it those that it calls.
+// Program is the bytecode of some functions and their callees.
 type Program []Instr
 
-// Instr is an instruction. A is the register of the result, B and C are those of the operands.
+// Instr is an instruction. A is the destination register; B and C are the operand registers.
 type Instr struct {
 	Do      Do
 	A, B, C uint8
-	To      int32 // the instruction to go to, by index
-	K       int64 // a constant, in the place of C if Do ends with K
+	To      int32 // the index of the jump target
+	K       int64 // a constant, which replaces C if the opcode ends in K
 }
 
-// Do is what an instruction does.
+// Do is an opcode.
 type Do uint8
 
 const (
 	Fail   Do = iota
 	Return    // to the caller
-	Call      // To, whose window begins with A
+	Call      // To, with a window that starts at register A
 	Jump      // to To
 	Set       // A = K
 	Move      // A = B
@@ -46,7 +52,7 @@ const (
 	Sub
 	Mul
 	MulK
-	DivInt // it fails if C is 0, as all that divide do
+	DivInt // like all integer divisions, fails if C is 0
 	DivUint
 	RemInt
 	RemUint
@@ -59,20 +65,21 @@ const (
 	AndNot
 	Shl
 	ShlK
-	ShrInt // of a signed number
+	ShrInt // arithmetic shift
 	ShrIntK
 	ShrUint
 	ShrUintK
-	Extend // A = B, which is of the kind C and may have more bits than that has
+	Extend // A = B, truncated to the kind C and extended to 64 bits
 	AddFloat
 	SubFloat
 	MulFloat
 	DivFloat
 	FromInt  // A = float64(B)
 	FromUint // the same for unsigned numbers
-	ToNumber // A = B, which is of floating point, as the kind C
+	ToNumber // A = the float B, converted to the kind C
 
-	// Of the string or slice B, the length, and the element C, of the kind that the name has. All but the first fail if there is none.
+	// Len loads the length of the string or slice B. The others load or store its element C, of the
+	// kind in their name, and fail if C is out of range.
 	Len
 	Uint8At
 	Int8At
@@ -80,17 +87,17 @@ const (
 	Int16At
 	Uint32At
 	Int32At
-	Int64At // also other elements of 64 bits
+	Int64At // any 64-bit element
 	Set8At  // element C = A
 	Set16At
 	Set32At
 	Set64At
-	Make  // A = a new slice of B elements, which have K bytes each
-	Clear // the elements of B become 0
-	Part  // A = the string or slice B from C to the register To; its elements have K bytes
-	Rune  // A = 1, A+1 = C, A+2 = the character there in the string B, C = where the next one is; or A = 0 at the end
+	Make  // A = a new slice of B elements of K bytes each
+	Clear // zeroes the elements of B
+	Part  // A = B[C:register To], with elements of K bytes
+	Rune  // decodes string B at C: A = 1, A+1 = C, A+2 = the rune, C advances; A = 0 at the end
 
-	// Comparisons set A to 1 or 0; If… go to To instead.
+	// Comparisons set A to 1 or 0. The If opcodes jump to To instead.
 	Equal
 	Less
 	LessUint
@@ -119,7 +126,7 @@ const (
 func (p Program) Encode() []byte {
 	b, err := binary.Append(nil, binary.LittleEndian, p)
 	if err != nil {
-		panic(err) // its size is fixed
+		panic(err) // cannot happen: Instr has a fixed size
 	}
 	return b
 }
@@ -130,12 +137,12 @@ func Decode(b []byte) (Program, error) {
 	return p, binary.Read(bytes.NewReader(b), binary.LittleEndian, p)
 }
 
-// Calculable reports whether a Program can have numbers of a kind.
+// Calculable reports whether the machine supports numbers of kind k.
 func Calculable(k reflect.Kind) bool {
 	return k >= reflect.Bool && k <= reflect.Uintptr || k == reflect.Float64
 }
 
-// At returns what reads an element of a slice of such numbers.
+// At returns the opcode that loads a slice element of kind k.
 func At(k reflect.Kind) Do {
 	switch k {
 	case reflect.Bool, reflect.Uint8:
@@ -154,7 +161,7 @@ func At(k reflect.Kind) Do {
 	return Int64At
 }
 
-// SetAt returns what sets an element of a slice of such numbers, and how many bytes that has.
+// SetAt returns the opcode that stores a slice element of kind k, and the element's size in bytes.
 func SetAt(k reflect.Kind) (do Do, size int) {
 	switch At(k) {
 	case Uint8At, Int8At:

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// run runs a program with numbers as its arguments and returns its first result.
+// run runs a program with numeric arguments and returns its first result.
 func run(p Program, args ...uint64) (uint64, bool) {
 	m := Take()
 	defer m.Release()
@@ -16,7 +16,7 @@ func run(p Program, args ...uint64) (uint64, bool) {
 	return m.Get(0), ok
 }
 
-// TestCalls: each call has registers of its own, and as many as there are calls.
+// TestCalls checks that each call has its own register window, and that infinite recursion fails.
 func TestCalls(t *testing.T) {
 	sum := Program{ // func sum(n) { if n != 0 { return n + sum(n-1) }; return 0 }
 		{Do: IfEqualK, B: 0, To: 4},
@@ -31,14 +31,14 @@ func TestCalls(t *testing.T) {
 		}
 	}
 	if _, ok := run(sum, 1<<40); ok {
-		t.Error("endless recursion ended")
+		t.Error("infinite recursion succeeded")
 	}
 	if got, ok := run(sum, 4); !ok || got != 10 {
 		t.Errorf("after that, sum(4) = %d, %v", got, ok)
 	}
 }
 
-// TestFails: what a program cannot do ends it, so that the function is run in another way.
+// TestFails checks that an invalid operation fails the run, so that the interpreter takes over.
 func TestFails(t *testing.T) {
 	for name, p := range map[string]Program{
 		"division":   {{Do: DivInt, A: 0, B: 0, C: 1}, {Do: Return}},
@@ -55,13 +55,13 @@ func TestFails(t *testing.T) {
 	}
 }
 
-// TestLists: strings are read where they are, and slices keep to their elements.
+// TestLists checks that the machine decodes the runes of a string in place.
 func TestLists(t *testing.T) {
 	s := "aé\xff"
 	m := Take()
 	defer m.Release()
 	m.SetList(0, unsafe.Pointer(unsafe.StringData(s)), len(s))
-	count := Program{ // the sum of all characters
+	count := Program{ // the sum of all runes
 		{Do: Set, A: 1}, {Do: Set, A: 5},
 		{Do: Rune, A: 2, B: 0, C: 1}, {Do: IfFalse, B: 2, To: 6}, {Do: Add, A: 5, B: 5, C: 4}, {Do: Jump, To: 2},
 		{Do: Move, A: 0, B: 5}, {Do: Return},

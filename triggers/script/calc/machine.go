@@ -8,12 +8,12 @@ import (
 	"unsafe"
 )
 
-// Machine runs a Program at a time.
+// Machine runs one Program at a time.
 type Machine struct {
-	registers []uint64 // at least a window after the begin of the current one
+	registers []uint64 // always includes the whole current window
 	calls     []call
 	lists     []list // by number
-	made      uint64 // bytes of slices
+	made      uint64 // bytes allocated for slices
 }
 
 // list is a string or slice.
@@ -22,15 +22,16 @@ type list struct {
 	n     uint64
 }
 
-// call is where a machine goes on after a return.
+// call is a stack frame: the state to restore on return.
 type call struct {
 	at, window int32
-	lists      int32 // how many there were: those of a call end with it
-	made       int32 // bytes, the same
+	lists      int32 // len(lists) at the call; the callee's lists are freed on return
+	made       int32 // Machine.made at the call
 }
 
-// What needs more than this fails, so it is done in the way that it would be without a machine. The machine keeps what it makes until a
-// function returns, and must not use up a memory budget that would have been enough.
+// A run that needs more than these limits fails and falls back to the interpreter. The machine
+// frees allocations only when a function returns, so it could otherwise exhaust a memory budget
+// that the interpreter would keep.
 const (
 	firstRegisters = 1 << 12
 	maxRegisters   = 1 << 16
@@ -38,15 +39,15 @@ const (
 	maxMade        = 1 << 22 // bytes
 )
 
-// keptLists is for how many lists a machine that nobody uses has room.
+// keptLists limits the capacity of lists that a pooled machine retains.
 const keptLists = 64
 
 var machines = sync.Pool{New: func() any { return &Machine{registers: make([]uint64, firstRegisters)} }}
 
-// Take returns a machine that nobody uses.
+// Take returns an unused machine from a pool.
 func Take() *Machine { return machines.Get().(*Machine) }
 
-// Release lets others use it.
+// Release returns m to the pool.
 func (m *Machine) Release() {
 	if cap(m.lists) > keptLists {
 		m.lists = nil
@@ -56,7 +57,8 @@ func (m *Machine) Release() {
 	machines.Put(m)
 }
 
-// grow makes room for a window that begins with a register, if there may be so many.
+// grow makes room for a window that starts at the given register. It reports false if that exceeds
+// maxRegisters.
 func (m *Machine) grow(window int) bool {
 	if window+MaxWindow <= len(m.registers) {
 		return true
@@ -70,16 +72,17 @@ func (m *Machine) grow(window int) bool {
 	return true
 }
 
-// Set sets one of the first registers, and Get returns what is there.
+// Set sets register i of the first window.
 func (m *Machine) Set(i int, x uint64) { m.registers[i] = x }
 
-// SetList gives one of the first registers a string, or a slice of numbers, by the address of the first element and the length.
+// SetList sets register i of the first window to a string or a slice of numbers, given the address
+// of its first element and its length.
 func (m *Machine) SetList(i int, first unsafe.Pointer, n int) {
 	m.registers[i] = uint64(len(m.lists))
 	m.lists = append(m.lists, list{first, uint64(n)})
 }
 
-// Get is the inverse of Set.
+// Get returns register i of the first window.
 func (m *Machine) Get(i int) uint64 { return m.registers[i] }
 
 func bit(b bool) uint64 {
@@ -89,8 +92,9 @@ func bit(b bool) uint64 {
 	return 0
 }
 
-// Run runs a function, which begins at an instruction, with its arguments in the first registers, where the results are
-// afterwards. It returns how many instructions that took, and whether the function came to its end.
+// Run runs the function that starts at instruction at. The first registers hold its arguments
+// before and its results after. Run returns the number of instructions executed and whether the
+// function completed.
 func (m *Machine) Run(code Program, at int) (steps int64, ok bool) {
 	window := 0
 	r := (*[MaxWindow]uint64)(m.registers)
@@ -283,7 +287,7 @@ func (m *Machine) Run(code Program, at int) (steps int64, ok bool) {
 				return steps, false
 			}
 			r[i.A] = uint64(len(m.lists))
-			if from < l.n { // else there may be nothing behind
+			if from < l.n { // otherwise the pointer could leave the allocation
 				l.first = unsafe.Add(l.first, from*uint64(i.K))
 			}
 			m.lists = append(m.lists, list{l.first, to - from})
@@ -378,7 +382,7 @@ func (m *Machine) Run(code Program, at int) (steps int64, ok bool) {
 	}
 }
 
-// extend makes the low bits of x, a number of a kind, 64.
+// extend truncates x to kind k and extends it to 64 bits.
 func extend(x uint64, k reflect.Kind) uint64 {
 	switch k {
 	case reflect.Int8:
@@ -397,7 +401,7 @@ func extend(x uint64, k reflect.Kind) uint64 {
 	return x
 }
 
-// toNumber converts as the compiler does, also what is out of range.
+// toNumber converts x to kind k as compiled Go does, even if x is out of range.
 func toNumber(x float64, k reflect.Kind) uint64 {
 	switch k {
 	case reflect.Int8:

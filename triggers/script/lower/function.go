@@ -36,10 +36,11 @@ type body struct {
 	tails
 	loopState
 	memoryState
-	cells   map[*ssa.Alloc]bool // see findCells
-	aliased map[ssa.Value]bool  // values that need no code: dead, or held in another value's variable
-	nested  map[ssa.Value]bool  // values written as subexpressions of their user
-	fused   map[ssa.Value]bool  // addresses folded into their loads and stores
+	cells map[*ssa.Alloc]bool // see findCells
+	// values that need no code: dead, or held in another value's variable
+	aliased map[ssa.Value]bool
+	nested  map[ssa.Value]bool // values written as subexpressions of their user
+	fused   map[ssa.Value]bool // addresses folded into their loads and stores
 }
 
 func (l *lowerer) newBody(fn *ssa.Function) *body {
@@ -131,7 +132,8 @@ func (f *body) name(x ssa.Value) string {
 		f.n++
 		n := fmt.Sprint("v", f.n)
 		for i := range t.Len() {
-			if t.At(i).Type() != types.Typ[types.Invalid] { // an unused component of a Next is invalid
+			// an unused component of a Next is invalid
+			if t.At(i).Type() != types.Typ[types.Invalid] {
 				f.declare(fmt.Sprint(n, "_", i), f.typ(t.At(i).Type()))
 			}
 		}
@@ -139,7 +141,8 @@ func (f *body) name(x ssa.Value) string {
 		return n
 	}
 	typ := f.typ(f.variableType(x))
-	if f.rep(x.Type()).kind == reflect.Func { // the interpreter rebinds such a variable instead of assigning to it
+	// the interpreter rebinds such a variable instead of assigning to it
+	if f.rep(x.Type()).kind == reflect.Func {
 		f.names[x] = f.fresh(typ)
 		return f.names[x]
 	}

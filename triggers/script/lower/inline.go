@@ -31,15 +31,19 @@ type inlineState struct {
 	instance int                     // its number in File.Inlined, or 0
 	base     int                     // label number of the first block
 	branches bool                    // the result is only a branch condition; see inlinedReturn
-	chosen   map[ssa.Value]ssa.Value // the value on the current edge of each phi that is only returned
-	given    map[ssa.Value]closure   // parameters bound to a known function; see specialization
+	// the value on the current edge of each phi that is only returned
+	chosen map[ssa.Value]ssa.Value
+	given  map[ssa.Value]closure // parameters bound to a known function; see specialization
 
-	inlined       map[*ssa.Call]*ssa.Function   // calls to inline
-	decided       int                           // label number of the branch targets of the last inlined call
-	specialized   map[*ssa.Call]*specialization // calls of specialized functions
-	devirtualized map[*ssa.Call][]types.Type    // interface method calls, with their candidate types
-	sorted        map[*ssa.Call]bool            // see sorting
-	numeric       map[*ssa.Call]int             // numbers of callees that have bytecode; see declareCalc
+	inlined map[*ssa.Call]*ssa.Function // calls to inline
+	// label number of the branch targets of the last inlined call
+	decided     int
+	specialized map[*ssa.Call]*specialization // calls of specialized functions
+	// interface method calls, with their candidate types
+	devirtualized map[*ssa.Call][]types.Type
+	sorted        map[*ssa.Call]bool // see sorting
+	// numbers of callees that have bytecode; see declareCalc
+	numeric map[*ssa.Call]int
 }
 
 // inlinable reports whether calls of fn may be inlined.

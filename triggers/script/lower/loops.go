@@ -122,7 +122,8 @@ func (l *rangeLoop) element(f *body, next ssa.Value) {
 		if !ok || load.Block() != l.body || !noWritesBefore(l.body.Instrs[:i+1], addr) || !noWritesBefore(l.body.Instrs[i+1:], load) {
 			continue
 		}
-		if k := f.rep(load.Type()).kind; k == reflect.Func || k == reflect.Chan { // the interpreter would range over the element
+		// the interpreter would range over the element
+		if k := f.rep(load.Type()).kind; k == reflect.Func || k == reflect.Chan {
 			return
 		}
 		for u := range f.usesOf(load).by {

@@ -69,10 +69,11 @@ import (
 
 // Script is the input of [Program].
 type Script struct {
-	Program     *ssa.Program
-	Main        *ssa.Package
-	Entry       string                    // name of the entry function
-	Interpreted func(*types.Package) bool // reports whether a package's function bodies are in Program
+	Program *ssa.Program
+	Main    *ssa.Package
+	Entry   string // name of the entry function
+	// reports whether a package's function bodies are in Program
+	Interpreted func(*types.Package) bool
 	Refuse      func(pos token.Pos, why string)
 }
 
@@ -129,7 +130,8 @@ func Program(s Script) *object.File {
 	var text strings.Builder
 	text.WriteString("package main\n\nimport (\n\trt \"rt\"\n")
 	for _, path := range slices.Sorted(maps.Keys(l.imports)) {
-		fmt.Fprintf(&text, "\t%s %q\n", l.imports[path], "x/"+path) // the interpreter special-cases standard import paths
+		// the interpreter special-cases standard import paths
+		fmt.Fprintf(&text, "\t%s %q\n", l.imports[path], "x/"+path)
 	}
 	fmt.Fprintf(&text, ")\n\nvar at int\n\nvar none rt.DP\n%s\nfunc At() int { return at }\n\nfunc Setup() {\n%s}\n\nfunc Init() {\n\t%s()\n}\n\nfunc Entry() %s {\n\treturn %s\n}\n\n",
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)

@@ -166,7 +166,8 @@ func (f *body) lookup(i *ssa.Lookup) {
 		return
 	}
 	v := f.v(i)
-	f.p("%s_0 = %s", v, f.zero(f.typ(i.X.Type().Underlying().(*types.Map).Elem()))) // the interpreter keeps the old value if the key is missing
+	// the interpreter keeps the old value if the key is missing
+	f.p("%s_0 = %s", v, f.zero(f.typ(i.X.Type().Underlying().(*types.Map).Elem())))
 	f.p("%s_0, %s_1 = %s[%s]", v, v, f.v(i.X), f.v(i.Index))
 }
 
@@ -212,7 +213,8 @@ func (f *body) element(x ssa.Value) string {
 			if a, ok := x.X.(*ssa.Alloc); ok && f.locals[a] {
 				return f.v(a) + "[" + f.index(x.X, x.Index) + "]"
 			}
-			return "(*" + f.v(x.X) + ")[" + f.index(x.X, x.Index) + "]" // the interpreter rejects p[i]
+			// the interpreter rejects p[i]
+			return "(*" + f.v(x.X) + ")[" + f.index(x.X, x.Index) + "]"
 		}
 		return f.v(x.X) + "[" + f.index(x.X, x.Index) + "]"
 	}
@@ -250,7 +252,8 @@ func (f *body) unop(i *ssa.UnOp) {
 			return
 		}
 		if numeric(f.rep(i.Type())) {
-			place += " - 0" // the interpreter stores an arithmetic result faster than it copies a value
+			// the interpreter stores an arithmetic result faster than it copies a value
+			place += " - 0"
 		}
 		if v := f.v(i); v != place {
 			f.p("%s = %s", v, place)

@@ -136,7 +136,8 @@ func (f *body) nestable(x ssa.Value) bool {
 	case *ssa.Lookup:
 		return !x.CommaOk
 	case *ssa.UnOp:
-		return x.Op == token.MUL && f.rep(x.Type()).kind != reflect.Bool && (f.fused[x.X] || neverNil(x.X)) // a nested *p would not panic on nil
+		// a nested *p would not panic on nil
+		return x.Op == token.MUL && f.rep(x.Type()).kind != reflect.Bool && (f.fused[x.X] || neverNil(x.X))
 	case *ssa.Call:
 		b, ok := x.Call.Value.(*ssa.Builtin)
 		return ok && (b.Name() == "len" || b.Name() == "cap")
@@ -201,7 +202,8 @@ func (f *body) takesExpression(in ssa.Instruction, x ssa.Value) bool {
 		return !isCall || len(i.Results) == 1 // the interpreter returns len(x) as the first result
 	case *ssa.Call:
 		b, _ := x.Type().Underlying().(*types.Basic)
-		if _, isBuiltin := i.Call.Value.(*ssa.Builtin); isBuiltin || f.inlined[i] != nil || f.devirtualized[i] != nil || b != nil && b.Info()&types.IsFloat != 0 { // see negativeZeroGuard
+		// see negativeZeroGuard
+		if _, isBuiltin := i.Call.Value.(*ssa.Builtin); isBuiltin || f.inlined[i] != nil || f.devirtualized[i] != nil || b != nil && b.Info()&types.IsFloat != 0 {
 			return false
 		}
 		n := 0

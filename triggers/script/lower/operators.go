@@ -35,7 +35,8 @@ func (f *body) binop(i *ssa.BinOp) {
 			f.mark(i.Pos())
 		}
 	}
-	if o := f.rep(i.Y.Type()); r != o && (i.Op == token.EQL || i.Op == token.NEQ) { // one type is assignable to the other
+	// one type is assignable to the other
+	if o := f.rep(i.Y.Type()); r != o && (i.Op == token.EQL || i.Op == token.NEQ) {
 		if r.kind == reflect.Chan { // the directions differ
 			receive := f.typ(types.NewChan(types.RecvOnly, i.X.Type().Underlying().(*types.Chan).Elem()))
 			x, y = receive+"("+x+")", receive+"("+y+")"
@@ -236,7 +237,8 @@ func (f *body) slice(i *ssa.Slice) {
 	}
 	if i.High != nil {
 		hi = f.bound(i.High, i.Low)
-		if c, err := strconv.ParseInt(hi, 10, 64); err == nil && fixed >= 0 && c > fixed { // the interpreter rejects the literal, as in make([]int, 2, 1)
+		// the interpreter rejects the literal, as in make([]int, 2, 1)
+		if c, err := strconv.ParseInt(hi, 10, 64); err == nil && fixed >= 0 && c > fixed {
 			hi = f.v(i.High)
 		}
 	}

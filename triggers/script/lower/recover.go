@@ -21,7 +21,8 @@ import (
 // deferStack is the type of dp.
 var deferStack = types.NewNamed(types.NewTypeName(token.NoPos, types.NewPackage("$ssa", "ssa"), "deferStack", nil), types.Typ[types.UnsafePointer], nil)
 
-// recovers reports whether a function has the parameter dp: it calls recover, or it is a wrapper around a method that does.
+// recovers reports whether a function has the parameter dp: it calls recover, or it is a wrapper
+// around a method that does.
 func (l *lowerer) recovers(fn *ssa.Function) bool {
 	yes, known := l.recovering[fn]
 	if known {
@@ -65,7 +66,8 @@ func (f *body) passed() string {
 	return "none"
 }
 
-// recoveringMethod reports whether a type of the script may have a method of that name which calls recover.
+// recoveringMethod reports whether a type of the script may have a method of that name which calls
+// recover.
 func (l *lowerer) recoveringMethod(name string) bool {
 	if l.recoverers == nil {
 		l.recoverers = map[string]bool{}

@@ -29,7 +29,8 @@ func (f *body) sorting(c *ssa.CallCommon) bool {
 	if !ok || isCompiled(less.fn) || f.recovers(less.fn) {
 		return false
 	}
-	return !slices.ContainsFunc(less.fn.FreeVars, func(v *ssa.FreeVar) bool { return hasFloat(f.variableType(v)) }) // see negativeZeroGuard
+	// see negativeZeroGuard
+	return !slices.ContainsFunc(less.fn.FreeVars, func(v *ssa.FreeVar) bool { return hasFloat(f.variableType(v)) })
 }
 
 // sort writes the comparison loop for a call that sorting accepted.

@@ -93,7 +93,8 @@ func (f *body) tailOf(r *ssa.Return) (t tail, sum *ssa.BinOp) {
 			t.operand = sum.Y
 		}
 	case len(r.Results) == 0:
-		return tail{}, nil // keep the call, so that infinite recursion runs out of memory instead of looping
+		// keep the call, so that infinite recursion runs out of memory instead of looping
+		return tail{}, nil
 	case len(r.Results) == 1:
 		if len(refs) != 1 || r.Results[0] != ssa.Value(t.call) {
 			return tail{}, nil

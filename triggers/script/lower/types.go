@@ -26,7 +26,8 @@ func (r *rep) basic() bool { return r.name != "" && !strings.Contains(r.name, ".
 
 // typeTable numbers the types of one script and maps them to representations.
 type typeTable struct {
-	interpreted func(*types.Package) bool // reports whether a package's functions are in the program
+	// reports whether a package's functions are in the program
+	interpreted func(*types.Package) bool
 
 	ids   typeutil.Map // types.Type -> object.ID
 	types []types.Type // by ID

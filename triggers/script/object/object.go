@@ -1,8 +1,10 @@
-// Package object is the form that a compiled script has between its compiler, package lower, and the worker that runs it,
-// package rt: the text of a program in a very small Go, and tables of what the text refers to. It is plain data.
+// Package object defines the format in which the compiler (package lower) passes a script to the
+// worker (package rt): the text of a program in a small subset of Go, and tables of what the text
+// refers to. It is plain data.
 //
-// The text has no types, methods, interfaces and literals of its own. All that it uses beyond the packages that scripts may
-// import is in the import "rt": a fixed set of functions, and the [Symbol] values that the worker makes from the tables.
+// The text declares no types, methods or interfaces, and has no composite literals. Apart from the
+// packages that scripts may import, it uses only the import "rt": a fixed set of functions, and the
+// [Symbol] values that the worker creates from the tables.
 package object
 
 import (
@@ -16,12 +18,12 @@ import (
 type File struct {
 	Text    string   // the program for the interpreter
 	Imports []string // import paths of the compiled packages that it uses
-	Types   []Type   // by ID; the first is not used
+	Types   []Type   // by ID; index 0 is unused
 	Symbols []Symbol
-	Files   []string // that lines are in; see LineBits
+	Files   []string // source files that positions refer to; see LineBits
 
-	Functions map[int]Function // of the script, by the number that Text has them by
-	Inlined   []Inlined        // functions that are written in the place of a call; see InlineBits
+	Functions map[int]Function // the script's functions, by their number in Text
+	Inlined   []Inlined        // inlined calls; see InlineBits
 
 	Calc []byte `json:",omitempty"` // a calc.Program
 }
@@ -30,7 +32,7 @@ type File struct {
 func (f *File) Encode() []byte {
 	b, err := json.Marshal(f)
 	if err != nil {
-		panic(err) // it is plain data
+		panic(err) // cannot happen for plain data
 	}
 	return b
 }
@@ -41,42 +43,45 @@ func Decode(b []byte) (*File, error) {
 	return f, json.Unmarshal(b, f)
 }
 
-// Function says where a function is and what it calls, for those who look for the cause of a panic.
+// Function holds the position and the call sites of a function, for stack traces.
 type Function struct {
 	Name  string
 	Line  int    // see LineBits
 	Calls []Site `json:",omitempty"`
 }
 
-// Site is a call of a function by number, or of one that is not known, 0.
+// Site is a call site. Callee is the function's number, or 0 if it is unknown.
 type Site struct{ Callee, Line int }
 
-// LineBits is where a line as the program counts it is divided: above is the index in File.Files plus one, below the line in
-// that file. Where the variables of a package are set, which may be many in a line, FILE:LINE is the file and the column the line.
+// LineBits is the number of low bits of a position that hold the line. The bits above hold the
+// index in File.Files plus one. Package-level initializers may share a line, so for them the file
+// is FILE:LINE and the line is the column.
 const LineBits = 24
 
-// Inlined is a function of the script that is written in the place of a call of it, in the line Call.
+// Inlined is an inlined call of the named function at position Call.
 type Inlined struct {
 	Name string
 	Call int
 }
 
-// InlineBits is where the number of the Inlined that a line is in is, above it, or 0.
+// InlineBits is the shift of the part of a position that holds its index in File.Inlined plus one,
+// or 0 outside inlined code.
 const InlineBits = 40
 
-// ID names a type: an index into File.Types. 0 is none.
+// ID identifies a type by its index in File.Types. 0 means no type.
 type ID int
 
-// Type is a Go type of the script, or one that it uses. Identical types have the same ID.
+// Type describes a Go type that the script declares or uses. Identical types have the same ID.
 type Type struct {
 	Kind  reflect.Kind
-	Name  string `json:",omitempty"` // of a declared type, as %T prints it: main.Shape
-	Path  string `json:",omitempty"` // import path of a declared type of a compiled package, which the worker knows by it
-	Own   bool   `json:",omitempty"` // its representation is like no other's: script structs, and types that mention themselves
-	Boxed bool   `json:",omitempty"` // in an interface, its values are in a box, because their representation does not tell the type
-	Made  bool   `json:",omitempty"` // the script makes interfaces of its values
+	Name  string `json:",omitempty"` // of a named type, as %T prints it: main.Shape
+	Path  string `json:",omitempty"` // import path of a compiled package's named type
+	Own   bool   `json:",omitempty"` // has a unique representation: script structs, recursive types
+	Boxed bool   `json:",omitempty"` // boxed in interfaces, as its representation is ambiguous
+	Made  bool   `json:",omitempty"` // the script converts its values to interfaces
 
-	Base     ID              `json:",omitempty"` // a compiled type that has the same fields, of types that only it may know
+	// a compiled type with the same fields, whose types may be unexported
+	Base     ID              `json:",omitempty"`
 	Elem     ID              `json:",omitempty"`
 	Key      ID              `json:",omitempty"`
 	Len      int             `json:",omitempty"`
@@ -85,10 +90,11 @@ type Type struct {
 	In       []ID            `json:",omitempty"`
 	Out      []ID            `json:",omitempty"`
 	Variadic bool            `json:",omitempty"`
-	Methods  []Method        `json:",omitempty"` // of an interface: what it asks for; of another type: those that the script declares or promotes
+	// an interface's methods, or those that the script declares or promotes
+	Methods []Method `json:",omitempty"`
 }
 
-// Field is one of a struct.
+// Field is a field of a struct.
 type Field struct {
 	Name     string
 	Type     ID
@@ -96,52 +102,63 @@ type Field struct {
 	Embedded bool   `json:",omitempty"`
 }
 
-// Method is a method by name, and by package if it is not exported. Type is its signature without a receiver.
+// Method identifies a method by name and, if it is unexported, by package. Type is its signature
+// without the receiver.
 type Method struct {
 	Name string
 	Pkg  string `json:",omitempty"`
 	Type ID
 }
 
-// Symbol is something that the worker makes for the program, which calls it rt.NAME.
+// Symbol is a type or function that the worker creates for the program, which refers to it as
+// rt.NAME.
 type Symbol struct {
 	Name string
 	Op   Op
 	Type ID     `json:",omitempty"`
 	To   ID     `json:",omitempty"`
 	Path string `json:",omitempty"` // import path
-	Func string `json:",omitempty"` // name in that package, of a method, or of a generic function
+	// the name in that package, or that of a method or generic function
+	Func string `json:",omitempty"`
 	Data []byte `json:",omitempty"` // see Const
 }
 
-// Op is what a Symbol is. T is its Type.
+// Op is the kind of a Symbol. Below, T stands for the symbol's Type.
 type Op string
 
 const (
-	Named    Op = "type"     // the representation of T
-	Box      Op = "box"      // the box of T
-	Const    Op = "const"    // func() T, the constant in Data: decimal digits, the text of a string, or bits in hexadecimal digits
-	Wrap     Op = "wrap"     // func(any) T, an interface of a compiled package
-	Assert   Op = "assert"   // func(any) (T, bool), where T is any interface
-	Receive  Op = "receive"  // func(T) (element, bool), from a channel
-	Received Op = "received" // func(*Selector, int) T, what a select statement has received in a case
-	Keys     Op = "keys"     // func(*Keys) []K, the next keys of a map T
-	Key      Op = "key"      // func(*Keys) K, where Keys.More has gone to in a map T
-	Value    Op = "value"    // func(*Keys) V, what the map has there
-	Array    Op = "array"    // func(T) To, a slice as an array or a pointer to one
-	Convert  Op = "convert"  // func(T) To, where one is a struct of a compiled package and the other is not, or pointers to such
-	Call     Op = "call"     // func(any, …) …, which calls method Func with signature T of what is in the interface
-	Func     Op = "func"     // func() T, the function Path.Func, the method Func of type To, receiver first, or without these the generic function Func
-	Generic  Op = "generic"  // an instance of type T of the generic function or method Func
-	Recovers Op = "recovers" // func(T) To: a function that recovers, T with the deferred calls as first parameter, as a value
-	Deferred Op = "deferred" // func(*Defers, T) T, the function as a defer statement calls it
-	Address  Op = "address"  // func() *T, where the variable Path.Func is
-	Overlay  Op = "overlay"  // what package rt has in place of the method Func
+	Named Op = "type" // the representation of T
+	Box   Op = "box"  // the box of T
+	// func() T: the constant in Data, as decimal digits, string contents or hexadecimal float bits
+	Const    Op = "const"
+	Wrap     Op = "wrap"     // func(any) T: converts to an interface of a compiled package
+	Assert   Op = "assert"   // func(any) (T, bool): asserts the interface T
+	Receive  Op = "receive"  // func(T) (element, bool): receives from a channel
+	Received Op = "received" // func(*Selector, int) T: the value that a select case received
+	Keys     Op = "keys"     // func(*Keys) []K: the next batch of keys of a map T
+	Key      Op = "key"      // func(*Keys) K: the current key of a map T, after Keys.More
+	Value    Op = "value"    // func(*Keys) V: the current value
+	Array    Op = "array"    // func(T) To: converts a slice to an array or array pointer
+	// func(T) To: converts between a compiled struct and a script's, or pointers to them
+	Convert Op = "convert"
+	// func(any, …) …: calls method Func, with signature T, of the value in an interface
+	Call Op = "call"
+	// func() T: function Path.Func, method expression To.Func, or else generic function Func
+	Func    Op = "func"
+	Generic Op = "generic" // the instance with type T of the generic function or method Func
+	// func(T) To: hides the defer stack parameter of a function that recovers
+	Recovers Op = "recovers"
+	Deferred Op = "deferred" // func(*Defers, T) T: binds a function value to a defer stack
+	Address  Op = "address"  // func() *T: the address of the variable Path.Func
+	Overlay  Op = "overlay"  // package rt's replacement for the method Func
 
-	Calculate Op = "calculate" // func(T) To: a function that runs File.Calc from the instruction in Data on, or the one that it is given; To has a further result, whether the former does not pay
+	// Calculate is a func(T) To. The returned function runs File.Calc from the entry point in Data,
+	// and calls the given function if that fails. Its extra result reports that the bytecode is
+	// unprofitable.
+	Calculate Op = "calculate"
 )
 
-// FieldName is the name of field i in a representation, where all fields are exported.
+// FieldName returns the name of field i in a representation, where all fields are exported.
 func FieldName(name string, i int) string {
 	switch {
 	case name == "_":
@@ -152,14 +169,15 @@ func FieldName(name string, i int) string {
 	return "X_" + name
 }
 
-// Generics are the generic functions and methods of compiled packages that package rt has.
+// Generics lists the generic functions and methods of compiled packages that package rt implements.
 var Generics = map[string]bool{
 	"errors.AsType": true, "hash/maphash.Comparable": true, "hash/maphash.WriteComparable": true, "iter.Pull": true, "iter.Pull2": true,
 	"slices.overlaps": true, "sync.OnceValue": true, "sync.OnceValues": true, "(*sync/atomic.Pointer[T]).Load": true,
 	"(*sync/atomic.Pointer[T]).Store": true, "(*sync/atomic.Pointer[T]).Swap": true, "(*sync/atomic.Pointer[T]).CompareAndSwap": true,
 }
 
-// Overlaid are the methods of compiled types that look into what they are given, so that package rt does them instead.
+// Overlaid lists the methods of compiled types that package rt replaces, because they inspect their
+// arguments by reflection.
 var Overlaid = map[string]bool{
 	"(*encoding/xml.Encoder).Encode":                 true,
 	"(*encoding/xml.Encoder).EncodeElement":          true,

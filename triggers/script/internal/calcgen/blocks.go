@@ -257,7 +257,8 @@ func (w *Compiler) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 		op = flow.Opposite[op]
 	}
 	n, isConst := w.number(b)
-	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr // narrower unsigned kinds compare correctly as signed
+	// narrower unsigned kinds compare correctly as signed
+	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr
 	if isConst && (!whole || op == token.EQL || op == token.NEQ) {
 		if (op == token.LEQ || op == token.GTR) && n < math.MaxInt64 {
 			op, n = map[token.Token]token.Token{token.LEQ: token.LSS, token.GTR: token.GEQ}[op], n+1

@@ -1,11 +1,11 @@
 // Package calcgen compiles numeric functions from SSA form to the bytecode of package calc.
 //
-// A [Compiler] builds one program for all such functions of a script. Package lower asks it for each
-// function that the script calls, and generates interpreted code as well, which runs whenever the
-// bytecode fails. A block that ends in a panic therefore compiles to a single Fail instruction.
+// A [Compiler] builds one program for all such functions of a script. Package lower asks it for
+// each function that the script calls, and generates interpreted code as well, which runs whenever
+// the bytecode fails. A block that ends in a panic therefore compiles to a single Fail instruction.
 //
-// supported.go decides which functions qualify, registers.go allocates registers, blocks.go lays out
-// the control flow, and operators.go selects instructions.
+// supported.go decides which functions qualify, registers.go allocates registers, blocks.go lays
+// out the control flow, and operators.go selects instructions.
 package calcgen
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// Config tells a Compiler what it needs to know about the script.
+// Config describes the script to a Compiler.
 type Config struct {
 	// Kind returns the kind of a type's representation in the worker.
 	Kind func(types.Type) reflect.Kind

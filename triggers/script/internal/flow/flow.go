@@ -1,4 +1,4 @@
-// Package flow answers questions about the control flow of functions in SSA form: edges, dominance,
+// Package flow analyzes the control flow of functions in SSA form: edges, dominance,
 // natural loops and branch conditions. Both code generators, lower and calcgen, use it. It has no
 // state.
 package flow
@@ -32,7 +32,8 @@ func Dominates(a, b ssa.Instruction) bool {
 	return slices.Index(a.Block().Instrs, a) < slices.Index(a.Block().Instrs, b)
 }
 
-// IsBranchCond reports whether i is used only as the condition of the branch that directly follows it.
+// IsBranchCond reports whether i is used only as the condition of the branch that directly follows
+// it.
 func IsBranchCond(i ssa.Value) bool {
 	b := i.(ssa.Instruction).Block()
 	n := len(b.Instrs)
@@ -43,8 +44,8 @@ func IsBranchCond(i ssa.Value) bool {
 	return ok && c.Cond == i
 }
 
-// NaturalLoop returns the blocks and the preheader of the natural loop with header h. It returns nil
-// unless h heads a loop with a single entry edge.
+// NaturalLoop returns the blocks and the preheader of the natural loop with header h. It returns
+// nil unless h heads a loop with a single entry edge.
 func NaturalLoop(h *ssa.BasicBlock) (blocks map[*ssa.BasicBlock]bool, preheader *ssa.BasicBlock) {
 	blocks = map[*ssa.BasicBlock]bool{h: true}
 	entries := 0

@@ -1,6 +1,7 @@
-// Command genexport writes the types of the packages that scripts may import to a zip file, one entry per package, so
-// that scripts can be checked where no Go is installed. Of the packages whose functions are generic, it writes the source, which
-// is compiled with the script; it has the license of Go. It takes the name of the file.
+// Command genexport writes the export data of the packages that scripts may import to a zip file,
+// one entry per package, so that scripts can be type-checked without a Go installation. For
+// packages of generic functions it also writes the source, under Go's license, which is compiled
+// with the script. Its argument is the name of the zip file.
 package main
 
 import (
@@ -83,8 +84,8 @@ func generate() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// listExports asks the go command for the files with the compiler's own export data. Trimmed, their positions are the
-// same wherever they are made.
+// listExports asks the go command for the compiler's export data files. With -trimpath, their
+// positions do not depend on the build directory.
 func listExports(paths []string) (map[string]string, error) {
 	cmd := exec.Command("go", append([]string{"list", "-export", "-trimpath", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...)
 	cmd.Stderr = os.Stderr
@@ -101,7 +102,8 @@ func listExports(paths []string) (map[string]string, error) {
 	return exports, nil
 }
 
-// load reads a package's types. Each gets a file set of its own, so that no package drags in another's positions.
+// load reads a package's types. Each package gets its own file set, so that its entry has no
+// positions of others.
 func load(path, file string) (*types.Package, *token.FileSet, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -130,7 +132,7 @@ func addFile(z *zip.Writer, name, file string) error {
 	return err
 }
 
-// addSource writes the files of a package without comments, but for who has made them.
+// addSource writes the source files of a package, with a copyright notice and no other comments.
 func addSource(z *zip.Writer, goroot, path string) error {
 	names, err := filepath.Glob(filepath.Join(goroot, "src", path, "*.go"))
 	if err != nil {
@@ -147,7 +149,7 @@ func addSource(z *zip.Writer, goroot, path string) error {
 		}
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && script.Native(path, fn.Name.Name) {
-				fn.Body = nil // package rt has it
+				fn.Body = nil // package rt implements it
 			}
 		}
 		w, err := z.Create("src/" + path + "/" + filepath.Base(name))
