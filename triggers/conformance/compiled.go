@@ -16,14 +16,15 @@ import (
 	"time"
 )
 
-// A package called main cannot be imported. This name is as long, so that tables keep their width, and is replaced in what
-// the programs print.
-const stand = "ma1n"
+// mainAlias replaces the package name main, which cannot be imported. It has the same length, so
+// that tables keep their width, and it is changed back in the programs' output.
+const mainAlias = "ma1n"
 
 var packageMain = regexp.MustCompile(`(?m)^package main\b`)
 
-// Compiled compiles programs with the Go compiler, as one binary, and returns what each prints. The error of one that did not
-// run to its end within the limit is in its place in errs. dir is a folder in the module of wakefs; nothing is written there.
+// Compiled builds programs with the Go compiler, as one binary, and returns the output of each.
+// errs[i] is set if program i did not finish successfully within the limit. dir is a directory in
+// the wakefs module; nothing is written there.
 func Compiled(ctx context.Context, dir string, limit time.Duration, programs []Program) (outs []string, errs []error, err error) {
 	tmp, err := os.MkdirTemp("", "wakefs-conformance")
 	if err != nil {
@@ -55,7 +56,7 @@ func Compiled(ctx context.Context, dir string, limit time.Duration, programs []P
 	return outs, errs, ctx.Err()
 }
 
-// each calls f for all numbers below n, on all processors.
+// each calls f for all numbers below n, in parallel on all CPUs.
 func each(n int, f func(i int)) {
 	var wg sync.WaitGroup
 	var next atomic.Int64
@@ -76,13 +77,14 @@ func importPath(ctx context.Context, dir string) (string, error) {
 	return strings.TrimSpace(string(out)) + "/compiled", err
 }
 
-// bundle is a main package and its units, which the go command sees below dir but which lie in tmp.
+// bundle is a main package and its units. The files are in tmp, and an overlay shows them to the go
+// command below dir.
 type bundle struct {
 	tmp, dir, path string
 	units          map[string]int
 	overlay        map[string]string
 	imports, cases strings.Builder
-	scripts        bool // a program has a Handle
+	scripts        bool // some program has a Handle
 }
 
 func (b *bundle) write(name, text string) error {
@@ -110,12 +112,13 @@ func (b *bundle) add(i int, p Program) error {
 	} else {
 		fmt.Fprintf(&b.cases, "\tcase \"%d\":\n\t\tu%d.Entry%d()\n", i, n, i)
 	}
-	return b.write(fmt.Sprintf("u%d/p%d.go", n, i), packageMain.ReplaceAllString(p.Text, "package "+stand)+entry)
+	return b.write(fmt.Sprintf("u%d/p%d.go", n, i), packageMain.ReplaceAllString(p.Text, "package "+mainAlias)+entry)
 }
 
-// names gives the types back the name of their package. Those of type arguments have its path.
+// names restores the package name main in type names. Type arguments are printed with the package's
+// path.
 func (b *bundle) names() *strings.Replacer {
-	list := []string{stand + ".", "main."}
+	list := []string{mainAlias + ".", "main."}
 	for i := range len(b.units) {
 		list = append(list, fmt.Sprintf("%s/u%d.", b.path, i), "main.")
 	}
@@ -170,18 +173,20 @@ func (b *bundle) build(ctx context.Context) (exe string, err error) {
 		return "", err
 	}
 	exe = filepath.Join(b.tmp, "programs")
-	// Go may multiply and add with one rounding instead of two, and does so on arm64. Scripts do it nowhere.
+	// Go may fuse a multiplication and an addition, and does so on arm64. Scripts never do.
 	flags := "-gcflags=" + b.path + "/...=-dwarf=false -N -l -d=fmahash=n"
 	cmd := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, flags, "-ldflags=-s -w", "-o", exe, b.path)
 	cmd.Dir = filepath.Dir(b.dir)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400") // the compiler spends a quarter of its time on collecting garbage otherwise
+	// otherwise the compiler spends a quarter of its time in GC
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w\n%s", err, out)
 	}
 	return exe, nil
 }
 
-// execute runs program i. What it wrote to standard error is after the rest, as the worker has it.
+// execute runs program i and returns its standard output. If it fails, the error includes its
+// standard error.
 func execute(ctx context.Context, exe string, i int, limit time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -190,7 +195,7 @@ func execute(ctx context.Context, exe string, i int, limit time.Duration) (strin
 	cmd.Stdout, cmd.Stderr = &out, &stderr
 	err := cmd.Run()
 	if ctx.Err() != nil {
-		err = errors.New("did not end")
+		err = errors.New("did not terminate")
 	} else if err != nil {
 		err = fmt.Errorf("%w: %.500s", err, stderr.String())
 	}

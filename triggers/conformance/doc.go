@@ -1,14 +1,16 @@
-// Package conformance proves that scripts are Go: it runs programs as scripts and compares what they print with what the
-// same programs print when the Go compiler has made them.
+// Package conformance checks that scripts behave like Go: it runs programs as scripts and compares
+// their output with that of the same programs built by the Go compiler.
 //
-// A [Program] is a file of Go, a [Runner] runs one. [Compiled] is the Go compiler, for many programs at a time; the tests
-// of this package put the worker against it, with
+// A [Program] is a Go file, and a [Runner] runs one. [Compiled] builds and runs many programs at
+// once with the Go compiler. The tests compare the worker's engine with it on:
 //
-//   - the programs of testdata, packed by topic, whose output is recorded there (go test -rewrite records it anew),
-//   - each operator and conversion on each basic type, and expressions in each place where one may stand: tables that the
-//     tests write out as programs,
-//   - the programs of Go's own test directory that import only what a script may, where that directory is installed,
-//   - random programs of package random: fifty in each test, as many as you like with make fuzz-scripts.
+//   - the programs in testdata, packed by topic with their recorded output (go test -rewrite
+//     records it again),
+//   - generated programs with every operator and conversion on every basic type, and with
+//     expressions in every context,
+//   - the programs in Go's own test directory that import only what scripts may, if that directory
+//     is installed,
+//   - programs from package random: fifty per test run, or any number with make fuzz-scripts.
 //
-// [Reduce] makes a program that fails smaller while it goes on to fail.
+// [Reduce] minimizes a failing program.
 package conformance

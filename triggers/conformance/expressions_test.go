@@ -18,7 +18,7 @@ var conditions = []string{
 	`ok || false`, `!ok`, `m["x"] > 0 || false`, `v == 3 || false`, `v == nil`,
 }
 
-// conditionPlaces are statements with a condition %s; each says by c what became of it.
+// conditionPlaces are statements with a condition %s. Each records the outcome in c.
 var conditionPlaces = map[string]string{
 	"if":       `if %s { c++ } else { c-- }`,
 	"else_if":  `if n > 100 { c = 3 } else if %s { c = 1 } else { c = 2 }`,
@@ -60,7 +60,7 @@ var values = []string{
 	`q`, `pt{a, b}`, `[2]int{a, b}`, `uint8(300 - a)`, `named(a) + 2`, `'a'`, `1 << 3`, `1.0`, `s[1:]`, `float32(x)`, `complex(x, 1)`, `min(a, b, 0)`, `w`,
 }
 
-// valuePlaces put a value %s into an any called v.
+// valuePlaces are statements that store a value %s in v, which has type any.
 var valuePlaces = map[string]string{
 	"assigned":        `v = %s`,
 	"declared":        `var z any = %s; v = z`,
@@ -104,7 +104,7 @@ func main() {
 	_, _, _, _, _, _, _, _, _, _, _, _, _ = a, b, t, u, s, x, r, p, q, xs, st, as, ch
 `
 
-// TestExpressions writes a program for each place, with all expressions in it.
+// TestExpressions generates one program per context, with all expressions in that context.
 func TestExpressions(t *testing.T) {
 	var all []Program
 	for name, place := range conditionPlaces {

@@ -19,18 +19,19 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// notForScripts are programs of Go's test directory that ask for what no script has: the speed of compiled code, and more text than
-// a function may have.
+// notForScripts lists programs in Go's test directory that need the speed of compiled code, or
+// exceed the source size limit.
 var notForScripts = map[string]string{
 	"abi/uglyfib": "slow", "divmod": "slow",
 	"fixedbugs/bug257": "long",
 }
 
-// fiftyMillion calls take a minute with the race detector.
+// fiftyMillion names a program with that many calls, which takes a minute under the race detector.
 const fiftyMillion = "fixedbugs/issue59680"
 
-// TestGo runs the programs of Go's own test directory that a script could be: those of one file that import only what scripts
-// may. They are read where they are. It takes every tenth, or those that the regular expression WAKEFS_GO_TEST chooses.
+// TestGo runs the programs in Go's own test directory that could be scripts: single files that
+// import only what scripts may. It reads them from GOROOT, and runs every tenth, or those that
+// match the regular expression WAKEFS_GO_TEST.
 func TestGo(t *testing.T) {
 	out, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -83,8 +84,8 @@ var (
 	importOfOS = regexp.MustCompile(`(?m)^(import|)(\s+)"os"`)
 )
 
-// standIn serves programs that use package os to end or to write.
-const standIn = `
+// osStub replaces package os in programs that use it only to exit or to print.
+const osStub = `
 type osFile struct{}
 
 func (osFile) Write(b []byte) (int, error)       { os_fmt.Print(string(b)); return len(b), nil }
@@ -97,7 +98,7 @@ type osExit struct{}
 func (osExit) Exit(code int) { panic(os_fmt.Sprint("exit status ", code)) }
 `
 
-// goProgram returns a program of Go's test directory, if a script can be like it.
+// goProgram returns a program from Go's test directory, if it can run as a script.
 func goProgram(name, path string) (p Program, ok bool, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -108,7 +109,7 @@ func goProgram(name, path string) (p Program, ok bool, err error) {
 		return p, false, nil
 	}
 	if match, err := build.Default.MatchFile(filepath.Dir(path), filepath.Base(path)); err != nil || !match {
-		return p, false, nil // for another system; some are no text
+		return p, false, nil // for another platform; some are not even text
 	}
 	f, err := parser.ParseFile(token.NewFileSet(), path, data, parser.ImportsOnly)
 	if err != nil || f.Name.Name != "main" {
@@ -126,7 +127,7 @@ func goProgram(name, path string) (p Program, ok bool, err error) {
 					return p, false, nil
 				}
 			}
-			text = importOfOS.ReplaceAllString(text, `$1${2}os_fmt "fmt"`) + standIn
+			text = importOfOS.ReplaceAllString(text, `$1${2}os_fmt "fmt"`) + osStub
 		case !slices.Contains(script.Packages(), path):
 			return p, false, nil
 		}

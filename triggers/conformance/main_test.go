@@ -25,7 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scripts returns the Runner under test: the compiler and the engine of the worker, without the sandbox, which takes its time.
+// scripts returns the Runner under test: the compiler and the worker's engine, without the sandbox,
+// which is slow to start.
 func scripts(t testing.TB) Runner {
 	ps := newProcesses(t)
 	return func(ctx context.Context, p Program) (string, error) {
@@ -52,7 +53,7 @@ func compile(p Program) (*object.File, error) {
 	return object.Decode(prog.Image)
 }
 
-// check runs a program and compares.
+// check runs a program and compares its output with p.Want.
 func check(t *testing.T, run Runner, p Program) {
 	t.Helper()
 	got, err := run(t.Context(), p)
@@ -63,11 +64,11 @@ func check(t *testing.T, run Runner, p Program) {
 	}
 }
 
-// difference shows the first lines in which two outputs differ.
+// difference shows the first line at which two outputs differ.
 func difference(got, want string) string {
 	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
 	for i := range max(len(g), len(w)) {
-		a, b := "(nothing more)", "(nothing more)"
+		a, b := "(end of output)", "(end of output)"
 		if i < len(g) {
 			a = g[i]
 		}
@@ -81,7 +82,7 @@ func difference(got, want string) string {
 	return "no difference"
 }
 
-// compare runs programs as scripts and by the Go compiler.
+// compare runs programs both as scripts and compiled by Go, and compares their output.
 func compare(t *testing.T, programs []Program) {
 	outs, errs, err := Compiled(t.Context(), ".", 10*time.Second, programs)
 	if err != nil {

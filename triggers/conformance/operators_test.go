@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A basic type, with values at which its operators do something special.
+// basic is a basic type, with the edge-case values of its operators.
 type basic struct {
 	name   string
 	values []string
@@ -40,7 +40,8 @@ func basics() []basic {
 	return append(all, basic{"string", []string{`""`, `"a"`, `"ab"`, `"b"`, `"é\xff"`}, 's'})
 }
 
-// operators of a kind of type: those that always work, those that cannot divide by zero, and comparisons.
+// operators returns the type's operators: those that always work, those that need a nonzero
+// divisor, and comparisons.
 func (b *basic) operators() (plain, divide, compare []string) {
 	compare = []string{"==", "!=", "<", "<=", ">", ">="}
 	switch b.kind {
@@ -54,8 +55,9 @@ func (b *basic) operators() (plain, divide, compare []string) {
 	return []string{"+", "-", "*", "&", "|", "^", "&^"}, []string{"/", "%"}, compare
 }
 
-// program has every operator on T, which is the type or a declared one of it: between variables, with a constant on either
-// side, as an assignment and as a condition; shifts; and conversions to all types of to.
+// program returns a program that applies every operator to the type, or to a named type based on
+// it: between variables, with a constant on either side, in an assignment and in a condition. It
+// also has shifts, and conversions to all types in to.
 func (b *basic) program(named bool, to []basic) string {
 	var w strings.Builder
 	p := func(format string, a ...any) { fmt.Fprintf(&w, format+"\n", a...) }
@@ -104,7 +106,7 @@ func (b *basic) program(named bool, to []basic) string {
 		case (b.kind == 'c') != (u.kind == 'c') || b.kind == 's' && u.kind != 's' || b.kind == 'f' && u.kind == 's':
 			continue
 		case b.kind == 'f' && u.kind != 'f':
-			vs = "vs[1:3]" // what a type cannot hold is converted as the machine likes
+			vs = "vs[1:3]" // converting an out-of-range value is implementation-defined
 		}
 		p("\tfor _, x := range %s { y := %s(x); fmt.Printf(\"%%v %%T \", y, y) }\n\tfmt.Println()", vs, u.name)
 	}
@@ -112,7 +114,8 @@ func (b *basic) program(named bool, to []basic) string {
 	return w.String()
 }
 
-// TestOperators runs every operator and conversion on every basic type, and on a declared type of each.
+// TestOperators runs every operator and conversion on every basic type, and on a named type based
+// on each.
 func TestOperators(t *testing.T) {
 	var all []Program
 	for _, b := range basics() {

@@ -24,20 +24,23 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/engine"
 )
 
-// To start a process takes longer than most programs, so one runs many, each after the one before has ended. It gets each as its
-// length and the compiled script, and answers with what that prints, in pieces with their lengths, then a 0 and whether it
-// takes another.
+// Starting a process takes longer than most programs run, so one process runs many in sequence. It
+// receives each compiled script with a length prefix. It responds with the output in
+// length-prefixed pieces, then a zero length and a byte that says whether it accepts another
+// program.
 
-// processEnv makes this binary such a process.
+// processEnv makes the test binary act as such a process.
 const processEnv = "WAKEFS_CONFORMANCE_PROCESS"
 
-// maxRuns bounds the programs of a process, because types that package reflect has made stay.
+// maxRuns limits the programs per process, because types created with package reflect are never
+// freed.
 const maxRuns = 100
 
-// changesPackages finds the programs that leave compiled packages changed, such as the types that gob knows. They run alone.
+// changesPackages matches programs that change the global state of compiled packages, such as gob's
+// type registry. Each gets its own process.
 var changesPackages = regexp.MustCompile(`"encoding/gob"|rand\.Seed|image\.RegisterFormat|mime\.AddExtensionType`)
 
-// processes runs programs.
+// processes is a pool of processes that run programs.
 type processes struct {
 	mu   sync.Mutex
 	idle []*process
@@ -47,7 +50,7 @@ type process struct {
 	cmd    *exec.Cmd
 	in     io.WriteCloser
 	out    *bufio.Reader
-	stderr bytes.Buffer // to be read when it has ended
+	stderr bytes.Buffer // read only after the process has exited
 	runs   int
 }
 
@@ -96,7 +99,7 @@ func (ps *processes) run(ctx context.Context, image []byte, alone bool) (string,
 	stop := context.AfterFunc(ctx, func() { p.cmd.Process.Kill() })
 	out, again, err := p.run(image)
 	if !stop() {
-		err = errors.New("did not end")
+		err = errors.New("did not terminate")
 	}
 	if p.runs++; err == nil && again && !alone && p.runs < maxRuns {
 		ps.mu.Lock()
@@ -136,7 +139,7 @@ func (p *process) run(image []byte) (printed string, again bool, err error) {
 	}
 }
 
-// pieces writes what a program prints.
+// pieces writes a program's output in length-prefixed pieces.
 type pieces struct {
 	mu    sync.Mutex
 	buf   []byte
@@ -171,7 +174,7 @@ func (w *pieces) end(again bool) {
 	os.Stdout.Write(last)
 }
 
-// serve is what a process does. It returns the exit code.
+// serve is the main loop of a process. It returns the exit code.
 func serve() int {
 	in, goroutines := bufio.NewReader(os.Stdin), runtime.NumGoroutine()
 	for {
@@ -192,14 +195,14 @@ func serve() int {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
-		again := runtime.NumGoroutine() <= goroutines // a program that has left one may go on
+		again := runtime.NumGoroutine() <= goroutines // a leaked goroutine may keep running
 		if out.end(again); !again {
 			return 0
 		}
 	}
 }
 
-// runHere runs a script in this process. The error says why it could not be started.
+// runHere runs a script in this process. It returns an error if the script could not be started.
 func runHere(file *object.File, out io.Writer) error {
 	s, err := engine.Start(file, out)
 	if err != nil {
@@ -228,14 +231,14 @@ func runHere(file *object.File, out io.Writer) error {
 	return nil
 }
 
-// A program may run for runLimit of processor time. One that waits for nothing ends after wallLimit, which is long because others may
-// keep the processors busy.
+// A program may use runLimit of CPU time. One that blocks forever is stopped after wallLimit, which
+// is long because the machine may be busy.
 const (
 	runLimit  = time.Minute
 	wallLimit = 10 * time.Minute
 )
 
-// limit cancels a program that has used the time of one.
+// limit cancels a program that exceeds runLimit.
 func (p *process) limit(ctx context.Context, cancel context.CancelFunc) {
 	begin := p.used()
 	for tick := time.Tick(time.Second); ; {
@@ -250,14 +253,14 @@ func (p *process) limit(ctx context.Context, cancel context.CancelFunc) {
 	}
 }
 
-// used returns the processor time of the process, or 0 where the system does not tell.
+// used returns the CPU time of the process, or 0 if it is unavailable.
 func (p *process) used() time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 	if err != nil {
 		return 0
 	}
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	user, _ := strconv.Atoi(fields[11]) // in hundredths of seconds, as Linux has them for all
+	user, _ := strconv.Atoi(fields[11]) // in clock ticks, which are 10 ms on Linux
 	system, _ := strconv.Atoi(fields[12])
 	return time.Duration(user+system) * 10 * time.Millisecond
 }

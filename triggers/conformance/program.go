@@ -12,20 +12,21 @@ import (
 type Program struct {
 	Name string
 	Text string
-	// Entry is the function without parameters that runs the program. Empty: the program is a script and has its Handle.
+	// Entry names the parameterless function that runs the program. If it is empty, the program is
+	// a script with a Handle function.
 	Entry string
-	// Unit: programs of the same unit are compiled as one package, which takes a fraction of the time. They may declare no
-	// name twice. Empty: a package of its own.
+	// Unit groups programs that are compiled as one package, which is much faster. Their
+	// declarations must not collide. If it is empty, the program is a package of its own.
 	Unit string
-	Want string // what it prints; see Runner
+	Want string // the expected output; see Runner
 }
 
-// Runner runs a program and returns what it printed, followed by a line "panic: …" or "error: …" if it ended so. The error
-// says why the program could not be run, or not to its end.
+// Runner runs a program and returns its output, followed by a line "panic: …" or "error: …" if it
+// ended that way. It returns an error if the program could not be run to its end.
 type Runner func(ctx context.Context, p Program) (string, error)
 
-// ReadPack returns the programs of a txtar archive: each NAME.go, and after it NAME.out with what it prints. One that is no script
-// has a func main.
+// ReadPack returns the programs in a txtar archive, where each NAME.go is followed by its output in
+// NAME.out. A program that is not a script has a func main.
 func ReadPack(data []byte) ([]Program, error) {
 	var all []Program
 	for _, f := range txtar.Parse(data).Files {
@@ -45,7 +46,7 @@ func ReadPack(data []byte) ([]Program, error) {
 	return all, nil
 }
 
-// WritePack is the reverse of ReadPack.
+// WritePack is the inverse of ReadPack.
 func WritePack(programs []Program) []byte {
 	var a txtar.Archive
 	for _, p := range programs {
@@ -54,5 +55,5 @@ func WritePack(programs []Program) []byte {
 	return txtar.Format(&a)
 }
 
-// Same reports whether two outputs are the same but for a newline at the end.
+// Same reports whether two outputs are equal, ignoring a final newline.
 func Same(a, b string) bool { return strings.TrimSuffix(a, "\n") == strings.TrimSuffix(b, "\n") }

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestPrograms runs the programs of testdata, each of which shows one thing that scripts do.
+// TestPrograms runs the programs in testdata, each of which covers one feature.
 func TestPrograms(t *testing.T) {
 	packs, err := filepath.Glob("testdata/*.txtar")
 	if err != nil || len(packs) == 0 {
@@ -32,7 +32,7 @@ func TestPrograms(t *testing.T) {
 			}
 			for i, p := range programs {
 				if testkit.Race && i%10 != 0 {
-					continue // what an interpreted program prints is not a matter of the race detector, which is slow
+					continue // the race detector is slow and does not affect the output
 				}
 				t.Run(p.Name, func(t *testing.T) {
 					t.Parallel()
@@ -43,7 +43,7 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-// record compiles the programs of a pack and writes what they print into it.
+// record compiles the programs of a pack and writes their output into it.
 func record(t *testing.T, file string, programs []Program) {
 	outs, errs, err := Compiled(t.Context(), ".", 10*time.Second, programs)
 	if err != nil {

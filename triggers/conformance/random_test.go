@@ -26,8 +26,8 @@ func environ(t *testing.T, name string, or uint64) uint64 {
 	return n
 }
 
-// TestRandom compares random programs, WAKEFS_COUNT of them from WAKEFS_SEED on. If WAKEFS_KEEP is a folder, those that
-// differ are made smaller and kept there.
+// TestRandom compares WAKEFS_COUNT random programs, starting at seed WAKEFS_SEED. If WAKEFS_KEEP
+// names a directory, programs that differ are minimized and saved there.
 func TestRandom(t *testing.T) {
 	seed, count := environ(t, "WAKEFS_SEED", 1), environ(t, "WAKEFS_COUNT", 50)
 	if testkit.Race {
@@ -35,7 +35,7 @@ func TestRandom(t *testing.T) {
 	}
 	t.Logf("rerun with WAKEFS_SEED=%d WAKEFS_COUNT=%d", seed, count)
 	run := scripts(t)
-	const batch = 200 // that are compiled together
+	const batch = 200 // programs that are compiled together
 	var wrong atomic.Int64
 	for from := seed; from < seed+count; from += batch {
 		var programs []Program
@@ -49,7 +49,8 @@ func TestRandom(t *testing.T) {
 		}
 		outs, errs, err := Compiled(t.Context(), ".", 10*time.Second, programs)
 		if err != nil {
-			t.Errorf("seeds from %d: %v", from, err) // a defect of the generator, or of this machine
+			// a bug in the generator, or a problem with this machine
+			t.Errorf("seeds from %d: %v", from, err)
 			continue
 		}
 		each(len(programs), func(i int) {
@@ -69,7 +70,7 @@ func TestRandom(t *testing.T) {
 	t.Logf("%d of %d programs differ", wrong.Load(), count)
 }
 
-// differs says how a script prints something else than the compiled program; "" if it does not.
+// differs describes how a script's output differs from the compiled program's, or returns "".
 func differs(ctx context.Context, run Runner, p Program) string {
 	got, err := run(ctx, p)
 	if err != nil {
@@ -81,7 +82,7 @@ func differs(ctx context.Context, run Runner, p Program) string {
 	return ""
 }
 
-// keep makes a program that fails smaller and writes it to the folder WAKEFS_KEEP.
+// keep minimizes a failing program and writes it to the directory WAKEFS_KEEP.
 func keep(t *testing.T, run Runner, p Program) {
 	dir := os.Getenv("WAKEFS_KEEP")
 	if dir == "" {

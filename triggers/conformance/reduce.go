@@ -14,11 +14,9 @@ import (
 	"strings"
 )
 
-// Reduce makes a program smaller while it fails. failing is given programs that compile, twenty at a time at most, and says
-// which of them fail as the first did; an error ends the work with what there is by then.
-//
-// It tries to leave out declarations and statements, first many at a time, then to replace statements by what is in them and
-// expressions by their operands or a zero, until nothing of that leaves a program that fails.
+// Reduce minimizes a failing program. It passes up to twenty compilable candidates at a time to
+// failing, which reports which of them fail like the original. After an error, Reduce returns the
+// smallest program so far.
 func Reduce(p Program, failing func([]Program) ([]bool, error)) (Program, error) {
 	r := &reducer{fset: token.NewFileSet(), entry: p.Entry, failing: failing}
 	r.imp = importer.ForCompiler(r.fset, "source", nil)
@@ -59,7 +57,7 @@ type edit struct {
 	text     string
 }
 
-// compile returns nil if the text is no program.
+// compile returns nil if the text is not a valid program.
 func (r *reducer) compile(text string) *source {
 	f, err := parser.ParseFile(r.fset, "program.go", text+"\nvar _ = "+cmp.Or(r.entry, "Handle"), parser.SkipObjectResolution)
 	if err != nil {
@@ -73,7 +71,7 @@ func (r *reducer) compile(text string) *source {
 	return &source{text, f, info, f.FileStart}
 }
 
-// apply does the edits that do not overlap with an earlier one.
+// apply applies the edits that do not overlap an earlier one.
 func apply(text string, edits []edit) string {
 	edits = slices.Clone(edits)
 	sort.SliceStable(edits, func(i, j int) bool { return edits[i].from < edits[j].from })
@@ -92,7 +90,7 @@ func apply(text string, edits []edit) string {
 	return text
 }
 
-// withoutImports leaves out the imports that a program has no use for any more.
+// withoutImports removes the imports that a program no longer uses.
 func withoutImports(text string) string {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, "", text, parser.SkipObjectResolution)
@@ -116,7 +114,8 @@ func withoutImports(text string) string {
 	return text
 }
 
-// shrink applies groups of edits, smaller ones when no larger one is left that keeps the program failing.
+// shrink applies groups of edits, moving to smaller groups when no larger one keeps the program
+// failing.
 func (r *reducer) shrink(p Program, edits func(*source) []edit) (Program, error) {
 	src := r.compile(p.Text)
 	if src == nil {
@@ -163,7 +162,8 @@ func (r *reducer) shrink(p Program, edits func(*source) []edit) (Program, error)
 	}
 }
 
-// combine does all edits together if that fails too, else the one that leaves the least.
+// combine applies all edits together if the result still fails, or else the one that leaves the
+// smallest program.
 func (r *reducer) combine(p Program, good []edit, tries []Program, fail []bool) (Program, error) {
 	q := p
 	q.Text = apply(p.Text, good)
@@ -202,7 +202,8 @@ func (s *source) lists(f func([]ast.Stmt)) {
 	})
 }
 
-// removals leave out declarations and statements. A variable goes with the statements behind it that assign it to nothing.
+// removals returns edits that remove declarations and statements. A variable is removed together
+// with the blank assignments that follow it.
 func (s *source) removals() (list []edit) {
 	for _, d := range s.file.Decls {
 		list = append(list, s.edit(d.Pos(), d.End(), ""))
@@ -238,7 +239,7 @@ func discards(s ast.Stmt) bool {
 	return ok && !slices.ContainsFunc(a.Lhs, func(e ast.Expr) bool { id, ok := e.(*ast.Ident); return !ok || id.Name != "_" })
 }
 
-// bodies put what is in a statement in its place.
+// bodies returns edits that replace a statement with its body.
 func (s *source) bodies() (list []edit) {
 	add := func(stmt ast.Stmt, body *ast.BlockStmt) {
 		list = append(list, s.edit(stmt.Pos(), stmt.End(), s.of(body)))
@@ -276,7 +277,8 @@ func (s *source) bodies() (list []edit) {
 	return list
 }
 
-// operands replace an expression by a part of it, or by the zero of its type, and leave out elements and arguments.
+// operands returns edits that replace an expression with an operand or a zero value, and that
+// remove elements and arguments.
 func (s *source) operands() (list []edit) {
 	put := func(old ast.Node, by ast.Node) { list = append(list, s.edit(old.Pos(), old.End(), s.of(by))) }
 	drop := func(exprs []ast.Expr) {

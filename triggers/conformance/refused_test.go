@@ -5,11 +5,12 @@ import (
 	"testing"
 )
 
-// TestRefused: what a script cannot have is refused with its place, before it runs or when it asks for it.
-func TestRefused(t *testing.T) {
+// TestUnsupported checks that an unsupported construct is rejected with its position, at compile
+// time or when it is reached.
+func TestUnsupported(t *testing.T) {
 	run := scripts(t)
 	for _, c := range []struct{ name, text, want string }{
-		{"reflection by an error", `package main
+		{"reflection through an error", `package main
 
 import "encoding/json"
 
@@ -18,7 +19,7 @@ func main() {
 	println(err.(*json.UnsupportedTypeError).Type.Elem())
 }
 `, "test.go:7:48: reflect.Type.Elem is not available to scripts"},
-		{"memory by an error", `package main
+		{"raw memory through an error", `package main
 
 import "encoding/json"
 
@@ -30,7 +31,7 @@ func main() {
 	*(*int)(p) = 1
 }
 `, "test.go:9:47: reflect.Value.UnsafePointer is not available to scripts"},
-		{"a variable that cannot be set", `package main
+		{"a panic in an initializer", `package main
 
 import "strconv"
 
@@ -46,7 +47,7 @@ var a, b = 1, must("x")
 
 func main() { println(a, b) }
 `, "test.go:13:19: in init"},
-		{"a type with methods in one that refers to itself", `package main
+		{"a type with methods in a recursive type", `package main
 
 import (
 	"encoding/xml"
@@ -66,7 +67,7 @@ func main() {
 	_, err := xml.Marshal(Car{})
 	fmt.Println(err)
 }
-`, "xml: main.Car refers to itself, and has fields that are embedded, not exported or of types with methods: use another type here (at test.go:18)"},
+`, "xml: main.Car is recursive and has fields that are embedded, unexported or of types with marshaling methods: use another type (at test.go:18)"},
 		{"an interface in gob", `package main
 
 import (
@@ -81,7 +82,7 @@ type Drawing struct{ S []Shape }
 func main() {
 	fmt.Println(gob.NewEncoder(io.Discard).Encode(Drawing{}))
 }
-`, "gob: main.Shape is an interface of the script: use a type that is none here (at test.go:13)"},
+`, "gob: main.Shape is an interface declared by the script: use a concrete type (at test.go:13)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			out, err := run(t.Context(), Program{Name: "test", Text: c.text, Entry: "main"})

@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestBatch: HandleBatch gets all the events of a call, in order.
+// TestBatch checks that HandleBatch gets all events of a call, in order.
 func TestBatch(t *testing.T) {
 	prog, err := script.Compile("b", map[string]string{"b.go": `//wake:on arrive /**
 //wake:batch 1000 1s
@@ -46,7 +46,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 			want.WriteString("arrive " + e.Path + "\n")
 		}
 		if size > MaxBatch {
-			t.Fatalf("%d events take %d bytes: the test is to keep within a frame", n, size)
+			t.Fatalf("%d events take %d bytes, but the test must fit in one frame", n, size)
 		}
 		out, err := p.InvokeBatch(t.Context(), prog, events, 1, prog.Spec.Budget, host)
 		if err != nil || out.Failed() {
@@ -62,13 +62,13 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		}
 	}
 	if _, err := p.InvokeBatch(t.Context(), prog, nil, 1, prog.Spec.Budget, nil); err == nil {
-		t.Error("a call without events is made")
+		t.Error("a call without events was accepted")
 	}
 	single, err := script.Compile("s", map[string]string{"s.go": "//wake:on arrive /**\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc Handle(c *wake.Context, e wake.Event) error { return nil }\n"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := p.InvokeBatch(t.Context(), single, make([]wake.Event, 2), 1, single.Spec.Budget, nil); err == nil {
-		t.Error("Handle gets two events")
+		t.Error("a call of Handle with two events was accepted")
 	}
 }

@@ -7,18 +7,18 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// client is the wake.Host inside a worker: it asks the node.
+// client is the wake.Host inside a worker. It forwards each call to the node.
 type client struct {
-	http sync.Mutex // held over the calls that make up an HTTP request; before mu
+	http sync.Mutex // held across the calls of one HTTP request; taken before mu
 	mu   sync.Mutex // serializes calls and output; guards c
 	c    *conn
-	// die ends the process; a worker that cannot talk to its node has no purpose.
+	// die ends the process. A worker that cannot reach its node is useless.
 	die func(error)
 }
 
 var _ wake.Host = (*client)(nil)
 
-// call sends the request that put appends and, if the node reports success, lets get take its answer apart.
+// call sends the request that put encodes, and passes the response to get for decoding.
 func (h *client) call(o op, put func(c *conn), get func(d *decoder)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -64,7 +64,7 @@ func (h *client) output(text []byte) {
 	}
 }
 
-// checked refuses what no path or name may exceed, so that a frame always fits.
+// checked rejects paths and names longer than maxString, so that a request always fits in a frame.
 func (h *client) checked(names ...string) error {
 	for _, name := range names {
 		if len(name) > maxString {
@@ -211,7 +211,7 @@ func (h *client) ListXattr(path string) (names []string, err error) {
 	return names, err
 }
 
-// ReadWhole and WriteWhole are what wake.Context uses for small files; see wake.
+// wake.Context uses ReadWhole and WriteWhole for small files; see package wake.
 
 func (h *client) ReadWhole(path string) (data []byte, whole bool, err error) {
 	if err := h.checked(path); err != nil {
@@ -255,7 +255,7 @@ func (h *client) Open(path string, flag wake.OpenFlag, perm fs.FileMode) (wake.H
 	return f, a, nil
 }
 
-// clientFile is a file that the node holds open under a number.
+// clientFile is a handle to a file that the node holds open.
 type clientFile struct {
 	h  *client
 	id uint64

@@ -10,111 +10,118 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Functions have an ordinary process's share of the processor, but give way to foreground work, the requests of the mount. While
-// there is some, workers are behind: one CPU is kept free of them, and on the others their threads are scheduled as idle. Niceness
-// would not do for that: a kernel lets whoever runs have his slice, some 3 ms, before one that wakes up takes his place, and a request
-// that crosses four threads waits four times. Threads that are idle have no such slice. They also get next to nothing beside others that want
-// the processor all the time; workers that starve so are ordinary again for a while.
+// Workers normally have the scheduling priority of any process, but they yield to foreground work:
+// the mount's requests. While there is some, workers are demoted: their CPU affinity excludes one
+// CPU, and their threads run under SCHED_IDLE. A nice value would not be enough. The kernel lets a
+// running thread finish its time slice, about 3 ms, before a thread that wakes up preempts it, and
+// a request that crosses four threads would wait four times. SCHED_IDLE threads are preempted at
+// once. They also get almost no CPU time next to busy threads, so starving workers return to normal
+// priority for a while.
 
-// Workers starve if they have got less than a tenth of one processor in starveAfter, though they could have run: a request of the mount or two takes
-// more than that of a shorter time. Then they are ordinary for fairLooks looks of the monitor, two thirds of the time in all.
+// Workers are starving if they were runnable but got less than a tenth of one CPU during
+// starveAfter. Over a shorter period, one or two mount requests could cause that. They then run at
+// normal priority for boostTicks monitor ticks, which is two thirds of the time overall.
 const (
 	starveAfter = 100 * time.Millisecond
-	fairLooks   = 20
+	boostTicks  = 20
 )
 
-// courtesy decides whether workers are behind. Its fields are guarded by monitor.mu.
-type courtesy struct {
-	foreground func() bool // nil: there is none
+// priority decides whether workers are demoted. Its fields are guarded by monitor.mu.
+type priority struct {
+	foreground func() bool // nil if there is never foreground work
 	cpus       cpus
-	spare      bool // there is a CPU to keep free
-	scheduled  bool // we may make threads idle, and ordinary again
-	fair       int  // for how many looks workers are ordinary, whatever there is
-	// How long workers have been behind since this was last judged, and what they ran.
+	spare      bool // there is a CPU to reserve
+	canRestore bool // we may switch threads to SCHED_IDLE and back
+	boost      int  // ticks left at normal priority, whatever the foreground work
+	// How long workers have been demoted since the last starvation check, and their CPU time in
+	// that period.
 	waited, ran time.Duration
 }
 
-func (c *courtesy) init(foreground func() bool) {
-	c.cpus, c.spare = lookAtCPUs()
-	c.foreground, c.scheduled = foreground, mayReturn()
+func (c *priority) init(foreground func() bool) {
+	c.cpus, c.spare = affinityMasks()
+	c.foreground, c.canRestore = foreground, canRestorePolicy()
 }
 
-// decide is called at each look, after workers used ran of the processor in the time since the last. starving tells whether one
-// of them could have run and did not.
-func (c *courtesy) decide(since, ran time.Duration, starving func() bool) (behind bool) {
+// decide reports whether workers should be demoted. The monitor calls it on every tick, with the
+// time since the last tick and the CPU time that workers used in it. starving reports whether a
+// worker is runnable.
+func (c *priority) decide(since, ran time.Duration, starving func() bool) (demoted bool) {
 	if c.foreground == nil || !c.foreground() {
-		c.fair, c.waited, c.ran = 0, 0, 0
+		c.boost, c.waited, c.ran = 0, 0, 0
 		return false
 	}
-	if c.fair > 0 {
-		c.fair--
-		return c.fair == 0
+	if c.boost > 0 {
+		c.boost--
+		return c.boost == 0
 	}
 	c.waited, c.ran = c.waited+since, c.ran+ran
 	if c.waited >= starveAfter {
 		if c.ran < c.waited/10 && starving() {
-			c.fair = fairLooks
+			c.boost = boostTicks
 		}
 		c.waited, c.ran = 0, 0
 	}
-	return c.fair == 0
+	return c.boost == 0
 }
 
-// rank puts a worker behind foreground work, or back.
-func (c *courtesy) rank(p *process, behind bool) {
-	if p.behind == behind {
+// apply demotes a worker, or restores its normal priority.
+func (c *priority) apply(p *process, demoted bool) {
+	if p.demoted == demoted {
 		return
 	}
 	set, policy := &c.cpus.all, uint32(unix.SCHED_NORMAL)
-	if behind {
+	if demoted {
 		policy = unix.SCHED_IDLE
 		if c.spare {
-			set = &c.cpus.some
+			set = &c.cpus.demoted
 		}
 	}
 	eachThread(p.proc.Pid, func(tid int) {
 		_ = unix.SchedSetaffinity(tid, set)
-		if c.scheduled {
+		if c.canRestore {
 			_ = schedule(tid, policy)
 		}
 	})
-	p.behind = behind
+	p.demoted = demoted
 }
 
-// schedule sets the policy of a thread, 0 for this one.
+// schedule sets the scheduling policy of a thread, or of the calling thread if tid is 0.
 func schedule(tid int, policy uint32) error {
 	return unix.SchedSetAttr(tid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: policy}, 0)
 }
 
-// mayReturn tells whether a thread that was made idle can be made ordinary again. Users other than root mostly may not.
-func mayReturn() bool {
+// canRestorePolicy reports whether this process may switch a thread from SCHED_IDLE back to
+// SCHED_NORMAL. Users other than root usually may not.
+func canRestorePolicy() bool {
 	ok := make(chan bool)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread may have to go
+		runtime.LockOSThread() // never unlocked, so that a thread stuck in SCHED_IDLE exits
 		ok <- schedule(0, unix.SCHED_IDLE) == nil && schedule(0, unix.SCHED_NORMAL) == nil
 	}()
 	return <-ok
 }
 
-// cpus are the CPUs of this process: all, and those that workers have while there is foreground work.
-type cpus struct{ all, some unix.CPUSet }
+// cpus holds two affinity masks: all CPUs of this process, and those left to demoted workers.
+type cpus struct{ all, demoted unix.CPUSet }
 
-// lookAtCPUs returns false if there are not two of them.
-func lookAtCPUs() (c cpus, ok bool) {
+// affinityMasks returns the masks, and reports false if this process has fewer than two CPUs.
+func affinityMasks() (c cpus, ok bool) {
 	if unix.SchedGetaffinity(0, &c.all) != nil || c.all.Count() < 2 {
 		return c, false
 	}
-	c.some = c.all
+	c.demoted = c.all
 	for i := 0; ; i++ {
 		if c.all.IsSet(i) {
-			c.some.Clear(i)
+			c.demoted.Clear(i)
 			return c, true
 		}
 	}
 }
 
-// eachThread calls f with each thread of a process. Threads that are being started meanwhile have what
-// those have that start them; a process that ends has none. Nothing depends on it but how soon others are served.
+// eachThread calls f for each thread of a process. It may miss a thread that is being created,
+// which inherits its creator's settings, and it does nothing if the process has exited. Only the
+// latency of other work depends on it.
 func eachThread(pid int, f func(tid int)) {
 	tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {

@@ -17,10 +17,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestCourtesy: while there is foreground work, workers are scheduled as idle and leave one CPU alone; at other times they are like
-// any process.
-func TestCourtesy(t *testing.T) {
-	if c, ok := lookAtCPUs(); !ok {
+// TestPriority checks that workers run under SCHED_IDLE and stay off one CPU during foreground
+// work, and have normal priority otherwise.
+func TestPriority(t *testing.T) {
+	if c, ok := affinityMasks(); !ok {
 		t.Skipf("needs two CPUs, has %d", c.all.Count())
 	}
 	var busy atomic.Bool
@@ -28,10 +28,11 @@ func TestCourtesy(t *testing.T) {
 	t.Cleanup(func() { p.Close() })
 	prog := compile(t, copyScript)
 	host := waketest.NewHost(map[string]string{"/in/a": "hello"}, nil)
-	if !p.monitor.courtesy.scheduled {
-		t.Skip("needs the right to make idle threads ordinary again")
+	if !p.monitor.priority.canRestore {
+		t.Skip("needs permission to switch threads from SCHED_IDLE back to SCHED_NORMAL")
 	}
-	// run runs something and returns on how many CPUs each thread of the worker may run, and whether they are scheduled as they should be.
+	// run invokes the script. It returns the number of CPUs that each thread of the worker may use,
+	// and whether all threads have the expected policy.
 	run := func() (counts []int, good bool) {
 		good = true
 		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/in/a", Name: "a"}, 1, prog.Spec.Budget, host)
@@ -57,7 +58,8 @@ func TestCourtesy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')'):])) // the first is the third
+			// fields[0] is the end of field 2, so fields[39] is the policy
+			fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')'):]))
 			want := strconv.Itoa(unix.SCHED_NORMAL)
 			if busy.Load() {
 				want = strconv.Itoa(unix.SCHED_IDLE)
@@ -66,7 +68,7 @@ func TestCourtesy(t *testing.T) {
 		}
 		return counts, good
 	}
-	all := p.monitor.courtesy.cpus.all.Count()
+	all := p.monitor.priority.cpus.all.Count()
 	for _, b := range []bool{false, true, false} {
 		busy.Store(b)
 		want := all
@@ -86,36 +88,37 @@ func TestCourtesy(t *testing.T) {
 	}
 }
 
-// TestCourtesyIsFair: foreground work goes first, but workers that starve behind it get an ordinary share for a while.
-func TestCourtesyIsFair(t *testing.T) {
+// TestStarvingWorkersAreBoosted checks that foreground work has priority, but that starving workers
+// return to normal priority for a while.
+func TestStarvingWorkersAreBoosted(t *testing.T) {
 	foreground := true
-	c := courtesy{foreground: func() bool { return foreground }}
+	c := priority{foreground: func() bool { return foreground }}
 	const tick = monitorInterval
-	look := func(ran time.Duration, starving bool) bool {
+	decide := func(ran time.Duration, starving bool) bool {
 		return c.decide(tick, ran, func() bool { return starving })
 	}
 	const window = int(starveAfter / tick)
-	for i := range 5 * window { // now and then others are first, which is as it should be
-		if !look(tick/5, true) || !look(0, i%2 == 0) {
-			t.Fatalf("workers that get their part are not behind foreground work at look %d", i)
+	for i := range 5 * window { // occasional waits are not starvation
+		if !decide(tick/5, true) || !decide(0, i%2 == 0) {
+			t.Fatalf("workers that get enough CPU time are not demoted at tick %d", i)
 		}
 	}
-	behind := 0
-	for range 10 * (window + fairLooks) {
-		if look(0, true) {
-			behind++
+	demoted := 0
+	for range 10 * (window + boostTicks) {
+		if decide(0, true) {
+			demoted++
 		}
 	}
-	if share := float64(behind) / float64(10*(window+fairLooks)); share < 0.25 || share > 0.4 {
-		t.Errorf("workers that starve are behind %.2f of the time", share)
+	if share := float64(demoted) / float64(10*(window+boostTicks)); share < 0.25 || share > 0.4 {
+		t.Errorf("starving workers are demoted %.2f of the time, want 0.25 to 0.4", share)
 	}
 	foreground = false
-	if look(0, true) || look(tick, false) {
-		t.Error("workers are behind nothing")
+	if decide(0, true) || decide(tick, false) {
+		t.Error("workers are demoted without foreground work")
 	}
 }
 
-// TestDescriptors: a worker does not inherit what the node has open without the mark to close it.
+// TestDescriptors checks that a worker does not inherit descriptors that lack close-on-exec.
 func TestDescriptors(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to see what a worker has open")
@@ -145,10 +148,10 @@ func TestDescriptors(t *testing.T) {
 	}
 }
 
-// TestRest: a worker that has nothing to do gives back what its calls needed.
-func TestRest(t *testing.T) {
+// TestIdleWorkerReleasesMemory checks that an idle worker returns the memory that its calls used.
+func TestIdleWorkerReleasesMemory(t *testing.T) {
 	if testkit.Race {
-		t.Skip("the race detector never gives back its own memory; the same test command runs this without it")
+		t.Skip("the race detector never releases its own memory; `make test` also runs this without it")
 	}
 	p := NewPool(Options{})
 	t.Cleanup(func() { p.Close() })
@@ -174,10 +177,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	p.mu.Unlock()
 	before := w.memory()
 	if before < 24<<20 {
-		t.Fatalf("%d bytes after a call that needed more", before)
+		t.Fatalf("only %d bytes resident after a call that touched 24 MiB", before)
 	}
-	// A worker gets the time that nobody else wants: on a busy machine that can be little.
-	testkit.Eventually(t, "the memory is given back", func() error {
+	// On a busy machine, the worker may get little CPU time.
+	testkit.Eventually(t, "the memory is released", func() error {
 		if now := w.memory(); now > before-(16<<20) {
 			return fmt.Errorf("%d bytes, %d right after the call", now, before)
 		}

@@ -1,20 +1,25 @@
-// Package worker runs trigger scripts, each in a process of its own that can reach nothing but its node.
+// Package worker runs trigger scripts, each in a sandboxed process that can reach only its node.
 //
-// A [Pool] starts the binary that it is part of again, as a worker; [Main], called first thing in main, makes the new
-// process one. A worker gives up every right that it can do without (see Layers), and then takes one script, which package
-// engine starts, and runs it for one event at a time. It talks to its node over one socket. The node treats every frame
-// from a worker as hostile, counts for itself, and kills a worker that exceeds a budget, breaks the protocol, panics or
-// leaves a goroutine behind. Scripts come compiled, as a [script.Program], and see the filesystem through the [wake.Host]
-// that the caller of [Pool.Invoke] gives.
+// A [Pool] starts a worker by re-executing its own binary, which must call [Main] first thing in
+// main. The worker drops every privilege that it does not need (see [Pool.Layers]). It then loads
+// one script, which package engine starts, and runs it for one invocation at a time. It talks to
+// its node over a single socket. The node treats every frame from a worker as untrusted and does
+// its own accounting. It kills a worker that exceeds a budget, violates the protocol, panics or
+// leaks a goroutine. Scripts arrive compiled, as a [script.Program], and see the file system
+// through the [wake.Host] passed to [Pool.Invoke].
 //
-// # What holds the worker
+// # Sandbox
 //
-// no_new_privs, rlimits and seccomp always; Landlock unless the binary uses cgo; network, PID, mount and IPC
-// namespaces, and with the mount namespace an empty root, as root and where user namespaces are permitted; a user ID of
-// its own as root. CPU, wall and memory are watched from the node every 10 ms; bytes and operations are counted there
-// with every call. Memory is also bounded by RLIMIT_DATA, so that one huge allocation fails at once.
+//   - no_new_privs, rlimits and a seccomp filter always apply.
+//   - Landlock applies unless the binary uses cgo.
+//   - Network, PID, mount and IPC namespaces and an empty root directory apply if the node runs as
+//     root or user namespaces are permitted.
+//   - Each worker has its own user ID if the node runs as root.
+//
+// The node polls CPU time, wall time and memory every 10 ms, and counts bytes and operations on
+// every call. RLIMIT_DATA also limits memory, so that a huge allocation fails at once.
 //
 // # Locks
 //
-// Pool.mu, monitor.mu and process.mu; none is held while another is taken, except monitor.mu before process.mu.
+// Of Pool.mu, monitor.mu and process.mu, only process.mu is taken while another is held.
 package worker

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// escapes are what code that has taken over a worker would try. Each returns nil if it succeeded.
+// escapes lists what code that has taken over a worker would try. Each returns nil if it succeeded.
 var escapes = map[string]func() error{
 	"nothing": func() error { return nil }, // proves that the probe runs
 	"open a file": func() error {
@@ -73,7 +73,7 @@ func rawCall(nr, a, b, c uintptr) error {
 	return nil
 }
 
-// tryToEscape is the probe: it runs in a confined worker and says on its standard error how it went.
+// tryToEscape is the probe. It runs in a sandboxed worker and writes the result to stderr.
 func tryToEscape(name string) {
 	if err := escapes[name](); err != nil {
 		fmt.Fprintln(os.Stderr, "denied:", err)
@@ -98,25 +98,26 @@ func TestEscape(t *testing.T) {
 				t.Fatal(err)
 			}
 			state := p.wait()
-			words := strings.TrimSpace(p.lastWords())
+			stderr := strings.TrimSpace(p.crashOutput())
 			p.release()
 			ws := state.Sys().(syscall.WaitStatus)
 			killed := ws.Signaled() && ws.Signal() == syscall.SIGSYS
 			switch {
 			case name == "nothing":
-				if words != "succeeded" {
-					t.Fatalf("the probe did not run: %v, %q", state, words)
+				if stderr != "succeeded" {
+					t.Fatalf("the probe did not run: %v, %q", state, stderr)
 				}
-			case !killed && !strings.HasPrefix(words, "denied:"):
-				t.Errorf("%v, %q", state, words)
+			case !killed && !strings.HasPrefix(stderr, "denied:"):
+				t.Errorf("%v, %q", state, stderr)
 			default:
-				t.Logf("killed %v %q", killed, words)
+				t.Logf("killed %v %q", killed, stderr)
 			}
 		})
 	}
 }
 
-// TestLayers checks that the layers which need no privileges are there, and as root all of them.
+// TestLayers checks that the layers that need no privileges are active, and as root also the
+// dedicated user ID.
 func TestLayers(t *testing.T) {
 	p := newPool(t)
 	layers, err := p.Layers()
@@ -135,7 +136,7 @@ func TestLayers(t *testing.T) {
 	}
 }
 
-// TestNoNamespaces checks the floor: what holds a worker where the system permits no namespaces.
+// TestNoNamespaces checks the minimal sandbox, on a system that permits no namespaces.
 func TestNoNamespaces(t *testing.T) {
 	s := newSpawner()
 	defer close(s.stop)
@@ -160,10 +161,10 @@ func TestNoNamespaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		state := p.wait()
-		words := strings.TrimSpace(p.lastWords())
+		stderr := strings.TrimSpace(p.crashOutput())
 		p.release()
-		if ws := state.Sys().(syscall.WaitStatus); !ws.Signaled() && !strings.HasPrefix(words, "denied:") {
-			t.Errorf("%s: %v, %q", name, state, words)
+		if ws := state.Sys().(syscall.WaitStatus); !ws.Signaled() && !strings.HasPrefix(stderr, "denied:") {
+			t.Errorf("%s: %v, %q", name, state, stderr)
 		}
 	}
 }

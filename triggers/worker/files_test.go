@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestSeveralFiles: the files of a function are initialized in the order of their names, each with its own imports, and what
-// panics is said to be in the file where it is.
+// TestSeveralFiles checks that a function's files are initialized in name order, each with its own
+// imports, and that a panic names the right file.
 func TestSeveralFiles(t *testing.T) {
 	prog, err := script.Compile("sum", map[string]string{
 		"a.go": "package main\n\nimport \"fmt\"\n\nvar order = []string{\"a\"}\n\nfunc init() { order = append(order, fmt.Sprint(len(Name))) }\n",

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestHost: what a function sees through the socket is what its node has.
+// TestHost checks that a function sees the node's Host unchanged through the socket.
 func TestHost(t *testing.T) {
 	hosttest.Run(t, "../hosttest/testdata", func(t *testing.T) wake.Host {
 		fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)

@@ -10,12 +10,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// tight is a budget in which nothing honest fails. Its times are for the slowest machine: a test of another bound is not to hang on them.
+// tight is a budget that a well-behaved script stays within. Its times suit the slowest machine, so
+// that they never decide a test of another limit.
 var tight = wake.Budget{
 	CPU: 10 * time.Minute, Wall: 10 * time.Minute, Memory: 64 << 20, Read: 1 << 20, Write: 1 << 20, Ops: 1000,
 }
 
-// TestHostile runs scripts that try to harm. Each must end as said, and the pool must go on working.
+// TestHostile runs malicious scripts. Each must end as expected, and the pool must keep working.
 func TestHostile(t *testing.T) {
 	const imports = `//wake:on arrive /**
 package main
@@ -38,7 +39,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 		{"loop in goroutine", handle + "go func() { for {} }()\nselect {}\n}", brief, Exceeded, []string{"cpu budget of 500ms exceeded"}},
 		{"sleep", handle + "ch := make(chan int)\ngo func() { for { c.Stat(\"/\") } }()\n<-ch\nreturn nil }",
 			func(b *wake.Budget) { b.Wall, b.Ops = 300*time.Millisecond, 1<<40 }, Exceeded, []string{"wall budget of 300ms exceeded"}},
-		// With cgo the runtime does not notice that nothing can happen any more.
+		// With cgo, the runtime does not detect deadlocks.
 		{"deadlock", handle + "ch := make(chan int)\n<-ch\nreturn nil }", func(b *wake.Budget) { b.Wall = 300 * time.Millisecond },
 			0, []string{"all goroutines are asleep", "wall budget of 300ms exceeded"}},
 		{"heap", handle + "var all [][]byte\nfor { all = append(all, make([]byte, 1<<20)); all[len(all)-1][5] = 1; for i := 0; i < 1<<20; i += 4096 { all[len(all)-1][i] = 1 } }\n}",
@@ -54,7 +55,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 		{"panic", handle + "var m map[string]int\nm[\"a\"] = 1\nreturn nil }", nil, Panicked, []string{"assignment to entry in nil map"}},
 		{"panic in goroutine", handle + "go func() { panic(\"from below\") }()\nselect {}\n}", nil, Crashed, []string{"panic: "}},
 		{"concurrent map writes", handle + "m := map[int]int{}\nfor g := 0; g < 8; g++ { go func() { for i := 0; ; i++ { m[i%10] = i } }() }\nfor i := 0; ; i++ { m[i%10] = i }\n}",
-			// With one processor the runtime may not notice before the budget ends.
+			// With one CPU, the runtime may not detect it before the budget ends.
 			brief, 0, []string{"fatal error: concurrent map", "cpu budget of 500ms exceeded"}},
 		{"read", handle + "for { if _, err := c.ReadFile(\"/big\"); err != nil { return err } }\n}", nil, Exceeded, []string{"read budget of 1MiB exceeded"}},
 		{"read stream", handle + "b := make([]byte, 1000)\nfor { f, err := c.Open(\"/big\")\nif err != nil { return err }\nfor { if _, err := f.Read(b); err != nil { break } }\nf.Close() }\n}",
@@ -77,11 +78,11 @@ import "github.com/wakefs/wakefs/triggers/wake"
 			nil, Exceeded, []string{"memory budget of 64MiB exceeded"}},
 		{"image of many pixels", "import \"image\"\n" + handle + "m := image.NewRGBA(image.Rect(0, 0, 30000, 30000))\nm.Pix[len(m.Pix)-1] = 1\nreturn nil }", nil, Exceeded, []string{"memory budget of 64MiB exceeded"}},
 		{"regexp of many states", "import \"regexp\"\n" + handle + "_, err := regexp.Compile(\"((a{100}){100}){100}\")\nreturn err }", nil, Failed, []string{"invalid repeat count"}},
-		{"regexp on much", "import (\"regexp\"; \"strings\")\n" + handle + "re := regexp.MustCompile(\"(x+x+)+y\")\ns := strings.Repeat(\"x\", 1<<20)\nfor { re.MatchString(s) }\n}", brief, Exceeded, []string{"cpu budget of 500ms exceeded"}},
+		{"regexp on a large input", "import (\"regexp\"; \"strings\")\n" + handle + "re := regexp.MustCompile(\"(x+x+)+y\")\ns := strings.Repeat(\"x\", 1<<20)\nfor { re.MatchString(s) }\n}", brief, Exceeded, []string{"cpu budget of 500ms exceeded"}},
 		{"repeat", "import \"strings\"\n" + handle + "s := strings.Repeat(\"x\", 1<<33)\nc.Log(len(s))\nreturn nil }", nil, Exceeded, []string{"memory budget of 64MiB exceeded"}},
 		{"width", "import \"fmt\"\n" + handle + "for { fmt.Sprintf(\"%999999d%999999d\", 1, 1) }\n}", brief, Exceeded, []string{"cpu budget of 500ms exceeded"}},
 		{"big number", "import \"math/big\"\n" + handle + "n := new(big.Int).Exp(big.NewInt(3), big.NewInt(1<<40), nil)\nc.Log(n.BitLen())\nreturn nil }", brief, Exceeded, []string{"budget of"}},
-		{"template without end", "import (\"io\"; \"text/template\")\n" + handle + "return template.Must(template.New(\"x\").Parse(\"{{template \\\"x\\\"}}\")).Execute(io.Discard, nil) }", nil, 0, []string{"memory budget of 64MiB exceeded", "exceeded maximum template depth"}},
+		{"recursive template", "import (\"io\"; \"text/template\")\n" + handle + "return template.Must(template.New(\"x\").Parse(\"{{template \\\"x\\\"}}\")).Execute(io.Discard, nil) }", nil, 0, []string{"memory budget of 64MiB exceeded", "exceeded maximum template depth"}},
 		{"deep JSON", "import (\"encoding/json\"; \"strings\")\n" + handle + "var v any\nreturn json.Unmarshal([]byte(strings.Repeat(\"[\", 1<<20)), &v) }", nil, Failed, []string{"exceeded max depth"}},
 		{"one endless line", handle + "return c.EachLine(\"/big\", func(s string) error { for { s += s } }) }", nil, Exceeded, []string{"memory budget of 64MiB exceeded"}},
 		{"timer of a package", "import (\"context\"; \"time\")\n" + handle + "ctx, _ := context.WithTimeout(context.Background(), time.Hour)\n<-ctx.Done()\nreturn nil }", func(b *wake.Budget) { b.Wall = 300 * time.Millisecond },
@@ -116,7 +117,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 				t.Errorf("%d bytes of output, %d of reason", len(out.Output), len(out.Reason))
 			}
 			if out.Read > budget.Read+1 || out.Written > budget.Write || out.Ops > budget.Ops+1 {
-				t.Errorf("did more than it may: %+v", out)
+				t.Errorf("exceeded its budget: %+v", out)
 			}
 			if strings.HasPrefix(out.Reason, "memory budget") && out.Memory < budget.Memory {
 				t.Errorf("%s with %d bytes in use", out.Reason, out.Memory)
@@ -130,7 +131,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 
 func clipTest(s string) string { return s[:min(len(s), 1500)] }
 
-// TestLeftoverGoroutine checks that a worker with a goroutine of an earlier invocation is not used again.
+// TestLeftoverGoroutine checks that a worker is not reused after an invocation leaked a goroutine.
 func TestLeftoverGoroutine(t *testing.T) {
 	pool := newPool(t)
 	prog := compile(t, `//wake:on arrive /**

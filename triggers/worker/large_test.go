@@ -8,10 +8,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestBudgetForLargeOnes: a function that needs most of its budget, as for an image, has it for the next one too, though that is a little larger.
-func TestBudgetForLargeOnes(t *testing.T) {
+// TestBudgetForLargeAllocations checks that a function that needs most of its memory budget, as for
+// an image, can make a slightly larger allocation in the next call.
+func TestBudgetForLargeAllocations(t *testing.T) {
 	if testkit.Race {
-		t.Skip("the race detector takes memory of its own; `make test` runs this without, too")
+		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
 	}
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
@@ -40,10 +41,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 }
 
-// TestBudgetWithGarbage: what a function has thrown away is no reason to end it.
+// TestBudgetWithGarbage checks that garbage does not count against the memory budget.
 func TestBudgetWithGarbage(t *testing.T) {
 	if testkit.Race {
-		t.Skip("the race detector takes memory of its own; `make test` runs this without, too")
+		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
 	}
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**

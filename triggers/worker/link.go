@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/engine"
 )
 
-// link makes the script that has come as w.object ready to run.
+// link prepares the script in w.object to run.
 func (w *worker) link(batch bool) error {
 	file, err := object.Decode(w.object)
 	if err != nil {

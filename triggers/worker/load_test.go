@@ -7,7 +7,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestLoad: a script that cannot be loaded says why, with the line, and one that can is ready for its first event.
+// TestLoad checks that a script that fails to load reports why, with the line, and that one that
+// loads is ready for events.
 func TestLoad(t *testing.T) {
 	const head = "//wake:on arrive /**\n//wake:budget cpu=300ms\npackage main\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n"
 	const handle = "func Handle(c *wake.Context, e wake.Event) error { c.Log(n); return nil }\n"

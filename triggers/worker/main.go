@@ -20,7 +20,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/rt"
 )
 
-// How a node starts its binary as a worker.
+// The arguments, environment and descriptor with which a node starts a worker.
 const (
 	argv0      = "wakefs-worker"
 	envWorker  = "WAKEFS_WORKER"
@@ -33,29 +33,32 @@ const (
 
 // Exit codes of a worker.
 const (
-	exitNoNode  = 3 // the node has gone or talks nonsense
-	exitSandbox = 4 // the sandbox could not be built
+	exitNoNode  = 3 // the node is gone or violated the protocol
+	exitSandbox = 4 // the sandbox could not be set up
 )
 
-// firstToEnd is the highest value of oom_score_adj.
-const firstToEnd = "1000"
+// maxOOMScoreAdj makes a process the first choice of the OOM killer.
+const maxOOMScoreAdj = "1000"
 
-// probe, if set, is what a worker does instead of running scripts, once it is confined. Tests try the sandbox with it.
+// probe, if set, runs in a worker instead of a script, once the sandbox is set up. Tests use it to
+// check the sandbox.
 var probe func(name string)
 
-// fake, if set, answers the invocations whose event has the type fakeEvent instead of a script. Tests abuse the protocol
-// with it.
+// fake, if set, handles invocations whose event has the type fakeEvent instead of the script. Tests
+// use it to violate the protocol.
 var fake func(name string, c *conn)
 
 const fakeEvent wake.EventType = "fake"
 
-// Main turns the process into a worker if a node has started it as one, and then never returns. Every binary that uses
-// a Pool calls it first thing in main, and every test binary in TestMain.
+// Main turns the process into a worker if a node started it as one, and in that case never returns.
+// Every binary that uses a Pool must call it first thing in main, and every test binary in
+// TestMain.
 func Main() {
 	if len(os.Args) == 0 || os.Args[0] != argv0 || os.Getenv(envWorker) != "1" {
 		return
 	}
-	// A read that blocks would cost a switch of threads; words of the runtime that nobody reads must not block it.
+	// A blocking read would cost a thread switch, and runtime output that is never read must not
+	// block the worker.
 	for _, fd := range []int{1, 2, fdSocket} {
 		if err := unix.SetNonblock(fd, true); err != nil {
 			quit(err)
@@ -79,26 +82,28 @@ func quit(err error) {
 
 // worker is the state of a worker process.
 type worker struct {
-	conn    *conn
-	host    *client
-	object  []byte // the script as far as it has come
-	script  *engine.Script
-	data    uint64 // address space in use when blank, in bytes
-	handler func(*wake.Context, []wake.Event) error
-	resting int    // goroutines when no handler runs
-	garbage uint64 // with so much in its heap, in bytes, it is cleared after a call
+	conn           *conn
+	host           *client
+	object         []byte // the part of the script received so far
+	script         *engine.Script
+	data           uint64 // address space in use before a script is loaded, in bytes
+	handler        func(*wake.Context, []wake.Event) error
+	idleGoroutines int    // the number of goroutines between invocations
+	freeAbove      uint64 // the heap size, in bytes, above which memory is freed after a call
 }
 
-// start builds what every script needs, then confines the process and says hello.
+// start sets up what every script needs, enters the sandbox and sends the hello frame.
 func (w *worker) start() error {
 	env := sandboxEnv{mountNS: os.Getenv(envMountNS) == "1"}
 	env.uid, _ = strconv.Atoi(os.Getenv(envUID))
 	probing := os.Getenv(envProbe)
 	os.Clearenv()
-	// Before anything looks for the host's time zone. UTC itself would not do: as the place of a time it is left out, so that two equal ones would differ.
+	// Set this before anything loads the host's time zone. time.UTC would not work: a Time stores
+	// it as a nil location, so two equal times could compare unequal.
 	time.Local = time.FixedZone("UTC", 0)
-	// Where the machine runs out of memory the kernel ends the largest process, which would mostly be the node. A function can be run again.
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte(firstToEnd), 0)
+	// The OOM killer picks the largest process, which is usually the node. Prefer the worker,
+	// because a function can be retried.
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte(maxOOMScoreAdj), 0)
 	out := outputWriter{w.host}
 	slog.SetDefault(slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{ReplaceAttr: withoutTime})))
 	if err := rt.CheckLayout(); err != nil {
@@ -124,7 +129,7 @@ func (w *worker) start() error {
 	return w.conn.send()
 }
 
-// withoutTime leaves the time out of what a script logs: the log that it is in has it.
+// withoutTime removes the time from a script's log records. The invocation log has its own.
 func withoutTime(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && a.Key == slog.TimeKey {
 		return slog.Attr{}
@@ -132,7 +137,7 @@ func withoutTime(groups []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// outputWriter sends what a script prints.
+// outputWriter sends a script's output to the node.
 type outputWriter struct{ h *client }
 
 func (o outputWriter) Write(p []byte) (int, error) {
@@ -140,7 +145,7 @@ func (o outputWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// idleAfter is how long after a call a worker gives back memory, if there is no other.
+// idleAfter is how long a worker waits for another call before it returns memory to the OS.
 const idleAfter = time.Second
 
 // loop serves the node until it goes away.
@@ -167,7 +172,7 @@ func (w *worker) loop() error {
 	}
 }
 
-// load takes the one script that this worker will ever run.
+// load receives the only script that this worker will ever run.
 func (w *worker) load(d *decoder) error {
 	memory, batch, last := d.int(), d.bool(), d.bool()
 	w.object = append(w.object, d.bytes(maxData)...)
@@ -184,25 +189,26 @@ func (w *worker) load(d *decoder) error {
 		problem = err.Error()
 	}
 	w.object = nil
-	w.resting = runtime.NumGoroutine()
-	w.garbage = heap() + uint64(memory)/4
+	w.idleGoroutines = runtime.NumGoroutine()
+	w.freeAbove = heap() + uint64(memory)/4
 	w.conn.begin(kindLoaded)
 	w.conn.putString(clip(problem))
 	return w.conn.send()
 }
 
-// clear gives back what a call has left if it is much. The collector would come too late for a large block that the next call asks for at once: it looks
-// only afterwards, when the two exceed the budget.
-func (w *worker) clear() {
-	if heap() > w.garbage {
+// freeGarbage frees a call's garbage if there is a lot. If the next call starts with a large
+// allocation, the collector would run only afterward, when the two together already exceed the
+// budget.
+func (w *worker) freeGarbage() {
+	if heap() > w.freeAbove {
 		debug.FreeOSMemory()
 	}
 }
 
-// heap returns what is in the heap, garbage included, in bytes.
+// heap returns the size of the heap, including garbage, in bytes.
 func heap() uint64 { return metric("/memory/classes/heap/objects:bytes") }
 
-// metric returns what the runtime says of itself.
+// metric returns the value of a runtime metric.
 func metric(name string) uint64 {
 	s := []metrics.Sample{{Name: name}}
 	metrics.Read(s)
@@ -236,7 +242,7 @@ func (w *worker) invoke(d *decoder) error {
 	c := wake.NewContext(w.host, inv)
 	failure, panicked := w.run(c, events)
 	leftover := w.leftover()
-	w.clear()
+	w.freeGarbage()
 	w.host.mu.Lock()
 	defer w.host.mu.Unlock()
 	w.conn.begin(kindDone)
@@ -272,32 +278,32 @@ func errorText(err error) (text string) {
 		}
 	}()
 	if text = err.Error(); text == "" {
-		text = "an error without text"
+		text = "an error with an empty message"
 	}
 	return text
 }
 
-// leftoverGrace is how long goroutines of a handler that has returned may take to end.
+// leftoverGrace is how long a handler's goroutines may take to exit after it has returned.
 const leftoverGrace = 5 * time.Millisecond
 
-// leftover reports whether goroutines of the handler are still there, after those that are about to end have had their
-// chance.
+// leftover reports whether the handler has leaked goroutines, after giving them leftoverGrace to
+// exit.
 func (w *worker) leftover() bool {
-	if runtime.NumGoroutine() <= w.resting {
+	if runtime.NumGoroutine() <= w.idleGoroutines {
 		return false
 	}
 	for start := time.Now(); time.Since(start) < leftoverGrace; {
-		if runtime.Gosched(); runtime.NumGoroutine() <= w.resting {
+		if runtime.Gosched(); runtime.NumGoroutine() <= w.idleGoroutines {
 			return false
 		}
 	}
 	return true
 }
 
-// maxText bounds an error text, in bytes.
+// maxText limits an error message, in bytes.
 const maxText = 16 << 10
 
-// clip bounds a text and makes it valid UTF-8.
+// clip truncates a text to maxText and makes it valid UTF-8.
 func clip(s string) string {
 	const mark = " … (cut)"
 	if len(s) > maxText {
@@ -306,7 +312,7 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s, "�")
 }
 
-// cpuTime returns the processor time that the process has used.
+// cpuTime returns the CPU time that the process has used.
 func cpuTime() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &ts); err != nil {

@@ -7,19 +7,21 @@ import (
 	"time"
 )
 
-// Budgets bound a function, not all of them together, and on a small machine a few may want more memory than there is. The kernel does not end a
-// process then until it has found nothing else: first it drops the code of programs, also the node's, and reads it from the disk again and again. On a slow
-// one that takes minutes, in which nobody is served. So calls end before, the youngest first, which lets the others come to their end.
+// A memory budget limits one invocation, not all together, so a few can exhaust a small machine.
+// The kernel's OOM killer is a last resort: first the kernel evicts program code, including the
+// node's, and rereads it again and again. On a slow disk this thrashing lasts minutes, during which
+// the node serves no requests. The monitor therefore kills invocations earlier, the youngest first,
+// so that the others can finish.
 
-// memory is what a monitor knows about that of the machine. Its fields are guarded by monitor.mu.
+// memory tracks the machine's memory pressure. Its fields are guarded by monitor.mu.
 type memory struct {
-	scarce   int64                // there is to be so much for others, in bytes; 0: it is unknown
-	free     func() (int64, bool) // what programs could still have
-	relieved time.Time            // when a call was ended last
+	reserve  int64                // bytes to keep available for other programs; 0 if unknown
+	free     func() (int64, bool) // returns the available bytes
+	lastKill time.Time            // when an invocation was last killed
 }
 
-// reliefTakes is how long a worker may take to give back its memory.
-const reliefTakes = 100 * time.Millisecond
+// killCooldown is how long a killed worker may take to release its memory.
+const killCooldown = 100 * time.Millisecond
 
 func (m *memory) init() {
 	m.free = func() (int64, bool) {
@@ -27,10 +29,11 @@ func (m *memory) init() {
 		return free, total > 0
 	}
 	total, _ := machineMemory()
-	m.scarce = min(total/8, 256<<20)
+	m.reserve = min(total/8, 256<<20)
 }
 
-// machineMemory returns the machine's memory and what programs could still have of it, swap space included, in bytes; 0 if it is unknown.
+// machineMemory returns the machine's total memory and its available memory including free swap, in
+// bytes. Both are 0 if unknown.
 func machineMemory() (total, free int64) {
 	b, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
@@ -52,36 +55,37 @@ func machineMemory() (total, free int64) {
 	return total, free
 }
 
-// Why a worker was killed though its call was within its budget. Only that of a call which had the memory for itself is an attempt that failed.
+// Reasons for killing a worker that was within its budget. It counts as a failed attempt only if no
+// other large invocation was running.
 const (
-	noMemoryLeft   = "the machine has no memory left"
-	noMemoryBeside = "the machine has no memory left for one more function"
+	noMemoryLeft       = "the machine has no memory left"
+	noMemoryForAnother = "the machine has no memory left for one more function"
 )
 
-// relieve ends a call if memory is scarce and that would help.
+// relieve kills an invocation if memory is low and that would help.
 func (m *memory) relieve(active map[*watched]struct{}, now time.Time) {
 	var all int64
 	var youngest *watched
 	large := 0
 	for w := range active {
 		all += w.memory
-		if w.memory < m.scarce/8 {
+		if w.memory < m.reserve/8 {
 			continue
 		}
 		if large++; youngest == nil || w.started.After(youngest.started) {
 			youngest = w
 		}
 	}
-	// Most functions use so little that it is not worth a look.
-	if m.scarce == 0 || youngest == nil || all < m.scarce/2 || now.Sub(m.relieved) < reliefTakes {
+	// Most functions use so little memory that reading /proc/meminfo is not worthwhile.
+	if m.reserve == 0 || youngest == nil || all < m.reserve/2 || now.Sub(m.lastKill) < killCooldown {
 		return
 	}
-	if free, ok := m.free(); !ok || free >= m.scarce {
+	if free, ok := m.free(); !ok || free >= m.reserve {
 		return
 	}
-	m.relieved = now
+	m.lastKill = now
 	if large > 1 {
-		youngest.p.kill(noMemoryBeside)
+		youngest.p.kill(noMemoryForAnother)
 	} else {
 		youngest.p.kill(noMemoryLeft)
 	}

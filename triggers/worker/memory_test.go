@@ -26,17 +26,18 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// TestMemoryScarce: where functions take the machine's memory the younger one gives way, which is no failure of it; one alone has failed.
-func TestMemoryScarce(t *testing.T) {
+// TestMemoryPressure checks that, when the machine runs low on memory, the younger of two
+// invocations is killed without counting as a failure, and that a single one fails.
+func TestMemoryPressure(t *testing.T) {
 	p := newPool(t)
 	var scarce atomic.Bool
 	m := &p.monitor.machine
-	m.scarce = 64 << 20
+	m.reserve = 64 << 20
 	m.free = func() (int64, bool) {
 		if scarce.Load() {
-			return m.scarce - 1, true
+			return m.reserve - 1, true
 		}
-		return m.scarce, true
+		return m.reserve, true
 	}
 	prog := compile(t, hoardScript)
 	type end struct {
@@ -52,9 +53,9 @@ func TestMemoryScarce(t *testing.T) {
 			out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in"}, 1, prog.Spec.Budget, hosts[i])
 			ends[i] <- end{out, err}
 		}()
-		<-hosts[i].entered // it has its memory
+		<-hosts[i].entered // it has allocated its memory
 	}
-	// calls returns how many workers use what the script takes, and how many were killed.
+	// calls returns the number of workers that hold the script's memory, and the number killed.
 	calls := func() (large, killed int) {
 		p.monitor.mu.Lock()
 		defer p.monitor.mu.Unlock()
@@ -70,15 +71,15 @@ func TestMemoryScarce(t *testing.T) {
 	}
 	testkit.Until(t, "the monitor sees the memory of both", func() bool { large, _ := calls(); return large == 2 })
 	scarce.Store(true)
-	testkit.Until(t, "one is ended", func() bool { _, killed := calls(); return killed >= 1 })
-	hosts[1].release <- struct{}{} // Invoke waits for a call that is served
+	testkit.Until(t, "one invocation is killed", func() bool { _, killed := calls(); return killed >= 1 })
+	hosts[1].release <- struct{}{} // Invoke waits for a call in progress
 	var start *StartError
 	if e := <-ends[1]; !errors.As(e.err, &start) {
-		t.Errorf("the younger one: %+v", e)
+		t.Errorf("the younger invocation: %+v", e)
 	}
-	testkit.Until(t, "the other is ended", func() bool { _, killed := calls(); return killed == 1 })
+	testkit.Until(t, "the other invocation is killed", func() bool { _, killed := calls(); return killed == 1 })
 	hosts[0].release <- struct{}{}
 	if e := <-ends[0]; e.err != nil || e.out.Result != Exceeded || e.out.Reason != noMemoryLeft {
-		t.Errorf("the one that was alone: %+v", e)
+		t.Errorf("the remaining invocation: %+v", e)
 	}
 }

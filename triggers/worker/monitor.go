@@ -8,34 +8,37 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// monitorInterval is how often running workers are looked at. An excess of a budget is noticed that much later.
+// monitorInterval is how often running workers are polled. An exceeded budget is noticed up to this
+// much later.
 const monitorInterval = 10 * time.Millisecond
 
-// monitorRest is for how many looks without a running worker the monitor stays.
-const monitorRest = 100
+// monitorIdleTicks is the number of ticks without a running worker after which the monitor's
+// goroutine exits.
+const monitorIdleTicks = 100
 
 // watched is one running invocation.
 type watched struct {
 	p       *process
 	budget  wake.Budget
 	started time.Time
-	cpu     time.Duration // clock of the process at the start
+	cpu     time.Duration // the process's CPU clock at the start
 	memory  int64         // in use, in bytes; guarded by monitor.mu
-	peak    int64         // the most that was seen, the same
+	peak    int64         // the highest value of memory; guarded by monitor.mu
 
-	starved   time.Duration // for how long others had the processor
-	looked    time.Time     // when that was last looked at
-	lookedCPU time.Duration // and the clock of the process then
+	starved   time.Duration // time spent runnable but waiting for a CPU
+	polled    time.Time     // when the worker was last polled
+	polledCPU time.Duration // its CPU clock at that time
 }
 
-// monitor kills workers that exceed their CPU, wall or memory budget or take the machine's last memory, and lets them give way to
-// foreground work. Its goroutine exists only while there is work.
+// monitor kills workers that exceed their CPU, wall-time or memory budget or exhaust the machine's
+// memory, and demotes workers during foreground work. Its goroutine runs only while there are
+// invocations.
 type monitor struct {
-	mu       sync.Mutex // taken by itself only
+	mu       sync.Mutex // only process.mu is taken under it
 	active   map[*watched]struct{}
 	running  bool
-	courtesy courtesy
-	behind   bool // workers give way now
+	priority priority
+	demoted  bool // workers currently yield to foreground work
 	machine  memory
 }
 
@@ -46,14 +49,14 @@ func (m *monitor) add(w *watched) {
 		m.active = map[*watched]struct{}{}
 	}
 	m.active[w] = struct{}{}
-	m.courtesy.rank(w.p, m.behind)
+	m.priority.apply(w.p, m.demoted)
 	if !m.running {
 		m.running = true
 		go m.loop()
 	}
 }
 
-// remove returns the peak memory seen.
+// remove stops watching an invocation and returns its peak memory.
 func (m *monitor) remove(w *watched) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -69,19 +72,19 @@ func (m *monitor) loop() {
 		m.mu.Lock()
 		var ran time.Duration
 		for w := range m.active {
-			ran += w.look()
+			ran += w.poll()
 		}
 		m.machine.relieve(m.active, now)
-		m.behind = m.courtesy.decide(now.Sub(last), ran, m.readyLocked)
+		m.demoted = m.priority.decide(now.Sub(last), ran, m.runnableLocked)
 		last = now
 		for w := range m.active {
-			m.courtesy.rank(w.p, m.behind)
+			m.priority.apply(w.p, m.demoted)
 		}
 		if idle++; len(m.active) > 0 {
 			idle = 0
 		}
-		if idle > monitorRest {
-			m.running, m.behind = false, false
+		if idle > monitorIdleTicks {
+			m.running, m.demoted = false, false
 			m.mu.Unlock()
 			return
 		}
@@ -89,38 +92,41 @@ func (m *monitor) loop() {
 	}
 }
 
-// readyLocked tells whether a call could run.
-func (m *monitor) readyLocked() bool {
+// runnableLocked reports whether any invocation is runnable.
+func (m *monitor) runnableLocked() bool {
 	for w := range m.active {
-		if w.p.ready() {
+		if w.p.runnable() {
 			return true
 		}
 	}
 	return false
 }
 
-// maxStarved is how many times its wall budget a call may take that waits for a processor, which others have first.
+// maxStarved limits the elapsed time of an invocation that is starved of CPU, as a multiple of its
+// wall budget.
 const maxStarved = 10
 
-// starve returns the processor time used since the last look, and adds to w.starved the time since the last look in which the call could have run and others had the processor. Whether it could
-// is asked only when half of its time has gone, or when this look comes so late that we are starved ourselves.
-func (w *watched) starve(cpu time.Duration) (ran time.Duration) {
+// account returns the CPU time used since the last poll. It adds the rest of that period to
+// w.starved if the worker is runnable. That is checked only after half of the wall budget has
+// passed, or if this poll is so late that the node itself is starved.
+func (w *watched) account(cpu time.Duration) (ran time.Duration) {
 	now := time.Now()
-	since := now.Sub(w.looked)
-	ran = cpu - w.lookedCPU
-	w.looked, w.lookedCPU = now, cpu
-	if late := since > 5*monitorInterval; ran < since && (late || now.Sub(w.started) > w.budget.Wall/2) && w.p.ready() {
+	since := now.Sub(w.polled)
+	ran = cpu - w.polledCPU
+	w.polled, w.polledCPU = now, cpu
+	if late := since > 5*monitorInterval; ran < since && (late || now.Sub(w.started) > w.budget.Wall/2) && w.p.runnable() {
 		w.starved = min(w.starved+since-ran, (maxStarved-1)*w.budget.Wall)
 	}
 	return ran
 }
 
-// look kills the worker if it has exceeded something. It returns the processor time used since the last look.
-func (w *watched) look() (ran time.Duration) {
+// poll kills the worker if it has exceeded a budget. It returns the CPU time used since the last
+// poll.
+func (w *watched) poll() (ran time.Duration) {
 	w.memory = w.p.memory()
 	w.peak = max(w.peak, w.memory)
 	cpu, _ := w.p.cpu()
-	ran = w.starve(cpu)
+	ran = w.account(cpu)
 	switch {
 	case w.peak > w.budget.Memory:
 		w.p.kill(fmt.Sprintf("memory budget of %s exceeded", formatSize(w.budget.Memory)))

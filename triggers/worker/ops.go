@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// op is what a call asks for.
+// op is the operation that a call requests.
 type op uint8
 
 const (
@@ -40,28 +40,30 @@ const (
 	opGuards
 )
 
-// maxPage bounds how many directory entries one call lists; they must fit a frame.
+// maxPage limits the directory entries that one call lists, so that they fit in a frame.
 const maxPage = 1000
 
-// maxXattr bounds the value of an extended attribute, in bytes, as Linux does.
+// maxXattr limits the value of an extended attribute, in bytes, as Linux does.
 const maxXattr = 64 << 10
 
 // errTooManyOpen is returned for more than maxOpen open files.
 var errTooManyOpen error = syscall.EMFILE
 
-// errCodes are the errors that cross the socket, by their index plus one: 0 is success. Order matters twice: never
-// change it, and a more special error comes before the one that it is too.
+// errCodes lists the errors that can cross the socket. An error's code is its index plus one; 0 is
+// success. Never change the order. A specific error must precede any general one that it also
+// matches.
 var errCodes = []error{
 	io.EOF,
-	wake.ErrNotEmpty, // is an fs.ErrExist too
+	wake.ErrNotEmpty, // also matches fs.ErrExist
 	fs.ErrNotExist, fs.ErrExist, fs.ErrPermission, fs.ErrInvalid, fs.ErrClosed,
 	wake.ErrIsDir, wake.ErrNotDir, wake.ErrNoSpace, wake.ErrQuota, wake.ErrNameTooLong, wake.ErrFileTooLarge,
 	wake.ErrNoXattr, wake.ErrReadOnly, wake.ErrLoop, wake.ErrNotSupported, errTooManyOpen,
-	syscall.EINVAL, // what a Host over local files says for fs.ErrInvalid
+	syscall.EINVAL, // a Host backed by local files returns this for fs.ErrInvalid
 	wake.ErrIO,
 }
 
-// codeOf returns the code of err. What is not in the table is an input/output error, whose text stays with the node.
+// codeOf returns the code of err. An error that is not in the table becomes an I/O error, and its
+// text stays on the node.
 func codeOf(err error) byte {
 	if err == nil {
 		return 0
@@ -108,7 +110,7 @@ func (d *decoder) attr() wake.Attr {
 	}
 }
 
-// The bits say which fields of a wake.Change follow.
+// These bits say which fields of a wake.Change follow.
 const (
 	changeMode = 1 << iota
 	changeUID
@@ -192,7 +194,7 @@ func (c *conn) putEvent(e *wake.Event) {
 	}
 }
 
-// EventSize is an upper bound of what an event takes in a frame, in bytes.
+// EventSize returns an upper bound on the encoded size of an event, in bytes.
 func EventSize(e *wake.Event) int {
 	n := 128 + len(e.Type) + len(e.Path) + len(e.OldPath) + len(e.Name)
 	for _, name := range e.Chain {

@@ -10,11 +10,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// maxHead bounds the URL and the header of a request, and the header of a response, in bytes.
+// maxHead limits the URL and header of a request, and the header of a response, in bytes.
 const maxHead = 64 << 10
 
-// Outbound calls are answered by success even if they failed, and then by an error with its text: other than those of
-// files, these errors tell the script's author what to do.
+// The reply to an outbound call always has the success code, followed by the call's own error with
+// its text. Unlike file errors, these carry advice for the script's author.
 
 // textError is an error that has crossed the socket.
 type textError struct {
@@ -25,7 +25,7 @@ type textError struct {
 func (e *textError) Error() string { return e.text }
 func (e *textError) Unwrap() error { return e.is }
 
-// putError appends how a call ended. nil is success.
+// putError appends the result of a call; nil is success.
 func (c *conn) putError(err error) {
 	c.putByte(codeOf(err))
 	if err != nil {
@@ -59,7 +59,7 @@ func (d *decoder) header() map[string]string {
 	return h
 }
 
-// headSize is what a header takes in a frame, at most.
+// headSize returns an upper bound on the encoded size of a header.
 func headSize(h map[string]string) int {
 	n := 0
 	for name, value := range h {
@@ -68,10 +68,10 @@ func headSize(h map[string]string) int {
 	return n
 }
 
-// HTTP implements wake.Outbound. The bodies go in pieces that fit a frame.
+// HTTP implements wake.Outbound. Bodies are sent in pieces that fit in a frame.
 func (h *client) HTTP(_ context.Context, r wake.Request) (res wake.Response, err error) {
 	if len(r.Method)+len(r.URL)+headSize(r.Header) > maxHead {
-		return res, fmt.Errorf("http: the URL and the header have more than %d bytes: %w", maxHead, fs.ErrInvalid)
+		return res, fmt.Errorf("http: the URL and header exceed %d bytes: %w", maxHead, fs.ErrInvalid)
 	}
 	h.http.Lock()
 	defer h.http.Unlock()
@@ -118,16 +118,16 @@ func (h *client) Secret(name string) (value string, err error) {
 	return value, errors.Join(lost, err)
 }
 
-// onOutbound answers the worker's calls of what is outside of the filesystem.
+// onOutbound serves the worker's HTTP requests and secret lookups.
 func (s *server) onOutbound(o op, d *decoder) error {
 	out, ok := s.host.(wake.Outbound)
 	if !ok {
-		out = nowhere{}
+		out = noOutbound{}
 	}
 	switch o {
 	case opSendBody:
 		part := d.bytes(maxData)
-		if len(s.sends)+len(part) > wake.MaxBody {
+		if len(s.requestBody)+len(part) > wake.MaxBody {
 			d.fail("body too large")
 		}
 		if err := d.end(); err != nil {
@@ -136,18 +136,18 @@ func (s *server) onOutbound(o op, d *decoder) error {
 		if err := s.countWrite(len(part)); err != nil {
 			return err
 		}
-		s.sends = append(s.sends, part...)
+		s.requestBody = append(s.requestBody, part...)
 		return nil
 	case opReadBody:
-		if len(s.got) == 0 {
+		if len(s.responseBody) == 0 {
 			d.fail("no body")
 		}
 		if err := d.end(); err != nil {
 			return err
 		}
-		n := min(len(s.got), maxData)
-		s.c.putBytes(s.got[:n])
-		s.got = s.got[n:]
+		n := min(len(s.responseBody), maxData)
+		s.c.putBytes(s.responseBody[:n])
+		s.responseBody = s.responseBody[n:]
 		return nil
 	case opSecret:
 		name := d.string()
@@ -161,17 +161,17 @@ func (s *server) onOutbound(o op, d *decoder) error {
 		}
 		return nil
 	}
-	r := wake.Request{Method: d.string(), URL: d.string(), Header: d.header(), Body: s.sends}
-	s.sends, s.got = nil, nil
+	r := wake.Request{Method: d.string(), URL: d.string(), Header: d.header(), Body: s.requestBody}
+	s.requestBody, s.responseBody = nil, nil
 	if err := d.end(); err != nil {
 		return err
 	}
 	res, err := out.HTTP(s.ctx, r)
 	if errors.Is(s.ctx.Err(), context.DeadlineExceeded) {
-		return &excess{fmt.Sprintf("wall budget of %s exceeded", formatDuration(s.budget.Wall))}
+		return &budgetError{fmt.Sprintf("wall budget of %s exceeded", formatDuration(s.budget.Wall))}
 	}
 	if err == nil && headSize(res.Header) > maxHead {
-		err = fmt.Errorf("http: the header of the response has more than %d bytes", maxHead)
+		err = fmt.Errorf("http: the response header exceeds %d bytes", maxHead)
 	}
 	s.c.putError(err)
 	if err != nil {
@@ -184,17 +184,17 @@ func (s *server) onOutbound(o op, d *decoder) error {
 		s.c.putString(value)
 	}
 	s.c.putUint(uint64(len(res.Body)))
-	s.got = res.Body
+	s.responseBody = res.Body
 	return s.countRead(len(res.Body))
 }
 
-// nowhere is the Outbound of a Host that is none.
-type nowhere struct{}
+// noOutbound is used for a Host that does not implement wake.Outbound.
+type noOutbound struct{}
 
-func (nowhere) HTTP(context.Context, wake.Request) (wake.Response, error) {
+func (noOutbound) HTTP(context.Context, wake.Request) (wake.Response, error) {
 	return wake.Response{}, fmt.Errorf("http: %w", wake.ErrNotSupported)
 }
 
-func (nowhere) Secret(name string) (string, error) {
+func (noOutbound) Secret(name string) (string, error) {
 	return "", fmt.Errorf("secret %s: %w", name, wake.ErrNotSupported)
 }

@@ -13,18 +13,19 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// outsider is a Host with a way out.
-type outsider struct {
+// outboundHost is a Host that implements wake.Outbound.
+type outboundHost struct {
 	*waketest.Host
 	http func(ctx context.Context, r wake.Request) (wake.Response, error)
 }
 
-func (o *outsider) Key() string { return "the key" }
-func (o *outsider) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
+func (o *outboundHost) Key() string { return "the key" }
+func (o *outboundHost) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
 	return o.http(ctx, r)
 }
 
-// TestOutbound: requests and answers of any size cross the socket as they are, and are counted.
+// TestOutbound checks that requests and responses of any size cross the socket unchanged and count
+// toward the budgets.
 func TestOutbound(t *testing.T) {
 	pool := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
@@ -66,7 +67,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 `)
-	host := &outsider{Host: waketest.NewHost(nil, nil)}
+	host := &outboundHost{Host: waketest.NewHost(nil, nil)}
 	host.Secrets = map[string]string{"key": "value "}
 	budget := tight
 	budget.CPU, budget.Memory, budget.Read, budget.Write = time.Minute, 256<<20, 64<<20, 64<<20
@@ -84,7 +85,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 	}
 
-	// The bounds.
+	// Limits.
 	host.http = func(_ context.Context, r wake.Request) (wake.Response, error) {
 		return wake.Response{Status: 200, Body: make([]byte, 2<<20)}, nil
 	}
@@ -123,9 +124,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 		t.Errorf("%+v", out)
 	}
 	host.http = func(ctx context.Context, r wake.Request) (wake.Response, error) {
-		return wake.Response{}, errors.New("the line is dead")
+		return wake.Response{}, errors.New("connection reset")
 	}
-	if out := run(0, budget); out.Result != Succeeded || !strings.Contains(out.Output, "the line is dead") {
+	if out := run(0, budget); out.Result != Succeeded || !strings.Contains(out.Output, "connection reset") {
 		t.Errorf("%+v", out)
 	}
 }

@@ -11,8 +11,9 @@ const (
 	Failed                      // it returned an error
 	Panicked                    // it panicked; Reason is the panic's value
 	Exceeded                    // it exceeded a budget and was killed; Reason names the budget
-	Crashed                     // its worker died: concurrent map writes, a panic in a goroutine, a forbidden system call
-	Broken                      // the script could not be loaded
+	// its worker died: concurrent map writes, a panic in a goroutine, a forbidden system call
+	Crashed
+	Broken // the script could not be loaded
 )
 
 var resultNames = [...]string{"", "succeeded", "failed", "panicked", "exceeded", "crashed", "broken"}
@@ -24,26 +25,26 @@ func (r Result) String() string {
 	return "unknown"
 }
 
-// Outcome describes an invocation. Only if Result is Succeeded have its effects a meaning.
+// Outcome describes a finished invocation. Its effects are valid only if Result is Succeeded.
 type Outcome struct {
 	Result Result
-	Reason string // for people: the handler's error, or why it was ended; "" if it succeeded
+	Reason string // the handler's error or why it was killed, for display; "" on success
 
-	CPU     time.Duration // of the worker during the invocation, loading the script included
+	CPU     time.Duration // used by the worker during the invocation, including loading the script
 	Wall    time.Duration
-	Memory  int64 // most memory seen in use beyond that of a blank worker, in bytes; at least the budget if that was exceeded
+	Memory  int64 // peak bytes beyond a blank worker's; at least the budget if that was exceeded
 	Read    int64 // bytes of file data
 	Written int64 // bytes of file data
-	Ops     int64 // calls of the filesystem
+	Ops     int64 // file system calls
 
-	Output    string // what it printed and logged, and what its worker said when it crashed; UTF-8
-	Truncated bool   // the output was longer
+	Output    string // what it printed and logged, and the worker's crash output; UTF-8
+	Truncated bool   // Output was cut short
 }
 
 // Failed reports whether the invocation did not succeed.
 func (o *Outcome) Failed() bool { return o.Result != Succeeded }
 
-// output gathers text up to a limit.
+// output collects text up to a limit.
 type output struct {
 	text  []byte
 	limit int

@@ -16,16 +16,25 @@ import (
 // ErrClosed is returned by the methods of a closed Pool.
 var ErrClosed = errors.New("worker pool is closed")
 
-// Options are the settings of a Pool. A zero field means its default.
+// Options configures a Pool. A zero field selects its default.
 type Options struct {
-	MaxRunning   int           // invocations at a time; default four for each core
-	MaxIdle      int           // idle workers kept with their script loaded; default two for each core and at least 16, so that functions which take turns keep theirs; negative for none
-	IdleTimeout  time.Duration // after which an idle worker is ended; default 30 s
-	Blank        int           // workers without a script kept ready once the first is needed; default 1; negative for none
-	StartTimeout time.Duration // for a new worker to be ready; default 2 min
-	MaxOutput    int           // bytes of output kept of one invocation; default 64 KiB
-	// Foreground tells whether there is work that goes before that of functions: then one CPU is kept free of workers. It is asked
-	// every 10 ms while functions run, and is not to block. nil: there never is.
+	// MaxRunning limits concurrent invocations. The default is four per core.
+	MaxRunning int
+	// MaxIdle limits the idle workers kept with their script loaded; negative keeps none. The
+	// default is two per core and at least 16, so that functions that alternate keep their workers.
+	MaxIdle int
+	// IdleTimeout is how long an idle worker is kept. The default is 30 s.
+	IdleTimeout time.Duration
+	// Blank is the number of workers kept ready without a script once the first is needed; negative
+	// keeps none. The default is 1.
+	Blank int
+	// StartTimeout is how long a new worker may take to start. The default is 2 min.
+	StartTimeout time.Duration
+	// MaxOutput limits the output kept per invocation, in bytes. The default is 64 KiB.
+	MaxOutput int
+	// Foreground reports whether there is work that has priority over functions. While there is,
+	// workers are kept off one CPU. It is called every 10 ms while functions run, and must not
+	// block. If it is nil, there is never such work.
 	Foreground func() bool
 }
 
@@ -50,38 +59,38 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// Pool runs invocations in worker processes. It starts none before it needs one. Its methods may be called by several
-// goroutines.
+// Pool runs invocations in worker processes, which it starts on demand. It is safe for concurrent
+// use.
 type Pool struct {
 	opt     Options
 	spawner *spawner
 	monitor monitor
-	slots   chan struct{} // one for each running invocation
+	slots   chan struct{} // a semaphore with one slot per running invocation
 	starts  sync.WaitGroup
-	probing sync.Mutex // held by Layers; comes before mu
+	probing sync.Mutex // held by Layers; taken before mu
 
 	mu       sync.Mutex
 	closed   bool
 	serial   int        // of the last worker
-	idle     []*process // with a script loaded, the longest unused first
+	idle     []*process // with a script loaded, least recently used first
 	blank    []*process
-	starting int // blank workers on their way
+	starting int // blank workers being started
 	running  map[*process]struct{}
 	reaper   *time.Timer
 }
 
-// NewPool returns a Pool. Close it.
+// NewPool returns a Pool. The caller must close it.
 func NewPool(opt Options) *Pool {
 	opt.setDefaults()
 	p := &Pool{
 		opt: opt, spawner: newSpawner(), slots: make(chan struct{}, opt.MaxRunning), running: map[*process]struct{}{},
 	}
-	p.monitor.courtesy.init(opt.Foreground)
+	p.monitor.priority.init(opt.Foreground)
 	p.monitor.machine.init()
 	return p
 }
 
-// Close ends all workers, also those that run; their Invokes return ErrClosed.
+// Close kills all workers, including running ones, whose Invoke calls return ErrClosed.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	if p.closed {
@@ -109,8 +118,9 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// Layers returns the layers of the sandbox that are active, as text to show. If there was no worker yet, it starts one and ends it. Who
-// wants to know soon calls it in the background before.
+// Layers returns the names of the active sandbox layers. If no worker has been started yet, it
+// starts and stops one. A caller that cannot wait for that should call Layers in the background
+// beforehand.
 func (p *Pool) Layers() ([]string, error) {
 	p.probing.Lock()
 	defer p.probing.Unlock()
@@ -125,7 +135,7 @@ func (p *Pool) Layers() ([]string, error) {
 	return slices.Clone(w.layers), nil
 }
 
-// Warm starts the blank workers, for whoever knows that one will be needed.
+// Warm starts the blank workers ahead of an expected invocation.
 func (p *Pool) Warm() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +144,7 @@ func (p *Pool) Warm() {
 	}
 }
 
-// newBlank starts a worker and waits for it.
+// newBlank starts a worker and waits until it is ready.
 func (p *Pool) newBlank() (*process, error) {
 	p.mu.Lock()
 	if p.closed {
@@ -147,7 +157,7 @@ func (p *Pool) newBlank() (*process, error) {
 	return p.spawner.spawn(serial, "", p.opt.StartTimeout)
 }
 
-// take returns a worker that has loaded the program, or a blank one, and counts it as running.
+// take returns a worker that has this version loaded, or else a blank one, and marks it as running.
 func (p *Pool) take(version string) (*process, error) {
 	p.mu.Lock()
 	if p.closed {
@@ -189,14 +199,14 @@ func (p *Pool) take(version string) (*process, error) {
 	return w, nil
 }
 
-// refillLocked starts blank workers in the background up to their number. It needs mu.
+// refillLocked starts blank workers in the background until there are enough.
 func (p *Pool) refillLocked() {
 	for len(p.blank)+p.starting < p.opt.Blank {
 		p.starting++
 		p.starts.Add(1)
 		go func() {
 			defer p.starts.Done()
-			w, err := p.newBlank() // an error will show when a worker is needed
+			w, err := p.newBlank() // an error will recur when a worker is needed
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.starting--
@@ -212,8 +222,8 @@ func (p *Pool) refillLocked() {
 	}
 }
 
-// give takes a worker back after an invocation that it survived.
-func (p *Pool) give(w *process) {
+// put returns a worker to the pool after an invocation that it survived.
+func (p *Pool) put(w *process) {
 	w.used = time.Now()
 	p.mu.Lock()
 	delete(p.running, w)
@@ -236,15 +246,15 @@ func (p *Pool) give(w *process) {
 	}
 }
 
-// lose forgets a worker that is dead.
-func (p *Pool) lose(w *process) {
+// remove drops a dead worker from the pool.
+func (p *Pool) remove(w *process) {
 	p.mu.Lock()
 	delete(p.running, w)
 	p.mu.Unlock()
 	w.release()
 }
 
-// reap ends workers that were idle for too long.
+// reap stops workers that have been idle for too long.
 func (p *Pool) reap() {
 	p.mu.Lock()
 	var old []*process
@@ -261,38 +271,42 @@ func (p *Pool) reap() {
 	}
 }
 
-// Invoke runs a script for an event, over host, and returns how it went. attempt counts from 1. That the script failed or was killed is an
-// Outcome and not an error. An error says that it could not be run: no worker could be started or there was no memory for it, ctx ended
-// or the Pool was closed before the end. The effects that it had on host are then as undecided as after a failure, and are to be
-// dropped. It waits while MaxRunning invocations run.
+// Invoke runs a script for an event against host and returns the outcome. attempt counts from 1.
+// Invoke waits while MaxRunning invocations are running.
 //
-// The worker is killed when ctx ends or a budget is exceeded, but Invoke returns only after a call of host that is
-// being served has returned: host should end its calls then too.
+// A script that fails or is killed yields an Outcome, not an error. An error means that the script
+// could not be run to its end: no worker could be started, the machine had no memory for it, ctx
+// ended, or the Pool was closed. The caller must then discard its effects on host, as after a
+// failure.
 //
-// If host is a wake.Outbound, the script can use that; if it has a method Key() string, that is what Context.Key returns.
+// The worker is killed when ctx ends or a budget is exceeded, but Invoke waits for any call of host
+// that is in progress. host should therefore end its calls at that point too.
+//
+// If host implements wake.Outbound, the script can use it. If host has a method Key() string,
+// Context.Key returns its result.
 func (p *Pool) Invoke(ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host wake.Host) (Outcome, error) {
 	return p.InvokeBatch(ctx, prog, []wake.Event{e}, attempt, budget, host)
 }
 
-// MaxBatch bounds the events of one InvokeBatch as they are sent to the worker, in bytes: EventSize of each.
+// MaxBatch limits the sum of EventSize over the events of one InvokeBatch, in bytes.
 const MaxBatch = maxData
 
-// InvokeBatch is Invoke for all the events of one call: at least one, and exactly one if the program does not take
-// batches.
+// InvokeBatch is like Invoke, but passes several events in one call. There must be at least one,
+// and exactly one if the program does not take batches.
 func (p *Pool) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (Outcome, error) {
 	if len(events) == 0 || len(events) > 1 && prog.Spec.Batch == 0 {
-		return Outcome{}, fmt.Errorf("a call of %s cannot get %d events", prog.Spec.Handler(), len(events))
+		return Outcome{}, fmt.Errorf("cannot pass %d events to %s", len(events), prog.Spec.Handler())
 	}
 	return p.run(ctx, prog, events, attempt, budget, host)
 }
 
-// Load gets a worker ready to run a script, within the script's budget, and returns how that went: Broken, with the reason, if it
-// cannot be loaded. The worker then waits for an event.
+// Load loads a script into a worker, within the script's budget, and leaves the worker waiting for
+// events. If the script cannot be loaded, the outcome is Broken, with the reason.
 func (p *Pool) Load(ctx context.Context, prog *script.Program) (Outcome, error) {
 	return p.run(ctx, prog, nil, 1, prog.Spec.Budget, nil)
 }
 
-// run is InvokeBatch, or Load if there are no events.
+// run implements InvokeBatch, or Load if there are no events.
 func (p *Pool) run(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (Outcome, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -315,7 +329,7 @@ func (p *Pool) run(ctx context.Context, prog *script.Program, events []wake.Even
 		}
 		out, err := run.do(ctx)
 		if errors.Is(err, errStale) {
-			continue // an idle worker had died; another has seen nothing of this
+			continue // an idle worker had died before it saw the event; try another
 		}
 		return out, err
 	}

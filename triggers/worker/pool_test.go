@@ -21,7 +21,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// fileEvent says that a file has arrived.
+// fileEvent is the event for an arriving file.
 var fileEvent = wake.Event{Type: wake.Arrive, Path: "/in/file.txt", Name: "file.txt", Size: 5}
 
 func compile(t testing.TB, src string) *script.Program {
@@ -40,7 +40,7 @@ func newPool(t testing.TB) *Pool {
 	return p
 }
 
-// workers returns the workers that a pool has.
+// workers returns the number of workers in the pool.
 func (p *Pool) workers() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,7 +86,7 @@ func TestInvoke(t *testing.T) {
 	}
 }
 
-// TestReadStops checks what a large file costs that does not fit the budget: not more than the budget.
+// TestReadStops checks that reading a file larger than the budget stops at the budget.
 func TestReadStops(t *testing.T) {
 	p := newPool(t)
 	host := waketest.NewHost(map[string]string{"/big": strings.Repeat("x", 10<<20)}, nil)
@@ -97,7 +97,7 @@ func TestReadStops(t *testing.T) {
 	}
 }
 
-func TestBroken(t *testing.T) {
+func TestPanicWhileLoading(t *testing.T) {
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
 package main
@@ -169,7 +169,8 @@ func TestCancelAndClose(t *testing.T) {
 	}
 }
 
-// TestConcurrent runs several scripts at a time on fewer workers, and checks that no two invocations see each other.
+// TestConcurrent runs several scripts concurrently on fewer workers, and checks that invocations
+// are isolated.
 func TestConcurrent(t *testing.T) {
 	p := NewPool(Options{MaxRunning: 3, MaxIdle: 2})
 	defer p.Close()
@@ -220,7 +221,8 @@ func TestIdleWorkerDies(t *testing.T) {
 	}
 }
 
-// TestKilled: a machine that runs out of memory ends a function and not the node, and it is said what may have happened.
+// TestKilled checks that a worker is the OOM killer's first choice, and that the outcome names that
+// as the likely cause.
 func TestKilled(t *testing.T) {
 	p := newPool(t)
 	host := &blockingHost{waketest.NewHost(nil, nil), make(chan struct{}), make(chan struct{})}
@@ -231,7 +233,7 @@ func TestKilled(t *testing.T) {
 		defer p.mu.Unlock()
 		for w := range p.running {
 			score, err := os.ReadFile(fmt.Sprintf("/proc/%d/oom_score_adj", w.proc.Pid))
-			if err != nil || strings.TrimSpace(string(score)) != firstToEnd {
+			if err != nil || strings.TrimSpace(string(score)) != maxOOMScoreAdj {
 				t.Errorf("oom_score_adj is %q, %v", score, err)
 			}
 			if err := w.proc.Signal(syscall.SIGKILL); err != nil {
@@ -247,7 +249,9 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// TestCollectorWithoutMemory: what Go's runtime says if its collector gets no memory, which is a matter of luck.
+// TestCollectorWithoutMemory checks that a crash of the garbage collector after a failed allocation
+// counts as an exceeded budget. It cannot be provoked reliably, so the test supplies the runtime's
+// message.
 func TestCollectorWithoutMemory(t *testing.T) {
 	r := &run{server: server{budget: tight}}
 	result, reason := r.crash(nil, "\nSIGSEGV: segmentation violation\nPC=0x43f48 m=0 sigcode=1 addr=0x0")
@@ -267,10 +271,10 @@ func TestIdleTimeout(t *testing.T) {
 	testkit.Until(t, "the idle worker ends", func() bool { return p.workers() == 0 })
 }
 
-// TestUnprivileged runs a test of the sandbox again as an ordinary user.
+// TestUnprivileged reruns the sandbox tests as an ordinary user.
 func TestUnprivileged(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("is not root, so the other tests show it")
+		t.Skip("needs root; as an ordinary user the other tests cover this")
 	}
 	self, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
@@ -287,7 +291,7 @@ func TestUnprivileged(t *testing.T) {
 	}
 	cmd := exec.Command(bin, "-test.v", "-test.run", "^(TestEscape|TestLayers|TestReadStops|TestCancelAndClose)$")
 	cmd.Dir = dir
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobodyUID, Gid: nobodyUID}}
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "PASS: TestEscape") {
 		t.Fatalf("%v\n%s", err, out)
@@ -333,7 +337,7 @@ func BenchmarkSpawn(b *testing.B) {
 	}
 }
 
-// TestDefaultLogger: what a script logs without a logger of its own is its output.
+// TestDefaultLogger checks that the default slog logger writes to the script's output.
 func TestDefaultLogger(t *testing.T) {
 	prog, err := script.Compile("s", map[string]string{"s.go": `//wake:on arrive /in/*
 package main
@@ -362,8 +366,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 }
 
-// TestNoneBeforeNeeded: a pool has no worker until somebody asks for one.
-func TestNoneBeforeNeeded(t *testing.T) {
+// TestWorkersStartOnDemand checks that a pool has no workers until one is needed.
+func TestWorkersStartOnDemand(t *testing.T) {
 	p := NewPool(Options{})
 	defer p.Close()
 	if layers, err := p.Layers(); err != nil || len(layers) == 0 {

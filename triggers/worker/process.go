@@ -20,43 +20,44 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// firstUID is the first of the user IDs that workers of a root node get, one each; uidCount is how many there are.
+// A node that runs as root gives each worker one of uidCount user IDs, starting at firstUID.
 const (
 	firstUID = 2_000_000_000
 	uidCount = 1_000_000
 )
 
-// process is a worker as its node sees it.
+// process is the node's handle to a worker.
 type process struct {
 	proc   *os.Process
 	conn   *conn
-	stderr *os.File // what the runtime says when it dies; non-blocking on both ends
+	stderr *os.File // the runtime's crash output; non-blocking on both ends
 	layers []string
 
 	version string // of the script that it has loaded, or ""
-	retire  bool   // not to be used again
+	retire  bool   // must not be reused
 	used    time.Time
-	behind  bool // it gives way to foreground work; guarded by monitor.mu
+	demoted bool // it yields to foreground work; guarded by monitor.mu
 
 	statm    *os.File // nil if there is no /proc
 	baseline int64    // resident bytes when blank
 	pageSize int64
 
-	mu     sync.Mutex // guards killed; leaf
+	mu     sync.Mutex // guards killed; a leaf lock
 	killed string     // why the node killed it
 	once   sync.Once
 	state  *os.ProcessState
 }
 
-// spawner starts processes from one thread that lives as long as the pool: the kernel kills a worker when the thread
-// that started it ends.
+// spawner starts processes from one thread that lives as long as the pool, because the kernel kills
+// a worker when the thread that started it exits (PR_SET_PDEATHSIG).
 type spawner struct {
 	requests chan spawnRequest
 	stop     chan struct{}
 
-	mu         sync.Mutex // leaf
-	namespaces []uintptr  // to try, best first; one once a worker has started
-	layers     []string   // of the first worker
+	mu sync.Mutex // a leaf lock
+	// clone flags to try, best first; a single entry once a worker has started
+	namespaces []uintptr
+	layers     []string // of the first worker
 }
 
 type spawnRequest struct {
@@ -76,11 +77,12 @@ func newSpawner() *spawner {
 }
 
 func (s *spawner) loop() {
-	runtime.LockOSThread() // until it ends, and the workers with it
+	// never unlocked: the thread exits with the loop, which kills the workers
+	runtime.LockOSThread()
 	for {
 		select {
 		case r := <-s.requests:
-			closeAtExec()
+			closeOnExec()
 			proc, err := os.StartProcess("/proc/self/exe", []string{argv0}, r.attr)
 			r.reply <- spawnReply{proc, err}
 		case <-s.stop:
@@ -89,11 +91,13 @@ func (s *spawner) loop() {
 	}
 }
 
-// closeAtExec marks every descriptor of this process to be closed in those that it starts, but for what they are given: also
-// those that it got from a shell, and those that a library opened without the mark.
-func closeAtExec() {
+// closeOnExec sets close-on-exec on all descriptors of this process above stderr, so that a worker
+// gets only those passed to it. That covers descriptors inherited from a shell and those that a
+// library opened without the flag.
+func closeOnExec() {
 	const first = 3
-	_ = unix.CloseRange(first, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC) // since Linux 5.11; before, TestDescriptors would fail
+	// needs Linux 5.11; TestDescriptors fails on older kernels
+	_ = unix.CloseRange(first, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC)
 }
 
 func (s *spawner) start(attr *os.ProcAttr) (*os.Process, error) {
@@ -107,14 +111,15 @@ func (s *spawner) start(attr *os.ProcAttr) (*os.Process, error) {
 	}
 }
 
-// nsFlags are the namespaces of a worker, best first: what the system refuses, the next entry does without.
+// nsFlags lists the sets of namespaces to try for a worker, best first.
 var nsFlags = []uintptr{
 	unix.CLONE_NEWNET | unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
 	0,
 }
 
-// spawn starts a blank worker and waits until it has confined itself. serial tells workers apart. The first worker decides which
-// namespaces the system permits; one that would be held by less than the first is an error, as is one that a busy machine does not start in time.
+// spawn starts a blank worker and waits until it has entered its sandbox. serial distinguishes
+// workers. The first worker determines which namespaces the system permits. It is an error if a
+// later worker has fewer sandbox layers, or if a worker does not start within the timeout.
 func (s *spawner) spawn(serial int, probeName string, timeout time.Duration) (*process, error) {
 	s.mu.Lock()
 	tries := s.namespaces
@@ -128,28 +133,29 @@ func (s *spawner) spawn(serial int, probeName string, timeout time.Duration) (*p
 		if err == nil {
 			if err = p.hello(timeout); err == nil {
 				p.addNamespaces(flags)
-				err = s.holds(p.layers, tries[i:i+1])
+				err = s.checkLayers(p.layers, tries[i:i+1])
 			}
 			if err == nil {
 				return p, nil
 			}
 			p.kill("did not start")
 			p.wait()
-			err = fmt.Errorf("%w%s", err, p.lastWords())
+			err = fmt.Errorf("%w%s", err, p.crashOutput())
 			p.release()
 		}
 		if first == nil {
 			first = err
 		}
-		if !refused(err) {
+		if !maybeForbidden(err) {
 			break
 		}
 	}
 	return nil, &StartError{first}
 }
 
-// refused tells whether a worker did not start because the system does not permit something, which it may permit without.
-func refused(err error) bool {
+// maybeForbidden reports whether a worker may have failed to start because the system forbids its
+// namespaces, so that trying without them makes sense.
+func maybeForbidden(err error) bool {
 	for _, lack := range []error{ErrClosed, errWeaker, os.ErrDeadlineExceeded, unix.EAGAIN, unix.ENOMEM, unix.EMFILE, unix.ENFILE} {
 		if errors.Is(err, lack) {
 			return false
@@ -158,11 +164,12 @@ func refused(err error) bool {
 	return true
 }
 
-// errWeaker: a worker was not held by all that held the first.
-var errWeaker = errors.New("the sandbox is weaker than at the start")
+// errWeaker means that a worker lacks a sandbox layer that the first worker had.
+var errWeaker = errors.New("the sandbox is weaker than that of the first worker")
 
-// holds compares what holds a worker with what held the first, which it notes.
-func (s *spawner) holds(layers []string, namespaces []uintptr) error {
+// checkLayers records the sandbox layers of the first worker, and checks that later workers have
+// all of them.
+func (s *spawner) checkLayers(layers []string, namespaces []uintptr) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.layers == nil {
@@ -176,15 +183,15 @@ func (s *spawner) holds(layers []string, namespaces []uintptr) error {
 	return nil
 }
 
-// known returns what holds every worker, nil before there was one.
+// known returns the sandbox layers of every worker, or nil before the first has started.
 func (s *spawner) known() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.layers)
 }
 
-// StartError says that no worker could be started, or that the machine had no memory for one more: the script has not run to its end, and it is
-// not to blame.
+// StartError reports that no worker could be started, or that the machine had no memory for another
+// invocation. The script has not run to its end, and is not at fault.
 type StartError struct{ err error }
 
 func (e *StartError) Error() string { return "start worker: " + e.err.Error() }
@@ -206,7 +213,8 @@ func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *pro
 	stderr, errIn := os.NewFile(uintptr(pipe[0]), "worker stderr"), os.NewFile(uintptr(pipe[1]), "stderr")
 	defer errIn.Close()
 
-	// Starting a process turns the descriptors it gets to blocking; the worker turns them back.
+	// Starting a process puts the descriptors passed to it in blocking mode; the worker undoes
+	// that.
 	attr := &os.ProcAttr{
 		Dir: "/",
 		Env: []string{
@@ -236,11 +244,12 @@ func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *pro
 		return nil, err
 	}
 	p = &process{proc: proc, conn: newConn(ours), stderr: stderr, pageSize: int64(os.Getpagesize())}
-	p.statm, _ = os.Open("/proc/" + strconv.Itoa(proc.Pid) + "/statm") // without it memory is bounded by rlimit alone
+	// without it, only the rlimit bounds memory
+	p.statm, _ = os.Open("/proc/" + strconv.Itoa(proc.Pid) + "/statm")
 	return p, nil
 }
 
-// hello waits for the worker to have confined itself.
+// hello waits until the worker has entered its sandbox.
 func (p *process) hello(timeout time.Duration) error {
 	if err := p.conn.f.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return err
@@ -278,14 +287,14 @@ func (p *process) addNamespaces(flags uintptr) {
 	}
 }
 
-// kill ends the worker. The first reason counts.
+// kill kills the worker. Only the first reason is recorded.
 func (p *process) kill(reason string) {
 	p.mu.Lock()
 	if p.killed == "" {
 		p.killed = reason
 	}
 	p.mu.Unlock()
-	p.proc.Kill() // fails only if it has ended
+	p.proc.Kill() // fails only if it has already exited
 }
 
 func (p *process) reason() string {
@@ -294,13 +303,13 @@ func (p *process) reason() string {
 	return p.killed
 }
 
-// wait waits for the end of a worker that is dying, and returns how it ended.
+// wait waits for a dying worker to exit, and returns its exit status.
 func (p *process) wait() *os.ProcessState {
 	p.once.Do(func() { p.state, _ = p.proc.Wait() })
 	return p.state
 }
 
-// release gives back what the node holds of a worker that has been waited for.
+// release closes the node's descriptors for a worker that has been waited for.
 func (p *process) release() {
 	p.conn.f.Close()
 	p.stderr.Close()
@@ -309,22 +318,22 @@ func (p *process) release() {
 	}
 }
 
-// discard ends a worker that is not needed any more.
+// discard stops a worker that is no longer needed.
 func (p *process) discard() {
 	p.kill("not needed")
 	p.wait()
 	p.release()
 }
 
-// maxLastWords bounds what is kept of what a dying worker says, in bytes.
-const maxLastWords = 8 << 10
+// maxCrashOutput limits the stderr output kept from a dead worker, in bytes.
+const maxCrashOutput = 8 << 10
 
-// lastWords returns what the runtime of a worker that has ended said, on lines of their own.
-func (p *process) lastWords() string {
+// crashOutput returns what a dead worker's runtime wrote to stderr, preceded by a newline, or "".
+func (p *process) crashOutput() string {
 	var buf bytes.Buffer
 	p.stderr.SetReadDeadline(time.Now().Add(time.Second))
-	io.Copy(&buf, io.LimitReader(p.stderr, maxLastWords)) // whatever there is
-	// The stacks that follow the first paragraph are those of the interpreter.
+	io.Copy(&buf, io.LimitReader(p.stderr, maxCrashOutput)) // best effort
+	// The stack traces after the first paragraph are the interpreter's, not the script's.
 	text, _, _ := strings.Cut(strings.TrimSpace(buf.String()), "\n\n")
 	text = strings.ToValidUTF8(text, "�")
 	if text == "" {
@@ -353,9 +362,11 @@ func (p *process) resident() int64 {
 // memory returns the memory in use beyond that of a blank worker, in bytes.
 func (p *process) memory() int64 { return max(0, p.resident()-p.baseline) }
 
-// cpu returns the processor time used since the start, and false if the worker has been waited for.
+// cpu returns the CPU time that the worker has used. It reports false if the worker has been waited
+// for.
 func (p *process) cpu() (time.Duration, bool) {
-	// The clock of another process: its number, complemented, above three bits of which 2 means user and system.
+	// The CPU clock ID of another process is its complemented PID, shifted left by three bits. The
+	// 2 selects user plus system time.
 	clock := int32(^p.proc.Pid<<3 | 2)
 	var ts unix.Timespec
 	if err := unix.ClockGettime(clock, &ts); err != nil {
@@ -364,8 +375,8 @@ func (p *process) cpu() (time.Duration, bool) {
 	return time.Duration(ts.Nano()), true
 }
 
-// ready tells whether one of the process's threads runs or could.
-func (p *process) ready() bool {
+// runnable reports whether any thread of the process is running or runnable.
+func (p *process) runnable() bool {
 	dir := "/proc/" + strconv.Itoa(p.proc.Pid) + "/task"
 	tasks, err := os.ReadDir(dir)
 	if err != nil {
@@ -380,7 +391,7 @@ func (p *process) ready() bool {
 	return false
 }
 
-// load sends the script, whose answer the caller awaits.
+// load sends the script. The caller reads the response.
 func (p *process) load(prog *script.Program, memory int64) error {
 	data := prog.Image
 	for last := false; !last; {

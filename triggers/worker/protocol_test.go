@@ -23,7 +23,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 func Handle(c *wake.Context, e wake.Event) error { return nil }
 `
 
-// abuses are what a worker that has been taken over would send instead of the answer to an invocation.
+// abuses lists what a compromised worker might send instead of the response to an invocation.
 var abuses = map[string]func(c *conn){
 	"nothing":         func(c *conn) { os.Exit(0) },
 	"garbage":         func(c *conn) { c.f.Write(bytes.Repeat([]byte{0xff, 0x13, 0x37}, 1000)) },
@@ -39,8 +39,8 @@ var abuses = map[string]func(c *conn){
 	"zero in path":    func(c *conn) { c.begin(kindCall); c.putByte(byte(opRemove)); c.putString("/a\x00b"); c.send() },
 	"lying length":    func(c *conn) { c.begin(kindCall); c.putByte(byte(opRemove)); c.putUint(1 << 60); c.send() },
 	"trailing bytes":  func(c *conn) { c.begin(kindCall); c.putByte(byte(opRemove)); c.putString("/a"); c.putByte(1); c.send() },
-	"body of nothing": func(c *conn) { c.begin(kindCall); c.putByte(byte(opReadBody)); c.send() },
-	"body without end": func(c *conn) {
+	"body without a response": func(c *conn) { c.begin(kindCall); c.putByte(byte(opReadBody)); c.send() },
+	"endless body": func(c *conn) {
 		for range wake.MaxBody/maxData + 1 {
 			c.begin(kindCall)
 			c.putByte(byte(opSendBody))
@@ -121,7 +121,7 @@ var abuses = map[string]func(c *conn){
 			}
 		}
 	},
-	"never answers": func(c *conn) { select {} },
+	"never responds": func(c *conn) { select {} },
 	"does not read": func(c *conn) {
 		for {
 			c.begin(kindCall)
@@ -149,7 +149,8 @@ func openThen(c *conn, put func()) {
 	c.read()
 }
 
-// abuseProtocol stands in for a handler: an event's path says which abuse. It waits to be killed.
+// abuseProtocol replaces the handler. It performs the abuse that the event's path names, and waits
+// to be killed.
 func abuseProtocol(name string, c *conn) {
 	if seed, ok := strings.CutPrefix(name, "random "); ok {
 		n, _ := strconv.ParseUint(seed, 10, 64)
@@ -164,7 +165,7 @@ func abuseProtocol(name string, c *conn) {
 	}
 }
 
-// randomFrames sends calls whose frames are right but whose payload is not.
+// randomFrames sends well-formed frames with random payloads.
 func randomFrames(c *conn, r *rand.Rand) {
 	for range 200 {
 		c.begin(kind(r.IntN(10)))
@@ -188,7 +189,8 @@ func randomFrames(c *conn, r *rand.Rand) {
 	}
 }
 
-// TestProtocolAbuse checks that nothing a worker sends harms its node, and that it is blamed for it.
+// TestProtocolAbuse checks that nothing a worker sends can break its node, and that the invocation
+// fails.
 func TestProtocolAbuse(t *testing.T) {
 	pool := NewPool(Options{MaxIdle: -1, Blank: -1})
 	defer pool.Close()
@@ -225,7 +227,7 @@ func TestProtocolAbuse(t *testing.T) {
 	}
 }
 
-// FuzzServe feeds a server payloads of calls.
+// FuzzServe feeds arbitrary call payloads to a server.
 func FuzzServe(f *testing.F) {
 	f.Add([]byte{byte(opRemove), 2, '/', 'a'})
 	f.Add(binary.AppendUvarint([]byte{byte(opReadDir), 1, '/', 0}, 10))

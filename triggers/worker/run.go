@@ -13,10 +13,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// errStale: an idle worker turned out to be dead before it was given anything to do.
+// errStale means that an idle worker was found dead before it was given any work.
 var errStale = errors.New("worker had died")
 
-// run is one invocation on one worker. The goroutine of Invoke does all of it.
+// run is one invocation on one worker. It runs entirely on the goroutine that called Invoke.
 type run struct {
 	pool    *Pool
 	p       *process
@@ -28,11 +28,11 @@ type run struct {
 	out     output
 
 	started time.Time
-	cpu     time.Duration // clock of the process at the start
+	cpu     time.Duration // the process's CPU clock at the start
 }
 
-// answer is what a worker says about the end of an invocation.
-type answer struct {
+// completion is a worker's report on how an invocation ended.
+type completion struct {
 	result   Result
 	reason   string
 	leftover bool
@@ -48,11 +48,11 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	if r.cpu, known = r.p.cpu(); !known {
 		return Outcome{}, r.stale()
 	}
-	watch := &watched{p: r.p, budget: r.server.budget, started: r.started, cpu: r.cpu, looked: r.started, lookedCPU: r.cpu}
+	watch := &watched{p: r.p, budget: r.server.budget, started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu}
 	r.pool.monitor.add(watch)
 	stop := context.AfterFunc(ctx, func() { r.p.kill(errCanceled) })
 	fresh := r.p.version == ""
-	ans, err := r.talk()
+	done, err := r.exchange()
 	stop()
 	peak := r.pool.monitor.remove(watch)
 	r.server.close()
@@ -61,17 +61,17 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	if err == nil && r.p.reason() == "" {
 		cpu, _ := r.p.cpu()
 		o.CPU, o.Memory = cpu-r.cpu, max(peak, r.p.memory())
-		o.Result, o.Reason = ans.result, ans.reason
-		r.p.retire = ans.leftover || ans.result == Panicked || ans.result == Broken
+		o.Result, o.Reason = done.result, done.reason
+		r.p.retire = done.leftover || done.result == Panicked || done.result == Broken
 		r.finish(&o)
-		r.pool.give(r.p)
+		r.pool.put(r.p)
 		return o, nil
 	}
 	o.Memory = peak
 	if !fresh && errors.Is(err, syscall.EPIPE) && r.server.ops == 0 {
 		return Outcome{}, r.stale()
 	}
-	if err := r.bury(&o, err); err != nil {
+	if err := r.terminate(&o, err); err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
@@ -84,11 +84,11 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 func (r *run) stale() error {
 	r.p.kill("stale")
 	r.p.wait()
-	r.pool.lose(r.p)
+	r.pool.remove(r.p)
 	return errStale
 }
 
-// finish fills in what is the same for every end.
+// finish fills in the fields that every outcome has.
 func (r *run) finish(o *Outcome) {
 	o.Wall = time.Since(r.started)
 	o.Output, o.Truncated = strings.ToValidUTF8(string(r.out.text), "�"), r.out.cut
@@ -97,23 +97,23 @@ func (r *run) finish(o *Outcome) {
 	}
 }
 
-// talk loads the script if need be, starts the handler and serves it until it is done.
-func (r *run) talk() (answer, error) {
+// exchange loads the script if necessary, starts the handler and serves its calls until it is done.
+func (r *run) exchange() (completion, error) {
 	if r.p.version == "" {
 		if err := r.p.load(r.prog, r.server.budget.Memory); err != nil {
-			return answer{}, err
+			return completion{}, err
 		}
 		reason, err := r.awaitLoaded()
 		if err != nil {
-			return answer{}, err
+			return completion{}, err
 		}
 		if reason != "" {
-			return answer{result: Broken, reason: reason}, nil
+			return completion{result: Broken, reason: reason}, nil
 		}
 		r.p.version = r.prog.Spec.Version
 	}
 	if len(r.events) == 0 {
-		return answer{result: Succeeded}, nil
+		return completion{result: Succeeded}, nil
 	}
 	c := r.p.conn
 	c.begin(kindInvoke)
@@ -127,12 +127,12 @@ func (r *run) talk() (answer, error) {
 	c.putTime(r.started)
 	c.putBudget(&r.server.budget)
 	if err := c.send(); err != nil {
-		return answer{}, err
+		return completion{}, err
 	}
 	for {
 		k, payload, err := c.read()
 		if err != nil {
-			return answer{}, err
+			return completion{}, err
 		}
 		switch k {
 		case kindCall:
@@ -145,7 +145,7 @@ func (r *run) talk() (answer, error) {
 			err = violation("unexpected frame %d", k)
 		}
 		if err != nil {
-			return answer{}, err
+			return completion{}, err
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (r *run) awaitLoaded() (string, error) {
 			return "", err
 		}
 		switch k {
-		case kindOutput: // of an init function
+		case kindOutput: // from an init function
 			if err := r.takeOutput(payload); err != nil {
 				return "", err
 			}
@@ -178,10 +178,10 @@ func (r *run) takeOutput(payload []byte) error {
 	return d.end()
 }
 
-func (r *run) takeDone(payload []byte) (answer, error) {
+func (r *run) takeDone(payload []byte) (completion, error) {
 	d := decoder{b: payload}
 	failed, panicked, leftover := d.bool(), d.bool(), d.bool()
-	a := answer{result: Succeeded, leftover: leftover}
+	a := completion{result: Succeeded, leftover: leftover}
 	if failed {
 		a.result, a.reason = Failed, d.string()
 	}
@@ -193,31 +193,31 @@ func (r *run) takeDone(payload []byte) (answer, error) {
 		return a, err
 	}
 	if panicked && !failed || failed && a.reason == "" {
-		return a, violation("bad end")
+		return a, violation("inconsistent done frame")
 	}
-	// A worker that has more to say than it was asked for is not to be used again.
+	// A worker that sends unsolicited data must not be reused.
 	a.leftover = a.leftover || r.p.conn.pending()
 	return a, nil
 }
 
-// errCanceled is why a worker was killed whose caller has given up.
+// errCanceled is the reason for killing a worker whose caller's context has ended.
 const errCanceled = "canceled"
 
-// bury ends a worker after err and finds out why the invocation ended. It returns an error if nobody's script is to
-// blame.
-func (r *run) bury(o *Outcome, err error) error {
-	var over *excess
+// terminate kills a worker after err and determines why the invocation ended. It returns an error
+// if the script is not at fault.
+func (r *run) terminate(o *Outcome, err error) error {
+	var over *budgetError
 	switch {
 	case errors.As(err, &over):
 		r.p.kill(over.what)
 	case errors.Is(err, errProtocol):
 		r.p.kill(err.Error())
 	}
-	// If it is not dead yet it is dying or has closed its socket.
+	// If the worker is still alive, it is dying or has closed its socket.
 	r.p.proc.Kill()
 	state := r.p.wait()
-	words := r.p.lastWords()
-	r.pool.lose(r.p)
+	stderr := r.p.crashOutput()
+	r.pool.remove(r.p)
 	if state != nil {
 		o.CPU = max(0, state.UserTime()+state.SystemTime()-r.cpu)
 	}
@@ -227,13 +227,14 @@ func (r *run) bury(o *Outcome, err error) error {
 		return ErrClosed
 	case errCanceled:
 		return context.Canceled
-	case noMemoryBeside:
-		return &StartError{errors.New(noMemoryBeside)}
+	case noMemoryForAnother:
+		return &StartError{errors.New(noMemoryForAnother)}
 	case "":
-		if o.Result, o.Reason = r.crash(state, words); o.Result == Exceeded { // by an allocation that failed, so it was never in use
+		// an allocation failed, so the memory was never resident
+		if o.Result, o.Reason = r.crash(state, stderr); o.Result == Exceeded {
 			o.Memory = max(o.Memory, r.server.budget.Memory)
 		}
-		r.out.add([]byte(strings.TrimPrefix(words, "\n") + "\n"))
+		r.out.add([]byte(strings.TrimPrefix(stderr, "\n") + "\n"))
 	default:
 		if errors.Is(err, errProtocol) {
 			o.Result = Crashed
@@ -242,19 +243,20 @@ func (r *run) bury(o *Outcome, err error) error {
 	return nil
 }
 
-// killedReason is for a worker that somebody else than its node has killed.
-const killedReason = "the worker was killed, as Linux does when a machine runs out of memory"
+// killedReason is the reason for a worker that was killed by something other than its node.
+const killedReason = "the worker was killed, probably by the kernel because the machine ran out of memory"
 
-// crash says why a worker ended by itself.
-func (r *run) crash(state *os.ProcessState, words string) (Result, string) {
+// crash classifies the death of a worker that the node did not kill.
+func (r *run) crash(state *os.ProcessState, stderr string) (Result, string) {
 	memory := fmt.Sprintf("memory budget of %s exceeded", formatSize(r.server.budget.Memory))
 	switch {
-	case strings.Contains(words, "out of memory") || strings.Contains(words, "cannot allocate memory") ||
-		strings.Contains(words, "failed to create new OS thread") || strings.Contains(words, "stack exceeds") ||
-		strings.Contains(words, "failed to allocate"): // says the race detector
+	case strings.Contains(stderr, "out of memory") || strings.Contains(stderr, "cannot allocate memory") ||
+		strings.Contains(stderr, "failed to create new OS thread") || strings.Contains(stderr, "stack exceeds") ||
+		strings.Contains(stderr, "failed to allocate"): // the race detector's message
 		return Exceeded, memory
-	case strings.Contains(words, "SIGSEGV: ") && strings.Contains(words, "addr=0x0"):
-		// The runtime itself, whose collector uses memory without looking whether it got it. A nil pointer of a script is a panic.
+	case strings.Contains(stderr, "SIGSEGV: ") && strings.Contains(stderr, "addr=0x0"):
+		// The garbage collector used an allocation without checking that it succeeded. A script's
+		// nil dereference would be a panic instead.
 		return Exceeded, memory
 	}
 	if state != nil {
@@ -264,11 +266,11 @@ func (r *run) crash(state *os.ProcessState, words string) (Result, string) {
 			return Crashed, killedReason
 		}
 	}
-	for line := range strings.Lines(words) {
+	for line := range strings.Lines(stderr) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
 			return Crashed, clip(line)
 		}
 	}
-	return Crashed, fmt.Sprintf("the worker ended: %v", state)
+	return Crashed, fmt.Sprintf("the worker exited: %v", state)
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The layers of the sandbox, as they are reported. All that can be had are used.
+// The names of the sandbox layers, as they are reported. Every available layer is used.
 const (
 	layerNoNewPrivs = "no_new_privs"
 	layerLandlock   = "landlock"
@@ -28,12 +28,13 @@ const (
 	layerIPCNS      = "ipc namespace"
 )
 
-// runtimeMemory is the address space that the Go runtime of a worker claims beyond what a script uses, in bytes: an
-// arena is 64 MiB, and a new one is claimed before the old is full.
+// runtimeMemory is the address space that a worker's Go runtime reserves beyond what the script
+// uses, in bytes. An arena is 64 MiB, and a new one is reserved before the old one is full.
 const runtimeMemory = 64 << 20
 
-// confine gives up everything that a worker does not need, from the least to the most restrictive, and returns the
-// layers that are now active. seccomp and no_new_privs must be among them. It runs before any script is seen.
+// confine drops every privilege that a worker does not need, from the least to the most restrictive
+// step, and returns the active layers. It fails without rlimits, no_new_privs or seccomp. It runs
+// before any script is received.
 func confine(env sandboxEnv) ([]string, error) {
 	var layers []string
 	use := func(name string, err error) error {
@@ -42,22 +43,22 @@ func confine(env sandboxEnv) ([]string, error) {
 		}
 		return err
 	}
-	use(layerRoot, emptyRoot(env)) // Landlock would forbid to mount
+	use(layerRoot, emptyRoot(env)) // first, because Landlock forbids mounting
 	use(layerLandlock, landlock()) // sets no_new_privs on all threads, if it can
 	use(layerUID, ownUID(env))
 	use(layerCaps, dropCaps())
 	if err := use(layerLimits, limits(env)); err != nil {
 		return nil, fmt.Errorf("rlimits: %w", err)
 	}
-	// A change of credentials has cleared it.
+	// Changing credentials has cleared the parent-death signal.
 	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("parent death signal: %w", err)
 	}
-	// seccomp's TSYNC carries this to all threads.
+	// seccomp's TSYNC flag propagates this to all threads.
 	if err := use(layerNoNewPrivs, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)); err != nil {
 		return nil, fmt.Errorf("no_new_privs: %w", err)
 	}
-	// Not dumpable: neither core files nor ptrace.
+	// Prevent core dumps and ptrace.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("not dumpable: %w", err)
 	}
@@ -67,13 +68,13 @@ func confine(env sandboxEnv) ([]string, error) {
 	return layers, nil
 }
 
-// sandboxEnv is what the node tells a worker about its surroundings, in environment variables.
+// sandboxEnv holds the sandbox settings that the node passes in environment variables.
 type sandboxEnv struct {
-	uid     int  // to become, or 0
-	mountNS bool // the mount namespace is our own
+	uid     int  // the user ID to switch to, or 0
+	mountNS bool // the worker has its own mount namespace
 }
 
-// errNoAllThreads: the binary uses cgo, in which Go cannot make a system call on all threads.
+// errNoAllThreads means that the binary uses cgo, so Go cannot make a system call on all threads.
 var errNoAllThreads = errors.New("this binary uses cgo")
 
 // allThreads makes a system call on every thread of the process. Arguments may be pointers.
@@ -95,13 +96,14 @@ func allThreads(nr, a, b, c, d uintptr) (err error) {
 	return errno
 }
 
-// landlock forbids all that the kernel's Landlock knows about, with no exception.
+// landlock denies every kind of access that the kernel's Landlock can restrict.
 func landlock() error {
 	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
 	if errno != 0 {
 		return errno
 	}
-	// Each version of Landlock knows more access rights; a ruleset that names an unknown one is refused.
+	// Each Landlock ABI version adds access rights, and the kernel rejects a ruleset with an
+	// unknown one.
 	attr := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_REFER - 1}
 	if abi >= 2 {
 		attr.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_REFER
@@ -117,7 +119,7 @@ func landlock() error {
 	}
 	if abi >= 6 {
 		fixed, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_ERRATA)
-		if errno != 0 { // it does not know the question
+		if errno != 0 { // the kernel does not report errata
 			fixed = 0
 		}
 		attr.Scoped = scopes(fixed)
@@ -139,12 +141,14 @@ func landlock() error {
 	return allThreads(unix.SYS_LANDLOCK_RESTRICT_SELF, fd, 0, 0, 0)
 }
 
-// signalErratum is the bit of the second fix of Landlock in the kernel's answer.
+// signalErratum is the bit for Landlock's erratum 2 in the kernel's mask of fixed errata.
 const signalErratum = 1 << (2 - 1)
 
-// scopes are the kinds of communication that Landlock is to keep within the process, where fixed are the kernel's fixes. Without
-// the second one, in Linux 6.12 to 6.14 at first, threads that are restricted one by one cannot signal each other any more, which
-// is how Go makes a system call on all of them: it would wait for ever, at full speed. There the PID namespace has to do.
+// scopes returns the kinds of IPC that Landlock should confine to the process, given the kernel's
+// mask of fixed errata. Early releases of Linux 6.12 to 6.14 lack the fix for erratum 2: threads
+// that are restricted one by one can no longer signal each other. Go uses signals to make a system
+// call on all threads, and would spin forever. On those kernels only the PID namespace confines
+// signals.
 func scopes(fixed uintptr) uint64 {
 	if fixed&signalErratum == 0 {
 		return unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET
@@ -152,7 +156,8 @@ func scopes(fixed uintptr) uint64 {
 	return unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET | unix.LANDLOCK_SCOPE_SIGNAL
 }
 
-// emptyRoot replaces the root directory by an empty, read-only one. It needs a mount namespace of its own.
+// emptyRoot replaces the root directory with an empty, read-only one. It requires a private mount
+// namespace.
 func emptyRoot(env sandboxEnv) error {
 	if !env.mountNS {
 		return errors.New("no mount namespace")
@@ -169,11 +174,11 @@ func emptyRoot(env sandboxEnv) error {
 		if err = unix.Chdir(dir); err != nil {
 			return err
 		}
-		// Both roots on one mount point; the old one is then on top and goes.
+		// Stack both roots on one mount point, then detach the old one, which is on top.
 		if err = unix.PivotRoot(".", "."); err == nil {
 			return unix.Unmount(".", unix.MNT_DETACH)
 		}
-		// The root of an initial ramdisk cannot be pivoted away.
+		// pivot_root fails if the root is an initial ramdisk.
 		return unix.Chroot(".")
 	}
 	return err
@@ -184,7 +189,7 @@ func ownUID(env sandboxEnv) error {
 		return errors.New("not root")
 	}
 	var err error
-	for _, id := range []int{env.uid, nobody} {
+	for _, id := range []int{env.uid, nobodyUID} {
 		if err = syscall.Setgroups(nil); err != nil {
 			return err
 		}
@@ -198,8 +203,8 @@ func ownUID(env sandboxEnv) error {
 	return err
 }
 
-// nobody is the user for a worker where large user IDs are not mapped.
-const nobody = 65534
+// nobodyUID is a worker's user ID where large IDs are not mapped.
+const nobodyUID = 65534
 
 func dropCaps() error {
 	hdr := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
@@ -207,7 +212,8 @@ func dropCaps() error {
 	return allThreads(unix.SYS_CAPSET, uintptr(unsafe.Pointer(&hdr)), uintptr(unsafe.Pointer(&none[0])), 0, 0)
 }
 
-// maxThreads bounds the threads of a worker: a script's goroutines share one, the runtime has a few.
+// maxThreads limits the threads of a worker. A script's goroutines share one, and the runtime has a
+// few.
 const maxThreads = 64
 
 func limits(env sandboxEnv) error {
@@ -220,7 +226,7 @@ func limits(env sandboxEnv) error {
 		set(unix.RLIMIT_MSGQUEUE, 0),
 	)
 	if env.uid != 0 {
-		// It counts all processes of a user, so only a user of our own can have it.
+		// This limit counts all processes of a user, so it requires a dedicated user ID.
 		err = errors.Join(err, set(unix.RLIMIT_NPROC, maxThreads))
 	}
 	return err
@@ -231,17 +237,19 @@ func setLimit(what int, v uint64) error {
 	return unix.Prlimit(0, what, &lim, nil)
 }
 
-// limitMemory bounds what a worker may allocate. That is coarse, since address space is what is counted, and Go gives back memory but no address space:
-// beside a large block of a call before, which is a little too small, there must be room for another. The node watches what is really used. It can be
-// lowered, never raised. Interpreted calls take some KiB of stack each, which is of the budget too.
+// limitMemory limits what a worker may allocate. The rlimit is coarse, because it counts address
+// space, which Go never returns: a new large block must fit next to a slightly smaller one from an
+// earlier call. The node watches the resident size. The limit can be lowered but never raised. Each
+// interpreted call takes a few KiB of stack, which also counts toward the budget.
 func limitMemory(budget int64, used uint64) error {
-	// Near the budget the collector looks for garbage, before the node sees too much memory in use: there the code of the worker counts, too.
+	// Make the collector run before the node sees the budget exceeded. The node's figure also
+	// includes the worker's code.
 	debug.SetMemoryLimit(int64(metric("/memory/classes/total:bytes")-metric("/memory/classes/heap/released:bytes")) + budget*7/8)
 	debug.SetMaxStack(int(budget))
 	return setLimit(unix.RLIMIT_DATA, used+2*uint64(budget)+runtimeMemory)
 }
 
-// dataSize returns the address space that RLIMIT_DATA counts, in bytes, and the memory in use.
+// dataSize returns the address space that RLIMIT_DATA counts, in bytes.
 func dataSize() (uint64, error) {
 	b, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -9,14 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The filter is built by hand: the library for it returns its default after the first group of rules.
+// The seccomp filter is assembled here, because the library for that returns its default action
+// after the first group of rules.
 
-// rule is what the filter does with a system call.
+// rule is the filter's action for one system call.
 type rule struct {
 	nr   uint32
 	verb ruleVerb
-	arg  uint32 // which argument ruleArg and ruleMask look at
-	val  uint32 // its low 32 bits, or the mask
+	arg  uint32 // the argument that ruleEqual, ruleZero and ruleSet test
+	val  uint32 // the value of its low 32 bits, or a mask
 }
 
 type ruleVerb uint8
@@ -37,9 +38,9 @@ const (
 	dataArgs = 16
 )
 
-// rules is what the Go runtime needs and a socket that is already open: memory that is not executable, threads but no
-// processes, time, and signals to itself. Opening a file fails with an error, since some packages try (time zones);
-// everything else that is not named ends the process.
+// rules allows what the Go runtime and an already open socket need: non-executable memory, threads
+// but not processes, clocks, and signals to the process itself. Opening a file fails with an error,
+// because some packages try to (for time zones). Any other system call kills the process.
 func rules() []rule {
 	all := func(verb ruleVerb, nrs ...uint32) (rs []rule) {
 		for _, nr := range nrs {
@@ -72,7 +73,8 @@ func rules() []rule {
 	return append(rs, archRules()...)
 }
 
-// filter assembles the program. Each rule is a block that ends in a verdict, so that no jump is long.
+// filter assembles the BPF program. Each rule is a block that ends in a verdict, so all jumps are
+// short.
 func filter() ([]bpf.RawInstruction, error) {
 	const errno = uint32(unix.SECCOMP_RET_ERRNO)
 	verdict := func(v uint32) bpf.Instruction { return bpf.RetConstant{Val: v} }
@@ -110,7 +112,7 @@ func filter() ([]bpf.RawInstruction, error) {
 	return bpf.Assemble(append(program, kill))
 }
 
-// installSeccomp puts the filter on all threads; it needs no_new_privs on the calling one.
+// installSeccomp installs the filter on all threads. The calling thread must have no_new_privs.
 func installSeccomp() error {
 	raw, err := filter()
 	if err != nil {
@@ -123,8 +125,8 @@ func installSeccomp() error {
 	if errno != 0 {
 		return errno
 	}
-	if thread != 0 { // no error, and no filter on any thread
-		return fmt.Errorf("thread %d cannot take the filter", thread)
+	if thread != 0 { // TSYNC failed without an errno, and no thread has the filter
+		return fmt.Errorf("thread %d cannot install the filter", thread)
 	}
 	return nil
 }

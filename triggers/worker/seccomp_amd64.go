@@ -4,8 +4,8 @@ import "golang.org/x/sys/unix"
 
 const auditArch = unix.AUDIT_ARCH_X86_64
 
-// archRules are the rules for system calls that only this architecture has. With its 32nd bit set a number is of the
-// x32 ABI, which matches no rule.
+// archRules returns the rules for system calls specific to this architecture. Numbers of the x32
+// ABI have an extra high bit, so they match no rule.
 func archRules() []rule {
 	return []rule{
 		{nr: unix.SYS_EPOLL_WAIT, verb: ruleAllow},

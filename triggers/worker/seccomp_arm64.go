@@ -4,5 +4,5 @@ import "golang.org/x/sys/unix"
 
 const auditArch = unix.AUDIT_ARCH_AARCH64
 
-// archRules are the rules for system calls that only this architecture has.
+// archRules returns the rules for system calls specific to this architecture.
 func archRules() []rule { return nil }

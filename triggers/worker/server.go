@@ -14,23 +14,23 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// maxOpen bounds the files that one invocation has open at a time.
+// maxOpen limits the files that one invocation can have open at a time.
 const maxOpen = 64
 
-// excess is the error of a call that would exceed a budget.
-type excess struct{ what string }
+// budgetError is the error of a call that would exceed a budget.
+type budgetError struct{ what string }
 
-func (e *excess) Error() string { return e.what }
+func (e *budgetError) Error() string { return e.what }
 
-// server answers the calls of one invocation. Its counts are the node's own.
+// server serves the calls of one invocation on the node, and does the accounting for them.
 type server struct {
 	host   wake.Host
 	budget wake.Budget
 	c      *conn
 
-	ctx   context.Context // ends with the wall budget
-	sends []byte          // the body of the next HTTP request, as far as it is there
-	got   []byte          // what is left of the body of the last response
+	ctx          context.Context // ends with the wall budget
+	requestBody  []byte          // the body of the next HTTP request, as received so far
+	responseBody []byte          // the unread part of the last response body
 
 	read, written, ops int64
 	files              map[uint64]openFile
@@ -45,22 +45,23 @@ type openFile struct {
 // close closes what the worker left open.
 func (s *server) close() {
 	for id, f := range s.files {
-		f.Close() // the invocation is over; nobody is left to be told
+		f.Close() // the invocation is over, so there is no caller to report to
 		delete(s.files, id)
 	}
 }
 
-// serve answers one call. An error ends the worker: it broke the protocol, exceeded a budget or cannot be reached.
+// serve serves one call. An error is fatal for the worker: it violated the protocol, exceeded a
+// budget or is unreachable.
 func (s *server) serve(payload []byte) error {
 	if s.ops++; s.ops > s.budget.Ops {
-		return &excess{fmt.Sprintf("ops budget of %d exceeded", s.budget.Ops)}
+		return &budgetError{fmt.Sprintf("ops budget of %d exceeded", s.budget.Ops)}
 	}
 	d := decoder{b: payload}
 	o := op(d.byte())
 	s.c.begin(kindReply)
 	s.c.putByte(0)
 	err := s.dispatch(o, &d)
-	var over *excess
+	var over *budgetError
 	if errors.Is(err, errProtocol) || errors.As(err, &over) {
 		return err
 	}
@@ -82,7 +83,7 @@ func (s *server) dispatch(o op, d *decoder) error {
 	case opGetXattr, opSetXattr, opListXattr, opRemoveXattr:
 		return s.onXattr(o, d)
 	case opStat, opReadDir, opReadlink, opGuards:
-		return s.onLook(o, d)
+		return s.onLookup(o, d)
 	case opMkdir, opRemove, opRename, opSymlink, opLink, opSetAttr:
 		return s.onChange(o, d)
 	case opSendBody, opHTTP, opReadBody, opSecret:
@@ -91,7 +92,7 @@ func (s *server) dispatch(o op, d *decoder) error {
 	return violation("unknown operation %d", o)
 }
 
-// path takes a path and holds the worker to what the Host is promised.
+// path decodes a path and checks that it is absolute and clean, as the Host requires.
 func (s *server) path(d *decoder) string {
 	p := d.string()
 	if d.err == nil && (!strings.HasPrefix(p, "/") || path.Clean(p) != p || strings.IndexByte(p, 0) >= 0) {
@@ -100,7 +101,7 @@ func (s *server) path(d *decoder) string {
 	return p
 }
 
-// perm takes permission bits.
+// perm decodes permission bits.
 func (s *server) perm(d *decoder) fs.FileMode {
 	v := d.uint()
 	if v > 0o777 {
@@ -109,7 +110,7 @@ func (s *server) perm(d *decoder) fs.FileMode {
 	return fs.FileMode(v)
 }
 
-func (s *server) onLook(o op, d *decoder) error {
+func (s *server) onLookup(o op, d *decoder) error {
 	p := s.path(d)
 	switch o {
 	case opStat:
@@ -164,7 +165,8 @@ func (s *server) onLook(o op, d *decoder) error {
 	return nil
 }
 
-// guards asks the Host what restricts access to a source. One that cannot tell has only the file.
+// guards asks the Host which attributes restrict access to source. If the Host has no Guards
+// method, only the file's own count.
 func (s *server) guards(source, result string) ([]wake.Attr, error) {
 	h, ok := s.host.(interface {
 		Guards(source, result string) ([]wake.Attr, error)
@@ -329,7 +331,8 @@ func (s *server) readWhole(p string) error {
 }
 
 func (s *server) writeWhole(p string, perm fs.FileMode, data []byte) error {
-	// A write that is refused for want of a directory comes again, so it counts only once the file is open.
+	// A write that fails because its directory is missing is retried, so it counts only once the
+	// file is open.
 	if err := s.checkWrite(len(data)); err != nil {
 		return err
 	}
@@ -391,12 +394,13 @@ func (s *server) onFile(o op, d *decoder) error {
 	return err
 }
 
-// putRead reads up to n bytes straight into the reply, preceded by their number. The data of an io.EOF is kept.
+// putRead reads up to n bytes directly into the reply, preceded by their count. Data returned with
+// io.EOF is kept.
 func (s *server) putRead(f io.ReaderAt, off int64, n int) error {
-	// Four bytes hold the number as a uvarint of fixed width, since it is known only afterwards.
+	// The count is known only after the read, so reserve four bytes for a fixed-width uvarint.
 	at := len(s.c.out)
 	s.c.out = append(s.c.out, 0x80, 0x80, 0x80, 0)
-	// One byte more than the budget has left shows that it would be exceeded.
+	// Reading one byte beyond the budget is enough to show that it is exceeded.
 	if left := s.budget.Read - s.read; int64(n) > left {
 		n = int(left) + 1
 	}
@@ -419,12 +423,12 @@ func (s *server) putRead(f io.ReaderAt, off int64, n int) error {
 
 func (s *server) countRead(n int) error {
 	if s.read += int64(n); s.read > s.budget.Read {
-		return &excess{fmt.Sprintf("read budget of %s exceeded", formatSize(s.budget.Read))}
+		return &budgetError{fmt.Sprintf("read budget of %s exceeded", formatSize(s.budget.Read))}
 	}
 	return nil
 }
 
-// countWrite counts before anything is written.
+// countWrite charges n bytes to the write budget, before they are written.
 func (s *server) countWrite(n int) error {
 	if err := s.checkWrite(n); err != nil {
 		return err
@@ -435,12 +439,12 @@ func (s *server) countWrite(n int) error {
 
 func (s *server) checkWrite(n int) error {
 	if s.written+int64(n) > s.budget.Write {
-		return &excess{fmt.Sprintf("write budget of %s exceeded", formatSize(s.budget.Write))}
+		return &budgetError{fmt.Sprintf("write budget of %s exceeded", formatSize(s.budget.Write))}
 	}
 	return nil
 }
 
-// formatSize writes a number of bytes as a directive would.
+// formatSize formats a number of bytes as in a directive.
 func formatSize(n int64) string {
 	for _, u := range []struct {
 		name  string

@@ -13,8 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestStarved: a call that others keep from running for longer than its wall budget is not to
-// blame.
+// TestStarved checks that time spent waiting for a CPU does not count against the wall budget.
 func TestStarved(t *testing.T) {
 	p := NewPool(Options{})
 	t.Cleanup(func() { p.Close() })
@@ -43,11 +42,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		return out
 	}
-	invoke() // what it needs is warm
+	invoke() // warm up
 	budget.Wall = 20*time.Millisecond + 2*invoke().Wall
 	for range 4 * runtime.NumCPU() {
 		hog := exec.Command("sh", "-c", "while :; do :; done")
-		// A session of its own, like the worker: the scheduler may share time out by session.
+		// Give it its own session, like the worker, because the scheduler may divide CPU time by
+		// session.
 		hog.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 		if err := hog.Start(); err != nil {
 			t.Fatal(err)
@@ -60,9 +60,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	out := invoke()
 	switch {
 	case out.Result == Succeeded && out.Wall <= budget.Wall:
-		t.Fatalf("nothing kept the call from running: it took %v", out.Wall)
+		t.Fatalf("the call was not starved: it took %v", out.Wall)
 	case out.Result != Succeeded && out.Wall < maxStarved*budget.Wall/2:
-		t.Errorf("of %v: %+v", budget.Wall, out)
+		t.Errorf("with a wall budget of %v: %+v", budget.Wall, out)
 	}
-	t.Logf("%v of %v after %v", out.Result, budget.Wall, out.Wall)
+	t.Logf("%v with a wall budget of %v after %v", out.Result, budget.Wall, out.Wall)
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestBudgetForRecursion: what a function gets from its process is as a program of Go has it on a machine whose time zone is UTC, and calls may be as deep as
-// the memory budget allows.
+// TestBudgetForRecursion checks that a function sees the time zone as a Go program does on a UTC
+// machine, and that only the memory budget limits its call depth.
 func TestBudgetForRecursion(t *testing.T) {
 	if testkit.Race {
-		t.Skip("the race detector takes memory of its own; `make test` runs this without, too")
+		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
 	}
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**

@@ -9,9 +9,10 @@ import (
 	"time"
 )
 
-// The protocol between a node and its worker: frames over one socket. A frame is a length (four bytes, little-endian,
-// of what follows), a kind (one byte) and a payload. The node sends one frame and reads until the answer to it; the
-// worker may put calls and output in between. Nothing is ever in flight in both directions.
+// kind is the type of a frame. A node and its worker exchange frames over one socket. A frame is
+// the length of what follows (four bytes, little-endian), a kind (one byte) and a payload. The node
+// sends a request and reads until its response; the worker may send calls and output in between.
+// Frames are never in flight in both directions at once.
 //
 //	node   → worker   load, invoke, reply (to a call)
 //	worker → node     hello, loaded (to load), call, output, done (to invoke)
@@ -29,32 +30,32 @@ const (
 )
 
 const (
-	// maxData is the most file data in one frame, in bytes.
+	// maxData limits the file data in one frame, in bytes.
 	maxData = 1 << 20
-	// maxFrame bounds a frame: data and whatever goes with it.
+	// maxFrame limits a whole frame: the data and its other fields.
 	maxFrame = maxData + 128<<10
-	// headerSize is the length and the kind.
+	// headerSize is the size of the length and the kind.
 	headerSize = 5
-	// maxString bounds every path, name, target and text in a frame.
+	// maxString limits every path, name, link target and text in a frame.
 	maxString = 64 << 10
 )
 
-// errProtocol is wrapped by every complaint about what the other side has sent.
+// errProtocol is wrapped by every error about invalid data from the peer.
 var errProtocol = errors.New("protocol violation")
 
 func violation(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errProtocol, fmt.Sprintf(format, args...))
 }
 
-// conn reads and writes frames. One goroutine at a time uses it.
+// conn reads and writes frames. It is not safe for concurrent use.
 type conn struct {
 	f  *os.File
-	in []byte // received, from r to w
+	in []byte // unread input is in[r:w]
 	r,
 	w int
 	out []byte // the frame being built
 
-	idle func() // if not nil, called at the file's read deadline, which then is none any more
+	idle func() // if not nil, called when the read deadline expires, which clears the deadline
 }
 
 func newConn(f *os.File) *conn {
@@ -112,7 +113,7 @@ func (c *conn) fill(n int) error {
 	return nil
 }
 
-// pending reports whether bytes were received that no frame was asked for.
+// pending reports whether unread bytes have been received.
 func (c *conn) pending() bool { return c.w > c.r }
 
 // begin starts a frame in c.out; the caller appends the payload and calls send.
@@ -130,7 +131,7 @@ func (c *conn) send() error {
 	return err
 }
 
-// The put methods append to the frame being built; a decoder has their inverses.
+// The put methods append to the frame being built. A decoder has their inverses.
 
 func (c *conn) putByte(v byte)     { c.out = append(c.out, v) }
 func (c *conn) putUint(v uint64)   { c.out = binary.AppendUvarint(c.out, v) }
@@ -151,7 +152,8 @@ func (c *conn) putTime(t time.Time) {
 	c.putUint(uint64(t.Nanosecond()))
 }
 
-// decoder takes a payload apart. The first violation sticks in err; from then on every method returns zero.
+// decoder decodes a payload. The first violation is kept in err, and after it every method returns
+// zero.
 type decoder struct {
 	b   []byte
 	err error
@@ -177,7 +179,7 @@ func (d *decoder) byte() byte {
 func (d *decoder) bool() bool {
 	v := d.byte()
 	if v > 1 {
-		d.fail("bad truth value")
+		d.fail("bad boolean")
 	}
 	return v == 1
 }
@@ -225,7 +227,7 @@ func (d *decoder) time() time.Time {
 	return time.Unix(sec, int64(nsec))
 }
 
-// count returns a number of items that each take at least one byte of the rest of the frame.
+// count decodes a number of items, each of which takes at least one byte of the remaining frame.
 func (d *decoder) count() int {
 	n := d.uint()
 	if n > uint64(len(d.b)) {
@@ -235,7 +237,7 @@ func (d *decoder) count() int {
 	return int(n)
 }
 
-// end returns the first violation; bytes left over are one.
+// end returns the first violation. Trailing bytes count as one.
 func (d *decoder) end() error {
 	if d.err == nil && len(d.b) > 0 {
 		d.fail("frame too long")

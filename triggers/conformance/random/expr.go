@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// one calls one of the functions.
+// one calls one of the functions at random.
 func (g *generator) one(of ...func() string) string { return of[g.IntN(len(of))]() }
 
 func pick[T any](g *generator, from []T) T { return from[g.IntN(len(from))] }
 
-// where returns the variables in scope of which ok is true; the last of a name hides the others.
+// where returns the variables in scope that satisfy ok, omitting shadowed ones.
 func (g *generator) where(ok func(*variable) bool) (list []*variable) {
 	seen := map[string]bool{}
 	for i := len(g.vars) - 1; i >= 0; i-- {
@@ -24,8 +24,8 @@ func (g *generator) where(ok func(*variable) bool) (list []*variable) {
 	return list
 }
 
-// expr returns an expression of type t, which has no effect and does not panic. It is evaluated wherever the compiler likes:
-// the order in which Go reads variables and calls functions is not always specified.
+// expr returns an expression of type t that has no side effects and does not panic, because Go does
+// not always specify the order of variable reads and calls.
 func (g *generator) expr(t *typ, depth int) string {
 	if depth <= 0 || g.IntN(5) == 0 {
 		if g.IntN(3) == 0 {
@@ -59,7 +59,7 @@ func (g *generator) expr(t *typ, depth int) string {
 	return g.one(func() string { return g.literal(t, depth) }, func() string { return g.variable(t, depth) })
 }
 
-// variable returns an expression that is no constant.
+// variable returns a non-constant expression.
 func (g *generator) variable(t *typ, depth int) string {
 	list := g.where(func(v *variable) bool { return v.t != nil && v.t.is(t) })
 	if len(list) == 0 {
@@ -72,12 +72,13 @@ func (g *generator) variable(t *typ, depth int) string {
 	}
 	v := pick(g, list)
 	if v.grows {
-		return fmt.Sprintf("append(%s(nil), %s...)", t.name, v.name) // who shares its array depends on its capacity
+		// copy it, because aliasing would depend on its capacity
+		return fmt.Sprintf("append(%s(nil), %s...)", t.name, v.name)
 	}
 	return v.name
 }
 
-// part returns a field, an element or what a pointer leads to.
+// part returns a field, an element or a dereferenced pointer.
 func (g *generator) part(t *typ) string {
 	var list []string
 	for _, v := range g.where(func(v *variable) bool { return v.t != nil }) {
@@ -219,8 +220,8 @@ func (g *generator) condition(t *typ, depth int) string {
 	return s
 }
 
-// operand is an expression that may stand beside an operator: the literal of a struct in parentheses, no constant that is out
-// of range when it meets another.
+// operand returns an expression that is valid next to an operator: struct literals are
+// parenthesized, and there are no constant expressions that could overflow.
 func (g *generator) operand(t *typ, depth int) string {
 	if t.kind <= stringKind && g.IntN(3) == 0 {
 		return g.literal(t, depth)
@@ -289,7 +290,7 @@ func (g *generator) float(t *typ, depth int) string {
 	)
 }
 
-// text returns a string that is short, however often it is made of others.
+// text returns a string expression whose length stays bounded under repeated concatenation.
 func (g *generator) text(t *typ, depth int) string {
 	s := g.one(
 		func() string {
@@ -352,7 +353,7 @@ func (g *generator) literal(t *typ, depth int) string {
 	return t.name + g.composite(t, depth)
 }
 
-// literalOf is a literal that has its type without a context.
+// literalOf returns a literal with an explicit type.
 func (g *generator) literalOf(t *typ, depth int) string {
 	if s := g.literal(t, depth); t.kind > stringKind {
 		return s
@@ -361,12 +362,12 @@ func (g *generator) literalOf(t *typ, depth int) string {
 	}
 }
 
-// composite returns what stands in braces.
+// composite returns the braced part of a composite literal.
 func (g *generator) composite(t *typ, depth int) string {
 	var parts []string
 	elem := func(e *typ) string {
 		if e.kind >= structKind && e.kind <= mapKind && g.IntN(2) == 0 {
-			return g.composite(e, depth-1) // its type may be left out
+			return g.composite(e, depth-1) // its type may be elided
 		}
 		return g.expr(e, depth-1)
 	}
@@ -400,7 +401,7 @@ func (g *generator) composite(t *typ, depth int) string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// key is a constant that no other i has.
+// key returns a map key that is distinct for each i.
 func (g *generator) key(t *typ, i int) string {
 	switch t.kind {
 	case intKind, uintKind:

@@ -2,9 +2,9 @@ package random
 
 import "fmt"
 
-// Each idiom is a group of statements as people write them, with random expressions in it.
+// Each idiom is a common pattern of statements, with random expressions in it.
 
-// closures keeps functions made in a loop and calls them afterwards.
+// closures creates closures in a loop and calls them afterward.
 func (g *generator) closures(depth int) {
 	fs, i, t := g.name("v"), g.name("v"), pick(g, basicTypes)
 	sum := &variable{name: g.name("v"), t: t}
@@ -14,7 +14,7 @@ func (g *generator) closures(depth int) {
 	g.vars = append(g.vars, &variable{name: i, t: intType}, sum)
 	g.times(3, func() {
 		loop := g.loop
-		g.loop = 0 // there is none inside of the function
+		g.loop = 0 // break and continue cannot leave the closure
 		results := g.results
 		g.results = []*typ{t}
 		g.p("%s = append(%s, func(y %s) %s {", fs, fs, t.name, t.name)
@@ -31,7 +31,7 @@ func (g *generator) closures(depth int) {
 	g.vars = append(g.vars, sum)
 }
 
-// deferred has defers in a loop, and a result that they change.
+// deferred defers calls in a loop that modify a named result.
 func (g *generator) deferred(depth int) {
 	t := pick(g, basicTypes)
 	i, r := g.name("v"), &variable{name: g.name("v"), t: t}
@@ -54,7 +54,7 @@ func (g *generator) deferred(depth int) {
 	g.vars = g.vars[:len(g.vars)-1]
 }
 
-// concurrent has goroutines that each write their own place.
+// concurrent starts goroutines that each write their own element.
 func (g *generator) concurrent(int) {
 	out, i, t := g.name("v"), g.name("v"), g.printableType()
 	g.p("%s := make([]%s, 4)\nvar wg%s sync.WaitGroup\nfor %s := range %s {", out, t.name, out, i, out)
@@ -63,7 +63,7 @@ func (g *generator) concurrent(int) {
 	g.vars = g.vars[:len(g.vars)-1]
 }
 
-// selected sends through channels and selects where one case is ready.
+// selected sends on a channel and selects with exactly one case ready.
 func (g *generator) selected(int) {
 	c, t := g.name("v"), g.printableType()
 	g.p("%s, quit%s := make(chan %s, %d), make(chan struct{})\ngo func() {\ndefer func() {\nrecover()\nclose(%s)\n<-quit%s\n}()\nfor range 3 { %s <- %s }\n}()",
@@ -71,7 +71,7 @@ func (g *generator) selected(int) {
 	g.p("for n := 0; ; n++ {\nvar none chan int\nselect {\ncase x, ok := <-%s:\nfmt.Println(n, x, ok)\nif ok { continue }\ncase <-none:\nfmt.Println(\"never\")\n}\nbreak\n}\nclose(quit%s)", c, c)
 }
 
-// pointers changes variables through pointers, methods included.
+// pointers modifies variables through pointers.
 func (g *generator) pointers(int) {
 	t := pick(g, g.types)
 	v := &variable{name: g.name("v"), t: t}
@@ -97,7 +97,7 @@ func (g *generator) generic(int) {
 	g.p("fmt.Println(map%s(%s, func(item %s) %s { _ = item; return %s }))", g.suffix, g.literal(sliceOf(t), 2), t.name, u.name, g.expr(u, 2))
 }
 
-// values has functions in a map, methods as values, and defers both. Some recover.
+// values stores functions and method values in a map and defers them. Some recover.
 func (g *generator) values(int) {
 	t, m, s := pick(g, basicTypes), g.name("v"), g.name("v")
 	g.p("%s := stack%s[%s]{}\n%s := map[string]func(%s){\"push\": %s.push, \"guard\": guard%s[%s](%q),", s, g.suffix, t.name, m, t.name, s, g.suffix, t.name, m)
@@ -118,8 +118,8 @@ func (g *generator) values(int) {
 	g.p("(*stack%s[%s]).push(&%s, %s)\nfmt.Println(%s.items)", g.suffix, t.name, s, g.expr(t, 1), s)
 }
 
-// changed reads a variable in statements whose calls change it. It is not to become an interface there: when the compiler copies it then
-// depends on what it has inlined.
+// changed reads a variable in statements whose calls modify it. The variable must not be converted
+// to an interface there, because the time of that copy depends on the Go compiler's inlining.
 func (g *generator) changed(int) {
 	t, v, set := g.printableType(), g.name("v"), g.name("v")
 	g.p("%s := %s\n%s := func() int { %s = %s; return %d }", v, g.literalOf(t, 2), set, v, g.literalOf(t, 2), g.IntN(9))
@@ -129,7 +129,7 @@ func (g *generator) changed(int) {
 	g.p("%s = len([]%s{%s}) + %s()\nfmt.Println(%s, %s, %s)", b, t.name, v, set, a, b, c)
 }
 
-// copies changes copies of structs, arrays and parts of slices.
+// copies modifies copies of structs, arrays and subslices.
 func (g *generator) copies(int) {
 	t, u := pick(g, basicTypes), pick(g, basicTypes)
 	x, y, z, s, part := g.name("v"), g.name("v"), g.name("v"), g.name("v"), g.name("v")
@@ -142,7 +142,7 @@ func (g *generator) copies(int) {
 	g.p("fmt.Println(copy(%s[%d:], %s), %s, %s, len(%s))\n}", s, g.IntN(4), s, s, part, part)
 }
 
-// errors wraps errors in a loop and looks for one.
+// errors wraps errors in a loop and searches the chain.
 func (g *generator) errors(int) {
 	e := g.name("v")
 	g.p("var %s error = code%s(%s)\nbase%s := %s", e, g.suffix, g.variable(intType, 1), e, e)
@@ -153,7 +153,7 @@ func (g *generator) errors(int) {
 	g.p("var c%s code%s\nfmt.Println(%s, errors.Is(%s, base%s), errors.As(%s, &c%s), int(c%s))", e, g.suffix, e, e, e, e, e, e)
 }
 
-// iterate ranges over a function, and leaves it early.
+// iterate ranges over a function, and may exit early.
 func (g *generator) iterate(depth int) {
 	seq, t := g.name("v"), pick(g, basicTypes)
 	g.p("%s := func(yield func(int, %s) bool) {\nfor i := range 4 {\nif !yield(i, %s) { fmt.Println(\"left\"); return }\n}\n}", seq, t.name, g.expr(t, 2))
@@ -165,7 +165,7 @@ func (g *generator) iterate(depth int) {
 	g.p("}")
 }
 
-// sorted sorts structs by a field, and may do other things whenever it compares two.
+// sorted sorts structs by a field, sometimes with side effects in the comparison.
 func (g *generator) sorted(depth int) {
 	s, t := g.name("v"), pick(g, basicTypes[1:])
 	if t.kind == floatKind {
@@ -175,7 +175,7 @@ func (g *generator) sorted(depth int) {
 	for i := range 4 {
 		g.p("{%s, %d},", g.expr(t, 2), i)
 	}
-	n := 2 + g.IntN(20) // more than a few are sorted in another way
+	n := 2 + g.IntN(20) // longer slices use a different algorithm
 	g.p("}\nfor i := range %d { %s = append(%s, pair%s[%s, int]{%s[i*7%%4].Key, i}) }", n, s, s, g.suffix, t.name, s)
 	g.p("sort.%s(%s, func(i, j int) bool {", pick(g, []string{"Slice", "SliceStable"}), s)
 	if g.IntN(2) == 0 {
@@ -191,7 +191,7 @@ func (g *generator) sorted(depth int) {
 	g.p("return uint(i) < %d && uint(j) < %d && %s[i].Key %s %s[j].Key\n})\nfmt.Println(%s)", n, n, s, pick(g, []string{"<", ">"}), s, s)
 }
 
-// mapped counts in a map and ranges over it in order.
+// mapped groups values in a map and ranges over it in key order.
 func (g *generator) mapped(int) {
 	m, t := g.name("v"), g.printableType()
 	g.p("%s := map[string][]%s{}\nfor i, w := range strings.Fields(%q) {\n_ = i", m, t.name, pick(g, []string{"a b a c b a", "x y", "go is go"}))
@@ -205,8 +205,8 @@ func (g *generator) mapped(int) {
 
 var verbs = []string{"d", "s", "q", "x", "X", "5v", "-9v", "08d", "t", "g", "8.3f", "c", "U", "#x", "+q", " x", "e", "o"}
 
-// looked gives a value to a package that looks into it.
-func (g *generator) looked(int) {
+// reflected passes a value to a package that inspects it by reflection.
+func (g *generator) reflected(int) {
 	t := g.printableType()
 	v := g.literalOf(t, 2)
 	if g.IntN(2) == 0 {
@@ -217,7 +217,7 @@ func (g *generator) looked(int) {
 		g.p("json%s(%s)", g.suffix, v)
 	case 4, 5:
 		g.p("{\nvar x any = %s\nfmt.Printf(\"%%T %%v %%+v %%#v %%%s %%%s\\n\", x, x, x, x, x, x)\n}", v, pick(g, verbs), pick(g, verbs))
-	case 6, 7: // an error, mostly
+	case 6, 7: // usually an error
 		other := g.printableType()
 		g.p("{\nx, y := %s, %s\nb, _ := json.Marshal(map[string]any{%q: y})\nfmt.Println(json.Unmarshal(b, &x), x)\n", v, g.literalOf(other, 2), pick(g, []string{"F0", "f1", "a"}))
 		g.p("b, _ = json.Marshal(y)\nfmt.Println(json.Unmarshal(b, &x), x)\n}")

@@ -5,21 +5,22 @@ import (
 	"strings"
 )
 
-// Functions that only calculate, with numbers, strings and slices of numbers, are run in another way than others; see package calc.
-// So there are functions of nothing else, with what may panic as a statement of its own.
+// Numeric functions, which use only numbers, strings and slices of numbers, run as bytecode; see
+// package calc. This file generates such functions. Anything that may panic is a statement of its
+// own.
 
-// numbers writes such a function.
+// numbers generates one numeric function.
 type numbers struct {
 	*generator
 	of     map[string]string // types of the variables, by name
-	names  []string          // of those in scope
-	fixed  map[string]bool   // not to be assigned
-	loops  int               // that the present statement is in
-	self   string            // a call of the function by itself
-	result string            // of its result
+	names  []string          // of the variables in scope
+	fixed  map[string]bool   // variables that must not be assigned
+	loops  int               // loop depth of the current statement
+	self   string            // a recursive call, or ""
+	result string            // the result type
 }
 
-// calculator is a function that numbers has written.
+// calculator is a generated numeric function.
 type calculator struct {
 	name   string
 	params []string
@@ -28,7 +29,7 @@ type calculator struct {
 
 var numberTypes = []string{"int", "int", "int", "uint", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float64", "bool"}
 
-// declareNumbers writes some functions of numbers, and returns the statements that call them.
+// declareNumbers writes some numeric functions, and returns the statements that call them.
 func (g *generator) declareNumbers() (calls string) {
 	var known []calculator
 	var b strings.Builder
@@ -58,7 +59,7 @@ func (g *generator) declareNumbers() (calls string) {
 	return b.String()
 }
 
-// argument returns a constant or literal of a type of numbers.
+// argument returns a constant or a literal of type t.
 func (g *generator) argument(t string) string {
 	elem, isSlice := strings.CutPrefix(t, "[]")
 	switch {
@@ -119,7 +120,7 @@ func (n *numbers) declare(name, t string) {
 	n.names = append(n.names, name)
 }
 
-// variable returns one of a type, or "".
+// variable returns a variable of type t, or "".
 func (n *numbers) variable(t string, assigned bool) string {
 	var list []string
 	for _, v := range n.names {
@@ -133,7 +134,7 @@ func (n *numbers) variable(t string, assigned bool) string {
 	return pick(n.generator, list)
 }
 
-// value is a variable, or a value of its own.
+// value returns a variable of type t if there is one, or else another expression.
 func (n *numbers) value(t string) string {
 	if v := n.variable(t, false); v != "" {
 		return v
@@ -207,7 +208,7 @@ func (n *numbers) expr(t string, depth int) string {
 	)
 }
 
-// list returns a variable with elements, or "".
+// list returns a string, slice or array variable, or "".
 func (n *numbers) list() string {
 	var list []string
 	for _, v := range n.names {
@@ -259,7 +260,8 @@ func (n *numbers) statement(depth int) {
 		}
 	}
 	switch k := n.IntN(10); {
-	case k < 2 && list != "" && n.of[list] != "string" && strings.HasPrefix(list, "v"): // those that it has made
+	case k < 2 && list != "" && n.of[list] != "string" && strings.HasPrefix(list, "v"):
+		// only those that it has allocated
 		n.p("%s[%s&3] = %s", list, n.value("int"), n.expr(elem, 2))
 	case k < 4 && list != "":
 		if w := n.variable(elem, true); w != "" {
@@ -282,7 +284,7 @@ func (n *numbers) statement(depth int) {
 	}
 }
 
-// nested writes a statement with others in it.
+// nested writes a compound statement.
 func (n *numbers) nested(depth int) {
 	k := n.IntN(6)
 	if n.loops == 2 && k > 0 {

@@ -1,10 +1,12 @@
-// Package random writes programs of Go at random: well typed, ending soon, and with an output that the language specifies.
+// Package random generates random Go programs that are well typed, terminate quickly, and have
+// output that the language specifies.
 //
-// [Program] is all of it. A program declares types, functions and methods that use each other, and calls them from the
-// function Run, which prints what comes out. What Go leaves open is avoided by construction: an expression has no effects and
-// does not panic, so that the order in which its parts are evaluated does not matter; whatever has effects or may panic is a
-// statement of its own; and nobody writes to a slice whose array another may share, or not, by its capacity. Each function
-// has an estimate of its cost, so that calls in loops in functions called in loops stay within reason.
+// [Program] is the only entry point. A program declares types, functions and methods that use each
+// other, and calls them from a function Run, which prints the results. Unspecified behavior is
+// avoided by construction. Expressions have no side effects and do not panic, so their evaluation
+// order does not matter. Anything that has effects or may panic is a statement of its own. No slice
+// is written to if its capacity decides whether it shares an array with another. Each function has
+// a cost estimate, which keeps nested calls in loops bounded.
 package random
 
 import (
@@ -14,17 +16,18 @@ import (
 	"strings"
 )
 
-// Program returns a file of package main that has the function RunSUFFIX. All that it declares ends in the suffix, so that several
-// programs can be compiled as one package. The same seed gives the same program.
+// Program returns a file of package main with the function RunSUFFIX. All its declarations end in
+// the suffix, so that several programs can be compiled as one package. The same seed gives the same
+// program.
 func Program(seed uint64, suffix string) (string, error) {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), suffix: suffix, types: basicTypes, mult: 1}
-	g.border = g.IntN(3) == 0
-	more, lookers := "", ""
-	if g.border {
-		more, lookers = "\"encoding/json\"\n\"log/slog\"\n\"text/template\"\n", looking
+	g.reflects = g.IntN(3) == 0
+	more, reflecting := "", ""
+	if g.reflects {
+		more, reflecting = "\"encoding/json\"\n\"log/slog\"\n\"text/template\"\n", reflectingHelpers
 	}
 	g.p("package main\n\nimport (\n\"errors\"\n\"fmt\"\nhtml \"html/template\"\n\"io/fs\"\n\"sort\"\n\"strconv\"\n\"strings\"\n\"sync\"\n\"time\"\n%s)\n", more)
-	g.p("%s", strings.ReplaceAll(helpers+lookers, "QQ", suffix))
+	g.p("%s", strings.ReplaceAll(helpers+reflecting, "QQ", suffix))
 	g.declareTypes()
 	g.declareGlobals()
 	for range 3 + g.IntN(5) {
@@ -41,7 +44,7 @@ func Program(seed uint64, suffix string) (string, error) {
 	return string(text), nil
 }
 
-// helpers are what each program has.
+// helpers are declared in every program.
 const helpers = `var _, _, _, _, _ = errors.New, sort.Ints, strconv.Itoa, strings.ToUpper, sync.OnceFunc
 
 var _, _, _ = time.January, fs.ModeDir, html.HTML("")
@@ -110,8 +113,8 @@ func (c codeQQ) Error() string { return "code " + strconv.Itoa(int(c)) }
 
 `
 
-// looking gives values to packages that look into them.
-const looking = `func jsonQQ(v any) {
+// reflectingHelpers pass values to packages that inspect them by reflection.
+const reflectingHelpers = `func jsonQQ(v any) {
 	b, err := json.Marshal(v)
 	fmt.Println(string(b), err)
 }
@@ -144,28 +147,28 @@ func templateQQ(text string, v any) {
 type variable struct {
 	name  string
 	t     *typ
-	fixed bool // not to be assigned: it drives a loop
-	grows bool // a slice that is appended to, whose elements nobody writes
-	own   bool // made here: what it refers to is nobody else's
+	fixed bool // must not be assigned, because it controls a loop
+	grows bool // a slice that is appended to, and whose elements are never written
+	own   bool // allocated here, so that what it refers to has no aliases
 }
 
 type generator struct {
 	*rand.Rand
-	suffix string
-	border bool // it uses packages that look into values
-	out    strings.Builder
-	types  []*typ // that a variable may have
-	funcs  []*function
-	consts []string // of no type
-	vars   []*variable
-	scope  int // the first of vars that is declared in the present block
-	n      int // names given
+	suffix   string
+	reflects bool // the program uses packages that inspect values
+	out      strings.Builder
+	types    []*typ // that a variable may have
+	funcs    []*function
+	consts   []string // untyped constants
+	vars     []*variable
+	scope    int // index in vars of the current block's first variable
+	n        int // names generated so far
 
-	// Of the function that is being written:
+	// State of the function being generated.
 	pure    bool
 	results []*typ
-	loop    int // nesting of loops that break and continue refer to
-	mult    int // times that the present statement runs, about
+	loop    int // depth of the loops that break and continue can refer to
+	mult    int // roughly how often the current statement runs
 	cost    int
 }
 
@@ -176,7 +179,7 @@ func (g *generator) name(prefix string) string {
 	return fmt.Sprint(prefix, g.n, g.suffix)
 }
 
-// maxCost is what a function may cost, in statements.
+// maxCost limits the cost of a function, in executed statements.
 const maxCost = 3000
 
 func (g *generator) affords(f *function) bool { return g.cost+f.cost*g.mult < maxCost }
@@ -266,17 +269,17 @@ func (g *generator) declareStruct() {
 	}
 }
 
-// tag sometimes tells encoding/json how a field is to be written.
+// tag sometimes returns an encoding/json tag for a field.
 func (g *generator) tag(f *field) string {
-	if !g.border || f.name[0] != 'F' || g.IntN(3) != 0 {
+	if !g.reflects || f.name[0] != 'F' || g.IntN(3) != 0 {
 		return ""
 	}
 	return "`json:\"" + pick(g, []string{"a", "a,omitempty", ",omitzero", "-", ",string", "F0", "b,omitempty,string"}) + "\"`"
 }
 
-// stringer sometimes gives a type a String method, which fmt asks, or one that encoders do.
+// stringer sometimes gives a type a String method for fmt, or a marshaling method.
 func (g *generator) stringer(t *typ) {
-	if g.border && g.IntN(5) == 0 {
+	if g.reflects && g.IntN(5) == 0 {
 		method, text := "MarshalText", "text of "
 		if g.IntN(2) == 0 {
 			method, text = "MarshalJSON", "{\"json\": 1}"
@@ -309,7 +312,7 @@ func (g *generator) printableField(t *typ) string {
 	return t.fields[0].name + " == x." + t.fields[0].name
 }
 
-// declareInterface also declares the types that implement it.
+// declareInterface declares an interface and the types that implement it.
 func (g *generator) declareInterface() {
 	t := &typ{name: g.name("I"), kind: interfaceKind}
 	m := &function{name: g.name("Do"), recv: t, params: []*typ{pick(g, basicTypes)}, results: []*typ{pick(g, basicTypes)}, pure: true, cost: 1}
@@ -371,7 +374,7 @@ func (g *generator) declareFunction(recv *typ) {
 	g.funcs = append(g.funcs, f)
 }
 
-// declareRecursive writes a function that returns what it returns for other arguments, or something with it.
+// declareRecursive writes a tail-recursive function, possibly with an accumulation.
 func (g *generator) declareRecursive() {
 	const deep = 12
 	t, u := pick(g, basicTypes), pick(g, basicTypes)
@@ -398,7 +401,7 @@ func (g *generator) declareRecursive() {
 	g.funcs = append(g.funcs, f)
 }
 
-// function writes f and finds out what it costs.
+// function writes f and computes its cost.
 func (g *generator) function(f *function, recv string) {
 	vars := len(g.vars)
 	head := "func "
@@ -457,14 +460,14 @@ func (g *generator) returns() {
 	g.p("return %s", strings.Join(list, ", "))
 }
 
-// run writes the function that calls the others, after what is given.
+// run writes the function that calls the others, starting with the statements in first.
 func (g *generator) run(first string) {
 	g.p("func Run%s() {\n%s", g.suffix, first)
-	if g.border {
+	if g.reflects {
 		g.begin(false, nil)
 		for range 10 {
 			g.p("try%s(\"look\", func() {", g.suffix)
-			g.looked(0)
+			g.reflected(0)
 			g.p("})")
 		}
 	}

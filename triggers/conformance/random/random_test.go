@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestPrograms: what is written compiles, and the same seed writes the same.
+// TestPrograms checks that generated programs compile, and that a seed determines the program.
 func TestPrograms(t *testing.T) {
 	fset := token.NewFileSet()
 	imp := importer.ForCompiler(fset, "source", nil)
@@ -22,7 +22,7 @@ func TestPrograms(t *testing.T) {
 			continue
 		}
 		if again, _ := Program(seed, "x"); again != text {
-			t.Errorf("seed %d: two programs", seed)
+			t.Errorf("seed %d generated two different programs", seed)
 		}
 		f, err := parser.ParseFile(fset, "program.go", text, parser.SkipObjectResolution)
 		if err != nil {

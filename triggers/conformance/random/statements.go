@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// statements writes n statements in a scope of their own, with depth levels of blocks.
+// statements writes n statements in a new scope, with blocks nested up to depth.
 func (g *generator) statements(n, depth int) {
 	vars, scope := len(g.vars), g.scope
 	g.scope = vars
@@ -28,8 +28,8 @@ func (g *generator) statement(depth int) {
 	}
 	blocks := []func(int){g.branch, g.branch, g.count, g.rangeOver, g.rangeOver, g.choose, g.typeSwitch, g.labelled}
 	if !g.pure {
-		if g.border {
-			blocks = append(blocks, g.looked, g.looked, g.looked)
+		if g.reflects {
+			blocks = append(blocks, g.reflected, g.reflected, g.reflected)
 		}
 		blocks = append(blocks, g.closures, g.deferred, g.concurrent, g.selected, g.pointers, g.generic, g.errors, g.iterate, g.sorted, g.mapped, g.values, g.copies, g.changed)
 	}
@@ -60,7 +60,7 @@ func (g *generator) declare() {
 	value := g.expr(t, 3)
 	if outer := g.vars[:g.scope]; len(outer) > 0 && g.IntN(8) == 0 {
 		if o := pick(g, outer); o.name[0] == 'v' && !slices.ContainsFunc(g.vars[g.scope:], func(u *variable) bool { return u.name == o.name }) {
-			v.name = o.name // hides it
+			v.name = o.name // shadows it
 		}
 	}
 	switch {
@@ -79,7 +79,8 @@ func (g *generator) declare() {
 	g.vars = append(g.vars, v)
 }
 
-// local: assignments to it are seen by this function alone, which is all that a pure one may do.
+// assignable reports whether the current function may assign to v. A pure function may assign only
+// to variables that no other can see.
 func (g *generator) assignable(v *variable) bool {
 	return v.t != nil && !v.fixed && !v.grows && (!g.pure || strings.HasPrefix(v.name, "v"))
 }
@@ -100,7 +101,7 @@ func (g *generator) assign() {
 	g.p("%s = %s", v.name, g.expr(v.t, 3))
 }
 
-// change writes to a part of a variable, or by an operator.
+// change assigns to part of a variable, or uses an assignment operator.
 func (g *generator) change() {
 	list := g.where(g.assignable)
 	if len(list) == 0 {
@@ -178,7 +179,7 @@ func (g *generator) print() {
 	}
 }
 
-// effect calls a function that may change what others see.
+// effect calls a function that may have side effects.
 func (g *generator) effect() {
 	var list []*function
 	for _, f := range g.funcs {
@@ -209,7 +210,7 @@ func (g *generator) effect() {
 	g.p("%s = %s", strings.TrimSuffix(strings.Repeat("_, ", len(names)), ", "), strings.Join(names, ", "))
 }
 
-// risk writes a statement that may panic, alone with its operands.
+// risk writes a statement whose only operation may panic.
 func (g *generator) risk() {
 	if g.IntN(3) > 0 {
 		return
@@ -246,7 +247,8 @@ func (g *generator) branch(depth int) {
 	if g.loop > 0 && g.IntN(3) == 0 {
 		g.p("%s", pick(g, []string{"break", "continue"}))
 	} else if g.results != nil && g.IntN(4) == 0 {
-		g.p("}\nif (%s) {", g.expr(boolType, 1)) // a block of its own: the one before may hide variables
+		// a new block, because the previous one may shadow variables
+		g.p("}\nif (%s) {", g.expr(boolType, 1))
 		g.returns()
 	}
 	switch g.IntN(4) {
@@ -306,7 +308,7 @@ func (g *generator) rangeOver(depth int) {
 	value := "(" + g.literal(over, 3) + ")"
 	if g.IntN(2) == 0 {
 		value = g.variable(over, 1)
-		if over.kind == stringKind { // the loop may make it longer, each time that it runs
+		if over.kind == stringKind { // the loop may lengthen it on every run
 			value = fmt.Sprintf("%s(short%s(string(%s)))", over.name, g.suffix, value)
 		}
 	}

@@ -23,15 +23,15 @@ const (
 	anyKind
 )
 
-// typ is a type of the program.
+// typ is a type in the generated program.
 type typ struct {
 	name      string // as it is written
 	kind      kind
 	key, elem *typ
 	n         int     // length of an array, bits of a number
 	fields    []field // of a struct
-	coded     bool    // it has a method for encoders, whose text is always the same
-	impl      []*typ  // of an interface: the types that have its methods; a pointer where those need one
+	coded     bool    // it has a marshaling method with constant output
+	impl      []*typ  // an interface's implementations, as pointers where needed
 }
 
 type field struct {
@@ -47,8 +47,8 @@ type function struct {
 	params   []*typ
 	variadic bool // the last parameter takes any number
 	results  []*typ
-	pure     bool // changes nothing that others see, so that it may stand in an expression
-	cost     int  // statements that a call runs, about
+	pure     bool // has no side effects, so it may be called in an expression
+	cost     int  // roughly the number of statements that a call runs
 }
 
 var (
@@ -100,13 +100,13 @@ func (t *typ) comparable() bool {
 	return true
 }
 
-// keyable: also as the key of a map whose order is that of its text.
+// keyable reports whether t can be the key of a map that is printed in a deterministic order.
 func (t *typ) keyable() bool {
 	basic := t.kind == intKind || t.kind == uintKind || t.kind == stringKind || t.kind == boolKind
 	return !t.coded && (basic || (t.kind == structKind || t.kind == arrayKind) && t.comparable() && t.printable() && !t.floats())
 }
 
-// floats: NaN is no good key.
+// floats reports whether t contains a float. NaN makes such a type a bad key.
 func (t *typ) floats() bool {
 	switch t.kind {
 	case floatKind, interfaceKind:
@@ -119,7 +119,7 @@ func (t *typ) floats() bool {
 	return false
 }
 
-// printable reports whether no address is in what fmt prints of a value.
+// printable reports whether fmt prints values of type t without addresses.
 func (t *typ) printable() bool {
 	switch t.kind {
 	case pointerKind:

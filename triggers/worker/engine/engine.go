@@ -1,5 +1,5 @@
-// Package engine runs compiled scripts: package rt makes their types and symbols, the interpreter runs their functions. It does
-// not confine them; package worker does.
+// Package engine runs compiled scripts: package rt creates their types and symbols, and the
+// interpreter runs their functions. Sandboxing is left to package worker.
 package engine
 
 import (
@@ -16,14 +16,14 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/symbols"
 )
 
-// Script is one that runs in this process, which can have one only.
+// Script is the script that runs in this process. A process can have only one.
 type Script struct {
 	*rt.Program
 	Entry any // its handler, a function
 }
 
-// Start makes a script ready to run. Its package-level variables are set and its init functions run here. What it prints goes to
-// out.
+// Start prepares a script to run. It initializes the package-level variables and runs the init
+// functions. The script's output goes to out.
 func Start(file *object.File, out io.Writer) (s *Script, err error) {
 	program, get, err := read(file, out)
 	if err != nil {
@@ -32,7 +32,7 @@ func Start(file *object.File, out io.Writer) (s *Script, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			_, where := program.Panicked(r)
-			err = fmt.Errorf("%s\twhile the variables of the script were set, before any event", where)
+			err = fmt.Errorf("%s\twhile initializing the script, before any event", where)
 		}
 	}()
 	get["Setup"].Call(nil)
@@ -40,9 +40,11 @@ func Start(file *object.File, out io.Writer) (s *Script, err error) {
 	return &Script{program, get["Entry"].Call(nil)[0].Interface()}, nil
 }
 
-// read returns a script of which nothing has run, with the functions that every one has.
+// read loads a script without running any of it, and returns the functions that every generated
+// program has.
 func read(file *object.File, out io.Writer) (program *rt.Program, functions map[string]reflect.Value, err error) {
-	// Nearly all that is allocated here stays. To look for garbage in it would take a third of the time.
+	// Nearly everything allocated here stays live, and garbage collection would take a third of the
+	// time.
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	if program, err = rt.Load(file, symbols.Package, out); err != nil {
 		return nil, nil, err
@@ -58,7 +60,7 @@ func read(file *object.File, out io.Writer) (program *rt.Program, functions map[
 		_, err = i.Execute(compiled)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("the compiled script cannot be read, which is a defect of wakefs: %w", err)
+		return nil, nil, fmt.Errorf("cannot load the compiled script (a bug in wakefs): %w", err)
 	}
 	quickPanics(compiled)
 	functions = map[string]reflect.Value{}

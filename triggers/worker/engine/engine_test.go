@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// BenchmarkStart is what a blank worker does when it gets a script.
+// BenchmarkStart measures how long a blank worker takes to load a script.
 func BenchmarkStart(b *testing.B) {
 	for _, name := range []string{"textract", "csv2json"} {
 		src, err := os.ReadFile("../../examples/" + name + "/" + name + ".go")
@@ -36,7 +36,8 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// TestNoReflection: a template reaches no method of package reflect by way of an error that has a type or value in it.
+// TestNoReflection checks that a template cannot call methods of package reflect through an error
+// that contains a reflect.Type or reflect.Value.
 func TestNoReflection(t *testing.T) {
 	file, err := script.CompileMain("p", map[string]string{"p.go": `package main
 

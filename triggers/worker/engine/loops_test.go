@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/internal/loops"
 )
 
-// BenchmarkLoops runs scripts and the same programs as the Go compiler makes them, in turn. x/compiled is how many times the
-// processor time a script needs, in the median.
+// BenchmarkLoops alternates between running each loop as a script and as compiled Go. The metric
+// x/compiled is the median ratio of their CPU times.
 func BenchmarkLoops(b *testing.B) {
 	for _, l := range loops.All {
 		b.Run(l.Name, func(b *testing.B) {
@@ -34,7 +34,7 @@ func BenchmarkLoops(b *testing.B) {
 				if want := fmt.Sprint(l.Run()); out.String() != want {
 					b.Fatalf("got %s, want %s", out.String(), want)
 				}
-				n := 0 // a compiled loop is too short for the clock
+				n := 0 // one compiled run is too short to measure
 				compiled := used(func() {
 					for begin := time.Now(); time.Since(begin) < 2*time.Millisecond; n++ {
 						l.Run()
@@ -51,7 +51,7 @@ func BenchmarkLoops(b *testing.B) {
 	}
 }
 
-// used returns the processor time that f takes.
+// used returns the CPU time that f takes.
 func used(f func()) time.Duration {
 	var before, after syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before)

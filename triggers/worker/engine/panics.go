@@ -7,14 +7,15 @@ import (
 	"github.com/traefik/yaegi/interp"
 )
 
-// When a panic passes through a function, the interpreter looks among the ancestors of the function's first node for one that it
-// never finds, which takes milliseconds in a large program, for each function on the way. So that node gets no ancestors once
-// all is compiled: nothing else needs them then.
+// When a panic unwinds a function, the interpreter searches the ancestors of the function's first
+// node for one that it never finds. In a large program that takes milliseconds per frame. The
+// parent link of that node is therefore cleared after compilation, when nothing else needs it.
 
-// nodes is where the fields of an interpreter's node are.
+// nodes holds the field offsets of the interpreter's node type.
 type nodes struct{ child, anc, start uintptr }
 
-// quickPanics spares a program that search. If nodes have other fields than expected, panics only take their time.
+// quickPanics clears those parent links in p. If the node type has changed, it does nothing, and
+// panics are merely slow.
 func quickPanics(p *interp.Program) {
 	root, ok := reflect.TypeFor[interp.Program]().FieldByName("root")
 	if !ok || root.Type.Kind() != reflect.Pointer || root.Type.Elem().Kind() != reflect.Struct {
@@ -31,9 +32,10 @@ func quickPanics(p *interp.Program) {
 	l.detach(*(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(p), root.Offset)))
 }
 
-// detach takes their ancestors from the first nodes of the functions in the tree of n. Functions have four children, the last of which
-// is the body; what else has four has no use for ancestors either. A function literal that comes first keeps them: its name in
-// traces is made of theirs.
+// detach clears the parent link of the first node of each function in the tree n. A function has
+// four children, the last of which is its body; other nodes with four children do not need the link
+// either. A function literal that comes first keeps it, because its name in stack traces is derived
+// from its ancestors.
 func (l nodes) detach(n unsafe.Pointer) {
 	if n == nil {
 		return
@@ -49,7 +51,8 @@ func (l nodes) detach(n unsafe.Pointer) {
 	}
 }
 
-// assigned reports whether n may be a call whose results go to several variables, which it finds by its parent: there it is behind them.
+// assigned reports whether n may be the call in a multi-value assignment. Such a call finds its
+// destinations, which precede it, through its parent.
 func (l nodes) assigned(n unsafe.Pointer) bool {
 	anc := *(*unsafe.Pointer)(unsafe.Add(n, l.anc))
 	if anc == nil {

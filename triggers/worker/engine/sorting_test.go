@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// TestAbandonedSorts: a sort whose comparison panics ends too, though it is never asked again.
+// TestAbandonedSorts checks that a sort's coroutine ends after a comparison has panicked.
 func TestAbandonedSorts(t *testing.T) {
 	file, err := script.CompileMain("p", map[string]string{"p.go": `package main
 

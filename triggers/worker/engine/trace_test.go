@@ -7,11 +7,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// TestTrace: functions that are written in the place of their calls, and those that a machine of their own has tried first, are in the
-// trace of a panic, with their lines.
+// TestTrace checks that a panic's stack trace includes inlined functions and those first tried as
+// bytecode, with their lines.
 func TestTrace(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
-		{"in place", `package main
+		{"inlined", `package main
 
 import "slices"
 
@@ -41,7 +41,7 @@ func main() {
 	p.go:22: in main.func1
 	p.go:21: in main
 `},
-		{"numbers", `package main
+		{"bytecode", `package main
 
 func quotients(a, b int) (s int) {
 	for i := range 2 {
@@ -63,7 +63,7 @@ func main() {
 	p.go:12: in first
 	p.go:16: in main
 `},
-		{"numbers in a package", `package main
+		{"bytecode in a package", `package main
 
 import "slices"
 

@@ -5,8 +5,10 @@ import (
 	"reflect"
 )
 
-// Compiled code asks readers and writers for methods in combinations of which package io has no interface: compress/flate reads byte by byte, and nothing
-// that is behind its data, only from what has Read and ReadByte. These are wrappers for them, like those of package symbols.
+// Compiled code tests readers and writers for method combinations that package io has no interface
+// for. For example, compress/flate avoids reading past the end of its data only if the reader has
+// both Read and ReadByte. These wrappers, built like those of package symbols, provide such
+// combinations.
 
 type (
 	textWriter struct {
@@ -63,8 +65,9 @@ func (r peekReader) ReadRune() (rune, int, error) { return r.WReadRune() }
 func (r peekReader) UnreadRune() error            { return r.WUnreadRune() }
 func (r peekReader) Peek(n int) ([]byte, error)   { return r.WPeek(n) }
 
-// beyond are the wrappers for an interface type that have more than it says, the most first.
-var beyond = map[reflect.Type][]reflect.Type{
+// extendedWrappers lists, for an interface type, the wrappers that have additional methods, those
+// with the most first.
+var extendedWrappers = map[reflect.Type][]reflect.Type{
 	reflect.TypeFor[io.Writer](): {reflect.TypeFor[textWriter]()},
 	reflect.TypeFor[io.Reader](): {reflect.TypeFor[peekReader](), reflect.TypeFor[textReader](), reflect.TypeFor[byteReader](), reflect.TypeFor[runeReader]()},
 }

@@ -9,11 +9,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// pays is how many instructions a calculation must have, in the mean, to be worth the call.
-const pays = 60
+// breakEven is the mean number of instructions per call at which running bytecode outweighs the
+// cost of entering the machine.
+const breakEven = 60
 
-// calculation returns a function of type t that runs the script's calc.Program from an instruction on, or, where that fails, another
-// function. Its last result says that it is not to be called again, because it does not pay.
+// calculation returns a function of type t that runs the script's bytecode from instruction begin,
+// and calls otherwise if that fails. Its last result reports that the bytecode is unprofitable and
+// should not be used again.
 func (p *Program) calculation(t reflect.Type, begin int, otherwise reflect.Value) reflect.Value {
 	results := make([]reflect.Type, t.NumOut()-1)
 	for i := range results {
@@ -27,7 +29,7 @@ func (p *Program) calculation(t reflect.Type, begin int, otherwise reflect.Value
 		n := 0
 		for _, v := range in {
 			switch v.Kind() {
-			case reflect.Func: // it is for otherwise
+			case reflect.Func: // only otherwise uses it
 				continue
 			case reflect.String:
 				m.SetList(n, unsafe.Pointer(unsafe.StringData(v.String())), v.Len())
@@ -40,25 +42,25 @@ func (p *Program) calculation(t reflect.Type, begin int, otherwise reflect.Value
 		}
 		took, ok := m.Run(p.calc, begin)
 		if !ok {
-			took = 0 // for nothing
+			took = 0 // the work was wasted
 		}
-		enough := no
-		if steps.Add(took) < pays*calls.Add(1) && calls.Load() > 8 {
-			enough = yes
+		unprofitable := no
+		if steps.Add(took) < breakEven*calls.Add(1) && calls.Load() > 8 {
+			unprofitable = yes
 		}
 		if !ok {
-			return append(otherwise.Call(in), enough)
+			return append(otherwise.Call(in), unprofitable)
 		}
 		out := make([]reflect.Value, len(results)+1)
 		for i, t := range results {
 			out[i] = fromBits(m.Get(i), t.Kind())
 		}
-		out[len(results)] = enough
+		out[len(results)] = unprofitable
 		return out
 	})
 }
 
-// bits returns a number as a register has it.
+// bits returns the register representation of a number.
 func bits(v reflect.Value) uint64 {
 	switch k := v.Kind(); {
 	case k == reflect.Bool:

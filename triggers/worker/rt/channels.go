@@ -6,7 +6,7 @@ import (
 	"reflect"
 )
 
-// start runs a function in a goroutine. A panic ends the process, and says where it was.
+// start runs f in a goroutine. A panic prints its position and ends the process.
 func (p *Program) start(f func()) {
 	go func() {
 		returned := false
@@ -27,7 +27,7 @@ func send(c, v any) {
 	ch.Send(element(ch, v))
 }
 
-// element returns v as one of a channel.
+// element returns v as a value of the channel's element type.
 func element(ch reflect.Value, v any) reflect.Value {
 	if v == nil && ch.IsValid() {
 		return reflect.Zero(ch.Type().Elem())
@@ -48,12 +48,13 @@ func (s *Selector) Send(c, v any) {
 	s.cases = append(s.cases, reflect.SelectCase{Dir: reflect.SelectSend, Chan: ch, Send: element(ch, v)})
 }
 
-// Recv adds a case that receives.
+// Recv adds a case that receives from c.
 func (s *Selector) Recv(c any) {
 	s.cases = append(s.cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(c)})
 }
 
-// Run returns the number of the case that was chosen and whether it has received. If not blocking, -1 is that none was ready.
+// Run returns the index of the chosen case and whether it received a value. If blocking is false
+// and no case is ready, the index is -1.
 func (s *Selector) Run(blocking bool) (int, bool) {
 	n := len(s.cases)
 	if !blocking {
@@ -67,7 +68,7 @@ func (s *Selector) Run(blocking bool) (int, bool) {
 	return i, ok
 }
 
-// received returns what case i has received, or zero if it was not chosen.
+// received returns the value that case i received, or zero if that case was not chosen.
 func (s *Selector) received(i int, t reflect.Type) reflect.Value {
 	if s.chosen != i || !s.value.IsValid() {
 		return reflect.Zero(t)

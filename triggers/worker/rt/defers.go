@@ -1,8 +1,8 @@
 package rt
 
-// Defers holds the deferred calls of one running function. It belongs to one goroutine.
+// Defers is the defer stack of one running function. It belongs to one goroutine.
 type Defers struct {
-	calls     []func() // the last is run first
+	calls     []func() // run in reverse order
 	panicking bool
 	value     any // of the panic, while panicking
 }
@@ -10,8 +10,8 @@ type Defers struct {
 // Add defers a call.
 func (d *Defers) Add(f func()) { d.calls = append(d.calls, f) }
 
-// Run runs the body of a function and, if it panics, its deferred calls: each of them even if another panics. It reports
-// whether a panic was recovered; one that was not goes on.
+// Run runs the body of a function and then its remaining deferred calls, all of them even if one
+// panics. It reports whether a panic was recovered. An unrecovered panic continues.
 func (d *Defers) Run(body func()) bool {
 	panicked := d.guard(body)
 	for len(d.calls) > 0 {
@@ -36,7 +36,7 @@ func (d *Defers) last() func() {
 	return call
 }
 
-// guard calls f and keeps its panic, which replaces an earlier one.
+// guard calls f and records its panic, which replaces any earlier one.
 func (d *Defers) guard(f func()) (panicked bool) {
 	returned := false
 	defer func() {
@@ -49,7 +49,8 @@ func (d *Defers) guard(f func()) (panicked bool) {
 	return false
 }
 
-// Recover is the builtin in a deferred call: it ends the panic and returns its value.
+// Recover implements the builtin recover in a deferred call: it stops the panic and returns its
+// value.
 func (d *Defers) Recover() any {
 	if d == nil || !d.panicking {
 		return nil

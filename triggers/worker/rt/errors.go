@@ -2,14 +2,14 @@ package rt
 
 import "reflect"
 
-// Err is a value of the script as an error of compiled code. Two are equal if the values are.
+// Err wraps a script's value as an error for compiled code. Two Errs are equal if their values are.
 type Err struct{ V any }
 
 func (e Err) value() any { return e.V }
 
 func (e Err) Error() string { return current.callMethod(e.V, "Error")[0].String() }
 
-// Unwrap is the value's own, if it has one that returns one error.
+// Unwrap calls the value's Unwrap method, if it has one that returns a single error.
 func (e Err) Unwrap() error {
 	if fn, _ := current.methodOf(e.V, "Unwrap"); returns(fn, errorType) {
 		err, _ := current.callMethod(e.V, "Unwrap")[0].Interface().(error)
@@ -18,7 +18,8 @@ func (e Err) Unwrap() error {
 	return nil
 }
 
-// returns reports whether a method, if there is one, has no parameters and results of these types.
+// returns reports whether the method fn exists, takes only its receiver, and has the given result
+// types.
 func returns(fn reflect.Value, results ...reflect.Type) bool {
 	if !fn.IsValid() || fn.Type().NumIn() != 1 || fn.Type().NumOut() != len(results) {
 		return false
@@ -31,8 +32,8 @@ func returns(fn reflect.Value, results ...reflect.Type) bool {
 	return true
 }
 
-// within returns the errors that err wraps.
-func (p *Program) within(err error) []error {
+// unwrapAll returns the errors that err wraps.
+func (p *Program) unwrapAll(err error) []error {
 	if e, ok := err.(Err); ok {
 		if fn, _ := p.methodOf(e.V, "Unwrap"); returns(fn, reflect.TypeFor[[]error]()) {
 			return p.callMethod(e.V, "Unwrap")[0].Interface().([]error)
@@ -47,8 +48,8 @@ func (p *Program) within(err error) []error {
 	return nil
 }
 
-// asks calls the method Is or As of an error.
-func (p *Program) asks(err error, method string, arg reflect.Value) bool {
+// callMatcher calls the Is or As method of err, if it has one.
+func (p *Program) callMatcher(err error, method string, arg reflect.Value) bool {
 	v := Unwrap(err)
 	if fn, _ := p.methodOf(v, method); fn.IsValid() {
 		t := fn.Type()
@@ -61,7 +62,7 @@ func (p *Program) asks(err error, method string, arg reflect.Value) bool {
 	return m.IsValid() && m.Type().NumIn() == 1 && m.Type().NumOut() == 1 && arg.Type().AssignableTo(m.Type().In(0)) && m.Call([]reflect.Value{arg})[0].Bool()
 }
 
-// errorsIs is errors.Is.
+// errorsIs implements errors.Is.
 func (p *Program) errorsIs(err, target error) bool {
 	if err == nil || target == nil {
 		return err == target
@@ -70,10 +71,10 @@ func (p *Program) errorsIs(err, target error) bool {
 	if reflect.ValueOf(want).Comparable() && reflect.ValueOf(Unwrap(err)).Comparable() && Unwrap(err) == want {
 		return true
 	}
-	if p.asks(err, "Is", reflect.ValueOf(&target).Elem()) {
+	if p.callMatcher(err, "Is", reflect.ValueOf(&target).Elem()) {
 		return true
 	}
-	for _, e := range p.within(err) {
+	for _, e := range p.unwrapAll(err) {
 		if e != nil && p.errorsIs(e, target) {
 			return true
 		}
@@ -81,7 +82,7 @@ func (p *Program) errorsIs(err, target error) bool {
 	return false
 }
 
-// errorsAs is errors.As.
+// errorsAs implements errors.As.
 func (p *Program) errorsAs(err error, target any) bool {
 	if target == nil {
 		panic("errors: target cannot be nil")
@@ -97,9 +98,9 @@ func (p *Program) errorsAs(err error, target any) bool {
 	return err != nil && p.assignError(err, target, to.Elem(), elem)
 }
 
-// errorsAsType is errors.AsType for errors of type t.
+// errorsAsType implements errors.AsType for errors of type t.
 func (p *Program) errorsAsType(err reflect.Value, t *typeInfo) []reflect.Value {
-	to := reflect.New(p.held(t.id))
+	to := reflect.New(p.rep(t.id))
 	target := to.Interface()
 	if q := p.pointerTo(t); q != nil {
 		target = p.boxed(q, to)
@@ -108,7 +109,8 @@ func (p *Program) errorsAsType(err reflect.Value, t *typeInfo) []reflect.Value {
 	return []reflect.Value{to.Elem(), reflect.ValueOf(e != nil && p.assignError(e, target, to.Elem(), t))}
 }
 
-// assignError sets the variable to, of type elem if the script has that, to the first error of that type.
+// assignError sets the variable to to the first error in err's tree that has its type. elem
+// describes that type if it is in the script's table.
 func (p *Program) assignError(err error, target any, to reflect.Value, elem *typeInfo) bool {
 	v := Unwrap(err)
 	own, x := p.info(v)
@@ -122,10 +124,10 @@ func (p *Program) assignError(err error, target any, to reflect.Value, elem *typ
 		to.Set(x)
 		return true
 	}
-	if p.asks(err, "As", reflect.ValueOf(&target).Elem()) {
+	if p.callMatcher(err, "As", reflect.ValueOf(&target).Elem()) {
 		return true
 	}
-	for _, e := range p.within(err) {
+	for _, e := range p.unwrapAll(err) {
 		if e != nil && p.assignError(e, target, to, elem) {
 			return true
 		}

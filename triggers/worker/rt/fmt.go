@@ -10,21 +10,22 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// Package fmt would print the representation of a script's value. So values that are not plain are given to it as something with
-// a Format method, which prints as fmt prints a compiled program's value, and leaves numbers and text to fmt.
+// Package fmt would print the representation of a script's value. Values that are not plain are
+// therefore passed to it in a wrapper whose Format method imitates fmt's output for a compiled
+// program. Numbers and strings are still formatted by fmt.
 
-// seen is a script's value for compiled code that prints or encodes it.
-type seen struct{ v any }
+// proxy wraps a script's value for compiled code that prints or encodes it.
+type proxy struct{ v any }
 
 // Format implements fmt.Formatter.
-func (s seen) Format(f fmt.State, verb rune) { current.format(f, verb, s.v) }
+func (s proxy) Format(f fmt.State, verb rune) { current.format(f, verb, s.v) }
 
-func (s seen) value() any { return s.v }
+func (s proxy) value() any { return s.v }
 
-// MarshalJSON serves encoders that are given what is to be printed, such as those of log/slog.
-func (s seen) MarshalJSON() ([]byte, error) { return current.encode(s.v) }
+// MarshalJSON serves encoders that receive printable values, such as those of log/slog.
+func (s proxy) MarshalJSON() ([]byte, error) { return current.encode(s.v) }
 
-// methodless is a value that is printed without its methods.
+// methodless is a value that is printed without calling its methods.
 type methodless struct {
 	v     any
 	wrong bool // see printer
@@ -63,7 +64,7 @@ func (p *Program) fmtOverlays() map[string]any {
 	}
 }
 
-// args returns what to give to fmt for values.
+// args converts values to arguments for package fmt.
 func (p *Program) args(a []any) []any {
 	b := make([]any, len(a))
 	for i, x := range a {
@@ -72,7 +73,7 @@ func (p *Program) args(a []any) []any {
 	return b
 }
 
-// spaced is args for functions that put a space between two values of which none is a string.
+// spaced is args for the functions that add a space between operands when neither is a string.
 func (p *Program) spaced(a []any) []any {
 	b := p.args(a)
 	for i, x := range a {
@@ -92,19 +93,20 @@ func (p *Program) arg(x any) any {
 	case p.plain(t):
 		return v.Interface()
 	case returns(t.calls["LogValue"], reflect.TypeFor[slog.Value]()):
-		return logValuer{seen{x}}
+		return logValuer{proxy{x}}
 	case returns(t.calls["Error"], reflect.TypeFor[string]()):
 		return Err{x}
 	case returns(t.calls["MarshalText"], bytesType, errorType):
-		return textual{seen{x}}
+		return textual{proxy{x}}
 	}
-	return seen{x}
+	return proxy{x}
 }
 
-// plain reports whether fmt prints the representation of t as it would print the value: there is nothing of the script in it.
+// plain reports whether fmt prints the representation of t as it would print t itself, because t
+// involves no type of the script.
 func (p *Program) plain(t *typeInfo) bool {
 	if t.plain == 0 {
-		t.plain = 1 // for a type that leads back here
+		t.plain = 1 // ends the recursion for a recursive type
 		ok := true
 		switch {
 		case t.Path != "":
@@ -122,7 +124,7 @@ func (p *Program) plain(t *typeInfo) bool {
 	return t.plain > 0
 }
 
-// format prints what an interface holds.
+// format prints the value in an interface.
 func (p *Program) format(f fmt.State, verb rune, v any) {
 	v = Unwrap(v)
 	t, x := p.info(v)
@@ -139,7 +141,7 @@ type printer struct {
 	*Program
 	f     fmt.State
 	verb  rune
-	wrong bool // the verb is %v in the place of one that the value is no good for, and has the flags of that
+	wrong bool // %v replaces a verb that does not fit the value, and keeps its flags
 }
 
 func (p printer) text(s string) { io.WriteString(p.f, s) }
@@ -169,16 +171,16 @@ func (p printer) space() string {
 	return " "
 }
 
-// access says whether fmt may call the methods of a value, which it may not below an unexported field.
+// access says whether fmt may call a value's methods. It may not below an unexported field.
 type access int
 
 const (
 	open   access = iota
-	hidden        // an embedded field that is not exported, whose exported fields are open
+	hidden        // an unexported embedded field, whose exported fields are open
 	closed
 )
 
-// below is the access to an element of a value.
+// below returns the access to an element of a value.
 func (a access) below() access {
 	if a == hidden {
 		return closed
@@ -186,7 +188,7 @@ func (a access) below() access {
 	return a
 }
 
-// field is the access to a field of a struct.
+// field returns the access to a field of a struct.
 func (a access) field(f *object.Field) access {
 	switch {
 	case a == closed || !exported(f.Name) && !f.Embedded:
@@ -231,7 +233,8 @@ func (p printer) value(t *typeInfo, x reflect.Value, depth int, a access) {
 	}
 }
 
-// basic prints a number, text or truth value. Of a wrong verb, fmt says the type.
+// basic prints a number, string or bool. It corrects the type name in fmt's message about a bad
+// verb.
 func (p printer) basic(t *typeInfo, x reflect.Value) {
 	if t.Name == "" || p.wrong {
 		p.leaf(x.Interface())
@@ -254,7 +257,7 @@ func (p printer) other(x reflect.Value, depth int, a access) {
 	v := x.Interface()
 	if depth > 0 && x.Kind() == reflect.Pointer && !p.formatsItself(v) {
 		if p.reveals(x, x.Type().Elem().Kind()) {
-			p.complain(x.Type().String(), func(p printer) { p.text("&"); p.sealed(x.Elem()) })
+			p.badVerb(x.Type().String(), func(p printer) { p.text("&"); p.sealed(x.Elem()) })
 			return
 		}
 		p.address(x.Type().String(), x)
@@ -263,7 +266,8 @@ func (p printer) other(x reflect.Value, depth int, a access) {
 	p.leaf(v)
 }
 
-// sealed prints a value of a compiled type without its methods, by putting it into a field that is not exported.
+// sealed prints a value of a compiled type without calling its methods, by placing it in an
+// unexported field.
 func (p printer) sealed(x reflect.Value) {
 	t := reflect.StructOf([]reflect.StructField{{Name: "v", PkgPath: "rt", Type: x.Type()}})
 	s := reflect.New(t).Elem()
@@ -279,7 +283,8 @@ func (p printer) sealed(x reflect.Value) {
 	p.text(strings.TrimPrefix(text[1:len(text)-1], "v:"))
 }
 
-// formatsItself reports whether a value of a compiled type has a method that fmt calls for the verb.
+// formatsItself reports whether a value of a compiled type has a method that fmt calls for the
+// verb.
 func (p printer) formatsItself(v any) bool {
 	switch v.(type) {
 	case fmt.Formatter:
@@ -312,7 +317,7 @@ func (p printer) inner(t *typeInfo, x reflect.Value, depth int, a access) {
 
 func (p printer) pointer(t *typeInfo, x reflect.Value) {
 	if t.Kind == reflect.Pointer && p.reveals(x, p.types[t.Elem].Kind) {
-		p.complain(p.typeName(t), func(p printer) { p.value(t, x, 0, closed) })
+		p.badVerb(p.typeName(t), func(p printer) { p.value(t, x, 0, closed) })
 		return
 	}
 	p.address(p.typeName(t), x)
@@ -326,11 +331,12 @@ func (p printer) address(typ string, x reflect.Value) {
 	case p.syntax():
 		p.text(fmt.Sprintf("(%s)(%#x)", typ, at))
 	case at == 0 && p.verb == 'v':
-		format, _, _ := strings.Cut(strings.Replace(fmt.FormatString(p.f, 's'), "#", "", 1), ".") // no text is cut off
+		// drop the precision, which would truncate the text
+		format, _, _ := strings.Cut(strings.Replace(fmt.FormatString(p.f, 's'), "#", "", 1), ".")
 		fmt.Fprintf(p.f, strings.TrimSuffix(format, "s")+"s", "<nil>")
 	case p.verb == 'v':
 		format := fmt.FormatString(p.f, 'x')
-		if !p.wrong { // + is for names, not for the sign
+		if !p.wrong { // here + selects field names, not a sign
 			format = strings.Replace(format, "+", "", 1)
 		}
 		if strings.Contains(format, "#") {
@@ -342,19 +348,21 @@ func (p printer) address(typ string, x reflect.Value) {
 	case strings.ContainsRune("bodxX", p.verb):
 		p.leaf(at)
 	default:
-		p.complain(typ, func(p printer) { p.address(typ, x) })
+		p.badVerb(typ, func(p printer) { p.address(typ, x) })
 	}
 }
 
-// complain says that the verb is no good for a value, which is printed by %v.
-func (p printer) complain(typ string, value func(printer)) {
+// badVerb prints fmt's message about a verb that does not fit a value, with the value formatted by
+// %v.
+func (p printer) badVerb(typ string, value func(printer)) {
 	p.text(fmt.Sprintf("%%!%c(%s=", p.verb, typ))
 	p.verb, p.wrong = 'v', true
 	value(p)
 	p.text(")")
 }
 
-// reveals reports whether a complaint about a pointer shows what it points to, of which kind that is.
+// reveals reports whether the message about a bad verb for pointer x shows its target, which is of
+// kind to.
 func (p printer) reveals(x reflect.Value, to reflect.Kind) bool {
 	return !strings.ContainsRune("vbodxX", p.verb) && x.Kind() == reflect.Pointer && !x.IsNil() && composite(to)
 }
@@ -430,13 +438,14 @@ func (p printer) mapping(t *typeInfo, x reflect.Value, depth int, a access) {
 	p.text(map[bool]string{true: "}", false: "]"}[p.syntax()])
 }
 
-// methods prints by a method of the script, if there is one for the verb.
+// methods prints x by calling one of the script's methods, and reports whether one applies to the
+// verb.
 func (p printer) methods(t *typeInfo, x reflect.Value) bool {
 	if len(t.calls) == 0 {
 		return false
 	}
 	call := func(name string, in ...reflect.Value) []reflect.Value {
-		defer p.caught(name, x)
+		defer p.catchPanic(name, x)
 		return t.calls[name].Call(append([]reflect.Value{x}, in...))
 	}
 	if fn := t.calls["Format"]; fn.IsValid() && fn.Type().NumIn() == 3 && fn.Type().In(1) == reflect.TypeFor[fmt.State]() && fn.Type().In(2).Kind() == reflect.Int32 {
@@ -465,8 +474,8 @@ func (p printer) methods(t *typeInfo, x reflect.Value) bool {
 	return false
 }
 
-// caught prints the panic of a method as fmt does.
-func (p printer) caught(method string, x reflect.Value) {
+// catchPanic prints a method's panic as fmt does.
+func (p printer) catchPanic(method string, x reflect.Value) {
 	v := recover()
 	if v == nil {
 		return

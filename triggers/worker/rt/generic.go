@@ -12,13 +12,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// AtomicPointer stands for every atomic.Pointer[T].
+// AtomicPointer represents every atomic.Pointer[T].
 type AtomicPointer struct{ p atomic.Pointer[byte] }
 
-// generic returns an instance, of type id, of a generic function or method of a compiled package: one of object.Generics. The receiver
-// is the first parameter.
+// generic returns the instance with type id of a generic function or method in object.Generics. The
+// receiver is the first parameter.
 func (p *Program) generic(name string, id object.ID) (reflect.Value, error) {
-	t := p.held(id)
+	t := p.rep(id)
 	make := func(f func([]reflect.Value) []reflect.Value) (reflect.Value, error) {
 		return reflect.MakeFunc(t, f), nil
 	}
@@ -68,7 +68,7 @@ func overlap(a, b reflect.Value) bool {
 	return a.Len() > 0 && b.Len() > 0 && a.Pointer() < end(b) && b.Pointer() < end(a)
 }
 
-// pull is iter.Pull and iter.Pull2 for a sequence, where t is the type of the function.
+// pull implements iter.Pull and iter.Pull2. t is the type of the instance.
 func pull(sequence reflect.Value, t reflect.Type) []reflect.Value {
 	next, stop := iter.Pull(func(yield func([]reflect.Value) bool) {
 		sequence.Call([]reflect.Value{reflect.MakeFunc(t.In(0).In(0), func(v []reflect.Value) []reflect.Value {

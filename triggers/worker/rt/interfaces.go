@@ -9,17 +9,18 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// method takes a method of the script, whose first parameter is the receiver.
+// method adds a script's method to the method table of its type. The receiver is the first
+// parameter of fn.
 func (p *Program) method(id int, name string, fn any) {
 	t := p.types[id]
 	if t.calls == nil {
 		t.calls = map[string]reflect.Value{}
-		p.inside(t)
+		p.dynamicType(t)
 	}
 	t.calls[name] = reflect.ValueOf(fn)
 }
 
-// promoted says which field a method is from that a struct of the script has by embedding a compiled type.
+// promoted records which embedded field of a compiled type a struct's method is promoted from.
 func (p *Program) promoted(id int, name string, field int) {
 	t := p.types[id]
 	if t.from == nil {
@@ -28,7 +29,8 @@ func (p *Program) promoted(id int, name string, field int) {
 	t.from[name] = field
 }
 
-// direct returns a method as compiled code calls it, without the interpreter, if it is from such a field; else an invalid value.
+// direct returns a method promoted from a compiled type, so that compiled code can call it without
+// the interpreter. For other methods it returns the zero Value.
 func (p *Program) direct(v any, name string) reflect.Value {
 	t, x := p.info(v)
 	field, ok := t.from[name]
@@ -47,7 +49,7 @@ func (p *Program) direct(v any, name string) reflect.Value {
 	case !x.CanAddr():
 		return x.MethodByName(name)
 	}
-	// The field may get another value.
+	// The field may be reassigned, so look it up on every call.
 	if name == "ReadByte" {
 		return reflect.ValueOf(func() (byte, error) { return x.Interface().(io.ByteReader).ReadByte() })
 	}
@@ -55,7 +57,8 @@ func (p *Program) direct(v any, name string) reflect.Value {
 	return reflect.MakeFunc(x.Method(m.Index).Type(), func(in []reflect.Value) []reflect.Value { return x.Method(m.Index).Call(in) })
 }
 
-// methodOf returns the script's method of what is in an interface, and the receiver to call it with.
+// methodOf returns the script's method of the value in an interface, and the receiver to call it
+// with.
 func (p *Program) methodOf(v any, name string) (fn, recv reflect.Value) {
 	if t, x := p.info(v); t != nil {
 		return t.calls[name], x
@@ -69,12 +72,13 @@ func (p *Program) callMethod(v any, name string, args ...reflect.Value) []reflec
 	return fn.Call(append([]reflect.Value{recv}, args...))
 }
 
-// Unwrap returns what a script has in an interface of a compiled package, as its own any.
+// Unwrap returns the script's value inside an interface of a compiled package, as the script's own
+// interfaces hold it.
 func Unwrap(v any) any {
 	switch e := v.(type) {
 	case nil:
 		return nil
-	case interface{ value() any }: // an Err, or one of those that arg makes
+	case interface{ value() any }: // an Err, or a wrapper made by arg
 		return e.value()
 	}
 	t := reflect.TypeOf(v)
@@ -93,7 +97,8 @@ func (p *Program) wrapped(v any, to reflect.Type) reflect.Value {
 	return out
 }
 
-// wrap returns v, or something with the methods of the interface type to that calls v's.
+// wrap returns v if it implements the interface type to, or else a wrapper that forwards to its
+// methods.
 func (p *Program) wrap(v any, to reflect.Type) any {
 	if reflect.TypeOf(v).Implements(to) {
 		return v
@@ -135,7 +140,7 @@ func (p *Program) implements(v any, to *typeInfo) bool {
 	return ok
 }
 
-// missing returns the name of a method of an interface that v does not have, or "".
+// missing returns the name of a method of the interface that v lacks, or "".
 func (p *Program) missing(v any, to *typeInfo) string {
 	t := reflect.TypeOf(v)
 	if own := p.infos[t]; own != nil && own.Path == "" && !own.foreign(p) {
@@ -147,7 +152,7 @@ func (p *Program) missing(v any, to *typeInfo) string {
 		return ""
 	}
 	for _, m := range to.Methods {
-		sig := p.held(m.Type)
+		sig := p.rep(m.Type)
 		has, ok := t.MethodByName(m.Name)
 		if !ok || m.Pkg != "" || has.Type.NumIn()-1 != sig.NumIn() || has.Type.NumOut() != sig.NumOut() {
 			return m.Name
@@ -180,8 +185,8 @@ func (t *typeInfo) has(m object.Method) bool {
 	return false
 }
 
-// caller makes the function that calls a method of what is in an interface of the script when package lower has not found it:
-// it is of a compiled type. t is the type of the method.
+// caller creates the fallback of a dispatch function, which calls a method of a value whose type
+// package lower did not know: a compiled type. t is the method's signature.
 func (p *Program) caller(s *object.Symbol, t reflect.Type) reflect.Value {
 	in, out := []reflect.Type{anyType}, []reflect.Type(nil)
 	for i := range t.NumIn() {
@@ -190,7 +195,7 @@ func (p *Program) caller(s *object.Symbol, t reflect.Type) reflect.Value {
 	for i := range t.NumOut() {
 		out = append(out, t.Out(i))
 	}
-	looks := p.typ(s.Type).Variadic && t.In(t.NumIn()-1) == reflect.TypeFor[[]any]()
+	formats := p.typ(s.Type).Variadic && t.In(t.NumIn()-1) == reflect.TypeFor[[]any]()
 	return function(in, out, func(in []reflect.Value) []reflect.Value {
 		v := Unwrap(in[0].Interface())
 		if v == nil {
@@ -203,7 +208,7 @@ func (p *Program) caller(s *object.Symbol, t reflect.Type) reflect.Value {
 		if !m.IsValid() {
 			panic(fmt.Sprintf("%s has no method %s", p.nameOf(v), s.Func))
 		}
-		if looks {
+		if formats {
 			n := len(in) - 1
 			list := in[n].Interface().([]any)
 			if strings.HasSuffix(s.Func, "f") && in[n-1].Kind() == reflect.String {

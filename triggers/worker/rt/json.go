@@ -11,11 +11,12 @@ import (
 	"strings"
 )
 
-// Package encoding/json may be given the representation of a value if the script's types have no methods for it, no embedded
-// fields and no interfaces in them: their fields have the names and tags that it needs. Others are encoded and decoded here, and
-// the parts of them that are plain by encoding/json.
+// Package encoding/json can work directly on a value's representation, whose fields have the right
+// names and tags, if the script's types involved have no marshaling methods, embedded fields or
+// interfaces. Other values are encoded here and decoded in jsonreader.go, which leave their plain
+// parts to encoding/json.
 
-// jsonField is a field of a struct, or of one embedded in it, as encoding/json sees it.
+// jsonField is a field of a struct, or of a struct embedded in it, as encoding/json sees it.
 type jsonField struct {
 	name                        string
 	index                       []int
@@ -24,7 +25,7 @@ type jsonField struct {
 	omitEmpty, omitZero, quoted bool
 }
 
-// textError is a json.MarshalerError that names another method.
+// textError is a json.MarshalerError whose message names a method other than MarshalJSON.
 type textError struct {
 	error
 	method string
@@ -35,20 +36,21 @@ func (e *textError) Error() string {
 }
 func (e *textError) Unwrap() error { return e.error }
 
-// encoded takes what encoding/json says of a value that encodes itself off its error.
-func encoded(err error) error {
-	if m, ok := err.(*json.MarshalerError); ok && m.Type == reflect.TypeFor[seen]() {
+// unwrapProxyError removes the json.MarshalerError that encoding/json adds to the error of a proxy.
+func unwrapProxyError(err error) error {
+	if m, ok := err.(*json.MarshalerError); ok && m.Type == reflect.TypeFor[proxy]() {
 		return m.Err
 	}
 	return err
 }
 
-// pointerTo returns the type *T if the table has it: the script's methods on pointers are there.
+// pointerTo returns the type *T, which has the script's pointer methods, or nil if it is not in the
+// table.
 func (p *Program) pointerTo(t *typeInfo) *typeInfo {
 	return p.pointers[t]
 }
 
-// coder returns a method of t or, of a value that can be addressed, of *T, and the receiver.
+// coder returns the named method of t, or of *T if x is addressable, and its receiver.
 func (p *Program) coder(t *typeInfo, x reflect.Value, name string, results ...reflect.Type) (fn, recv reflect.Value) {
 	fits := func(fn reflect.Value) bool {
 		if !fn.IsValid() || fn.Type().NumOut() != len(results) {
@@ -74,13 +76,14 @@ func (p *Program) coder(t *typeInfo, x reflect.Value, name string, results ...re
 
 var bytesType = reflect.TypeFor[[]byte]()
 
-// jsonPlain reports whether encoding/json may encode the representation of t or, if decoding is set, decode into it.
+// jsonPlain reports whether encoding/json can encode the representation of t directly or, if
+// decoding is set, decode into it.
 func (p *Program) jsonPlain(t *typeInfo, decoding bool) bool {
-	type question struct {
+	type cacheKey struct {
 		t        *typeInfo
 		decoding bool
 	}
-	if known, ok := p.known.Load(question{t, decoding}); ok {
+	if known, ok := p.known.Load(cacheKey{t, decoding}); ok {
 		return known.(bool)
 	}
 	seen := map[*typeInfo]bool{}
@@ -116,11 +119,11 @@ func (p *Program) jsonPlain(t *typeInfo, decoding bool) bool {
 		return true
 	}
 	yes := plain(t)
-	p.known.Store(question{t, decoding}, yes)
+	p.known.Store(cacheKey{t, decoding}, yes)
 	return yes
 }
 
-// encodable returns what to give to encoding/json for a value.
+// encodable returns the value to pass to encoding/json for v.
 func (p *Program) encodable(v any) any {
 	v = Unwrap(v)
 	t, x := p.info(v)
@@ -130,7 +133,7 @@ func (p *Program) encodable(v any) any {
 	case p.jsonPlain(t, false):
 		return x.Interface()
 	}
-	return seen{v}
+	return proxy{v}
 }
 
 func (p *Program) encode(v any) ([]byte, error) {
@@ -144,7 +147,7 @@ func (p *Program) encode(v any) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// marshal leaves the characters that HTML needs escaped to who encodes the whole.
+// marshal encodes v without HTML escaping, which is left to the outermost encoder.
 func marshal(v any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -202,18 +205,18 @@ func (p *Program) encodeValue(b *bytes.Buffer, t *typeInfo, x reflect.Value) err
 	return err
 }
 
-// encodesItself reports whether t or *T has a method for encoders.
+// encodesItself reports whether t or *T has MarshalJSON or MarshalText.
 func (p *Program) encodesItself(t *typeInfo) bool {
 	if t.Kind == reflect.Pointer && t.Name == "" {
 		t = p.types[t.Elem]
 	}
-	x := reflect.New(p.held(t.id)).Elem()
+	x := reflect.New(p.rep(t.id)).Elem()
 	json, _ := p.coder(t, x, "MarshalJSON", bytesType, errorType)
 	text, _ := p.coder(t, x, "MarshalText", bytesType, errorType)
 	return json.IsValid() || text.IsValid()
 }
 
-// encodeByMethod uses the methods MarshalJSON and MarshalText of the script.
+// encodeByMethod encodes x with the script's MarshalJSON or MarshalText method, if it has one.
 func (p *Program) encodeByMethod(b *bytes.Buffer, t *typeInfo, x reflect.Value, null bool) (done bool, err error) {
 	for _, name := range []string{"MarshalJSON", "MarshalText"} {
 		fn, recv := p.coder(t, x, name, bytesType, errorType)
@@ -274,7 +277,8 @@ func (p *Program) encodeStruct(b *bytes.Buffer, t *typeInfo, x reflect.Value) er
 	return nil
 }
 
-// at returns the field of a path through embedded structs, unless one on the way is nil.
+// at returns the field at an index path through embedded structs. It reports false if a pointer on
+// the path is nil.
 func at(x reflect.Value, index []int) (reflect.Value, bool) {
 	for _, i := range index {
 		if x.Kind() == reflect.Pointer {
@@ -339,17 +343,17 @@ func (p *Program) encodeMap(b *bytes.Buffer, t *typeInfo, x reflect.Value) error
 	return nil
 }
 
-// isName reports whether encoding/json can spell a value of a kind as the name of a member.
+// isName reports whether encoding/json can use values of kind k as object keys.
 func isName(k reflect.Kind) bool {
 	return k == reflect.String || k >= reflect.Int && k <= reflect.Uintptr
 }
 
-// isKey reports whether keys of type t can be the names of members.
+// isKey reports whether map keys of type t can be object keys.
 func (p *Program) isKey(t *typeInfo) bool {
-	return isName(t.Kind) || returns(t.calls["MarshalText"], bytesType, errorType) || p.held(t.id).Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return isName(t.Kind) || returns(t.calls["MarshalText"], bytesType, errorType) || p.rep(t.id).Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
-// keyText is the key of a map as the name of a member.
+// keyText returns a map key as an object key.
 func (p *Program) keyText(t *typeInfo, k reflect.Value) (string, error) {
 	if k.Kind() == reflect.String {
 		return k.String(), nil
@@ -372,8 +376,8 @@ func (p *Program) keyText(t *typeInfo, k reflect.Value) (string, error) {
 	return "", &json.UnsupportedTypeError{Type: p.shown(t)}
 }
 
-// jsonFields returns the fields of a struct and of those embedded in it. Of several with one name, the least deep wins, and of
-// these the only one with a tag; else none.
+// jsonFields returns the fields of a struct and of the structs embedded in it. Among fields with
+// the same name, the shallowest wins, and among those the only tagged one. Otherwise none does.
 func (p *Program) jsonFields(t *typeInfo) []jsonField {
 	if known := t.fields.Load(); known != nil {
 		return *known

@@ -6,11 +6,11 @@ import (
 	"unsafe"
 )
 
-// Package reflect makes no types that mention themselves. They are made with something else in the place and changed
-// afterwards, which depends on how Go lays its types out in memory: see internal/abi in its source. This file is the only one
-// that knows, and CheckLayout is called before any script runs.
+// Package reflect cannot create recursive types. They are created with a placeholder and patched
+// afterward, which depends on the memory layout of Go's type descriptors; see internal/abi in the
+// Go source. Only this file knows that layout, and CheckLayout verifies it before any script runs.
 
-// rtype is the head of all types.
+// rtype is the header of every type descriptor.
 type rtype struct {
 	size, ptrBytes uintptr
 	hash           uint32
@@ -55,12 +55,14 @@ func setFieldType(s reflect.Type, i int, t reflect.Type) {
 	(*structType)(unsafe.Pointer(pointer(s))).fields[i].typ = pointer(t)
 }
 
-// setParts changes what a type that is no struct is made of: key and element, or parameters and results.
+// setParts patches the components of a type other than a struct: key and element, or parameters and
+// results.
 func setParts(t reflect.Type, parts []reflect.Type) {
 	switch t.Kind() {
 	case reflect.Map:
 		m := (*mapType)(unsafe.Pointer(pointer(t)))
-		m.elem = pointer(parts[1]) // a map cannot be a key
+		// the key cannot be the recursive part, as maps are not comparable
+		m.elem = pointer(parts[1])
 	case reflect.Func:
 		list := unsafe.Slice((**rtype)(unsafe.Add(unsafe.Pointer(pointer(t)), unsafe.Sizeof(funcType{}))), len(parts))
 		for i, part := range parts {
@@ -71,7 +73,8 @@ func setParts(t reflect.Type, parts []reflect.Type) {
 	}
 }
 
-// reinterpret returns a struct, or a pointer to one, as another type with the same fields under other names.
+// reinterpret returns a struct, or a pointer to one, as another type that differs only in its field
+// names.
 func reinterpret(v reflect.Value, to reflect.Type) reflect.Value {
 	if to.Kind() == reflect.Pointer {
 		return reflect.NewAt(to.Elem(), v.UnsafePointer())
@@ -87,10 +90,10 @@ type sample struct {
 	C *sample
 }
 
-// CheckLayout reports whether Go's types are laid out as this file expects. It reads before it writes, and writes only to a type
-// of its own making.
+// CheckLayout returns an error unless Go's type descriptors have the layout that this file expects.
+// It reads before it writes, and writes only to a type that it has created.
 func CheckLayout() error {
-	wrong := errors.New("types are laid out in memory in another way than this version of wakefs knows, so it runs no functions")
+	wrong := errors.New("functions cannot run: wakefs was built with a Go version whose type layout it does not support")
 	t := reflect.TypeFor[sample]()
 	s := (*structType)(unsafe.Pointer(pointer(t)))
 	if s.size != t.Size() || len(s.fields) != 3 || cap(s.fields) != 3 {

@@ -2,16 +2,17 @@ package rt
 
 import "reflect"
 
-// Keys gives the keys of a map in portions that grow.
+// Keys iterates over the keys of a map in batches of growing size.
 type Keys struct {
 	it *reflect.MapIter
 	n  int
 }
 
-// More goes to the next entry, for a map with keys that cannot be looked up.
+// More advances to the next entry. It is for maps whose keys may be NaN, and so cannot be looked
+// up.
 func (k *Keys) More() bool { return k.it.Next() }
 
-// maxKeys bounds a portion.
+// maxKeys limits a batch.
 const maxKeys = 1000
 
 func (k *Keys) next(t reflect.Type) reflect.Value {
@@ -19,7 +20,7 @@ func (k *Keys) next(t reflect.Type) reflect.Value {
 	keys := reflect.MakeSlice(t, 0, k.n)
 	for k.it != nil && keys.Len() < k.n {
 		if !k.it.Next() {
-			k.it = nil // it must not be asked again
+			k.it = nil // an exhausted iterator must not be advanced
 			break
 		}
 		keys = reflect.Append(keys, k.it.Key())

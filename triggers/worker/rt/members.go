@@ -12,11 +12,12 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// templateFuncs returns the functions that changed templates call. missing is the template's option missingkey.
+// templateFuncs returns the functions that rewritten templates call. missing is the template's
+// missingkey option.
 func (p *Program) templateFuncs(missing string, html bool) map[string]any {
 	return map[string]any{
 		"__member": func(v any, name string, args ...any) (any, error) { return p.member(v, name, missing, args) },
-		"__print":  func(v any) (any, error) { return p.printable(v, html) }, "__bare": p.bare, "__truth": p.truth, "__range": p.rangeable, "__index": p.index, "__slice": p.slice, "call": p.callValue,
+		"__print":  func(v any) (any, error) { return p.printable(v, html) }, "__bare": p.unbox, "__truth": p.truth, "__range": p.rangeable, "__index": p.index, "__slice": p.slice, "call": p.callValue,
 		"__const": func(place string, v any) any { return placedArg{v, place, true} },
 		"__arg":   func(place string, v any) any { return placedArg{v, place, false} },
 		"printf":  func(f string, a ...any) string { f, a = p.verbs(f, a, false); return fmt.Sprintf(f, a...) },
@@ -25,26 +26,28 @@ func (p *Program) templateFuncs(missing string, html bool) map[string]any {
 	}
 }
 
-// nothing is what a template has for an interface with methods that holds nothing. To all else it is nil.
-type nothing struct{ typ string }
+// nilInterface represents a nil value of a non-empty interface type in a template. Everywhere else
+// it counts as nil.
+type nilInterface struct{ typ string }
 
-func (nothing) value() any { return nil }
+func (nilInterface) value() any { return nil }
 
-// placedArg is the argument of a method or of a function of the script. place is where it is, for an error.
+// placedArg is an argument for a script's method or function, with its position for error messages.
 type placedArg struct {
 	value    any
 	place    string
 	constant bool
 }
 
-// misplaced is in an error around the place that it is about, if that is not where the template has found it.
-const misplaced = "\x02"
+// positionMark encloses a position in an error message, if that differs from the position where the
+// template detected the error.
+const positionMark = "\x02"
 
-// fitting returns an argument as one of type want.
-func (p *Program) fitting(c placedArg, want reflect.Type) (x reflect.Value, err error) {
+// convertArg converts an argument to type want.
+func (p *Program) convertArg(c placedArg, want reflect.Type) (x reflect.Value, err error) {
 	if !c.constant {
 		if x, err = p.argument(c.value, want); err != nil {
-			err = fmt.Errorf("%s%s%s%v", misplaced, c.place, misplaced, err)
+			err = fmt.Errorf("%s%s%s%v", positionMark, c.place, positionMark, err)
 		}
 		return x, err
 	}
@@ -54,7 +57,7 @@ func (p *Program) fitting(c placedArg, want reflect.Type) (x reflect.Value, err 
 		if k >= reflect.Chan && k <= reflect.Slice && k != reflect.String || k == reflect.UnsafePointer {
 			return reflect.Zero(want), nil
 		}
-		return x, fmt.Errorf("%s%s%scannot assign nil to %v", misplaced, c.place, misplaced, want)
+		return x, fmt.Errorf("%s%s%scannot assign nil to %v", positionMark, c.place, positionMark, want)
 	case k == reflect.Bool:
 		kind = "bool"
 	case k == reflect.String:
@@ -68,13 +71,13 @@ func (p *Program) fitting(c placedArg, want reflect.Type) (x reflect.Value, err 
 	}
 	if x, err = p.argument(c.value, want); err != nil && kind != "" {
 		_, text, _ := strings.Cut(c.place, "\x00")
-		err = fmt.Errorf("%s%s%sexpected %s; found %s", misplaced, c.place, misplaced, kind, text)
+		err = fmt.Errorf("%s%s%sexpected %s; found %s", positionMark, c.place, positionMark, kind, text)
 	}
 	return x, err
 }
 
-// behindPointers returns what package html/template looks at instead of a pointer: what it points to, unless it has a text.
-func (p *Program) behindPointers(v any) any {
+// indirect follows pointers as html/template does, stopping at one with a String or Error method.
+func (p *Program) indirect(v any) any {
 	for {
 		t, x := p.info(Unwrap(v))
 		if t == nil || t.Kind != reflect.Pointer || t.Path != "" || x.IsNil() {
@@ -92,38 +95,38 @@ func (p *Program) behindPointers(v any) any {
 // printable returns what a template prints for a value.
 func (p *Program) printable(v any, html bool) (any, error) {
 	if html {
-		v = p.behindPointers(v)
+		v = p.indirect(v)
 	}
-	if _, ok := v.(nothing); ok && !html {
+	if _, ok := v.(nilInterface); ok && !html {
 		return "<nil>", nil
 	}
 	a := p.arg(v)
-	if k := reflect.ValueOf(p.bare(Unwrap(v))).Kind(); k == reflect.Func || k == reflect.Chan {
+	if k := reflect.ValueOf(p.unbox(Unwrap(v))).Kind(); k == reflect.Func || k == reflect.Chan {
 		t, _ := p.info(Unwrap(v))
 		if t == nil || !returns(t.calls["String"], reflect.TypeFor[string]()) && !returns(t.calls["Error"], reflect.TypeFor[string]()) {
-			return nil, fmt.Errorf("can't print %s of type %s", whole, p.nameOf(v))
+			return nil, fmt.Errorf("can't print %s of type %s", nodeMark, p.nameOf(v))
 		}
 	}
 	return a, nil
 }
 
-// truth returns a value that is true to a template if v is.
+// truth returns a value that a template considers true exactly if v is.
 func (p *Program) truth(v any) any {
-	bare := p.bare(v)
+	bare := p.unbox(v)
 	if yes, ok := template.IsTrue(bare); ok && !yes {
 		return bare
 	}
 	return v
 }
 
-// rangeable returns what a template ranges over, with the elements as in an interface.
+// rangeable returns a collection for a template to range over, with its elements in interface form.
 func (p *Program) rangeable(v any) any {
 	t, x := p.info(Unwrap(v))
 	if t != nil && t.Kind == reflect.Pointer && !x.IsNil() {
 		t, x = p.types[t.Elem], x.Elem()
 	}
 	if t == nil || t.Elem == 0 || p.types[t.Elem].Kind == reflect.Interface && (t.Key == 0 || p.plain(p.types[t.Key])) {
-		return p.bare(v)
+		return p.unbox(v)
 	}
 	elem := p.types[t.Elem]
 	switch x.Kind() {
@@ -135,7 +138,7 @@ func (p *Program) rangeable(v any) any {
 		return list
 	case reflect.Map:
 		key := p.types[t.Key]
-		m := map[any]any{} // in the order of keys that are alike
+		m := map[any]any{} // templates sort keys that have the same type
 		for it := x.MapRange(); it.Next(); {
 			m[p.asAny(key, it.Key())] = p.asAny(elem, it.Value())
 		}
@@ -144,10 +147,10 @@ func (p *Program) rangeable(v any) any {
 	return x.Interface()
 }
 
-// asAny returns x, of type t, as an interface of the script holds it.
+// asAny returns x, of type t, as a script's interface holds it.
 func (p *Program) asAny(t *typeInfo, x reflect.Value) any {
 	if x.Kind() == reflect.Interface && x.IsNil() && t != nil && len(t.Methods) > 0 {
-		return nothing{p.typeName(t)}
+		return nilInterface{p.typeName(t)}
 	}
 	if t == nil || t.Kind == reflect.Interface || t.Path != "" {
 		return Unwrap(x.Interface())
@@ -155,7 +158,7 @@ func (p *Program) asAny(t *typeInfo, x reflect.Value) any {
 	return p.boxed(t, x)
 }
 
-// index is the function of templates.
+// index implements the template function index.
 func (p *Program) index(v any, keys ...any) (any, error) {
 	for _, k := range keys {
 		t, x := p.info(Unwrap(v))
@@ -173,7 +176,7 @@ func (p *Program) index(v any, keys ...any) (any, error) {
 		case reflect.Map:
 			key, err := p.argument(k, x.Type().Key())
 			if err != nil {
-				return nil, p.unfit(k, x.Type().Key())
+				return nil, p.wrongType(k, x.Type().Key())
 			}
 			y := x.MapIndex(key)
 			if !y.IsValid() {
@@ -200,7 +203,7 @@ func (p *Program) index(v any, keys ...any) (any, error) {
 	return v, nil
 }
 
-// slice is the function of templates. What it returns is of the type of v.
+// slice implements the template function slice. The result has the type of v.
 func (p *Program) slice(v any, at ...any) (any, error) {
 	t, x := p.info(Unwrap(v))
 	for x.Kind() == reflect.Interface || x.Kind() == reflect.Pointer && !x.IsNil() {
@@ -246,7 +249,7 @@ func (p *Program) slice(v any, at ...any) (any, error) {
 
 // member returns a field of a value in a template, or calls its method.
 func (p *Program) member(v any, name, missing string, args []any) (any, error) {
-	if n, ok := v.(nothing); ok {
+	if n, ok := v.(nilInterface); ok {
 		return nil, fmt.Errorf("nil pointer evaluating %s.%s", n.typ, name)
 	}
 	v = Unwrap(v)
@@ -289,7 +292,7 @@ func (p *Program) member(v any, name, missing string, args []any) (any, error) {
 			}
 			return p.asAny(f.typ, y), nil
 		}
-		for _, f := range t.Fields { // a compiled type, embedded
+		for _, f := range t.Fields { // look in embedded compiled types
 			if inner := p.types[f.Type]; f.Embedded && inner.Path != "" {
 				y, _ := at(x, []int{slices.IndexFunc(t.Fields, func(o object.Field) bool { return o.Name == f.Name })})
 				if v, err := p.compiledMember(y, typ, name, missing, args); err == nil {
@@ -306,7 +309,7 @@ func (p *Program) member(v any, name, missing string, args []any) (any, error) {
 	return nil, fmt.Errorf("can't evaluate field %s in type %s", name, typ)
 }
 
-// entry returns what a map has for a name.
+// entry returns the map entry for a name.
 func (p *Program) entry(elem *typeInfo, m reflect.Value, name, missing string) (any, error) {
 	y := m.MapIndex(reflect.ValueOf(name).Convert(m.Type().Key()))
 	if !y.IsValid() {
@@ -322,8 +325,8 @@ func (p *Program) entry(elem *typeInfo, m reflect.Value, name, missing string) (
 	return p.asAny(elem, y), nil
 }
 
-// memberMethod finds the script's method of x, of type t, or of what it points to. A struct is a copy here: its methods on
-// pointers are called as if it could be addressed.
+// memberMethod finds the script's method of x, of type t, or of the value that x points to. Structs
+// are copies here, so their pointer methods are called as if they were addressable.
 func (p *Program) memberMethod(t *typeInfo, x reflect.Value, name string) (fn, recv reflect.Value, sig *typeInfo) {
 	find := func(t *typeInfo) bool {
 		fn = t.calls[name]
@@ -348,7 +351,7 @@ func (p *Program) memberMethod(t *typeInfo, x reflect.Value, name string) (fn, r
 	return reflect.Value{}, x, nil
 }
 
-// fieldsByName returns the fields of a struct and of those embedded in it, the least deep first.
+// fieldsByName returns the fields of a struct and of the structs embedded in it, shallowest first.
 func (p *Program) fieldsByName(t *typeInfo) []jsonField {
 	var all []jsonField
 	var add func(t *typeInfo, index []int)
@@ -370,8 +373,9 @@ func (p *Program) fieldsByName(t *typeInfo) []jsonField {
 	return all
 }
 
-// compiledMember is member for a value of a compiled type. What package reflect has of a value, as in the errors of encoding/json, a
-// template may print, but not use: it would reach more than the script may.
+// compiledMember is member for a value of a compiled type. A template may print values of package
+// reflect, such as those in encoding/json errors, but not use them: that would give the script
+// access that it must not have.
 func (p *Program) compiledMember(x reflect.Value, typ, name, missing string, args []any) (any, error) {
 	if t := x.Type(); t.PkgPath() == "reflect" || t.Implements(reflect.TypeFor[reflect.Type]()) {
 		return nil, fmt.Errorf("%s of package reflect is not available to scripts", name)
@@ -401,7 +405,8 @@ func (p *Program) compiledMember(x reflect.Value, typ, name, missing string, arg
 	return nil, fmt.Errorf("can't evaluate field %s in type %s", name, typ)
 }
 
-// callMember calls a function with arguments of a template. sig is its type if it is the script's.
+// callMember calls a function with arguments from a template. sig is its type if the script
+// declared it.
 func (p *Program) callMember(name string, fn reflect.Value, sig *typeInfo, in []reflect.Value, args []any) (any, error) {
 	t := fn.Type()
 	n := t.NumIn() - len(in)
@@ -432,7 +437,7 @@ func (p *Program) callMember(name string, fn reflect.Value, sig *typeInfo, in []
 		}
 		in = append(in, x)
 	}
-	out, err := calmly(fn, in)
+	out, err := safeCall(fn, in)
 	if err != nil {
 		return nil, fmt.Errorf("error calling %s: %w", name, err)
 	}
@@ -451,8 +456,8 @@ func (p *Program) callMember(name string, fn reflect.Value, sig *typeInfo, in []
 	return p.asAny(result, out[0]), nil
 }
 
-// calmly calls a function for a template, to which a panic is an error.
-func calmly(fn reflect.Value, in []reflect.Value) (out []reflect.Value, err error) {
+// safeCall calls a function for a template, and turns a panic into an error.
+func safeCall(fn reflect.Value, in []reflect.Value) (out []reflect.Value, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			if l, ok := r.(Located); ok {
@@ -466,10 +471,11 @@ func calmly(fn reflect.Value, in []reflect.Value) (out []reflect.Value, err erro
 	return callWith(fn, in), nil
 }
 
-// argument returns a value of a template as one of another type. Constants fit into every number that can hold them.
+// argument converts a template's value to type want. A number converts to any numeric type that can
+// hold it.
 func (p *Program) argument(a any, want reflect.Type) (x reflect.Value, err error) {
 	if c, ok := a.(placedArg); ok {
-		return p.fitting(c, want)
+		return p.convertArg(c, want)
 	}
 	if want.Kind() == reflect.Interface {
 		if a != nil && want != anyType && want != errorType && !reflect.TypeOf(Unwrap(a)).Implements(want) {
@@ -479,7 +485,7 @@ func (p *Program) argument(a any, want reflect.Type) (x reflect.Value, err error
 		}
 		return p.wrapped(a, want), nil
 	}
-	x = reflect.ValueOf(p.bare(Unwrap(a)))
+	x = reflect.ValueOf(p.unbox(Unwrap(a)))
 	switch {
 	case !x.IsValid():
 		if k := want.Kind(); k < reflect.Chan || k == reflect.String || k == reflect.Struct {
@@ -502,48 +508,50 @@ func (p *Program) argument(a any, want reflect.Type) (x reflect.Value, err error
 
 func number(k reflect.Kind) bool { return k >= reflect.Int && k <= reflect.Float64 }
 
-// callValue is the function call of templates.
+// callValue implements the template function call.
 func (p *Program) callValue(fn any, args ...any) (any, error) {
 	t, f := p.info(fn)
 	if f.Kind() == reflect.Func && f.IsNil() {
 		return nil, errors.New("reflect.Value.Call: call of nil function")
 	}
 	if f.Kind() != reflect.Func {
-		return nil, fmt.Errorf("non-function %s of type %s", callee, p.nameOf(fn))
+		return nil, fmt.Errorf("non-function %s of type %s", calleeMark, p.nameOf(fn))
 	}
 	n := f.Type().NumIn()
 	if t == nil && !f.Type().IsVariadic() || t != nil && !t.Variadic {
 		if len(args) != n {
-			return nil, fmt.Errorf("wrong number of args for %s: got %d want %d", callee, len(args), n)
+			return nil, fmt.Errorf("wrong number of args for %s: got %d want %d", calleeMark, len(args), n)
 		}
 		for i, a := range args {
 			if _, err := p.argument(a, f.Type().In(i)); err != nil {
-				return nil, fmt.Errorf("arg %d: %w", i, p.unfit(a, f.Type().In(i)))
+				return nil, fmt.Errorf("arg %d: %w", i, p.wrongType(a, f.Type().In(i)))
 			}
 		}
 	}
-	out, err := p.callMember(callee, f, t, nil, args)
+	out, err := p.callMember(calleeMark, f, t, nil, args)
 	if inner := errors.Unwrap(err); inner != nil {
 		err = inner
 	}
 	return out, err
 }
 
-// callee stands in an error for the first argument of the template's function call.
-const callee = "\x01"
+// calleeMark is the placeholder in an error message for the first argument of the template function
+// call.
+const calleeMark = "\x01"
 
-// unfit is the error about a value that is of the wrong type for a function.
-func (p *Program) unfit(a any, want reflect.Type) error {
+// wrongType returns the error for an argument of the wrong type.
+func (p *Program) wrongType(a any, want reflect.Type) error {
 	return fmt.Errorf("value has type %s; should be %v", p.nameOf(a), want)
 }
 
-// funcMap returns functions for templates, which call the script's with values as templates have them.
+// funcMap wraps the script's functions so that they accept and return values in the form that
+// templates use.
 func (p *Program) funcMap(funcs template.FuncMap) template.FuncMap {
 	all := template.FuncMap{}
 	for name, fn := range funcs {
 		t, f := p.info(fn)
 		if t == nil || t.Kind != reflect.Func || f.IsNil() {
-			all[name] = p.bare(fn)
+			all[name] = p.unbox(fn)
 			continue
 		}
 		all[name] = p.templateFunc(name, f, t)
@@ -567,7 +575,8 @@ func (p *Program) templateFunc(name string, fn reflect.Value, t *typeInfo) any {
 			}
 		}
 		v, err := p.callMember(name, fn, t, nil, args)
-		if inner := errors.Unwrap(err); inner != nil { // the template says whose error it is
+		// the template adds the function's name itself
+		if inner := errors.Unwrap(err); inner != nil {
 			err = inner
 		}
 		out := []reflect.Value{reflect.New(anyType).Elem(), reflect.New(errorType).Elem()}

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// instance writes the type arguments of a generic type as the Go compiler does.
+// instance formats the type arguments in a generic type's name as the Go compiler does.
 func instance(name string) string {
 	head, args, generic := strings.Cut(name, "[")
 	if !generic {
 		return name
 	}
-	depth := 0 // of parentheses and braces, where a space stays
+	depth := 0 // of parentheses and braces, inside which spaces are kept
 	var b strings.Builder
 	for i, c := range args {
 		switch c {
@@ -40,7 +40,7 @@ var (
 func (p *Program) typeName(t *typeInfo) string {
 	if t.Name != "" {
 		if t.Path != "" && t.Name != "error" {
-			return p.held(t.id).String()
+			return p.rep(t.id).String()
 		}
 		return instance(t.Name)
 	}
@@ -108,7 +108,7 @@ func (p *Program) signature(t *typeInfo) string {
 	return s + " (" + strings.Join(out, ", ") + ")"
 }
 
-// nameOf returns what %T prints for what an interface holds.
+// nameOf returns what %T prints for the value in an interface.
 func (p *Program) nameOf(v any) string {
 	v = Unwrap(v)
 	if v == nil {

@@ -15,7 +15,8 @@ import (
 	"text/template"
 )
 
-// overlays returns what takes the place of functions of a compiled package because they look into what they are given.
+// overlays returns the replacements for the functions of a compiled package that inspect their
+// arguments.
 func (p *Program) overlays(path string) map[string]any {
 	switch path {
 	case "fmt":
@@ -30,19 +31,19 @@ func (p *Program) overlays(path string) map[string]any {
 		return p.xmlOverlays()
 	case "encoding/binary":
 		return map[string]any{
-			"Read":   func(r io.Reader, o binary.ByteOrder, v any) error { return binary.Read(r, o, p.bare(v)) },
-			"Write":  func(w io.Writer, o binary.ByteOrder, v any) error { return binary.Write(w, o, p.bare(v)) },
-			"Decode": func(b []byte, o binary.ByteOrder, v any) (int, error) { return binary.Decode(b, o, p.bare(v)) },
-			"Encode": func(b []byte, o binary.ByteOrder, v any) (int, error) { return binary.Encode(b, o, p.bare(v)) },
+			"Read":   func(r io.Reader, o binary.ByteOrder, v any) error { return binary.Read(r, o, p.unbox(v)) },
+			"Write":  func(w io.Writer, o binary.ByteOrder, v any) error { return binary.Write(w, o, p.unbox(v)) },
+			"Decode": func(b []byte, o binary.ByteOrder, v any) (int, error) { return binary.Decode(b, o, p.unbox(v)) },
+			"Encode": func(b []byte, o binary.ByteOrder, v any) (int, error) { return binary.Encode(b, o, p.unbox(v)) },
 			"Append": func(b []byte, o binary.ByteOrder, v any) ([]byte, error) {
-				return binary.Append(b, o, p.bare(v))
+				return binary.Append(b, o, p.unbox(v))
 			},
-			"Size": func(v any) int { return binary.Size(p.bare(v)) },
+			"Size": func(v any) int { return binary.Size(p.unbox(v)) },
 		}
 	case "encoding/asn1":
 		return map[string]any{
-			"Marshal":   func(v any) ([]byte, error) { return asn1.Marshal(p.bare(v)) },
-			"Unmarshal": func(b []byte, v any) ([]byte, error) { return asn1.Unmarshal(b, p.bare(v)) },
+			"Marshal":   func(v any) ([]byte, error) { return asn1.Marshal(p.unbox(v)) },
+			"Unmarshal": func(b []byte, v any) ([]byte, error) { return asn1.Unmarshal(b, p.unbox(v)) },
 		}
 	case "text/template", "html/template":
 		escaper := func(escape func(...any) string) func(...any) string {
@@ -50,22 +51,22 @@ func (p *Program) overlays(path string) map[string]any {
 		}
 		return map[string]any{
 			"HTMLEscaper": escaper(template.HTMLEscaper), "JSEscaper": escaper(template.JSEscaper), "URLQueryEscaper": escaper(template.URLQueryEscaper),
-			"IsTrue": func(v any) (truth, ok bool) { return template.IsTrue(p.bare(Unwrap(v))) },
+			"IsTrue": func(v any) (truth, ok bool) { return template.IsTrue(p.unbox(Unwrap(v))) },
 		}
 	case "errors":
 		return map[string]any{"Is": p.errorsIs, "As": p.errorsAs}
 	case "sort":
 		return map[string]any{
-			"Slice":         func(x any, less func(i, j int) bool) { sort.Slice(p.bare(x), less) },
-			"SliceStable":   func(x any, less func(i, j int) bool) { sort.SliceStable(p.bare(x), less) },
-			"SliceIsSorted": func(x any, less func(i, j int) bool) bool { return sort.SliceIsSorted(p.bare(x), less) },
+			"Slice":         func(x any, less func(i, j int) bool) { sort.Slice(p.unbox(x), less) },
+			"SliceStable":   func(x any, less func(i, j int) bool) { sort.SliceStable(p.unbox(x), less) },
+			"SliceIsSorted": func(x any, less func(i, j int) bool) bool { return sort.SliceIsSorted(p.unbox(x), less) },
 		}
 	case "encoding/json":
 		return map[string]any{
-			"Marshal": func(v any) ([]byte, error) { b, err := json.Marshal(p.encodable(v)); return b, encoded(err) },
+			"Marshal": func(v any) ([]byte, error) { b, err := json.Marshal(p.encodable(v)); return b, unwrapProxyError(err) },
 			"MarshalIndent": func(v any, prefix, indent string) ([]byte, error) {
 				b, err := json.MarshalIndent(p.encodable(v), prefix, indent)
-				return b, encoded(err)
+				return b, unwrapProxyError(err)
 			},
 			"Unmarshal": p.unmarshal,
 		}
@@ -73,11 +74,11 @@ func (p *Program) overlays(path string) map[string]any {
 	return nil
 }
 
-// methodOverlays are those of object.Overlaid.
+// methodOverlays returns the replacements for the methods in object.Overlaid.
 func (p *Program) methodOverlays() map[string]any {
 	all := map[string]any{
 		"(log/slog.Value).Any":            func(v slog.Value) any { return Unwrap(v.Any()) },
-		"(*encoding/json.Encoder).Encode": func(e *json.Encoder, v any) error { return encoded(e.Encode(p.encodable(v))) },
+		"(*encoding/json.Encoder).Encode": func(e *json.Encoder, v any) error { return unwrapProxyError(e.Encode(p.encodable(v))) },
 		"(*encoding/json.Decoder).Decode": p.decodeNext,
 		"(*encoding/json.Decoder).UseNumber": func(d *json.Decoder) {
 			d.UseNumber()
@@ -116,9 +117,9 @@ func (p *Program) methodOverlays() map[string]any {
 	return all
 }
 
-// bare takes a value out of its box.
-func (p *Program) bare(v any) any {
-	if _, ok := v.(nothing); ok {
+// unbox takes a value out of its box.
+func (p *Program) unbox(v any) any {
+	if _, ok := v.(nilInterface); ok {
 		return nil
 	}
 	if t, x := p.info(v); t != nil && t.Boxed {
@@ -127,7 +128,7 @@ func (p *Program) bare(v any) any {
 	return v
 }
 
-// print is the builtin, which writes to what the script prints.
+// print implements the builtins print and println, which write to the script's output.
 func (p *Program) print(line bool, args ...any) {
 	for i, a := range args {
 		if line && i > 0 {
@@ -141,7 +142,7 @@ func (p *Program) print(line bool, args ...any) {
 }
 
 func (p *Program) printed(a any) any {
-	switch v := reflect.ValueOf(p.bare(a)); v.Kind() {
+	switch v := reflect.ValueOf(p.unbox(a)); v.Kind() {
 	case reflect.Float32, reflect.Float64:
 		return strconv.FormatFloat(v.Float(), 'g', -1, v.Type().Bits())
 	case reflect.Pointer, reflect.Map, reflect.Chan, reflect.Func:

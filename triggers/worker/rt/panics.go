@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// Located is the value of a panic that has been recovered once, with where it was.
+// Located is a panic value that has been recovered once, with the position of the panic.
 type Located struct {
 	value  any
 	at     int
 	frames []int // see Trace
 }
 
-// Panicked returns what a panic that has left the script says, and the lines where it was: the first has FILE:LINE.
+// Panicked returns the message and the stack trace of a panic that has left the script. The trace
+// starts with FILE:LINE.
 func (p *Program) Panicked(v any) (text, where string) {
 	l := p.located(v)
 	if s, ok := l.value.(string); ok {
@@ -31,8 +32,8 @@ func (p *Program) Panicked(v any) (text, where string) {
 	return text, fmt.Sprintf("%s: %s\n%s", where, text, p.callers(l.frames, l.at))
 }
 
-// located adds to the value of a panic that has just been recovered where it was, and makes those of package reflect the ones of
-// compiled code.
+// located adds the position to a panic value that has just been recovered. It translates panics of
+// package reflect into those that compiled code would raise.
 func (p *Program) located(v any) Located {
 	l, ok := v.(Located)
 	if !ok {
@@ -45,13 +46,13 @@ func (p *Program) located(v any) Located {
 	return l
 }
 
-// runtimeError is an error that compiled code would have from the runtime.
+// runtimeError imitates an error that the Go runtime raises in compiled code.
 type runtimeError string
 
 func (e runtimeError) Error() string { return string(e) }
 func (runtimeError) RuntimeError()   {}
 
-// typeName is what %T prints for the error of compiled code.
+// typeName returns what %T prints for the imitated error.
 func (e runtimeError) typeName() string {
 	switch {
 	case strings.HasPrefix(string(e), "interface conversion: "):
@@ -66,7 +67,7 @@ func (e runtimeError) typeName() string {
 
 var _ runtime.Error = runtimeError("")
 
-// translate makes the panics of package reflect those of compiled code.
+// translate converts a panic of package reflect into the one that compiled code would raise.
 func translate(v any) any {
 	switch e := v.(type) {
 	case *reflect.ValueError:
@@ -92,7 +93,7 @@ func translate(v any) any {
 	return v
 }
 
-// named puts the name of a script's type in the place of its representation's, in errors of the runtime.
+// named replaces a representation's name with the script's type name in a runtime error.
 func (p *Program) named(v any) any {
 	e, ok := v.(runtime.Error)
 	if !ok {
@@ -110,7 +111,7 @@ func (p *Program) named(v any) any {
 	return v
 }
 
-// renamed puts the names of the script's structs into a text that has their representations.
+// renamed replaces the representations of the script's structs in a text with their names.
 func (p *Program) renamed(text string) string {
 	if !strings.Contains(text, `wake:\"`) {
 		return text
@@ -123,14 +124,14 @@ func (p *Program) renamed(text string) string {
 	return text
 }
 
-// recovered returns what f panics with.
+// recovered returns the value that f panics with.
 func recovered(f func()) (v any) {
 	defer func() { v = recover() }()
 	f()
 	return nil
 }
 
-// The panics of compiled code, by doing what makes them.
+// These functions raise the runtime's own panics by performing the operation that fails.
 
 func panicIndex(i, n int) { _ = make([]struct{}, n)[i] }
 
@@ -144,7 +145,7 @@ func panicShift() {
 	_ = 1 << n
 }
 
-// panicMake is for a slice whose length is not within its capacity.
+// panicMake panics for a make whose length is negative or exceeds its capacity.
 func panicMake(length int) {
 	if length < 0 {
 		panic(runtimeError("runtime error: makeslice: len out of range"))
@@ -152,7 +153,8 @@ func panicMake(length int) {
 	panic(runtimeError("runtime error: makeslice: cap out of range"))
 }
 
-// panicSlice does x[lo:hi:limit]; limit is -1 if there is none. hasHigh tells a missing hi from len(x).
+// panicSlice evaluates x[lo:hi:limit]. limit is -1 if it was omitted, and hasHigh distinguishes an
+// omitted hi from len(x).
 func panicSlice(x any, lo, hi, limit int, hasHigh bool) {
 	v := reflect.ValueOf(x)
 	if v.Kind() == reflect.String {
@@ -188,7 +190,7 @@ func panicWrap(typ, method string) {
 	panic(runtimeError("value method " + typ + "." + method + " called using nil *" + name + " pointer"))
 }
 
-// panicAssert is the panic of a type assertion of v, of type from, to another.
+// panicAssert panics for a failed assertion of v, which has the static type from, to type to.
 func (p *Program) panicAssert(v any, from, to int) {
 	f, t := p.types[from], p.types[to]
 	v = Unwrap(v)

@@ -11,28 +11,29 @@ import (
 	"unicode/utf8"
 )
 
-// reader puts a JSON text into variables of the script's types, as encoding/json does with those of a compiled program: what it
-// leaves as it was, and which error it returns. The text is known to be valid. Parts that encoding/json may have it gets.
-type reader struct {
+// jsonReader decodes valid JSON into variables of the script's types. It matches encoding/json in
+// what it leaves unchanged and in the errors that it returns, and delegates plain parts to that
+// package.
+type jsonReader struct {
 	decoding
 	data    []byte
 	at      int
-	blanks  int       // in front of data
-	exact   bool      // encoding/json has found an error, which it cannot say in the script's words
-	problem error     // the first about a value that does not fit; the others are read nevertheless
-	within  *typeInfo // the struct whose field is read
-	path    []string  // the fields that lead to the value
+	blanks  int       // bytes of whitespace before data
+	exact   bool      // decoding again, to report an encoding/json error with the script's types
+	problem error     // the first type mismatch; decoding continues after it
+	within  *typeInfo // the struct whose field is being decoded
+	path    []string  // the field names that lead to the value
 }
 
-// add keeps an error about one value.
-func (r *reader) add(err error) {
+// add records an error about one value, if it is the first.
+func (r *jsonReader) add(err error) {
 	if r.problem == nil {
 		r.problem = r.placed(err)
 	}
 }
 
-// placed says in an error about a value where that is.
-func (r *reader) placed(err error) error {
+// placed adds the struct and the field path to an error about a value.
+func (r *jsonReader) placed(err error) error {
 	if e, ok := err.(*json.UnmarshalTypeError); ok && r.within != nil {
 		e.Struct = r.shortName(r.within)
 		if e.Field != "" {
@@ -43,7 +44,7 @@ func (r *reader) placed(err error) error {
 	return err
 }
 
-// shortName is the name of a type without its package.
+// shortName returns the name of a type without its package.
 func (p *Program) shortName(t *typeInfo) string {
 	if t.Name == "" {
 		return ""
@@ -53,21 +54,21 @@ func (p *Program) shortName(t *typeInfo) string {
 	return name[strings.LastIndexByte(head, '.')+1:]
 }
 
-// mismatch keeps the error about a value that type t does not take.
-func (r *reader) mismatch(value string, t *typeInfo, offset int) {
+// mismatch records that a value does not fit type t.
+func (r *jsonReader) mismatch(value string, t *typeInfo, offset int) {
 	r.add(&json.UnmarshalTypeError{Value: value, Type: r.shown(t), Offset: int64(offset + r.blanks)})
 }
 
-// space goes to the next character that is no blank, and returns it.
-func (r *reader) space() byte {
+// space skips whitespace and returns the next byte.
+func (r *jsonReader) space() byte {
 	for r.data[r.at] <= ' ' {
 		r.at++
 	}
 	return r.data[r.at]
 }
 
-// skip goes behind the value that begins here, and returns its text.
-func (r *reader) skip() []byte {
+// skip advances past the value at the current offset and returns its text.
+func (r *jsonReader) skip() []byte {
 	begin, depth := r.at, 0
 	for ; r.at < len(r.data); r.at++ {
 		switch r.data[r.at] {
@@ -84,7 +85,7 @@ func (r *reader) skip() []byte {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth == 0 { // behind a number
+			if depth == 0 { // the end of a number or keyword
 				return r.data[begin:r.at]
 			}
 			if depth--; depth == 0 {
@@ -113,12 +114,12 @@ func unquote(item []byte) (string, bool) {
 	return s, err == nil
 }
 
-// place is where a value goes: a variable that is no pointer, or a method of the script's that reads it.
+// place is the destination of a value: a non-pointer variable, or a script's unmarshaling method.
 type place struct {
 	t        *typeInfo
 	x        reflect.Value
 	fn, recv reflect.Value
-	text     bool // the method takes a text instead of JSON
+	text     bool // the method takes text rather than JSON
 }
 
 func (to *place) read(data []byte) error {
@@ -126,9 +127,9 @@ func (to *place) read(data []byte) error {
 	return err
 }
 
-// find follows pointers from x, of type t, to the place of a value, and makes the variables that are missing on the way. A null ends
-// it at a pointer.
-func (r *reader) find(t *typeInfo, x reflect.Value, null bool) (to place) {
+// find follows pointers from x, of type t, to the destination of a value, allocating those that are
+// nil. For null, it stops at the first settable pointer.
+func (r *jsonReader) find(t *typeInfo, x reflect.Value, null bool) (to place) {
 	pointed := false
 	for t.Path == "" {
 		if t.Kind == reflect.Interface {
@@ -162,8 +163,9 @@ func (r *reader) find(t *typeInfo, x reflect.Value, null bool) (to place) {
 	return place{t: t, x: x}
 }
 
-// value reads the value that begins here into x, of type t. The error is one that ends the reading.
-func (r *reader) value(t *typeInfo, x reflect.Value) error {
+// value decodes the value at the current offset into x, of type t. It returns only errors that end
+// the decoding.
+func (r *jsonReader) value(t *typeInfo, x reflect.Value) error {
 	c := r.space()
 	if !x.IsValid() {
 		r.skip()
@@ -184,7 +186,7 @@ func (r *reader) value(t *typeInfo, x reflect.Value) error {
 	case to.t.Path != "" || to.t.Kind == reflect.Interface && len(to.t.Methods) == 0:
 		return r.compiled(r.skip(), to.x)
 	case !r.exact && r.jsonPlain(to.t, true):
-		return r.known(to.t, to.x)
+		return r.delegate(to.t, to.x)
 	case c == '[' && (to.t.Kind == reflect.Slice || to.t.Kind == reflect.Array):
 		return r.list(to.t, to.x)
 	case c == '{' && to.t.Kind == reflect.Struct:
@@ -200,8 +202,9 @@ func (r *reader) value(t *typeInfo, x reflect.Value) error {
 	return nil
 }
 
-// known lets encoding/json read a value. If that does not fit, it is read again, into a variable that nobody sees, for the error.
-func (r *reader) known(t *typeInfo, x reflect.Value) error {
+// delegate lets encoding/json decode a value. If that fails, it decodes the value again into a
+// scratch variable to produce the right error.
+func (r *jsonReader) delegate(t *typeInfo, x reflect.Value) error {
 	begin, before := r.at, r.problem
 	reason := r.plain(r.skip(), x.Addr().Interface())
 	if reason == nil {
@@ -215,8 +218,9 @@ func (r *reader) known(t *typeInfo, x reflect.Value) error {
 	return err
 }
 
-// compiled lets encoding/json read a value that ends here into a variable of a type that it knows as the script does.
-func (r *reader) compiled(data []byte, x reflect.Value) error {
+// compiled lets encoding/json decode data, which ends at the current offset, into a variable of a
+// compiled type or an empty interface.
+func (r *jsonReader) compiled(data []byte, x reflect.Value) error {
 	v := x.Addr().Interface()
 	err := r.plain(data, v)
 	if e, ok := err.(*json.UnmarshalTypeError); ok {
@@ -232,8 +236,8 @@ func (r *reader) compiled(data []byte, x reflect.Value) error {
 	return nil
 }
 
-// list reads an array. What a slice has already is read into.
-func (r *reader) list(t *typeInfo, x reflect.Value) error {
+// list decodes an array. It decodes into the existing elements of a slice.
+func (r *jsonReader) list(t *typeInfo, x reflect.Value) error {
 	i := 0
 	for r.at++; r.space() != ']'; i++ {
 		if r.data[r.at] == ',' {
@@ -267,8 +271,9 @@ func (r *reader) list(t *typeInfo, x reflect.Value) error {
 	return nil
 }
 
-// object calls member for each member of an object, with its name and where that begins, to read the value.
-func (r *reader) object(member func(name string, begin int) error) error {
+// object calls member with the name and the offset of each member of an object. member must consume
+// the value.
+func (r *jsonReader) object(member func(name string, begin int) error) error {
 	within, path := r.within, len(r.path)
 	for r.at++; r.space() != '}'; {
 		if r.data[r.at] == ',' {
@@ -288,8 +293,8 @@ func (r *reader) object(member func(name string, begin int) error) error {
 	return nil
 }
 
-// field reads a value into the field of a struct that has the name.
-func (r *reader) field(t *typeInfo, x reflect.Value, name string) error {
+// field decodes a value into the named field of a struct.
+func (r *jsonReader) field(t *typeInfo, x reflect.Value, name string) error {
 	f := r.jsonField(t, name)
 	if f == nil {
 		if r.strict {
@@ -331,15 +336,15 @@ func (r *reader) field(t *typeInfo, x reflect.Value, name string) error {
 	return nil
 }
 
-// takesNames reports whether the names of members can be keys of type t.
-func (r *reader) takesNames(t *typeInfo) bool {
-	fn, _ := r.coder(t, reflect.New(r.held(t.id)).Elem(), "UnmarshalText", errorType)
+// takesNames reports whether object keys can be decoded into map keys of type t.
+func (r *jsonReader) takesNames(t *typeInfo) bool {
+	fn, _ := r.coder(t, reflect.New(r.rep(t.id)).Elem(), "UnmarshalText", errorType)
 	return isName(t.Kind) || fn.IsValid() ||
-		reflect.PointerTo(r.held(t.id)).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+		reflect.PointerTo(r.rep(t.id)).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// entry reads a value into a map. The name begins at the given place.
-func (r *reader) entry(t *typeInfo, m reflect.Value, name string, begin int) error {
+// entry decodes a value into a map. begin is the offset of its name.
+func (r *jsonReader) entry(t *typeInfo, m reflect.Value, name string, begin int) error {
 	elem := reflect.New(m.Type().Elem()).Elem()
 	if err := r.value(r.types[t.Elem], elem); err != nil {
 		return err
@@ -364,7 +369,7 @@ func (r *reader) entry(t *typeInfo, m reflect.Value, name string, begin int) err
 	return nil
 }
 
-// setNumber sets x to the number that a text has, if it can hold it.
+// setNumber parses text into x, and reports whether x can hold the number.
 func setNumber(x reflect.Value, text string) bool {
 	switch {
 	case x.CanInt():
@@ -389,8 +394,9 @@ func setNumber(x reflect.Value, text string) bool {
 	return true
 }
 
-// literal puts a value that is neither object nor array into x. quoted: it was within a string, because the field's tag says so.
-func (r *reader) literal(t *typeInfo, x reflect.Value, item []byte, quoted bool) error {
+// literal decodes a value other than an object or array into x. quoted means that it was inside a
+// string, because of the field's ,string option.
+func (r *jsonReader) literal(t *typeInfo, x reflect.Value, item []byte, quoted bool) error {
 	misuse := func(t *typeInfo) error {
 		return fmt.Errorf("json: invalid use of ,string struct tag, trying to unmarshal %q into %s", item, r.typeName(t))
 	}

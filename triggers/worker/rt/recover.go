@@ -7,14 +7,15 @@ import (
 	"weak"
 )
 
-// recoverer is what a function value of the script stands for: a function that recovers, whose first parameter is the deferred
-// calls of the function that has deferred it.
+// recoverer is the function behind a script's function value that recovers. Its first parameter is
+// the defer stack of the function that deferred it.
 type recoverer struct{ fn reflect.Value }
 
-// recoverers finds it by the value. It keeps neither of them.
+// recoverers maps a function value to its recoverer. It keeps neither alive.
 var recoverers sync.Map // weak.Pointer[byte] -> weak.Pointer[recoverer]
 
-// recovering returns fn as a value of type t, which has no such parameter: who calls it does not defer it.
+// recovering returns fn as a value of type t, which lacks the defer stack parameter. An ordinary
+// call of that value passes nil.
 func recovering(fn reflect.Value, t reflect.Type) reflect.Value {
 	r := &recoverer{fn}
 	f := reflect.MakeFunc(t, func(in []reflect.Value) []reflect.Value { return r.call(nil, in) })
@@ -29,7 +30,7 @@ func (r *recoverer) call(d *Defers, in []reflect.Value) []reflect.Value {
 	return r.fn.Call(append([]reflect.Value{reflect.ValueOf(d)}, in...))
 }
 
-// deferred returns a function value as a defer statement calls it.
+// deferred binds a function value to a defer stack, if it is a function that recovers.
 func deferred(defers, f reflect.Value) reflect.Value {
 	if f.IsNil() {
 		return f
@@ -42,7 +43,7 @@ func deferred(defers, f reflect.Value) reflect.Value {
 	return reflect.MakeFunc(f.Type(), func(in []reflect.Value) []reflect.Value { return r.call(defers.Interface().(*Defers), in) })
 }
 
-// closure returns what a function value points to, which is like no other's.
+// closure returns the pointer inside a function value, which identifies it.
 func closure(f reflect.Value) *byte {
 	p := reflect.New(f.Type())
 	p.Elem().Set(f)

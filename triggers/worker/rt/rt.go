@@ -1,26 +1,32 @@
-// Package rt is the compiled side of a script in its worker: it makes the types that the script's program uses, and does for it
-// what the interpreter gets wrong. Package lower writes such programs; package object is what it hands over.
+// Package rt is the runtime of a script in its worker. It creates the types that the generated
+// program uses, and implements the operations that the interpreter gets wrong. Package lower
+// generates such programs, in the format of package object.
 //
-// [Load] takes that, [Program.Exports] is what the interpreter needs to run its text.
+// [Load] takes a compiled script, and [Program.Exports] returns the symbols that the interpreter
+// needs to run its text.
 //
-// # How a value travels
+// # Representation of values
 //
-// A value of the script's type T is held as a reflect.Type of its own making, [typeInfo].held: for a struct, one with the same
-// fields, all exported. In an interface of the script, an any, it is as that, or in a box, a struct with one field V, if held
-// would not tell T from other types. [Program.info] finds T again from what is in an any.
+// A value of the script's type T has a reflect.Type created for it, its representation
+// (Program.rep). For a struct, that is a struct with the same fields, all exported. A script's
+// interface is an any that holds the representation, or a box (a struct with one field V) if the
+// representation does not identify T. Program.info recovers T from the contents of an any.
 //
-// To compiled code, the value goes as one of these:
+// Compiled code receives a value in one of three forms:
 //
-//   - an interface with methods: Wrap puts the any into a value that has them, an [Err] for errors and one of package symbols'
-//     wrappers for others, which call the script's functions. When compiled code gives it back, [Unwrap] takes the any out.
-//   - an any that is only kept, as in a list.List: as it is.
-//   - an any that is looked into, as by fmt and encoding/json: as a twin that such code sees as it would a compiled program's
-//     value. overlays.go has the list of such functions, and a file for each package has the twins.
+//   - As an interface with methods, it gets a wrapper that calls the script's functions: an [Err]
+//     for errors, or one from package symbols. [Unwrap] takes the value out when compiled code
+//     returns it.
+//   - As an any that is only stored, as in a list.List, it gets the value unchanged.
+//   - As an any that is inspected, as by fmt and encoding/json, it gets a proxy or a mirror that
+//     looks like the value of a compiled program. overlays.go lists such functions, and each of
+//     their packages has its own files here.
 //
 // # Trust
 //
-// The program's text comes from package lower alone. Nothing here gives it package reflect, or memory as such: the types made
-// here are ordinary ones, and layout.go, which changes some of them in place, first checks that they are laid out as it expects.
+// The program's text comes only from package lower. Nothing here gives it package reflect or raw
+// memory. The types created here are ordinary ones, and layout.go, which patches some of them in
+// place, first checks that they have the layout it expects.
 package rt
 
 import (
@@ -36,33 +42,33 @@ import (
 // Packages returns the symbols of a compiled package by import path, or nil.
 type Packages func(path string) map[string]reflect.Value
 
-// Program is a script that is being run. A process runs one. Its methods may be called by all goroutines of the script, because what
-// it knows of types does not change after Load.
+// Program is a running script. A process runs only one. All goroutines of the script may call its
+// methods, because its type information does not change after Load.
 type Program struct {
 	file     *object.File
 	packages Packages
 	out      io.Writer
 	types    []*typeInfo // by object.ID
-	fixes    []fix       // of types under construction
-	depth    int         // of held
-	hit      bool        // held has met a type that is being made
+	fixes    []fix       // pending for the types under construction
+	depth    int         // recursion depth of rep
+	hit      bool        // rep has reached a type that is under construction
 	exports  map[string]reflect.Value
-	infos    map[reflect.Type]*typeInfo // by what an interface holds
+	infos    map[reflect.Type]*typeInfo // by the dynamic type in an interface
 	pointers map[*typeInfo]*typeInfo    // see pointerTo
-	known    sync.Map                   // answers of implements
+	known    sync.Map                   // caches the results of implements, jsonPlain and wrapper
 	at       func() int
 	calc     calc.Program
 	Trace    Trace // where the interpreter writes its errors
 }
 
-// current is the program of this process, for values that compiled code calls methods of.
+// current is the program of this process, for wrappers whose methods compiled code calls.
 var current *Program
 
-// Load makes what a script needs. What it prints goes to out.
+// Load creates the types and symbols that a script needs. The script's output goes to out.
 func Load(file *object.File, packages Packages, out io.Writer) (p *Program, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("the script's types cannot be made: %v", r)
+			err = fmt.Errorf("cannot create the script's types: %v", r)
 		}
 	}()
 	p = &Program{file: file, packages: packages, out: out, infos: map[reflect.Type]*typeInfo{}, types: make([]*typeInfo, len(file.Types))}
@@ -115,5 +121,5 @@ func (p *Program) Exports() map[string]map[string]reflect.Value {
 	return all
 }
 
-// Started gives the program's function At, which returns the line that it has marked last.
+// Started registers the program's function At, which returns the position that it recorded last.
 func (p *Program) Started(at func() int) { p.at = at }

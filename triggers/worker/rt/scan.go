@@ -6,7 +6,7 @@ import (
 	"reflect"
 )
 
-// scanner is a variable of the script that reads itself.
+// scanner wraps a script's variable that has a Scan method.
 type scanner struct{ v any }
 
 // Scan implements fmt.Scanner.
@@ -15,7 +15,7 @@ func (s scanner) Scan(state fmt.ScanState, verb rune) error {
 	return err
 }
 
-// targets returns what to give to the scanning functions of fmt for pointers.
+// targets converts pointers to arguments for the scanning functions of fmt.
 func (p *Program) targets(a []any) []any {
 	b := make([]any, len(a))
 	for i, x := range a {
@@ -23,7 +23,7 @@ func (p *Program) targets(a []any) []any {
 		if fn, _ := p.methodOf(x, "Scan"); fn.IsValid() && p.hasAll(x, reflect.TypeFor[fmt.Scanner]()) {
 			b[i] = scanner{x}
 		} else {
-			b[i] = p.bare(x)
+			b[i] = p.unbox(x)
 		}
 	}
 	return b

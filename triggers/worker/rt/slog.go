@@ -7,19 +7,21 @@ import (
 	"reflect"
 )
 
-// Package log/slog asks a value for its methods LogValue, Error, MarshalJSON and MarshalText, in this order and depending on the
-// handler, and prints it if it has none. So it is given values as fmt is, with those methods that the script's type has.
+// Package log/slog tests a value for the methods LogValue, Error, MarshalJSON and MarshalText, in
+// that order and depending on the handler, and formats it with fmt if it has none. It therefore
+// gets the same proxies as fmt, with those of these methods that the script's type has.
 
-// logValuer is a value of a type with the method LogValue. It may hide a secret: nothing else of it is to reach a log.
-type logValuer struct{ seen }
+// logValuer is the proxy of a value with a LogValue method. That method may hide a secret, so
+// nothing else of the value may reach a log.
+type logValuer struct{ proxy }
 
 // LogValue implements slog.LogValuer.
 func (l logValuer) LogValue() slog.Value {
 	return current.callMethod(l.v, "LogValue")[0].Interface().(slog.Value)
 }
 
-// textual is a value of a type with the method MarshalText.
-type textual struct{ seen }
+// textual is the proxy of a value with a MarshalText method.
+type textual struct{ proxy }
 
 // MarshalText implements encoding.TextMarshaler.
 func (t textual) MarshalText() ([]byte, error) {
@@ -37,7 +39,7 @@ func (p *Program) slogOverlays() map[string]any {
 	}
 }
 
-// replacing returns the options of a handler with a further last step, which may replace the values of attributes.
+// replacing returns handler options with an additional last step that may replace attribute values.
 func replacing(options *slog.HandlerOptions, by func(v any) (slog.Value, bool)) *slog.HandlerOptions {
 	var o slog.HandlerOptions
 	if options != nil {
@@ -58,11 +60,12 @@ func replacing(options *slog.HandlerOptions, by func(v any) (slog.Value, bool)) 
 	return &o
 }
 
-// textHandler is slog.NewTextHandler. It prints any list of bytes as text, which a list of the script's own type is not to be seen as
-// before: it could not be given back.
+// textHandler implements slog.NewTextHandler, which prints every byte slice as text. A slice of a
+// script's type is converted only in the last step, because it could not be converted back for the
+// script.
 func (p *Program) textHandler(w io.Writer, options *slog.HandlerOptions) *slog.TextHandler {
 	return slog.NewTextHandler(w, replacing(options, func(v any) (bytes slog.Value, ok bool) {
-		if s, isSeen := v.(seen); isSeen {
+		if s, isSeen := v.(proxy); isSeen {
 			if t, x := p.info(s.v); t != nil && t.Kind == reflect.Slice && p.types[t.Elem].Kind == reflect.Uint8 {
 				return slog.AnyValue(x.Bytes()), true
 			}
@@ -71,11 +74,12 @@ func (p *Program) textHandler(w io.Writer, options *slog.HandlerOptions) *slog.T
 	}))
 }
 
-// jsonHandler is slog.NewJSONHandler. Errors name the script's value, not what stands for it here.
+// jsonHandler implements slog.NewJSONHandler. Its errors name the script's type rather than the
+// proxy.
 func (p *Program) jsonHandler(w io.Writer, options *slog.HandlerOptions) *slog.JSONHandler {
 	return slog.NewJSONHandler(w, replacing(options, func(v any) (encoded slog.Value, ok bool) {
 		switch v.(type) {
-		case seen, textual:
+		case proxy, textual:
 		default:
 			return encoded, false
 		}

@@ -6,25 +6,25 @@ import (
 	"sort"
 )
 
-// Sorting is a call of sort.Slice that asks the program for each comparison.
+// Sorting runs sort.Slice as a coroutine that requests each comparison from the program.
 type Sorting struct {
-	I, J   int  // what to compare
-	Less   bool // the answer
+	I, J   int  // the indexes to compare
+	Less   bool // the result of the comparison
 	Done   bool
-	answer *bool
+	result *bool
 	next   func() (int, int, bool)
 }
 
-// abandoned ends the sort of a program that has panicked while it compared.
+// abandoned is the panic that unwinds a sort after the program has panicked in a comparison.
 type abandoned struct{}
 
 func (p *Program) newSorting(list any, stable bool) *Sorting {
-	list = p.bare(list)
+	list = p.unbox(list)
 	f := sort.Slice
 	if stable {
 		f = sort.SliceStable
 	}
-	answer := new(bool)
+	result := new(bool)
 	next, stop := iter.Pull2(func(yield func(i, j int) bool) {
 		defer func() {
 			if r := recover(); r != nil && r != (abandoned{}) {
@@ -35,17 +35,17 @@ func (p *Program) newSorting(list any, stable bool) *Sorting {
 			if !yield(i, j) {
 				panic(abandoned{})
 			}
-			return *answer
+			return *result
 		})
 	})
-	s := &Sorting{answer: answer, next: next}
+	s := &Sorting{result: result, next: next}
 	runtime.AddCleanup(s, func(stop func()) { stop() }, stop)
 	return s
 }
 
-// ask takes the answer of the last comparison and finds the next.
+// ask passes the result of the last comparison to the sort and fetches the next request.
 func ask(s *Sorting) {
-	*s.answer = s.Less
+	*s.result = s.Less
 	i, j, more := s.next()
 	s.I, s.J, s.Done = i, j, !more
 }

@@ -9,10 +9,12 @@ import (
 	"strings"
 )
 
-// A value whose type has methods that encoding/xml or encoding/gob would call has a stand-in for its twin: a value with the
-// same methods, which takes over what the script's return, or keeps what they are to get.
+// If a type has methods that encoding/xml or encoding/gob would call, its mirror is a stub with the
+// same methods. A stub returns what the script's method produces, or records what that method is to
+// receive.
 
-// gobbed and binaryGobbed are for what encodes itself. The data is nil for a value that is to be left out.
+// gobbed and binaryGobbed are the stubs for types that encode themselves. data is nil for a value
+// that is omitted.
 type gobbed struct{ data []byte }
 
 func (g gobbed) GobEncode() ([]byte, error) { return g.data, nil }
@@ -31,7 +33,7 @@ func (g *binaryGobbed) UnmarshalBinary(data []byte) error {
 	return nil
 }
 
-// xmlElement is for what writes its own element, or reads it.
+// xmlElement is the stub for types that marshal or unmarshal their own element.
 type xmlElement struct {
 	marshal func(*xml.Encoder, xml.StartElement) error
 	tokens  []xml.Token
@@ -41,7 +43,7 @@ func (m *xmlElement) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
 	return m.marshal(e, start)
 }
 
-// UnmarshalXML keeps the element, since the script's value is not there yet.
+// UnmarshalXML records the element's tokens, because the script's value does not exist yet.
 func (m *xmlElement) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 	m.tokens = []xml.Token{start.Copy()}
 	for depth := 1; depth > 0; {
@@ -60,7 +62,7 @@ func (m *xmlElement) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error 
 	return nil
 }
 
-// replay is an element that has been read, as an xml.TokenReader.
+// replay is an xml.TokenReader over a recorded element.
 type replay struct{ tokens []xml.Token }
 
 func (r *replay) Token() (xml.Token, error) {
@@ -72,7 +74,7 @@ func (r *replay) Token() (xml.Token, error) {
 	return t, nil
 }
 
-// xmlAttribute is for what writes its own attribute, or reads it.
+// xmlAttribute is the stub for types that marshal or unmarshal their own attribute.
 type xmlAttribute struct {
 	marshal func(xml.Name) (xml.Attr, error)
 	attr    xml.Attr
@@ -90,7 +92,7 @@ func (m *xmlAttribute) UnmarshalXMLAttr(attr xml.Attr) error {
 	return nil
 }
 
-// signatures are those of the methods that have a stand-in.
+// signatures holds the signatures of the methods that have stubs.
 var signatures = map[string]reflect.Type{
 	"GobEncode":        reflect.TypeFor[func() ([]byte, error)](),
 	"MarshalBinary":    reflect.TypeFor[func() ([]byte, error)](),
@@ -102,8 +104,8 @@ var signatures = map[string]reflect.Type{
 	"UnmarshalXMLAttr": reflect.TypeFor[func(xml.Attr) error](),
 }
 
-// has reports whether t itself has a method with the signature that the package calls.
-func (w *twins) has(t *typeInfo, name string) bool {
+// has reports whether t itself has the named method, with the signature that the package expects.
+func (w *mirrors) has(t *typeInfo, name string) bool {
 	if t == nil || !t.calls[name].IsValid() {
 		return false
 	}
@@ -124,8 +126,8 @@ func (w *twins) has(t *typeInfo, name string) bool {
 	return true
 }
 
-// own returns the first of some methods that t or *t has, or "".
-func (w *twins) own(t *typeInfo, names ...string) string {
+// own returns the first of the named methods that t or *t has, or "".
+func (w *mirrors) own(t *typeInfo, names ...string) string {
 	i := slices.IndexFunc(names, func(m string) bool { return w.has(t, m) || w.has(w.pointerTo(t), m) })
 	if i < 0 {
 		return ""
@@ -133,9 +135,9 @@ func (w *twins) own(t *typeInfo, names ...string) string {
 	return names[i]
 }
 
-// standIn returns the type that stands for t, or nil if its fields are what counts. In XML, a pointer and what it points to have the
-// same.
-func (w *twins) standIn(t *typeInfo) reflect.Type {
+// stubType returns the stub type for t, or nil if t is encoded by its fields. In XML, a pointer and
+// its target have the same stub.
+func (w *mirrors) stubType(t *typeInfo) reflect.Type {
 	if t.Kind == reflect.Pointer && t.Name == "" && w.name == "xml" {
 		t = w.types[t.Elem]
 	}
@@ -148,19 +150,19 @@ func (w *twins) standIn(t *typeInfo) reflect.Type {
 		return reflect.TypeFor[binaryGobbed]()
 	case w.name == "xml" && w.own(t, w.to+"XML") != "":
 		return reflect.TypeFor[*xmlElement]()
-	case w.spells(t):
+	case w.isText(t):
 		return reflect.TypeFor[*string]()
 	}
 	return nil
 }
 
-// replace copies x, of type t, into its stand-in y, or the other way.
-func (w *twins) replace(t *typeInfo, x, y reflect.Value, out bool) error {
+// copyStub copies x, of type t, into its stub y, or back if out is false.
+func (w *mirrors) copyStub(t *typeInfo, x, y reflect.Value, out bool) error {
 	if y.Kind() == reflect.Struct {
 		return w.gob(t, x, y, out)
 	}
 	if y.Type() == reflect.TypeFor[*string]() {
-		return w.spell(t, x, y, out)
+		return w.copyText(t, x, y, out)
 	}
 	t, x, ok := w.pointedAt(t, x, y, out)
 	if !ok {
@@ -194,8 +196,8 @@ func (w *twins) replace(t *typeInfo, x, y reflect.Value, out bool) error {
 	return nil
 }
 
-// read gives an element to the script's UnmarshalXML.
-func (w *twins) read(t *typeInfo, fn, recv reflect.Value, tokens []xml.Token) error {
+// read passes a recorded element to the script's UnmarshalXML.
+func (w *mirrors) read(t *typeInfo, fn, recv reflect.Value, tokens []xml.Token) error {
 	rest := &replay{tokens}
 	d := xml.NewTokenDecoder(rest)
 	start, err := d.Token()
@@ -211,8 +213,8 @@ func (w *twins) read(t *typeInfo, fn, recv reflect.Value, tokens []xml.Token) er
 	return nil
 }
 
-// gob has the script's method encode x, or decode what y has got.
-func (w *twins) gob(t *typeInfo, x, y reflect.Value, out bool) error {
+// gob calls the script's method to encode x into y, or to decode what y has recorded.
+func (w *mirrors) gob(t *typeInfo, x, y reflect.Value, out bool) error {
 	names := []string{"GobEncode", "GobDecode"}
 	if y.Type() == reflect.TypeFor[binaryGobbed]() {
 		names = []string{"MarshalBinary", "UnmarshalBinary"}
@@ -242,27 +244,28 @@ func (w *twins) gob(t *typeInfo, x, y reflect.Value, out bool) error {
 	return failure(results)
 }
 
-// bound returns a method of x, and x or a pointer to it as its receiver.
-func (w *twins) bound(t *typeInfo, x reflect.Value, name string) (fn, recv reflect.Value, err error) {
+// bound returns the named method of x and its receiver, which is x or its address.
+func (w *mirrors) bound(t *typeInfo, x reflect.Value, name string) (fn, recv reflect.Value, err error) {
 	switch q := w.pointerTo(t); {
 	case w.has(t, name):
 		return t.calls[name], x, nil
 	case w.has(q, name) && x.CanAddr():
 		return q.calls[name], x.Addr(), nil
 	case w.has(q, name):
-		return fn, recv, w.refusal(t, "has the method "+name+" on pointers: use one here")
+		return fn, recv, w.unsupported(t, "has the method "+name+" with a pointer receiver: pass a pointer")
 	}
-	return fn, recv, w.refusal(t, "has no method "+name)
+	return fn, recv, w.unsupported(t, "has no method "+name)
 }
 
-// failure returns the error that is the last of a method's results.
+// failure returns the error in the last of a method's results.
 func failure(results []reflect.Value) error {
 	err, _ := results[len(results)-1].Interface().(error)
 	return err
 }
 
-// isAttribute reports whether a field with this tag is an attribute in XML, where MarshalXML does not count.
-func (w *twins) isAttribute(tag string) bool {
+// isAttribute reports whether a field with this tag is an XML attribute, to which MarshalXML does
+// not apply.
+func (w *mirrors) isAttribute(tag string) bool {
 	if w.name != "xml" {
 		return false
 	}
@@ -270,8 +273,8 @@ func (w *twins) isAttribute(tag string) bool {
 	return slices.Contains(strings.Split(options, ","), "attr")
 }
 
-// attributeType returns the type of the twin of an attribute.
-func (w *twins) attributeType(t *typeInfo) reflect.Type {
+// attributeType returns the mirror type of an attribute.
+func (w *mirrors) attributeType(t *typeInfo) reflect.Type {
 	value := t
 	if t.Kind == reflect.Pointer && t.Name == "" {
 		value = w.types[t.Elem]
@@ -279,8 +282,8 @@ func (w *twins) attributeType(t *typeInfo) reflect.Type {
 	switch {
 	case value.Path == "" && w.own(value, w.to+"XMLAttr") != "":
 		return reflect.TypeFor[*xmlAttribute]()
-	case w.spells(t):
+	case w.isText(t):
 		return reflect.TypeFor[*string]()
 	}
-	return w.held(t.id)
+	return w.rep(t.id)
 }

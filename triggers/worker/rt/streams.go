@@ -5,10 +5,11 @@ import (
 	"reflect"
 )
 
-// Package io uses methods that a reader or writer has beyond its interface: WriteString, ReadFrom and WriteTo. A wrapper may not
-// have them, so the functions that ask for them are given the script's.
+// Package io uses optional methods of readers and writers: WriteString, ReadFrom and WriteTo. A
+// wrapper may lack them, so the functions that test for them are replaced by ones that look at the
+// script's value.
 
-// optional returns a value of the script as another interface, if it has its methods.
+// optional converts a script's value to the interface I, if it has the methods.
 func optional[I any](p *Program, v any) (i I, ok bool) {
 	v, to := Unwrap(v), reflect.TypeFor[I]()
 	if t, _ := p.info(v); t == nil || !p.hasAll(v, to) {
@@ -18,8 +19,9 @@ func optional[I any](p *Program, v any) (i I, ok bool) {
 	return i, ok
 }
 
-// whole returns a writer with the methods that compiled readers ask it for.
-func (p *Program) whole(w io.Writer) io.Writer {
+// withOptional returns w with those optional methods of the script's value that compiled readers
+// test for.
+func (p *Program) withOptional(w io.Writer) io.Writer {
 	type (
 		texts = io.StringWriter
 		reads = io.ReaderFrom
@@ -54,7 +56,7 @@ func (p *Program) ioOverlays() map[string]any {
 			from, ok = src.(io.WriterTo)
 		}
 		if ok {
-			n, err = from.WriteTo(p.whole(dst))
+			n, err = from.WriteTo(p.withOptional(dst))
 			return n, true, err
 		}
 		if r, ok := optional[io.ReaderFrom](p, dst); ok {

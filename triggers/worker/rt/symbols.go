@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// functions returns what every program has.
+// functions returns the symbols that every program gets.
 func (p *Program) functions() map[string]reflect.Value {
 	all := map[string]reflect.Value{
 		"A": reflect.Zero(reflect.PointerTo(anyType)), "DP": reflect.ValueOf((**Defers)(nil)), "SP": reflect.ValueOf((**Selector)(nil)),
@@ -34,29 +34,29 @@ func (p *Program) functions() map[string]reflect.Value {
 	return all
 }
 
-// function makes one of the given type.
+// function creates a function with the given parameter and result types.
 func function(in, out []reflect.Type, f func([]reflect.Value) []reflect.Value) reflect.Value {
 	return reflect.MakeFunc(reflect.FuncOf(in, out, false), f)
 }
 
-// getter makes a function that returns v, which the program calls to set a variable.
+// getter creates a function that returns v. The program calls it to initialize a variable.
 func getter(v reflect.Value) reflect.Value {
 	list := []reflect.Value{v}
 	return function(nil, []reflect.Type{v.Type()}, func([]reflect.Value) []reflect.Value { return list })
 }
 
-// symbol makes what the program calls by a name of its own.
+// symbol creates a symbol that is specific to the program.
 func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 	var t reflect.Type
 	if s.Type != 0 {
-		t = p.held(s.Type)
+		t = p.rep(s.Type)
 	}
 	boolType := reflect.TypeFor[bool]()
 	switch s.Op {
 	case object.Named:
 		return reflect.Zero(reflect.PointerTo(t)), nil
 	case object.Box:
-		return reflect.Zero(reflect.PointerTo(p.inside(p.typ(s.Type)))), nil
+		return reflect.Zero(reflect.PointerTo(p.dynamicType(p.typ(s.Type)))), nil
 	case object.Const:
 		v, err := constant(t, string(s.Data))
 		return getter(v), err
@@ -96,12 +96,12 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 			return []reflect.Value{in[0].Interface().(*Keys).it.Value()}
 		}), nil
 	case object.Array:
-		to := p.held(s.To)
+		to := p.rep(s.To)
 		return function([]reflect.Type{t}, []reflect.Type{to}, func(in []reflect.Value) []reflect.Value {
 			return []reflect.Value{convertArray(in[0], to)}
 		}), nil
 	case object.Convert:
-		to := p.held(s.To)
+		to := p.rep(s.To)
 		return function([]reflect.Type{t}, []reflect.Type{to}, func(in []reflect.Value) []reflect.Value {
 			return []reflect.Value{reinterpret(in[0], to)}
 		}), nil
@@ -116,7 +116,7 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 	case object.Generic:
 		return p.generic(s.Func, s.Type)
 	case object.Recovers:
-		to := p.held(s.To)
+		to := p.rep(s.To)
 		return function([]reflect.Type{t}, []reflect.Type{to}, func(in []reflect.Value) []reflect.Value {
 			return []reflect.Value{recovering(in[0], to)}
 		}), nil
@@ -132,7 +132,7 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 		return getter(v.Addr()), nil
 	case object.Calculate:
 		begin, err := strconv.Atoi(string(s.Data))
-		to := p.held(s.To)
+		to := p.rep(s.To)
 		return function([]reflect.Type{t}, []reflect.Type{to}, func(in []reflect.Value) []reflect.Value {
 			return []reflect.Value{p.calculation(to, begin, in[0])}
 		}), err
@@ -142,13 +142,13 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 	return reflect.Value{}, fmt.Errorf("unknown symbol %q", s.Op)
 }
 
-// function finds a compiled function as a value of type t, where the receiver of a method is the first parameter and the last
-// one has no dots.
+// function returns a compiled function as a value of type t. In t, a method's receiver is the first
+// parameter, and a variadic parameter is a slice.
 func (p *Program) function(s *object.Symbol, t reflect.Type) (reflect.Value, error) {
 	var f reflect.Value
 	switch {
 	case s.To != 0:
-		recv := p.held(s.To)
+		recv := p.rep(s.To)
 		if recv.Kind() == reflect.Interface {
 			return reflect.MakeFunc(t, func(in []reflect.Value) []reflect.Value {
 				return callWith(in[0].MethodByName(s.Func), in[1:])
@@ -175,7 +175,7 @@ func (p *Program) function(s *object.Symbol, t reflect.Type) (reflect.Value, err
 	return reflect.MakeFunc(t, func(in []reflect.Value) []reflect.Value { return callWith(f, in) }), nil
 }
 
-// callWith calls a function whose last parameter may have dots with a slice in their place.
+// callWith calls f, with a slice for its variadic parameter if it has one.
 func callWith(f reflect.Value, in []reflect.Value) []reflect.Value {
 	if f.Type().IsVariadic() {
 		return f.CallSlice(in)
@@ -183,7 +183,7 @@ func callWith(f reflect.Value, in []reflect.Value) []reflect.Value {
 	return f.Call(in)
 }
 
-// constant reads a value of a basic kind as package lower writes it.
+// constant parses a value of a basic kind in the format of package lower.
 func constant(t reflect.Type, s string) (v reflect.Value, err error) {
 	v = reflect.New(t).Elem()
 	bits := func(s string) float64 {

@@ -11,23 +11,25 @@ import (
 	"text/template/parse"
 )
 
-// Templates find fields and methods by package reflect, which does not know the script's methods, and which would also give them
-// those of package reflect itself. So before a template is executed, its parse tree is changed: .Name becomes (__member . "Name"), and what is printed, ranged over or compared goes
-// through functions that know the script's types; members.go has them. Within a template, values are as in an interface of the
-// script. Errors name the template's text as it was.
+// Templates find fields and methods with package reflect, which does not know the script's methods
+// and would expose those of package reflect itself. A template's parse tree is therefore rewritten
+// before it is executed: .Name becomes (__member . "Name"), and values that are printed, ranged
+// over or compared pass through functions that know the script's types (templatefuncs.go). Inside a
+// template, values have the same form as in a script's interface. Errors quote the template's
+// original text.
 
-// tree is a parse tree that has been changed.
+// tree describes a rewritten parse tree.
 type tree struct {
-	was map[string]string // places as errors name them now, and what they would have named
+	was map[string]string // maps positions in the rewritten tree to the original ones
 }
 
 var trees struct {
-	sync.Mutex // held while a tree is changed, so that nobody executes it meanwhile
+	sync.Mutex // held during a rewrite, so that the tree is not executed meanwhile
 	changed    map[*parse.Tree]*tree
-	missingKey map[any]string // the option of a template, which it does not tell
+	missingKey map[any]string // each template's missingkey option, which has no getter
 }
 
-// text and html do what is the same for both packages of templates.
+// text executes a text template by calling run; html does the same for an HTML template.
 func (p *Program) text(t *template.Template, data any, run func(data any) error) error {
 	var all []*parse.Tree
 	missing := ""
@@ -54,7 +56,7 @@ func missingKey(t any) string {
 	return trees.missingKey[t]
 }
 
-// options keeps the options of a template.
+// options records the options of a template.
 func options(t any, list []string) {
 	trees.Lock()
 	defer trees.Unlock()
@@ -72,7 +74,7 @@ func (p *Program) execute(all []*parse.Tree, add func(map[string]any), funcs map
 	trees.Lock()
 	add(funcs)
 	for _, t := range all {
-		change(t)
+		rewriteLocked(t)
 	}
 	trees.Unlock()
 	err := run(data)
@@ -82,7 +84,7 @@ func (p *Program) execute(all []*parse.Tree, add func(map[string]any), funcs map
 	return err
 }
 
-// placedError is the error of a template with the places that its author knows.
+// placedError is a template error with positions in the original text.
 type placedError struct {
 	text string
 	err  error
@@ -91,8 +93,9 @@ type placedError struct {
 func (e *placedError) Error() string { return e.text }
 func (e *placedError) Unwrap() error { return e.err }
 
-// whole stands in an error for the text of the part of a template that it is about.
-const whole = "\x00"
+// nodeMark is the placeholder in an error message for the text of the template node that it
+// concerns.
+const nodeMark = "\x00"
 
 func places(all []*parse.Tree, text string) string {
 	trees.Lock()
@@ -107,14 +110,14 @@ func places(all []*parse.Tree, text string) string {
 					for _, own := range []string{"__member", "__print"} {
 						rest = strings.TrimPrefix(rest, "error calling "+own+": ")
 					}
-					if parts := strings.SplitN(rest, misplaced, 3); len(parts) == 3 {
+					if parts := strings.SplitN(rest, positionMark, 3); len(parts) == 3 {
 						at, in, _ = strings.Cut(parts[1], "\x00")
 						rest = parts[2]
 					}
-					rest = strings.Replace(strings.Replace(rest, "calling __", "calling ", 1), whole, in, 1)
+					rest = strings.Replace(strings.Replace(rest, "calling __", "calling ", 1), nodeMark, in, 1)
 					rest = strings.Replace(rest, "number of args for __", "number of args for ", 1)
 					if words := strings.Fields(in); len(words) > 1 {
-						rest = strings.Replace(rest, callee, words[1], 1)
+						rest = strings.Replace(rest, calleeMark, words[1], 1)
 					}
 					return "template: " + at + ": " + before + "at <" + in + ">: " + rest
 				}
@@ -124,38 +127,38 @@ func places(all []*parse.Tree, text string) string {
 	return text
 }
 
-// change changes a tree, once. The caller holds trees.
-func change(t *parse.Tree) {
+// rewriteLocked rewrites a tree, unless that has been done. The caller holds trees.
+func rewriteLocked(t *parse.Tree) {
 	if t == nil || t.Root == nil || trees.changed[t] != nil {
 		return
 	}
 	if trees.changed == nil {
 		trees.changed = map[*parse.Tree]*tree{}
 	}
-	c := &changer{Tree: t, tree: &tree{was: map[string]string{}}}
+	c := &rewriter{Tree: t, tree: &tree{was: map[string]string{}}}
 	trees.changed[t] = c.tree
 	c.node(t.Root)
 }
 
-type changer struct {
+type rewriter struct {
 	*parse.Tree
 	*tree
 }
 
-// place is where a node is, and its text.
-func (c *changer) place(n parse.Node) string {
+// place returns the position and the text of a node.
+func (c *rewriter) place(n parse.Node) string {
 	at, in := c.ErrorContext(n)
 	return at + "\x00" + in
 }
 
-// moved notes that errors about the node now are about what was at the other place.
-func (c *changer) moved(now parse.Node, was string) {
+// moved records that errors about the node now are to be reported at the position was.
+func (c *rewriter) moved(now parse.Node, was string) {
 	if place := c.place(now); place != was {
 		c.was[place] = was
 	}
 }
 
-func (c *changer) node(n parse.Node) {
+func (c *rewriter) node(n parse.Node) {
 	branch := func(b *parse.BranchNode, last string) {
 		args := b.Pipe.Cmds[len(b.Pipe.Cmds)-1].Args
 		was := c.place(args[len(args)-1])
@@ -194,7 +197,8 @@ func (c *changer) node(n parse.Node) {
 	}
 }
 
-// escapes reports whether a command is one that package html/template wants to be the last. It returns a text.
+// escapes reports whether cmd is an escaper that html/template requires to be last. Its result is a
+// string.
 func escapes(cmd *parse.CommandNode) bool {
 	fn, ok := cmd.Args[0].(*parse.IdentifierNode)
 	return ok && (fn.Ident == "html" || fn.Ident == "urlquery")
@@ -212,19 +216,20 @@ func pipe(at parse.Pos, args ...parse.Node) *parse.PipeNode {
 	return &parse.PipeNode{NodeType: parse.NodePipe, Pos: at, Cmds: []*parse.CommandNode{command(at, args...)}}
 }
 
-// lookers are the functions of templates that look at values themselves, and what is done with their arguments.
-var lookers = map[string]string{
+// argFilters maps the template functions that inspect values to the function that prepares their
+// arguments.
+var argFilters = map[string]string{
 	"eq": "__bare", "ne": "__bare", "lt": "__bare", "le": "__bare", "gt": "__bare", "ge": "__bare", "len": "__bare",
 	"not": "__bare", "urlquery": "__print", "html": "__print", "js": "__print", "and": "__truth", "or": "__truth",
 }
 
-// builtin are the functions that templates have, which look at constants themselves.
+// builtin lists the predefined template functions, which handle constants themselves.
 var builtin = map[string]bool{
 	"eq": true, "ne": true, "lt": true, "le": true, "gt": true, "ge": true, "len": true, "not": true, "urlquery": true, "html": true, "js": true, "and": true, "or": true,
 	"call": true, "index": true, "slice": true, "print": true, "printf": true, "println": true,
 }
 
-// placed lets an argument tell where it is.
+// placed wraps an argument so that it carries its position.
 func placed(a parse.Node, place string) parse.Node {
 	name := "__arg"
 	switch a.(type) {
@@ -234,7 +239,7 @@ func placed(a parse.Node, place string) parse.Node {
 	return pipe(a.Position(), identifier(name), &parse.StringNode{NodeType: parse.NodeString, Pos: a.Position(), Quoted: fmt.Sprintf("%q", place), Text: place}, a)
 }
 
-func (c *changer) pipe(p *parse.PipeNode) {
+func (c *rewriter) pipe(p *parse.PipeNode) {
 	if p == nil {
 		return
 	}
@@ -251,8 +256,8 @@ func (c *changer) pipe(p *parse.PipeNode) {
 			if places && i > 0 {
 				cmd.Args[i] = placed(cmd.Args[i], in)
 			}
-			if i > 0 && fn != nil && lookers[fn.Ident] != "" {
-				cmd.Args[i] = pipe(cmd.Args[i].Position(), identifier(lookers[fn.Ident]), cmd.Args[i])
+			if i > 0 && fn != nil && argFilters[fn.Ident] != "" {
+				cmd.Args[i] = pipe(cmd.Args[i].Position(), identifier(argFilters[fn.Ident]), cmd.Args[i])
 			}
 		}
 		if fn != nil && (fn.Ident == "index" || fn.Ident == "slice") {
@@ -260,8 +265,9 @@ func (c *changer) pipe(p *parse.PipeNode) {
 			cmd.Args[0] = identifier("__" + fn.Ident).(*parse.IdentifierNode).SetPos(fn.Pos).SetTree(c.Tree)
 			c.moved(cmd.Args[0], place)
 		}
-		if fn != nil && k > 0 && lookers[fn.Ident] != "" { // its last argument is what the command before has
-			cmds = append(cmds, command(cmd.Pos, identifier(lookers[fn.Ident])))
+		// its last argument is the previous command's result
+		if fn != nil && k > 0 && argFilters[fn.Ident] != "" {
+			cmds = append(cmds, command(cmd.Pos, identifier(argFilters[fn.Ident])))
 		}
 		cmds = append(cmds, cmd)
 		c.moved(cmd, was)
@@ -269,13 +275,14 @@ func (c *changer) pipe(p *parse.PipeNode) {
 	p.Cmds = cmds
 }
 
-// arg replaces .A.B, as argument i of a command, by calls of __member. The first has the arguments of the command; its place is
-// returned.
-func (c *changer) arg(cmd *parse.CommandNode, i int) (place string) {
+// arg rewrites argument i of a command from .A.B to calls of __member. If i is 0, the last call
+// receives the command's arguments, and arg returns its original position.
+func (c *rewriter) arg(cmd *parse.CommandNode, i int) (place string) {
 	old := cmd.Args[i]
 	was, at := c.place(old), old.Position()
 	if chain, ok := old.(*parse.ChainNode); ok {
-		if inner, ok := chain.Node.(*parse.PipeNode); ok { // errors name what was evaluated last
+		// errors name the node that was evaluated last
+		if inner, ok := chain.Node.(*parse.PipeNode); ok {
 			last := inner.Cmds[len(inner.Cmds)-1].Args
 			was = c.place(last[len(last)-1])
 		}
@@ -297,8 +304,8 @@ func (c *changer) arg(cmd *parse.CommandNode, i int) (place string) {
 	return ""
 }
 
-// split takes .A.B apart.
-func (c *changer) split(n parse.Node) (base parse.Node, names []string) {
+// split splits .A.B into its base and its field names.
+func (c *rewriter) split(n parse.Node) (base parse.Node, names []string) {
 	switch n := n.(type) {
 	case *parse.FieldNode:
 		return &parse.DotNode{NodeType: parse.NodeDot, Pos: n.Pos}, n.Ident

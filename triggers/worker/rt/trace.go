@@ -10,13 +10,14 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// Trace takes what the interpreter says of panics: a line for each function that one leaves, even if it is recovered later.
+// Trace collects the interpreter's output about panics: one line for each function that a panic
+// unwinds, even if it is recovered later.
 type Trace struct {
-	mu     sync.Mutex // guards frames; leaf
-	frames []int      // numbers of functions, the innermost first
+	mu     sync.Mutex // guards frames; a leaf lock
+	frames []int      // function numbers, innermost first
 }
 
-// maxFrames bounds how many functions of a panic are kept.
+// maxFrames limits the frames kept for a panic.
 const maxFrames = 32
 
 var frameName = regexp.MustCompile(`panic: main\.(f|mk)(\d+)([.func]*)\(`)
@@ -26,7 +27,7 @@ func (t *Trace) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.frames) < maxFrames {
-		// The body of a function with deferred calls is one of its own, which is left first.
+		// The body of a function with deferred calls is a closure, which is unwound first.
 		if m := frameName.FindSubmatch(b); m != nil && (string(m[1]) == "f" && len(m[3]) == 0 || string(m[1]) == "mk" && string(m[3]) == ".func") {
 			if n, err := strconv.Atoi(string(m[2])); err == nil {
 				t.frames = append(t.frames, n)
@@ -36,7 +37,7 @@ func (t *Trace) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// take returns the functions that a panic has left since the last call.
+// take returns the functions that have been unwound since the last call.
 func (t *Trace) take() []int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -45,7 +46,7 @@ func (t *Trace) take() []int {
 	return frames
 }
 
-// place spells a line as the program counts it, or returns "".
+// place formats an encoded position as FILE:LINE, or returns "".
 func (p *Program) place(line int) string {
 	file := line&(1<<object.InlineBits-1)>>object.LineBits - 1
 	if file < 0 || file >= len(p.file.Files) {
@@ -54,14 +55,15 @@ func (p *Program) place(line int) string {
 	return fmt.Sprintf("%s:%d", p.file.Files[file], line&(1<<object.LineBits-1))
 }
 
-// callers tells, for the functions that a panic has left, where they were. at is where it began.
+// callers returns the stack trace for the functions that a panic has unwound. at is the position of
+// the panic.
 func (p *Program) callers(frames []int, at int) string {
 	var b strings.Builder
 	inner := 0
 	for _, n := range frames {
 		f, ok := p.file.Functions[n]
 		if !ok {
-			continue // of a package
+			continue // not the script's own
 		}
 		if inner != 0 || at == 0 {
 			at = site(&f, inner)
@@ -69,7 +71,7 @@ func (p *Program) callers(frames []int, at int) string {
 		inner = n
 		for i := at >> object.InlineBits; i > 0 && i <= len(p.file.Inlined); i = at >> object.InlineBits {
 			fmt.Fprintf(&b, "\t%s: in %s\n", p.place(at), p.file.Inlined[i-1].Name)
-			if at = p.file.Inlined[i-1].Call; at == 0 { // it was called in a package
+			if at = p.file.Inlined[i-1].Call; at == 0 { // called from library code
 				at = site(&f, 0)
 			}
 		}
@@ -78,7 +80,7 @@ func (p *Program) callers(frames []int, at int) string {
 	return b.String()
 }
 
-// site returns the line where f calls a function, or where it begins if that is not clear.
+// site returns the position where f calls callee, or that of f itself if that is ambiguous.
 func site(f *object.Function, callee int) int {
 	for _, want := range []int{callee, 0} {
 		line := 0

@@ -8,33 +8,35 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// Packages encoding/xml and encoding/gob look at the fields of a struct themselves, embedded ones in their own way and none that is
-// not exported. Where the representation of a type would mislead them, they are given a twin: a value of a type made like the
-// script's, to which and from which the fields are copied; standins.go has those of types with methods. What a twin cannot be is
-// refused with the line of the script that asks for it.
+// Packages encoding/xml and encoding/gob inspect struct fields by reflection: they treat embedded
+// fields specially and skip unexported ones. Where a type's representation would mislead them, they
+// get a mirror: a value of a type shaped like the script's, which the fields are copied to and
+// from. stubs.go has the mirrors of types with marshaling methods. A type that cannot be mirrored
+// is rejected with the position in the script.
 
-// twins makes the twins for one package.
-type twins struct {
+// mirrors creates the mirrors for one encoding package.
+type mirrors struct {
 	*Program
 	name   string // of the package
-	to     string // what it does for encoding/xml, Marshal or Unmarshal
-	text   string // a method, MarshalText or UnmarshalText, whose text the twin has in place of the value; or ""
-	hidden bool   // it would see the fields that are not exported
+	to     string // for encoding/xml, "Marshal" or "Unmarshal"
+	text   string // "MarshalText" or "UnmarshalText" if that method's text replaces a value, or ""
+	hidden bool   // the package would see unexported fields
 	made   map[*typeInfo]reflect.Type
 	making map[*typeInfo]bool
 }
 
-func (p *Program) twins(name string, hidden bool) *twins {
-	return &twins{Program: p, name: name, hidden: hidden, made: map[*typeInfo]reflect.Type{}, making: map[*typeInfo]bool{}}
+func (p *Program) mirrors(name string, hidden bool) *mirrors {
+	return &mirrors{Program: p, name: name, hidden: hidden, made: map[*typeInfo]reflect.Type{}, making: map[*typeInfo]bool{}}
 }
 
-// refusal is the error about a value that the package cannot be given.
-func (w *twins) refusal(t *typeInfo, why string) error {
+// unsupported returns the error for a type that cannot be passed to the package.
+func (w *mirrors) unsupported(t *typeInfo, why string) error {
 	return fmt.Errorf("%s: %s %s (at %s)", w.name, w.typeName(t), why, w.place(w.at()))
 }
 
-// spells reports whether t's twin is a text, which a pointer and what it points to have in common.
-func (w *twins) spells(t *typeInfo) bool {
+// isText reports whether the mirror of t is a string. A pointer and its target have the same
+// mirror.
+func (w *mirrors) isText(t *typeInfo) bool {
 	if t.Kind == reflect.Pointer && t.Name == "" {
 		t = w.types[t.Elem]
 	}
@@ -45,8 +47,9 @@ func (w *twins) spells(t *typeInfo) bool {
 	return t.calls[w.text].IsValid() || q != nil && q.calls[w.text].IsValid()
 }
 
-// pointedAt is what x, of type t, or a pointer x points at; it is made if it is to be written. ok is false if there is nothing to copy.
-func (w *twins) pointedAt(t *typeInfo, x, y reflect.Value, out bool) (_ *typeInfo, _ reflect.Value, ok bool) {
+// pointedAt dereferences x, of type t, if it is a pointer, allocating the target if that is to be
+// written. ok is false if there is nothing to copy.
+func (w *mirrors) pointedAt(t *typeInfo, x, y reflect.Value, out bool) (_ *typeInfo, _ reflect.Value, ok bool) {
 	if !out && y.IsNil() {
 		return t, x, false
 	}
@@ -62,8 +65,9 @@ func (w *twins) pointedAt(t *typeInfo, x, y reflect.Value, out bool) (_ *typeInf
 	return w.types[t.Elem], x.Elem(), true
 }
 
-// spell copies x, of type t, into its twin, which stays nil if it is to be left out, or the other way.
-func (w *twins) spell(t *typeInfo, x, y reflect.Value, out bool) error {
+// copyText copies x, of type t, into its text mirror y, or back if out is false. y stays nil for a
+// value that is omitted.
+func (w *mirrors) copyText(t *typeInfo, x, y reflect.Value, out bool) error {
 	t, x, ok := w.pointedAt(t, x, y, out)
 	if !ok {
 		return nil
@@ -83,38 +87,38 @@ func (w *twins) spell(t *typeInfo, x, y reflect.Value, out bool) error {
 			return err
 		}
 		text = string(result[0].Bytes())
-	} else if basicTypes[t.Kind] != nil { // the method is of pointers, and there is none
+	} else if basicTypes[t.Kind] != nil { // the method needs a pointer, and x is not addressable
 		text = fmt.Sprint(x.Interface())
 	} else {
-		return w.refusal(t, "has the method "+w.text+" on pointers: use one here")
+		return w.unsupported(t, "has the method "+w.text+" with a pointer receiver: pass a pointer")
 	}
 	y.Set(reflect.ValueOf(&text))
 	return nil
 }
 
-// typ returns the type of t's twin: its representation if that does not mislead.
-func (w *twins) typ(t *typeInfo) (r reflect.Type, err error) {
+// typ returns the mirror type of t, which is its representation if that is faithful.
+func (w *mirrors) typ(t *typeInfo) (r reflect.Type, err error) {
 	if w.made[t] != nil {
 		return w.made[t], nil
 	}
 	if t.Path != "" {
-		return w.held(t.id), nil
+		return w.rep(t.id), nil
 	}
-	if r := w.standIn(t); r != nil {
+	if r := w.stubType(t); r != nil {
 		return r, nil
 	}
 	if w.faithful(t, map[*typeInfo]bool{}) {
-		return w.held(t.id), nil
+		return w.rep(t.id), nil
 	}
 	if w.making[t] {
-		return nil, w.refusal(t, "refers to itself, and has fields that are embedded, not exported or of types with methods: use another type here")
+		return nil, w.unsupported(t, "is recursive and has fields that are embedded, unexported or of types with marshaling methods: use another type")
 	}
 	w.making[t] = true
 	defer delete(w.making, t)
 	switch t.Kind {
 	case reflect.Interface:
 		if len(t.Methods) > 0 && w.name != "xml" {
-			return nil, w.refusal(t, "is an interface of the script: use a type that is none here")
+			return nil, w.unsupported(t, "is an interface declared by the script: use a concrete type")
 		}
 		return anyType, nil
 	case reflect.Struct:
@@ -128,23 +132,23 @@ func (w *twins) typ(t *typeInfo) (r reflect.Type, err error) {
 			return part
 		})
 	default:
-		r = w.held(t.id)
+		r = w.rep(t.id)
 	}
 	w.made[t] = r
 	return r, err
 }
 
 // faithful reports whether the package sees the representation of t as it would see t.
-func (w *twins) faithful(t *typeInfo, seen map[*typeInfo]bool) bool {
+func (w *mirrors) faithful(t *typeInfo, seen map[*typeInfo]bool) bool {
 	if seen[t] || t.Path != "" {
 		return true
 	}
 	seen[t] = true
-	if t.Kind == reflect.Interface || w.standIn(t) != nil {
+	if t.Kind == reflect.Interface || w.stubType(t) != nil {
 		return false
 	}
 	for _, f := range t.Fields {
-		if w.isAttribute(f.Tag) && w.attributeType(w.types[f.Type]) != w.held(f.Type) {
+		if w.isAttribute(f.Tag) && w.attributeType(w.types[f.Type]) != w.rep(f.Type) {
 			return false
 		}
 		if f.Embedded || w.hidden && !exported(f.Name) || exported(f.Name) && !w.faithful(w.types[f.Type], seen) {
@@ -154,8 +158,9 @@ func (w *twins) faithful(t *typeInfo, seen map[*typeInfo]bool) bool {
 	return (t.Key == 0 || w.faithful(w.types[t.Key], seen)) && (t.Elem == 0 || w.faithful(w.types[t.Elem], seen))
 }
 
-// structure has the exported fields, and structs that are embedded. The others cannot be seen.
-func (w *twins) structure(t *typeInfo) (reflect.Type, error) {
+// structure returns the mirror type of a struct, with only the exported fields and the embedded
+// structs.
+func (w *mirrors) structure(t *typeInfo) (reflect.Type, error) {
 	var fields []reflect.StructField
 	for _, f := range t.Fields {
 		if !w.sees(&f) {
@@ -182,19 +187,19 @@ func (w *twins) structure(t *typeInfo) (reflect.Type, error) {
 	return reflect.StructOf(fields), nil
 }
 
-func (w *twins) sees(f *object.Field) bool {
+func (w *mirrors) sees(f *object.Field) bool {
 	return exported(f.Name) || f.Embedded && w.types[f.Type].Kind == reflect.Struct
 }
 
-// out copies x, of type t, into its twin y.
-func (w *twins) out(t *typeInfo, x, y reflect.Value) error { return w.copy(t, x, y, true) }
+// out copies x, of type t, into its mirror y.
+func (w *mirrors) out(t *typeInfo, x, y reflect.Value) error { return w.copy(t, x, y, true) }
 
-// in copies the twin y into x, of type t.
-func (w *twins) in(t *typeInfo, x, y reflect.Value) error { return w.copy(t, x, y, false) }
+// in copies the mirror y into x, of type t.
+func (w *mirrors) in(t *typeInfo, x, y reflect.Value) error { return w.copy(t, x, y, false) }
 
-func (w *twins) copy(t *typeInfo, x, y reflect.Value, out bool) error {
-	if w.standIn(t) != nil {
-		return w.replace(t, x, y, out)
+func (w *mirrors) copy(t *typeInfo, x, y reflect.Value, out bool) error {
+	if w.stubType(t) != nil {
+		return w.copyStub(t, x, y, out)
 	}
 	from, to := x, y
 	if !out {
@@ -221,7 +226,7 @@ func (w *twins) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 	switch t.Kind {
 	case reflect.Interface:
 		if !out {
-			if w.name != "xml" { // which puts nothing into interfaces
+			if w.name != "xml" { // encoding/xml never sets interfaces
 				to.Set(from)
 			}
 			return nil
@@ -239,7 +244,7 @@ func (w *twins) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 	case reflect.Slice, reflect.Array:
 		if t.Kind == reflect.Slice {
 			list := reflect.MakeSlice(to.Type(), from.Len(), from.Len())
-			reflect.Copy(list, to) // what the package has left alone stays
+			reflect.Copy(list, to) // preserve what the package did not touch
 			to.Set(list)
 		}
 		for i := range from.Len() {
@@ -260,7 +265,7 @@ func (w *twins) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 			to.SetMapIndex(k, v)
 		}
 	case reflect.Struct:
-		k := 0 // field of the twin
+		k := 0 // field index in the mirror
 		for i, f := range t.Fields {
 			if !w.sees(&f) {
 				continue
@@ -274,25 +279,25 @@ func (w *twins) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 	return nil
 }
 
-func (w *twins) copyField(f *object.Field, x, y reflect.Value, out bool) error {
+func (w *mirrors) copyField(f *object.Field, x, y reflect.Value, out bool) error {
 	t := w.types[f.Type]
 	if w.isAttribute(f.Tag) && y.Type() == x.Type() {
 		return w.plainCopy(x, y, out)
 	}
-	stands := w.standIn(t) != nil || w.isAttribute(f.Tag)
-	if out && stands && isEmpty(x) && strings.Contains(reflect.StructTag(f.Tag).Get(w.name), ",omitempty") {
+	stubbed := w.stubType(t) != nil || w.isAttribute(f.Tag)
+	if out && stubbed && isEmpty(x) && strings.Contains(reflect.StructTag(f.Tag).Get(w.name), ",omitempty") {
 		return nil
 	}
-	if out && w.name == "gob" && stands && x.IsZero() && (w.has(t, "GobEncode") || w.has(t, "MarshalBinary")) {
-		return nil // as gob does; it sends what has these methods on pointers
+	if out && w.name == "gob" && stubbed && x.IsZero() && (w.has(t, "GobEncode") || w.has(t, "MarshalBinary")) {
+		return nil // like gob, which omits zero values unless the method is on the pointer
 	}
 	if w.isAttribute(f.Tag) {
-		return w.replace(t, x, y, out)
+		return w.copyStub(t, x, y, out)
 	}
 	return w.copy(t, x, y, out)
 }
 
-func (w *twins) plainCopy(x, y reflect.Value, out bool) error {
+func (w *mirrors) plainCopy(x, y reflect.Value, out bool) error {
 	if out {
 		y.Set(x)
 	} else {
@@ -301,8 +306,8 @@ func (w *twins) plainCopy(x, y reflect.Value, out bool) error {
 	return nil
 }
 
-// of returns the twin of what an interface holds.
-func (w *twins) of(v any) (any, error) {
+// of returns the mirror of the value in an interface.
+func (w *mirrors) of(v any) (any, error) {
 	v = Unwrap(v)
 	t, x := w.info(v)
 	if t == nil {
@@ -317,11 +322,11 @@ func (w *twins) of(v any) (any, error) {
 	return y.Interface(), err
 }
 
-// fill lets decode put something into the twin of what target points to, and copies it back.
-func (w *twins) fill(target any, decode func(any) error) error {
+// fill calls decode on the mirror of what target points to, and copies the result back.
+func (w *mirrors) fill(target any, decode func(any) error) error {
 	t, x := w.info(target)
 	if t == nil || t.Kind != reflect.Pointer || x.IsNil() {
-		return decode(w.bare(target))
+		return decode(w.unbox(target))
 	}
 	elem := w.types[t.Elem]
 	r, err := w.typ(elem)

@@ -11,25 +11,25 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// typeInfo is a type of the table and what has been made for it.
+// typeInfo is an entry of the type table, with what has been created for it.
 type typeInfo struct {
 	*object.Type
 	id     object.ID
-	made   reflect.Type // see held
-	in     reflect.Type // see inside
+	made   reflect.Type // see rep
+	in     reflect.Type // see dynamicType
 	making bool
-	calls  map[string]reflect.Value    // the script's methods; the receiver is the first argument
-	from   map[string]int              // of those that an embedded field of a compiled type has, the field
-	plain  int8                        // whether Program.plain holds: 1 or -1, or 0 if that is not known
+	calls  map[string]reflect.Value    // the method table; the receiver is the first argument
+	from   map[string]int              // for methods promoted from a compiled type, the field
+	plain  int8                        // caches Program.plain: 1, -1, or 0 if unknown
 	fields atomic.Pointer[[]jsonField] // see Program.jsonFields
 }
 
-// fix is a part of a type that could not be right when it was made, because it leads back to the type.
+// fix is a pending patch to a component of a recursive type, which was created with a placeholder.
 type fix struct {
 	of    reflect.Type
-	field int // of a struct, or -1
+	field int // the index in a struct, or -1
 	part  object.ID
-	like  *typeInfo // whose parts a type that is no struct gets
+	like  *typeInfo // for other kinds, the type that supplies the components
 }
 
 var (
@@ -39,8 +39,8 @@ var (
 
 func (p *Program) typ(id object.ID) *typeInfo { return p.types[id] }
 
-// held returns how the program holds values of a type.
-func (p *Program) held(id object.ID) reflect.Type {
+// rep returns the representation of a type, creating it if needed.
+func (p *Program) rep(id object.ID) reflect.Type {
 	t := p.types[id]
 	if t.made != nil {
 		return t.made
@@ -65,37 +65,37 @@ func (p *Program) held(id object.ID) reflect.Type {
 	p.hit = p.hit || outer
 	if p.depth == 0 {
 		p.hit = false
-		p.repair()
+		p.applyFixes()
 	}
 	return r
 }
 
-// repair gives types the parts that they could not have when they were made.
-func (p *Program) repair() {
+// applyFixes replaces the placeholders in recursive types.
+func (p *Program) applyFixes() {
 	for len(p.fixes) > 0 {
 		f := p.fixes[0]
 		p.fixes = p.fixes[1:]
 		if f.field < 0 {
 			setParts(f.of, p.parts(f.like))
 		} else {
-			setFieldType(f.of, f.field, p.held(f.part))
+			setFieldType(f.of, f.field, p.rep(f.part))
 		}
 	}
 }
 
-// parts returns the types that a type which is no struct is made of, in the order of package reflect.
+// parts returns the components of a type other than a struct, in the order of package reflect.
 func (p *Program) parts(t *typeInfo) (list []reflect.Type) {
 	if t.Kind == reflect.Map {
-		list = append(list, p.held(t.Key))
+		list = append(list, p.rep(t.Key))
 	}
 	if t.Elem != 0 {
-		list = append(list, p.held(t.Elem))
+		list = append(list, p.rep(t.Elem))
 	}
 	for _, id := range t.In {
-		list = append(list, p.held(id))
+		list = append(list, p.rep(id))
 	}
 	for _, id := range t.Out {
-		list = append(list, p.held(id))
+		list = append(list, p.rep(id))
 	}
 	return list
 }
@@ -116,10 +116,10 @@ func (p *Program) make(t *typeInfo) reflect.Type {
 		all := p.parts(t)
 		return reflect.FuncOf(all[:len(t.In)], all[len(t.In):], false)
 	}
-	return compose(t, p.held)
+	return compose(t, p.rep)
 }
 
-// compose makes a type of types.
+// compose creates a pointer, slice, array, map or channel type from its components.
 func compose(t *typeInfo, part func(object.ID) reflect.Type) reflect.Type {
 	switch t.Kind {
 	case reflect.Pointer:
@@ -143,11 +143,11 @@ func (p *Program) structOf(t *typeInfo) reflect.Type {
 		var r reflect.Type
 		exact := true
 		if t.Base != 0 {
-			r = p.held(t.Base).Field(i).Type
+			r = p.rep(t.Base).Field(i).Type
 		} else if t.Own {
 			r, exact = p.layout(f.Type)
 		} else {
-			r = p.held(f.Type)
+			r = p.rep(f.Type)
 		}
 		if !exact {
 			late = append(late, i)
@@ -168,18 +168,18 @@ func (p *Program) structOf(t *typeInfo) reflect.Type {
 	return r
 }
 
-// reference stands for what a script's type refers to, in a field whose own type is made later.
+// reference is the placeholder for the target of a field whose real type is created later.
 type reference struct{ _ int }
 
-// layout returns a type that takes the same memory as that of id, without following references, which may lead back to the
-// struct that is being made. exact: it is that type.
+// layout returns a type with the memory layout of id. It does not follow references, which may lead
+// back to the struct under construction. exact reports that the result is the real representation.
 func (p *Program) layout(id object.ID) (r reflect.Type, exact bool) {
 	t := p.types[id]
 	if t.made != nil {
 		return t.made, true
 	}
-	if t.Path != "" || t.Own && t.Kind == reflect.Struct { // a value in a value is no way back
-		return p.held(id), true
+	if t.Path != "" || t.Own && t.Kind == reflect.Struct { // containment by value cannot be cyclic
+		return p.rep(id), true
 	}
 	one := reflect.TypeFor[reference]()
 	switch t.Kind {
@@ -192,7 +192,7 @@ func (p *Program) layout(id object.ID) (r reflect.Type, exact bool) {
 			exact = exact && ok
 		}
 		if exact {
-			return p.held(id), true
+			return p.rep(id), true
 		}
 		return reflect.StructOf(fields), false
 	case reflect.Array:
@@ -210,12 +210,12 @@ func (p *Program) layout(id object.ID) (r reflect.Type, exact bool) {
 		r = reflect.FuncOf([]reflect.Type{one}, nil, false)
 	}
 	if r == nil {
-		return p.held(id), true
+		return p.rep(id), true
 	}
 	return r, false
 }
 
-// placeholder is of the kind of t, and like no other type.
+// placeholder returns a unique type of the same kind as t.
 func (p *Program) placeholder(t *typeInfo) reflect.Type {
 	one := reflect.StructOf([]reflect.StructField{{Name: "X", Type: reflect.TypeFor[int](), Tag: reflect.StructTag(fmt.Sprintf(`wake:"P%d"`, t.id))}})
 	if t.Kind == reflect.Func {
@@ -224,8 +224,8 @@ func (p *Program) placeholder(t *typeInfo) reflect.Type {
 	return compose(t, func(object.ID) reflect.Type { return one })
 }
 
-// complete makes all that there is to know of a type. Some that compiled packages keep to themselves cannot be made; then a program
-// that needs one fails when it is loaded.
+// complete computes everything that is cached about a type. Some unexported types of compiled
+// packages cannot be created; a program that needs one then fails to load.
 func (p *Program) complete(t *typeInfo) {
 	defer func() {
 		if recover() != nil {
@@ -233,18 +233,18 @@ func (p *Program) complete(t *typeInfo) {
 		}
 	}()
 	if t.Kind != reflect.Interface {
-		p.inside(t)
+		p.dynamicType(t)
 	} else {
-		p.held(t.id)
+		p.rep(t.id)
 	}
 	p.plain(t)
 }
 
-// inside returns the type of what an interface holds for a value of type t: its own, or that of a box with the value in field
-// V. From then on info finds t by it.
-func (p *Program) inside(t *typeInfo) reflect.Type {
+// dynamicType returns the dynamic type of an interface that holds a value of type t: its
+// representation, or a box with the value in field V. It also registers that type for info.
+func (p *Program) dynamicType(t *typeInfo) reflect.Type {
 	if t.in == nil {
-		t.in = p.held(t.id)
+		t.in = p.rep(t.id)
 		if t.Boxed {
 			t.in = reflect.StructOf([]reflect.StructField{{Name: "V", Type: t.in, Tag: reflect.StructTag(fmt.Sprintf(`wake:"B%d"`, t.id))}})
 		}
@@ -255,8 +255,8 @@ func (p *Program) inside(t *typeInfo) reflect.Type {
 	return t.in
 }
 
-// info returns the type of a value as the script knows it and the value out of its box, or nil if it is of a type that the
-// script has never put into an interface.
+// info returns the script's type of v and the unboxed value. The type is nil if the script never
+// converts it to an interface.
 func (p *Program) info(v any) (*typeInfo, reflect.Value) {
 	x := reflect.ValueOf(v)
 	if !x.IsValid() {
@@ -269,12 +269,12 @@ func (p *Program) info(v any) (*typeInfo, reflect.Value) {
 	return t, x
 }
 
-// boxed returns a value of type t as an interface of the script holds it.
+// boxed returns a value of type t as a script's interface holds it.
 func (p *Program) boxed(t *typeInfo, x reflect.Value) any {
 	if !t.Boxed {
 		return x.Interface()
 	}
-	b := reflect.New(p.inside(t)).Elem()
+	b := reflect.New(p.dynamicType(t)).Elem()
 	b.Field(0).Set(x)
 	return b.Interface()
 }
@@ -306,7 +306,8 @@ func (p *Program) compiled(t *typeInfo) reflect.Type {
 	if v := p.packages(t.Path)[name]; v.IsValid() && v.Kind() == reflect.Pointer && v.Type().Elem().Name() == name {
 		return v.Type().Elem()
 	}
-	// It has no exported name, or none that scripts may use: then it is the type of something that they may.
+	// The type has no name that scripts may use, so search the types of the symbols that they may
+	// use.
 	s := search{path: t.Path, name: name, seen: map[reflect.Type]bool{}}
 	for _, from := range append([]string{t.Path}, p.file.Imports...) {
 		for symbol, v := range p.packages(from) {

@@ -9,16 +9,16 @@ import (
 	"weak"
 )
 
-// decoding is with the options of a json.Decoder.
+// decoding holds the options of a json.Decoder.
 type decoding struct {
 	*Program
 	numbers, strict bool
 }
 
-// decoders has the options of those that have any.
+// decoders holds the options of the decoders that have any.
 var decoders sync.Map // weak.Pointer[json.Decoder] -> decoding
 
-// option notes one for a decoder, which does not tell.
+// option records an option of a decoder, which has no getters.
 func (p *Program) option(d *json.Decoder, set func(*decoding)) {
 	key := weak.Make(d)
 	o := p.optionsOf(d)
@@ -35,7 +35,7 @@ func (p *Program) optionsOf(d *json.Decoder) decoding {
 	return decoding{Program: p}
 }
 
-// plain is json.Unmarshal with the options.
+// plain is json.Unmarshal with the options of d.
 func (d decoding) plain(data []byte, v any) error {
 	if !d.numbers && !d.strict {
 		return json.Unmarshal(data, v)
@@ -50,7 +50,7 @@ func (d decoding) plain(data []byte, v any) error {
 	return j.Decode(v)
 }
 
-// unmarshal is json.Unmarshal.
+// unmarshal implements json.Unmarshal.
 func (p *Program) unmarshal(data []byte, target any) error {
 	if err := json.Unmarshal(data, new(json.RawMessage)); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (p *Program) unmarshal(data []byte, target any) error {
 	return decoding{Program: p}.into(target, data, 0)
 }
 
-// decodeNext is the method Decode of a json.Decoder.
+// decodeNext implements json.Decoder.Decode.
 func (p *Program) decodeNext(d *json.Decoder, target any) error {
 	if t, _ := p.info(target); t == nil {
 		return d.Decode(target)
@@ -71,7 +71,8 @@ func (p *Program) decodeNext(d *json.Decoder, target any) error {
 	return p.optionsOf(d).into(target, raw, int(d.InputOffset()-before)-len(raw))
 }
 
-// into puts valid JSON into what target points to. In front of the data there were blanks, which count for the offsets in errors.
+// into decodes valid JSON into what target points to. blanks is the length of the whitespace before
+// data, which counts toward the offsets in errors.
 func (d decoding) into(target any, data []byte, blanks int) error {
 	t, x := d.info(target)
 	if t == nil {
@@ -80,14 +81,14 @@ func (d decoding) into(target any, data []byte, blanks int) error {
 	if x.Kind() != reflect.Pointer || x.IsNil() {
 		return &json.InvalidUnmarshalError{Type: d.shown(t)}
 	}
-	r := &reader{decoding: d, data: data, blanks: blanks}
+	r := &jsonReader{decoding: d, data: data, blanks: blanks}
 	if err := r.value(t, x); err != nil {
 		return r.placed(err)
 	}
 	return r.problem
 }
 
-// namedType is the representation of a script's type with the name that the script knows.
+// namedType is a type's representation that prints as the script's name for it.
 type namedType struct {
 	reflect.Type
 	name string
@@ -95,4 +96,4 @@ type namedType struct {
 
 func (n namedType) String() string { return n.name }
 
-func (p *Program) shown(t *typeInfo) reflect.Type { return namedType{p.held(t.id), p.typeName(t)} }
+func (p *Program) shown(t *typeInfo) reflect.Type { return namedType{p.rep(t.id), p.typeName(t)} }

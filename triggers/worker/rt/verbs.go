@@ -8,8 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// asks reports whether a format has verbs that look at more than what fmt is given, or not one for each of n arguments.
-func asks(format string, n int) bool {
+// needsRewrite reports whether a format has verbs that bypass a proxy's Format method, or fewer
+// verbs than its n arguments.
+func needsRewrite(format string, n int) bool {
 	for i := 0; i < len(format); i++ {
 		if format[i] != '%' {
 			continue
@@ -26,11 +27,12 @@ func asks(format string, n int) bool {
 	return n > 0
 }
 
-// verbs returns a format and its arguments as fmt is to see them. The verbs %T and %p do not ask the value, nor does a %w that is no good,
-// so their arguments are replaced. So are widths, and arguments without a verb, whose types fmt names. wraps: the format is for an error.
+// verbs adapts a format and its arguments for package fmt. The verbs %T and %p, and an invalid %w,
+// do not call a proxy's Format method, so their arguments are replaced. So are widths, and extra
+// arguments, whose types fmt prints. wraps is true for fmt.Errorf.
 func (p *Program) verbs(format string, a []any, wraps bool) (string, []any) {
 	b := p.args(a)
-	if !asks(format, len(a)) {
+	if !needsRewrite(format, len(a)) {
 		return format, b
 	}
 	var out strings.Builder
@@ -42,7 +44,7 @@ func (p *Program) verbs(format string, a []any, wraps bool) (string, []any) {
 			continue
 		}
 		start := i
-		var spec strings.Builder // with each argument by its number
+		var spec strings.Builder // the verb, with explicit argument indexes
 		spec.WriteByte('%')
 		for i++; i < len(format) && strings.IndexByte("+-# 0123456789.[]*", format[i]) >= 0; i++ {
 			switch format[i] {
@@ -50,14 +52,15 @@ func (p *Program) verbs(format string, a []any, wraps bool) (string, []any) {
 				end := strings.IndexByte(format[i:], ']')
 				n, err := strconv.Atoi(format[i+1 : i+max(end, 1)])
 				if err != nil || end < 0 {
-					return format, b // fmt complains
+					return format, b // fmt reports the bad index
 				}
 				arg, ordered = n-1, false
 				i += end
 			case '*':
 				at := arg + 1
 				if arg++; arg <= len(a) && arg > 0 {
-					if t, x := p.info(a[arg-1]); t != nil && t.Name != "" && (x.CanInt() || x.CanUint()) { // fmt takes an integer of any type
+					// fmt accepts any integer type
+					if t, x := p.info(a[arg-1]); t != nil && t.Name != "" && (x.CanInt() || x.CanUint()) {
 						b = append(b, x.Convert(basicTypes[x.Kind()]).Interface())
 						at, replaced = len(b), true
 					}
@@ -95,7 +98,8 @@ func (p *Program) verbs(format string, a []any, wraps bool) (string, []any) {
 			replaced = true
 		} else {
 			fmt.Fprintf(&spec, "[%d]", arg)
-			for i+1 < len(format) && format[i]&0xC0 == 0xC0 && format[i+1]&0xC0 == 0x80 { // a verb that is no ASCII is wrong, but printed
+			// a non-ASCII verb is invalid, but is printed
+			for i+1 < len(format) && format[i]&0xC0 == 0xC0 && format[i+1]&0xC0 == 0x80 {
 				spec.WriteByte(format[i])
 				i++
 			}
@@ -111,12 +115,12 @@ func (p *Program) verbs(format string, a []any, wraps bool) (string, []any) {
 		out.WriteString(strings.ReplaceAll(p.extra(a[arg:]), "%", "%%"))
 	}
 	if !numbered {
-		return out.String(), nil // fmt says nothing of arguments without a verb only where others have numbers
+		return out.String(), nil // fmt reports unused arguments unless some verb has an index
 	}
 	return out.String(), b
 }
 
-// extra is what fmt says of arguments without a verb.
+// extra returns fmt's message about arguments without a verb.
 func (p *Program) extra(a []any) string {
 	var list []string
 	for _, x := range a {
@@ -129,7 +133,8 @@ func (p *Program) extra(a []any) string {
 	return "%!(EXTRA " + strings.Join(list, ", ") + ")"
 }
 
-// replacement returns what to print, and how, for an argument of the script with %T or %p. It is nil if fmt knows itself.
+// replacement returns the value and the verb that replace argument i for %T or %p. The value is nil
+// if fmt needs no help.
 func (p *Program) replacement(verb byte, a []any, i int) (any, byte) {
 	if i < 0 || i >= len(a) || a[i] == nil || verb != 'T' && verb != 'p' {
 		return nil, 0
@@ -153,7 +158,8 @@ func hasAddress(x reflect.Value) bool {
 	return false
 }
 
-// wrong returns what fmt says of a %w or %p for an argument of the script that is no good for it. spec is the verb without its letter.
+// wrong returns fmt's message about a %w or %p that does not fit a script's value. spec is the verb
+// without its letter.
 func (p *Program) wrong(verb byte, a []any, i int, wraps bool, spec string) (string, bool) {
 	if i < 0 || i >= len(a) || verb != 'w' && verb != 'p' {
 		return "", false

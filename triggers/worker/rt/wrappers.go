@@ -8,13 +8,14 @@ import (
 	"strings"
 )
 
-// Compiled code asks an interface for more than it says: an fs.File for ReadDir, an io.Reader for ReadByte. So a value goes in the
-// wrapper of the interface with the most methods that it has, of those that have the wanted ones.
+// Compiled code tests interfaces for optional methods: an fs.File for ReadDir, an io.Reader for
+// ReadByte. A value therefore gets the wrapper of the largest interface that it implements and that
+// includes the required one.
 
-// wrapperKey says what a wrapper is for.
+// wrapperKey is the cache key for Program.wrapper.
 type wrapperKey struct{ value, to reflect.Type }
 
-// wrapper returns the type of the wrapper in which v is a value of the interface type to.
+// wrapper returns the type of the wrapper that makes v implement the interface type to.
 func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 	key := wrapperKey{reflect.TypeOf(v), to}
 	if w, known := p.known.Load(key); known {
@@ -36,11 +37,11 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 			}
 		}
 	}
-	if i := slices.IndexFunc(beyond[to], func(w reflect.Type) bool { return p.hasAll(v, w) }); i >= 0 {
-		best = beyond[to][i]
+	if i := slices.IndexFunc(extendedWrappers[to], func(w reflect.Type) bool { return p.hasAll(v, w) }); i >= 0 {
+		best = extendedWrappers[to][i]
 	}
 	if best == nil {
-		panic(fmt.Sprintf("a value of the script cannot be a %v", to))
+		panic(fmt.Sprintf("cannot convert a script's value to %v", to))
 	}
 	p.known.Store(key, best)
 	return best
@@ -48,7 +49,7 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 
 // hasAll reports whether v has the methods of an interface, or of a wrapper.
 func (p *Program) hasAll(v any, i reflect.Type) bool {
-	own := 0 // parameters of a method that are its receiver
+	own := 0 // 1 if the method types include the receiver
 	if i.Kind() != reflect.Interface {
 		own = 1
 	}

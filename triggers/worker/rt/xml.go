@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// xmlTwins are what encoding/xml is given; see twins. An element without a name of its own has that of its type, which a twin does
-// not have, so it is said. to is Marshal or Unmarshal.
-func (p *Program) xmlTwins(to string) *twins {
-	w := p.twins("xml", false)
+// xmlMirrors returns the mirrors for encoding/xml. to is "Marshal" or "Unmarshal".
+func (p *Program) xmlMirrors(to string) *mirrors {
+	w := p.mirrors("xml", false)
 	w.to, w.text = to, to+"Text"
 	return w
 }
 
-// elementName returns the name of the element for a value, or none if it has one of its own.
+// elementName returns the element name for a value, or none if the value has its own. The default
+// is the name of its type, which a mirror lacks.
 func (p *Program) elementName(v any) (name xml.Name) {
 	t, _ := p.info(Unwrap(v))
 	for t != nil && t.Name == "" && t.Elem != 0 {
@@ -38,14 +38,14 @@ func (p *Program) elementName(v any) (name xml.Name) {
 }
 
 func (p *Program) encodeXML(e *xml.Encoder, v any) error {
-	twin, err := p.xmlTwins("Marshal").of(v)
+	mirror, err := p.xmlMirrors("Marshal").of(v)
 	if err != nil {
 		return err
 	}
 	if name := p.elementName(v); name.Local != "" {
-		return e.EncodeElement(twin, xml.StartElement{Name: name})
+		return e.EncodeElement(mirror, xml.StartElement{Name: name})
 	}
-	return e.Encode(twin)
+	return e.Encode(mirror)
 }
 
 func (p *Program) marshalXML(v any, prefix, indent string) ([]byte, error) {
@@ -64,33 +64,34 @@ func (p *Program) xmlOverlays() map[string]any {
 		"Marshal":       func(v any) ([]byte, error) { return p.marshalXML(v, "", "") },
 		"MarshalIndent": p.marshalXML,
 		"Unmarshal": func(data []byte, v any) error {
-			return p.xmlTwins("Unmarshal").fill(v, func(v any) error { return xml.Unmarshal(data, v) })
+			return p.xmlMirrors("Unmarshal").fill(v, func(v any) error { return xml.Unmarshal(data, v) })
 		},
 	}
 }
 
-// streamOverlays are the methods of the encoders and decoders of encoding/xml and encoding/gob.
+// streamOverlays returns the replacements for the encoder and decoder methods of encoding/xml and
+// encoding/gob.
 func (p *Program) streamOverlays() map[string]any {
-	gobs := func() *twins { return p.twins("gob", true) }
+	gobs := func() *mirrors { return p.mirrors("gob", true) }
 	return map[string]any{
 		"(*encoding/xml.Encoder).Encode": p.encodeXML,
 		"(*encoding/xml.Encoder).EncodeElement": func(e *xml.Encoder, v any, start xml.StartElement) error {
-			twin, err := p.xmlTwins("Marshal").of(v)
+			mirror, err := p.xmlMirrors("Marshal").of(v)
 			if err != nil {
 				return err
 			}
-			return e.EncodeElement(twin, start)
+			return e.EncodeElement(mirror, start)
 		},
-		"(*encoding/xml.Decoder).Decode": func(d *xml.Decoder, v any) error { return p.xmlTwins("Unmarshal").fill(v, d.Decode) },
+		"(*encoding/xml.Decoder).Decode": func(d *xml.Decoder, v any) error { return p.xmlMirrors("Unmarshal").fill(v, d.Decode) },
 		"(*encoding/xml.Decoder).DecodeElement": func(d *xml.Decoder, v any, start *xml.StartElement) error {
-			return p.xmlTwins("Unmarshal").fill(v, func(v any) error { return d.DecodeElement(v, start) })
+			return p.xmlMirrors("Unmarshal").fill(v, func(v any) error { return d.DecodeElement(v, start) })
 		},
 		"(*encoding/gob.Encoder).Encode": func(e *gob.Encoder, v any) error {
-			twin, err := gobs().of(v)
+			mirror, err := gobs().of(v)
 			if err != nil {
 				return err
 			}
-			return e.Encode(twin)
+			return e.Encode(mirror)
 		},
 		"(*encoding/gob.Decoder).Decode": func(d *gob.Decoder, v any) error { return gobs().fill(v, d.Decode) },
 	}

@@ -1,5 +1,5 @@
-// Package symbols holds what scripts can reach of compiled packages, in the form that the interpreter takes. All but
-// this file is generated from the list in package script.
+// Package symbols holds the symbols of compiled packages that scripts can use, in the interpreter's
+// format. All other files are generated from the list in package script.
 package symbols
 
 import (
@@ -9,7 +9,8 @@ import (
 
 //go:generate go run ../internal/gensymbols .
 
-// Package returns the symbols of a package that scripts may import, or nil. They are made at each call.
+// Package returns the symbols of a package that scripts may import, or nil. It builds a new map on
+// each call.
 func Package(importPath string) map[string]reflect.Value {
 	load := packages[importPath]
 	if load == nil {

@@ -1,5 +1,5 @@
-// Command gensymbols writes package symbols: one file per package that scripts may import, and the list of them. It
-// takes the folder to write to.
+// Command gensymbols generates package symbols: one file for each package that scripts may import,
+// and a list of them. Its argument is the output directory.
 package main
 
 import (
@@ -56,7 +56,8 @@ func main() {
 	}
 }
 
-// generate returns the source for one package, as a function instead of an init: only workers need the symbols.
+// generate returns the source for one package. It emits an ordinary function instead of an init
+// function, because only workers need the symbols.
 func generate(path, name string) ([]byte, error) {
 	e := extract.Extractor{Dest: "symbols"}
 	for _, hidden := range slices.Sorted(slices.Values(script.Hidden(path))) {
@@ -70,7 +71,7 @@ func generate(path, name string) ([]byte, error) {
 	src = bytes.Replace(src, []byte("by 'yaegi extract "+path+"'. DO NOT EDIT.\n"),
 		[]byte("by gensymbols. DO NOT EDIT.\n\n//lint:file-ignore SA1019 Scripts may use what is deprecated.\n"), 1)
 	if !initFunc.Match(src) {
-		return nil, fmt.Errorf("the extractor's output has changed its form")
+		return nil, fmt.Errorf("unexpected output from the extractor")
 	}
 	src = initFunc.ReplaceAll(src, []byte("func "+name+"(all map[string]map[string]reflect.Value) {\n\tall[\"$1\"] = "))
 	return format.Source(src)

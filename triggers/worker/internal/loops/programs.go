@@ -16,7 +16,7 @@ func Sum() int {
 	return sum
 }
 
-// Range goes over slices.
+// Range iterates over slices.
 func Range() int {
 	list := make([]int, 1000)
 	for i := range list {
@@ -57,7 +57,7 @@ func fib(n int) int {
 	return fib(n-1) + fib(n-2)
 }
 
-// Fib calls a function that calls itself.
+// Fib calls a recursive function.
 func Fib() int { return fib(20) }
 
 type particle struct {
@@ -66,7 +66,7 @@ type particle struct {
 	hits   int
 }
 
-// Fields reads and writes fields of structs by way of pointers.
+// Fields reads and writes struct fields through pointers.
 func Fields() int {
 	list := []*particle{{dx: 1, dy: 2}, {dx: 3, dy: -1}, {x: 5, dx: -2, dy: 1}}
 	for range 10000 {
@@ -136,7 +136,7 @@ func Words() int {
 	return sum
 }
 
-// Build makes strings of parts.
+// Build concatenates strings.
 func Build() int {
 	n := 0
 	for i := range 2000 {
@@ -151,7 +151,7 @@ func Build() int {
 	return n
 }
 
-// Scan goes over strings, by bytes and by runes.
+// Scan iterates over strings, by bytes and by runes.
 func Scan() int {
 	n := 0
 	for range 400 {
@@ -181,7 +181,7 @@ func Bytes() int {
 	return int(h)
 }
 
-// Sort sorts with package sort and a function that compares.
+// Sort sorts with package sort and a comparison function.
 func Sort() int {
 	list := make([]int, 3000)
 	seed := 1
@@ -198,7 +198,7 @@ type person struct {
 	age  int
 }
 
-// SortFunc sorts with loops of its own and a function value.
+// SortFunc runs an insertion sort with a function value.
 func SortFunc() int {
 	list := make([]person, 150)
 	for i := range list {
@@ -216,7 +216,7 @@ func insertion(list []person, less func(a, b person) bool) {
 	}
 }
 
-// Closures calls functions that change variables around them.
+// Closures calls closures that modify captured variables.
 func Closures() int {
 	sum, calls := 0, 0
 	add := func(n int) {
@@ -249,7 +249,7 @@ type rectangle struct{ a, b int }
 func (r *rectangle) area() int  { return r.a * r.b }
 func (*rectangle) name() string { return "rectangle" }
 
-// Interfaces calls methods of interfaces.
+// Interfaces calls interface methods.
 func Interfaces() int {
 	shapes := []shape{square{3}, &rectangle{2, 5}, square{1}}
 	sum := 0
@@ -261,7 +261,7 @@ func Interfaces() int {
 	return sum
 }
 
-// Floats computes a set of Mandelbrot's.
+// Floats computes the Mandelbrot set.
 func Floats() int {
 	n := 0
 	for y := -1.0; y < 1; y += 0.1 {
@@ -317,7 +317,7 @@ func Helpers() int {
 	return sum
 }
 
-// Parse reads numbers out of a text, as scripts do.
+// Parse extracts numbers from a text, as scripts often do.
 func Parse() int {
 	line := strings.Repeat("id=17 size=20480 age=9; ", 20)
 	sum := 0
@@ -347,7 +347,7 @@ func Format() int {
 	return n
 }
 
-// SortCompare sorts with package slices and a function that compares.
+// SortCompare sorts with package slices and a comparison function.
 func SortCompare() int {
 	list := make([]person, 1000)
 	for i := range list {
@@ -357,7 +357,7 @@ func SortCompare() int {
 	return list[0].age + list[500].age
 }
 
-// Search looks for texts in a list.
+// Search looks for strings in a slice.
 func Search() int {
 	words := strings.Fields(text)
 	slices.Sort(words)

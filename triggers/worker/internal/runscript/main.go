@@ -1,5 +1,5 @@
-// Command runscript runs a program as scripts are run, but without a sandbox: for work on the compiler. The program has a func
-// main, or it is a script, whose Handle is called once.
+// Command runscript runs a program the way scripts are run, but without a sandbox, for work on the
+// compiler. The program either has a func main, or is a script whose Handle is called once.
 package main
 
 import (
@@ -20,8 +20,9 @@ import (
 
 func main() {
 	dump := flag.Bool("dump", false, "print the compiled program instead of running it")
-	times := flag.Bool("time", false, "say how long it took to compile, to start and to run")
-	image := flag.Bool("image", false, "FILE is a compiled program") // what runs has no compiler in its memory
+	times := flag.Bool("time", false, "print the compile, start and run times")
+	// so that the running process holds no compiler state
+	image := flag.Bool("image", false, "FILE is a compiled program")
 	flag.Parse()
 	if flag.NArg() != 1 {
 		fmt.Fprintln(os.Stderr, "usage: runscript [-dump] [-time] FILE.go")
@@ -124,7 +125,7 @@ func call(s *engine.Script) (err error) {
 	return err
 }
 
-// used returns the processor time of this process.
+// used returns the CPU time of this process.
 func used() time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
