@@ -2,6 +2,7 @@ package worker
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -82,4 +83,44 @@ func TestMemoryPressure(t *testing.T) {
 	if e := <-ends[0]; e.err != nil || e.out.Result != Exceeded || e.out.Reason != noMemoryLeft {
 		t.Errorf("the remaining invocation: %+v", e)
 	}
+}
+
+// TestIdleWorkerReleasesMemory checks that an idle worker returns the memory that its calls used.
+func TestIdleWorkerReleasesMemory(t *testing.T) {
+	if testkit.Race {
+		t.Skip("the race detector never releases its own memory; `make test` also runs this without it")
+	}
+	p := NewPool(Options{})
+	t.Cleanup(func() { p.Close() })
+	prog := compile(t, `//wake:on arrive /**
+package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+func Handle(c *wake.Context, e wake.Event) error {
+	b := make([]byte, 24<<20)
+	for i := 0; i < len(b); i += 4096 {
+		b[i] = 1
+	}
+	return nil
+}
+`)
+	out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+	if err != nil || out.Result != Succeeded {
+		t.Fatalf("%+v, %v", out, err)
+	}
+	p.mu.Lock()
+	w := p.idle[0]
+	p.mu.Unlock()
+	before := w.memory()
+	if before < 24<<20 {
+		t.Fatalf("only %d bytes resident after a call that touched 24 MiB", before)
+	}
+	// On a busy machine, the worker may get little CPU time.
+	testkit.Eventually(t, "the memory is released", func() error {
+		if now := w.memory(); now > before-(16<<20) {
+			return fmt.Errorf("%d bytes, %d right after the call", now, before)
+		}
+		return nil
+	})
 }

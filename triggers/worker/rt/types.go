@@ -360,3 +360,5 @@ func (s *search) find(t reflect.Type) bool {
 	}
 	return s.found != nil
 }
+
+func exported(name string) bool { return token.IsExported(name) }

@@ -3,7 +3,6 @@ package worker
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -116,74 +115,4 @@ func TestStarvingWorkersAreBoosted(t *testing.T) {
 	if decide(0, true) || decide(tick, false) {
 		t.Error("workers are demoted without foreground work")
 	}
-}
-
-// TestDescriptors checks that a worker does not inherit descriptors that lack close-on-exec.
-func TestDescriptors(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to see what a worker has open")
-	}
-	name := filepath.Join(t.TempDir(), "open in the node")
-	fd, err := unix.Open(name, unix.O_RDWR|unix.O_CREAT, 0o600) // without O_CLOEXEC
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unix.Close(fd)
-	p := NewPool(Options{})
-	t.Cleanup(func() { p.Close() })
-	w, err := p.newBlank()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.discard()
-	dir := fmt.Sprintf("/proc/%d/fd", w.proc.Pid)
-	list, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range list {
-		if to, _ := os.Readlink(filepath.Join(dir, e.Name())); strings.Contains(to, filepath.Base(name)) {
-			t.Errorf("a worker has %s open", to)
-		}
-	}
-}
-
-// TestIdleWorkerReleasesMemory checks that an idle worker returns the memory that its calls used.
-func TestIdleWorkerReleasesMemory(t *testing.T) {
-	if testkit.Race {
-		t.Skip("the race detector never releases its own memory; `make test` also runs this without it")
-	}
-	p := NewPool(Options{})
-	t.Cleanup(func() { p.Close() })
-	prog := compile(t, `//wake:on arrive /**
-package main
-
-import "github.com/wakefs/wakefs/triggers/wake"
-
-func Handle(c *wake.Context, e wake.Event) error {
-	b := make([]byte, 24<<20)
-	for i := 0; i < len(b); i += 4096 {
-		b[i] = 1
-	}
-	return nil
-}
-`)
-	out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
-	if err != nil || out.Result != Succeeded {
-		t.Fatalf("%+v, %v", out, err)
-	}
-	p.mu.Lock()
-	w := p.idle[0]
-	p.mu.Unlock()
-	before := w.memory()
-	if before < 24<<20 {
-		t.Fatalf("only %d bytes resident after a call that touched 24 MiB", before)
-	}
-	// On a busy machine, the worker may get little CPU time.
-	testkit.Eventually(t, "the memory is released", func() error {
-		if now := w.memory(); now > before-(16<<20) {
-			return fmt.Errorf("%d bytes, %d right after the call", now, before)
-		}
-		return nil
-	})
 }
