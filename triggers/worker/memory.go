@@ -1,10 +1,9 @@
 package worker
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // A memory budget limits one invocation, not all together, so a few can exhaust a small machine.
@@ -35,24 +34,21 @@ func (m *memory) init() {
 // machineMemory returns the machine's total memory and its available memory including free swap, in
 // bytes. Both are 0 if unknown.
 func machineMemory() (total, free int64) {
-	b, err := os.ReadFile("/proc/meminfo")
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return 0, 0
 	}
-	for line := range strings.Lines(string(b)) {
-		var name string
-		var kb int64
-		if n, _ := fmt.Sscan(line, &name, &kb); n != 2 {
-			continue
-		}
-		switch name {
-		case "MemTotal:":
-			total = kb << 10
-		case "MemAvailable:", "SwapFree:":
-			free += kb << 10
-		}
+	info, err := proc.Meminfo()
+	if err != nil {
+		return 0, 0
 	}
-	return total, free
+	size := func(bytes *uint64) int64 {
+		if bytes == nil { // the kernel does not report this field
+			return 0
+		}
+		return int64(*bytes)
+	}
+	return size(info.MemTotalBytes), size(info.MemAvailableBytes) + size(info.SwapFreeBytes)
 }
 
 // Reasons for killing a worker that was within its budget. It counts as a failed attempt only if no

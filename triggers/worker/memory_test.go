@@ -124,3 +124,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	})
 }
+
+// TestMachineMemory checks that the machine's memory is read, and in bytes rather than KiB.
+func TestMachineMemory(t *testing.T) {
+	if total, free := machineMemory(); total < 64<<20 || free <= 0 {
+		t.Errorf("%d bytes in total, %d available", total, free)
+	}
+}
