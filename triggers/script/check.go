@@ -65,7 +65,8 @@ func (s *source) imports() {
 				case strings.HasSuffix("/"+path, "/wake"):
 					what = "its path is " + strconv.Quote(WakePath)
 				case strings.Contains(first, "."):
-					what = "only the standard library is supported; copy the package's files into the function's folder and give them its package name"
+					what = "only the standard library is supported; copy the package's files " +
+						"into the function's folder and give them its package name"
 				}
 				s.errorf(spec.Path.Pos(), "package %q is not available to scripts%s", path, advice(what))
 			}

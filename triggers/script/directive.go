@@ -156,7 +156,8 @@ func (d *directives) on(pos token.Pos, args []word) {
 		}
 	}
 	if rule.Folder && !slices.Contains(rule.Events, wake.Arrive) && !slices.Contains(rule.Events, wake.Rename) {
-		d.errorf(args[0].pos, "folder extends arrive and rename to the files in a moved folder; list one of these events with it")
+		d.errorf(args[0].pos, "folder extends arrive and rename to the files in a moved folder; "+
+			"list one of these events with it")
 	}
 	for _, a := range args[1:] {
 		glob, exclude := strings.CutPrefix(a.text, "!")
@@ -176,7 +177,8 @@ func (d *directives) on(pos token.Pos, args []word) {
 		case exclude:
 			rule.Exclude = append(rule.Exclude, glob)
 		case !d.stored && separateGlobs(glob) != glob:
-			d.errorf(a.pos, "%q is a single glob; separate globs with spaces, as in %s (or write \\, if the comma is part of a name)", glob, separateGlobs(glob))
+			d.errorf(a.pos, "%q is a single glob; separate globs with spaces, as in %s "+
+				"(or write \\, if the comma is part of a name)", glob, separateGlobs(glob))
 		case !d.stored && strings.HasPrefix(glob, scriptDir+"/") && !slices.Contains(rule.Events, wake.Rename):
 			// a rename out of scriptDir does match
 			d.errorf(a.pos, "glob %q matches nothing: changes in %s never wake a function", glob, scriptDir)

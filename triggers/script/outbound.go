@@ -133,7 +133,8 @@ var secretName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
 // CheckSecretName returns an error if name is not a valid secret name.
 func CheckSecretName(name string) error {
 	if !secretName.MatchString(name) {
-		return fmt.Errorf("%q is not a valid secret name: start with a letter, and use up to 64 letters, digits, _, - and .", name)
+		return fmt.Errorf("%q is not a valid secret name: "+
+			"use up to 64 letters, digits, _, - and ., starting with a letter", name)
 	}
 	return nil
 }

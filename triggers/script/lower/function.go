@@ -235,7 +235,8 @@ func (f *body) text() string {
 		return "\tgoto BEGIN\n" + f.declarations() + separate("BEGIN:\n"+body)
 	}
 	o.WriteString(f.declarations())
-	fmt.Fprintf(&o, "\tvar dd rt.DP\n\tvar recovered bool\n\tdd = rt.NewDefers()\n\trecovered = dd.Run(func() {\n%s\t})\n%s", body, recovery)
+	fmt.Fprintf(&o, "\tvar dd rt.DP\n\tvar recovered bool\n\tdd = rt.NewDefers()\n"+
+		"\trecovered = dd.Run(func() {\n%s\t})\n%s", body, recovery)
 	if len(f.results) > 0 {
 		fmt.Fprintf(&o, "\treturn %s\n", strings.Join(f.results, ", "))
 	}

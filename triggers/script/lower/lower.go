@@ -133,7 +133,8 @@ func Program(s Script) *object.File {
 		// the interpreter special-cases standard import paths
 		fmt.Fprintf(&text, "\t%s %q\n", l.imports[path], "x/"+path)
 	}
-	fmt.Fprintf(&text, ")\n\nvar at int\n\nvar none rt.DP\n%s\nfunc At() int { return at }\n\nfunc Setup() {\n%s}\n\nfunc Init() {\n\t%s()\n}\n\nfunc Entry() %s {\n\treturn %s\n}\n\n",
+	fmt.Fprintf(&text, ")\n\nvar at int\n\nvar none rt.DP\n%s\nfunc At() int { return at }\n\n"+
+		"func Setup() {\n%s}\n\nfunc Init() {\n\t%s()\n}\n\nfunc Entry() %s {\n\treturn %s\n}\n\n",
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)
 	text.WriteString(l.out.String())
 	text.WriteString(dispatch)

@@ -111,7 +111,8 @@ func (w *mirrors) typ(t *typeInfo) (r reflect.Type, err error) {
 		return w.rep(t.id), nil
 	}
 	if w.making[t] {
-		return nil, w.unsupported(t, "is recursive and has fields that are embedded, unexported or of types with marshaling methods: use another type")
+		return nil, w.unsupported(t, "is recursive and has fields that are embedded, unexported "+
+			"or of types with marshaling methods: use another type")
 	}
 	w.making[t] = true
 	defer delete(w.making, t)

@@ -180,7 +180,8 @@ func convertArray(v reflect.Value, to reflect.Type) reflect.Value {
 		array = to.Elem()
 	}
 	if v.Len() < array.Len() {
-		panic(runtimeError(fmt.Sprintf("runtime error: cannot convert slice with length %d to array or pointer to array with length %d", v.Len(), array.Len())))
+		panic(runtimeError(fmt.Sprintf("runtime error: cannot convert slice with length %d "+
+			"to array or pointer to array with length %d", v.Len(), array.Len())))
 	}
 	return v.Convert(to)
 }

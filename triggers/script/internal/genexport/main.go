@@ -156,7 +156,8 @@ func addSource(z *zip.Writer, goroot, path string) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(w, "// Copyright The Go Authors. All rights reserved.\n// Use of this source code is governed by a BSD-style license: see LICENSE.")
+		fmt.Fprintln(w, "// Copyright The Go Authors. All rights reserved.\n"+
+			"// Use of this source code is governed by a BSD-style license: see LICENSE.")
 		if err := printer.Fprint(w, fset, f); err != nil {
 			return err
 		}
