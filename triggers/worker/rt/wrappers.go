@@ -2,19 +2,21 @@ package rt
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 )
 
-// Compiled code asks an interface for more than it says: an fs.File for ReadDir, an io.Reader for ReadByte. So a value goes in the
-// wrapper of the interface with the most methods that it has, of those that have the wanted ones.
+// Compiled code tests interfaces for optional methods: an fs.File for ReadDir, an io.Reader for
+// ReadByte. A value therefore gets the wrapper of the largest interface that it implements and that
+// includes the required one.
 
-// wrapperKey says what a wrapper is for.
+// wrapperKey is the cache key for Program.wrapper.
 type wrapperKey struct{ value, to reflect.Type }
 
-// wrapper returns the type of the wrapper in which v is a value of the interface type to.
+// wrapper returns the type of the wrapper that makes v implement the interface type to.
 func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 	key := wrapperKey{reflect.TypeOf(v), to}
 	if w, known := p.known.Load(key); known {
@@ -36,11 +38,11 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 			}
 		}
 	}
-	if i := slices.IndexFunc(beyond[to], func(w reflect.Type) bool { return p.hasAll(v, w) }); i >= 0 {
-		best = beyond[to][i]
+	if i := slices.IndexFunc(extendedWrappers[to], func(w reflect.Type) bool { return p.hasAll(v, w) }); i >= 0 {
+		best = extendedWrappers[to][i]
 	}
 	if best == nil {
-		panic(fmt.Sprintf("a value of the script cannot be a %v", to))
+		panic(fmt.Sprintf("cannot convert a script's value to %v", to))
 	}
 	p.known.Store(key, best)
 	return best
@@ -48,7 +50,7 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 
 // hasAll reports whether v has the methods of an interface, or of a wrapper.
 func (p *Program) hasAll(v any, i reflect.Type) bool {
-	own := 0 // parameters of a method that are its receiver
+	own := 0 // 1 if the method types include the receiver
 	if i.Kind() != reflect.Interface {
 		own = 1
 	}
@@ -77,4 +79,71 @@ func (p *Program) hasAll(v any, i reflect.Type) bool {
 		}
 	}
 	return true
+}
+
+// Compiled code tests readers and writers for method combinations that package io has no interface
+// for. For example, compress/flate avoids reading past the end of its data only if the reader has
+// both Read and ReadByte. These wrappers, built like those of package symbols, provide such
+// combinations.
+
+type (
+	textWriter struct {
+		IValue       any
+		WWrite       func([]byte) (int, error)
+		WWriteString func(string) (int, error)
+	}
+	byteReader struct {
+		IValue    any
+		WRead     func([]byte) (int, error)
+		WReadByte func() (byte, error)
+	}
+	runeReader struct {
+		IValue      any
+		WRead       func([]byte) (int, error)
+		WReadRune   func() (rune, int, error)
+		WUnreadRune func() error
+	}
+	textReader struct {
+		IValue      any
+		WRead       func([]byte) (int, error)
+		WReadByte   func() (byte, error)
+		WReadRune   func() (rune, int, error)
+		WUnreadRune func() error
+	}
+	peekReader struct {
+		IValue      any
+		WRead       func([]byte) (int, error)
+		WReadByte   func() (byte, error)
+		WReadRune   func() (rune, int, error)
+		WUnreadRune func() error
+		WPeek       func(int) ([]byte, error)
+	}
+)
+
+func (w textWriter) Write(b []byte) (int, error)       { return w.WWrite(b) }
+func (w textWriter) WriteString(s string) (int, error) { return w.WWriteString(s) }
+
+func (r byteReader) Read(b []byte) (int, error) { return r.WRead(b) }
+func (r byteReader) ReadByte() (byte, error)    { return r.WReadByte() }
+
+func (r runeReader) Read(b []byte) (int, error)   { return r.WRead(b) }
+func (r runeReader) ReadRune() (rune, int, error) { return r.WReadRune() }
+func (r runeReader) UnreadRune() error            { return r.WUnreadRune() }
+
+func (r textReader) Read(b []byte) (int, error)   { return r.WRead(b) }
+func (r textReader) ReadByte() (byte, error)      { return r.WReadByte() }
+func (r textReader) ReadRune() (rune, int, error) { return r.WReadRune() }
+func (r textReader) UnreadRune() error            { return r.WUnreadRune() }
+
+func (r peekReader) Read(b []byte) (int, error)   { return r.WRead(b) }
+func (r peekReader) ReadByte() (byte, error)      { return r.WReadByte() }
+func (r peekReader) ReadRune() (rune, int, error) { return r.WReadRune() }
+func (r peekReader) UnreadRune() error            { return r.WUnreadRune() }
+func (r peekReader) Peek(n int) ([]byte, error)   { return r.WPeek(n) }
+
+// extendedWrappers lists, for an interface type, the wrappers that have additional methods, those
+// with the most first.
+var extendedWrappers = map[reflect.Type][]reflect.Type{
+	reflect.TypeFor[io.Writer](): {reflect.TypeFor[textWriter]()},
+	reflect.TypeFor[io.Reader](): {reflect.TypeFor[peekReader](), reflect.TypeFor[textReader](), reflect.TypeFor[byteReader](), reflect.TypeFor[runeReader]()},
 }

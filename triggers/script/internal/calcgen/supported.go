@@ -1,4 +1,4 @@
-package lower
+package calcgen
 
 import (
 	"go/token"
@@ -11,57 +11,60 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/calc"
 )
 
-// What the machine of package calc can do: numbers, reading strings and slices of numbers, and tables that a function makes for itself.
+// The machine supports numbers, reads from strings and slices of numbers, and writes to arrays and
+// slices that the function itself has allocated.
 
 func isFunc(t types.Type) bool {
 	_, ok := t.Underlying().(*types.Signature)
 	return ok
 }
 
-// calculable reports whether t is a type of numbers that the machine has.
-func (l *lowerer) calculable(t types.Type) bool {
+// calculable reports whether t is a numeric type that the machine supports.
+func (w *Compiler) calculable(t types.Type) bool {
 	b, ok := t.Underlying().(*types.Basic)
-	return ok && b.Info()&types.IsUntyped == 0 && calc.Calculable(l.rep(t).kind)
+	return ok && b.Info()&types.IsUntyped == 0 && calc.Calculable(w.config.Kind(t))
 }
 
-// listed reports whether t is a type of strings or slices that the machine can read, and returns the kind of the elements.
-func (l *lowerer) listed(t types.Type) (elem reflect.Kind, ok bool) {
+// listElem reports whether t is a string or slice type that the machine can read, and returns its
+// element kind.
+func (w *Compiler) listElem(t types.Type) (elem reflect.Kind, ok bool) {
 	switch u := t.Underlying().(type) {
 	case *types.Basic:
 		return reflect.Uint8, u.Kind() == types.String
 	case *types.Slice:
-		return l.rep(u.Elem()).kind, l.calculable(u.Elem())
+		return w.config.Kind(u.Elem()), w.calculable(u.Elem())
 	}
 	return 0, false
 }
 
-// inRegister reports whether the machine can have a value of type t.
-func (l *lowerer) inRegister(t types.Type) bool {
-	_, ok := l.listed(t)
-	return ok || l.calculable(t)
+// inRegister reports whether a register can hold a value of type t.
+func (w *Compiler) inRegister(t types.Type) bool {
+	_, ok := w.listElem(t)
+	return ok || w.calculable(t)
 }
 
-// calculates reports whether the machine has instructions for what a function does, but for the functions that it calls.
-func (l *lowerer) calculates(fn *ssa.Function) bool {
-	yes, known := l.calculating[fn]
+// Supported reports whether the machine supports every instruction of fn. It does not examine the
+// callees.
+func (w *Compiler) Supported(fn *ssa.Function) bool {
+	yes, known := w.supported[fn]
 	if !known {
-		yes = l.onlyNumbers(fn)
-		l.calculating[fn] = yes
+		yes = w.onlyNumbers(fn)
+		w.supported[fn] = yes
 	}
 	return yes
 }
 
-func (l *lowerer) onlyNumbers(fn *ssa.Function) bool {
-	if isCompiled(fn) || len(fn.FreeVars) > 0 || fn.Recover != nil || hasDefers(fn) || l.recovers(fn) || fn.Signature.Variadic() || fn.Signature.Results().Len() == 0 {
+func (w *Compiler) onlyNumbers(fn *ssa.Function) bool {
+	if !w.config.Eligible(fn) || len(fn.FreeVars) > 0 || fn.Signature.Variadic() || fn.Signature.Results().Len() == 0 {
 		return false
 	}
 	for _, p := range fn.Params {
-		if !l.inRegister(p.Type()) && !(isFunc(p.Type()) && onlyPassed(p)) {
+		if !w.inRegister(p.Type()) && !(isFunc(p.Type()) && onlyPassed(p)) {
 			return false
 		}
 	}
 	for r := range fn.Signature.Results().Variables() {
-		if !l.calculable(r.Type()) {
+		if !w.calculable(r.Type()) {
 			return false
 		}
 	}
@@ -70,7 +73,7 @@ func (l *lowerer) onlyNumbers(fn *ssa.Function) bool {
 			continue
 		}
 		for _, in := range b.Instrs {
-			if !l.calculatesIn(in) {
+			if !w.supportsInstr(in) {
 				return false
 			}
 		}
@@ -84,7 +87,7 @@ func panics(b *ssa.BasicBlock) bool {
 	return ok
 }
 
-// onlyPassed reports whether a parameter is only an argument.
+// onlyPassed reports whether a parameter is only passed on to static calls.
 func onlyPassed(p *ssa.Parameter) bool {
 	for _, r := range *p.Referrers() {
 		switch r := r.(type) {
@@ -100,35 +103,35 @@ func onlyPassed(p *ssa.Parameter) bool {
 	return true
 }
 
-func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
+func (w *Compiler) supportsInstr(in ssa.Instruction) bool {
 	switch i := in.(type) {
 	case *ssa.DebugRef, *ssa.If, *ssa.Jump, *ssa.Return, *ssa.Extract:
 		return true
 	case *ssa.Phi:
-		return l.inRegister(i.Type()) && !slices.ContainsFunc(i.Edges, func(x ssa.Value) bool { return isConstList(x) })
+		return w.inRegister(i.Type()) && !slices.ContainsFunc(i.Edges, func(x ssa.Value) bool { return isConstList(x) })
 	case *ssa.BinOp:
-		return l.calculable(i.X.Type()) && l.calculable(i.Y.Type())
+		return w.calculable(i.X.Type()) && w.calculable(i.Y.Type())
 	case *ssa.Convert:
-		return l.calculable(i.Type()) && l.calculable(i.X.Type())
+		return w.calculable(i.Type()) && w.calculable(i.X.Type())
 	case *ssa.ChangeType:
-		return l.calculable(i.Type()) && l.calculable(i.X.Type())
+		return w.calculable(i.Type()) && w.calculable(i.X.Type())
 	case *ssa.Alloc:
-		_, ok := l.scratch(i)
+		_, ok := w.scratch(i)
 		return ok || neverSet(i)
 	case *ssa.MakeSlice:
-		elem, ok := l.listed(i.Type())
+		elem, ok := w.listElem(i.Type())
 		return ok && elem != 0 && i.Len == i.Cap
 	case *ssa.Slice:
-		return l.part(i)
+		return w.canSlice(i)
 	case *ssa.Store:
 		addr, ok := i.Addr.(*ssa.IndexAddr)
-		return ok && l.element(addr) && l.private(addr.X, nil)
+		return ok && w.element(addr) && w.private(addr.X, nil)
 	case *ssa.IndexAddr:
-		return partOf(i) != nil || l.element(i)
+		return partOf(i) != nil || w.element(i)
 	case *ssa.FieldAddr:
 		return partOf(i) != nil
 	case *ssa.Index:
-		_, ok := l.listed(i.X.Type())
+		_, ok := w.listElem(i.X.Type())
 		return ok && !isConstList(i.X)
 	case *ssa.Range:
 		b, ok := i.X.Type().Underlying().(*types.Basic)
@@ -138,17 +141,17 @@ func (l *lowerer) calculatesIn(in ssa.Instruction) bool {
 	case *ssa.UnOp:
 		if i.Op == token.MUL {
 			addr, ok := i.X.(*ssa.IndexAddr)
-			return l.calculable(i.Type()) && (partOf(i.X) != nil || ok && l.element(addr))
+			return w.calculable(i.Type()) && (partOf(i.X) != nil || ok && w.element(addr))
 		}
-		return i.Op != token.ARROW && l.calculable(i.X.Type())
+		return i.Op != token.ARROW && w.calculable(i.X.Type())
 	case *ssa.Call:
 		if b, ok := i.Call.Value.(*ssa.Builtin); ok {
 			switch b.Name() {
 			case "len":
-				_, ok := l.listed(i.Call.Args[0].Type())
+				_, ok := w.listElem(i.Call.Args[0].Type())
 				return ok && !isConstList(i.Call.Args[0])
 			case "min", "max":
-				return l.calculable(i.Type()) && l.rep(i.Type()).kind != reflect.Float64 && len(i.Call.Args) == 2
+				return w.calculable(i.Type()) && w.config.Kind(i.Type()) != reflect.Float64 && len(i.Call.Args) == 2
 			}
 			return false
 		}
@@ -167,19 +170,20 @@ func isConstList(x ssa.Value) bool {
 	return !ok || b.Info()&types.IsString != 0
 }
 
-// element reports whether an address is that of a number in a slice or array, and only used to read and write that.
-func (l *lowerer) element(i *ssa.IndexAddr) bool {
+// element reports whether i addresses a number in a slice or array and is used only by loads and
+// stores.
+func (w *Compiler) element(i *ssa.IndexAddr) bool {
 	if a, ok := i.X.(*ssa.Alloc); ok {
-		_, ok := l.scratch(a)
+		_, ok := w.scratch(a)
 		return ok
 	}
-	if _, ok := l.listed(i.X.Type()); !ok || isConstList(i.X) {
+	if _, ok := w.listElem(i.X.Type()); !ok || isConstList(i.X) {
 		return false
 	}
 	return accessed(i)
 }
 
-// accessed reports whether an address is only used to read and write what is there.
+// accessed reports whether an address is used only by loads and stores.
 func accessed(i *ssa.IndexAddr) bool {
 	for _, r := range *i.Referrers() {
 		switch r := r.(type) {
@@ -195,10 +199,11 @@ func accessed(i *ssa.IndexAddr) bool {
 	return true
 }
 
-// scratch reports whether an Alloc is an array of numbers that is only used by its elements or as a slice, and returns their kind.
-func (l *lowerer) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
+// scratch reports whether i allocates an array of numbers that is only indexed or sliced, and
+// returns its element kind.
+func (w *Compiler) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
 	a, ok := i.Type().Underlying().(*types.Pointer).Elem().Underlying().(*types.Array)
-	if !ok || !l.calculable(a.Elem()) {
+	if !ok || !w.calculable(a.Elem()) {
 		return 0, false
 	}
 	for _, r := range *i.Referrers() {
@@ -213,42 +218,43 @@ func (l *lowerer) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
 			return 0, false
 		}
 	}
-	return l.rep(a.Elem()).kind, true
+	return w.config.Kind(a.Elem()), true
 }
 
-// part reports whether the machine can slice what i does.
-func (l *lowerer) part(i *ssa.Slice) bool {
+// canSlice reports whether the machine supports a slice expression.
+func (w *Compiler) canSlice(i *ssa.Slice) bool {
 	if a, ok := i.X.(*ssa.Alloc); ok {
-		if _, ok := l.scratch(a); !ok {
+		if _, ok := w.scratch(a); !ok {
 			return false
 		}
-	} else if _, ok := l.listed(i.X.Type()); !ok || isConstList(i.X) {
+	} else if _, ok := w.listElem(i.X.Type()); !ok || isConstList(i.X) {
 		return false
 	}
 	return i.Max == nil
 }
 
-// private reports whether a slice has been made in the function. seen has the phis on the way to it.
-func (l *lowerer) private(x ssa.Value, seen []ssa.Value) bool {
+// private reports whether the function itself allocated the slice x. seen holds the phis visited so
+// far.
+func (w *Compiler) private(x ssa.Value, seen []ssa.Value) bool {
 	switch x := x.(type) {
 	case *ssa.MakeSlice:
 		return true
 	case *ssa.Alloc:
-		_, ok := l.scratch(x)
+		_, ok := w.scratch(x)
 		return ok
 	case *ssa.Slice:
-		return l.private(x.X, seen)
+		return w.private(x.X, seen)
 	case *ssa.Phi:
 		if slices.Contains(seen, ssa.Value(x)) {
 			return true
 		}
 		seen = append(seen, x)
-		return !slices.ContainsFunc(x.Edges, func(e ssa.Value) bool { return !l.private(e, seen) })
+		return !slices.ContainsFunc(x.Edges, func(e ssa.Value) bool { return !w.private(e, seen) })
 	}
 	return false
 }
 
-// neverSet reports whether what is at an Alloc is only read.
+// neverSet reports whether the memory at an address is only read.
 func neverSet(x ssa.Value) bool {
 	for _, r := range *x.Referrers() {
 		switch r := r.(type) {
@@ -269,7 +275,7 @@ func neverSet(x ssa.Value) bool {
 	return true
 }
 
-// partOf returns the Alloc that x is the address of a part of, if that is only read, or nil.
+// partOf returns the Alloc that x points into if that is never written, or else nil.
 func partOf(x ssa.Value) *ssa.Alloc {
 	for {
 		switch v := x.(type) {

@@ -1,4 +1,4 @@
-package lower
+package calcgen
 
 import (
 	"go/token"
@@ -9,12 +9,13 @@ import (
 	"golang.org/x/tools/go/ssa"
 
 	"github.com/wakefs/wakefs/triggers/script/calc"
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
-// Blocks of functions that the machine of package calc runs. Loops compare at their end.
+// Control flow. Loops are inverted, so that they test their condition at the bottom.
 
-// choose decides which block is written behind b.
-func (w *calcWriter) choose(b *ssa.BasicBlock) {
+// choose selects the successor that is laid out directly after b.
+func (w *Compiler) choose(b *ssa.BasicBlock) {
 	w.next = nil
 	for _, s := range b.Succs {
 		if _, written := w.starts[s]; written || s == b {
@@ -28,7 +29,7 @@ func (w *calcWriter) choose(b *ssa.BasicBlock) {
 	}
 }
 
-func (w *calcWriter) block(b *ssa.BasicBlock) {
+func (w *Compiler) block(b *ssa.BasicBlock) {
 	w.starts[b] = len(w.code)
 	if panics(b) {
 		w.emit(calc.Fail, 0, 0, 0, 0)
@@ -37,11 +38,11 @@ func (w *calcWriter) block(b *ssa.BasicBlock) {
 	w.instructions(b)
 }
 
-func (w *calcWriter) instructions(b *ssa.BasicBlock) {
+func (w *Compiler) instructions(b *ssa.BasicBlock) {
 	for _, in := range b.Instrs {
 		switch i := in.(type) {
 		case *ssa.BinOp:
-			if !decides(i) {
+			if !flow.IsBranchCond(i) {
 				w.binop(i)
 			}
 		case *ssa.UnOp:
@@ -52,7 +53,7 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 			w.convert(i, i.X)
 		case *ssa.Index:
 			x := w.register(i.X)
-			elem, _ := w.listed(i.X.Type())
+			elem, _ := w.listElem(i.X.Type())
 			w.emit(calc.At(elem), w.register(i), x, w.register(i.Index), 0)
 		case *ssa.Alloc:
 			if elem, ok := w.scratch(i); ok && sliced(i) {
@@ -62,7 +63,7 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 				w.emit(calc.Clear, 0, w.register(i), 0, int64(size))
 			}
 		case *ssa.MakeSlice:
-			elem, _ := w.listed(i.Type())
+			elem, _ := w.listElem(i.Type())
 			_, size := calc.SetAt(elem)
 			n := w.register(i.Len)
 			w.emit(calc.Make, w.register(i), n, 0, int64(size))
@@ -70,7 +71,7 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 			w.slice(i)
 		case *ssa.Store:
 			addr := i.Addr.(*ssa.IndexAddr)
-			do, _ := calc.SetAt(w.rep(i.Val.Type()).kind)
+			do, _ := calc.SetAt(w.config.Kind(i.Val.Type()))
 			list, index := w.register(addr.X), w.register(addr.Index)
 			w.emit(do, w.register(i.Val), list, index, 0)
 		case *ssa.Range:
@@ -89,9 +90,9 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 		case *ssa.If:
 			w.branch(i, b)
 		case *ssa.Return:
-			var moves []shift
+			var moves []regMove
 			for k, x := range i.Results {
-				moves = append(moves, shift{k, x})
+				moves = append(moves, regMove{k, x})
 			}
 			w.move(moves)
 			w.emit(calc.Return, 0, 0, 0, 0)
@@ -99,17 +100,17 @@ func (w *calcWriter) instructions(b *ssa.BasicBlock) {
 	}
 }
 
-// shift is a register that gets a value.
-type shift struct {
+// regMove is the assignment of a value to a register.
+type regMove struct {
 	to   int
 	from ssa.Value
 }
 
-// move sets registers as if at once.
-func (w *calcWriter) move(list []shift) {
+// move emits a parallel move.
+func (w *Compiler) move(list []regMove) {
 	type pair struct{ to, from int }
 	var pairs []pair
-	var constants []shift
+	var constants []regMove
 	for _, m := range list {
 		if _, ok := w.number(m.from); ok {
 			constants = append(constants, m)
@@ -121,7 +122,7 @@ func (w *calcWriter) move(list []shift) {
 		free := slices.IndexFunc(pairs, func(p pair) bool {
 			return !slices.ContainsFunc(pairs, func(o pair) bool { return o != p && o.from == p.to })
 		})
-		if free < 0 { // they form a cycle, which a further register opens
+		if free < 0 { // a cycle; break it with a temporary
 			r := w.fresh()
 			w.emit(calc.Move, r, pairs[0].from, 0, 0)
 			pairs[0].from = r
@@ -136,27 +137,27 @@ func (w *calcWriter) move(list []shift) {
 	}
 }
 
-// phis returns what the phis of a block get from another; see jump in blocks.go.
-func (w *calcWriter) phis(from, to *ssa.BasicBlock, nth int) (list []shift) {
-	k := edge(from, to, nth)
+// phis returns the moves for the phis of to, on its nth edge from the block from.
+func (w *Compiler) phis(from, to *ssa.BasicBlock, nth int) (list []regMove) {
+	k := flow.Edge(from, to, nth)
 	for _, in := range to.Instrs {
 		phi, ok := in.(*ssa.Phi)
 		if !ok {
 			break
 		}
 		if r := w.register(phi); r != w.registers[phi.Edges[k]] || w.isConst(phi.Edges[k]) {
-			list = append(list, shift{r, phi.Edges[k]})
+			list = append(list, regMove{r, phi.Edges[k]})
 		}
 	}
 	return list
 }
 
-func (w *calcWriter) isConst(x ssa.Value) bool {
+func (w *Compiler) isConst(x ssa.Value) bool {
 	_, ok := x.(*ssa.Const)
 	return ok
 }
 
-func (w *calcWriter) jump(from, to *ssa.BasicBlock, nth int) {
+func (w *Compiler) jump(from, to *ssa.BasicBlock, nth int) {
 	w.move(w.phis(from, to, nth))
 	_, written := w.starts[to]
 	switch {
@@ -170,14 +171,14 @@ func (w *calcWriter) jump(from, to *ssa.BasicBlock, nth int) {
 	}
 }
 
-// onlyBranches reports whether a block does nothing but to decide where to go, as the one that a loop begins with: this is written
-// again at the end of each turn, which saves a jump.
+// onlyBranches reports whether a block only tests a condition, like a typical loop header. Such a
+// block is duplicated at the end of the loop body, which saves a jump.
 func onlyBranches(b *ssa.BasicBlock) bool {
 	for _, in := range b.Instrs {
 		switch i := in.(type) {
 		case *ssa.Phi, *ssa.DebugRef, *ssa.If:
 		case *ssa.BinOp:
-			if !decides(i) {
+			if !flow.IsBranchCond(i) {
 				return false
 			}
 		case *ssa.Call:
@@ -191,7 +192,7 @@ func onlyBranches(b *ssa.BasicBlock) bool {
 	return true
 }
 
-func (w *calcWriter) branch(i *ssa.If, b *ssa.BasicBlock) {
+func (w *Compiler) branch(i *ssa.If, b *ssa.BasicBlock) {
 	yes, no := b.Succs[0], b.Succs[1]
 	nth := 0
 	if yes == no {
@@ -220,10 +221,11 @@ func (w *calcWriter) branch(i *ssa.If, b *ssa.BasicBlock) {
 	w.jump(b, yes, 0)
 }
 
-// condition writes an instruction that goes to a block if x holds, or if it does not. It reports whether there is one.
-func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
+// condition emits a jump to a block that is taken if x is true or, with not, if x is false. It
+// reports whether the machine has such an instruction.
+func (w *Compiler) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	cmp, ok := x.(*ssa.BinOp)
-	if !ok || !decides(cmp) {
+	if !ok || !flow.IsBranchCond(cmp) {
 		do := calc.IfTrue
 		if not {
 			do = calc.IfFalse
@@ -233,16 +235,16 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	}
 	a, op, b := cmp.X, cmp.Op, cmp.Y
 	if _, ok := a.(*ssa.Const); ok {
-		a, op, b = b, mirrored[op], a
+		a, op, b = b, flow.Mirrored[op], a
 	}
-	kind := w.rep(a.Type()).kind
+	kind := w.config.Kind(a.Type())
 	if kind == reflect.Float64 {
 		if not {
-			return false // neither may hold
+			return false // with NaN, a comparison and its opposite are both false
 		}
 		switch op {
 		case token.GTR, token.GEQ:
-			a, op, b = b, mirrored[op], a
+			a, op, b = b, flow.Mirrored[op], a
 		}
 		do := map[token.Token]calc.Do{token.EQL: calc.IfEqualFloat, token.NEQ: calc.IfNotEqualFloat, token.LSS: calc.IfLessFloat, token.LEQ: calc.IfLessEqualFloat}[op]
 		x := w.register(a)
@@ -252,10 +254,11 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	if not && op == token.EQL {
 		op = token.NEQ
 	} else if not {
-		op = opposite[op]
+		op = flow.Opposite[op]
 	}
 	n, isConst := w.number(b)
-	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr // others are never negative as signed numbers
+	// narrower unsigned kinds compare correctly as signed
+	whole := kind == reflect.Uint || kind == reflect.Uint64 || kind == reflect.Uintptr
 	if isConst && (!whole || op == token.EQL || op == token.NEQ) {
 		if (op == token.LEQ || op == token.GTR) && n < math.MaxInt64 {
 			op, n = map[token.Token]token.Token{token.LEQ: token.LSS, token.GTR: token.GEQ}[op], n+1
@@ -266,7 +269,7 @@ func (w *calcWriter) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 		}
 	}
 	if op == token.LEQ || op == token.GTR {
-		a, op, b = b, mirrored[op], a
+		a, op, b = b, flow.Mirrored[op], a
 	}
 	do := map[token.Token]calc.Do{token.EQL: calc.IfEqual, token.NEQ: calc.IfNotEqual, token.LSS: calc.IfLess, token.GEQ: calc.IfGreaterEqual}[op]
 	if whole && op == token.LSS {
