@@ -174,7 +174,7 @@ func TestCopyRepeated(t *testing.T) {
 		same(t, logs, filepath.Join(dir, "new"))
 		same(t, logs, filepath.Join(dir, "newer"))
 	}
-	if _, out, code := n.run("cp", "-T", filepath.Join(logs, "2.log"), "wakefs:/old"); code != exitFailed || !strings.Contains(out, "another kind") {
+	if _, out, code := n.run("cp", "-T", filepath.Join(logs, "2.log"), "wakefs:/old"); code != exitFailed || !strings.Contains(out, "different file type") {
 		t.Errorf("a file over a directory: exit code %d: %s", code, out)
 	}
 	n.stop()

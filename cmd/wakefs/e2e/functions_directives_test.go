@@ -301,8 +301,8 @@ func TestOrderJourney(t *testing.T) {
 func TestRefusedDirectives(t *testing.T) {
 	n := startNode(t)
 	for name, tt := range map[string]struct{ directives, want string }{
-		"a": {"//wake:on arrive /x\n//wake:often", "a.go:2:1: unknown directive //wake:often; there are on, every,"},
-		"b": {"//wake:every \"* * *\"", "b.go:1:14: \"* * *\" is no schedule"},
+		"a": {"//wake:on arrive /x\n//wake:often", "a.go:2:1: unknown directive //wake:often; valid directives are on, every,"},
+		"b": {"//wake:every \"* * *\"", "b.go:1:14: \"* * *\" is not a valid schedule"},
 		"c": {"//wake:on arrive /x\n//wake:order trigger\n//wake:concurrency 8", "c.go:3:1: concurrency 8 contradicts //wake:order trigger"},
 		"d": {"//wake:on arrive /x\n//wake:batch 5 1s", "d.go:3:1: the script needs a func HandleBatch"},
 	} {

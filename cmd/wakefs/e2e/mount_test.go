@@ -403,7 +403,7 @@ func TestMountWithToken(t *testing.T) {
 	}
 	m.stop()
 
-	if _, stderr, code := runWakefs(t, "mount", addr, t.TempDir(), "--token", token, "--state", t.TempDir()); code != exitFailed || !strings.Contains(stderr, "used already") {
+	if _, stderr, code := runWakefs(t, "mount", addr, t.TempDir(), "--token", token, "--state", t.TempDir()); code != exitFailed || !strings.Contains(stderr, "already used") {
 		t.Errorf("a token that was used: exit %d, %s", code, stderr)
 	}
 	m = n.mountAt(addr, "--token", token, "--state", state) // the same machine again

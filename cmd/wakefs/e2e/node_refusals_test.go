@@ -45,7 +45,7 @@ func TestRefusals(t *testing.T) {
 		{[]string{"up", "--data", fresh, "--disk", other, "--disk", other}, exitUsage, "given twice"},
 		{[]string{"up", "--data", fresh, "--listen", "7400"}, exitUsage, "a port, such as"},
 		{[]string{"up", "--data", fresh, "--allow-http", "example.com"}, exitUsage, "such as https://"},
-		{[]string{"secret", "set", "a/b", "--data", n.data}, exitUsage, "is not the name of a secret"},
+		{[]string{"secret", "set", "a/b", "--data", n.data}, exitUsage, "is not a valid secret name"},
 		{[]string{"secret", "rm", "none", "--data", n.data}, exitFailed, "wakefs secret list"},
 		{[]string{"up", "--data", fresh, "--durability", "never"}, exitUsage, "--durability never"},
 		{[]string{"up", "--data", fresh, "--triggers", filepath.Join(other, "none")}, exitFailed, "does not exist"},

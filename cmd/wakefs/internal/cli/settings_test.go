@@ -119,7 +119,7 @@ func TestWrongSettings(t *testing.T) {
 		"join: box1":                     "--join box1: need the HOST:PORT where a node listens (from s.yaml:1)",
 		"metrics: localhost:94000":       "--metrics localhost:94000: need",
 		"join: box1:7400":                "--join needs --token",
-		"join: box1:7400\ntoken: a":      "--token: token: invalid argument: this is no token",
+		"join: box1:7400\ntoken: a":      "--token: token: invalid argument: invalid token",
 		"join: box1:7400\ntoken-file: a": "--join needs --token",
 		"triggers: none":                 "--triggers none: no such folder",
 		"data: a/b\nmount: a":            "--data a/b is below the mount point",
