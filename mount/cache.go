@@ -5,17 +5,17 @@ import (
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
-// BelieveFor is the short TTL of names and attributes. Within this time, the kernel of a sole mount
+// ShortTTL is the short TTL of names and attributes. Within this time, the kernel of a sole mount
 // stops using what it cached before another mount joined.
-const BelieveFor = kcache.ShortTTL
+const ShortTTL = kcache.ShortTTL
 
 // Changed queues an invalidation for a change made by another session. A zero Change invalidates
 // everything. Changed never blocks.
 func (m *Mount) Changed(c fs.Change) { m.cache.Changed(c) }
 
-// Recalled revokes the kernel's leases on attributes and names that another session has changed.
+// Invalidate revokes the kernel's leases on attributes and names that another session has changed.
 // It returns once the kernel no longer uses them, at the latest when the leases expire.
-func (m *Mount) Recalled(list []fs.Change) { m.cache.Recalled(list) }
+func (m *Mount) Invalidate(list []fs.Change) { m.cache.Invalidate(list) }
 
 // DropsPages reports whether the kernel drops a file's pages by itself when it sees new attributes.
 // If not, it serves stale pages, and zeros beyond them, until Changed is called.
@@ -27,6 +27,6 @@ func (m *Mount) Holds(ino fs.Ino) bool { return m.cache.Holds(ino) }
 // Forget implements gofuse.RawFileSystem.
 func (m *Mount) Forget(ino, lookups uint64) {
 	if m.cache.Forget(fs.Ino(ino), lookups) {
-		m.c.LetGo(m.ctx, fs.Ino(ino))
+		m.c.Forget(m.ctx, fs.Ino(ino))
 	}
 }

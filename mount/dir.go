@@ -58,7 +58,7 @@ func (m *Mount) ReadDirPlus(_ <-chan struct{}, in *gofuse.ReadIn, out *gofuse.Di
 		if p == nil || !m.cache.WorthPriming(o.dir.Len()) {
 			return true
 		}
-		if a, err := o.dir.Look(r.ctx, p); err == nil {
+		if a, err := o.dir.Stat(r.ctx, p); err == nil {
 			m.entry(&r, o.dir.Ino(), p.Name, &a, 0, eo)
 		}
 		return true

@@ -95,7 +95,7 @@ func (m *Mount) primePages(r *request, h *client.Handle, a *fs.Attr) bool {
 func (m *Mount) created(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.CreateOut) {
 	m.opened(r, h, a, flags, &out.OpenOut)
 	if h.Flags()&client.Write != 0 { // a file with a writer gets the short TTL
-		out.AttrValid = min(out.AttrValid, uint64(BelieveFor/time.Second))
+		out.AttrValid = min(out.AttrValid, uint64(ShortTTL/time.Second))
 	}
 }
 

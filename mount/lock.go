@@ -103,7 +103,7 @@ func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	if err := m.c.Meta().Lock(ctx, l); err != nil {
 		return err
 	}
-	m.c.Renew(ctx, l.Ino, m.cache.DropPages)
+	m.c.Revalidate(ctx, l.Ino, m.cache.DropPages)
 	return nil
 }
 

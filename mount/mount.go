@@ -144,7 +144,7 @@ func New(o Options) (*Mount, error) {
 	m.cache = kcache.New(kernel, kcache.Host{
 		AutoInvalidate: m.direct,
 		Shared:         m.shared,
-		Leased:         m.c.Keeps,
+		Leased:         m.c.Caching,
 		GetAttr:        m.c.GetAttr,
 		Readers:        m.handles.readers,
 		Writers:        m.handles.writers,

@@ -18,7 +18,7 @@ const capability = "security.capability"
 func (m *Mount) GetXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string, dest []byte) (uint32, gofuse.Status) {
 	r := m.begin("getxattr", h)
 	defer r.end()
-	if name == capability && m.c.Changing(fs.Ino(h.NodeId)) {
+	if name == capability && m.c.Dirty(fs.Ino(h.NodeId)) {
 		return 0, gofuse.ENODATA // committing the buffered writes will remove it
 	}
 	v, err := m.c.Meta().GetXattr(r.ctx, fs.Ino(h.NodeId), name)
@@ -38,7 +38,7 @@ func (m *Mount) ListXAttr(_ <-chan struct{}, h *gofuse.InHeader, dest []byte) (u
 	}
 	var b []byte
 	for _, n := range names {
-		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") || n == capability && m.c.Changing(fs.Ino(h.NodeId)) {
+		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") || n == capability && m.c.Dirty(fs.Ino(h.NodeId)) {
 			continue // hidden from this caller, or about to be removed
 		}
 		b = append(append(b, n...), 0)
@@ -62,7 +62,7 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 		return m.status("setxattr", in.NodeId, err)
 	}
 	if mode, ok := plainACL(name, data); ok { // cp and install set the mode this way
-		if _, ok := m.c.Postpone(cred(&in.InHeader), &fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetMode, Mode: mode}); ok {
+		if _, ok := m.c.DeferSetAttr(cred(&in.InHeader), &fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetMode, Mode: mode}); ok {
 			return gofuse.OK
 		}
 	}

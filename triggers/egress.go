@@ -81,8 +81,8 @@ func OpenSecrets(store SecretStore) (*Secrets, error) {
 
 func (s *Secrets) impl() *egress.Secrets { return (*egress.Secrets)(s) }
 
-// Renew reloads the secrets, which another node may have changed.
-func (s *Secrets) Renew() error { return s.impl().Renew() }
+// Reload reloads the secrets, which another node may have changed.
+func (s *Secrets) Reload() error { return s.impl().Reload() }
 
 // Set stores or replaces a secret that the functions of owner, and those of root, may read.
 func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {

@@ -67,8 +67,8 @@ const (
 	placeRetry = 20 * time.Millisecond
 )
 
-// Meet updates the list of other nodes. The host calls it about once a second.
-func (d *Dispatcher) Meet(ctx context.Context, now []Peer) {
+// SetPeers updates the list of other nodes. The host calls it about once a second.
+func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 	if len(now) == 0 && !d.peers.any.Load() {
 		return
 	}

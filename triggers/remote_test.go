@@ -75,7 +75,7 @@ func (m *remoteCluster) know(name string) {
 func (m *remoteCluster) meet(takes bool) {
 	m.c.t.Helper()
 	m.c.until("all nodes are probed", func() error {
-		m.c.d.Meet(m.c.t.Context(), m.peers)
+		m.c.d.SetPeers(m.c.t.Context(), m.peers)
 		m.c.d.mu.Lock()
 		defer m.c.d.mu.Unlock()
 		for _, p := range m.c.d.peers.list {

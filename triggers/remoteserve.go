@@ -137,7 +137,7 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 		return errors.New("its HTTP allowlist differs from the leader's")
 	}
 	if len(prog.Spec.Secrets) > 0 {
-		if err := r.o.Secrets.Renew(); err != nil {
+		if err := r.o.Secrets.Reload(); err != nil {
 			return err
 		}
 	}

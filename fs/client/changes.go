@@ -23,7 +23,7 @@ func (c *Client) followChanges(ctx context.Context) {
 			c.Changed(ch)
 		}
 		// batch further changes into one wake-up
-		if len(changes) > 0 && !c.o.kernelAwaitsChanges(c.Keeps()) {
+		if len(changes) > 0 && !c.o.kernelAwaitsChanges(c.Caching()) {
 			_ = fs.Sleep(ctx, changeBatchDelay)
 		}
 	}

@@ -30,7 +30,7 @@ type Options struct {
 	// stripe. The default is 16 KiB.
 	InlineMax int
 	// Postpones defers attribute changes on a new file until its data is committed; see
-	// Client.Postpone.
+	// Client.DeferSetAttr.
 	Postpones bool
 	// Ragged, if set, is called for each file that a commit leaves fragmented. It must not block.
 	Ragged func(fs.Ino)
@@ -38,7 +38,7 @@ type Options struct {
 	// block.
 	Inlined func(fs.Ino)
 	// Holds, if set, reports whether something other than a Handle, such as a mount's kernel, still
-	// references an inode that may be unlinked. That holder calls Client.LetGo when its reference
+	// references an inode that may be unlinked. That holder calls Client.Forget when its reference
 	// ends. Holds must not block.
 	Holds func(fs.Ino) bool
 	// Released, if set, is called when the last writer of a file releases it. It must not block.
@@ -112,9 +112,9 @@ func (c *Client) Meta() fs.Meta { return c.meta }
 // Stripes returns the client's stripe store.
 func (c *Client) Stripes() *Stripes { return c.o.Stripes }
 
-// Keeps reports whether the metadata cache is active. If so, a kernel may cache metadata for
+// Caching reports whether the metadata cache is active. If so, a kernel may cache metadata for
 // fs.LeaseTTL despite other mounts, because Options.Recalled is called for each change.
-func (c *Client) Keeps() bool { return c.cache != nil && c.cache.Active() }
+func (c *Client) Caching() bool { return c.cache != nil && c.cache.Active() }
 
 // Intervals of Run.
 const (

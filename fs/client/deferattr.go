@@ -30,10 +30,10 @@ const (
 	ownerBits       = 0o700
 )
 
-// Postpone defers an attribute change on a new file until its data is committed, and returns the
+// DeferSetAttr defers an attribute change on a new file until its data is committed, and returns the
 // resulting attributes. It returns false, and does nothing, unless deferring is equivalent to
 // changing them immediately.
-func (c *Client) Postpone(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
+func (c *Client) DeferSetAttr(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	f := c.peek(op.Ino)
 	if f == nil || !c.o.Postpones {
 		return fs.Attr{}, false

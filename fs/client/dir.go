@@ -106,9 +106,9 @@ func (d *Dir) Read(ctx context.Context, after Position, yield func(*Place) bool)
 // Len returns the number of entries in the listing. Call it only from Read's yield function.
 func (d *Dir) Len() int { return d.mu.entries }
 
-// Look returns the current attributes of an entry. Call it only from Read's yield function. It
+// Stat returns the current attributes of an entry. Call it only from Read's yield function. It
 // returns KindNotFound if the name is gone or now refers to another inode.
-func (d *Dir) Look(ctx context.Context, p *Place) (fs.Attr, error) {
+func (d *Dir) Stat(ctx context.Context, p *Place) (fs.Attr, error) {
 	// check lazily: while others change the directory, this request waits for their commits
 	if !d.mu.checked {
 		dir, err := d.c.meta.GetAttr(ctx, d.ino)
@@ -141,7 +141,7 @@ func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
 		}
 		// With the metadata cache active, loading also prefetches the attributes of changed
 		// entries.
-		if s == nil || s.newest.Load().version != d.mu.version || d.c.Keeps() {
+		if s == nil || s.newest.Load().version != d.mu.version || d.c.Caching() {
 			entries, err := d.load(ctx)
 			if err != nil {
 				return err
@@ -162,7 +162,7 @@ func (d *Dir) beginLocked(ctx context.Context, continues bool) error {
 // load reads all entries.
 func (d *Dir) load(ctx context.Context) (entries []Place, err error) {
 	limit := dirPage
-	if d.c.Keeps() {
+	if d.c.Caching() {
 		limit = largeDirPage
 	}
 	for after, pages := "", 0; ; pages++ {

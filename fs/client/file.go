@@ -15,7 +15,7 @@ type file struct {
 	writers int // writable handles; guarded by Client.mu
 
 	flush        sync.Mutex // held for a whole commit, so that commits are serialized
-	revalidating sync.Mutex // held while Renew drops a cache; locked before flush
+	revalidating sync.Mutex // held while Revalidate drops a cache; locked before flush
 
 	mu struct {
 		sync.Mutex
@@ -43,7 +43,7 @@ type file struct {
 		// created or truncated since the last announcement; the last close announces it
 		touched bool
 
-		// validated is the oldest version that a cache above the client can hold; see Renew. The
+		// validated is the oldest version that a cache above the client can hold; see Revalidate. The
 		// client's own writes pass through such a cache.
 		validated fs.Version
 

@@ -154,7 +154,7 @@ func (h *Handle) Release(ctx context.Context) error {
 		f.flush.Lock()
 		f.discardLocked(ctx) // uncommitted data is lost, and the error has been returned
 		f.flush.Unlock()
-		c.LetGo(ctx, f.ino)
+		c.Forget(ctx, f.ino)
 	}
 	return err
 }

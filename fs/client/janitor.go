@@ -48,14 +48,14 @@ func (j *Janitor) Run(ctx context.Context) { j.tasks.Run(ctx) }
 // Counts returns the totals so far.
 func (j *Janitor) Counts() Counts { return Counts(j.tasks.Counts()) }
 
-// Degraded queues a stripe with missing or corrupt shards for repair. It never blocks.
-func (j *Janitor) Degraded(id fs.StripeID) { j.tasks.QueueRepair(id) }
+// QueueRepair queues a stripe with missing or corrupt shards for repair. It never blocks.
+func (j *Janitor) QueueRepair(id fs.StripeID) { j.tasks.QueueRepair(id) }
 
-// Ragged queues a fragmented file for compaction. It never blocks.
-func (j *Janitor) Ragged(ino fs.Ino) { j.tasks.QueueCompaction(ino) }
+// QueueCompaction queues a fragmented file for compaction. It never blocks.
+func (j *Janitor) QueueCompaction(ino fs.Ino) { j.tasks.QueueCompaction(ino) }
 
-// Inlined queues a file with inline data for packing. It never blocks.
-func (j *Janitor) Inlined(ino fs.Ino) { j.tasks.QueuePacking(ino) }
+// QueuePacking queues a file with inline data for packing. It never blocks.
+func (j *Janitor) QueuePacking(ino fs.Ino) { j.tasks.QueuePacking(ino) }
 
 // Repair rebuilds a stripe's shards where it can, and records which are still missing.
 func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error { return j.tasks.Repair(ctx, st) }
@@ -63,9 +63,9 @@ func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error { return j.tas
 // Compact rewrites a file's fragments. It skips a file that changes in the meantime.
 func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error { return j.tasks.Compact(ctx, ino) }
 
-// Destage packs the small files among inos into shared stripes. If the last stripe would hold fewer
-// than least bytes, Destage does not write it and returns its files.
-func (j *Janitor) Destage(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
+// Pack packs the small files among inos into shared stripes. If the last stripe would hold fewer
+// than least bytes, Pack does not write it and returns its files.
+func (j *Janitor) Pack(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
 	return j.tasks.Pack(ctx, inos, least)
 }
 

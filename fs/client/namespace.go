@@ -86,7 +86,7 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 	if f == nil {
 		return c.proposeOne(ctx, cred, op)
 	}
-	if attr, ok := c.Postpone(cred, op); ok {
+	if attr, ok := c.DeferSetAttr(cred, op); ok {
 		return attr, nil
 	}
 	if err := f.flushDeferred(ctx); err != nil {
@@ -134,8 +134,8 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 	return attr, c.Overlay(ctx, &attr)
 }
 
-// Changing reports whether the file has uncommitted writes.
-func (c *Client) Changing(ino fs.Ino) bool {
+// Dirty reports whether the file has uncommitted writes.
+func (c *Client) Dirty(ino fs.Ino) bool {
 	f := c.peek(ino)
 	return f != nil && f.dirtySince(fs.MaxSize)
 }

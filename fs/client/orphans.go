@@ -65,9 +65,9 @@ func (c *Client) heldLocked(ino fs.Ino) bool {
 	return c.mu.files[ino] != nil || c.o.Holds != nil && c.o.Holds(ino)
 }
 
-// LetGo signals that a reference to an inode has ended. If it was the last reference to an orphan,
+// Forget signals that a reference to an inode has ended. If it was the last reference to an orphan,
 // the orphan is released immediately instead of with the next keep-alive.
-func (c *Client) LetGo(ctx context.Context, ino fs.Ino) {
+func (c *Client) Forget(ctx context.Context, ino fs.Ino) {
 	c.mu.Lock()
 	mark, released := c.mu.orphans[ino]
 	if released = released && !c.heldLocked(ino); released {

@@ -15,13 +15,13 @@ func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
 }
 
-// Renew revalidates a cache of an open file's content; it is the reader's counterpart of Publish.
+// Revalidate revalidates a cache of an open file's content; it is the reader's counterpart of Publish.
 // It calls drop if another session may have written the file since it was opened or last
 // revalidated. It compares versions, because invalidations can be lost in a failover.
 //
 // A second caller waits for the first one's drop instead of making its own, which would race with
 // the requests that the first caller makes under its file lock.
-func (c *Client) Renew(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
+func (c *Client) Revalidate(ctx context.Context, ino fs.Ino, drop func(fs.Ino)) {
 	f := c.peek(ino)
 	if f == nil {
 		return

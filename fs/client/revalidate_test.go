@@ -37,7 +37,7 @@ func TestRevalidate(t *testing.T) {
 		}
 		drops := 0
 		for range 2 {
-			w.Client.Renew(ctx, mine.Ino(), func(fs.Ino) { drops++ })
+			w.Client.Revalidate(ctx, mine.Ino(), func(fs.Ino) { drops++ })
 		}
 		if err != nil || drops != c.drops {
 			t.Errorf("after %q: %d drops, want %d: %v", c.writers, drops, c.drops, err)

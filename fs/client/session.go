@@ -9,7 +9,7 @@ import (
 )
 
 // Mover is a metadata service that runs on this node and may lose leadership. A session opened by
-// Lasting follows the leader and replays its unconfirmed Txs there.
+// OpenReconnecting follows the leader and replays its unconfirmed Txs there.
 type Mover interface {
 	fs.MetaService
 	// Others reports whether any other node can become the leader. If not, errors are not retried.
@@ -22,15 +22,15 @@ type Mover interface {
 
 var _ session.Mover = Mover(nil)
 
-// Lasting opens a reconnecting session. Its requests are retried until the service responds or
+// OpenReconnecting opens a reconnecting session. Its requests are retried until the service responds or
 // their context ends, and it reopens itself after it has expired. The name appears in status
 // output.
-func Lasting(ctx context.Context, service fs.MetaService, name string, log *slog.Logger) (fs.Meta, error) {
+func OpenReconnecting(ctx context.Context, service fs.MetaService, name string, log *slog.Logger) (fs.Meta, error) {
 	return session.Open(ctx, service, name, log)
 }
 
-// KeepSession sends a keep-alive for a session that has no open files, and releases all orphans.
-func KeepSession(ctx context.Context, m fs.Meta) error {
+// KeepSessionAlive sends a keep-alive for a session that has no open files, and releases all orphans.
+func KeepSessionAlive(ctx context.Context, m fs.Meta) error {
 	var released []fs.Orphan
 	for range maxOrphanRounds {
 		queried, err := m.KeepAlive(ctx, released)

@@ -39,8 +39,8 @@ func NewStripes(m fs.Maintenance, servers fs.Servers, seed uint64) *Stripes {
 // Refresh fetches the cluster map.
 func (s *Stripes) Refresh(ctx context.Context) error { return s.store.Refresh(ctx) }
 
-// Learn adopts a cluster map, unless the cached one is newer.
-func (s *Stripes) Learn(m fs.ClusterMap) { s.store.Learn(m) }
+// SetMap adopts a cluster map, unless the cached one is newer.
+func (s *Stripes) SetMap(m fs.ClusterMap) { s.store.SetMap(m) }
 
 // Write stores 1 to fs.MaxStripe bytes durably as stripe id, and returns the record for an
 // fs.Commit. It may overwrite the spare capacity of data. If busy is true, a straggler may still be
@@ -81,9 +81,9 @@ const (
 	MinBuffers     = stripe.MinBuffers
 )
 
-// Timely wraps remote chunk servers with adaptive timeouts and backoff, so that a read fails over
+// WithTimeouts wraps remote chunk servers with adaptive timeouts and backoff, so that a read fails over
 // to parity instead of waiting for a server that is powered off, partitioned or frozen.
-func Timely(servers fs.Servers) fs.Servers { return stripe.WithTimeouts(servers) }
+func WithTimeouts(servers fs.Servers) fs.Servers { return stripe.WithTimeouts(servers) }
 
 // Carrier is a remote chunk server that can report the traffic on its connections.
 type Carrier interface {

@@ -54,7 +54,7 @@ const (
 
 // sessionPropagation is the time until all nodes have seen a new mount's session and their kernels'
 // cached entries have expired.
-const sessionPropagation = heartbeatInterval + mount.BelieveFor
+const sessionPropagation = heartbeatInterval + mount.ShortTTL
 
 // Attach mounts the cluster of the node at cfg.Addr and returns once the mount is serving. On error
 // it stops whatever it has started.
@@ -92,7 +92,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	if cfg.Dir == "" { // no cache to invalidate, and write errors go to the caller
 		name, shared, files = "copy "+peers.HostName(), nil, nil
 	}
-	session, err := client.Lasting(ctx, service, name, log.With("part", "metadata"))
+	session, err := client.OpenReconnecting(ctx, service, name, log.With("part", "metadata"))
 	if err != nil {
 		return a, err
 	}
@@ -107,7 +107,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	})
 	servers := wire.NewServers(options, nil)
 	a.group.OnClose(func(context.Context) error { servers.Close(); return nil })
-	stripes := client.NewStripes(remoteMap{session, service, servers, cfg.Addr, id, local}, client.Timely(servers),
+	stripes := client.NewStripes(remoteMap{session, service, servers, cfg.Addr, id, local}, client.WithTimeouts(servers),
 		rand.Uint64())
 	stripes.Patient.Store(true)
 	if cfg.Buffers > 0 {
@@ -175,7 +175,7 @@ func localDialer(data string) wire.Dialer {
 		defer dir.Close()
 		a, err := trust.Open(dir, l.Node, nil, time.Now)
 		if err == nil {
-			err = a.Show(l.System)
+			err = a.IssueCertificate(l.System)
 		}
 		if err != nil {
 			return nil, err
@@ -260,7 +260,7 @@ func (d remoteMap) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	}
 	servers := make([]fs.ServerInfo, len(m.Servers))
 	for i := range m.Servers {
-		if servers[i] = m.Servers[i]; servers[i].Addr == "" || d.id == nil || d.id.Met(d.addr) == servers[i].Node() {
+		if servers[i] = m.Servers[i]; servers[i].Addr == "" || d.id == nil || d.id.NodeAt(d.addr) == servers[i].Node() {
 			servers[i].Addr = d.addr
 		}
 	}

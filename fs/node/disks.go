@@ -73,6 +73,6 @@ func (n *Node) openDisks(ctx context.Context) error {
 // onCorrupt queues the repair of a corrupt shard, once the janitor exists.
 func (n *Node) onCorrupt(a fs.ShardAddr) {
 	if j := n.janitor.Load(); j != nil {
-		j.Degraded(a.Stripe)
+		j.QueueRepair(a.Stripe)
 	}
 }

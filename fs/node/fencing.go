@@ -37,18 +37,18 @@ func exportPast(err error) error {
 	return err
 }
 
-// Gone returns err if it reports that the node is fenced, so that a restart would not help, and
+// FencingReason returns err if it reports that the node is fenced, so that a restart would not help, and
 // nil otherwise.
-func Gone(err error) error {
+func FencingReason(err error) error {
 	if _, ok := errors.AsType[*PastError](err); ok {
 		return err
 	}
 	return fencing.Reason(err)
 }
 
-// Removed returns a channel that is closed when the node is fenced. The caller should then close
+// Fenced returns a channel that is closed when the node is fenced. The caller should then close
 // the node.
-func (n *Node) Removed() <-chan struct{} { return n.fence.Done() }
+func (n *Node) Fenced() <-chan struct{} { return n.fence.Done() }
 
-// Why waits until the node is fenced and returns the reason.
-func (n *Node) Why() error { return exportPast(n.fence.Err()) }
+// FencingReason waits until the node is fenced and returns the reason.
+func (n *Node) FencingReason() error { return exportPast(n.fence.Err()) }

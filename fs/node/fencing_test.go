@@ -13,8 +13,8 @@ func TestSupersededIsPastError(t *testing.T) {
 	if past, ok := errors.AsType[*PastError](err); !ok || past.Error() != superseded.Error() {
 		t.Errorf("errors.As found %v in %q", past, err)
 	}
-	if Gone(err) == nil {
-		t.Errorf("Gone does not recognize %q", err)
+	if FencingReason(err) == nil {
+		t.Errorf("FencingReason does not recognize %q", err)
 	}
 	if err := exportPast(ErrRemoved); err != ErrRemoved {
 		t.Errorf("ErrRemoved became %v", err)

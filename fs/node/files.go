@@ -39,7 +39,7 @@ func (v *frontend) open(o client.Options) {
 	}
 	o.Recalled = func(list []fs.Change) {
 		if m := v.mount.Load(); m != nil {
-			m.Recalled(list)
+			m.Invalidate(list)
 		}
 	}
 	v.files = client.New(o)
@@ -117,8 +117,8 @@ func (n *Node) openClient(ctx context.Context) error {
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
 		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load,
-		Ragged:   func(ino fs.Ino) { n.janitor.Load().Ragged(ino) },
-		Inlined:  func(ino fs.Ino) { n.janitor.Load().Inlined(ino) },
+		Ragged:   func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
+		Inlined:  func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
 		Released: n.functions.Released,
 	}
 	n.frontend.open(o)
@@ -132,7 +132,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
 	n.janitor.Store(janitor)
-	n.stripes.Degraded = janitor.Degraded
+	n.stripes.Degraded = janitor.QueueRepair
 	n.mountGroup.Go(n.files.Run)
 	n.group.Go(janitorFiles.Run)
 	n.group.Go(janitor.Run)

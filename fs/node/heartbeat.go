@@ -49,9 +49,9 @@ func (n *Node) heartbeat(ctx context.Context) error {
 		return err
 	}
 	n.servers.NoteRetained(disks, m.Status)
-	n.stripes.Learn(m)
-	n.stripes.Patient.Store(n.servers.Learn(m.Servers))
-	if err := n.trust.Learn(ctx); err != nil {
+	n.stripes.SetMap(m)
+	n.stripes.Patient.Store(n.servers.SetServers(m.Servers))
+	if err := n.trust.Refresh(ctx); err != nil {
 		return err
 	}
 	if n.health.Started() {
@@ -71,5 +71,5 @@ func (n *Node) heartbeat(ctx context.Context) error {
 			m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL
 		}
 	}
-	return client.KeepSession(ctx, n.session)
+	return client.KeepSessionAlive(ctx, n.session)
 }

@@ -104,7 +104,7 @@ func (n *Node) identify(system fs.SystemID) error {
 		return nil
 	}
 	n.layout.System = system
-	return n.trust.Show(system)
+	return n.trust.IssueCertificate(system)
 }
 
 // openCopies compares the metadata with the state of the disks, and starts copying it to them.

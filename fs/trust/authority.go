@@ -98,7 +98,7 @@ func Open(dir disk.FS, node string, sessions []byte, now func() time.Time) (*Aut
 	if err != nil {
 		return nil, fs.Errorf("open", fs.KindOther, file, "%w", err)
 	}
-	return a, a.Show("")
+	return a, a.IssueCertificate("")
 }
 
 func (a *Authority) load() error {
@@ -157,9 +157,9 @@ func (a *Authority) sign(name pkix.Name, public any, uses ...x509.ExtKeyUsage) (
 	return x509.CreateCertificate(rand.Reader, t, a.ca, public, a.key)
 }
 
-// Show issues this node a new certificate. That happens at every start, and again when the node
+// IssueCertificate issues this node a new certificate. That happens at every start, and again when the node
 // learns its file system's ID.
-func (a *Authority) Show(system fs.SystemID) error {
+func (a *Authority) IssueCertificate(system fs.SystemID) error {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -176,9 +176,9 @@ func (a *Authority) Show(system fs.SystemID) error {
 	return err
 }
 
-// Past reports that this node is fenced. The channel delivers the address of a node that has a
+// Fenced reports that this node is fenced. The channel delivers the address of a node that has a
 // later generation.
-func (a *Authority) Past() <-chan string { return a.fenced }
+func (a *Authority) Fenced() <-chan string { return a.fenced }
 
 // SessionKey returns the key that signs session tokens.
 func (a *Authority) SessionKey() []byte { return a.Sessions }

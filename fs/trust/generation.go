@@ -35,9 +35,9 @@ func (e generation) number() int {
 	return n
 }
 
-// Renew starts a new generation for the node with the data directory dir, which fences all other
+// NewGeneration starts a new generation for the node with the data directory dir, which fences all other
 // nodes. It does nothing if dir has no trust.json.
-func Renew(dir disk.FS) error {
+func NewGeneration(dir disk.FS) error {
 	s, err := readState(dir)
 	if s == nil || err != nil {
 		return err
@@ -191,9 +191,9 @@ func SystemAt(ctx context.Context, addr string) (system fs.SystemID) {
 	return system
 }
 
-// Runs returns the address of a running node of the file system among addrs, or "" if it finds
+// FindRunning returns the address of a running node of the file system among addrs, or "" if it finds
 // none. A node of an earlier release does not name its file system, and always matches.
-func Runs(ctx context.Context, system fs.SystemID, addrs []string) string {
+func FindRunning(ctx context.Context, system fs.SystemID, addrs []string) string {
 	return probeAll(ctx, addrs, func(o *nodeCert) bool { return len(o.chain) == 2 && cmp.Or(o.system, system) == system })
 }
 

@@ -36,8 +36,8 @@ type Identity struct {
 	met sync.Map // address → ID of the node last seen there
 }
 
-// Met returns the ID of the node that was last seen at addr, or "".
-func (id *Identity) Met(addr string) string {
+// NodeAt returns the ID of the node that was last seen at addr, or "".
+func (id *Identity) NodeAt(addr string) string {
 	node, _ := id.met.Load(addr)
 	s, _ := node.(string)
 	return s

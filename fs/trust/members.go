@@ -158,7 +158,7 @@ func (a *Authority) Use(ctx context.Context, meta fs.Meta) error {
 			return err
 		}
 	}
-	return a.Learn(ctx)
+	return a.Refresh(ctx)
 }
 
 // registry returns the metadata that holds the member list.
@@ -168,9 +168,9 @@ func (a *Authority) registry() fs.Meta {
 	return a.list.meta
 }
 
-// Learn refreshes the cached member list, which makes revocations take effect. Call it about once a
+// Refresh refreshes the cached member list, which makes revocations take effect. Call it about once a
 // second.
-func (a *Authority) Learn(ctx context.Context) error {
+func (a *Authority) Refresh(ctx context.Context) error {
 	if err := a.list.refresh(ctx); err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (a *Authority) put(ctx context.Context, m *fs.Member) error {
 // Enroll adds this node to the member list, or updates its record.
 func (a *Authority) Enroll(ctx context.Context, name, addr, meta string) error {
 	for {
-		if err := a.Learn(ctx); err != nil {
+		if err := a.Refresh(ctx); err != nil {
 			return err
 		}
 		m, known := (*a.list.byID.Load())[a.node]
@@ -262,7 +262,7 @@ func (a *Authority) SetFar(ctx context.Context, id string, far bool) error {
 // server ID.
 func (a *Authority) change(ctx context.Context, id string, f func(*fs.Member)) (meta string, err error) {
 	for {
-		if err := a.Learn(ctx); err != nil {
+		if err := a.Refresh(ctx); err != nil {
 			return "", err
 		}
 		m, known := (*a.list.byID.Load())[id]
@@ -350,7 +350,7 @@ func (a *Authority) Revoke(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	return a.Learn(ctx)
+	return a.Refresh(ctx)
 }
 
 // Request is a request for admission.
@@ -374,7 +374,7 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "", format+"; run `wakefs token` on the node to get a new one", args...)
 	}
 	const unknown = "this token is not known: it was revoked, or the metadata was restored from before it was issued"
-	if err := a.Learn(ctx); err != nil {
+	if err := a.Refresh(ctx); err != nil {
 		return Answer{}, err
 	}
 	m, known := (*a.list.byID.Load())[q.Member]
@@ -403,7 +403,7 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 	} else if err != nil {
 		return Answer{}, err
 	}
-	return resp, a.Learn(ctx)
+	return resp, a.Refresh(ctx)
 }
 
 // issueCredentials returns the credentials for a new member.

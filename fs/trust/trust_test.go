@@ -326,7 +326,7 @@ func TestNodeJoin(t *testing.T) {
 	second := startNodeOf(t, data.Dir(), false, first.service)
 	late := first.token(t)
 	// it now knows the token, but will not know that it was used
-	if err := second.Learn(t.Context()); err != nil {
+	if err := second.Refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	newcomer, err := Join(t.Context(), t.TempDir(), first.addr, late, "pc3")
@@ -385,7 +385,7 @@ func TestFencing(t *testing.T) {
 		return data
 	}
 	alone := t.TempDir()
-	if err := Renew(join(first, alone)); err != nil {
+	if err := NewGeneration(join(first, alone)); err != nil {
 		t.Fatal(err)
 	}
 	second := startNodeOf(t, alone, false, first.service)
@@ -393,7 +393,7 @@ func TestFencing(t *testing.T) {
 		t.Errorf("connecting to a fenced node: %v", err)
 	}
 	select {
-	case at := <-second.Past():
+	case at := <-second.Fenced():
 		t.Errorf("the newer node was fenced by %s", at)
 	default:
 	}
@@ -404,7 +404,7 @@ func TestFencing(t *testing.T) {
 		t.Errorf("connecting from a fenced node: %v", err)
 	}
 	select {
-	case at := <-first.Past():
+	case at := <-first.Fenced():
 		if at != second.addr {
 			t.Errorf("fenced by the wrong node, %s", at)
 		}
@@ -429,14 +429,14 @@ func TestFencing(t *testing.T) {
 	if at, err := Past(t.Context(), first.dir, system, []string{restored.addr}); at != "" || err != nil {
 		t.Errorf("superseded by another file system: %q, %v", at, err)
 	}
-	if err := restored.Show(system); err != nil {
+	if err := restored.IssueCertificate(system); err != nil {
 		t.Fatal(err)
 	}
 	if at, err := Past(t.Context(), first.dir, system, []string{restored.addr}); at != restored.addr || err != nil {
 		t.Errorf("superseded by %q, %v", at, err)
 	}
 	for of, want := range map[fs.SystemID]string{system: restored.addr, "another": ""} {
-		if at := Runs(t.Context(), of, []string{restored.addr}); at != want {
+		if at := FindRunning(t.Context(), of, []string{restored.addr}); at != want {
 			t.Errorf("running node of file system %s: got %q", of, at)
 		}
 	}

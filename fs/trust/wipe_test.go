@@ -27,7 +27,7 @@ func TestWipe(t *testing.T) {
 	if _, err := Open(n.dir, n.node, nil, time.Now); !errors.Is(err, ErrWiped) {
 		t.Errorf("the next start: %v", err)
 	}
-	if err := Renew(n.dir); err != nil {
+	if err := NewGeneration(n.dir); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(n.dir, n.node, nil, time.Now); err != nil {
@@ -38,7 +38,7 @@ func TestWipe(t *testing.T) {
 func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
 	const system = "system"
 	old, anonymous := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), false)
-	if err := errors.Join(old.write(), anonymous.Show(system)); err != nil {
+	if err := errors.Join(old.write(), anonymous.IssueCertificate(system)); err != nil {
 		t.Fatal(err)
 	}
 	at, verified, err := Successor(t.Context(), old.dir, system, []string{anonymous.addr})
@@ -52,7 +52,7 @@ func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	stored, err := disk.ReadFile(old.dir, file, maxState)
-	if err := errors.Join(err, disk.WriteFile(data, file, stored), Renew(data), data.Close()); err != nil {
+	if err := errors.Join(err, disk.WriteFile(data, file, stored), NewGeneration(data), data.Close()); err != nil {
 		t.Fatal(err)
 	}
 	next := startNode(t, dir, false)

@@ -150,7 +150,7 @@ func claimant(t *testing.T, system fs.SystemID) (addr string) {
 	t.Helper()
 	a, err := trust.Open(disk.NewMem(), trust.NewID(), nil, time.Now)
 	if err == nil {
-		err = a.Show(system)
+		err = a.IssueCertificate(system)
 	}
 	if err != nil {
 		t.Fatal(err)

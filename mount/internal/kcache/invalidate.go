@@ -118,10 +118,10 @@ func (k *Cache) invalidateAll() {
 // reinvalidateAfter is the delay before a name is invalidated for the second time.
 const reinvalidateAfter = 3 * time.Millisecond
 
-// Recalled revokes the kernel's leases on the attributes and names that another session has
+// Invalidate revokes the kernel's leases on the attributes and names that another session has
 // changed, and waits until the kernel no longer uses them. If requests block that, it waits only
 // until the leases expire.
-func (k *Cache) Recalled(list []fs.Change) {
+func (k *Cache) Invalidate(list []fs.Change) {
 	for _, c := range list {
 		if c.Ino != 0 {
 			k.inodes.beginRevoke(c.Ino)

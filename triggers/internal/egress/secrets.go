@@ -57,11 +57,11 @@ const (
 // OpenSecrets loads the secrets from store.
 func OpenSecrets(store SecretStore) (*Secrets, error) {
 	s := &Secrets{store: store, revealed: map[string][]string{}}
-	return s, s.Renew()
+	return s, s.Reload()
 }
 
-// Renew reloads the secrets, which another node may have changed.
-func (s *Secrets) Renew() error {
+// Reload reloads the secrets, which another node may have changed.
+func (s *Secrets) Reload() error {
 	b, err := s.store.Load()
 	kept := map[string]secret{}
 	if err == nil && b != nil {

@@ -132,7 +132,7 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 	n, err := node.Open(ctx, cfg, log)
 	if err != nil {
 		undo()
-		if gone := node.Gone(err); gone != nil {
+		if gone := node.FencingReason(err); gone != nil {
 			return &exitError{exitRemoved, gone}
 		}
 		return err
@@ -166,8 +166,8 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	case <-ctx.Done():
 	case <-n.Unmounted():
 		fmt.Fprintln(out, cfg.Mount, "was unmounted")
-	case <-n.Removed():
-		return &exitError{exitRemoved, n.Why()}
+	case <-n.Fenced():
+		return &exitError{exitRemoved, n.FencingReason()}
 	}
 	return nil
 }

@@ -80,11 +80,11 @@ func TestPack(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := client.NewJanitor(w.NewClient(), func() map[fs.ServerID]fs.ShardStore { return w.Servers })
-	left, err := j.Destage(ctx, inos[:10], 1<<20)
+	left, err := j.Pack(ctx, inos[:10], 1<<20)
 	if err != nil || len(left) != 10 || !inline(w, inos[0]) {
 		t.Fatalf("a few small files were packed alone: %d left, %v", len(left), err)
 	}
-	if left, err = j.Destage(ctx, append(inos, 1<<40), 0); err != nil || len(left) != 0 {
+	if left, err = j.Pack(ctx, append(inos, 1<<40), 0); err != nil || len(left) != 0 {
 		t.Fatalf("%d left, %v", len(left), err)
 	}
 	for i, ino := range inos {
@@ -112,13 +112,13 @@ func TestPack(t *testing.T) {
 		t.Fatal("no byte is dead after the unlinks")
 	}
 	w.Clock.Add(int64(3600e9)) // the files are idle for an hour
-	// the rest is below minPack, so Reclaim leaves it to the Destage below
+	// the rest is below minPack, so Reclaim leaves it to the Pack below
 	for range 2 {
 		if err := j.Reclaim(ctx); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := j.Destage(ctx, inos, 0); err != nil {
+	if _, err := j.Pack(ctx, inos, 0); err != nil {
 		t.Fatal(err)
 	}
 	if _, dead := stored(w); dead != 0 {
@@ -168,7 +168,7 @@ func TestPackConflict(t *testing.T) {
 	}
 	c := client.New(client.Options{Meta: m, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) }})
 	j := client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore { return w.Servers })
-	if _, err := j.Destage(ctx, inos, 0); err != nil {
+	if _, err := j.Pack(ctx, inos, 0); err != nil {
 		t.Fatal(err)
 	}
 	for i, ino := range inos {
@@ -204,8 +204,8 @@ func TestPackUndecided(t *testing.T) {
 		Meta: canceledMeta{w.Meta}, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) },
 	})
 	j := client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore { return w.Servers })
-	if _, err := j.Destage(t.Context(), inos, 0); !errors.Is(err, context.Canceled) {
-		t.Fatalf("Destage returned %v, want context.Canceled", err)
+	if _, err := j.Pack(t.Context(), inos, 0); !errors.Is(err, context.Canceled) {
+		t.Fatalf("Pack returned %v, want context.Canceled", err)
 	}
 	for i, ino := range inos {
 		checkSmall(w, i, ino, small(i))

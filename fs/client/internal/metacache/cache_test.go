@@ -311,7 +311,7 @@ func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*
 	running.Go(func() { c.Run(w.T.Context()) })
 	w.T.Cleanup(running.Wait) // the context is canceled before cleanups run
 	w.Eventually("the cache is active", func() error {
-		if !c.Keeps() {
+		if !c.Caching() {
 			return fmt.Errorf("not yet")
 		}
 		return nil

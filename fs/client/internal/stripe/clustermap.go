@@ -14,12 +14,12 @@ func (s *Store) Refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Learn(m)
+	s.SetMap(m)
 	return nil
 }
 
-// Learn adopts a cluster map, unless the cached one is newer.
-func (s *Store) Learn(m fs.ClusterMap) {
+// SetMap adopts a cluster map, unless the cached one is newer.
+func (s *Store) SetMap(m fs.ClusterMap) {
 	byID := make(map[fs.PGID]fs.PG, len(m.PGs))
 	for _, pg := range m.PGs {
 		byID[pg.ID] = pg

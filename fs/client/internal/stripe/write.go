@@ -84,7 +84,7 @@ func (s *Store) write(
 		// Report the failures now instead of waiting for the servers' next heartbeat. The leader
 		// probes the servers itself before it closes their groups.
 		if m, err := s.cfg.Maintenance.ReportStatus(ctx, w.failed); err == nil {
-			s.Learn(m)
+			s.SetMap(m)
 		}
 	}
 	if fs.KindOf(last) == fs.KindNoSpace {

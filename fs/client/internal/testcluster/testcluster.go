@@ -68,7 +68,7 @@ func New(t *testing.T) *Cluster {
 	w.Eventually("groups are formed", func() error {
 		m, err := w.Meta.ClusterMap(t.Context())
 		if err == nil {
-			w.Stripes.Learn(m)
+			w.Stripes.SetMap(m)
 			if len(m.PGs) == 0 {
 				err = errors.New("none")
 			}

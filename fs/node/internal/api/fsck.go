@@ -248,7 +248,7 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 	}
 	if bad == 0 && len(pg.Members) > 0 {
 		if st.Missing != 0 {
-			h.janitor.Degraded(st.ID) // the janitor clears the stale mark
+			h.janitor.QueueRepair(st.ID) // the janitor clears the stale mark
 		}
 		return nil
 	}
@@ -257,7 +257,7 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 		if len(r.lost) < maxLost {
 			r.lost[st.ID] = true
 		}
-		h.janitor.Degraded(st.ID) // the janitor records the loss for Status
+		h.janitor.QueueRepair(st.ID) // the janitor records the loss for Status
 		r.problem("stripe %x is lost: %d shards are left, and %d are needed", uint64(st.ID), len(errs)-bad, pg.Scheme.K)
 		return nil
 	}

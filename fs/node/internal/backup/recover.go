@@ -73,7 +73,7 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 		return err
 	}
 	l.Alone = true
-	if err := errors.Join(trust.Renew(dir), l.Save(dir)); err != nil {
+	if err := errors.Join(trust.NewGeneration(dir), l.Save(dir)); err != nil {
 		return fmt.Errorf("the recovery is incomplete: run it again (%w)", err)
 	}
 	fmt.Fprintf(out, `%s

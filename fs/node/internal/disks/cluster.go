@@ -34,7 +34,7 @@ type Cluster struct {
 // must close it.
 func NewCluster(o wire.ClientOptions, self string) *Cluster {
 	remote := wire.NewServers(o, nil)
-	return &Cluster{Local: newLocal(), remote: remote, adaptive: client.Timely(remoteDisks{remote}), self: self}
+	return &Cluster{Local: newLocal(), remote: remote, adaptive: client.WithTimeouts(remoteDisks{remote}), self: self}
 }
 
 // Close closes the connections to other nodes.
@@ -48,8 +48,8 @@ func (c *Cluster) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return c.adaptive.Server(id)
 }
 
-// Learn updates the addresses of the remote servers and reports whether there are any.
-func (c *Cluster) Learn(list []fs.ServerInfo) (any bool) {
+// SetServers updates the addresses of the remote servers and reports whether there are any.
+func (c *Cluster) SetServers(list []fs.ServerInfo) (any bool) {
 	others := slices.Clone(list)
 	for i := range others {
 		// a former disk of this node: do not forward requests to ourselves

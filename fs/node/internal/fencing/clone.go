@@ -28,7 +28,7 @@ func (f *Fence) CheckClone(ctx context.Context) error {
 	}
 	p, err := f.peers.PositionAt(ctx, addr)
 	older := fs.KindOf(err) == fs.KindUnsupported // release 10a41b0 does not know the call
-	if (older || err == nil && p.Process != peers.ProcessID()) && f.peers.Identity().Met(addr) == f.peers.Self() {
+	if (older || err == nil && p.Process != peers.ProcessID()) && f.peers.Identity().NodeAt(addr) == f.peers.Self() {
 		return cloneError(f.peers.Self(), "is already running at", addr)
 	}
 	return nil

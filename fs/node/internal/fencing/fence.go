@@ -61,7 +61,7 @@ func (f *Fence) Trip(reason error) {
 // when ctx is canceled.
 func (f *Fence) WatchGeneration(ctx context.Context) {
 	select {
-	case at := <-f.trust.Past():
+	case at := <-f.trust.Fenced():
 		f.Trip(&SupersededError{data: f.data, at: at})
 	case <-ctx.Done():
 	}

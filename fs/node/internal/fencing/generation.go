@@ -37,7 +37,7 @@ const givenUpPrefix = "given-up-"
 // CheckGeneration refuses to start with metadata that another node has superseded.
 func (g *Guard) CheckGeneration(ctx context.Context, a *trust.Authority) error {
 	// a node has started since the restore, with newer metadata
-	if at := trust.Runs(ctx, g.layout.System, g.layout.Others); at != "" {
+	if at := trust.FindRunning(ctx, g.layout.System, g.layout.Others); at != "" {
 		return &SupersededError{data: g.data, at: at}
 	}
 	past, err := g.Successor(ctx, a, g.knownAddresses(a))
@@ -145,7 +145,7 @@ func (g *Guard) SetAside() error {
 // that node has newer metadata. then returns the advice for the case that the node serves the
 // files.
 func CheckOthersStopped(ctx context.Context, system fs.SystemID, addrs []string, then func(at string) string) error {
-	at := trust.Runs(ctx, system, addrs)
+	at := trust.FindRunning(ctx, system, addrs)
 	if at == "" {
 		return nil
 	}

@@ -49,5 +49,5 @@ func (f *Fence) reachable(ctx context.Context, o *fs.Member) bool {
 	if err == nil {
 		_ = nc.Close() // nothing was sent
 	}
-	return err == nil && f.peers.Identity().Met(o.Addr) == o.ID
+	return err == nil && f.peers.Identity().NodeAt(o.Addr) == o.ID
 }

@@ -92,8 +92,8 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		sv.o.Log.With("part", "triggers"))
 	journal := triggers.NewJournal(client.New(client.Options{
 		Meta: logging, Stripes: sv.o.Stripes, Clock: sv.o.Clock,
-		Ragged:  sv.o.Janitor.Ragged,
-		Inlined: sv.o.Janitor.Inlined,
+		Ragged:  sv.o.Janitor.QueueCompaction,
+		Inlined: sv.o.Janitor.QueuePacking,
 	}), sv.o.User, sv.o.Output, sv.o.Log.With("part", "triggers"))
 	if f.watches, err = triggers.NewWatches(ctx, scripts, sv.o.Writing, sv.o.Clock); err != nil {
 		return err

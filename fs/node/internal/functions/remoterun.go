@@ -49,7 +49,7 @@ func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error)
 	if err != nil {
 		return nil, err
 	}
-	s, err := client.Lasting(ctx, sv.o.Router.Remote(), "functions", sv.o.Log.With("part", "metadata"))
+	s, err := client.OpenReconnecting(ctx, sv.o.Router.Remote(), "functions", sv.o.Log.With("part", "metadata"))
 	if err != nil {
 		return nil, err
 	}
@@ -151,5 +151,5 @@ func (h *remoteNodes) refresh(ctx context.Context, d *triggers.Dispatcher) {
 			delete(h.clients, addr)
 		}
 	}
-	d.Meet(ctx, list)
+	d.SetPeers(ctx, list)
 }

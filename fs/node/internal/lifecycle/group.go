@@ -87,7 +87,7 @@ func (g *Group) KeepAlive(sessions ...fs.Meta) {
 			select {
 			case <-t.C:
 				for _, s := range sessions {
-					if err := client.KeepSession(ctx, s); err != nil && ctx.Err() == nil {
+					if err := client.KeepSessionAlive(ctx, s); err != nil && ctx.Err() == nil {
 						g.log.Warn("session keep-alive failed", "session", s.Session(), "err", err)
 					}
 				}

@@ -70,7 +70,7 @@ const electionWait = 5 * time.Second
 // elected a leader.
 func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error) {
 	for warned, began := false, time.Now(); ; {
-		if s, err = client.Lasting(ctx, m.router, name, m.log.With("part", "metadata")); err == nil {
+		if s, err = client.OpenReconnecting(ctx, m.router, name, m.log.With("part", "metadata")); err == nil {
 			return s, nil
 		}
 		// the peers recognize this node and reject it

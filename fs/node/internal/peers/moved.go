@@ -42,7 +42,7 @@ func (t *Tracker) nodeAt(ctx context.Context, addr string) string {
 		return ""
 	}
 	_ = c.Close() // nothing was sent
-	return t.set.identity.Met(addr)
+	return t.set.identity.NodeAt(addr)
 }
 
 // addressOf returns a node's current address. The list is outdated until a moved node has enrolled
