@@ -5,11 +5,13 @@ import (
 	"sync"
 )
 
-// cache keeps values that were read or committed lately, and keys that are known to be absent: a Get from
-// Pebble takes microseconds, one from here a tenth of one. Its entries are those of the newest commit.
+// cache holds recently read or committed values, and negative entries for absent keys. A Get from
+// Pebble takes microseconds; a cache hit takes about 0.1 µs. Entries always reflect the latest
+// commit.
 //
-// It forgets in two generations: what is used moves to the young one, and when that is half of the budget
-// the old one is dropped whole. That costs no list and no clock for each entry.
+// Eviction uses two generations. A used entry moves to the young one. When that reaches half the
+// budget, the old generation is dropped as a whole. Unlike LRU, this needs no list or timestamp per
+// entry.
 type cache struct {
 	seed   maphash.Seed
 	shards [cacheShards]cacheShard
@@ -17,15 +19,15 @@ type cache struct {
 
 type cacheShard struct {
 	mu sync.Mutex
-	// changes counts the commits that touched the shard. A value that was read
-	// from the database belongs here only if none did meanwhile.
+	// changes counts the commits that touched the shard. A value read from the database may be
+	// cached only if there was no such commit during the read.
 	changes    uint64
 	young, old map[string]cached
-	size       int // bytes of young
+	size       int // bytes in young
 	limit      int // bytes
 }
 
-// cached is a value, or with present false the knowledge that there is none.
+// cached is a value, or a negative entry if present is false.
 type cached struct {
 	val     []byte
 	present bool
@@ -33,9 +35,10 @@ type cached struct {
 
 const (
 	cacheShards = 16
-	// maxCached keeps file contents from driving out attributes and names.
+	// maxCached is the largest cached value, in bytes. It keeps file contents from evicting
+	// attributes and names.
 	maxCached = 1 << 10
-	// entryCost is roughly what a map entry takes beside its key and value, in bytes.
+	// entryCost is the approximate overhead of a map entry, in bytes.
 	entryCost = 96
 )
 
@@ -52,7 +55,8 @@ func (c *cache) index(key []byte) uint64 { return maphash.Bytes(c.seed, key) % c
 
 func (c *cache) shard(key []byte) *cacheShard { return &c.shards[c.index(key)] }
 
-// filler returns a fill for any keys that are read from now on. It copies them.
+// filler returns a function that caches copies of values read after this call, unless a commit
+// intervenes.
 func (c *cache) filler() func(key, val []byte) {
 	var changes [cacheShards]uint64
 	for i := range c.shards {
@@ -67,7 +71,7 @@ func (c *cache) filler() func(key, val []byte) {
 	}
 }
 
-// get returns what is known of a key, or else the state that fill wants.
+// get returns the cached entry for key. On a miss it returns the change count to pass to fill.
 func (s *cacheShard) get(key []byte) (v cached, known bool, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +86,7 @@ func (s *cacheShard) get(key []byte) (v cached, known bool, changes uint64) {
 	return cached{}, false, s.changes
 }
 
-// fill keeps what a read found, unless a commit came between.
+// fill caches the result of a read, unless a commit intervened.
 func (s *cacheShard) fill(key []byte, v cached, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,7 +95,7 @@ func (s *cacheShard) fill(key []byte, v cached, changes uint64) {
 	}
 }
 
-// commit keeps what was committed.
+// commit caches a committed value.
 func (s *cacheShard) commit(key []byte, v cached) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,8 +18,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestMain fixes the seed of the randomised tests, so that a run is like the last;
-// WAKEFS_SEED sets another.
+// TestMain fixes the seed of the randomized tests so that runs repeat. WAKEFS_SEED overrides it.
 func TestMain(m *testing.M) {
 	testkit.Rapid()
 
@@ -27,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// model is what every view has to agree with.
+// model is the reference that every view must agree with.
 type model map[string]string
 
 func (m model) scan(lo, hi []byte, reverse bool) []string {
@@ -49,7 +48,7 @@ func (m model) scan(lo, hi []byte, reverse bool) []string {
 	return keys
 }
 
-// view is a View under test. Settle moves its changes one layer down, where it has layers.
+// view is a View under test. settle moves its changes one layer down, if it has layers.
 type view struct {
 	name   string
 	v      View
@@ -92,13 +91,14 @@ func views(t testing.TB) ([]view, func()) {
 	}
 }
 
-// TestViewsAreOneModel does the same to all views and to a map, and compares what they read.
-func TestViewsAreOneModel(t *testing.T) {
+// TestViewsMatchModel applies the same operations to all views and to a map, and compares their
+// reads.
+func TestViewsMatchModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		list, closeAll := views(t)
 		defer closeAll()
 		m := model{}
-		// Few letters, so that keys are prefixes of each other and are met again.
+		// A small alphabet makes keys repeat and be prefixes of each other.
 		key := rapid.Custom(func(t *rapid.T) []byte {
 			return []byte(rapid.StringOfN(rapid.RuneFrom([]rune("ab\x00")), 1, 4, -1).Draw(t, "key"))
 		})
@@ -167,11 +167,11 @@ func collect(t rapid.TB, r Reader, lo, hi []byte, reverse bool, limit int) []str
 	return got
 }
 
-// TestTableLarge holds the two-level table to a map when it has many runs.
+// TestTableLarge compares a table with many runs to a map.
 func TestTableLarge(t *testing.T) {
 	for name, step := range map[string]int{"ascending": 1, "descending": -1, "scattered": 7919} {
 		t.Run(name, func(t *testing.T) {
-			const n = 20011 // prime, so that every step visits all
+			const n = 20011 // prime, so that every stride visits all keys
 			v, m := NewMem(), model{}
 			for i := range n {
 				k := fmt.Sprintf("%06d", ((i*step)%n+n)%n)
@@ -217,7 +217,7 @@ func TestOverlayChanges(t *testing.T) {
 	}
 	o.Reset()
 	if _, ok, _ := o.Get([]byte("a")); !ok || o.Len() != 0 {
-		t.Fatal("reset did not forget the deletion")
+		t.Fatal("Reset kept the deletion")
 	}
 }
 
@@ -229,8 +229,8 @@ func TestPrefixEnd(t *testing.T) {
 	}
 }
 
-// TestCrashKeepsAPrefix crashes a database in the middle of commits: what is left is the commits up to
-// some point, each whole, and at least those before the last flush.
+// TestCrashKeepsAPrefix crashes a database during commits. What survives must be a prefix of the
+// commits, each complete, that includes everything before the last flush.
 func TestCrashKeepsAPrefix(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	p := openMem(t, Options{FS: mem, MemTable: 64 << 10})
@@ -269,7 +269,7 @@ func TestCrashKeepsAPrefix(t *testing.T) {
 		for j := range 8 {
 			v, _, err := q.Get([]byte(fmt.Sprintf("k%d.%d", i%20, j)))
 			if err != nil || !bytes.Equal(v, bytes.Repeat([]byte{byte(i), byte(i >> 8)}, 40)) {
-				t.Fatalf("commit %d of %d is not whole: %v", i, at, err)
+				t.Fatalf("commit %d of %d is incomplete: %v", i, at, err)
 			}
 		}
 	}
@@ -309,7 +309,7 @@ func TestSnapshotAndCheckpoint(t *testing.T) {
 		t.Fatalf("the checkpoint reads %v", got)
 	}
 	if m := q.Metrics(); m.DiskBytes == 0 {
-		t.Fatal("a database with content takes no disk")
+		t.Fatal("a non-empty database reports no disk usage")
 	}
 }
 
@@ -330,9 +330,10 @@ func openOther(t *testing.T) *Batch {
 	return p.NewBatch()
 }
 
-// TestValuesAreTheNewest reads while commits go on: a value that was committed is never followed by an older one.
-func TestValuesAreTheNewest(t *testing.T) {
-	p := openMem(t, Options{Values: 8 << 10}) // small: keys come and go all the time
+// TestCacheIsNeverStale reads during commits. A read must never return an older value than the
+// previous one.
+func TestCacheIsNeverStale(t *testing.T) {
+	p := openMem(t, Options{Values: 8 << 10}) // small, so that keys are evicted constantly
 	defer p.Close()
 	const keys, rounds = 64, 300
 	var wg sync.WaitGroup
@@ -379,8 +380,9 @@ func TestValuesAreTheNewest(t *testing.T) {
 	wg.Wait()
 }
 
-// TestOldDataStays: what is added behind the old keys, beside a few that change all the time, is not a reason to write those again and again.
-func TestOldDataStays(t *testing.T) {
+// TestOldDataIsNotRewritten appends ascending keys while a few other keys change constantly.
+// Compaction must not rewrite the old keys repeatedly.
+func TestOldDataIsNotRewritten(t *testing.T) {
 	merged := func(apart []byte) (bytes uint64) {
 		p := openMem(t, Options{MemTable: 256 << 10, Apart: apart})
 		defer p.Close()
@@ -403,8 +405,8 @@ func TestOldDataStays(t *testing.T) {
 		return m.Total().TableBytesCompacted
 	}
 	mixed, apart := merged(nil), merged([]byte("e"))
-	t.Logf("merged after adding 16 MB: %d MB; with tables of their own: %d MB", mixed>>20, apart>>20)
+	t.Logf("compacted after adding 16 MB: %d MB; with separate tables: %d MB", mixed>>20, apart>>20)
 	if apart > 17<<20 {
-		t.Errorf("16 MB were added and %d MB merged: some more than once", apart>>20)
+		t.Errorf("16 MB were added and %d MB compacted: some data was rewritten repeatedly", apart>>20)
 	}
 }

@@ -2,16 +2,16 @@ package kv
 
 import "bytes"
 
-// Mem is a View in memory. The zero value is empty and ready.
+// Mem is an in-memory View. The zero value is empty and ready to use.
 type Mem struct{ t table }
 
 // NewMem returns an empty Mem.
 func NewMem() *Mem { return &Mem{} }
 
-// Len is the number of keys.
+// Len returns the number of keys.
 func (m *Mem) Len() int { return m.t.n }
 
-// Get implements Reader. The value stays valid for good.
+// Get implements Reader. The value stays valid indefinitely.
 func (m *Mem) Get(key []byte) ([]byte, bool, error) {
 	if e := m.t.find(key); e != nil {
 		return e.val, true, nil
@@ -56,7 +56,7 @@ func (m *Mem) Delete(key []byte) {
 	}
 }
 
-// last is the position of the last entry before hi, or with a nil hi of the last.
+// last returns the position of the last entry before hi. A nil hi is unbounded.
 func (t *table) last(hi []byte) cursor {
 	end := cursor{len(t.runs), 0}
 	if hi != nil {

@@ -2,21 +2,21 @@ package kv
 
 import "bytes"
 
-// Overlay is a View of changes over a base that it does not touch. It is cheap to make,
-// and cheaper still to Reset and use again.
+// Overlay is a View that buffers changes on top of a base, which it never modifies. It is cheap to
+// create, and cheaper to Reset and reuse.
 type Overlay struct {
 	base  Reader
 	t     table
 	arena arena
 }
 
-// NewOverlay returns an Overlay without changes.
+// NewOverlay returns an empty Overlay on base.
 func NewOverlay(base Reader) *Overlay { return &Overlay{base: base} }
 
-// Len is the number of changed keys.
+// Len returns the number of changed keys.
 func (o *Overlay) Len() int { return o.t.n }
 
-// Size is roughly the memory that the changes take, in bytes.
+// Size returns the approximate memory use of the changes, in bytes.
 func (o *Overlay) Size() int { return o.arena.used + o.t.n*64 }
 
 // Get implements Reader.
@@ -43,7 +43,7 @@ func (o *Overlay) put(key, val []byte, dead bool) {
 	e.val, e.dead = o.arena.copy(val), dead
 }
 
-// Scan implements Reader: the base's keys and the changed ones, merged.
+// Scan implements Reader by merging the changes with the base.
 func (o *Overlay) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
 	if o.t.n == 0 {
 		return o.base.Scan(lo, hi, reverse, fn)
@@ -62,10 +62,10 @@ func (o *Overlay) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) e
 	return nil
 }
 
-// merge walks a table's entries in step with the base's keys.
+// merge iterates over a table's entries in step with the base's keys.
 type merge struct {
 	t       *table
-	at      cursor // of the next change to emit
+	at      cursor // the next change to emit
 	lo, hi  []byte
 	reverse bool
 	stopped bool
@@ -82,7 +82,8 @@ func (m *merge) peek() *entry {
 	return e
 }
 
-// emit passes the next change on, unless it is a deletion, and tells whether there was one.
+// emit passes the next change to fn, unless it is a deletion. It reports whether there was a
+// change.
 func (m *merge) emit() bool {
 	e := m.peek()
 	if e == nil {
@@ -99,7 +100,8 @@ func (m *merge) emit() bool {
 	return true
 }
 
-// visit takes the base's next key: first come the changes before it, then the change of it or itself.
+// visit handles the base's next key. It emits the changes that precede the key, then the key's own
+// change or, if it has none, its base value.
 func (m *merge) visit(k, v []byte) bool {
 	for {
 		e := m.peek()
@@ -130,8 +132,8 @@ func (m *merge) visit(k, v []byte) bool {
 // Changed reports whether a key was set or deleted in the overlay itself.
 func (o *Overlay) Changed(key []byte) bool { return o.t.find(key) != nil }
 
-// Changes calls fn for the changed keys in order until it returns false. A deleted one has a nil
-// value. What fn gets is valid until Reset; fn must not write to the overlay.
+// Changes calls fn for each changed key in order, until fn returns false. A deleted key has a nil
+// value. k and v are valid until Reset, and fn must not write to the overlay.
 func (o *Overlay) Changes(fn func(k, v []byte, deleted bool) (more bool)) {
 	for _, run := range o.t.runs {
 		for i := range run {
@@ -142,7 +144,8 @@ func (o *Overlay) Changes(fn func(k, v []byte, deleted bool) (more bool)) {
 	}
 }
 
-// Adopt puts the changes of another overlay over its own, without copying them: from must not change before o is reset.
+// Adopt applies the changes in from to o without copying them. from must not change until o is
+// reset.
 func (o *Overlay) Adopt(from *Overlay) {
 	from.Changes(func(k, v []byte, deleted bool) bool {
 		e := o.t.find(k)
@@ -155,7 +158,7 @@ func (o *Overlay) Adopt(from *Overlay) {
 	})
 }
 
-// Flush writes the changes into a view, in order. They stay in the overlay.
+// Flush writes the changes to a view in key order. They also remain in the overlay.
 func (o *Overlay) Flush(into View) {
 	for _, run := range o.t.runs {
 		for i := range run {
@@ -168,22 +171,22 @@ func (o *Overlay) Flush(into View) {
 	}
 }
 
-// Reset forgets the changes. Values that Get returned are no longer valid.
+// Reset discards the changes and invalidates the values that Get returned.
 func (o *Overlay) Reset() {
 	o.t.reset()
 	o.arena.reset()
 }
 
-// Rebase forgets the changes and puts the overlay over another base.
+// Rebase discards the changes and switches to another base.
 func (o *Overlay) Rebase(base Reader) {
 	o.Reset()
 	o.base = base
 }
 
-// arena holds copies of keys and values, so that a change costs no allocation of its own.
+// arena holds copies of keys and values, to avoid an allocation for each change.
 type arena struct {
-	buf  []byte // copies are carved off its end
-	used int    // bytes, in all bufs
+	buf  []byte // copies are appended here
+	used int    // total bytes, including earlier buffers
 }
 
 const (
@@ -196,7 +199,7 @@ func (a *arena) copy(b []byte) []byte {
 		return nil
 	}
 	a.used += len(b)
-	if len(b) > max(cap(a.buf), arenaFirst)/4 { // one that would take the place of many
+	if len(b) > max(cap(a.buf), arenaFirst)/4 { // large values get their own allocation
 		return append([]byte(nil), b...)
 	}
 	if cap(a.buf)-len(a.buf) < len(b) {
@@ -208,5 +211,5 @@ func (a *arena) copy(b []byte) []byte {
 	return a.buf[n:len(a.buf):len(a.buf)]
 }
 
-// reset keeps the newest buffer for the next use.
+// reset keeps the newest buffer for reuse.
 func (a *arena) reset() { a.buf, a.used = a.buf[:0], 0 }

@@ -14,46 +14,49 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Options configure a Pebble. The zero value is good.
+// Options configures a Pebble. The zero value selects the defaults.
 type Options struct {
-	// FS is where the database is kept; nil: the operating system's.
+	// FS holds the database. The default is the operating system's filesystem.
 	FS vfs.FS
-	// BlockCache is the bytes of table blocks kept in memory; 0: 64 MiB.
+	// BlockCache is the size of the block cache in bytes. The default is 64 MiB.
 	BlockCache int64
-	// Values is the bytes of single values kept in memory before that; 0: 16 MiB, negative: none.
+	// Values is the size in bytes of the value cache in front of Pebble. The default is 16 MiB; a
+	// negative size disables it.
 	Values int64
-	// MemTable is the bytes of changes that are collected in memory before they are
-	// written to disk as a table; 0: 8 MiB. Up to three of them may be in memory.
+	// MemTable is the size of a memtable in bytes. The default is 8 MiB. Up to three may be in
+	// memory.
 	MemTable int64
-	// Mend is told the name of a table that has rot, by whoever met it, and tells whether it has put it right, in place: then what was read is
-	// read again. Nil: nobody can.
+	// Mend, if set, repairs a corrupt table file in place and reports whether it succeeded. It is
+	// called on the goroutine that found the corruption, which then retries its read.
 	Mend func(file string) bool
-	// OnError is told of errors in the background, as a full disk while flushing. Pebble
-	// tries those again by itself. Nil: nobody is.
+	// OnError, if set, receives background errors, such as a full disk during a flush. Pebble
+	// retries those operations itself.
 	OnError func(error)
-	// Rising are first bytes of keys most of which are greater than all with the same one before. That such a key is new is known without a look,
-	// and for who reads them in order they are read ahead.
+	// Rising lists the one-byte prefixes whose new keys are mostly inserted in ascending order. A
+	// Get above the highest such key needs no lookup, and sequential reads of them trigger
+	// read-ahead.
 	Rising []byte
-	// Apart are first bytes of keys that make up most of the data. They have tables of their own, in which new keys are mostly behind the old ones: to merge those
-	// costs little, while a table that has some of each kind overlaps all others.
+	// Apart lists the one-byte prefixes that make up most of the data. Each gets its own tables, in
+	// which new keys mostly follow the old ones, so compaction is cheap. A table with mixed
+	// prefixes would overlap all others.
 	Apart []byte
 }
 
-// Pebble is an ordered store on disk. Its own log is off: what Commit wrote survives a crash only
-// once it is flushed, and what survives is a prefix of the commits, each whole. The raft log
-// before it is what makes commits durable.
+// Pebble is an ordered store on disk. Its write-ahead log is disabled, because the raft log makes
+// commits durable. A commit survives a crash only once it has been flushed, and what survives is a
+// prefix of the commits, each complete.
 //
-// As a Reader it shows the newest commit at each call; for several reads of one moment take a Snapshot.
+// As a Reader, each call sees the latest commit. Use a Snapshot for several consistent reads.
 type Pebble struct {
 	db     *pebble.DB
 	log    *logger
-	values *cache // nil: none
-	ends   map[byte]*end
-	walk   walk // of rising keys
+	values *cache // nil if disabled
+	marks  map[byte]*highWater
+	seq    seqDetector // for the Rising prefixes
 }
 
-// OpenPebble opens or makes the database in dir. Errors have ErrIO in their chain, also
-// when another process has it open.
+// OpenPebble opens or creates the database in dir. All errors wrap ErrIO, including the one for a
+// database that another process has open.
 func OpenPebble(dir string, o Options) (*Pebble, error) {
 	cache := pebble.NewCache(pick(o.BlockCache, 64<<20))
 	defer cache.Unref()
@@ -70,7 +73,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 		MaxOpenFiles:                512,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 		Logger:                      log,
-		// Pebble's own answer is Fatalf. Whoever reads gets an error anyway.
+		// Pebble's default is Fatalf. The reader gets an error in any case.
 		EventListener: &pebble.EventListener{DataCorruption: func(info pebble.DataCorruptionInfo) {
 			if o.Mend != nil && o.Mend(filepath.Base(info.Path)) {
 				return
@@ -81,7 +84,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 		}},
 	}
 	po.Experimental.SpanPolicyFunc = func(start []byte) (pebble.SpanPolicy, []byte, error) {
-		return pebble.SpanPolicy{}, o.apart(start), nil
+		return pebble.SpanPolicy{}, o.splitKey(start), nil
 	}
 	for i := range po.Levels {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
@@ -91,9 +94,9 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	if err != nil {
 		return nil, ioError("open "+dir, err)
 	}
-	p := &Pebble{db: db, log: log, ends: map[byte]*end{}}
+	p := &Pebble{db: db, log: log, marks: map[byte]*highWater{}}
 	for _, tag := range o.Rising {
-		if p.ends[tag], err = newEnd(db, tag); err != nil {
+		if p.marks[tag], err = newHighWater(db, tag); err != nil {
 			return nil, errors.Join(err, db.Close())
 		}
 	}
@@ -103,8 +106,9 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	return p, nil
 }
 
-// apart returns where the table ends that begins with a key, at the latest; nil: anywhere.
-func (o *Options) apart(key []byte) (end []byte) {
+// splitKey returns the key at which a table that starts with key must end, or nil if there is no
+// such limit.
+func (o *Options) splitKey(key []byte) (end []byte) {
 	for _, tag := range o.Apart {
 		for _, at := range [][]byte{{tag}, {tag + 1}} {
 			if bytes.Compare(key, at) < 0 && (end == nil || bytes.Compare(at, end) < 0) {
@@ -122,11 +126,11 @@ func pick(v, def int64) int64 {
 	return v
 }
 
-// end is the greatest key with a first byte that there ever was.
-type end struct{ key atomic.Pointer[[]byte] }
+// highWater is the highest key ever written with a given prefix.
+type highWater struct{ key atomic.Pointer[[]byte] }
 
-func newEnd(db *pebble.DB, tag byte) (*end, error) {
-	e := &end{}
+func newHighWater(db *pebble.DB, tag byte) (*highWater, error) {
+	e := &highWater{}
 	e.key.Store(&[]byte{tag})
 	err := scan(db, []byte{tag}, []byte{tag + 1}, true, func(k, _ []byte) bool {
 		e.raise(k)
@@ -135,25 +139,25 @@ func newEnd(db *pebble.DB, tag byte) (*end, error) {
 	return e, err
 }
 
-// raise takes note of a key that is about to be there. It is called by one goroutine at a time.
-func (e *end) raise(key []byte) {
+// raise records a key that is about to be committed. Calls must not be concurrent.
+func (e *highWater) raise(key []byte) {
 	if bytes.Compare(key, *e.key.Load()) > 0 {
 		key = bytes.Clone(key)
 		e.key.Store(&key)
 	}
 }
 
-// end returns the end of the keys that begin as this one does, if there is one.
-func (p *Pebble) end(key []byte) *end {
+// highWater returns the high-water mark for key's prefix, or nil if the prefix is not Rising.
+func (p *Pebble) highWater(key []byte) *highWater {
 	if len(key) == 0 {
 		return nil
 	}
-	return p.ends[key[0]]
+	return p.marks[key[0]]
 }
 
-// Get implements Reader. The value stays valid for good.
+// Get implements Reader. The value stays valid indefinitely.
 func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
-	e := p.end(key)
+	e := p.highWater(key)
 	if e != nil && bytes.Compare(key, *e.key.Load()) > 0 {
 		return nil, false, nil
 	}
@@ -169,8 +173,8 @@ func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
 	if err == nil {
 		shard.fill(key, cached{val, ok}, changes)
 	}
-	if ok && e != nil && p.walk.missed(key) {
-		p.readRow(key)
+	if ok && e != nil && p.seq.missed(key) {
+		p.readAhead(key)
 	}
 	return val, ok, err
 }
@@ -182,10 +186,10 @@ func (p *Pebble) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) er
 
 func get(r pebble.Reader, key []byte) ([]byte, bool, error) {
 	v, closer, err := r.Get(key)
-	if err == pebble.ErrNotFound { // most of the errors, and telling others apart takes longer than the Get
+	if err == pebble.ErrNotFound { // the common error; classifying errors takes longer than the Get
 		return nil, false, nil
 	}
-	if err != nil && pebble.IsCorruptionError(err) { // it may be mended by now
+	if err != nil && pebble.IsCorruptionError(err) { // it may have been repaired by now
 		v, closer, err = r.Get(key)
 	}
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -207,11 +211,11 @@ func scan(r pebble.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) boo
 		last = append(last[:0], k...)
 		return fn(k, v)
 	}
-	for range maxMends {
+	for range maxRepairs {
 		if err = scanOnce(r, lo, hi, reverse, note); err == nil || !pebble.IsCorruptionError(err) {
 			return err
 		}
-		// What was damaged may be mended by now: go on behind the last key.
+		// The corruption may have been repaired by now. Resume after the last key.
 		switch {
 		case len(last) == 0:
 		case reverse:
@@ -223,8 +227,8 @@ func scan(r pebble.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) boo
 	return err
 }
 
-// maxMends bounds the damaged places that one scan gets over.
-const maxMends = 8
+// maxRepairs limits how many corrupt blocks one scan tries to get past.
+const maxRepairs = 8
 
 func scanOnce(r pebble.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) bool) (err error) {
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lo, UpperBound: hi})
@@ -257,23 +261,23 @@ func scanOnce(r pebble.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte)
 	return nil
 }
 
-// Damaged tells whether an error is due to bytes on disk that fail their checksums.
+// Damaged reports whether err was caused by corruption: data on disk that fails its checksum.
 func Damaged(err error) bool { return pebble.IsCorruptionError(err) }
 
-// Batch is a View of uncommitted changes over a database.
+// Batch is a View of uncommitted changes on top of a database.
 type Batch struct {
 	Overlay
 	p *Pebble
 }
 
-// NewBatch returns a Batch without changes.
+// NewBatch returns an empty Batch.
 func (p *Pebble) NewBatch() *Batch { return &Batch{Overlay: Overlay{base: p}, p: p} }
 
-// Commit applies the batch, all at once for every reader, and resets it for its next use. It is durable
-// after the next Flush. On an error nothing is known.
+// Commit applies the batch atomically and resets it for reuse. The changes are durable after the
+// next Flush. After an error, the state of the database is unknown.
 func (p *Pebble) Commit(b *Batch) error {
 	if b.p != p {
-		return ioError("commit", errors.New("the batch is of another database"))
+		return ioError("commit", errors.New("the batch belongs to another database"))
 	}
 	if b.Len() == 0 {
 		return nil
@@ -286,7 +290,7 @@ func (p *Pebble) Commit(b *Batch) error {
 		} else {
 			err = pb.Set(k, v, nil)
 		}
-		if e := p.end(k); e != nil {
+		if e := p.highWater(k); e != nil {
 			e.raise(k)
 		}
 		return err == nil
@@ -318,7 +322,8 @@ func (p *Pebble) Flush() error {
 	return nil
 }
 
-// Compact rewrites all tables without what was deleted. It needs room for what is left, and gives back the rest.
+// Compact rewrites all tables to reclaim the space of deleted keys. It needs free space for the
+// live data.
 func (p *Pebble) Compact(ctx context.Context) error {
 	if err := p.Flush(); err != nil {
 		return err
@@ -329,8 +334,8 @@ func (p *Pebble) Compact(ctx context.Context) error {
 	return nil
 }
 
-// Checkpoint flushes and makes a copy of the database in dir, which must not exist. Where the file
-// system can, it consists of hard links and takes milliseconds. It opens as a database of its own.
+// Checkpoint flushes the database and copies it to dir, which must not exist. If the filesystem
+// supports hard links, this takes milliseconds. The copy can be opened as a separate database.
 func (p *Pebble) Checkpoint(dir string) error {
 	if err := p.Flush(); err != nil {
 		return err
@@ -341,17 +346,19 @@ func (p *Pebble) Checkpoint(dir string) error {
 	return nil
 }
 
-// closeTries is for how long Close tries to write to a disk that takes nothing. Pebble itself would do so for ever.
-const closeTries = 2 * time.Second
+// closeTimeout is how long Close waits for a flush that keeps failing. Pebble itself would retry
+// forever.
+const closeTimeout = 2 * time.Second
 
-// Close flushes and closes the database. All snapshots must be closed before, and nothing of it may be used after. If the disk takes nothing it is
-// left as after a crash, and what is open stays so until the process ends.
+// Close flushes and closes the database. All snapshots must be closed first, and the database must
+// not be used afterwards. If the disk rejects writes, Close leaves the database as a crash would,
+// and its files stay open until the process exits.
 func (p *Pebble) Close() error {
 	flushed, err := p.db.AsyncFlush()
 	if err != nil {
 		return ioError("flush", err)
 	}
-	t := time.NewTicker(closeTries)
+	t := time.NewTicker(closeTimeout)
 	defer t.Stop()
 	for before := p.log.errors.Load(); ; {
 		select {
@@ -360,7 +367,7 @@ func (p *Pebble) Close() error {
 				return ioError("close", err)
 			}
 			return nil
-		case <-t.C: // a slow disk is waited for, one that fails is not
+		case <-t.C: // wait for a slow disk, but not for a failing one
 			if p.log.errors.Load() > before {
 				return ioError("close", *p.log.last.Load())
 			}
@@ -368,14 +375,14 @@ func (p *Pebble) Close() error {
 	}
 }
 
-// Snapshot is the database as it was at one moment. It must be closed, for it keeps
-// what is overwritten from being dropped.
+// Snapshot is a consistent read-only view of the database. It must be closed, because it prevents
+// compaction from dropping overwritten values.
 type Snapshot struct{ s *pebble.Snapshot }
 
-// Snapshot returns the database as it is now.
+// Snapshot returns a view of the current state of the database.
 func (p *Pebble) Snapshot() *Snapshot { return &Snapshot{p.db.NewSnapshot()} }
 
-// Get implements Reader. The value is the caller's.
+// Get implements Reader. The caller owns the value.
 func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.s, key) }
 
 // Scan implements Reader.
@@ -383,7 +390,7 @@ func (s *Snapshot) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) 
 	return scan(s.s, lo, hi, reverse, fn)
 }
 
-// Close gives the snapshot up.
+// Close releases the snapshot.
 func (s *Snapshot) Close() error {
 	if err := s.s.Close(); err != nil {
 		return ioError("close a snapshot", err)
@@ -391,21 +398,21 @@ func (s *Snapshot) Close() error {
 	return nil
 }
 
-// Metrics are the numbers of a database that an operator wants.
+// Metrics holds database statistics for operators.
 type Metrics struct {
-	DiskBytes     uint64 // of all its files
-	CacheBytes    int64  // of the block cache in use
+	DiskBytes     uint64 // size of all files
+	CacheBytes    int64  // block cache in use
 	MemTableBytes uint64
 	CacheHits     int64
 	CacheMisses   int64
 	Flushes       int64
 	Compactions   int64
-	ReadAmp       int    // tables that a read may have to look into
+	ReadAmp       int    // read amplification: tables that a read may have to search
 	FlushedBytes  uint64 // written by flushes
 	MovedBytes    uint64 // written by compactions
 }
 
-// Metrics returns the numbers as they are now.
+// Metrics returns the current statistics.
 func (p *Pebble) Metrics() Metrics {
 	m := p.db.Metrics()
 	t := m.Total()
@@ -417,10 +424,10 @@ func (p *Pebble) Metrics() Metrics {
 	}
 }
 
-// logger drops Pebble's chatter and passes its errors on.
+// logger discards Pebble's informational messages and forwards its errors.
 type logger struct {
 	onError func(error)
-	errors  atomic.Int64 // so many there were
+	errors  atomic.Int64 // number of errors so far
 	last    atomic.Pointer[error]
 }
 
@@ -435,7 +442,7 @@ func (l *logger) Errorf(format string, args ...any) {
 	}
 }
 
-// Fatalf must not return: Pebble calls it when going on would damage the database.
+// Fatalf must not return: Pebble calls it when continuing would corrupt the database.
 func (l *logger) Fatalf(format string, args ...any) {
-	panic(ioError("the database cannot go on", fmt.Errorf(format, args...)))
+	panic(ioError("fatal database error", fmt.Errorf(format, args...)))
 }

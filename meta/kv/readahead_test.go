@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestReadAhead: keys that are read in order are mostly in the cache by then; others bring nothing along.
+// TestReadAhead checks that sequential reads mostly hit the cache, and that other reads do not read
+// ahead.
 func TestReadAhead(t *testing.T) {
 	const keys = 2048
 	key := func(i int) []byte { return binary.BigEndian.AppendUint64([]byte{'i'}, uint64(i)) }
@@ -20,7 +21,7 @@ func TestReadAhead(t *testing.T) {
 	if err := errors.Join(p.Commit(b), p.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	for step, want := range map[int]int{1: keys / 256 * (walkAfter + 1), 701: keys, keys - 1: keys} {
+	for step, want := range map[int]int{1: keys / 256 * (readAheadAfter + 1), 701: keys, keys - 1: keys} {
 		p.values = newCache(16 << 20)
 		misses := 0
 		for n := range keys {
@@ -38,7 +39,7 @@ func TestReadAhead(t *testing.T) {
 	}
 }
 
-func TestReadAheadIsOvertaken(t *testing.T) {
+func TestReadAheadLosesToCommit(t *testing.T) {
 	c, key := newCache(1<<20), []byte("key")
 	fill := c.filler()
 	c.shard(key).commit(key, cached{})

@@ -2,33 +2,33 @@ package kv
 
 import "bytes"
 
-// entry is a key of a table. Dead marks a deletion; only an Overlay has such.
+// entry is a key and its value. dead marks a tombstone, which only an Overlay has.
 type entry struct {
 	key, val []byte
 	dead     bool
 }
 
-// maxRun bounds the entries that an insertion shifts.
+// maxRun limits the number of entries that an insertion shifts.
 const maxRun = 64
 
-// firstRun is room for the keys of most Txs.
+// firstRun is the initial capacity, enough for the keys of most Txs.
 const firstRun = 5
 
-// table is an ordered map in two levels: runs of up to maxRun entries in order, none of
-// them empty. A lookup is two binary searches; few keys are one small slice, which
-// is what most overlays have; a million keys insert in well under a microsecond.
+// table is a two-level ordered map: a sorted list of non-empty runs of up to maxRun entries. A
+// lookup takes two binary searches. Most overlays have few keys and need only one small slice; with
+// a million keys, an insertion still takes well under a microsecond.
 type table struct {
 	runs  [][]entry
 	n     int
 	spare []entry // an empty run that reset kept
 }
 
-// cursor is a position in a table: of the entry runs[run][i].
+// cursor is the position of the entry runs[run][i].
 type cursor struct{ run, i int }
 
-// seek returns the position of the first entry with a key ≥ key, and whether it is key.
+// seek returns the position of the first entry ≥ key and reports whether it equals key.
 func (t *table) seek(key []byte) (c cursor, found bool) {
-	// The last run whose first key is ≤ key is the one to look in.
+	// Find the last run whose first key is ≤ key.
 	lo, hi := 0, len(t.runs)
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
@@ -76,7 +76,7 @@ func (t *table) next(c cursor) cursor {
 	return cursor{c.run + 1, 0}
 }
 
-// prev is the position before c, which may be the end.
+// prev returns the position before c. c may be the end.
 func (t *table) prev(c cursor) cursor {
 	if c.i > 0 {
 		return cursor{c.run, c.i - 1}
@@ -87,7 +87,7 @@ func (t *table) prev(c cursor) cursor {
 	return cursor{c.run - 1, len(t.runs[c.run-1]) - 1}
 }
 
-// find returns the entry of key, or nil. It is valid until the next insertion or removal.
+// find returns the entry for key, or nil. The pointer is valid until the next insertion or removal.
 func (t *table) find(key []byte) *entry {
 	if c, ok := t.seek(key); ok {
 		return t.at(c)
@@ -95,8 +95,8 @@ func (t *table) find(key []byte) *entry {
 	return nil
 }
 
-// insert adds an entry whose key is not there and returns it, valid as find's.
-// It keeps e.key.
+// insert adds an entry with a new key, and returns a pointer that is valid as for find. It retains
+// e.key.
 func (t *table) insert(e entry) *entry {
 	t.n++
 	if len(t.runs) == 0 {
@@ -108,7 +108,7 @@ func (t *table) insert(e entry) *entry {
 		return &t.runs[0][0]
 	}
 	c, _ := t.seek(e.key)
-	if c.i == 0 && c.run > 0 { // append to the run before rather than prepend to this one
+	if c.i == 0 && c.run > 0 { // append to the previous run instead of prepending to this one
 		c.run--
 		c.i = len(t.runs[c.run])
 	}
@@ -123,8 +123,8 @@ func (t *table) insert(e entry) *entry {
 	return t.find(e.key)
 }
 
-// split halves a full run. Ascending insertion leaves the run full instead, so that
-// keys loaded in order take no more room than they need.
+// split halves a full run. During ascending insertion it leaves the run full instead, so that keys
+// loaded in order waste no memory.
 func (t *table) split(r int, ascending bool) {
 	run := t.runs[r]
 	at := len(run) / 2
@@ -140,7 +140,7 @@ func (t *table) split(r int, ascending bool) {
 	t.runs[r+1] = tail
 }
 
-// remove takes out the entry at c.
+// remove deletes the entry at c.
 func (t *table) remove(c cursor) {
 	t.n--
 	run := t.runs[c.run]
@@ -153,7 +153,7 @@ func (t *table) remove(c cursor) {
 	}
 }
 
-// reset forgets everything. It keeps the memory of one run for the next use.
+// reset empties the table. It keeps the memory of one run for reuse.
 func (t *table) reset() {
 	t.n = 0
 	if len(t.runs) == 0 {

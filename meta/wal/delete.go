@@ -7,16 +7,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// DeleteRange implements raft.LogStore: a beginning of the log, which a snapshot has, an end, which another
-// leader's entries replace, or all of it. Of a beginning whole segments go; the entries that stay of the rest
-// read as deleted until the log is opened again, and then as not deleted, which does no harm.
+// DeleteRange implements raft.LogStore. The range must be a prefix of the log (covered by a raft
+// snapshot), a suffix (replaced by a new leader's entries), or all of it. For a prefix, only whole
+// segments are removed. The other entries in the range read as deleted until the log is reopened,
+// and then reappear, which is harmless.
 func (l *Log) DeleteRange(min, max uint64) error {
 	l.write.Lock()
 	defer l.write.Unlock()
 	if err := l.failure(); err != nil {
 		return err
 	}
-	if err := l.Sync(); err != nil { // from now on there is nothing to be synced, and so nobody uses the files
+	if err := l.Sync(); err != nil { // with nothing left to sync, no concurrent Sync uses the files
 		return err
 	}
 	first, _ := l.FirstIndex()
@@ -31,7 +32,8 @@ func (l *Log) DeleteRange(min, max uint64) error {
 	case max >= last:
 		err = l.deleteFrom(min)
 	default:
-		return fs.Errorf("delete log", fs.KindInvalid, "", "entries %d to %d lie inside %d to %d", min, max, first, last)
+		return fs.Errorf("delete log", fs.KindInvalid, "",
+			"entries %d to %d are not at either end of the log, which has %d to %d", min, max, first, last)
 	}
 	if err != nil {
 		return l.fail(err)
@@ -42,7 +44,8 @@ func (l *Log) DeleteRange(min, max uint64) error {
 	return nil
 }
 
-// deleteBefore drops the entries before index. Readers learn of it first: they may ask for any entry from the first to the last at any time.
+// deleteBefore drops the entries before index. It advances l.first before it removes files, because
+// readers may request any entry from first to last at any time.
 func (l *Log) deleteBefore(index uint64) error {
 	l.mu.Lock()
 	if l.first = index; index > l.segs[len(l.segs)-1].last() {
@@ -57,15 +60,15 @@ func (l *Log) deleteBefore(index uint64) error {
 	return nil
 }
 
-// deleteFrom drops the entries from index on, the last segment first: a crash leaves a log
-// that ends later than it should, and has no gap.
+// deleteFrom drops the entries from index on, last segment first. A crash can then leave extra
+// entries at the end, but no gap.
 func (l *Log) deleteFrom(index uint64) error {
 	for {
 		s := l.segs[len(l.segs)-1]
 		if s.first < index {
-			l.mu.Lock() // readers must not see offsets beyond the file's end
+			l.mu.Lock() // readers must not see offsets past the end of the file
 			defer l.mu.Unlock()
-			return s.cut(index)
+			return s.truncate(index)
 		}
 		if err := l.drop(s); err != nil {
 			return err
@@ -73,7 +76,7 @@ func (l *Log) deleteFrom(index uint64) error {
 	}
 }
 
-// drop takes a segment out, durably, and keeps its file to be used again if it may.
+// drop durably removes a segment. It keeps the file as a spare for recycling if the limits allow.
 func (l *Log) drop(s *segment) error {
 	l.mu.Lock()
 	l.segs = slices.DeleteFunc(l.segs, func(x *segment) bool { return x == s })
@@ -82,7 +85,7 @@ func (l *Log) drop(s *segment) error {
 		return err
 	}
 	var err error
-	if len(l.spares) < l.o.Spares && s.prepared <= l.o.Segment+l.o.Prepare {
+	if len(l.spares) < l.o.Spares && s.zeroed <= l.o.Segment+l.o.Prepare {
 		spare := s.name + spareSuffix
 		if err = l.fsys.Rename(s.name, spare); err == nil {
 			l.spares = append(l.spares, spare)
@@ -93,7 +96,7 @@ func (l *Log) drop(s *segment) error {
 	return errors.Join(err, l.fsys.SyncDir("."))
 }
 
-// DropSpares gives back the space of the files that are kept to be used again.
+// DropSpares removes the files kept for recycling, to free their space.
 func (l *Log) DropSpares() error {
 	l.write.Lock()
 	defer l.write.Unlock()

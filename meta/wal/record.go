@@ -8,59 +8,63 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A record is an entry of the log, at a multiple of 8 bytes in its segment, integers little-endian:
+// A record holds one log entry. It is aligned to 8 bytes within its segment, and its integers are
+// little-endian:
 //
-//	 0  CRC32C of bytes 4 to 48, begun with the segment's number (4 bytes)
-//	 4  CRC32C of the data and the extensions, begun likewise (4)
+//	 0  CRC32C of bytes 4 to 48, seeded with the segment number (4 bytes)
+//	 4  CRC32C of the data and the extensions, seeded likewise (4)
 //	 8  length of the data (4)
 //	12  length of the extensions (4)
 //	16  index (8)
 //	24  term (8)
-//	32  when it was appended, ns since the epoch (8)
-//	40  type of entry (1)
-//	41  flags (1): 1: the first record of a write, and all before it was durable
+//	32  append time, in ns since the Unix epoch (8)
+//	40  entry type (1)
+//	41  flags (1); 1: first record of a write, and all earlier records were durable
 //	42  zero (6)
-//	48  data, extensions, zeros up to a multiple of 8
+//	48  data, extensions, zero padding to a multiple of 8
 //
-// Behind the last record there are zeros or the file's end. The checksums begin with the segment's number
-// because segments are used again: what they held before is no record of theirs now.
+// The last record is followed by zeros or the end of the file. The checksums are seeded with the
+// segment number because files are recycled: records from a file's previous use must not verify.
 const (
-	recordHead = 48
-	firstFlag  = 1
+	recordHeaderSize = 48
+	firstFlag        = 1
 )
 
-// maxRecord bounds data and extensions, in bytes; a longer length is damage.
+// maxRecord is the maximum length of the data and of the extensions, in bytes. A greater length
+// indicates corruption.
 const maxRecord = 256 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// head is a record's header.
-type head struct {
-	dataCRC          uint32
-	dataLen, extLen  uint32
-	index, term      uint64
-	at               int64
-	kind             raft.LogType
-	first            bool
-	sumBegin, stored uint32
+// header is a decoded record header.
+type header struct {
+	dataCRC         uint32
+	dataLen, extLen uint32
+	index, term     uint64
+	at              int64
+	kind            raft.LogType
+	first           bool
+	seed, stored    uint32
 }
 
-// size is the record's length in its segment.
-func (h *head) size() int64 { return (recordHead + int64(h.dataLen) + int64(h.extLen) + 7) &^ 7 }
+// size returns the record's length in its segment, including padding.
+func (h *header) size() int64 {
+	return (recordHeaderSize + int64(h.dataLen) + int64(h.extLen) + 7) &^ 7
+}
 
-// begin is what the checksums of a segment's records begin with.
-func begin(segment uint64) uint32 {
+// crcSeed returns the initial checksum value for the records of a segment.
+func crcSeed(segment uint64) uint32 {
 	var b [8]byte
 	binary.LittleEndian.PutUint64(b[:], segment)
 	return crc32.Checksum(b[:], castagnoli)
 }
 
 // appendRecord encodes an entry.
-func appendRecord(b []byte, sumBegin uint32, l *raft.Log, first bool) []byte {
+func appendRecord(b []byte, seed uint32, l *raft.Log, first bool) []byte {
 	start := len(b)
-	var h [recordHead]byte
+	var h [recordHeaderSize]byte
 	le := binary.LittleEndian
-	sum := crc32.Update(sumBegin, castagnoli, l.Data)
+	sum := crc32.Update(seed, castagnoli, l.Data)
 	le.PutUint32(h[4:], crc32.Update(sum, castagnoli, l.Extensions))
 	le.PutUint32(h[8:], uint32(len(l.Data)))
 	le.PutUint32(h[12:], uint32(len(l.Extensions)))
@@ -73,7 +77,7 @@ func appendRecord(b []byte, sumBegin uint32, l *raft.Log, first bool) []byte {
 	if first {
 		h[41] = firstFlag
 	}
-	le.PutUint32(h[0:], crc32.Update(sumBegin, castagnoli, h[4:]))
+	le.PutUint32(h[0:], crc32.Update(seed, castagnoli, h[4:]))
 	b = append(b, h[:]...)
 	b = append(b, l.Data...)
 	b = append(b, l.Extensions...)
@@ -83,27 +87,27 @@ func appendRecord(b []byte, sumBegin uint32, l *raft.Log, first bool) []byte {
 	return b
 }
 
-// parseHead reads a header and tells whether it is one.
-func parseHead(b []byte, sumBegin uint32) (head, bool) {
+// parseHeader decodes a record header and reports whether it is valid.
+func parseHeader(b []byte, seed uint32) (header, bool) {
 	le := binary.LittleEndian
-	h := head{
+	h := header{
 		stored: le.Uint32(b), dataCRC: le.Uint32(b[4:]), dataLen: le.Uint32(b[8:]), extLen: le.Uint32(b[12:]),
 		index: le.Uint64(b[16:]), term: le.Uint64(b[24:]), at: int64(le.Uint64(b[32:])),
-		kind: raft.LogType(b[40]), first: b[41]&firstFlag != 0, sumBegin: sumBegin,
+		kind: raft.LogType(b[40]), first: b[41]&firstFlag != 0, seed: seed,
 	}
 	if h.index == 0 || h.dataLen > maxRecord || h.extLen > maxRecord {
 		return h, false
 	}
-	return h, crc32.Update(sumBegin, castagnoli, b[4:recordHead]) == h.stored
+	return h, crc32.Update(seed, castagnoli, b[4:recordHeaderSize]) == h.stored
 }
 
-// whole tells whether body, the data and extensions, is what was written.
-func (h *head) whole(body []byte) bool {
-	return crc32.Update(h.sumBegin, castagnoli, body) == h.dataCRC
+// verify reports whether body, the data and extensions, matches its checksum.
+func (h *header) verify(body []byte) bool {
+	return crc32.Update(h.seed, castagnoli, body) == h.dataCRC
 }
 
-// fill makes the entry. It keeps body.
-func (h *head) fill(body []byte, l *raft.Log) {
+// fill sets l to the record's entry. l aliases body.
+func (h *header) fill(body []byte, l *raft.Log) {
 	*l = raft.Log{Index: h.index, Term: h.term, Type: h.kind}
 	if h.dataLen > 0 {
 		l.Data = body[:h.dataLen:h.dataLen]

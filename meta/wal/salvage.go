@@ -12,8 +12,9 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// Salvage reads the entries after an index from a log that Open refuses because of damage: who has what the earlier ones did can go on with
-// them. KindCorrupt if one of them is lost.
+// Salvage reads the entries after the given index from a log that Open rejects as corrupt. A caller
+// that has the state up to that index can continue with them. It returns KindCorrupt if one of them
+// is lost.
 func Salvage(fsys disk.FS, after uint64) ([]*raft.Log, error) {
 	list, err := fsys.ReadDir(".")
 	if err != nil {
@@ -34,11 +35,11 @@ func Salvage(fsys disk.FS, after uint64) ([]*raft.Log, error) {
 		if err = errors.Join(ignoreEOF(err), f.Close()); err != nil {
 			return nil, err
 		}
-		out = wholeRecords(out, b[:n], begin(number), after)
+		out = validRecords(out, b[:n], crcSeed(number), after)
 	}
 	for i, l := range out {
 		if want := after + 1 + uint64(i); l.Index != want {
-			return nil, fs.Errorf("salvage log", fs.KindCorrupt, "", "entry %d is lost, and no snapshot has it", want)
+			return nil, fs.Errorf("salvage log", fs.KindCorrupt, "", "entry %d is lost, and no raft snapshot covers it", want)
 		}
 	}
 	return out, nil
@@ -51,9 +52,10 @@ func ignoreEOF(err error) error {
 	return err
 }
 
-// wholeRecords adds the records of a segment that pass their checksums.
-func wholeRecords(out []*raft.Log, b []byte, sum uint32, after uint64) []*raft.Log {
-	for off := int64(0); off+recordHead <= int64(len(b)); {
+// validRecords appends the records of a segment that pass their checksums and have an index greater
+// than after.
+func validRecords(out []*raft.Log, b []byte, sum uint32, after uint64) []*raft.Log {
+	for off := int64(0); off+recordHeaderSize <= int64(len(b)); {
 		h, ok := recordAt(b, off, sum)
 		if !ok {
 			off += 8
@@ -61,7 +63,7 @@ func wholeRecords(out []*raft.Log, b []byte, sum uint32, after uint64) []*raft.L
 		}
 		if h.index > after {
 			l := new(raft.Log)
-			h.fill(append([]byte(nil), b[off+recordHead:][:h.dataLen+h.extLen]...), l)
+			h.fill(append([]byte(nil), b[off+recordHeaderSize:][:h.dataLen+h.extLen]...), l)
 			out = append(out, l)
 		}
 		off += h.size()

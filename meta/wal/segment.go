@@ -11,37 +11,37 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// A segment begins with a header of 32 bytes, integers little-endian:
+// A segment starts with a 32-byte header, whose integers are little-endian:
 //
 //	 0  magic "WKWL" (4 bytes)
 //	 4  format (4)
-//	 8  the segment's number, which grows (8)
+//	 8  segment number, increasing (8)
 //	16  index of the first record (8)
 //	24  zero (4)
-//	28  CRC32C of the bytes before (4)
+//	28  CRC32C of the preceding bytes (4)
 const (
-	segmentMagic  = "WKWL"
-	segmentFormat = 1
-	segmentHead   = 32
+	segmentMagic      = "WKWL"
+	segmentFormat     = 1
+	segmentHeaderSize = 32
 )
 
 // segment is a file of consecutive entries.
 type segment struct {
-	f        disk.File
-	name     string
-	number   uint64
-	first    uint64   // index of the first record
-	offsets  []uint32 // of the records
-	end      int64    // behind the last record
-	prepared int64    // up to here the file has blocks: writing them changes no metadata
+	f       disk.File
+	name    string
+	number  uint64
+	first   uint64   // index of the first record
+	offsets []uint32 // file offset of each record
+	end     int64    // offset after the last record
+	zeroed  int64    // end of the pre-zeroed blocks; writes below it change no file metadata
 }
 
 func (s *segment) last() uint64 { return s.first + uint64(len(s.offsets)) - 1 }
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x.wal", number) }
 
-func encodeSegmentHead(number, first uint64) []byte {
-	b := make([]byte, segmentHead)
+func encodeSegmentHeader(number, first uint64) []byte {
+	b := make([]byte, segmentHeaderSize)
 	copy(b, segmentMagic)
 	le := binary.LittleEndian
 	le.PutUint32(b[4:], segmentFormat)
@@ -51,10 +51,11 @@ func encodeSegmentHead(number, first uint64) []byte {
 	return b
 }
 
-// errNoHead says that a segment's header was never completed.
-var errNoHead = errors.New("no segment header")
+// errNoHeader means that a segment's header was never completely written.
+var errNoHeader = errors.New("no segment header")
 
-// openSegment reads a segment up to its last whole record. tail tells what comes then.
+// openSegment reads a segment up to its last valid record. tail classifies what follows that
+// record.
 func openSegment(fsys disk.FS, name string) (s *segment, tail tail, err error) {
 	f, err := fsys.OpenFile(name, disk.ReadWrite)
 	if err != nil {
@@ -68,13 +69,13 @@ func openSegment(fsys disk.FS, name string) (s *segment, tail tail, err error) {
 	return s, tail, nil
 }
 
-// tail is what follows the last whole record.
+// tail classifies the bytes after the last valid record.
 type tail uint8
 
 const (
-	tailClean tail = iota // nothing
-	tailTorn              // a write that a crash cut off
-	tailRot               // damage: later writes are whole, so this one was once
+	tailClean   tail = iota // nothing
+	tailTorn                // a torn write, interrupted by a crash
+	tailCorrupt             // corruption: later writes are intact, so this one was complete
 )
 
 func (s *segment) scan() (tail, error) {
@@ -87,20 +88,21 @@ func (s *segment) scan() (tail, error) {
 		return tailClean, err
 	}
 	le := binary.LittleEndian
-	if len(b) < segmentHead || string(b[:4]) != segmentMagic ||
+	if len(b) < segmentHeaderSize || string(b[:4]) != segmentMagic ||
 		crc32.Checksum(b[:28], castagnoli) != le.Uint32(b[28:]) {
-		return tailClean, errNoHead
+		return tailClean, errNoHeader
 	}
 	if v := le.Uint32(b[4:]); v != segmentFormat {
-		return tailClean, fs.Errorf("read log", fs.KindInvalid, s.name, "format %d, this version reads %d; use the version of wakefs that wrote it", v, segmentFormat)
+		return tailClean, fs.Errorf("read log", fs.KindInvalid, s.name,
+			"format %d, this version reads %d; use the version of wakefs that wrote it", v, segmentFormat)
 	}
 	s.number, s.first = le.Uint64(b[8:]), le.Uint64(b[16:])
 	if s.name != segmentName(s.number) {
-		return tailClean, errNoHead // of the file's former life: the new header was not written
+		return tailClean, errNoHeader // a recycled file whose new header was never written
 	}
-	s.prepared = info.Size
-	sum := begin(s.number)
-	s.end = segmentHead
+	s.zeroed = info.Size
+	sum := crcSeed(s.number)
+	s.end = segmentHeaderSize
 	for {
 		h, ok := recordAt(b, s.end, sum)
 		if !ok || h.index != s.first+uint64(len(s.offsets)) {
@@ -109,42 +111,43 @@ func (s *segment) scan() (tail, error) {
 		s.offsets = append(s.offsets, uint32(s.end))
 		s.end += h.size()
 	}
-	return s.judge(b, sum), nil
+	return s.classifyTail(b, sum), nil
 }
 
-// recordAt reads a record and tells whether it is whole.
-func recordAt(b []byte, off int64, sum uint32) (head, bool) {
-	if off+recordHead > int64(len(b)) {
-		return head{}, false
+// recordAt decodes the record at off and reports whether it is valid.
+func recordAt(b []byte, off int64, sum uint32) (header, bool) {
+	if off+recordHeaderSize > int64(len(b)) {
+		return header{}, false
 	}
-	h, ok := parseHead(b[off:off+recordHead], sum)
+	h, ok := parseHeader(b[off:off+recordHeaderSize], sum)
 	if !ok || off+h.size() > int64(len(b)) {
 		return h, false
 	}
-	body := b[off+recordHead:][:int64(h.dataLen)+int64(h.extLen)]
-	return h, h.whole(body)
+	body := b[off+recordHeaderSize:][:int64(h.dataLen)+int64(h.extLen)]
+	return h, h.verify(body)
 }
 
-// judge tells a torn write from rot. A record that is marked as first was written when all before it was durable, so if there
-// is one, what does not read before it was once whole.
-func (s *segment) judge(b []byte, sum uint32) tail {
+// classifyTail distinguishes a torn write from corruption. A record with firstFlag was written when
+// all earlier records were durable. If such a record follows, the unreadable bytes before it were
+// once valid.
+func (s *segment) classifyTail(b []byte, sum uint32) tail {
 	t := tailClean
 	next := s.first + uint64(len(s.offsets))
-	for off := s.end; off+recordHead <= int64(len(b)); off += 8 {
+	for off := s.end; off+recordHeaderSize <= int64(len(b)); off += 8 {
 		if binary.LittleEndian.Uint64(b[off:]) == 0 {
 			continue
 		}
 		t = tailTorn
-		if h, ok := parseHead(b[off:off+recordHead], sum); ok && h.first && h.index > next {
-			return tailRot
+		if h, ok := parseHeader(b[off:off+recordHeaderSize], sum); ok && h.first && h.index > next {
+			return tailCorrupt
 		}
 	}
 	return t
 }
 
-// createSegment makes an empty segment, durable. With spare it uses that file again.
+// createSegment durably creates an empty segment. If spare is not empty, it recycles that file.
 func createSegment(fsys disk.FS, spare string, number, first uint64) (*segment, error) {
-	s := &segment{name: segmentName(number), number: number, first: first, end: segmentHead}
+	s := &segment{name: segmentName(number), number: number, first: first, end: segmentHeaderSize}
 	var err error
 	if spare != "" {
 		if err := fsys.Rename(spare, s.name); err != nil {
@@ -157,11 +160,11 @@ func createSegment(fsys disk.FS, spare string, number, first uint64) (*segment, 
 		if err != nil {
 			return nil, errors.Join(err, s.f.Close())
 		}
-		s.prepared = info.Size
+		s.zeroed = info.Size
 	} else if s.f, err = disk.NewFile(fsys, s.name); err != nil {
 		return nil, err
 	}
-	if _, err = s.f.WriteAt(encodeSegmentHead(number, first), 0); err == nil {
+	if _, err = s.f.WriteAt(encodeSegmentHeader(number, first), 0); err == nil {
 		err = s.f.Sync()
 	}
 	if err == nil {
@@ -170,27 +173,27 @@ func createSegment(fsys disk.FS, spare string, number, first uint64) (*segment, 
 	if err != nil {
 		return nil, errors.Join(err, s.f.Close())
 	}
-	s.prepared = max(s.prepared, segmentHead)
+	s.zeroed = max(s.zeroed, segmentHeaderSize)
 	return s, nil
 }
 
-// prepare gives the file blocks for n more bytes and some to come. Writing zeros once is what makes
-// later syncs cheap: they need not wait for the file system's own journal.
-func (s *segment) prepare(n, step int64) error {
-	if s.end+n <= s.prepared {
+// prezero allocates blocks for n more bytes, rounded up to a multiple of step, by writing zeros.
+// That makes later fsyncs cheap: they need not wait for the filesystem's journal.
+func (s *segment) prezero(n, step int64) error {
+	if s.end+n <= s.zeroed {
 		return nil
 	}
 	to := (s.end + n + step - 1) / step * step
-	if err := disk.WriteZeros(s.f, max(s.prepared, s.end), to); err != nil {
+	if err := disk.WriteZeros(s.f, max(s.zeroed, s.end), to); err != nil {
 		return err
 	}
-	s.prepared = to
+	s.zeroed = to
 	return nil
 }
 
-// spareNumber is the greatest number in a spare's name or header. It must not come again: with it the
-// old header would be good before the new one is written. (Header and name differ when a crash
-// undid the renaming of a file whose new header had been written.)
+// spareNumber returns the higher of the segment numbers in a spare's name and header. That number
+// must not be reused, or the old header would be valid before the new one is written. Name and
+// header differ if a crash undid the rename of a file whose new header had been written.
 func spareNumber(fsys disk.FS, name string) (uint64, error) {
 	var number uint64
 	if _, err := fmt.Sscanf(name, "%016x.wal", &number); err != nil {
@@ -200,15 +203,15 @@ func spareNumber(fsys disk.FS, name string) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	b := make([]byte, segmentHead)
+	b := make([]byte, segmentHeaderSize)
 	if err := f.ReadV([][]byte{b}, 0); err == nil && string(b[:4]) == segmentMagic {
 		number = max(number, binary.LittleEndian.Uint64(b[8:]))
 	}
 	return number, f.Close()
 }
 
-// cut shortens the segment to its records with an index less than from, durably.
-func (s *segment) cut(from uint64) error {
+// truncate durably removes the records with an index of from or higher.
+func (s *segment) truncate(from uint64) error {
 	end := s.end
 	if n := from - s.first; n < uint64(len(s.offsets)) {
 		end = int64(s.offsets[n])
@@ -220,6 +223,6 @@ func (s *segment) cut(from uint64) error {
 		return err
 	}
 	s.offsets = s.offsets[:min(uint64(len(s.offsets)), from-s.first)]
-	s.end, s.prepared = end, end
+	s.end, s.zeroed = end, end
 	return nil
 }

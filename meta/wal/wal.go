@@ -1,13 +1,17 @@
-// Package wal keeps the raft log: a raft.LogStore of segment files that costs one write and one
-// sync for each StoreLogs, however many entries it has; a transaction of bolt takes two syncs. (The stable store, for term and
-// vote, is another.) Write and Sync are its halves, for who has something else to do meanwhile.
+// Package wal stores the raft log in segment files. It implements raft.LogStore with one write and
+// one fsync per StoreLogs, however many entries it has; a bolt transaction takes two fsyncs. The
+// term and vote are kept elsewhere, in the stable store. Write and Sync are the two halves of
+// StoreLogs, for callers that overlap the fsync with other work.
 //
-// Log is all there is to it; record.go and segment.go have the format. Entries are consecutive. Every entry
-// read passed its checksum. At Open writes that a crash cut off at the log's end are cut away: no sync had returned
-// since. Damage anywhere else is KindCorrupt and never cut: raft may have counted on those entries.
+// Log is the main type; record.go and segment.go describe the format. Entries are consecutive, and
+// every entry read from disk is verified against its checksum. Open truncates torn writes at the
+// end of the log, which no completed fsync covered. Corruption anywhere else is reported as
+// KindCorrupt and never truncated, because raft may have relied on those entries.
 //
-// Lock order: Log.write, Log.syncing, Log.mu. Invariants: segments are in order of number and of index, none is empty
-// but the last; the last one is the one written to.
+// Lock order: Log.write, Log.syncing, Log.mu.
+//
+// Invariants: segments are ordered by both number and index. Only the last one is written to, and
+// only it may be empty.
 package wal
 
 import (
@@ -22,47 +26,50 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// Options configure a Log. Zero fields get the defaults.
+// Options configures a Log. Zero fields select the defaults.
 type Options struct {
-	// Segment is the size at which a new segment is begun, bytes; 16 MiB.
+	// Segment is the size in bytes at which a new segment is started. The default is 16 MiB.
 	Segment int64
-	// Prepare is how far ahead a segment gets its blocks, bytes; 1 MiB.
+	// Prepare is how many bytes of a segment are pre-zeroed at a time. The default is 1 MiB.
 	Prepare int64
-	// Spares is how many files that are no longer needed are kept to be used again; 2.
+	// Spares is how many obsolete segment files are kept for recycling. The default is 2.
 	Spares int
 }
 
-// Log implements raft.LogStore. All methods may be called concurrently.
+// Log implements raft.LogStore. It is safe for concurrent use.
 type Log struct {
 	fsys disk.FS
 	o    Options
 
-	// write is held by whoever changes the log.
+	// write serializes changes to the log.
 	write  sync.Mutex
 	spares []string // guarded by write
 	buf    []byte   // guarded by write
 
-	syncing sync.Mutex // held by whoever syncs entries
+	syncing sync.Mutex // serializes fsyncs of entries
 
 	mu      sync.RWMutex
-	segs    []*segment         // guarded by mu
-	first   uint64             // guarded by mu: of the first entry; 0: none
-	durable uint64             // guarded by mu: of the last entry that a sync has covered
-	next    uint64             // guarded by mu: number of the next segment
-	last    [lastKept]raft.Log // guarded by mu: the entry of index i at i % lastKept, unless it is large
-	failed  error              // guarded by mu: a write or sync failed, so nothing more may be written
+	segs    []*segment // guarded by mu
+	first   uint64     // guarded by mu: index of the first entry, or 0
+	durable uint64     // guarded by mu: index of the last synced entry
+	next    uint64     // guarded by mu: number of the next segment
+	// guarded by mu: entry i is at i % cachedEntries, unless it is large
+	cache [cachedEntries]raft.Log
+	// guarded by mu: set after a failed write or fsync; blocks all writes
+	failed error
 }
 
-// The entries that were stored last are kept in memory: a moment later raft reads them, to send them to each member, and to apply them.
+// The most recent entries are cached in memory, because raft soon reads them back to replicate and
+// to apply them.
 const (
-	lastKept = 32
-	keepSize = 64 << 10 // bytes
+	cachedEntries = 32
+	maxCachedSize = 64 << 10 // bytes
 )
 
 const spareSuffix = ".spare"
 
-// Open opens the log whose files lie in the root of fsys, and makes it if there is none. Errors: KindCorrupt,
-// KindInvalid (of a newer version).
+// Open opens the log in the root of fsys, creating it if needed. It returns KindCorrupt for a
+// corrupt log, and KindInvalid for one in a newer format.
 func Open(fsys disk.FS, o Options) (*Log, error) {
 	if o.Segment == 0 {
 		o.Segment = 16 << 20
@@ -107,19 +114,19 @@ func (l *Log) open() error {
 	if len(l.segs) > 0 && len(l.segs[0].offsets) > 0 {
 		l.first = l.segs[0].first
 	}
-	return l.Sync() // a process that was killed may have left entries that only the kernel has
+	return l.Sync() // a killed process may have left entries that are only in the page cache
 }
 
-// openSegment adds a segment. The newest may have lost the end of a write.
+// openSegment opens a segment and adds it to the log. The newest one may end in a torn write.
 func (l *Log) openSegment(name string, newest bool) error {
 	s, tail, err := openSegment(l.fsys, name)
-	if errors.Is(err, errNoHead) && newest { // a crash came while it was made
+	if errors.Is(err, errNoHeader) && newest { // a crash interrupted its creation
 		if err := l.fsys.Remove(name); err != nil {
 			return err
 		}
 		return l.fsys.SyncDir(".")
 	}
-	if errors.Is(err, errNoHead) {
+	if errors.Is(err, errNoHeader) {
 		return fs.E("open log", fs.KindCorrupt, name, err)
 	}
 	if err != nil {
@@ -128,21 +135,23 @@ func (l *Log) openSegment(name string, newest bool) error {
 	l.segs = append(l.segs, s)
 	l.next = max(l.next, s.number+1)
 	if n := len(l.segs); n > 1 && l.segs[n-2].last()+1 != s.first {
-		return fs.Errorf("open log", fs.KindCorrupt, name, "it begins with entry %d, the one before it ends with %d", s.first, l.segs[n-2].last())
+		return fs.Errorf("open log", fs.KindCorrupt, name,
+			"the segment starts at entry %d, but the previous one ends at %d", s.first, l.segs[n-2].last())
 	}
-	if tail == tailRot {
-		return fs.Errorf("open log", fs.KindCorrupt, name, "entry %d is damaged, later ones are not", s.first+uint64(len(s.offsets)))
+	if tail == tailCorrupt {
+		return fs.Errorf("open log", fs.KindCorrupt, name,
+			"entry %d is corrupt, but later entries are intact", s.first+uint64(len(s.offsets)))
 	}
 	if !newest {
-		return nil // if entries are missing, the next segment does not fit
+		return nil // missing entries show up as a gap before the next segment
 	}
 	if tail == tailTorn {
-		return s.cut(s.first + uint64(len(s.offsets)))
+		return s.truncate(s.first + uint64(len(s.offsets)))
 	}
 	return nil
 }
 
-// Close closes the files, after a sync if one is due.
+// Close syncs any unsynced entries and closes the files.
 func (l *Log) Close() error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -184,14 +193,14 @@ func (l *Log) lastLocked() uint64 {
 	return l.segs[len(l.segs)-1].last()
 }
 
-// GetLog implements raft.LogStore. What the entry refers to must not be changed.
+// GetLog implements raft.LogStore. The caller must not modify the entry's byte slices.
 func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if l.first == 0 || index < l.first || index > l.lastLocked() {
 		return raft.ErrLogNotFound
 	}
-	if e := &l.last[index%lastKept]; e.Index == index {
+	if e := &l.cache[index%cachedEntries]; e.Index == index {
 		*log = *e
 		return nil
 	}
@@ -212,19 +221,21 @@ func (s *segment) read(index uint64, log *raft.Log) error {
 	if err := s.f.ReadV([][]byte{b}, off); err != nil {
 		return fs.E("read log", fs.KindOther, s.name, err)
 	}
-	h, ok := recordAt(b, 0, begin(s.number))
+	h, ok := recordAt(b, 0, crcSeed(s.number))
 	if !ok || h.index != index {
 		return fs.Errorf("read log", fs.KindCorrupt, s.name, "entry %d fails its checksum", index)
 	}
-	h.fill(b[recordHead:][:h.dataLen+h.extLen], log)
+	h.fill(b[recordHeaderSize:][:h.dataLen+h.extLen], log)
 	return nil
 }
 
 // StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore: entries that follow the last one, durable at the return, all or none. They must not be changed afterwards. After
-// an error of the write itself nothing more can be stored until the log is opened again; KindNoSpace comes before it.
+// StoreLogs implements raft.LogStore. The entries must directly follow the last one, and must not
+// be modified afterwards. They are appended all or none, and are durable when StoreLogs returns.
+// After a failed write, the log rejects writes until it is reopened. KindNoSpace is detected before
+// the write and does not have that effect.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
 	if err := l.Write(logs); err != nil {
 		return err
@@ -232,7 +243,8 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	return l.Sync()
 }
 
-// Write is StoreLogs but for the sync: the entries can be read, and a loss of power may take them until Sync has returned.
+// Write is StoreLogs without the fsync. The entries can be read at once, but a power failure can
+// lose them until Sync returns.
 func (l *Log) Write(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -251,7 +263,7 @@ func (l *Log) Write(logs []*raft.Log) error {
 	return l.append(logs)
 }
 
-// Sync makes all entries durable that were written before. It costs nothing if they are.
+// Sync makes all previously written entries durable. It does no I/O if they already are.
 func (l *Log) Sync() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
@@ -277,7 +289,7 @@ func (l *Log) Sync() error {
 	return nil
 }
 
-// Durable is the index of the last entry that no loss of power can take; 0: there is none.
+// Durable returns the index of the last entry that will survive a power failure, or 0.
 func (l *Log) Durable() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -291,7 +303,7 @@ func (l *Log) fail(err error) error {
 	return err
 }
 
-// failure is why nothing can be written any more.
+// failure returns the error that made the log unwritable, or nil.
 func (l *Log) failure() error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -301,7 +313,9 @@ func (l *Log) failure() error {
 	return notWritable(l.failed)
 }
 
-func notWritable(why error) error { return fmt.Errorf("log is not writable since an error: %w", why) }
+func notWritable(why error) error {
+	return fmt.Errorf("the log is not writable after an earlier error: %w", why)
+}
 
 func (l *Log) append(logs []*raft.Log) error {
 	size := int64(0)
@@ -309,26 +323,27 @@ func (l *Log) append(logs []*raft.Log) error {
 		if len(e.Data) > maxRecord || len(e.Extensions) > maxRecord {
 			return fs.Errorf("store log", fs.KindTooBig, "", "entry of %d bytes", len(e.Data))
 		}
-		h := head{dataLen: uint32(len(e.Data)), extLen: uint32(len(e.Extensions))}
+		h := header{dataLen: uint32(len(e.Data)), extLen: uint32(len(e.Extensions))}
 		size += h.size()
 	}
-	s, err := l.room(logs[0].Index, size)
+	s, err := l.segmentFor(logs[0].Index, size)
 	if err != nil {
 		return err
 	}
-	sum := begin(s.number)
+	sum := crcSeed(s.number)
 	b := l.buf[:0]
 	last, _ := l.LastIndex()
-	sure := l.Durable() == last // see segment.judge
+	synced := l.Durable() == last // see segment.classifyTail
 	offsets := make([]uint32, len(logs))
 	for i, e := range logs {
 		offsets[i] = uint32(s.end) + uint32(len(b))
-		b = appendRecord(b, sum, e, i == 0 && sure)
+		b = appendRecord(b, sum, e, i == 0 && synced)
 	}
 	if l.buf = b; cap(b) > 4<<20 {
 		l.buf = nil
 	}
-	if err := s.prepare(size, l.o.Prepare); err != nil { // a full disk shows here, before anything is half-written
+	// detects a full disk before anything is partly written
+	if err := s.prezero(size, l.o.Prepare); err != nil {
 		return err
 	}
 	if _, err := s.f.WriteAt(b, s.end); err != nil {
@@ -339,8 +354,8 @@ func (l *Log) append(logs []*raft.Log) error {
 	s.offsets = append(s.offsets, offsets...)
 	s.end += size
 	for _, e := range logs {
-		kept := &l.last[e.Index%lastKept]
-		if *kept = *e; len(e.Data)+len(e.Extensions) > keepSize {
+		kept := &l.cache[e.Index%cachedEntries]
+		if *kept = *e; len(e.Data)+len(e.Extensions) > maxCachedSize {
 			*kept = raft.Log{}
 		}
 	}
@@ -350,8 +365,9 @@ func (l *Log) append(logs []*raft.Log) error {
 	return nil
 }
 
-// room returns the segment for a write that begins with an index, a new one if the last is full.
-func (l *Log) room(first uint64, size int64) (*segment, error) {
+// segmentFor returns the segment for a write of size bytes that starts at index first. It starts a
+// new segment if the last one is full.
+func (l *Log) segmentFor(first uint64, size int64) (*segment, error) {
 	l.mu.RLock()
 	var s *segment
 	if n := len(l.segs); n > 0 {
@@ -362,10 +378,10 @@ func (l *Log) room(first uint64, size int64) (*segment, error) {
 	if s != nil && len(s.offsets) > 0 && s.end+size <= l.o.Segment {
 		return s, nil
 	}
-	if err := l.Sync(); err != nil { // no later segment may outlast what is in this one
+	if err := l.Sync(); err != nil { // a later segment must not become durable before this one
 		return nil, err
 	}
-	if s != nil && len(s.offsets) == 0 { // its header names an index that nobody may have stored
+	if s != nil && len(s.offsets) == 0 { // its header may name an index that was never stored
 		if err := l.drop(s); err != nil {
 			return nil, err
 		}

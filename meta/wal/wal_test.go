@@ -48,7 +48,7 @@ func store(t testing.TB, l *Log, entries ...*raft.Log) {
 	}
 }
 
-// expect checks that the log has exactly want. Entries before want may be there again after a reopening.
+// expect checks that the log holds exactly want. Earlier entries may reappear after reopening.
 func expect(t testing.TB, l *Log, want []*raft.Log) {
 	t.Helper()
 	if err := matches(l, want); err != nil {
@@ -99,7 +99,7 @@ func TestStoreReadDelete(t *testing.T) {
 	if err := l.StoreLog(entry(300, 1, 1)); !errors.Is(err, fs.KindInvalid) {
 		t.Errorf("storing a gap: %v", err)
 	}
-	if err := l.DeleteRange(10, 99); err != nil { // a beginning
+	if err := l.DeleteRange(10, 99); err != nil { // a prefix
 		t.Fatal(err)
 	}
 	all = all[90:]
@@ -107,7 +107,7 @@ func TestStoreReadDelete(t *testing.T) {
 		t.Errorf("first is %d after deleting to 99", first)
 	}
 	expect(t, l, all)
-	if err := l.DeleteRange(151, 199); err != nil { // an end
+	if err := l.DeleteRange(151, 199); err != nil { // a suffix
 		t.Fatal(err)
 	}
 	all = all[:51]
@@ -120,43 +120,43 @@ func TestStoreReadDelete(t *testing.T) {
 	}
 	l = open(t, fsys, o)
 	expect(t, l, all)
-	if err := l.DeleteRange(1, 152); err != nil { // all of it
+	if err := l.DeleteRange(1, 152); err != nil { // everything
 		t.Fatal(err)
 	}
 	expect(t, l, nil)
-	store(t, l, entry(1000, 3, 5)) // the log of a node that got a snapshot goes on elsewhere
+	store(t, l, entry(1000, 3, 5)) // after a raft snapshot, the log continues at a new index
 	expect(t, l, []*raft.Log{entry(1000, 3, 5)})
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestCrash loses power again and again between and within calls: what a call that returned had stored is
-// there, and what it had deleted from the end is not.
+// TestCrash simulates power failures between and during calls. Entries stored by a completed call
+// must survive, and a deleted suffix must stay deleted.
 func TestCrash(t *testing.T) {
 	rng := testkit.Rand(t)
 	for round := range 200 {
 		mem := disk.NewMem()
 		faulty := disk.NewFaulty(mem)
 		o := Options{Segment: 6 << 10, Prepare: 2 << 10, Spares: 1}
-		var sure []*raft.Log // stored, and StoreLogs returned
+		var synced []*raft.Log // entries for which StoreLogs returned
 		next, term := uint64(1), uint64(1)
 		for life := range 6 {
 			l, err := Open(faulty, o)
 			if err != nil {
 				t.Fatalf("round %d, life %d: %v", round, life, err)
 			}
-			if err := atLeast(l, sure); err != nil {
+			if err := atLeast(l, synced); err != nil {
 				t.Fatalf("round %d, life %d: %v", round, life, err)
 			}
-			// What was being stored when power went may have survived.
+			// Entries that were being stored during the power failure may have survived.
 			last, _ := l.LastIndex()
 			for i := next; i <= last; i++ {
 				var e raft.Log
 				if err := l.GetLog(i, &e); err != nil {
 					t.Fatal(err)
 				}
-				sure = append(sure, &e)
+				synced = append(synced, &e)
 			}
 			next = last + 1
 			faulty.Add(disk.Fault{Op: disk.OpAny, Nth: 1 + rng.IntN(60), Err: errPower})
@@ -177,20 +177,20 @@ func TestCrash(t *testing.T) {
 				if err := l.Sync(); err != nil {
 					break
 				}
-				sure, written = append(sure, written...), nil
-				if rng.IntN(8) == 0 && len(sure) > 8 { // a snapshot
-					k := rng.IntN(len(sure) - 4)
-					if l.DeleteRange(sure[0].Index, sure[k].Index) != nil {
-						sure = sure[k+1:] // they may be gone
+				synced, written = append(synced, written...), nil
+				if rng.IntN(8) == 0 && len(synced) > 8 { // a raft snapshot
+					k := rng.IntN(len(synced) - 4)
+					if l.DeleteRange(synced[0].Index, synced[k].Index) != nil {
+						synced = synced[k+1:] // they may be gone
 						break
 					}
-					sure = sure[k+1:]
+					synced = synced[k+1:]
 				}
-				if rng.IntN(8) == 0 && len(sure) > 2 { // another leader
+				if rng.IntN(8) == 0 && len(synced) > 2 { // a new leader
 					term++
-					k := len(sure) - 1 - rng.IntN(min(len(sure)-1, 5))
-					err := l.DeleteRange(sure[k].Index, next-1)
-					next, sure = sure[k].Index, sure[:k]
+					k := len(synced) - 1 - rng.IntN(min(len(synced)-1, 5))
+					err := l.DeleteRange(synced[k].Index, next-1)
+					next, synced = synced[k].Index, synced[:k]
 					if err != nil {
 						break
 					}
@@ -203,7 +203,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// atLeast checks that the log has want, and maybe more at its end.
+// atLeast checks that the log holds want, possibly followed by more entries.
 func atLeast(l *Log, want []*raft.Log) error {
 	if len(want) == 0 {
 		return nil
@@ -224,8 +224,9 @@ func atLeast(l *Log, want []*raft.Log) error {
 	return nil
 }
 
-// TestRot damages each part of a log in turn: an entry that others follow is never cut away.
-func TestRot(t *testing.T) {
+// TestCorruptionIsNeverTruncated corrupts each part of a log in turn. Open must never truncate an
+// entry that others follow.
+func TestCorruptionIsNeverTruncated(t *testing.T) {
 	mem := disk.NewMem()
 	l := open(t, mem, Options{})
 	for i := uint64(1); i <= 20; i++ {
@@ -261,8 +262,8 @@ func TestRot(t *testing.T) {
 	}
 }
 
-// TestDiskFull runs out of space: the entries that fitted stay, and when there is space
-// again storing goes on.
+// TestDiskFull runs out of space. The entries that fit remain, and writes resume when space is
+// freed.
 func TestDiskFull(t *testing.T) {
 	mem := disk.NewMem()
 	mem.SetCapacity(3 << 20)
@@ -287,7 +288,8 @@ func TestDiskFull(t *testing.T) {
 	expect(t, l, append(all, e))
 }
 
-// FuzzOpen opens arbitrary bytes as the only segment: it fails or reads whole entries, and never panics.
+// FuzzOpen opens arbitrary bytes as the only segment. Open must fail or return valid entries, and
+// never panic.
 func FuzzOpen(f *testing.F) {
 	mem := disk.NewMem()
 	l := open(f, mem, Options{})
@@ -346,7 +348,8 @@ func BenchmarkStore(b *testing.B) {
 	}
 }
 
-// TestReadWhileDeleting: the oldest entry may be asked for at any time, also between two files that go.
+// TestReadWhileDeleting reads the oldest entry during DeleteRange, including between the removal of
+// two files.
 func TestReadWhileDeleting(t *testing.T) {
 	l := open(t, disk.NewMem(), Options{Segment: 4 << 10, Prepare: 1 << 10})
 	var done atomic.Bool
@@ -372,7 +375,7 @@ func TestReadWhileDeleting(t *testing.T) {
 			store(t, l, entry(next, 1, 500))
 			next++
 		}
-		from, to := uint64(0), next-1-uint64(round%3)*10 // all of it, or all but some
+		from, to := uint64(0), next-1-uint64(round%3)*10 // everything, or all but a few entries
 		if round%5 == 0 {
 			from, to = next-30, next-1
 			next = from
