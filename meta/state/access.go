@@ -5,37 +5,38 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// What Access is asked for, as in access(2).
+// The mask bits for Access, as in access(2).
 const (
 	MayExec  = 1
 	MayWrite = 2
 	MayRead  = 4
 )
 
-// Access checks the mode bits and the ACL of an inode as a Linux kernel does, root's privileges
-// included: mask is a sum of MayRead, MayWrite and MayExec. attr must be r's. Errors: KindAccess.
+// Access checks an inode's mode bits and ACL as Linux does, including root's privileges. mask
+// combines MayRead, MayWrite and MayExec. attr must have been read from r. It returns KindAccess if
+// access is denied.
 func Access(r kv.Reader, attr *fs.Attr, cred *fs.Cred, mask uint32) error {
 	if cred.UID == 0 {
 		if attr.IsDir() || mask&MayExec == 0 || attr.Mode&0o111 != 0 {
 			return nil
 		}
-		return named("access", "", fs.KindAccess)
+		return wrapErr("access", "", fs.KindAccess)
 	}
 	mode := attr.Mode & fs.ModePerm
 	var have uint32
 	switch {
 	case cred.UID == attr.UID:
 		have = mode >> 6
-	case attr.HasXattr && mode&0o070 != 0: // without group bits Linux does not look at the ACL
+	case attr.HasXattr && mode&0o070 != 0: // Linux ignores the ACL if the group bits are zero
 		list, err := loadACL(r, attr.Ino, aclAccess)
 		if err != nil {
-			return named("access", "", err)
+			return wrapErr("access", "", err)
 		}
 		if list != nil {
 			if list.permits(attr, cred, uint16(mask)) {
 				return nil
 			}
-			return named("access", "", fs.KindAccess)
+			return wrapErr("access", "", fs.KindAccess)
 		}
 		fallthrough
 	default:
@@ -45,12 +46,12 @@ func Access(r kv.Reader, attr *fs.Attr, cred *fs.Cred, mask uint32) error {
 		}
 	}
 	if mask&^(have&7) != 0 {
-		return named("access", "", fs.KindAccess)
+		return wrapErr("access", "", fs.KindAccess)
 	}
 	return nil
 }
 
-// may is Access for a Tx that is to be checked.
+// may calls Access if the Tx asks for permission checks.
 func (t *txn) may(n *inode, mask uint32) error {
 	if !t.tx.Check {
 		return nil
@@ -58,7 +59,7 @@ func (t *txn) may(n *inode, mask uint32) error {
 	return Access(t.v, &n.Attr, &t.tx.Cred, mask)
 }
 
-// mayEdit checks that entries may be made in a directory.
+// mayEdit checks for permission to change a directory's entries.
 func (t *txn) mayEdit(dir *inode) error {
 	if dir.Flags&fs.Immutable != 0 {
 		return fs.KindPermission
@@ -66,15 +67,15 @@ func (t *txn) mayEdit(dir *inode) error {
 	return t.may(dir, MayWrite|MayExec)
 }
 
-// fixed tells whether the inode is to stay as it is but for what may be added to it.
-func (n *inode) fixed() bool { return n.Flags&(fs.Immutable|fs.AppendOnly) != 0 }
+// protected reports whether the inode is immutable or append-only.
+func (n *inode) protected() bool { return n.Flags&(fs.Immutable|fs.AppendOnly) != 0 }
 
-// mayRemove checks that a name of the inode in dir may be removed or replaced.
+// mayRemove checks for permission to remove or replace n's entry in dir.
 func (t *txn) mayRemove(dir, n *inode) error {
 	if err := t.mayEdit(dir); err != nil {
 		return err
 	}
-	if dir.fixed() || n.fixed() {
+	if dir.protected() || n.protected() {
 		return fs.KindPermission
 	}
 	uid := t.tx.Cred.UID
@@ -84,7 +85,7 @@ func (t *txn) mayRemove(dir, n *inode) error {
 	return nil
 }
 
-// mayOwn checks for what only the owner may do.
+// mayOwn checks for an operation that is reserved for the owner and root.
 func (t *txn) mayOwn(n *inode) error {
 	if t.tx.Check && t.tx.Cred.UID != 0 && t.tx.Cred.UID != n.UID {
 		return fs.KindPermission
@@ -92,7 +93,7 @@ func (t *txn) mayOwn(n *inode) error {
 	return nil
 }
 
-// mayAdmin checks for what only root may do.
+// mayAdmin checks for an operation that is reserved for root.
 func (t *txn) mayAdmin() error {
 	if t.tx.Check && t.tx.Cred.UID != 0 {
 		return fs.KindPermission
@@ -100,10 +101,10 @@ func (t *txn) mayAdmin() error {
 	return nil
 }
 
-// mayLink is the kernel's protected_hardlinks: to a file of somebody else's only if
-// it is an ordinary one that may be read and written.
+// mayLink implements the kernel's protected_hardlinks: linking to another user's file requires that
+// it is an ordinary file that the caller can read and write.
 func (t *txn) mayLink(n *inode) error {
-	if n.fixed() {
+	if n.protected() {
 		return fs.KindPermission
 	}
 	if t.mayOwn(n) == nil {
@@ -116,8 +117,8 @@ func (t *txn) mayLink(n *inode) error {
 	return nil
 }
 
-// keepsSetGID tells whether the Tx's identity may leave setgid on a file of the group. Without Check
-// the kernel has decided it.
+// keepsSetGID reports whether the Tx's credentials may keep setgid on a file with this group. If
+// Check is not set, the kernel has already decided.
 func (t *txn) keepsSetGID(gid uint32) bool {
 	return !t.tx.Check || t.tx.Cred.UID == 0 || t.tx.Cred.Member(gid)
 }

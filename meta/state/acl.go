@@ -13,7 +13,7 @@ const (
 	aclDefault = "system.posix_acl_default"
 )
 
-// The tags of ACL entries, as in Linux' posix_acl_xattr.h.
+// The tags of ACL entries, as in Linux's posix_acl_xattr.h.
 const (
 	aclUserObj  = 0x01
 	aclUser     = 0x02
@@ -28,14 +28,14 @@ const (
 
 type aclEntry struct {
 	tag, perm uint16
-	id        uint32 // of aclUser and aclGroup
+	id        uint32 // for aclUser and aclGroup
 }
 
 // acl is an ACL in the order user, named users, group, named groups, mask, other.
 type acl []aclEntry
 
-// parseACL reads the xattr form: a version, then tag, permissions and id of each entry, all
-// little-endian. One without entries is nil: it means that there is to be none.
+// parseACL decodes the xattr format: a version, then the tag, permissions and ID of each entry, all
+// little-endian. An ACL without entries yields nil, which means that the ACL is to be removed.
 func parseACL(b []byte) (acl, error) {
 	if len(b) < 4 || binary.LittleEndian.Uint32(b) != aclVersion || (len(b)-4)%8 != 0 {
 		return nil, invalid("not an ACL of version %d", aclVersion)
@@ -53,7 +53,8 @@ func parseACL(b []byte) (acl, error) {
 	return a, a.check()
 }
 
-// check holds an ACL to acl(5): the three base entries once, in order, and a mask if anybody is named.
+// check validates an ACL against acl(5): the three base entries occur once and in order, and there
+// is a mask if there are named entries.
 func (a acl) check() error {
 	var seen uint16
 	last := uint16(0)
@@ -72,7 +73,7 @@ func (a acl) check() error {
 	}
 	const base = aclUserObj | aclGroupObj | aclOther
 	if seen&base != base || seen&(aclUser|aclGroup) != 0 && seen&aclMask == 0 {
-		return invalid("an ACL needs user, group and other, and a mask if it names anybody")
+		return invalid("an ACL needs user, group and other entries, and a mask if it has named entries")
 	}
 	return nil
 }
@@ -87,7 +88,7 @@ func (a acl) bytes() []byte {
 	return b
 }
 
-// find returns the entry of a tag that occurs once, or nil.
+// find returns the entry with a tag that occurs only once, or nil.
 func (a acl) find(tag uint16) *aclEntry {
 	for i := range a {
 		if a[i].tag == tag {
@@ -97,7 +98,7 @@ func (a acl) find(tag uint16) *aclEntry {
 	return nil
 }
 
-// group is the entry that the group bits of the mode stand for.
+// group returns the entry that corresponds to the group bits of the mode.
 func (a acl) group() *aclEntry {
 	if m := a.find(aclMask); m != nil {
 		return m
@@ -105,7 +106,8 @@ func (a acl) group() *aclEntry {
 	return a.find(aclGroupObj)
 }
 
-// mode is the permission bits that the ACL amounts to, and whether they say it all.
+// mode returns the permission bits that correspond to the ACL, and reports whether they represent
+// it fully.
 func (a acl) mode() (mode uint32, all bool) {
 	all = true
 	for _, e := range a {
@@ -117,14 +119,14 @@ func (a acl) mode() (mode uint32, all bool) {
 	return uint32(u.perm)<<6 | uint32(g.perm)<<3 | uint32(o.perm), all
 }
 
-// chmod puts permission bits into the ACL.
+// chmod applies permission bits to the ACL.
 func (a acl) chmod(mode uint32) {
 	a.find(aclUserObj).perm = uint16(mode >> 6 & 7)
 	a.group().perm = uint16(mode >> 3 & 7)
 	a.find(aclOther).perm = uint16(mode & 7)
 }
 
-// permits is the access check algorithm of acl(5), but for the owner.
+// permits is the access check of acl(5) for users other than the owner.
 func (a acl) permits(attr *fs.Attr, cred *fs.Cred, want uint16) bool {
 	limit := uint16(7)
 	if m := a.find(aclMask); m != nil {
@@ -155,8 +157,8 @@ func (a acl) permits(attr *fs.Attr, cred *fs.Cred, want uint16) bool {
 	return false
 }
 
-// inherit makes the access ACL of a file that is made with mode in a directory whose
-// default ACL is a: each limits the other. It changes a.
+// inherit turns the default ACL a into the access ACL of a file created with mode, and returns the
+// file's mode. ACL and mode restrict each other.
 func (a acl) inherit(mode uint32) uint32 {
 	u, g, o := a.find(aclUserObj), a.group(), a.find(aclOther)
 	u.perm &= uint16(mode >> 6)
@@ -176,5 +178,5 @@ func loadACL(r kv.Reader, ino fs.Ino, name string) (acl, error) {
 		return nil, nil
 	}
 	a, err := parseACL(v)
-	return a, damaged(k, err)
+	return a, corrupt(k, err)
 }

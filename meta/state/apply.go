@@ -7,26 +7,29 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Window is how many Txs of a session are remembered, to answer a retry.
+// Window is the size of a session's deduplication window: the number of Txs whose results are kept
+// for retries.
 const Window = 1024
 
-// Effects is what an applied Tx means to those who watch. A retried Tx has none.
+// Effects summarizes an applied Tx for the node's background tasks and caches. A duplicate Tx has
+// no effects.
 type Effects struct {
-	Changes  []fs.Change // each inode once, then each entry once
-	Queued   int         // invocations that wait since
-	Unqueued bool        // some wait no more, without having been run
-	Triggers bool        // the set of triggers, or one of them, changed
+	Changes  []fs.Change // each changed inode once, then each changed entry once
+	Queued   int         // number of newly queued invocations
+	Unqueued bool        // invocations left the queue without running
+	Triggers bool        // a trigger was added, changed or removed
 	Map      bool        // servers or placement groups changed
-	Sessions bool        // a session began or ended
-	Orphans  []fs.Ino    // inodes that lost their last name and are not deleted yet
-	Dead     int         // stripes that nothing refers to any more
-	Missing  int         // stripes that now miss shards they did not miss before
+	Sessions bool        // a session was opened or closed
+	Orphans  []fs.Ino    // inodes that lost their last link and are not yet deleted
+	Dead     int         // number of stripes that lost their last reference
+	Missing  int         // number of stripes with newly missing shards
 }
 
-// Machine applies Txs. It keeps caches that a view's content fully determines, so it may be
-// used for different views in turn. It is for one goroutine at a time.
+// Machine applies Txs. Its caches are fully determined by the contents of the view, so it can be
+// used on different views in turn. It is not safe for concurrent use.
 type Machine struct {
-	// NoEvents leaves out events: for a view that is never made real. The Tx that makes it real has them.
+	// NoEvents disables events, for the private view of an optimistic transaction. The Tx that
+	// finally commits the changes generates them.
 	NoEvents bool
 
 	triggers matcher
@@ -36,15 +39,15 @@ type Machine struct {
 // NewMachine returns a Machine.
 func NewMachine() *Machine { return &Machine{} }
 
-// Format makes an empty file system in an empty view: the root directory, which belongs to
-// root with mode 0755. Errors: KindExists.
+// Format creates an empty filesystem in an empty view. The root directory belongs to root and has
+// mode 0755. It returns KindExists if the view is already formatted.
 func Format(v kv.View, now int64) error {
 	var c Counters
 	if ok, err := load(v, []byte{tagCounters}, c.decode); err != nil || ok {
 		if err == nil {
 			err = fs.KindExists
 		}
-		return named("format", "", err)
+		return wrapErr("format", "", err)
 	}
 	c = Counters{NextIno: fs.RootIno + 1, NextStripe: 1, NextSession: 1, NextServer: 1, NextPG: 1, NextInvocation: 1, Inodes: 1, MapIndex: 1}
 	root := inode{Attr: fs.Attr{
@@ -56,14 +59,15 @@ func Format(v kv.View, now int64) error {
 	return nil
 }
 
-// Apply applies a Tx to a view, all of it or, with an error, nothing. A Tx that its session proposed
-// before and that was applied then is answered with the first result, and has no effects.
+// Apply applies a Tx to a view atomically: on error, nothing is changed. If the session's Tx was
+// already applied, Apply returns the original result and no effects.
 //
-// Errors are *fs.Error: those of the operations, KindConflict for a precondition, KindStale
-// for a session that is unknown or a Seq older than the window. One with kv.ErrIO in its chain is the view's, and one of KindCorrupt a damaged
-// record: nothing was changed, but the view must not be used further.
+// Errors are of type *fs.Error. Besides those of the operations, there are KindConflict for a
+// failed precondition, and KindStale for an unknown session or a Seq older than the window. An
+// error that wraps kv.ErrIO is a storage failure, and KindCorrupt means a corrupt record. After
+// either, the view is unchanged but must not be used further.
 //
-// The Tx is not kept. Its inline bytes and names are copied.
+// Apply does not retain the Tx; it copies inline data and names.
 func (m *Machine) Apply(v kv.View, tx *fs.Tx) (fs.Result, Effects, error) {
 	o := kv.NewOverlay(v)
 	res, eff, err := m.Run(o, tx)
@@ -73,14 +77,15 @@ func (m *Machine) Apply(v kv.View, tx *fs.Tx) (fs.Result, Effects, error) {
 	return res, eff, err
 }
 
-// Run is Apply for who has an overlay made for this Tx, and drops it after an error: then it has changes that are worth nothing.
+// Run is like Apply, for a caller that provides an overlay for this Tx alone. After an error, the
+// overlay holds partial changes and must be discarded.
 func (m *Machine) Run(v *kv.Overlay, tx *fs.Tx) (fs.Result, Effects, error) {
 	t := &m.t
 	t.m, t.v, t.tx = m, v, tx
 	defer t.end()
 	res, retried, err := t.run()
 	if err != nil {
-		return fs.Result{}, Effects{}, named("apply", "", err)
+		return fs.Result{}, Effects{}, wrapErr("apply", "", err)
 	}
 	if retried {
 		return res, Effects{}, nil
@@ -88,14 +93,15 @@ func (m *Machine) Run(v *kv.Overlay, tx *fs.Tx) (fs.Result, Effects, error) {
 	return res, t.eff, nil
 }
 
-// txn is a Tx while it is applied. Records that change are collected decoded and
-// written at the end; every walk over them is in the order in which they were first needed, never a map's.
+// txn is the state of a Tx that is being applied. Changed records are held in decoded form and
+// written at the end. For determinism, they are always visited in order of first use, never in map
+// order.
 type txn struct {
 	m  *Machine
 	v  *kv.Overlay
 	tx *fs.Tx
 	c  Counters
-	// first is the counters as the Tx found them.
+	// first holds the counters from the start of the Tx.
 	first Counters
 	eff   Effects
 
@@ -104,12 +110,12 @@ type txn struct {
 	stats   table[string, stats]
 	entries []fs.Change
 	events  []event
-	closed  bool // this Tx ended its own session
+	closed  bool // this Tx closed its own session
 
 	key, buf []byte // scratch
 }
 
-// end lets go of everything that belongs to the Tx, and of scratch that grew large.
+// end releases all references to the Tx, and any scratch buffer that grew large.
 func (t *txn) end() {
 	keep := txn{key: t.key, buf: t.buf, entries: t.entries[:0], events: t.events[:0]}
 	keep.inodes, keep.stripes, keep.stats = t.inodes.reset(), t.stripes.reset(), t.stats.reset()
@@ -128,7 +134,8 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 		}
 		return res, false, err
 	}
-	if t.m.NoEvents { // numbers that were reserved since the view was made are unknown to it, and checked when it is made real
+	// the view does not know of IDs reserved since it was created; the final commit checks them
+	if t.m.NoEvents {
 		t.c.NextIno, t.c.NextStripe = maxIno, math.MaxUint64
 	}
 	t.first = t.c
@@ -138,19 +145,20 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 	if err := t.preconditions(); err != nil {
 		return res, false, err
 	}
-	if err := t.m.triggers.follow(t.v, t.c.Epoch, t.m.NoEvents); err != nil {
+	if err := t.m.triggers.refresh(t.v, t.c.Epoch, t.m.NoEvents); err != nil {
 		return res, false, err
 	}
 	res.Ops = make([]fs.OpResult, len(t.tx.Ops))
 	for i, op := range t.tx.Ops {
 		if err := t.apply(op, &res.Ops[i]); err != nil {
-			return res, false, named(describe(op), "", err)
+			return res, false, wrapErr(describe(op), "", err)
 		}
 	}
 	return res, false, t.finish(&res)
 }
 
-// retry finds the session and answers a Tx that was applied before.
+// retry validates the session. If the Tx was already applied, it returns the original result and
+// true.
 func (t *txn) retry() (fs.Result, bool, error) {
 	if t.tx.Session == 0 {
 		return fs.Result{}, false, nil
@@ -177,7 +185,7 @@ func (t *txn) retry() (fs.Result, bool, error) {
 	case d.Err == nil && seq < t.tx.Seq:
 		return fs.Result{}, false, nil
 	case d.Err == nil && seq > t.tx.Seq:
-		return fs.Result{}, false, fs.Errorf("", fs.KindStale, "", "sequence %d is too old to be known", t.tx.Seq)
+		return fs.Result{}, false, fs.Errorf("", fs.KindStale, "", "sequence %d is older than the deduplication window", t.tx.Seq)
 	}
 	var x done
 	err = parse(t.key, v, x.decode)
@@ -192,7 +200,7 @@ func (t *txn) preconditions() error {
 			return err
 		}
 		if !holds {
-			return fs.Errorf("precondition", fs.KindConflict, p.Name, "inode %d is not as it was read", p.Ino)
+			return fs.Errorf("precondition", fs.KindConflict, p.Name, "inode %d has changed since it was read", p.Ino)
 		}
 	}
 	return nil
@@ -222,8 +230,8 @@ func (t *txn) holds(p *fs.Pre) (bool, error) {
 	return false, invalid("unknown precondition %d", p.Kind)
 }
 
-// apply does one operation. Those of the service are root's when the Tx is to be checked, but for the ones
-// that a function's Tx ends with.
+// apply executes one operation. If the Tx asks for permission checks, service operations require
+// root, except for those that a function's Tx needs.
 func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
 	switch op := op.(type) {
 	case *fs.Create:
@@ -299,7 +307,7 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 	return fs.KindUnsupported
 }
 
-// describe names an operation for people.
+// describe returns the name of an operation for error messages.
 func describe(op fs.Op) string {
 	switch op.(type) {
 	case *fs.Create:
@@ -350,13 +358,13 @@ func describe(op fs.Op) string {
 	return "apply"
 }
 
-// finish writes what was collected and remembers the result.
+// finish writes the changed records and stores the result for deduplication.
 func (t *txn) finish(res *fs.Result) error {
 	if err := t.queueEvents(); err != nil {
 		return err
 	}
-	t.settleStripes()
-	t.settleInodes()
+	t.flushStripes()
+	t.flushInodes()
 	for _, s := range t.stats.list {
 		if s.gone {
 			t.remove(keyString(t.key[:0], tagStats, s.name))
@@ -374,8 +382,8 @@ func (t *txn) finish(res *fs.Result) error {
 	return nil
 }
 
-// settleInodes writes the changed inodes and tells of the changes.
-func (t *txn) settleInodes() {
+// flushInodes writes the changed inodes and adds them to the effects.
+func (t *txn) flushInodes() {
 	for _, n := range t.inodes.list {
 		if n.gone {
 			t.remove(key1(t.key[:0], tagInode, n.Ino))
@@ -392,7 +400,7 @@ func (t *txn) settleInodes() {
 	t.eff.Changes = append(t.eff.Changes, t.entries...)
 }
 
-// set writes a key; it and val may be the scratch buffers.
+// set writes a key. key and val may be the scratch buffers.
 func (t *txn) set(key, val []byte) {
 	t.key, t.buf = key, val
 	t.v.Set(key, val)

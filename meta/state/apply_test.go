@@ -27,13 +27,13 @@ func TestDedup(t *testing.T) {
 	before := dump(w.v)
 	got, err := w.apply(first)
 	if err != nil || fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
-		t.Fatalf("the retry answers %+v, %v; want the first answer %+v", got, err, want)
+		t.Fatalf("the retry returned %+v, %v; want the first result %+v", got, err, want)
 	}
 	if dump(w.v) != before || len(w.eff.Changes) > 0 {
 		t.Fatal("the retry had effects")
 	}
 
-	// A Tx that failed may be tried again, and then counts.
+	// A failed Tx can be retried, and is then applied.
 	again := tx(2, &fs.Unlink{Parent: 1, Name: "g"})
 	w.txFails(fs.KindNotFound, again)
 	w.file(1, "g")
@@ -45,10 +45,10 @@ func TestDedup(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Lookup(w.v, 1, "g"); err != nil {
-		t.Fatalf("the retried unlink was done twice: %v", err)
+		t.Fatalf("the retried unlink was applied twice: %v", err)
 	}
 
-	// The window slides: what is behind it is refused, never done again.
+	// A Tx older than the window is rejected, never applied again.
 	for seq := 3; seq <= Window+1; seq++ {
 		if _, err := w.apply(tx(seq, &fs.Alloc{Inos: 1})); err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestSessions(t *testing.T) {
 	if s, err := GetSession(w.v, fs.SessionID(b)); err != nil || s.Name != "b" || s.Seen != w.now {
 		t.Fatalf("session %+v, %v", s, err)
 	}
-	// A session that ends itself leaves no slot behind.
+	// A session that closes itself leaves no slot behind.
 	tx := w.tx(&fs.CloseSession{ID: fs.SessionID(a)})
 	tx.Session, tx.Seq = fs.SessionID(a), 1
 	if _, err := w.apply(tx); err != nil || !w.eff.Sessions {
@@ -148,7 +148,8 @@ func TestStructuralErrors(t *testing.T) {
 	in := func(off, n int64, id fs.StripeID, so uint32) []fs.Extent {
 		return []fs.Extent{{Off: off, Len: n, PG: 1, Stripe: id, StripeLen: 10, StripeOff: so}}
 	}
-	w.do(&fs.Commit{Ino: f, Extents: in(0, 10, 5, 0), Stripes: stripe(5)}, &fs.Commit{Ino: f, Extents: in(0, 10, 6, 0), Stripes: stripe(6)}) // 5 is dead
+	// 5 is dead
+	w.do(&fs.Commit{Ino: f, Extents: in(0, 10, 5, 0), Stripes: stripe(5)}, &fs.Commit{Ino: f, Extents: in(0, 10, 6, 0), Stripes: stripe(6)})
 	for _, c := range []struct {
 		kind fs.Kind
 		op   fs.Op
@@ -241,7 +242,7 @@ func TestXattrs(t *testing.T) {
 	w.check()
 }
 
-// TestReapIsBounded deletes a file of many extents step by step.
+// TestReapIsBounded deletes a file with many extents in steps.
 func TestReapIsBounded(t *testing.T) {
 	w := newWorld(t)
 	f := w.file(1, "f")
@@ -271,7 +272,8 @@ func TestReapIsBounded(t *testing.T) {
 	}
 }
 
-// TestSharedStripe follows one stripe's live bytes through a clone, a punch and the death of both files.
+// TestSharedStripe tracks one stripe's live bytes through a clone, a punch and the deletion of both
+// files.
 func TestSharedStripe(t *testing.T) {
 	w := newWorld(t)
 	f, g := w.file(1, "f"), w.file(1, "g")
@@ -379,11 +381,12 @@ func TestTimes(t *testing.T) {
 	}
 	w.do(&fs.Rename{Parent: 1, Name: "f", NewParent: 1, NewName: "h"})
 	if a = w.attr(f); a.Ctime != w.now {
-		t.Error("a rename left ctime")
+		t.Error("a rename did not update ctime")
 	}
 }
 
-// TestRootTimes: the root is as old as the first session, or in an older view as what is known of its changes.
+// TestRootTimes checks that the root's birth time is that of the first session or, in an older
+// view, its mtime.
 func TestRootTimes(t *testing.T) {
 	v := kv.NewMem()
 	if err := Format(v, 0); err != nil {
@@ -446,7 +449,8 @@ func (b *broken) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) er
 	return b.View.Scan(lo, hi, reverse, fn)
 }
 
-// TestStorageErrors fails every read of a Tx in turn: the error says so, and nothing was changed.
+// TestStorageErrors fails each read of a Tx in turn. The error must wrap kv.ErrIO, and the view
+// must not change.
 func TestStorageErrors(t *testing.T) {
 	w := newWorld(t)
 	w.trigger("t", everything, "/**")
@@ -461,7 +465,7 @@ func TestStorageErrors(t *testing.T) {
 		_, _, err := Apply(&broken{w.v, n}, tx)
 		if err == nil {
 			if n < 10 {
-				t.Fatalf("the Tx took %d reads only", n)
+				t.Fatalf("the Tx made only %d reads", n)
 			}
 			break
 		}
@@ -498,5 +502,5 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-// Apply is Machine.Apply of a new Machine.
+// Apply calls Apply on a new Machine.
 func Apply(v kv.View, tx *fs.Tx) (fs.Result, Effects, error) { return NewMachine().Apply(v, tx) }

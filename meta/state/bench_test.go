@@ -8,8 +8,9 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// BenchmarkCreateCommit applies what a small file costs, a create and a commit with a kilobyte
-// inline, over a Pebble batch that is committed every 256 Txs, as the node does. One op is both Txs.
+// BenchmarkCreateCommit measures the two Txs of a small file: a create, and a commit with 1 KB
+// inline. Like the node, it uses a Pebble batch that is committed every 256 Txs. One op is both
+// Txs.
 func BenchmarkCreateCommit(b *testing.B) {
 	p, err := kv.OpenPebble(b.TempDir(), kv.Options{})
 	if err != nil {

@@ -8,27 +8,28 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Findings is what Inspect found. Machine.Repair acts on it.
+// Findings is the result of Inspect and the input of Machine.Repair.
 type Findings struct {
-	Count    uint64   // of violations
-	Problems []string // the first thousand, in words for people
+	Count    uint64   // number of violations
+	Problems []string // descriptions of the first 1000
 
-	// What a repair must look at; each list has at most maxFindings elements.
+	// What Repair must examine. Each list has at most maxFindings elements.
 	entries []nameIn
 	inodes  []fs.Ino
-	strays  [][]byte // keys of records whose inode or stripe is not there
+	strays  [][]byte // keys of records whose inode or stripe does not exist
 	stripes []liveError
 
-	counted, found Counters // only the counts
+	counted, found Counters // the stored and the actual counts; other fields are unused
 }
 
-// liveError is by how many bytes a stripe's Live is too low; 0 if only its index entries are wrong.
+// liveError records by how many bytes a stripe's Live is too low. That is 0 if only its index
+// entries are wrong.
 type liveError struct {
 	id fs.StripeID
 	by int64
 }
 
-// maxFindings bounds each list in Findings.
+// maxFindings limits each list in Findings.
 const maxFindings = 1000
 
 func note[T any](list *[]T, v T) {
@@ -37,37 +38,37 @@ func note[T any](list *[]T, v T) {
 	}
 }
 
-// Check returns the Problems that Inspect finds; nothing if all is well.
+// Check returns the Problems that Inspect finds. The list is empty if the view is consistent.
 func Check(r kv.Reader) ([]string, error) {
 	f, err := Inspect(r)
 	return f.Problems, err
 }
 
-// Inspect reads a whole view and finds what violates the invariants of the package comment. Its
-// memory does not grow with the view. The reader must be of one moment. An error is the reader's;
-// damaged records are among the findings.
+// Inspect scans a whole view for violations of the invariants in the package comment. Its memory
+// use does not grow with the view. r must be a consistent snapshot. It returns an error only if r
+// fails; corrupt records are reported as findings.
 func Inspect(r kv.Reader) (*Findings, error) { return inspect(r, 16<<10, 1<<20) }
 
 func inspect(r kv.Reader, inodeWindow, stripeWindow int) (*Findings, error) {
 	c := checker{r: r, inodeWindow: inodeWindow, stripeWindow: stripeWindow, rooted: map[fs.Ino]bool{}}
 	ok, err := load(r, []byte{tagCounters}, c.counted.decode)
 	if errors.Is(err, kv.ErrIO) {
-		return &c.Findings, named("check", "", err)
+		return &c.Findings, wrapErr("check", "", err)
 	}
 	if !ok || err != nil {
 		c.counted = Counters{}
-		c.say("the counters are missing or damaged")
+		c.reportf("the counters are missing or corrupt")
 		return &c.Findings, nil
 	}
-	for _, step := range []func() error{c.readSystem, c.checkTree, c.checkStripes, c.readQueue} {
+	for _, step := range []func() error{c.checkSystem, c.checkTree, c.checkStripes, c.checkQueue} {
 		if err := errors.Join(step(), c.failed); err != nil {
-			return &c.Findings, named("check", "", err)
+			return &c.Findings, wrapErr("check", "", err)
 		}
 	}
 	found := c.found.counts()
 	for i, x := range c.counted.counts() {
 		if *x.n != *found[i].n {
-			c.say("%d %s are counted, there are %d", *x.n, x.of, *found[i].n)
+			c.reportf("the counters record %d %s, but there are %d", *x.n, x.of, *found[i].n)
 		}
 	}
 	return &c.Findings, nil
@@ -78,7 +79,7 @@ type count struct {
 	n  *uint64
 }
 
-// counts lists the counters that count records.
+// counts returns the counters that can be verified by counting records.
 func (c *Counters) counts() [6]count {
 	return [...]count{
 		{"inodes", &c.Inodes}, {"bytes in use", &c.Used}, {"stripes", &c.Stripes},
@@ -89,23 +90,24 @@ func (c *Counters) counts() [6]count {
 type checker struct {
 	Findings
 	r      kv.Reader
-	failed error // the first error of the reader in a lookup
+	failed error // the first storage error in a lookup
 
-	inodeWindow, stripeWindow int // how many of each are in memory at a time
+	inodeWindow, stripeWindow int // how many of each are held in memory at a time
 
-	rooted map[fs.Ino]bool // cache of directories that are in no cycle
-	// liveSum is the weighted sum of all extents minus that of all stripes' Live; see weight.
+	rooted map[fs.Ino]bool // cache of directories known not to be in a cycle
+	// liveSum is the weighted sum of all extent lengths minus that of all stripes' Live. See
+	// weight.
 	liveSum uint64
 }
 
-func (c *checker) say(format string, args ...any) {
+func (c *checker) reportf(format string, args ...any) {
 	c.Count++
 	if len(c.Problems) < maxFindings {
 		c.Problems = append(c.Problems, fmt.Sprintf(format, args...))
 	}
 }
 
-// ok reports whether a lookup succeeded, and keeps an error of the reader.
+// ok reports whether a lookup succeeded, and records a storage error.
 func (c *checker) ok(err error) bool {
 	if c.failed == nil && errors.Is(err, kv.ErrIO) {
 		c.failed = err
@@ -122,17 +124,17 @@ func exists(r kv.Reader, key []byte) (bool, error) {
 	return load(r, key, func(*fs.Decoder) {})
 }
 
-// each visits the records of a tag. A damaged one is a finding.
+// each visits the records with a tag. It reports corrupt records as findings.
 func (c *checker) each(tag byte, decode func(*fs.Decoder), fn func(k []byte)) error {
 	return c.between([]byte{tag}, tagEnd(tag), decode, fn)
 }
 
-// between is each for a range of keys.
+// between is like each, for a range of keys.
 func (c *checker) between(lo, hi []byte, decode func(*fs.Decoder), fn func(k []byte)) error {
 	return scan(c.r, lo, hi, false, func(k, v []byte) (bool, error) {
 		if decode != nil {
 			if err := parse(k, v, decode); err != nil {
-				c.say("%v", err)
+				c.reportf("%v", err)
 				return true, nil
 			}
 		}
@@ -141,10 +143,10 @@ func (c *checker) between(lo, hi []byte, decode func(*fs.Decoder), fn func(k []b
 	})
 }
 
-func (c *checker) readSystem() error {
+func (c *checker) checkSystem() error {
 	id, err := System(c.r)
 	if err == nil && id != "" && !id.Valid() {
-		c.say("the file system's ID is damaged: %q", id)
+		c.reportf("the filesystem ID is corrupt: %q", id)
 	}
 	return err
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// readQueue holds the triggers' counters to the invocations.
-func (c *checker) readQueue() error {
+// checkQueue checks the triggers' counters and indexes against the invocations.
+func (c *checker) checkQueue() error {
 	var inv fs.Invocation
 	count := map[string]fs.TriggerStats{}
 	for _, tag := range []byte{tagInvocation, tagLetter} {
@@ -25,10 +25,10 @@ func (c *checker) readQueue() error {
 			if _, ok, err := c.r.Get(keyOf(nil, tag, inv.Trigger, inv.ID)); err != nil {
 				unread = err
 			} else if !ok {
-				c.say("invocation %d is not listed by its trigger %s", inv.ID, inv.Trigger)
+				c.reportf("invocation %d is missing from the index of trigger %s", inv.ID, inv.Trigger)
 			}
 			if inv.Dead != (tag == tagLetter) {
-				c.say("invocation %d is among the wrong ones", inv.ID)
+				c.reportf("invocation %d has a dead-letter flag that does not match its key", inv.ID)
 			}
 		})
 		if err != nil {
@@ -41,28 +41,28 @@ func (c *checker) readQueue() error {
 			return err
 		}
 		if listed != 0 {
-			c.say("the lists of invocations by trigger have %d too many", -listed)
+			c.reportf("the per-trigger invocation indexes have %d extra entries", -listed)
 		}
 	}
-	if err := c.readSettling(); err != nil {
+	if err := c.checkSettling(); err != nil {
 		return err
 	}
 	list, err := Triggers(c.r)
 	for _, tr := range list {
 		if s := count[tr.Name]; s.Dead != tr.Stats.Dead || s.Backlog != tr.Stats.Backlog {
-			c.say("trigger %s counts %d waiting and %d dead, there are %d and %d", tr.Name, tr.Stats.Backlog, tr.Stats.Dead, s.Backlog, s.Dead)
+			c.reportf("trigger %s records %d pending and %d dead invocations, but there are %d and %d", tr.Name, tr.Stats.Backlog, tr.Stats.Dead, s.Backlog, s.Dead)
 		}
 	}
 	return err
 }
 
-// readSettling holds the index of the events that wait for a file to be quiet to the invocations.
-func (c *checker) readSettling() error {
+// checkSettling checks the debounce index against the invocations.
+func (c *checker) checkSettling() error {
 	var id fs.InvocationID
 	return c.each(tagSettling, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) }, func(k []byte) {
 		inv, err := GetInvocation(c.r, id)
 		if err != nil || inv.Dead || inv.Attempt > 0 || inv.RetryAt == 0 || !isSettlingKey(&inv, k) {
-			c.say("invocation %d is listed under %q as waiting for a quiet file and does not", id, k[1:])
+			c.reportf("invocation %d is in the debounce index under %q, but is not being debounced", id, k[1:])
 		}
 	})
 }

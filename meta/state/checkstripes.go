@@ -6,10 +6,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// weight is an odd pseudo-random number for a stripe (the finalizer of SplitMix64). Extents are not
-// ordered by stripe, so to sum them up for each stripe takes memory or many passes. The sums of
-// bytes times weight over all extents and over all stripes are equal if each Live is right, and
-// otherwise only by a chance of about 2^-40.
+// weight returns an odd pseudo-random number for a stripe (the finalizer of SplitMix64). Extents
+// are not ordered by stripe, so summing them per stripe would take memory or many passes. Instead
+// the checker sums bytes times weight over all extents and over all stripes. The sums are equal if
+// every Live is correct, and otherwise only with a probability of about 2^-40.
 func weight(id fs.StripeID) uint64 {
 	x := uint64(id)
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -21,24 +21,24 @@ func (c *checker) checkWithin(ino fs.Ino, e *fs.Extent) {
 	s, err := getStripe(c.r, e.Stripe)
 	switch {
 	case !c.ok(err):
-		c.say("inode %d refers to stripe %d at %d: %v", ino, e.Stripe, e.Off, err)
+		c.reportf("inode %d refers to stripe %d at %d: %v", ino, e.Stripe, e.Off, err)
 	case s.PG != e.PG || s.Len != e.StripeLen || int64(e.StripeOff)+e.Len > int64(s.Len):
-		c.say("inode %d has an extent at %d that is not within stripe %d", ino, e.Off, e.Stripe)
+		c.reportf("inode %d has an extent at %d that is not within stripe %d", ino, e.Off, e.Stripe)
 	}
 }
 
-// checkStripes checks the stripes and their indexes. It comes after checkTree.
+// checkStripes checks the stripes and their indexes. It must run after checkTree.
 func (c *checker) checkStripes() error {
 	var s fs.Stripe
 	err := c.each(tagStripe, s.Decode, func(k []byte) {
 		c.found.Stripes++
 		c.liveSum -= uint64(s.Live) * weight(s.ID)
 		if id := fs.StripeID(number(k)); s.ID != id || id >= c.counted.NextStripe {
-			c.say("stripe %d is stored as %d, or was not allocated", s.ID, id)
+			c.reportf("stripe %d is stored as %d, or was not allocated", s.ID, id)
 		}
 		dead, missing := c.has(key1(nil, tagDead, s.ID)), c.has(key1(nil, tagMissing, s.ID))
 		if dead != (s.Live == 0) || missing != (s.Live > 0 && s.Missing != 0) {
-			c.say("stripe %d has %d live bytes and misses %b; listed as dead: %v, as missing: %v",
+			c.reportf("stripe %d has %d live bytes and missing shards %b; in dead index: %v, in missing index: %v",
 				s.ID, s.Live, s.Missing, dead, missing)
 			note(&c.stripes, liveError{id: s.ID})
 		}
@@ -59,13 +59,13 @@ func (c *checker) checkIndex(tag byte, decode func(*fs.Decoder), what string, co
 	return c.each(tag, decode, func(k []byte) {
 		*count++
 		if !c.has(key1(nil, tagStripe, number(k))) {
-			c.say("stripe %d is listed as %s and is not there", number(k), what)
+			c.reportf("stripe %d is listed as %s but does not exist", number(k), what)
 			note(&c.strays, bytes.Clone(k))
 		}
 	})
 }
 
-// findLiveErrors sums up the extents of each stripe, in one pass for each window of stripes.
+// findLiveErrors sums the extents of each stripe, with one pass per window of stripes.
 func (c *checker) findLiveErrors() error {
 	for after := uint64(0); len(c.stripes) < maxFindings; {
 		var ids []fs.StripeID
@@ -94,7 +94,7 @@ func (c *checker) findLiveErrors() error {
 		}
 		for _, id := range ids {
 			if by := short[id]; by != 0 {
-				c.say("the extents in stripe %d differ from its live bytes by %d", id, by)
+				c.reportf("the extents in stripe %d differ from its live bytes by %d", id, by)
 				note(&c.stripes, liveError{id, by})
 			}
 		}

@@ -7,22 +7,22 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// matcher is the live triggers, ready to match. They are those of the beginning of a Tx.
+// matcher holds the deployed triggers, compiled for matching, as of the start of a Tx.
 type matcher struct {
 	epoch uint64
-	types fs.EventType // that any of them waits for
-	list  []waiter
+	types fs.EventType // the union of the types that they subscribe to
+	list  []subscriber
 }
 
-// waiter is one live trigger.
-type waiter struct {
+// subscriber is one deployed trigger.
+type subscriber struct {
 	name   string
 	on     []pattern
-	settle int64 // ns
-	live   int64 // ns, since when its version is
+	settle int64 // nanoseconds
+	live   int64 // when its current version was deployed, in ns
 
 	owner      fs.Cred
-	restricted bool // to what owner can see
+	restricted bool // gets events only for files that owner can see
 }
 
 type pattern struct {
@@ -30,8 +30,8 @@ type pattern struct {
 	globs, not []glob
 }
 
-// follow loads the triggers of the view if they are not those that were loaded last.
-func (m *matcher) follow(r kv.Reader, epoch uint64, off bool) error {
+// refresh reloads the triggers from the view if their epoch has changed. With off, it clears them.
+func (m *matcher) refresh(r kv.Reader, epoch uint64, off bool) error {
 	if off {
 		*m = matcher{}
 		return nil
@@ -45,7 +45,8 @@ func (m *matcher) follow(r kv.Reader, epoch uint64, off bool) error {
 		if err := parse(k, v, tr.Decode); err != nil {
 			return false, err
 		}
-		if tr.Version != "" { // a disabled one too: its events wait until it is enabled
+		// including a disabled one: its events stay queued until it is enabled
+		if tr.Version != "" {
 			next.add(&tr)
 		}
 		return true, nil
@@ -57,8 +58,8 @@ func (m *matcher) follow(r kv.Reader, epoch uint64, off bool) error {
 	return nil
 }
 
-func waiterOf(tr *fs.Trigger) waiter {
-	w := waiter{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed}
+func subscriberOf(tr *fs.Trigger) subscriber {
+	w := subscriber{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed}
 	for _, on := range tr.On {
 		w.on = append(w.on, pattern{types: on.Events, globs: globs(on.Globs), not: globs(on.Not)})
 		w.restricted = w.restricted || on.Events&fs.EventRestricted != 0
@@ -67,21 +68,21 @@ func waiterOf(tr *fs.Trigger) waiter {
 }
 
 func (m *matcher) add(tr *fs.Trigger) {
-	w := waiterOf(tr)
+	w := subscriberOf(tr)
 	for _, on := range tr.On {
 		m.types |= on.Events
 		if on.Events&fs.EventUncovered != 0 {
 			m.types |= fs.EventFolder
 		}
 		if w.restricted && on.Events&(fs.EventCreate|fs.EventRemove) != 0 {
-			m.types |= fs.EventRename // which may look like one of these to its owner
+			m.types |= fs.EventRename // to the owner, a rename may look like a create or remove
 		}
 	}
 	m.list = append(m.list, w)
 }
 
-// matches tells whether one of the trigger's rules is for all of the types and covers the path.
-func (w *waiter) matches(types fs.EventType, path string) bool {
+// matches reports whether one of the trigger's rules includes all of types and matches the path.
+func (w *subscriber) matches(types fs.EventType, path string) bool {
 	for i := range w.on {
 		p := &w.on[i]
 		if p.types&types == types && anyMatches(p.globs, path) && !anyMatches(p.not, path) {
@@ -91,44 +92,46 @@ func (w *waiter) matches(types fs.EventType, path string) bool {
 	return false
 }
 
-// event is something that a Tx did and a trigger may wait for. What else the record
-// says of the inode is as the Tx leaves it.
+// event is a change made by a Tx that may wake a trigger. The invocation takes the inode's
+// attributes from the end of the Tx.
 type event struct {
 	typ           fs.EventType
 	n             *inode
 	path, oldPath string
-	replaced      bool      // a removed name stands for something else now
-	moved         *fs.Event // that it is a part of: a folder's
-	after         string    // of a folder: see fs.Event
+	replaced      bool      // the removed name now refers to another file
+	moved         *fs.Event // the folder event that this one was expanded from
+	after         string    // for a folder event: see fs.Event
 
-	// For restricted triggers, see visible.go:
-	folders, oldFolders []*inode // on path and oldPath, the root first
-	before              *fs.Attr // of a folder that has not moved, but may have been opened
+	// For restricted triggers; see visible.go.
+	folders, oldFolders []*inode // the directories on path and oldPath, root first
+	before              *fs.Attr // previous attributes of a folder that may have become accessible
 }
 
-// wants tells whether any trigger waits for the types. Without one no path is worked out.
+// wants reports whether any trigger subscribes to one of the types. If none does, callers skip
+// computing paths.
 func (t *txn) wants(types fs.EventType) bool { return t.m.triggers.types&types != 0 }
 
-// announce makes an event of an inode under its present path. One without a path has no events.
-func (t *txn) announce(typ fs.EventType, n *inode) error { return t.announceFrom(typ, n, "") }
+// emit records an event for an inode at its current path. An orphan has no events.
+func (t *txn) emit(typ fs.EventType, n *inode) error { return t.emitFrom(typ, n, "") }
 
-// maxAnnounced is how many names of a file have events when it changes.
-const maxAnnounced = 1000
+// maxEventLinks limits how many of a file's hard links get an event when it changes.
+const maxEventLinks = 1000
 
-// announceNames makes an event of an inode under each of its paths: who waits for one of them does not know of the others.
-func (t *txn) announceNames(typ fs.EventType, n *inode) error {
+// emitForLinks records an event at each of an inode's paths, because a trigger may watch any one of
+// them.
+func (t *txn) emitForLinks(typ fs.EventType, n *inode) error {
 	if n.IsDir() && typ == fs.EventAttrib {
-		if err := t.announceOpened(n); err != nil {
+		if err := t.emitOpened(n); err != nil {
 			return err
 		}
 	}
 	if n.IsDir() || n.Nlink < 2 || !t.wants(typ) {
-		return t.announce(typ, n)
+		return t.emit(typ, n)
 	}
 	var names []nameIn
 	err := scan(t.v, key1(nil, tagBack, n.Ino), key1(nil, tagBack, n.Ino+1), false, func(k, _ []byte) (bool, error) {
 		names = append(names, nameOfBack(k))
-		return len(names) < maxAnnounced, nil
+		return len(names) < maxEventLinks, nil
 	})
 	if err != nil {
 		return err
@@ -142,15 +145,15 @@ func (t *txn) announceNames(typ fs.EventType, n *inode) error {
 		if err != nil {
 			return err
 		}
-		if err := t.happened(event{typ: typ, n: n, path: below(p, at.name)}); err != nil {
+		if err := t.addEvent(event{typ: typ, n: n, path: below(p, at.name)}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// announceFrom makes an event of an inode that had another path before.
-func (t *txn) announceFrom(typ fs.EventType, n *inode, before string) error {
+// emitFrom records an event for an inode whose previous path was before.
+func (t *txn) emitFrom(typ fs.EventType, n *inode, before string) error {
 	if !t.wants(typ) {
 		return nil
 	}
@@ -158,11 +161,12 @@ func (t *txn) announceFrom(typ fs.EventType, n *inode, before string) error {
 	if err != nil || p == "" {
 		return err
 	}
-	return t.happened(event{typ: typ, n: n, path: p, oldPath: before})
+	return t.addEvent(event{typ: typ, n: n, path: p, oldPath: before})
 }
 
-// happened notes an event once. What happens to scripts wakes nothing: a deployment is no event.
-func (t *txn) happened(e event) error {
+// addEvent records an event unless it is a duplicate. Changes to scripts are deployments and wake
+// no trigger.
+func (t *txn) addEvent(e event) error {
 	if strings.HasPrefix(e.path, fs.ScriptDir+"/") {
 		return nil
 	}
@@ -176,15 +180,15 @@ func (t *txn) happened(e event) error {
 	return t.locate(&t.events[len(t.events)-1])
 }
 
-// announceClosed says that a file is complete, unless it was said of this content before.
-func (t *txn) announceClosed(n *inode) error {
+// emitClosed records the close and arrive events of a file, at most once per data version.
+func (t *txn) emitClosed(n *inode) error {
 	if n.Nlink == 0 {
 		return nil
 	}
 	if n.Closed != n.DataVersion {
 		n.Closed = n.DataVersion
 		n.touch()
-		if err := t.announceNames(fs.EventClose, n); err != nil {
+		if err := t.emitForLinks(fs.EventClose, n); err != nil {
 			return err
 		}
 	}
@@ -193,21 +197,22 @@ func (t *txn) announceClosed(n *inode) error {
 	}
 	n.Arrived = n.DataVersion
 	n.touch()
-	return t.announceNames(fs.EventArrive, n)
+	return t.emitForLinks(fs.EventArrive, n)
 }
 
-// arrive says that a complete file is here, which had another path before if it was moved.
+// arrive records the arrival of a complete file. before is its previous path if it was moved.
 func (t *txn) arrive(n *inode, before string) error {
 	if !n.IsRegular() {
 		return nil
 	}
 	n.Arrived = n.DataVersion
 	n.touch()
-	return t.announceFrom(fs.EventArrive, n, before)
+	return t.emitFrom(fs.EventArrive, n, before)
 }
 
-// announceRemoved says that a name goes, or no longer stands for n. It is called before that.
-func (t *txn) announceRemoved(dir *inode, name string, n *inode, replaced bool) error {
+// emitRemoved records that a name is removed, or replaced by another file. Call it before making
+// the change.
+func (t *txn) emitRemoved(dir *inode, name string, n *inode, replaced bool) error {
 	if !t.wants(fs.EventRemove) {
 		return nil
 	}
@@ -215,10 +220,10 @@ func (t *txn) announceRemoved(dir *inode, name string, n *inode, replaced bool) 
 	if err != nil {
 		return err
 	}
-	return t.happened(event{typ: fs.EventRemove, n: n, path: below(p, name), replaced: replaced})
+	return t.addEvent(event{typ: fs.EventRemove, n: n, path: below(p, name), replaced: replaced})
 }
 
-// pathBelow is the path of a name that is about to move, if anybody wants to know.
+// pathBelow returns the path of a name that is about to be renamed, or "" if no trigger needs it.
 func (t *txn) pathBelow(dir *inode, name string) (string, error) {
 	if !t.wants(fs.EventRename | fs.EventArrive | fs.EventFolder) {
 		return "", nil
@@ -227,28 +232,30 @@ func (t *txn) pathBelow(dir *inode, name string) (string, error) {
 	return below(p, name), err
 }
 
-// announceMoved says that an inode has a new path.
-func (t *txn) announceMoved(n *inode, before string) error {
-	if err := t.announceFrom(fs.EventRename, n, before); err != nil {
+// emitMoved records the events for an inode that has a new path.
+func (t *txn) emitMoved(n *inode, before string) error {
+	if err := t.emitFrom(fs.EventRename, n, before); err != nil {
 		return err
 	}
 	if n.IsDir() {
-		return t.announceFrom(fs.EventFolder, n, before)
+		return t.emitFrom(fs.EventFolder, n, before)
 	}
 	return t.arrive(n, before)
 }
 
-// wakes tells whether an event is one that the trigger waits for. That a name is gone which has been given to another file, as
-// every editor does that saves by renaming, is for those alone who hear of the other file next: they may count by inode. To who waits for
-// removals only it would be wrong.
-func (w *waiter) wakes(e *event) bool {
+// wakes reports whether the trigger subscribes to an event.
+//
+// When a rename replaces a file, as when an editor saves, the remove event for the old file goes
+// only to triggers that also get an event for the new one, since they may track files by inode. It
+// would mislead a trigger that subscribes only to removals.
+func (w *subscriber) wakes(e *event) bool {
 	types := e.typ
 	switch {
-	case e.before != nil, e.moved != nil && e.oldPath == "": // in a folder that has come into sight
+	case e.before != nil, e.moved != nil && e.oldPath == "": // in a folder that has become visible
 		return e.typ == fs.EventFolder && w.near(fs.EventArrive, e.path) ||
 			e.typ == fs.EventArrive && w.matches(fs.EventArrive, e.path)
 	case e.typ == fs.EventFolder:
-		return w.folder(e.path, e.oldPath) || w.uncovers(fs.EventUncovered, e)
+		return w.watchesBelow(e.path, e.oldPath) || w.uncovers(fs.EventUncovered, e)
 	case e.replaced && !w.matches(fs.EventRename, e.path) && !w.matches(fs.EventArrive, e.path):
 		return false
 	case e.moved != nil && e.typ == fs.EventArrive && w.uncovers(fs.EventArrive|fs.EventUncovered, e):
@@ -259,7 +266,7 @@ func (w *waiter) wakes(e *event) bool {
 	return w.matches(types, e.path) || e.typ == fs.EventRename && w.matches(types, e.oldPath)
 }
 
-// queueEvents makes an invocation for each event and each trigger that it wakes.
+// queueEvents queues an invocation for each event and each trigger that it wakes.
 func (t *txn) queueEvents() error {
 	for i := range t.events {
 		for j := range t.m.triggers.list {
@@ -271,8 +278,9 @@ func (t *txn) queueEvents() error {
 	return nil
 }
 
-// offer queues what a trigger may know of a located event, if it waits for that.
-func (t *txn) offer(w *waiter, e *event) error {
+// offer queues a located event, in the form in which the trigger may see it, if the trigger
+// subscribes to it.
+func (t *txn) offer(w *subscriber, e *event) error {
 	e, err := t.seenBy(w, e)
 	if err != nil || e == nil || !w.wakes(e) {
 		return err
@@ -280,10 +288,10 @@ func (t *txn) offer(w *waiter, e *event) error {
 	return t.enqueue(w, e)
 }
 
-// enqueue stores an invocation: waiting, or dead at once if too many triggers led to it.
-func (t *txn) enqueue(w *waiter, e *event) error {
+// enqueue stores an invocation. It becomes a dead letter at once if its trigger chain is too long.
+func (t *txn) enqueue(w *subscriber, e *event) error {
 	s, err := t.stat(w.name)
-	if err != nil || s == nil { // this very Tx dropped the trigger
+	if err != nil || s == nil { // the same Tx dropped the trigger
 		return err
 	}
 	n := e.n
@@ -299,34 +307,36 @@ func (t *txn) enqueue(w *waiter, e *event) error {
 		s.Queued++
 		s.Dead++
 		inv.Dead = true
+		// This text is replicated state: every release must write the same bytes.
 		inv.Error = "trigger cycle " + strings.Join(t.tx.Chain, " → ") + " → " + w.name + " …: stopped after 8"
-		t.enlist(tagLetter, &inv)
+		t.putInvocation(tagLetter, &inv)
 		return nil
 	}
 	if w.settle > 0 && e.typ != fs.EventFolder {
 		inv.RetryAt = t.tx.Time + w.settle
-		if err := t.settle(&inv, s); err != nil {
+		if err := t.debounce(&inv, s); err != nil {
 			return err
 		}
 	}
-	t.wait(&inv, s)
-	return t.reach(w.name, w.live, n)
+	t.addPending(&inv, s)
+	return t.lowerSince(w.name, w.live, n)
 }
 
-// wait stores an invocation that waits, under the next ID.
-func (t *txn) wait(inv *fs.Invocation, s *stats) {
+// addPending stores a pending invocation under the next ID.
+func (t *txn) addPending(inv *fs.Invocation, s *stats) {
 	inv.ID = t.c.NextInvocation
 	t.c.NextInvocation++
 	s.Queued++
 	s.Backlog++
 	t.eff.Queued++
-	t.enlist(tagInvocation, inv)
+	t.putInvocation(tagInvocation, inv)
 }
 
-// settle makes inv, which has the next ID, the one that waits for its file and its path to be quiet. Those that waited for
-// that until now, and whose time has not come, are forgotten as if they had never been queued. They lose their IDs, so that whoever has
-// read them cannot run them.
-func (t *txn) settle(inv *fs.Invocation, s *stats) error {
+// debounce implements a trigger's settle time. It makes inv, which has the next ID, the invocation
+// that waits for its file and its path to stop changing. Earlier such invocations that are not yet
+// due are removed as if they had never been queued. Their IDs become invalid, so a scheduler that
+// has already read them cannot commit them.
+func (t *txn) debounce(inv *fs.Invocation, s *stats) error {
 	for _, key := range settlingKeys(inv) {
 		var id fs.InvocationID
 		ok, err := load(t.v, key, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) })
@@ -340,10 +350,10 @@ func (t *txn) settle(inv *fs.Invocation, s *stats) error {
 				return err
 			}
 			if ok && old.RetryAt > t.tx.Time && !old.Event.Twin(&inv.Event) {
-				if err := t.settled(&old); err != nil {
+				if err := t.endDebounce(&old); err != nil {
 					return err
 				}
-				t.delist(tagInvocation, &old)
+				t.deleteInvocation(tagInvocation, &old)
 				s.Queued--
 				s.Backlog--
 			}
@@ -353,8 +363,8 @@ func (t *txn) settle(inv *fs.Invocation, s *stats) error {
 	return nil
 }
 
-// settled forgets that an invocation waited for its file to be quiet, when its first attempt ends.
-func (t *txn) settled(inv *fs.Invocation) error {
+// endDebounce removes an invocation from the debounce index when its first attempt ends.
+func (t *txn) endDebounce(inv *fs.Invocation) error {
 	if inv.Attempt > 0 || inv.RetryAt == 0 {
 		return nil
 	}

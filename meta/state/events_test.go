@@ -10,7 +10,7 @@ import (
 
 const everything = fs.EventCreate | fs.EventClose | fs.EventArrive | fs.EventRename | fs.EventRemove | fs.EventAttrib
 
-// trigger registers a trigger on globs; those that begin with ! are exceptions.
+// trigger registers a trigger on globs. Those that start with ! are exclusions.
 func (w *world) trigger(name string, types fs.EventType, globs ...string) {
 	w.t.Helper()
 	m := fs.Match{Events: types}
@@ -93,14 +93,15 @@ func TestEvents(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.what, got, c.want)
 		}
 		if w.eff.Queued != len(c.want) {
-			t.Errorf("%s: %d queued by the effects", c.what, w.eff.Queued)
+			t.Errorf("%s: the effects report %d queued", c.what, w.eff.Queued)
 		}
 	}
 	w.check()
 }
 
-// TestReplaced: who waits for removals alone is not told that a name is gone that another file has.
-func TestReplaced(t *testing.T) {
+// TestReplacedName checks that a trigger for removals alone gets no event when another file
+// replaces a name.
+func TestReplacedName(t *testing.T) {
 	w := newWorld(t)
 	w.trigger("removals", fs.EventRemove, "/**")
 	w.trigger("both", fs.EventRemove|fs.EventArrive, "/**")
@@ -179,7 +180,8 @@ func TestMatching(t *testing.T) {
 			t.Errorf("%s: %q, want %s", path, got, want)
 		}
 	}
-	w.do(&fs.DropTrigger{Name: "all"}) // "off" is disabled: its events wait until it is enabled
+	// "off" is disabled: its events stay queued until it is enabled
+	w.do(&fs.DropTrigger{Name: "all"})
 	w.file(1, "z")
 	if got := w.queued(&after); fmt.Sprint(got) != "[off create /z]" {
 		t.Errorf("after a drop and an enabling: %q", got)
@@ -224,7 +226,7 @@ func TestQueue(t *testing.T) {
 		return fs.TriggerStats{}
 	}
 	for i := range 3 {
-		w.file(1, fmt.Sprint(i)) // invocations 1..6, odd ones t's
+		w.file(1, fmt.Sprint(i)) // invocations 1 to 6; the odd ones are t's
 	}
 	w.do(&fs.Ack{ID: 1})
 	w.fails(fs.KindConflict, &fs.Ack{ID: 1})
@@ -257,7 +259,7 @@ func TestQueue(t *testing.T) {
 		t.Fatalf("a dropped letter: %v", err)
 	}
 
-	// What waits can be dropped as well, and only with Drop be meant.
+	// Requeue affects a pending invocation only if Drop is set.
 	if r := w.do(&fs.Requeue{IDs: []fs.InvocationID{5}}); r.Ops[0].ID != 0 {
 		t.Fatal("a waiting invocation was revived")
 	}
@@ -273,7 +275,8 @@ func TestQueue(t *testing.T) {
 	w.check()
 	w.file(1, "7")
 
-	// A dropped trigger's work goes, its dead letters stay and count again when it comes back.
+	// Dropping a trigger deletes its pending invocations. Its dead letters remain, and count again
+	// if it is redeployed.
 	w.do(&fs.DropTrigger{Name: "u"})
 	left, err := Waiting(w.v, "", 0, 10)
 	if err != nil || len(left) != 1 || left[0].Trigger != "t" {
@@ -295,7 +298,7 @@ func TestTriggerVersions(t *testing.T) {
 	put := func(version, source string) {
 		w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: version, Stats: fs.TriggerStats{Queued: 99}}, Source: []byte(source)})
 		if !w.eff.Triggers {
-			t.Fatal("the effects do not tell of the trigger")
+			t.Fatal("the effects do not report the trigger")
 		}
 	}
 	put("v1", "one")
@@ -328,7 +331,8 @@ func TestTriggerVersions(t *testing.T) {
 	}
 }
 
-// TestVersionSince: a version knows of the oldest file that it may have an event of, in whatever way that comes to it.
+// TestVersionSince checks that a version's Since covers the oldest file that it can get an event
+// for, however the event is queued.
 func TestVersionSince(t *testing.T) {
 	w := newWorld(t)
 	since := func(version string) int64 {
@@ -359,7 +363,7 @@ func TestVersionSince(t *testing.T) {
 	put("v1")
 	first := since("v1")
 	if first <= changed(old) {
-		t.Errorf("it is there since %d, and the file of before since %d", first, changed(old))
+		t.Errorf("Since is %d, want it later than %d, when the old file changed", first, changed(old))
 	}
 	waits := w.file(1, "waits") // invocation 1
 	put("v2")
@@ -367,26 +371,27 @@ func TestVersionSince(t *testing.T) {
 	w.do(&fs.Ack{ID: 1})
 	put("v3")
 	if since("v3") <= since("v2") {
-		t.Error("nothing waited for the third")
+		t.Error("Since of v3 is not later than that of v2, although nothing was pending")
 	}
 	put("v1")
 	expect("v1", "live once more", first)
 
-	w.do(&fs.Enqueue{Trigger: "t", Event: fs.Event{Type: fs.EventArrive, Ino: old, Path: "/old"}}) // invocation 2
+	// invocation 2
+	w.do(&fs.Enqueue{Trigger: "t", Event: fs.Event{Type: fs.EventArrive, Ino: old, Path: "/old"}})
 	expect("v1", "run over an old file", changed(old))
 	w.do(&fs.Fail{ID: 2, Dead: true})
 	put("v4")
 	after := since("v4")
 	if after <= changed(old) {
-		t.Error("a dead letter does not wait")
+		t.Error("a dead letter counted as pending")
 	}
 	w.do(&fs.Requeue{IDs: []fs.InvocationID{2}})
 	expect("v4", "a dead letter was revived", changed(old))
 	w.do(&fs.Ack{ID: 2})
 
-	// More wait than are looked at: what the version before knows holds for the next.
+	// With more pending invocations than are scanned, the new version inherits the previous Since.
 	put("v5")
-	for range maxLook + 1 {
+	for range maxScanned + 1 {
 		w.do(&fs.Enqueue{Trigger: "t", Event: fs.Event{Type: fs.EventArrive, Ino: old, Path: "/old"}})
 	}
 	w.do(&fs.Enqueue{Trigger: "t", Event: fs.Event{Type: fs.EventArrive, Ino: oldest, Path: "/oldest"}})
@@ -395,7 +400,7 @@ func TestVersionSince(t *testing.T) {
 	w.check()
 }
 
-// TestMachineFollowsTheView uses one machine for two views whose triggers went apart.
+// TestMachineFollowsTheView uses one machine for two views with different triggers.
 func TestMachineFollowsTheView(t *testing.T) {
 	a := newWorld(t)
 	b := newWorld(t)
@@ -422,7 +427,8 @@ func TestMachineFollowsTheView(t *testing.T) {
 	}
 }
 
-// TestMovedOut: whoever watches renames in a folder hears of a file that leaves it.
+// TestMovedOut checks that a trigger for renames in a folder gets an event for a file that leaves
+// it.
 func TestMovedOut(t *testing.T) {
 	w := newWorld(t)
 	w.trigger("t", fs.EventRename, "/from/**")

@@ -23,7 +23,7 @@ func (t *txn) commit(op *fs.Commit, r *fs.OpResult) error {
 	}
 	extents := op.Extents
 	if op.Append && op.Base != n.Size {
-		extents = moved(extents, n.Size-op.Base)
+		extents = shifted(extents, n.Size-op.Base)
 	}
 	if err := t.checkExtents(extents); err != nil {
 		return err
@@ -52,12 +52,13 @@ func (t *txn) commit(op *fs.Commit, r *fs.OpResult) error {
 		return t.hold(n, op.Close)
 	}
 	if op.Close {
-		return t.announceClosed(n)
+		return t.emitClosed(n)
 	}
 	return nil
 }
 
-// hold makes the end of the Tx's session announce a file, or with done announces it now instead.
+// hold marks a file as open for writing, so that the end of the Tx's session emits its close event.
+// If done is set, it removes the mark and emits the event now.
 func (t *txn) hold(n *inode, done bool) error {
 	key := keyHeld(nil, t.tx.Session, n.Ino)
 	value, held, err := t.v.Get(key)
@@ -72,7 +73,7 @@ func (t *txn) hold(n *inode, done bool) error {
 	}
 	before, first := string(value), len(t.events) // see deferArrival
 	t.v.Delete(key)
-	if err := t.announceClosed(n); err != nil {
+	if err := t.emitClosed(n); err != nil {
 		return err
 	}
 	for i := first; i < len(t.events); i++ {
@@ -83,8 +84,8 @@ func (t *txn) hold(n *inode, done bool) error {
 	return nil
 }
 
-// moved returns the extents, which are somebody else's, at other offsets.
-func moved(list []fs.Extent, by int64) []fs.Extent {
+// shifted returns a copy of the extents with their offsets shifted.
+func shifted(list []fs.Extent, by int64) []fs.Extent {
 	list = slices.Clone(list)
 	for i := range list {
 		list[i].Off += by
@@ -92,7 +93,7 @@ func moved(list []fs.Extent, by int64) []fs.Extent {
 	return list
 }
 
-// commitAttr is what a Commit does to the attributes.
+// commitAttr applies a Commit to the inode's attributes.
 func (t *txn) commitAttr(op *fs.Commit, n *inode, wrote bool) {
 	mode := n.Mode
 	if op.KillPriv || wrote && t.tx.Check && t.tx.Cred.UID != 0 {
@@ -102,7 +103,8 @@ func (t *txn) commitAttr(op *fs.Commit, n *inode, wrote bool) {
 	switch {
 	case op.KeepTimes:
 	case op.Mtime != 0:
-		if mtime < op.Mtime || mtime >= t.tx.Time { // else another session has written since; a time to come was set by hand
+		// otherwise another session has written since; a future time was set explicitly
+		if mtime < op.Mtime || mtime >= t.tx.Time {
 			mtime = op.Mtime
 		}
 	case wrote:
@@ -120,25 +122,26 @@ func (t *txn) commitAttr(op *fs.Commit, n *inode, wrote bool) {
 	}
 }
 
-// mayWrite checks for writing content. Who made the file in this Tx holds it open, as it were.
+// mayWrite checks for permission to write file data. A file created in the same Tx is writable, as
+// if its creator still had it open.
 func (t *txn) mayWrite(n *inode) error {
 	if n.made {
 		return nil
 	}
-	if t.tx.Check && n.fixed() {
+	if t.tx.Check && n.protected() {
 		return fs.KindPermission
 	}
 	return t.may(n, MayWrite)
 }
 
-// checkExtents holds extents to the contract: in order, apart, and within stripes that live.
+// checkExtents checks that extents are sorted, do not overlap, and lie within live stripes.
 func (t *txn) checkExtents(list []fs.Extent) error {
 	end := int64(0)
 	for i := range list {
 		e := &list[i]
 		switch {
 		case e.Len <= 0 || e.Off < end || e.Off > math.MaxInt64-e.Len:
-			return invalid("extent %d of %d bytes at %d is empty, out of order, or too far", i, e.Len, e.Off)
+			return invalid("extent %d of %d bytes at %d is empty, out of order, or out of range", i, e.Len, e.Off)
 		case e.Inline != nil && (int64(len(e.Inline)) != e.Len || e.Stripe != 0):
 			return invalid("inline extent of %d bytes holds %d", e.Len, len(e.Inline))
 		}
@@ -160,7 +163,7 @@ func (t *txn) checkExtents(list []fs.Extent) error {
 	return nil
 }
 
-// add adds an extent where none is. Size is the caller's.
+// add inserts an extent into a hole. The caller updates Size.
 func (t *txn) add(n *inode, e *fs.Extent) error {
 	if err := t.refer(e, e.Len); err != nil {
 		return err
@@ -174,14 +177,14 @@ func (t *txn) add(n *inode, e *fs.Extent) error {
 	return nil
 }
 
-// refer counts bytes of a stripe that are referred to (or with n < 0, no longer).
+// refer adds n, which may be negative, to the live bytes of an extent's stripe.
 func (t *txn) refer(e *fs.Extent, n int64) error {
 	if e.Inline != nil {
 		return nil
 	}
 	s, err := t.stripe(e.Stripe)
 	if err == fs.KindNotFound {
-		return fs.Errorf("", fs.KindCorrupt, "", "an extent refers to stripe %d, which is not there", e.Stripe)
+		return fs.Errorf("", fs.KindCorrupt, "", "an extent refers to stripe %d, which does not exist", e.Stripe)
 	}
 	if err != nil {
 		return err
@@ -191,7 +194,8 @@ func (t *txn) refer(e *fs.Extent, n int64) error {
 	return nil
 }
 
-// cut makes a hole of [off, end) and returns how many bytes extents covered there. Size is the caller's.
+// cut turns [off, end) into a hole and returns how many of those bytes extents covered. The caller
+// updates Size.
 func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 	if n.Extents == 0 || off >= n.ExtEnd || off >= end {
 		return 0, nil
@@ -232,8 +236,9 @@ func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 	return covered, nil
 }
 
-// overlapping returns the extents that meet [off, end), whole and in order, and copied; with a limit, that many
-// at most. Inline bytes are there only of those that stick out.
+// overlapping returns copies of the extents that overlap [off, end), untrimmed and in order. A
+// nonzero limit caps their number. Inline data is included only for extents that reach outside the
+// range.
 func (t *txn) overlapping(n *inode, off, end int64, limit int) ([]fs.Extent, error) {
 	var list []fs.Extent
 	err := walkExtents(t.v, n.Ino, off, end, func(e fs.Extent) bool {
@@ -273,7 +278,7 @@ func (t *txn) punch(op *fs.Punch, r *fs.OpResult) error {
 	return nil
 }
 
-// wrote is a change of content that stamps the times.
+// wrote records a change to file data: it updates the versions and times, and drops privileges.
 func (t *txn) wrote(n *inode) error {
 	n.write()
 	n.Mtime, n.Ctime = t.tx.Time, t.tx.Time
@@ -318,7 +323,7 @@ func (t *txn) clone(op *fs.Clone, r *fs.OpResult) error {
 	return nil
 }
 
-// share replaces the destination's range by the source's extents.
+// share replaces the destination range with the source's extents.
 func (t *txn) share(op *fs.Clone, src, dst *inode) error {
 	var list []fs.Extent
 	end := op.SrcOff + op.Len
@@ -372,14 +377,14 @@ func (t *txn) relocate(op *fs.Relocate, r *fs.OpResult) error {
 			return err
 		}
 	}
-	n.changed = true // where the bytes are; the version stays
+	n.changed = true // the data moved, but the version is unchanged
 	r.Attr = n.Attr
 	return nil
 }
 
 func (t *txn) reap(op *fs.Reap, r *fs.OpResult) error {
 	if op.Max <= 0 {
-		return invalid("at most %d extents", op.Max)
+		return invalid("extent limit %d is not positive", op.Max)
 	}
 	n, err := t.inode(op.Ino)
 	if err == fs.KindNotFound || err == nil && n.Nlink > 0 {
@@ -404,7 +409,7 @@ func (t *txn) reap(op *fs.Reap, r *fs.OpResult) error {
 	return t.deleteInode(n)
 }
 
-// deleteInode removes all that is left of an orphan without extents.
+// deleteInode removes the remaining records of an orphan that has no extents.
 func (t *txn) deleteInode(n *inode) error {
 	var keys [][]byte
 	if n.Xattrs > 0 {

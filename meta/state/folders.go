@@ -6,13 +6,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A folder that is moved changes the paths of all files in it, which may be millions, while a Tx is to be short. A trigger that
-// wants to know of them gets one invocation of type EventFolder, which no script ever sees: Unfold replaces it by the events of some of its
-// entries, an invocation like it for each folder among them, and one for the entries that are left. So it is done exactly once,
-// in parts, and goes on where it was after a restart.
+// Moving a folder changes the paths of all files in it, possibly millions, but a Tx must be short.
+// A trigger that subscribes to those files therefore gets one invocation of type EventFolder, which
+// scripts never see. Unfold replaces it with the events for a batch of entries, a similar
+// invocation for each subfolder among them, and one for the remaining entries. The expansion is
+// thus incremental, happens exactly once, and resumes after a restart.
 
-// folder tells whether the trigger may wait for an event of a file below one of the paths.
-func (w *waiter) folder(paths ...string) bool {
+// watchesBelow reports whether a rule for folder events may match a file below one of the paths.
+func (w *subscriber) watchesBelow(paths ...string) bool {
 	for i := range w.on {
 		if w.on[i].types&fs.EventFolder == 0 {
 			continue
@@ -26,8 +27,9 @@ func (w *waiter) folder(paths ...string) bool {
 	return false
 }
 
-// uncovers tells whether an exception of one of the trigger's rules was for the old path, and none is for the new one.
-func (w *waiter) uncovers(types fs.EventType, e *event) bool {
+// uncovers reports whether a move took the event's file or folder out of a rule's exclusions: the
+// old path is excluded and the new one is not.
+func (w *subscriber) uncovers(types fs.EventType, e *event) bool {
 	for i := range w.on {
 		p := &w.on[i]
 		if p.types&types != types || anyMatches(p.not, e.path) || !anyMatches(p.not, e.oldPath) {
@@ -40,7 +42,7 @@ func (w *waiter) uncovers(types fs.EventType, e *event) bool {
 	return false
 }
 
-// mayBeBelow tells whether a glob may match something below a path.
+// mayBeBelow reports whether one of the globs could match something below path.
 func mayBeBelow(list []glob, path string) bool {
 	for i := range list {
 		if isBelow(list[i].dir, path) || isBelow(path, list[i].dir) {
@@ -50,21 +52,21 @@ func mayBeBelow(list []glob, path string) bool {
 	return false
 }
 
-// isBelow tells whether a path is dir or below it.
+// isBelow reports whether p is dir or lies below it.
 func isBelow(p, dir string) bool {
 	dir = strings.TrimSuffix(dir, "/")
 	return strings.HasPrefix(p, dir) && (len(p) == len(dir) || p[len(dir)] == '/')
 }
 
 func (t *txn) unfold(op *fs.Unfold) error {
-	inv, err := t.waiting(op.ID, 0)
+	inv, err := t.pending(op.ID, 0)
 	if err != nil {
 		return err
 	}
 	if inv.Event.Type != fs.EventFolder || op.Entries == 0 {
-		return invalid("invocation %d is not of a folder", op.ID)
+		return invalid("invocation %d is not a folder event", op.ID)
 	}
-	t.delist(tagInvocation, &inv)
+	t.deleteInvocation(tagInvocation, &inv)
 	s, err := t.stat(inv.Trigger)
 	if err != nil || s == nil {
 		return err
@@ -79,8 +81,8 @@ func (t *txn) unfold(op *fs.Unfold) error {
 	return nil
 }
 
-// unfoldFor makes a trigger's events of some entries of a folder that was moved.
-func (t *txn) unfoldFor(w *waiter, of *fs.Event, limit int) error {
+// unfoldFor queues a trigger's events for up to limit entries of a moved folder.
+func (t *txn) unfoldFor(w *subscriber, of *fs.Event, limit int) error {
 	dir, err := t.inode(of.Ino)
 	if err == fs.KindNotFound {
 		return nil
@@ -101,11 +103,11 @@ func (t *txn) unfoldFor(w *waiter, of *fs.Event, limit int) error {
 		if err != nil {
 			return dangling(err, list[i].Attr.Ino)
 		}
-		if n.Btime > of.Time { // it was made there
+		if n.Btime > of.Time { // created after the move
 			continue
 		}
 		e := event{moved: of, n: n, path: below(now, list[i].Name)}
-		if of.OldPath != "" { // else the folder has come into the trigger's sight
+		if of.OldPath != "" { // otherwise the folder has become visible to the trigger
 			e.oldPath = below(of.OldPath, list[i].Name)
 		}
 		if err := t.locate(&e); err != nil {

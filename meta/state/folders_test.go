@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// unfoldAll makes the events of all moved folders, and returns what was queued, sorted, and how many Txs it took.
+// unfoldAll expands all folder events. It returns the queued invocations, sorted, and the number of
+// Txs that it took.
 func (w *world) unfoldAll(after *fs.InvocationID, entries uint32) (got []string, txs int) {
 	w.t.Helper()
 	for {
@@ -42,7 +43,8 @@ func (w *world) queued1(after *fs.InvocationID) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s %v %s < %s", list[0].Trigger, e.Type, e.Path, e.OldPath), " < ")
 }
 
-// TestMovedFolder: the files of a folder that moves have events of their own, each once, for the triggers that say so.
+// TestMovedFolder checks that each file in a moved folder gets exactly one event, for the triggers
+// that subscribe to folder moves.
 func TestMovedFolder(t *testing.T) {
 	for _, entries := range []uint32{1, 2, 100} {
 		w := newWorld(t)
@@ -61,7 +63,7 @@ func TestMovedFolder(t *testing.T) {
 		w.queued(&after)
 
 		w.do(&fs.Rename{Parent: 1, Name: "a", NewParent: in, NewName: "b"})
-		w.do(&fs.Commit{Ino: w.file(a, "late.jpg"), Close: true}) // it has an event of its own
+		w.do(&fs.Commit{Ino: w.file(a, "late.jpg"), Close: true}) // it gets its own event
 		got, txs := w.unfoldAll(&after, entries)
 		want := []string{
 			"index rename /in/b/deep < /a/deep",
@@ -93,8 +95,8 @@ func TestMovedFolder(t *testing.T) {
 	}
 }
 
-// TestUncoveredFolder: files arrive when their folder moves from where a rule left them out, as programs do that fill a folder
-// under another name first. Other folders that move wake nothing.
+// TestUncoveredFolder checks that files arrive when their folder moves out of an excluded path, as
+// when a program fills a folder under a temporary name. Other folder moves wake nothing.
 func TestUncoveredFolder(t *testing.T) {
 	w := newWorld(t)
 	in := w.mkdir(1, "in")

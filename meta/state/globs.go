@@ -7,15 +7,16 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 )
 
-// glob is a doublestar pattern with the directory that all its matches are in or are, so that
-// most paths are dismissed by a comparison.
+// glob is a doublestar pattern and the directory prefix of all its matches, which rejects most
+// paths with one comparison.
 type glob struct {
 	dir, pattern string
-	name         bool // the pattern is one of the last name alone, anywhere
+	name         bool // the pattern applies to the base name, in any directory
 }
 
-// globs makes patterns ready to match. Of a long list of names, as !temporary is one, each is a glob of its own: doublestar would put the
-// whole pattern together anew for each name, at each folder of a path.
+// globs compiles patterns for matching. A long list of names, such as !temporary, becomes one glob
+// per name. Otherwise doublestar would rebuild the whole pattern for each name at each level of a
+// path.
 func globs(patterns []string) []glob {
 	var list []glob
 	for _, p := range patterns {
@@ -51,10 +52,12 @@ func anyMatches(list []glob, path string) bool {
 	return false
 }
 
-// maxAlternatives is from how many alternatives on braces are left to doublestar: {a,b}{c,d}… are soon too many.
+// maxAlternatives limits brace expansion, because {a,b}{c,d}… grows exponentially. The remaining
+// braces are left to doublestar.
 const maxAlternatives = 500
 
-// alternatives returns globs without braces that together match what a list of names anywhere does. Others stay as they are.
+// alternatives expands the braces of a pattern that starts with "/**/{". It returns other patterns
+// unchanged.
 func alternatives(pattern string) []string {
 	list := []string{pattern}
 	if !strings.HasPrefix(pattern, "/**/{") {
@@ -70,10 +73,10 @@ func alternatives(pattern string) []string {
 	return list
 }
 
-// firstBraces returns a glob with each alternative in the place of its first braces; nil if it has none, or they
-// cannot be without.
+// firstBraces expands the first pair of braces in p. It returns nil if there are none, or if
+// expansion would change the meaning.
 func firstBraces(p string) (list []string) {
-	var commas []int // and where the braces open and close
+	var commas []int // positions of the opening brace and its commas
 	depth := 0
 	for i := 0; i < len(p); i++ {
 		switch p[i] {
@@ -107,7 +110,7 @@ func firstBraces(p string) (list []string) {
 				}
 				before, one, after := p[:commas[0]], p[from+1:to], p[i+1:]
 				if strings.Count(before+one+after, "**") != strings.Count(before, "**")+strings.Count(one, "**")+strings.Count(after, "**") {
-					return nil // two stars that meet would be another thing
+					return nil // two adjacent stars would form **
 				}
 				list = append(list, before+one+after)
 			}

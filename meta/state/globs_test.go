@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestGlobs: lists of names match what doublestar matches by them as they are.
+// TestGlobs checks that expanded lists of names match the same paths as the original patterns.
 func TestGlobs(t *testing.T) {
 	r := testkit.Rand(t)
 	of := func(n int, parts ...string) string {

@@ -16,7 +16,7 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 const golden = "testdata/view.golden"
 
-// history is Txs that between them make a record of every kind.
+// history returns Txs that together create every kind of record.
 func history() []*fs.Tx {
 	var list []*fs.Tx
 	seq := fs.Seq(0)
@@ -51,7 +51,8 @@ func history() []*fs.Tx {
 	return list
 }
 
-// TestGolden holds the stored form to a file: who changes it changes what is on people's disks.
+// TestGolden compares the stored records with a golden file. A difference is a change to the
+// on-disk format.
 func TestGolden(t *testing.T) {
 	w := newWorld(t)
 	w.v = kv.NewMem()
@@ -96,8 +97,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestDeterminism applies the same encoded Txs with a machine kept and with a new one for each, in memory and
-// over an overlay: the views are byte-identical, and so are results and effects.
+// TestDeterminism applies the same encoded Txs with one machine and with a new machine for each, in
+// memory and through an overlay. Views, results and effects must be identical.
 func TestDeterminism(t *testing.T) {
 	a, base := kv.NewMem(), kv.NewMem()
 	b := kv.NewOverlay(base)
@@ -130,7 +131,8 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// TestCheckFinds damages each record of a view in turn: Check finds it, or it was one that no invariant is about.
+// TestCheckFinds corrupts each record of a view in turn. Check must notice, unless no invariant
+// covers the record.
 func TestCheckFinds(t *testing.T) {
 	v := kv.NewMem()
 	if err := Format(v, 1); err != nil {
@@ -142,7 +144,7 @@ func TestCheckFinds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const silent = "SwvgrRumn" // nothing else says what they should be
+	const silent = "SwvgrRumn" // tags that no invariant covers
 	var keys []string
 	if err := v.Scan(nil, nil, false, func(k, _ []byte) bool { keys = append(keys, string(k)); return true }); err != nil {
 		t.Fatal(err)
@@ -161,14 +163,14 @@ func TestCheckFinds(t *testing.T) {
 			o.Reset()
 			o.Set([]byte(k), val[:len(val)-1])
 			if found, err := Check(o); err == nil && len(found) == 0 {
-				t.Errorf("a cut off %q goes unnoticed", k)
+				t.Errorf("a truncated %q goes unnoticed", k)
 			}
 		}
 	}
 }
 
-// FuzzRecords feeds anything to every decoder and read: they may refuse, but not panic; what they take is
-// stable: encoded and decoded again it is the same.
+// FuzzRecords feeds arbitrary bytes to every decoder and read. They may fail but must not panic,
+// and what they accept must survive a round trip.
 func FuzzRecords(f *testing.F) {
 	v := kv.NewMem()
 	if err := Format(v, 1); err != nil {
@@ -214,7 +216,7 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// damagedView puts the bytes in place of one record of each kind and applies a Tx over all of them.
+// damagedView replaces one record of each kind with b, and applies a Tx that uses all of them.
 func damagedView(t *testing.T, b []byte) {
 	base := kv.NewMem()
 	if err := Format(base, 1); err != nil {

@@ -6,10 +6,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// dirSize is the size that every directory shows: a block, as on ext4.
+// dirSize is the size that every directory reports: one block, as on ext4.
 const dirSize = 4096
 
-// inode returns an inode to read or change; who changes it calls touch, bump or edit. Errors: KindNotFound.
+// inode returns an inode to read or modify, or KindNotFound. A caller that modifies it must call
+// touch, bump or edit.
 func (t *txn) inode(ino fs.Ino) (*inode, error) {
 	if n := t.inodes.get(ino); n != nil {
 		if n.gone {
@@ -42,7 +43,7 @@ func (t *txn) file(ino fs.Ino) (*inode, error) {
 	return n, nil
 }
 
-// dir returns a directory that is not removed.
+// dir returns a directory that has not been removed.
 func (t *txn) dir(ino fs.Ino) (*inode, error) {
 	n, err := t.inode(ino)
 	if err != nil {
@@ -57,38 +58,39 @@ func (t *txn) dir(ino fs.Ino) (*inode, error) {
 	return n, nil
 }
 
-// touch marks a record to be written though nobody sees a change.
+// touch marks the inode as dirty, without a change that clients can see.
 func (n *inode) touch() { n.dirty = true }
 
-// bump makes a new version: attributes changed.
+// bump increments the version after a change to the attributes.
 func (t *txn) bump(n *inode) {
 	n.dirty, n.changed = true, true
 	n.Version++
 	n.Ctime = t.tx.Time
 }
 
-// edit makes a new version of a directory: entries changed.
+// edit increments a directory's version after a change to its entries.
 func (t *txn) edit(dir *inode) {
 	t.bump(dir)
 	dir.Mtime = t.tx.Time
 }
 
-// write makes a new version of a file: its content changed. The times are the caller's.
+// write increments a file's version after a change to its data. The caller updates the times.
 func (n *inode) write() {
 	n.dirty, n.changed, n.data = true, true, true
 	n.Version++
 	n.DataVersion = n.Version
 }
 
-// entry returns what a name in a directory stands for.
+// entry looks up a directory entry.
 func (t *txn) entry(dir fs.Ino, name string) (e entry, ok bool, err error) {
 	t.key = keyName(t.key[:0], tagEntry, dir, name)
 	ok, err = load(t.v, t.key, e.decode)
 	return e, ok, err
 }
 
-// named returns the inode that has a name. Errors: KindNotFound; KindAccess if the directory may not be searched.
-func (t *txn) named(dir *inode, name string) (*inode, error) {
+// child returns the inode for a name in dir. It returns KindNotFound, or KindAccess without search
+// permission.
+func (t *txn) child(dir *inode, name string) (*inode, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
@@ -104,7 +106,7 @@ func (t *txn) named(dir *inode, name string) (*inode, error) {
 	}
 	n, err := t.inode(e.Ino)
 	if err == fs.KindNotFound {
-		return nil, fs.Errorf("", fs.KindCorrupt, name, "the entry of directory %d names inode %d, which is not there", dir.Ino, e.Ino)
+		return nil, fs.Errorf("", fs.KindCorrupt, name, "the entry in directory %d refers to inode %d, which does not exist", dir.Ino, e.Ino)
 	}
 	return n, err
 }
@@ -114,14 +116,15 @@ func checkName(name string) error {
 	case len(name) > fs.MaxName:
 		return fs.KindNameTooLong
 	case name == "" || name == "." || name == "..":
-		return invalid("%q is no name", name)
+		return invalid("invalid name %q", name)
 	case strings.ContainsAny(name, "/\x00"):
-		return invalid("a slash or NUL in a name")
+		return invalid("name contains a slash or NUL")
 	}
 	return nil
 }
 
-// setEntry makes a name stand for an inode. The directory's times and Entries are the caller's.
+// setEntry points a directory entry to an inode. The caller updates the directory's times and
+// Entries.
 func (t *txn) setEntry(dir *inode, name string, n *inode) {
 	e := entry{Ino: n.Ino, Type: n.Mode & fs.ModeType}
 	t.set(keyName(t.key[:0], tagEntry, dir.Ino, name), e.append(t.buf[:0]))
@@ -137,8 +140,8 @@ func (t *txn) entryChanged(dir fs.Ino, name string) {
 	t.entries = append(t.entries, fs.Change{Parent: dir, Name: name})
 }
 
-// addName counts a new name of an inode that is no directory. A second name brings in back
-// links, one for each: so that the others are found when the primary name goes.
+// addName records a new hard link to a non-directory. From the second link on, each link has a back
+// link, so that another name can be found when the primary one is removed.
 func (t *txn) addName(n *inode, dir fs.Ino, name string) {
 	switch n.Nlink {
 	case 0:
@@ -154,7 +157,7 @@ func (t *txn) addName(n *inode, dir fs.Ino, name string) {
 	n.Parent, n.Name = dir, name
 }
 
-// dropName takes a name from an inode that is no directory.
+// dropName removes a hard link from a non-directory.
 func (t *txn) dropName(n *inode, dir fs.Ino, name string) error {
 	n.Nlink--
 	if n.Nlink == 0 {
@@ -183,10 +186,10 @@ type nameIn struct {
 	name string
 }
 
-// nameOfBack is the name that a back link is for.
+// nameOfBack returns the directory and name in the key of a back link.
 func nameOfBack(k []byte) nameIn { return nameIn{fs.Ino(number(k[8:])), string(k[17:])} }
 
-// moveName renames an inode that is no directory.
+// moveName renames one hard link of a non-directory.
 func (t *txn) moveName(n *inode, dir fs.Ino, name string, newDir fs.Ino, newName string) {
 	if n.Nlink > 1 {
 		t.remove(keyBack(t.key[:0], n.Ino, dir, name))
@@ -195,7 +198,7 @@ func (t *txn) moveName(n *inode, dir fs.Ino, name string, newDir fs.Ino, newName
 	n.Parent, n.Name = newDir, newName
 }
 
-// orphan files an inode without a name for the reaper.
+// orphan adds an inode without links to the orphan index, for the reaper.
 func (t *txn) orphan(n *inode) {
 	n.Name = ""
 	n.orphaned = true
@@ -203,10 +206,10 @@ func (t *txn) orphan(n *inode) {
 	t.set(key1(t.key[:0], tagOrphan, n.Ino), nil)
 }
 
-// path returns the path of an inode, or "" of an orphan.
+// path returns the path of an inode, or "" for an orphan.
 func (t *txn) path(n *inode) (string, error) { return path(n, t.inode) }
 
-// path walks from the inode to the root.
+// path builds an inode's path by walking up to the root.
 func path(n *inode, get func(fs.Ino) (*inode, error)) (string, error) {
 	if n.Ino == fs.RootIno {
 		return "/", nil
@@ -236,10 +239,10 @@ func path(n *inode, get func(fs.Ino) (*inode, error)) (string, error) {
 	return string(b), nil
 }
 
-// maxDepth bounds walks to the root, which a damaged database could make endless.
+// maxDepth limits walks to the root, which could be endless in a corrupt database.
 const maxDepth = 1 << 16
 
-// below is the path of a name in a directory with a path.
+// below joins a directory path and a name.
 func below(dir, name string) string {
 	if dir == "/" {
 		return "/" + name

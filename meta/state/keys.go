@@ -6,58 +6,59 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A key is a byte that says what it is, then fields: numbers big-endian so that they
-// sort, names as they are. There is one database per partition, so partitions are in no key.
+// A key is a one-byte tag followed by fields. Numbers are big-endian so that they sort; names are
+// stored verbatim. Each partition has its own database, so keys do not include the partition.
 const (
 	tagCounters   = 'c' // → counters
 	tagInode      = 'i' // ino → inode
 	tagEntry      = 'd' // directory, name → entry
-	tagBack       = 'b' // ino, directory, name → nothing; only for files with more than one name
+	tagBack       = 'b' // ino, directory, name → nothing; back link, only if Nlink > 1
 	tagXattr      = 'x' // ino, name → value
 	tagExtent     = 'e' // ino, offset → extent
 	tagStripe     = 's' // stripe → stripe
-	tagDead       = 'D' // stripe → when it died, ns; nothing if an older release wrote it
+	tagDead       = 'D' // stripe → time of death in ns; nothing if an older release wrote it
 	tagMissing    = 'M' // stripe → nothing
 	tagOrphan     = 'o' // ino → nothing
 	tagSession    = 'S' // session → session
-	tagHeld       = 'h' // session, ino → nothing; a file to announce when the session ends
+	tagHeld       = 'h' // session, ino → previous path or nothing; a file open for writing
 	tagDone       = 'w' // session, seq modulo window → seq, result
 	tagServer     = 'v' // server → server
 	tagPG         = 'g' // pg → pg
 	tagTrigger    = 't' // name → trigger
-	tagStats      = 'u' // name → its counters
+	tagStats      = 'u' // name → trigger counters
 	tagVersion    = 'r' // name, 0, version → trigger version
-	tagSource     = 'R' // name, 0, version → the script
-	tagInvocation = 'q' // invocation → invocation that waits
+	tagSource     = 'R' // name, 0, version → script source
+	tagInvocation = 'q' // invocation → pending invocation
 	tagLetter     = 'Q' // invocation → dead letter
-	tagLine       = 'l' // trigger, 0, invocation → nothing; of those that wait
-	tagLetters    = 'L' // trigger, 0, invocation → nothing; of dead letters
-	tagSystem     = 'f' // → the file system's ID
+	tagLine       = 'l' // trigger, 0, invocation → nothing; index of pending invocations
+	tagLetters    = 'L' // trigger, 0, invocation → nothing; index of dead letters
+	tagSystem     = 'f' // → filesystem ID
 	tagNote       = 'n' // name → value
 	tagMember     = 'm' // ID → member
-	tagSettling   = 'z' // trigger, 0, ino → the invocation that waits for the file to be quiet
+	tagSettling   = 'z' // trigger, 0, ino or path → invocation; the debounce index
 )
 
-// AppliedKey is reserved for the node, which keeps the raft index of the last applied
-// entry there. Nothing here reads or writes it.
+// AppliedKey is reserved for the node, which stores the raft index of the last applied entry there.
+// This package never reads or writes it.
 var AppliedKey = []byte{'a'}
 
-// LastEntryKey is reserved likewise, for the term and number of that entry.
+// LastEntryKey is reserved in the same way, for the term and number of that entry.
 var LastEntryKey = []byte{'A'}
 
-// NoteKey is the key under which a PutNote keeps its value.
+// NoteKey returns the key under which PutNote stores a value.
 func NoteKey(name string) []byte { return keyString(nil, tagNote, name) }
 
-// Incidental tells whether a key is one that nearly every Tx writes beside what it is about: the
-// counters. Nobody relies on them, so nobody waits for them.
+// Incidental reports whether key holds counters, which nearly every Tx updates as a side effect. No
+// reader depends on them, so reads need not wait for pending writes to them.
 func Incidental(key []byte) bool {
 	return len(key) > 0 && (key[0] == tagCounters || key[0] == tagStats)
 }
 
-// Rising are the tags of keys that are numbers which are given in order.
+// Rising lists the tags whose keys are allocated in ascending order. See kv.Options.
 var Rising = []byte{tagInode, tagStripe}
 
-// Apart are the tags of keys that make up most of the data, in the order of inodes.
+// Apart lists the tags that make up most of the data and get their own tables. Their keys are
+// ordered by inode. See kv.Options.
 var Apart = []byte{tagEntry, tagExtent, tagInode}
 
 func key1[T ~uint32 | ~uint64](b []byte, tag byte, n T) []byte {
@@ -91,15 +92,16 @@ func keyVersion(b []byte, tag byte, name, version string) []byte {
 	return append(append(keyString(b, tag, name), 0), version...)
 }
 
-// settlingKeys are the keys of what is to be quiet before an invocation runs: its file, and its path, which editors give another file at each
-// save. A path begins with a slash, an inode number with the number of a partition, of which there are fewer.
+// settlingKeys returns an invocation's keys in the debounce index: one for its inode, and one for
+// its path, because editors replace the file on every save. The two cannot collide: a path starts
+// with a slash, and an inode number with a partition number, which is lower.
 func settlingKeys(inv *fs.Invocation) [2][]byte {
 	prefix := append(keyString(nil, tagSettling, inv.Trigger), 0)
 	prefix = prefix[:len(prefix):len(prefix)]
 	return [2][]byte{binary.BigEndian.AppendUint64(prefix, uint64(inv.Event.Ino)), append(prefix, inv.Event.Path...)}
 }
 
-// ofTrigger is the tag of the index by trigger of waiting invocations, or dead letters.
+// ofTrigger returns the tag of the per-trigger index for tagInvocation or tagLetter.
 func ofTrigger(tag byte) byte {
 	if tag == tagLetter {
 		return tagLetters
@@ -107,12 +109,12 @@ func ofTrigger(tag byte) byte {
 	return tagLine
 }
 
-// keyOf is the key in the index by trigger of the invocation that has tag.
+// keyOf returns the key in the per-trigger index for an invocation stored under tag.
 func keyOf(b []byte, tag byte, trigger string, id fs.InvocationID) []byte {
 	return binary.BigEndian.AppendUint64(append(keyString(b, ofTrigger(tag), trigger), 0), uint64(id))
 }
 
-// lastID is the invocation at the end of a key that keyOf made.
+// lastID returns the invocation ID at the end of a key from keyOf.
 func lastID(k []byte) fs.InvocationID {
 	if len(k) < 8 {
 		return 0
@@ -120,10 +122,10 @@ func lastID(k []byte) fs.InvocationID {
 	return fs.InvocationID(binary.BigEndian.Uint64(k[len(k)-8:]))
 }
 
-// tagEnd is the key behind all that have the tag.
+// tagEnd returns the first key after all keys with the tag.
 func tagEnd(tag byte) []byte { return []byte{tag + 1} }
 
-// number reads the number behind the tag of a key that key1 made or began.
+// number returns the number that follows the tag in a key that starts like those from key1.
 func number(k []byte) uint64 {
 	if len(k) < 9 {
 		return 0

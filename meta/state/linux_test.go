@@ -17,9 +17,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// TestLikeLinux does the same calls as the same users to the file system under the test's temporary directory,
-// ext4 on most machines, and to a view with Check: the errors and the attributes must be the same. It needs root, to
-// become others.
+// TestLikeLinux makes the same calls, as the same users, on a view with Check and on the filesystem
+// of the test's temporary directory (usually ext4). Errors and attributes must match. It needs root
+// to switch users.
 func TestLikeLinux(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, to act as other users")
@@ -80,12 +80,12 @@ type likeLinux struct {
 	inos map[uint64]fs.Ino
 }
 
-// user is drawn for each call: root and two others, one with a supplementary group.
+// user draws the caller: root or one of two other users, one of whom has a supplementary group.
 func (l *likeLinux) user(t *rapid.T) fs.Cred {
 	return rapid.SampledFrom([]fs.Cred{{}, {UID: 1, GID: 11}, {UID: 2, GID: 12, Groups: []uint32{11}}, {UID: 3, GID: 13}}).Draw(t, "user")
 }
 
-// both makes the call as the user and applies the operation, and compares the errors.
+// both makes the system call as the user, applies the operation, and compares the errors.
 func (l *likeLinux) both(t *rapid.T, cred fs.Cred, op fs.Op, call func() error) bool {
 	want := as(t, cred, call)
 	tx := l.tx(op)
@@ -97,7 +97,7 @@ func (l *likeLinux) both(t *rapid.T, cred fs.Cred, op fs.Op, call func() error) 
 	return err == nil
 }
 
-// as runs the call with the thread's file system identity changed, which takes root's capabilities with it.
+// as runs the call with the thread's fsuid and fsgid changed, which also drops root's capabilities.
 func as(t *rapid.T, cred fs.Cred, call func() error) syscall.Errno {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -151,7 +151,7 @@ func (l *likeLinux) create(t *rapid.T) {
 
 func (l *likeLinux) makeDir(t *rapid.T) {
 	d, name := l.where(t)
-	mode := l.mode(t) & 0o1777 // mkdir(2) takes no others
+	mode := l.mode(t) & 0o1777 // mkdir(2) ignores other bits
 	l.both(t, l.user(t), &fs.Create{Parent: l.dir[d], Name: name, Ino: l.newIno(), Mode: fs.ModeDir | mode, Umask: 0o22}, func() error {
 		defer unix.Umask(unix.Umask(0o22))
 		return unix.Mkdirat(l.fd[d], name, mode)
@@ -176,7 +176,7 @@ func (l *likeLinux) renameOp(t *rapid.T) {
 	l.both(t, l.user(t), op, func() error { return unix.Renameat2(l.fd[d], name, l.fd[d2], name2, flags) })
 }
 
-// file finds the inode of a name, or ends the step.
+// named draws a name and returns its inode, or skips the step.
 func (l *likeLinux) named(t *rapid.T) (d int, name string, a fs.Attr) {
 	d, name = l.where(t)
 	a, err := Lookup(l.v, l.dir[d], name)
@@ -192,7 +192,8 @@ func (l *likeLinux) linkOp(t *rapid.T) {
 	l.asOnPath(t, d, &fs.Link{Ino: a.Ino, Parent: l.dir[d2], Name: name2}, func() error { return unix.Linkat(l.fd[d], name, l.fd[d2], name2, 0) })
 }
 
-// path names an entry for calls that take no directory. The way there is open to all.
+// path returns the path of an entry, for calls that take no directory descriptor. All users can
+// search its ancestors.
 func (l *likeLinux) path(d int, name string) string {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", l.fd[d], name)
 }
@@ -222,7 +223,7 @@ func (l *likeLinux) truncateOp(t *rapid.T) {
 	d, name, a := l.named(t)
 	size := int64(rapid.IntRange(0, 3).Draw(t, "size"))
 	if size == a.Size {
-		t.Skip("a truncate to the same size is the client's affair")
+		t.Skip("a truncate to the same size is handled by the client")
 	}
 	l.asOnPath(t, d, &fs.SetAttr{Ino: a.Ino, Set: fs.SetSize, Size: size}, func() error { return unix.Truncate(l.path(d, name), size) })
 }
@@ -256,7 +257,8 @@ func (l *likeLinux) xattrOp(t *rapid.T) {
 	l.asOnPath(t, d, op, func() error { return unix.Setxattr(l.path(d, name), op.Name, op.Value, int(op.Flags)) })
 }
 
-// asOnPath is both for calls that look the name up, which the operation does not: only as those who may.
+// asOnPath is like both, for calls that look up a name. The operation does no lookup, so only users
+// with search permission are used.
 func (l *likeLinux) asOnPath(t *rapid.T, d int, op fs.Op, call func() error) {
 	cred, dir := l.user(t), l.attr(l.dir[d])
 	if Access(l.v, &dir, &cred, MayExec) != nil {
@@ -265,7 +267,7 @@ func (l *likeLinux) asOnPath(t *rapid.T, d int, op fs.Op, call func() error) {
 	l.both(t, cred, op, call)
 }
 
-// compareAll holds attributes and ACLs to Linux'.
+// compareAll compares all attributes and ACLs with those on Linux.
 func (l *likeLinux) compareAll(t *rapid.T) {
 	for d := range l.fd {
 		for _, name := range []string{"a", "b", "c"} {

@@ -32,7 +32,7 @@ func (t *txn) dropMember(op *fs.DropMember) error {
 	return nil
 }
 
-// Members returns the machines that were let in, and the tokens for others, by ID.
+// Members returns the admitted machines and the unused join tokens, ordered by ID.
 func Members(r kv.Reader) ([]fs.Member, error) {
 	var list []fs.Member
 	err := scan(r, []byte{tagMember}, tagEnd(tagMember), false, func(k, v []byte) (bool, error) {
@@ -42,5 +42,5 @@ func Members(r kv.Reader) ([]fs.Member, error) {
 		list = append(list, m)
 		return true, err
 	})
-	return list, named("members", "", err)
+	return list, wrapErr("members", "", err)
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestMisplaced: however few extents are looked at in one go, all files are found that looking at each one finds, and no other.
+// TestMisplaced checks that a scan with any batch size finds exactly the files that a check of each
+// file finds.
 func TestMisplaced(t *testing.T) {
 	w, seed := newWorld(t), testkit.Rand(t)
 	var files []fs.Ino
 	for i := range 60 {
 		f := w.file(fs.RootIno, fmt.Sprint(i))
 		files = append(files, f)
-		for range seed.IntN(12) { // what is written over kills stripes
+		for range seed.IntN(12) { // overwrites make stripes dead
 			e := fs.Extent{Off: int64(seed.IntN(5)) * 50, Len: 100}
 			if seed.IntN(8) == 0 {
 				e.Inline = make([]byte, e.Len)
@@ -87,12 +88,12 @@ func TestMisplaced(t *testing.T) {
 			}
 			for _, f := range want {
 				if !slices.Contains(got, f) {
-					t.Errorf("%+v: file %d is on their stripes, and among those are only %v", what, f, got)
+					t.Errorf("%+v: file %d is on their stripes, but the scan found only %v", what, f, got)
 				}
 			}
 		}
 		if len(want) == len(files) || len(want) == 0 && !slices.Contains(what.Groups, 9) && !what.Dangling {
-			t.Errorf("%+v: %d of %d files, which tries nothing", what, len(want), len(files))
+			t.Errorf("%+v: %d of %d files, so the test is vacuous", what, len(want), len(files))
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The model is a file system of maps and byte arrays, written without a look at the real one's
-// records: names are maps, links are counted by walking, contents are bytes.
+// The model is a filesystem of maps and byte slices, independent of the real records: directories
+// are maps, link counts come from walking the tree, and file data is a byte slice.
 
 type node struct {
 	ino   fs.Ino
@@ -25,7 +25,7 @@ type node struct {
 
 type posix struct {
 	root  *node
-	nodes map[fs.Ino]*node // all that were made and not reaped
+	nodes map[fs.Ino]*node // all inodes that were created and not reaped
 }
 
 func newPosix() *posix {
@@ -69,7 +69,7 @@ func (p *posix) contains(top, n *node) bool {
 	return found
 }
 
-// rename says what rename(2) does, or answers with its error.
+// rename models rename(2), including its errors.
 func (p *posix) rename(dir *node, name string, newDir *node, newName string, noReplace, exchange bool) fs.Kind {
 	n, old := dir.names[name], newDir.names[newName]
 	switch {
@@ -115,14 +115,14 @@ func (n *node) write(off int, data []byte, alloc bool) {
 	}
 }
 
-// run is the real thing beside the model.
+// run pairs the state machine with the model.
 type run struct {
 	*world
 	p       *posix
-	content map[fs.StripeID][]byte // what the stripes hold
+	content map[fs.StripeID][]byte // the data in each stripe
 }
 
-// pick chooses a node of a kind; 0 is any.
+// pick chooses a node of the given kind, or of any kind if it is 0.
 func (r *run) pick(t *rapid.T, label string, kind uint32) *node {
 	var list []*node
 	for ino := fs.Ino(0); ino < r.ino; ino++ {
@@ -140,7 +140,7 @@ func (r *run) name(t *rapid.T, label string) string {
 	return rapid.SampledFrom([]string{"a", "b", "c", "ab", "d\n\xff"}).Draw(t, label)
 }
 
-// same applies an operation and holds its outcome to the model's: KindLast is success.
+// same applies an operation and compares its outcome with the model's. KindLast means success.
 func (r *run) same(t *rapid.T, want fs.Kind, op fs.Op) fs.OpResult {
 	before := dump(r.v)
 	res, err := r.apply(r.tx(op))
@@ -160,7 +160,8 @@ func (r *run) same(t *rapid.T, want fs.Kind, op fs.Op) fs.OpResult {
 	return res.Ops[0]
 }
 
-// extents makes extents of data: some inline, some in one stripe out of order, some in stripes of their own.
+// extents splits data into extents: some inline, some out of order in one stripe, some in separate
+// stripes.
 func (r *run) extents(t *rapid.T, off int, data []byte) ([]fs.Extent, []fs.Stripe) {
 	var list []fs.Extent
 	var stripes []fs.Stripe
@@ -300,7 +301,7 @@ func (r *run) commit(t *rapid.T) {
 	}
 }
 
-// relocate moves what a range holds to a stripe of its own.
+// relocate moves the data of a range to a new stripe.
 func (r *run) relocate(t *rapid.T) {
 	n := r.pick(t, "file", fs.ModeRegular)
 	a, list, err := Extents(r.v, n.ino, 0, fs.MaxSize)
@@ -365,7 +366,7 @@ func (r *run) reap(t *rapid.T) {
 		delete(r.p.nodes, n.ino)
 		return
 	}
-	// Some extents are left, nobody knows which: read them back into the model.
+	// It is unspecified which extents remain, so read them back into the model.
 	_, list, err := Extents(r.v, n.ino, 0, fs.MaxSize)
 	if err != nil || uint64(len(list)) != res.ID {
 		t.Fatalf("%d extents are left, the reap says %d: %v", len(list), res.ID, err)
@@ -398,7 +399,7 @@ func (r *run) bytes(e *fs.Extent) []byte {
 	return r.content[e.Stripe][e.StripeOff:][:e.Len]
 }
 
-// compare holds everything that can be read to the model, and to the invariants.
+// compare checks everything readable against the model and the invariants.
 func (r *run) compare(t *rapid.T) {
 	found, err := Check(r.v)
 	if err != nil || len(found) > 0 {
@@ -455,7 +456,7 @@ func contains(list []string, s string) bool {
 
 func (r *run) compareDir(t *rapid.T, n *node) {
 	var got []string
-	for after := ""; ; { // by twos, to cross page borders
+	for after := ""; ; { // two at a time, to cross page boundaries
 		list, err := ReadDir(r.v, n.ino, after, 2)
 		if err != nil {
 			t.Fatal(err)
@@ -514,7 +515,8 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// TestModelNames is only about names, in few directories, so that renames meet each other more often.
+// TestModelNames uses only namespace operations in a few directories, so that renames collide more
+// often.
 func TestModelNames(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := &run{world: newWorld(t), p: newPosix()}

@@ -41,10 +41,10 @@ func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
 	return nil
 }
 
-// checkCreate is everything that may forbid a Create.
+// checkCreate validates a Create and checks its permissions.
 func (t *txn) checkCreate(op *fs.Create, dir *inode) error {
 	if op.Name != "" || op.Mode&fs.ModeType != fs.ModeRegular {
-		if err := t.free(dir, op.Name); err != nil {
+		if err := t.checkNewName(dir, op.Name); err != nil {
 			return err
 		}
 	}
@@ -69,15 +69,15 @@ func (t *txn) checkCreate(op *fs.Create, dir *inode) error {
 	}
 	if _, err := t.inode(op.Ino); err != fs.KindNotFound {
 		if err == nil {
-			err = invalid("inode number %d is taken", op.Ino)
+			err = invalid("inode number %d is in use", op.Ino)
 		}
 		return err
 	}
 	return t.mayEdit(dir)
 }
 
-// free checks that a name can be given and is not taken.
-func (t *txn) free(dir *inode, name string) error {
+// checkNewName checks that a name is valid and does not exist in dir.
+func (t *txn) checkNewName(dir *inode, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (t *txn) free(dir *inode, name string) error {
 	return err
 }
 
-// inheritGroup is what a setgid directory does to a new inode.
+// inheritGroup applies the rules of a setgid directory to a new inode.
 func (t *txn) inheritGroup(dir, n *inode) {
 	if dir.Mode&fs.ModeSetGID == 0 {
 		return
@@ -131,7 +131,7 @@ func (t *txn) inheritMode(dir, n *inode, umask uint32) error {
 	return nil
 }
 
-// enter names a new inode.
+// enter adds the directory entry for a new inode.
 func (t *txn) enter(dir *inode, name string, n *inode) error {
 	t.setEntry(dir, name, n)
 	dir.Entries++
@@ -141,7 +141,7 @@ func (t *txn) enter(dir *inode, name string, n *inode) error {
 		dir.Nlink++
 	}
 	t.edit(dir)
-	return t.announce(fs.EventCreate, n)
+	return t.emit(fs.EventCreate, n)
 }
 
 func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
@@ -153,7 +153,7 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	if err != nil {
 		return err
 	}
-	if err := t.free(dir, op.Name); err != nil {
+	if err := t.checkNewName(dir, op.Name); err != nil {
 		return err
 	}
 	if err := t.mayLink(n); err != nil {
@@ -174,7 +174,7 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	t.addName(n, dir.Ino, op.Name)
 	t.bump(n)
 	r.Attr = n.Attr
-	if err := t.announce(fs.EventCreate, n); err != nil {
+	if err := t.emit(fs.EventCreate, n); err != nil {
 		return err
 	}
 	if written, err := t.beingWritten(op, n); err != nil {
@@ -190,7 +190,7 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	if err != nil {
 		return err
 	}
-	n, err := t.named(dir, op.Name)
+	n, err := t.child(dir, op.Name)
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	}
 	t.deleteEntry(dir, op.Name)
 	dir.Entries--
-	if err := t.announceRemoved(dir, op.Name, n, false); err != nil {
+	if err := t.emitRemoved(dir, op.Name, n, false); err != nil {
 		return err
 	}
 	if err := t.release(dir, op.Name, n); err != nil {
@@ -213,7 +213,7 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	return nil
 }
 
-// removable checks that rmdir (or with dir false, unlink) applies to the inode.
+// removable checks that the inode can be removed by rmdir if dir is set, or else by unlink.
 func removable(n *inode, dir bool) error {
 	switch {
 	case dir && !n.IsDir():
@@ -226,7 +226,7 @@ func removable(n *inode, dir bool) error {
 	return nil
 }
 
-// release takes a name that was removed or replaced from its inode.
+// release updates an inode after one of its names was removed or replaced.
 func (t *txn) release(dir *inode, name string, n *inode) error {
 	if n.IsDir() {
 		n.Nlink = 0

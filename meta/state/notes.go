@@ -27,7 +27,7 @@ func (t *txn) putNote(op *fs.PutNote) error {
 	return nil
 }
 
-// Note returns what a PutNote has kept; nil if there is nothing.
+// Note returns the value stored by PutNote, or nil.
 func Note(r kv.Reader, name string) ([]byte, error) {
 	v, _, err := r.Get(keyString(nil, tagNote, name))
 	if err != nil {

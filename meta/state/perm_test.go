@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// aclBytes is the Linux form of an ACL: tag, permissions, id of each entry.
+// aclBytes encodes an ACL as Linux does: the tag, permissions and ID of each entry.
 func aclBytes(entries ...[3]uint32) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
 	for _, e := range entries {
@@ -18,7 +18,7 @@ func aclBytes(entries ...[3]uint32) []byte {
 	return b
 }
 
-const none = 0xffffffff // the id of entries that name nobody
+const none = 0xffffffff // the ID of entries that name no user or group
 
 func TestAccess(t *testing.T) {
 	w := newWorld(t)
@@ -38,7 +38,7 @@ func TestAccess(t *testing.T) {
 		what string
 		ino  fs.Ino
 		cred fs.Cred
-		may  uint32 // the bits that are granted one by one
+		may  uint32 // the bits that are granted individually
 	}{
 		{"owner", plain, fs.Cred{UID: 10, GID: 99}, 6},
 		{"owner does not fall to the group", plain, fs.Cred{UID: 10, GID: 20}, 6},
@@ -76,7 +76,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// as makes a Tx that is checked for an identity.
+// as returns a Tx that is checked against the given credentials.
 func (w *world) as(uid, gid uint32, ops ...fs.Op) *fs.Tx {
 	tx := w.tx(ops...)
 	tx.Check, tx.Cred = true, fs.Cred{UID: uid, GID: gid}
@@ -112,14 +112,14 @@ func TestCheckNames(t *testing.T) {
 	w.refused(fs.KindPermission, 10, 10, &fs.Create{Parent: home, Name: "dev", Ino: w.newIno(), Mode: fs.ModeChar | 0o600})
 	w.allowed(10, 10, &fs.Rename{Parent: home, Name: "f", NewParent: sub, NewName: "f"})
 
-	// A directory that gets another parent is itself changed.
+	// Moving a directory to another parent modifies the directory itself.
 	other := w.mkdir(home, "roots")
 	w.refused(fs.KindAccess, 10, 10, &fs.Rename{Parent: home, Name: "roots", NewParent: sub, NewName: "r"})
 	w.allowed(10, 10, &fs.Rename{Parent: home, Name: "roots", NewParent: home, NewName: "r"})
 	w.do(&fs.SetAttr{Ino: other, Set: fs.SetMode, Mode: 0o777})
 	w.allowed(10, 10, &fs.Rename{Parent: home, Name: "r", NewParent: sub, NewName: "r"})
 
-	// Hard links to what is somebody else's.
+	// Hard links to another user's files.
 	w.do(&fs.SetAttr{Ino: home, Set: fs.SetMode, Mode: 0o777})
 	w.refused(fs.KindPermission, 11, 11, &fs.Link{Ino: f, Parent: home, Name: "l"})
 	w.do(&fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o666})
@@ -171,7 +171,7 @@ func TestCheckSetAttr(t *testing.T) {
 		t.Fatalf("chgrp to an own group: %v, gid %d", err, w.attr(f).GID)
 	}
 
-	// setgid of a group that the owner is not in
+	// setgid for a group that the owner is not in
 	w.do(&fs.SetAttr{Ino: f, Set: fs.SetGID, GID: 77})
 	w.allowed(10, 10, &fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o2755})
 	if mode() != 0o755 {
@@ -229,7 +229,7 @@ func TestCheckContent(t *testing.T) {
 	w.allowed(10, 10, &fs.Commit{Ino: g, Extents: x})
 	w.allowed(10, 10, &fs.SetXattr{Ino: g, Name: "user.a", Value: []byte("1")})
 
-	// Who makes a read-only file holds it open for writing, in that Tx.
+	// The Tx that creates a read-only file may write to it.
 	w.do(&fs.SetAttr{Ino: 1, Set: fs.SetMode, Mode: 0o777})
 	n := w.newIno()
 	w.allowed(10, 10, &fs.Create{Parent: 1, Name: "ro", Ino: n, Mode: fs.ModeRegular | 0o400}, &fs.Commit{Ino: n, Extents: x})
@@ -293,7 +293,7 @@ func TestDefaultACL(t *testing.T) {
 	}
 	w.check()
 
-	// A default ACL that names nobody leaves mode bits only.
+	// A default ACL without named entries results in mode bits only.
 	w.do(&fs.SetXattr{Ino: sub, Name: aclDefault, Value: aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclGroupObj, 4, none}, [3]uint32{aclOther, 0, none})})
 	g := w.do(&fs.Create{Parent: sub, Name: "g", Ino: w.newIno(), Mode: fs.ModeRegular | 0o666}).Ops[0].Attr
 	if g.Mode&0o777 != 0o640 || g.HasXattr {
@@ -313,7 +313,7 @@ func TestACLAndMode(t *testing.T) {
 	if got, _ := GetXattr(w.v, f, aclAccess); string(got) != string(want) {
 		t.Errorf("chmod made the ACL %x, want %x", got, want)
 	}
-	// One that says only what mode bits say is not kept.
+	// An ACL that the mode bits represent fully is not stored.
 	a := w.do(&fs.SetXattr{Ino: f, Name: aclAccess, Value: aclBytes([3]uint32{aclUserObj, 4, none}, [3]uint32{aclGroupObj, 4, none}, [3]uint32{aclOther, 4, none})}).Ops[0].Attr
 	if a.Mode&0o777 != 0o444 || a.HasXattr {
 		t.Errorf("mode %o, attributes %v", a.Mode&0o777, a.HasXattr)

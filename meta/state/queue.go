@@ -9,14 +9,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// stats is a trigger's counters in a Tx.
+// stats holds a trigger's counters during a Tx.
 type stats struct {
 	fs.TriggerStats
 	name string
 	gone bool // the trigger was dropped
 }
 
-// stat returns a trigger's counters to change, or nil if there is no such trigger.
+// stat returns a trigger's counters for modification, or nil if there is no such trigger.
 func (t *txn) stat(name string) (*stats, error) {
 	if s := t.stats.get(name); s != nil {
 		if s.gone {
@@ -33,7 +33,8 @@ func (t *txn) stat(name string) (*stats, error) {
 	return s, nil
 }
 
-// newStat makes the counters of a new trigger. Dead letters of an older one of that name count.
+// newStat creates the counters of a new trigger. They include the dead letters of an earlier
+// trigger with the same name.
 func (t *txn) newStat(name string) error {
 	s := t.stats.get(name)
 	if s == nil {
@@ -51,7 +52,7 @@ func (t *txn) newStat(name string) error {
 	})
 }
 
-// trigger returns a registration, or nil.
+// trigger returns a trigger's registration, or nil.
 func (t *txn) trigger(name string) (*fs.Trigger, error) {
 	tr := new(fs.Trigger)
 	ok, err := load(t.v, keyString(nil, tagTrigger, name), tr.Decode)
@@ -61,7 +62,7 @@ func (t *txn) trigger(name string) (*fs.Trigger, error) {
 	return tr, nil
 }
 
-// register stores a registration; with del it removes it. Epoch becomes another.
+// register stores a trigger's registration, or removes it if del is set, and changes Epoch.
 func (t *txn) register(tr *fs.Trigger, del bool) {
 	tr.Stats = fs.TriggerStats{}
 	key, val := keyString(nil, tagTrigger, tr.Name), tr.Append(nil)
@@ -84,7 +85,7 @@ func (t *txn) putTrigger(op *fs.PutTrigger) error {
 	if err := checkTrigger(&tr); err != nil {
 		return err
 	}
-	since, err := t.waitsSince(tr.Name)
+	since, err := t.pendingSince(tr.Name)
 	if err != nil {
 		return err
 	}
@@ -115,9 +116,10 @@ func (t *txn) putTrigger(op *fs.PutTrigger) error {
 	return nil
 }
 
-// waitsSince is when that file was changed last which has waited longest for a trigger; now if none waits.
-func (t *txn) waitsSince(trigger string) (since int64, err error) {
-	list, err := invocationsOf(t.v, tagInvocation, trigger, 0, maxLook)
+// pendingSince returns the oldest change time among the files of a trigger's pending invocations,
+// or the Tx's time if there are none.
+func (t *txn) pendingSince(trigger string) (since int64, err error) {
+	list, err := invocationsOf(t.v, tagInvocation, trigger, 0, maxScanned)
 	if err != nil {
 		return 0, err
 	}
@@ -131,10 +133,10 @@ func (t *txn) waitsSince(trigger string) (since int64, err error) {
 			since = min(since, lastChange(n))
 		}
 	}
-	if len(list) < maxLook {
+	if len(list) < maxScanned {
 		return since, nil
 	}
-	// All that waits may be handled by the live version too, which knows of it.
+	// There are too many to scan. The live version's Since covers all pending invocations.
 	tr, err := t.trigger(trigger)
 	if err != nil || tr == nil {
 		return 0, err
@@ -144,12 +146,12 @@ func (t *txn) waitsSince(trigger string) (since int64, err error) {
 	return min(since, live.Since), err
 }
 
-// maxLook is how many of the waiting invocations are looked at when a version is made live.
-const maxLook = 1000
+// maxScanned limits how many pending invocations are scanned when a version is deployed.
+const maxScanned = 1000
 
 func lastChange(n *inode) int64 { return max(n.Mtime, n.Ctime) }
 
-// fileOf returns the file that an event is about; nil if there is none, or none any more.
+// fileOf returns an event's file, or nil if it has none or the file was deleted.
 func (t *txn) fileOf(e *fs.Event) (*inode, error) {
 	if e.Ino == 0 {
 		return nil, nil
@@ -161,8 +163,10 @@ func (t *txn) fileOf(e *fs.Event) (*inode, error) {
 	return n, err
 }
 
-// reach notes that a trigger, whose version has been live since a time, gets an event of a file: it may have been changed last before that.
-func (t *txn) reach(trigger string, live int64, n *inode) error {
+// lowerSince lowers the Since of a trigger's current version to the last change of n, a file for
+// which the trigger gets an event. That is needed only if n last changed before live, the time of
+// deployment.
+func (t *txn) lowerSince(trigger string, live int64, n *inode) error {
 	if n == nil || !n.IsRegular() || lastChange(n) >= live {
 		return nil
 	}
@@ -197,7 +201,7 @@ func checkTrigger(tr *fs.Trigger) error {
 		for _, list := range [][]string{on.Globs, on.Not} {
 			for _, g := range list {
 				if !strings.HasPrefix(g, "/") || !doublestar.ValidatePattern(g) {
-					return invalid("%q is no pattern of absolute paths", g)
+					return invalid("invalid pattern %q: expected a glob for absolute paths", g)
 				}
 			}
 		}
@@ -267,35 +271,36 @@ func (t *txn) dropTrigger(op *fs.DropTrigger) error {
 	return nil
 }
 
-// enlist adds an invocation to those that wait (tagInvocation) or are dead letters (tagLetter).
-func (t *txn) enlist(tag byte, inv *fs.Invocation) {
+// putInvocation stores and indexes a pending invocation (tagInvocation) or a dead letter
+// (tagLetter).
+func (t *txn) putInvocation(tag byte, inv *fs.Invocation) {
 	t.set(key1(t.key[:0], tag, inv.ID), inv.Append(t.buf[:0]))
 	t.set(keyOf(t.key[:0], tag, inv.Trigger, inv.ID), nil)
 }
 
-// delist removes an invocation from there.
-func (t *txn) delist(tag byte, inv *fs.Invocation) {
+// deleteInvocation undoes putInvocation.
+func (t *txn) deleteInvocation(tag byte, inv *fs.Invocation) {
 	t.remove(key1(t.key[:0], tag, inv.ID))
 	t.remove(keyOf(t.key[:0], tag, inv.Trigger, inv.ID))
 }
 
-// waiting returns an invocation that waits at an attempt. Errors: KindConflict.
-func (t *txn) waiting(id fs.InvocationID, attempt uint32) (inv fs.Invocation, err error) {
+// pending returns an invocation that is pending at the given attempt, or KindConflict.
+func (t *txn) pending(id fs.InvocationID, attempt uint32) (inv fs.Invocation, err error) {
 	t.key = key1(t.key[:0], tagInvocation, id)
 	ok, err := load(t.v, t.key, inv.Decode)
 	if err == nil && (!ok || inv.Attempt != attempt) {
-		err = fs.Errorf("", fs.KindConflict, "", "invocation %d does not wait at attempt %d", id, attempt)
+		err = fs.Errorf("", fs.KindConflict, "", "invocation %d is not pending at attempt %d", id, attempt)
 	}
 	return inv, err
 }
 
 func (t *txn) ack(op *fs.Ack) error {
-	inv, err := t.waiting(op.ID, op.Attempt)
+	inv, err := t.pending(op.ID, op.Attempt)
 	if err != nil {
 		return err
 	}
-	t.delist(tagInvocation, &inv)
-	if err := t.settled(&inv); err != nil {
+	t.deleteInvocation(tagInvocation, &inv)
+	if err := t.endDebounce(&inv); err != nil {
 		return err
 	}
 	s, err := t.stat(inv.Trigger)
@@ -307,11 +312,11 @@ func (t *txn) ack(op *fs.Ack) error {
 }
 
 func (t *txn) fail(op *fs.Fail) error {
-	inv, err := t.waiting(op.ID, op.Attempt)
+	inv, err := t.pending(op.ID, op.Attempt)
 	if err != nil {
 		return err
 	}
-	if err := t.settled(&inv); err != nil {
+	if err := t.endDebounce(&inv); err != nil {
 		return err
 	}
 	inv.Attempt++
@@ -328,8 +333,8 @@ func (t *txn) fail(op *fs.Fail) error {
 		return nil
 	}
 	inv.RetryAt = 0
-	t.delist(tagInvocation, &inv)
-	t.enlist(tagLetter, &inv)
+	t.deleteInvocation(tagInvocation, &inv)
+	t.putInvocation(tagLetter, &inv)
 	if s != nil {
 		s.Backlog--
 		s.Dead++
@@ -337,7 +342,8 @@ func (t *txn) fail(op *fs.Fail) error {
 	return nil
 }
 
-// requeue revives dead letters, or forgets invocations. A dead letter whose trigger is gone stays, unless it is forgotten.
+// requeue retries dead letters or, with Drop, deletes invocations. A dead letter whose trigger no
+// longer exists can only be deleted.
 func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
 	if op.To != "" {
 		return t.reassign(op, r)
@@ -361,10 +367,10 @@ func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
 			continue
 		}
 		r.ID++
-		t.delist(tag, &inv)
+		t.deleteInvocation(tag, &inv)
 		if tag == tagInvocation {
 			t.eff.Unqueued = true
-			if err := t.settled(&inv); err != nil {
+			if err := t.endDebounce(&inv); err != nil {
 				return err
 			}
 		}
@@ -382,10 +388,10 @@ func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
 		s.Backlog++
 		t.eff.Queued++
 		inv.Attempt, inv.RetryAt, inv.Dead = 0, 0, false
-		t.enlist(tagInvocation, &inv)
+		t.putInvocation(tagInvocation, &inv)
 		n, err := t.fileOf(&inv.Event)
 		if err == nil {
-			err = t.reach(inv.Trigger, t.tx.Time, n)
+			err = t.lowerSince(inv.Trigger, t.tx.Time, n)
 		}
 		if err != nil {
 			return err
@@ -394,7 +400,7 @@ func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
 	return nil
 }
 
-// reassign gives invocations to another trigger.
+// reassign moves invocations to another trigger.
 func (t *txn) reassign(op *fs.Requeue, r *fs.OpResult) error {
 	to, err := t.stat(op.To)
 	if err != nil {
@@ -431,36 +437,36 @@ func (t *txn) reassignOne(tag byte, inv *fs.Invocation, to *stats) error {
 		return err
 	}
 	if from == nil {
-		from = new(stats) // it was dropped, and its dead letters were left
+		from = new(stats) // the trigger was dropped, but its dead letters remain
 	}
-	t.delist(tag, inv)
+	t.deleteInvocation(tag, inv)
 	if tag == tagLetter {
 		from.Dead--
 		to.Dead++
 		inv.Trigger = to.name
-		t.enlist(tag, inv)
+		t.putInvocation(tag, inv)
 		return nil
 	}
 	t.eff.Unqueued = true
-	if err := t.settled(inv); err != nil {
+	if err := t.endDebounce(inv); err != nil {
 		return err
 	}
 	from.Backlog--
 	inv.ID, inv.Trigger = t.c.NextInvocation, to.name
 	if inv.Attempt == 0 && inv.RetryAt != 0 {
-		if err := t.settle(inv, to); err != nil {
+		if err := t.debounce(inv, to); err != nil {
 			return err
 		}
 	}
-	t.wait(inv, to)
+	t.addPending(inv, to)
 	n, err := t.fileOf(&inv.Event)
 	if err != nil {
 		return err
 	}
-	return t.reach(to.name, t.tx.Time, n)
+	return t.lowerSince(to.name, t.tx.Time, n)
 }
 
-// enqueueOp makes an invocation that no change of a file caused.
+// enqueueOp queues an invocation that was not caused by a file change.
 func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	tr, err := t.trigger(op.Trigger)
 	if err != nil {
@@ -478,16 +484,16 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	}
 	if op.Due != 0 {
 		if op.Due <= s.Due {
-			return fs.Errorf("", fs.KindConflict, "trigger "+op.Trigger, "its schedule was followed further than this")
+			return fs.Errorf("", fs.KindConflict, "trigger "+op.Trigger, "its schedule is already past this time")
 		}
 		s.Due = op.Due
 	}
 	inv := fs.Invocation{Trigger: op.Trigger, Event: op.Event}
-	t.wait(&inv, s)
+	t.addPending(&inv, s)
 	r.ID = uint64(inv.ID)
 	n, err := t.fileOf(&inv.Event)
 	if err != nil {
 		return err
 	}
-	return t.reach(tr.Name, tr.Deployed, n)
+	return t.lowerSince(tr.Name, tr.Deployed, n)
 }

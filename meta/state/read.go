@@ -9,9 +9,9 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// The reads mean what those of fs.Meta with the same names do, and have their errors; what they return is
-// the caller's. Besides, one with kv.ErrIO in its chain is the reader's, and one of KindCorrupt a
-// damaged record. To see one moment, a reader must be of one moment.
+// The read functions have the same meaning and errors as the fs.Meta methods of the same names. The
+// caller owns what they return. In addition, an error that wraps kv.ErrIO is a storage failure, and
+// KindCorrupt means a corrupt record. Results are consistent only if the reader is a snapshot.
 
 func getInode(r kv.Reader, ino fs.Ino) (*inode, error) {
 	n := new(inode)
@@ -22,7 +22,7 @@ func getInode(r kv.Reader, ino fs.Ino) (*inode, error) {
 	return n, err
 }
 
-// getDir returns a directory; of a removed one too, which is empty.
+// getDir returns a directory. It may have been removed, in which case it is empty.
 func getDir(r kv.Reader, ino fs.Ino) (*inode, error) {
 	n, err := getInode(r, ino)
 	if err == nil && !n.IsDir() {
@@ -31,10 +31,10 @@ func getDir(r kv.Reader, ino fs.Ino) (*inode, error) {
 	return n, err
 }
 
-// Lookup finds a name in a directory. "." and ".." are not names.
+// Lookup finds a name in a directory. It does not resolve "." or "..".
 func Lookup(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
 	a, err := lookup(r, dir, name)
-	return a, named("lookup", name, err)
+	return a, wrapErr("lookup", name, err)
 }
 
 func lookup(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
@@ -59,19 +59,19 @@ func lookup(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
 	return n.Attr, nil
 }
 
-// dangling makes damage of a missing inode that an entry names.
+// dangling turns KindNotFound into KindCorrupt, for an inode that a directory entry refers to.
 func dangling(err error, ino fs.Ino) error {
 	if err == fs.KindNotFound {
-		return fs.Errorf("", fs.KindCorrupt, "", "inode %d has a name but is not there", ino)
+		return fs.Errorf("", fs.KindCorrupt, "", "inode %d has a directory entry but does not exist", ino)
 	}
 	return err
 }
 
-// GetAttr returns an inode's attributes, also of an orphan.
+// GetAttr returns the attributes of an inode, which may be an orphan.
 func GetAttr(r kv.Reader, ino fs.Ino) (fs.Attr, error) {
 	n, err := getInode(r, ino)
 	if err != nil {
-		return fs.Attr{}, named("getattr", "", err)
+		return fs.Attr{}, wrapErr("getattr", "", err)
 	}
 	return n.Attr, nil
 }
@@ -89,15 +89,15 @@ func ReadDir(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, err
 		list[i].Attr = n.Attr
 	}
 	if err != nil {
-		return nil, named("readdir", "", err)
+		return nil, wrapErr("readdir", "", err)
 	}
 	return list, nil
 }
 
-// Names is ReadDir without attributes but the inode number and the type.
+// Names is like ReadDir, but fills in only the inode number and type of each entry.
 func Names(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	list, err := names(r, dir, after, limit)
-	return list, named("names", "", err)
+	return list, wrapErr("names", "", err)
 }
 
 func names(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
@@ -106,7 +106,7 @@ func names(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, error
 		return nil, err
 	}
 	list := make([]fs.Dirent, 0, min(uint64(limit), n.Entries))
-	lo := append(keyName(nil, tagEntry, dir, after), 0) // the first key behind after's
+	lo := append(keyName(nil, tagEntry, dir, after), 0) // the first key greater than that of after
 	if after == "" {
 		lo = lo[:len(lo)-1]
 	}
@@ -128,7 +128,7 @@ func Readlink(r kv.Reader, ino fs.Ino) (string, error) {
 		err = invalid("inode %d is not a symbolic link", ino)
 	}
 	if err != nil {
-		return "", named("readlink", "", err)
+		return "", wrapErr("readlink", "", err)
 	}
 	return n.Target, nil
 }
@@ -137,14 +137,14 @@ func Readlink(r kv.Reader, ino fs.Ino) (string, error) {
 func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 	v, ok, err := r.Get(keyName(nil, tagXattr, ino, name))
 	if err != nil {
-		return nil, named("getxattr", name, storage(err))
+		return nil, wrapErr("getxattr", name, storage(err))
 	}
 	if !ok {
 		_, err := getInode(r, ino)
 		if err == nil {
 			err = fs.KindNoAttr
 		}
-		return nil, named("getxattr", name, err)
+		return nil, wrapErr("getxattr", name, err)
 	}
 	return append([]byte{}, v...), nil
 }
@@ -153,24 +153,25 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 func ListXattr(r kv.Reader, ino fs.Ino) ([]string, error) {
 	n, err := getInode(r, ino)
 	if err != nil || n.Xattrs == 0 {
-		return nil, named("listxattr", "", err)
+		return nil, wrapErr("listxattr", "", err)
 	}
 	var names []string
 	err = scan(r, key1(nil, tagXattr, ino), key1(nil, tagXattr, ino+1), false, func(k, _ []byte) (bool, error) {
 		names = append(names, string(k[9:]))
 		return true, nil
 	})
-	return names, named("listxattr", "", err)
+	return names, wrapErr("listxattr", "", err)
 }
 
-// Extents returns a file's attributes and the extents that meet [off, off+length), whole and in order.
+// Extents returns a file's attributes and the extents that overlap [off, off+length), untrimmed and
+// in order.
 func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
 	n, err := getInode(r, ino)
 	if err == nil && (!n.IsRegular() || off < 0 || length < 0) {
 		err = invalid("range of %d bytes at %d of inode %d", length, off, ino)
 	}
 	if err != nil {
-		return fs.Attr{}, nil, named("extents", "", err)
+		return fs.Attr{}, nil, wrapErr("extents", "", err)
 	}
 	end := off + length
 	if end < off {
@@ -186,20 +187,22 @@ func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, 
 			return true
 		})
 	}
-	return n.Attr, list, named("extents", "", err)
+	return n.Attr, list, wrapErr("extents", "", err)
 }
 
-// extentOf decodes the extent under a key, and refuses one that cannot be there: who cuts it relies on its lengths.
+// extentOf returns a decoder for the extent under key k. It rejects an extent that is inconsistent
+// with itself or its key, because cut relies on the lengths.
 func extentOf(k []byte, e *fs.Extent) func(*fs.Decoder) {
 	return func(d *fs.Decoder) {
 		e.Decode(d)
 		if d.Err == nil && (len(k) < 17 || number(k[8:]) != uint64(e.Off) || e.Off < 0 || e.Len <= 0 || e.Off > fs.MaxSize-e.Len || e.Inline != nil && int64(len(e.Inline)) != e.Len) {
-			d.Err = errors.New("the extent does not fit its place")
+			d.Err = errors.New("the extent has an invalid offset or length")
 		}
 	}
 }
 
-// walkExtents calls fn for the extents that meet [off, end), in order. Inline bytes are valid only inside fn.
+// walkExtents calls fn for the extents that overlap [off, end), in order. Inline data is valid only
+// during the call.
 func walkExtents(r kv.Reader, ino fs.Ino, off, end int64, fn func(fs.Extent) (more bool)) error {
 	if off >= end {
 		return nil
@@ -216,14 +219,15 @@ func walkExtents(r kv.Reader, ino fs.Ino, off, end int64, fn func(fs.Extent) (mo
 		}
 		return more, nil
 	}
-	// Most overwrites meet exactly one extent, which begins where they do: a get is a fraction of a scan.
+	// Most overwrites overlap exactly one extent, which starts at the same offset. A Get is much
+	// cheaper than a scan.
 	var first fs.Extent
 	if ok, err := load(r, at, extentOf(at, &first)); err != nil {
 		return err
 	} else if ok && first.End() >= end {
 		fn(first)
 		return nil
-	} else if off > 0 && !ok { // one that begins before off may reach into the range
+	} else if off > 0 && !ok { // an extent that starts before off may reach into the range
 		err := scan(r, lo, at, true, func(k, v []byte) (bool, error) {
 			_, err := visit(k, v)
 			return false, err
@@ -235,11 +239,11 @@ func walkExtents(r kv.Reader, ino fs.Ino, off, end int64, fn func(fs.Extent) (mo
 	return scan(r, at, hi, false, visit)
 }
 
-// Path returns a path of the inode, "/" of the root. KindNotFound for an orphan.
+// Path returns one of an inode's paths, "/" for the root, or KindNotFound for an orphan.
 func Path(r kv.Reader, ino fs.Ino) (string, error) {
 	n, err := getInode(r, ino)
 	if err != nil {
-		return "", named("path", "", err)
+		return "", wrapErr("path", "", err)
 	}
 	p, err := path(n, func(i fs.Ino) (*inode, error) {
 		n, err := getInode(r, i)
@@ -248,7 +252,7 @@ func Path(r kv.Reader, ino fs.Ino) (string, error) {
 	if err == nil && p == "" {
 		err = fs.KindNotFound
 	}
-	return p, named("path", "", err)
+	return p, wrapErr("path", "", err)
 }
 
 // GetCounters returns the counters.
@@ -258,10 +262,10 @@ func GetCounters(r kv.Reader) (Counters, error) {
 	if err == nil && !ok {
 		err = fs.Errorf("", fs.KindNotFound, "", "the view is not formatted")
 	}
-	return c, named("counters", "", err)
+	return c, wrapErr("counters", "", err)
 }
 
-// Inodes returns up to limit inodes with numbers greater than after, orphans too.
+// Inodes returns up to limit inodes with numbers greater than after, including orphans.
 func Inodes(r kv.Reader, after fs.Ino, limit int) ([]fs.Attr, error) {
 	var list []fs.Attr
 	err := eachNumber(r, tagInode, uint64(after), limit, func(k, v []byte) error {
@@ -270,15 +274,15 @@ func Inodes(r kv.Reader, after fs.Ino, limit int) ([]fs.Attr, error) {
 		list = append(list, n.Attr)
 		return err
 	})
-	return list, named("inodes", "", err)
+	return list, wrapErr("inodes", "", err)
 }
 
-// Misplaced is fs.Maintenance.Misplaced, for up to limit extents.
+// Misplaced implements fs.Maintenance.Misplaced, scanning up to limit extents.
 func Misplaced(r kv.Reader, what fs.Misplacement, from fs.Spot, limit int) (fs.Misplaced, error) {
 	type part struct {
 		ino    fs.Ino
-		stripe fs.StripeID // that decides; 0: found does
-		end    int64       // in the stripe
+		stripe fs.StripeID // the stripe to look up, or 0 if found is final
+		end    int64       // end offset within the stripe
 		found  bool
 	}
 	var parts []part
@@ -322,20 +326,20 @@ func Misplaced(r kv.Reader, what fs.Misplacement, from fs.Spot, limit int) (fs.M
 			out.Files = append(out.Files, p.ino)
 		}
 	}
-	return out, named("misplaced", "", err)
+	return out, wrapErr("misplaced", "", err)
 }
 
-// Orphans returns up to limit inodes without a name with numbers greater than after.
+// Orphans returns up to limit orphans with inode numbers greater than after.
 func Orphans(r kv.Reader, after fs.Ino, limit int) ([]fs.Ino, error) {
 	var list []fs.Ino
 	err := eachNumber(r, tagOrphan, uint64(after), limit, func(k, _ []byte) error {
 		list = append(list, fs.Ino(number(k)))
 		return nil
 	})
-	return list, named("orphans", "", err)
+	return list, wrapErr("orphans", "", err)
 }
 
-// eachNumber calls fn for up to limit keys of a tag with numbers greater than after.
+// eachNumber calls fn for up to limit keys with the tag whose numbers are greater than after.
 func eachNumber(r kv.Reader, tag byte, after uint64, limit int, fn func(k, v []byte) error) error {
 	if limit <= 0 || after == math.MaxUint64 {
 		return nil
@@ -346,7 +350,8 @@ func eachNumber(r kv.Reader, tag byte, after uint64, limit int, fn func(k, v []b
 	})
 }
 
-// FilesOn returns the files that have something in certain stripes, of up to limit extents from a spot on, and where to go on; Spot{}: there is no more.
+// FilesOn scans up to limit extents, starting at from, and returns the files that have data in the
+// stripes selected by on. next is where to resume, or the zero Spot at the end.
 func FilesOn(r kv.Reader, on func(fs.StripeID) bool, from fs.Spot, limit int) (files []fs.Ino, next fs.Spot, err error) {
 	looked := 0
 	err = scan(r, keyExtent(nil, from.Ino, from.Off), tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
@@ -362,13 +367,13 @@ func FilesOn(r kv.Reader, on func(fs.StripeID) bool, from fs.Spot, limit int) (f
 		}
 		return true, err
 	})
-	return files, next, named("files on stripes", "", err)
+	return files, next, wrapErr("files on stripes", "", err)
 }
 
-// Stripes returns up to limit stripe records with IDs greater than after; those that want tells.
+// Stripes returns up to limit stripes that match want and have IDs greater than after.
 func Stripes(r kv.Reader, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
 	list, err := stripes(r, want, after, limit)
-	return list, named("stripes", "", err)
+	return list, wrapErr("stripes", "", err)
 }
 
 func stripes(r kv.Reader, want fs.StripeFilter, after fs.StripeID, limit int) ([]fs.Stripe, error) {
@@ -401,7 +406,7 @@ func stripes(r kv.Reader, want fs.StripeFilter, after fs.StripeID, limit int) ([
 // GetStripe returns one stripe record.
 func GetStripe(r kv.Reader, id fs.StripeID) (fs.Stripe, error) {
 	s, err := getStripe(r, id)
-	return s, named("stripe", "", err)
+	return s, wrapErr("stripe", "", err)
 }
 
 func getStripe(r kv.Reader, id fs.StripeID) (fs.Stripe, error) {
@@ -413,7 +418,7 @@ func getStripe(r kv.Reader, id fs.StripeID) (fs.Stripe, error) {
 	return s, err
 }
 
-// Servers returns the chunk servers by ID.
+// Servers returns the chunk servers, ordered by ID.
 func Servers(r kv.Reader) ([]fs.ServerInfo, error) {
 	var list []fs.ServerInfo
 	err := eachNumber(r, tagServer, 0, math.MaxInt, func(k, v []byte) error {
@@ -422,10 +427,10 @@ func Servers(r kv.Reader) ([]fs.ServerInfo, error) {
 		list = append(list, s)
 		return err
 	})
-	return list, named("servers", "", err)
+	return list, wrapErr("servers", "", err)
 }
 
-// PGs returns the placement groups by ID.
+// PGs returns the placement groups, ordered by ID.
 func PGs(r kv.Reader) ([]fs.PG, error) {
 	var list []fs.PG
 	err := eachNumber(r, tagPG, 0, math.MaxInt, func(k, v []byte) error {
@@ -434,10 +439,10 @@ func PGs(r kv.Reader) ([]fs.PG, error) {
 		list = append(list, p)
 		return err
 	})
-	return list, named("placement groups", "", err)
+	return list, wrapErr("placement groups", "", err)
 }
 
-// Sessions returns the open sessions by ID. Seen is when they were opened.
+// Sessions returns the open sessions, ordered by ID. Seen is the time at which each was opened.
 func Sessions(r kv.Reader) ([]fs.SessionInfo, error) {
 	var list []fs.SessionInfo
 	err := eachNumber(r, tagSession, 0, math.MaxInt, func(k, v []byte) error {
@@ -446,20 +451,20 @@ func Sessions(r kv.Reader) ([]fs.SessionInfo, error) {
 		list = append(list, fs.SessionInfo{ID: fs.SessionID(number(k)), Name: s.Name, Seen: s.Opened})
 		return err
 	})
-	return list, named("sessions", "", err)
+	return list, wrapErr("sessions", "", err)
 }
 
-// GetSession returns an open session. KindNotFound.
+// GetSession returns an open session, or KindNotFound.
 func GetSession(r kv.Reader, id fs.SessionID) (fs.SessionInfo, error) {
 	var s session
 	ok, err := load(r, key1(nil, tagSession, id), s.decode)
 	if err == nil && !ok {
 		err = fs.KindNotFound
 	}
-	return fs.SessionInfo{ID: id, Name: s.Name, Seen: s.Opened}, named("session", "", err)
+	return fs.SessionInfo{ID: id, Name: s.Name, Seen: s.Opened}, wrapErr("session", "", err)
 }
 
-// LastSeq is the greatest sequence number of a session that was applied, among those that are remembered.
+// LastSeq returns the highest sequence number in a session's deduplication window.
 func LastSeq(r kv.Reader, id fs.SessionID) (fs.Seq, error) {
 	lo, last := key1(nil, tagDone, id), fs.Seq(0)
 	err := scan(r, lo, kv.PrefixEnd(lo), false, func(_, v []byte) (bool, error) {
@@ -467,5 +472,5 @@ func LastSeq(r kv.Reader, id fs.SessionID) (fs.Seq, error) {
 		last = max(last, fs.Seq(d.Uint()))
 		return true, d.Err
 	})
-	return last, named("session", "", err)
+	return last, wrapErr("session", "", err)
 }

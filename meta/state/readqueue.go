@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Triggers returns all triggers by name, with their counters.
+// Triggers returns all triggers with their counters, ordered by name.
 func Triggers(r kv.Reader) ([]fs.Trigger, error) {
 	var list []fs.Trigger
 	err := scan(r, []byte{tagTrigger}, tagEnd(tagTrigger), false, func(k, v []byte) (bool, error) {
@@ -23,13 +23,13 @@ func Triggers(r kv.Reader) ([]fs.Trigger, error) {
 			_, err = load(r, keyString(nil, tagStats, list[i].Name), list[i].Stats.Decode)
 		}
 	}
-	return list, named("triggers", "", err)
+	return list, wrapErr("triggers", "", err)
 }
 
-// TriggerVersions returns the versions kept, the newest deployment first.
+// TriggerVersions returns a trigger's stored versions, most recently deployed first.
 func TriggerVersions(r kv.Reader, name string) ([]fs.TriggerVersion, error) {
 	list, err := triggerVersions(r, name)
-	return list, named("trigger versions", name, err)
+	return list, wrapErr("trigger versions", name, err)
 }
 
 func triggerVersions(r kv.Reader, name string) ([]fs.TriggerVersion, error) {
@@ -50,28 +50,30 @@ func triggerVersions(r kv.Reader, name string) ([]fs.TriggerVersion, error) {
 	return list, err
 }
 
-// TriggerSource returns a kept version's script.
+// TriggerSource returns the script of a stored version.
 func TriggerSource(r kv.Reader, name, version string) ([]byte, error) {
 	v, ok, err := r.Get(keyVersion(nil, tagSource, name, version))
 	if err != nil {
-		return nil, named("trigger source", name, storage(err))
+		return nil, wrapErr("trigger source", name, storage(err))
 	}
 	if !ok {
-		return nil, named("trigger source", name, fs.KindNotFound)
+		return nil, wrapErr("trigger source", name, fs.KindNotFound)
 	}
 	return append([]byte{}, v...), nil
 }
 
-// Waiting returns up to limit invocations that are not dead, with IDs greater than after, of one trigger or (empty) of all, in order.
+// Waiting returns up to limit pending invocations with IDs greater than after, in order. An empty
+// trigger selects all triggers.
 func Waiting(r kv.Reader, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
 	list, err := invocations(r, tagInvocation, trigger, after, limit)
-	return list, named("waiting", trigger, err)
+	return list, wrapErr("waiting", trigger, err)
 }
 
-// DeadLetters returns up to limit dead ones with IDs greater than after, of one trigger or (empty) of all.
+// DeadLetters returns up to limit dead letters with IDs greater than after. An empty trigger
+// selects all triggers.
 func DeadLetters(r kv.Reader, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
 	list, err := invocations(r, tagLetter, trigger, after, limit)
-	return list, named("dead letters", trigger, err)
+	return list, wrapErr("dead letters", trigger, err)
 }
 
 func invocations(r kv.Reader, tag byte, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
@@ -93,7 +95,7 @@ func invocations(r kv.Reader, tag byte, trigger string, after fs.InvocationID, l
 	return list, err
 }
 
-// invocationsOf reads the index of one trigger's, and then those.
+// invocationsOf reads a trigger's invocations through the per-trigger index.
 func invocationsOf(r kv.Reader, tag byte, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
 	var ids []fs.InvocationID
 	hi := append(keyString(nil, ofTrigger(tag), trigger), 1)
@@ -107,23 +109,23 @@ func invocationsOf(r kv.Reader, tag byte, trigger string, after fs.InvocationID,
 			k := key1(nil, tag, id)
 			var ok bool
 			if ok, err = load(r, k, list[i].Decode); err == nil && !ok {
-				err = damaged(k, errMissing)
+				err = corrupt(k, errMissing)
 			}
 		}
 	}
 	return list, err
 }
 
-var errMissing = errors.New("it is listed and not there")
+var errMissing = errors.New("it is indexed but does not exist")
 
-// GetInvocation returns an invocation, waiting or dead.
+// GetInvocation returns a pending invocation or a dead letter.
 func GetInvocation(r kv.Reader, id fs.InvocationID) (fs.Invocation, error) {
 	for _, tag := range []byte{tagInvocation, tagLetter} {
 		var inv fs.Invocation
 		ok, err := load(r, key1(nil, tag, id), inv.Decode)
 		if err != nil || ok {
-			return inv, named("invocation", "", err)
+			return inv, wrapErr("invocation", "", err)
 		}
 	}
-	return fs.Invocation{}, named("invocation", "", fs.KindNotFound)
+	return fs.Invocation{}, wrapErr("invocation", "", fs.KindNotFound)
 }

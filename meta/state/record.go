@@ -4,24 +4,24 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// inode is what is stored of an inode beside its entries, extents and xattrs.
+// inode is the stored record of an inode. Its entries, extents and xattrs are separate records.
 type inode struct {
 	fs.Attr
-	Name    string // its name in Parent; of a file with several, the newest that is left
+	Name    string // its name in Parent; with several hard links, the newest remaining one
 	Target  string // of a symbolic link
-	Extents uint64 // how many it has
-	ExtEnd  int64  // no extent ends behind this
+	Extents uint64 // number of extents
+	ExtEnd  int64  // no extent ends after this offset
 	Entries uint64 // of a directory
-	Xattrs  uint64 // how many, ACLs included
-	// Closed and Arrived are the DataVersions that a close and an arrive event were last made for.
+	Xattrs  uint64 // number of xattrs, including ACLs
+	// Closed and Arrived are the DataVersions of the last close and arrive events.
 	Closed, Arrived fs.Version
 
-	made     bool // by this Tx
-	dirty    bool // to be written
-	changed  bool // by this Tx, as others see it
-	data     bool // so is its content
+	made     bool // created by this Tx
+	dirty    bool // must be written
+	changed  bool // changed by this Tx in a way that clients can see
+	data     bool // its data changed too
 	gone     bool // deleted by this Tx
-	orphaned bool // made or left without a name by this Tx
+	orphaned bool // created or left without links by this Tx
 }
 
 func (n *inode) append(b []byte) []byte {
@@ -48,10 +48,10 @@ func (n *inode) decode(d *fs.Decoder) {
 	join(d, &r)
 }
 
-// entry is what a name stands for.
+// entry is the stored value of a directory entry.
 type entry struct {
 	Ino  fs.Ino
-	Type uint32 // of the inode: the S_IFMT bits
+	Type uint32 // the inode's S_IFMT bits
 }
 
 func (e *entry) append(b []byte) []byte {
@@ -60,7 +60,7 @@ func (e *entry) append(b []byte) []byte {
 
 func (e *entry) decode(d *fs.Decoder) { e.Ino, e.Type = fs.Ino(d.Uint()), d.Uint32() }
 
-// Counters are the numbers of a view, kept up with every Tx.
+// Counters holds a view's ID allocators and totals. Every Tx keeps them up to date.
 type Counters struct {
 	NextIno        fs.Ino
 	NextStripe     fs.StripeID
@@ -69,14 +69,14 @@ type Counters struct {
 	NextPG         fs.PGID
 	NextInvocation fs.InvocationID
 
-	Inodes   uint64 // orphans included
-	Used     uint64 // bytes that extents cover
-	Stripes  uint64 // dead ones included
+	Inodes   uint64 // including orphans
+	Used     uint64 // bytes covered by extents
+	Stripes  uint64 // including dead ones
 	Orphans  uint64
 	Dead     uint64 // stripes with Live 0
-	Degraded uint64 // stripes with Live and with shards missing
-	MapIndex uint64 // grows with every change of servers or placement groups
-	// Epoch differs between any two sets of triggers: it hashes how the set came about.
+	Degraded uint64 // live stripes with missing shards
+	MapIndex uint64 // increases with every change to servers or placement groups
+	// Epoch identifies the set of triggers. It is a hash of the changes that produced the set.
 	Epoch uint64
 }
 
@@ -103,10 +103,10 @@ func (c *Counters) decode(d *fs.Decoder) {
 	join(d, &r)
 }
 
-// session is the record of a session.
+// session is the stored record of a session.
 type session struct {
 	Name   string
-	Opened int64 // ns
+	Opened int64 // nanoseconds
 }
 
 func (s *session) append(b []byte) []byte {
@@ -121,7 +121,7 @@ func (s *session) decode(d *fs.Decoder) {
 	join(d, &r)
 }
 
-// done is a slot of a session's dedup window.
+// done is a slot in a session's deduplication window.
 type done struct {
 	Seq    fs.Seq
 	Result fs.Result

@@ -6,11 +6,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// move is a Rename with what its names stand for.
+// move is a Rename with its names resolved.
 type move struct {
 	from, to      *inode // the directories
 	name, newName string
-	n, old        *inode // what moves, and what has the new name already or nil
+	n, old        *inode // the inode that moves, and the one at the new name, or nil
 }
 
 func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
@@ -21,7 +21,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if m.n == m.old {
 		return nil
 	}
-	if err := t.apart(&m, op.Exchange); err != nil {
+	if err := t.checkLoop(&m, op.Exchange); err != nil {
 		return err
 	}
 	if err := t.mayMove(&m, op.Exchange); err != nil {
@@ -35,7 +35,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 		return t.exchange(op, &m, before)
 	}
 	if m.old != nil {
-		if err := t.announceRemoved(m.to, m.newName, m.old, true); err != nil {
+		if err := t.emitRemoved(m.to, m.newName, m.old, true); err != nil {
 			return err
 		}
 		if err := t.release(m.to, m.newName, m.old); err != nil {
@@ -49,18 +49,18 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	m.to.Entries++
 	t.place(m.n, m.from, m.name, m.to, m.newName)
 	t.edited(&m)
-	if err := t.announceRenamed(op, m.n, before); err != nil || op.Whiteout == 0 {
+	if err := t.emitRenamed(op, m.n, before); err != nil || op.Whiteout == 0 {
 		return err
 	}
 	var whiteout fs.OpResult
 	return t.create(&fs.Create{Parent: m.from.Ino, Name: m.name, Ino: op.Whiteout, Mode: fs.ModeChar}, &whiteout)
 }
 
-// resolve looks the names up.
+// resolve looks up both names.
 func (t *txn) resolve(op *fs.Rename) (m move, err error) {
 	m = move{name: op.Name, newName: op.NewName}
 	if op.Exchange && (op.NoReplace || op.Whiteout != 0) {
-		return m, invalid("a rename that exchanges replaces nothing and leaves nothing behind")
+		return m, invalid("an exchanging rename cannot be combined with no-replace or whiteout")
 	}
 	if m.from, err = t.dir(op.Parent); err != nil {
 		return m, err
@@ -68,13 +68,14 @@ func (t *txn) resolve(op *fs.Rename) (m move, err error) {
 	if m.to, err = t.dir(op.NewParent); err != nil {
 		return m, err
 	}
-	if err := t.may(m.to, MayExec); err != nil { // Linux looks up both before it judges either
+	// Linux resolves both paths before it checks either
+	if err := t.may(m.to, MayExec); err != nil {
 		return m, err
 	}
-	if m.n, err = t.named(m.from, m.name); err != nil {
+	if m.n, err = t.child(m.from, m.name); err != nil {
 		return m, err
 	}
-	m.old, err = t.named(m.to, m.newName)
+	m.old, err = t.child(m.to, m.newName)
 	switch {
 	case err == fs.KindNotFound && !op.Exchange:
 		m.old, err = nil, nil
@@ -84,8 +85,8 @@ func (t *txn) resolve(op *fs.Rename) (m move, err error) {
 	return m, err
 }
 
-// apart checks that no directory would come to be inside itself.
-func (t *txn) apart(m *move, exchange bool) error {
+// checkLoop checks that the rename would not move a directory into itself.
+func (t *txn) checkLoop(m *move, exchange bool) error {
 	if m.from == m.to {
 		return nil
 	}
@@ -114,8 +115,8 @@ func orElse(err, other error) error {
 	return other
 }
 
-// mayMove checks permissions and types, in Linux' order: of both directories, of what is replaced, and of a
-// directory that gets another parent.
+// mayMove checks permissions and types in the same order as Linux: both directories, the replaced
+// inode, and a directory that changes its parent.
 func (t *txn) mayMove(m *move, exchange bool) error {
 	if err := t.mayRemove(m.from, m.n); err != nil {
 		return err
@@ -150,7 +151,7 @@ func (t *txn) mayMove(m *move, exchange bool) error {
 	return nil
 }
 
-// inside tells whether dir is top or below it.
+// inside reports whether dir is top or lies below it.
 func (t *txn) inside(dir, top *inode) (bool, error) {
 	for range maxDepth {
 		if dir == top {
@@ -167,7 +168,7 @@ func (t *txn) inside(dir, top *inode) (bool, error) {
 	return false, fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir.Ino)
 }
 
-// exchange swaps what two names stand for.
+// exchange swaps the inodes of two names.
 func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
 	oldBefore, err := t.pathBelow(m.to, m.newName)
 	if err != nil {
@@ -176,13 +177,13 @@ func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
 	t.place(m.n, m.from, m.name, m.to, m.newName)
 	t.place(m.old, m.to, m.newName, m.from, m.name)
 	t.edited(m)
-	if err := t.announceRenamed(op, m.n, before); err != nil {
+	if err := t.emitRenamed(op, m.n, before); err != nil {
 		return err
 	}
-	return t.announceRenamed(op, m.old, oldBefore)
+	return t.emitRenamed(op, m.old, oldBefore)
 }
 
-// place makes the new name stand for the inode, which loses the other. Entries are the caller's.
+// place moves an inode from its old name to the new one. The caller updates Entries.
 func (t *txn) place(n, from *inode, name string, to *inode, newName string) {
 	t.setEntry(to, newName, n)
 	if n.IsDir() {
@@ -202,30 +203,29 @@ func (t *txn) edited(m *move) {
 	}
 }
 
-// announceRenamed is announceMoved, except that a file which is still being written does not
-// arrive.
-func (t *txn) announceRenamed(op fs.Op, n *inode, before string) error {
+// emitRenamed is like emitMoved, but defers the arrive event of a file that is still being written.
+func (t *txn) emitRenamed(op fs.Op, n *inode, before string) error {
 	written, err := t.beingWritten(op, n)
 	if err != nil {
 		return err
 	}
 	if !written {
-		return t.announceMoved(n, before)
+		return t.emitMoved(n, before)
 	}
-	if err := t.announceFrom(fs.EventRename, n, before); err != nil {
+	if err := t.emitFrom(fs.EventRename, n, before); err != nil {
 		return err
 	}
 	return t.deferArrival(n, before)
 }
 
-// beingWritten reports whether op directly follows a Commit that holds the file: that is how a
-// client says that it has the file open for writing. An exchange follows two at most.
+// beingWritten reports whether op directly follows a Commit that holds the file, which is how a
+// client says that it has the file open for writing. An exchange may follow two such Commits.
 func (t *txn) beingWritten(op fs.Op, n *inode) (bool, error) {
-	// A deferred arrival comes under all names, which would repeat it for those that have had it.
+	// A deferred arrive event is emitted for all links, including those that have already had it.
 	if len(t.tx.Ops) == 1 || n.Nlink > 1 && n.Arrived == n.DataVersion {
 		return false, nil
 	}
-	// The key first, so that a Tx of many renames is not searched for each.
+	// Check the key first, to avoid searching a large Tx for each of its renames.
 	if _, held, err := t.v.Get(keyHeld(nil, t.tx.Session, n.Ino)); err != nil {
 		return false, storage(err)
 	} else if !held {
@@ -244,7 +244,7 @@ func (t *txn) beingWritten(op fs.Op, n *inode) (bool, error) {
 }
 
 // deferArrival makes a held file arrive at its next close or at the end of the session, even if its
-// content stays the same. The hold records the path that it had first.
+// data does not change. The hold records the file's original path.
 func (t *txn) deferArrival(n *inode, before string) error {
 	n.Arrived = 0
 	n.touch()

@@ -9,35 +9,36 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Repair takes one step towards a view without the findings. It changes nothing if it can repair
-// none of them. The view may have moved on by Txs since it was inspected, but not by another
-// repair. Inspect again after each step: names and inodes come first, then stripes, then counters,
-// each counted anew. An inode that is in use and has no name gets one in /lost+found. No event is
-// made. After an error the overlay's changes are worth nothing.
+// Repair makes one pass of repairs, and changes nothing if it can repair none of the findings. Txs
+// may have been applied since Inspect, but no other repair. Call Inspect again after each pass:
+// names and inodes are repaired first, then stripes, then counters, each from fresh counts.
+//
+// An inode that is in use but has no directory entry gets one in /lost+found. Repair emits no
+// events. After an error, the overlay must be discarded.
 func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error) {
 	t := &m.t
 	t.m, t.v, t.tx = m, v, &fs.Tx{Time: now}
 	defer t.end()
 	if ok, err := load(v, []byte{tagCounters}, t.c.decode); err != nil || !ok {
-		return Effects{}, named("repair", "", err)
+		return Effects{}, wrapErr("repair", "", err)
 	}
 	t.first = t.c
 	for _, step := range []func(*Findings) error{t.repairTree, t.repairStripes, t.repairCounters} {
 		if err := step(f); err != nil {
-			return Effects{}, named("repair", "", err)
+			return Effects{}, wrapErr("repair", "", err)
 		}
 		if v.Len() > 0 {
 			break
 		}
 	}
 	err := t.finish(&fs.Result{})
-	return t.eff, named("repair", "", err)
+	return t.eff, wrapErr("repair", "", err)
 }
 
 func (t *txn) repairTree(f *Findings) error {
 	inodes := slices.Clone(f.inodes)
 	for _, k := range f.strays {
-		t.v.Delete(k) // numbers are not used again, so its owner is still not there
+		t.v.Delete(k) // IDs are never reused, so its owner still does not exist
 	}
 	for _, at := range f.entries {
 		e, ok, err := t.entry(at.dir, at.name)
@@ -61,8 +62,8 @@ func (t *txn) repairTree(f *Findings) error {
 	return nil
 }
 
-// unreadable reports whether an error is the view's. After others, which say that one record is
-// missing or damaged, a repair goes on with the next.
+// unreadable reports whether err is a storage failure. Other errors mean that one record is missing
+// or corrupt, and the repair continues with the next.
 func unreadable(err error) bool { return errors.Is(err, kv.ErrIO) }
 
 func (t *txn) badEntry(at nameIn, e entry) (bool, error) {
@@ -75,12 +76,12 @@ func (t *txn) badEntry(at nameIn, e entry) (bool, error) {
 		fault, err = entryFault(t.v, at, e)
 	}
 	if !unreadable(err) {
-		err = nil // an entry of a damaged inode stays
+		err = nil // keep the entry of a corrupt inode
 	}
 	return fault != "", err
 }
 
-// repairInode makes an inode's record agree with the records that belong to it.
+// repairInode makes an inode's record consistent with the records that belong to it.
 func (t *txn) repairInode(ino fs.Ino) error {
 	stored, err := getInode(t.v, ino)
 	if err != nil {
@@ -115,7 +116,7 @@ func (t *txn) repairInode(ino fs.Ino) error {
 	return nil
 }
 
-// rewrite stores a new version of an inode at once, where the next repair sees it.
+// rewrite stores a new version of an inode immediately, so that later repairs see it.
 func (t *txn) rewrite(n *inode) {
 	n.Version++
 	n.Ctime = t.tx.Time
@@ -123,7 +124,7 @@ func (t *txn) rewrite(n *inode) {
 	t.eff.Changes = append(t.eff.Changes, fs.Change{Ino: n.Ino, Data: n.IsRegular()})
 }
 
-// eachOf visits an inode's records of one kind.
+// eachOf visits an inode's records with the given tag.
 func (t *txn) eachOf(tag byte, ino fs.Ino, fn func(k, v []byte) error) error {
 	lo := key1(nil, tag, ino)
 	return scan(t.v, lo, kv.PrefixEnd(lo), false, func(k, v []byte) (bool, error) { return true, fn(k, v) })
@@ -149,7 +150,7 @@ func (t *txn) recount(n *checked) error {
 	)
 }
 
-// setListed puts a key into an index or takes it out, unless it is as it should be.
+// setListed adds a key to an index or removes it. It writes only if the index is wrong.
 func (t *txn) setListed(key []byte, want bool) error {
 	is, err := exists(t.v, key)
 	switch {
@@ -162,7 +163,8 @@ func (t *txn) setListed(key []byte, want bool) error {
 	return err
 }
 
-// repairNames leaves an inode those of its names for which there is an entry, or gives it one.
+// repairNames keeps those of an inode's names that have a directory entry. If none has, it creates
+// one.
 func (t *txn) repairNames(n *inode) error {
 	claimed := []nameIn{{n.Parent, n.Name}}
 	err := t.eachOf(tagBack, n.Ino, func(k, _ []byte) error {
@@ -176,7 +178,7 @@ func (t *txn) repairNames(n *inode) error {
 	}
 	var names []nameIn
 	if n.Nlink > 0 {
-		if names, err = t.trueNames(n, claimed); err != nil {
+		if names, err = t.validNames(n, claimed); err != nil {
 			return err
 		}
 		n.Parent, n.Name = names[0].dir, names[0].name
@@ -196,8 +198,8 @@ func (t *txn) repairNames(n *inode) error {
 	return nil
 }
 
-// trueNames returns the claimed names that lead to an inode, or else a new one in /lost+found.
-func (t *txn) trueNames(n *inode, claimed []nameIn) (names []nameIn, err error) {
+// validNames returns the claimed names that refer to the inode, or else a new one in /lost+found.
+func (t *txn) validNames(n *inode, claimed []nameIn) (names []nameIn, err error) {
 	for _, at := range claimed {
 		if named, err := isNamed(t.v, n, at); err != nil {
 			return nil, err
@@ -208,7 +210,7 @@ func (t *txn) trueNames(n *inode, claimed []nameIn) (names []nameIn, err error) 
 	if n.IsDir() && len(names) > 0 {
 		if cycle, err := inCycle(t.v, n, nil); err != nil {
 			return nil, err
-		} else if cycle { // the next step counts the entries of its parent
+		} else if cycle { // the next pass recounts the entries of its parent
 			t.v.Delete(keyName(nil, tagEntry, n.Parent, n.Name))
 			t.entryChanged(n.Parent, n.Name)
 			names = nil
@@ -237,7 +239,7 @@ func (t *txn) trueNames(n *inode, claimed []nameIn) (names []nameIn, err error) 
 	return []nameIn{{dir.Ino, name}}, nil
 }
 
-// adopt enters an inode into a directory. The inode's own record is the caller's.
+// adopt adds a directory entry for an inode. The caller updates the inode's own record.
 func (t *txn) adopt(dir *inode, name string, n *inode) {
 	t.setEntry(dir, name, n)
 	dir.Entries++
@@ -248,9 +250,9 @@ func (t *txn) adopt(dir *inode, name string, n *inode) {
 	t.rewrite(dir)
 }
 
-// lostAndFound returns the directory for an inode without a name, which only root may enter: the
-// directories that guarded the inode are unknown. If /lost+found is anything else, it takes
-// /lost+found.1 and so on.
+// lostAndFound returns the directory for inodes without a name. Only root may enter it, because the
+// directories that protected the inode are unknown. If /lost+found is not such a directory, it
+// tries /lost+found.1 and so on.
 func (t *txn) lostAndFound(lost fs.Ino) (*inode, error) {
 	root, err := getInode(t.v, fs.RootIno)
 	if err != nil {
@@ -286,7 +288,8 @@ func (t *txn) makeLostAndFound(root *inode, name string) *inode {
 	return dir
 }
 
-// repairStripes corrects Live by what it was wrong by: Txs since have changed it as they should.
+// repairStripes corrects Live by the difference that Inspect found, which preserves the changes of
+// later Txs.
 func (t *txn) repairStripes(f *Findings) error {
 	for _, x := range f.stripes {
 		s, err := getStripe(t.v, x.id)
@@ -314,7 +317,7 @@ func (t *txn) repairStripes(f *Findings) error {
 	return nil
 }
 
-// repairCounters corrects the counters likewise.
+// repairCounters corrects the counters in the same way.
 func (t *txn) repairCounters(f *Findings) error {
 	counted, found := f.counted.counts(), f.found.counts()
 	for i, c := range t.c.counts() {

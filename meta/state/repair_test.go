@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// repairAll repairs a view step by step and returns what is left.
+// repairAll runs repair passes on a view and returns the remaining problems.
 func repairAll(t rapid.TB, v *kv.Mem) []string {
 	t.Helper()
 	for range 10 {
@@ -28,13 +28,13 @@ func repairAll(t rapid.TB, v *kv.Mem) []string {
 		}
 		o.Flush(v)
 	}
-	t.Fatal("the repair does not come to an end")
+	t.Fatal("the repair does not terminate")
 	return nil
 }
 
 func TestRepairPutsNamelessIntoLostAndFound(t *testing.T) {
 	w := newWorld(t)
-	w.mkdir(fs.RootIno, "lost+found") // open to all, so it is not taken
+	w.mkdir(fs.RootIno, "lost+found") // accessible to all, so Repair does not use it
 	dir := w.mkdir(fs.RootIno, "dir")
 	file := w.file(dir, "file")
 	w.v.Delete(keyName(nil, tagEntry, fs.RootIno, "dir"))
@@ -51,7 +51,7 @@ func TestRepairPutsNamelessIntoLostAndFound(t *testing.T) {
 	}
 }
 
-// randomOp is an operation on some of the inodes. Many fail.
+// randomOp returns a random operation on some of the inodes. Many of them fail.
 func randomOp(t *rapid.T, w *world, inos []fs.Ino) fs.Op {
 	ino := func() fs.Ino { return rapid.SampledFrom(inos).Draw(t, "ino") }
 	name := func() string { return rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name") }
@@ -72,8 +72,8 @@ func randomOp(t *rapid.T, w *world, inos []fs.Ino) fs.Op {
 	return &fs.Rename{Parent: ino(), Name: name(), NewParent: ino(), NewName: name()}
 }
 
-// TestRepairAfterMissingEntries stores the changes of most Txs and drops those of some, as a hole
-// in the log does. A repair must restore all invariants, and leave each inode in use with a path.
+// TestRepairAfterMissingEntries drops the changes of some Txs, as a gap in the log would. Repair
+// must restore all invariants and give every inode in use a path.
 func TestRepairAfterMissingEntries(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// maxIno is the largest number that leaves room for the partition above it.
+// maxIno is the largest inode number. The upper bits are reserved for the partition.
 const maxIno = 1<<48 - 1
 
 func (t *txn) alloc(op *fs.Alloc, r *fs.OpResult) error {
@@ -33,7 +33,7 @@ func (t *txn) beginTerm(op *fs.Begin) error {
 	return nil
 }
 
-// System returns the file system's ID, empty if it has none yet.
+// System returns the filesystem ID, or "" if it has not been set yet.
 func System(r kv.Reader) (fs.SystemID, error) {
 	v, _, err := r.Get([]byte{tagSystem})
 	if err != nil {
@@ -48,11 +48,12 @@ func (t *txn) openSession(op *fs.OpenSession, r *fs.OpResult) error {
 	t.set(key1(t.key[:0], tagSession, t.c.NextSession), s.append(t.buf[:0]))
 	t.c.NextSession++
 	t.eff.Sessions = true
-	return t.dateRoot()
+	return t.initRootTimes()
 }
 
-// dateRoot gives the root directory the times that it lacks: every node makes the same empty view, so without a clock.
-func (t *txn) dateRoot() error {
+// initRootTimes sets the root directory's missing timestamps. Format cannot use a clock, because
+// every node must create the same empty view.
+func (t *txn) initRootTimes() error {
 	root, err := t.inode(fs.RootIno)
 	if err != nil || root.Btime != 0 {
 		return err
@@ -78,7 +79,7 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 		return nil
 	}
 	t.v.Delete(t.key)
-	var keys [][]byte // Window of them at most, and the files held
+	var keys [][]byte // the held files, and at most Window results
 	collect := func(k, _ []byte) (bool, error) {
 		keys = append(keys, append([]byte(nil), k...))
 		return true, nil
@@ -90,10 +91,10 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 	for _, k := range keys {
 		n, err := t.file(fs.Ino(number(k[8:])))
 		if errors.Is(err, fs.KindNotFound) {
-			continue // it was removed since
+			continue // it has been deleted
 		}
 		if err == nil {
-			err = t.announceClosed(n)
+			err = t.emitClosed(n)
 		}
 		if err != nil {
 			return err
@@ -110,8 +111,8 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 	return nil
 }
 
-// putServer registers a server. One that comes back under its UUID is still lost or draining if
-// it was: that is for an operator to take back, by its ID.
+// putServer registers a chunk server. A server that returns with the same UUID stays lost or
+// draining; only an operator can clear that, by addressing it by ID.
 func (t *txn) putServer(op *fs.PutServer, r *fs.OpResult) error {
 	s := op.Info
 	if s.UUID == "" {
@@ -126,7 +127,7 @@ func (t *txn) putServer(op *fs.PutServer, r *fs.OpResult) error {
 		o := &list[i]
 		switch {
 		case o.UUID == s.UUID && s.ID != 0 && s.ID != o.ID:
-			return invalid("UUID %s is server %d's", s.UUID, o.ID)
+			return invalid("UUID %s belongs to server %d", s.UUID, o.ID)
 		case o.UUID == s.UUID || o.ID == s.ID:
 			old = o
 		}
@@ -173,7 +174,8 @@ func (t *txn) putPG(op *fs.PutPG, r *fs.OpResult) error {
 			return fs.KindNotFound
 		case p.Epoch != old.Epoch+1:
 			return fs.Errorf("", fs.KindConflict, "", "group %d is at epoch %d, so %d cannot follow", p.ID, old.Epoch, p.Epoch)
-		case p.Scheme.K != old.Scheme.K || p.Scheme.M < old.Scheme.M: // the parity shards that are there stay what they are when there are more
+		case p.Scheme.K != old.Scheme.K || p.Scheme.M < old.Scheme.M:
+			// adding parity shards does not change the existing ones
 			return invalid("the scheme of group %d cannot change from %d+%d to %d+%d", p.ID, old.Scheme.K, old.Scheme.M, p.Scheme.K, p.Scheme.M)
 		}
 	}
@@ -183,13 +185,13 @@ func (t *txn) putPG(op *fs.PutPG, r *fs.OpResult) error {
 	return nil
 }
 
-// checkPG holds a group to its shape: as many members as shards, all known, none twice.
+// checkPG validates a placement group: one member per shard, all known and distinct.
 func (t *txn) checkPG(p *fs.PG) error {
 	if p.Scheme.K == 0 || p.Scheme.Shards() > 32 {
-		return invalid("a scheme of %d+%d shards", p.Scheme.K, p.Scheme.M)
+		return invalid("invalid scheme of %d+%d shards", p.Scheme.K, p.Scheme.M)
 	}
 	if len(p.Members) != p.Scheme.Shards() || len(p.Next) > 0 && len(p.Next) != len(p.Members) && len(p.Next) != len(p.Members)+1 {
-		return invalid("%d members, then %d, for %d+%d shards", len(p.Members), len(p.Next), p.Scheme.K, p.Scheme.M)
+		return invalid("%d members and %d next members do not fit %d+%d shards", len(p.Members), len(p.Next), p.Scheme.K, p.Scheme.M)
 	}
 	if err := t.checkMembers(p.Members); err != nil {
 		return err

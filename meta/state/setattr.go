@@ -4,8 +4,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// announced is what a function is told of as an attribute. A size is content: whoever changes it closes the file.
-const announced = fs.SetMode | fs.SetUID | fs.SetGID | fs.SetAtime | fs.SetMtime | fs.SetAtimeNow | fs.SetMtimeNow
+// attribEvents lists the changes that cause an attrib event. A size change counts as a write and
+// causes a close event instead.
+const attribEvents = fs.SetMode | fs.SetUID | fs.SetGID | fs.SetAtime | fs.SetMtime | fs.SetAtimeNow | fs.SetMtimeNow
 
 func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 	n, err := t.inode(op.Ino)
@@ -44,17 +45,17 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 		n.Flags = op.Flags
 	}
 	t.setTimes(op, n)
-	if n.Version == before { // else the new size made it
+	if n.Version == before { // otherwise resize has already bumped it
 		t.bump(n)
 	}
 	r.Attr = n.Attr
-	if op.Set&announced != 0 {
-		if err := t.announceNames(fs.EventAttrib, n); err != nil {
+	if op.Set&attribEvents != 0 {
+		if err := t.emitForLinks(fs.EventAttrib, n); err != nil {
 			return err
 		}
 	}
 	if op.Set&fs.SetSize != 0 && op.Set&fs.SetClose != 0 {
-		return t.announceClosed(n)
+		return t.emitClosed(n)
 	}
 	return nil
 }
@@ -74,7 +75,7 @@ func (t *txn) setTimes(op *fs.SetAttr, n *inode) {
 	}
 }
 
-// maySetAttr is the checks of setattr_prepare in a Linux kernel.
+// maySetAttr makes the same checks as setattr_prepare in Linux.
 func (t *txn) maySetAttr(op *fs.SetAttr, n *inode) error {
 	if op.Set&fs.SetSize != 0 {
 		switch {
@@ -106,7 +107,8 @@ func (t *txn) maySetAttr(op *fs.SetAttr, n *inode) error {
 	return nil
 }
 
-// mayFlags checks what the inode's flags forbid, and who may change these: its owner, and the two that bind only root.
+// mayFlags enforces the inode's flags and checks permission to change them. The owner may change
+// flags, but only root may change Immutable and AppendOnly.
 func (t *txn) mayFlags(op *fs.SetAttr, n *inode) error {
 	const touch = fs.SetAtimeNow | fs.SetMtimeNow
 	if op.Set&fs.SetFlags != 0 {
@@ -128,8 +130,8 @@ func (t *txn) mayFlags(op *fs.SetAttr, n *inode) error {
 	return nil
 }
 
-// chown sets owner and group. Of anything but a directory it clears setuid, and setgid where it means what setuid
-// does, and drops security.capability.
+// chown sets the owner and group. For a non-directory it also clears setuid, clears setgid where it
+// grants privileges, and drops security.capability.
 func (t *txn) chown(op *fs.SetAttr, n *inode) error {
 	if op.Set&(fs.SetUID|fs.SetGID) == 0 {
 		return nil
@@ -149,8 +151,8 @@ func (t *txn) chown(op *fs.SetAttr, n *inode) error {
 	return nil
 }
 
-// withoutPrivileges is the mode without setuid, and without setgid if the group may execute or the Tx's
-// identity is no member of it.
+// withoutPrivileges returns n's mode without setuid. It also clears setgid if the file is
+// group-executable or the Tx's user is not in its group.
 func (t *txn) withoutPrivileges(n *inode) uint32 {
 	mode := n.Mode &^ fs.ModeSetUID
 	if mode&0o010 != 0 || !t.keepsSetGID(n.GID) {
@@ -159,7 +161,7 @@ func (t *txn) withoutPrivileges(n *inode) uint32 {
 	return mode
 }
 
-// chmod sets the permission bits, also in the ACL.
+// chmod sets the permission bits and updates the ACL to match.
 func (t *txn) chmod(n *inode, mode uint32) error {
 	if mode&fs.ModeSetGID != 0 && !t.keepsSetGID(n.GID) {
 		mode &^= fs.ModeSetGID
@@ -177,7 +179,7 @@ func (t *txn) chmod(n *inode, mode uint32) error {
 	return nil
 }
 
-// resize truncates or grows a file. What grows is a hole.
+// resize truncates a file, or extends it with a hole.
 func (t *txn) resize(n *inode, size int64) error {
 	n.Mtime = t.tx.Time
 	if size == n.Size {

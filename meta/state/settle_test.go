@@ -37,7 +37,7 @@ func (w *world) statsOf(name string) fs.TriggerStats {
 	return fs.TriggerStats{}
 }
 
-// TestReassign: what waits for a trigger, and its dead letters, can be given to another.
+// TestReassign moves a trigger's pending invocations and dead letters to another trigger.
 func TestReassign(t *testing.T) {
 	w := newWorld(t)
 	for _, name := range []string{"a", "b"} {
@@ -54,7 +54,7 @@ func TestReassign(t *testing.T) {
 	if r := w.do(&fs.Requeue{IDs: []fs.InvocationID{1, 2, 99}, To: "b"}); r.Ops[0].ID != 2 || w.eff.Queued != 1 {
 		t.Errorf("%d reassigned, %d queued", r.Ops[0].ID, w.eff.Queued)
 	}
-	w.fails(fs.KindConflict, &fs.Ack{ID: 2}) // who runs it for a has run it for nothing
+	w.fails(fs.KindConflict, &fs.Ack{ID: 2}) // a run for trigger a can no longer be acknowledged
 	if list := w.waiting(); len(list) != 1 || list[0].Trigger != "b" || list[0].ID != 3 || list[0].Event.Ino != f {
 		t.Errorf("waiting %+v", list)
 	}
@@ -62,17 +62,18 @@ func TestReassign(t *testing.T) {
 		t.Errorf("stats %+v and %+v", a, b)
 	}
 	w.check()
-	w.do(&fs.Rename{Parent: 1, Name: "a", NewParent: 1, NewName: "b"}) // it waits for the file to be quiet still
+	// it is still being debounced
+	w.do(&fs.Rename{Parent: 1, Name: "a", NewParent: 1, NewName: "b"})
 	if list := w.waiting(); len(list) != 1 || list[0].ID != 4 {
-		t.Errorf("after another event of the file there wait %+v", list)
+		t.Errorf("pending after another event for the file: %+v", list)
 	}
 	w.check()
 }
 
-// TestSettle: of the events of a file that is not quiet only the newest waits, until the file was quiet.
+// TestSettle checks debouncing: while a file keeps changing, only its newest event stays queued.
 func TestSettle(t *testing.T) {
 	w := newWorld(t)
-	const settle = 5000 // the world's clock goes 1000 a Tx
+	const settle = 5000 // the test clock advances by 1000 per Tx
 	w.put(fs.Trigger{Name: "t", Settle: settle, On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/**"}}}})
 	write := func(ino fs.Ino) fs.InvocationID {
 		t.Helper()
@@ -92,7 +93,7 @@ func TestSettle(t *testing.T) {
 		t.Fatalf("after a second write of f: %+v", list)
 	}
 	if w.eff.Queued != 1 {
-		t.Fatalf("%d queued: whoever waits must hear of the new one", w.eff.Queued)
+		t.Fatalf("%d queued: the effects must report the new invocation", w.eff.Queued)
 	}
 	if s := w.statsOf("t"); s.Queued != 2 || s.Backlog != 2 {
 		t.Fatalf("stats %+v", s)
@@ -100,19 +101,19 @@ func TestSettle(t *testing.T) {
 	w.check()
 	w.fails(fs.KindConflict, &fs.Ack{ID: first})
 
-	// Whose time has come is no longer replaced: it may be running.
+	// An invocation that is due is not replaced, because it may be running.
 	w.now += settle
 	third := write(f)
 	if list := w.waiting(); len(list) != 3 || list[1].ID != second || list[2].ID != third {
-		t.Fatalf("after the time of the second has come: %+v", list)
+		t.Fatalf("after the second became due: %+v", list)
 	}
 	w.check()
-	w.do(&fs.Ack{ID: second}) // its end leaves the third's place alone
+	w.do(&fs.Ack{ID: second}) // acknowledging it keeps the third one's index entry
 	fourth := write(f)
 	if list := w.waiting(); len(list) != 2 || list[1].ID != fourth {
 		t.Fatalf("a fourth write: %+v", list)
 	}
-	// A failed attempt is not replaced either: it has its own time.
+	// One with a failed attempt is not replaced either: it has its own retry time.
 	w.do(&fs.Fail{ID: fourth, RetryAt: w.now + 1e6})
 	fifth := write(f)
 	if list := w.waiting(); len(list) != 3 || list[1].ID != fourth || list[2].ID != fifth {
@@ -122,13 +123,13 @@ func TestSettle(t *testing.T) {
 	w.do(&fs.DropTrigger{Name: "t"})
 	w.check()
 	if err := scan(w.v, []byte{tagSettling}, tagEnd(tagSettling), false, func(k, _ []byte) (bool, error) {
-		return false, fmt.Errorf("%q is left of a dropped trigger", k)
+		return false, fmt.Errorf("%q remains after the trigger was dropped", k)
 	}); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestSettleLeavesNothing: the index has no entry of what has ended.
+// TestSettleLeavesNothing checks that finished invocations leave the debounce index.
 func TestSettleLeavesNothing(t *testing.T) {
 	w := newWorld(t)
 	w.put(fs.Trigger{Name: "t", Settle: 1, On: []fs.Match{{Events: fs.EventCreate, Globs: []string{"/**"}}}})
@@ -164,7 +165,7 @@ func TestEnqueue(t *testing.T) {
 	if len(list) != 1 || uint64(list[0].ID) != r.Ops[0].ID || fmt.Sprint(list[0].Event) != fmt.Sprint(e) || list[0].RetryAt != 0 || w.eff.Queued != 1 {
 		t.Fatalf("waiting %+v", list)
 	}
-	// Each time of the schedule is once, whoever proposes it.
+	// Each scheduled time is queued once, whichever node proposes it.
 	w.fails(fs.KindConflict, &fs.Enqueue{Trigger: "t", Due: 50, Event: e})
 	w.fails(fs.KindConflict, &fs.Enqueue{Trigger: "t", Due: 49, Event: e})
 	w.do(&fs.Enqueue{Trigger: "t", Due: 51, Event: e})
@@ -172,7 +173,7 @@ func TestEnqueue(t *testing.T) {
 	if s := w.statsOf("t"); s != (fs.TriggerStats{Queued: 3, Backlog: 3, Due: 51}) {
 		t.Fatalf("stats %+v", s)
 	}
-	// A new version keeps to what was done.
+	// A new version remembers how far the schedule has run.
 	w.put(fs.Trigger{Name: "t", Every: "@hourly"})
 	w.fails(fs.KindConflict, &fs.Enqueue{Trigger: "t", Due: 51, Event: e})
 	tx := w.tx(&fs.Enqueue{Trigger: "t", Event: e})

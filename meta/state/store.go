@@ -8,11 +8,11 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Inside the package an error is a bare fs.Kind or an *fs.Error without Op; whoever crosses
-// the boundary names it.
+// Inside the package, an error is a bare fs.Kind or an *fs.Error without Op. Exported functions add
+// the operation with wrapErr.
 
-// load decodes the record under key and tells whether there is one. Byte strings of
-// what it decodes alias the view.
+// load decodes the record under key and reports whether it exists. Decoded byte slices alias the
+// view.
 func load(r kv.Reader, key []byte, decode func(*fs.Decoder)) (bool, error) {
 	v, ok, err := r.Get(key)
 	if err != nil {
@@ -28,17 +28,17 @@ func load(r kv.Reader, key []byte, decode func(*fs.Decoder)) (bool, error) {
 func parse(key, v []byte, decode func(*fs.Decoder)) error {
 	d := fs.Decoder{B: v}
 	decode(&d)
-	return damaged(key, d.Err)
+	return corrupt(key, d.Err)
 }
 
-func damaged(key []byte, err error) error {
+func corrupt(key []byte, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fs.E("", fs.KindCorrupt, fmt.Sprintf("record %q", key), err)
 }
 
-// scan is r.Scan with an fn that may fail.
+// scan is like r.Scan, but fn can return an error.
 func scan(r kv.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) (bool, error)) error {
 	var ferr error
 	err := r.Scan(lo, hi, reverse, func(k, v []byte) bool {
@@ -52,7 +52,7 @@ func scan(r kv.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) (bool, 
 	return ferr
 }
 
-// storage marks an error of the view itself.
+// storage marks err as a storage failure.
 func storage(err error) error {
 	if !errors.Is(err, kv.ErrIO) {
 		err = fmt.Errorf("%w: %w", kv.ErrIO, err)
@@ -60,8 +60,8 @@ func storage(err error) error {
 	return fs.E("", fs.KindOther, "", err)
 }
 
-// named gives an error its operation, and a path if it has none.
-func named(op, path string, err error) error {
+// wrapErr adds an operation and a path to an error that lacks them.
+func wrapErr(op, path string, err error) error {
 	switch e := err.(type) {
 	case nil:
 		return nil

@@ -5,14 +5,15 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// stripe is a stripe's record in a Tx. Live passes through anything while operations
-// follow each other; whether the stripe is dead is decided when the Tx ends.
+// stripe is a stripe's record during a Tx. Live may pass through zero between operations; whether
+// the stripe is dead is decided at the end of the Tx.
 type stripe struct {
 	fs.Stripe
 	made, dirty, gone bool
-	wasDead           bool // when the Tx began: its shards may be gone, so nothing may refer to it again
-	wasMissing        bool // it was in the index of the missing
-	was               uint32
+	// at the start of the Tx; its shards may be gone, so it must get no new references
+	wasDead    bool
+	wasMissing bool // it was in the missing index
+	was        uint32
 }
 
 func (t *txn) stripe(id fs.StripeID) (*stripe, error) {
@@ -36,10 +37,10 @@ func (t *txn) stripe(id fs.StripeID) (*stripe, error) {
 	return s, nil
 }
 
-// degraded tells whether shards are to be rebuilt. Those of a dead stripe are not.
+// degraded reports whether the stripe has shards to rebuild. A dead stripe never has.
 func (s *stripe) degraded() bool { return s.Live > 0 && s.Missing != 0 }
 
-// addStripes makes records of new stripes.
+// addStripes creates the records of new stripes.
 func (t *txn) addStripes(list []fs.Stripe) error {
 	for i := range list {
 		n := &list[i]
@@ -48,7 +49,7 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 		}
 		if _, err := t.stripe(n.ID); err != fs.KindNotFound {
 			if err == nil {
-				err = invalid("stripe %d is there already", n.ID)
+				err = invalid("stripe %d already exists", n.ID)
 			}
 			return err
 		}
@@ -59,8 +60,8 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 	return nil
 }
 
-// settleStripes writes the changed stripes, their indexes and counters.
-func (t *txn) settleStripes() {
+// flushStripes writes the changed stripes and updates their indexes and counters.
+func (t *txn) flushStripes() {
 	for _, s := range t.stripes.list {
 		if !s.dirty {
 			continue
@@ -86,7 +87,7 @@ func (t *txn) settleStripes() {
 	}
 }
 
-// index keeps an index and its counter in step. Entered counts the entries that are new.
+// index updates an index and its counter together. If entered is not nil, it counts the additions.
 func (t *txn) index(tag byte, id fs.StripeID, was, is bool, count *uint64, entered *int) {
 	switch {
 	case is && !was:
@@ -111,7 +112,7 @@ func (t *txn) forget(op *fs.Forget) error {
 			return err
 		}
 		if !s.wasDead || s.Live != 0 {
-			return fs.Errorf("", fs.KindConflict, "", "stripe %d is referred to", id)
+			return fs.Errorf("", fs.KindConflict, "", "stripe %d is still referenced", id)
 		}
 		s.gone, s.dirty = true, true
 	}
@@ -127,7 +128,7 @@ func (t *txn) missing(op *fs.Missing) error {
 		return err
 	}
 	if s.Stripe.Missing != op.From {
-		return fs.Errorf("", fs.KindConflict, "", "stripe %d misses %b, not %b", op.Stripe, s.Stripe.Missing, op.From)
+		return fs.Errorf("", fs.KindConflict, "", "stripe %d has missing shards %b, not %b", op.Stripe, s.Stripe.Missing, op.From)
 	}
 	s.Stripe.Missing = op.Set
 	s.dirty = true
@@ -137,7 +138,7 @@ func (t *txn) missing(op *fs.Missing) error {
 // DeadStripe is a stripe that no extent refers to.
 type DeadStripe struct {
 	fs.Stripe
-	Died int64 // ns; 0: unknown
+	Died int64 // in ns; 0 if unknown
 }
 
 // DeadStripes returns up to limit dead stripes with IDs greater than after.
@@ -150,7 +151,7 @@ func DeadStripes(r kv.Reader, after fs.StripeID, limit int) (list []DeadStripe, 
 		list = append(list, s)
 		return err
 	})
-	return list, named("dead stripes", "", err)
+	return list, wrapErr("dead stripes", "", err)
 }
 
 func (s *DeadStripe) decodeDied(d *fs.Decoder) {

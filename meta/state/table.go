@@ -1,7 +1,6 @@
 package state
 
-// table is the decoded records that a Tx has to do with. They are found by key, and
-// listed in the order in which they came.
+// table holds the decoded records that a Tx uses, by key and in order of first use.
 type table[K comparable, V any] struct {
 	byKey map[K]*V
 	list  []*V
@@ -17,7 +16,7 @@ func (t *table[K, V]) add(k K, v *V) {
 	t.list = append(t.list, v)
 }
 
-// reset returns the table empty, with its memory for the next use unless it is large.
+// reset returns an empty table that reuses t's memory, unless that is large.
 func (t *table[K, V]) reset() table[K, V] {
 	if len(t.list) > 256 {
 		return table[K, V]{}

@@ -8,27 +8,30 @@ import (
 )
 
 // A restricted trigger (fs.EventRestricted) gets an event only if its owner could have found the
-// file: the owner may search every folder on the path, and may either list it or has written the
-// next name into a glob. To such a trigger, a file that moves out of sight is removed, one that
-// moves into sight is created, and the files of a folder arrive when the folder is opened to its
-// owner. The last is needed because cp -a and tar keep a folder closed while they fill it.
+// file. For every folder on the path, the owner needs search permission, and either read permission
+// or a glob that spells out the next name.
+//
+// To such a trigger, a file that moves out of view is removed, and one that moves into view is
+// created. The files in a folder arrive when the folder becomes accessible to the owner. That is
+// needed because cp -a and tar keep a folder private while they fill it.
 
-// near reports whether a rule for all of the types may match the path or something below it.
-func (w *waiter) near(types fs.EventType, path string) bool {
+// near reports whether a rule that includes all of types could match the path or something below
+// it.
+func (w *subscriber) near(types fs.EventType, path string) bool {
 	return path != "" && slices.ContainsFunc(w.on, func(p pattern) bool {
 		return p.types&types == types && mayBeBelow(p.globs, path)
 	})
 }
 
-// spells reports whether one of the trigger's globs begins with the path, without wildcards.
-func (w *waiter) spells(path string) bool {
+// spells reports whether one of the trigger's globs starts with the literal path.
+func (w *subscriber) spells(path string) bool {
 	return slices.ContainsFunc(w.on, func(p pattern) bool {
 		return slices.ContainsFunc(p.globs, func(g glob) bool { return isBelow(g.dir, path) })
 	})
 }
 
-// locate records the folders of an event's paths, if a restricted trigger may wait for it. It is
-// called when the event happens: the Tx may go on to move or remove them.
+// locate records the folders on an event's paths if a restricted trigger may subscribe to it. It
+// must be called when the event happens, because the Tx may later move or remove them.
 func (t *txn) locate(e *event) (err error) {
 	for i := range t.m.triggers.list {
 		w := &t.m.triggers.list[i]
@@ -43,7 +46,7 @@ func (t *txn) locate(e *event) (err error) {
 	return nil
 }
 
-// foldersOf returns the folders on a path, the root first; nil if one of them does not exist.
+// foldersOf returns the folders on a path, root first, or nil if one of them does not exist.
 func (t *txn) foldersOf(path string) ([]*inode, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, nil
@@ -67,8 +70,8 @@ func (t *txn) foldersOf(path string) ([]*inode, error) {
 	return folders, nil
 }
 
-// permits reports whether a folder grants the trigger's owner the access.
-func (t *txn) permits(w *waiter, dir *fs.Attr, mask uint32) (bool, error) {
+// permits reports whether the trigger's owner has the given access to a folder.
+func (t *txn) permits(w *subscriber, dir *fs.Attr, mask uint32) (bool, error) {
 	err := Access(t.v, dir, &w.owner, mask)
 	if fs.KindOf(err) == fs.KindAccess {
 		return false, nil
@@ -76,9 +79,9 @@ func (t *txn) permits(w *waiter, dir *fs.Attr, mask uint32) (bool, error) {
 	return err == nil, err
 }
 
-// sees reports whether the trigger's owner can find a path that leads through the folders.
-func (t *txn) sees(w *waiter, path string, folders []*inode) (bool, error) {
-	end := 0 // of the name in dir
+// sees reports whether the trigger's owner can find path, whose folders are given.
+func (t *txn) sees(w *subscriber, path string, folders []*inode) (bool, error) {
+	end := 0 // end of the current name in path
 	for _, dir := range folders {
 		name, _, _ := strings.Cut(path[end+1:], "/")
 		end += 1 + len(name)
@@ -93,8 +96,8 @@ func (t *txn) sees(w *waiter, path string, folders []*inode) (bool, error) {
 	return len(folders) > 0, nil
 }
 
-// seenBy returns a located event as the trigger may know it; nil if it may not.
-func (t *txn) seenBy(w *waiter, e *event) (*event, error) {
+// seenBy returns a located event as the trigger may see it, or nil if it is hidden.
+func (t *txn) seenBy(w *subscriber, e *event) (*event, error) {
 	if e.before != nil {
 		return t.openedFor(w, e)
 	}
@@ -105,7 +108,7 @@ func (t *txn) seenBy(w *waiter, e *event) (*event, error) {
 	if err != nil {
 		return nil, err
 	}
-	there := here // the old path of a part of a moved folder was checked when the folder moved
+	there := here // for an entry of a moved folder, the old path was checked at the move
 	if e.oldPath != "" && e.moved == nil {
 		if there, err = t.sees(w, e.oldPath, e.oldFolders); err != nil {
 			return nil, err
@@ -124,14 +127,14 @@ func (t *txn) seenBy(w *waiter, e *event) (*event, error) {
 	return nil, nil
 }
 
-// announceOpened notes that the permissions of a folder may have changed.
-func (t *txn) announceOpened(dir *inode) error {
-	if !slices.ContainsFunc(t.m.triggers.list, func(w waiter) bool { return w.restricted }) {
+// emitOpened records that a folder's permissions may have changed.
+func (t *txn) emitOpened(dir *inode) error {
+	if !slices.ContainsFunc(t.m.triggers.list, func(w subscriber) bool { return w.restricted }) {
 		return nil
 	}
-	stored, err := getInode(t.v, dir.Ino) // inodes are written when the Tx ends
+	stored, err := getInode(t.v, dir.Ino) // the old record: inodes are written at the end of the Tx
 	if fs.KindOf(err) == fs.KindNotFound {
-		return nil // the Tx has made it, and the events in it are judged by its final permissions
+		return nil // created in this Tx; its final permissions apply to the events in it
 	}
 	if err != nil {
 		return err
@@ -143,11 +146,12 @@ func (t *txn) announceOpened(dir *inode) error {
 	if slices.ContainsFunc(t.events, func(e event) bool { return e.n == dir && e.before != nil }) {
 		return nil
 	}
-	return t.happened(event{typ: fs.EventFolder, n: dir, path: p, before: &stored.Attr})
+	return t.addEvent(event{typ: fs.EventFolder, n: dir, path: p, before: &stored.Attr})
 }
 
-// openedFor returns the event of a folder if its change has opened it to the trigger's owner.
-func (t *txn) openedFor(w *waiter, e *event) (*event, error) {
+// openedFor returns a folder's event if the change made the folder accessible to the trigger's
+// owner.
+func (t *txn) openedFor(w *subscriber, e *event) (*event, error) {
 	if was, err := t.permits(w, e.before, MayExec|MayRead); was || err != nil {
 		return nil, err
 	}
@@ -160,9 +164,9 @@ func (t *txn) openedFor(w *waiter, e *event) (*event, error) {
 	return e, nil
 }
 
-// mayKnow reports whether a trigger may be given an event of a file that has the path now.
+// mayKnow reports whether a trigger may receive an event for the file that is now at path.
 func (t *txn) mayKnow(tr *fs.Trigger, path string) (bool, error) {
-	w := waiterOf(tr)
+	w := subscriberOf(tr)
 	if !w.restricted || path == "" {
 		return true, nil
 	}

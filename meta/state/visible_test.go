@@ -7,8 +7,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// spy is a world with a trigger of a user, and folders of root that the user may list and enter
-// (/open), not enter (/closed), only enter (/unlisted) and only list (/listed).
+// spy is a world with a user's trigger and four folders of root. The user can list and enter /open,
+// cannot enter /closed, can only enter /unlisted, and can only list /listed.
 type spy struct {
 	*world
 	open, closed, unlisted, listed fs.Ino
@@ -29,7 +29,8 @@ func (s *spy) folder(dir fs.Ino, name string, mode uint32) fs.Ino {
 	return s.create(dir, name, fs.ModeDir|mode).Ino
 }
 
-// drain unfolds and acknowledges all that waits, and returns it as "type path[ < old path]".
+// drain unfolds and acknowledges all pending invocations, and returns them as "type path[ < old
+// path]".
 func (s *spy) drain() (got []string) {
 	s.t.Helper()
 	for {
@@ -109,7 +110,7 @@ func TestNoEventsFromHiddenFolders(t *testing.T) {
 	s.learns("events of existing files", "arrive /open/link")
 }
 
-func TestMovesIntoAndOutOfSight(t *testing.T) {
+func TestMovesIntoAndOutOfView(t *testing.T) {
 	s := newSpy(t, everything|fs.EventFolder, "/**")
 	s.file(s.closed, "f")
 	d := s.mkdir(s.closed, "d")
@@ -133,7 +134,7 @@ func TestMovesIntoAndOutOfSight(t *testing.T) {
 	s.learns("no trigger waits for renames", "remove /open/f")
 }
 
-// TestFilesArriveWhenFolderOpens does what cp -a and tar do: they set a folder's mode last.
+// TestFilesArriveWhenFolderOpens sets a folder's mode last, as cp -a and tar do.
 func TestFilesArriveWhenFolderOpens(t *testing.T) {
 	s := newSpy(t, fs.EventArrive, "/open/**/*.csv")
 	outer := s.folder(s.open, "outer", 0o700)
@@ -152,8 +153,8 @@ func TestFilesArriveWhenFolderOpens(t *testing.T) {
 	s.learns("a folder is given to the user", "arrive /open/outer/private/a.csv")
 }
 
-// TestEarlierRegistrationIsNotRestricted: the log of an earlier release acknowledges invocations by
-// their IDs, so its replay has to queue the same ones.
+// TestEarlierRegistrationIsNotRestricted checks compatibility: the log of an earlier release
+// acknowledges invocations by ID, so replaying it must queue the same ones.
 func TestEarlierRegistrationIsNotRestricted(t *testing.T) {
 	s := newSpy(t, fs.EventCreate, "/**")
 	s.do(&fs.PutTrigger{Trigger: fs.Trigger{

@@ -12,8 +12,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// TestMain fixes the seed of the randomised tests, so that a run is like the last;
-// WAKEFS_SEED sets another.
+// TestMain fixes the seed of the randomized tests so that runs repeat. WAKEFS_SEED overrides it.
 func TestMain(m *testing.M) {
 	testkit.Rapid()
 
@@ -21,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// world is a formatted view in memory with numbers to spare, for tests.
+// world is a formatted in-memory view with preallocated IDs.
 type world struct {
 	t    testing.TB
 	v    *kv.Mem
@@ -44,7 +43,7 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// tx is a Tx of the world's identity, later than all before.
+// tx returns a Tx with the world's credentials and a later time than all before.
 func (w *world) tx(ops ...fs.Op) *fs.Tx {
 	w.now += 1000
 	return &fs.Tx{Time: w.now, Cred: w.cred, Ops: ops}
@@ -70,7 +69,7 @@ func (w *world) do(ops ...fs.Op) fs.Result {
 	return res
 }
 
-// fails applies operations that must fail with a kind, and leave no trace.
+// fails applies operations that must fail with the given kind and change nothing.
 func (w *world) fails(kind fs.Kind, ops ...fs.Op) {
 	w.t.Helper()
 	w.txFails(kind, w.tx(ops...))

@@ -6,13 +6,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// maxXattrs bounds an inode's extended attributes, so that deleting it is bounded too.
+// maxXattrs limits an inode's extended attributes, and so the work of deleting it.
 const maxXattrs = 1024
 
-// maxNames is how many bytes of names, each with a NUL behind it, listxattr(2) can return.
+// maxNames is the size limit of listxattr(2): the bytes of all names, each with a trailing NUL.
 const maxNames = 64 << 10
 
-// capability is the attribute that gives a program privileges of root's; whoever changes the program takes them away.
+// capability is the xattr that holds file capabilities. Changing the file removes it.
 const capability = "security.capability"
 
 func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
@@ -36,7 +36,7 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 		return fs.KindNoAttr
 	case !exists && n.Xattrs >= maxXattrs:
 		return fs.KindNoSpace
-	case !exists && n.Xattrs >= maxNames/(fs.MaxName+1): // fewer cannot be too long
+	case !exists && n.Xattrs >= maxNames/(fs.MaxName+1): // fewer names cannot exceed maxNames
 		if err := t.roomForName(n, op.Name); err != nil {
 			return err
 		}
@@ -56,20 +56,20 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 	}
 	t.bump(n)
 	r.Attr = n.Attr
-	return t.announceNames(fs.EventAttrib, n)
+	return t.emitForLinks(fs.EventAttrib, n)
 }
 
-// maySetXattr checks the name, and who may set it, by its namespace: see xattr(7).
+// maySetXattr validates the name and checks the permissions for its namespace; see xattr(7).
 func (t *txn) maySetXattr(n *inode, op *fs.SetXattr) error {
 	name := op.Name
 	if len(name) > fs.MaxName {
 		return fs.KindRange
 	}
-	if n.fixed() {
+	if n.protected() {
 		return fs.KindPermission
 	}
 	if strings.ContainsRune(name, 0) {
-		return invalid("a NUL in a name")
+		return invalid("attribute name contains NUL")
 	}
 	if name == aclAccess || name == aclDefault {
 		if n.Mode&fs.ModeType == fs.ModeSymlink {
@@ -82,7 +82,7 @@ func (t *txn) maySetXattr(n *inode, op *fs.SetXattr) error {
 	}
 	space, rest, _ := strings.Cut(name, ".")
 	if rest == "" && (space == "user" || space == "trusted" || space == "security") {
-		return invalid("%q is no name of an attribute", name)
+		return invalid("invalid attribute name %q", name)
 	}
 	switch space {
 	case "user":
@@ -104,8 +104,8 @@ func (t *txn) maySetXattr(n *inode, op *fs.SetXattr) error {
 	return fs.KindUnsupported
 }
 
-// setACL stores an ACL and brings the mode in step. An access ACL that says no more than mode bits can
-// becomes just those; an ACL without entries is removed.
+// setACL stores an ACL and updates the mode to match. An access ACL that the mode bits represent
+// fully is not stored, and an ACL without entries is removed.
 func (t *txn) setACL(n *inode, name string, value []byte, exists bool) error {
 	list, err := parseACL(value)
 	if err != nil {
@@ -147,7 +147,7 @@ func (t *txn) dropXattr(n *inode, name string) {
 	n.touch()
 }
 
-// roomForName checks that the names of all attributes can still be listed with one more.
+// roomForName checks that listxattr(2) can still return all names after one is added.
 func (t *txn) roomForName(n *inode, name string) error {
 	size := len(name) + 1
 	err := scan(t.v, key1(nil, tagXattr, n.Ino), key1(nil, tagXattr, n.Ino+1), false, func(k, _ []byte) (bool, error) {
@@ -160,7 +160,7 @@ func (t *txn) roomForName(n *inode, name string) error {
 	return err
 }
 
-// dropCapability takes a program's privileges away, for a change of its content or owner.
+// dropCapability removes a file's capabilities after a change to its data or owner.
 func (t *txn) dropCapability(n *inode) error {
 	if n.Xattrs == 0 {
 		return nil
