@@ -1,8 +1,11 @@
-// Package hosttest says what a [wake.Host] does, and compares: the node's, the one in a worker's process, and the one in memory that people
-// test their functions with are to be the same file system.
+// Package hosttest is the conformance suite for [wake.Host]. Three implementations must behave as
+// the same filesystem: the node's, the worker's proxy for it, and the in-memory one that users test
+// their functions with.
 //
-// Each file of testdata is a conversation with a Host that has only its root, a line for each request with its answer behind an arrow. What is
-// right is what Linux does: TestLinux holds them with a local disk. With WAKEFS_REWRITE=1 a run writes the answers that it got; look at each before you believe it.
+// Each file in testdata is a transcript that starts from an empty root directory. A line has a
+// request, an arrow and the expected response. Linux is the reference: TestLinux replays the
+// transcripts on a local disk. With WAKEFS_REWRITE=1, a run records the responses that it got;
+// review each change before you commit it.
 package hosttest
 
 import (
@@ -21,7 +24,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Run holds all conversations of dir, each with a new Host. Dir is testdata of this package, as the caller sees it.
+// Run replays every transcript in dir, each on a new Host. dir is the path from the caller to this
+// package's testdata.
 func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil || len(files) == 0 {
@@ -38,7 +42,7 @@ func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
 			for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
 				request, want, _ := strings.Cut(line, arrow)
 				if request = strings.TrimRight(request, " "); request != "" && !strings.HasPrefix(request, "#") {
-					got := s.answer(request)
+					got := s.run(request)
 					if s.versionless {
 						want = strings.ReplaceAll(want, "! ", " ")
 					}
@@ -63,20 +67,21 @@ func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
 
 const arrow = "→ "
 
-// session is a conversation.
+// session is the state of one transcript.
 type session struct {
 	wake.Host
-	files    map[string]wake.HostFile // open ones, by the names that the conversation gives them
-	inos     map[uint64]int           // in the order in which they were seen
-	versions map[uint64]uint64        // when last seen
-	// versionless says that the file system does not tell whether a file was changed.
+	files    map[string]wake.HostFile // open files, by the names that the transcript gives them
+	inos     map[uint64]int           // inode numbers, renumbered in order of appearance
+	versions map[uint64]uint64        // last seen version of each inode
+	// versionless is set if the filesystem does not report inode versions.
 	versionless bool
 }
 
 var repeated = regexp.MustCompile(`\((\w+)\*(\d+)\)`)
 
-// answer makes a request and returns what came back, or the error. (x*3) in a request is xxx, "" nothing, and other quoted words are as in Go.
-func (s *session) answer(request string) string {
+// run executes a request and returns its result or error as text. In a request, (x*3) stands for
+// xxx, and quoted words are Go string literals, so "" is an empty argument.
+func (s *session) run(request string) string {
 	words := strings.Fields(request)
 	for i, w := range words {
 		w = repeated.ReplaceAllStringFunc(w, func(r string) string {
@@ -89,7 +94,8 @@ func (s *session) answer(request string) string {
 		}
 		words[i] = w
 	}
-	text, err := s.do(words[0], append(words[1:], "", "", "", "")) // arguments may be left out
+	// trailing arguments are optional
+	text, err := s.do(words[0], append(words[1:], "", "", "", ""))
 	if err != nil && text != "" {
 		return text + ", " + word(err)
 	}
@@ -187,7 +193,7 @@ func (s *session) setAttr(verb string, a []string) (string, error) {
 		at, err := s.Stat(a[0], true)
 		return fmt.Sprint(at.UID, " ", at.GID), err
 	default:
-		return "", fmt.Errorf("there is no request %s", verb)
+		return "", fmt.Errorf("unknown request %s", verb)
 	}
 	return "", s.SetAttr(a[0], ch)
 }
@@ -213,7 +219,7 @@ func (s *session) xattr(verb string, a []string) (string, error) {
 	return "", s.RemoveXattr(a[0], a[1])
 }
 
-// openFlags are letters of the request open.
+// openFlags maps the letters of an open request to flags.
 var openFlags = map[rune]wake.OpenFlag{'r': wake.OpenRead, 'w': wake.OpenWrite, 'c': wake.OpenCreate, 'x': wake.OpenExcl, 't': wake.OpenTrunc}
 
 func (s *session) file(verb string, a []string) (string, error) {
@@ -231,7 +237,7 @@ func (s *session) file(verb string, a []string) (string, error) {
 	}
 	f := s.files[a[0]]
 	if f == nil {
-		return "", errors.New("it is not open")
+		return "", errors.New("file is not open")
 	}
 	off, _ := strconv.ParseInt(a[1], 0, 64)
 	switch verb {
@@ -248,8 +254,8 @@ func (s *session) file(verb string, a []string) (string, error) {
 	return "", f.Close()
 }
 
-// describe is what of an inode must be the same everywhere. Inodes have numbers in the order in which the conversation met them; an exclamation
-// mark says that it was changed since it was last seen.
+// describe formats the attributes that every Host must agree on. Inodes are numbered in order of
+// appearance. An exclamation mark means that the inode changed since it was last seen.
 func (s *session) describe(a *wake.Attr) string {
 	s.versionless = a.Version == 0
 	n := s.inos[a.Ino]
@@ -265,7 +271,7 @@ func (s *session) describe(a *wake.Attr) string {
 	return fmt.Sprintf("#%d%s %v, %d names, %d bytes", n, changed, a.Mode, a.Nlink, a.Size)
 }
 
-// known are the errors that scripts may test for.
+// known lists the errors that scripts can test for, with their spelling in transcripts.
 var known = []struct {
 	err  error
 	word string

@@ -17,25 +17,26 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestLinux holds the conversations with a local file system, so that what they have for right is what Linux does. It has no versions.
+// TestLinux replays the transcripts on a local filesystem to show that they match Linux. Inode
+// versions are not compared, because Linux has none.
 func TestLinux(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, for a directory that is /")
+		t.Skip("needs root, for chroot")
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(os.TempDir(), &st); err != nil || st.Type != unix.EXT4_SUPER_MAGIC {
-		t.Skip("folders have other sizes where the temporary files are: it is no ext4")
+		t.Skip("needs a temporary directory on ext4: directory sizes differ")
 	}
-	roots := t.TempDir() // which the test itself removes: those that follow see nothing of it
+	roots := t.TempDir() // removed by this test; the subtests cannot see it after chroot
 	Run(t, "testdata", func(t *testing.T) wake.Host {
 		if strings.HasSuffix(t.Name(), "/limits") {
-			t.Skip("ext4 has others")
+			t.Skip("ext4 has different limits")
 		}
 		dir := filepath.Join(roots, path.Base(t.Name()))
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		runtime.LockOSThread() // for good: the thread ends with the test
+		runtime.LockOSThread() // never unlocked, so the thread exits with the test
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			t.Fatal(err)
 		}
@@ -53,12 +54,12 @@ func TestLinux(t *testing.T) {
 	})
 }
 
-// local is a Host over the root of its thread.
+// local is a Host on the root directory of its thread.
 type local struct {
-	kept []int // so that the numbers of removed inodes are not given again
+	kept []int // open descriptors that prevent the reuse of inode numbers
 }
 
-// translated are errors that scripts know by another name.
+// translated maps errno values to the errors that scripts see instead.
 var translated = map[error]error{
 	unix.EINVAL: fs.ErrInvalid, unix.EBUSY: fs.ErrInvalid, unix.EBADF: fs.ErrPermission, unix.ERANGE: wake.ErrNameTooLong, unix.E2BIG: wake.ErrFileTooLarge,
 }
@@ -144,7 +145,7 @@ func (h *local) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Ho
 	a, err := attrOf(fd, path.Base(name))
 	if err == nil && a.Mode.IsDir() {
 		unix.Close(fd)
-		return nil, a, wake.ErrIsDir // which a read would say
+		return nil, a, wake.ErrIsDir // Linux reports this on the first read
 	}
 	return localFile{os.NewFile(uintptr(fd), name)}, a, err
 }
@@ -163,7 +164,7 @@ func (l localFile) WriteAt(p []byte, off int64) (int, error) {
 
 func (l localFile) Close() error { return l.f.Close() }
 
-// inner is the error in an *fs.PathError.
+// inner unwraps an *fs.PathError.
 func inner(err error) error {
 	if e, ok := err.(*fs.PathError); ok {
 		if e.Err.Error() == "negative offset" {

@@ -16,10 +16,10 @@ import (
 
 var release = flag.String("release", "", "write what scripts and their tests may use now to testdata/released/NAME.txt")
 
-// TestReleasedAPI compares what each release offered to scripts and to their tests with what there is: functions that people saved then
-// compile for ever, and mean the same.
+// TestReleasedAPI checks that everything a release offered to scripts and their tests still exists.
+// Functions that users saved then must keep compiling, with the same meaning.
 //
-// The list of a release is written by go test ./triggers/wake -run ReleasedAPI -release NAME.
+// To record a release, run: go test ./triggers/wake -run ReleasedAPI -release NAME
 func TestReleasedAPI(t *testing.T) {
 	now := append(api(t, "."), api(t, "waketest")...)
 	if *release != "" {
@@ -38,13 +38,14 @@ func TestReleasedAPI(t *testing.T) {
 		}
 		for line := range strings.SplitSeq(strings.TrimSpace(string(b)), "\n") {
 			if !slices.Contains(now, line) {
-				t.Errorf("%s: no longer so: %s", strings.TrimSuffix(filepath.Base(list), ".txt"), line)
+				t.Errorf("%s: removed or changed: %s", strings.TrimSuffix(filepath.Base(list), ".txt"), line)
 			}
 		}
 	}
 }
 
-// api lists what a package exports, a line for each name, method and field, with its type but without names of parameters.
+// api lists a package's exported names, methods and fields, one per line, with types but without
+// parameter names.
 func api(t *testing.T, dir string) (lines []string) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
@@ -89,7 +90,7 @@ func api(t *testing.T, dir string) (lines []string) {
 	return lines
 }
 
-// unname takes the names from parameters: callers do not see them.
+// unname removes parameter names, which do not matter to callers.
 func unname(list *ast.FieldList) {
 	if list == nil {
 		return
@@ -105,7 +106,7 @@ func unname(list *ast.FieldList) {
 
 // general lists types, constants and variables.
 func general(d *ast.GenDecl, add func(string, ...any)) {
-	typ, value := "", "" // which a constant without any has from the one before
+	typ, value := "", "" // inherited by a constant that declares neither
 	for i, spec := range d.Specs {
 		switch s := spec.(type) {
 		case *ast.TypeSpec:
@@ -125,7 +126,7 @@ func general(d *ast.GenDecl, add func(string, ...any)) {
 			if name := s.Names[0]; name.IsExported() {
 				at := ""
 				if d.Tok == token.CONST && typ == "" {
-					value = "" // a bound, which may grow
+					value = "" // a limit, which may be raised
 				}
 				if strings.Contains(value, "iota") {
 					at = fmt.Sprintf(" with iota %d", i)
@@ -162,7 +163,8 @@ func typeAPI(s *ast.TypeSpec, add func(string, ...any)) {
 	}
 }
 
-// TestImports: whoever tests a function downloads what package wake needs, and no database.
+// TestImports keeps the dependencies of package wake small: users download them to test a function,
+// and should not need a database.
 func TestImports(t *testing.T) {
 	allowed := []string{"github.com/bmatcuk/doublestar/v4", "github.com/wakefs/wakefs/triggers/wake", "golang.org/x/image", "golang.org/x/text"}
 	for _, pattern := range []string{"*.go", "waketest/*.go"} {
@@ -179,7 +181,7 @@ func TestImports(t *testing.T) {
 				path := strings.Trim(i.Path.Value, `"`)
 				module := slices.ContainsFunc(allowed, func(m string) bool { return path == m || strings.HasPrefix(path, m+"/") })
 				if strings.Contains(path, ".") && !module && !strings.HasSuffix(name, "_test.go") {
-					t.Errorf("%s imports %s, which everybody would download who tests a function", name, path)
+					t.Errorf("%s imports %s, which every user who tests a function would have to download", name, path)
 				}
 			}
 		}

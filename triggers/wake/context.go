@@ -11,37 +11,40 @@ import (
 	"time"
 )
 
-// maxIO is the most that one request reads or writes, in bytes.
+// maxIO is the maximum size of one read or write request, in bytes.
 const maxIO = 1 << 20
 
-// Context is a handler's access to the filesystem. See the package comment for what holds for all its methods.
+// Context gives a handler access to the filesystem. The package comment lists the conventions that
+// all its methods follow.
 type Context struct {
 	host Host
 	inv  Invocation
 
-	read, written, ops atomic.Int64 // for Left; the node does its own counting
-	large              atomic.Int64 // open files that may have a buffer of maxIO bytes
+	read, written, ops atomic.Int64 // usage, for Left; the node keeps its own count
+	large              atomic.Int64 // number of open files that may use a buffer of maxIO bytes
 
 	mu struct {
-		sync.Mutex // leaf; never held across a call of the host
+		sync.Mutex // leaf lock; never held during a call to the host
 		ended      bool
-		writers    map[*Writer]struct{} // open; End closes them
+		writers    map[*Writer]struct{} // open writers, which End closes
 	}
 }
 
-// An Invocation is what a runner of scripts tells NewContext beside the Host. Log and Now may be nil.
+// An Invocation holds what NewContext needs besides the Host. Log, Now and CPU may be nil.
 type Invocation struct {
 	Trigger string
-	Attempt int    // from 1
+	Attempt int    // starts at 1
 	Key     string // see Context.Key
 	Budget  Budget
 	Started time.Time
-	Log     func(line string)    // takes the lines of Log and Logf, without a line end; must be safe for concurrent use
-	Now     func() time.Time     // the clock of Now
-	CPU     func() time.Duration // processor time used so far
+	// receives the lines of Log and Logf, without a newline; must be safe for concurrent use
+	Log func(line string)
+	Now func() time.Time     // the clock for Context.Now
+	CPU func() time.Duration // returns the CPU time used so far
 }
 
-// NewContext makes the Context for one invocation over host. It is for runners of scripts; scripts cannot call it.
+// NewContext returns the Context for one invocation on host. It is for code that runs scripts;
+// scripts cannot call it.
 func NewContext(host Host, inv Invocation) *Context {
 	if inv.Now == nil {
 		inv.Now = time.Now
@@ -55,8 +58,9 @@ func NewContext(host Host, inv Invocation) *Context {
 	return &Context{host: host, inv: inv}
 }
 
-// End tells a Context that its handler has returned. It closes the writers that the handler left open and returns the
-// first error of that; afterwards every method fails. It is for runners of scripts; scripts cannot call it.
+// End finishes a Context after its handler has returned. It closes the writers that the handler
+// left open and returns the first error from closing them. After that, every operation fails. End
+// is for code that runs scripts; scripts cannot call it.
 func End(c *Context) error {
 	c.mu.Lock()
 	writers := c.mu.writers
@@ -74,7 +78,8 @@ func End(c *Context) error {
 	return first
 }
 
-// begin checks a path and that the handler still runs, and counts a request.
+// begin validates and cleans a path, checks that the handler is still running, and counts one
+// operation.
 func (c *Context) begin(op, name string) (string, error) {
 	clean, err := clean(name)
 	if err == nil {
@@ -96,23 +101,23 @@ func (c *Context) alive() error {
 	return nil
 }
 
-// Trigger returns the name of the trigger, which is its script's file name without .go.
+// Trigger returns the name of the trigger: the script's file name without ".go".
 func (c *Context) Trigger() string { return c.inv.Trigger }
 
-// Attempt returns which attempt at the event this is: 1 for the first.
+// Attempt returns the number of this attempt to handle the event, starting at 1.
 func (c *Context) Attempt() int { return c.inv.Attempt }
 
-// Now returns the time on the clock of the node.
+// Now returns the current time on the node's clock.
 func (c *Context) Now() time.Time { return c.inv.Now() }
 
-// Deadline returns when the wall budget ends.
+// Deadline returns the time at which the wall-clock budget runs out.
 func (c *Context) Deadline() time.Time { return c.inv.Started.Add(c.inv.Budget.Wall) }
 
-// Budget returns what this invocation may use.
+// Budget returns the resource limits of this invocation.
 func (c *Context) Budget() Budget { return c.inv.Budget }
 
-// Left returns what remains of the budget, never less than zero; Memory is that of the budget. It is a hint: the node
-// counts for itself.
+// Left returns the unused part of the budget. No field is negative, and Memory is always the full
+// limit. The result is an estimate: the node enforces the budget with its own counters.
 func (c *Context) Left() Budget {
 	b := c.inv.Budget
 	b.CPU = max(0, b.CPU-c.inv.CPU())
@@ -123,24 +128,26 @@ func (c *Context) Left() Budget {
 	return b
 }
 
-// Log adds a line to the invocation's output, formatted as by fmt.Sprintln.
+// Log adds a line to the invocation's log, formatted like fmt.Sprintln.
 func (c *Context) Log(args ...any) { c.inv.Log(strings.TrimSuffix(fmt.Sprintln(args...), "\n")) }
 
-// Logf adds a line to the invocation's output, formatted as by fmt.Sprintf.
+// Logf adds a line to the invocation's log, formatted like fmt.Sprintf.
 func (c *Context) Logf(format string, args ...any) { c.inv.Log(fmt.Sprintf(format, args...)) }
 
-// wholeReader and wholeWriter are what a Host may have to read and write a small file in one request.
+// wholeReader and wholeWriter are optional Host interfaces that read or write a small file in one
+// request.
 type wholeReader interface {
-	// ReadWhole returns the whole file if it is at most maxIO bytes long, else nil, false.
+	// ReadWhole returns the contents of a file of at most maxIO bytes. For a larger file it returns
+	// nil, false.
 	ReadWhole(path string) (data []byte, whole bool, err error)
 }
 
 type wholeWriter interface {
-	// WriteWhole replaces the contents of a file by at most maxIO bytes.
+	// WriteWhole replaces the contents of a file with data, which is at most maxIO bytes long.
 	WriteWhole(path string, data []byte, perm fs.FileMode) error
 }
 
-// readWhole reads a small file in one request if the host can do that.
+// readWhole reads a small file in one request if the host supports it.
 func (c *Context) readWhole(name string) (data []byte, whole bool, err error) {
 	h, ok := c.host.(wholeReader)
 	if !ok {
@@ -168,7 +175,7 @@ func (c *Context) ReadFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	// The size is only a hint, and a claim that no budget has been asked for.
+	// The size is only a hint, and has not been checked against the budget: limit the allocation.
 	size := min(f.Size(), c.inv.Budget.Read)
 	buf := make([]byte, 0, min(size, 64<<20)+1)
 	for {
@@ -186,8 +193,9 @@ func (c *Context) ReadFile(name string) ([]byte, error) {
 	}
 }
 
-// WriteFile replaces the contents of a file by data. It creates the file with mode 0644, and its missing parent
-// directories with mode 0755.
+// WriteFile replaces the contents of a file with data. A missing file is created with mode 0644,
+// and missing parent directories with mode 0755. For data derived from other files, use
+// [Context.WriteFileFrom], which keeps private data private.
 func (c *Context) WriteFile(name string, data []byte) error {
 	if h, ok := c.host.(wholeWriter); ok && len(data) <= maxIO {
 		p, err := c.begin("create", name)
@@ -212,10 +220,10 @@ func (c *Context) WriteFile(name string, data []byte) error {
 	return w.Close()
 }
 
-// Stat describes a file, following a symbolic link.
+// Stat returns the attributes of a file. It follows symbolic links.
 func (c *Context) Stat(name string) (FileInfo, error) { return c.stat(name, true) }
 
-// Lstat describes a file or symbolic link.
+// Lstat is like Stat, but if name is a symbolic link, it describes the link itself.
 func (c *Context) Lstat(name string) (FileInfo, error) { return c.stat(name, false) }
 
 func (c *Context) stat(name string, follow bool) (FileInfo, error) {
@@ -231,7 +239,8 @@ func (c *Context) stat(name string, follow bool) (FileInfo, error) {
 	return FileInfo{a}, nil
 }
 
-// Exists reports whether there is something at name. An error other than "does not exist" counts as existing.
+// Exists reports whether name exists. It does not follow a symbolic link at name. Any error other
+// than fs.ErrNotExist makes it return true.
 func (c *Context) Exists(name string) bool {
 	_, err := c.Lstat(name)
 	return err == nil || !isNotExist(err)
@@ -242,18 +251,20 @@ func (c *Context) Remove(name string) error {
 	return c.onPath("remove", name, c.host.Remove)
 }
 
-// Rename renames a file or directory, replacing a file or an empty directory that is at newName. It creates the
-// missing parents of newName.
+// Rename moves a file or directory to newName, replacing any file or empty directory there. It
+// creates the missing parent directories of newName.
 func (c *Context) Rename(oldName, newName string) error {
 	return c.onPaths("rename", oldName, newName, c.host.Rename)
 }
 
-// Link makes newName another name for the file at oldName. It creates the missing parents of newName.
+// Link creates newName as a hard link to the file oldName. It creates the missing parent
+// directories of newName.
 func (c *Context) Link(oldName, newName string) error {
 	return c.onPaths("link", oldName, newName, c.host.Link)
 }
 
-// Symlink creates a symbolic link at name that leads to target. It creates the missing parents of name.
+// Symlink creates name as a symbolic link to target. It creates the missing parent directories of
+// name.
 func (c *Context) Symlink(target, name string) error {
 	p, err := c.begin("symlink", name)
 	if err != nil {
@@ -266,7 +277,7 @@ func (c *Context) Symlink(target, name string) error {
 	return nil
 }
 
-// Readlink returns where a symbolic link leads.
+// Readlink returns the target of a symbolic link.
 func (c *Context) Readlink(name string) (string, error) {
 	p, err := c.begin("readlink", name)
 	if err != nil {
@@ -284,22 +295,22 @@ func (c *Context) Mkdir(name string) error {
 	return c.onPath("mkdir", name, func(p string) error { return c.host.Mkdir(p, 0o755) })
 }
 
-// Chmod sets permission bits, setuid, setgid and sticky.
+// Chmod sets a file's permission bits and its setuid, setgid and sticky bits.
 func (c *Context) Chmod(name string, mode fs.FileMode) error {
 	return c.setAttr("chmod", name, Change{Mode: &mode})
 }
 
-// Chown sets owner and group.
+// Chown sets a file's owner and group.
 func (c *Context) Chown(name string, uid, gid uint32) error {
 	return c.setAttr("chown", name, Change{UID: &uid, GID: &gid})
 }
 
-// Chtimes sets access and modification time.
+// Chtimes sets a file's access and modification times.
 func (c *Context) Chtimes(name string, atime, mtime time.Time) error {
 	return c.setAttr("chtimes", name, Change{AccessTime: &atime, ModTime: &mtime})
 }
 
-// Truncate cuts a file to size bytes, or extends it by zeros.
+// Truncate sets the size of a file to size bytes. A file that grows is padded with zeros.
 func (c *Context) Truncate(name string, size int64) error {
 	return c.setAttr("truncate", name, Change{Size: &size})
 }
@@ -308,7 +319,7 @@ func (c *Context) setAttr(op, name string, ch Change) error {
 	return c.onPath(op, name, func(p string) error { return c.host.SetAttr(p, ch) })
 }
 
-// GetXattr returns an extended attribute, or ErrNoXattr.
+// GetXattr returns the value of an extended attribute, or ErrNoXattr if it is not set.
 func (c *Context) GetXattr(name, attr string) ([]byte, error) {
 	p, err := c.begin("getxattr", name)
 	if err != nil {
@@ -321,12 +332,12 @@ func (c *Context) GetXattr(name, attr string) ([]byte, error) {
 	return v, nil
 }
 
-// SetXattr creates or replaces an extended attribute. Scripts use names that start with "user.".
+// SetXattr creates or replaces an extended attribute. Use names that start with "user.".
 func (c *Context) SetXattr(name, attr string, value []byte) error {
 	return c.onPath("setxattr", name, func(p string) error { return c.host.SetXattr(p, attr, value, XattrAny) })
 }
 
-// ListXattr returns the names of the extended attributes in ascending order.
+// ListXattr returns the sorted names of a file's extended attributes.
 func (c *Context) ListXattr(name string) ([]string, error) {
 	p, err := c.begin("listxattr", name)
 	if err != nil {
@@ -339,7 +350,7 @@ func (c *Context) ListXattr(name string) ([]string, error) {
 	return names, nil
 }
 
-// RemoveXattr removes an extended attribute, or returns ErrNoXattr.
+// RemoveXattr removes an extended attribute. It returns ErrNoXattr if the attribute is not set.
 func (c *Context) RemoveXattr(name, attr string) error {
 	return c.onPath("removexattr", name, func(p string) error { return c.host.RemoveXattr(p, attr) })
 }
@@ -366,7 +377,7 @@ func (c *Context) onPaths(op, oldName, newName string, do func(o, n string) erro
 	}
 	err = do(o, n)
 	if isNotExist(err) {
-		// Only a missing parent of the new name is ours to mend.
+		// Create parents only if the source exists; otherwise the error is about the source.
 		if _, serr := c.stat(o, false); serr == nil {
 			if err = c.MkdirAll(path.Dir(n)); err == nil {
 				err = do(o, n)

@@ -10,10 +10,10 @@ import (
 
 const gzipMagic = "\x1f\x8b"
 
-// unpacked returns what is in a file: what gzip has packed, and of a log that was truncated while its program wrote on where
-// it was, what is behind the zeros.
-func unpacked(r *bufio.Reader) (io.Reader, error) {
-	head, _ := r.Peek(2) // an error comes again with what is read
+// decompress returns a reader for the contents of r. It decompresses gzip, and skips the leading
+// zeros of a log that was truncated while its writer kept its offset.
+func decompress(r *bufio.Reader) (io.Reader, error) {
+	head, _ := r.Peek(2) // the next read returns any error again
 	switch string(head) {
 	case gzipMagic:
 		z, err := gzip.NewReader(r)
@@ -22,13 +22,13 @@ func unpacked(r *bufio.Reader) (io.Reader, error) {
 		for zeros := -1; zeros != 0; {
 			head, _ = r.Peek(max(1, r.Buffered()))
 			zeros = len(head) - len(bytes.TrimLeft(head, "\x00"))
-			r.Discard(zeros) //nolint:errcheck // they were peeked
+			r.Discard(zeros) // cannot fail after Peek
 		}
 	}
 	return r, nil
 }
 
-// gzipReader tells what is wrong with a packed file from what is wrong with reading it.
+// gzipReader wraps gzip format errors in a badRecord to distinguish them from I/O errors.
 type gzipReader struct{ *gzip.Reader }
 
 func (r gzipReader) Read(p []byte) (int, error) {

@@ -11,42 +11,43 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// All helpers that read text read it through unpacked and newText. It makes UTF-8 of what a person's program has saved: of UTF-8 and
-// UTF-16, with a byte order mark or without, and of Windows-1252, the code page of Western Europe. It looks at one piece
-// of the file at a time.
+// All helpers that read text go through decompress and newText. newText converts UTF-8 and UTF-16,
+// with or without a byte order mark, and Windows-1252 (Western Europe) to UTF-8. It streams: only
+// one chunk of the file is in memory at a time.
 
-// text is the content of a file as UTF-8, with \n in its line ends.
+// text reads a file as UTF-8 in which every line ending contains \n.
 type text struct {
 	src    *bufio.Reader
-	strict bool // what has no certain reading is an error, not passed on as it is
+	strict bool // fail on an ambiguous encoding instead of passing the bytes through
 
 	in      encoding
-	foreign bool // there were characters beyond ASCII, and all were UTF-8
-	macEnds bool // lines end in \r alone
-	line    int  // that of the next byte, from 1
+	sawUTF8 bool // non-ASCII characters were seen, all of them valid UTF-8
+	macEnds bool // lines end in a bare \r
+	line    int  // line number of the next byte, starting at 1
 
-	out  []byte // decoded and not yet read
-	used int    // bytes of src that out was made of
-	own  []byte // the memory of out where it is not that of src
-	err  error  // no certain reading; it stays, as a bufio.Reader tells of an error once
+	out  []byte // decoded but not yet read
+	used int    // number of bytes of src that out was decoded from
+	own  []byte // backs out when it does not alias src's buffer
+	err  error  // the encoding error; sticky, because bufio.Reader returns an error only once
 }
 
 type encoding uint8
 
 const (
-	inUTF8        encoding = iota // or ASCII, while nothing else has been seen
-	inWindows1252                 // each byte is a character
-	asItIs                        // no reading is certain
+	inUTF8        encoding = iota // or ASCII, until other bytes appear
+	inWindows1252                 // one byte per character
+	passThrough                   // unknown encoding: bytes are passed through
 )
 
-// newText returns the text in r through buffers of size bytes. If it is strict it fails with a badRecord where the text has no certain reading.
+// newText returns a reader that decodes r, using buffers of size bytes. If strict is set, reads
+// fail with a badRecord when the encoding cannot be determined.
 func newText(r io.Reader, size int, strict bool) *bufio.Reader {
 	src := bufio.NewReaderSize(r, size)
-	head, _ := src.Peek(4096) // an error comes again with what is read
+	head, _ := src.Peek(4096) // the next read returns any error again
 	if order, ok := utf16Order(head); ok {
 		src = bufio.NewReaderSize(unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(src), size)
 	} else if bytes.HasPrefix(head, []byte("\xef\xbb\xbf")) {
-		src.Discard(3) //nolint:errcheck // it was peeked
+		src.Discard(3) // cannot fail after Peek
 	}
 	head, _ = src.Peek(bufferSize / 4)
 	t := &text{src: src, strict: strict, line: 1}
@@ -54,8 +55,8 @@ func newText(r io.Reader, size int, strict bool) *bufio.Reader {
 	return bufio.NewReaderSize(t, size)
 }
 
-// utf16Order tells by its beginning whether a file is UTF-16: by the mark, or because every other byte of Western text
-// is zero.
+// utf16Order detects UTF-16 from the start of a file: by the byte order mark, or because every
+// other byte of Western text is zero.
 func utf16Order(head []byte) (order unicode.Endianness, ok bool) {
 	switch {
 	case bytes.HasPrefix(head, []byte("\xff\xfe")):
@@ -90,9 +91,9 @@ func (t *text) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill decodes the next piece.
+// fill decodes the next chunk.
 func (t *text) fill() error {
-	t.src.Discard(t.used) //nolint:errcheck // it was peeked
+	t.src.Discard(t.used) // cannot fail after Peek
 	t.used = 0
 	_, end := t.src.Peek(utf8.UTFMax)
 	piece, _ := t.src.Peek(t.src.Buffered())
@@ -104,11 +105,11 @@ func (t *text) fill() error {
 			piece = wholeRunes(piece)
 		}
 		if !utf8.Valid(piece) {
-			if t.err = t.decide(piece); t.err != nil {
+			if t.err = t.detect(piece); t.err != nil {
 				return t.err
 			}
 		}
-		t.foreign = t.foreign || utf8.RuneCount(piece) < len(piece)
+		t.sawUTF8 = t.sawUTF8 || utf8.RuneCount(piece) < len(piece)
 	}
 	t.used = len(piece)
 	t.line += bytes.Count(piece, []byte("\n"))
@@ -132,7 +133,7 @@ func (t *text) fill() error {
 	return nil
 }
 
-// wholeRunes cuts off a character at the end whose rest is still to come.
+// wholeRunes trims an incomplete UTF-8 sequence from the end of b.
 func wholeRunes(b []byte) []byte {
 	for n := 1; n < utf8.UTFMax && n < len(b); n++ {
 		if last := b[len(b)-n:]; utf8.RuneStart(last[0]) {
@@ -145,8 +146,8 @@ func wholeRunes(b []byte) []byte {
 	return b
 }
 
-// decide finds the encoding of text that is not all UTF-8, from the first piece that is not.
-func (t *text) decide(piece []byte) error {
+// detect chooses the encoding, given the first chunk that is not valid UTF-8.
+func (t *text) detect(piece []byte) error {
 	first, good, bad := -1, 0, 0
 	for i := 0; i < len(piece); {
 		r, size := utf8.DecodeRune(piece[i:])
@@ -159,16 +160,16 @@ func (t *text) decide(piece []byte) error {
 		}
 		i += size
 	}
-	why := "is not in UTF-8 as the rest is"
-	if !t.foreign && bad >= good {
+	why := "is not UTF-8, unlike the rest of the file"
+	if !t.sawUTF8 && bad >= good {
 		odd := oddIn1252(piece)
 		if odd < 0 {
 			t.in = inWindows1252
 			return nil
 		}
-		first, why = odd, "is neither in UTF-8 nor in Windows-1252"
+		first, why = odd, "is neither UTF-8 nor Windows-1252"
 	}
-	t.in = asItIs
+	t.in = passThrough
 	if !t.strict {
 		return nil
 	}
@@ -176,7 +177,7 @@ func (t *text) decide(piece []byte) error {
 	return &badRecord{fmt.Errorf("line %d: %q %s; save the file as UTF-8", line, around(piece, first), why)}
 }
 
-// around returns the word at i, for a message.
+// around returns the word that contains b[i], for an error message.
 func around(b []byte, i int) []byte {
 	stop := func(r rune) bool { return r < '0' && r != '-' || r == ';' }
 	from := bytes.LastIndexFunc(b[max(0, i-20):i], stop) + 1 + max(0, i-20)
@@ -187,9 +188,12 @@ func around(b []byte, i int) []byte {
 	return b[from : i+to]
 }
 
-// oddIn1252 returns where bytes cannot be text in Windows-1252, or -1: a control character, a sign inside of a word or such as ¾
-// beside an accented letter, which are letters in other code pages, or words of nothing but accented letters, which are Cyrillic,
-// Greek or Asian.
+// oddIn1252 returns the offset of the first sign that b is not Windows-1252 text, or -1. The signs
+// are:
+//   - a control character;
+//   - a symbol inside a word, or one such as ¾ next to an accented letter: these bytes are letters
+//     in other code pages;
+//   - words made only of accented letters, which indicate Cyrillic, Greek or Asian text.
 func oddIn1252(b []byte) int {
 	letter := func(c byte) bool { return c >= 'a' && c <= 'z' || c >= 0xc0 && c != 0xd7 && c != 0xf7 }
 	first, accented, paired := -1, 0, 0
@@ -217,9 +221,10 @@ func oddIn1252(b []byte) int {
 	return -1
 }
 
-// inWords are the characters between 0x80 and 0xbf of Windows-1252 that are found between two letters: Š Œ Ž š œ ž Ÿ,
-// quotes, dashes, …, ™, ©, ®, ·, ´ and what is not seen.
+// inWords lists the Windows-1252 characters from 0x80 to 0xbf that can occur between two letters: Š
+// Œ Ž š œ ž Ÿ, quotes, dashes, …, ™, ©, ®, ·, ´, the no-break space and the soft hyphen.
 var inWords = []byte("\x8a\x8c\x8e\x9a\x9c\x9e\x9f\x91\x92\x93\x94\x96\x97\x85\x99\xa9\xae\xb7\xb4\xa0\xad")
 
-// apart are the signs that are never written to an accented letter: ¢ £ ¤ ¥ ¦ § ¬ ¯ ± ² ³ µ ¶ ¸ ¹ ¼ ½ ¾.
+// apart lists the symbols that never occur next to an accented letter: ¢ £ ¤ ¥ ¦ § ¬ ¯ ± ² ³ µ ¶ ¸
+// ¹ ¼ ½ ¾.
 var apart = []byte("\xa2\xa3\xa4\xa5\xa6\xa7\xac\xaf\xb1\xb2\xb3\xb5\xb6\xb8\xb9\xbc\xbd\xbe")

@@ -8,37 +8,37 @@ import (
 	"syscall"
 )
 
-// Errors that io/fs has no name for. Test for them with errors.Is. They are the errors of the operating system, so
-// that a Host over local files needs no translation.
+// Filesystem errors that package io/fs does not define. Test for them with errors.Is. They are
+// errno values, so a Host backed by local files need not translate them.
 var (
 	ErrNotEmpty     error = syscall.ENOTEMPTY    // the directory is not empty
-	ErrIsDir        error = syscall.EISDIR       // a directory where a file is needed
-	ErrNotDir       error = syscall.ENOTDIR      // a file where a directory is needed
+	ErrIsDir        error = syscall.EISDIR       // expected a file, found a directory
+	ErrNotDir       error = syscall.ENOTDIR      // expected a directory, found a file
 	ErrNoSpace      error = syscall.ENOSPC       // the filesystem is full
-	ErrQuota        error = syscall.EDQUOT       // the owner's quota is used up
-	ErrNameTooLong  error = syscall.ENAMETOOLONG // a name of more than 255 bytes
-	ErrFileTooLarge error = syscall.EFBIG        // beyond the largest size of a file
-	ErrNoXattr      error = syscall.ENODATA      // no extended attribute of that name
+	ErrQuota        error = syscall.EDQUOT       // the owner's quota is exceeded
+	ErrNameTooLong  error = syscall.ENAMETOOLONG // a name is longer than 255 bytes
+	ErrFileTooLarge error = syscall.EFBIG        // the maximum file size is exceeded
+	ErrNoXattr      error = syscall.ENODATA      // the extended attribute is not set
 	ErrReadOnly     error = syscall.EROFS        // the filesystem is read-only
-	ErrLoop         error = syscall.ELOOP        // too many symbolic links
-	ErrNotSupported error = syscall.EOPNOTSUPP   // the filesystem cannot do that
-	ErrIO           error = syscall.EIO          // anything else
+	ErrLoop         error = syscall.ELOOP        // too many levels of symbolic links
+	ErrNotSupported error = syscall.EOPNOTSUPP   // the operation is not supported
+	ErrIO           error = syscall.EIO          // any other failure
 )
 
-// Errors of the helpers.
+// Errors returned by helpers that decode files, such as Thumbnail and EachCSV.
 var (
-	// ErrImageTooLarge: the image has more pixels than Thumbnail decodes.
+	// ErrImageTooLarge means that an image has too many pixels for Thumbnail to decode.
 	ErrImageTooLarge = errors.New("image has too many pixels")
-	// ErrFormat: the file is not what its reader expects.
+	// ErrFormat means that a file is malformed, or is not in a format that the helper reads.
 	ErrFormat = errors.New("not in the expected format")
 )
 
-// errEnded is what a Context that outlived its handler returns.
+// errEnded is returned by a Context that is used after its handler has returned.
 var errEnded = &contextError{"the handler that this Context belongs to has returned", fs.ErrClosed}
 
 var errRelative = &contextError{"path is not absolute", fs.ErrInvalid}
 
-// contextError gives one of the known errors a better text.
+// contextError wraps a standard error with a more specific message.
 type contextError struct {
 	text string
 	is   error
@@ -47,7 +47,7 @@ type contextError struct {
 func (e *contextError) Error() string { return e.text }
 func (e *contextError) Unwrap() error { return e.is }
 
-// pathErr wraps err, once, with what was tried. io.EOF and nil must not come here.
+// pathErr wraps err in a *fs.PathError, replacing an existing one. err must not be nil or io.EOF.
 func pathErr(op, name string, err error) error {
 	if pe, ok := err.(*fs.PathError); ok {
 		err = pe.Err
@@ -55,7 +55,7 @@ func pathErr(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
-// clean checks and cleans a path that a script gave.
+// clean validates and cleans a path from a script.
 func clean(name string) (string, error) {
 	switch {
 	case !strings.HasPrefix(name, "/"):

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// FileInfo describes a file. It is an fs.FileInfo and an fs.DirEntry.
+// FileInfo describes a file. It implements fs.FileInfo and fs.DirEntry.
 type FileInfo struct{ attr Attr }
 
 var (
@@ -17,17 +17,19 @@ var (
 	_ fs.DirEntry = FileInfo{}
 )
 
-func (i FileInfo) Name() string               { return i.attr.Name }         // the last element of the path
-func (i FileInfo) Size() int64                { return i.attr.Size }         // bytes
-func (i FileInfo) Mode() fs.FileMode          { return i.attr.Mode }         // type and permissions
-func (i FileInfo) Type() fs.FileMode          { return i.attr.Mode.Type() }  // type alone
-func (i FileInfo) IsDir() bool                { return i.attr.Mode.IsDir() } // short for Mode().IsDir()
+// the last element of the path
+func (i FileInfo) Name() string      { return i.attr.Name }
+func (i FileInfo) Size() int64       { return i.attr.Size }        // bytes
+func (i FileInfo) Mode() fs.FileMode { return i.attr.Mode }        // type and permissions
+func (i FileInfo) Type() fs.FileMode { return i.attr.Mode.Type() } // type bits only
+// short for Mode().IsDir()
+func (i FileInfo) IsDir() bool                { return i.attr.Mode.IsDir() }
 func (i FileInfo) ModTime() time.Time         { return i.attr.ModTime }
 func (i FileInfo) AccessTime() time.Time      { return i.attr.AccessTime }
 func (i FileInfo) ChangeTime() time.Time      { return i.attr.ChangeTime }
 func (i FileInfo) UID() uint32                { return i.attr.UID }
 func (i FileInfo) GID() uint32                { return i.attr.GID }
-func (i FileInfo) Nlink() uint32              { return i.attr.Nlink } // number of names
+func (i FileInfo) Nlink() uint32              { return i.attr.Nlink } // number of hard links
 func (i FileInfo) Ino() uint64                { return i.attr.Ino }   // inode number
 func (i FileInfo) Version() uint64            { return i.attr.Version }
 func (i FileInfo) Info() (fs.FileInfo, error) { return i, nil } // never fails
@@ -35,15 +37,17 @@ func (i FileInfo) Sys() any                   { return nil }
 func (i FileInfo) String() string             { return fs.FormatFileInfo(i) }
 
 const (
-	// firstRead is how much a File reads ahead at first, in bytes.
+	// firstRead is the initial read-ahead of a File, in bytes.
 	firstRead = 16 << 10
-	// bufferSize is how much a File reads ahead and a Writer gathers, in bytes. It becomes maxIO as they go on.
+	// bufferSize is the usual read-ahead of a File and buffer size of a Writer, in bytes. Both grow
+	// to maxIO under sustained sequential I/O.
 	bufferSize = 256 << 10
-	// largeShare is the part of the memory budget that buffers of maxIO bytes may take together.
+	// largeShare limits all buffers of maxIO bytes together to 1/largeShare of the memory budget.
 	largeShare = 16
 )
 
-// takeLarge tells whether one more open file may have a buffer of maxIO bytes. Its Close calls dropLarge.
+// takeLarge reserves memory for one more buffer of maxIO bytes and reports whether it succeeded.
+// The file's Close releases it with dropLarge.
 func (c *Context) takeLarge() bool {
 	if c.large.Add(1)*maxIO <= c.inv.Budget.Memory/largeShare {
 		return true
@@ -54,20 +58,20 @@ func (c *Context) takeLarge() bool {
 
 func (c *Context) dropLarge() { c.large.Add(-1) }
 
-// File is an open file for reading. Reads of small pieces are served from a buffer.
+// File is a file that is open for reading. It reads ahead, so small reads are cheap.
 type File struct {
 	c    *Context
 	path string
 	info FileInfo
 
-	mu     sync.Mutex
-	h      HostFile // nil once closed
-	off    int64    // of the next Read
-	buf    []byte   // file contents from bufOff
-	bufOff int64
-	end    int64 // of the last request; the next is sequential if it begins there
-	ahead  int   // bytes to read ahead; grows as reads follow each other
-	large  bool  // ahead may be maxIO
+	mu        sync.Mutex
+	h         HostFile // nil once closed
+	off       int64    // offset of the next Read
+	buf       []byte   // file contents, starting at bufOff
+	bufOff    int64
+	end       int64 // end of the last request; a read that starts here is sequential
+	readAhead int   // read-ahead in bytes; grows with sequential reads
+	large     bool  // readAhead may grow to maxIO
 }
 
 var _ interface {
@@ -76,7 +80,7 @@ var _ interface {
 	fs.File
 } = (*File)(nil)
 
-// Open opens a file for reading. Close it.
+// Open opens a file for reading. The caller must close it.
 func (c *Context) Open(name string) (*File, error) {
 	p, err := c.begin("open", name)
 	if err != nil {
@@ -87,13 +91,13 @@ func (c *Context) Open(name string) (*File, error) {
 		return nil, pathErr("open", name, err)
 	}
 	a.Name = path.Base(p)
-	return &File{c: c, path: name, info: FileInfo{a}, h: h, ahead: firstRead}, nil
+	return &File{c: c, path: name, info: FileInfo{a}, h: h, readAhead: firstRead}, nil
 }
 
-// Stat describes the file as it was when opened.
+// Stat returns the attributes that the file had when it was opened.
 func (f *File) Stat() (fs.FileInfo, error) { return f.info, nil }
 
-// Size returns the size when opened, in bytes.
+// Size returns the size in bytes that the file had when it was opened.
 func (f *File) Size() int64 { return f.info.Size() }
 
 // Read implements io.Reader.
@@ -112,9 +116,10 @@ func (f *File) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	if f.off != f.end {
-		f.ahead = min(f.ahead, bufferSize) // much of what is read ahead may be for nothing
+		// after a seek, much of the read-ahead may be wasted
+		f.readAhead = min(f.readAhead, bufferSize)
 	}
-	if len(p) >= f.ahead {
+	if len(p) >= f.readAhead {
 		n, err := f.readHost(p, f.off)
 		f.grow(n, err)
 		f.off += int64(n)
@@ -123,8 +128,8 @@ func (f *File) Read(p []byte) (int, error) {
 		}
 		return n, err
 	}
-	// There is no need for more than the rest of the file.
-	size := int(min(int64(f.ahead), max(f.info.Size()-f.off, int64(cap(f.buf)), firstRead)))
+	// Do not allocate more than the rest of the file needs.
+	size := int(min(int64(f.readAhead), max(f.info.Size()-f.off, int64(cap(f.buf)), firstRead)))
 	if cap(f.buf) < size {
 		f.buf = make([]byte, size)
 	}
@@ -139,25 +144,25 @@ func (f *File) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// grow decides how much to read ahead after a request for Read, which got n bytes at off.
+// grow adjusts the read-ahead after a request at f.off that returned n bytes.
 func (f *File) grow(n int, err error) {
 	sequential := f.off == f.end
 	f.end = f.off + int64(n)
 	if err != nil {
 		return
 	}
-	next := 4 * max(n, f.ahead)
+	next := 4 * max(n, f.readAhead)
 	if next > bufferSize && !f.large {
 		f.large = sequential && f.info.Size()-f.end > bufferSize && f.c.takeLarge()
 	}
 	if f.large && sequential {
-		f.ahead = min(next, maxIO)
+		f.readAhead = min(next, maxIO)
 	} else {
-		f.ahead = min(next, bufferSize)
+		f.readAhead = min(next, bufferSize)
 	}
 }
 
-// copyBuffer returns a buffer through which to read the whole file in as few requests as there may be.
+// copyBuffer returns a buffer for reading the whole file in as few requests as possible.
 func (f *File) copyBuffer() []byte {
 	size := bufferSize
 	if f.Size() > bufferSize {
@@ -168,7 +173,7 @@ func (f *File) copyBuffer() []byte {
 	return make([]byte, max(firstRead, min(f.Size()+1, int64(size))))
 }
 
-// ReadAt implements io.ReaderAt, past the buffer.
+// ReadAt implements io.ReaderAt. It bypasses the read-ahead buffer.
 func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,7 +194,7 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	return total, nil
 }
 
-// readHost makes one request of at most maxIO bytes. A short read always comes with an error.
+// readHost makes one request for at most maxIO bytes. A short read always returns an error.
 func (f *File) readHost(p []byte, off int64) (int, error) {
 	if err := f.c.alive(); err != nil {
 		return 0, pathErr("read", f.path, err)
@@ -206,7 +211,7 @@ func (f *File) readHost(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// Seek implements io.Seeker; the end is that of the file when opened.
+// Seek implements io.Seeker. io.SeekEnd refers to the size that the file had when it was opened.
 func (f *File) Seek(offset int64, whence int) (int64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -247,30 +252,32 @@ func (f *File) Close() error {
 	return nil
 }
 
-// Writer is an open file for writing. Small writes are gathered; an error of writing may come from a later Write or
-// from Close.
+// Writer is a file that is open for writing. Writes are buffered, so an error may be returned by a
+// later Write or by Close. Always check the result of Close.
 type Writer struct {
 	c    *Context
 	path string
 
 	mu    sync.Mutex
 	h     HostFile // nil once closed
-	off   int64    // where buf goes
+	off   int64    // file offset of buf
 	buf   []byte
 	large bool  // buf may grow to maxIO instead of bufferSize
-	err   error // of an earlier write; sticky
+	err   error // first write error; sticky
 }
 
 var _ io.WriteCloser = (*Writer)(nil)
 
-// Create opens a file for writing and empties it. It creates the file with mode 0644, and its missing parent
-// directories with mode 0755. Close it.
+// Create opens a file for writing and truncates it. A missing file is created with mode 0644, and
+// missing parent directories with mode 0755. The caller must close the Writer. For data derived
+// from other files, use [Context.CreateFrom], which keeps private data private.
 func (c *Context) Create(name string) (*Writer, error) {
 	w, _, err := c.openWriter("create", name, OpenWrite|OpenCreate|OpenTrunc)
 	return w, err
 }
 
-// Append opens a file for writing at its end, creating it like Create.
+// Append opens a file for writing at its end. A missing file is created as by Create. The caller
+// must close the Writer.
 func (c *Context) Append(name string) (*Writer, error) {
 	w, a, err := c.openWriter("append", name, OpenWrite|OpenCreate)
 	if err == nil {
@@ -316,7 +323,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		}
 		if len(w.buf) == 0 && len(p) >= size {
 			n := min(len(p), maxIO)
-			w.writeHost(p[:n])
+			w.writeHostLocked(p[:n])
 			p = p[n:]
 			continue
 		}
@@ -341,13 +348,13 @@ func (w *Writer) WriteString(s string) (int, error) { return w.Write([]byte(s)) 
 
 func (w *Writer) flushLocked() {
 	if len(w.buf) > 0 && w.err == nil {
-		w.writeHost(w.buf)
+		w.writeHostLocked(w.buf)
 	}
 	w.buf = w.buf[:0]
 }
 
-// writeHost makes one request and keeps its error. It needs mu.
-func (w *Writer) writeHost(p []byte) {
+// writeHostLocked makes one write request and records its error.
+func (w *Writer) writeHostLocked(p []byte) {
 	if err := w.c.alive(); err != nil {
 		w.err = pathErr("write", w.path, err)
 		return
@@ -363,10 +370,10 @@ func (w *Writer) writeHost(p []byte) {
 		w.err = pathErr("write", w.path, err)
 		return
 	}
-	w.large = w.large || w.c.takeLarge() // it is written on
+	w.large = w.large || w.c.takeLarge() // more writes are likely to follow
 }
 
-// Close writes what was gathered and closes the file. It returns the error of any earlier write.
+// Close flushes the buffer and closes the file. It also returns the error of any earlier write.
 func (w *Writer) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

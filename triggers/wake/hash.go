@@ -23,7 +23,8 @@ var hashes = map[string]func() hash.Hash{
 	"fnv64a": func() hash.Hash { return fnv.New64a() },
 }
 
-// SHA256 returns the SHA-256 of a file's contents in lower-case hexadecimal digits. It streams, in compiled code.
+// SHA256 returns the SHA-256 digest of a file in lowercase hexadecimal. It streams the file and
+// runs as compiled code, so it is faster than hashing in the script.
 func (c *Context) SHA256(name string) (string, error) {
 	sums, err := c.Hash(name, "sha256")
 	if err != nil {
@@ -32,14 +33,15 @@ func (c *Context) SHA256(name string) (string, error) {
 	return sums[0], nil
 }
 
-// Hash returns hashes of a file's contents in lower-case hexadecimal digits, one for each algorithm: md5, sha1, sha256, sha512,
-// sha3-256, sha3-512, crc32 (IEEE), crc32c or fnv64a. It reads the file once.
+// Hash returns one digest of a file for each algorithm, in lowercase hexadecimal. It reads the file
+// only once. The algorithms are md5, sha1, sha256, sha512, sha3-256, sha3-512, crc32 (IEEE), crc32c
+// and fnv64a.
 func (c *Context) Hash(name string, algorithms ...string) ([]string, error) {
 	all := make([]hash.Hash, len(algorithms))
 	writers := make([]io.Writer, len(algorithms))
 	for i, alg := range algorithms {
 		if hashes[alg] == nil {
-			return nil, fmt.Errorf("hash %q: %w: there is no such algorithm", alg, fs.ErrInvalid)
+			return nil, fmt.Errorf("hash %q: %w: unknown algorithm", alg, fs.ErrInvalid)
 		}
 		all[i] = hashes[alg]()
 		writers[i] = all[i]
@@ -59,7 +61,8 @@ func (c *Context) Hash(name string, algorithms ...string) ([]string, error) {
 	return sums, nil
 }
 
-// Copy copies the contents of a file to another, which takes over its owner and permissions, and returns the number of bytes.
+// Copy copies the contents of src to dst and returns the number of bytes copied. dst inherits the
+// owner and permissions of src, as described at [Context.WriteFileFrom].
 func (c *Context) Copy(src, dst string) (int64, error) {
 	f, err := c.Open(src)
 	if err != nil {

@@ -6,33 +6,33 @@ import (
 	"time"
 )
 
-// An OpenFlag says what a file is opened for. At least one of OpenRead and OpenWrite is set.
+// An OpenFlag controls how Host.Open opens a file. At least one of OpenRead and OpenWrite is set.
 type OpenFlag uint8
 
-// The open flags, with the meaning of their namesakes in open(2).
+// The open flags. They mean the same as their counterparts in open(2).
 const (
 	OpenRead   OpenFlag = 1 << iota
-	OpenWrite           // also without OpenRead
+	OpenWrite           // does not require OpenRead
 	OpenCreate          // create a missing file, but not its parents
-	OpenExcl            // with OpenCreate: fail with fs.ErrExist if it is there
-	OpenTrunc           // with OpenWrite: drop what it holds
+	OpenExcl            // with OpenCreate: fail with fs.ErrExist if the file exists
+	OpenTrunc           // with OpenWrite: truncate the file
 )
 
 // Attr describes one inode, as a Host reports it.
 type Attr struct {
-	Name       string // the last element of the path asked for; of a ReadDir entry, its name in the directory
+	Name       string // the last element of the requested path, or the name of a ReadDir entry
 	Mode       fs.FileMode
 	Size       int64 // bytes
 	UID, GID   uint32
 	Nlink      uint32
 	Ino        uint64
-	Version    uint64 // grows with every change of the inode
+	Version    uint64 // increases with every change to the inode
 	ModTime    time.Time
 	AccessTime time.Time
 	ChangeTime time.Time
 }
 
-// A Change names the attributes that SetAttr sets: those whose pointer is not nil.
+// A Change lists the attributes for SetAttr to set. Nil fields are left unchanged.
 type Change struct {
 	Mode       *fs.FileMode // permission bits, ModeSetuid, ModeSetgid and ModeSticky
 	UID, GID   *uint32
@@ -41,64 +41,69 @@ type Change struct {
 	ModTime    *time.Time
 }
 
-// An XattrFlag restricts SetXattr.
+// An XattrFlag makes SetXattr conditional on whether the attribute exists.
 type XattrFlag uint8
 
 // The values of XattrFlag.
 const (
 	XattrAny     XattrFlag = iota // create or replace
-	XattrCreate                   // fail with fs.ErrExist if it is there
-	XattrReplace                  // fail with ErrNoXattr if it is not
+	XattrCreate                   // fail with fs.ErrExist if the attribute exists
+	XattrReplace                  // fail with ErrNoXattr if it does not exist
 )
 
-// Host is what a Context stands on: the filesystem as one invocation sees and changes it. The node implements it over
-// a transaction, package waketest in memory; a worker process implements it by asking its node.
+// Host is the backend of a Context: the filesystem as one invocation sees it. Scripts do not use it
+// directly. The node implements it on a transaction, a worker process forwards its calls to the
+// node, and package waketest implements it in memory.
 //
-// Paths are absolute and clean. Names and symlink targets are byte strings, not necessarily UTF-8. Symbolic links in
-// the leading directories are followed; in the last element, only by Open and by Stat with follow.
-// A link that belongs neither to root, nor to the function's owner, nor to the owner of its target
-// is not followed: that is fs.ErrPermission.
+// Paths are absolute and clean. Names and symlink targets are byte strings, not necessarily UTF-8.
+// Symbolic links in the parent directories of a path are followed. A link in the last element is
+// followed only by Open, and by Stat if follow is set. A link is followed only if it belongs to
+// root, to the function's owner or to the owner of its target; otherwise the error is
+// fs.ErrPermission.
 //
-// Errors satisfy errors.Is with one of the errors of io/fs or of this package; every other error counts as an
-// input/output error. A Host does no accounting and has no notion of a budget. Its methods are called by one goroutine
-// at a time. They should give up soon after the context of the invocation has ended.
+// Errors match one of the errors of io/fs or of this package under errors.Is; any other error is
+// treated as an I/O error. A Host does no accounting and knows nothing of budgets. Its methods are
+// called by one goroutine at a time, and should return promptly once the invocation is canceled.
 type Host interface {
-	// Stat describes path, or with follow what the symbolic link there leads to.
+	// Stat returns the attributes of path. If follow is set, it follows a symbolic link there.
 	Stat(path string, follow bool) (Attr, error)
-	// ReadDir returns the entries of a directory after the name after ("" for the first), in the order of their names
-	// as bytes, at most limit of them. No entries means the end. Symbolic links are not followed.
+	// ReadDir returns up to limit entries of a directory whose names sort after the name after, in
+	// byte order. Pass "" to start at the beginning. An empty result marks the end. Symbolic links
+	// among the entries are not followed.
 	ReadDir(path, after string, limit int) ([]Attr, error)
-	// Open opens a regular file. It fails with ErrIsDir for a directory and with fs.ErrInvalid for special files.
-	// perm is used when it creates the file. The Attr is that of the file after opening.
+	// Open opens a regular file. It fails with ErrIsDir for a directory and with fs.ErrInvalid for
+	// a special file. perm applies if the file is created. The Attr describes the file after it was
+	// opened.
 	Open(path string, flag OpenFlag, perm fs.FileMode) (HostFile, Attr, error)
 	// Mkdir creates one directory.
 	Mkdir(path string, perm fs.FileMode) error
 	// Remove removes a file, a symbolic link or an empty directory.
 	Remove(path string) error
-	// Rename renames, replacing a file or an empty directory at newPath as rename(2) does.
+	// Rename moves oldPath to newPath. Like rename(2), it replaces a file or an empty directory.
 	Rename(oldPath, newPath string) error
-	// Symlink creates a symbolic link at path. The target is any non-empty text.
+	// Symlink creates a symbolic link at path. The target can be any non-empty string.
 	Symlink(target, path string) error
 	Readlink(path string) (string, error)
-	// Link makes newPath another name for the file at oldPath.
+	// Link creates newPath as a hard link to the file at oldPath.
 	Link(oldPath, newPath string) error
 	// SetAttr changes the attributes of path, following a symbolic link there.
 	SetAttr(path string, change Change) error
-	// GetXattr fails with ErrNoXattr if there is none of that name.
+	// GetXattr returns an extended attribute, or ErrNoXattr if it is not set.
 	GetXattr(path, name string) ([]byte, error)
 	SetXattr(path, name string, value []byte, flag XattrFlag) error
-	// ListXattr returns the names in ascending order.
+	// ListXattr returns the sorted names of the extended attributes.
 	ListXattr(path string) ([]string, error)
-	// RemoveXattr fails with ErrNoXattr if there is none of that name.
+	// RemoveXattr removes an extended attribute, or returns ErrNoXattr if it is not set.
 	RemoveXattr(path, name string) error
 }
 
-// HostFile is an open file of a Host. Neither method keeps the buffer. Close is called exactly once, at the latest
-// when the invocation ends.
+// HostFile is an open file of a Host. ReadAt and WriteAt do not retain the buffer. Close is called
+// exactly once, at the latest when the invocation ends.
 type HostFile interface {
-	// ReadAt follows io.ReaderAt: fewer bytes than asked for come with an error, io.EOF at the end.
+	// ReadAt follows io.ReaderAt: a short read returns an error, which is io.EOF at the end of the
+	// file.
 	io.ReaderAt
-	// WriteAt follows io.WriterAt. Writing beyond the end leaves a hole of zeros.
+	// WriteAt follows io.WriterAt. Writing past the end leaves a hole that reads as zeros.
 	io.WriterAt
 	io.Closer
 }

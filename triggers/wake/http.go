@@ -6,39 +6,45 @@ import (
 	"io/fs"
 )
 
-// A Request is what HTTP sends.
+// A Request is an HTTP request for [Context.HTTP] to send.
 type Request struct {
-	Method string            // GET, HEAD, POST, PUT, PATCH, DELETE or OPTIONS; empty: GET
-	URL    string            // absolute; a //wake:allow http directive covers it
-	Header map[string]string // Host, Content-Length and what else concerns the connection are set by the node
+	Method string            // GET (the default), HEAD, POST, PUT, PATCH, DELETE or OPTIONS
+	URL    string            // absolute; must be covered by a //wake:allow http directive
+	Header map[string]string // the node sets Host, Content-Length and other connection headers
 	Body   []byte            // at most MaxBody bytes
 }
 
-// A Response is what came back.
+// A Response is the server's reply to a Request.
 type Response struct {
-	Status  int               // such as 200
-	Header  map[string]string // names as in Content-Type; the values of one that came several times are joined by ", "
-	Cookies []string          // the values of Set-Cookie, which cannot be told apart when joined
-	Body    []byte            // as it was sent: compressed if the request's Accept-Encoding asked for that
+	Status int // status code, such as 200
+	// by canonical name, such as Content-Type; repeated values are joined with ", "
+	Header  map[string]string
+	Cookies []string // the Set-Cookie values, which would be ambiguous if joined
+	Body    []byte   // not decompressed, even if the request set Accept-Encoding
 }
 
-// MaxBody bounds the body of a Request and of a Response, in bytes.
+// MaxBody is the maximum body size of a Request or Response, in bytes.
 const MaxBody = 16 << 20
 
-// Outbound is what a Host may be besides: the way to what is outside of the filesystem. Its errors have a text for people;
-// they satisfy errors.Is with fs.ErrPermission if the script or the node does not allow it, and of Secret with
-// fs.ErrNotExist if there is none of that name.
+// Outbound is an optional Host interface that provides HTTP requests and secrets. Its error
+// messages are meant for users. An error matches fs.ErrPermission if the script's directives or the
+// node do not allow the call. An error from Secret matches fs.ErrNotExist if the secret is not set.
 type Outbound interface {
-	// HTTP sends a request and reads the response. It ends when ctx does.
+	// HTTP sends a request and reads the response. It returns early if ctx is canceled.
 	HTTP(ctx context.Context, r Request) (Response, error)
 	Secret(name string) (string, error)
 }
 
-// HTTP sends a request from the node and returns the response, whatever its status; redirects are followed. Unlike all else
-// that a handler does it is not undone when the handler fails, and it is done again with the next attempt: send Key along, so that
-// the other side can tell. The bodies count against the read and write budgets, the time against wall.
+// HTTP sends a request from the node and returns the response. It follows redirects. An HTTP error
+// status is not an error: check Response.Status.
+//
+// Unlike changes to files, a request is not rolled back if the handler fails, and the next attempt
+// sends it again. Send [Context.Key] with it so that the server can detect duplicates.
+//
+// The request body counts against the write budget, the response body against the read budget, and
+// the time against the wall-clock budget.
 func (c *Context) HTTP(r Request) (Response, error) {
-	if err := c.begins(len(r.Body)); err != nil {
+	if err := c.beginOutbound(len(r.Body)); err != nil {
 		return Response{}, fmt.Errorf("http: %w", err)
 	}
 	out, ok := c.host.(Outbound)
@@ -51,9 +57,10 @@ func (c *Context) HTTP(r Request) (Response, error) {
 	return res, err
 }
 
-// Secret returns the value of a secret that a //wake:secret directive names and that `wakefs secret set` has set.
+// Secret returns the value of a secret. The script must declare it in a //wake:secret directive,
+// and it must have been set with `wakefs secret set`.
 func (c *Context) Secret(name string) (string, error) {
-	if err := c.begins(0); err != nil {
+	if err := c.beginOutbound(0); err != nil {
 		return "", fmt.Errorf("secret %s: %w", name, err)
 	}
 	if out, ok := c.host.(Outbound); ok {
@@ -62,17 +69,18 @@ func (c *Context) Secret(name string) (string, error) {
 	return "", fmt.Errorf("secret %s: %w", name, fs.ErrNotExist)
 }
 
-// Key returns a text of 32 hexadecimal digits that is the same in all attempts at an event (or at a batch of the same events) and
-// no other. It is what to send as an idempotency key.
+// Key returns an idempotency key of 32 hexadecimal digits. It is the same for every attempt to
+// handle an event, or a batch of the same events, and differs for all others.
 func (c *Context) Key() string { return c.inv.Key }
 
-// begins checks that the handler still runs and that a body is not too large, and counts a request.
-func (c *Context) begins(body int) error {
+// beginOutbound checks that the handler is still running and that the body is not too large, and
+// counts one operation.
+func (c *Context) beginOutbound(body int) error {
 	if err := c.alive(); err != nil {
 		return err
 	}
 	if body > MaxBody {
-		return fmt.Errorf("a body of %d bytes; at most %d are sent: %w", body, MaxBody, ErrFileTooLarge)
+		return fmt.Errorf("the request body has %d bytes, the limit is %d: %w", body, MaxBody, ErrFileTooLarge)
 	}
 	c.ops.Add(1)
 	return nil

@@ -9,13 +9,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// inside is a Host that has no way out.
-type inside struct{ wake.Host }
+// noEOF is a Host that does not implement Outbound.
+type noEOF struct{ wake.Host }
 
 func TestOutbound(t *testing.T) {
 	w := waketest.New(t, nil)
 	if _, err := w.HTTP(wake.Request{URL: "https://a.example.com/"}); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("nobody serves: %v", err)
+		t.Errorf("without Serve: %v", err)
 	}
 	w.Host.Serve = func(r wake.Request) (wake.Response, error) { return wake.Response{Status: 200, Body: r.Body}, nil }
 	before := w.Left()
@@ -37,10 +37,10 @@ func TestOutbound(t *testing.T) {
 		t.Errorf("after the end: %v, %v", err, err2)
 	}
 
-	c := wake.NewContext(inside{w.Host}, wake.Invocation{Key: "key"})
+	c := wake.NewContext(noEOF{w.Host}, wake.Invocation{Key: "key"})
 	_, err = c.HTTP(wake.Request{})
 	_, err2 = c.Secret("a")
 	if !errors.Is(err, wake.ErrNotSupported) || !errors.Is(err2, fs.ErrNotExist) || c.Key() != "key" {
-		t.Errorf("without a way out: %v, %v", err, err2)
+		t.Errorf("without Outbound: %v, %v", err, err2)
 	}
 }

@@ -18,21 +18,25 @@ import (
 	"golang.org/x/image/webp"
 )
 
-// MaxPixels is the most pixels of an image that Thumbnail decodes. What an image takes in memory, from one byte a pixel to
-// 15, must also fit into the memory budget: a small file which claims a huge image is an error and not the end of the worker.
+// MaxPixels is the size of the largest image that Thumbnail decodes, in pixels. The decoded image,
+// at 1 to 15 bytes per pixel, must also fit in the memory budget. A small file that claims to be a
+// huge image thus causes an error instead of killing the worker.
 const MaxPixels = 64 << 20
 
-// Thumbnail writes a smaller copy of an image whose longer side is at most max pixels, upright as a camera's EXIF data say.
-// An image that is small enough keeps its size. Of a JPEG it makes a JPEG, and of a PNG, GIF (its first picture), WebP,
-// TIFF or BMP a PNG. The result takes over owner and permissions of src.
+// Thumbnail writes a scaled-down copy of the image src to dst. The longer side of the copy is at
+// most max pixels; a smaller image keeps its size. The copy is rotated according to the EXIF
+// orientation.
 //
-// It is ErrFormat if src is no such image and ErrImageTooLarge if it has more pixels than MaxPixels or the memory budget
-// allow.
+// The thumbnail of a JPEG is a JPEG. The thumbnail of a PNG, GIF (first frame), WebP, TIFF or BMP
+// is a PNG. dst inherits the owner and permissions of src, as described at [Context.WriteFileFrom].
+//
+// Thumbnail returns ErrFormat if src is not in one of these formats, and ErrImageTooLarge if it
+// exceeds MaxPixels or the memory budget.
 func (c *Context) Thumbnail(src, dst string, max int) error {
 	if max < 1 {
 		return pathErr("thumbnail", src, fmt.Errorf("max %d: %w", max, ErrFormat))
 	}
-	small, format, err := c.smaller(src, max)
+	small, format, err := c.scaledImage(src, max)
 	if err != nil {
 		return err
 	}
@@ -51,15 +55,15 @@ func (c *Context) Thumbnail(src, dst string, max int) error {
 	return err
 }
 
-// An imageFormat is one that Thumbnail reads.
+// An imageFormat describes a format that Thumbnail can read.
 type imageFormat struct {
 	name   string
-	magic  string // how a file begins; ? is any byte
+	magic  string // the first bytes of a file; ? matches any byte
 	decode func(io.Reader) (image.Image, error)
 	config func(io.Reader) (image.Config, error)
-	// copies is how often the decoder holds the image at once.
+	// copies is how many copies of the image the decoder holds at once.
 	copies int64
-	exif   findEXIF // nil if it has none
+	exif   findEXIF // nil if the format has no EXIF data
 }
 
 var imageFormats = []imageFormat{
@@ -72,7 +76,7 @@ var imageFormats = []imageFormat{
 	{"BMP", "BM", bmp.Decode, bmp.DecodeConfig, 1, nil},
 }
 
-func (f *imageFormat) begins(head []byte) bool {
+func (f *imageFormat) matches(head []byte) bool {
 	if len(head) < len(f.magic) {
 		return false
 	}
@@ -84,8 +88,9 @@ func (f *imageFormat) begins(head []byte) bool {
 	return true
 }
 
-// smaller returns the image in src, shrunk and upright, and the name of its format.
-func (c *Context) smaller(src string, max int) (image.Image, string, error) {
+// scaledImage returns the image in src, scaled down and rotated upright, and the name of its
+// format.
+func (c *Context) scaledImage(src string, max int) (image.Image, string, error) {
 	f, err := c.Open(src)
 	if err != nil {
 		return nil, "", err
@@ -97,7 +102,7 @@ func (c *Context) smaller(src string, max int) (image.Image, string, error) {
 		return nil, "", err
 	}
 	for _, format := range imageFormats {
-		if !format.begins(head[:n]) {
+		if !format.matches(head[:n]) {
 			continue
 		}
 		img, err := c.decodeImage(f, format)
@@ -109,17 +114,17 @@ func (c *Context) smaller(src string, max int) (image.Image, string, error) {
 	return nil, "", pathErr("thumbnail", src, fmt.Errorf("%w: %s", ErrFormat, unknownImage(head[:n])))
 }
 
-// unknownImage says what else a file is.
+// unknownImage explains why a file that starts with head cannot be decoded.
 func unknownImage(head []byte) string {
 	if len(head) >= 12 && string(head[4:8]) == "ftyp" {
 		switch brand := string(head[8:12]); {
 		case strings.HasPrefix(brand, "avi"):
 			return "AVIF is not supported; save it as JPEG"
 		case strings.HasPrefix(brand, "he") || strings.HasPrefix(brand, "mif") || strings.HasPrefix(brand, "msf"):
-			return "HEIC is not supported; save it as JPEG, or let the phone take its photos so (“most compatible”)"
+			return "HEIC is not supported; save it as JPEG, or set the phone's camera format to “most compatible”"
 		}
 	}
-	return "it is no JPEG, PNG, GIF, WebP, TIFF or BMP"
+	return "not a JPEG, PNG, GIF, WebP, TIFF or BMP image"
 }
 
 func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) {
@@ -138,23 +143,24 @@ func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) 
 	if format.name == "JPEG" {
 		size = jpegBytesPerPixel(f)
 	}
-	if format.name == "TIFF" { // the decoder copies what it has read as it reads on
+	if format.name == "TIFF" { // the decoder copies its buffer as it grows
 		switch cfg.ColorModel {
 		case color.RGBA64Model:
 			size = size * 5 / 4
-		case color.NRGBAModel, color.NRGBA64Model: // the file has as many bytes as the image
+		case color.NRGBAModel, color.NRGBA64Model: // the file is as large as the decoded image
 			size = size * 11 / 8
 		}
 	}
 	pixels := int64(cfg.Width) * int64(cfg.Height)
 	if budget := c.inv.Budget.Memory / 4 * 3; pixels > MaxPixels || pixels*size > budget {
-		return nil, fmt.Errorf("%w: %d × %d, for which it takes %d MiB of memory; at most %d pixels and three quarters of the memory budget are allowed",
+		return nil, fmt.Errorf("%w: %d × %d needs %d MiB of memory; "+
+			"the limits are %d pixels and 3/4 of the memory budget",
 			ErrImageTooLarge, cfg.Width, cfg.Height, pixels*size>>20, MaxPixels)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
-	if pixels*size >= largePiece {
+	if pixels*size >= largeAlloc {
 		debug.FreeOSMemory()
 	}
 	if format.name != "TIFF" {
@@ -167,17 +173,17 @@ func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) 
 	return img, nil
 }
 
-// largePiece is how many bytes are worth a collection of garbage before they are asked for: the node ends a worker that has
-// more in use than its budget, be it garbage.
-const largePiece = 8 << 20
+// largeAlloc is the allocation size, in bytes, that justifies collecting garbage first. The node
+// kills a worker that exceeds its memory budget, even if the excess is garbage.
+const largeAlloc = 8 << 20
 
-// inPlace lets the decoder of TIFF, which reads here and there, do so in the file: it would keep all of it in memory
-// otherwise. What it reads in small pieces comes from the buffer of the file.
+// inPlace gives the TIFF decoder random access to the file; otherwise the decoder would buffer all
+// of it in memory. Small reads are served from the file's read-ahead buffer.
 type inPlace struct{ *File }
 
 func (f inPlace) ReadAt(p []byte, off int64) (int, error) {
-	if len(p) >= largePiece {
-		debug.FreeOSMemory() // it gathers such pieces in one buffer after the other, each a bit larger
+	if len(p) >= largeAlloc {
+		debug.FreeOSMemory() // the decoder collects such reads in a series of growing buffers
 	}
 	if _, err := f.Seek(off, io.SeekStart); err != nil {
 		return 0, err
@@ -206,15 +212,16 @@ func bytesPerPixel(m color.Model) int64 {
 	return 4
 }
 
-// jpegBytesPerPixel returns what the decoder needs: a byte for each sample, and four more for its coefficient if the image
-// is progressive. How many samples a pixel has, 1 to 4, says the segment that begins a frame.
+// jpegBytesPerPixel returns the decoder's memory use per pixel: one byte per sample, plus four for
+// its coefficient if the image is progressive. The start-of-frame segment gives the number of
+// samples per pixel, 1 to 4.
 func jpegBytesPerPixel(f *File) int64 {
-	const most = 15
+	const limit = 15
 	head := make([]byte, 19)
 	for at := int64(2); ; {
 		n, err := f.ReadAt(head, at)
 		if n < len(head) && err != nil || head[0] != 0xff {
-			return most
+			return limit
 		}
 		kind, size := head[1], int64(head[2])<<8|int64(head[3])
 		if kind < 0xc0 || kind > 0xc2 {
@@ -222,8 +229,8 @@ func jpegBytesPerPixel(f *File) int64 {
 			continue
 		}
 		samples := int64(head[9])
-		if samples == 3 && head[11] == 0x22 { // colours at half the width and height
-			samples = 2 // 1.5 in truth
+		if samples == 3 && head[11] == 0x22 { // 4:2:0 chroma subsampling
+			samples = 2 // 1.5, rounded up
 		}
 		if kind == 0xc2 {
 			samples *= 5

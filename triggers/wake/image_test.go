@@ -27,7 +27,7 @@ var (
 	blue, grey = color.RGBA{0, 0, 220, 255}, color.RGBA{90, 90, 90, 255}
 )
 
-// quarters is an image of four colours: red and green above blue and grey.
+// quarters returns an image with four colors: red and green above blue and gray.
 func quarters(w, h int) *image.RGBA {
 	m := image.NewRGBA(image.Rect(0, 0, w, h))
 	for i, c := range []color.RGBA{red, green, blue, grey} {
@@ -37,17 +37,17 @@ func quarters(w, h int) *image.RGBA {
 	return m
 }
 
-// corners names the colours of the corners, row by row.
+// corners names the colors of the corners, row by row.
 func corners(m image.Image) (names string) {
 	b := m.Bounds()
 	for _, p := range []image.Point{{3, 3}, {b.Dx() - 4, 3}, {3, b.Dy() - 4}, {b.Dx() - 4, b.Dy() - 4}} {
 		r, g, bl, _ := m.At(b.Min.X+p.X, b.Min.Y+p.Y).RGBA()
-		switch most := max(r, g, bl); {
-		case min(r, g, bl) > most/2:
+		switch limit := max(r, g, bl); {
+		case min(r, g, bl) > limit/2:
 			names += "x"
-		case r == most:
+		case r == limit:
 			names += "r"
-		case g == most:
+		case g == limit:
 			names += "g"
 		default:
 			names += "b"
@@ -56,7 +56,7 @@ func corners(m image.Image) (names string) {
 	return names
 }
 
-// exifOf is EXIF data that say how a camera was held, behind something else.
+// exifOf returns EXIF data in which the orientation follows another tag.
 func exifOf(orientation byte) string {
 	return "MM\x00*\x00\x00\x00\x08\x00\x02\x01\x00\x00\x04\x00\x00\x00\x01\x00\x00\x00\x50\x01\x12\x00\x03\x00\x00\x00\x01\x00" + string(orientation) + "\x00\x00\x00\x00\x00\x00"
 }
@@ -74,7 +74,7 @@ func TestThumbnailUpright(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range []string{"rgbx", "grxb", "xbgr", "bxrg", "rbgx", "brxg", "xgbr", "gxrb"} {
-		for _, longer := range []int{40, 80} { // shrunk, and as large as it is
+		for _, longer := range []int{40, 80} { // scaled down, and at full size
 			w := waketest.New(t, map[string]string{"/p.jpg": withOrientation(b.Bytes(), byte(i+1))})
 			if err := w.Thumbnail("/p.jpg", "/t.jpg", longer); err != nil {
 				t.Fatal(err)
@@ -90,13 +90,14 @@ func TestThumbnailUpright(t *testing.T) {
 	}
 }
 
-// TestThumbnailTurned: EXIF data are found in the other formats that have them, and broken ones do no harm.
-func TestThumbnailTurned(t *testing.T) {
+// TestThumbnailEXIFInOtherFormats checks that EXIF data is found in formats other than JPEG, and
+// that malformed data is ignored.
+func TestThumbnailEXIFInOtherFormats(t *testing.T) {
 	var p bytes.Buffer
 	if err := png.Encode(&p, quarters(80, 40)); err != nil {
 		t.Fatal(err)
 	}
-	chunk := func(data string) string { // behind the header of a PNG
+	chunk := func(data string) string { // inserts a chunk after the PNG header
 		b := binary.BigEndian.AppendUint32(nil, uint32(len(data)))
 		b = append(b, "eXIf"+data...)
 		return p.String()[:33] + string(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[4:]))) + p.String()[33:]
@@ -108,7 +109,8 @@ func TestThumbnailTurned(t *testing.T) {
 	if err := tiff.Encode(&b, quarters(80, 40), nil); err != nil {
 		t.Fatal(err)
 	}
-	// The encoder writes no orientation, but how many samples a pixel has, which its decoder does not read: the tag before.
+	// The encoder writes no orientation. Overwrite the SamplesPerPixel tag, which the decoder
+	// ignores.
 	turned := strings.Replace(b.String(), "\x15\x01\x03\x00\x01\x00\x00\x00\x04", "\x12\x01\x03\x00\x01\x00\x00\x00\x06", 1)
 	for name, tt := range map[string]struct {
 		content string
@@ -129,7 +131,7 @@ func TestThumbnailTurned(t *testing.T) {
 	}
 }
 
-// greenWebP is 80 × 40 pixels of one colour in the lossless format.
+// greenWebP is a lossless image of 80 × 40 pixels in one color.
 const greenWebP = "RIFF\x1a\x00\x00\x00WEBPVP8L\x0d\x00\x00\x00/O\xc0\x09\x00(h\x01\x0a\xd0\xff\x02\x00\x00"
 
 func TestThumbnailFormats(t *testing.T) {
@@ -161,8 +163,8 @@ func thumbnailOf(t *testing.T, name, content, want string) {
 	}
 }
 
-// TestThumbnailPixels checks that the memory budget bounds what is decoded, by what the image takes.
-func TestThumbnailPixels(t *testing.T) {
+// TestThumbnailMemoryBudget checks that an image is decoded only if it fits in the memory budget.
+func TestThumbnailMemoryBudget(t *testing.T) {
 	var small, large bytes.Buffer
 	if err := errors.Join(png.Encode(&small, image.NewGray(image.Rect(0, 0, 1000, 1000))), png.Encode(&large, quarters(1000, 1000))); err != nil {
 		t.Fatal(err)
@@ -184,8 +186,9 @@ func TestThumbnailPixels(t *testing.T) {
 	}
 }
 
-// TestThumbnailInPlace checks that a TIFF, whose directory may be at its end, is read once and not kept in memory.
-func TestThumbnailInPlace(t *testing.T) {
+// TestThumbnailStreamsTIFF checks that a TIFF, whose directory may be at its end, is read once and
+// not buffered in memory.
+func TestThumbnailStreamsTIFF(t *testing.T) {
 	var b bytes.Buffer
 	if err := tiff.Encode(&b, quarters(1200, 1000), nil); err != nil {
 		t.Fatal(err)
@@ -201,8 +204,8 @@ func TestThumbnailInPlace(t *testing.T) {
 	}
 }
 
-// TestThumbnailDeep checks that what the decoder of TIFF copies counts.
-func TestThumbnailDeep(t *testing.T) {
+// TestThumbnailCountsTIFFCopies checks that the memory estimate includes the TIFF decoder's copies.
+func TestThumbnailCountsTIFFCopies(t *testing.T) {
 	var b bytes.Buffer
 	if err := tiff.Encode(&b, image.NewRGBA64(image.Rect(0, 0, 500, 500)), nil); err != nil {
 		t.Fatal(err)

@@ -6,23 +6,25 @@ import (
 	"path"
 )
 
-// WriteFileFrom is WriteFile for what is made of other files, which must be there: whoever may not read them may not read the
-// result. It gets the owner, the group and the permissions to read and write of its source, as do the results of all helpers
-// that have a source. Of several sources it gets the owner and the group of the first, and the permissions that all of them
-// give; it is root's if that owner may not read them all.
+// WriteFileFrom is like WriteFile, for a result that is derived from the source files in from. It
+// sets the result's owner and permissions so that a user who cannot read the sources cannot read
+// the result. The sources must exist. All helpers that take a source, such as Copy and Thumbnail,
+// follow the same rules:
+//   - With one source, the result gets its owner, group, and read and write permissions.
+//   - With several, it gets the owner and group of the first, and only the permissions that all of
+//     them grant. If that owner cannot read them all, the result belongs to root.
+//   - The parent directories of a source restrict the result too, unless they also contain the
+//     result. A source with mode 0644 in a directory with mode 0700 gives a result with mode 0600.
+//   - The result is never written through a link. If name is a symbolic link or has other hard
+//     links, it is replaced with a new file, and the linked file is unchanged.
+//   - Only root can change a file's owner. If the function belongs to another user, its results
+//     belong to that user. They are then readable only by the group and other users that the
+//     sources allow.
 //
-// The folders of a source count too, unless the result is also in them: the result of a file with
-// mode 0644 in a folder with mode 0700 has mode 0600.
-//
-// A result replaces its name and never writes through it: if a symbolic link or a file with other
-// names is there, the result is a new file and the other file stays as it is.
-//
-// A file that is kept up to date and still holds what was made of earlier ones, such as a table, is its own first source:
+// A file that accumulates data from earlier sources, such as a table, should be its own first
+// source. That source need not exist yet:
 //
 //	c.WriteFileFrom(table, data, table, e.Path)
-//
-// Only root gives files away: the results of another owner's function stay theirs, and then nobody gets to read them whom
-// a source does not name by its group or as everybody.
 func (c *Context) WriteFileFrom(name string, data []byte, from ...string) error {
 	model, err := c.prepare(name, from)
 	if err != nil {
@@ -34,7 +36,8 @@ func (c *Context) WriteFileFrom(name string, data []byte, from ...string) error 
 	return c.inheritFrom(name, model)
 }
 
-// CreateFrom is Create for what is made of other files, as with WriteFileFrom.
+// CreateFrom is like Create, for a result that is derived from the source files in from. See
+// [Context.WriteFileFrom] for the owner and permissions that the result gets.
 func (c *Context) CreateFrom(name string, from ...string) (*Writer, error) {
 	model, err := c.prepare(name, from)
 	if err != nil {
@@ -51,8 +54,8 @@ func (c *Context) CreateFrom(name string, from ...string) (*Writer, error) {
 	return w, nil
 }
 
-// Inherit gives a file that is there already what CreateFrom gives a new one. It does not give
-// away a file that has other names: that is fs.ErrPermission.
+// Inherit gives an existing file the owner and permissions that CreateFrom would give a new one. It
+// returns fs.ErrPermission instead of changing the owner of a file that has other hard links.
 func (c *Context) Inherit(name string, from ...string) error {
 	model, err := c.model(name, from)
 	if err != nil {
@@ -73,11 +76,12 @@ func (c *Context) inheritFrom(name string, model Attr) error {
 }
 
 var errOtherNames = &contextError{
-	"the file has other names and would get another owner; write it anew with WriteFileFrom",
+	"cannot change the owner of a file with other hard links; replace it with WriteFileFrom",
 	fs.ErrPermission,
 }
 
-// prepare returns the model for a result, and removes what must not be written through at its name.
+// prepare returns the owner and permissions for a result, and removes whatever is at name if it is
+// unsafe to write through.
 func (c *Context) prepare(name string, from []string) (Attr, error) {
 	model, err := c.model(name, from)
 	if err != nil {
@@ -96,15 +100,15 @@ func (c *Context) prepare(name string, from []string) (Attr, error) {
 	case !exposes(old.attr, model):
 		return model, nil
 	}
-	// A function that may write the file but not its folder can only narrow the permissions.
+	// A function that can write the file but not its directory can only tighten the permissions.
 	if err := c.Remove(name); !errors.Is(err, fs.ErrPermission) {
 		return model, err
 	}
 	return model, nil
 }
 
-// exposes reports whether a user who may not read a result could have opened the old file. Such a
-// descriptor would outlast a change of owner and mode.
+// exposes reports whether a user who must not read the result could have opened the old file. An
+// open descriptor would survive a change of owner and mode.
 func exposes(old, model Attr) bool {
 	if model.Mode&0o044 == 0o044 {
 		return false
@@ -112,15 +116,16 @@ func exposes(old, model Attr) bool {
 	return old.UID != model.UID || old.Mode.Perm()&0o044&^modeFor(old.GID, model) != 0
 }
 
-// guarder is what a Host may have to tell what restricts access to a file.
+// guarder is an optional Host interface that reports what restricts access to a file.
 type guarder interface {
-	// Guards returns the attributes of source, following symbolic links, and then those of the
-	// folders that restrict access to it and that result, which need not exist, is not in.
+	// Guards returns the attributes of source, following symbolic links. After them come those of
+	// the directories that restrict access to source and do not contain result. result need not
+	// exist.
 	Guards(source, result string) ([]Attr, error)
 }
 
-// source returns the owner, group and permissions that keep as many users from a result as a source
-// and its folders keep from the source.
+// source returns an owner, group and permissions that restrict a result as much as the source and
+// its parent directories restrict the source.
 func (c *Context) source(name, result string) (Attr, error) {
 	h, ok := c.host.(guarder)
 	if !ok {
@@ -142,16 +147,17 @@ func (c *Context) source(name, result string) (Attr, error) {
 	a := guards[0]
 	for _, folder := range guards[1:] {
 		if a.UID != guards[0].UID && a.UID != folder.UID && folder.Mode&0o011 != 0o011 {
-			a.UID = 0 // the owner of a folder above may be unable to enter this one
+			a.UID = 0 // the owner of an ancestor may be unable to enter this directory
 		}
-		a = behind(a, folder)
+		a = restrictByDir(a, folder)
 	}
 	return a, nil
 }
 
-// behind takes from a file's permissions those of the users who may not enter a folder above it.
-// If that is the file's owner, the file counts as the folder owner's, or else as root's.
-func behind(a, folder Attr) Attr {
+// restrictByDir removes a file's permissions for the users who cannot enter a directory above it.
+// If the file's owner cannot, the file is treated as belonging to the directory's owner, or else to
+// root.
+func restrictByDir(a, folder Attr) Attr {
 	group, others := folder.Mode&0o010 != 0, folder.Mode&0o001 != 0
 	if !group && !others && folder.UID != a.UID {
 		a.UID = 0
@@ -159,7 +165,8 @@ func behind(a, folder Attr) Attr {
 			a.UID = folder.UID
 		}
 	}
-	if folder.GID != a.GID { // either class of the file has users of both classes of the folder
+	// each class of the file may have users from both classes of the directory
+	if folder.GID != a.GID {
 		group, others = group && others, group && others
 	}
 	if !group {
@@ -171,8 +178,8 @@ func behind(a, folder Attr) Attr {
 	return a
 }
 
-// unwritten reports whether an error of looking at a result says that there is no earlier one:
-// nothing has its name, or only a symbolic link that is not followed.
+// unwritten reports whether err, from a lookup of name, means that there is no earlier result: name
+// does not exist, or is a symbolic link that must not be followed.
 func (c *Context) unwritten(name string, err error) bool {
 	if !errors.Is(err, fs.ErrPermission) {
 		return isNotExist(err)
@@ -181,8 +188,8 @@ func (c *Context) unwritten(name string, err error) bool {
 	return err == nil && info.Type() == fs.ModeSymlink
 }
 
-// model returns the owner, group and permissions for what is made of some files. The file itself may be one that is not
-// there yet.
+// model returns the owner, group and permissions for a result derived from the given sources. The
+// result itself may be among the sources, even if it does not exist yet.
 func (c *Context) model(name string, from []string) (model Attr, err error) {
 	err = pathErr("create", name, errNoSource)
 	for _, source := range from {
@@ -205,9 +212,10 @@ func (c *Context) model(name string, from []string) (model Attr, err error) {
 	return model, err
 }
 
-var errNoSource = &contextError{"made of no file that is there", fs.ErrInvalid}
+var errNoSource = &contextError{"no source file exists", fs.ErrInvalid}
 
-// modeFor returns the permissions of a file for one of a group: another group may do what everybody may.
+// modeFor adapts a's permissions to a file with group gid. If the groups differ, group and others
+// both get only the permissions that a grants to everyone.
 func modeFor(gid uint32, a Attr) fs.FileMode {
 	mode := a.Mode.Perm()&0o666 | 0o600
 	if gid != a.GID {
@@ -217,7 +225,8 @@ func modeFor(gid uint32, a Attr) fs.FileMode {
 	return mode
 }
 
-// inherit changes what is different in a, the attributes of the file at name.
+// inherit applies model to the file at name. a has the file's current attributes; only those that
+// differ are set.
 func (c *Context) inherit(name string, a, model Attr) error {
 	if a.UID != model.UID {
 		err := c.Chown(name, model.UID, model.GID)

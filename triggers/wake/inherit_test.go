@@ -8,7 +8,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestResultsOfPrivateFiles checks that who may not read a file does not get to read what is made of it.
+// TestResultsOfPrivateFiles checks that a user who cannot read a file cannot read results derived
+// from it.
 func TestResultsOfPrivateFiles(t *testing.T) {
 	for _, tt := range []struct{ mode, want fs.FileMode }{{0o600, 0o600}, {0o640, 0o640}, {0o444, 0o644}, {0o755, 0o644}} {
 		w := waketest.New(t, map[string]string{"/f.csv": "a,b\n1,2\n", "/old.json": "x"})
@@ -27,7 +28,7 @@ func TestResultsOfPrivateFiles(t *testing.T) {
 	}
 }
 
-// TestSeveralSources is about files that hold what was made of several: nobody reads there what is kept from them.
+// TestSeveralSources checks that a result is readable only by users who can read all its sources.
 func TestSeveralSources(t *testing.T) {
 	type owned struct {
 		uid, gid uint32
@@ -40,7 +41,7 @@ func TestSeveralSources(t *testing.T) {
 		{owned{7, 8, 0o664}, owned{7, 8, 0o640}, owned{7, 8, 0o640}},
 		{owned{7, 8, 0o664}, owned{7, 9, 0o660}, owned{7, 8, 0o600}},
 		{owned{7, 8, 0o600}, owned{9, 8, 0o600}, owned{0, 8, 0o600}},
-		{owned{}, owned{7, 8, 0o640}, owned{7, 8, 0o640}}, // there is no table yet
+		{owned{}, owned{7, 8, 0o640}, owned{7, 8, 0o640}}, // the table does not exist yet
 	} {
 		w := waketest.New(t, map[string]string{"/source": "x"})
 		set := func(name string, o owned) {

@@ -7,22 +7,30 @@ import (
 	"time"
 )
 
-// A LogLine is a line of a log.
+// A LogLine is a parsed line of a log file.
 type LogLine struct {
-	Time  time.Time // in UTC, which is also that of a clock without a zone; that of the line before it if it has none, else zero
-	Level string    // "error" (also what is worse), "warning", "info", "debug", or "" if the line does not say
-	Text  string    // without the end of the line; of a very long one the first 64 KiB
-	First bool      // no line before it had a time, and this one has
+	// Time is in UTC; a timestamp without a zone is taken as UTC. A line without a timestamp has
+	// the time of the previous line, or the zero time.
+	Time time.Time
+	// Level is "error" (or worse), "warning", "info", "debug", or "" if the line has none.
+	Level string
+	// Text is the line without its line ending, truncated to 64 KiB.
+	Text string
+	// First is true for the first line of the file that has a timestamp.
+	First bool
 }
 
-// maxLogLine is the most of a line that EachLogLine keeps, in bytes.
+// maxLogLine is the length in bytes to which EachLogLine truncates a line.
 const maxLogLine = 64 << 10
 
-// EachLogLine calls each for every line of a log, with its time and level as they are written by syslog, nginx, Apache,
-// journald, Kubernetes and Go, by slog and other loggers as text or JSON, and by all that begin a line with a date such as 2026-01-02.
-// A request that a web server answered with 5xx is an error, one with 4xx a warning, and others have no level.
+// EachLogLine calls each for every line of a log file, with the line's time and level. It
+// understands the formats of syslog, nginx, Apache, journald, Kubernetes and Go, the text and JSON
+// output of slog and similar loggers, and any line that starts with a date such as 2026-01-02. In
+// an access log, status 5xx is an error, 4xx is a warning, and other statuses have no level.
+//
+// Encodings, compression and errors from each are handled as in [Context.EachLine].
 func (c *Context) EachLogLine(name string, each func(line LogLine) error) error {
-	info, err := c.Stat(name) // syslog does not write the year
+	info, err := c.Stat(name) // for the year, which syslog omits
 	if err != nil {
 		return err
 	}
@@ -40,8 +48,8 @@ func (c *Context) EachLogLine(name string, each func(line LogLine) error) error 
 	})
 }
 
-// logTime finds the time at the beginning of a line: a clock, HH:MM, behind a date. One that begins with a space belongs to
-// the line before it.
+// logTime finds the timestamp near the start of a line: a date followed by HH:MM. A line that
+// starts with white space continues the previous line and has no timestamp.
 func logTime(line string, written time.Time) (time.Time, bool) {
 	if line == "" || line[0] == ' ' || line[0] == '\t' {
 		return time.Time{}, false
@@ -81,8 +89,8 @@ func atClock(day time.Time, clock string) (time.Time, bool) {
 	return day.Add(time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute + time.Duration(t.Second())*time.Second), err == nil
 }
 
-// zone reads the time zone that stands behind HH:MM and the rest of the clock, as what it is ahead of UTC: +02:00, +0200, +02 or
-// a name. It is 0 if there is none.
+// zone parses the time zone in s, the text after HH:MM, and returns its offset east of UTC. It
+// accepts +02:00, +0200, +02 and zone names, and returns 0 if there is no zone.
 func zone(s string) time.Duration {
 	s = strings.TrimLeft(s, ":.,0123456789")
 	rest := strings.TrimPrefix(s, " ")
@@ -101,7 +109,7 @@ func zone(s string) time.Duration {
 	}
 	for _, layout := range []string{"-07:00", "-0700", "-07"} {
 		if len(layout) == len("-07") && s[0] == ' ' {
-			break // it may be any number
+			break // too likely to be an unrelated number
 		}
 		if t, err := time.Parse(layout, rest); err == nil {
 			_, seconds := t.Zone()
@@ -111,14 +119,14 @@ func zone(s string) time.Duration {
 	return 0
 }
 
-// zones are the names that mail has for time zones, and those of Europe, by their hours ahead of UTC.
+// zones maps the zone names of email and of Europe to their hours east of UTC.
 var zones = map[string]int{
 	"EDT": -4, "EST": -5, "CDT": -5, "CST": -6, "MDT": -6, "MST": -7, "PDT": -7, "PST": -8,
 	"WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3,
 }
 
-// klog reads the first word of a line of klog or glog, such as E0102: a letter for the level, month and day, and maybe the year
-// before them.
+// klog parses the first word of a klog or glog line, such as E0102: a level letter, an optional
+// year, the month and the day.
 func klog(word string) (level int, date string, ok bool) {
 	if len(word) != len("E0102") && len(word) != len("E20260102") || !digits(word[1:]) {
 		return 0, "", false
@@ -127,8 +135,9 @@ func klog(word string) (level int, date string, ok bool) {
 	return level % 3, word[1:], level >= 0
 }
 
-// dateBefore reads the date that before ends with. Where it has no year, that is behind the clock or nowhere.
-func dateBefore(before, behind string, written time.Time) (time.Time, bool) {
+// dateBefore parses the date at the end of before, the text that precedes the time of day. If the
+// date has no year, the year is taken from after, or else from the file's modification time.
+func dateBefore(before, after string, written time.Time) (time.Time, bool) {
 	if before == "" || strings.IndexByte("T :", before[len(before)-1]) < 0 {
 		return time.Time{}, false
 	}
@@ -150,7 +159,8 @@ func dateBefore(before, behind string, written time.Time) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	date := before[len(before)-6:]
-	for _, word := range strings.Fields(behind[:min(len(behind), 24)]) { // "Jan  2 10:00:00.123 UTC 2026]"
+	// "Jan 2 10:00:00.123 UTC 2026]"
+	for _, word := range strings.Fields(after[:min(len(after), 24)]) {
 		if t, err := time.Parse("Jan _2 2006", date+" "+strings.Trim(word, "]:")); err == nil {
 			return t, true
 		}
@@ -158,10 +168,10 @@ func dateBefore(before, behind string, written time.Time) (time.Time, bool) {
 	return inYear("Jan _2", date, written)
 }
 
-// inYear reads a date without a year: the last such day before the log was written.
+// inYear parses a date without a year as the most recent such day before the log was written.
 func inYear(layout, date string, written time.Time) (time.Time, bool) {
 	t, err := time.Parse(layout+" 2006", date+" "+strconv.Itoa(written.Year()))
-	if err != nil { // no date, or 29 February of the year before
+	if err != nil { // not a date, or February 29 of the previous year
 		t, err = time.Parse(layout+" 2006", date+" "+strconv.Itoa(written.Year()-1))
 	} else if t.After(written.AddDate(0, 0, 1)) {
 		t = t.AddDate(-1, 0, 0)
@@ -169,7 +179,8 @@ func inYear(layout, date string, written time.Time) (time.Time, bool) {
 	return t, err == nil
 }
 
-// jsonTime returns the rest of a JSON line from the value of its time, and whether that is a number.
+// jsonTime returns the rest of a JSON line, starting at the value of its time field, and reports
+// whether that value is a number.
 func jsonTime(line string) (rest string, number bool) {
 	for _, key := range []string{`"time":`, `"ts":`, `"@timestamp":`, `"timestamp":`, `"date":`, `"t":`} {
 		if i := strings.Index(line, key); i >= 0 {
@@ -180,7 +191,8 @@ func jsonTime(line string) (rest string, number bool) {
 	return line, false
 }
 
-// unixTime reads the seconds, milliseconds, microseconds or nanoseconds since 1970 that a text begins with.
+// unixTime parses a Unix time in seconds, milliseconds, microseconds or nanoseconds at the start of
+// s.
 func unixTime(s string) (time.Time, bool) {
 	if end := strings.IndexAny(s, ",} "); end >= 0 {
 		s = s[:end]
@@ -192,7 +204,7 @@ func unixTime(s string) (time.Time, bool) {
 	return time.Unix(int64(n), 0).UTC(), err == nil && n > 0
 }
 
-// The words for levels, in lower case, for each of levelNames.
+// levels lists the lowercase synonyms of each of levelNames.
 var levels = [4][]string{
 	{"error", "fatal", "panic", "critical", "crit", "alert", "emerg", "emergency", "severe", "err", "eror", "dpanic"},
 	{"warning", "warn"},
@@ -202,7 +214,7 @@ var levels = [4][]string{
 
 var levelNames = [4]string{"error", "warning", "info", "debug"}
 
-// priorities are the levels of syslog's, which are from 0 to 7.
+// priorities maps the syslog severities, 0 to 7, to indexes of levelNames.
 var priorities = [8]int{0, 0, 0, 0, 1, 2, 2, 3}
 
 var levelOf = func() map[string]int {
@@ -215,10 +227,11 @@ var levelOf = func() map[string]int {
 	return m
 }()
 
-// logLevel finds what a line says of its own level: in a field, in brackets, by a syslog priority, by the status of a
-// request, or as a word in capitals.
+// logLevel finds a line's level in a field, a syslog priority, an HTTP status, brackets or an
+// uppercase word.
 func logLevel(line string) string {
-	if word, rest, _ := strings.Cut(line, " "); len(rest) > 2 && rest[2] == ':' { // a clock follows
+	// a time of day follows
+	if word, rest, _ := strings.Cut(line, " "); len(rest) > 2 && rest[2] == ':' {
 		if level, _, ok := klog(word); ok {
 			return levelNames[level]
 		}
@@ -259,7 +272,7 @@ func logLevel(line string) string {
 	return wordLevel(line)
 }
 
-// namedLevel reads the value of a field: a name, or a number as bunyan and pino write it.
+// namedLevel parses the value of a level field: a name, or a number as used by bunyan and pino.
 func namedLevel(value string) (string, bool) {
 	end := strings.IndexAny(value, "\", }+-")
 	if end >= 0 {
@@ -272,7 +285,8 @@ func namedLevel(value string) (string, bool) {
 	return levelNames[level], ok
 }
 
-// wordLevel finds the first word for a level: in capitals, or with a colon behind it as in "error: no space".
+// wordLevel finds the first level name that is in uppercase or is followed by a colon, as in
+// "error: no space".
 func wordLevel(line string) string {
 	first, found := len(line), ""
 	for level, words := range levels {

@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestLogLines reads lines as programs write them. The file is of 2 January 2026.
+// TestLogLines parses lines in common log formats. The file was modified on January 2, 2026.
 func TestLogLines(t *testing.T) {
 	for _, tt := range []struct{ line, time, level string }{
 		{"2026-01-02T10:00:01Z INFO GET /", "2026-01-02 10:00:01", "info"},
@@ -70,8 +70,8 @@ func TestLogLines(t *testing.T) {
 	}
 }
 
-// TestOneInstant has one instant as the clocks of three programs show it.
-func TestOneInstant(t *testing.T) {
+// TestLogTimeZones parses the same instant as three programs write it.
+func TestLogTimeZones(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/log": "2026-03-01T01:30:00+02:00 a\n2026-02-28T23:30:00Z b\n" + `{"ts":1772321400,"msg":"c"}`})
 	err := w.EachLogLine("/log", func(l wake.LogLine) error {
 		if got := l.Time.Format("2006-01-02 15:04 MST"); got != "2026-02-28 23:30 UTC" {
@@ -100,7 +100,7 @@ func TestLongLogLines(t *testing.T) {
 	}
 }
 
-// TestRotatedLogs reads what is left of a log by gzip, and by truncating it under a program that does not append.
+// TestRotatedLogs reads a gzipped log, and one that was truncated under a writer without O_APPEND.
 func TestRotatedLogs(t *testing.T) {
 	const line = "2026-01-02 10:00:01 WARN slow\n"
 	var packed bytes.Buffer

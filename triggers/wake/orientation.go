@@ -8,15 +8,15 @@ import (
 	"golang.org/x/image/draw"
 )
 
-// orientation returns how a camera was held, by the EXIF data of an image: 1 to 8 as EXIF counts them, 1 if there are none. What is wrong with
-// these data is no reason to have no thumbnail.
+// orientation returns the EXIF orientation of an image, 1 to 8. It returns 1 if the EXIF data is
+// missing or malformed, which should not prevent a thumbnail.
 func orientation(f io.ReadSeeker, find findEXIF) int {
 	if find == nil {
 		return 1
 	}
-	r := &pieces{f: f}
+	r := &fieldReader{f: f}
 	start := find(r)
-	head := r.at(start, 8) // EXIF data are a TIFF file: byte order, 42, where the first directory is
+	head := r.at(start, 8) // a TIFF header: byte order, 42, offset of the first directory
 	var order binary.ByteOrder = binary.BigEndian
 	if string(head[:2]) == "II" {
 		order = binary.LittleEndian
@@ -39,17 +39,17 @@ func orientation(f io.ReadSeeker, find findEXIF) int {
 	return 1
 }
 
-// findEXIF returns where the EXIF data of an image begin.
-type findEXIF func(r *pieces) int64
+// findEXIF returns the offset of an image's EXIF data.
+type findEXIF func(r *fieldReader) int64
 
-// pieces reads pieces of a file. After an error they are zeros.
-type pieces struct {
+// fieldReader reads small fields of a file at given offsets. After an error it returns zeros.
+type fieldReader struct {
 	f   io.ReadSeeker
 	b   [12]byte
 	err error
 }
 
-func (r *pieces) at(off int64, n int) []byte {
+func (r *fieldReader) at(off int64, n int) []byte {
 	if r.err == nil {
 		_, r.err = r.f.Seek(off, io.SeekStart)
 	}
@@ -62,20 +62,20 @@ func (r *pieces) at(off int64, n int) []byte {
 	return r.b[:n]
 }
 
-// none ends a search.
-func (r *pieces) none() int64 {
+// none marks the search as failed.
+func (r *fieldReader) none() int64 {
 	r.err = io.EOF
 	return 0
 }
 
 const exifMark = "Exif\x00\x00"
 
-func exifInJPEG(r *pieces) int64 {
-	for off := int64(2); ; { // segments: 0xff, what it is, length from itself on
+func exifInJPEG(r *fieldReader) int64 {
+	for off := int64(2); ; { // segments: 0xff, marker, length (including itself)
 		s := r.at(off, 10)
 		size := int64(binary.BigEndian.Uint16(s[2:]))
 		switch {
-		case s[0] != 0xff || s[1] == 0xda || size < 2: // 0xda: the image begins
+		case s[0] != 0xff || s[1] == 0xda || size < 2: // 0xda: start of scan
 			return r.none()
 		case s[1] == 0xff: // padding
 			off++
@@ -87,8 +87,8 @@ func exifInJPEG(r *pieces) int64 {
 	}
 }
 
-func exifInPNG(r *pieces) int64 {
-	for off := int64(8); ; { // chunks: length of the data, name, data, checksum
+func exifInPNG(r *fieldReader) int64 {
+	for off := int64(8); ; { // chunks: data length, name, data, checksum
 		s := r.at(off, 8)
 		switch string(s[4:]) {
 		case "eXIf":
@@ -100,12 +100,13 @@ func exifInPNG(r *pieces) int64 {
 	}
 }
 
-func exifInWebP(r *pieces) int64 {
-	for off := int64(12); r.err == nil; { // chunks: name, length of the data, data of an even length
+func exifInWebP(r *fieldReader) int64 {
+	// chunks: name, data length, data padded to an even length
+	for off := int64(12); r.err == nil; {
 		s := r.at(off, 8)
 		size := int64(binary.LittleEndian.Uint32(s[4:]))
 		if string(s[:4]) == "EXIF" {
-			if off += 8; string(r.at(off, 6)) == exifMark { // some write it there too
+			if off += 8; string(r.at(off, 6)) == exifMark { // some encoders add the JPEG prefix
 				off += 6
 			}
 			return off
@@ -115,9 +116,9 @@ func exifInWebP(r *pieces) int64 {
 	return 0
 }
 
-func exifInTIFF(*pieces) int64 { return 0 }
+func exifInTIFF(*fieldReader) int64 { return 0 }
 
-// upright turns and mirrors an image that was taken in an orientation.
+// upright rotates and mirrors an image to undo an EXIF orientation.
 func upright(img image.Image, orientation int) image.Image {
 	if orientation == 1 {
 		return img

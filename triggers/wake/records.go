@@ -14,25 +14,30 @@ import (
 	"unicode/utf8"
 )
 
-// The readers of records decode in compiled code and call the script once for each record, in the order of the file. A
-// call that returns fs.SkipAll ends the reading; another error ends it and is returned as it is. Memory is needed for
-// one record at a time.
+// The helpers in this file decode in compiled code and call the script once per record.
 
-// EachLine calls each for every line of a text file, without its end (\n or \r\n).
+// EachLine calls each for every line of a text file, in order, without the line ending (\n or
+// \r\n). It streams, so only one line needs to fit in memory. UTF-16 and Windows-1252 are converted
+// to UTF-8, and a gzip file is decompressed.
+//
+// If each returns fs.SkipAll, EachLine stops and returns nil. If it returns another error, EachLine
+// stops and returns that error.
 func (c *Context) EachLine(name string, each func(line string) error) error {
 	return c.plain(name, func(r *bufio.Reader) error {
 		return lines(r, 0, func(_ int, line []byte) error { return each(string(line)) })
 	})
 }
 
-// A Match is a line that Grep has found.
+// A Match is a line found by Grep.
 type Match struct {
-	Line  int      // from 1
-	Text  string   // without the end of the line
-	Group []string // the whole match, then the groups of the expression in it
+	Line  int      // starts at 1
+	Text  string   // the line, without its line ending
+	Group []string // the whole match, followed by the capture groups
 }
 
-// Grep calls each for every line of a text file that a regular expression, in the syntax of package regexp, matches.
+// Grep calls each for every line of a text file that matches expr, a regular expression in the
+// syntax of package regexp. Encodings, compression and errors from each are handled as in
+// [Context.EachLine].
 func (c *Context) Grep(name, expr string, each func(Match) error) error {
 	re, err := regexp.Compile(expr)
 	if err != nil {
@@ -52,13 +57,18 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 	})
 }
 
-// EachCSV calls each for every row of a table with a header line; a row is its values by column. Values stay text, as they are
-// written. It finds out the encoding (UTF-8, UTF-16, Windows-1252), the separator (comma, semicolon, tab, bar, or what a line
-// sep= says) and a title above the header. A column without a name is called "columnN", counting from 1, and the second of
-// one name "name_2". Spaces before a value are left out if one follows every separator; those behind it are part of the value.
+// EachCSV calls each for every row of a CSV file that has a header line. A row maps column names to
+// values, which are strings exactly as written. It streams, and handles compression and errors from
+// each as in [Context.EachLine].
 //
-// A record that is not well-formed, as the last of a file that was cut off, is left out: the others come, and then ErrFormat with
-// its line. A file with a hundred of them is read no further. It is ErrFormat at once if the table can be read in more than one way.
+// EachCSV detects the encoding (UTF-8, UTF-16 or Windows-1252), the separator (comma, semicolon,
+// tab, vertical bar, or the one in a "sep=" line) and a title above the header. An unnamed column
+// is called "columnN", counting from 1, and a repeated name becomes "name_2". Leading spaces are
+// dropped if every separator is followed by a space; trailing spaces are kept.
+//
+// A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
+// other rows and then returns ErrFormat with the line number. It gives up after 100 malformed
+// records. If the encoding, separator or header is ambiguous, it returns ErrFormat at once.
 func (c *Context) EachCSV(name string, each func(row map[string]string) error) error {
 	return c.records(name, func(r *bufio.Reader) error {
 		t, err := newTable(r)
@@ -84,8 +94,12 @@ func (c *Context) EachCSV(name string, each func(row map[string]string) error) e
 	})
 }
 
-// EachJSON calls each for every object of a file of JSON: one after the other, as in JSON lines, or in one array. Values are as
-// package json decodes them: numbers are float64, which rounds whole ones of more than 15 digits. It is ErrFormat, with the record's number, if the file is not well-formed.
+// EachJSON calls each for every object in a JSON file. The file holds either a sequence of objects,
+// as in JSON Lines, or one array of objects. Values are decoded as by encoding/json: numbers become
+// float64, which rounds integers of more than 15 digits. If the file is malformed, EachJSON returns
+// ErrFormat with the record number.
+//
+// It streams, and handles compression and errors from each as in [Context.EachLine].
 func (c *Context) EachJSON(name string, each func(record map[string]any) error) error {
 	return c.records(name, func(r *bufio.Reader) error {
 		return objects(r, false, func(d *json.Decoder) error {
@@ -93,14 +107,17 @@ func (c *Context) EachJSON(name string, each func(record map[string]any) error) 
 			if err := d.Decode(&v); err != nil {
 				return err
 			}
-			return called{each(v)}.err()
+			return callbackResult{each(v)}.err()
 		})
 	})
 }
 
-// JSONToCSV converts the objects of a file of JSON, as EachJSON reads them, to a CSV file with a header line and returns the number of
-// rows. Without columns they are the keys of all objects, in the order in which they first appear. A value that is no text is written as
-// JSON; one that is missing, or null, is empty. It streams; a file whose first object lacks some of the columns is read twice.
+// JSONToCSV converts the objects in src, read as by EachJSON, to a CSV file with a header line, and
+// returns the number of rows. If no columns are given, they are the keys of all objects, in order
+// of first appearance. A value that is not a string is written as JSON; a missing or null value is
+// left empty. dst inherits the owner and permissions of src.
+//
+// JSONToCSV streams. It reads src twice if the first object lacks some of the columns.
 func (c *Context) JSONToCSV(src, dst string, columns ...string) (rows int, err error) {
 	rows, all, err := c.jsonToCSV(src, dst, columns)
 	if len(all) > 0 && (err == nil || errors.Is(err, ErrFormat)) {
@@ -109,8 +126,8 @@ func (c *Context) JSONToCSV(src, dst string, columns ...string) (rows int, err e
 	return rows, err
 }
 
-// jsonToCSV is JSONToCSV in one go. It returns all columns if those that it found out at the first object were too few: then the
-// table is to be made again.
+// jsonToCSV makes one pass for JSONToCSV. If later objects have keys that the first one lacks, it
+// returns the full list of columns, and the caller must convert again.
 func (c *Context) jsonToCSV(src, dst string, columns []string) (rows int, all []string, err error) {
 	w, err := c.CreateFrom(dst, src)
 	if err != nil {
@@ -130,7 +147,8 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 	buffered := bufio.NewWriter(w)
 	out := csv.NewWriter(buffered)
 	write := func(record []string) error {
-		if len(record) == 1 && record[0] == "" { // package csv would leave the line empty, which is no record
+		// package csv would write an empty line, which readers skip
+		if len(record) == 1 && record[0] == "" {
 			out.Flush()
 			_, err := buffered.WriteString("\"\"\n")
 			return err
@@ -160,16 +178,16 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 		if !given && rows == 1 {
 			columns, row = all, make([]string, len(all))
 			if err := write(columns); err != nil {
-				return called{err}.err()
+				return callbackResult{err}.err()
 			}
 		}
 		if !given && len(all) > len(columns) {
-			return nil // only the columns are still of interest
+			return nil // a second pass is needed; only collect the columns
 		}
 		for i, key := range columns {
 			row[i] = values[key]
 		}
-		return called{write(row)}.err()
+		return callbackResult{write(row)}.err()
 	})
 	out.Flush()
 	if err == nil {
@@ -181,25 +199,25 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 	return rows, all, err
 }
 
-// object reads an object: its keys in their order and its values as they are written to CSV.
+// object reads one JSON object and returns its keys in order, and its values formatted for CSV.
 func object(d *json.Decoder) (keys []string, values map[string]string, err error) {
 	t, err := d.Token()
 	if err != nil {
 		return nil, nil, err
 	}
 	if t != json.Delim('{') {
-		return nil, nil, fmt.Errorf("%v where an object is needed", t)
+		return nil, nil, fmt.Errorf("%v where an object is expected", t)
 	}
 	values = make(map[string]string)
 	for d.More() {
 		t, err := d.Token()
 		if err != nil {
-			return nil, nil, inside(err)
+			return nil, nil, noEOF(err)
 		}
-		key := t.(string) // it is a key
+		key := t.(string) // keys are always strings
 		var raw json.RawMessage
 		if err := d.Decode(&raw); err != nil {
-			return nil, nil, inside(err)
+			return nil, nil, noEOF(err)
 		}
 		text := string(raw)
 		switch {
@@ -222,30 +240,30 @@ func object(d *json.Decoder) (keys []string, values map[string]string, err error
 		values[key] = text
 	}
 	_, err = d.Token()
-	return keys, values, inside(err)
+	return keys, values, noEOF(err)
 }
 
-// inside is an error of reading where something must follow.
-func inside(err error) error {
+// noEOF turns io.EOF into io.ErrUnexpectedEOF.
+func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// called is the result of what was called for a record, to tell it from an error of the record.
-type called struct{ result error }
+// callbackResult wraps the error of a callback to distinguish it from a decoding error.
+type callbackResult struct{ result error }
 
-func (c called) err() error {
+func (c callbackResult) err() error {
 	if c.result == nil {
 		return nil
 	}
 	return c
 }
 
-func (c called) Error() string { return c.result.Error() }
+func (c callbackResult) Error() string { return c.result.Error() }
 
-// objects calls each with a decoder before every object of a file.
+// objects calls each once per object in a file, with the decoder positioned at the object.
 func objects(r *bufio.Reader, number bool, each func(*json.Decoder) error) error {
 	d := json.NewDecoder(r)
 	if number {
@@ -264,7 +282,7 @@ func objects(r *bufio.Reader, number bool, each func(*json.Decoder) error) error
 			array = b[0] == '['
 			break
 		}
-		r.Discard(1) //nolint:errcheck // it was peeked
+		r.Discard(1) // cannot fail after Peek
 	}
 	if array {
 		if _, err := d.Token(); err != nil {
@@ -278,22 +296,22 @@ func objects(r *bufio.Reader, number bool, each func(*json.Decoder) error) error
 				if _, err = d.Token(); err == io.EOF {
 					return nil
 				}
-				err = errors.New("more after the end of the array")
+				err = errors.New("unexpected data after the array")
 			}
-			err = inside(err)
+			err = noEOF(err)
 			return &badRecord{fmt.Errorf("record %d: %w", n, err)}
 		}
 		err := each(d)
-		if c, ok := err.(called); ok {
+		if c, ok := err.(callbackResult); ok {
 			return c.result
 		}
 		if err == io.EOF && !array {
 			return nil
 		}
-		err = inside(err)
+		err = noEOF(err)
 		switch err.(type) {
 		case *fs.PathError, *badRecord:
-			return err // of the file, or of the text in it
+			return err // an I/O or encoding error
 		}
 		if err != nil {
 			return &badRecord{fmt.Errorf("record %d: %w", n, err)}
@@ -301,12 +319,13 @@ func objects(r *bufio.Reader, number bool, each func(*json.Decoder) error) error
 	}
 }
 
-// records opens a file, calls read with the text in it, and says of which file an error of the format is.
+// records opens a file and calls read with its decoded text. It adds the file name to format
+// errors.
 func (c *Context) records(name string, read func(*bufio.Reader) error) error {
 	return c.text(name, true, read)
 }
 
-// plain is records for text without a format, where what has no certain reading is passed on as it is.
+// plain is like records, but passes text of an unknown encoding through instead of failing.
 func (c *Context) plain(name string, read func(*bufio.Reader) error) error {
 	return c.text(name, false, read)
 }
@@ -317,7 +336,8 @@ func (c *Context) text(name string, strict bool, read func(*bufio.Reader) error)
 		return err
 	}
 	if whole {
-		size := min(bufferSize, 3*len(data)+utf8.UTFMax) // for what becomes of it in UTF-8, at most three times as much
+		// conversion to UTF-8 at most triples the size
+		size := min(bufferSize, 3*len(data)+utf8.UTFMax)
 		if bytes.HasPrefix(data, []byte(gzipMagic)) {
 			size = bufferSize
 		}
@@ -331,9 +351,9 @@ func (c *Context) text(name string, strict bool, read func(*bufio.Reader) error)
 	return readText(name, f, bufferSize, strict, read)
 }
 
-// readText calls read with the text in f, which is the file at name, through buffers of size bytes.
+// readText calls read with the decoded text of f, the file at name, using buffers of size bytes.
 func readText(name string, f io.Reader, size int, strict bool, read func(*bufio.Reader) error) error {
-	r, err := unpacked(bufio.NewReaderSize(f, size))
+	r, err := decompress(bufio.NewReaderSize(f, size))
 	if err == nil {
 		err = read(newText(r, size, strict))
 	}
@@ -346,20 +366,22 @@ func readText(name string, f io.Reader, size int, strict bool, read func(*bufio.
 	return err
 }
 
-// badRecord says that the file is not what it should be, other than an error that a call for a record has returned.
+// badRecord marks an error in the file's format, as opposed to an I/O error or an error from a
+// callback.
 type badRecord struct{ err error }
 
 func (b *badRecord) Error() string { return b.err.Error() }
 
-// lines calls each for every line, with its number from 1. Of one longer than most bytes it gets the beginning; 0 is no limit.
-func lines(r *bufio.Reader, most int, each func(n int, line []byte) error) error {
+// lines calls each for every line, with its number, starting at 1. Lines are truncated to limit
+// bytes; 0 means no limit.
+func lines(r *bufio.Reader, limit int, each func(n int, line []byte) error) error {
 	var long []byte
 	for n := 1; ; n++ {
 		line, err := r.ReadSlice('\n')
 		if err == bufio.ErrBufferFull {
 			long = long[:0]
 			for err == bufio.ErrBufferFull {
-				if most == 0 || len(long) < most {
+				if limit == 0 || len(long) < limit {
 					long = append(long, line...)
 				}
 				line, err = r.ReadSlice('\n')
@@ -373,8 +395,8 @@ func lines(r *bufio.Reader, most int, each func(n int, line []byte) error) error
 		if len(line) > 0 {
 			line = bytes.TrimSuffix(line, []byte("\n"))
 			line = bytes.TrimSuffix(line, []byte("\r"))
-			if most > 0 {
-				line = line[:min(len(line), most)]
+			if limit > 0 {
+				line = line[:min(len(line), limit)]
 			}
 			if err := each(n, line); err != nil {
 				return err

@@ -97,7 +97,7 @@ var jsonTests = []struct{ text, records, csv, err string }{
 	{"{\"a\":1},", "[map[a:1]]", "a\n1\n", "record 2: invalid character ','"},
 	{"[{\"a\":1}", "[map[a:1]]", "a\n1\n", "record 2: "},
 	{"[{\"a\":1}]x", "[map[a:1]]", "a\n1\n", "record 2: "},
-	{"[{\"a\":1}][]", "[map[a:1]]", "a\n1\n", "record 2: more after the end"},
+	{"[{\"a\":1}][]", "[map[a:1]]", "a\n1\n", "record 2: unexpected data after the array"},
 	{"[1]", "[]", "", "record 1: "},
 }
 
@@ -132,7 +132,7 @@ func TestEachJSON(t *testing.T) {
 	}
 }
 
-// TestLateColumns has a column that only the last of many objects has.
+// TestLateColumns converts a file in which only the last of many objects has one of the columns.
 func TestLateColumns(t *testing.T) {
 	const n = 200_000
 	w := waketest.New(t, map[string]string{"/f": strings.Repeat("{\"a\":\"x\"}\n", n) + "{\"late\":1}"})

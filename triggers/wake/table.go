@@ -11,26 +11,26 @@ import (
 	"unicode/utf8"
 )
 
-// A table is what people call a CSV file: records with a header, separated by whatever their program separates them by.
-// Where the first records leave more than one reading, opening it fails and says how to mend the file.
+// A table reads a CSV file with a header line and a detected separator. If the first records are
+// ambiguous, opening it fails with an error that says how to fix the file.
 type table struct {
 	in      *csv.Reader
-	lines   *lineReader // what in reads
-	columns []string    // each name once
+	lines   *lineReader // the source of in
+	columns []string    // unique names
 
-	bad    error // why the first record that was left out is none
-	badNum int   // how many were left out
+	bad    error // the error of the first skipped record
+	badNum int   // number of skipped records
 }
 
-// maxBad is with how many bad records a file is given up.
+// maxBad is the number of malformed records after which reading stops.
 const maxBad = 100
 
-// newTable reads up to the header. There are no columns if there is none.
+// newTable reads through the header. If there is no header, the table has no columns.
 func newTable(r *bufio.Reader) (*table, error) {
 	sample, err := r.Peek(bufferSize / 4)
-	comma, header, open := findHeader(sample, err != nil)
-	if open != nil {
-		return nil, &badRecord{open}
+	comma, header, ambiguity := findHeader(sample, err != nil)
+	if ambiguity != nil {
+		return nil, &badRecord{ambiguity}
 	}
 	t := &table{lines: &lineReader{r: r}}
 	t.in = csv.NewReader(t.lines)
@@ -51,13 +51,13 @@ func newTable(r *bufio.Reader) (*table, error) {
 	}
 }
 
-// next returns the values of the next row, which are valid until the next call, or io.EOF. Empty rows are left out, and so are
-// records that are none: they are the error at the end.
+// next returns the values of the next row, or io.EOF. They are valid until the next call. Empty
+// rows and malformed records are skipped; the latter are reported in place of io.EOF.
 func (t *table) next() ([]string, error) {
 	for len(t.columns) > 0 {
 		record, line, err := t.read()
 		if err == io.EOF && t.bad != nil {
-			return nil, t.leftOut("")
+			return nil, t.skipped("")
 		}
 		if err == nil {
 			if max(len(record), len(t.columns)) > 1 && filled(record) == 0 {
@@ -75,13 +75,13 @@ func (t *table) next() ([]string, error) {
 			t.bad = err
 		}
 		if t.badNum == maxBad {
-			return nil, t.leftOut(", and the rest of the file")
+			return nil, t.skipped(", and the rest of the file")
 		}
 	}
 	return nil, io.EOF
 }
 
-// read returns the next record and its line.
+// read returns the next record and its line number.
 func (t *table) read() (record []string, line int, err error) {
 	record, err = t.in.Read()
 	if bareQuote(err) {
@@ -95,24 +95,26 @@ func (t *table) read() (record []string, line int, err error) {
 	return record, line, err
 }
 
-// bareQuote tells whether a record of one line has a quote inside of a value that is not in quotes, where splitLine helps.
+// bareQuote reports whether err is about a quote inside an unquoted value of a single-line record.
+// splitLine can parse such a record.
 func bareQuote(err error) bool {
 	parse, ok := err.(*csv.ParseError)
 	return ok && parse.Err == csv.ErrBareQuote && parse.StartLine == parse.Line
 }
 
-func (t *table) leftOut(more string) error {
+func (t *table) skipped(more string) error {
 	if t.badNum == 1 {
 		return &badRecord{t.bad}
 	}
-	return &badRecord{fmt.Errorf("%w (the first of %d that are left out%s)", t.bad, t.badNum, more)}
+	return &badRecord{fmt.Errorf("%w (the first of %d skipped records%s)", t.bad, t.badNum, more)}
 }
 
-// lineReader reads a line at a time, so that the one in which package csv finds a fault is known.
+// lineReader returns at most one line per Read, so that the line in which package csv finds an
+// error is available.
 type lineReader struct {
 	r    *bufio.Reader
-	line []byte // the last, as far as it was read
-	rest []byte // what is still to be read of it
+	line []byte // the current line, as far as it has been read
+	rest []byte // the part not yet returned by Read
 }
 
 // Read implements io.Reader.
@@ -133,7 +135,8 @@ func (l *lineReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// splitLine returns the fields of a line in which quotes stand inside of values, as in 5" pipe,2; none if it is malformed otherwise.
+// splitLine splits a line that has quotes inside unquoted values, as in 5" pipe,2. It returns nil
+// if the line is malformed in another way.
 func splitLine(text []byte, comma rune, trim bool) (fields []string) {
 	for rest, more := strings.TrimRight(string(text), "\r\n"), true; more; {
 		if trim {
@@ -164,7 +167,7 @@ func splitLine(text []byte, comma rune, trim bool) (fields []string) {
 	return fields
 }
 
-// malformed tells what is wrong with a CSV file from what is wrong with reading it.
+// malformed wraps a CSV parse error in a badRecord and returns I/O errors unchanged.
 func malformed(err error) error {
 	if parse, ok := err.(*csv.ParseError); ok {
 		return &badRecord{parse}
@@ -172,7 +175,7 @@ func malformed(err error) error {
 	return err
 }
 
-// columnNames gives a column without a name its number, and the second of one name a number behind it.
+// columnNames names unnamed columns by their position, and adds a numeric suffix to repeated names.
 func columnNames(header []string) []string {
 	names := make([]string, len(header))
 	taken := map[string]bool{}
@@ -195,11 +198,12 @@ func columnNames(header []string) []string {
 	return names
 }
 
-// separators are those that are looked for, the usual one first.
+// separators lists the candidate separators, most common first.
 const separators = ",;\t|"
 
-// findHeader finds the separator and the line of the header in the beginning of a table, of which it may be the whole.
-func findHeader(sample []byte, whole bool) (comma rune, line int, open error) {
+// findHeader detects the separator and the header's line number in a sample from the start of a
+// file. whole is set if the sample is the entire file. The error describes an ambiguity.
+func findHeader(sample []byte, whole bool) (comma rune, line int, ambiguity error) {
 	candidates := separators
 	first, _, _ := bytes.Cut(sample, []byte("\n"))
 	first = bytes.Trim(first, "\"\r")
@@ -207,7 +211,7 @@ func findHeader(sample []byte, whole bool) (comma rune, line int, open error) {
 	if given {
 		candidates = string(first[4:])
 		if r, size := utf8.DecodeRune(first[4:]); size != len(first)-4 || r == '"' {
-			return 0, 0, fmt.Errorf("line 1: %q is not one separator", candidates)
+			return 0, 0, fmt.Errorf("line 1: %q is not a valid separator", candidates)
 		}
 	}
 	best := layout{comma: ',', line: 1}
@@ -224,50 +228,52 @@ func findHeader(sample []byte, whole bool) (comma rune, line int, open error) {
 		}
 	}
 	if rival != nil {
-		return 0, 0, fmt.Errorf("line %d: %.80q can be separated by %q and by %q; write the line sep=%c above it to say by which",
+		return 0, 0, fmt.Errorf("line %d: %.80q could be separated by %q or by %q; add a line such as sep=%c above it",
 			best.line, first, best.comma, rival.comma, rival.comma)
 	}
 	if given && best.comma == ',' {
 		best.comma, _ = utf8.DecodeRuneInString(candidates)
 	}
-	return best.comma, best.line, best.open
+	return best.comma, best.line, best.ambiguity
 }
 
-// spaced tells whether a space follows a separator everywhere: then it is one of words, or the space belongs to it.
+// spaced reports whether every separator is followed by a space. In that case it is either
+// punctuation in prose, or the space is part of the separator.
 func spaced(sample []byte, comma rune) bool {
 	return comma != '\t' && bytes.Count(sample, []byte(string(comma))) == bytes.Count(sample, []byte(string(comma)+" "))
 }
 
-// A layout is how a table looks with one separator.
+// A layout describes how a sample parses with one separator.
 type layout struct {
-	comma rune
-	sure  certainty
-	width int   // of the first record
-	line  int   // of the header
-	open  error // if the header may be another
+	comma     rune
+	sure      certainty
+	width     int   // number of fields in the first record
+	line      int   // line number of the header
+	ambiguity error // set if another line could be the header
 }
 
 type certainty uint8
 
 const (
-	single    certainty = iota // it separates nothing
-	irregular                  // rows have other numbers of fields than the first
-	titled                     // all rows below some records have the same number of fields
-	regular                    // all rows have
+	single    certainty = iota // every row has one field
+	irregular                  // rows differ in their number of fields
+	titled                     // all rows below a title have the same number of fields
+	regular                    // all rows have the same number of fields
 )
 
-// row is a record of the sample that is not empty.
+// row is a non-empty record of the sample.
 type row struct {
 	fields []string
 	line   int
-	gap    bool // an empty line or record is above it
+	gap    bool // an empty line or record precedes it
 }
 
-// layOut finds the header if comma is the separator: the first record, or the one below a title.
+// layOut parses the sample with comma as the separator and finds the header: the first record, or
+// the first below a title.
 func layOut(sample []byte, comma rune, whole, given bool) layout {
 	rows := sampleRows(sample, comma, whole)
 	if given && len(rows) > 0 {
-		rows = rows[1:] // the line that says so
+		rows = rows[1:] // skip the sep= line
 	}
 	l := layout{comma: comma, line: 1}
 	if len(rows) == 0 {
@@ -290,7 +296,8 @@ func layOut(sample []byte, comma rune, whole, given bool) layout {
 	case start == 0 && l.width > 1:
 		l.sure = regular
 		if filled(rows[0].fields)+1 < filled(rows[header].fields) && areNames(rows[header].fields) && hasNumbersBelow(rows[header:]) {
-			l.open = fmt.Errorf("line %d: %.80q lacks the names of columns, and line %d has them; remove one of the two lines",
+			l.ambiguity = fmt.Errorf("line %d: %.80q lacks column names, but line %d has them; "+
+				"remove one of the two lines",
 				l.line, strings.Join(rows[0].fields, string(comma)), rows[header].line)
 		}
 	case start == 0:
@@ -298,14 +305,15 @@ func layOut(sample []byte, comma rune, whole, given bool) layout {
 	default:
 		l.sure = irregular
 		if start < 10 && len(rows)-start > 1 && len(rows[start].fields) > 1 && areNames(rows[start].fields) {
-			l.open = fmt.Errorf("line %d: %.80q is a title or a header that lacks names, for line %d has %d fields; put an empty line below a title, or name all columns",
+			l.ambiguity = fmt.Errorf("line %d: %.80q could be a title or an incomplete header, "+
+				"because line %d has %d fields; put an empty line below a title, or name all columns",
 				l.line, strings.Join(rows[0].fields, string(comma)), rows[start].line, len(rows[start].fields))
 		}
 	}
 	return l
 }
 
-// sampleRows reads the first records of a sample, up to one that is not well-formed.
+// sampleRows reads the first records of a sample, stopping at a malformed one.
 func sampleRows(sample []byte, comma rune, whole bool) []row {
 	in := csv.NewReader(bytes.NewReader(sample))
 	in.Comma, in.FieldsPerRecord, in.TrimLeadingSpace = comma, -1, spaced(sample, comma)
@@ -325,7 +333,8 @@ func sampleRows(sample []byte, comma rune, whole bool) []row {
 		} else if err == nil {
 			line, _ = in.FieldPos(0)
 		}
-		if err != nil || !whole && in.InputOffset() == int64(len(sample)) { // the last may be cut off
+		// the last record may be truncated
+		if err != nil || !whole && in.InputOffset() == int64(len(sample)) {
 			break
 		}
 		if len(fields) > 1 && filled(fields) == 0 {
@@ -338,7 +347,7 @@ func sampleRows(sample []byte, comma rune, whole bool) []row {
 	return rows
 }
 
-// fits tells whether a record is a row of a table with so many columns. Empty fields behind the last do no harm.
+// fits reports whether a record has the given number of columns. Extra empty fields are allowed.
 func fits(record []string, columns int) bool {
 	return len(record) >= columns && filled(record[columns:]) == 0
 }
@@ -352,7 +361,7 @@ func sameWidth(rows []row) bool {
 	return true
 }
 
-// filled counts the fields that are not empty.
+// filled counts the non-empty fields.
 func filled(fields []string) (n int) {
 	for _, f := range fields {
 		if strings.TrimSpace(f) != "" {
@@ -362,7 +371,7 @@ func filled(fields []string) (n int) {
 	return n
 }
 
-// areNames tells whether a record can be a header: a number is no name.
+// areNames reports whether a record could be a header: it has several values and none is a number.
 func areNames(fields []string) bool {
 	for _, f := range fields {
 		if isNumber(f) {
@@ -376,8 +385,8 @@ func isNumber(field string) bool {
 	return strings.ContainsAny(field, "0123456789") && strings.Trim(field, "0123456789.,:-/+% €$") == ""
 }
 
-// isTitle tells whether what is above a record that can be the header is a title for certain: an empty line is below it, or
-// it is one field that is no column's name.
+// isTitle reports whether the rows above a possible header are clearly a title: an empty line
+// follows them, or each has a single value that does not look like a column name.
 func isTitle(above, table []row) bool {
 	if table[0].gap {
 		return true
@@ -392,7 +401,7 @@ func isTitle(above, table []row) bool {
 	return words || len(above[0].fields) > 2 || hasNumbersBelow(table)
 }
 
-// hasNumbersBelow tells whether a column has a name and below that nothing but numbers.
+// hasNumbersBelow reports whether some named column contains only numbers.
 func hasNumbersBelow(table []row) bool {
 	for column, name := range table[0].fields {
 		numbers := name != ""

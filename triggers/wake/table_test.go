@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// inUTF16 writes a text in UTF-16, low or high byte first.
+// inUTF16 encodes s as UTF-16, little-endian if low is set.
 func inUTF16(s string, low bool) string {
 	var out []byte
 	for _, u := range utf16.Encode([]rune(s)) {
@@ -26,10 +26,10 @@ func inUTF16(s string, low bool) string {
 	return string(out)
 }
 
-// people is a table as a program writes it. Each of the others is the same as people and their programs save it.
+// people is a plain CSV file. The tests read the same table in other dialects and encodings.
 const people = "name,city,price\nJosé,\"Ulm, Söflingen\",2.50\nAnn,Bonn,10\n"
 
-func TestTablesAsTheyCome(t *testing.T) {
+func TestCSVDialects(t *testing.T) {
 	const want = "[map[city:Ulm, Söflingen name:José price:2.50] map[city:Bonn name:Ann price:10]]"
 	semicolons := "name;city;price\nJosé;Ulm, Söflingen;2.50\nAnn;Bonn;10\n"
 	tabs := strings.ReplaceAll(semicolons, ";", "\t")
@@ -66,7 +66,7 @@ func TestTablesAsTheyCome(t *testing.T) {
 	}
 }
 
-// wholeHost reads a file in one request, as a node does with small ones.
+// wholeHost reads a file in one request, as a node does for small files.
 type wholeHost struct {
 	*waketest.Host
 	content string
@@ -74,7 +74,7 @@ type wholeHost struct {
 
 func (h wholeHost) ReadWhole(string) ([]byte, bool, error) { return []byte(h.content), true, nil }
 
-// rows reads a table piece by piece and as a whole, which must be the same.
+// rows reads a table both streaming and in one request, and checks that the results agree.
 func rows(t *testing.T, content string) (string, error) {
 	t.Helper()
 	w := waketest.New(t, map[string]string{"/f": content})
@@ -89,12 +89,12 @@ func rows(t *testing.T, content string) (string, error) {
 	got, err := read(w.Context)
 	whole, werr := read(wake.NewContext(wholeHost{w.Host, content}, wake.Invocation{}))
 	if whole != got || fmt.Sprint(werr) != fmt.Sprint(err) {
-		t.Errorf("%q: %s, %v as a whole, but %s, %v piece by piece", content, whole, werr, got, err)
+		t.Errorf("%q: %s, %v in one request, but %s, %v when streamed", content, whole, werr, got, err)
 	}
 	return got, err
 }
 
-func TestTablesOfOtherKinds(t *testing.T) {
+func TestUnusualCSV(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"name;price\nJosé;2,50\nAnn;3,75\n", "[map[name:José price:2,50] map[name:Ann price:3,75]]"},
 		{"Prices\n\nname;price\nJosé;2,50\nAnn;3,75\n", "[map[name:José price:2,50] map[name:Ann price:3,75]]"},
@@ -115,18 +115,19 @@ func TestTablesOfOtherKinds(t *testing.T) {
 	}
 }
 
-// TestTablesWithoutOneReading checks that nothing is guessed, and that the error says where, what and how to mend it.
-func TestTablesWithoutOneReading(t *testing.T) {
+// TestAmbiguousCSV checks that ambiguous files are rejected, and that the error gives the line, the
+// problem and the fix.
+func TestAmbiguousCSV(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
-		{"a,b;c\n1,2;3\n", `line 1: "a,b;c" can be separated by ',' and by ';'; write the line sep=; above it to say by which`},
-		{"name\nAda,Ulm\nBob,Bonn\n", `line 1: "name" is a title or a header that lacks names, for line 2 has 2 fields; put an empty line below a title, or name all columns`},
-		{"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n", `line 1: "Details,,,Values" lacks the names of columns, and line 2 has them; remove one of the two lines`},
-		{"a,b\nÄ,ö\nJos\xe9,2\n", `line 3: "Jos\xe9" is not in UTF-8 as the rest is; save the file as UTF-8`},
-		{"a,b\n1,W\xb3adys\xb3aw\n", `line 2: "W\xb3adys\xb3aw" is neither in UTF-8 nor in Windows-1252; save the file as UTF-8`},
-		{"a,b\n1,\xcc\xee\xf1\xea\xe2\xe0\n", `line 2: "\xcc\xee\xf1\xea\xe2\xe0" is neither in UTF-8 nor in Windows-1252; save the file as UTF-8`},
-		{"a,b\n1,\xc1\xc0\xbe\xb9\xb6\xf4\n", `line 2: "\xc1\xc0\xbe\xb9\xb6\xf4" is neither in UTF-8 nor in Windows-1252; save the file as UTF-8`},
+		{"a,b;c\n1,2;3\n", `line 1: "a,b;c" could be separated by ',' or by ';'; add a line such as sep=; above it`},
+		{"name\nAda,Ulm\nBob,Bonn\n", `line 1: "name" could be a title or an incomplete header, because line 2 has 2 fields; put an empty line below a title, or name all columns`},
+		{"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n", `line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines`},
+		{"a,b\nÄ,ö\nJos\xe9,2\n", `line 3: "Jos\xe9" is not UTF-8, unlike the rest of the file; save the file as UTF-8`},
+		{"a,b\n1,W\xb3adys\xb3aw\n", `line 2: "W\xb3adys\xb3aw" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
+		{"a,b\n1,\xcc\xee\xf1\xea\xe2\xe0\n", `line 2: "\xcc\xee\xf1\xea\xe2\xe0" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
+		{"a,b\n1,\xc1\xc0\xbe\xb9\xb6\xf4\n", `line 2: "\xc1\xc0\xbe\xb9\xb6\xf4" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
 		{"a;b\n1;2,5\n2;3,5;x\n", "record on line 3: wrong number of fields"},
-		{"a\n1,2\n3,4\n", "record on line 2: wrong number of fields (the first of 2 that are left out)"},
+		{"a\n1,2\n3,4\n", "record on line 2: wrong number of fields (the first of 2 skipped records)"},
 		{"sep=;\na;b\n1\n", "record on line 3: wrong number of fields"},
 	} {
 		got, err := rows(t, tt.text)
@@ -136,15 +137,16 @@ func TestTablesWithoutOneReading(t *testing.T) {
 	}
 }
 
-// TestTornTables has tables that were cut off, or have a stray quote: all else is read, and the error names the line.
-func TestTornTables(t *testing.T) {
+// TestMalformedCSVRecords reads files that are truncated or have a stray quote. All other rows are
+// delivered, and the error names the line.
+func TestMalformedCSVRecords(t *testing.T) {
 	const quote = `extraneous or missing " in quoted-field`
 	for _, tt := range []struct{ text, want, json, err string }{
 		{"t,v\n1,2\n3,4\n5", "[map[t:1 v:2] map[t:3 v:4]]", "2", "record on line 4: wrong number of fields"},
 		{"t,v\n1,2\n3,\"4", "[map[t:1 v:2]]", "1", "parse error on line 3, column 5: " + quote},
 		{"t,v\n1,\"2\" x\n3,4\n5,6\n", "[map[t:3 v:4] map[t:5 v:6]]", "2", "parse error on line 2, column 5: " + quote},
-		{"t,v\n1\n3,4\n5\n", "[map[t:3 v:4]]", "1", "record on line 2: wrong number of fields (the first of 2 that are left out)"},
-		{"t,v\n1,2\n" + strings.Repeat("1\n", 200) + "3,4\n", "[map[t:1 v:2]]", "1", "record on line 3: wrong number of fields (the first of 100 that are left out, and the rest of the file)"},
+		{"t,v\n1\n3,4\n5\n", "[map[t:3 v:4]]", "1", "record on line 2: wrong number of fields (the first of 2 skipped records)"},
+		{"t,v\n1,2\n" + strings.Repeat("1\n", 200) + "3,4\n", "[map[t:1 v:2]]", "1", "record on line 3: wrong number of fields (the first of 100 skipped records, and the rest of the file)"},
 		{"t,v\n1,5\" pipe\n3,4\n", "[map[t:1 v:5\" pipe] map[t:3 v:4]]", "2", ""},
 		{"t;v;w\n\"a;\"\"b\"\"\";5\" x 3\";\"\"\r\n", "[map[t:a;\"b\" v:5\" x 3\" w:]]", "1", ""},
 		{"For 5\" pipes\n\nt,v\n1,2\n3,4\n", "[map[t:1 v:2] map[t:3 v:4]]", "2", ""},
@@ -165,15 +167,15 @@ func TestTornTables(t *testing.T) {
 	}
 }
 
-// TestLongTables reads characters that lie across the pieces in which files are read, and measures that no more memory is
-// held for a longer file.
+// TestLongTables reads characters that span chunk boundaries, and checks that memory use does not
+// grow with the file.
 func TestLongTables(t *testing.T) {
 	held := map[int]uint64{}
 	for _, n := range []int{20_000, 200_000} {
 		for name, row := range map[string]string{"UTF-8": "é€𝄞,1\n", "Windows-1252": "\xe9 \x80,1\n"} {
 			w := waketest.New(t, map[string]string{"/f": "a,b\n" + strings.Repeat(row, n)})
 			want := map[string]string{"UTF-8": "é€𝄞", "Windows-1252": "é €"}[name]
-			count, most := 0, uint64(0)
+			count, limit := 0, uint64(0)
 			var before, now runtime.MemStats
 			runtime.GC()
 			runtime.ReadMemStats(&before)
@@ -184,14 +186,14 @@ func TestLongTables(t *testing.T) {
 				if count%(n/4) == 0 {
 					runtime.GC()
 					runtime.ReadMemStats(&now)
-					most = max(most, now.HeapAlloc-min(now.HeapAlloc, before.HeapAlloc))
+					limit = max(limit, now.HeapAlloc-min(now.HeapAlloc, before.HeapAlloc))
 				}
 				return nil
 			})
 			if err != nil || count != n {
 				t.Errorf("%s: %d of %d rows, %v", name, count, n, err)
 			}
-			held[n] = max(held[n], most)
+			held[n] = max(held[n], limit)
 		}
 	}
 	if held[200_000] > 4<<20 {
@@ -199,7 +201,7 @@ func TestLongTables(t *testing.T) {
 	}
 }
 
-func TestTextAsItComes(t *testing.T) {
+func TestTextEncodings(t *testing.T) {
 	for name, content := range map[string]string{
 		"UTF-16":       inUTF16("\ufeffGärten\r\nund Häuser", true),
 		"no mark":      inUTF16("Gärten\r\nund Häuser", false),
@@ -230,7 +232,7 @@ func TestTextAsItComes(t *testing.T) {
 	if err != nil || records != 1 {
 		t.Error(records, err)
 	}
-	// What has no certain reading is no error in plain text: it passes as it is.
+	// In plain text, an unknown encoding is not an error: the bytes pass through.
 	w = waketest.New(t, map[string]string{"/f": "ä b\xffc\n\x00\x01\xe4"})
 	var got []string
 	if err := w.EachLine("/f", func(line string) error { got = append(got, line); return nil }); err != nil || fmt.Sprintf("%q", got) != `["ä b\xffc" "\x00\x01\xe4"]` {

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// ReadText returns a text file, in whatever encoding it was saved, as UTF-8 with \n at the ends of its lines.
+// ReadText returns the contents of a text file as UTF-8, with \n line endings. Encodings and
+// compression are handled as in [Context.EachLine].
 func (c *Context) ReadText(name string) (string, error) {
 	var all []byte
 	err := c.plain(name, func(r *bufio.Reader) (err error) {
@@ -21,8 +22,10 @@ func (c *Context) ReadText(name string) (string, error) {
 	return strings.ReplaceAll(string(all), "\r\n", "\n"), err
 }
 
-// CSVToJSON converts a table, as EachCSV reads it, to a JSON array of one object per row, with the columns in their order,
-// and returns the number of rows. Values stay text. If records were left out, the array has all others. It streams. The result takes over owner and permissions of src.
+// CSVToJSON converts src, read as by EachCSV, to a JSON array with one object per row, and returns
+// the number of rows. Keys keep the order of the columns, and values remain strings. If malformed
+// records were skipped, the array has all other rows and the error is ErrFormat. dst inherits the
+// owner and permissions of src. CSVToJSON streams.
 func (c *Context) CSVToJSON(src, dst string) (rows int, err error) {
 	w, err := c.CreateFrom(dst, src)
 	if err != nil {
@@ -50,7 +53,7 @@ func csvToJSON(w io.Writer, r *bufio.Reader) (rows int, err error) {
 	out := bufio.NewWriter(w)
 	out.WriteByte('[')
 	var line []byte
-	var bad error // what of the file was left out
+	var bad error // reports the skipped records
 	for {
 		record, err := t.next()
 		if _, ok := err.(*badRecord); ok {
@@ -91,15 +94,16 @@ func csvToJSON(w io.Writer, r *bufio.Reader) (rows int, err error) {
 }
 
 func appendJSON(b []byte, s string) []byte {
-	q, _ := json.Marshal(s) // a string always marshals
+	q, _ := json.Marshal(s) // marshaling a string cannot fail
 	return append(b, q...)
 }
 
-// maxWord is the longest word that Words reports, in bytes; longer runs of letters are not words.
+// maxWord is the length of the longest word that Words counts, in bytes.
 const maxWord = 64
 
-// Words returns how often each word occurs in a text file. A word is a run of letters, with their accents, and digits of at
-// least two and at most 64 bytes, in lower case and Unicode's composed form. Bytes that are no text separate words. It streams.
+// Words counts how often each word occurs in a text file. A word is a run of letters, combining
+// marks and digits that is 2 to 64 bytes long. Words are converted to lowercase and normalized to
+// Unicode NFC. Invalid bytes separate words. Words streams the file.
 func (c *Context) Words(name string) (map[string]int, error) {
 	counts := map[string]int{}
 	word := make([]byte, 0, maxWord+utf8.UTFMax)

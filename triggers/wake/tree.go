@@ -11,12 +11,13 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 )
 
-// dirPage is how many entries one request lists.
+// dirPage is the number of directory entries that one request fetches.
 const dirPage = 1000
 
 func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// withParents runs do, and if that fails for want of p's parents, creates them and runs it again.
+// withParents runs do. If that fails because p's parent directories are missing, it creates them
+// and runs do again.
 func (c *Context) withParents(p string, do func() error) error {
 	err := do()
 	if !isNotExist(err) || p == "/" {
@@ -28,7 +29,8 @@ func (c *Context) withParents(p string, do func() error) error {
 	return do()
 }
 
-// MkdirAll creates a directory and its missing parents with mode 0755. It is no error if it exists.
+// MkdirAll creates a directory and its missing parents with mode 0755. It returns nil if the
+// directory already exists.
 func (c *Context) MkdirAll(name string) error {
 	p, err := c.begin("mkdir", name)
 	if err != nil {
@@ -67,7 +69,8 @@ func (c *Context) mkdirAll(p string) error {
 	return err
 }
 
-// ReadDir lists a directory in the order of the names. Symbolic links are not followed.
+// ReadDir returns the entries of a directory, sorted by name. An entry for a symbolic link
+// describes the link itself.
 func (c *Context) ReadDir(name string) ([]FileInfo, error) {
 	p, err := c.begin("readdir", name)
 	if err != nil {
@@ -86,7 +89,7 @@ func (c *Context) ReadDir(name string) ([]FileInfo, error) {
 		for _, a := range page {
 			all = append(all, FileInfo{a})
 		}
-		// A page that goes backwards would never end.
+		// A host whose pages do not advance would make this loop forever.
 		if last := page[len(page)-1].Name; last > after {
 			after = last
 		} else {
@@ -99,7 +102,8 @@ func (c *Context) ReadDir(name string) ([]FileInfo, error) {
 	}
 }
 
-// RemoveAll removes a file, or a directory with all it contains. It is no error if there is nothing.
+// RemoveAll removes a file, or a directory and everything in it. It returns nil if name does not
+// exist.
 func (c *Context) RemoveAll(name string) error {
 	p, err := c.begin("remove", name)
 	if err != nil {
@@ -133,8 +137,9 @@ func (c *Context) removeAll(p string) error {
 	return c.host.Remove(p)
 }
 
-// Glob returns the paths of all files and directories that match a pattern, in ascending order. Beside what path.Match
-// knows, ** matches any number of directories and {a,b} either of two.
+// Glob returns the sorted paths of all files and directories that match pattern. The syntax is that
+// of path.Match, with two additions: ** matches any number of directories, and {a,b} matches a or
+// b.
 func (c *Context) Glob(pattern string) ([]string, error) {
 	p, err := clean(pattern)
 	if err != nil {
@@ -158,9 +163,11 @@ func (c *Context) Glob(pattern string) ([]string, error) {
 	return slices.Compact(found), nil
 }
 
-// Walk calls visit for everything below root and for root itself, parents first, in the order of the names. A visit
-// that returns fs.SkipDir skips a directory, fs.SkipAll the rest; another error ends the walk. Symbolic links are not
-// followed. The path given is absolute.
+// Walk calls visit for root and for everything below it, with absolute paths. It visits a directory
+// before its entries, and entries in name order. It does not follow symbolic links.
+//
+// visit can return fs.SkipDir to skip a directory, or fs.SkipAll to stop. Any other error stops the
+// walk and is returned.
 func (c *Context) Walk(root string, visit func(name string, info FileInfo) error) error {
 	info, err := c.Lstat(root)
 	if err != nil {
@@ -185,7 +192,7 @@ func (c *Context) walk(name string, info FileInfo, visit func(string, FileInfo) 
 	}
 	entries, err := c.ReadDir(name)
 	if isNotExist(err) {
-		return nil // visit has removed it
+		return nil // visit removed it
 	}
 	if err != nil {
 		return err
@@ -201,7 +208,8 @@ func (c *Context) walk(name string, info FileInfo, visit func(string, FileInfo) 
 	return nil
 }
 
-// FS returns the filesystem as an fs.FS for the packages that read from one. Its paths have no leading slash.
+// FS returns the filesystem as an fs.FS, for packages that accept one. As io/fs requires, its paths
+// have no leading slash.
 func (c *Context) FS() fs.FS { return ioFS{c} }
 
 type ioFS struct{ c *Context }

@@ -1,7 +1,7 @@
-// Package wake is what a wakefs trigger script imports: the [Event] that woke it and the [Context] through which
-// it reads and changes the filesystem.
+// Package wake is the API for wakefs trigger scripts. A script's handler receives an [Event] that
+// says what happened, and a [Context] through which it reads and changes the filesystem.
 //
-// A script is one Go file with directives and a handler:
+// A script is a single Go file with directives and a handler:
 //
 //	//wake:on arrive /inbox/**/*.csv !temporary
 //	//wake:budget cpu=2s wall=10s memory=64MiB
@@ -17,31 +17,37 @@
 //		return c.WriteFileFrom("/outbox/"+e.Name+".txt", data, e.Path)
 //	}
 //
-// With a directive such as //wake:batch 100 5s it has, in place of Handle, a handler of many events at once, the
-// acknowledgement of all of which appears with what it writes:
+// To handle many events in one invocation, add a directive such as //wake:batch 100 5s and define
+// HandleBatch instead of Handle. The whole batch is acknowledged atomically with the handler's
+// changes:
 //
 //	func HandleBatch(c *wake.Context, events []wake.Event) error
 //
-// It is ordinary Go, so gopls, go vet and go test work on it; package waketest runs a handler against files in
-// memory. The package may have any name.
+// A script is ordinary Go with any package name, so gopls, go vet and go test work on it. Package
+// waketest runs a handler against an in-memory filesystem.
 //
-// # What a handler can rely on
+// # Guarantees
 //
-// It sees the committed state of the filesystem plus its own changes. Nothing it writes is visible to anybody
-// else until it returns nil; then all of it appears at once, together with the acknowledgement of the event. If it
-// returns an error, panics or exceeds its budget, nothing of it appears and the event is tried again. It acts with
-// the identity of the script's owner. A handler may run more than once before it succeeds. The one thing that is not undone
-// then is what it has sent by [Context.HTTP].
+// Each invocation is a transaction. The handler sees the committed state of the filesystem plus its
+// own changes, and acts with the identity of the script's owner. Its changes stay invisible until
+// it returns nil. Then they commit atomically, together with the acknowledgment of the event.
 //
-// Package-level variables may keep their values between invocations on the same worker; never rely on it.
+// If the handler returns an error, panics or exceeds its budget, its changes are discarded and the
+// event is retried. A handler may therefore run several times for one event. Requests sent with
+// [Context.HTTP] are the only effect that is not rolled back.
+//
+// Package-level variables may keep their values between invocations on the same worker, but do not
+// rely on it.
 //
 // # Conventions
-//
-// Paths are absolute, "/" separated, and start at the root of the filesystem; relative ones are refused with
-// [io/fs.ErrInvalid]. Errors are *[io/fs.PathError] and satisfy errors.Is with the errors of io/fs and of this
-// package. Creating a file creates its missing parent directories. All methods of a Context may be called from
-// several goroutines, but a handler must not return before the goroutines it started have ended: its worker process
-// would be thrown away. A Context is dead once Handle has returned.
+//   - Paths are absolute and slash-separated, and start at the root of the filesystem, not at the
+//     mount point. Relative paths fail with [io/fs.ErrInvalid].
+//   - Errors are of type *[io/fs.PathError]. Use errors.Is to compare them with the errors of io/fs
+//     and of this package.
+//   - Creating a file also creates its missing parent directories.
+//   - The methods of a Context are safe for concurrent use. A handler must wait for the goroutines
+//     that it starts; otherwise its worker process is discarded.
+//   - A Context cannot be used after its handler has returned.
 package wake
 
 import "time"
@@ -49,53 +55,57 @@ import "time"
 // An EventType says what happened to a file.
 type EventType string
 
-// The types of events. A script names those that wake it in its //wake:on directives.
+// The event types. A script subscribes to them with //wake:on directives, and to Every with
+// //wake:every.
 const (
-	// Arrive: a complete file is now at Path. It was closed after having been written, or renamed or linked to there.
-	// This is what dropping a file means, for cp, mv and rsync alike.
+	// Arrive means that a complete file is now at Path: it was closed after writing, or it was
+	// renamed or linked there. Use it to process new files, whether they come from cp, mv or rsync.
 	Arrive EventType = "arrive"
-	// Create: a new file, directory or symbolic link exists at Path. A file is usually still empty.
+	// Create means that a file, directory or symbolic link was created at Path. A file is usually
+	// still empty.
 	Create EventType = "create"
-	// Close: a file was closed after having been written.
+	// Close means that a file was closed after writing.
 	Close EventType = "close"
-	// Rename: OldPath is now Path.
+	// Rename means that OldPath was renamed to Path.
 	Rename EventType = "rename"
-	// Remove: Path is gone.
+	// Remove means that Path was removed.
 	Remove EventType = "remove"
-	// Attrib: mode, owner, times or extended attributes of Path changed.
+	// Attrib means that the mode, owner, times or extended attributes of Path changed.
 	Attrib EventType = "attrib"
-	// Every: it is time, says a //wake:every directive. There is no file: Path and Name are empty, and Time is the time
-	// of the schedule, which may have passed while no node ran.
+	// Every means that the schedule of a //wake:every directive is due. Path and Name are empty.
+	// Time is the scheduled time, which can be well in the past if no node was running then.
 	Every EventType = "every"
 )
 
-// EventTypes returns every type of event, in the order of their constants.
+// EventTypes returns all event types, in the order in which they are declared.
 func EventTypes() []EventType {
 	return []EventType{Arrive, Create, Close, Rename, Remove, Attrib, Every}
 }
 
-// An Event tells a handler why it was woken. What it says about the file held when the event happened; the file may
-// have changed or gone since.
+// An Event describes why a handler was woken. Its fields describe the file at the time of the
+// event; the file may have been changed or removed since.
 type Event struct {
 	Type    EventType
-	Path    string    // absolute
-	OldPath string    // absolute; the path before, of a Rename and of an Arrive by renaming, else ""
+	Path    string    // absolute path of the file
+	OldPath string    // previous path, for a Rename or an Arrive caused by a rename; otherwise ""
 	Name    string    // the last element of Path
 	Ino     uint64    // inode number
-	Version uint64    // grows with every change of the inode
+	Version uint64    // increases with every change to the inode
 	Size    int64     // bytes
 	UID     uint32    // owner of the file
 	GID     uint32    // group of the file
 	Time    time.Time // when the change was made
-	Chain   []string  // triggers whose effects led to this event, oldest first; empty if a person's change did
+	// triggers whose changes led to this event, oldest first; empty for a user's change
+	Chain []string
 }
 
-// A Budget bounds one invocation. A zero field means that nothing of it is allowed, not that it is unbounded.
+// A Budget holds the resource limits of one invocation. A zero field allows nothing; it does not
+// mean unlimited.
 type Budget struct {
-	CPU    time.Duration // processor time, user and system
-	Wall   time.Duration // from the start of the invocation
-	Memory int64         // bytes beyond what an idle worker uses
+	CPU    time.Duration // CPU time, user plus system
+	Wall   time.Duration // elapsed time since the invocation started
+	Memory int64         // bytes, on top of what an idle worker uses
 	Read   int64         // bytes of file data read
 	Write  int64         // bytes of file data written
-	Ops    int64         // requests made of the filesystem
+	Ops    int64         // number of filesystem requests
 }

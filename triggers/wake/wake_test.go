@@ -47,7 +47,7 @@ func TestErrors(t *testing.T) {
 		}
 	}
 	if w.Exists("/new") {
-		t.Error("a rename of nothing created a directory")
+		t.Error("renaming a missing file created a directory")
 	}
 }
 
@@ -107,7 +107,7 @@ func TestReadDirPages(t *testing.T) {
 	}
 }
 
-// TestStreams reads and writes in pieces of many sizes.
+// TestStreams reads and writes in chunks of many sizes.
 func TestStreams(t *testing.T) {
 	data := make([]byte, 1<<20+12345)
 	for i := range data {
@@ -155,7 +155,8 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// TestEnd checks that what a handler forgot to close is written, and that it is dead afterwards.
+// TestEnd checks that End flushes the writers that a handler left open, and that the Context fails
+// afterwards.
 func TestEnd(t *testing.T) {
 	w := waketest.New(t, nil)
 	out, err := w.Create("/f")
@@ -164,7 +165,7 @@ func TestEnd(t *testing.T) {
 	}
 	io.WriteString(out, "kept")
 	if a, _ := w.Host.Stat("/f", true); a.Size != 0 {
-		t.Fatal("nothing was gathered, so the test shows nothing")
+		t.Fatal("nothing was buffered, so the test is vacuous")
 	}
 	if err := wake.End(w.Context); err != nil {
 		t.Fatal(err)
@@ -191,7 +192,8 @@ func TestLeft(t *testing.T) {
 	}
 }
 
-// TestOps reads and writes a file in many ways: each takes about one operation for each MiB, as budgets are told of.
+// TestOps reads and writes a file in many ways. Each must take about one operation per MiB, as the
+// documentation of budgets says.
 func TestOps(t *testing.T) {
 	const size = 20
 	line := strings.Repeat("x", 63) + "\n"
@@ -239,7 +241,7 @@ func TestOps(t *testing.T) {
 		t.Error("the copy differs")
 	}
 
-	// Who jumps about in a file reads no more than is of use.
+	// Random access must not cause much useless read-ahead.
 	f, err := w.Open("/f")
 	if err != nil {
 		t.Fatal(err)
@@ -259,8 +261,9 @@ func TestOps(t *testing.T) {
 	f.Close()
 }
 
-// TestManyOpen reads many files at once: their buffers must not take the memory of the function.
-func TestManyOpen(t *testing.T) {
+// TestManyOpenFiles reads many files at once. Their buffers must not use up the function's memory
+// budget.
+func TestManyOpenFiles(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/f": strings.Repeat("x", 3<<20)})
 	read := func() int64 {
 		before := w.Left().Ops
@@ -277,6 +280,6 @@ func TestManyOpen(t *testing.T) {
 		return before - w.Left().Ops
 	}
 	if first, second := read(), read(); first < 20*9 || first != second {
-		t.Errorf("%d and %d operations: the buffers had 1 MiB each, or were not given back", first, second)
+		t.Errorf("%d and %d operations: the buffers had 1 MiB each, or were not released", first, second)
 	}
 }

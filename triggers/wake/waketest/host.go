@@ -15,8 +15,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// The bounds of the file system: symbolic links that one path goes through, bytes of a name, of a link's target and of an extended attribute;
-// dirSize is what a directory says of its size.
+// Filesystem limits: the number of symbolic links in one path, and the length in bytes of a name, a
+// link target and an extended attribute. dirSize is the size that every directory reports.
 const (
 	maxLinks  = 40
 	maxName   = 255
@@ -25,12 +25,13 @@ const (
 	dirSize   = 4096
 )
 
-// Host is a wake.Host over files in memory. It does what the file system of a cluster does for a function of root: no permission is checked.
-// All files belong to user 1000 at first, whose symbolic links count as the function's own; see
-// [Host.Lchown] for those of other users.
-// It may be used by several goroutines.
+// Host is an in-memory wake.Host. It behaves as a cluster does for a function owned by root: it
+// checks no permissions. All files initially belong to user 1000, whose symbolic links count as the
+// function's own; use [Host.Lchown] to make links of other users. A Host is safe for concurrent
+// use.
 type Host struct {
-	// Serve answers HTTP requests; nil refuses them. Secrets are those that there are. Set both before the handler runs.
+	// Serve handles the script's HTTP requests; if it is nil, they are refused. Secrets holds the
+	// values for Context.Secret. Set both before the handler runs.
 	Serve   func(r wake.Request) (wake.Response, error)
 	Secrets map[string]string
 
@@ -46,10 +47,10 @@ var (
 	_ wake.Outbound = (*Host)(nil)
 )
 
-// HTTP implements wake.Outbound by Serve.
+// HTTP implements wake.Outbound by calling Serve.
 func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {
 	if h.Serve == nil {
-		return wake.Response{}, fmt.Errorf("%s %s: nobody serves it; set Serve of the waketest.Host: %w", r.Method, r.URL, fs.ErrPermission)
+		return wake.Response{}, fmt.Errorf("%s %s: no HTTP handler; set waketest.Host.Serve: %w", r.Method, r.URL, fs.ErrPermission)
 	}
 	return h.Serve(r)
 }
@@ -59,7 +60,7 @@ func (h *Host) Secret(name string) (string, error) {
 	if v, ok := h.Secrets[name]; ok {
 		return v, nil
 	}
-	return "", fmt.Errorf("there is no secret %s; put it into Secrets of the waketest.Host: %w", name, fs.ErrNotExist)
+	return "", fmt.Errorf("secret %s is not set; add it to waketest.Host.Secrets: %w", name, fs.ErrNotExist)
 }
 
 // node is one inode; hard links share it.
@@ -71,8 +72,9 @@ type node struct {
 	xattrs   map[string][]byte
 }
 
-// NewHost returns a Host with the files given, by absolute path. A path that ends in a slash is a directory. now is
-// the clock for the times of files; nil means a fixed time.
+// NewHost returns a Host that holds the given files, a map from absolute paths to contents. A path
+// that ends in a slash is a directory. now supplies file timestamps; if it is nil, they are all
+// [Time].
 func NewHost(files map[string]string, now func() time.Time) *Host {
 	if now == nil {
 		now = func() time.Time { return Time }
@@ -136,7 +138,7 @@ func (h *Host) drop(dir *node, name string) {
 	h.touch(dir)
 }
 
-// touch notes that the contents were changed, changed that something was.
+// touch records a change to n's contents, and changed records any change to n.
 func (h *Host) touch(n *node) {
 	n.attr.ModTime = h.now()
 	h.changed(n)
@@ -147,7 +149,7 @@ func (h *Host) changed(n *node) {
 	n.attr.ChangeTime = h.now()
 }
 
-// info is what a function is told of a node under a name.
+// info returns the attributes of n as a function sees them under the given name.
 func (n *node) info(name string) wake.Attr {
 	a := n.attr
 	a.Name = name
@@ -162,7 +164,7 @@ func (n *node) info(name string) wake.Attr {
 	return a
 }
 
-// find is walk for what must exist.
+// find resolves a path that must exist.
 func (h *Host) find(name string, follow bool) (*node, error) {
 	_, _, n, err := h.walk(name, follow)
 	if err == nil && n == nil {
@@ -171,7 +173,7 @@ func (h *Host) find(name string, follow bool) (*node, error) {
 	return n, err
 }
 
-// place is walk for what must not exist.
+// place resolves a path that must not exist yet.
 func (h *Host) place(name string) (dir *node, last string, err error) {
 	dir, last, n, err := h.walk(name, false)
 	if err == nil && n != nil {
@@ -397,7 +399,7 @@ func (h *Host) GetXattr(name, attr string) ([]byte, error) {
 	return slices.Clone(v), nil
 }
 
-// checkXattr says what is wrong with the name of an extended attribute, or with its value.
+// checkXattr validates the name and value of an extended attribute.
 func checkXattr(name string, value []byte) error {
 	space, rest, _ := strings.Cut(name, ".")
 	switch {
@@ -475,7 +477,7 @@ func (h *Host) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Hos
 	defer h.mu.Unlock()
 	dir, last, n, err := h.walk(name, true)
 	if _, _, link, no := h.walk(name, false); no == nil && link != nil && flag&(wake.OpenCreate|wake.OpenExcl) == wake.OpenCreate|wake.OpenExcl {
-		err = fs.ErrExist // also a symbolic link that leads to nothing
+		err = fs.ErrExist // including a dangling symbolic link
 	}
 	switch {
 	case err != nil:
@@ -496,7 +498,7 @@ func (h *Host) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Hos
 	return &file{h: h, n: n, flag: flag}, n.info(path.Base(name)), nil
 }
 
-// maxFile bounds a file, in bytes, as it lives in memory.
+// maxFile is the maximum file size in bytes. It is low because files are held in memory.
 const maxFile = 1 << 30
 
 func (n *node) resize(size int64) {
@@ -512,7 +514,7 @@ type file struct {
 	h    *Host
 	n    *node
 	flag wake.OpenFlag
-	// written says that the version grows when the file is closed: until then nobody else sees what was written.
+	// written makes Close increase the version: in a cluster, writes become visible only then.
 	written bool
 }
 

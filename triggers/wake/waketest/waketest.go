@@ -1,4 +1,5 @@
-// Package waketest runs trigger scripts in an ordinary go test, against files in memory and without a cluster:
+// Package waketest runs trigger scripts in an ordinary go test, on an in-memory filesystem and
+// without a cluster:
 //
 //	func TestHandle(t *testing.T) {
 //		w := waketest.New(t, map[string]string{"/inbox/a.csv": "x,y\n1,2\n"})
@@ -8,7 +9,8 @@
 //		if got := w.Read("/outbox/a.json"); got != want { … }
 //	}
 //
-// The handler runs as compiled Go, without a sandbox; its budget bounds nothing but is what [wake.Context.Left] tells.
+// The handler runs as compiled Go, without a sandbox. Its budget is not enforced; it only
+// determines what [wake.Context.Left] reports.
 package waketest
 
 import (
@@ -21,29 +23,30 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Time is what the clock shows in a test.
+// Time is the fixed time that Context.Now returns in a test.
 var Time = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// Key is what Key returns in a test.
+// Key is the idempotency key that Context.Key returns in a test.
 const Key = "00112233445566778899aabbccddeeff"
 
-// Budget is what a handler is told that it may use.
+// Budget is the budget that Context.Budget returns in a test. It is not enforced.
 var Budget = wake.Budget{
 	CPU: 10 * time.Second, Wall: time.Minute, Memory: 128 << 20, Read: 1 << 30, Write: 1 << 30, Ops: 100_000,
 }
 
-// World is a filesystem in memory with a Context over it.
+// World is an in-memory filesystem with a Context to pass to a handler.
 type World struct {
 	*wake.Context
 	Host *Host
 
 	tb testing.TB
-	mu sync.Mutex // guards logs; leaf
+	mu sync.Mutex // guards logs; leaf lock
 	// logs holds the lines that the handler logged.
 	logs []string
 }
 
-// New returns a World that holds files, by absolute path. A path that ends in a slash is a directory.
+// New returns a World that holds the given files, a map from absolute paths to contents. A path
+// that ends in a slash is a directory.
 func New(tb testing.TB, files map[string]string) *World {
 	tb.Helper()
 	w := &World{Host: NewHost(files, nil), tb: tb}
@@ -59,7 +62,7 @@ func New(tb testing.TB, files map[string]string) *World {
 	return w
 }
 
-// Event returns an event of type typ about the file at name, which need not exist.
+// Event returns an event of type typ for the file at name, which need not exist.
 func (w *World) Event(typ wake.EventType, name string) wake.Event {
 	e := wake.Event{Type: typ, Path: name, Name: path.Base(name), Time: Time}
 	if a, err := w.Host.Stat(name, true); err == nil {
@@ -68,10 +71,10 @@ func (w *World) Event(typ wake.EventType, name string) wake.Event {
 	return e
 }
 
-// Arrive is Event for wake.Arrive.
+// Arrive is short for Event(wake.Arrive, name).
 func (w *World) Arrive(name string) wake.Event { return w.Event(wake.Arrive, name) }
 
-// Read returns the contents of a file. The test fails if it cannot be read.
+// Read returns the contents of a file. It fails the test on error.
 func (w *World) Read(name string) string {
 	w.tb.Helper()
 	data, err := w.ReadFile(name)
@@ -81,7 +84,8 @@ func (w *World) Read(name string) string {
 	return string(data)
 }
 
-// Write replaces the contents of a file, creating it and its parents. The test fails if it cannot.
+// Write replaces the contents of a file, creating the file and its parents if needed. It fails the
+// test on error.
 func (w *World) Write(name, data string) {
 	w.tb.Helper()
 	if err := w.WriteFile(name, []byte(data)); err != nil {
@@ -89,7 +93,7 @@ func (w *World) Write(name, data string) {
 	}
 }
 
-// Files returns all regular files with their contents.
+// Files returns the contents of all regular files, by path.
 func (w *World) Files() map[string]string {
 	w.tb.Helper()
 	files := map[string]string{}

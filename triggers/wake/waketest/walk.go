@@ -9,11 +9,12 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// owner is the user and group of new files, and so of the symbolic links that a function makes.
+// owner is the user and group of new files, including the symbolic links that a function creates.
 const owner = 1000
 
-// walk resolves name to its directory, last element and node (nil if missing), following a last
-// symbolic link if follow is set. The directory of the root is nil.
+// walk resolves name to its parent directory, its last element and its node, which is nil if it
+// does not exist. If follow is set, a symbolic link in the last element is followed. The parent of
+// the root is nil.
 func (h *Host) walk(name string, follow bool) (dir *node, last string, n *node, err error) {
 	w := walker{trail: []*node{h.root}}
 	err = w.along(name, follow)
@@ -28,16 +29,16 @@ func (h *Host) walk(name string, follow bool) (dir *node, last string, n *node, 
 	return nil, "", nil, err
 }
 
-// walker is the state of one path's resolution.
+// walker holds the state of one path resolution.
 type walker struct {
-	trail []*node // from the root, without symbolic links that were followed
-	last  string  // the name of the trail's end, or of a last element that is missing there
+	trail []*node // the nodes from the root down, excluding followed symbolic links
+	last  string  // name of the last node in trail, or of a final element missing from it
 	links int
 }
 
 func (w *walker) end() *node { return w.trail[len(w.trail)-1] }
 
-// along moves the walker along a path that starts at the end of its trail.
+// along resolves a path relative to the end of the trail.
 func (w *walker) along(rest string, follow bool) error {
 	for rest != "" {
 		var name string
@@ -73,7 +74,7 @@ func (w *walker) along(rest string, follow bool) error {
 	return nil
 }
 
-// through moves the walker to the target of a symbolic link, if a node would.
+// through follows a symbolic link, under the same rules as a wakefs node.
 func (w *walker) through(link *node) error {
 	if w.links++; w.links > maxLinks {
 		return wake.ErrLoop
@@ -92,7 +93,7 @@ func (w *walker) through(link *node) error {
 	return err
 }
 
-// backtracks reports whether a link's target enters a folder and leaves it again.
+// backtracks reports whether a link target enters a directory and leaves it again through "..".
 func backtracks(target string) bool {
 	entered := false
 	for name := range strings.SplitSeq(target, "/") {
@@ -104,8 +105,8 @@ func backtracks(target string) bool {
 	return false
 }
 
-// Lchown sets the owner and group of a file without following a symbolic link there. With it a
-// test makes another user's link, which a function follows only to that user's files.
+// Lchown sets the owner and group of a file without following a symbolic link. A test can use it to
+// create another user's link, which a function follows only to that user's files.
 func (h *Host) Lchown(name string, uid, gid uint32) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -117,8 +118,9 @@ func (h *Host) Lchown(name string, uid, gid uint32) error {
 	return err
 }
 
-// Guards returns the attributes of source, followed by those of its folders that result is not in.
-// [wake.Context.WriteFileFrom] and its relatives derive a result's permissions from them.
+// Guards returns the attributes of source, followed by those of its parent directories that do not
+// contain result. [wake.Context.WriteFileFrom] and related methods derive a result's permissions
+// from them.
 func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -127,7 +129,7 @@ func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 		return nil, err
 	}
 	if err := to.along(path.Dir(result), true); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		to.trail = nil // no folder counts as shared; writing the result reports the error
+		to.trail = nil // assume no common directory; writing the result will report the error
 	}
 	guards := []wake.Attr{from.end().info("")}
 	for i, folder := range from.trail[:len(from.trail)-1] {
