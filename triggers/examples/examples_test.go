@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// sample is a file of a script's testdata.
+// sample returns a file from a script's testdata.
 func sample(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(name)
@@ -44,7 +44,8 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// TestAPI compiles a script with every method that package wake has: what scripts know of it is generated.
+// TestAPI compiles a script that uses every method of package wake, to check the generated
+// bindings.
 func TestAPI(t *testing.T) {
 	src := "//wake:on arrive /**\npackage api\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\n" +
 		"func Handle(c *wake.Context, e wake.Event) error { return nil }\n\n"
@@ -58,8 +59,8 @@ func TestAPI(t *testing.T) {
 	}
 }
 
-// TestOpsSuffice compares budgets: what ends a script that reads and writes large files is read or write and not ops. With
-// little memory, or many open files, an operation is 256 KiB.
+// TestOpsSuffice checks that a script with large files runs out of its read or write budget before
+// its ops budget. With little memory or many open files, one operation moves 256 KiB.
 func TestOpsSuffice(t *testing.T) {
 	for _, s := range Library() {
 		spec, err := script.Parse(s.Name, map[string]string{s.Name + ".go": string(s.Source)})
@@ -67,12 +68,13 @@ func TestOpsSuffice(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b := spec.Budget; b.Ops < (b.Read+b.Write)/(256<<10)+1000 {
-			t.Errorf("%s: ops=%d is too little for read=%d MiB and write=%d MiB", s.Name, b.Ops, b.Read>>20, b.Write>>20)
+			t.Errorf("%s: ops=%d is too low for read=%d MiB and write=%d MiB", s.Name, b.Ops, b.Read>>20, b.Write>>20)
 		}
 	}
 }
 
-// TestLibraryRuns deploys each script and runs it in a worker. That it does the right thing is shown by its own test.
+// TestLibraryRuns deploys each script and runs it in a worker. Each script's own test checks its
+// behavior in detail.
 func TestLibraryRuns(t *testing.T) {
 	files := map[string]string{
 		"/photos/a.png":  "\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x00\x01\x00\x00\x00\x01\x08\x06\x00\x00\x00\x1f\x15\xc4\x89\x00\x00\x00\rIDATx\x9cc\xf8\xcf\xc0\xf0\x1f\x00\x05\x00\x01\xff\x89\x99=\x1d\x00\x00\x00\x00IEND\xaeB`\x82",
@@ -95,7 +97,7 @@ func TestLibraryRuns(t *testing.T) {
 	tests := map[string]struct {
 		event       wake.EventType
 		path        string
-		out, expect string // a file that it leaves, by glob, and how that begins
+		out, expect string // glob of an output file, and the start of its contents
 	}{
 		"thumbnail":  {wake.Arrive, "/photos/a.png", "/photos/thumbs/a.png", ""},
 		"csv2json":   {wake.Arrive, "/inbox/a.csv", "/outbox/a.json", "[\n  {\"a\": \"1\", \"b\": \"2\"}\n]\n"},
@@ -113,7 +115,7 @@ func TestLibraryRuns(t *testing.T) {
 		"webhook":    {wake.Arrive, "/notify/a", "/notify/a", "told"},
 		"mirror":     {wake.Arrive, "/mirror/a", "/mirror/a", "mirrored"},
 	}
-	requests := map[string]string{ // of the scripts that send one: how it begins
+	requests := map[string]string{ // the start of the request, for scripts that send one
 		"webhook": `POST https://hooks.example.com/files {"event":"arrive","path":"/notify/a",`,
 		"mirror":  "PUT https://my-bucket.s3.eu-central-1.amazonaws.com/a mirrored",
 	}
@@ -155,7 +157,7 @@ func TestLibraryRuns(t *testing.T) {
 				}
 				found, err := w.Glob(tt.out)
 				if err != nil || len(found) != 1 {
-					t.Fatalf("%s is not there: %q, %v", tt.out, found, err)
+					t.Fatalf("%s does not exist: %q, %v", tt.out, found, err)
 				}
 				if got := w.Read(found[0]); !strings.HasPrefix(got, tt.expect) {
 					t.Errorf("%s: %q, want %q", tt.out, got, tt.expect)
@@ -164,7 +166,7 @@ func TestLibraryRuns(t *testing.T) {
 					t.Errorf("sent %q, want %q", sent, want)
 				}
 				if s.Name == "chargeback" {
-					break // the second time counts
+					break // only the second run is checked
 				}
 			}
 		})

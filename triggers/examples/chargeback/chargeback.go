@@ -1,8 +1,9 @@
-// What to bill whom for: /chargeback/YYYY-MM-DD.csv has a line for each hour, owner and top-level folder, with the changes
-// made, the bytes written, and the byte-seconds of what was stored: 3600 of them are a byte-hour.
+// Records usage for billing. /chargeback/YYYY-MM-DD.csv has one line per hour, owner and top-level
+// folder, with the number of changes, the bytes written and the byte-seconds stored (3600
+// byte-seconds are one byte-hour).
 //
-// A file of several names is billed until the first of them goes.
-// What is read, and what functions use, a function is not told yet.
+// A file with several hard links is billed until the first one is removed. Reads and the resources
+// used by functions are not billed, because no event reports them.
 //
 //wake:every @hourly
 //wake:on close,remove,rename,folder /** !/chargeback/**
@@ -28,20 +29,20 @@ import (
 
 const (
 	header = "hour,owner,folder,changes,written,byte_seconds\n"
-	stored = "/chargeback/state/stored" // until when time is billed, and the bytes of each account
+	stored = "/chargeback/state/stored" // the time billed so far, and each account's stored bytes
 )
 
-// usage is what an account used in an hour. An account is written "owner,folder".
+// usage is what one account used in one hour. An account has the form "owner,folder".
 type usage struct{ changes, written, byteSeconds int64 }
 
-// An hour is a part of a day's report.
+// An hour is one hour's section of a daily report.
 type hour struct {
 	report, name string
-	before       string // the hours before, which stay as they are
+	before       string // the text of the earlier hours, which does not change
 	used         map[string]usage
 }
 
-// HandleBatch bills for each event the time that has passed for what was stored, and the event.
+// HandleBatch bills each event, and the storage used since the previous event.
 func HandleBatch(c *wake.Context, events []wake.Event) error {
 	balance, since, err := loadBalance(c)
 	if err != nil {
@@ -53,11 +54,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	var h *hour
 	for _, e := range events {
 		now := e.Time.UTC().Truncate(time.Second)
-		if now.Before(since) { // events of different files may overtake each other
+		if now.Before(since) { // events for different files can arrive out of order
 			now = since
 		}
 		for {
-			if h, err = h.turn(c, since); err != nil {
+			if h, err = h.advance(c, since); err != nil {
 				return err
 			}
 			next := since.Truncate(time.Hour).Add(time.Hour)
@@ -88,7 +89,8 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	return saveBalance(c, balance, since)
 }
 
-// topFolder returns the first element of a path, "/" for a file at the top. What would end a line is a question mark.
+// topFolder returns the first element of a path, or "/" for a file in the root. Control characters,
+// which could break a line, become question marks.
 func topFolder(p string) string {
 	first, _, below := strings.Cut(strings.TrimPrefix(p, "/"), "/")
 	if !below {
@@ -102,8 +104,9 @@ func topFolder(p string) string {
 	}, first)
 }
 
-// turn returns the hour of a time, with what was billed in it: h if it is that, else h is saved.
-func (h *hour) turn(c *wake.Context, at time.Time) (*hour, error) {
+// advance returns the hour that contains at. If that is not h, it saves h and loads what was
+// already billed in the new hour.
+func (h *hour) advance(c *wake.Context, at time.Time) (*hour, error) {
 	report, name := at.Format("/chargeback/2006-01-02.csv"), at.Format("15")
 	if h != nil {
 		if h.report == report && h.name == name {
@@ -132,7 +135,7 @@ func (h *hour) turn(c *wake.Context, at time.Time) (*hour, error) {
 	return h, nil
 }
 
-// store bills storing the balance for a time.
+// store bills every account for storing its balance for the duration d.
 func (h *hour) store(balance map[string]int64, d time.Duration) {
 	if d == 0 {
 		return
@@ -148,8 +151,8 @@ func (h *hour) save(c *wake.Context) error {
 	return c.WriteFile(h.report, []byte(h.before+format(h.name, h.used)))
 }
 
-// book moves the size of the event's file from the account that it was booked to, which a note for each file remembers,
-// to the one where it is now.
+// book moves the size of the event's file from the account it was last billed to, which a per-file
+// note records, to its current account.
 func book(c *wake.Context, e wake.Event, account string, balance map[string]int64) error {
 	note := fmt.Sprintf("/chargeback/state/files/%03d/%d", e.Ino%1000, e.Ino)
 	data, err := c.ReadFile(note)
@@ -178,7 +181,7 @@ func book(c *wake.Context, e wake.Event, account string, balance map[string]int6
 		balance[account] += size
 		return c.WriteFile(note, []byte(fmt.Sprintf("%d %s", size, account)))
 	}
-	return nil // a folder, or a file from before there were bills
+	return nil // a folder, or a file that predates billing
 }
 
 func parse(text string) (map[string]usage, error) {
@@ -205,14 +208,14 @@ func format(hour string, used map[string]usage) string {
 	for _, a := range accounts {
 		owner, folder, _ := strings.Cut(a, ",")
 		u := used[a]
-		// Writing to memory does not fail.
+		// Writing to a buffer cannot fail.
 		_ = w.Write([]string{hour, owner, folder, fmt.Sprint(u.changes), fmt.Sprint(u.written), fmt.Sprint(u.byteSeconds)})
 	}
 	w.Flush()
 	return out.String()
 }
 
-// loadBalance reads the line with the time and the lines BYTES ACCOUNT.
+// loadBalance reads the state file: a line with the time, then lines of the form BYTES ACCOUNT.
 func loadBalance(c *wake.Context) (map[string]int64, time.Time, error) {
 	balance := map[string]int64{}
 	data, err := c.ReadFile(stored)

@@ -39,13 +39,14 @@ func TestHandleBatch(t *testing.T) {
 	handle(0, w.Event(wake.Rename, "/data/x")) // a folder
 	check(report, "03,1000,/,1,1,0\n03,1000,/data,1,0,0\n03,1000,/home,2,8,50\n03,7,\"/we,ird\",1,0,0\n")
 
-	// Two hours and ten minutes go by; then the file shrinks.
+	// Two hours and ten minutes pass; then the file shrinks.
 	w.Write("/home/a", "12")
 	handle(2*time.Hour+10*time.Minute-10*time.Second, w.Event(wake.Close, "/home/a"))
 	check(report, "03,1000,/,1,1,590\n03,1000,/data,1,0,0\n03,1000,/home,2,8,4770\n03,7,\"/we,ird\",1,0,0\n"+
 		"04,1000,/,0,0,3600\n04,1000,/home,0,0,28800\n05,1000,/,0,0,3600\n05,1000,/home,1,2,28800\n")
 
-	// Moved, and time that goes back; then removed in the next day's first hour.
+	// The file is moved, with an earlier timestamp; then it is removed in the first hour of the
+	// next day.
 	if err := w.Rename("/home/a", "/data/a"); err != nil {
 		t.Fatal(err)
 	}
@@ -56,13 +57,13 @@ func TestHandleBatch(t *testing.T) {
 	handle(time.Second, gone)
 	check("/chargeback/2026-01-03.csv", "00,1000,/,0,0,2\n00,1000,/data,2,0,2\n00,1000,/home,0,0,6\n")
 
-	// The clock bills the rest of the hour.
+	// The hourly event bills the rest of the hour.
 	handle(time.Hour-2*time.Second, wake.Event{Type: wake.Every})
 	check("/chargeback/2026-01-03.csv", "00,1000,/,0,0,3600\n00,1000,/data,2,0,2\n00,1000,/home,0,0,10800\n")
 }
 
-// TestTogether: events that come together are billed as those that come one by one.
-func TestTogether(t *testing.T) {
+// TestBatchMatchesSingleEvents checks that a batch is billed like the same events one by one.
+func TestBatchMatchesSingleEvents(t *testing.T) {
 	files := map[string]string{"/a/1": "1", "/a/2": "22", "/b/3": "333", "/4": "4444"}
 	one, all := waketest.New(t, files), waketest.New(t, files)
 	names := []string{"/a/1", "/a/2", "/b/3", "/4"}
@@ -70,7 +71,8 @@ func TestTogether(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	var events []wake.Event
 	for range 300 {
-		at = at.Add(time.Duration(rng.IntN(12)) * 30 * time.Second) // often at the very end of an hour
+		// often exactly at the end of an hour
+		at = at.Add(time.Duration(rng.IntN(12)) * 30 * time.Second)
 		e := one.Event([]wake.EventType{wake.Close, wake.Rename, wake.Remove}[rng.IntN(3)], names[rng.IntN(4)])
 		e.UID, e.Time = 1000+rng.Uint32N(2), at.Add(time.Duration(rng.IntN(3)-1)*time.Second)
 		events = append(events, e)
@@ -87,8 +89,9 @@ func TestTogether(t *testing.T) {
 	}
 	reports := 0
 	for name, want := range one.Files() {
-		if got := all.Files()[name]; got != want && !strings.HasSuffix(name, "/stored") { // whose lines are in any order
-			t.Errorf("%s: together\n%sone by one\n%s", name, got, want)
+		// its lines are unordered
+		if got := all.Files()[name]; got != want && !strings.HasSuffix(name, "/stored") {
+			t.Errorf("%s: batched\n%sone by one\n%s", name, got, want)
 		}
 		if strings.HasSuffix(name, ".csv") {
 			reports++
@@ -99,7 +102,7 @@ func TestTogether(t *testing.T) {
 	}
 }
 
-// TestOddNames bills folders whose names would be two lines: what is billed later must still be read.
+// TestOddNames bills folders with newlines in their names. The state must stay readable afterwards.
 func TestOddNames(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/a\n03,\r/x": "12345", "/ \"b\xff/-y": "1", "/ä/e": ""})
 	for range 2 {
@@ -115,7 +118,7 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
-func TestDamaged(t *testing.T) {
+func TestCorruptState(t *testing.T) {
 	for file, text := range map[string]string{
 		report: header + "03,1,/a,x,y,z\n", stored: "yesterday\n",
 	} {

@@ -1,5 +1,5 @@
-// A manifest SHA256SUMS in each folder below /data, in the form that sha256sum -c checks. Who may not read all files that have
-// been in a folder may not read its manifest.
+// Keeps a SHA256SUMS manifest in each folder below /data, which sha256sum -c can verify. Only users
+// who can read every file that has been in a folder can read its manifest.
 //
 //wake:on arrive,remove,rename,folder /data/** !/data/**/SHA256SUMS !temporary
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
@@ -18,11 +18,11 @@ import (
 
 const manifest = "SHA256SUMS"
 
-// Handle makes the line of a file in the manifest of its folder like the file that is there now.
+// Handle updates a file's line in its folder's manifest to match the file's current state.
 func Handle(c *wake.Context, e wake.Event) error {
 	file := e.Path
 	if e.Type == wake.Rename {
-		file = e.OldPath // at its new path it arrives
+		file = e.OldPath // the new path gets its own arrive event
 	}
 	if !strings.HasPrefix(file, "/data/") || path.Base(file) == manifest {
 		return nil
@@ -34,10 +34,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return update(c, file, sum)
 }
 
-// escaper writes a name into one line, as sha256sum does. A line with a backslash in its name begins with another.
+// escaper escapes a name as sha256sum does. The line of an escaped name starts with a backslash.
 var escaper = strings.NewReplacer("\\", `\\`, "\n", `\n`, "\r", `\r`)
 
-// update sets the sum of one file in the manifest of its folder, or removes it.
+// update sets a file's checksum in its folder's manifest. An empty sum removes the file's line.
 func update(c *wake.Context, file, sum string) error {
 	dir, name := path.Split(file)
 	sums, err := load(c, dir+manifest)
@@ -77,7 +77,7 @@ func load(c *wake.Context, file string) (map[string]string, error) {
 	sums := map[string]string{}
 	info, err := c.Lstat(file)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Type() == fs.ModeSymlink {
-		return sums, nil // a link is no manifest; the new one replaces it
+		return sums, nil // ignore a symbolic link; the new manifest replaces it
 	}
 	if err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ func TestHandle(t *testing.T) {
 	check("/data/y/SHA256SUMS", sumEmpty+"  z\n")
 }
 
-// TestOddNames writes what sha256sum writes for the same files.
+// TestOddNames checks that names are escaped exactly as sha256sum escapes them.
 func TestOddNames(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/data/a\\b": "", "/data/c\nd": "", "/data/e\rf": "", "/data/ g ": "", "/data/-h": "", "/data/\xff": ""})
 	want := sumEmpty + "   g \n" + sumEmpty + "  -h\n\\" + sumEmpty + "  a\\\\b\n\\" + sumEmpty + "  c\\nd\n\\" + sumEmpty + "  e\\rf\n" + sumEmpty + "  \xff\n"
@@ -77,7 +77,8 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
-// TestPrivate is about a folder with a private file: its sum would tell what is in a short one.
+// TestPrivate checks the manifest of a folder with a private file: a checksum can reveal the
+// contents of a short file.
 func TestPrivate(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/data/pin": "1234", "/data/public": ""})
 	if err := w.Chmod("/data/pin", 0o600); err != nil {

@@ -37,8 +37,8 @@ func TestEmpty(t *testing.T) {
 	}
 }
 
-// TestMended follows a file that is bad at first, and private.
-func TestMended(t *testing.T) {
+// TestErrorFileUntilFixed follows a private file that is malformed at first.
+func TestErrorFileUntilFixed(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/inbox/A b.CSV": "a,b\n1,2\n3\n"})
 	if err := w.Chmod("/inbox/A b.CSV", 0o600); err != nil {
 		t.Fatal(err)
@@ -66,8 +66,8 @@ func TestMended(t *testing.T) {
 	}
 }
 
-// TestAsPeopleSaveThem is one table, as spreadsheets save it.
-func TestAsPeopleSaveThem(t *testing.T) {
+// TestSpreadsheetDialects converts one table in the forms in which spreadsheets save it.
+func TestSpreadsheetDialects(t *testing.T) {
 	for name, content := range map[string]string{
 		"comma":          "name,place\nJosé,Ulm\n",
 		"semicolon":      "name;place\r\nJosé;Ulm\r\n",

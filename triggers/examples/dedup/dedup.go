@@ -1,5 +1,6 @@
-// Files below /archive that have the same contents, owner and permissions share them: the second becomes a hard link to
-// the first. For folders whose files are not changed any more: to change one of the names in place changes them all.
+// Deduplicates files below /archive. A file with the same contents, owner and permissions as an
+// earlier one is replaced with a hard link to it. Use this only for files that no longer change:
+// editing one of the links in place changes them all.
 //
 //wake:on arrive,folder /archive/** !/archive/.by-hash/** !temporary
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
@@ -15,22 +16,22 @@ import (
 
 const notes = "/archive/.by-hash"
 
-// Handle links the file that has arrived to one with the same contents, or notes that it is the first of them.
+// Handle replaces the new file with a link to an identical one, or records it as the first copy.
 func Handle(c *wake.Context, e wake.Event) error {
 	if len(e.Chain) > 0 && e.Chain[len(e.Chain)-1] == c.Trigger() {
-		return nil // the link that this script has made arrives too
+		return nil // the event is for a link that this script created
 	}
 	if e.Size == 0 {
-		return nil // there is nothing to save, and it may be about to be written
+		return nil // no space to save, and the file may be about to be written
 	}
 	sum, err := c.SHA256(e.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it has gone meanwhile
+		return nil // the file was removed after the event
 	}
 	if err != nil {
 		return err
 	}
-	// What is noted is a path and not a link, so that the note does not keep the contents when all names have gone.
+	// Record a path, not a hard link, which would keep the data after all copies are removed.
 	note := notes + "/" + sum[:2] + "/" + sum[2:]
 	first, err := c.ReadFile(note)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -50,7 +51,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return c.Link(string(first), e.Path)
 }
 
-// hideNotes makes a folder for the notes where nobody else can look: their names say what is in which file.
+// hideNotes makes the notes folder private, because the notes reveal the hash of each file.
 func hideNotes(c *wake.Context) error {
 	if info, err := c.Stat(notes); err == nil && info.Mode().Perm() == 0o700 {
 		return nil
@@ -58,7 +59,7 @@ func hideNotes(c *wake.Context) error {
 	return errors.Join(c.MkdirAll(notes), c.Chmod(notes, 0o700))
 }
 
-// equal tells whether first is another file than second that can take its place.
+// equal reports whether first is a separate file that can replace second.
 func equal(c *wake.Context, first, second, sum string) (bool, error) {
 	if !strings.HasPrefix(first, "/archive/") {
 		return false, nil
@@ -77,6 +78,6 @@ func equal(c *wake.Context, first, second, sum string) (bool, error) {
 	if a.Ino() == b.Ino() || a.Size() != b.Size() || a.Mode() != b.Mode() || a.UID() != b.UID() || a.GID() != b.GID() {
 		return false, nil
 	}
-	now, err := c.SHA256(first) // it may have been changed since it was noted
+	now, err := c.SHA256(first) // it may have changed since it was recorded
 	return now == sum, err
 }

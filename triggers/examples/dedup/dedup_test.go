@@ -38,7 +38,7 @@ func TestHandle(t *testing.T) {
 		t.Error("a private file is shared with a public one")
 	}
 
-	// The first has been changed since: it is not equal any more.
+	// The first copy has changed since, so it no longer matches.
 	w.Write("/archive/c", "changed")
 	w.Write("/archive/d", "other")
 	handle("/archive/d")

@@ -1,7 +1,10 @@
-// Old files go: a folder with a file .expire that holds a number of days keeps nothing below it that has neither been written nor
-// brought there for so long, whatever date it was copied with. Another .expire further down counts for what is below that. It looks every night, and in a folder when its
-// .expire is saved. A user's .expire removes only what is in that user's folders, what belongs to
-// that user, and what is in shared folders without the sticky bit.
+// Removes old files. Put a number of days into a file named .expire, and files below that folder
+// are removed when they have not been written or moved for that long. A modification time preserved
+// by a copy does not count. A .expire in a subfolder overrides the one above it.
+//
+// The function runs every night, and for one folder when its .expire is saved. A user's .expire
+// removes only files that belong to that user, are in that user's folders, or are in shared folders
+// without the sticky bit.
 //
 //wake:every "0 3 * * *"
 //wake:on arrive /**/.expire
@@ -22,7 +25,7 @@ import (
 
 const rule = ".expire"
 
-// Handle follows the rule that has arrived, or all.
+// Handle applies the .expire file that arrived, or all of them on the nightly run.
 func Handle(c *wake.Context, e wake.Event) error {
 	files := []string{e.Path}
 	if e.Type == wake.Every {
@@ -33,14 +36,16 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	for _, file := range files {
 		text := ""
-		err := c.EachLine(file, func(line string) error { // in whatever encoding it was saved
+		// EachLine accepts any common text encoding
+		err := c.EachLine(file, func(line string) error {
 			text = strings.TrimSpace(line)
 			return fs.SkipAll
 		})
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // it has gone meanwhile
+			continue // the file was removed after the event
 		}
-		if errors.Is(err, fs.ErrPermission) { // such as a user's link; the other rules still count
+		// such as another user's link; go on with the other rules
+		if errors.Is(err, fs.ErrPermission) {
 			c.Logf("%v; nothing is removed", err)
 			continue
 		}
@@ -63,7 +68,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 
-// clean removes what is older than some days below a folder.
+// clean removes the files below folder that have not changed for the given number of days.
 func clean(c *wake.Context, folder string, days int, author wake.FileInfo) error {
 	oldest := c.Now().AddDate(0, 0, -days)
 	removed, bytes := 0, int64(0)
@@ -91,8 +96,8 @@ func clean(c *wake.Context, folder string, days int, author wake.FileInfo) error
 	return nil
 }
 
-// mayRemove reports whether the owner of a rule has a say about a file in a folder. A function
-// cannot tell who is in a group, so a folder that its group may write counts as shared.
+// mayRemove reports whether the owner of a rule may remove a file from a folder. A function cannot
+// look up group members, so a group-writable folder counts as shared.
 func mayRemove(rule, folder, file wake.FileInfo) bool {
 	uid := rule.UID()
 	shared := folder.Mode()&0o022 != 0 && folder.Mode()&fs.ModeSticky == 0

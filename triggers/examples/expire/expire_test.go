@@ -12,10 +12,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// night is the event of the schedule.
+// night is the scheduled event.
 var night = wake.Event{Type: wake.Every, Time: waketest.Time}
 
-// age makes a file one that was changed some days ago, for the last time.
+// age makes a file appear to have last changed the given number of days ago.
 func age(t *testing.T, w *waketest.World, name string, days int) {
 	t.Helper()
 	now := waketest.Time
@@ -79,7 +79,8 @@ func TestNoNumber(t *testing.T) {
 	}
 }
 
-// TestOddFiles has a rule that Windows has saved, and a photo of years ago that was copied yesterday with its date.
+// TestOddFiles uses a rule saved on Windows, and an old photo that was copied yesterday with its
+// modification time.
 func TestOddFiles(t *testing.T) {
 	for _, rule := range []string{"\ufeff7\r\n", "\xff\xfe7\x00\r\x00\n\x00", " 7\n# days\n"} {
 		w := waketest.New(t, map[string]string{"/tmp/.expire": rule, "/tmp/-old\n\xff": "", "/tmp/copy": ""})

@@ -1,9 +1,9 @@
-// Log files below /logs are counted by hour, in UTC: /rollup/YYYY-MM-DD/HH.csv has a line for each log with what it says of that
-// hour.
+// Counts the lines, warnings and errors of the log files below /logs by hour, in UTC.
+// /rollup/YYYY-MM-DD/HH.csv has one row for each log.
 //
-// A log that is rotated has several parts, and a line for each of them. A part is known by its first line, so it counts once
-// and goes on to count while it grows, is renamed to app.log.1 or app-2026-01-02.log, is copied, or packed into app.log.2.gz.
-// Who may not read all logs of an hour may not read its table.
+// A rotated log has several parts, each with its own row. A part is identified by its first line,
+// so it is counted only once as it grows, is renamed to app.log.1 or app-2026-01-02.log, is copied,
+// or is compressed to app.log.2.gz. Only users who can read all logs of an hour can read its table.
 //
 //wake:on arrive /logs/**/*.log{,.[0-9]*,-[0-9]*,.gz} !/logs/**/*.{bz2,xz,zst} !temporary
 //wake:budget cpu=300s wall=600s memory=64MiB read=4GiB write=64MiB ops=100000
@@ -27,10 +27,10 @@ import (
 
 var header = []string{"log", "lines", "warnings", "errors", "part"}
 
-// count is what one part of a log says of one hour.
+// count holds the totals of one part of a log for one hour.
 type count struct{ lines, warnings, errors int }
 
-// Handle counts the log that has arrived.
+// Handle counts the lines of the log that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
 	hours := map[string]*count{} // by YYYY-MM-DD/HH
 	first := ""
@@ -57,7 +57,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
-		c.Log("not counted:", err) // it has gone meanwhile, or is no .gz file
+		c.Log("not counted:", err) // it was removed, or is not valid gzip
 		return nil
 	}
 	if err != nil {
@@ -75,10 +75,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 
-// rotation is what the name of a log gets when it is rotated: a date, a number, .gz.
+// rotation matches what rotation adds to a log's name: a date, a number, or .gz.
 var rotation = regexp.MustCompile(`[-_.]\d{4}-?\d\d-?\d\d([-_.T]\d+)*\b|(\.\d+)?(\.gz)?$`)
 
-// replace sets the row of one part of a log in the table of an hour.
+// replace adds or replaces the row for one part of a log in an hour's table.
 func replace(c *wake.Context, table string, row []string, source string) error {
 	data, err := c.ReadFile(table)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +90,7 @@ func replace(c *wake.Context, table string, row []string, source string) error {
 	}
 	rows := [][]string{row}
 	for i, other := range old {
-		other = append(other, "")[:len(header)] // tables without parts are of the first release
+		other = append(other, "")[:len(header)] // tables from the first release have no part column
 		if i > 0 && (other[0] != row[0] || other[4] != row[4] && other[4] != "") {
 			rows = append(rows, other)
 		}

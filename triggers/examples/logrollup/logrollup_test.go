@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// counted returns what the tables say, without parts: "HOUR LOG LINES WARNINGS ERRORS" for each line of theirs.
+// counted returns the rows of all tables as "HOUR LOG LINES WARNINGS ERRORS", without the part.
 func counted(t *testing.T, w *waketest.World) string {
 	t.Helper()
 	tables, err := w.Glob("/rollup/**/*.csv")
@@ -61,7 +61,7 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// TestFormats has a line of ten o'clock and an error at eleven, as programs write them.
+// TestFormats counts a line at 10:00 and an error at 11:00 in several log formats.
 func TestFormats(t *testing.T) {
 	for name, log := range map[string]string{
 		"byte order mark": "\ufeff2026-01-02 10:00:00 INFO a\r\n2026-01-02 11:00:00 ERROR b\r\n",
@@ -82,7 +82,7 @@ func TestFormats(t *testing.T) {
 	}
 }
 
-// TestRotation rotates a log of two lines, goes on with a third, and counts each once.
+// TestRotation rotates a log of two lines and adds a third. Each line must be counted once.
 func TestRotation(t *testing.T) {
 	const before, after = "2026-01-02 10:00:00 INFO a\n2026-01-02 10:20:00 ERROR b\n", "2026-01-02 10:40:00 WARN c\n"
 	var packed bytes.Buffer
@@ -126,14 +126,15 @@ func TestRotation(t *testing.T) {
 			arrive(t, w, "/logs/app.log")
 		}
 		got := strings.SplitAfter(counted(t, w), "\n")
-		slices.Sort(got) // the parts are in no order
+		slices.Sort(got) // the parts are unordered
 		if strings.Join(got, "") != "2026-01-02/10 app.log 1 1 0\n2026-01-02/10 app.log 2 0 1\n" {
 			t.Errorf("%q: %q", names, got)
 		}
 	}
 }
 
-// TestSameFirstLine has logs of two machines and of two programs that started in the same second.
+// TestSameFirstLine counts logs of two machines, and of two programs that started in the same
+// second.
 func TestSameFirstLine(t *testing.T) {
 	w := waketest.New(t, map[string]string{})
 	for _, name := range []string{"/logs/web1/app.log", "/logs/web2/app.log", "/logs/app1.log", "/logs/app2.log", "/logs/a\nb.log"} {

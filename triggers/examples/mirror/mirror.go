@@ -1,6 +1,8 @@
-// The files below /mirror are mirrored to an S3 bucket as they arrive, go and are renamed, up to 16 MiB each.
+// Mirrors the files below /mirror to an S3 bucket as they arrive, are removed or are renamed. Files
+// larger than 16 MiB are skipped.
 //
-// Put your bucket and its region into the directive and the constants, and the key into the secrets s3-key-id and s3-key.
+// To use it, put your bucket and region into the allow directive and the constants, and set the
+// secrets s3-key-id and s3-key.
 //
 //wake:on arrive,remove,rename,folder /mirror/** !temporary
 //wake:allow http https://my-bucket.s3.eu-central-1.amazonaws.com/
@@ -30,22 +32,24 @@ const (
 	region = "eu-central-1"
 )
 
-// Handle makes the object of a file like the file that is there now.
+// Handle updates the bucket to match the current state of the event's file.
 func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type == wake.Rename {
-		return sync(c, e.OldPath) // at its new path it arrives
+		return sync(c, e.OldPath) // the new path gets its own arrive event
 	}
 	return sync(c, e.Path)
 }
 
-// sync makes one object like its file as it is now. If the file changes meanwhile, the function is run once more.
+// sync uploads the file at name, or deletes its object if the file is gone. If the file changes in
+// the meantime, the function runs again.
 func sync(c *wake.Context, name string) error {
 	info, err := c.Lstat(name)
 	switch {
 	case !strings.HasPrefix(name, root), err == nil && !info.Mode().IsRegular():
 		return nil
 	case !utf8.ValidString(name), err == nil && info.Size() > wake.MaxBody:
-		c.Logf("%q is not mirrored: its name is not UTF-8, or it is too large", name) // trying again would not help
+		// a retry would not help
+		c.Logf("%q is not mirrored: its name is not UTF-8, or it is too large", name)
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return send(c, "DELETE", name, nil)
@@ -78,7 +82,7 @@ func send(c *wake.Context, method, name string, body []byte) error {
 	return err
 }
 
-// sign adds the headers of an AWS signature, version 4, which covers what is in header already.
+// sign adds the headers of an AWS Signature Version 4, which covers those already in header.
 func sign(header map[string]string, method, host, path string, body []byte, at time.Time, region, id, key string) {
 	now := at.UTC().Format("20060102T150405Z")
 	sum := sha256.Sum256(body)
@@ -104,7 +108,7 @@ func sign(header map[string]string, method, host, path string, body []byte, at t
 	header["Authorization"] = "AWS4-HMAC-SHA256 Credential=" + id + "/" + scope + ",SignedHeaders=" + signed + ",Signature=" + hex.EncodeToString(mac)
 }
 
-// escape writes a path as S3 wants it to be signed.
+// escape percent-encodes a path as S3 requires for signing.
 func escape(path string) string {
 	var out strings.Builder
 	for _, b := range []byte(path) {

@@ -23,7 +23,7 @@ const (
 	testKey = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
 )
 
-// TestVector is the example "PUT Object" of the documentation of S3.
+// TestVector checks the signature against the "PUT Object" example in the S3 documentation.
 func TestVector(t *testing.T) {
 	header := map[string]string{"Date": "Fri, 24 May 2013 00:00:00 GMT", "x-amz-storage-class": "REDUCED_REDUNDANCY"}
 	sign(header, "PUT", "examplebucket.s3.amazonaws.com", escape("/test$file.text"), []byte("Welcome to Amazon S3."),
@@ -36,11 +36,11 @@ func TestVector(t *testing.T) {
 	}
 }
 
-// store is a bucket that checks signatures from what arrives at it.
+// store is a fake bucket that verifies the signatures of requests.
 type store struct {
 	t       *testing.T
 	objects map[string]string
-	fail    int // requests to answer by 503
+	fail    int // number of requests to fail with 503
 }
 
 func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -94,7 +94,7 @@ func (s *store) signed(r *http.Request, body []byte) bool {
 	return ok && fields["Credential"] == testID+"/"+scope && fields["Signature"] == hex.EncodeToString(want) && r.Header.Get("X-Amz-Content-Sha256") == sum
 }
 
-// worldOf is a filesystem whose requests reach the store over HTTP.
+// worldOf returns a filesystem whose HTTP requests go to a store.
 func worldOf(t *testing.T, files map[string]string) (*waketest.World, *store) {
 	s := &store{t: t, objects: map[string]string{}}
 	srv := httptest.NewServer(s)
@@ -153,7 +153,7 @@ func TestHandle(t *testing.T) {
 	handle(w.Arrive("/mirror/dir/sub/c"), map[string]string{"/a": "one", "/dir/b": "two", "/dir/sub/c": ""})
 	handle(rename("/mirror/a", "/mirror/d"), map[string]string{"/dir/b": "two", "/dir/sub/c": ""})
 	handle(w.Arrive("/mirror/d"), map[string]string{"/d": "one", "/dir/b": "two", "/dir/sub/c": ""})
-	rename("/mirror/dir", "/mirror/new") // each file in it has events of its own
+	rename("/mirror/dir", "/mirror/new") // each file in it gets its own events
 	of := func(typ wake.EventType, path, oldPath string) wake.Event {
 		e := w.Event(typ, path)
 		e.OldPath = oldPath
@@ -166,7 +166,7 @@ func TestHandle(t *testing.T) {
 	handle(of(wake.Rename, "/other/new/b", "/mirror/new/b"), map[string]string{"/d": "one"})
 	rename("/other/new/sub", "/mirror/sub")
 	handle(of(wake.Arrive, "/mirror/sub/c", "/other/new/sub/c"), map[string]string{"/d": "one", "/sub/c": ""})
-	// A file that is gone when its event is told of.
+	// The file is gone by the time its event is handled.
 	e := w.Arrive("/mirror/d")
 	if err := w.Remove("/mirror/d"); err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// TestNotMirrored has what S3 or a request cannot take: it is said, and not tried again.
+// TestNotMirrored checks that files which cannot be uploaded are logged and not retried.
 func TestNotMirrored(t *testing.T) {
 	w, s := worldOf(t, map[string]string{"/mirror/\xff": "x", "/mirror/large": strings.Repeat("x", wake.MaxBody+1)})
 	for name := range w.Files() {

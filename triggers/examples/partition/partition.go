@@ -1,6 +1,7 @@
-// JSON lines become CSV tables in partitions by day: /events/NAME.jsonl goes to /tables/date=YYYY-MM-DD/NAME.csv by the
-// field "time" of each line, with all fields of the file as columns. Lines that are no JSON object in UTF-8 go to
-// /tables/rejected/NAME.jsonl. A file that arrives again replaces what came of it.
+// Converts JSON Lines to CSV tables partitioned by day. Each line of /events/NAME.jsonl goes to
+// /tables/date=YYYY-MM-DD/NAME.csv according to its "time" field. The columns are all the fields
+// that occur in the file. Lines that are not JSON objects in UTF-8 go to
+// /tables/rejected/NAME.jsonl. A file that arrives again replaces its earlier output.
 //
 //wake:on arrive,folder /events/**/*.{jsonl,JSONL} !temporary
 //wake:budget cpu=120s wall=300s memory=512MiB read=128MiB write=512MiB ops=100000
@@ -20,7 +21,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Handle writes the tables of the file that has arrived.
+// Handle writes the tables for the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
 	days := map[string][]map[string]string{}
 	columns := map[string]bool{}
@@ -42,7 +43,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it has gone meanwhile
+		return nil // the file was removed after the event
 	}
 	if err != nil {
 		return err
@@ -68,7 +69,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return c.WriteFileFrom("/tables/rejected/"+name+".jsonl", []byte(strings.Join(rejected, "")), e.Path)
 }
 
-// parse returns the fields of a JSON object as text; what is nested stays JSON.
+// parse returns the fields of a JSON object as strings. Nested values remain JSON.
 func parse(line string) (map[string]string, bool) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(line), &fields); err != nil || fields == nil || !utf8.ValidString(line) {
@@ -89,7 +90,7 @@ func parse(line string) (map[string]string, bool) {
 	return row, true
 }
 
-// day returns the date that a time begins with, or "unknown".
+// day returns the date at the start of a timestamp, or "unknown".
 func day(s string) string {
 	if len(s) < 10 {
 		return "unknown"
@@ -100,7 +101,7 @@ func day(s string) string {
 	return s[:10]
 }
 
-// dropOld removes what an earlier version of the file had left.
+// dropOld removes the output of an earlier version of the file.
 func dropOld(c *wake.Context, name string) error {
 	parts, err := c.ReadDir("/tables")
 	if errors.Is(err, fs.ErrNotExist) {

@@ -43,8 +43,9 @@ func TestOddFiles(t *testing.T) {
 	long := strings.Repeat("x", 2<<20)
 	for content, want := range map[string]string{
 		"": "", "\n\r\n": "",
-		"\ufeff{\"time\":\"2026-01-05\",\"a\":\"ü\"}\r\n":  "a,time\nü,2026-01-05\n",
-		"{\"time\":\"2026-01-05\",\"a\":\"\xfc\"}\n":       "a,time\nü,2026-01-05\n", // Windows-1252
+		"\ufeff{\"time\":\"2026-01-05\",\"a\":\"ü\"}\r\n": "a,time\nü,2026-01-05\n",
+		// Windows-1252
+		"{\"time\":\"2026-01-05\",\"a\":\"\xfc\"}\n":       "a,time\nü,2026-01-05\n",
 		"{\"time\":\"2026-01-05\",\"a\":\"" + long + "\"}": "a,time\n" + long + ",2026-01-05\n",
 		"\xff\xfe{\x00\"\x00a\x00\"\x00:\x001\x00}\x00":    "a\n1\n",
 	} {

@@ -1,5 +1,6 @@
-// Photos that arrive in /camera, from JPEG and HEIC to the raw files of many cameras, are moved to /albums/YYYY/MM by the date
-// that the camera has written into them; those without one to /albums/undated. One that is in its album already, as from a card that is imported twice, is removed.
+// Sorts photos that arrive in /camera into /albums/YYYY/MM by their EXIF date, or into
+// /albums/undated if they have none. It reads JPEG, HEIC and many raw formats. A photo that is
+// already in its album, as when a card is imported twice, is removed.
 //
 //wake:on arrive,folder /camera/** !temporary
 //wake:budget cpu=30s wall=120s memory=64MiB read=4GiB write=1MiB ops=100000
@@ -22,9 +23,9 @@ import (
 
 var photos = regexp.MustCompile(`(?i)\.(jpe?g|hei[cf]|tiff?|dng|nef|cr2|arw)$`)
 
-// Handle moves the photo that has arrived.
+// Handle moves the photo that arrived into its album.
 func Handle(c *wake.Context, e wake.Event) error {
-	if e.Size == 0 || !photos.MatchString(e.Name) { // a browser begins a download by an empty file
+	if e.Size == 0 || !photos.MatchString(e.Name) { // browsers start a download with an empty file
 		return nil
 	}
 	head, err := readHead(c, e.Path)
@@ -46,7 +47,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 			return err
 		}
 		if same {
-			c.Log(e.Path, "removed: it is", to)
+			c.Log(e.Path, "removed: duplicate of", to)
 			return c.Remove(e.Path)
 		}
 		to = path.Join(album, fmt.Sprintf("%s-%d%s", strings.TrimSuffix(e.Name, ext), n, ext))
@@ -55,7 +56,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return c.Rename(e.Path, to)
 }
 
-// equal tells whether two files of one owner have the same contents.
+// equal reports whether two files have the same owner and contents.
 func equal(c *wake.Context, first, second string) (bool, error) {
 	a, err := c.Lstat(first)
 	if err != nil {
@@ -73,7 +74,7 @@ func equal(c *wake.Context, first, second string) (bool, error) {
 	return sum == other, err
 }
 
-// readHead returns the beginning of a file, where photos have their EXIF data.
+// readHead returns the start of a file, where photos keep their EXIF data.
 func readHead(c *wake.Context, name string) ([]byte, error) {
 	f, err := c.Open(name)
 	if err != nil {
@@ -83,8 +84,8 @@ func readHead(c *wake.Context, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, 256<<10))
 }
 
-// taken finds when a photo was taken. The data are those of a TIFF file, which a raw file is, and other photos have behind
-// one of the places that say Exif.
+// taken returns the time at which a photo was taken. EXIF data has the structure of a TIFF file. A
+// raw file is one itself; in other formats the data follows an "Exif" marker.
 func taken(photo []byte) (time.Time, bool) {
 	for more := true; more; _, photo, more = bytes.Cut(photo, []byte("Exif\x00\x00")) {
 		if t, ok := inTIFF(photo); ok {
@@ -95,7 +96,7 @@ func taken(photo []byte) (time.Time, bool) {
 }
 
 const (
-	tagExif     = 0x8769 // where the directory with the details of the photo is
+	tagExif     = 0x8769 // offset of the EXIF directory
 	tagTaken    = 0x9003 // DateTimeOriginal
 	tagModified = 0x0132 // DateTime
 )
@@ -122,8 +123,8 @@ func inTIFF(b []byte) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// directory returns the values, or where they are, of the tags in the directory at an offset: a count, and 12 bytes for
-// each tag.
+// directory parses the TIFF directory at an offset: a count, then 12 bytes per tag. It returns each
+// tag's value, or the offset of its value.
 func directory(b []byte, order binary.ByteOrder, at uint32) map[uint16]uint32 {
 	tags := map[uint16]uint32{}
 	if at == 0 || uint64(at)+2 > uint64(len(b)) {

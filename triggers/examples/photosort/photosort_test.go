@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// photo is the head of a JPEG with a date, in a byte order.
+// photo returns the start of a JPEG with an EXIF date in the given byte order.
 func photo(order binary.AppendByteOrder, date string) string {
 	tiff := []byte("MM\x00*\x00\x00\x00\x08")
 	if order.String() == "LittleEndian" {
@@ -56,7 +56,7 @@ func TestHandle(t *testing.T) {
 	}
 	for _, name := range []string{"/albums/2026/05/may.jpg", "/albums/2024/06/june.JPG", "/albums/2024/06/june-2.JPG", "/albums/undated/none.jpg", "/albums/undated/wrong.jpg", "/camera/empty.jpg", "/camera/film.mov", "/albums/2024/06/-phone\n\xff.HEIC", "/albums/2024/06/raw.nef"} {
 		if !w.Exists(name) {
-			t.Errorf("%s is not there", name)
+			t.Errorf("%s does not exist", name)
 		}
 	}
 	if len(w.Files()) != 9 {
@@ -64,8 +64,9 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// TestTwice imports a card twice: no photo is kept twice, and none is lost to another of its name and size.
-func TestTwice(t *testing.T) {
+// TestCardImportedTwice checks that no photo is kept twice, and that none is lost to another with
+// the same name and size.
+func TestCardImportedTwice(t *testing.T) {
 	one, other := photo(binary.BigEndian, "2024:06:01 00:00:00"), photo(binary.BigEndian, "2024:06:02 00:00:00")
 	w := waketest.New(t, nil)
 	for range 2 {
@@ -80,10 +81,10 @@ func TestTwice(t *testing.T) {
 	if len(files) != 2 || files["/albums/2024/06/IMG_0011.JPG"] != one || files["/albums/2024/06/IMG_0011-2.JPG"] != other {
 		t.Errorf("%q", files)
 	}
-	if logs := w.Logs(); len(logs) != 4 || logs[3] != "/camera/IMG_0011.JPG removed: it is /albums/2024/06/IMG_0011-2.JPG" {
+	if logs := w.Logs(); len(logs) != 4 || logs[3] != "/camera/IMG_0011.JPG removed: duplicate of /albums/2024/06/IMG_0011-2.JPG" {
 		t.Errorf("%q", logs)
 	}
-	// Whose photo it is may be unable to read that of somebody else.
+	// The owner of this photo may be unable to read another user's copy.
 	w.Write("/camera/IMG_0011.JPG", one)
 	if err := w.Chown("/camera/IMG_0011.JPG", 1234, 1234); err != nil {
 		t.Fatal(err)
@@ -93,8 +94,8 @@ func TestTwice(t *testing.T) {
 	}
 }
 
-// TestDamaged looks for dates in damaged files: none may panic.
-func TestDamaged(t *testing.T) {
+// TestCorruptPhotos checks that looking for dates in corrupt files does not panic.
+func TestCorruptPhotos(t *testing.T) {
 	whole := []byte(photo(binary.BigEndian, "2024:06:01 00:00:00"))
 	seed := int64(1)
 	if s := os.Getenv("WAKEFS_SEED"); s != "" {

@@ -1,6 +1,7 @@
-// Files whose SHA-256 is on a list of known bad ones are moved to /quarantine, where only the script's owner can read
-// them. The list is /quarantine/hashes.txt: a hash a line, as sha256sum prints them or alone; # begins a comment. Files under
-// temporary names are looked at too, as a bad one may keep such a name.
+// Moves files whose SHA-256 is on a blocklist to /quarantine, where only the script's owner can
+// read them. The list is /quarantine/hashes.txt. It has one hash per line, alone or as sha256sum
+// prints it, and # starts a comment. Files with temporary names are checked too, because a bad file
+// may keep such a name.
 //
 //wake:on arrive,folder /** !/quarantine/**
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=1MiB ops=1000000
@@ -19,14 +20,14 @@ import (
 
 const list = "/quarantine/hashes.txt"
 
-// Handle moves the file that has arrived if it is a bad one.
+// Handle quarantines the file that arrived if its hash is on the list.
 func Handle(c *wake.Context, e wake.Event) error {
 	if e.Size == 0 {
 		return nil
 	}
 	sum, err := c.SHA256(e.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it has gone meanwhile
+		return nil // the file was removed after the event
 	}
 	if err != nil {
 		return err
@@ -39,7 +40,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err := errors.Join(c.MkdirAll(folder), c.Chmod(folder, 0o700)); err != nil {
 		return err
 	}
-	// The same bad file may come several times: every one gets a folder of its own.
+	// The same file can arrive several times, so each copy gets its own folder.
 	to := path.Join(folder, fmt.Sprint(e.Ino), e.Name)
 	if err := errors.Join(c.Rename(e.Path, to), c.Chmod(to, 0o600)); err != nil {
 		return err
@@ -49,7 +50,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return c.WriteFile(to+".note", []byte(note))
 }
 
-// lookup returns the line of the list that has the hash, "" if none has.
+// lookup returns the line of the list that has the hash, or "" if there is none.
 func lookup(c *wake.Context, sum string) (why string, err error) {
 	err = c.Grep(list, `(?i)^\s*`+sum, func(m wake.Match) error {
 		why = strings.TrimSpace(m.Text)

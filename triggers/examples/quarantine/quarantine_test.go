@@ -36,7 +36,7 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// TestOddFiles has a list that Windows has saved, and a name that is hard to read.
+// TestOddFiles uses a list saved on Windows and an unusual file name.
 func TestOddFiles(t *testing.T) {
 	const bad = "/home/ada/-x\n\xff .part"
 	list := "\xff\xfe" + strings.Join(strings.Split("# "+hashHello+"\r\n "+hashHello+" *Greeting\r\n", ""), "\x00") + "\x00"

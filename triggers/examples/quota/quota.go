@@ -1,7 +1,10 @@
-// How full the folders of /home are: /quota/report.csv has for each the files and bytes in it and its limit.
+// Reports the disk usage of the folders in /home. /quota/report.csv lists each folder's files,
+// bytes and limit. The limits are not enforced.
 //
-// The limits are lines FOLDER,BYTES in /quota/limits.csv, as in /home/ada,10GiB; the folder * is every other. Commas may be
-// semicolons or tabs, as spreadsheets write them. A folder is measured some seconds after a file in it has arrived or gone; all are when the limits are saved.
+// Set limits in /quota/limits.csv with lines of the form FOLDER,BYTES, such as /home/ada,10GiB. The
+// folder * sets the default. Semicolons or tabs may replace the commas, as spreadsheets write them.
+// A folder is measured a few seconds after a file in it arrives or is removed, and all folders are
+// measured when the limits are saved.
 //
 //wake:on arrive,remove /home/*/** /quota/limits.csv
 //wake:batch 1000 5s
@@ -30,7 +33,7 @@ const (
 
 var header = []string{"folder", "files", "bytes", "limit", "percent", "state", "measured"}
 
-// HandleBatch measures each folder that the events are about once, or all.
+// HandleBatch measures each affected folder once, or all folders if the limits changed.
 func HandleBatch(c *wake.Context, events []wake.Event) error {
 	allowed, err := readLimits(c)
 	if err != nil {
@@ -69,7 +72,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	return save(c, rows)
 }
 
-// measure returns the row of a folder, nil if it has gone.
+// measure returns the report row for a folder, or nil if the folder no longer exists.
 func measure(c *wake.Context, folder string, allowed map[string]string) ([]string, error) {
 	files, size := int64(0), int64(0)
 	err := c.Walk(folder, func(_ string, info wake.FileInfo) error {
@@ -89,24 +92,24 @@ func measure(c *wake.Context, folder string, allowed map[string]string) ([]strin
 	if limit == "" {
 		limit = allowed["*"]
 	}
-	most, err := parseSize(limit)
+	maxBytes, err := parseSize(limit)
 	switch {
 	case limit == "":
 		state = "no limit"
 	case err != nil:
 		state = "the limit is no size such as 10GiB"
 	default:
-		limit = fmt.Sprint(most)
-		percent = fmt.Sprintf("%.1f", 100*float64(size)/float64(most))
-		if size > most {
+		limit = fmt.Sprint(maxBytes)
+		percent = fmt.Sprintf("%.1f", 100*float64(size)/float64(maxBytes))
+		if size > maxBytes {
 			state = "OVER"
-			c.Logf("%s is over its limit: %d of %d bytes", folder, size, most)
+			c.Logf("%s is over its limit: %d of %d bytes", folder, size, maxBytes)
 		}
 	}
 	return []string{folder, fmt.Sprint(files), fmt.Sprint(size), limit, percent, state, c.Now().UTC().Format(time.RFC3339)}, nil
 }
 
-// parseSize reads a number of bytes with one of the units KiB, MiB, GiB and TiB.
+// parseSize parses a number of bytes with an optional unit: KiB, MiB, GiB or TiB.
 func parseSize(s string) (int64, error) {
 	factor := int64(1)
 	for _, unit := range []string{"KiB", "MiB", "GiB", "TiB"} {
@@ -146,7 +149,8 @@ func readReport(c *wake.Context) (map[string][]string, error) {
 		rows[row[0]] = row
 		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) { // somebody has changed it: begin anew
+	// missing or mangled: start a new report
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
 		err = nil
 	}
 	return rows, err

@@ -38,7 +38,8 @@ func TestHandleBatch(t *testing.T) {
 	handle("/home/ada,2,10,1048576,0.0,ok"+now, w.Event(wake.Remove, "/home/bob/x"))
 }
 
-// TestOddFiles has limits and a report that a spreadsheet has saved, a limit that is none, and names that are hard to read.
+// TestOddFiles uses limits and a report saved by a spreadsheet, an invalid limit, and unusual
+// names.
 func TestOddFiles(t *testing.T) {
 	w := waketest.New(t, map[string]string{
 		"/home/ada/a": "1", "/home/bob/b": "", "/home/c\nd/-\xff": "1", "/home/\xff/a": "",

@@ -1,8 +1,10 @@
-// The text of documents in /documents is in /text, where grep and the like find it: of PDF files, of .docx and .odt, and
-// of the text files in .zip archives. It goes when its document goes.
+// Extracts the text of the documents in /documents into /text, where tools like grep can search it.
+// It reads PDF, .docx and .odt files, and text files inside .zip archives. Removing a document
+// removes its text.
 //
-// Of a PDF it finds what is in streams that are plain or Flate-coded, by the tables that tell which characters the codes of a
-// font stand for, or else as Latin-1: most of what offices, browsers and TeX produce. What is scanned or encrypted stays unread.
+// In a PDF it reads uncompressed and Flate-compressed streams, and maps character codes with each
+// font's ToUnicode table, or else as Latin-1. That covers most output of office suites, browsers
+// and TeX, but not scanned or encrypted documents.
 //
 //wake:on arrive,remove,rename,folder /documents/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT} !temporary
 //wake:budget cpu=120s wall=300s memory=256MiB read=256MiB write=64MiB ops=10000
@@ -29,15 +31,15 @@ import (
 )
 
 const (
-	maxDocument = 100 << 20 // bytes of a document
-	maxText     = 32 << 20  // bytes unpacked from one: a small file may claim to hold terabytes
+	maxDocument = 100 << 20 // maximum document size, in bytes
+	maxText     = 32 << 20  // maximum bytes to decompress: a small file can expand to terabytes
 )
 
-// Handle makes the text of a document like the document that is there now.
+// Handle updates a document's text to match the document's current state.
 func Handle(c *wake.Context, e wake.Event) error {
 	document := e.Path
 	if e.Type == wake.Rename {
-		document = e.OldPath // at its new path it arrives
+		document = e.OldPath // the new path gets its own arrive event
 	}
 	name, ok := strings.CutPrefix(document, "/documents/")
 	if !ok {
@@ -49,7 +51,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return c.RemoveAll(result)
 	case errors.Is(err, errNoText):
-		c.Logf("%s: %v", document, err) // trying again would not help
+		c.Logf("%s: %v", document, err) // a retry would not help
 		return c.RemoveAll(result)
 	case err != nil:
 		return err
@@ -70,7 +72,7 @@ func extract(c *wake.Context, document string) (string, error) {
 		return "", err
 	}
 	if info.Size() > maxDocument {
-		return "", fmt.Errorf("%w: it has %d bytes", errNoText, info.Size())
+		return "", fmt.Errorf("%w: too large (%d bytes)", errNoText, info.Size())
 	}
 	data, err := c.ReadFile(document)
 	if err != nil {
@@ -86,7 +88,8 @@ func extract(c *wake.Context, document string) (string, error) {
 	return text, nil
 }
 
-// fromZip returns the text files of an archive, or the text of an office document, which is an archive of XML.
+// fromZip returns the text files in a zip archive, or the text of an office document, which is a
+// zip archive of XML files.
 func fromZip(data []byte) (string, error) {
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
@@ -117,7 +120,7 @@ func fromZip(data []byte) (string, error) {
 	return out.String(), nil
 }
 
-// fromXML writes the characters between the tags, with a line end after each paragraph.
+// fromXML writes the text between the tags, with a newline after each paragraph.
 func fromXML(out *strings.Builder, r io.Reader) error {
 	for d := xml.NewDecoder(r); ; {
 		token, err := d.Token()
@@ -145,13 +148,13 @@ func fromXML(out *strings.Builder, r io.Reader) error {
 	}
 }
 
-// An object of a PDF has a value, which is often a dictionary, and may have a stream.
+// An object is a PDF object: a value, often a dictionary, and an optional stream.
 type object struct {
 	number        string
 	value, stream []byte
 }
 
-// content returns what is in the stream of an object, nil if it cannot be read.
+// content returns the object's decompressed stream, or nil if it cannot be read.
 func (o object) content() []byte {
 	if !bytes.Contains(o.value, []byte("/FlateDecode")) {
 		return o.stream
@@ -160,11 +163,12 @@ func (o object) content() []byte {
 	if err != nil {
 		return nil
 	}
-	content, _ := io.ReadAll(io.LimitReader(r, maxText)) // of a damaged stream, what there is
+	// keep the readable part of a corrupt stream
+	content, _ := io.ReadAll(io.LimitReader(r, maxText))
 	return content
 }
 
-// objects returns the objects of a PDF in their order, those in streams of objects too.
+// objects returns the objects of a PDF in order, including those in object streams.
 func objects(pdf []byte) []object {
 	var all []object
 	for more := true; more; {
@@ -185,14 +189,15 @@ func objects(pdf []byte) []object {
 		o := &all[len(all)-1]
 		o.stream = bytes.TrimPrefix(bytes.TrimPrefix(stream, []byte("\r")), []byte("\n"))
 		if first := firstInside.FindSubmatch(o.value); first != nil && bytes.Contains(o.value, []byte("/ObjStm")) {
-			all = append(all, inside(o.content(), string(first[1]))...)
+			all = append(all, unpack(o.content(), string(first[1]))...)
 		}
 	}
 	return all
 }
 
-// inside returns the objects in a stream of them: it begins with the number and place of each, and the first is at first.
-func inside(content []byte, first string) []object {
+// unpack returns the objects in an object stream. The stream starts with the number and offset of
+// each object; first is the position of the first one.
+func unpack(content []byte, first string) []object {
 	var all []object
 	start, err := strconv.Atoi(first)
 	if err != nil || start > len(content) {
@@ -222,22 +227,23 @@ var (
 	mapped = regexp.MustCompile(`(?s)beginbf(char|range)(.*?)endbf`)
 	code   = regexp.MustCompile(`<[0-9A-Fa-f\s]*>|\[|\]`)
 
-	// shown finds strings in parentheses and hexadecimal, each with the gap behind it if that is as wide as a space, and the
-	// operators that choose a font or a place.
+	// shown matches literal and hexadecimal strings, each with the following gap if it is as wide
+	// as a space, and the operators that set the font or position.
 	shown = regexp.MustCompile(`(?s)(?:\((?:\\.|[^\\()]|\((?:\\.|[^\\()])*\))*\)|<[0-9A-Fa-f\s]+>)(?:\s*-(?:[2-9]\d\d|\d{4,})\b)?` +
 		`|/[^\s/<>\[\]()]+\s+[-+.\d]+\s+Tf\b|[-+.\d]+\s+T[dDm]\b|\bBT\b|T\*|'`)
-	// kerned finds what is between two hexadecimal strings with no space between them: offices write a string for each letter.
+	// kerned matches a small gap between two hexadecimal strings. Office suites write one string
+	// per letter.
 	kerned = regexp.MustCompile(`>\s*(?:-?1?\d?\d(?:\.\d+)?\s*)?<`)
 	escape = regexp.MustCompile(`(?s)\\(?:[0-7]{1,3}|\r\n|.)`)
 )
 
-// A font has the characters that its codes stand for, by code.
+// A font maps character codes to text.
 type font struct {
-	width int // bytes of a code
+	width int // bytes per code
 	text  map[string]string
 }
 
-// decode returns the text of a string in a font, which is nil if nothing is known of it.
+// decode converts a string in this font to text. A nil font decodes as Latin-1.
 func (f *font) decode(s string) string {
 	if f == nil {
 		return latin1(s)
@@ -253,7 +259,7 @@ func (f *font) decode(s string) string {
 	return out.String()
 }
 
-// readFont reads a ToUnicode table.
+// readFont parses a ToUnicode table.
 func readFont(table []byte) *font {
 	f := &font{width: 2, text: map[string]string{}}
 	for _, section := range mapped.FindAllSubmatch(table, -1) {
@@ -313,10 +319,10 @@ func utf16be(s string) []rune {
 	return utf16.Decode(units)
 }
 
-// fonts finds the fonts of a PDF.
+// fonts looks up and caches the fonts of a PDF.
 type fonts struct {
-	objects map[string]object // by number
-	known   map[string]*font  // by number; nil for what is no font with a table
+	objects map[string]object // by object number
+	known   map[string]*font  // by object number; nil if it is not a font with a table
 }
 
 func (f *fonts) at(number string) *font {
@@ -332,14 +338,14 @@ func (f *fonts) at(number string) *font {
 			}
 		}
 		if known == nil && bytes.Contains(value, []byte("/Identity-H")) {
-			known = &font{width: 2} // its codes are those of shapes
+			known = &font{width: 2} // its codes are glyph IDs, which cannot be decoded
 		}
 	}
 	f.known[number] = known
 	return known
 }
 
-// in adds the fonts that a dictionary names, and those that its resources name.
+// in adds to names the fonts that a dictionary refers to, directly or through its resources.
 func (f *fonts) in(value []byte, names map[string]*font, depth int) {
 	for _, ref := range reference.FindAllSubmatch(value, -1) {
 		name, number := string(ref[1]), string(ref[2])
@@ -353,7 +359,7 @@ func (f *fonts) in(value []byte, names map[string]*font, depth int) {
 	}
 }
 
-// fromPDF returns what the content streams show.
+// fromPDF returns the text that a PDF's content streams display.
 func fromPDF(pdf []byte) string {
 	all := objects(pdf)
 	f := &fonts{objects: map[string]object{}, known: map[string]*font{}}
@@ -361,7 +367,7 @@ func fromPDF(pdf []byte) string {
 		f.objects[o.number] = o
 	}
 	common := map[string]*font{} // for pages that inherit their resources
-	pages := map[string][]byte{} // by the numbers of their contents
+	pages := map[string][]byte{} // by the object numbers of their content streams
 	for _, o := range all {
 		f.in(o.value, common, 2)
 		for _, ref := range number.FindAllSubmatch(contents.Find(o.value), -1) {
@@ -375,7 +381,7 @@ func fromPDF(pdf []byte) string {
 		}
 		content := o.content()
 		if !bytes.Contains(content, []byte("BT")) {
-			continue // not of text
+			continue // no text in this stream
 		}
 		names := map[string]*font{}
 		for name, font := range common {
@@ -388,11 +394,12 @@ func fromPDF(pdf []byte) string {
 	return out.String()
 }
 
-// show writes the text of a content stream, with a line end where the next is higher or lower.
+// show writes the text of a content stream, with a newline wherever the baseline changes.
 func show(out *strings.Builder, content string, names map[string]*font) {
 	var current *font
 	var y float64
-	line, moved := math.Inf(1), false // where the last text is, and whether the next is elsewhere
+	// baseline of the last text; whether the position has moved since
+	line, moved := math.Inf(1), false
 	for _, s := range shown.FindAllString(kerned.ReplaceAllLiteralString(content, ""), -1) {
 		end := strings.LastIndexAny(s, ")>")
 		switch {
@@ -419,8 +426,8 @@ func show(out *strings.Builder, content string, names map[string]*font) {
 			newLine(out)
 		case s[0] == '/':
 			current = names[strings.Fields(s)[0][1:]]
-		default: // a number, and what moves by it or to it
-			n, _ := strconv.ParseFloat(strings.Fields(s)[0], 64) // what is no number moves nothing
+		default: // a number and a positioning operator
+			n, _ := strconv.ParseFloat(strings.Fields(s)[0], 64) // an invalid number counts as 0
 			if strings.HasSuffix(s, "Tm") {
 				y = 0
 			}
@@ -437,7 +444,7 @@ func newLine(out *strings.Builder) {
 	}
 }
 
-// unescape returns what an escape in a string stands for.
+// unescape decodes one escape sequence of a literal string.
 func unescape(s string) string {
 	if n, err := strconv.ParseUint(s[1:], 8, 8); err == nil {
 		return string([]byte{byte(n)})
@@ -474,7 +481,7 @@ func unhex(s string) string {
 	return string(out)
 }
 
-// latin1 turns single bytes into UTF-8 and leaves out what is not printed.
+// latin1 converts Latin-1 to UTF-8 and drops unprintable characters.
 func latin1(s string) string {
 	var out strings.Builder
 	for i := 0; i < len(s); i++ {

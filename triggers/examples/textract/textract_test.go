@@ -15,7 +15,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// archive makes a zip of names and contents.
+// archive returns a zip file with the given names and contents.
 func archive(t *testing.T, files ...string) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -38,7 +38,7 @@ func archive(t *testing.T, files ...string) string {
 func flate(s string) string {
 	var b bytes.Buffer
 	w := zlib.NewWriter(&b)
-	_, _ = w.Write([]byte(s)) // to memory
+	_, _ = w.Write([]byte(s)) // cannot fail: it writes to memory
 	_ = w.Close()
 	return b.String()
 }
@@ -84,8 +84,8 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// office is a PDF as offices write them: its fonts have codes of their own, and two pages call two fonts the same. Some of
-// its objects are in a stream.
+// office returns a PDF as office suites write it: its fonts have their own codes, two pages use the
+// same name for different fonts, and some objects are in an object stream.
 func office(filter string, pack func(string) string) string {
 	stream := func(number int, dict, content string) string {
 		packed := pack(content)
@@ -103,8 +103,9 @@ func office(filter string, pack func(string) string) string {
 		stream(11, "/Type/ObjStm/N 2/First 9", fmt.Sprintf("8 0 9 %02d\n", len(packed[0]))+packed[0]+packed[1])
 }
 
-// TestFollows changes a private document: its text is as private, and is that of the document, or is not there.
-func TestFollows(t *testing.T) {
+// TestTextFollowsDocument changes a private document. Its text must be equally private, and either
+// current or absent.
+func TestTextFollowsDocument(t *testing.T) {
 	const document, text = "/documents/-Brief\n1.DOCX", "/text/-Brief\n1.DOCX.txt"
 	w := waketest.New(t, map[string]string{document: ""})
 	if err := w.Chmod(document, 0o600); err != nil {
@@ -112,7 +113,7 @@ func TestFollows(t *testing.T) {
 	}
 	body := `<w:p><w:t>a</w:t><w:tab/><w:t>b</w:t><w:br/><w:t>c</w:t></w:p>`
 	for _, tt := range []struct{ content, want string }{
-		{"", ""}, // of a browser that begins a download
+		{"", ""}, // a browser's download placeholder
 		{archive(t, "word/document.xml", body), "a b\nc\n"},
 		{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1 with a password", ""},
 		{archive(t, "word/document.xml", body), "a b\nc\n"},
@@ -138,11 +139,11 @@ func TestFollows(t *testing.T) {
 	}
 }
 
-// TestDamaged reads damaged PDFs: none may panic.
-func TestDamaged(t *testing.T) {
+// TestCorruptPDFs checks that corrupt PDFs cause no panic.
+func TestCorruptPDFs(t *testing.T) {
 	whole := office("[]", func(s string) string { return s })
 	if !strings.Contains(fromPDF([]byte(whole)), "fluffy") {
-		t.Fatal("the test shows nothing")
+		t.Fatal("the test is vacuous")
 	}
 	seed := int64(1)
 	if s := os.Getenv("WAKEFS_SEED"); s != "" {

@@ -1,5 +1,6 @@
-// Thumbnails of photos, 256 pixels wide or high, in a folder thumbs beside them. Where there can be none, as of HEIC and of
-// the raw files of cameras, NAME.txt says why. What is in thumbs goes when its photo goes.
+// Makes a thumbnail of each photo in /photos, at most 256 pixels wide or high, in a thumbs folder
+// next to the photo. If that is not possible, as for HEIC and raw files, thumbs/NAME.txt explains
+// why. Removing a photo removes its thumbnail.
 //
 //wake:on arrive,remove,rename,folder /photos/** !/photos/**/thumbs/* !temporary
 //wake:budget cpu=20s wall=60s memory=1GiB read=1GiB write=16MiB ops=10000
@@ -14,13 +15,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const size = 256 // pixels of the longer side
+const size = 256 // length of the longer side, in pixels
 
-// Handle makes the thumbnail of a photo like the photo that is there now.
+// Handle updates a photo's thumbnail to match the photo's current state.
 func Handle(c *wake.Context, e wake.Event) error {
 	photo := e.Path
 	if e.Type == wake.Rename {
-		photo = e.OldPath // at its new path it arrives
+		photo = e.OldPath // the new path gets its own arrive event
 	}
 	if !strings.HasPrefix(photo, "/photos/") {
 		return nil
@@ -30,7 +31,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	switch strings.ToLower(path.Ext(photo)) {
 	case ".jpg", ".jpeg", ".png":
 	case ".gif", ".webp", ".tif", ".tiff", ".bmp", ".heic", ".heif", ".avif", ".dng", ".cr2", ".cr3", ".nef", ".arw", ".orf", ".raf", ".rw2":
-		thumb += ".png" // which is what it is
+		thumb += ".png" // thumbnails of these formats are PNGs
 	default:
 		return nil
 	}
@@ -42,7 +43,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return errors.Join(c.RemoveAll(thumb), c.RemoveAll(reason))
 	case errors.Is(err, wake.ErrFormat), errors.Is(err, wake.ErrImageTooLarge):
-		// Trying again would not help.
+		// A retry would not help. Leave the reason in place of the thumbnail.
 		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), photo))
 	}
 	return err

@@ -54,7 +54,7 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// TestNoThumbnail follows photos of which there can be none.
+// TestNoThumbnail handles photos for which no thumbnail can be made.
 func TestNoThumbnail(t *testing.T) {
 	var good bytes.Buffer
 	if err := png.Encode(&good, picture(10, 10)); err != nil {
@@ -63,8 +63,8 @@ func TestNoThumbnail(t *testing.T) {
 	// A PNG that claims 60000 × 60000 pixels.
 	const bomb = "\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\xea\x60\x00\x00\xea\x60\x08\x06\x00\x00\x00\x80\xd2\x75\x42"
 	for content, why := range map[string]string{
-		"": "it is no JPEG", "not a picture": "it is no JPEG", bomb: "too many pixels", "\xff\xd8\xff\xe0 cut off": "EOF",
-		"\x00\x00\x00\x24ftypheic": "HEIC is not supported", "\x00\x00\x00\x18ftypcrx ": "it is no JPEG",
+		"": "not a JPEG", "not a picture": "not a JPEG", bomb: "too many pixels", "\xff\xd8\xff\xe0 cut off": "EOF",
+		"\x00\x00\x00\x24ftypheic": "HEIC is not supported", "\x00\x00\x00\x18ftypcrx ": "not a JPEG",
 	} {
 		w := waketest.New(t, map[string]string{"/photos/x.png": content, "/photos/thumbs/x.png": "of another photo"})
 		handle := func(e wake.Event) {
@@ -89,8 +89,8 @@ func TestNoThumbnail(t *testing.T) {
 	}
 }
 
-// TestGone moves and removes photos: what was made of them goes too.
-func TestGone(t *testing.T) {
+// TestMovedAndRemovedPhotos checks that thumbnails are removed with their photos.
+func TestMovedAndRemovedPhotos(t *testing.T) {
 	var photo bytes.Buffer
 	if err := png.Encode(&photo, picture(10, 10)); err != nil {
 		t.Fatal(err)

@@ -1,8 +1,11 @@
-// A POST of JSON tells a web service of each file that arrives below /notify.
+// Notifies a web service of each file that arrives below /notify, with a JSON POST request.
 //
-// The header X-Signature has the HMAC-SHA256 of the body under the secret webhook-key, so that the service can tell who asks. It
-// may be told twice, with the same Idempotency-Key. JSON is UTF-8, which names of files need not be: uri has the path byte by byte.
-// Put your URL into the directive and the constant.
+// The X-Signature header holds the HMAC-SHA256 of the body, keyed with the secret webhook-key, so
+// the service can authenticate the request. A request may be sent twice, with the same
+// Idempotency-Key. File names need not be valid UTF-8, so the "uri" field has the exact path,
+// percent-encoded.
+//
+// To use it, put your URL into the allow directive and the constant, and set the secret.
 //
 //wake:on arrive,folder /notify/** !temporary
 //wake:allow http https://hooks.example.com/
@@ -24,7 +27,7 @@ import (
 
 const hook = "https://hooks.example.com/files"
 
-// Handle posts what has happened.
+// Handle posts the event to the web service.
 func Handle(c *wake.Context, e wake.Event) error {
 	key, err := c.Secret("webhook-key")
 	if err != nil {
@@ -48,7 +51,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return err
 	}
 	if res.Status/100 != 2 {
-		return fmt.Errorf("%s: status %d", hook, res.Status) // it is told again
+		return fmt.Errorf("%s: status %d", hook, res.Status) // the event will be retried
 	}
 	return nil
 }

@@ -1,8 +1,11 @@
-// A search index over the text files in /docs: /index/words/WORD lists the files that contain a word, and how often,
-// the most frequent first. So cat /index/words/garden finds every text about gardens.
+// Keeps a search index of the text files in /docs. /index/words/WORD lists the files that contain a
+// word and how often, most frequent first. For example, cat /index/words/garden finds every text
+// that mentions a garden.
 //
-// As everybody may read the index, only texts are in it that everybody may read. Of a folder that is made private later it learns by
-// wakefs trigger run wordindex --over '/docs/FOLDER/**'.
+// The index is world-readable, so it includes only world-readable files. After you make a folder
+// private, update the index with:
+//
+//	wakefs trigger run wordindex --over '/docs/FOLDER/**'
 //
 //wake:on arrive,remove,rename,attrib,folder /docs/**/*.{txt,md,TXT,MD} !temporary
 //wake:batch 50 1s
@@ -24,19 +27,20 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// most is how many words of a file are indexed, the most frequent ones: each is a file, and one run cannot write any number.
-const most = 20_000
+// maxWords limits how many distinct words of a file are indexed; the most frequent are kept. Each
+// word is a file, and one invocation can write only so many.
+const maxWords = 20_000
 
-// counts says how often what is where.
+// counts maps words or file names to numbers of occurrences.
 type counts map[string]int
 
-// HandleBatch makes what the index says about files like the files that are there now.
+// HandleBatch updates the index to match the current state of the events' files.
 func HandleBatch(c *wake.Context, events []wake.Event) error {
-	changes := map[string]counts{} // of a word, by file
+	changes := map[string]counts{} // by word, then by file
 	for _, e := range events {
 		file := e.Path
 		if e.Type == wake.Rename {
-			file = e.OldPath // at its new path it arrives
+			file = e.OldPath // the new path gets its own arrive event
 		}
 		if !strings.HasPrefix(file, "/docs/") {
 			continue
@@ -57,7 +61,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	return nil
 }
 
-// wordsOf returns what is to be found of a file: nothing if it is not for everybody, or not there.
+// wordsOf returns the words to index for a file: none if it is private or does not exist.
 func wordsOf(c *wake.Context, file string) (counts, error) {
 	public, err := isPublic(c, file)
 	if err != nil || !public {
@@ -67,15 +71,16 @@ func wordsOf(c *wake.Context, file string) (counts, error) {
 	if err != nil && !errors.Is(err, wake.ErrIsDir) {
 		return nil, err
 	}
-	if len(words) > most {
-		for _, word := range ranked(words)[most:] {
+	if len(words) > maxWords {
+		for _, word := range ranked(words)[maxWords:] {
 			delete(words, word)
 		}
 	}
 	return words, nil
 }
 
-// isPublic tells whether everybody may read a file, for which its folders must let them through. Nobody may read one that has gone.
+// isPublic reports whether a file exists and all users can read it, which requires that they can
+// enter its parent folders.
 func isPublic(c *wake.Context, file string) (bool, error) {
 	for need := fs.FileMode(0o004); ; need = 0o001 {
 		info, err := c.Stat(file)
@@ -92,10 +97,11 @@ func isPublic(c *wake.Context, file string) (bool, error) {
 	}
 }
 
-// compare adds to the changes what a file's words are now and were not before, which is remembered in /index/files.
+// compare adds to changes the differences between a file's words and those last indexed, which are
+// kept in /index/files.
 func compare(c *wake.Context, file string, words counts, changes map[string]counts) error {
 	memo := url.PathEscape(file)
-	if len(memo) > 255 { // the most that a name may have
+	if len(memo) > 255 { // the maximum length of a file name
 		memo = fmt.Sprintf("%x", sha256.Sum256([]byte(file)))
 	}
 	memo = "/index/files/" + memo
@@ -125,7 +131,7 @@ func compare(c *wake.Context, file string, words counts, changes map[string]coun
 	return save(c, memo, words)
 }
 
-// set notes how often files contain a word now.
+// set updates the counts of the given files in a word's list.
 func set(c *wake.Context, word string, files counts) error {
 	list := "/index/words/" + word
 	all, err := load(c, list)
@@ -145,7 +151,7 @@ func set(c *wake.Context, word string, files counts) error {
 	return save(c, list, all)
 }
 
-// load reads lines of a number and a name. One with a line end in it is in quotes.
+// load reads lines of a count and a name. A name that contains a newline is quoted.
 func load(c *wake.Context, file string) (counts, error) {
 	all := counts{}
 	data, err := c.ReadFile(file)
@@ -184,7 +190,7 @@ func save(c *wake.Context, file string, all counts) error {
 	return c.WriteFile(file, []byte(out.String()))
 }
 
-// ranked returns the names by their counts, the largest first.
+// ranked returns the names sorted by count, largest first.
 func ranked(all counts) []string {
 	names := make([]string, 0, len(all))
 	for name := range all {

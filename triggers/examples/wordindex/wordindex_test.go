@@ -67,7 +67,8 @@ func TestHandleBatch(t *testing.T) {
 	check("else", "1 /docs/s/a.txt\n")
 }
 
-// TestPrivate makes files private and public again: the index has none of their words meanwhile.
+// TestPrivate makes files private and then public again. In between, their words must not be in the
+// index.
 func TestPrivate(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/docs/a.txt": "secret", "/docs/mine/b.txt": "secret"})
 	for _, tt := range []struct {
@@ -128,10 +129,10 @@ func TestOddFiles(t *testing.T) {
 	}
 }
 
-// TestDictionary has more words than one run can index.
+// TestDictionary indexes a file with more words than one invocation can handle.
 func TestDictionary(t *testing.T) {
 	var text strings.Builder
-	for i := range most + 1 {
+	for i := range maxWords + 1 {
 		fmt.Fprintf(&text, "word%05d ", i)
 	}
 	w := waketest.New(t, map[string]string{"/docs/a.txt": text.String() + "word20000"})
@@ -139,13 +140,13 @@ func TestDictionary(t *testing.T) {
 		t.Fatal(err)
 	}
 	words, err := w.ReadDir("/index/words")
-	if err != nil || len(words) != most || !w.Exists("/index/words/word20000") || w.Exists("/index/words/word19999") {
+	if err != nil || len(words) != maxWords || !w.Exists("/index/words/word20000") || w.Exists("/index/words/word19999") {
 		t.Errorf("%d words, %v", len(words), err)
 	}
 }
 
-// TestTogether: files that are indexed together are as if they had come one by one.
-func TestTogether(t *testing.T) {
+// TestBatchMatchesSingleEvents checks that a batch is indexed like the same events one by one.
+func TestBatchMatchesSingleEvents(t *testing.T) {
 	files := map[string]string{"/docs/secret.txt": "garden"}
 	for i := range 40 {
 		files[fmt.Sprintf("/docs/%d.txt", i)] = strings.Repeat("garden ", i%5) + fmt.Sprint("tree", i%7, " pond", i%11)
