@@ -111,7 +111,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if out := run(0, small); out.Reason != "ops budget of 4 exceeded" {
 		t.Errorf("%+v", out)
 	}
-	if out := run(wake.MaxBody+16, budget); out.Result != Succeeded || !strings.Contains(out.Output, "at most 16777216 are sent") {
+	if out := run(wake.MaxBody+16, budget); out.Result != Succeeded || !strings.Contains(out.Output, "the limit is 16777216") {
 		t.Errorf("%+v", out)
 	}
 	host.http = func(ctx context.Context, r wake.Request) (wake.Response, error) {
