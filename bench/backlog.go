@@ -77,9 +77,13 @@ func (b *bench) foreground(ctx context.Context) (err error) {
 		read, write               metric
 	}{
 		{busyBody, "\t\"crypto/sha256\"\n", "", b.sizes.backlog / busyTriggers, busyRead, busyWrite},
-		{hostileBody, "\t\"strings\"\n", "//wake:retry 1\n//wake:budget cpu=300ms memory=32MiB\n", b.sizes.hostile, hostileRead, hostileWrite},
+		{
+			hostileBody, "\t\"strings\"\n", "//wake:retry 1\n//wake:budget cpu=300ms memory=32MiB\n",
+			b.sizes.hostile, hostileRead, hostileWrite,
+		},
 	} {
-		if err := b.beside(ctx, f, kind.directives+handlerScript("busy-in", kind.body, kind.imports), kind.files, kind.read, kind.write); err != nil {
+		if err := b.beside(ctx, f, kind.directives+handlerScript("busy-in", kind.body, kind.imports), kind.files,
+			kind.read, kind.write); err != nil {
 			return err
 		}
 	}
@@ -149,7 +153,8 @@ func (b *bench) beside(ctx context.Context, f *foreground, script string, files 
 		if err := pauseAll(true); err != nil {
 			return err
 		}
-		b.put(sample{foreRead, restRead}, sample{foreWrite, restWrite}, sample{read, busyRead / restRead}, sample{write, busyWrite / restWrite})
+		b.put(sample{foreRead, restRead}, sample{foreWrite, restWrite}, sample{read, busyRead / restRead},
+			sample{write, busyWrite / restWrite})
 		if err := b.rest(ctx); err != nil { // lets running calls finish
 			return err
 		}
@@ -227,7 +232,9 @@ func (b *bench) million(ctx context.Context) (err error) {
 	move := func(from, to string) error {
 		return parallel(ctx, 8, files, func(i int) error { return os.Rename(at(from, i), at(to, i)) })
 	}
-	if err := parallel(ctx, 8, files, func(i int) error { return os.WriteFile(at("million-a", i), nil, 0o644) }); err != nil {
+	if err := parallel(ctx, 8, files, func(i int) error {
+		return os.WriteFile(at("million-a", i), nil, 0o644)
+	}); err != nil {
 		return err
 	}
 	if err := move("million-a", "million-b"); err != nil {
@@ -264,7 +271,8 @@ func (b *bench) million(ctx context.Context) (err error) {
 		}
 	}
 	scale := 1e6 / float64(files*busyTriggers)
-	b.put(sample{millionDisk, float64(disk-diskBefore) / 1e6 * scale}, sample{millionMemory, float64(memory-memoryBefore) / 1e6 * scale})
+	b.put(sample{millionDisk, float64(disk-diskBefore) / 1e6 * scale},
+		sample{millionMemory, float64(memory-memoryBefore) / 1e6 * scale})
 	var listed []float64
 	for _, name := range append([]string{""}, names...) {
 		took, err := timed(func() error {

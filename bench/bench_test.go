@@ -27,7 +27,10 @@ func TestWorkloads(t *testing.T) {
 		w := &workloads[i]
 		t.Run(w.name, func(t *testing.T) {
 			mount, local, r := t.TempDir(), t.TempDir(), &report{}
-			b := &bench{config: &config{rounds: 2}, sizes: &tinySizes, node: &node{mount: mount}, local: local, report: r, say: &progress{out: t.Output(), start: time.Now()}}
+			b := &bench{
+				config: &config{rounds: 2}, sizes: &tinySizes, node: &node{mount: mount}, local: local, report: r,
+				say: &progress{out: t.Output(), start: time.Now()},
+			}
 			if err := b.compare(t.Context(), w); err != nil {
 				t.Fatal(err)
 			}
@@ -36,7 +39,8 @@ func TestWorkloads(t *testing.T) {
 			}
 			for _, res := range r.results {
 				if len(res.wakefs) != 2 || len(res.local) != 2 {
-					t.Errorf("%s has %d and %d samples; must have 2 of each side", res.metric.name, len(res.wakefs), len(res.local))
+					t.Errorf("%s has %d and %d samples; must have 2 of each side",
+						res.metric.name, len(res.wakefs), len(res.local))
 				}
 				if slices.Min(append(res.wakefs, res.local...)) <= 0 {
 					t.Errorf("%s: %v, %v", res.metric.name, res.wakefs, res.local)
@@ -202,7 +206,10 @@ func TestGoals(t *testing.T) {
 }
 
 func TestNumber(t *testing.T) {
-	for v, expected := range map[float64]string{0: "0", 0.5: "0.5", 1.234: "1.23", 10: "10", 12.34: "12.3", 123.4: "123", 999.7: "1,000", 99.97: "100", 9.999: "10", 1234.5: "1,235", 1234567: "1,234,567"} {
+	for v, expected := range map[float64]string{
+		0: "0", 0.5: "0.5", 1.234: "1.23", 10: "10", 12.34: "12.3", 123.4: "123", 999.7: "1,000", 99.97: "100",
+		9.999: "10", 1234.5: "1,235", 1234567: "1,234,567",
+	} {
 		if got := number(v); got != expected {
 			t.Errorf("%v is printed as %s; must be %s", v, got, expected)
 		}
@@ -210,7 +217,10 @@ func TestNumber(t *testing.T) {
 }
 
 func TestTableAndJSON(t *testing.T) {
-	r := &report{machine: machine{CPUs: 2, Kernel: "6.18", Filesystem: "ext4", Rounds: 1, Time: "now"}, notes: []string{"a note"}, failed: []string{"untar: why"}}
+	r := &report{
+		machine: machine{CPUs: 2, Kernel: "6.18", Filesystem: "ext4", Rounds: 1, Time: "now"}, notes: []string{"a note"},
+		failed: []string{"untar: why"},
+	}
 	r.add(true, []sample{{seqWrite, 600}, {startTime, 1.5}})
 	r.add(false, []sample{{seqWrite, 1000}})
 	var table, text bytes.Buffer
@@ -236,7 +246,9 @@ func TestTableAndJSON(t *testing.T) {
 }
 
 func TestFlags(t *testing.T) {
-	for _, args := range [][]string{{"--only", "("}, {"--rounds", "0"}, {"--disks", "0"}, {"--wakefs", "/does/not/exist"}, {"stray"}, {"--files", "-1"}} {
+	for _, args := range [][]string{
+		{"--only", "("}, {"--rounds", "0"}, {"--disks", "0"}, {"--wakefs", "/does/not/exist"}, {"stray"}, {"--files", "-1"},
+	} {
 		cmd := command()
 		cmd.SetArgs(args)
 		cmd.SetOut(io.Discard)

@@ -61,7 +61,8 @@ func (b *bench) cluster(ctx context.Context) (err error) {
 						return err
 					}
 					b.report.add(side == n, samples)
-					b.say.say("%s %d/%d on %d: %s", clusterName, round+1, b.config.rounds, map[bool]int{true: 3, false: 1}[side == n], describe(samples))
+					b.say.say("%s %d/%d on %d: %s", clusterName, round+1, b.config.rounds,
+						map[bool]int{true: 3, false: 1}[side == n], describe(samples))
 				}
 			}
 		}
@@ -80,7 +81,8 @@ func clusterRound(ctx context.Context, mount, where string, threads int, g goal,
 		name string
 		goal goal
 		do   func(path string, i int) error
-	}{{"create", g, func(path string, i int) error { return createSmall(path, i, false) }}, {"stat", goal{}, statSmall}, {"stat again", goal{ratioAtLeast, 0.9}, statSmall}} {
+	}{{"create", g, func(path string, i int) error { return createSmall(path, i, false) }}, {"stat", goal{}, statSmall},
+		{"stat again", goal{ratioAtLeast, 0.9}, statSmall}} {
 		took, err := timed(func() error {
 			return parallel(ctx, threads, s.smallFiles, func(i int) error { return step.do(fileName(dir, i), i) })
 		})

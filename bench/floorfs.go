@@ -58,7 +58,9 @@ func (f *floorFile) resize(size uint64) {
 func (s *floorFS) make(at floorEntry, mode uint32, readable bool, out *gofuse.EntryOut) gofuse.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := &floorFile{attr: gofuse.Attr{Ino: uint64(len(s.files)), Mode: mode, Nlink: 1, Owner: floorOwner}, readable: readable}
+	f := &floorFile{
+		attr: gofuse.Attr{Ino: uint64(len(s.files)), Mode: mode, Nlink: 1, Owner: floorOwner}, readable: readable,
+	}
 	s.files, s.names[at] = append(s.files, f), f
 	return f.entry(out)
 }
@@ -234,12 +236,16 @@ func serveFloor(ctx context.Context, dir, log string, kind floorKind) error {
 		return err
 	}
 	defer f.Close()
-	s := &floorFS{RawFileSystem: gofuse.NewDefaultRawFileSystem(), files: make([]*floorFile, gofuse.FUSE_ROOT_ID), names: map[floorEntry]*floorFile{}}
+	s := &floorFS{
+		RawFileSystem: gofuse.NewDefaultRawFileSystem(), files: make([]*floorFile, gofuse.FUSE_ROOT_ID),
+		names: map[floorEntry]*floorFile{},
+	}
 	s.make(floorEntry{}, unix.S_IFDIR|0o755, false, new(gofuse.EntryOut))
 	s.log = &groupLog{f: f, sync: kind != floorUnsynced}
 	s.log.cond = sync.NewCond(&s.log.mu)
 	o := &gofuse.MountOptions{
-		FsName: "floor", Name: "floor", MaxWrite: 1 << 20, DirectMountStrict: os.Geteuid() == 0, Options: []string{"default_permissions"}, DisableSplice: true, EnableLocks: true,
+		FsName: "floor", Name: "floor", MaxWrite: 1 << 20, DirectMountStrict: os.Geteuid() == 0,
+		Options: []string{"default_permissions"}, DisableSplice: true, EnableLocks: true,
 	}
 	var server interface{ Serve() }
 	if kind != floorTuned {

@@ -33,7 +33,8 @@ var (
 
 // handlerScript is a script that does body for what arrives in the folder.
 func handlerScript(folder, body, imports string) string {
-	return "//wake:on arrive /" + folder + "/*\npackage main\n\nimport (\n" + imports + "\n\t\"github.com/wakefs/wakefs/triggers/wake\"\n)\n\n" +
+	return "//wake:on arrive /" + folder + "/*\npackage main\n\nimport (\n" + imports +
+		"\n\t\"github.com/wakefs/wakefs/triggers/wake\"\n)\n\n" +
 		"func Handle(c *wake.Context, e wake.Event) error {\n" + body + "\n}\n"
 }
 
@@ -61,7 +62,9 @@ func (n *node) list(ctx context.Context) (map[string]admin.Function, error) {
 }
 
 // until polls a trigger until it is in the wanted state.
-func (n *node) until(ctx context.Context, name string, every, timeout time.Duration, wanted func(admin.Function) bool) (admin.Function, error) {
+func (n *node) until(
+	ctx context.Context, name string, every, timeout time.Duration, wanted func(admin.Function) bool,
+) (admin.Function, error) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(every) {
 		all, err := n.list(ctx)
 		t := all[name]
@@ -88,7 +91,9 @@ func (n *node) deploy(ctx context.Context, name, script string) (before string, 
 	if err := save(n.mount, name, script); err != nil {
 		return "", err
 	}
-	_, err = n.until(ctx, name, time.Millisecond, deployTimeout, func(t admin.Function) bool { return t.Version != "" && t.Version != before })
+	_, err = n.until(ctx, name, time.Millisecond, deployTimeout, func(t admin.Function) bool {
+		return t.Version != "" && t.Version != before
+	})
 	return before, err
 }
 
@@ -159,11 +164,13 @@ func (n *node) drainOnce(ctx context.Context, script string, files int) (took fl
 			return err
 		}
 		timeout := deployTimeout + time.Duration(files)*10*time.Millisecond
-		after, err = n.until(ctx, "drain", 10*time.Millisecond, timeout, func(t admin.Function) bool { return t.Backlog == 0 })
+		after, err = n.until(ctx, "drain", 10*time.Millisecond, timeout,
+			func(t admin.Function) bool { return t.Backlog == 0 })
 		return err
 	})
 	if err == nil && (after.Done != uint64(files) || after.Failed > 0) {
-		err = fmt.Errorf("of %d invocations %d are done, and %d attempts failed; see `wakefs trigger logs drain`", files, after.Done, after.Failed)
+		err = fmt.Errorf("of %d invocations %d are done, and %d attempts failed; see `wakefs trigger logs drain`",
+			files, after.Done, after.Failed)
 	}
 	return took, err
 }
@@ -187,7 +194,8 @@ func (b *bench) deploys(ctx context.Context) error {
 			continue
 		}
 		took, err = timed(func() error {
-			_, err := ask[string](ctx, b.node, "trigger.rollback", admin.FunctionRequest{Trigger: "versions", Version: before})
+			_, err := ask[string](ctx, b.node, "trigger.rollback",
+				admin.FunctionRequest{Trigger: "versions", Version: before})
 			return err
 		})
 		if err != nil {
@@ -195,7 +203,8 @@ func (b *bench) deploys(ctx context.Context) error {
 		}
 		back = append(back, took*1000)
 	}
-	b.put(sample{deployP50, percentile(saved, 0.5)}, sample{deployP99, percentile(saved, 0.99)}, sample{rollbackP99, percentile(back, 0.99)})
+	b.put(sample{deployP50, percentile(saved, 0.5)}, sample{deployP99, percentile(saved, 0.99)},
+		sample{rollbackP99, percentile(back, 0.99)})
 	return nil
 }
 
@@ -213,7 +222,8 @@ func (b *bench) workers(ctx context.Context) error {
 	if err := parallel(ctx, 8, 100, func(i int) error { return createSmall(fileName(dir, i), i, false) }); err != nil {
 		return err
 	}
-	if _, err := b.node.until(ctx, "worker", listPoll, deployTimeout, func(t admin.Function) bool { return t.Done == 100 }); err != nil {
+	if _, err := b.node.until(ctx, "worker", listPoll, deployTimeout,
+		func(t admin.Function) bool { return t.Done == 100 }); err != nil {
 		return err
 	}
 	if err := b.rest(ctx); err != nil {

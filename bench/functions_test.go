@@ -29,8 +29,9 @@ func TestFunctionSteps(t *testing.T) {
 	for _, r := range back.Results {
 		samples[r.Name] = r.Wakefs
 	}
-	for _, m := range []metric{drainTrivial, drainCopy, deployP50, deployP99, rollbackP99, workerMemory, foreRead, foreWrite, busyRead, busyWrite,
-		hostileRead, hostileWrite, millionDisk, millionMemory, millionList, millionLatency, millionDrop, millionStall, workersIdle} {
+	for _, m := range []metric{drainTrivial, drainCopy, deployP50, deployP99, rollbackP99, workerMemory, foreRead,
+		foreWrite, busyRead, busyWrite, hostileRead, hostileWrite, millionDisk, millionMemory, millionList, millionLatency,
+		millionDrop, millionStall, workersIdle} {
 		if len(samples[m.name]) == 0 {
 			t.Errorf("%s has no figure", m.name)
 		}

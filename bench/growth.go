@@ -78,7 +78,10 @@ func (b *bench) lookAmong(ctx context.Context, copies int) error {
 		if err != nil {
 			return err
 		}
-		b.put(sample{metric{fmt.Sprintf("%s among %s, cold", look.what, thousands(int64(copies)*growthTree)), perSecond, goal{}}, rate(look.n, took)})
+		b.put(sample{
+			metric{fmt.Sprintf("%s among %s, cold", look.what, thousands(int64(copies)*growthTree)), perSecond, goal{}},
+			rate(look.n, took),
+		})
 	}
 	return nil
 }

@@ -94,8 +94,10 @@ func command() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.wakefs, "wakefs", "bin/wakefs", "the `PATH` of the binary to measure")
-	f.StringVar(&c.dir, "dir", "", "the `DIR` for data, mount and comparison, on the disk to compare with (default a temporary one)")
-	f.StringVar(&c.beside, "beside", "", "compare with this `DIR`, such as another file system's mount, instead of the disk under wakefs")
+	f.StringVar(&c.dir, "dir", "",
+		"the `DIR` for data, mount and comparison, on the disk to compare with (default a temporary one)")
+	f.StringVar(&c.beside, "beside", "",
+		"compare with this `DIR`, such as another file system's mount, instead of the disk under wakefs")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0, "how many small files the step growth makes (default a million)")

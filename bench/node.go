@@ -38,7 +38,10 @@ func newNode(c *config, dir string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{binary: binary, data: filepath.Join(dir, "data"), mount: filepath.Join(dir, "mnt"), disks: c.disks, log: filepath.Join(dir, "node.log")}
+	n := &node{
+		binary: binary, data: filepath.Join(dir, "data"), mount: filepath.Join(dir, "mnt"), disks: c.disks,
+		log: filepath.Join(dir, "node.log"),
+	}
 	return n, os.MkdirAll(n.mount, 0o755)
 }
 

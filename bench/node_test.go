@@ -140,8 +140,8 @@ func TestWholeRun(t *testing.T) {
 	for _, r := range back.Results {
 		byName[r.Name] = r
 	}
-	for _, m := range []metric{startTime, idleMemory, latencyP50, latencyP99, invocRate, restartTime, seqWrite, untarTime, walTx,
-		memoryAfter("sqlite-wal")} {
+	for _, m := range []metric{startTime, idleMemory, latencyP50, latencyP99, invocRate, restartTime, seqWrite,
+		untarTime, walTx, memoryAfter("sqlite-wal")} {
 		if r := byName[m.name]; len(r.Wakefs) == 0 || r.Wakefs[0] <= 0 {
 			t.Errorf("%s has no figure: %+v", m.name, r)
 		}
@@ -157,7 +157,8 @@ func TestOnlyChooses(t *testing.T) {
 	c.match = regexp.MustCompile("fsync-8|small-1")
 	var out bytes.Buffer
 	must(t, run(t.Context(), c, &out, &progress{out: io.Discard, start: time.Now()}))
-	if s := out.String(); !strings.Contains(s, "create+fsync, 8 threads") || !strings.Contains(s, "stat, 1 thread") || strings.Contains(s, "untar") {
+	if s := out.String(); !strings.Contains(s, "create+fsync, 8 threads") || !strings.Contains(s, "stat, 1 thread") ||
+		strings.Contains(s, "untar") {
 		t.Errorf("printed:\n%s", s)
 	}
 }

@@ -106,9 +106,10 @@ func (r *report) table(w io.Writer) error {
 	if err := tw.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintln(w, "\nratio: above 1× wakefs is better, whichever way better lies. On wakefs a file is durable when close returns;\n"+
-		"the local disk promises that only after fsync, so compare its create+fsync with the plain create of wakefs. The local disk's\n"+
-		"way from close to a handler is inotify and fork/exec of a static binary.")
+	fmt.Fprintln(w,
+		"\nratio: above 1× wakefs is better, whichever way better lies. On wakefs a file is durable when close returns;\n"+
+			"the local disk promises that only after fsync, so compare its create+fsync with the plain create of wakefs. The local disk's\n"+
+			"way from close to a handler is inotify and fork/exec of a static binary.")
 	for _, n := range r.notes {
 		fmt.Fprintln(w, "note:", n)
 	}
@@ -164,7 +165,10 @@ func (r *report) json(w io.Writer) error {
 		Failed  []string     `json:"failed,omitempty"`
 	}{Machine: r.machine, Notes: r.notes, Failed: r.failed}
 	for _, res := range r.ordered() {
-		j := jsonResult{Name: res.metric.name, Unit: res.metric.unit.String(), Wakefs: res.wakefs, Local: res.local, Goal: res.metric.goal.String()}
+		j := jsonResult{
+			Name: res.metric.name, Unit: res.metric.unit.String(), Wakefs: res.wakefs, Local: res.local,
+			Goal: res.metric.goal.String(),
+		}
 		if ratio, ok := res.ratio(); ok {
 			j.Ratio = &ratio
 		}

@@ -135,8 +135,11 @@ func (b *bench) steps() []step {
 			return b.compare(ctx, w)
 		}})
 	}
-	all = append(all, step{floorName, b.floor}, step{copyName, b.copyTree}, step{clusterName, b.cluster}, step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain}, step{deployName, b.deploys},
-		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million}, step{growthName, b.growth})
+	all = append(all, step{floorName, b.floor}, step{copyName, b.copyTree}, step{clusterName, b.cluster},
+		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
+		step{deployName, b.deploys},
+		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
+		step{growthName, b.growth})
 	var chosen []step
 	for _, s := range all {
 		if b.config.match.MatchString(s.name) {

@@ -31,7 +31,9 @@ type simOptions struct {
 // Backblaze reports an annual failure rate of 1.57 % for its 300,000 disks in 2024:
 // https://www.backblaze.com/blog/backblaze-drive-stats-for-2024/. There is no such source for whole
 // hosts, whose disks are lost with them.
-var simDefaults = simOptions{servers: 10_000, seed: 1, diskRate: 0.0157, hostRate: 0.01, bandwidth: 50e6, notice: 24, full: 0.7, losses: 400}
+var simDefaults = simOptions{
+	servers: 10_000, seed: 1, diskRate: 0.0157, hostRate: 0.01, bandwidth: 50e6, notice: 24, full: 0.7, losses: 400,
+}
 
 func simCommand() *cobra.Command {
 	o := simDefaults
@@ -55,7 +57,8 @@ conscience, as the metadata's leader does. It needs no node.`,
 }
 
 func (o *simOptions) validate() error {
-	if o.servers < 12 || o.diskRate <= 0 || o.hostRate < 0 || o.bandwidth <= 0 || o.notice < 0 || o.full <= 0 || o.full >= 1 {
+	if o.servers < 12 || o.diskRate <= 0 || o.hostRate < 0 || o.bandwidth <= 0 || o.notice < 0 ||
+		o.full <= 0 || o.full >= 1 {
 		return fmt.Errorf("need at least 12 servers, positive rates and --full between 0 and 1; see --help")
 	}
 	return nil
@@ -76,8 +79,8 @@ func simulate(ctx context.Context, o *simOptions, out io.Writer) error {
 failures a year: %.2f %% of disks (Backblaze Drive Stats 2024: 1.57 %%), %.2f %% of hosts with all their disks (assumed)
 a lost disk is declared after %.0f hours; then each disk that replaces it in a group takes %s/s
 
-`, humanize.Comma(int64(o.servers)), humanize.SIWithDigits(float64(capacity), 1, "B"), humanize.Comma(int64(len(hosts))), 100*o.full, o.seed,
-		100*o.diskRate, 100*o.hostRate, o.notice, humanize.SI(o.bandwidth, "B"))
+`, humanize.Comma(int64(o.servers)), humanize.SIWithDigits(float64(capacity), 1, "B"), humanize.Comma(int64(len(hosts))),
+		100*o.full, o.seed, 100*o.diskRate, 100*o.hostRate, o.notice, humanize.SI(o.bandwidth, "B"))
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "SCHEME\tGROUPS\tFULLEST / MEAN\tREBUILT A DAY\tREAD FOR IT\tLOSS IN A YEAR\tYEARS TO THE FIRST\tCHECK")
 	policy := conscience.PolicyFor(len(servers), len(hosts))
@@ -95,7 +98,8 @@ a lost disk is declared after %.0f hours; then each disk that replaces it in a g
 			name += " *"
 		}
 		rebuilt := c.rebuiltADay()
-		fmt.Fprintf(w, "%s\t%s\t%.2f\t%s\t%s\t%s\t%s\t%s\n", name, humanize.Comma(int64(len(c.groups))), c.balance(), humanize.SIWithDigits(rebuilt, 1, "B"),
+		fmt.Fprintf(w, "%s\t%s\t%.2f\t%s\t%s\t%s\t%s\t%s\n",
+			name, humanize.Comma(int64(len(c.groups))), c.balance(), humanize.SIWithDigits(rebuilt, 1, "B"),
 			humanize.SIWithDigits(rebuilt*float64(scheme.K), 1, "B"), probability(-math.Expm1(-rate)), years(1/rate), check)
 	}
 	if err := w.Flush(); err != nil {
@@ -139,7 +143,9 @@ func simServers(n int, rng *rand.Rand) (servers []conscience.Candidate, hosts []
 			id := len(servers)
 			st := fs.ServerStatus{ID: fs.ServerID(id + 1), Capacity: size, Free: size, CPUIdle: 1}
 			domain := fmt.Sprintf("zone%d/rack%d/host%d/disk%d", zone, rack, len(hosts), id)
-			servers = append(servers, conscience.Candidate{Info: fs.ServerInfo{ID: st.ID, Domain: domain}, Score: conscience.Score(st), Size: size})
+			servers = append(servers, conscience.Candidate{
+				Info: fs.ServerInfo{ID: st.ID, Domain: domain}, Score: conscience.Score(st), Size: size,
+			})
 			host = append(host, id)
 		}
 		hosts = append(hosts, host)
@@ -166,7 +172,10 @@ type simGroup struct {
 }
 
 func newSimCluster(o *simOptions, servers []conscience.Candidate, hosts [][]int, scheme fs.Scheme) (*simCluster, error) {
-	c := &simCluster{o: o, scheme: scheme, servers: servers, hosts: hosts, hostOf: make([]int, len(servers)), in: make([][]int32, len(servers)), used: make([]float64, len(servers))}
+	c := &simCluster{
+		o: o, scheme: scheme, servers: servers, hosts: hosts, hostOf: make([]int, len(servers)),
+		in: make([][]int32, len(servers)), used: make([]float64, len(servers)),
+	}
 	for h, list := range hosts {
 		for _, s := range list {
 			c.hostOf[s] = h
@@ -221,13 +230,15 @@ func (c *simCluster) fill() error {
 		for i := range c.groups {
 			for j, s := range c.groups[i].members {
 				size := c.servers[s].Size
-				scores[j] = conscience.Score(fs.ServerStatus{Capacity: size, Free: size - min(size, uint64(c.used[s])), CPUIdle: 1})
+				scores[j] = conscience.Score(fs.ServerStatus{Capacity: size,
+					Free: size - min(size, uint64(c.used[s])), CPUIdle: 1})
 			}
 			weights[i] = conscience.Weight(scores)
 			total += weights[i]
 		}
 		if total == 0 {
-			return fmt.Errorf("with %d+%d every group has a full disk when %.0f %% are in use: try a smaller --full", c.scheme.K, c.scheme.M, 100*c.o.full*float64(done)/fillSteps)
+			return fmt.Errorf("with %d+%d every group has a full disk when %.0f %% are in use: try a smaller --full",
+				c.scheme.K, c.scheme.M, 100*c.o.full*float64(done)/fillSteps)
 		}
 		for i := range c.groups {
 			g := &c.groups[i]
@@ -384,7 +395,8 @@ func (c *simCluster) check(o *simOptions) simCheck {
 // until then neither that disk nor its host can fail again.
 func (c *simCluster) play(s *simCheck, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 99))
-	diskRate, hostRate := float64(len(c.servers))*c.o.diskRate*s.times/hoursPerYear, float64(len(c.hosts))*c.o.hostRate*s.times/hoursPerYear
+	diskRate, hostRate := float64(len(c.servers))*c.o.diskRate*s.times/hoursPerYear,
+		float64(len(c.hosts))*c.o.hostRate*s.times/hoursPerYear
 	diskUntil := make([]map[int32]float64, len(c.servers)) // by group, when it is back
 	hostUntil := make([]map[int32]float64, len(c.hosts))
 	isDown := func(server int, g int32, now float64) bool {

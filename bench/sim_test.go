@@ -44,7 +44,10 @@ func TestLossRate(t *testing.T) {
 	o := simDefaults
 	o.diskRate, o.hostRate = 0.01, 0
 	const repair = hoursPerYear / 1000
-	c := &simCluster{o: &o, scheme: fs.Scheme{K: 1, M: 1}, hostOf: []int{0, 1}, groups: []simGroup{{members: []int{0, 1}, repair: repair}}}
+	c := &simCluster{
+		o: &o, scheme: fs.Scheme{K: 1, M: 1}, hostOf: []int{0, 1},
+		groups: []simGroup{{members: []int{0, 1}, repair: repair}},
+	}
 	if got, want := c.lossRate(1), 2*0.01*0.01/1000; math.Abs(got/want-1) > 0.001 {
 		t.Errorf("two disks on two hosts: %v a year, want %v", got, want)
 	}

@@ -143,7 +143,8 @@ func awaitDeployed(ctx context.Context, mount string) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the saved script did not come to life within %v; see `wakefs trigger show latency`", deployTimeout)
+			return fmt.Errorf("the saved script did not come to life within %v; see `wakefs trigger show latency`",
+				deployTimeout)
 		}
 	}
 }
@@ -169,7 +170,9 @@ func invocations(ctx context.Context, n *node, files int) (float64, error) {
 	if err := save(n.mount, "trivial", trivialScript); err != nil {
 		return 0, err
 	}
-	before, err := n.until(ctx, "trivial", listPoll, deployTimeout, func(t admin.Function) bool { return t.Version != "" && t.Backlog == 0 })
+	before, err := n.until(ctx, "trivial", listPoll, deployTimeout, func(t admin.Function) bool {
+		return t.Version != "" && t.Backlog == 0
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -178,7 +181,9 @@ func invocations(ctx context.Context, n *node, files int) (float64, error) {
 		return 0, err
 	}
 	timeout := deployTimeout + time.Duration(files)*10*time.Millisecond
-	after, err := n.until(ctx, "trivial", listPoll, timeout, func(t admin.Function) bool { return finished(&t, &before, files) })
+	after, err := n.until(ctx, "trivial", listPoll, timeout, func(t admin.Function) bool {
+		return finished(&t, &before, files)
+	})
 	took := time.Since(start).Seconds()
 	if good := after.Done - before.Done; err == nil && good < uint64(files) {
 		err = fmt.Errorf("%d of %d invocations failed; see `wakefs trigger dead`", uint64(files)-good, files)

@@ -40,7 +40,9 @@ var _ fs.ShardStore = (*Disk)(nil)
 // NewDisk returns a Disk. opened is its server, or nil if it could not be opened for the given
 // cause. While there is no server, open is called at every interval. It must reopen the same disk
 // and fail for any other.
-func NewDisk(id fs.ServerID, opened Opened, cause error, open func() (Opened, error), interval time.Duration, log *slog.Logger) *Disk {
+func NewDisk(
+	id fs.ServerID, opened Opened, cause error, open func() (Opened, error), interval time.Duration, log *slog.Logger,
+) *Disk {
 	d := &Disk{id: id, opened: opened, cause: cause, open: open, log: log}
 	ctx, stop := context.WithCancel(context.Background())
 	d.stop = stop

@@ -40,11 +40,14 @@ func TestDiskComesBack(t *testing.T) {
 	}
 	testkit.Until(t, "the server has failed", func() bool {
 		st, err := d.Status(t.Context())
-		return err == nil && st.Failed != "" && errors.Is(d.Get(t.Context(), shard(1), 0, make([]byte, 1)), fs.KindUnavailable)
+		return err == nil && st.Failed != "" &&
+			errors.Is(d.Get(t.Context(), shard(1), 0, make([]byte, 1)), fs.KindUnavailable)
 	})
 	faulty.Heal()
 	away.Store(false)
-	testkit.Until(t, "the disk is reopened", func() bool { return d.Put(t.Context(), shard(2), fs.Owner{}, content(2, 5000)) == nil })
+	testkit.Until(t, "the disk is reopened", func() bool {
+		return d.Put(t.Context(), shard(2), fs.Owner{}, content(2, 5000)) == nil
+	})
 	got := make([]byte, 5000)
 	if err := d.Get(t.Context(), shard(1), 0, got); err != nil || !bytes.Equal(got, content(1, 5000)) {
 		t.Errorf("what was stored before: %v", err)

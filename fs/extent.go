@@ -149,7 +149,9 @@ func (s *ServerInfo) Append(b []byte) []byte {
 // Decode reads what Append wrote.
 func (s *ServerInfo) Decode(d *Decoder) {
 	r := d.Record()
-	*s = ServerInfo{ID: ServerID(r.Uint32()), UUID: r.String(), Addr: r.String(), Domain: r.String(), Lost: r.Bool(), Draining: r.Bool()}
+	*s = ServerInfo{
+		ID: ServerID(r.Uint32()), UUID: r.String(), Addr: r.String(), Domain: r.String(), Lost: r.Bool(), Draining: r.Bool(),
+	}
 	d.join(&r)
 }
 

@@ -212,8 +212,8 @@ func parseFile(t *testing.T, name string) (*ast.File, *token.FileSet) {
 	return f, fset
 }
 
-// TestCommentWidth checks that comments wrap at 100 columns. Directives and indented examples, which
-// cannot be wrapped, are exempt.
+// TestCommentWidth checks that comments wrap at 100 columns. Directives and indented examples,
+// which cannot be wrapped, are exempt.
 func TestCommentWidth(t *testing.T) {
 	for _, p := range packages(t) {
 		names, err := filepath.Glob(p.Dir + "/*.go")

@@ -51,7 +51,8 @@ func (m *Member) Decode(d *Decoder) {
 	r := d.Record()
 	*m = Member{
 		ID: r.String(), Epoch: Epoch(r.Uint32()), Role: MemberRole(r.Uint()), Name: r.String(),
-		Created: r.Int(), Expires: r.Int(), Joined: r.Int(), Secret: r.Bytes(), Addr: r.String(), Meta: r.String(), Leaving: r.Bool(),
+		Created: r.Int(), Expires: r.Int(), Joined: r.Int(), Secret: r.Bytes(), Addr: r.String(), Meta: r.String(),
+		Leaving: r.Bool(),
 	}
 	m.Far = len(r.B) > 0 && r.Bool()
 	d.join(&r)

@@ -160,7 +160,8 @@ func TestCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := found[0].Restore(filepath.Join(dir, "c")); fs.KindOf(err) != fs.KindCorrupt || Exists(filepath.Join(dir, "c")) {
+	if err := found[0].Restore(filepath.Join(dir, "c")); fs.KindOf(err) != fs.KindCorrupt ||
+		Exists(filepath.Join(dir, "c")) {
 		t.Errorf("restoring a copy that is corrupt on every disk: %v", err)
 	}
 	if err := found[1].Restore(filepath.Join(dir, "c")); err != nil {

@@ -31,7 +31,9 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, n int, adjust func(*Options)) *cluster {
-	c := &cluster{t: t, adjust: adjust, nodes: make([]*Node, n), trans: make([]*raft.InmemTransport, n), cut: make([]bool, n)}
+	c := &cluster{
+		t: t, adjust: adjust, nodes: make([]*Node, n), trans: make([]*raft.InmemTransport, n), cut: make([]bool, n),
+	}
 	for i := range n {
 		name := fmt.Sprintf("n%d", i)
 		c.peers = append(c.peers, Peer{Name: name, Addr: name})

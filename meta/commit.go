@@ -230,7 +230,8 @@ func (n *Node) checkRoom(tx *fs.Tx) error {
 		default:
 			continue
 		}
-		return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name, "the metadata disk is full; delete files, or free space on it")
+		return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name,
+			"the metadata disk is full; delete files, or free space on it")
 	}
 	return nil
 }

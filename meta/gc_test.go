@@ -148,7 +148,8 @@ func TestDeadStripes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ops = append(ops, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(pg, i), Ino: ino, Mode: fs.ModeRegular | 0o644},
+			ops = append(ops,
+				&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(pg, i), Ino: ino, Mode: fs.ModeRegular | 0o644},
 				&fs.Commit{Ino: ino, MinSize: 100, Extents: []fs.Extent{{Len: 100, PG: pg, Stripe: stripe, StripeLen: 100}},
 					Stripes: []fs.Stripe{{ID: stripe, PG: pg, Len: 100}}})
 		}

@@ -175,8 +175,10 @@ func TestNewMemberStartsFromSnapshot(t *testing.T) {
 		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {
 			var a raft.AppendEntriesResponse
 			err := leader.Transport.AppendEntries("n2", raft.ServerAddress(member.addr), &raft.AppendEntriesRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr)},
-				Term:      leader.Raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
+				RPCHeader: raft.RPCHeader{
+					ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte(lead.addr),
+				},
+				Term: leader.Raft.CurrentTerm(), PrevLogEntry: snapshot, PrevLogTerm: term, Entries: []*raft.Log{&next},
 			}, &a)
 			if err != nil || a.Success != want {
 				t.Errorf("an entry after one of term %d is taken: %v, %v", term, a.Success, err)

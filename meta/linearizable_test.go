@@ -64,7 +64,8 @@ func TestLinearizable(t *testing.T) {
 		}
 		ino := fs.Ino(res.Ops[0].ID)
 		inos = append(inos, ino)
-		_, err = setup.propose(ctx, &fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644},
+		_, err = setup.propose(ctx,
+			&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(i), Ino: ino, Mode: fs.ModeRegular | 0o644},
 			&fs.SetAttr{Ino: ino, Set: fs.SetMtime, Mtime: 0})
 		if err != nil {
 			t.Fatal(err)

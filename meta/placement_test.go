@@ -33,7 +33,8 @@ func TestUnreachableServerIsDrained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		status = append(status, fs.ServerStatus{ID: fs.ServerID(res.Ops[0].ID), Capacity: 1 << 40, Free: 1 << 40, CPUIdle: 1})
+		status = append(status,
+			fs.ServerStatus{ID: fs.ServerID(res.Ops[0].ID), Capacity: 1 << 40, Free: 1 << 40, CPUIdle: 1})
 	}
 	last := status[3].ID
 	// after advances the clock, and reports the servers in here until every group satisfies is.

@@ -450,7 +450,8 @@ func (svc *service) StatFS(ctx context.Context) (fs.StatFS, error) {
 // reserve commits an Alloc. It must be durable before a number is used, because a stripe's shards
 // reach the disks before the Tx that refers to them.
 func (svc *service) reserve(ctx context.Context) (idalloc.Range, error) {
-	res, err := svc.n.propose(ctx, svc, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: idalloc.BlockSize, Stripes: idalloc.BlockSize}}}, fs.Committed)
+	res, err := svc.n.propose(ctx, svc, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: idalloc.BlockSize, Stripes: idalloc.BlockSize}}},
+		fs.Committed)
 	if err != nil {
 		return idalloc.Range{}, err
 	}

@@ -47,7 +47,8 @@ func (o *Options) Check() error {
 		o.Log.Warn("the mount point is not empty, so the mount hides its files; unmount and move them elsewhere",
 			"dir", dir, "first", entries[0].Name())
 	} else if len(entries) > 0 {
-		return refuse("the mount point is not empty (it has %q): its files would be hidden; choose an empty directory", entries[0].Name())
+		return refuse("the mount point is not empty (it has %q): its files would be hidden; choose an empty directory",
+			entries[0].Name())
 	}
 	return nil
 }

@@ -62,7 +62,8 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 		return m.status("setxattr", in.NodeId, err)
 	}
 	if mode, ok := plainACL(name, data); ok { // cp and install set the mode this way
-		if _, ok := m.c.DeferSetAttr(cred(&in.InHeader), &fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetMode, Mode: mode}); ok {
+		if _, ok := m.c.DeferSetAttr(cred(&in.InHeader),
+			&fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetMode, Mode: mode}); ok {
 			return gofuse.OK
 		}
 	}

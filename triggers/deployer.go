@@ -34,7 +34,9 @@ type Deployer struct {
 
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
 // runs of every changed registration.
-func NewDeployer(c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger) *Deployer {
+func NewDeployer(
+	c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger,
+) *Deployer {
 	return &Deployer{
 		c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log, listing: &listing{},
 		seen: make(map[string]string),
@@ -368,8 +370,9 @@ func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[
 		a, base := &f[i].attr, path.Base(f[i].path)
 		// its author would run code as the function's owner
 		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 {
-			return nil, fmt.Errorf("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
-				f[i].path, a.UID, f[0].path, main.UID), nil
+			return nil,
+				fmt.Errorf("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
+					f[i].path, a.UID, f[0].path, main.UID), nil
 		}
 		d.c.Changed(fs.Change{Ino: a.Ino, Data: true})
 		src, err := d.c.ReadFile(ctx, a.Ino, script.MaxSource)

@@ -171,7 +171,9 @@ func (p *Publisher) followRename(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		op := &fs.Rename{Parent: from.Ino, Name: path.Base(was), NewParent: to.Ino, NewName: path.Base(name), NoReplace: true}
+		op := &fs.Rename{
+			Parent: from.Ino, Name: path.Base(was), NewParent: to.Ino, NewName: path.Base(name), NoReplace: true,
+		}
 		_, err = p.c.Rename(ctx, &p.owner, op)
 		if kind := fs.KindOf(err); err != nil && kind != fs.KindNotFound && kind != fs.KindExists {
 			return err

@@ -164,7 +164,9 @@ func (o *peerSet) dismissLocked() bool {
 
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
+func (d *Dispatcher) attempt(
+	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
+) error {
 	for {
 		p, node := d.place(ctx, t, prog, call)
 		if p == nil {
@@ -295,7 +297,9 @@ func (e *failoverError) Error() string { return e.err.Error() }
 func (e *failoverError) Unwrap() error { return e.err }
 
 // attempt runs one attempt on the node. The response is nil if none arrived.
-func (p *Peer) attempt(ctx context.Context, t *fs.Trigger, call []fs.Invocation, e *Entry, policy string) (*response, error) {
+func (p *Peer) attempt(
+	ctx context.Context, t *fs.Trigger, call []fs.Invocation, e *Entry, policy string,
+) (*response, error) {
 	e.note(&worker.Outcome{}) // clear the previous attempt
 	e.Effects = nil
 	q := task{trigger: *t, started: e.Time.UnixNano(), policy: policy, call: call}

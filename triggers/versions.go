@@ -67,7 +67,9 @@ func (d *Deployer) saveAfter(ctx context.Context, newest, live *fs.Trigger, save
 	if err != nil {
 		return err
 	}
-	tx := &fs.Tx{Time: saved + 1, Ops: []fs.Op{&fs.PutTrigger{Trigger: *newest, Source: src}, &fs.PutTrigger{Trigger: *live}}}
+	tx := &fs.Tx{
+		Time: saved + 1, Ops: []fs.Op{&fs.PutTrigger{Trigger: *newest, Source: src}, &fs.PutTrigger{Trigger: *live}},
+	}
 	_, err = d.c.Meta().Propose(ctx, tx, fs.Committed)
 	return err
 }

@@ -21,9 +21,11 @@ func Inserts(ctx context.Context, path, journal string, n int) (took time.Durati
 		return 0, err
 	}
 	if want := map[string]string{"WAL": "wal", "DELETE": "delete"}[journal]; mode != want {
-		return 0, fmt.Errorf("sqliteload: the journal mode is %s; must be %s: the filesystem may lack shared memory maps", mode, want)
+		return 0, fmt.Errorf("sqliteload: the journal mode is %s; must be %s: the filesystem may lack shared memory maps",
+			mode, want)
 	}
-	if _, err := db.ExecContext(ctx, `CREATE TABLE load (writer INTEGER, n INTEGER, payload TEXT, PRIMARY KEY (writer, n))`); err != nil {
+	if _, err := db.ExecContext(ctx,
+		`CREATE TABLE load (writer INTEGER, n INTEGER, payload TEXT, PRIMARY KEY (writer, n))`); err != nil {
 		return 0, err
 	}
 	insert, err := db.PrepareContext(ctx, `INSERT INTO load (writer, n, payload) VALUES (0, ?, ?)`)

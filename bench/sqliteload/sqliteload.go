@@ -132,7 +132,8 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = db.ExecContext(ctx, `CREATE TABLE IF NOT EXISTS load (writer INTEGER, n INTEGER, payload TEXT, PRIMARY KEY (writer, n))`)
+	_, err = db.ExecContext(ctx,
+		`CREATE TABLE IF NOT EXISTS load (writer INTEGER, n INTEGER, payload TEXT, PRIMARY KEY (writer, n))`)
 	if err = errors.Join(err, db.Close()); err != nil {
 		return nil, fmt.Errorf("sqliteload: preparing %s: %w", o.DB, err)
 	}
@@ -257,7 +258,8 @@ func write(ctx context.Context, o Options, writer int) (err error) {
 	for n := acked; (o.Rows == 0 || n < o.Rows) && ctx.Err() == nil; n++ {
 		// The statement is not cancelled with ctx: a writer stops between rows, knowing what became
 		// of each.
-		if _, err := db.ExecContext(context.WithoutCancel(ctx), insert, writer, n, payload(writer, n, o.Payload)); err != nil {
+		if _, err := db.ExecContext(context.WithoutCancel(ctx), insert, writer, n,
+			payload(writer, n, o.Payload)); err != nil {
 			return fmt.Errorf("sqliteload: writer %d, row %d: %w", writer, n, err)
 		}
 		if _, err := fmt.Fprintln(ack, n); err != nil {

@@ -81,9 +81,16 @@ func TestVerifyNotices(t *testing.T) {
 		{"a lost last row", `DELETE FROM load WHERE writer=1 AND n=9`, "10 rows were acknowledged and 9 are there"},
 		{"a lost row in the middle", `DELETE FROM load WHERE writer=1 AND n=4`, "row 5 follows row 3"},
 		{"a lost writer", `DELETE FROM load WHERE writer=0`, "10 rows were acknowledged and 0 are there"},
-		{"a wrong content", `UPDATE load SET payload=replace(payload,'a','b') WHERE writer=0 AND n=3`, "row 3 has the wrong content"},
+		{
+			"a wrong content", `UPDATE load SET payload=replace(payload,'a','b') WHERE writer=0 AND n=3`,
+			"row 3 has the wrong content",
+		},
 		{"an empty content", `UPDATE load SET payload='' WHERE writer=0 AND n=3`, "row 3 has the wrong content"},
-		{"the content of another row", `UPDATE load SET payload=(SELECT payload FROM load WHERE writer=1 AND n=3) WHERE writer=0 AND n=3`, "wrong content"},
+		{
+			"the content of another row",
+			`UPDATE load SET payload=(SELECT payload FROM load WHERE writer=1 AND n=3) WHERE writer=0 AND n=3`,
+			"wrong content",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			db, acks := run(t, sqliteload.Options{Writers: 2, Rows: 10})

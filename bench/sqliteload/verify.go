@@ -104,7 +104,8 @@ func checkRows(ctx context.Context, db *sql.DB, acked map[int]int) (total int, e
 			return total, err
 		}
 		if n != seen[writer] {
-			return total, fmt.Errorf("sqliteload: writer %d: row %d follows row %d; %d were acknowledged", writer, n, seen[writer]-1, acked[writer])
+			return total, fmt.Errorf("sqliteload: writer %d: row %d follows row %d; %d were acknowledged",
+				writer, n, seen[writer]-1, acked[writer])
 		}
 		if text != payload(writer, n, len(text)) || text == "" {
 			return total, fmt.Errorf("sqliteload: writer %d: row %d has the wrong content", writer, n)
@@ -117,12 +118,14 @@ func checkRows(ctx context.Context, db *sql.DB, acked map[int]int) (total int, e
 	}
 	for writer, n := range acked {
 		if seen[writer] < n {
-			return total, fmt.Errorf("sqliteload: writer %d: %d rows were acknowledged and %d are there", writer, n, seen[writer])
+			return total, fmt.Errorf("sqliteload: writer %d: %d rows were acknowledged and %d are there",
+				writer, n, seen[writer])
 		}
 	}
 	for writer, n := range seen {
 		if n > acked[writer]+1 {
-			return total, fmt.Errorf("sqliteload: writer %d: %d rows are there and %d were acknowledged", writer, n, acked[writer])
+			return total, fmt.Errorf("sqliteload: writer %d: %d rows are there and %d were acknowledged",
+				writer, n, acked[writer])
 		}
 	}
 	return total, nil

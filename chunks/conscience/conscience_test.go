@@ -191,7 +191,9 @@ func TestPlaceSpreadsEvenlyOverTooFewDomains(t *testing.T) {
 	r := testkit.Rand(t)
 	var servers []Candidate
 	for i := range 12 {
-		servers = append(servers, Candidate{Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("h%d/d%d", i%2, i)}, Score: 1 + 99*r.Float64()})
+		servers = append(servers, Candidate{
+			Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("h%d/d%d", i%2, i)}, Score: 1 + 99*r.Float64(),
+		})
 	}
 	for range 100 {
 		members, err := Place(servers, fs.Scheme{K: 4, M: 2}, r)
@@ -210,7 +212,9 @@ func TestPlaceAvoidsSharedHosts(t *testing.T) {
 	r := testkit.Rand(t)
 	var servers []Candidate
 	for i := range 240 {
-		servers = append(servers, Candidate{Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("z%d/h%d/d%d", i%3, i%60, i)}, Score: 50})
+		servers = append(servers, Candidate{
+			Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("z%d/h%d/d%d", i%3, i%60, i)}, Score: 50,
+		})
 	}
 	for range 300 {
 		members, err := Place(servers, fs.Scheme{K: 8, M: 3}, r)
@@ -274,8 +278,10 @@ func TestPolicyFor(t *testing.T) {
 		want           fs.Scheme
 	}{
 		{0, 0, fs.Scheme{K: 1}}, {1, 1, fs.Scheme{K: 1}}, {2, 1, fs.Scheme{K: 1, M: 1}}, {2, 2, fs.Scheme{K: 1, M: 1}},
-		{3, 1, fs.Scheme{K: 2, M: 1}}, {5, 5, fs.Scheme{K: 2, M: 1}}, {6, 6, fs.Scheme{K: 4, M: 2}}, {6, 1, fs.Scheme{K: 4, M: 2}},
-		{11, 11, fs.Scheme{K: 8, M: 3}}, {12, 3, fs.Scheme{K: 4, M: 2}}, {12, 4, fs.Scheme{K: 8, M: 3}}, {6, 2, fs.Scheme{K: 1, M: 1}},
+		{3, 1, fs.Scheme{K: 2, M: 1}}, {5, 5, fs.Scheme{K: 2, M: 1}}, {6, 6, fs.Scheme{K: 4, M: 2}},
+		{6, 1, fs.Scheme{K: 4, M: 2}},
+		{11, 11, fs.Scheme{K: 8, M: 3}}, {12, 3, fs.Scheme{K: 4, M: 2}}, {12, 4, fs.Scheme{K: 8, M: 3}},
+		{6, 2, fs.Scheme{K: 1, M: 1}},
 	} {
 		if got := PolicyFor(c.servers, c.hosts); got != c.want {
 			t.Errorf("%d servers on %d hosts: %v, want %v", c.servers, c.hosts, got, c.want)
@@ -288,8 +294,10 @@ func TestPolicyOn(t *testing.T) {
 		hosts []int
 		want  fs.Scheme
 	}{
-		{nil, fs.Scheme{K: 1}}, {[]int{6}, fs.Scheme{K: 4, M: 2}}, {[]int{5, 5, 5}, fs.Scheme{K: 4, M: 2}}, {[]int{1, 5, 5}, fs.Scheme{K: 2, M: 1}},
-		{[]int{3, 1}, fs.Scheme{K: 1, M: 1}}, {[]int{1, 1, 8, 8}, fs.Scheme{K: 4, M: 2}}, {[]int{3, 3, 3, 3}, fs.Scheme{K: 8, M: 3}},
+		{nil, fs.Scheme{K: 1}}, {[]int{6}, fs.Scheme{K: 4, M: 2}}, {[]int{5, 5, 5}, fs.Scheme{K: 4, M: 2}},
+		{[]int{1, 5, 5}, fs.Scheme{K: 2, M: 1}},
+		{[]int{3, 1}, fs.Scheme{K: 1, M: 1}}, {[]int{1, 1, 8, 8}, fs.Scheme{K: 4, M: 2}},
+		{[]int{3, 3, 3, 3}, fs.Scheme{K: 8, M: 3}},
 	} {
 		if got := PolicyOn(c.hosts); got != c.want {
 			t.Errorf("hosts with %v servers: %v, want %v", c.hosts, got, c.want)
@@ -302,7 +310,9 @@ func TestGroups(t *testing.T) {
 	r := testkit.Rand(t)
 	var servers []Candidate
 	for i := range 60 {
-		servers = append(servers, Candidate{Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("h%d/d", i)}, Score: 50, Size: 1 + uint64(i%2)})
+		servers = append(servers, Candidate{
+			Info: fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("h%d/d", i)}, Score: 50, Size: 1 + uint64(i%2),
+		})
 	}
 	groups, in := NewGroups(servers, fs.Scheme{K: 4, M: 2}, nil), map[fs.ServerID]int{}
 	for range 60 { // 4 slots for the small servers, 8 for the large
@@ -325,7 +335,10 @@ func TestGroups(t *testing.T) {
 
 func TestPickPG(t *testing.T) {
 	r := testkit.Rand(t)
-	pgs := []fs.PG{{ID: 1, Weight: 50}, {ID: 2, Writable: true, Weight: 50}, {ID: 3, Writable: true, Weight: 50}, {ID: 4, Writable: true}}
+	pgs := []fs.PG{
+		{ID: 1, Weight: 50}, {ID: 2, Writable: true, Weight: 50}, {ID: 3, Writable: true, Weight: 50},
+		{ID: 4, Writable: true},
+	}
 	load := map[fs.PGID]int64{2: 1000}
 	n := map[fs.PGID]int{}
 	for range 1000 {
@@ -369,7 +382,9 @@ func TestFullnessEvensOut(t *testing.T) {
 		for i, d := range disks {
 			st := healthy(fs.ServerID(i + 1))
 			st.Capacity, st.Free = uint64(d.size), uint64(max(0, d.size-d.used))
-			cs = append(cs, Candidate{Info: fs.ServerInfo{ID: st.ID, Domain: fmt.Sprintf("h%d/d", i)}, Score: Score(st), Size: st.Capacity})
+			cs = append(cs, Candidate{
+				Info: fs.ServerInfo{ID: st.ID, Domain: fmt.Sprintf("h%d/d", i)}, Score: Score(st), Size: st.Capacity,
+			})
 		}
 		members, err := Place(cs, scheme, r)
 		if err != nil {

@@ -30,7 +30,8 @@ const (
 // NewGroups returns a Groups that takes the existing groups into account.
 func NewGroups(servers []Candidate, scheme fs.Scheme, groups []fs.PG) *Groups {
 	g := &Groups{scheme: scheme, servers: usable(servers, nil), index: make(map[fs.ServerID]int, len(servers))}
-	g.tree, g.share, g.has = newDomains(g.servers), shares(g.servers, float64(scheme.Shards())), make([]float64, len(g.servers))
+	g.tree, g.share, g.has = newDomains(g.servers), shares(g.servers, float64(scheme.Shards())), make([]float64,
+		len(g.servers))
 	for i := range g.servers {
 		g.index[g.servers[i].Info.ID] = i
 	}

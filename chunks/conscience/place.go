@@ -40,10 +40,13 @@ func Place(servers []Candidate, scheme fs.Scheme, rng *rand.Rand, keep ...fs.Ser
 }
 
 // place implements Place, given the usable servers, their failure domains and their weights.
-func place(usable []Candidate, tree *domains, weights []float64, scheme fs.Scheme, rng *rand.Rand, keep []fs.ServerID) ([]fs.ServerID, error) {
+func place(
+	usable []Candidate, tree *domains, weights []float64, scheme fs.Scheme, rng *rand.Rand, keep []fs.ServerID,
+) ([]fs.ServerID, error) {
 	want := scheme.Shards()
 	if len(usable) < want || len(keep) > want {
-		return nil, fs.Errorf("place", fs.KindUnavailable, "", "%d usable chunk servers, scheme %d+%d needs %d", len(usable), scheme.K, scheme.M, want)
+		return nil, fs.Errorf("place", fs.KindUnavailable, "", "%d usable chunk servers, scheme %d+%d needs %d",
+			len(usable), scheme.K, scheme.M, want)
 	}
 	caps := tree.caps(usable, want, max(1, int(scheme.M)), keep)
 
@@ -68,7 +71,8 @@ func place(usable []Candidate, tree *domains, weights []float64, scheme fs.Schem
 		members = append(members, usable[i].Info.ID)
 	}
 	if len(members) < want {
-		return nil, fs.Errorf("place", fs.KindUnavailable, "", "found only %d of %d members for scheme %d+%d", len(members), want, scheme.K, scheme.M)
+		return nil, fs.Errorf("place", fs.KindUnavailable, "", "found only %d of %d members for scheme %d+%d",
+			len(members), want, scheme.K, scheme.M)
 	}
 	return members, nil
 }

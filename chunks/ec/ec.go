@@ -173,7 +173,8 @@ func (c *Code) Reconstruct(shards [][]byte, want ...int) error {
 		return nil
 	}
 	if present < int(c.scheme.K) {
-		return fs.Errorf("reconstruct stripe", fs.KindUnavailable, "", "%d of %d shards are left, %d are needed", present, len(shards), c.scheme.K)
+		return fs.Errorf("reconstruct stripe", fs.KindUnavailable, "", "%d of %d shards are left, %d are needed",
+			present, len(shards), c.scheme.K)
 	}
 	if c.rs == nil {
 		for i := range shards {

@@ -48,7 +48,9 @@ func TestVanishIsNoticedByReads(t *testing.T) {
 	s := openStore(t, d, small)
 	put(t, s, 0, 100)
 	d.Vanish()
-	testkit.Until(t, "a read fails", func() bool { return errors.Is(s.Get(ctx, at(0), 0, make([]byte, 1)), fs.KindUnavailable) })
+	testkit.Until(t, "a read fails", func() bool {
+		return errors.Is(s.Get(ctx, at(0), 0, make([]byte, 1)), fs.KindUnavailable)
+	})
 	check(t, s.Close())
 }
 

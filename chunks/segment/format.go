@@ -59,7 +59,8 @@ func Inspect(fsys disk.FS) (Identity, error) {
 	for _, e := range list {
 		if n, ok := parseSegmentName(e.Name); ok {
 			segments = append(segments, n)
-		} else if !slices.Contains([]string{formatFile, formatFile + ".tmp", lockFile, indexDir, CopiesDir, "lost+found"}, e.Name) {
+		} else if !slices.Contains([]string{formatFile, formatFile + ".tmp", lockFile, indexDir, CopiesDir, "lost+found"},
+			e.Name) {
 			id.Foreign = e.Name
 		}
 	}
@@ -140,7 +141,8 @@ func ensureFormat(fsys disk.FS, o *Options) (uuid [16]byte, err error) {
 		return uuid, err
 	}
 	if id.System != "" && o.System != "" && id.System != o.System {
-		return uuid, fs.Errorf("open chunk server", fs.KindInvalid, "", "the disk belongs to file system %s, not to %s", id.System, o.System)
+		return uuid, fs.Errorf("open chunk server", fs.KindInvalid, "", "the disk belongs to file system %s, not to %s",
+			id.System, o.System)
 	}
 	if id.Damaged != nil {
 		o.Logger.Warn("rewriting corrupt format file", "err", id.Damaged)

@@ -77,7 +77,8 @@ func TestGolden(t *testing.T) {
 func TestRecordLenIsAligned(t *testing.T) {
 	for n := range uint32(70_000) {
 		l := recordLen(n)
-		if l%align != 0 || l < headerLen+int64(n)+int64(blocks(n))*crcLen || l >= headerLen+int64(n)+int64(blocks(n))*crcLen+align {
+		if l%align != 0 || l < headerLen+int64(n)+int64(blocks(n))*crcLen ||
+			l >= headerLen+int64(n)+int64(blocks(n))*crcLen+align {
 			t.Fatalf("%d bytes of data: record of %d", n, l)
 		}
 	}

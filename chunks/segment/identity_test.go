@@ -68,7 +68,11 @@ func TestFormatIsRebuilt(t *testing.T) {
 		{"one bit", func(*disk.Faulty) {
 			check(t, disk.WriteFile(d, formatFile, bytes.Replace(good, []byte("uuid"), []byte("tuid"), 1)))
 		}},
-		{"unreadable", func(f *disk.Faulty) { f.Add(disk.Fault{Op: disk.OpRead, Path: formatFile, Err: syscall.EIO, Count: 1}) }},
+		{
+			"unreadable", func(f *disk.Faulty) {
+				f.Add(disk.Fault{Op: disk.OpRead, Path: formatFile, Err: syscall.EIO, Count: 1})
+			},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := disk.NewFaulty(d)

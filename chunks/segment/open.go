@@ -33,8 +33,10 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 	}
 	s := &Store{
 		fsys: fsys, opts: o, lock: lock, handles: newHandles(fsys, o.OpenFiles),
-		closing: make(chan struct{}), broken: make(chan struct{}), abandoned: make(chan struct{}), wakeup: make(chan struct{}, 1),
-		inflight: make(map[fs.ShardAddr]chan struct{}), corrupt: make(map[fs.ShardAddr]struct{}), stuck: make(map[uint32]struct{}),
+		closing: make(chan struct{}), broken: make(chan struct{}), abandoned: make(chan struct{}),
+		wakeup:   make(chan struct{}, 1),
+		inflight: make(map[fs.ShardAddr]chan struct{}), corrupt: make(map[fs.ShardAddr]struct{}),
+		stuck: make(map[uint32]struct{}),
 	}
 	s.log = &appendLog{s: s, nextID: 1}
 	if err := s.open(); err != nil {
@@ -135,7 +137,8 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 		FormatMajorVersion:          pebble.FormatNewest,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 },
 		Logger:                      pebbleLogger{s},
-		EventListener:               &pebble.EventListener{BackgroundError: s.backgroundError, DataCorruption: s.indexCorrupt},
+		EventListener: &pebble.EventListener{BackgroundError: s.backgroundError,
+			DataCorruption: s.indexCorrupt},
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
@@ -193,7 +196,8 @@ func (s *Store) missing(id uint32) {
 		s.ix.forget(id) // removed just before a crash
 		return
 	}
-	s.opts.Logger.Error("segment is missing; its shards count as corrupt until they are repaired", "segment", segmentName(id), "shards", st.shards)
+	s.opts.Logger.Error("segment is missing; its shards count as corrupt until they are repaired",
+		"segment", segmentName(id), "shards", st.shards)
 }
 
 // recoverSegment indexes a segment's tail. If the last segment is intact, appends continue there.
@@ -243,10 +247,12 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 		return nil
 	}
 	if gaps > 0 || r.corrupt > 0 || !whole {
-		s.opts.Logger.Error("segment is corrupt", "segment", segmentName(id), "header", whole, "corrupt", r.corrupt, "unreadable", gaps)
+		s.opts.Logger.Error("segment is corrupt", "segment", segmentName(id), "header", whole, "corrupt", r.corrupt,
+			"unreadable", gaps)
 	}
 	if info.Size < st.pos {
-		s.opts.Logger.Error("segment is truncated; the lost shards count as corrupt until they are repaired", "segment", segmentName(id), "bytes", info.Size, "expected", st.pos)
+		s.opts.Logger.Error("segment is truncated; the lost shards count as corrupt until they are repaired",
+			"segment", segmentName(id), "bytes", info.Size, "expected", st.pos)
 	}
 	s.ix.setStat(id, func(x *segStat) {
 		x.gen = sc.gen

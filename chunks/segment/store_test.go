@@ -282,7 +282,12 @@ func TestCorruption(t *testing.T) {
 		missing []int // shards that may be unknown instead
 	}{
 		{"data in the middle", false, func(b []byte) []byte { b[headerLen+2*step+100] ^= 1; return b }, []int{2}, nil},
-		{"data in the middle, rebuilt", true, func(b []byte) []byte { b[headerLen+2*step+100] ^= 1; return b }, []int{2}, nil},
+		{
+			"data in the middle, rebuilt", true, func(b []byte) []byte {
+				b[headerLen+2*step+100] ^= 1
+				return b
+			}, []int{2}, nil,
+		},
 		{"record header", false, func(b []byte) []byte { b[headerLen+3*step+20] ^= 1; return b }, nil, nil},
 		{"record header, rebuilt", true, func(b []byte) []byte { b[headerLen+3*step+20] ^= 1; return b }, nil, []int{3}},
 		{"file header", false, func(b []byte) []byte { clear(b[:headerLen]); return b }, nil, nil},
@@ -291,7 +296,12 @@ func TestCorruption(t *testing.T) {
 		{"cut off", false, func(b []byte) []byte { return b[:headerLen+7*step+500] }, []int{7, 8, 9}, nil},
 		{"cut off, rebuilt", true, func(b []byte) []byte { return b[:headerLen+7*step+500] }, nil, []int{7, 8, 9}},
 		{"emptied", false, func([]byte) []byte { return nil }, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, nil},
-		{"sector of zeros", false, func(b []byte) []byte { clear(b[headerLen+4*step+1000:][:512]); return b }, []int{4}, nil},
+		{
+			"sector of zeros", false, func(b []byte) []byte {
+				clear(b[headerLen+4*step+1000:][:512])
+				return b
+			}, []int{4}, nil,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := disk.NewMem()

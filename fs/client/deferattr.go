@@ -30,8 +30,8 @@ const (
 	ownerBits       = 0o700
 )
 
-// DeferSetAttr defers an attribute change on a new file until its data is committed, and returns the
-// resulting attributes. It returns false, and does nothing, unless deferring is equivalent to
+// DeferSetAttr defers an attribute change on a new file until its data is committed, and returns
+// the resulting attributes. It returns false, and does nothing, unless deferring is equivalent to
 // changing them immediately.
 func (c *Client) DeferSetAttr(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	f := c.peek(op.Ino)

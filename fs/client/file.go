@@ -43,8 +43,8 @@ type file struct {
 		// created or truncated since the last announcement; the last close announces it
 		touched bool
 
-		// validated is the oldest version that a cache above the client can hold; see Revalidate. The
-		// client's own writes pass through such a cache.
+		// validated is the oldest version that a cache above the client can hold; see Revalidate.
+		// The client's own writes pass through such a cache.
 		validated fs.Version
 
 		// The cached committed state. An invalidation clears valid and increments gen.

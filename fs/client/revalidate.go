@@ -15,8 +15,8 @@ func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
 }
 
-// Revalidate revalidates a cache of an open file's content; it is the reader's counterpart of Publish.
-// It calls drop if another session may have written the file since it was opened or last
+// Revalidate revalidates a cache of an open file's content; it is the reader's counterpart of
+// Publish. It calls drop if another session may have written the file since it was opened or last
 // revalidated. It compares versions, because invalidations can be lost in a failover.
 //
 // A second caller waits for the first one's drop instead of making its own, which would race with

@@ -22,14 +22,15 @@ type Mover interface {
 
 var _ session.Mover = Mover(nil)
 
-// OpenReconnecting opens a reconnecting session. Its requests are retried until the service responds or
-// their context ends, and it reopens itself after it has expired. The name appears in status
-// output.
+// OpenReconnecting opens a reconnecting session. Its requests are retried until the service
+// responds or their context ends, and it reopens itself after it has expired. The name appears in
+// status output.
 func OpenReconnecting(ctx context.Context, service fs.MetaService, name string, log *slog.Logger) (fs.Meta, error) {
 	return session.Open(ctx, service, name, log)
 }
 
-// KeepSessionAlive sends a keep-alive for a session that has no open files, and releases all orphans.
+// KeepSessionAlive sends a keep-alive for a session that has no open files, and releases all
+// orphans.
 func KeepSessionAlive(ctx context.Context, m fs.Meta) error {
 	var released []fs.Orphan
 	for range maxOrphanRounds {

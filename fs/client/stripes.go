@@ -81,8 +81,8 @@ const (
 	MinBuffers     = stripe.MinBuffers
 )
 
-// WithTimeouts wraps remote chunk servers with adaptive timeouts and backoff, so that a read fails over
-// to parity instead of waiting for a server that is powered off, partitioned or frozen.
+// WithTimeouts wraps remote chunk servers with adaptive timeouts and backoff, so that a read fails
+// over to parity instead of waiting for a server that is powered off, partitioned or frozen.
 func WithTimeouts(servers fs.Servers) fs.Servers { return stripe.WithTimeouts(servers) }
 
 // Carrier is a remote chunk server that can report the traffic on its connections.

@@ -145,7 +145,10 @@ func (n *memNode) copy(copies map[*memNode]*memNode) *memNode {
 	if n == nil || copies[n] != nil {
 		return copies[n]
 	}
-	c := &memNode{dir: n.dir, modified: n.modified, data: slices.Clone(n.data), synced: slices.Clone(n.synced), dirty: maps.Clone(n.dirty)}
+	c := &memNode{
+		dir: n.dir, modified: n.modified, data: slices.Clone(n.data), synced: slices.Clone(n.synced),
+		dirty: maps.Clone(n.dirty),
+	}
 	copies[n] = c
 	if n.dir {
 		c.names, c.durable = make(map[string]*memNode, len(n.names)), make(map[string]*memNode, len(n.durable))

@@ -37,8 +37,8 @@ func exportPast(err error) error {
 	return err
 }
 
-// FencingReason returns err if it reports that the node is fenced, so that a restart would not help, and
-// nil otherwise.
+// FencingReason returns err if it reports that the node is fenced, so that a restart would not
+// help, and nil otherwise.
 func FencingReason(err error) error {
 	if _, ok := errors.AsType[*PastError](err); ok {
 		return err

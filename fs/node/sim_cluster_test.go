@@ -156,7 +156,8 @@ func (l *process) dialer(x *machine) wire.Dialer {
 // start starts the node from the state of its disks.
 func (x *machine) start(ctx context.Context) (err error) {
 	l := &process{data: disk.NewFaulty(x.data), disk: disk.NewFaulty(x.disk), handle: x.c.handle}
-	n := newNode(Config{Data: "/" + x.id, Workers: 4, Buffers: 64 << 20, Listen: x.addr}, x.clock, x.c.log.With("on", x.addr))
+	n := newNode(Config{Data: "/" + x.id, Workers: 4, Buffers: 64 << 20, Listen: x.addr}, x.clock,
+		x.c.log.With("on", x.addr))
 	n.layout = datadir.Layout{Version: datadir.Version, Node: x.id, Listen: x.addr}
 	l.ctx, l.end, l.addr = n.group.Context(), n.group.Cancel, x.addr
 	l.Node = n

@@ -34,7 +34,8 @@ func (p *put) syncAttrs(src string, f client.NewFile, dir destDir, existing fs.A
 			p.Same.Add(1)
 			return nil
 		}
-		_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(existing.Ino, &f)}, fs.Accepted)
+		_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(existing.Ino, &f)},
+			fs.Accepted)
 		if err == nil {
 			p.Changed.Add(1)
 		}

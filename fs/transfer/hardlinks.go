@@ -110,7 +110,8 @@ func (g *get) hardLink(a fs.Attr, first, dst string) error {
 		}
 	}
 	err = os.Link(first, dst)
-	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.EMLINK) || errors.Is(err, unix.EXDEV) {
+	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.EMLINK) ||
+		errors.Is(err, unix.EXDEV) {
 		return g.file(a, dst)
 	}
 	if err == nil {

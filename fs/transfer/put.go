@@ -128,7 +128,9 @@ func (p *put) tree(src string, f client.NewFile, existing fs.Attr) error {
 	if ino == 0 && f.SetGID && f.Owner == nil {
 		f.Mode |= fs.ModeSetGID
 	}
-	in := destDir{acl: existing.HasXattr || existing.Ino == 0 && hasDefault(f.Xattrs), gid: (existing.Mode|f.Mode)&fs.ModeSetGID != 0}
+	in := destDir{
+		acl: existing.HasXattr || existing.Ino == 0 && hasDefault(f.Xattrs), gid: (existing.Mode|f.Mode)&fs.ModeSetGID != 0,
+	}
 	if ino == 0 {
 		f.Mode |= 0o700 // so that its entries can be created
 		if ino, err = p.bulk.Add(f); err != nil {
@@ -186,7 +188,8 @@ func (p *put) symlink(src string, f client.NewFile, existing fs.Attr) error {
 		if was, err := p.Client.Meta().Readlink(p.ctx, existing.Ino); err != nil || was == target {
 			if err == nil && f.Owner != nil && (f.Owner.UID != existing.UID || f.Owner.GID != existing.GID) {
 				p.Changed.Add(1)
-				p.last = append(p.last, &fs.SetAttr{Ino: existing.Ino, Set: fs.SetUID | fs.SetGID, UID: f.Owner.UID, GID: f.Owner.GID})
+				p.last = append(p.last,
+					&fs.SetAttr{Ino: existing.Ino, Set: fs.SetUID | fs.SetGID, UID: f.Owner.UID, GID: f.Owner.GID})
 				return nil
 			}
 			p.Same.Add(1)
@@ -247,7 +250,8 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 			err = h.Flush(p.ctx)
 		}
 		if err == nil {
-			_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(h.Ino(), &f)}, fs.Accepted)
+			_, err = p.Client.Meta().Propose(p.ctx, &fs.Tx{Cred: p.Cred, Check: true, Ops: p.finish(h.Ino(), &f)},
+				fs.Accepted)
 		}
 		if err != nil && existing.Ino == 0 {
 			p.remove(h.Ino(), &f)
@@ -267,7 +271,8 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 func (p *put) remove(ino fs.Ino, f *client.NewFile) {
 	_, err := p.Client.Meta().Propose(p.ctx, &fs.Tx{
 		Cred: p.Cred, Check: true,
-		Pre: []fs.Pre{{Kind: fs.PreEntry, Ino: f.Parent, Name: f.Name, Child: ino}}, Ops: []fs.Op{&fs.Unlink{Parent: f.Parent, Name: f.Name}},
+		Pre: []fs.Pre{{Kind: fs.PreEntry, Ino: f.Parent, Name: f.Name, Child: ino}},
+		Ops: []fs.Op{&fs.Unlink{Parent: f.Parent, Name: f.Name}},
 	}, fs.Accepted)
 	if err == nil {
 		// if this fails, garbage collection frees the data

@@ -97,7 +97,8 @@ func lstat(path string) (st unix.Stat_t, err error) {
 func (c *Copy) dirTimes(ctx context.Context, ops []fs.Op) error {
 	for len(ops) > 0 {
 		n := min(len(ops), 256)
-		if _, err := c.Client.Meta().Propose(ctx, &fs.Tx{Cred: c.Cred, Check: true, Ops: ops[:n]}, fs.Committed); err != nil {
+		if _, err := c.Client.Meta().Propose(ctx, &fs.Tx{Cred: c.Cred, Check: true, Ops: ops[:n]},
+			fs.Committed); err != nil {
 			return err
 		}
 		ops = ops[n:]

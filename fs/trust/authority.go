@@ -157,8 +157,8 @@ func (a *Authority) sign(name pkix.Name, public any, uses ...x509.ExtKeyUsage) (
 	return x509.CreateCertificate(rand.Reader, t, a.ca, public, a.key)
 }
 
-// IssueCertificate issues this node a new certificate. That happens at every start, and again when the node
-// learns its file system's ID.
+// IssueCertificate issues this node a new certificate. That happens at every start, and again when
+// the node learns its file system's ID.
 func (a *Authority) IssueCertificate(system fs.SystemID) error {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {

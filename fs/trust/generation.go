@@ -35,8 +35,8 @@ func (e generation) number() int {
 	return n
 }
 
-// NewGeneration starts a new generation for the node with the data directory dir, which fences all other
-// nodes. It does nothing if dir has no trust.json.
+// NewGeneration starts a new generation for the node with the data directory dir, which fences all
+// other nodes. It does nothing if dir has no trust.json.
 func NewGeneration(dir disk.FS) error {
 	s, err := readState(dir)
 	if s == nil || err != nil {
@@ -97,7 +97,8 @@ func peerCert(s tls.ConnectionState) (o nodeCert) {
 	if len(certs) == 0 {
 		return o
 	}
-	o.authority, o.chain, o.node, o.generation = sha256.Sum256(certs[len(certs)-1].Raw), certs, certs[0].Subject.CommonName, generationOf(certs[0])
+	o.authority, o.chain, o.node, o.generation = sha256.Sum256(certs[len(certs)-1].Raw), certs, certs[0].Subject.CommonName,
+		generationOf(certs[0])
 	if org := certs[0].Subject.Organization; len(org) == 1 {
 		o.system = fs.SystemID(org[0])
 	}
@@ -163,7 +164,9 @@ func Past(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) 
 // node's authority. A node that was restored without its trust.json has a new authority, and can
 // only name the file system's ID. Any client can do that too, since every node's certificate
 // contains the ID.
-func Successor(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) (addr string, verified bool, err error) {
+func Successor(
+	ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string,
+) (addr string, verified bool, err error) {
 	s, err := readState(dir)
 	if s == nil || err != nil {
 		return "", false, err
@@ -191,8 +194,8 @@ func SystemAt(ctx context.Context, addr string) (system fs.SystemID) {
 	return system
 }
 
-// FindRunning returns the address of a running node of the file system among addrs, or "" if it finds
-// none. A node of an earlier release does not name its file system, and always matches.
+// FindRunning returns the address of a running node of the file system among addrs, or "" if it
+// finds none. A node of an earlier release does not name its file system, and always matches.
 func FindRunning(ctx context.Context, system fs.SystemID, addrs []string) string {
 	return probeAll(ctx, addrs, func(o *nodeCert) bool { return len(o.chain) == 2 && cmp.Or(o.system, system) == system })
 }

@@ -193,7 +193,10 @@ func (id *Identity) save(dir string) error {
 		return err
 	}
 	var b bytes.Buffer
-	for _, block := range []*pem.Block{{Type: pemAuthority, Bytes: id.authority[:]}, {Type: pemCert, Bytes: id.cert.Certificate[0]}, {Type: pemKey, Bytes: key}} {
+	for _, block := range []*pem.Block{
+		{Type: pemAuthority, Bytes: id.authority[:]}, {Type: pemCert, Bytes: id.cert.Certificate[0]},
+		{Type: pemKey, Bytes: key},
+	} {
 		if err := pem.Encode(&b, block); err != nil {
 			return err
 		}

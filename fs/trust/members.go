@@ -146,7 +146,9 @@ func (a *Authority) Use(ctx context.Context, meta fs.Meta) error {
 			}
 			return t.UnixNano()
 		}
-		err := a.put(ctx, &fs.Member{ID: m.ID, Name: m.Name, Created: ns(m.Created), Expires: ns(m.Expires), Joined: ns(m.Joined), Secret: m.Secret})
+		err := a.put(ctx, &fs.Member{
+			ID: m.ID, Name: m.Name, Created: ns(m.Created), Expires: ns(m.Expires), Joined: ns(m.Joined), Secret: m.Secret,
+		})
 		// a conflict means that an earlier attempt migrated it
 		if err != nil && fs.KindOf(err) != fs.KindConflict {
 			return err
@@ -168,8 +170,8 @@ func (a *Authority) registry() fs.Meta {
 	return a.list.meta
 }
 
-// Refresh refreshes the cached member list, which makes revocations take effect. Call it about once a
-// second.
+// Refresh refreshes the cached member list, which makes revocations take effect. Call it about once
+// a second.
 func (a *Authority) Refresh(ctx context.Context) error {
 	if err := a.list.refresh(ctx); err != nil {
 		return err
@@ -177,7 +179,8 @@ func (a *Authority) Refresh(ctx context.Context) error {
 	nodes := a.Nodes()
 	a.save.Lock()
 	defer a.save.Unlock()
-	if len(nodes) < 2 && len(a.Known) < 2 || slices.EqualFunc(nodes, a.Known, func(x, y fs.Member) bool { return x.ID == y.ID && x.Epoch == y.Epoch }) {
+	if len(nodes) < 2 && len(a.Known) < 2 ||
+		slices.EqualFunc(nodes, a.Known, func(x, y fs.Member) bool { return x.ID == y.ID && x.Epoch == y.Epoch }) {
 		return nil
 	}
 	a.Known = nodes
@@ -201,7 +204,8 @@ func (a *Authority) Nodes() []fs.Member {
 // read.
 func (a *Authority) put(ctx context.Context, m *fs.Member) error {
 	m.Epoch++
-	_, err := a.registry().Propose(ctx, &fs.Tx{Time: a.now().UnixNano(), Ops: []fs.Op{&fs.PutMember{Member: *m}}}, fs.Committed)
+	_, err := a.registry().Propose(ctx, &fs.Tx{Time: a.now().UnixNano(), Ops: []fs.Op{&fs.PutMember{Member: *m}}},
+		fs.Committed)
 	return err
 }
 
@@ -292,7 +296,9 @@ func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Dur
 	secret := make([]byte, secretSize)
 	_, _ = rand.Read(secret) // never fails
 	sum := sha256.Sum256(secret)
-	m := fs.Member{ID: NewID(), Role: role, Created: a.now().UnixNano(), Expires: a.now().Add(life).UnixNano(), Secret: sum[:]}
+	m := fs.Member{
+		ID: NewID(), Role: role, Created: a.now().UnixNano(), Expires: a.now().Add(life).UnixNano(), Secret: sum[:],
+	}
 	if err := a.write(); err != nil { // the token depends on the authority, so that must be durable
 		return "", Member{}, err
 	}
@@ -315,7 +321,8 @@ func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Dur
 		return "", Member{}, err
 	}
 	of := sha256.Sum256(a.Cert)
-	return strings.Join([]string{tokenHead, encoding.EncodeToString(of[:]), m.ID + encoding.EncodeToString(secret)}, "."), describe(&m), nil
+	return strings.Join([]string{tokenHead, encoding.EncodeToString(of[:]), m.ID + encoding.EncodeToString(secret)},
+		"."), describe(&m), nil
 }
 
 // NewID returns a random member ID.
@@ -371,7 +378,8 @@ type Answer struct {
 // revoked or expired.
 func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 	refuse := func(format string, args ...any) (Answer, error) {
-		return Answer{}, fs.Errorf("token", fs.KindPermission, "", format+"; run `wakefs token` on the node to get a new one", args...)
+		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
+			format+"; run `wakefs token` on the node to get a new one", args...)
 	}
 	const unknown = "this token is not known: it was revoked, or the metadata was restored from before it was issued"
 	if err := a.Refresh(ctx); err != nil {
@@ -409,7 +417,9 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 // issueCredentials returns the credentials for a new member.
 func (a *Authority) issueCredentials(m *fs.Member, mountKey []byte) (resp Answer, err error) {
 	if m.Role == fs.NodeMember {
-		resp.Authority, err = json.Marshal(state{Version: stateVersion, Cert: a.Cert, Key: a.Key, Sessions: a.Sessions, Known: a.Nodes(), Era: a.Era})
+		resp.Authority, err = json.Marshal(state{
+			Version: stateVersion, Cert: a.Cert, Key: a.Key, Sessions: a.Sessions, Known: a.Nodes(), Era: a.Era,
+		})
 		return resp, err
 	}
 	public, err := x509.ParsePKIXPublicKey(mountKey)

@@ -48,7 +48,8 @@ func startNodeOf(t *testing.T, dir string, plain bool, service *meta.Node) *test
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n.Authority, err = Open(data, NewID(), []byte("key"), func() time.Time { return time.Unix(n.at.Load(), 0) }); err != nil {
+	if n.Authority, err = Open(data, NewID(), []byte("key"),
+		func() time.Time { return time.Unix(n.at.Load(), 0) }); err != nil {
 		t.Fatal(err)
 	}
 	session, err := service.OpenSession(t.Context(), "node")
@@ -60,7 +61,9 @@ func startNodeOf(t *testing.T, dir string, plain bool, service *meta.Node) *test
 	}
 	s := wire.NewServer(wire.ServerOptions{Log: slog.New(slog.DiscardHandler)})
 	s.ServeMeta(service)
-	s.Handle(wire.Admission, func(ctx context.Context, b []byte) ([]byte, error) { return serveAdmission(ctx, n.Authority, b) })
+	s.Handle(wire.Admission, func(ctx context.Context, b []byte) ([]byte, error) {
+		return serveAdmission(ctx, n.Authority, b)
+	})
 	s.Handle("secret", func(context.Context, []byte) ([]byte, error) { return []byte("result"), nil })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -149,7 +152,10 @@ func TestTokens(t *testing.T) {
 		{name: "revoked", token: revoked, want: "not known"},
 		{name: "expired", token: expired, want: "expired at", later: 2 * time.Hour},
 		{name: "cut off", token: good[:len(good)-3], want: "3 of its 92 characters are missing"},
-		{name: "without the first part", token: strings.TrimPrefix(good, "wakefs1."), want: "the prefix \"wakefs1.\" is missing"},
+		{
+			name: "without the first part", token: strings.TrimPrefix(good, "wakefs1."),
+			want: "the prefix \"wakefs1.\" is missing",
+		},
 		{name: "without the first letter", token: good[1:], want: "the prefix \"wakefs1.\" is missing"},
 		{name: "over two lines", token: good[:60] + "\n" + good[60:], want: "line break after \"" + good[52:60]},
 		{name: "as in the manual", token: "wakefs1.…", want: "invalid character '…'"},
@@ -316,7 +322,8 @@ func TestNodeJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer data.Close()
-	if _, err := JoinNode(t.Context(), data, first.addr, first.token(t), "box2", nothing); fs.KindOf(err) != fs.KindPermission {
+	if _, err := JoinNode(t.Context(), data, first.addr, first.token(t), "box2",
+		nothing); fs.KindOf(err) != fs.KindPermission {
 		t.Errorf("a node with a mount's token: %v", err)
 	}
 	id, err := JoinNode(t.Context(), data, first.addr, text, "box2", nothing)
@@ -414,11 +421,14 @@ func TestFencing(t *testing.T) {
 	if err := first.write(); err != nil {
 		t.Fatal(err)
 	}
-	if at, err := Past(t.Context(), first.dir, system, []string{"127.0.0.1:1", second.addr}); at != second.addr || err != nil {
+	if at, err := Past(t.Context(), first.dir, system, []string{"127.0.0.1:1", second.addr}); at != second.addr ||
+		err != nil {
 		t.Errorf("superseded by %q, %v", at, err)
 	}
 	third := startNodeOf(t, join(second, t.TempDir()).(*disk.Real).Dir(), false, first.service)
-	if _, err := first.registry().Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.PutMember{Member: fs.Member{ID: third.node, Role: fs.NodeMember, Joined: 1, Epoch: 1}}}}, fs.Committed); err != nil {
+	if _, err := first.registry().Propose(t.Context(),
+		&fs.Tx{Ops: []fs.Op{&fs.PutMember{Member: fs.Member{ID: third.node, Role: fs.NodeMember, Joined: 1, Epoch: 1}}}},
+		fs.Committed); err != nil {
 		t.Fatal(err)
 	}
 	if err := use(t, third.Identity().Dial, second.addr); err != nil {

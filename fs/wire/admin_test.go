@@ -42,7 +42,8 @@ func TestAdminCall(t *testing.T) {
 		}
 	}
 	_, err := a.Call(ctx, "fail", nil)
-	if e, ok := errors.AsType[*fs.Error](err); !ok || e.Op != "retry" || e.Kind != fs.KindNotFound || e.Path != "thumbnail" || e.Err.Error() != "no such trigger" {
+	if e, ok := errors.AsType[*fs.Error](err); !ok || e.Op != "retry" || e.Kind != fs.KindNotFound ||
+		e.Path != "thumbnail" || e.Err.Error() != "no such trigger" {
 		t.Errorf("got error %#v", err)
 	}
 	_, err = a.Call(ctx, "plain", nil)

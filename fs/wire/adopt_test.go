@@ -40,7 +40,9 @@ func TestAdopt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644}}}
+		tx := &fs.Tx{
+			Time: 1, Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644}},
+		}
 		if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -29,7 +29,9 @@ type fakeShard struct {
 }
 
 func newFakeStore() *fakeStore {
-	return &fakeStore{shards: map[fs.ShardAddr]fakeShard{}, waiting: make(chan struct{}, 1000), ended: make(chan error, 1000)}
+	return &fakeStore{
+		shards: map[fs.ShardAddr]fakeShard{}, waiting: make(chan struct{}, 1000), ended: make(chan error, 1000),
+	}
 }
 
 func (s *fakeStore) Put(_ context.Context, a fs.ShardAddr, o fs.Owner, data []byte) error {
@@ -97,7 +99,10 @@ func (s *fakeStore) Verify(ctx context.Context, a fs.ShardAddr) (fs.ShardInfo, e
 }
 
 func (s *fakeStore) Status(context.Context) (fs.ServerStatus, error) {
-	return fs.ServerStatus{ID: 1, Capacity: 1 << 60, Free: 3, Shards: 4, LiveBytes: 5, Latency: 0.25, Queue: 1.5, ErrorRate: 0.125, CPUIdle: 0.75, Failed: "no"}, nil
+	return fs.ServerStatus{
+		ID: 1, Capacity: 1 << 60, Free: 3, Shards: 4, LiveBytes: 5, Latency: 0.25, Queue: 1.5, ErrorRate: 0.125,
+		CPUIdle: 0.75, Failed: "no",
+	}, nil
 }
 
 // oneServer is an fs.Servers with a single chunk server.

@@ -85,7 +85,8 @@ func (p preamble) refusal() error {
 	case statusOK:
 		return nil
 	case statusVersion:
-		return fmt.Errorf("the peer speaks protocol version %d, this program version %d; run the same release on both", p.version, version)
+		return fmt.Errorf("the peer speaks protocol version %d, this program version %d; run the same release on both",
+			p.version, version)
 	case statusClass:
 		return fmt.Errorf("the peer does not serve %v", p.class)
 	case statusFull:

@@ -79,7 +79,8 @@ func FuzzServer(f *testing.F) {
 		f.Add(append(b[:], frame(header{stream: 1, method: m, timeout: time.Millisecond}, msg, []byte("bulk"))...))
 	}
 	b := preamble{version: version, class: Administration}.bytes()
-	f.Add(append(append(b[:], frame(header{stream: 1, method: mAdminStream}, []byte("\x04echo"), []byte("x"))...), frame(header{stream: 1, flags: flagCancel}, nil, nil)...))
+	f.Add(append(append(b[:], frame(header{stream: 1, method: mAdminStream}, []byte("\x04echo"), []byte("x"))...),
+		frame(header{stream: 1, flags: flagCancel}, nil, nil)...))
 	log := slog.New(slog.DiscardHandler)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		svc := newFakeService()
@@ -104,7 +105,8 @@ func FuzzServer(f *testing.F) {
 // FuzzClient feeds arbitrary bytes to a client with calls in flight.
 func FuzzClient(f *testing.F) {
 	f.Add(frame(header{stream: 1, flags: flagReply}, []byte("msg"), []byte("bulk")))
-	f.Add(append(frame(header{stream: 2, flags: flagReply | flagError}, appendError(nil, os.ErrExist), nil), frame(header{stream: 1, flags: flagReply}, nil, nil)...))
+	f.Add(append(frame(header{stream: 2, flags: flagReply | flagError}, appendError(nil, os.ErrExist), nil),
+		frame(header{stream: 1, flags: flagReply}, nil, nil)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c := newClientConn(&scripted{in: bytes.NewReader(b)}, ClientOptions{}.withDefaults(), "fuzz")
 		calls := make([]*call, 3)
@@ -133,7 +135,9 @@ func FuzzClient(f *testing.F) {
 // trip.
 func FuzzMessages(f *testing.F) {
 	f.Add([]byte{}, uint8(0))
-	f.Add(appendClusterMap(nil, &fs.ClusterMap{Index: 1, Servers: make([]fs.ServerInfo, 2), Scores: []float64{1}, PGs: make([]fs.PG, 1)}), uint8(3))
+	f.Add(appendClusterMap(nil, &fs.ClusterMap{
+		Index: 1, Servers: make([]fs.ServerInfo, 2), Scores: []float64{1}, PGs: make([]fs.PG, 1),
+	}), uint8(3))
 	f.Add(appendMetaStatus(nil, &fs.MetaStatus{Peers: []string{"a"}, Sessions: make([]fs.SessionInfo, 1)}), uint8(4))
 	kinds := []func(*fs.Decoder) []byte{
 		func(d *fs.Decoder) []byte { return appendShardAddr(nil, decodeShardAddr(d)) },

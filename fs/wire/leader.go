@@ -191,7 +191,10 @@ func (c *MetaClient) anySession() *metaSession {
 // Once every address has been started and one has failed, the remaining attempts get only the grace
 // period: their nodes may be frozen, and the others will soon know a new leader. Late successes are
 // passed to drop. If all attempts fail, raceAddrs returns the last error.
-func raceAddrs[T any](ctx context.Context, addrs []string, avoid string, grace time.Duration, try func(ctx context.Context, addr string) (T, error), drop func(T)) (T, string, error) {
+func raceAddrs[T any](
+	ctx context.Context, addrs []string, avoid string, grace time.Duration,
+	try func(ctx context.Context, addr string) (T, error), drop func(T),
+) (T, string, error) {
 	type outcome struct {
 		value T
 		addr  string

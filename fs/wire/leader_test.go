@@ -32,7 +32,9 @@ func twoNodes(t *testing.T) (m *Memory, leader, follower *fakeService) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(srv *Server) { srv.ServeMeta(redirecting{attaching{s}}) })
+		serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(srv *Server) {
+			srv.ServeMeta(redirecting{attaching{s}})
+		})
 	}
 	return m, leader, follower
 }

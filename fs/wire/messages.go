@@ -176,7 +176,9 @@ func appendMetaStatus(b []byte, s *fs.MetaStatus) []byte {
 func decodeMetaStatus(d *fs.Decoder) (s fs.MetaStatus) {
 	record(d, func(r *fs.Decoder) {
 		s.Node, s.Leader, s.Peers = r.String(), r.String(), decodeStrings(r)
-		for _, v := range [...]*uint64{&s.Term, &s.Commit, &s.Applied, &s.Inodes, &s.Stripes, &s.Orphans, &s.Dead, &s.Degraded} {
+		for _, v := range [...]*uint64{
+			&s.Term, &s.Commit, &s.Applied, &s.Inodes, &s.Stripes, &s.Orphans, &s.Dead, &s.Degraded,
+		} {
 			*v = r.Uint()
 		}
 		s.Sessions = decodeList(r, func(d *fs.Decoder, i *fs.SessionInfo) {

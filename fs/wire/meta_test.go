@@ -27,7 +27,9 @@ func TestEveryCall(t *testing.T) {
 		t.Errorf("the session is called %q", fake.name)
 	}
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
-	own := map[string]bool{"Session": true, "Propose": true, "Sync": true, "Alloc": true, "Speculate": true, "Close": true, "Lock": true}
+	own := map[string]bool{
+		"Session": true, "Propose": true, "Sync": true, "Alloc": true, "Speculate": true, "Close": true, "Lock": true,
+	}
 	v := reflect.ValueOf(s)
 	for i := range reflect.TypeFor[fs.Meta]().NumMethod() {
 		name := reflect.TypeFor[fs.Meta]().Method(i).Name

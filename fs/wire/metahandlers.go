@@ -69,7 +69,8 @@ func servePropose(ctx context.Context, m fs.Meta, r *request) error {
 		return role.refuse("propose")
 	}
 	if r.view == nil && (tx.Session != m.Session() || tx.Seq == 0) {
-		return fs.Errorf("propose", fs.KindInvalid, "", "session %d proposes for session %d with sequence %d", m.Session(), tx.Session, tx.Seq)
+		return fs.Errorf("propose", fs.KindInvalid, "", "session %d proposes for session %d with sequence %d",
+			m.Session(), tx.Session, tx.Seq)
 	}
 	res, err := m.Propose(ctx, &tx, wait)
 	if err != nil {
@@ -172,7 +173,9 @@ func serveNames(ctx context.Context, m fs.Meta, r *request) error {
 	return serveEntries(ctx, r, m.Names)
 }
 
-func serveEntries(ctx context.Context, r *request, read func(context.Context, fs.Ino, string, int) ([]fs.Dirent, error)) error {
+func serveEntries(
+	ctx context.Context, r *request, read func(context.Context, fs.Ino, string, int) ([]fs.Dirent, error),
+) error {
 	dir, after, limit := fs.Ino(r.d.Uint()), r.d.String(), r.d.Int()
 	if err := r.malformed(); err != nil {
 		return err

@@ -49,7 +49,9 @@ func (s *metaSession) Names(ctx context.Context, dir fs.Ino, after string, limit
 	return s.list(ctx, "names", mNames, dir, after, limit)
 }
 
-func (s *metaSession) list(ctx context.Context, op string, m method, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+func (s *metaSession) list(
+	ctx context.Context, op string, m method, dir fs.Ino, after string, limit int,
+) ([]fs.Dirent, error) {
 	return pages(limit, metaPage, func(last *fs.Dirent, n int) ([]fs.Dirent, error) {
 		if last != nil {
 			after = last.Name
@@ -139,7 +141,9 @@ func (s *metaSession) Extents(ctx context.Context, ino fs.Ino, off, length int64
 	return fs.Attr{}, nil, fs.Errorf("extents", fs.KindUnavailable, "", "inode %d changes faster than it can be read", ino)
 }
 
-func (s *metaSession) extents(ctx context.Context, ino fs.Ino, off, length int64) (a fs.Attr, list []fs.Extent, next int64, err error) {
+func (s *metaSession) extents(
+	ctx context.Context, ino fs.Ino, off, length int64,
+) (a fs.Attr, list []fs.Extent, next int64, err error) {
 	cl := s.newCall("extents", mExtents)
 	defer cl.free()
 	cl.req = fs.AppendUint(cl.req, ino)
@@ -207,7 +211,9 @@ func (s *metaSession) TriggerSource(ctx context.Context, name, version string) (
 }
 
 // Waiting implements fs.Meta.
-func (s *metaSession) Waiting(ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool) ([]fs.Invocation, error) {
+func (s *metaSession) Waiting(
+	ctx context.Context, trigger string, after fs.InvocationID, limit int, wait bool,
+) ([]fs.Invocation, error) {
 	return pages(limit, queuePage, func(last *fs.Invocation, n int) ([]fs.Invocation, error) {
 		end := &s.c.main
 		if last != nil {
@@ -228,7 +234,9 @@ func (s *metaSession) Waiting(ctx context.Context, trigger string, after fs.Invo
 }
 
 // DeadLetters implements fs.Meta.
-func (s *metaSession) DeadLetters(ctx context.Context, trigger string, after fs.InvocationID, limit int) ([]fs.Invocation, error) {
+func (s *metaSession) DeadLetters(
+	ctx context.Context, trigger string, after fs.InvocationID, limit int,
+) ([]fs.Invocation, error) {
 	return pages(limit, queuePage, func(last *fs.Invocation, n int) ([]fs.Invocation, error) {
 		if last != nil {
 			after = last.ID

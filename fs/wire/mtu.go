@@ -64,7 +64,9 @@ func dialTLS(ctx context.Context, addr string, conf *tls.Config) (net.Conn, erro
 func dialSmallMSS(ctx context.Context, addr string, conf *tls.Config) (net.Conn, error) {
 	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
-		if ctl := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, smallMSS) }); ctl != nil {
+		if ctl := c.Control(func(fd uintptr) {
+			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, smallMSS)
+		}); ctl != nil {
 			return ctl
 		}
 		return err

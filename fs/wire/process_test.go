@@ -119,7 +119,11 @@ func TestServerProcessRestart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tx := &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(prefix, i), Ino: ino, Mode: fs.ModeRegular | 0o644}}}
+			tx := &fs.Tx{
+				Time: 1, Ops: []fs.Op{&fs.Create{
+					Parent: fs.RootIno, Name: fmt.Sprint(prefix, i), Ino: ino, Mode: fs.ModeRegular | 0o644,
+				}},
+			}
 			if _, err := s.Propose(ctx, tx, fs.Accepted); err != nil {
 				t.Fatal(err)
 			}

@@ -41,8 +41,9 @@ func runMember(args []string) error {
 	}
 	layer := wire.NewRaftLayer(wire.NetDialer(nil), addrs[self])
 	n, err := meta.Open(meta.Options{
-		Dir: dir, Name: peers[self].Name, Join: self > 0, Streams: layer, Stable: 300 * time.Millisecond, FixedPlacement: true,
-		Peers: func() []meta.Candidate { return peers },
+		Dir: dir, Name: peers[self].Name, Join: self > 0, Streams: layer, Stable: 300 * time.Millisecond,
+		FixedPlacement: true,
+		Peers:          func() []meta.Candidate { return peers },
 	})
 	if err != nil {
 		return err
@@ -85,7 +86,8 @@ func startTeam(t *testing.T) *processCluster {
 func (m *processCluster) start(i int) {
 	m.t.Helper()
 	p := exec.Command(os.Args[0])
-	p.Env = append(os.Environ(), memberEnv+"="+strings.Join(append([]string{filepath.Join(m.dir, fmt.Sprint(i)), fmt.Sprint(i)}, m.addrs...), " "))
+	p.Env = append(os.Environ(),
+		memberEnv+"="+strings.Join(append([]string{filepath.Join(m.dir, fmt.Sprint(i)), fmt.Sprint(i)}, m.addrs...), " "))
 	p.Stderr = os.Stderr
 	if err := p.Start(); err != nil {
 		m.t.Fatal(err)
@@ -145,7 +147,11 @@ func TestLeaderLost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &fs.Tx{Time: 1, Ops: []fs.Op{&fs.Create{Parent: fs.RootIno, Name: fmt.Sprint(files), Ino: ino, Mode: fs.ModeRegular | 0o644}}}
+		tx := &fs.Tx{
+			Time: 1, Ops: []fs.Op{&fs.Create{
+				Parent: fs.RootIno, Name: fmt.Sprint(files), Ino: ino, Mode: fs.ModeRegular | 0o644,
+			}},
+		}
 		if _, err := s.Propose(ctx, tx, wait); err != nil {
 			t.Fatal(err)
 		}

@@ -105,7 +105,8 @@ func TestRaftRole(t *testing.T) {
 	}
 	layer := NewRaftLayer(m.Dial, "a")
 	defer layer.Close()
-	serveOn(t, &roleListener{l, func() Role { return Role(role.Load()) }}, ServerOptions{}, func(s *Server) { s.ServeRaft(layer) })
+	serveOn(t, &roleListener{l, func() Role { return Role(role.Load()) }}, ServerOptions{},
+		func(s *Server) { s.ServeRaft(layer) })
 	if _, err := layer.Dial(testContext(t), "a"); err == nil || !strings.Contains(err.Error(), "node of the cluster") {
 		t.Errorf("a mount as a member: %v", err)
 	}

@@ -31,8 +31,10 @@ const Watching = "watch"
 
 // mountMethods are the methods that a Mount may call. mayPropose further restricts its Txs.
 var mountMethods = [methodEnd]bool{
-	mOpenSession: true, mCloseSession: true, mPropose: true, mSync: true, mKeepAlive: true, mLock: true, mTestLock: true, mChanges: true, mRecalls: true, mLease: true,
-	mLookup: true, mGetAttr: true, mReadDir: true, mNames: true, mReadlink: true, mGetXattr: true, mListXattr: true, mExtents: true, mPath: true, mStatFS: true,
+	mOpenSession: true, mCloseSession: true, mPropose: true, mSync: true, mKeepAlive: true, mLock: true, mTestLock: true,
+	mChanges: true, mRecalls: true, mLease: true,
+	mLookup: true, mGetAttr: true, mReadDir: true, mNames: true, mReadlink: true, mGetXattr: true, mListXattr: true,
+	mExtents: true, mPath: true, mStatFS: true,
 	mClusterMap: true, mMetaStatus: true,
 	// no delete: the sweep collects unreferenced shards
 	mShardPut: true, mShardGet: true, mShardStatus: true,
@@ -64,7 +66,8 @@ func (role Role) mayPropose(tx *fs.Tx) bool {
 	}
 	for _, op := range tx.Ops {
 		switch op.(type) {
-		case *fs.Create, *fs.Link, *fs.Unlink, *fs.Rename, *fs.SetAttr, *fs.SetXattr, *fs.Commit, *fs.Punch, *fs.Clone, *fs.Alloc:
+		case *fs.Create, *fs.Link, *fs.Unlink, *fs.Rename, *fs.SetAttr, *fs.SetXattr, *fs.Commit, *fs.Punch,
+			*fs.Clone, *fs.Alloc:
 		default:
 			return false
 		}

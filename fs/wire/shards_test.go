@@ -42,7 +42,8 @@ func TestShards(t *testing.T) {
 	wantKind(t, st.Put(ctx, fs.ShardAddr{PG: 1}, owner, make([]byte, MaxFrame)), fs.KindTooBig)
 
 	err := st.Get(ctx, fs.ShardAddr{PG: 9}, 0, dst)
-	if e, ok := errors.AsType[*fs.Error](err); !ok || e.Kind != fs.KindNotFound || e.Op != "shard get" || e.Path != "pg9/0.0" {
+	if e, ok := errors.AsType[*fs.Error](err); !ok || e.Kind != fs.KindNotFound || e.Op != "shard get" ||
+		e.Path != "pg9/0.0" {
 		t.Errorf("error came back as %#v", err)
 	}
 	want := fs.ShardInfo{Addr: a, Len: uint32(len(data)), Owner: owner, Written: 7}

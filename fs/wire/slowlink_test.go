@@ -75,7 +75,8 @@ func TestSlowLink(t *testing.T) {
 	}
 	const stall, ping = time.Second, 200 * time.Millisecond
 	serveOn(t, l, ServerOptions{Stall: stall}, func(s *Server) { s.ServeShards(oneServer{1, newFakeStore()}, 1) })
-	servers := NewServers(ClientOptions{Dial: NetDialer(nil), Ping: ping, Stall: stall, BulkConns: 1}, []fs.ServerInfo{{ID: 1, Addr: slowLink(t, l.Addr().String(), 1<<20)}})
+	servers := NewServers(ClientOptions{Dial: NetDialer(nil), Ping: ping, Stall: stall, BulkConns: 1},
+		[]fs.ServerInfo{{ID: 1, Addr: slowLink(t, l.Addr().String(), 1<<20)}})
 	defer servers.Close()
 	store, err := servers.Server(1)
 	if err != nil {

@@ -72,7 +72,9 @@ func (s *speculation) Tx() *fs.Tx {
 		err = cl.decodeErr()
 	}
 	if err != nil { // this precondition always fails: there is no inode 0
-		return &fs.Tx{Time: s.opts.Time, Cred: s.opts.Cred, Chain: s.opts.Chain, Pre: []fs.Pre{{Kind: fs.PreVersion, Version: 1}}}
+		return &fs.Tx{
+			Time: s.opts.Time, Cred: s.opts.Cred, Chain: s.opts.Chain, Pre: []fs.Pre{{Kind: fs.PreVersion, Version: 1}},
+		}
 	}
 	return tx
 }

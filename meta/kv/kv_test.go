@@ -187,7 +187,8 @@ func TestTableLarge(t *testing.T) {
 				t.Fatalf("%d keys, want %d", v.Len(), len(m))
 			}
 			for _, reverse := range []bool{false, true} {
-				got, want := collect(t, v, []byte("000100"), []byte("019000"), reverse, n), m.scan([]byte("000100"), []byte("019000"), reverse)
+				got, want := collect(t, v, []byte("000100"), []byte("019000"), reverse, n), m.scan([]byte("000100"),
+					[]byte("019000"), reverse)
 				if fmt.Sprint(got) != fmt.Sprint(want) {
 					t.Fatalf("reverse %v: the scan differs", reverse)
 				}

@@ -47,7 +47,8 @@ func parseACL(b []byte) (acl, error) {
 	a := make(acl, 0, len(b)/8)
 	for ; len(b) > 0; b = b[8:] {
 		a = append(a, aclEntry{
-			tag: binary.LittleEndian.Uint16(b), perm: binary.LittleEndian.Uint16(b[2:]), id: binary.LittleEndian.Uint32(b[4:]),
+			tag: binary.LittleEndian.Uint16(b), perm: binary.LittleEndian.Uint16(b[2:]),
+			id: binary.LittleEndian.Uint32(b[4:]),
 		})
 	}
 	return a, a.check()

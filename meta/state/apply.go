@@ -49,7 +49,10 @@ func Format(v kv.View, now int64) error {
 		}
 		return wrapErr("format", "", err)
 	}
-	c = Counters{NextIno: fs.RootIno + 1, NextStripe: 1, NextSession: 1, NextServer: 1, NextPG: 1, NextInvocation: 1, Inodes: 1, MapIndex: 1}
+	c = Counters{
+		NextIno: fs.RootIno + 1, NextStripe: 1, NextSession: 1, NextServer: 1, NextPG: 1, NextInvocation: 1,
+		Inodes: 1, MapIndex: 1,
+	}
 	root := inode{Attr: fs.Attr{
 		Ino: fs.RootIno, Parent: fs.RootIno, Mode: fs.ModeDir | 0o755, Nlink: 2, Size: dirSize,
 		Atime: now, Mtime: now, Ctime: now, Btime: now, Version: 1, DataVersion: 1,
@@ -185,7 +188,8 @@ func (t *txn) retry() (fs.Result, bool, error) {
 	case d.Err == nil && seq < t.tx.Seq:
 		return fs.Result{}, false, nil
 	case d.Err == nil && seq > t.tx.Seq:
-		return fs.Result{}, false, fs.Errorf("", fs.KindStale, "", "sequence %d is older than the deduplication window", t.tx.Seq)
+		return fs.Result{}, false, fs.Errorf("", fs.KindStale, "", "sequence %d is older than the deduplication window",
+			t.tx.Seq)
 	}
 	var x done
 	err = parse(t.key, v, x.decode)

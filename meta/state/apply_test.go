@@ -66,7 +66,8 @@ func TestDedup(t *testing.T) {
 		t.Fatalf("sessions %+v, %v", list, err)
 	}
 	keys := 0
-	if err := w.v.Scan([]byte{tagDone}, tagEnd(tagDone), false, func(_, _ []byte) bool { keys++; return true }); err != nil || keys > 0 {
+	if err := w.v.Scan([]byte{tagDone}, tagEnd(tagDone), false,
+		func(_, _ []byte) bool { keys++; return true }); err != nil || keys > 0 {
 		t.Fatalf("%d slots of a closed session are left", keys)
 	}
 }
@@ -130,8 +131,8 @@ func TestAllOrNothing(t *testing.T) {
 	f := w.file(1, "f")
 	w.fails(fs.KindNotFound,
 		&fs.Create{Parent: 1, Name: "a", Ino: w.newIno(), Mode: fs.ModeDir}, &fs.Unlink{Parent: 1, Name: "f"},
-		&fs.Commit{Ino: f, Extents: []fs.Extent{{Len: 1, Inline: []byte{1}}}, Close: true}, &fs.OpenSession{}, &fs.DropTrigger{Name: "t"}, &fs.Alloc{Inos: 9},
-		&fs.Unlink{Parent: 1, Name: "missing"})
+		&fs.Commit{Ino: f, Extents: []fs.Extent{{Len: 1, Inline: []byte{1}}}, Close: true}, &fs.OpenSession{},
+		&fs.DropTrigger{Name: "t"}, &fs.Alloc{Inos: 9}, &fs.Unlink{Parent: 1, Name: "missing"})
 	w.check()
 }
 
@@ -149,7 +150,8 @@ func TestStructuralErrors(t *testing.T) {
 		return []fs.Extent{{Off: off, Len: n, PG: 1, Stripe: id, StripeLen: 10, StripeOff: so}}
 	}
 	// 5 is dead
-	w.do(&fs.Commit{Ino: f, Extents: in(0, 10, 5, 0), Stripes: stripe(5)}, &fs.Commit{Ino: f, Extents: in(0, 10, 6, 0), Stripes: stripe(6)})
+	w.do(&fs.Commit{Ino: f, Extents: in(0, 10, 5, 0), Stripes: stripe(5)},
+		&fs.Commit{Ino: f, Extents: in(0, 10, 6, 0), Stripes: stripe(6)})
 	for _, c := range []struct {
 		kind fs.Kind
 		op   fs.Op
@@ -169,7 +171,11 @@ func TestStructuralErrors(t *testing.T) {
 		{fs.KindInvalid, &fs.Create{Parent: 1, Name: "x", Ino: w.newIno(), Mode: 0o644}},
 		{fs.KindInvalid, &fs.Create{Parent: 1, Ino: w.newIno(), Mode: fs.ModeDir}},
 		{fs.KindNotFound, &fs.Create{Parent: 1, Name: "x", Ino: w.newIno(), Mode: fs.ModeSymlink}},
-		{fs.KindNameTooLong, &fs.Create{Parent: 1, Name: "x", Ino: w.newIno(), Mode: fs.ModeSymlink, Target: strings.Repeat("x", 4096)}},
+		{
+			fs.KindNameTooLong, &fs.Create{
+				Parent: 1, Name: "x", Ino: w.newIno(), Mode: fs.ModeSymlink, Target: strings.Repeat("x", 4096),
+			},
+		},
 		{fs.KindPermission, &fs.Link{Ino: d, Parent: 1, Name: "x"}},
 		{fs.KindExists, &fs.Link{Ino: f, Parent: 1, Name: "d"}},
 		{fs.KindInvalid, &fs.Link{Ino: f, Parent: 1}},
@@ -284,7 +290,10 @@ func TestSharedStripe(t *testing.T) {
 		}
 		return s.Live
 	}
-	w.do(&fs.Commit{Ino: f, Extents: []fs.Extent{{Len: 100, PG: 1, Stripe: 1, StripeLen: 100}}, Stripes: []fs.Stripe{{ID: 1, PG: 1, Len: 100, Live: 999, Missing: 2}}})
+	w.do(&fs.Commit{
+		Ino: f, Extents: []fs.Extent{{Len: 100, PG: 1, Stripe: 1, StripeLen: 100}},
+		Stripes: []fs.Stripe{{ID: 1, PG: 1, Len: 100, Live: 999, Missing: 2}},
+	})
 	if w.eff.Missing != 1 {
 		t.Fatalf("effects %+v", w.eff)
 	}
@@ -347,8 +356,10 @@ func TestMap(t *testing.T) {
 		t.Fatalf("groups %+v, %v", got, err)
 	}
 	for _, bad := range []fs.PG{
-		{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{a}}, {Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{a, a}},
-		{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{a, 9}}, {}, {ID: pg.ID, Epoch: 3, Scheme: fs.Scheme{K: 2}, Members: pg.Members},
+		{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{a}},
+		{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{a, a}},
+		{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{a, 9}}, {},
+		{ID: pg.ID, Epoch: 3, Scheme: fs.Scheme{K: 2}, Members: pg.Members},
 	} {
 		w.fails(fs.KindInvalid, &fs.PutPG{PG: bad})
 	}
@@ -365,14 +376,16 @@ func TestTimes(t *testing.T) {
 		t.Errorf("a commit with a time: mtime %d ctime %d", a.Mtime, a.Ctime)
 	}
 	ctime := a.Ctime
-	if a = w.do(&fs.Commit{Ino: f, Extents: data, KeepTimes: true}).Ops[0].Attr; a.Mtime != 3500 || a.Ctime != ctime || a.DataVersion != a.Version {
+	if a = w.do(&fs.Commit{Ino: f, Extents: data, KeepTimes: true}).Ops[0].Attr; a.Mtime != 3500 || a.Ctime != ctime ||
+		a.DataVersion != a.Version {
 		t.Errorf("a commit that keeps times: %+v", a)
 	}
 	v := a.Version
 	if a = w.do(&fs.Commit{Ino: f, Close: true}).Ops[0].Attr; a.Version != v || a.Mtime != 3500 {
 		t.Errorf("a close without content: %+v", a)
 	}
-	if a = w.do(&fs.SetAttr{Ino: f, Set: fs.SetAtime | fs.SetMtimeNow, Atime: 5}).Ops[0].Attr; a.Atime != 5 || a.Mtime != w.now || a.Version != v+1 || a.DataVersion != v {
+	if a = w.do(&fs.SetAttr{Ino: f, Set: fs.SetAtime | fs.SetMtimeNow, Atime: 5}).Ops[0].Attr; a.Atime != 5 ||
+		a.Mtime != w.now || a.Version != v+1 || a.DataVersion != v {
 		t.Errorf("utimens: %+v", a)
 	}
 	w.file(1, "g")
@@ -455,10 +468,14 @@ func TestStorageErrors(t *testing.T) {
 	w := newWorld(t)
 	w.trigger("t", everything, "/**")
 	f := w.file(1, "f")
-	w.do(&fs.Commit{Ino: f, Extents: []fs.Extent{{Len: 10, PG: 1, Stripe: 1, StripeLen: 10}}, Stripes: []fs.Stripe{{ID: 1, PG: 1, Len: 10}}})
+	w.do(&fs.Commit{
+		Ino: f, Extents: []fs.Extent{{Len: 10, PG: 1, Stripe: 1, StripeLen: 10}},
+		Stripes: []fs.Stripe{{ID: 1, PG: 1, Len: 10}},
+	})
 	w.do(&fs.Link{Ino: f, Parent: 1, Name: "g"}, &fs.SetXattr{Ino: f, Name: "user.a"})
 	tx := w.tx(&fs.Create{Parent: 1, Name: "new", Ino: w.newIno(), Mode: fs.ModeRegular}, &fs.Punch{Ino: f, Off: 2, Len: 3},
-		&fs.Unlink{Parent: 1, Name: "f"}, &fs.Rename{Parent: 1, Name: "new", NewParent: 1, NewName: "g"}, &fs.Reap{Ino: f, Max: 9})
+		&fs.Unlink{Parent: 1, Name: "f"}, &fs.Rename{Parent: 1, Name: "new", NewParent: 1, NewName: "g"},
+		&fs.Reap{Ino: f, Max: 9})
 	tx.Check, tx.Cred = true, fs.Cred{}
 	before := dump(w.v)
 	for n := 0; ; n++ {

@@ -71,7 +71,8 @@ func BenchmarkLookup(b *testing.B) {
 	m := NewMachine()
 	ops := []fs.Op{&fs.Alloc{Inos: n + 1}}
 	for i := range n {
-		ops = append(ops, &fs.Create{Parent: 1, Name: fmt.Sprint("file", i), Ino: fs.Ino(2 + i), Mode: fs.ModeRegular | 0o644})
+		ops = append(ops,
+			&fs.Create{Parent: 1, Name: fmt.Sprint("file", i), Ino: fs.Ino(2 + i), Mode: fs.ModeRegular | 0o644})
 	}
 	if _, _, err := m.Apply(batch, &fs.Tx{Ops: ops}); err != nil {
 		b.Fatal(err)

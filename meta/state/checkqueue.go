@@ -50,7 +50,8 @@ func (c *checker) checkQueue() error {
 	list, err := Triggers(c.r)
 	for _, tr := range list {
 		if s := count[tr.Name]; s.Dead != tr.Stats.Dead || s.Backlog != tr.Stats.Backlog {
-			c.reportf("trigger %s records %d pending and %d dead invocations, but there are %d and %d", tr.Name, tr.Stats.Backlog, tr.Stats.Dead, s.Backlog, s.Dead)
+			c.reportf("trigger %s records %d pending and %d dead invocations, but there are %d and %d",
+				tr.Name, tr.Stats.Backlog, tr.Stats.Dead, s.Backlog, s.Dead)
 		}
 	}
 	return err

@@ -70,19 +70,37 @@ func TestEvents(t *testing.T) {
 		{"mode", &fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o600}, []string{"t attrib /d/f"}},
 		{"xattr", &fs.SetXattr{Ino: f, Name: "user.a"}, []string{"t attrib /d/f"}},
 		{"truncate", &fs.SetAttr{Ino: f, Set: fs.SetSize}, nil},
-		{"truncate by path", &fs.SetAttr{Ino: f, Set: fs.SetSize | fs.SetClose, Size: 3}, []string{"t close /d/f", "t arrive /d/f"}},
+		{
+			"truncate by path", &fs.SetAttr{Ino: f, Set: fs.SetSize | fs.SetClose, Size: 3},
+			[]string{"t close /d/f", "t arrive /d/f"},
+		},
 		{"truncate to the same", &fs.SetAttr{Ino: f, Set: fs.SetSize | fs.SetClose, Size: 3}, nil},
 		{"link", &fs.Link{Ino: f, Parent: e, Name: "g"}, []string{"t create /e/g", "t arrive /e/g"}},
-		{"write to a file of two names", &fs.Commit{Ino: f, Extents: hello, Close: true}, []string{"t close /d/f", "t close /e/g", "t arrive /d/f", "t arrive /e/g"}},
+		{
+			"write to a file of two names", &fs.Commit{Ino: f, Extents: hello, Close: true},
+			[]string{"t close /d/f", "t close /e/g", "t arrive /d/f", "t arrive /e/g"},
+		},
 		{"its mode", &fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o640}, []string{"t attrib /d/f", "t attrib /e/g"}},
 		{"unlink", &fs.Unlink{Parent: e, Name: "g"}, []string{"t remove /e/g"}},
-		{"rename", &fs.Rename{Parent: d, Name: "f", NewParent: e, NewName: "h"}, []string{"t rename /e/h < /d/f", "t arrive /e/h < /d/f"}},
+		{
+			"rename", &fs.Rename{Parent: d, Name: "f", NewParent: e, NewName: "h"},
+			[]string{"t rename /e/h < /d/f", "t arrive /e/h < /d/f"},
+		},
 		{"close after a rename", &fs.Commit{Ino: f, Close: true}, nil},
-		{"rename of a link", &fs.Rename{Parent: d, Name: "s", NewParent: d, NewName: "s2"}, []string{"t rename /d/s2 < /d/s"}},
-		{"rename over", &fs.Rename{Parent: e, Name: "h", NewParent: d, NewName: "s2"}, []string{"t remove /d/s2", "t rename /d/s2 < /e/h", "t arrive /d/s2 < /e/h"}},
+		{
+			"rename of a link", &fs.Rename{Parent: d, Name: "s", NewParent: d, NewName: "s2"},
+			[]string{"t rename /d/s2 < /d/s"},
+		},
+		{
+			"rename over", &fs.Rename{Parent: e, Name: "h", NewParent: d, NewName: "s2"},
+			[]string{"t remove /d/s2", "t rename /d/s2 < /e/h", "t arrive /d/s2 < /e/h"},
+		},
 		{"exchange", &fs.Rename{Parent: d, Name: "s2", NewParent: 1, NewName: "e", Exchange: true},
 			[]string{"t rename /e < /d/s2", "t arrive /e < /d/s2", "t rename /d/s2 < /e"}},
-		{"rename of a directory", &fs.Rename{Parent: 1, Name: "d", NewParent: 1, NewName: "d2"}, []string{"t rename /d2 < /d"}},
+		{
+			"rename of a directory", &fs.Rename{Parent: 1, Name: "d", NewParent: 1, NewName: "d2"},
+			[]string{"t rename /d2 < /d"},
+		},
 		{"rmdir", &fs.Unlink{Parent: d, Name: "s2", Dir: true}, []string{"t remove /d2/s2"}},
 		{"an unnamed file", tmp, nil},
 		{"its content", &fs.Commit{Ino: tmp.Ino, Extents: hello, Close: true}, nil},
@@ -124,7 +142,8 @@ func TestEventRecord(t *testing.T) {
 	w.trigger("t", fs.EventArrive, "/**")
 	w.cred = fs.Cred{UID: 7, GID: 8}
 	n := w.newIno()
-	tx := w.tx(&fs.Create{Parent: 1, Name: "f", Ino: n, Mode: fs.ModeRegular | 0o640}, &fs.Commit{Ino: n, MinSize: 10, Close: true}, &fs.Commit{Ino: n, MinSize: 20, Close: true})
+	tx := w.tx(&fs.Create{Parent: 1, Name: "f", Ino: n, Mode: fs.ModeRegular | 0o640},
+		&fs.Commit{Ino: n, MinSize: 10, Close: true}, &fs.Commit{Ino: n, MinSize: 20, Close: true})
 	tx.Chain = []string{"before"}
 	if _, err := w.apply(tx); err != nil {
 		t.Fatal(err)
@@ -134,7 +153,10 @@ func TestEventRecord(t *testing.T) {
 		t.Fatalf("%d invocations, want the two arrivals of one Tx as one: %v", len(list), err)
 	}
 	a := w.attr(n)
-	want := fs.Event{Type: fs.EventArrive, Path: "/f", Ino: n, Mode: fs.ModeRegular | 0o640, Version: a.Version, Size: 20, UID: 7, GID: 8, Time: w.now, Chain: tx.Chain}
+	want := fs.Event{
+		Type: fs.EventArrive, Path: "/f", Ino: n, Mode: fs.ModeRegular | 0o640, Version: a.Version, Size: 20, UID: 7,
+		GID: 8, Time: w.now, Chain: tx.Chain,
+	}
 	if fmt.Sprintf("%+v", list[0].Event) != fmt.Sprintf("%+v", want) {
 		t.Errorf("event %+v, want %+v", list[0].Event, want)
 	}
@@ -149,7 +171,11 @@ func TestMatching(t *testing.T) {
 	w.trigger("csv", fs.EventArrive, "/in/**/*.csv", "!/in/skip/**")
 	w.trigger("dir", fs.EventCreate, "/in/**")
 	w.trigger("one", fs.EventArrive|fs.EventCreate, "/in/{a,b}.txt")
-	w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "off", Version: "1", Disabled: true, On: []fs.Match{{Events: everything, Globs: []string{"/z"}}}}, Source: []byte("x")})
+	w.do(&fs.PutTrigger{
+		Trigger: fs.Trigger{
+			Name: "off", Version: "1", Disabled: true, On: []fs.Match{{Events: everything, Globs: []string{"/z"}}},
+		}, Source: []byte("x"),
+	})
 	w.do(&fs.SetTrigger{Name: "refused", Refused: "f.go:1:2: no"})
 	var after fs.InvocationID
 	var dirs = map[string]fs.Ino{"": 1}
@@ -171,7 +197,8 @@ func TestMatching(t *testing.T) {
 	} {
 		at := strings.LastIndexByte(path, '/')
 		n := w.newIno()
-		w.do(&fs.Create{Parent: dirs[path[:at]], Name: path[at+1:], Ino: n, Mode: fs.ModeRegular}, &fs.Commit{Ino: n, Close: true})
+		w.do(&fs.Create{Parent: dirs[path[:at]], Name: path[at+1:], Ino: n, Mode: fs.ModeRegular},
+			&fs.Commit{Ino: n, Close: true})
 		var got []string
 		for _, s := range w.queued(&after) {
 			got = append(got, strings.TrimSuffix(s, " "+path))
@@ -296,7 +323,9 @@ func TestQueue(t *testing.T) {
 func TestTriggerVersions(t *testing.T) {
 	w := newWorld(t)
 	put := func(version, source string) {
-		w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: version, Stats: fs.TriggerStats{Queued: 99}}, Source: []byte(source)})
+		w.do(&fs.PutTrigger{
+			Trigger: fs.Trigger{Name: "t", Version: version, Stats: fs.TriggerStats{Queued: 99}}, Source: []byte(source),
+		})
 		if !w.eff.Triggers {
 			t.Fatal("the effects do not report the trigger")
 		}
@@ -307,7 +336,9 @@ func TestTriggerVersions(t *testing.T) {
 	w.fails(fs.KindNotFound, &fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: "v9"}})
 	w.fails(fs.KindInvalid, &fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: ""}, Source: []byte("x")})
 	w.fails(fs.KindInvalid, &fs.PutTrigger{Trigger: fs.Trigger{Name: "a/b", Version: "v"}, Source: []byte("x")})
-	bad := fs.Trigger{Name: "t", Version: "v3", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/a[" /* never closed */}}}}
+	bad := fs.Trigger{
+		Name: "t", Version: "v3", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/a[" /* never closed */}}},
+	}
 	w.fails(fs.KindInvalid, &fs.PutTrigger{Trigger: bad, Source: []byte("x")})
 	w.fails(fs.KindNotFound, &fs.SetTrigger{Name: "u"})
 	list, err := TriggerVersions(w.v, "t")
@@ -319,7 +350,8 @@ func TestTriggerVersions(t *testing.T) {
 	}
 	w.do(&fs.SetTrigger{Name: "t", Source: 5, Disabled: true, Refused: "why"})
 	all, err := Triggers(w.v)
-	if err != nil || len(all) != 1 || all[0].Version != "v1" || all[0].Size != 3 || !all[0].Disabled || all[0].Refused != "why" || all[0].Source != 0 || all[0].Stats.Queued != 0 {
+	if err != nil || len(all) != 1 || all[0].Version != "v1" || all[0].Size != 3 || !all[0].Disabled ||
+		all[0].Refused != "why" || all[0].Source != 0 || all[0].Stats.Queued != 0 {
 		t.Fatalf("triggers %+v, %v", all, err)
 	}
 	w.do(&fs.DropTrigger{Name: "t"})
@@ -350,7 +382,11 @@ func TestVersionSince(t *testing.T) {
 		return 0
 	}
 	put := func(version string) {
-		w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: version, On: []fs.Match{{Events: fs.EventCreate, Globs: []string{"/**"}}}}, Source: []byte("x")})
+		w.do(&fs.PutTrigger{
+			Trigger: fs.Trigger{
+				Name: "t", Version: version, On: []fs.Match{{Events: fs.EventCreate, Globs: []string{"/**"}}},
+			}, Source: []byte("x"),
+		})
 	}
 	changed := func(ino fs.Ino) int64 { a := w.attr(ino); return max(a.Mtime, a.Ctime) }
 	expect := func(version, what string, want int64) {
@@ -411,7 +447,8 @@ func TestMachineFollowsTheView(t *testing.T) {
 	for i := range 3 {
 		a.file(1, fmt.Sprint(i))
 		b.file(1, fmt.Sprint(i))
-		if got := fmt.Sprint(a.queued(&afterA), b.queued(&afterB)); got != fmt.Sprintf("[a create /%d] [b create /%d]", i, i) {
+		if got := fmt.Sprint(a.queued(&afterA), b.queued(&afterB)); got != fmt.Sprintf("[a create /%d] [b create /%d]",
+			i, i) {
 			t.Fatal(got)
 		}
 	}

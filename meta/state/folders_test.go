@@ -113,7 +113,9 @@ func TestUncoveredFolder(t *testing.T) {
 	w.queued(&after)
 	for _, c := range []struct{ name, to, want string }{
 		{"a.tmp", "x", "both arrive /in/x/deep/3.jpg < /in/a.tmp/deep/3.jpg"},
-		{"x", "a", "both arrive /in/a/deep/3.jpg < /in/x/deep/3.jpg, new arrive /in/a/1.jpg < /in/x/1.jpg, new arrive /in/a/deep/3.jpg < /in/x/deep/3.jpg"},
+		{
+			"x", "a", "both arrive /in/a/deep/3.jpg < /in/x/deep/3.jpg, new arrive /in/a/1.jpg < /in/x/1.jpg, new arrive /in/a/deep/3.jpg < /in/x/deep/3.jpg",
+		},
 		{"b", "c", ""},
 		{"c", "c.tmp", ""},
 	} {

@@ -26,7 +26,8 @@ func globs(patterns []string) []glob {
 				dir = p[:strings.LastIndexByte(p[:meta], '/')+1]
 			}
 			g := glob{dir: strings.TrimSuffix(dir, "/"), pattern: p}
-			if name, ok := strings.CutPrefix(p, "/**/"); ok && name != "" && name != "**" && !strings.ContainsAny(name, `/{`) {
+			if name, ok := strings.CutPrefix(p, "/**/"); ok && name != "" && name != "**" &&
+				!strings.ContainsAny(name, `/{`) {
 				g.pattern, g.name = name, true
 			}
 			list = append(list, g)
@@ -109,7 +110,8 @@ func firstBraces(p string) (list []string) {
 					to = commas[k+1]
 				}
 				before, one, after := p[:commas[0]], p[from+1:to], p[i+1:]
-				if strings.Count(before+one+after, "**") != strings.Count(before, "**")+strings.Count(one, "**")+strings.Count(after, "**") {
+				if strings.Count(before+one+after, "**") != strings.Count(before, "**")+strings.Count(one,
+					"**")+strings.Count(after, "**") {
 					return nil // two adjacent stars would form **
 				}
 				list = append(list, before+one+after)

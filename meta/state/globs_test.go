@@ -23,7 +23,8 @@ func TestGlobs(t *testing.T) {
 	for range 100_000 {
 		var names []string
 		for range 1 + r.IntN(4) {
-			names = append(names, of(4, "a", "b", "*a", "?", "[a-b]", "[,]", `\,`, `\{`, "{a,b}", "{,a}b", "{a,{b,aa}}b")+of(1, "", "", "/**", "/a", "/**/b"))
+			names = append(names, of(4, "a", "b", "*a", "?", "[a-b]", "[,]", `\,`, `\{`, "{a,b}", "{,a}b",
+				"{a,{b,aa}}b")+of(1, "", "", "/**", "/a", "/**/b"))
 		}
 		pattern := "/**/{" + strings.Join(names, ",") + "}" + of(1, "", "", "/**")
 		path := strings.ReplaceAll("/"+of(6, "a", "b", "/a", "/b", ",", "{"), "//", "/")

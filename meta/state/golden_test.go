@@ -29,24 +29,40 @@ func history() []*fs.Tx {
 		list = append(list, tx)
 	}
 	add(&fs.OpenSession{Name: "mount /mnt"}, &fs.Alloc{Inos: 100, Stripes: 100})
-	add(&fs.PutServer{Info: fs.ServerInfo{UUID: "u1", Addr: "a:1", Domain: "z/r/h/d"}}, &fs.PutServer{Info: fs.ServerInfo{UUID: "u2"}},
-		&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{1, 2}, Writable: true, Weight: 3}})
-	add(&fs.PutTrigger{Trigger: fs.Trigger{Name: "csv", Source: 9, Version: "abc", Owner: fs.Cred{UID: 1000}, On: []fs.Match{{Events: fs.EventArrive | fs.EventRemove, Globs: []string{"/in/**"}, Not: []string{"/in/x"}}},
+	add(&fs.PutServer{Info: fs.ServerInfo{UUID: "u1", Addr: "a:1", Domain: "z/r/h/d"}},
+		&fs.PutServer{Info: fs.ServerInfo{UUID: "u2"}}, &fs.PutPG{PG: fs.PG{
+			Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{1, 2}, Writable: true, Weight: 3,
+		}})
+	add(&fs.PutTrigger{Trigger: fs.Trigger{Name: "csv", Source: 9, Version: "abc", Owner: fs.Cred{UID: 1000},
+		On:     []fs.Match{{Events: fs.EventArrive | fs.EventRemove, Globs: []string{"/in/**"}, Not: []string{"/in/x"}}},
 		Budget: fs.Budget{CPU: 1, Memory: 2}, Concurrency: 3, MaxAttempts: 4}, Source: []byte("package main\n")})
 	add(&fs.Create{Parent: 1, Name: "in", Ino: 2, Mode: fs.ModeDir | 0o755})
 	add(&fs.Create{Parent: 2, Name: "f", Ino: 3, Mode: fs.ModeRegular | 0o644, Umask: 0o22},
-		&fs.Commit{Ino: 3, Extents: []fs.Extent{{Len: 4, Inline: []byte("data")}, {Off: 100, Len: 8, PG: 1, Stripe: 1, StripeLen: 12, StripeOff: 4}},
+		&fs.Commit{Ino: 3, Extents: []fs.Extent{
+			{Len: 4, Inline: []byte("data")}, {Off: 100, Len: 8, PG: 1, Stripe: 1, StripeLen: 12, StripeOff: 4},
+		},
 			Stripes: []fs.Stripe{{ID: 1, PG: 1, Len: 12, Missing: 2}}, Close: true})
 	add(&fs.Link{Ino: 3, Parent: 1, Name: "g"}, &fs.SetXattr{Ino: 3, Name: "user.k", Value: []byte("v")})
-	add(&fs.Create{Parent: 1, Name: "s", Ino: 4, Mode: fs.ModeSymlink, Target: "in/f"}, &fs.Create{Parent: 1, Name: "dev", Ino: 5, Mode: fs.ModeChar | 0o600, Rdev: 259})
+	add(&fs.Create{Parent: 1, Name: "s", Ino: 4, Mode: fs.ModeSymlink, Target: "in/f"},
+		&fs.Create{Parent: 1, Name: "dev", Ino: 5, Mode: fs.ModeChar | 0o600, Rdev: 259})
 	add(&fs.Create{Parent: 1, Ino: 6, Mode: fs.ModeRegular | 0o600},
-		&fs.Commit{Ino: 6, Extents: []fs.Extent{{Len: 5, PG: 1, Stripe: 2, StripeLen: 5}}, Stripes: []fs.Stripe{{ID: 2, PG: 1, Len: 5}}}, &fs.Punch{Ino: 6, Len: 5})
-	add(&fs.Rename{Parent: 2, Name: "f", NewParent: 2, NewName: "h"}, &fs.Fail{ID: 1, Dead: true, Report: fs.Report{Error: "boom"}})
-	add(&fs.PutTrigger{Trigger: fs.Trigger{Name: "calm", Version: "abd", On: []fs.Match{{Events: fs.EventAttrib, Globs: []string{"/in/**"}}},
-		Settle: 2e9, Every: "@hourly", Batch: 9, BatchWait: 5e9, Idle: true, Order: fs.OrderDirectory, Limits: []fs.Limit{{Kind: fs.LimitCPU, Amount: 3, Per: 4e9}}}, Source: []byte("package main\n")})
-	add(&fs.SetAttr{Ino: 3, Set: fs.SetMode, Mode: 0o600}, &fs.Enqueue{Trigger: "calm", Due: 7, Event: fs.Event{Type: fs.EventEvery, Time: 7}})
+		&fs.Commit{
+			Ino: 6, Extents: []fs.Extent{{Len: 5, PG: 1, Stripe: 2, StripeLen: 5}},
+			Stripes: []fs.Stripe{{ID: 2, PG: 1, Len: 5}},
+		}, &fs.Punch{Ino: 6, Len: 5})
+	add(&fs.Rename{Parent: 2, Name: "f", NewParent: 2, NewName: "h"},
+		&fs.Fail{ID: 1, Dead: true, Report: fs.Report{Error: "boom"}})
+	add(&fs.PutTrigger{Trigger: fs.Trigger{Name: "calm", Version: "abd",
+		On:     []fs.Match{{Events: fs.EventAttrib, Globs: []string{"/in/**"}}},
+		Settle: 2e9, Every: "@hourly", Batch: 9, BatchWait: 5e9, Idle: true, Order: fs.OrderDirectory,
+		Limits: []fs.Limit{{Kind: fs.LimitCPU, Amount: 3, Per: 4e9}}}, Source: []byte("package main\n")})
+	add(&fs.SetAttr{Ino: 3, Set: fs.SetMode, Mode: 0o600},
+		&fs.Enqueue{Trigger: "calm", Due: 7, Event: fs.Event{Type: fs.EventEvery, Time: 7}})
 	add(&fs.Begin{System: "0123456789abcdef0123456789abcdef", Stripe: 1 << 60})
-	add(&fs.PutMember{Member: fs.Member{ID: "0123abcd", Epoch: 1, Role: fs.NodeMember, Name: "box", Created: 1, Expires: 2, Joined: 3, Secret: []byte{4}, Addr: "b:2", Meta: "c"}})
+	add(&fs.PutMember{Member: fs.Member{
+		ID: "0123abcd", Epoch: 1, Role: fs.NodeMember, Name: "box", Created: 1, Expires: 2, Joined: 3, Secret: []byte{4},
+		Addr: "b:2", Meta: "c",
+	}})
 	add(&fs.PutNote{Name: "secrets", Value: []byte("v")})
 	return list
 }
@@ -92,7 +108,8 @@ func TestGolden(t *testing.T) {
 	got := strings.Split(b.String(), "\n")
 	for i, line := range strings.Split(string(want), "\n") {
 		if i >= len(got) || got[i] != line {
-			t.Fatalf("line %d is\n%s, want\n%s\n(go test -rewrite, if the format may change)", i+1, got[min(i, len(got)-1)], line)
+			t.Fatalf("line %d is\n%s, want\n%s\n(go test -rewrite, if the format may change)",
+				i+1, got[min(i, len(got)-1)], line)
 		}
 	}
 }
@@ -228,7 +245,10 @@ func damagedView(t *testing.T, b []byte) {
 		}
 	}
 	tags := map[byte][]byte{}
-	if err := base.Scan(nil, nil, false, func(k, _ []byte) bool { tags[k[0]] = append([]byte(nil), k...); return true }); err != nil {
+	if err := base.Scan(nil, nil, false, func(k, _ []byte) bool {
+		tags[k[0]] = append([]byte(nil), k...)
+		return true
+	}); err != nil {
 		t.Fatal(err)
 	}
 	for _, tag := range []byte("cidexstuqQSwvg") {
@@ -236,7 +256,8 @@ func damagedView(t *testing.T, b []byte) {
 		o.Set(tags[tag], b)
 		_, _, _ = Apply(o, &fs.Tx{Session: 1, Seq: 50, Ops: []fs.Op{
 			&fs.Rename{Parent: 2, Name: "h", NewParent: 1, NewName: "s"}, &fs.Punch{Ino: 3, Off: 1, Len: 200},
-			&fs.Unlink{Parent: 1, Name: "g"}, &fs.Unlink{Parent: 1, Name: "s"}, &fs.Reap{Ino: 3, Max: 9}, &fs.Requeue{IDs: []fs.InvocationID{1}}, &fs.DropTrigger{Name: "csv"}}})
+			&fs.Unlink{Parent: 1, Name: "g"}, &fs.Unlink{Parent: 1, Name: "s"}, &fs.Reap{Ino: 3, Max: 9},
+			&fs.Requeue{IDs: []fs.InvocationID{1}}, &fs.DropTrigger{Name: "csv"}}})
 		_, _ = Check(o)
 	}
 }

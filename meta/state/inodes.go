@@ -106,7 +106,8 @@ func (t *txn) child(dir *inode, name string) (*inode, error) {
 	}
 	n, err := t.inode(e.Ino)
 	if err == fs.KindNotFound {
-		return nil, fs.Errorf("", fs.KindCorrupt, name, "the entry in directory %d refers to inode %d, which does not exist", dir.Ino, e.Ino)
+		return nil, fs.Errorf("", fs.KindCorrupt, name, "the entry in directory %d refers to inode %d, which does not exist",
+			dir.Ino, e.Ino)
 	}
 	return n, err
 }

@@ -59,8 +59,10 @@ func TestLikeLinux(t *testing.T) {
 			l.do(&fs.SetAttr{Ino: l.dir[i], Set: fs.SetMode, Mode: mode})
 		}
 		rt.Repeat(map[string]func(*rapid.T){
-			"create": l.create, "create2": l.create, "mkdir": l.makeDir, "link": l.linkOp, "unlink": l.unlinkOp, "rename": l.renameOp, "rename2": l.renameOp,
-			"chmod": l.chmodOp, "chown": l.chownOp, "truncate": l.truncateOp, "utimes": l.utimesOp, "acl": l.aclOp, "xattr": l.xattrOp, "": l.compareAll,
+			"create": l.create, "create2": l.create, "mkdir": l.makeDir, "link": l.linkOp, "unlink": l.unlinkOp,
+			"rename": l.renameOp, "rename2": l.renameOp,
+			"chmod": l.chmodOp, "chown": l.chownOp, "truncate": l.truncateOp, "utimes": l.utimesOp, "acl": l.aclOp,
+			"xattr": l.xattrOp, "": l.compareAll,
 		})
 	})
 }
@@ -82,7 +84,9 @@ type likeLinux struct {
 
 // user draws the caller: root or one of two other users, one of whom has a supplementary group.
 func (l *likeLinux) user(t *rapid.T) fs.Cred {
-	return rapid.SampledFrom([]fs.Cred{{}, {UID: 1, GID: 11}, {UID: 2, GID: 12, Groups: []uint32{11}}, {UID: 3, GID: 13}}).Draw(t, "user")
+	return rapid.SampledFrom([]fs.Cred{
+		{}, {UID: 1, GID: 11}, {UID: 2, GID: 12, Groups: []uint32{11}}, {UID: 3, GID: 13},
+	}).Draw(t, "user")
 }
 
 // both makes the system call as the user, applies the operation, and compares the errors.
@@ -127,8 +131,9 @@ func errnoOf(err error) syscall.Errno {
 	}
 	return map[fs.Kind]syscall.Errno{
 		fs.KindNotFound: unix.ENOENT, fs.KindExists: unix.EEXIST, fs.KindNotDir: unix.ENOTDIR, fs.KindIsDir: unix.EISDIR,
-		fs.KindNotEmpty: unix.ENOTEMPTY, fs.KindPermission: unix.EPERM, fs.KindAccess: unix.EACCES, fs.KindInvalid: unix.EINVAL,
-		fs.KindNoAttr: unix.ENODATA, fs.KindUnsupported: unix.EOPNOTSUPP,
+		fs.KindNotEmpty: unix.ENOTEMPTY, fs.KindPermission: unix.EPERM, fs.KindAccess: unix.EACCES,
+		fs.KindInvalid: unix.EINVAL,
+		fs.KindNoAttr:  unix.ENODATA, fs.KindUnsupported: unix.EOPNOTSUPP,
 	}[fs.KindOf(err)]
 }
 
@@ -137,25 +142,29 @@ func (l *likeLinux) where(t *rapid.T) (int, string) {
 }
 
 func (l *likeLinux) mode(t *rapid.T) uint32 {
-	return rapid.SampledFrom([]uint32{0o644, 0o600, 0o666, 0o755, 0o777, 0o4755, 0o2755, 0o2745, 0o6777, 0o1777, 0, 0o070, 0o007}).Draw(t, "mode")
+	return rapid.SampledFrom([]uint32{
+		0o644, 0o600, 0o666, 0o755, 0o777, 0o4755, 0o2755, 0o2745, 0o6777, 0o1777, 0, 0o070, 0o007,
+	}).Draw(t, "mode")
 }
 
 func (l *likeLinux) create(t *rapid.T) {
 	d, name := l.where(t)
 	mode := l.mode(t)
-	l.both(t, l.user(t), &fs.Create{Parent: l.dir[d], Name: name, Ino: l.newIno(), Mode: fs.ModeRegular | mode, Umask: 0o22}, func() error {
-		defer unix.Umask(unix.Umask(0o22))
-		return unix.Mknodat(l.fd[d], name, unix.S_IFREG|mode, 0)
-	})
+	l.both(t, l.user(t), &fs.Create{Parent: l.dir[d], Name: name, Ino: l.newIno(), Mode: fs.ModeRegular | mode, Umask: 0o22},
+		func() error {
+			defer unix.Umask(unix.Umask(0o22))
+			return unix.Mknodat(l.fd[d], name, unix.S_IFREG|mode, 0)
+		})
 }
 
 func (l *likeLinux) makeDir(t *rapid.T) {
 	d, name := l.where(t)
 	mode := l.mode(t) & 0o1777 // mkdir(2) ignores other bits
-	l.both(t, l.user(t), &fs.Create{Parent: l.dir[d], Name: name, Ino: l.newIno(), Mode: fs.ModeDir | mode, Umask: 0o22}, func() error {
-		defer unix.Umask(unix.Umask(0o22))
-		return unix.Mkdirat(l.fd[d], name, mode)
-	})
+	l.both(t, l.user(t), &fs.Create{Parent: l.dir[d], Name: name, Ino: l.newIno(), Mode: fs.ModeDir | mode, Umask: 0o22},
+		func() error {
+			defer unix.Umask(unix.Umask(0o22))
+			return unix.Mkdirat(l.fd[d], name, mode)
+		})
 }
 
 func (l *likeLinux) unlinkOp(t *rapid.T) {
@@ -164,7 +173,9 @@ func (l *likeLinux) unlinkOp(t *rapid.T) {
 	if dir {
 		flags = unix.AT_REMOVEDIR
 	}
-	l.both(t, l.user(t), &fs.Unlink{Parent: l.dir[d], Name: name, Dir: dir}, func() error { return unix.Unlinkat(l.fd[d], name, flags) })
+	l.both(t, l.user(t), &fs.Unlink{Parent: l.dir[d], Name: name, Dir: dir}, func() error {
+		return unix.Unlinkat(l.fd[d], name, flags)
+	})
 }
 
 func (l *likeLinux) renameOp(t *rapid.T) {
@@ -189,7 +200,9 @@ func (l *likeLinux) named(t *rapid.T) (d int, name string, a fs.Attr) {
 func (l *likeLinux) linkOp(t *rapid.T) {
 	d, name, a := l.named(t)
 	d2, name2 := l.where(t)
-	l.asOnPath(t, d, &fs.Link{Ino: a.Ino, Parent: l.dir[d2], Name: name2}, func() error { return unix.Linkat(l.fd[d], name, l.fd[d2], name2, 0) })
+	l.asOnPath(t, d, &fs.Link{Ino: a.Ino, Parent: l.dir[d2], Name: name2}, func() error {
+		return unix.Linkat(l.fd[d], name, l.fd[d2], name2, 0)
+	})
 }
 
 // path returns the path of an entry, for calls that take no directory descriptor. All users can
@@ -201,7 +214,9 @@ func (l *likeLinux) path(d int, name string) string {
 func (l *likeLinux) chmodOp(t *rapid.T) {
 	d, name, a := l.named(t)
 	mode := l.mode(t)
-	l.asOnPath(t, d, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode}, func() error { return unix.Fchmodat(l.fd[d], name, mode, 0) })
+	l.asOnPath(t, d, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode}, func() error {
+		return unix.Fchmodat(l.fd[d], name, mode, 0)
+	})
 }
 
 func (l *likeLinux) chownOp(t *rapid.T) {
@@ -225,7 +240,9 @@ func (l *likeLinux) truncateOp(t *rapid.T) {
 	if size == a.Size {
 		t.Skip("a truncate to the same size is handled by the client")
 	}
-	l.asOnPath(t, d, &fs.SetAttr{Ino: a.Ino, Set: fs.SetSize, Size: size}, func() error { return unix.Truncate(l.path(d, name), size) })
+	l.asOnPath(t, d, &fs.SetAttr{Ino: a.Ino, Set: fs.SetSize, Size: size}, func() error {
+		return unix.Truncate(l.path(d, name), size)
+	})
 }
 
 func (l *likeLinux) utimesOp(t *rapid.T) {
@@ -241,9 +258,11 @@ func (l *likeLinux) utimesOp(t *rapid.T) {
 func (l *likeLinux) aclOp(t *rapid.T) {
 	d, name, a := l.named(t)
 	perm := func(s string) uint32 { return uint32(rapid.IntRange(0, 7).Draw(t, s)) }
-	value := aclBytes([3]uint32{aclUserObj, perm("u"), none}, [3]uint32{aclGroupObj, perm("g"), none}, [3]uint32{aclOther, perm("o"), none})
+	value := aclBytes([3]uint32{aclUserObj, perm("u"), none}, [3]uint32{aclGroupObj, perm("g"), none},
+		[3]uint32{aclOther, perm("o"), none})
 	if rapid.Bool().Draw(t, "names") {
-		value = aclBytes([3]uint32{aclUserObj, perm("u"), none}, [3]uint32{aclUser, perm("u2"), 2}, [3]uint32{aclGroupObj, perm("g"), none},
+		value = aclBytes([3]uint32{aclUserObj, perm("u"), none}, [3]uint32{aclUser, perm("u2"), 2},
+			[3]uint32{aclGroupObj, perm("g"), none},
 			[3]uint32{aclGroup, perm("g11"), 11}, [3]uint32{aclMask, perm("m"), none}, [3]uint32{aclOther, perm("o"), none})
 	}
 	attr := rapid.SampledFrom([]string{aclAccess, aclDefault}).Draw(t, "which")
@@ -253,7 +272,10 @@ func (l *likeLinux) aclOp(t *rapid.T) {
 
 func (l *likeLinux) xattrOp(t *rapid.T) {
 	d, name, a := l.named(t)
-	op := &fs.SetXattr{Ino: a.Ino, Name: "user.x", Value: []byte("1"), Flags: rapid.SampledFrom([]fs.XattrFlags{0, fs.XattrCreate, fs.XattrReplace}).Draw(t, "flags")}
+	op := &fs.SetXattr{
+		Ino: a.Ino, Name: "user.x", Value: []byte("1"),
+		Flags: rapid.SampledFrom([]fs.XattrFlags{0, fs.XattrCreate, fs.XattrReplace}).Draw(t, "flags"),
+	}
 	l.asOnPath(t, d, op, func() error { return unix.Setxattr(l.path(d, name), op.Name, op.Value, int(op.Flags)) })
 }
 
@@ -280,8 +302,10 @@ func (l *likeLinux) compareAll(t *rapid.T) {
 			if err != nil {
 				continue
 			}
-			if a.Mode != st.Mode || a.UID != st.Uid || a.GID != st.Gid || uint64(a.Nlink) != uint64(st.Nlink) || a.IsRegular() && a.Size != st.Size {
-				t.Fatalf("d%d/%s: mode %o uid %d gid %d links %d size %d, Linux says %o %d %d %d %d", d, name, a.Mode, a.UID, a.GID, a.Nlink, a.Size, st.Mode, st.Uid, st.Gid, st.Nlink, st.Size)
+			if a.Mode != st.Mode || a.UID != st.Uid || a.GID != st.Gid || uint64(a.Nlink) != uint64(st.Nlink) ||
+				a.IsRegular() && a.Size != st.Size {
+				t.Fatalf("d%d/%s: mode %o uid %d gid %d links %d size %d, Linux says %o %d %d %d %d",
+					d, name, a.Mode, a.UID, a.GID, a.Nlink, a.Size, st.Mode, st.Uid, st.Gid, st.Nlink, st.Size)
 			}
 			for _, x := range []string{aclAccess, aclDefault} {
 				buf := make([]byte, 256)

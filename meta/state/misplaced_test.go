@@ -32,7 +32,9 @@ func TestMisplaced(t *testing.T) {
 	}
 	lost := w.str - 5
 	w.v.Delete(key1(nil, tagStripe, lost))
-	for _, what := range []fs.Misplacement{{}, {Groups: []fs.PGID{1}}, {Groups: []fs.PGID{2, 3}}, {Groups: []fs.PGID{9}}, {Dangling: true}} {
+	for _, what := range []fs.Misplacement{
+		{}, {Groups: []fs.PGID{1}}, {Groups: []fs.PGID{2, 3}}, {Groups: []fs.PGID{9}}, {Dangling: true},
+	} {
 		want := slices.DeleteFunc(slices.Clone(files), func(f fs.Ino) bool {
 			_, extents, err := Extents(w.v, f, 0, math.MaxInt64)
 			if err != nil {

@@ -211,7 +211,8 @@ func (r *run) extents(t *rapid.T, off int, data []byte) ([]fs.Extent, []fs.Strip
 
 func (r *run) create(t *rapid.T) {
 	dir := r.pick(t, "dir", fs.ModeDir)
-	kind := rapid.SampledFrom([]uint32{fs.ModeDir, fs.ModeRegular, fs.ModeRegular, fs.ModeSymlink, fs.ModeFIFO}).Draw(t, "kind")
+	kind := rapid.SampledFrom([]uint32{fs.ModeDir, fs.ModeRegular, fs.ModeRegular, fs.ModeSymlink, fs.ModeFIFO}).Draw(t,
+		"kind")
 	name := r.name(t, "name")
 	want := fs.KindLast
 	if !r.p.linked(dir) {
@@ -291,13 +292,16 @@ func (r *run) commit(t *rapid.T) {
 	n := r.pick(t, "file", fs.ModeRegular)
 	off := rapid.IntRange(0, 60).Draw(t, "off")
 	data := rapid.SliceOfN(rapid.Byte(), 1, 40).Draw(t, "data")
-	op := &fs.Commit{Ino: n.ino, MinSize: int64(rapid.IntRange(0, 120).Draw(t, "minsize")), Close: rapid.Bool().Draw(t, "close")}
+	op := &fs.Commit{
+		Ino: n.ino, MinSize: int64(rapid.IntRange(0, 120).Draw(t, "minsize")), Close: rapid.Bool().Draw(t, "close"),
+	}
 	op.Extents, op.Stripes = r.extents(t, off, data)
 	res := r.same(t, fs.KindLast, op)
 	n.write(off, data, true)
 	n.resize(max(len(n.data), int(op.MinSize)))
 	if res.Attr.DataVersion != res.Attr.Version || res.Attr.Mtime != r.now {
-		t.Fatalf("a commit left version %d, data version %d, mtime %d", res.Attr.Version, res.Attr.DataVersion, res.Attr.Mtime)
+		t.Fatalf("a commit left version %d, data version %d, mtime %d",
+			res.Attr.Version, res.Attr.DataVersion, res.Attr.Mtime)
 	}
 }
 
@@ -313,7 +317,10 @@ func (r *run) relocate(t *rapid.T) {
 	r.str++
 	r.content[id] = append([]byte(nil), n.data[e.Off:e.End()]...)
 	moved := fs.Extent{Off: e.Off, Len: e.Len, PG: 2, Stripe: id, StripeLen: uint32(e.Len)}
-	op := &fs.Relocate{Ino: n.ino, IfData: a.DataVersion, Extents: []fs.Extent{moved}, Stripes: []fs.Stripe{{ID: id, PG: 2, Len: uint32(e.Len)}}}
+	op := &fs.Relocate{
+		Ino: n.ino, IfData: a.DataVersion, Extents: []fs.Extent{moved},
+		Stripes: []fs.Stripe{{ID: id, PG: 2, Len: uint32(e.Len)}},
+	}
 	if rapid.IntRange(0, 3).Draw(t, "stale") == 0 {
 		op.IfData++
 		r.same(t, fs.KindConflict, op)
@@ -341,7 +348,8 @@ func (r *run) punch(t *rapid.T) {
 
 func (r *run) clone(t *rapid.T) {
 	src, dst := r.pick(t, "src", fs.ModeRegular), r.pick(t, "dst", fs.ModeRegular)
-	so, do, l := rapid.IntRange(0, 60).Draw(t, "so"), rapid.IntRange(0, 90).Draw(t, "do"), rapid.IntRange(0, 60).Draw(t, "len")
+	so, do, l := rapid.IntRange(0, 60).Draw(t, "so"), rapid.IntRange(0, 90).Draw(t, "do"),
+		rapid.IntRange(0, 60).Draw(t, "len")
 	want := fs.KindLast
 	if so+l > len(src.data) || src == dst && so < do+l && do < so+l {
 		want = fs.KindInvalid
@@ -508,9 +516,11 @@ func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := &run{world: newWorld(t), p: newPosix(), content: map[fs.StripeID][]byte{}}
 		rt.Repeat(map[string]func(*rapid.T){
-			"create": r.create, "create2": r.create, "tmpfile": r.tmpfile, "link": r.link, "unlink": r.unlink, "rename": r.rename,
-			"commit": r.commit, "commit2": r.commit, "resize": r.resize, "punch": r.punch, "clone": r.clone, "relocate": r.relocate,
-			"reap": r.reap, "forget": r.forget, "": r.compare,
+			"create": r.create, "create2": r.create, "tmpfile": r.tmpfile, "link": r.link, "unlink": r.unlink,
+			"rename": r.rename,
+			"commit": r.commit, "commit2": r.commit, "resize": r.resize, "punch": r.punch, "clone": r.clone,
+			"relocate": r.relocate,
+			"reap":     r.reap, "forget": r.forget, "": r.compare,
 		})
 	})
 }

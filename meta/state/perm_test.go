@@ -28,11 +28,13 @@ func TestAccess(t *testing.T) {
 	w.do(&fs.SetAttr{Ino: named, Set: fs.SetUID | fs.SetGID, UID: 10, GID: 20})
 	w.do(&fs.SetXattr{Ino: named, Name: aclAccess, Value: aclBytes(
 		[3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclUser, 0, 31},
-		[3]uint32{aclGroupObj, 4, none}, [3]uint32{aclGroup, 2, 40}, [3]uint32{aclMask, 6, none}, [3]uint32{aclOther, 1, none})})
+		[3]uint32{aclGroupObj, 4, none}, [3]uint32{aclGroup, 2, 40}, [3]uint32{aclMask, 6, none},
+		[3]uint32{aclOther, 1, none})})
 	masked := w.file(1, "masked")
 	w.do(&fs.SetAttr{Ino: masked, Set: fs.SetUID | fs.SetGID, UID: 10, GID: 20})
 	w.do(&fs.SetXattr{Ino: masked, Name: aclAccess, Value: aclBytes(
-		[3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclGroupObj, 7, none}, [3]uint32{aclMask, 0, none}, [3]uint32{aclOther, 4, none})})
+		[3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclGroupObj, 7, none},
+		[3]uint32{aclMask, 0, none}, [3]uint32{aclOther, 4, none})})
 
 	for _, c := range []struct {
 		what string
@@ -101,8 +103,10 @@ func TestCheckNames(t *testing.T) {
 	w := newWorld(t)
 	home := w.mkdir(1, "home")
 	w.do(&fs.SetAttr{Ino: home, Set: fs.SetUID | fs.SetGID, UID: 10, GID: 10})
-	f := w.allowed(10, 10, &fs.Create{Parent: home, Name: "f", Ino: w.newIno(), Mode: fs.ModeRegular | 0o600}).Ops[0].Attr.Ino
-	sub := w.allowed(10, 10, &fs.Create{Parent: home, Name: "sub", Ino: w.newIno(), Mode: fs.ModeDir | 0o755}).Ops[0].Attr.Ino
+	f := w.allowed(10, 10,
+		&fs.Create{Parent: home, Name: "f", Ino: w.newIno(), Mode: fs.ModeRegular | 0o600}).Ops[0].Attr.Ino
+	sub := w.allowed(10, 10,
+		&fs.Create{Parent: home, Name: "sub", Ino: w.newIno(), Mode: fs.ModeDir | 0o755}).Ops[0].Attr.Ino
 
 	w.refused(fs.KindAccess, 11, 11, &fs.Create{Parent: home, Name: "g", Ino: w.newIno(), Mode: fs.ModeRegular})
 	w.refused(fs.KindAccess, 11, 11, &fs.Create{Parent: home, Ino: w.newIno(), Mode: fs.ModeRegular})
@@ -232,11 +236,13 @@ func TestCheckContent(t *testing.T) {
 	// The Tx that creates a read-only file may write to it.
 	w.do(&fs.SetAttr{Ino: 1, Set: fs.SetMode, Mode: 0o777})
 	n := w.newIno()
-	w.allowed(10, 10, &fs.Create{Parent: 1, Name: "ro", Ino: n, Mode: fs.ModeRegular | 0o400}, &fs.Commit{Ino: n, Extents: x})
+	w.allowed(10, 10, &fs.Create{Parent: 1, Name: "ro", Ino: n, Mode: fs.ModeRegular | 0o400},
+		&fs.Commit{Ino: n, Extents: x})
 	w.refused(fs.KindAccess, 10, 10, &fs.Commit{Ino: n, Extents: x})
 
-	for _, op := range []fs.Op{&fs.Relocate{Ino: f}, &fs.Reap{Ino: f, Max: 1}, &fs.Forget{}, &fs.Missing{}, &fs.CloseSession{},
-		&fs.PutServer{}, &fs.PutPG{}, &fs.PutTrigger{}, &fs.SetTrigger{}, &fs.DropTrigger{}, &fs.Requeue{}} {
+	for _, op := range []fs.Op{&fs.Relocate{Ino: f}, &fs.Reap{Ino: f, Max: 1}, &fs.Forget{}, &fs.Missing{},
+		&fs.CloseSession{}, &fs.PutServer{}, &fs.PutPG{}, &fs.PutTrigger{}, &fs.SetTrigger{}, &fs.DropTrigger{},
+		&fs.Requeue{}} {
 		w.refused(fs.KindPermission, 10, 10, op)
 	}
 }
@@ -261,7 +267,9 @@ func TestInheritance(t *testing.T) {
 	if u.Mode&0o7777 != 0o4750 {
 		t.Errorf("umask 027: %o", u.Mode)
 	}
-	s := w.do(&fs.Create{Parent: d, Name: "s", Ino: w.newIno(), Mode: fs.ModeSymlink, Target: "xyz", Umask: 0o77}).Ops[0].Attr
+	s := w.do(&fs.Create{
+		Parent: d, Name: "s", Ino: w.newIno(), Mode: fs.ModeSymlink, Target: "xyz", Umask: 0o77,
+	}).Ops[0].Attr
 	if s.Mode != fs.ModeSymlink|0o777 || s.Size != 3 {
 		t.Errorf("a symbolic link: %o, size %d", s.Mode, s.Size)
 	}
@@ -270,13 +278,15 @@ func TestInheritance(t *testing.T) {
 func TestDefaultACL(t *testing.T) {
 	w := newWorld(t)
 	d := w.mkdir(1, "d")
-	def := aclBytes([3]uint32{aclUserObj, 7, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclGroupObj, 5, none}, [3]uint32{aclMask, 7, none}, [3]uint32{aclOther, 0, none})
+	def := aclBytes([3]uint32{aclUserObj, 7, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclGroupObj, 5, none},
+		[3]uint32{aclMask, 7, none}, [3]uint32{aclOther, 0, none})
 	w.do(&fs.SetXattr{Ino: d, Name: aclDefault, Value: def})
 	f := w.do(&fs.Create{Parent: d, Name: "f", Ino: w.newIno(), Mode: fs.ModeRegular | 0o664, Umask: 0o077}).Ops[0].Attr
 	if f.Mode&0o777 != 0o660 || !f.HasXattr {
 		t.Errorf("mode %o, attributes %v; the umask must not count", f.Mode&0o777, f.HasXattr)
 	}
-	want := aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclGroupObj, 5, none}, [3]uint32{aclMask, 6, none}, [3]uint32{aclOther, 0, none})
+	want := aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 7, 30}, [3]uint32{aclGroupObj, 5, none},
+		[3]uint32{aclMask, 6, none}, [3]uint32{aclOther, 0, none})
 	if got, err := GetXattr(w.v, f.Ino, aclAccess); err != nil || string(got) != string(want) {
 		t.Errorf("inherited %x, %v; want %x", got, err, want)
 	}
@@ -294,7 +304,10 @@ func TestDefaultACL(t *testing.T) {
 	w.check()
 
 	// A default ACL without named entries results in mode bits only.
-	w.do(&fs.SetXattr{Ino: sub, Name: aclDefault, Value: aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclGroupObj, 4, none}, [3]uint32{aclOther, 0, none})})
+	w.do(&fs.SetXattr{
+		Ino: sub, Name: aclDefault, Value: aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclGroupObj, 4, none},
+			[3]uint32{aclOther, 0, none}),
+	})
 	g := w.do(&fs.Create{Parent: sub, Name: "g", Ino: w.newIno(), Mode: fs.ModeRegular | 0o666}).Ops[0].Attr
 	if g.Mode&0o777 != 0o640 || g.HasXattr {
 		t.Errorf("mode %o, attributes %v", g.Mode&0o777, g.HasXattr)
@@ -304,17 +317,22 @@ func TestDefaultACL(t *testing.T) {
 func TestACLAndMode(t *testing.T) {
 	w := newWorld(t)
 	f := w.file(1, "f")
-	list := aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 4, 30}, [3]uint32{aclGroupObj, 4, none}, [3]uint32{aclMask, 5, none}, [3]uint32{aclOther, 1, none})
+	list := aclBytes([3]uint32{aclUserObj, 6, none}, [3]uint32{aclUser, 4, 30}, [3]uint32{aclGroupObj, 4, none},
+		[3]uint32{aclMask, 5, none}, [3]uint32{aclOther, 1, none})
 	if a := w.do(&fs.SetXattr{Ino: f, Name: aclAccess, Value: list}).Ops[0].Attr; a.Mode&0o777 != 0o651 {
 		t.Errorf("mode %o: the group bits are the mask", a.Mode&0o777)
 	}
 	w.do(&fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o723})
-	want := aclBytes([3]uint32{aclUserObj, 7, none}, [3]uint32{aclUser, 4, 30}, [3]uint32{aclGroupObj, 4, none}, [3]uint32{aclMask, 2, none}, [3]uint32{aclOther, 3, none})
+	want := aclBytes([3]uint32{aclUserObj, 7, none}, [3]uint32{aclUser, 4, 30}, [3]uint32{aclGroupObj, 4, none},
+		[3]uint32{aclMask, 2, none}, [3]uint32{aclOther, 3, none})
 	if got, _ := GetXattr(w.v, f, aclAccess); string(got) != string(want) {
 		t.Errorf("chmod made the ACL %x, want %x", got, want)
 	}
 	// An ACL that the mode bits represent fully is not stored.
-	a := w.do(&fs.SetXattr{Ino: f, Name: aclAccess, Value: aclBytes([3]uint32{aclUserObj, 4, none}, [3]uint32{aclGroupObj, 4, none}, [3]uint32{aclOther, 4, none})}).Ops[0].Attr
+	a := w.do(&fs.SetXattr{
+		Ino: f, Name: aclAccess, Value: aclBytes([3]uint32{aclUserObj, 4, none}, [3]uint32{aclGroupObj, 4, none},
+			[3]uint32{aclOther, 4, none}),
+	}).Ops[0].Attr
 	if a.Mode&0o777 != 0o444 || a.HasXattr {
 		t.Errorf("mode %o, attributes %v", a.Mode&0o777, a.HasXattr)
 	}
@@ -326,10 +344,13 @@ func TestACLAndMode(t *testing.T) {
 
 	base := [][3]uint32{{aclUserObj, 6, none}, {aclGroupObj, 4, none}, {aclOther, 1, none}}
 	for what, value := range map[string][]byte{
-		"short": {2, 0}, "another version": append([]byte{3, 0, 0, 0}, aclBytes(base...)[4:]...), "half an entry": aclBytes(base...)[:10],
-		"no owner": aclBytes(base[1:]...), "out of order": aclBytes(base[1], base[0], base[2]), "twice": aclBytes(base[0], base[0], base[1], base[2]),
-		"named without a mask": aclBytes(base[0], [3]uint32{aclUser, 4, 3}, base[1], base[2]), "permission 8": aclBytes([3]uint32{aclUserObj, 8, none}, base[1], base[2]),
-		"unknown tag": aclBytes(base[0], base[1], base[2], [3]uint32{0x40, 1, none}),
+		"short": {2, 0}, "another version": append([]byte{3, 0, 0, 0}, aclBytes(base...)[4:]...),
+		"half an entry": aclBytes(base...)[:10],
+		"no owner":      aclBytes(base[1:]...), "out of order": aclBytes(base[1], base[0], base[2]),
+		"twice":                aclBytes(base[0], base[0], base[1], base[2]),
+		"named without a mask": aclBytes(base[0], [3]uint32{aclUser, 4, 3}, base[1], base[2]),
+		"permission 8":         aclBytes([3]uint32{aclUserObj, 8, none}, base[1], base[2]),
+		"unknown tag":          aclBytes(base[0], base[1], base[2], [3]uint32{0x40, 1, none}),
 	} {
 		t.Run(what, func(t *testing.T) {
 			w.t = t

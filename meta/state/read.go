@@ -195,7 +195,8 @@ func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, 
 func extentOf(k []byte, e *fs.Extent) func(*fs.Decoder) {
 	return func(d *fs.Decoder) {
 		e.Decode(d)
-		if d.Err == nil && (len(k) < 17 || number(k[8:]) != uint64(e.Off) || e.Off < 0 || e.Len <= 0 || e.Off > fs.MaxSize-e.Len || e.Inline != nil && int64(len(e.Inline)) != e.Len) {
+		if d.Err == nil && (len(k) < 17 || number(k[8:]) != uint64(e.Off) || e.Off < 0 || e.Len <= 0 ||
+			e.Off > fs.MaxSize-e.Len || e.Inline != nil && int64(len(e.Inline)) != e.Len) {
 			d.Err = errors.New("the extent has an invalid offset or length")
 		}
 	}

@@ -101,7 +101,8 @@ func TestRepairAfterMissingEntries(t *testing.T) {
 			rt.Fatal(err)
 		}
 		inParts, err := inspect(damaged, 2, 1)
-		if err != nil || !slices.Equal(slices.Sorted(slices.Values(inParts.Problems)), slices.Sorted(slices.Values(whole.Problems))) {
+		if err != nil || !slices.Equal(slices.Sorted(slices.Values(inParts.Problems)),
+			slices.Sorted(slices.Values(whole.Problems))) {
 			rt.Fatalf("in small windows: %q, %v\nin one: %q", inParts.Problems, err, whole.Problems)
 		}
 

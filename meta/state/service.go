@@ -173,10 +173,12 @@ func (t *txn) putPG(op *fs.PutPG, r *fs.OpResult) error {
 		case !ok:
 			return fs.KindNotFound
 		case p.Epoch != old.Epoch+1:
-			return fs.Errorf("", fs.KindConflict, "", "group %d is at epoch %d, so %d cannot follow", p.ID, old.Epoch, p.Epoch)
+			return fs.Errorf("", fs.KindConflict, "", "group %d is at epoch %d, so %d cannot follow",
+				p.ID, old.Epoch, p.Epoch)
 		case p.Scheme.K != old.Scheme.K || p.Scheme.M < old.Scheme.M:
 			// adding parity shards does not change the existing ones
-			return invalid("the scheme of group %d cannot change from %d+%d to %d+%d", p.ID, old.Scheme.K, old.Scheme.M, p.Scheme.K, p.Scheme.M)
+			return invalid("the scheme of group %d cannot change from %d+%d to %d+%d",
+				p.ID, old.Scheme.K, old.Scheme.M, p.Scheme.K, p.Scheme.M)
 		}
 	}
 	r.ID = uint64(p.ID)
@@ -190,8 +192,10 @@ func (t *txn) checkPG(p *fs.PG) error {
 	if p.Scheme.K == 0 || p.Scheme.Shards() > 32 {
 		return invalid("invalid scheme of %d+%d shards", p.Scheme.K, p.Scheme.M)
 	}
-	if len(p.Members) != p.Scheme.Shards() || len(p.Next) > 0 && len(p.Next) != len(p.Members) && len(p.Next) != len(p.Members)+1 {
-		return invalid("%d members and %d next members do not fit %d+%d shards", len(p.Members), len(p.Next), p.Scheme.K, p.Scheme.M)
+	if len(p.Members) != p.Scheme.Shards() ||
+		len(p.Next) > 0 && len(p.Next) != len(p.Members) && len(p.Next) != len(p.Members)+1 {
+		return invalid("%d members and %d next members do not fit %d+%d shards",
+			len(p.Members), len(p.Next), p.Scheme.K, p.Scheme.M)
 	}
 	if err := t.checkMembers(p.Members); err != nil {
 		return err

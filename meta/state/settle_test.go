@@ -148,7 +148,8 @@ func TestSettleLeavesNothing(t *testing.T) {
 	}
 	w.check()
 	n := 0
-	if err := scan(w.v, []byte{tagSettling}, tagEnd(tagSettling), false, func(_, _ []byte) (bool, error) { n++; return true, nil }); err != nil || n != 0 {
+	if err := scan(w.v, []byte{tagSettling}, tagEnd(tagSettling), false,
+		func(_, _ []byte) (bool, error) { n++; return true, nil }); err != nil || n != 0 {
 		t.Fatalf("%d entries are left, %v", n, err)
 	}
 }
@@ -162,7 +163,8 @@ func TestEnqueue(t *testing.T) {
 	e := fs.Event{Type: fs.EventEvery, Time: 50}
 	r := w.do(&fs.Enqueue{Trigger: "t", Due: 50, Event: e})
 	list := w.waiting()
-	if len(list) != 1 || uint64(list[0].ID) != r.Ops[0].ID || fmt.Sprint(list[0].Event) != fmt.Sprint(e) || list[0].RetryAt != 0 || w.eff.Queued != 1 {
+	if len(list) != 1 || uint64(list[0].ID) != r.Ops[0].ID || fmt.Sprint(list[0].Event) != fmt.Sprint(e) ||
+		list[0].RetryAt != 0 || w.eff.Queued != 1 {
 		t.Fatalf("waiting %+v", list)
 	}
 	// Each scheduled time is queued once, whichever node proposes it.

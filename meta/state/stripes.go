@@ -128,7 +128,8 @@ func (t *txn) missing(op *fs.Missing) error {
 		return err
 	}
 	if s.Stripe.Missing != op.From {
-		return fs.Errorf("", fs.KindConflict, "", "stripe %d has missing shards %b, not %b", op.Stripe, s.Stripe.Missing, op.From)
+		return fs.Errorf("", fs.KindConflict, "", "stripe %d has missing shards %b, not %b",
+			op.Stripe, s.Stripe.Missing, op.From)
 	}
 	s.Stripe.Missing = op.Set
 	s.dirty = true

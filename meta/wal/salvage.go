@@ -39,7 +39,8 @@ func Salvage(fsys disk.FS, after uint64) ([]*raft.Log, error) {
 	}
 	for i, l := range out {
 		if want := after + 1 + uint64(i); l.Index != want {
-			return nil, fs.Errorf("salvage log", fs.KindCorrupt, "", "entry %d is lost, and no raft snapshot covers it", want)
+			return nil, fs.Errorf("salvage log", fs.KindCorrupt, "", "entry %d is lost, and no raft snapshot covers it",
+				want)
 		}
 	}
 	return out, nil

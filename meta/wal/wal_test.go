@@ -218,7 +218,8 @@ func atLeast(l *Log, want []*raft.Log) error {
 			return fmt.Errorf("entry %d: %w", w.Index, err)
 		}
 		if !same(&got, w) {
-			return fmt.Errorf("entry %d has term %d and %d bytes, want term %d and %d", w.Index, got.Term, len(got.Data), w.Term, len(w.Data))
+			return fmt.Errorf("entry %d has term %d and %d bytes, want term %d and %d",
+				w.Index, got.Term, len(got.Data), w.Term, len(w.Data))
 		}
 	}
 	return nil

@@ -50,7 +50,8 @@ func guest() {
 
 func runTests() error {
 	for _, m := range []struct{ kind, dir, data string }{
-		{"devtmpfs", "/dev", ""}, {"proc", "/proc", ""}, {"sysfs", "/sys", ""}, {"tmpfs", "/tmp", ""}, {"tmpfs", "/data", "size=60%"},
+		{"devtmpfs", "/dev", ""}, {"proc", "/proc", ""}, {"sysfs", "/sys", ""}, {"tmpfs", "/tmp", ""},
+		{"tmpfs", "/data", "size=60%"},
 	} {
 		if err := unix.Mount(m.kind, m.dir, m.kind, 0, m.data); err != nil {
 			return fmt.Errorf("mount %s: %w", m.dir, err)

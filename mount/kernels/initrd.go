@@ -83,7 +83,8 @@ func (e *entry) write(w *bufio.Writer, ino int) error {
 	}
 	// Magic, then ino, mode, uid, gid, nlink, mtime, size, device and rdev in two numbers each,
 	// length of the name, checksum.
-	fmt.Fprintf(w, "070701%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X", ino, e.mode, 0, 0, links, 0, size, 0, 0, 0, 0, len(e.name)+1, 0)
+	fmt.Fprintf(w, "070701%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X",
+		ino, e.mode, 0, 0, links, 0, size, 0, 0, 0, 0, len(e.name)+1, 0)
 	w.WriteString(e.name + "\x00")
 	pad(w, 110+len(e.name)+1)
 	if content == nil {

@@ -59,7 +59,9 @@ func (c *env) wantACL(path, name string, expected ...ace) {
 }
 
 func aclText(entries []ace) string {
-	tags := map[uint16]string{aclUserObj: "user:", aclUser: "user", aclGroupObj: "group:", aclGroup: "group", aclMask: "mask:", aclOther: "other:"}
+	tags := map[uint16]string{
+		aclUserObj: "user:", aclUser: "user", aclGroupObj: "group:", aclGroup: "group", aclMask: "mask:", aclOther: "other:",
+	}
 	s := ""
 	for _, e := range entries {
 		s += fmt.Sprintf("%s:%d:%o ", tags[e.Tag], int32(e.ID), e.Perm)

@@ -45,9 +45,10 @@ var chattrCases = []testCase{
 		c.chattr(p, immutable)
 		c.wantContent(p, "content")
 		for _, err := range []error{
-			openErr(p, unix.O_WRONLY), openErr(p, unix.O_WRONLY|unix.O_APPEND), openErr(p, unix.O_WRONLY|unix.O_TRUNC), unix.Truncate(p, 1),
-			unix.Unlink(p), unix.Rename(p, c.p("g")), unix.Rename(c.file("h", ""), p), unix.Link(p, c.p("g")), unix.Chmod(p, 0o600), unix.Chown(p, 1, 1),
-			unix.Setxattr(p, "user.k", []byte("v"), 0), unix.UtimesNanoAt(unix.AT_FDCWD, p, []unix.Timespec{past, past}, 0),
+			openErr(p, unix.O_WRONLY), openErr(p, unix.O_WRONLY|unix.O_APPEND), openErr(p, unix.O_WRONLY|unix.O_TRUNC),
+			unix.Truncate(p, 1), unix.Unlink(p), unix.Rename(p, c.p("g")), unix.Rename(c.file("h", ""), p),
+			unix.Link(p, c.p("g")), unix.Chmod(p, 0o600), unix.Chown(p, 1, 1), unix.Setxattr(p, "user.k", []byte("v"), 0),
+			unix.UtimesNanoAt(unix.AT_FDCWD, p, []unix.Timespec{past, past}, 0),
 			unix.UtimesNanoAt(unix.AT_FDCWD, p, []unix.Timespec{{Nsec: unix.UTIME_NOW}, {Nsec: unix.UTIME_NOW}}, 0),
 		} {
 			c.fails(err, unix.EPERM)
@@ -60,7 +61,9 @@ var chattrCases = []testCase{
 		d := c.mkdir("d")
 		p := c.file("d/f", "content")
 		c.chattr(d, immutable)
-		for _, err := range []error{touch(d + "/g"), unix.Mkdir(d+"/g", 0o755), unix.Unlink(p), unix.Rename(p, c.p("f")), unix.Rmdir(d)} {
+		for _, err := range []error{
+			touch(d + "/g"), unix.Mkdir(d+"/g", 0o755), unix.Unlink(p), unix.Rename(p, c.p("f")), unix.Rmdir(d),
+		} {
 			c.fails(err, unix.EPERM)
 		}
 		c.ok(os.WriteFile(p, []byte("new"), 0o644))
@@ -69,7 +72,10 @@ var chattrCases = []testCase{
 	{"to an append-only file bytes are only added", func(c *env) {
 		p := c.file("f", "one")
 		c.chattr(p, appendOnly)
-		for _, err := range []error{openErr(p, unix.O_WRONLY), openErr(p, unix.O_WRONLY|unix.O_APPEND|unix.O_TRUNC), unix.Truncate(p, 1), unix.Unlink(p), unix.Chmod(p, 0o600)} {
+		for _, err := range []error{
+			openErr(p, unix.O_WRONLY), openErr(p, unix.O_WRONLY|unix.O_APPEND|unix.O_TRUNC), unix.Truncate(p, 1),
+			unix.Unlink(p), unix.Chmod(p, 0o600),
+		} {
 			c.fails(err, unix.EPERM)
 		}
 		f := c.open(p, unix.O_WRONLY|unix.O_APPEND)

@@ -31,7 +31,8 @@ var concurrentCases = []testCase{
 		p := c.file("f", "")
 		var replies []chan reply
 		for i := range 4 {
-			replies = append(replies, c.agent().begin(request{Op: opAppend, Path: p, Count: count, Size: size, Tag: 'a' + byte(i)}))
+			replies = append(replies,
+				c.agent().begin(request{Op: opAppend, Path: p, Count: count, Size: size, Tag: 'a' + byte(i)}))
 		}
 		for _, r := range replies {
 			c.ok(c.await(r).err())

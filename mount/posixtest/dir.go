@@ -180,7 +180,8 @@ func (c *env) populate(name string, n int) string {
 	c.Helper()
 	d := c.mkdir(name)
 	for i := range n {
-		fd, err := unix.Open(fmt.Sprintf("%s/entry-%06d", d, i), unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)
+		fd, err := unix.Open(fmt.Sprintf("%s/entry-%06d", d, i), unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC,
+			0o644)
 		c.ok(err)
 		c.ok(unix.Close(fd))
 	}

@@ -49,7 +49,8 @@ func parseInotify(b []byte) (events []string) {
 
 var inotifyCases = []testCase{
 	{"reports changes made through this mount", func(c *env) {
-		awaitEvents := c.watch(c.dir, unix.IN_CREATE|unix.IN_CLOSE_WRITE|unix.IN_MOVE|unix.IN_DELETE|unix.IN_MODIFY|unix.IN_ATTRIB)
+		awaitEvents := c.watch(c.dir,
+			unix.IN_CREATE|unix.IN_CLOSE_WRITE|unix.IN_MOVE|unix.IN_DELETE|unix.IN_MODIFY|unix.IN_ATTRIB)
 		p := c.file("f", "content")
 		awaitEvents("create:f", "modify:f", "close:f", "attrib:f")
 		c.ok(unix.Rename(p, c.p("g")))

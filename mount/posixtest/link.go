@@ -73,7 +73,8 @@ var linkCases = []testCase{
 		p := c.file("f", "")
 		f := c.open(p, unix.O_RDWR)
 		c.ok(unix.Unlink(p))
-		err := unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("g"), unix.AT_SYMLINK_FOLLOW)
+		err := unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("g"),
+			unix.AT_SYMLINK_FOLLOW)
 		c.fails(err, unix.ENOENT)
 	}},
 }
@@ -88,7 +89,10 @@ func (c *env) readlink(path string) string {
 
 var symlinkCases = []testCase{
 	{"a symlink keeps its target byte for byte", func(c *env) {
-		for i, target := range []string{"x", "../up/and/away", "/absolute/", "with\nnewline", "\xff\xfe invalid UTF-8", "ümlaut", strings.Repeat("long/", 300)} {
+		for i, target := range []string{
+			"x", "../up/and/away", "/absolute/", "with\nnewline", "\xff\xfe invalid UTF-8", "ümlaut",
+			strings.Repeat("long/", 300),
+		} {
 			l := c.p(fmt.Sprint(i))
 			c.ok(unix.Symlink(target, l))
 			want(c, "target", c.readlink(l), target)
@@ -291,7 +295,8 @@ var mknodCases = []testCase{
 	}},
 	{"only root makes devices", func(c *env) {
 		c.ok(os.Chmod(c.dir, 0o777))
-		c.fails(c.as(alice, func() error { return unix.Mknod("null", unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))) }), unix.EPERM)
+		c.fails(c.as(alice, func() error { return unix.Mknod("null", unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))) }),
+			unix.EPERM)
 		c.ok(c.as(alice, func() error { return unix.Mkfifo("fifo", 0o600) }))
 	}},
 }

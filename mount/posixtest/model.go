@@ -18,7 +18,10 @@ var modelCases = []testCase{
 	{"random small changes around a page and a stripe agree with a byte slice", func(c *env) {
 		c.fileModel(fileModel{maxSize: 20_000, maxWrite: 5000, steps: c.many(1500)})
 	}},
-	{"random stores into a mapping and writes into its file agree with a byte slice", func(c *env) { c.mapModel(c.many(600)) }},
+	{
+		"random stores into a mapping and writes into its file agree with a byte slice",
+		func(c *env) { c.mapModel(c.many(600)) },
+	},
 	{"random changes of a directory agree with a map", func(c *env) { c.dirModel(c.many(2000)) }},
 }
 

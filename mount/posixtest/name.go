@@ -51,7 +51,10 @@ var nameCases = []testCase{
 		c.wantNames(c.dir, names...)
 	}},
 	{"newlines, spaces, quotes and backslashes are kept", func(c *env) {
-		names := []string{"a\nb", "\n", " ", " lead", "trail ", "tab\t", `quo"te`, "it's", `back\slash`, "*", "?", "~", "-rf", "a:b", "%41", "...", "..a", ".hidden", "CON"}
+		names := []string{
+			"a\nb", "\n", " ", " lead", "trail ", "tab\t", `quo"te`, "it's", `back\slash`, "*", "?", "~", "-rf", "a:b",
+			"%41", "...", "..a", ".hidden", "CON",
+		}
 		for _, n := range names {
 			c.file(n, n)
 		}

@@ -270,21 +270,24 @@ var tmpfileCases = []testCase{
 	{"an O_TMPFILE can be given a name", func(c *env) {
 		f := c.tmpfile(unix.O_RDWR)
 		f.write(pattern(1, 100*kib))
-		c.ok(unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("f"), unix.AT_SYMLINK_FOLLOW))
+		c.ok(unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("f"),
+			unix.AT_SYMLINK_FOLLOW))
 		want(c, "nlink", uint64(f.stat().Nlink), 1)
 		f.close()
 		c.wantContent(c.p("f"), string(pattern(1, 100*kib)))
 	}},
 	{"an O_TMPFILE with O_EXCL can never be given a name", func(c *env) {
 		f := c.tmpfile(unix.O_RDWR | unix.O_EXCL)
-		err := unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("f"), unix.AT_SYMLINK_FOLLOW)
+		err := unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("f"),
+			unix.AT_SYMLINK_FOLLOW)
 		c.fails(err, unix.ENOENT)
 		c.absent(c.p("f"))
 	}},
 	{"an O_TMPFILE with a name already taken stays without one", func(c *env) {
 		c.file("f", "old")
 		f := c.tmpfile(unix.O_RDWR)
-		err := unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("f"), unix.AT_SYMLINK_FOLLOW)
+		err := unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", f.n), unix.AT_FDCWD, c.p("f"),
+			unix.AT_SYMLINK_FOLLOW)
 		c.fails(err, unix.EEXIST)
 		want(c, "nlink", uint64(f.stat().Nlink), 0)
 		c.wantContent(c.p("f"), "old")

@@ -190,7 +190,8 @@ var renameCases = []testCase{
 		c.stat(c.p("a/b"))
 	}},
 	{"NOREPLACE and EXCHANGE together are EINVAL", func(c *env) {
-		err := unix.Renameat2(unix.AT_FDCWD, c.file("a", ""), unix.AT_FDCWD, c.file("b", ""), unix.RENAME_EXCHANGE|unix.RENAME_NOREPLACE)
+		err := unix.Renameat2(unix.AT_FDCWD, c.file("a", ""), unix.AT_FDCWD, c.file("b", ""),
+			unix.RENAME_EXCHANGE|unix.RENAME_NOREPLACE)
 		c.fails(err, unix.EINVAL)
 	}},
 	{"WHITEOUT leaves a character device 0:0 behind", func(c *env) {

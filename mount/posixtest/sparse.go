@@ -146,7 +146,9 @@ var fallocateCases = []testCase{
 		f := c.create("f")
 		expected := pattern(1, size)
 		f.pwrite(expected, 0)
-		for _, r := range [][2]int{{0, 10}, {5000, 100}, {8192, 4096}, {stripe - 10, 20}, {stripe + 100000, stripe}, {size - 50, 50}} {
+		for _, r := range [][2]int{
+			{0, 10}, {5000, 100}, {8192, 4096}, {stripe - 10, 20}, {stripe + 100000, stripe}, {size - 50, 50},
+		} {
 			f.fallocate(punch, int64(r[0]), int64(r[1]))
 			clear(expected[r[0] : r[0]+r[1]])
 			c.wantBytes("by the same descriptor", f.pread(size+1, 0), expected)

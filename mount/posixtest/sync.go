@@ -23,7 +23,8 @@ var syncCases = []testCase{
 	{"sync_file_range and syncfs work", func(c *env) {
 		f := c.create("f")
 		f.write(pattern(1, 100_000))
-		c.ok(unix.SyncFileRange(f.n, 0, 50_000, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER))
+		c.ok(unix.SyncFileRange(f.n, 0, 50_000,
+			unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER))
 		c.ok(unix.Syncfs(f.n))
 		c.wantBytes("content", f.pread(200_000, 0), pattern(1, 100_000))
 	}},

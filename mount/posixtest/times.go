@@ -58,7 +58,9 @@ func (c *env) changesCtime(path string, f func()) {
 var timeCases = []testCase{
 	{"utimensat keeps nanoseconds, also before 1970 and after 2038", func(c *env) {
 		p := c.file("f", "")
-		for _, ts := range []unix.Timespec{past, {Sec: 0, Nsec: 1}, {Sec: -1000, Nsec: 999_999_999}, {Sec: 1 << 32, Nsec: 5}, {Sec: 2_147_483_648}} {
+		for _, ts := range []unix.Timespec{
+			past, {Sec: 0, Nsec: 1}, {Sec: -1000, Nsec: 999_999_999}, {Sec: 1 << 32, Nsec: 5}, {Sec: 2_147_483_648},
+		} {
 			other := unix.Timespec{Sec: ts.Sec + 1, Nsec: 7}
 			c.ok(unix.UtimesNanoAt(unix.AT_FDCWD, p, []unix.Timespec{other, ts}, 0))
 			st := c.stat(p)
@@ -139,8 +141,9 @@ var timeCases = []testCase{
 		p := c.file("f", "")
 		f := c.open(p, unix.O_RDWR)
 		for name, truncate := range map[string]func() error{
-			"truncate": func() error { return unix.Truncate(p, 0) }, "ftruncate": func() error { return unix.Ftruncate(f.n, 0) },
-			"O_TRUNC": func() error { return openErr(p, unix.O_WRONLY|unix.O_TRUNC) },
+			"truncate":  func() error { return unix.Truncate(p, 0) },
+			"ftruncate": func() error { return unix.Ftruncate(f.n, 0) },
+			"O_TRUNC":   func() error { return openErr(p, unix.O_WRONLY|unix.O_TRUNC) },
 		} {
 			c.age(p)
 			c.ok(truncate())
@@ -173,7 +176,8 @@ var timeCases = []testCase{
 		for _, sec := range []int64{15_032_385_535, 1 << 40, -1 << 40} {
 			ts := unix.Timespec{Sec: sec, Nsec: 5}
 			c.ok(unix.UtimesNanoAt(unix.AT_FDCWD, p, []unix.Timespec{ts, ts}, 0))
-			if got := c.stat(p).Mtim.Sec; sec > 0 && (got < 9_000_000_000 || got > sec) || sec < 0 && (got > -2_000_000_000 || got < sec) {
+			if got := c.stat(p).Mtim.Sec; sec > 0 && (got < 9_000_000_000 || got > sec) ||
+				sec < 0 && (got > -2_000_000_000 || got < sec) {
 				c.Errorf("second %d reads back as %d", sec, got)
 			}
 		}

@@ -118,7 +118,8 @@ var xattrCases = []testCase{
 		c.ok(unix.Setxattr(p, "trusted.k", []byte("v"), 0))
 		want(c, "value", c.xattr(p, "trusted.k"), "v")
 		c.fails(c.as(alice, func() error { return unix.Setxattr("f", "trusted.k", []byte("w"), 0) }), unix.EPERM)
-		c.fails(c.as(alice, func() error { _, err := unix.Getxattr("f", "trusted.k", make([]byte, 9)); return err }), unix.ENODATA, unix.EPERM)
+		c.fails(c.as(alice, func() error { _, err := unix.Getxattr("f", "trusted.k", make([]byte, 9)); return err }),
+			unix.ENODATA, unix.EPERM)
 	}},
 	{"trusted attributes are not listed to others", func(c *env) {
 		p := c.file("f", "")

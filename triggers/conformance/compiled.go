@@ -25,7 +25,9 @@ var packageMain = regexp.MustCompile(`(?m)^package main\b`)
 // Compiled builds programs with the Go compiler, as one binary, and returns the output of each.
 // errs[i] is set if program i did not finish successfully within the limit. dir is a directory in
 // the wakefs module; nothing is written there.
-func Compiled(ctx context.Context, dir string, limit time.Duration, programs []Program) (outs []string, errs []error, err error) {
+func Compiled(
+	ctx context.Context, dir string, limit time.Duration, programs []Program,
+) (outs []string, errs []error, err error) {
 	tmp, err := os.MkdirTemp("", "wakefs-conformance")
 	if err != nil {
 		return nil, nil, err

@@ -8,13 +8,14 @@ import (
 
 // conditions are boolean expressions over the variables of conditionHead.
 var conditions = []string{
-	`false`, `true`, `!true`, `!(!(false))`, `!(!false)`, `a || false`, `false || a`, `a && true`, `true && a`, `a || true`, `true || a`,
-	`a && false`, `false && a`, `a || debug`, `debug || a`, `!debug && a`, `a && !debug`, `debug && quiet`, `quiet || debug`, `1 < 2`,
-	`"a" == "b"`, `1 < 2 && a`, `a || 1 > 2`, `(a || b) && !debug`, `a == true`, `a != true`, `false == a`, `!a == false`, `a == b`,
-	`(a) || (false)`, `!(a || false)`, `!(true && a)`, `a || (b && false)`, `n > 3 || false`, `n > 3 && true`, `false || n > 3`,
-	`n > 3 || debug`, `debug || n > 3`, `len(s) > 0 && true`, `s != "" || false`, `f() || false`, `false || f()`, `true && f()`,
-	`f() && debug`, `(1 < 2) == (2 < 1)`, `a && (1 < 2) && b`, `a || b || false`, `false || a || b`, `a && b && true`,
-	`!(n > 3) || false`, `quiet && a && n > 3`, `n == 5 && quiet`, `big > 3`, `big > 3 && a`, `p == nil || false`, `p != nil && true`,
+	`false`, `true`, `!true`, `!(!(false))`, `!(!false)`, `a || false`, `false || a`, `a && true`, `true && a`,
+	`a || true`, `true || a`, `a && false`, `false && a`, `a || debug`, `debug || a`, `!debug && a`, `a && !debug`,
+	`debug && quiet`, `quiet || debug`, `1 < 2`, `"a" == "b"`, `1 < 2 && a`, `a || 1 > 2`, `(a || b) && !debug`, `a == true`,
+	`a != true`, `false == a`, `!a == false`, `a == b`, `(a) || (false)`, `!(a || false)`, `!(true && a)`,
+	`a || (b && false)`, `n > 3 || false`, `n > 3 && true`, `false || n > 3`, `n > 3 || debug`, `debug || n > 3`,
+	`len(s) > 0 && true`, `s != "" || false`, `f() || false`, `false || f()`, `true && f()`, `f() && debug`,
+	`(1 < 2) == (2 < 1)`, `a && (1 < 2) && b`, `a || b || false`, `false || a || b`, `a && b && true`, `!(n > 3) || false`,
+	`quiet && a && n > 3`, `n == 5 && quiet`, `big > 3`, `big > 3 && a`, `p == nil || false`, `p != nil && true`,
 	`ok || false`, `!ok`, `m["x"] > 0 || false`, `v == 3 || false`, `v == nil`,
 }
 
@@ -55,9 +56,10 @@ func main() {
 
 // values are expressions of many types over the variables of valueHead.
 var values = []string{
-	`a < b`, `a == b`, `!t`, `t && u`, `t || a > b`, `a + b`, `a << 1`, `-a`, `s + s`, `^a`, `x * 2`, `s < "z"`, `!(a == b)`, `5 != 0`, `!(5 != 0)`,
-	`v == w`, `p == nil`, `len(s)`, `a+b > 2 && !u`, `(a < b)`, `x / 3`, `r + 1`, `s[0]`, `xs[0] + xs[1]`, `q.x + q.y`, `int64(a) * 2`, `&a == nil`,
-	`q`, `pt{a, b}`, `[2]int{a, b}`, `uint8(300 - a)`, `named(a) + 2`, `'a'`, `1 << 3`, `1.0`, `s[1:]`, `float32(x)`, `complex(x, 1)`, `min(a, b, 0)`, `w`,
+	`a < b`, `a == b`, `!t`, `t && u`, `t || a > b`, `a + b`, `a << 1`, `-a`, `s + s`, `^a`, `x * 2`, `s < "z"`,
+	`!(a == b)`, `5 != 0`, `!(5 != 0)`, `v == w`, `p == nil`, `len(s)`, `a+b > 2 && !u`, `(a < b)`, `x / 3`, `r + 1`,
+	`s[0]`, `xs[0] + xs[1]`, `q.x + q.y`, `int64(a) * 2`, `&a == nil`, `q`, `pt{a, b}`, `[2]int{a, b}`, `uint8(300 - a)`,
+	`named(a) + 2`, `'a'`, `1 << 3`, `1.0`, `s[1:]`, `float32(x)`, `complex(x, 1)`, `min(a, b, 0)`, `w`,
 }
 
 // valuePlaces are statements that store a value %s in v, which has type any.
@@ -120,7 +122,9 @@ func TestExpressions(t *testing.T) {
 		b := new(strings.Builder)
 		b.WriteString(valueHead)
 		for i, e := range values {
-			fmt.Fprintf(b, "\t{\n\t\tvar v, w any = 1, 2\n\t\t_, _ = v, w\n\t\t%s\n\t\tfmt.Printf(\"%d %%v %%T\\n\", v, v)\n\t}\n", fmt.Sprintf(place, e), i)
+			fmt.Fprintf(b,
+				"\t{\n\t\tvar v, w any = 1, 2\n\t\t_, _ = v, w\n\t\t%s\n\t\tfmt.Printf(\"%d %%v %%T\\n\", v, v)\n\t}\n",
+				fmt.Sprintf(place, e), i)
 		}
 		b.WriteString("}\n")
 		all = append(all, Program{Name: "value_" + name, Text: b.String(), Entry: "main"})

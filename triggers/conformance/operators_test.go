@@ -28,7 +28,10 @@ func basics() []basic {
 		name string
 		bits int
 	}{{"uint", 64}, {"uint8", 8}, {"uint16", 16}, {"uint32", 32}, {"uint64", 64}, {"uintptr", 64}} {
-		values := []string{"0", "1", "2", "3", "7", "100", fmt.Sprint(uint64(math.MaxUint64) >> (64 - t.bits)), fmt.Sprint(uint64(1) << (t.bits - 1))}
+		values := []string{
+			"0", "1", "2", "3", "7", "100", fmt.Sprint(uint64(math.MaxUint64) >> (64 - t.bits)),
+			fmt.Sprint(uint64(1) << (t.bits - 1)),
+		}
 		all = append(all, basic{t.name, values, 'u'})
 	}
 	for _, name := range []string{"float32", "float64"} {

@@ -50,7 +50,8 @@ func ReadPack(data []byte) ([]Program, error) {
 func WritePack(programs []Program) []byte {
 	var a txtar.Archive
 	for _, p := range programs {
-		a.Files = append(a.Files, txtar.File{Name: p.Name + ".go", Data: []byte(p.Text)}, txtar.File{Name: p.Name + ".out", Data: []byte(p.Want)})
+		a.Files = append(a.Files, txtar.File{Name: p.Name + ".go", Data: []byte(p.Text)},
+			txtar.File{Name: p.Name + ".out", Data: []byte(p.Want)})
 	}
 	return txtar.Format(&a)
 }

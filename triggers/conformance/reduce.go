@@ -59,7 +59,8 @@ type edit struct {
 
 // compile returns nil if the text is not a valid program.
 func (r *reducer) compile(text string) *source {
-	f, err := parser.ParseFile(r.fset, "program.go", text+"\nvar _ = "+cmp.Or(r.entry, "Handle"), parser.SkipObjectResolution)
+	f, err := parser.ParseFile(r.fset, "program.go", text+"\nvar _ = "+cmp.Or(r.entry, "Handle"),
+		parser.SkipObjectResolution)
 	if err != nil {
 		return nil
 	}
@@ -236,7 +237,10 @@ func (s *source) removals() (list []edit) {
 
 func discards(s ast.Stmt) bool {
 	a, ok := s.(*ast.AssignStmt)
-	return ok && !slices.ContainsFunc(a.Lhs, func(e ast.Expr) bool { id, ok := e.(*ast.Ident); return !ok || id.Name != "_" })
+	return ok && !slices.ContainsFunc(a.Lhs, func(e ast.Expr) bool {
+		id, ok := e.(*ast.Ident)
+		return !ok || id.Name != "_"
+	})
 }
 
 // bodies returns edits that replace a statement with its body.

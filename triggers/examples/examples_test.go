@@ -49,7 +49,9 @@ func TestLibrary(t *testing.T) {
 func TestAPI(t *testing.T) {
 	src := "//wake:on arrive /**\npackage api\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\n" +
 		"func Handle(c *wake.Context, e wake.Event) error { return nil }\n\n"
-	for _, typ := range []reflect.Type{reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer]()} {
+	for _, typ := range []reflect.Type{
+		reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer](),
+	} {
 		for i := range typ.NumMethod() {
 			src += fmt.Sprintf("var _ = (%s).%s\n", typ, typ.Method(i).Name)
 		}
@@ -99,21 +101,43 @@ func TestLibraryRuns(t *testing.T) {
 		path        string
 		out, expect string // glob of an output file, and the start of its contents
 	}{
-		"thumbnail":  {wake.Arrive, "/photos/a.png", "/photos/thumbs/a.png", ""},
-		"csv2json":   {wake.Arrive, "/inbox/a.csv", "/outbox/a.json", "[\n  {\"a\": \"1\", \"b\": \"2\"}\n]\n"},
-		"checksum":   {wake.Arrive, "/data/x/file", "/data/x/SHA256SUMS", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824  file\n"},
-		"chargeback": {wake.Close, "/home/me/notes", "/chargeback/2026-01-02.csv", "hour,owner,folder,changes,written,byte_seconds\n03,1000,/home,1,4,0\n"},
-		"wordindex":  {wake.Arrive, "/docs/a.txt", "/index/words/garden", "1 /docs/a.txt\n"},
-		"quarantine": {wake.Arrive, "/data/x/file", "/quarantine/2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824/*/file", "hello"},
-		"logrollup":  {wake.Arrive, "/logs/web.log", "/rollup/2026-01-02/11.csv", "log,lines,warnings,errors,part\nweb.log,3,0,2,"},
-		"textract":   {wake.Arrive, "/documents/letter.pdf", "/text/letter.pdf.txt", "\nDear Mr. Babbage,\nthe engine works.\n"},
-		"photosort":  {wake.Arrive, "/camera/may.jpg", "/albums/2026/05/may.jpg", ""},
-		"dedup":      {wake.Arrive, "/archive/a", "/archive/.by-hash/2c/f24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824", "/archive/a"},
-		"expire":     {wake.Arrive, "/tmp/.expire", "/tmp/.expire", "7"},
-		"partition":  {wake.Arrive, "/events/web/visits.jsonl", "/tables/date=2026-01-03/web/visits.csv", "bytes,path,tags,time,user\n12345678901234567890,/c,,2026-01-03T00:00:00Z,bob\n"},
-		"quota":      {wake.Arrive, "/home/me/notes", "/quota/report.csv", "folder,files,bytes,limit,percent,state,measured\n/home/me,1,4,1024,0.4,ok,"},
-		"webhook":    {wake.Arrive, "/notify/a", "/notify/a", "told"},
-		"mirror":     {wake.Arrive, "/mirror/a", "/mirror/a", "mirrored"},
+		"thumbnail": {wake.Arrive, "/photos/a.png", "/photos/thumbs/a.png", ""},
+		"csv2json":  {wake.Arrive, "/inbox/a.csv", "/outbox/a.json", "[\n  {\"a\": \"1\", \"b\": \"2\"}\n]\n"},
+		"checksum": {
+			wake.Arrive, "/data/x/file", "/data/x/SHA256SUMS",
+			"2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824  file\n",
+		},
+		"chargeback": {
+			wake.Close, "/home/me/notes", "/chargeback/2026-01-02.csv",
+			"hour,owner,folder,changes,written,byte_seconds\n03,1000,/home,1,4,0\n",
+		},
+		"wordindex": {wake.Arrive, "/docs/a.txt", "/index/words/garden", "1 /docs/a.txt\n"},
+		"quarantine": {
+			wake.Arrive, "/data/x/file",
+			"/quarantine/2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824/*/file", "hello",
+		},
+		"logrollup": {
+			wake.Arrive, "/logs/web.log", "/rollup/2026-01-02/11.csv", "log,lines,warnings,errors,part\nweb.log,3,0,2,",
+		},
+		"textract": {
+			wake.Arrive, "/documents/letter.pdf", "/text/letter.pdf.txt", "\nDear Mr. Babbage,\nthe engine works.\n",
+		},
+		"photosort": {wake.Arrive, "/camera/may.jpg", "/albums/2026/05/may.jpg", ""},
+		"dedup": {
+			wake.Arrive, "/archive/a", "/archive/.by-hash/2c/f24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824",
+			"/archive/a",
+		},
+		"expire": {wake.Arrive, "/tmp/.expire", "/tmp/.expire", "7"},
+		"partition": {
+			wake.Arrive, "/events/web/visits.jsonl", "/tables/date=2026-01-03/web/visits.csv",
+			"bytes,path,tags,time,user\n12345678901234567890,/c,,2026-01-03T00:00:00Z,bob\n",
+		},
+		"quota": {
+			wake.Arrive, "/home/me/notes", "/quota/report.csv",
+			"folder,files,bytes,limit,percent,state,measured\n/home/me,1,4,1024,0.4,ok,",
+		},
+		"webhook": {wake.Arrive, "/notify/a", "/notify/a", "told"},
+		"mirror":  {wake.Arrive, "/mirror/a", "/mirror/a", "mirrored"},
 	}
 	requests := map[string]string{ // the start of the request, for scripts that send one
 		"webhook": `POST https://hooks.example.com/files {"event":"arrive","path":"/notify/a",`,
@@ -133,7 +157,9 @@ func TestLibraryRuns(t *testing.T) {
 			tt := tests[s.Name]
 			w := waketest.New(t, files)
 			sent := ""
-			w.Host.Secrets = map[string]string{"webhook-key": "a key of the hook", "s3-key-id": "AKIAIOSFODNN7EXAMPLE", "s3-key": "a key of the bucket"}
+			w.Host.Secrets = map[string]string{
+				"webhook-key": "a key of the hook", "s3-key-id": "AKIAIOSFODNN7EXAMPLE", "s3-key": "a key of the bucket",
+			}
 			w.Host.Serve = func(r wake.Request) (wake.Response, error) {
 				sent = r.Method + " " + r.URL + " " + string(r.Body)
 				return wake.Response{Status: 200}, nil

@@ -37,7 +37,9 @@ func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &session{Host: newHost(t), files: map[string]wake.HostFile{}, inos: map[uint64]int{}, versions: map[uint64]uint64{}}
+			s := &session{
+				Host: newHost(t), files: map[string]wake.HostFile{}, inos: map[uint64]int{}, versions: map[uint64]uint64{},
+			}
 			var out strings.Builder
 			for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
 				request, want, _ := strings.Cut(line, arrow)
@@ -188,7 +190,8 @@ func (s *session) setAttr(verb string, a []string) (string, error) {
 		ch.AccessTime, ch.ModTime = &at, &at
 	case "times":
 		at, err := s.Stat(a[0], true)
-		return fmt.Sprintf("%d.%09d %d.%09d", at.AccessTime.Unix(), at.AccessTime.Nanosecond(), at.ModTime.Unix(), at.ModTime.Nanosecond()), err
+		return fmt.Sprintf("%d.%09d %d.%09d", at.AccessTime.Unix(), at.AccessTime.Nanosecond(), at.ModTime.Unix(),
+			at.ModTime.Nanosecond()), err
 	case "owner":
 		at, err := s.Stat(a[0], true)
 		return fmt.Sprint(at.UID, " ", at.GID), err
@@ -220,7 +223,9 @@ func (s *session) xattr(verb string, a []string) (string, error) {
 }
 
 // openFlags maps the letters of an open request to flags.
-var openFlags = map[rune]wake.OpenFlag{'r': wake.OpenRead, 'w': wake.OpenWrite, 'c': wake.OpenCreate, 'x': wake.OpenExcl, 't': wake.OpenTrunc}
+var openFlags = map[rune]wake.OpenFlag{
+	'r': wake.OpenRead, 'w': wake.OpenWrite, 'c': wake.OpenCreate, 'x': wake.OpenExcl, 't': wake.OpenTrunc,
+}
 
 func (s *session) file(verb string, a []string) (string, error) {
 	if verb == "open" { // NAME PATH FLAGS
@@ -276,9 +281,12 @@ var known = []struct {
 	err  error
 	word string
 }{
-	{io.EOF, "end"}, {wake.ErrNotEmpty, "not empty"}, {wake.ErrIsDir, "is a directory"}, {wake.ErrNotDir, "not a directory"}, {wake.ErrNoSpace, "no space"},
-	{wake.ErrQuota, "quota"}, {wake.ErrNameTooLong, "name too long"}, {wake.ErrFileTooLarge, "too large"}, {wake.ErrNoXattr, "no attribute"}, {wake.ErrReadOnly, "read only"},
-	{wake.ErrLoop, "loop"}, {wake.ErrNotSupported, "not supported"}, {fs.ErrNotExist, "not there"}, {fs.ErrExist, "there already"}, {fs.ErrPermission, "not permitted"},
+	{io.EOF, "end"}, {wake.ErrNotEmpty, "not empty"}, {wake.ErrIsDir, "is a directory"}, {wake.ErrNotDir, "not a directory"},
+	{wake.ErrNoSpace, "no space"},
+	{wake.ErrQuota, "quota"}, {wake.ErrNameTooLong, "name too long"}, {wake.ErrFileTooLarge, "too large"},
+	{wake.ErrNoXattr, "no attribute"}, {wake.ErrReadOnly, "read only"},
+	{wake.ErrLoop, "loop"}, {wake.ErrNotSupported, "not supported"}, {fs.ErrNotExist, "not there"},
+	{fs.ErrExist, "there already"}, {fs.ErrPermission, "not permitted"},
 	{fs.ErrInvalid, "invalid"}, {fs.ErrClosed, "closed"}, {wake.ErrIO, "input/output error"},
 }
 

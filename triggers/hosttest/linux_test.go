@@ -61,7 +61,8 @@ type local struct {
 
 // translated maps errno values to the errors that scripts see instead.
 var translated = map[error]error{
-	unix.EINVAL: fs.ErrInvalid, unix.EBUSY: fs.ErrInvalid, unix.EBADF: fs.ErrPermission, unix.ERANGE: wake.ErrNameTooLong, unix.E2BIG: wake.ErrFileTooLarge,
+	unix.EINVAL: fs.ErrInvalid, unix.EBUSY: fs.ErrInvalid, unix.EBADF: fs.ErrPermission, unix.ERANGE: wake.ErrNameTooLong,
+	unix.E2BIG: wake.ErrFileTooLarge,
 }
 
 func translate(err error) error {
@@ -95,7 +96,9 @@ func attrOf(fd int, name string) (wake.Attr, error) {
 			mode |= is
 		}
 	}
-	for bit, is := range map[uint32]fs.FileMode{unix.S_ISUID: fs.ModeSetuid, unix.S_ISGID: fs.ModeSetgid, unix.S_ISVTX: fs.ModeSticky} {
+	for bit, is := range map[uint32]fs.FileMode{
+		unix.S_ISUID: fs.ModeSetuid, unix.S_ISGID: fs.ModeSetgid, unix.S_ISVTX: fs.ModeSticky,
+	} {
 		if st.Mode&bit != 0 {
 			mode |= is
 		}
@@ -133,7 +136,9 @@ func (h *local) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Ho
 			how = unix.O_RDWR
 		}
 	}
-	for bit, is := range map[wake.OpenFlag]int{wake.OpenCreate: unix.O_CREAT, wake.OpenExcl: unix.O_EXCL, wake.OpenTrunc: unix.O_TRUNC} {
+	for bit, is := range map[wake.OpenFlag]int{
+		wake.OpenCreate: unix.O_CREAT, wake.OpenExcl: unix.O_EXCL, wake.OpenTrunc: unix.O_TRUNC,
+	} {
 		if flag&bit != 0 {
 			how |= is
 		}
@@ -229,7 +234,8 @@ func (h *local) GetXattr(name, attr string) ([]byte, error) {
 }
 
 func (h *local) SetXattr(name, attr string, value []byte, flag wake.XattrFlag) error {
-	return translate(unix.Setxattr(name, attr, value, map[wake.XattrFlag]int{wake.XattrCreate: unix.XATTR_CREATE, wake.XattrReplace: unix.XATTR_REPLACE}[flag]))
+	return translate(unix.Setxattr(name, attr, value,
+		map[wake.XattrFlag]int{wake.XattrCreate: unix.XATTR_CREATE, wake.XattrReplace: unix.XATTR_REPLACE}[flag]))
 }
 
 func (h *local) ListXattr(name string) ([]string, error) {

@@ -86,18 +86,22 @@ var allowed = map[string][]string{
 	"strconv":              nil,
 	"strings":              nil,
 	"sync":                 nil,
-	"sync/atomic":          {"AddUintptr", "CompareAndSwapUintptr", "LoadUintptr", "StoreUintptr", "SwapUintptr", "CompareAndSwapPointer", "LoadPointer", "StorePointer", "SwapPointer", "AndUintptr", "OrUintptr"},
-	"text/scanner":         nil,
-	"text/tabwriter":       nil,
-	"text/template":        {"ParseFiles", "ParseGlob", "Template.ParseFiles", "Template.ParseGlob"},
-	"time":                 {"AfterFunc"},
-	"unicode":              nil,
-	"unicode/utf16":        nil,
-	"unicode/utf8":         nil,
+	"sync/atomic": {
+		"AddUintptr", "CompareAndSwapUintptr", "LoadUintptr", "StoreUintptr", "SwapUintptr", "CompareAndSwapPointer",
+		"LoadPointer", "StorePointer", "SwapPointer", "AndUintptr", "OrUintptr",
+	},
+	"text/scanner":   nil,
+	"text/tabwriter": nil,
+	"text/template":  {"ParseFiles", "ParseGlob", "Template.ParseFiles", "Template.ParseGlob"},
+	"time":           {"AfterFunc"},
+	"unicode":        nil,
+	"unicode/utf16":  nil,
+	"unicode/utf8":   nil,
 
 	// These names are for programs that run scripts, not for scripts.
-	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead", "OpenWrite", "OpenCreate",
-		"OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate", "XattrReplace"},
+	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
+		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
+		"XattrReplace"},
 }
 
 // Packages returns the import paths that scripts may use, sorted. The generators of the data that

@@ -156,7 +156,8 @@ func hiddenName(obj types.Object) (name string, hidden bool) {
 	path := obj.Pkg().Path()
 	name = obj.Name()
 	if f, ok := obj.(*types.Func); ok && f.Signature().Recv() != nil {
-		name = strings.TrimPrefix(types.TypeString(f.Signature().Recv().Type(), func(*types.Package) string { return "" }), "*") + "." + name
+		name = strings.TrimPrefix(types.TypeString(f.Signature().Recv().Type(), func(*types.Package) string { return "" }),
+			"*") + "." + name
 	} else if obj.Parent() != obj.Pkg().Scope() && !forbidden[path] {
 		return "", false
 	}
@@ -164,4 +165,6 @@ func hiddenName(obj types.Object) (name string, hidden bool) {
 }
 
 // forbidden lists the packages that would let a script do more than compute.
-var forbidden = map[string]bool{"reflect": true, "unsafe": true, "os": true, "runtime": true, "syscall": true, "net": true, "internal/reflectlite": true}
+var forbidden = map[string]bool{
+	"reflect": true, "unsafe": true, "os": true, "runtime": true, "syscall": true, "net": true, "internal/reflectlite": true,
+}

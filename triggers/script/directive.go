@@ -50,7 +50,8 @@ func (s *source) parseDirectives() *Spec {
 						continue
 					}
 					d.directive(c.Pos(), strings.TrimRight(c.Text, " \t\r"))
-				} else if t := strings.TrimLeft(c.Text, "/ \t"); strings.HasPrefix(t, "wake:") && strings.HasPrefix(c.Text, "//") {
+				} else if t := strings.TrimLeft(c.Text, "/ \t"); strings.HasPrefix(t, "wake:") &&
+					strings.HasPrefix(c.Text, "//") {
 					d.errorf(c.Pos(), "a directive must start with %q, without a space", prefix)
 				}
 			}
@@ -118,7 +119,8 @@ func (d *directives) directive(pos token.Pos, text string) {
 	case "order":
 		d.order(pos, args)
 	default:
-		d.errorf(pos, "unknown directive %s%s%s; valid directives are %s", prefix, verb, DidYouMean(verb, strings.Fields(strings.ReplaceAll(directiveNames, ",", ""))), directiveNames)
+		d.errorf(pos, "unknown directive %s%s%s; valid directives are %s",
+			prefix, verb, DidYouMean(verb, strings.Fields(strings.ReplaceAll(directiveNames, ",", ""))), directiveNames)
 	}
 }
 
@@ -150,7 +152,8 @@ func (d *directives) on(pos token.Pos, args []word) {
 		case slices.Contains(rule.Events, typ) || name == Folder:
 			d.errorf(args[0].pos, "event %q is listed twice", name)
 		case !slices.Contains(wake.EventTypes(), typ):
-			d.errorf(args[0].pos, "unknown event %q; valid events are arrive, create, close, rename, remove, attrib and folder", name)
+			d.errorf(args[0].pos,
+				"unknown event %q; valid events are arrive, create, close, rename, remove, attrib and folder", name)
 		default:
 			rule.Events = append(rule.Events, typ)
 		}
@@ -167,7 +170,8 @@ func (d *directives) on(pos token.Pos, args []word) {
 		case glob == wordTemporary:
 			d.errorf(a.pos, "glob %q does not start with /; to exclude temporary files, write !%[1]s", glob)
 		case !strings.HasPrefix(glob, "/"):
-			d.errorf(a.pos, "glob %q does not start with /, the root of the file system; did you mean %q?", glob, path.Join("/", glob))
+			d.errorf(a.pos, "glob %q does not start with /, the root of the file system; did you mean %q?",
+				glob, path.Join("/", glob))
 		case path.Clean(glob)+"/" == glob:
 			d.errorf(a.pos, "no path can match %q; did you mean %q, for everything in that folder?", glob, glob+"**")
 		case path.Clean(glob) != glob && !strings.ContainsAny(glob, `{\`):

@@ -5,7 +5,8 @@ import "testing"
 func TestNearest(t *testing.T) {
 	known := []string{"thumbnail", "csv2json", "billing.monthly", "up", "status"}
 	for word, want := range map[string]string{
-		"thumbnial": "thumbnail", "thumb": "thumbnail", "Thumbnail": "thumbnail", "csvjson": "csv2json", "billing.montly": "billing.monthly", "statsu": "status", "pu": "up",
+		"thumbnial": "thumbnail", "thumb": "thumbnail", "Thumbnail": "thumbnail", "csvjson": "csv2json",
+		"billing.montly": "billing.monthly", "statsu": "status", "pu": "up",
 		"checksum": "", "x": "", "": "", "stat us": "status",
 	} {
 		if got := Nearest(word, known); got != want {

@@ -172,7 +172,10 @@ func (o *orderer) loop(s *ast.ForStmt) {
 	}
 	o.before = nil
 	o.hoist(&s.Cond, true)
-	leave := &ast.IfStmt{If: s.Cond.Pos(), Cond: o.not(s.Cond), Body: &ast.BlockStmt{List: []ast.Stmt{&ast.BranchStmt{TokPos: s.Cond.Pos(), Tok: token.BREAK}}}}
+	leave := &ast.IfStmt{
+		If: s.Cond.Pos(), Cond: o.not(s.Cond),
+		Body: &ast.BlockStmt{List: []ast.Stmt{&ast.BranchStmt{TokPos: s.Cond.Pos(), Tok: token.BREAK}}},
+	}
 	s.Body.List = append(append(o.before, leave), s.Body.List...)
 	s.Cond, o.before = nil, nil
 }
@@ -341,7 +344,8 @@ func (o *orderer) hoist(p *ast.Expr, stays bool) {
 	case *ast.CallExpr:
 		stays = stays || o.timing(x) == onUse
 	case *ast.BinaryExpr:
-		if logical := x.Op == token.LAND || x.Op == token.LOR; logical && o.info.Types[x.X].Value == nil && o.hasHazard(x.Y) {
+		if logical := x.Op == token.LAND ||
+			x.Op == token.LOR; logical && o.info.Types[x.X].Value == nil && o.hasHazard(x.Y) {
 			o.branch(p, x)
 			return
 		} else if !logical {
@@ -513,14 +517,16 @@ func (o *orderer) spill(p *ast.Expr) {
 		return
 	}
 	def, use := o.variable(e, tv)
-	o.before = append(o.before, &ast.AssignStmt{Lhs: []ast.Expr{def}, TokPos: e.Pos(), Tok: token.DEFINE, Rhs: []ast.Expr{e}})
+	o.before = append(o.before,
+		&ast.AssignStmt{Lhs: []ast.Expr{def}, TokPos: e.Pos(), Tok: token.DEFINE, Rhs: []ast.Expr{e}})
 	*p = use
 }
 
 // convert spills a value that is converted to an interface, if the Go compiler copies it early.
 func (o *orderer) convert(p *ast.Expr, to types.Type) {
 	tv := o.info.Types[*p]
-	if tv.IsValue() && !tv.IsNil() && tv.Value == nil && types.IsInterface(to) && !types.IsInterface(tv.Type) && o.isCopied(*p, tv.Type) {
+	if tv.IsValue() && !tv.IsNil() && tv.Value == nil && types.IsInterface(to) && !types.IsInterface(tv.Type) &&
+		o.isCopied(*p, tv.Type) {
 		o.spill(p)
 	}
 }

@@ -33,7 +33,8 @@ func ParsePrefix(s string) (Prefix, error) {
 	}
 	p := Prefix{Scheme: u.Scheme, Host: u.Hostname(), Port: portOf(u), Path: u.EscapedPath()}
 	if rest, wild := strings.CutPrefix(p.Host, "*."); wild && !strings.Contains(rest, ".") || strings.Contains(rest, "*") {
-		return Prefix{}, fmt.Errorf("%q is too broad; * may only replace the labels before a domain, as in https://*.example.com/", s)
+		return Prefix{},
+			fmt.Errorf("%q is too broad; * may only replace the labels before a domain, as in https://*.example.com/", s)
 	}
 	return p, nil
 }

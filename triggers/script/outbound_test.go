@@ -77,7 +77,10 @@ func TestMalformedURLs(t *testing.T) {
 			t.Errorf("%s: %v, %v; want %q", url, u, err, want)
 		}
 	}
-	for _, prefix := range []string{"https://*.com/", "https://*/", "https://a.*.example.com/", "https://*a.example.com/", "https://a.example.com/?q", "a.example.com"} {
+	for _, prefix := range []string{
+		"https://*.com/", "https://*/", "https://a.*.example.com/", "https://*a.example.com/", "https://a.example.com/?q",
+		"a.example.com",
+	} {
 		if p, err := ParsePrefix(prefix); err == nil {
 			t.Errorf("%s is %v", prefix, p)
 		}
@@ -89,7 +92,8 @@ func TestOutboundDirectives(t *testing.T) {
 		return Parse("x", map[string]string{"x.go": "//wake:on arrive /**\n" + directives + "\npackage x\n"})
 	}
 	spec, err := parse("//wake:allow http https://a.example.com/ http://127.0.0.1:80/x\n//wake:allow http https://*.example.org\n//wake:secret key other.key")
-	if err != nil || strings.Join(spec.HTTP, " ") != "https://a.example.com/ http://127.0.0.1:80/x https://*.example.org" || strings.Join(spec.Secrets, " ") != "key other.key" {
+	if err != nil || strings.Join(spec.HTTP, " ") != "https://a.example.com/ http://127.0.0.1:80/x https://*.example.org" ||
+		strings.Join(spec.Secrets, " ") != "key other.key" {
 		t.Errorf("%+v, %v", spec, err)
 	}
 	for directive, want := range map[string]string{

@@ -31,8 +31,11 @@ func TestReleasedDirectives(t *testing.T) {
 			Events: []wake.EventType{"arrive", "create", "close", "rename", "remove", "attrib"},
 			Globs:  []string{"/in/**", "/more/*.{a,b}"}, Exclude: []string{"/in/not/**"},
 		}},
-		Budget:      wake.Budget{CPU: 2 * time.Second, Wall: 10 * time.Second, Memory: 64 << 20, Read: 1 << 30, Write: 2e9, Ops: 10000},
-		Concurrency: 3, Attempts: 9, Settle: 2 * time.Second, Every: "*/5 2 * * *", Batch: 100, BatchWait: 5 * time.Second, Idle: true,
+		Budget: wake.Budget{
+			CPU: 2 * time.Second, Wall: 10 * time.Second, Memory: 64 << 20, Read: 1 << 30, Write: 2e9, Ops: 10000,
+		},
+		Concurrency: 3, Attempts: 9, Settle: 2 * time.Second, Every: "*/5 2 * * *", Batch: 100,
+		BatchWait: 5 * time.Second, Idle: true,
 		Limits: []Limit{{Calls: 100, Per: time.Minute}, {CPU: 30 * time.Second, Per: time.Hour}}, Order: "directory",
 		HTTP: []string{"https://hooks.example.com/in/"}, Secrets: []string{"key", "other-key"},
 	}

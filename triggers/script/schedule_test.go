@@ -42,7 +42,10 @@ func TestSchedule(t *testing.T) {
 			t.Errorf("%s: next %v, want %s", tt.schedule, next, tt.next)
 		}
 	}
-	for _, bad := range []string{"", "* * * *", "* * * * * *", "61 * * * *", "@never", "@every", "@every 10ms", "@every 1.5s", "TZ=Asia/Tokyo 0 1 * * *", "0 0 30 2 *"} {
+	for _, bad := range []string{
+		"", "* * * *", "* * * * * *", "61 * * * *", "@never", "@every", "@every 10ms", "@every 1.5s",
+		"TZ=Asia/Tokyo 0 1 * * *", "0 0 30 2 *",
+	} {
 		if _, err := ParseSchedule(bad); err == nil {
 			t.Errorf("%q was accepted", bad)
 		}

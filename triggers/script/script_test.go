@@ -32,7 +32,9 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := (wake.Budget{CPU: 2 * time.Second, Wall: 90 * time.Second, Memory: 64 << 20, Read: 1 << 30, Write: 10e6, Ops: 17}); spec.Budget != want {
+	if want := (wake.Budget{
+		CPU: 2 * time.Second, Wall: 90 * time.Second, Memory: 64 << 20, Read: 1 << 30, Write: 10e6, Ops: 17,
+	}); spec.Budget != want {
 		t.Errorf("budget %+v", spec.Budget)
 	}
 	if spec.Name != "s" || spec.Concurrency != 3 || spec.Attempts != 9 || len(spec.Rules) != 2 || len(spec.Version) != 64 {
@@ -72,10 +74,12 @@ func TestParseWhen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if spec.Every != "*/5 2 * * *" || spec.Settle != 2*time.Second || spec.Batch != 100 || spec.BatchWait != 5*time.Second || !spec.Idle || spec.Order != "trigger" {
+	if spec.Every != "*/5 2 * * *" || spec.Settle != 2*time.Second || spec.Batch != 100 || spec.BatchWait != 5*time.Second ||
+		!spec.Idle || spec.Order != "trigger" {
 		t.Errorf("%+v", spec)
 	}
-	if l := spec.Limits; len(l) != 2 || l[0] != (Limit{Calls: 100, Per: time.Minute}) || l[1] != (Limit{CPU: 30 * time.Second, Per: time.Hour}) {
+	if l := spec.Limits; len(l) != 2 || l[0] != (Limit{Calls: 100, Per: time.Minute}) ||
+		l[1] != (Limit{CPU: 30 * time.Second, Per: time.Hour}) {
 		t.Errorf("%+v", l)
 	}
 	for args, want := range map[string]string{
@@ -90,17 +94,22 @@ func TestParseWhen(t *testing.T) {
 		wantError(t, "//wake:on arrive /**\n//wake:limit"+args+body, "s.go:"+want)
 	}
 	for _, line := range []string{"//wake:every @every 30s", "//wake:every   \"@every 30s\"  "} {
-		if spec, err = Parse("s", one(line+body)); err != nil || spec.Every != "@every 30s" || len(spec.Rules) != 0 || spec.Order != "file" {
+		if spec, err = Parse("s", one(line+body)); err != nil || spec.Every != "@every 30s" || len(spec.Rules) != 0 ||
+			spec.Order != "file" {
 			t.Errorf("%s: %+v, %v", line, spec, err)
 		}
 	}
-	batch := strings.Replace(body, "Handle(c *wake.Context, e wake.Event)", "HandleBatch(c *wake.Context, events []wake.Event)", 1)
-	if prog, err := Compile("s", one("//wake:on arrive /**\n//wake:batch 100 5s"+batch)); err != nil || prog.Spec.Handler() != "HandleBatch" {
+	batch := strings.Replace(body, "Handle(c *wake.Context, e wake.Event)",
+		"HandleBatch(c *wake.Context, events []wake.Event)", 1)
+	if prog, err := Compile("s", one("//wake:on arrive /**\n//wake:batch 100 5s"+batch)); err != nil ||
+		prog.Spec.Handler() != "HandleBatch" {
 		t.Error(err)
 	}
-	wantError(t, "//wake:on arrive /**"+batch, "s.go:2:1: the script needs a func Handle(c *wake.Context, e wake.Event) error; HandleBatch is for scripts with //wake:batch")
+	wantError(t, "//wake:on arrive /**"+batch,
+		"s.go:2:1: the script needs a func Handle(c *wake.Context, e wake.Event) error; HandleBatch is for scripts with //wake:batch")
 	wrong := strings.Replace(batch, "[]wake.Event", "wake.Event", 1)
-	wantError(t, "//wake:on arrive /**\n//wake:batch 100 5s"+wrong, "s.go:7:6: HandleBatch must be a func HandleBatch(c *wake.Context, events []wake.Event) error")
+	wantError(t, "//wake:on arrive /**\n//wake:batch 100 5s"+wrong,
+		"s.go:7:6: HandleBatch must be a func HandleBatch(c *wake.Context, events []wake.Event) error")
 }
 
 func TestDefaultsAndVersion(t *testing.T) {
@@ -149,9 +158,15 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on arrive x", `s.go:1:18: glob "x" does not start with /, the root of the file system; did you mean "/x"?`},
 		{"//wake:on arrive /x/", `s.go:1:18: no path can match "/x/"; did you mean "/x/**", for everything in that folder?`},
 		{"//wake:on arrive /x//y", `s.go:1:18: no path can match "/x//y"; did you mean "/x/y"?`},
-		{"//wake:on arrive /x/*,/y/{a,b}", `s.go:1:18: "/x/*,/y/{a,b}" is a single glob; separate globs with spaces, as in /x/* /y/{a,b} (or write \, if`},
+		{
+			"//wake:on arrive /x/*,/y/{a,b}",
+			`s.go:1:18: "/x/*,/y/{a,b}" is a single glob; separate globs with spaces, as in /x/* /y/{a,b} (or write \, if`,
+		},
 		{"//wake:on arrive /x/*, /y/*", `s.go:1:18: "/x/*," is a single glob; separate globs with spaces, as in /x/* (`},
-		{"//wake:on arrive /triggers/*", `s.go:1:18: glob "/triggers/*" matches nothing: changes in /triggers never wake a function`},
+		{
+			"//wake:on arrive /triggers/*",
+			`s.go:1:18: glob "/triggers/*" matches nothing: changes in /triggers never wake a function`,
+		},
 		{"//wake:on arrive /[a", `s.go:1:18: malformed glob "/[a"`},
 		{"//wake:on arrive !/x", "s.go:1:1: the rule has only exclusions"},
 		{"//wake:on arrive /x !/x", `s.go:1:1: "/x" is both included and excluded`},
@@ -166,7 +181,10 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on arrive /x\n//wake:budget memory=9999999999GiB", `s.go:2:15: memory: "9999999999GiB" is not a size`},
 		{"//wake:on arrive /x\n//wake:budget ops=many", `s.go:2:15: ops: "many" is not a number`},
 		{"//wake:on arrive /x\n//wake:budget cpu=1s cpu=2s", "s.go:2:22: budget cpu was already given at s.go:2:15"},
-		{"//wake:on arrive /x\n//wake:retry 1\n//wake:attempts 2", "s.go:2:1: //wake:retry is the old name of //wake:attempts; use only one of them"},
+		{
+			"//wake:on arrive /x\n//wake:retry 1\n//wake:attempts 2",
+			"s.go:2:1: //wake:retry is the old name of //wake:attempts; use only one of them",
+		},
 		{"//wake:on arrive /x\n//wake:retry 0", `s.go:2:14: "0" is not a number from 1 to 100`},
 		{"//wake:on arrive /x\n//wake:retry 1\n//wake:retry 2", "s.go:3:1: retry was already given at s.go:2:1"},
 		{"//wake:on arrive /x\n//wake:concurrency", "s.go:2:1: usage: //wake:concurrency NUMBER"},
@@ -176,7 +194,10 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:every @every 5ms", `s.go:1:14: "@every 5ms" is not a valid schedule: @every takes`},
 		{"//wake:every 5m", `s.go:1:14: "5m" is not a valid schedule: write @every 5m`},
 		{"//wake:every @hourly\n//wake:every @daily", "s.go:2:1: every was already given at s.go:1:1"},
-		{"//wake:every @hourly\n//wake:settle 2s", "s.go:2:1: //wake:settle applies to file events, but there is no //wake:on"},
+		{
+			"//wake:every @hourly\n//wake:settle 2s",
+			"s.go:2:1: //wake:settle applies to file events, but there is no //wake:on",
+		},
 		{"//wake:every @hourly\n//wake:batch 2 2s", "s.go:2:1: //wake:batch applies to file events"},
 		{"//wake:on arrive /x\n//wake:settle", "s.go:2:1: usage: //wake:settle"},
 		{"//wake:on arrive /x\n//wake:settle 2", `s.go:2:15: "2" is not a duration`},
@@ -189,7 +210,10 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on arrive /x\n//wake:idle\n//wake:idle", "s.go:3:1: idle was already given"},
 		{"//wake:on arrive /x\n//wake:order", "s.go:2:1: usage: //wake:order file|none|directory|trigger"},
 		{"//wake:on arrive /x\n//wake:order random", "s.go:2:1: usage: //wake:order"},
-		{"//wake:on arrive /x\n//wake:order trigger\n//wake:concurrency 2", "s.go:3:1: concurrency 2 contradicts //wake:order trigger"},
+		{
+			"//wake:on arrive /x\n//wake:order trigger\n//wake:concurrency 2",
+			"s.go:3:1: concurrency 2 contradicts //wake:order trigger",
+		},
 	} {
 		t.Run(tt.directives, func(t *testing.T) { wantError(t, tt.directives+body, tt.want) })
 	}
@@ -204,32 +228,82 @@ func TestRejected(t *testing.T) {
 		{"unused variable", head + handle + "x := 1; return nil }", "s.go:4:52: declared and not used: x"},
 		{"unused import", head + "import \"fmt\"\n" + handle + "return nil }", `s.go:4:8: "fmt" imported and not used`},
 		{"missing import", head + handle + "fmt.Println(); return nil }", `s.go:4:52: undefined: fmt: add import "fmt"`},
-		{"forbidden package without import", head + handle + "os.Exit(1); return nil }", "s.go:4:52: undefined: os, and package os is not available to scripts: use the methods"},
-		{"misspelled", head + handle + "c.Lgo(e.Path); return nil }", "s.go:4:54: c.Lgo undefined (type *wake.Context has no field or method Lgo) (did you mean Log?)"},
+		{
+			"forbidden package without import", head + handle + "os.Exit(1); return nil }",
+			"s.go:4:52: undefined: os, and package os is not available to scripts: use the methods",
+		},
+		{
+			"misspelled", head + handle + "c.Lgo(e.Path); return nil }",
+			"s.go:4:54: c.Lgo undefined (type *wake.Context has no field or method Lgo) (did you mean Log?)",
+		},
 		{"missing return", head + handle + "}", "s.go:4:52: missing return"},
 		{"no handler", head + "var _ *wake.Context", "s.go:2:1: the script needs a func Handle"},
-		{"wrong handler", head + "func Handle(c *wake.Context) error { return nil }", "s.go:4:6: Handle must be a func Handle"},
-		{"value context", head + "func Handle(c wake.Context, e wake.Event) error { return nil }", "s.go:4:6: Handle must be"},
+		{
+			"wrong handler", head + "func Handle(c *wake.Context) error { return nil }",
+			"s.go:4:6: Handle must be a func Handle",
+		},
+		{
+			"value context", head + "func Handle(c wake.Context, e wake.Event) error { return nil }",
+			"s.go:4:6: Handle must be",
+		},
 		{"no error", head + "func Handle(c *wake.Context, e wake.Event) { }", "s.go:4:6: Handle must be"},
-		{"os", head + "import \"os\"\n" + handle + "os.Exit(1); return nil }", `s.go:4:8: package "os" is not available to scripts: use the methods of wake.Context`},
-		{"net", head + "import \"net/http\"\n" + handle + "http.Get(``); return nil }", `s.go:4:8: package "net/http" is not available to scripts: use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX`},
-		{"unsafe", head + "import \"unsafe\"\n" + handle + "_ = unsafe.Sizeof(1); return nil }", `s.go:4:8: package "unsafe"`},
+		{
+			"os", head + "import \"os\"\n" + handle + "os.Exit(1); return nil }",
+			`s.go:4:8: package "os" is not available to scripts: use the methods of wake.Context`,
+		},
+		{
+			"net", head + "import \"net/http\"\n" + handle + "http.Get(``); return nil }",
+			`s.go:4:8: package "net/http" is not available to scripts: use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX`,
+		},
+		{
+			"unsafe", head + "import \"unsafe\"\n" + handle + "_ = unsafe.Sizeof(1); return nil }",
+			`s.go:4:8: package "unsafe"`,
+		},
 		{"syscall", head + "import \"syscall\"\n" + handle + "syscall.Exit(1); return nil }", `s.go:4:8: package "syscall"`},
-		{"reflect", head + "import \"reflect\"\n" + handle + "_ = reflect.ValueOf(1); return nil }", `s.go:4:8: package "reflect"`},
+		{
+			"reflect", head + "import \"reflect\"\n" + handle + "_ = reflect.ValueOf(1); return nil }",
+			`s.go:4:8: package "reflect"`,
+		},
 		{"runtime", head + "import \"runtime\"\n" + handle + "runtime.GC(); return nil }", `s.go:4:8: package "runtime"`},
 		{"cgo", head + "import \"C\"\n" + handle + "return nil }", `s.go:4:8: package "C"`},
 		{"embed", head + "import _ \"embed\"\n" + handle + "return nil }", `s.go:4:10: package "embed"`},
 		{"blank os", head + "import _ \"os\"\n" + handle + "return nil }", `s.go:4:10: package "os"`},
-		{"the API by its name", "//wake:on arrive /**\npackage main\nimport \"wake\"\n" + handle + "return nil }", `s.go:3:8: package "wake" is not available to scripts: its path is "github.com/wakefs/wakefs/triggers/wake"`},
-		{"third party", head + "import \"example.org/x\"\n" + handle + "return nil }", `s.go:4:8: package "example.org/x" is not available to scripts: only the standard library is supported`},
-		{"interpreter", head + "import \"github.com/traefik/yaegi/interp\"\n" + handle + "return nil }", `s.go:4:8: package "github.com/traefik/yaegi/interp"`},
+		{
+			"the API by its name", "//wake:on arrive /**\npackage main\nimport \"wake\"\n" + handle + "return nil }",
+			`s.go:3:8: package "wake" is not available to scripts: its path is "github.com/wakefs/wakefs/triggers/wake"`,
+		},
+		{
+			"third party", head + "import \"example.org/x\"\n" + handle + "return nil }",
+			`s.go:4:8: package "example.org/x" is not available to scripts: only the standard library is supported`,
+		},
+		{
+			"interpreter", head + "import \"github.com/traefik/yaegi/interp\"\n" + handle + "return nil }",
+			`s.go:4:8: package "github.com/traefik/yaegi/interp"`,
+		},
 		{"runtime of scripts", head + "import \"wakefs/rt\"\n" + handle + "return nil }", `s.go:4:8: package "wakefs/rt"`},
-		{"linkname", head + handle + "return nil }\n//go:linkname f runtime.f\nfunc f()", "s.go:5:1: //go:linkname is not available"},
+		{
+			"linkname", head + handle + "return nil }\n//go:linkname f runtime.f\nfunc f()",
+			"s.go:5:1: //go:linkname is not available",
+		},
 		{"no body", head + handle + "return nil }\nfunc f()", "s.go:5:1: func f has no body"},
-		{"host", head + handle + "wake.NewContext(nil, wake.Invocation{}); return nil }", "s.go:4:57: wake.NewContext is not available"},
-		{"timer", head + "import \"time\"\n" + handle + "time.AfterFunc(0, nil); return nil }", "s.go:5:57: time.AfterFunc is not available"},
-		{"files in template", head + "import `text/template`\n" + handle + "_, err := template.New(``).ParseFiles(`a`); return err }", "s.go:5:79: template.Template.ParseFiles is not available"},
-		{"type of package reflect", head + "import \"encoding/json\"\n" + handle + "var u json.UnmarshalTypeError; u.Type.Method(0); return nil }", "s.go:5:90: reflect.Type.Method is not available"},
+		{
+			"host", head + handle + "wake.NewContext(nil, wake.Invocation{}); return nil }",
+			"s.go:4:57: wake.NewContext is not available",
+		},
+		{
+			"timer", head + "import \"time\"\n" + handle + "time.AfterFunc(0, nil); return nil }",
+			"s.go:5:57: time.AfterFunc is not available",
+		},
+		{
+			"files in template",
+			head + "import `text/template`\n" + handle + "_, err := template.New(``).ParseFiles(`a`); return err }",
+			"s.go:5:79: template.Template.ParseFiles is not available",
+		},
+		{
+			"type of package reflect",
+			head + "import \"encoding/json\"\n" + handle + "var u json.UnmarshalTypeError; u.Type.Method(0); return nil }",
+			"s.go:5:90: reflect.Type.Method is not available",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) { wantError(t, tt.src, tt.want) })
 	}
@@ -241,7 +315,10 @@ func TestAccepted(t *testing.T) {
 	const handle = "func Handle(c *wake.Context, e wake.Event) error { "
 	for _, tt := range []struct{ name, src string }{
 		{"dot import", head + "import . \"fmt\"\n" + handle + "Println(); return nil }"},
-		{"errors.As", head + "import \"errors\"\n" + handle + "var t interface{ Timeout() bool }; errors.As(nil, &t); return nil }"},
+		{
+			"errors.As",
+			head + "import \"errors\"\n" + handle + "var t interface{ Timeout() bool }; errors.As(nil, &t); return nil }",
+		},
 		{"slices", head + "import \"slices\"\n" + handle + "slices.Sort([]int{}); return nil }"},
 		{"maps", head + "import \"maps\"\n" + handle + "maps.Clone(map[int]int{}); return nil }"},
 		{"generic func", head + handle + "return nil }\nfunc f[T any](x T) T { return x }"},
@@ -252,10 +329,16 @@ func TestAccepted(t *testing.T) {
 		{"select", head + handle + "go func() { select {} }(); return nil }"},
 		{"println", head + handle + "println(1); return nil }"},
 		{"method expression", head + "type T int\nfunc (T) M() {}\n" + handle + "_ = T.M; return nil }"},
-		{"value error", head + "type V struct{ x int }\nfunc (V) Error() string { return `` }\n" + handle + "var err error; _, ok := err.(V); c.Log(ok); return nil }"},
+		{
+			"value error", head + "type V struct{ x int }\nfunc (V) Error() string { return `` }\n" + handle +
+				"var err error; _, ok := err.(V); c.Log(ok); return nil }",
+		},
 		{"basic type in interface", head + "type V int\n" + handle + "switch any(1).(type) { case V: }; return nil }"},
 		{"recover elsewhere", head + "func f() { recover() }\n" + handle + "defer f(); return nil }"},
-		{"default case", head + handle + "switch { case e.Size == 1: default: case e.Size < 3: case e.Size < 5: }; return nil }"},
+		{
+			"default case",
+			head + handle + "switch { case e.Size == 1: default: case e.Size < 3: case e.Size < 5: }; return nil }",
+		},
 		{"default and fallthrough", head + handle + "switch e.Size { case 1: fallthrough; default: case 2: }; return nil }"},
 		{"comma-ok before a loop", head + handle + "m := map[int]int{}; for v, ok := m[1]; ok; { c.Log(v) }; return nil }"},
 		{"recursive type", head + "type F func() F\n" + handle + "return nil }"},
@@ -263,24 +346,61 @@ func TestAccepted(t *testing.T) {
 		{"embedded interface", head + "type I interface{ M() }\ntype T struct { I; n int }\n" + handle + "return nil }"},
 		{"embedded package interface", head + "import \"io\"\ntype T struct { io.Reader }\n" + handle + "return nil }"},
 		{"constant list", head + "const (\na, b = iota, 1\nc, d\n)\n" + handle + "return nil }"},
-		{"function as interface", head + "import \"io\"\ntype F func([]byte) (int, error)\nfunc (f F) Write(p []byte) (int, error) { return f(p) }\n" + handle + "var w io.Writer = F(nil); _ = w; return nil }"},
-		{"interface of the script", head + handle + "var err error; _, ok := err.(interface{ Timeout() bool }); _ = ok; return nil }"},
-		{"String inside", head + "import \"fmt\"\ntype L int\nfunc (L) String() string { return `` }\n" + handle + "fmt.Printf(`%d`, []L{}); fmt.Println([]L{}); return nil }"},
-		{"embedded in JSON", head + "import \"encoding/json\"\ntype B struct { N int }\ntype T struct { B }\n" + handle + "json.Marshal([]*T{}); return nil }"},
-		{"embedded in any in JSON", head + "import \"encoding/json\"\ntype B struct { N int }\ntype T struct { B }\n" + handle + "json.Marshal(map[string]any{`a`: T{}}); return nil }"},
-		{"embedded in template", head + "import (`io`; `text/template`)\ntype B struct { N int }\ntype T struct { B }\n" + handle + "return template.New(``).Execute(io.Discard, T{}) }"},
-		{"String in template", head + "import (`io`; `html/template`)\ntype L int\nfunc (L) String() string { return `` }\n" + handle + "return template.New(``).Execute(io.Discard, map[string]L{}) }"},
-		{"MarshalJSON inside", head + "import \"encoding/json\"\ntype D struct{ n int }\nfunc (D) MarshalJSON() ([]byte, error) { return nil, nil }\n" + handle + "json.Marshal([]D{}); return nil }"},
+		{
+			"function as interface",
+			head + "import \"io\"\ntype F func([]byte) (int, error)\nfunc (f F) Write(p []byte) (int, error) { return f(p) }\n" + handle + "var w io.Writer = F(nil); _ = w; return nil }",
+		},
+		{
+			"interface of the script",
+			head + handle + "var err error; _, ok := err.(interface{ Timeout() bool }); _ = ok; return nil }",
+		},
+		{
+			"String inside", head + "import \"fmt\"\ntype L int\nfunc (L) String() string { return `` }\n" + handle +
+				"fmt.Printf(`%d`, []L{}); fmt.Println([]L{}); return nil }",
+		},
+		{
+			"embedded in JSON", head + "import \"encoding/json\"\ntype B struct { N int }\ntype T struct { B }\n" +
+				handle + "json.Marshal([]*T{}); return nil }",
+		},
+		{
+			"embedded in any in JSON", head + "import \"encoding/json\"\ntype B struct { N int }\ntype T struct { B }\n" +
+				handle + "json.Marshal(map[string]any{`a`: T{}}); return nil }",
+		},
+		{
+			"embedded in template", head + "import (`io`; `text/template`)\ntype B struct { N int }\ntype T struct { B }\n" +
+				handle + "return template.New(``).Execute(io.Discard, T{}) }",
+		},
+		{
+			"String in template",
+			head + "import (`io`; `html/template`)\ntype L int\nfunc (L) String() string { return `` }\n" + handle +
+				"return template.New(``).Execute(io.Discard, map[string]L{}) }",
+		},
+		{
+			"MarshalJSON inside",
+			head + "import \"encoding/json\"\ntype D struct{ n int }\nfunc (D) MarshalJSON() ([]byte, error) { return nil, nil }\n" + handle + "json.Marshal([]D{}); return nil }",
+		},
 		{"interface key", head + "type I interface{ M() }\n" + handle + "_ = map[I]int{}; return nil }"},
-		{"variables of a later function", head + handle + "return nil }\nvar a, b = f()\nfunc f() (int, int) { return 1, 2 }"},
-		{"initialization order", head + handle + "return nil }\nvar a = f()\nvar b = 1\nfunc f() int { return g() }\nfunc g() int { return b }"},
-		{"deferred initialization", head + handle + "return nil }\nvar a = b\nvar b = 1\nvar x = f()\nfunc f() int { return a }"},
+		{
+			"variables of a later function",
+			head + handle + "return nil }\nvar a, b = f()\nfunc f() (int, int) { return 1, 2 }",
+		},
+		{
+			"initialization order",
+			head + handle + "return nil }\nvar a = f()\nvar b = 1\nfunc f() int { return g() }\nfunc g() int { return b }",
+		},
+		{
+			"deferred initialization",
+			head + handle + "return nil }\nvar a = b\nvar b = 1\nvar x = f()\nfunc f() int { return a }",
+		},
 		{"comma-ok with var", head + handle + "var v, ok = map[int]int{}[1]; c.Log(v, ok); return nil }"},
 		{"type that hides another", head + "type T int\n" + handle + "type T struct{ n int }; c.Log(T{1}.n); return nil }"},
 		{"var with a literal", head + handle + "return nil }\nvar a, b = 1, []int{1}"},
 		{"range into an element", head + handle + "var xs [1]int; for xs[0] = range []int{1} { }; return nil }"},
 		{"break of select", head + handle + "select { case <-make(chan int): if e.Size > 1 { break } }; return nil }"},
-		{"deferred results", head + "func f() (int, int) { return 1, 2 }\nfunc g(a, b int) {}\n" + handle + "defer g(f()); return nil }"},
+		{
+			"deferred results", head + "func f() (int, int) { return 1, 2 }\nfunc g(a, b int) {}\n" + handle +
+				"defer g(f()); return nil }",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if _, err := Compile("s", one(tt.src)); err != nil {
@@ -298,25 +418,77 @@ func TestSeveralFiles(t *testing.T) {
 		want  string // "" if they are accepted
 	}{
 		{"", map[string]string{"s.go": main, "b.go": "package b"}, "s.go:2:1: package main; expected package b"},
-		{"helper", map[string]string{"s.go": main, "b.go": "package main\n\nimport \"strings\"\n\nfunc Up(s string) string { return strings.ToUpper(s) }"}, ""},
-		{"imports grouped", map[string]string{"s.go": main, "b.go": "/* one */ package main; import (\n\"strings\"; \"fmt\"\n)\nvar _ = fmt.Sprint(strings.ToUpper(``))"}, ""},
-		{"same import", map[string]string{"s.go": main, "b.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, ""},
-		{"blank imports", map[string]string{"s.go": main, "b.go": "package main\nimport _ \"image/png\"", "c.go": "package main\nimport _ \"image/jpeg\""}, ""},
+		{
+			"helper", map[string]string{
+				"s.go": main,
+				"b.go": "package main\n\nimport \"strings\"\n\nfunc Up(s string) string { return strings.ToUpper(s) }",
+			}, "",
+		},
+		{
+			"imports grouped", map[string]string{
+				"s.go": main,
+				"b.go": "/* one */ package main; import (\n\"strings\"; \"fmt\"\n)\nvar _ = fmt.Sprint(strings.ToUpper(``))",
+			}, "",
+		},
+		{
+			"same import", map[string]string{
+				"s.go": main, "b.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()",
+				"c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()",
+			}, "",
+		},
+		{
+			"blank imports", map[string]string{
+				"s.go": main, "b.go": "package main\nimport _ \"image/png\"",
+				"c.go": "package main\nimport _ \"image/jpeg\"",
+			}, "",
+		},
 		{"only imports", map[string]string{"s.go": main, "b.go": "package main"}, ""},
 		{"tests are ignored", map[string]string{"s.go": main, "b_test.go": "package other"}, ""},
-		{"one name, two packages", map[string]string{"s.go": main, "b.go": "package main\nimport \"text/tabwriter\"\nvar _ tabwriter.Writer", "c.go": "package main\nimport tabwriter \"fmt\"\nvar _ = tabwriter.Sprint()"}, ""},
-		{"unused import", map[string]string{"s.go": main, "b.go": "package main\nimport \"fmt\"", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, "b.go:2:8: \"fmt\" imported and not used"},
-		{"import of another file", map[string]string{"s.go": main, "b.go": "package main\nvar _ = fmt.Sprint()", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, "b.go:2:9: undefined: fmt"},
-		{"import hides a name of another file", map[string]string{"s.go": main, "b.go": "package main\nfunc f(fmt int) int { return fmt }", "c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()"}, ""},
-		{"type error", map[string]string{"s.go": main, "b.go": "package main\n\nvar x int =\n\t``"}, "b.go:4:2: cannot use ``"},
+		{
+			"one name, two packages", map[string]string{
+				"s.go": main, "b.go": "package main\nimport \"text/tabwriter\"\nvar _ tabwriter.Writer",
+				"c.go": "package main\nimport tabwriter \"fmt\"\nvar _ = tabwriter.Sprint()",
+			}, "",
+		},
+		{
+			"unused import", map[string]string{
+				"s.go": main, "b.go": "package main\nimport \"fmt\"",
+				"c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()",
+			}, "b.go:2:8: \"fmt\" imported and not used",
+		},
+		{
+			"import of another file", map[string]string{
+				"s.go": main, "b.go": "package main\nvar _ = fmt.Sprint()",
+				"c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()",
+			}, "b.go:2:9: undefined: fmt",
+		},
+		{
+			"import hides a name of another file", map[string]string{
+				"s.go": main, "b.go": "package main\nfunc f(fmt int) int { return fmt }",
+				"c.go": "package main\nimport \"fmt\"\nvar _ = fmt.Sprint()",
+			}, "",
+		},
+		{
+			"type error", map[string]string{"s.go": main, "b.go": "package main\n\nvar x int =\n\t``"},
+			"b.go:4:2: cannot use ``",
+		},
 		{"declared twice", map[string]string{"s.go": main, "b.go": "package main\nfunc Handle() {}"}, "Handle redeclared"},
-		{"directive", map[string]string{"s.go": main, "b.go": "//wake:idle\npackage main"}, "b.go:1:1: directives must be in s.go"},
+		{
+			"directive", map[string]string{"s.go": main, "b.go": "//wake:idle\npackage main"},
+			"b.go:1:1: directives must be in s.go",
+		},
 		{"no main", map[string]string{"a.go": main, "b.go": "package main"}, "s.go is missing"},
 		{"no file", map[string]string{}, "there is no Go file"},
 		{"no Go file", map[string]string{"x.txt": ""}, "not the name of a Go file"},
 		{"path", map[string]string{"../x.go": "package x"}, "not the name of a Go file"},
-		{"not text", map[string]string{"s.go": main, "b.go": "package main\n\nconst b = `\xff`"}, "b.go:3:12: illegal UTF-8"},
-		{"not text in a comment", map[string]string{"s.go": main, "b.go": "package main // \xff"}, "b.go:1:17: illegal UTF-8"},
+		{
+			"not text", map[string]string{"s.go": main, "b.go": "package main\n\nconst b = `\xff`"},
+			"b.go:3:12: illegal UTF-8",
+		},
+		{
+			"not text in a comment", map[string]string{"s.go": main, "b.go": "package main // \xff"},
+			"b.go:1:17: illegal UTF-8",
+		},
 		{"too large", map[string]string{"x.go": strings.Repeat("/", MaxSource+1)}, "larger than"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -53,9 +53,11 @@ func TestTemporary(t *testing.T) {
 			}
 		}
 	}
-	if not := spec.Rules[0].Exclude; len(not) != 2 || ExclusionText(not[0]) != "/in/old/**" || ExclusionText(not[1]) != "temporary" {
+	if not := spec.Rules[0].Exclude; len(not) != 2 || ExclusionText(not[0]) != "/in/old/**" ||
+		ExclusionText(not[1]) != "temporary" {
 		t.Errorf("%q", not)
 	}
 	wantError(t, "//wake:on arrive !temporary"+body, "s.go:1:1: the rule has only exclusions")
-	wantError(t, "//wake:on arrive /** temporary"+body, `s.go:1:22: glob "temporary" does not start with /; to exclude temporary files, write !temporary`)
+	wantError(t, "//wake:on arrive /** temporary"+body,
+		`s.go:1:22: glob "temporary" does not start with /; to exclude temporary files, write !temporary`)
 }

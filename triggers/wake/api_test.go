@@ -23,7 +23,8 @@ var release = flag.String("release", "", "write what scripts and their tests may
 func TestReleasedAPI(t *testing.T) {
 	now := append(api(t, "."), api(t, "waketest")...)
 	if *release != "" {
-		if err := os.WriteFile(filepath.Join("testdata/released", *release+".txt"), []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join("testdata/released", *release+".txt"), []byte(strings.Join(now, "\n")+"\n"),
+			0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -166,7 +167,10 @@ func typeAPI(s *ast.TypeSpec, add func(string, ...any)) {
 // TestImports keeps the dependencies of package wake small: users download them to test a function,
 // and should not need a database.
 func TestImports(t *testing.T) {
-	allowed := []string{"github.com/bmatcuk/doublestar/v4", "github.com/wakefs/wakefs/triggers/wake", "golang.org/x/image", "golang.org/x/text"}
+	allowed := []string{
+		"github.com/bmatcuk/doublestar/v4", "github.com/wakefs/wakefs/triggers/wake",
+		"golang.org/x/image", "golang.org/x/text",
+	}
 	for _, pattern := range []string{"*.go", "waketest/*.go"} {
 		names, err := filepath.Glob(pattern)
 		if err != nil || len(names) == 0 {
@@ -179,7 +183,9 @@ func TestImports(t *testing.T) {
 			}
 			for _, i := range f.Imports {
 				path := strings.Trim(i.Path.Value, `"`)
-				module := slices.ContainsFunc(allowed, func(m string) bool { return path == m || strings.HasPrefix(path, m+"/") })
+				module := slices.ContainsFunc(allowed, func(m string) bool {
+					return path == m || strings.HasPrefix(path, m+"/")
+				})
 				if strings.Contains(path, ".") && !module && !strings.HasSuffix(name, "_test.go") {
 					t.Errorf("%s imports %s, which every user who tests a function would have to download", name, path)
 				}

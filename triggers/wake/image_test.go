@@ -83,7 +83,8 @@ func TestThumbnailUpright(t *testing.T) {
 			if err != nil || format != "jpeg" {
 				t.Fatal(format, err)
 			}
-			if got := corners(m); got != want || max(m.Bounds().Dx(), m.Bounds().Dy()) != longer || (m.Bounds().Dx() < longer) != (i >= 4) {
+			if got := corners(m); got != want || max(m.Bounds().Dx(), m.Bounds().Dy()) != longer ||
+				(m.Bounds().Dx() < longer) != (i >= 4) {
 				t.Errorf("orientation %d: %s, %v; want %s", i+1, got, m.Bounds(), want)
 			}
 		}
@@ -116,8 +117,10 @@ func TestThumbnailEXIFInOtherFormats(t *testing.T) {
 		content string
 		tall    bool
 	}{
-		"png": {chunk(exifOf(6)), true}, "webp": {riff(exifOf(8)), true}, "webp, marked": {riff("Exif\x00\x00" + exifOf(5)), true}, "tiff": {turned, true},
-		"no such orientation": {chunk(exifOf(9)), false}, "cut": {chunk(exifOf(6)[:20]), false}, "empty": {chunk(""), false}, "no TIFF": {riff(strings.Repeat("x", 40)), false},
+		"png": {chunk(exifOf(6)), true}, "webp": {riff(exifOf(8)), true},
+		"webp, marked": {riff("Exif\x00\x00" + exifOf(5)), true}, "tiff": {turned, true},
+		"no such orientation": {chunk(exifOf(9)), false}, "cut": {chunk(exifOf(6)[:20]), false}, "empty": {chunk(""), false},
+		"no TIFF": {riff(strings.Repeat("x", 40)), false},
 	} {
 		w := waketest.New(t, map[string]string{"/p": tt.content})
 		if err := w.Thumbnail("/p", "/t", 20); err != nil {
@@ -166,7 +169,8 @@ func thumbnailOf(t *testing.T, name, content, want string) {
 // TestThumbnailMemoryBudget checks that an image is decoded only if it fits in the memory budget.
 func TestThumbnailMemoryBudget(t *testing.T) {
 	var small, large bytes.Buffer
-	if err := errors.Join(png.Encode(&small, image.NewGray(image.Rect(0, 0, 1000, 1000))), png.Encode(&large, quarters(1000, 1000))); err != nil {
+	if err := errors.Join(png.Encode(&small, image.NewGray(image.Rect(0, 0, 1000, 1000))),
+		png.Encode(&large, quarters(1000, 1000))); err != nil {
 		t.Fatal(err)
 	}
 	host := waketest.NewHost(map[string]string{"/grey.png": small.String(), "/colours.png": large.String()}, nil)

@@ -59,7 +59,8 @@ func TestSeveralSources(t *testing.T) {
 			t.Fatal(err)
 		}
 		info, err := w.Stat("/table")
-		if got := (owned{info.UID(), info.GID(), info.Mode().Perm()}); err != nil || got != tt.want || w.Read("/table") != "new" {
+		if got := (owned{info.UID(), info.GID(), info.Mode().Perm()}); err != nil || got != tt.want ||
+			w.Read("/table") != "new" {
 			t.Errorf("%+v with %+v is %+v, want %+v; %v", tt.table, tt.source, got, tt.want, err)
 		}
 	}

@@ -86,7 +86,8 @@ func digits(s string) bool { return strings.Trim(s, "0123456789") == "" }
 
 func atClock(day time.Time, clock string) (time.Time, bool) {
 	t, err := time.Parse("15:04:05"[:len(clock)], clock)
-	return day.Add(time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute + time.Duration(t.Second())*time.Second), err == nil
+	return day.Add(time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute +
+		time.Duration(t.Second())*time.Second), err == nil
 }
 
 // zone parses the time zone in s, the text after HH:MM, and returns its offset east of UTC. It

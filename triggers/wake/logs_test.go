@@ -34,7 +34,10 @@ func TestLogLines(t *testing.T) {
 		{`{"time":"2026-01-02T10:00:01.000Z","level":"WARN","msg":"no"}`, "2026-01-02 10:00:01", "warning"},
 		{`{"level":"error","ts":1767348001.5,"msg":"at 2025-01-01 11:11:11"}`, "2026-01-02 10:00:01", "error"},
 		{`{"level":50,"time":1767348001500,"msg":"no"}`, "2026-01-02 10:00:01", "error"},
-		{`{"msg": "2025-01-01 11:11", "@timestamp": "2026-01-02T10:00:01Z", "severity": "INFO"}`, "2026-01-02 10:00:01", "info"},
+		{
+			`{"msg": "2025-01-01 11:11", "@timestamp": "2026-01-02T10:00:01Z", "severity": "INFO"}`,
+			"2026-01-02 10:00:01", "info",
+		},
 		{"02.01.2026 10:00:01 Fehler", "2026-01-02 10:00:01", ""},
 		{"E0102 10:00:01.123456    1234 main.go:12] no", "2026-01-02 10:00:01", "error"},
 		{"F0102 10:00:01.123456    1234 main.go:12] no", "2026-01-02 10:00:01", "error"},
@@ -59,7 +62,8 @@ func TestLogLines(t *testing.T) {
 		w := waketest.New(t, map[string]string{"/log": tt.line + "\n"})
 		n := 0
 		err := w.EachLogLine("/log", func(l wake.LogLine) error {
-			if n++; l.Text != tt.line || l.Time.Format("2006-01-02 15:04:05") != tt.time || l.Level != tt.level || l.First == l.Time.IsZero() {
+			if n++; l.Text != tt.line || l.Time.Format("2006-01-02 15:04:05") != tt.time || l.Level != tt.level ||
+				l.First == l.Time.IsZero() {
 				t.Errorf("%+v, want %s, %q", l, tt.time, tt.level)
 			}
 			return nil
@@ -72,7 +76,8 @@ func TestLogLines(t *testing.T) {
 
 // TestLogTimeZones parses the same instant as three programs write it.
 func TestLogTimeZones(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/log": "2026-03-01T01:30:00+02:00 a\n2026-02-28T23:30:00Z b\n" + `{"ts":1772321400,"msg":"c"}`})
+	w := waketest.New(t,
+		map[string]string{"/log": "2026-03-01T01:30:00+02:00 a\n2026-02-28T23:30:00Z b\n" + `{"ts":1772321400,"msg":"c"}`})
 	err := w.EachLogLine("/log", func(l wake.LogLine) error {
 		if got := l.Time.Format("2006-01-02 15:04 MST"); got != "2026-02-28 23:30 UTC" {
 			t.Errorf("%s: %s", l.Text, got)

@@ -43,7 +43,8 @@ func TestGrep(t *testing.T) {
 			return stop
 		})
 	}
-	if err := find(`(\S+) ([45]\d\d)$`, nil); err != nil || fmt.Sprint(got) != "[{2 GET /b 404 [/b 404 /b 404]} {3 POST /c 500 [/c 500 /c 500]}]" {
+	if err := find(`(\S+) ([45]\d\d)$`, nil); err != nil ||
+		fmt.Sprint(got) != "[{2 GET /b 404 [/b 404 /b 404]} {3 POST /c 500 [/c 500 /c 500]}]" {
 		t.Error(got, err)
 	}
 	if err := find("GET", fs.SkipAll); err != nil || len(got) != 1 {
@@ -67,7 +68,10 @@ func TestEachCSV(t *testing.T) {
 		{"", "[]", ""},
 		{"a,b\n", "[]", ""},
 		{"a,b\n1,2\n1\n", "[map[a:1 b:2]]", "read /f: not in the expected format: record on line 3: wrong number of fields"},
-		{"a\n\"x", "[]", "read /f: not in the expected format: parse error on line 2, column 3: extraneous or missing \" in quoted-field"},
+		{
+			"a\n\"x", "[]",
+			"read /f: not in the expected format: parse error on line 2, column 3: extraneous or missing \" in quoted-field",
+		},
 	} {
 		w := waketest.New(t, map[string]string{"/f": tt.text})
 		got := []map[string]string{}
@@ -75,7 +79,8 @@ func TestEachCSV(t *testing.T) {
 			got = append(got, row)
 			return nil
 		})
-		if fmt.Sprint(got) != tt.want || tt.err == "" != (err == nil) || err != nil && (err.Error() != tt.err || !errors.Is(err, wake.ErrFormat)) {
+		if fmt.Sprint(got) != tt.want || tt.err == "" != (err == nil) ||
+			err != nil && (err.Error() != tt.err || !errors.Is(err, wake.ErrFormat)) {
 			t.Errorf("%q: %v, %v", tt.text, got, err)
 		}
 	}
@@ -84,10 +89,19 @@ func TestEachCSV(t *testing.T) {
 var jsonTests = []struct{ text, records, csv, err string }{
 	{"", "[]", "", ""},
 	{" \n", "[]", "", ""},
-	{"{\"a\":1,\"b\":\"x\"}\n{\"b\":null,\"c\":[1, 2]}\n", "[map[a:1 b:x] map[b:<nil> c:[1 2]]]", "a,b,c\n1,x,\n,,\"[1,2]\"\n", ""},
-	{"[{\"b\":12345678901234567890,\"a\":{\"n\": true}},\n{}]", "[map[a:map[n:true] b:1.2345678901234567e+19] map[]]", "b,a\n12345678901234567890,\"{\"\"n\"\":true}\"\n,\n", ""},
+	{
+		"{\"a\":1,\"b\":\"x\"}\n{\"b\":null,\"c\":[1, 2]}\n", "[map[a:1 b:x] map[b:<nil> c:[1 2]]]",
+		"a,b,c\n1,x,\n,,\"[1,2]\"\n", "",
+	},
+	{
+		"[{\"b\":12345678901234567890,\"a\":{\"n\": true}},\n{}]", "[map[a:map[n:true] b:1.2345678901234567e+19] map[]]",
+		"b,a\n12345678901234567890,\"{\"\"n\"\":true}\"\n,\n", "",
+	},
 	{"[{\"a\":1},{\"b\":2}]", "[map[a:1] map[b:2]]", "a,b\n1,\n,2\n", ""},
-	{"{\"id\":1,\"name\":\"Ada\"}\n{\"id\":2,\"mail\":\"b@x\",\"name\":\"Bob\"}", "[map[id:1 name:Ada] map[id:2 mail:b@x name:Bob]]", "id,name,mail\n1,Ada,\n2,Bob,b@x\n", ""},
+	{
+		"{\"id\":1,\"name\":\"Ada\"}\n{\"id\":2,\"mail\":\"b@x\",\"name\":\"Bob\"}",
+		"[map[id:1 name:Ada] map[id:2 mail:b@x name:Bob]]", "id,name,mail\n1,Ada,\n2,Bob,b@x\n", "",
+	},
 	{"{}{\"a\":null}{\"a\":2}", "[map[] map[a:<nil>] map[a:2]]", "a\n\"\"\n\"\"\n2\n", ""},
 	{"{\"a\":1}{\"b\":2}{", "[map[a:1] map[b:2]]", "a,b\n1,\n,2\n", "record 3: unexpected EOF"},
 	{"[]", "[]", "", ""},
@@ -124,7 +138,8 @@ func TestEachJSON(t *testing.T) {
 		t.Error(rows, err, w.Read("/g"))
 	}
 	n := 0
-	if err := w.EachJSON("/f", func(map[string]any) error { n++; return fmt.Errorf("own: %w", wake.ErrFormat) }); n != 1 || err.Error() != "own: not in the expected format" {
+	if err := w.EachJSON("/f", func(map[string]any) error { n++; return fmt.Errorf("own: %w", wake.ErrFormat) }); n != 1 ||
+		err.Error() != "own: not in the expected format" {
 		t.Error(n, err)
 	}
 	if err := w.EachJSON("/f", func(map[string]any) error { n++; return fs.SkipAll }); n != 2 || err != nil {
@@ -144,7 +159,9 @@ func TestLateColumns(t *testing.T) {
 
 func bad(t *testing.T, text, want string, err error) {
 	t.Helper()
-	if want == "" != (err == nil) || err != nil && (!strings.HasPrefix(err.Error(), "read /f: not in the expected format: "+want) || !errors.Is(err, wake.ErrFormat)) {
+	if want == "" != (err == nil) ||
+		err != nil && (!strings.HasPrefix(err.Error(), "read /f: not in the expected format: "+want) ||
+			!errors.Is(err, wake.ErrFormat)) {
 		t.Errorf("%q: %v; want %q", text, err, want)
 	}
 }
@@ -156,8 +173,10 @@ func TestHash(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range []string{
-		"900150983cd24fb0d6963f7d28e17f72", "a9993e364706816aba3e25717850c26c9cd0d89d", "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
-		"ddaf35a193617abacc417349ae20413112e6fa4e89a97ea2", "3a985da74fe225b2045c172d6bd390bd855f086e3e9d525b46bfe24511431532", "352441c2", "364b3fb7", "e71fa2190541574b",
+		"900150983cd24fb0d6963f7d28e17f72", "a9993e364706816aba3e25717850c26c9cd0d89d",
+		"ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
+		"ddaf35a193617abacc417349ae20413112e6fa4e89a97ea2",
+		"3a985da74fe225b2045c172d6bd390bd855f086e3e9d525b46bfe24511431532", "352441c2", "364b3fb7", "e71fa2190541574b",
 	} {
 		if !strings.HasPrefix(got[i], want) {
 			t.Errorf("%d: %s, want %s", i, got[i], want)

@@ -291,11 +291,13 @@ func layOut(sample []byte, comma rune, whole, given bool) layout {
 		}
 	}
 	switch {
-	case header > 0 && len(rows)-header > 1 && len(rows[header].fields) > 1 && areNames(rows[header].fields) && isTitle(rows[:header], rows[header:]):
+	case header > 0 && len(rows)-header > 1 && len(rows[header].fields) > 1 && areNames(rows[header].fields) &&
+		isTitle(rows[:header], rows[header:]):
 		l.sure, l.line = titled, rows[header].line
 	case start == 0 && l.width > 1:
 		l.sure = regular
-		if filled(rows[0].fields)+1 < filled(rows[header].fields) && areNames(rows[header].fields) && hasNumbersBelow(rows[header:]) {
+		if filled(rows[0].fields)+1 < filled(rows[header].fields) && areNames(rows[header].fields) &&
+			hasNumbersBelow(rows[header:]) {
 			l.ambiguity = fmt.Errorf("line %d: %.80q lacks column names, but line %d has them; "+
 				"remove one of the two lines",
 				l.line, strings.Join(rows[0].fields, string(comma)), rows[header].line)
@@ -327,7 +329,8 @@ func sampleRows(sample []byte, comma rune, whole bool) []row {
 		fields, err := in.Read()
 		line := 0
 		if bareQuote(err) {
-			if fields = splitLine(bytes.TrimLeft(sample[start:in.InputOffset()], "\r\n"), comma, in.TrimLeadingSpace); fields != nil {
+			if fields = splitLine(bytes.TrimLeft(sample[start:in.InputOffset()], "\r\n"), comma,
+				in.TrimLeadingSpace); fields != nil {
 				line, err = err.(*csv.ParseError).Line, nil
 			}
 		} else if err == nil {

@@ -120,12 +120,24 @@ func TestUnusualCSV(t *testing.T) {
 func TestAmbiguousCSV(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"a,b;c\n1,2;3\n", `line 1: "a,b;c" could be separated by ',' or by ';'; add a line such as sep=; above it`},
-		{"name\nAda,Ulm\nBob,Bonn\n", `line 1: "name" could be a title or an incomplete header, because line 2 has 2 fields; put an empty line below a title, or name all columns`},
-		{"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n", `line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines`},
+		{
+			"name\nAda,Ulm\nBob,Bonn\n",
+			`line 1: "name" could be a title or an incomplete header, because line 2 has 2 fields; put an empty line below a title, or name all columns`,
+		},
+		{
+			"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n",
+			`line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines`,
+		},
 		{"a,b\nÄ,ö\nJos\xe9,2\n", `line 3: "Jos\xe9" is not UTF-8, unlike the rest of the file; save the file as UTF-8`},
 		{"a,b\n1,W\xb3adys\xb3aw\n", `line 2: "W\xb3adys\xb3aw" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
-		{"a,b\n1,\xcc\xee\xf1\xea\xe2\xe0\n", `line 2: "\xcc\xee\xf1\xea\xe2\xe0" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
-		{"a,b\n1,\xc1\xc0\xbe\xb9\xb6\xf4\n", `line 2: "\xc1\xc0\xbe\xb9\xb6\xf4" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
+		{
+			"a,b\n1,\xcc\xee\xf1\xea\xe2\xe0\n",
+			`line 2: "\xcc\xee\xf1\xea\xe2\xe0" is neither UTF-8 nor Windows-1252; save the file as UTF-8`,
+		},
+		{
+			"a,b\n1,\xc1\xc0\xbe\xb9\xb6\xf4\n",
+			`line 2: "\xc1\xc0\xbe\xb9\xb6\xf4" is neither UTF-8 nor Windows-1252; save the file as UTF-8`,
+		},
 		{"a;b\n1;2,5\n2;3,5;x\n", "record on line 3: wrong number of fields"},
 		{"a\n1,2\n3,4\n", "record on line 2: wrong number of fields (the first of 2 skipped records)"},
 		{"sep=;\na;b\n1\n", "record on line 3: wrong number of fields"},
@@ -145,12 +157,21 @@ func TestMalformedCSVRecords(t *testing.T) {
 		{"t,v\n1,2\n3,4\n5", "[map[t:1 v:2] map[t:3 v:4]]", "2", "record on line 4: wrong number of fields"},
 		{"t,v\n1,2\n3,\"4", "[map[t:1 v:2]]", "1", "parse error on line 3, column 5: " + quote},
 		{"t,v\n1,\"2\" x\n3,4\n5,6\n", "[map[t:3 v:4] map[t:5 v:6]]", "2", "parse error on line 2, column 5: " + quote},
-		{"t,v\n1\n3,4\n5\n", "[map[t:3 v:4]]", "1", "record on line 2: wrong number of fields (the first of 2 skipped records)"},
-		{"t,v\n1,2\n" + strings.Repeat("1\n", 200) + "3,4\n", "[map[t:1 v:2]]", "1", "record on line 3: wrong number of fields (the first of 100 skipped records, and the rest of the file)"},
+		{
+			"t,v\n1\n3,4\n5\n", "[map[t:3 v:4]]", "1",
+			"record on line 2: wrong number of fields (the first of 2 skipped records)",
+		},
+		{
+			"t,v\n1,2\n" + strings.Repeat("1\n", 200) + "3,4\n", "[map[t:1 v:2]]", "1",
+			"record on line 3: wrong number of fields (the first of 100 skipped records, and the rest of the file)",
+		},
 		{"t,v\n1,5\" pipe\n3,4\n", "[map[t:1 v:5\" pipe] map[t:3 v:4]]", "2", ""},
 		{"t;v;w\n\"a;\"\"b\"\"\";5\" x 3\";\"\"\r\n", "[map[t:a;\"b\" v:5\" x 3\" w:]]", "1", ""},
 		{"For 5\" pipes\n\nt,v\n1,2\n3,4\n", "[map[t:1 v:2] map[t:3 v:4]]", "2", ""},
-		{"t,v\n1,5\" pipe,\"x\n3,4\n", "[map[t:3 v:4]]", "1", "parse error on line 2, column 4: bare \" in non-quoted-field"},
+		{
+			"t,v\n1,5\" pipe,\"x\n3,4\n", "[map[t:3 v:4]]", "1",
+			"parse error on line 2, column 4: bare \" in non-quoted-field",
+		},
 	} {
 		got, err := rows(t, tt.text)
 		if tt.err != "" {
@@ -161,7 +182,8 @@ func TestMalformedCSVRecords(t *testing.T) {
 		}
 		w := waketest.New(t, map[string]string{"/f": tt.text})
 		n, err := w.CSVToJSON("/f", "/g")
-		if !json.Valid([]byte(w.Read("/g"))) || fmt.Sprint(n) != tt.json || err != nil && err.Error() != tt.err || (err == nil) != (tt.err == "") {
+		if !json.Valid([]byte(w.Read("/g"))) || fmt.Sprint(n) != tt.json || err != nil && err.Error() != tt.err ||
+			(err == nil) != (tt.err == "") {
 			t.Errorf("%.40q as JSON: %d, %v, %s", tt.text, n, err, w.Read("/g"))
 		}
 	}
@@ -235,7 +257,8 @@ func TestTextEncodings(t *testing.T) {
 	// In plain text, an unknown encoding is not an error: the bytes pass through.
 	w = waketest.New(t, map[string]string{"/f": "ä b\xffc\n\x00\x01\xe4"})
 	var got []string
-	if err := w.EachLine("/f", func(line string) error { got = append(got, line); return nil }); err != nil || fmt.Sprintf("%q", got) != `["ä b\xffc" "\x00\x01\xe4"]` {
+	if err := w.EachLine("/f", func(line string) error { got = append(got, line); return nil }); err != nil ||
+		fmt.Sprintf("%q", got) != `["ä b\xffc" "\x00\x01\xe4"]` {
 		t.Errorf("%q, %v", got, err)
 	}
 }

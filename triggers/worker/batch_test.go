@@ -64,7 +64,8 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	if _, err := p.InvokeBatch(t.Context(), prog, nil, 1, prog.Spec.Budget, nil); err == nil {
 		t.Error("a call without events was accepted")
 	}
-	single, err := script.Compile("s", map[string]string{"s.go": "//wake:on arrive /**\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc Handle(c *wake.Context, e wake.Event) error { return nil }\n"})
+	single, err := script.Compile("s",
+		map[string]string{"s.go": "//wake:on arrive /**\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc Handle(c *wake.Context, e wake.Event) error { return nil }\n"})
 	if err != nil {
 		t.Fatal(err)
 	}

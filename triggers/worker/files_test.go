@@ -43,7 +43,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"a 4 sum z x,y,0,1\n", "z.go:13: panic: assignment to entry in nil map\n\tz.go:13: in boom", "sum.go:15: in Handle"} {
+	for _, want := range []string{
+		"a 4 sum z x,y,0,1\n", "z.go:13: panic: assignment to entry in nil map\n\tz.go:13: in boom", "sum.go:15: in Handle",
+	} {
 		if out.Result != Panicked || !strings.Contains(out.Output, want) {
 			t.Errorf("no %q: %+v", want, out)
 		}

@@ -21,7 +21,10 @@ func TestHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		node, worker := os.NewFile(uintptr(fds[0]), "node"), os.NewFile(uintptr(fds[1]), "worker")
-		s := &server{host: waketest.NewHost(nil, nil), budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: newConn(node)}
+		s := &server{
+			host:   waketest.NewHost(nil, nil),
+			budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: newConn(node),
+		}
 		ended := make(chan error, 1)
 		go func() {
 			for {

@@ -19,7 +19,10 @@ func TestLoad(t *testing.T) {
 		reason    string
 	}{
 		{"good", "var n = 1\n" + handle, Succeeded, ""},
-		{"panic", "var n = f(nil)\n" + handle + "func f(m map[int]int) int {\n\tm[1] = 2\n\treturn 1\n}\n", Broken, "test.go:8: panic: assignment to entry in nil map\n\ttest.go:8: in f\n"},
+		{
+			"panic", "var n = f(nil)\n" + handle + "func f(m map[int]int) int {\n\tm[1] = 2\n\treturn 1\n}\n", Broken,
+			"test.go:8: panic: assignment to entry in nil map\n\ttest.go:8: in f\n",
+		},
 		{"endless", "var n = f()\n" + handle + "func f() int { for {} }\n", Exceeded, "cpu budget of 300ms exceeded"},
 	} {
 		out, err := pool.Load(t.Context(), compile(t, head+tt.src))
@@ -28,7 +31,8 @@ func TestLoad(t *testing.T) {
 		}
 	}
 	prog := compile(t, head+"var n = 1\n"+handle)
-	if out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil)); err != nil || out.Output != "1\n" {
+	if out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil)); err != nil ||
+		out.Output != "1\n" {
 		t.Errorf("%v, %+v", err, out)
 	}
 }

@@ -105,7 +105,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 `)
-	out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+	out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, prog.Spec.Budget,
+		waketest.NewHost(nil, nil))
 	if err != nil || out.Result != Succeeded {
 		t.Fatalf("%+v, %v", out, err)
 	}

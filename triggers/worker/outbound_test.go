@@ -73,14 +73,18 @@ func Handle(c *wake.Context, e wake.Event) error {
 	budget.CPU, budget.Memory, budget.Read, budget.Write = time.Minute, 256<<20, 64<<20, 64<<20
 	for _, size := range []int{0, 16, maxData, maxData + 16, 4 << 20} {
 		host.http = func(_ context.Context, r wake.Request) (wake.Response, error) {
-			if r.Method != "POST" || r.URL != "https://a.example.com/x" || r.Header["X-Key"] != "value the key" || len(r.Body) != size {
+			if r.Method != "POST" || r.URL != "https://a.example.com/x" || r.Header["X-Key"] != "value the key" ||
+				len(r.Body) != size {
 				t.Errorf("%s %s %v, %d bytes", r.Method, r.URL, r.Header, len(r.Body))
 			}
-			return wake.Response{Status: 201, Header: map[string]string{"Content-Type": "text/plain"}, Body: bytes.Clone(r.Body)}, nil
+			return wake.Response{
+				Status: 201, Header: map[string]string{"Content-Type": "text/plain"}, Body: bytes.Clone(r.Body),
+			}, nil
 		}
 		out, err := pool.Invoke(t.Context(), prog, wake.Event{Name: "x", Size: int64(size)}, 1, budget, host)
 		want := strings.Repeat(fmt.Sprintf("201 text/plain %d true\n", size), 3)
-		if err != nil || out.Result != Succeeded || out.Output != want || out.Read != 3*int64(size) || out.Written != 3*int64(size) {
+		if err != nil || out.Result != Succeeded || out.Output != want || out.Read != 3*int64(size) ||
+			out.Written != 3*int64(size) {
 			t.Errorf("%d bytes: %+v, %v", size, out, err)
 		}
 	}
@@ -111,7 +115,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if out := run(0, small); out.Reason != "ops budget of 4 exceeded" {
 		t.Errorf("%+v", out)
 	}
-	if out := run(wake.MaxBody+16, budget); out.Result != Succeeded || !strings.Contains(out.Output, "the limit is 16777216") {
+	if out := run(wake.MaxBody+16, budget); out.Result != Succeeded ||
+		!strings.Contains(out.Output, "the limit is 16777216") {
 		t.Errorf("%+v", out)
 	}
 	host.http = func(ctx context.Context, r wake.Request) (wake.Response, error) {

@@ -284,7 +284,9 @@ func (p *Pool) reap() {
 //
 // If host implements wake.Outbound, the script can use it. If host has a method Key() string,
 // Context.Key returns its result.
-func (p *Pool) Invoke(ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host wake.Host) (Outcome, error) {
+func (p *Pool) Invoke(
+	ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host wake.Host,
+) (Outcome, error) {
 	return p.InvokeBatch(ctx, prog, []wake.Event{e}, attempt, budget, host)
 }
 
@@ -293,7 +295,9 @@ const MaxBatch = maxData
 
 // InvokeBatch is like Invoke, but passes several events in one call. There must be at least one,
 // and exactly one if the program does not take batches.
-func (p *Pool) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (Outcome, error) {
+func (p *Pool) InvokeBatch(
+	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host,
+) (Outcome, error) {
 	if len(events) == 0 || len(events) > 1 && prog.Spec.Batch == 0 {
 		return Outcome{}, fmt.Errorf("cannot pass %d events to %s", len(events), prog.Spec.Handler())
 	}
@@ -307,7 +311,9 @@ func (p *Pool) Load(ctx context.Context, prog *script.Program) (Outcome, error) 
 }
 
 // run implements InvokeBatch, or Load if there are no events.
-func (p *Pool) run(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host) (Outcome, error) {
+func (p *Pool) run(
+	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host,
+) (Outcome, error) {
 	select {
 	case p.slots <- struct{}{}:
 	case <-ctx.Done():

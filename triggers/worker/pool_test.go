@@ -66,7 +66,8 @@ func TestInvoke(t *testing.T) {
 	if n := p.workers(); n != 0 {
 		t.Errorf("%d workers before the first is needed", n)
 	}
-	host := waketest.NewHost(map[string]string{"/in/a": "hello", "/in/big": strings.Repeat("0123456789abcdef", 200_000)}, nil)
+	host := waketest.NewHost(map[string]string{"/in/a": "hello", "/in/big": strings.Repeat("0123456789abcdef", 200_000)},
+		nil)
 	prog := compile(t, copyScript)
 	for _, name := range []string{"a", "big", "a"} {
 		e := wake.Event{Type: wake.Arrive, Path: "/in/" + name, Name: name}
@@ -76,7 +77,8 @@ func TestInvoke(t *testing.T) {
 		}
 		from, _ := host.Stat("/in/"+name, true)
 		to, err := host.Stat("/out/"+name, true)
-		if err != nil || from.Size != to.Size || out.Read != from.Size || out.Written != from.Size || out.Ops < 2 || out.CPU <= 0 {
+		if err != nil || from.Size != to.Size || out.Read != from.Size || out.Written != from.Size || out.Ops < 2 ||
+			out.CPU <= 0 {
 			t.Errorf("%d of %d bytes, %v; %+v", to.Size, from.Size, err, out)
 		}
 	}
@@ -308,7 +310,8 @@ func BenchmarkTrivial(b *testing.B) {
 	prog := compile(b, trivial)
 	h := waketest.NewHost(nil, nil)
 	for b.Loop() {
-		if out, err := p.Invoke(b.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a"}, 1, prog.Spec.Budget, h); err != nil || out.Failed() {
+		if out, err := p.Invoke(b.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a"}, 1, prog.Spec.Budget,
+			h); err != nil || out.Failed() {
 			b.Fatal(out, err)
 		}
 	}
@@ -319,7 +322,8 @@ func BenchmarkReadWrite(b *testing.B) {
 	prog := compile(b, copyScript)
 	h := waketest.NewHost(map[string]string{"/in": "hello"}, nil)
 	for b.Loop() {
-		if out, err := p.Invoke(b.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, h); err != nil || out.Failed() {
+		if out, err := p.Invoke(b.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, h); err != nil ||
+			out.Failed() {
 			b.Fatal(out, err)
 		}
 	}

@@ -34,7 +34,8 @@ func TestPriority(t *testing.T) {
 	// and whether all threads have the expected policy.
 	run := func() (counts []int, good bool) {
 		good = true
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/in/a", Name: "a"}, 1, prog.Spec.Budget, host)
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/in/a", Name: "a"}, 1,
+			prog.Spec.Budget, host)
 		if err != nil || out.Result != Succeeded {
 			t.Fatalf("%+v, %v", out, err)
 		}

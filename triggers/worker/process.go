@@ -156,7 +156,9 @@ func (s *spawner) spawn(serial int, probeName string, timeout time.Duration) (*p
 // maybeForbidden reports whether a worker may have failed to start because the system forbids its
 // namespaces, so that trying without them makes sense.
 func maybeForbidden(err error) bool {
-	for _, lack := range []error{ErrClosed, errWeaker, os.ErrDeadlineExceeded, unix.EAGAIN, unix.ENOMEM, unix.EMFILE, unix.ENFILE} {
+	for _, lack := range []error{
+		ErrClosed, errWeaker, os.ErrDeadlineExceeded, unix.EAGAIN, unix.ENOMEM, unix.EMFILE, unix.ENFILE,
+	} {
 		if errors.Is(err, lack) {
 			return false
 		}

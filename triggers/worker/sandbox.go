@@ -244,7 +244,8 @@ func setLimit(what int, v uint64) error {
 func limitMemory(budget int64, used uint64) error {
 	// Make the collector run before the node sees the budget exceeded. The node's figure also
 	// includes the worker's code.
-	debug.SetMemoryLimit(int64(metric("/memory/classes/total:bytes")-metric("/memory/classes/heap/released:bytes")) + budget*7/8)
+	debug.SetMemoryLimit(int64(metric("/memory/classes/total:bytes")-metric("/memory/classes/heap/released:bytes")) +
+		budget*7/8)
 	debug.SetMaxStack(int(budget))
 	return setLimit(unix.RLIMIT_DATA, used+2*uint64(budget)+runtimeMemory)
 }

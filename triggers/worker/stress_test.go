@@ -36,7 +36,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 `)
 	budget := prog.Spec.Budget
 	invoke := func() Outcome {
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, budget, waketest.NewHost(nil, nil))
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, budget,
+			waketest.NewHost(nil, nil))
 		if err != nil {
 			t.Fatal(err)
 		}

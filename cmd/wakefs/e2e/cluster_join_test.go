@@ -127,14 +127,16 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 	c.start()
 	same(c, "before", "b", "without c")
 
-	if _, stderr, code := a.run("node", "drain", a.nodes()[at].Name); code != exitFailed || !strings.Contains(stderr, a.nodes()[at].ID+" at "+at) {
+	if _, stderr, code := a.run("node", "drain", a.nodes()[at].Name); code != exitFailed ||
+		!strings.Contains(stderr, a.nodes()[at].ID+" at "+at) {
 		t.Errorf("a name that all three have: exit %d, %s", code, stderr)
 	}
 	if out := a.ok("explain", at); !strings.Contains(out, "("+at+")") {
 		t.Errorf("a node by its address:\n%s", out)
 	}
 	id := a.nodes()[b.flags[3]].ID
-	if _, stderr, code := runWakefs(t, "node", "remove", id, "--data", a.data); code != exitFailed || !strings.Contains(stderr, "drain") {
+	if _, stderr, code := runWakefs(t, "node", "remove", id, "--data", a.data); code != exitFailed ||
+		!strings.Contains(stderr, "drain") {
 		t.Errorf("taking out a node that is needed: exit %d, %s", code, stderr)
 	}
 	c.ok("node", "drain", id)

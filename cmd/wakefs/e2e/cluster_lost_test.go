@@ -19,7 +19,8 @@ func (n *testNode) ownDisk() []string { return []string{"--disk", n.dir + "/disk
 // rejoin restarts a node with a new token from another node.
 func (n *testNode) rejoin(by *testNode, at string) {
 	n.t.Helper()
-	n.flags = append(n.ownDisk(), "--listen", testkit.Addr(n.t), "--join", at, "--token", strings.TrimSpace(by.ok("token", "--role", "node")))
+	n.flags = append(n.ownDisk(), "--listen", testkit.Addr(n.t), "--join", at, "--token",
+		strings.TrimSpace(by.ok("token", "--role", "node")))
 	n.start()
 }
 
@@ -87,7 +88,8 @@ func TestClusterRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	restore := append([]string{"restore", backup}, a.ownDisk()...)
-	if _, stderr, code := a.run(restore...); code != exitFailed || !strings.Contains(stderr, "is running and belongs to this file system") {
+	if _, stderr, code := a.run(restore...); code != exitFailed ||
+		!strings.Contains(stderr, "is running and belongs to this file system") {
 		t.Errorf("restore beside nodes that have the metadata: exit %d, %s", code, stderr)
 	}
 	b.kill()
@@ -185,7 +187,8 @@ func TestMetadataLostOfOne(t *testing.T) {
 	if err := os.RemoveAll(b.data + "/meta"); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code := b.run(append([]string{"up"}, b.ownDisk()...)...); code != exitFailed || !strings.Contains(stderr, "is missing, but other nodes have replicas") {
+	if _, stderr, code := b.run(append([]string{"up"}, b.ownDisk()...)...); code != exitFailed ||
+		!strings.Contains(stderr, "is missing, but other nodes have replicas") {
 		t.Errorf("a start without metadata: exit %d, %s", code, stderr)
 	}
 	b.rejoin(a, at)
@@ -204,7 +207,8 @@ func TestRecoveredAlone(t *testing.T) {
 	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	c.kill()
-	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed || !strings.Contains(stderr, "is running and belongs to this file system") {
+	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed ||
+		!strings.Contains(stderr, "is running and belongs to this file system") {
 		t.Errorf("recover beside nodes that are well: exit %d, %s", code, stderr)
 	}
 	a.kill()

@@ -140,7 +140,8 @@ func bridgedBoxes(t *testing.T, machines int) (boxes []*box, link func(format st
 	cable := newBox(t, wakefs)
 	link = func(format string, args ...any) {
 		t.Helper()
-		if out, err := exec.Command("nsenter", "-t", cable.pid(), "-n", "sh", "-e", "-c", fmt.Sprintf(format, args...)).CombinedOutput(); err != nil {
+		if out, err := exec.Command("nsenter", "-t", cable.pid(), "-n", "sh", "-e", "-c",
+			fmt.Sprintf(format, args...)).CombinedOutput(); err != nil {
 			t.Skipf("this machine cannot make networks: %v: %s", err, out)
 		}
 	}

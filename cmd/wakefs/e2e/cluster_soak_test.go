@@ -163,7 +163,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 // write starts the writer of a node.
 func (s *clusterSoak) write(i int) {
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), beWriter+"="+strings.Join([]string{s.nodes[i].path("in"), filepath.Join(s.acks, fmt.Sprint(i)), fmt.Sprint("w", i)}, "\n"))
+	cmd.Env = append(os.Environ(), beWriter+"="+strings.Join([]string{
+		s.nodes[i].path("in"), filepath.Join(s.acks, fmt.Sprint(i)), fmt.Sprint("w", i),
+	}, "\n"))
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
@@ -223,7 +225,8 @@ func (s *clusterSoak) check(injected int) {
 			what, rest, _ := strings.Cut(lines.Text(), " ")
 			if what == "done" {
 				done = append(done, rest)
-			} else if failed++; !strings.Contains(rest, "transport endpoint") && !strings.Contains(rest, "software caused") && !strings.Contains(rest, "input/output error") {
+			} else if failed++; !strings.Contains(rest, "transport endpoint") &&
+				!strings.Contains(rest, "software caused") && !strings.Contains(rest, "input/output error") {
 				// the errors of a killed mount; see checkNoEIO
 				s.t.Errorf("a writer met %s", rest)
 			}
@@ -263,7 +266,8 @@ func (s *clusterSoak) check(injected int) {
 	if err != nil {
 		s.t.Error(err)
 	}
-	s.t.Logf("%d faults, %d files acknowledged (%d writes failed as their node was killed), %d counted", injected, len(done), failed, extra-1)
+	s.t.Logf("%d faults, %d files acknowledged (%d writes failed as their node was killed), %d counted",
+		injected, len(done), failed, extra-1)
 	if out := first.ok("fsck"); !strings.Contains(out, "clean") {
 		s.t.Error(out)
 	}

@@ -21,7 +21,10 @@ import (
 // group only read access.
 func acl(mask uint16) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
-	for _, e := range [][3]uint32{{0x01, 7, ^uint32(0)}, {0x02, 7, 1234}, {0x04, 4, ^uint32(0)}, {0x10, uint32(mask), ^uint32(0)}, {0x20, 0, ^uint32(0)}} {
+	for _, e := range [][3]uint32{
+		{0x01, 7, ^uint32(0)}, {0x02, 7, 1234}, {0x04, 4, ^uint32(0)}, {0x10, uint32(mask), ^uint32(0)},
+		{0x20, 0, ^uint32(0)},
+	} {
 		b = binary.LittleEndian.AppendUint16(b, uint16(e[0]))
 		b = binary.LittleEndian.AppendUint16(b, uint16(e[1]))
 		b = binary.LittleEndian.AppendUint32(b, e[2])
@@ -109,7 +112,8 @@ func TestCopyAttributes(t *testing.T) {
 	set("closed", "system.posix_acl_access", acl(5))
 	set("closed", "user.empty", nil)
 	set("handing", "system.posix_acl_default", acl(7))
-	if err := errors.Join(os.WriteFile(filepath.Join(src, "handing/after"), nil, 0o666), os.Mkdir(filepath.Join(src, "handing/dir"), 0o777), os.Chmod(filepath.Join(src, "closed"), 0o550)); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(src, "handing/after"), nil, 0o666),
+		os.Mkdir(filepath.Join(src, "handing/dir"), 0o777), os.Chmod(filepath.Join(src, "closed"), 0o550)); err != nil {
 		t.Fatal(err)
 	}
 	n.ok("cp", "-r", src, "wakefs:/")
@@ -136,7 +140,8 @@ func TestCopyAttributes(t *testing.T) {
 	}
 	defer unix.Unmount(poor, 0) // it holds nothing else
 	_, output, code := n.run("cp", "-r", "wakefs:/src", poor)
-	if st, err := os.Stat(filepath.Join(poor, "src/small")); code != 0 || err != nil || st.Mode() != 0o740 || strings.Count(output, "\n") != 1 {
+	if st, err := os.Stat(filepath.Join(poor, "src/small")); code != 0 || err != nil || st.Mode() != 0o740 ||
+		strings.Count(output, "\n") != 1 {
 		t.Errorf("exit code %d, %v, %v:\n%s", code, st.Mode(), err, output)
 	}
 	n.stop()
@@ -149,8 +154,10 @@ func TestCopyHardLinks(t *testing.T) {
 	n := startNode(t)
 	src := n.path("../src")
 	for name, size := range map[string]int{"small": 10, "large": 1 << 20} {
-		if err := errors.Join(os.MkdirAll(filepath.Join(src, "more"), 0o755), os.WriteFile(filepath.Join(src, name), make([]byte, size), 0o644),
-			os.Link(filepath.Join(src, name), filepath.Join(src, "more", name)), os.Link(filepath.Join(src, name), filepath.Join(src, "again "+name))); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Join(src, "more"), 0o755),
+			os.WriteFile(filepath.Join(src, name), make([]byte, size), 0o644),
+			os.Link(filepath.Join(src, name), filepath.Join(src, "more", name)),
+			os.Link(filepath.Join(src, name), filepath.Join(src, "again "+name))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -159,7 +166,8 @@ func TestCopyHardLinks(t *testing.T) {
 		same(t, src, dir)
 		for _, name := range []string{"small", "large"} {
 			var a, b, c unix.Stat_t
-			if err := errors.Join(unix.Stat(filepath.Join(dir, name), &a), unix.Stat(filepath.Join(dir, "more", name), &b), unix.Stat(filepath.Join(dir, "again "+name), &c)); err != nil {
+			if err := errors.Join(unix.Stat(filepath.Join(dir, name), &a), unix.Stat(filepath.Join(dir, "more", name), &b),
+				unix.Stat(filepath.Join(dir, "again "+name), &c)); err != nil {
 				t.Fatal(err)
 			}
 			if a.Ino != b.Ino || a.Ino != c.Ino || a.Nlink != 3 {
@@ -174,7 +182,8 @@ func TestCopyHardLinks(t *testing.T) {
 	for _, c := range []struct{ from, to, made string }{{src, "wakefs:/", in}, {"wakefs:/src", filepath.Dir(out), out}} {
 		n.ok("cp", "-r", c.from, c.to)
 		linked(c.made)
-		if err := errors.Join(os.Remove(filepath.Join(c.made, "more/small")), os.Remove(filepath.Join(c.made, "large")), os.WriteFile(filepath.Join(c.made, "large"), nil, 0o644)); err != nil {
+		if err := errors.Join(os.Remove(filepath.Join(c.made, "more/small")), os.Remove(filepath.Join(c.made, "large")),
+			os.WriteFile(filepath.Join(c.made, "large"), nil, 0o644)); err != nil {
 			t.Fatal(err)
 		}
 		n.ok("cp", "-r", c.from, c.to)
@@ -208,7 +217,8 @@ func TestCopyChangedAttributes(t *testing.T) {
 		}
 	}
 	capable := append([]byte{1, 0, 0, 2, 0, 4}, make([]byte, 14)...) // cap_net_bind_service=ep
-	if err := errors.Join(unix.Setxattr(at("closed"), "system.posix_acl_access", acl(6), 0), unix.Setxattr(at("program"), "security.capability", capable, 0)); err != nil {
+	if err := errors.Join(unix.Setxattr(at("closed"), "system.posix_acl_access", acl(6), 0),
+		unix.Setxattr(at("program"), "security.capability", capable, 0)); err != nil {
 		t.Fatal(err)
 	}
 	copied := func() (in, back string) {
@@ -221,9 +231,10 @@ func TestCopyChangedAttributes(t *testing.T) {
 	}
 	copied()
 	if err := errors.Join(
-		os.Chmod(at("private"), 0o600), os.Chown(at("given"), 12, 34), os.Lchown(at("link"), 12, 34), os.Chown(at("dir"), 12, 34),
-		unix.Setxattr(at("opened"), "system.posix_acl_access", acl(6), 0), unix.Removexattr(at("closed"), "system.posix_acl_access"),
-		unix.Removexattr(at("program"), "security.capability"), unix.Setxattr(at("dir/noted"), "user.note", []byte("new"), 0),
+		os.Chmod(at("private"), 0o600), os.Chown(at("given"), 12, 34), os.Lchown(at("link"), 12, 34),
+		os.Chown(at("dir"), 12, 34), unix.Setxattr(at("opened"), "system.posix_acl_access", acl(6), 0),
+		unix.Removexattr(at("closed"), "system.posix_acl_access"), unix.Removexattr(at("program"), "security.capability"),
+		unix.Setxattr(at("dir/noted"), "user.note", []byte("new"), 0),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -247,11 +258,14 @@ func TestCopyIntoSetGID(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	src := n.path("../src")
-	if err := errors.Join(os.MkdirAll(filepath.Join(src, "dir/in it"), 0o755), os.Mkdir(filepath.Join(src, "team"), 0o755), os.Chown(filepath.Join(src, "team"), 0, 55),
-		os.Chmod(filepath.Join(src, "team"), 0o755|os.ModeSetgid), os.Symlink("dir", filepath.Join(src, "link"))); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Join(src, "dir/in it"), 0o755), os.Mkdir(filepath.Join(src, "team"), 0o755),
+		os.Chown(filepath.Join(src, "team"), 0, 55), os.Chmod(filepath.Join(src, "team"), 0o755|os.ModeSetgid),
+		os.Symlink("dir", filepath.Join(src, "link"))); err != nil {
 		t.Fatal(err)
 	}
-	for name, size := range map[string]int{"small": 10, "large": 1 << 20, "dir/in it/small": 10, "team/root's": 10, "team/the team's": 10} {
+	for name, size := range map[string]int{
+		"small": 10, "large": 1 << 20, "dir/in it/small": 10, "team/root's": 10, "team/the team's": 10,
+	} {
 		if err := os.WriteFile(filepath.Join(src, name), make([]byte, size), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -288,7 +302,8 @@ func TestCopyAttributesOfUser(t *testing.T) {
 			t.Fatal(err)
 		}
 		if name != "plain" {
-			if err := errors.Join(unix.Setxattr(p, "user.note", []byte("mine"), 0), unix.Setxattr(p, "system.posix_acl_access", acl(6), 0)); err != nil {
+			if err := errors.Join(unix.Setxattr(p, "user.note", []byte("mine"), 0),
+				unix.Setxattr(p, "system.posix_acl_access", acl(6), 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -296,11 +311,14 @@ func TestCopyAttributesOfUser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(unix.Setxattr(filepath.Join(src, "dir"), "user.note", []byte("mine"), 0), os.Mkdir(n.path("team"), 0o755), os.Chown(n.path("team"), user, team),
-		os.Chmod(n.path("team"), 0o775|os.ModeSetgid), os.Chmod(n.dir, 0o711)); err != nil {
+	if err := errors.Join(unix.Setxattr(filepath.Join(src, "dir"), "user.note", []byte("mine"), 0),
+		os.Mkdir(n.path("team"), 0o755), os.Chown(n.path("team"), user, team), os.Chmod(n.path("team"), 0o775|os.ModeSetgid),
+		os.Chmod(n.dir, 0o711)); err != nil {
 		t.Fatal(err)
 	}
-	if err := filepath.WalkDir(home, func(p string, _ iofs.DirEntry, err error) error { return errors.Join(err, os.Lchown(p, user, team)) }); err != nil {
+	if err := filepath.WalkDir(home, func(p string, _ iofs.DirEntry, err error) error {
+		return errors.Join(err, os.Lchown(p, user, team))
+	}); err != nil {
 		t.Fatal(err)
 	}
 	token := strings.TrimSpace(n.ok("token"))
@@ -313,7 +331,9 @@ func TestCopyAttributesOfUser(t *testing.T) {
 		}
 	}
 	sameAttributes(t, src, n.path("team/src"))
-	if err := filepath.WalkDir(filepath.Join(home, "back"), func(p string, _ iofs.DirEntry, err error) error { return errors.Join(err, os.Lchown(p, user, team)) }); err != nil {
+	if err := filepath.WalkDir(filepath.Join(home, "back"), func(p string, _ iofs.DirEntry, err error) error {
+		return errors.Join(err, os.Lchown(p, user, team))
+	}); err != nil {
 		t.Fatal(err)
 	}
 	sameAttributes(t, src, filepath.Join(home, "back"))

@@ -34,7 +34,8 @@ func TestCopyTree(t *testing.T) {
 	write := func(name string, data []byte) {
 		t.Helper()
 		p := filepath.Join(src, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(p), 0o755), os.WriteFile(p, data, 0o640), os.Chtimes(p, old, old)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(p), 0o755), os.WriteFile(p, data, 0o640),
+			os.Chtimes(p, old, old)); err != nil {
 			t.Fatal(err)
 		}
 		files++
@@ -49,8 +50,9 @@ func TestCopyTree(t *testing.T) {
 	write("a/quarter and one", noise(256<<10+1))
 	write("sparse", []byte("begin"))
 	if err := errors.Join(
-		os.Truncate(filepath.Join(src, "sparse"), 50<<20), os.Symlink("../large", filepath.Join(src, "a/link")), os.Symlink("nowhere", filepath.Join(src, "dangling")),
-		os.MkdirAll(filepath.Join(src, "locked/in"), 0o755), os.Chmod(filepath.Join(src, "locked"), 0o555), os.Chtimes(filepath.Join(src, "2024"), old, old),
+		os.Truncate(filepath.Join(src, "sparse"), 50<<20), os.Symlink("../large", filepath.Join(src, "a/link")),
+		os.Symlink("nowhere", filepath.Join(src, "dangling")), os.MkdirAll(filepath.Join(src, "locked/in"), 0o755),
+		os.Chmod(filepath.Join(src, "locked"), 0o555), os.Chtimes(filepath.Join(src, "2024"), old, old),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +92,8 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 	back := n.path("../back")
 	n.ok("cp", "-r", n.path("in"), back)
 	same(t, src, back)
-	if err := errors.Join(os.Chmod(filepath.Join(back, "2024"), 0o700), os.Remove(filepath.Join(back, "2024/1/ä 1.jpg"))); err != nil {
+	if err := errors.Join(os.Chmod(filepath.Join(back, "2024"), 0o700),
+		os.Remove(filepath.Join(back, "2024/1/ä 1.jpg"))); err != nil {
 		t.Fatal(err)
 	}
 	n.ok("cp", "-r", n.path("in/2024"), back)
@@ -105,7 +108,8 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 		t.Fatal(err)
 	}
 	write("last", []byte("one"))
-	if _, out, code := n.run("cp", "-r", src, "wakefs:/again"); code != exitFailed || !strings.Contains(out, "pipe: only files") || !strings.Contains(out, "1 file was not copied") {
+	if _, out, code := n.run("cp", "-r", src, "wakefs:/again"); code != exitFailed ||
+		!strings.Contains(out, "pipe: only files") || !strings.Contains(out, "1 file was not copied") {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 	if b, err := os.ReadFile(n.path("again/last")); string(b) != "one" {
@@ -174,7 +178,8 @@ func TestCopyRepeated(t *testing.T) {
 		same(t, logs, filepath.Join(dir, "new"))
 		same(t, logs, filepath.Join(dir, "newer"))
 	}
-	if _, out, code := n.run("cp", "-T", filepath.Join(logs, "2.log"), "wakefs:/old"); code != exitFailed || !strings.Contains(out, "different file type") {
+	if _, out, code := n.run("cp", "-T", filepath.Join(logs, "2.log"), "wakefs:/old"); code != exitFailed ||
+		!strings.Contains(out, "different file type") {
 		t.Errorf("a file over a directory: exit code %d: %s", code, out)
 	}
 	n.stop()
@@ -187,7 +192,8 @@ func TestCopyRefused(t *testing.T) {
 	n := startNode(t)
 	n.write("dir/file", "kept")
 	f, out := n.path("../f"), n.path("../out")
-	if err := errors.Join(os.WriteFile(f, []byte("new"), 0o644), os.Mkdir(out, 0o755), os.WriteFile(filepath.Join(out, "file"), []byte("kept"), 0o644)); err != nil {
+	if err := errors.Join(os.WriteFile(f, []byte("new"), 0o644), os.Mkdir(out, 0o755),
+		os.WriteFile(filepath.Join(out, "file"), []byte("kept"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range [][3]string{
@@ -226,7 +232,9 @@ func TestCopyInterrupted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, c := range []struct{ from, to, made string }{{src, "wakefs:/copy", n.path("copy")}, {"wakefs:/copy", n.path("../back"), n.path("../back")}} {
+	for _, c := range []struct{ from, to, made string }{
+		{src, "wakefs:/copy", n.path("copy")}, {"wakefs:/copy", n.path("../back"), n.path("../back")},
+	} {
 		var output bytes.Buffer
 		cmd := wakefsCommand(t.Context(), "cp", "-r", c.from, c.to, "--data", n.data)
 		cmd.Stdout, cmd.Stderr = &output, &output
@@ -237,7 +245,8 @@ func TestCopyInterrupted(t *testing.T) {
 		if err := errors.Join(cmd.Process.Signal(os.Interrupt)); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); err == nil || output.String() != "wakefs: interrupted: run the same command again with -T to resume\n" {
+		if err := cmd.Wait(); err == nil ||
+			output.String() != "wakefs: interrupted: run the same command again with -T to resume\n" {
 			t.Errorf("%v:\n%s", err, output.String())
 		}
 		n.ok("cp", "-rT", c.from, c.to)
@@ -269,7 +278,8 @@ func TestCopyToFullDisk(t *testing.T) {
 	}
 	_, output, code := n.run("cp", n.path("../film"), "wakefs:/")
 	why, rest, _ := strings.Cut(output, "\n")
-	if code != exitFailed || !strings.Contains(why, "film: ") || !strings.Contains(why, "no space left") || !strings.HasSuffix(rest, "wakefs: 1 file was not copied\n") {
+	if code != exitFailed || !strings.Contains(why, "film: ") || !strings.Contains(why, "no space left") ||
+		!strings.HasSuffix(rest, "wakefs: 1 file was not copied\n") {
 		t.Errorf("exit code %d:\n%s", code, output)
 	}
 	if strings.Count(output, "store stripe") > 1 {
@@ -284,7 +294,8 @@ func TestCopyToFullDisk(t *testing.T) {
 func same(t *testing.T, a, b string) {
 	t.Helper()
 	list := func(dir string) []byte {
-		cmd := exec.Command("sh", "-c", `find . -printf '%P %y %m %l %TY%Tm%Td%TH%TM%TS' \( -type f -printf ' %s' -o -true \) -print0 | sort -z; find . -type f -print0 | sort -z | xargs -0 sha256sum`)
+		cmd := exec.Command("sh", "-c",
+			`find . -printf '%P %y %m %l %TY%Tm%Td%TH%TM%TS' \( -type f -printf ' %s' -o -true \) -print0 | sort -z; find . -type f -print0 | sort -z | xargs -0 sha256sum`)
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
 		if err != nil {

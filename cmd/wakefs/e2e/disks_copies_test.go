@@ -159,9 +159,15 @@ func TestRestoreWithoutDisks(t *testing.T) {
 	}{
 		{[]string{"--disk", disks[0], "--disk", typo}, []string{"2 of this node's 3 disks", typo, "--lost 2"}},
 		{[]string{"--disk", disks[0], "--disk", disks[1]}, []string{"1 of this node's 3 disks", "--lost 1"}},
-		{[]string{backup, "--disk", disks[0], "--disk", disks[1], "--disk", typo}, []string{"1 of this node's 3 disks", typo}},
+		{
+			[]string{backup, "--disk", disks[0], "--disk", disks[1], "--disk", typo},
+			[]string{"1 of this node's 3 disks", typo},
+		},
 		{[]string{backup}, []string{"3 of this node's 3 disks"}},
-		{[]string{"--disk", disks[0], "--disk", disks[1], "--disk", disks[2], "--disk", typo}, []string{typo, "leave it out"}},
+		{
+			[]string{"--disk", disks[0], "--disk", disks[1], "--disk", disks[2], "--disk", typo},
+			[]string{typo, "leave it out"},
+		},
 		{[]string{"--disk", disks[0], "--disk", disks[1], "--disk", disks[2], "--lost", "1"}, []string{"--lost 1, but 0"}},
 	} {
 		_, stderr, code := n.run(append([]string{"restore"}, c.args...)...)
@@ -242,7 +248,8 @@ func TestLostFiles(t *testing.T) {
 	})
 	n.expect("kept0", block("kept"))
 	for _, args := range [][]string{{"fsck"}, {"fsck", "--quick"}, {"fsck", "--repair"}} {
-		if out, _, code := n.run(args...); code != exitDamaged || !strings.Contains(out, "  /dir/deleted\n") || strings.Contains(out, "kept") {
+		if out, _, code := n.run(args...); code != exitDamaged || !strings.Contains(out, "  /dir/deleted\n") ||
+			strings.Contains(out, "kept") {
 			t.Errorf("%q: exit %d\n%s", args, code, out)
 		}
 	}

@@ -121,7 +121,9 @@ func TestReplaceTooMany(t *testing.T) {
 	}
 	output := n.refused("--replace-disks")
 	gone := []string{"--replace-disks", "--wipe", disks[1], "--wipe", disks[2]}
-	for _, want := range []string{"2 of this node's 3 disks are missing", "lose", "reattach the disks", strings.Join(gone, " ")} {
+	for _, want := range []string{
+		"2 of this node's 3 disks are missing", "lose", "reattach the disks", strings.Join(gone, " "),
+	} {
 		if !strings.Contains(output, want) {
 			t.Errorf("it does not say %q:\n%s", want, output)
 		}
@@ -130,7 +132,8 @@ func TestReplaceTooMany(t *testing.T) {
 		t.Errorf("with one of the two given up: %s", output)
 	}
 	n.start() // without them
-	if log := n.log.String(); !strings.Contains(log, "more disks are missing than parity covers") || strings.Contains(log, "--replace-disks") {
+	if log := n.log.String(); !strings.Contains(log, "more disks are missing than parity covers") ||
+		strings.Contains(log, "--replace-disks") {
 		t.Errorf("the log says:\n%s", log)
 	}
 	n.stop()

@@ -92,6 +92,8 @@ func TestMetadataDiskFull(t *testing.T) {
 			t.Fatalf("deleting on a disk full of metadata: %v", err)
 		}
 	}
-	n.eventually("what was deleted has made room", func() error { return os.WriteFile(n.path("last"), []byte(content), 0o644) })
+	n.eventually("what was deleted has made room", func() error {
+		return os.WriteFile(n.path("last"), []byte(content), 0o644)
+	})
 	n.stop()
 }

@@ -109,7 +109,8 @@ func TestFsckReplacesDivergedMetadata(t *testing.T) {
 		if len(r.Metadata.Different) == 0 {
 			return fmt.Errorf("%+v", r.Metadata)
 		}
-		if code != exitDamaged || len(r.Metadata.Different) != 1 || !strings.Contains(r.Metadata.Different[0], bad.flags[3]) {
+		if code != exitDamaged || len(r.Metadata.Different) != 1 ||
+			!strings.Contains(r.Metadata.Different[0], bad.flags[3]) {
 			t.Errorf("exit %d, %+v", code, r.Metadata)
 		}
 		return nil

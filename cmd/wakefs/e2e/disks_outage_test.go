@@ -36,7 +36,9 @@ func TestDisksComeBack(t *testing.T) {
 		dropCaches(t)
 		_, err := os.ReadFile(n.path("f"))
 		out := n.ok("status")
-		for _, want := range []string{"2 of their 3 disks cannot be used now", "CANNOT BE READ", "NO NEW DATA can be stored"} {
+		for _, want := range []string{
+			"2 of their 3 disks cannot be used now", "CANNOT BE READ", "NO NEW DATA can be stored",
+		} {
 			if err == nil || !strings.Contains(out, want) {
 				return fmt.Errorf("%v, not %q\n%s", err, want, out)
 			}

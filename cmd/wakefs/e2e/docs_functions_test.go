@@ -125,7 +125,9 @@ func TestFunctionsDocLists(t *testing.T) {
 	for _, e := range wake.EventTypes() {
 		has("event", "`"+string(e)+"`")
 	}
-	for _, typ := range []reflect.Type{reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer]()} {
+	for _, typ := range []reflect.Type{
+		reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer](),
+	} {
 		for i := range typ.NumMethod() {
 			if name := typ.Method(i).Name; !strings.Contains(doc, "`"+name+"(") && !strings.Contains(doc, "`"+name+"`") {
 				t.Errorf("the method %s of %s is missing", name, typ)
@@ -137,7 +139,8 @@ func TestFunctionsDocLists(t *testing.T) {
 	}
 	budget := script.DefaultBudget()
 	for key, value := range map[string]string{
-		"cpu": fmt.Sprint(budget.CPU), "wall": strings.TrimSuffix(fmt.Sprint(budget.Wall), "0s"), "memory": fmt.Sprintf("%dMiB", budget.Memory>>20), "ops": fmt.Sprint(budget.Ops),
+		"cpu": fmt.Sprint(budget.CPU), "wall": strings.TrimSuffix(fmt.Sprint(budget.Wall), "0s"),
+		"memory": fmt.Sprintf("%dMiB", budget.Memory>>20), "ops": fmt.Sprint(budget.Ops),
 	} {
 		if !regexp.MustCompile("(?m)^\\| `" + key + "` .* \\| " + value + " \\|$").MatchString(doc) {
 			t.Errorf("the default of %s is %s", key, value)
@@ -219,7 +222,8 @@ func typeIn(t *testing.T, shell func(string) string, c consoleCommand) {
 			return
 		}
 		if !polled.MatchString(c.typed) || time.Now().After(deadline) {
-			t.Fatalf("%s:%d: $ %s\nprinted\n%s\nwhich is\n%s\nthe document has\n%s", c.doc, c.line, c.typed, got, normal(got), want)
+			t.Fatalf("%s:%d: $ %s\nprinted\n%s\nwhich is\n%s\nthe document has\n%s",
+				c.doc, c.line, c.typed, got, normal(got), want)
 		}
 		time.Sleep(50 * time.Millisecond) // poll interval
 	}
@@ -282,7 +286,9 @@ func TestFunctionsDocGoTest(t *testing.T) {
 		}
 		own := strings.Replace(string(mod), "module github.com/wakefs/wakefs", "module mine", 1) +
 			"\nrequire github.com/wakefs/wakefs v0.0.0\nreplace github.com/wakefs/wakefs => " + root + "\n"
-		for name, text := range map[string]string{"go.mod": own, "go.sum": string(sum), name + ".go": files[name+".go"], file: src} {
+		for name, text := range map[string]string{
+			"go.mod": own, "go.sum": string(sum), name + ".go": files[name+".go"], file: src,
+		} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}

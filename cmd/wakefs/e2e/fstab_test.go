@@ -34,7 +34,9 @@ func TestMountHelper(t *testing.T) {
 		}
 		return string(out), cmd.ProcessState.ExitCode()
 	}
-	for options, want := range map[string]string{"fast": "unknown option fast", "patience=soon": "need a time such as 30s", "state": "needs a value"} {
+	for options, want := range map[string]string{
+		"fast": "unknown option fast", "patience=soon": "need a time such as 30s", "state": "needs a value",
+	} {
 		if out, code := mount(options); code != mountUsage || !strings.Contains(out, want) {
 			t.Errorf("-o %s: exit %d, %s", options, code, out)
 		}

@@ -137,7 +137,8 @@ func (c *campaign) drop() bool {
 		return write(name, strconv.Itoa(i))
 	}
 	shift := c.n.path("oncall", name)
-	if os.MkdirAll(shift, 0o755) != nil || os.WriteFile(shift+"/a", nil, 0o644) != nil || os.WriteFile(shift+"/b", nil, 0o644) != nil {
+	if os.MkdirAll(shift, 0o755) != nil || os.WriteFile(shift+"/a", nil, 0o644) != nil ||
+		os.WriteFile(shift+"/b", nil, 0o644) != nil {
 		return false
 	}
 	return write("a"+name, "") && write("b"+name, "")

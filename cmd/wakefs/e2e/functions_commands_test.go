@@ -20,15 +20,18 @@ import (
 func TestTriggerTest(t *testing.T) {
 	dir := t.TempDir()
 	script, sample := filepath.Join(dir, "upper.go"), filepath.Join(dir, "x.txt")
-	if err := errors.Join(os.WriteFile(script, []byte(upperScript), 0o644), os.WriteFile(sample, []byte("abc"), 0o644)); err != nil {
+	if err := errors.Join(os.WriteFile(script, []byte(upperScript), 0o644),
+		os.WriteFile(sample, []byte("abc"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	out, stderr, code := runWakefs(t, "trigger", "test", script, "--file", sample)
-	if code != 0 || !strings.Contains(out, "/outbox/x.txt (3 bytes)") || !strings.Contains(out, "ABC") || !strings.Contains(out, "got x.txt") {
+	if code != 0 || !strings.Contains(out, "/outbox/x.txt (3 bytes)") || !strings.Contains(out, "ABC") ||
+		!strings.Contains(out, "got x.txt") {
 		t.Errorf("exit %d\n%s%s", code, out, stderr)
 	}
 	out, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample, "--as", "/nomatch/f")
-	if want := "warning: arrive \"/nomatch/f\" would not wake upper, which wakes for: arrive /inbox/**/*.txt\n"; code != 0 || stderr != want || !strings.Contains(out, "wrote /outbox/f") {
+	if want := "warning: arrive \"/nomatch/f\" would not wake upper, which wakes for: arrive /inbox/**/*.txt\n"; code != 0 ||
+		stderr != want || !strings.Contains(out, "wrote /outbox/f") {
 		t.Errorf("at a path that wakes nothing: exit %d\n%s%s", code, out, stderr)
 	}
 	if _, stderr, _ = runWakefs(t, "trigger", "test", script, "--file", script); stderr != "" {
@@ -37,7 +40,8 @@ func TestTriggerTest(t *testing.T) {
 	if err := os.WriteFile(script, []byte(strings.Replace(upperScript, "\"strings\"", "\"os\"", 1)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample); code == 0 || !strings.Contains(stderr, "upper.go:5:2") {
+	if _, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample); code == 0 ||
+		!strings.Contains(stderr, "upper.go:5:2") {
 		t.Errorf("a script that imports os: exit %d, %s", code, stderr)
 	}
 }
@@ -71,7 +75,8 @@ func TestLogsFollow(t *testing.T) {
 		t.Errorf("^C ends following with %v", err)
 	}
 	for flags, want := range map[string]string{
-		"--failed": "", "--grep got.a": "/inbox/a.txt", "--grep ^/inbox --since 1h": "/inbox/a.txt", "--grep nowhere": "", "--since 2099-01-01": "",
+		"--failed": "", "--grep got.a": "/inbox/a.txt", "--grep ^/inbox --since 1h": "/inbox/a.txt", "--grep nowhere": "",
+		"--since 2099-01-01": "",
 	} {
 		out := n.ok(append([]string{"trigger", "logs"}, strings.Fields(flags)...)...)
 		if !strings.Contains(out, want) || want == "" && out != "" || strings.Contains(out, "deployed") {
@@ -99,7 +104,8 @@ func TestLogsFollow(t *testing.T) {
 	}
 	n.cmd = nil
 	n.checkRaces()
-	if _, stderr, code := n.run("umount", n.mnt); code != exitFailed || !strings.Contains(stderr, "wakefs is not mounted at") {
+	if _, stderr, code := n.run("umount", n.mnt); code != exitFailed ||
+		!strings.Contains(stderr, "wakefs is not mounted at") {
 		t.Errorf("unmounted twice: exit %d, %s", code, stderr)
 	}
 }
@@ -138,14 +144,16 @@ func TestRunOver(t *testing.T) {
 	n.deploy("upper", strings.ReplaceAll(upperScript, "/outbox/", "/out/"))
 	n.ok("trigger", "pause", "upper")
 	dry := n.ok("trigger", "run", "upper", "--over", "/old/**/*.txt", "--dry-run")
-	if !strings.Contains(dry, "/old/0/0.txt\n") || strings.Contains(dry, "no.csv") || !strings.Contains(dry, "300 files; nothing was queued") {
+	if !strings.Contains(dry, "/old/0/0.txt\n") || strings.Contains(dry, "no.csv") ||
+		!strings.Contains(dry, "300 files; nothing was queued") {
 		t.Errorf("dry run: %s", dry)
 	}
 	if r := n.triggers()["upper"]; r.Queued != 0 {
 		t.Errorf("a dry run has queued something: %+v", r)
 	}
 	// A dry run shows the effects and commits nothing.
-	if out := n.ok("trigger", "run", "upper", "--over", "/old/0/{1,2}.txt", "--dry-run", "--effects"); !strings.Contains(out, "/old/0/1.txt  done") ||
+	if out := n.ok("trigger", "run", "upper", "--over", "/old/0/{1,2}.txt", "--dry-run", "--effects"); !strings.Contains(out,
+		"/old/0/1.txt  done") ||
 		!strings.Contains(out, "    got 2.txt\n    create out\n    create 2.txt\n    write 1 bytes\n") {
 		t.Errorf("effects of a dry run: %s", out)
 	}
@@ -187,10 +195,12 @@ func TestRunOver(t *testing.T) {
 	if r := run("/old/**/*.txt", "--since", version[:10]); r.Matched != folders*files+1 || r.Waiting != folders*files {
 		t.Errorf("since the version, for which all others wait: %+v", r)
 	}
-	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "0123abcd"); code != exitFailed || !strings.Contains(stderr, "trigger history upper") {
+	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "0123abcd"); code != exitFailed ||
+		!strings.Contains(stderr, "trigger history upper") {
 		t.Errorf("since a version that is not: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "yesterday"); code != exitUsage || !strings.Contains(stderr, "an age (24h) or a version") {
+	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "yesterday"); code != exitUsage ||
+		!strings.Contains(stderr, "an age (24h) or a version") {
 		t.Errorf("since yesterday: exit %d, %s", code, stderr)
 	}
 	n.ok("trigger", "resume", "upper")
@@ -201,7 +211,8 @@ func TestRunOver(t *testing.T) {
 		return nil
 	})
 	n.expect("out/7.txt", "X")
-	if _, stderr, code := n.run("trigger", "run", "nobody", "--over", "/**"); code != exitFailed || !strings.Contains(stderr, "trigger list") {
+	if _, stderr, code := n.run("trigger", "run", "nobody", "--over", "/**"); code != exitFailed ||
+		!strings.Contains(stderr, "trigger list") {
 		t.Errorf("an unknown function: exit %d, %s", code, stderr)
 	}
 	if _, stderr, code := n.run("trigger", "run", "upper"); code != exitUsage || !strings.Contains(stderr, "--over") {
@@ -222,7 +233,8 @@ func TestHostPathHint(t *testing.T) {
 		return nil
 	})
 	glob := n.path("old") + "/*.txt"
-	want := glob + " is a host path below the mount point " + n.mnt + "; write /old/*.txt, from the root of the file system\n"
+	want := glob + " is a host path below the mount point " + n.mnt +
+		"; write /old/*.txt, from the root of the file system\n"
 	if out := n.ok("trigger", "list"); !strings.HasSuffix(out, "\nupper: "+want) {
 		t.Errorf("trigger list:\n%s", out)
 	}
@@ -236,7 +248,8 @@ func TestHostPathHint(t *testing.T) {
 	if _, stderr, _ := n.run("trigger", "run", "upper", "--over", "/none/*"); stderr != "" {
 		t.Errorf("trigger run over nothing: %s", stderr)
 	}
-	if _, stderr, _ := runWakefs(t, "trigger", "test", n.path("triggers/upper.go"), "--file", n.path("old/a.txt")); !strings.Contains(stderr, "write /old/a.txt, ") {
+	if _, stderr, _ := runWakefs(t, "trigger", "test", n.path("triggers/upper.go"), "--file",
+		n.path("old/a.txt")); !strings.Contains(stderr, "write /old/a.txt, ") {
 		t.Errorf("trigger test: %s", stderr)
 	}
 	n.write(n.path("old")[1:]+"/b.txt", "x") // a copy of the whole machine
@@ -251,25 +264,30 @@ func TestTriggerDiff(t *testing.T) {
 	n := startNode(t)
 	n.deploy("upper", upperScript)
 	first := n.triggers()["upper"].Version
-	if _, stderr, code := n.run("trigger", "diff", "upper"); code != exitFailed || !strings.Contains(stderr, "no other version") {
+	if _, stderr, code := n.run("trigger", "diff", "upper"); code != exitFailed ||
+		!strings.Contains(stderr, "no other version") {
 		t.Errorf("with one version: exit %d, %s", code, stderr)
 	}
 	n.deploy("upper", strings.Replace(upperScript, "ToUpper", "ToTitle", 1))
 	n.deploy("upper", strings.Replace(upperScript, "ToUpper", "ToLower", 1))
-	if out := n.ok("trigger", "diff", "upper"); !strings.Contains(out, "\n-\treturn c.WriteFile(\"/outbox/\"+e.Name, []byte(strings.ToTitle(string(b))))\n+\treturn c.WriteFile(\"/outbox/\"+e.Name, []byte(strings.ToLower") {
+	if out := n.ok("trigger", "diff", "upper"); !strings.Contains(out,
+		"\n-\treturn c.WriteFile(\"/outbox/\"+e.Name, []byte(strings.ToTitle(string(b))))\n+\treturn c.WriteFile(\"/outbox/\"+e.Name, []byte(strings.ToLower") {
 		t.Errorf("against the version before:\n%s", out)
 	}
-	if out := n.ok("trigger", "diff", "upper", first[:8]); !strings.Contains(out, "--- upper.go@"+first[:10]) || !strings.Contains(out, "ToUpper") {
+	if out := n.ok("trigger", "diff", "upper", first[:8]); !strings.Contains(out, "--- upper.go@"+first[:10]) ||
+		!strings.Contains(out, "ToUpper") {
 		t.Errorf("against the first version:\n%s", out)
 	}
 	// Completion, and the suggestion for a typo.
 	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "trigger", "diff", ""); out != "upper\n:4\n" {
 		t.Errorf("functions to complete: %q %s", out, stderr)
 	}
-	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "trigger", "diff", "upper", ""); !strings.Contains(out, first[:10]+"\tdeployed") || strings.Count(out, "\n") != 3 {
+	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "trigger", "diff", "upper", ""); !strings.Contains(out,
+		first[:10]+"\tdeployed") || strings.Count(out, "\n") != 3 {
 		t.Errorf("versions to complete: %q %s", out, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "show", "uper"); code != exitFailed || !strings.Contains(stderr, "did you mean upper?") {
+	if _, stderr, code := n.run("trigger", "show", "uper"); code != exitFailed ||
+		!strings.Contains(stderr, "did you mean upper?") {
 		t.Errorf("a slip: exit %d, %s", code, stderr)
 	}
 	n.stop()
@@ -294,14 +312,17 @@ func TestTriggerRemove(t *testing.T) {
 	n.write("inbox/c.txt", "x")
 	for _, which := range [][]string{nil, {"upper"}} {
 		out := n.ok(append([]string{"trigger", "waiting", "-n", "1"}, which...)...)
-		if !strings.Contains(out, "upper  arrive \"/inbox/b.txt\"  ") || strings.Contains(out, "c.txt") || !strings.HasSuffix(out, "and 1 more\n") {
+		if !strings.Contains(out, "upper  arrive \"/inbox/b.txt\"  ") || strings.Contains(out, "c.txt") ||
+			!strings.HasSuffix(out, "and 1 more\n") {
 			t.Errorf("trigger waiting %v:\n%s", which, out)
 		}
 	}
-	if out := n.ok("trigger", "waiting", "--json"); !strings.Contains(out, `"total": 2`) || !strings.Contains(out, "/inbox/c.txt") {
+	if out := n.ok("trigger", "waiting", "--json"); !strings.Contains(out, `"total": 2`) ||
+		!strings.Contains(out, "/inbox/c.txt") {
 		t.Errorf("trigger waiting --json:\n%s", out)
 	}
-	if _, stderr, code := n.run("trigger", "waiting", "nobody"); code == 0 || !strings.Contains(stderr, "wakefs trigger list") {
+	if _, stderr, code := n.run("trigger", "waiting", "nobody"); code == 0 ||
+		!strings.Contains(stderr, "wakefs trigger list") {
 		t.Errorf("trigger waiting nobody: exit %d, %s", code, stderr)
 	}
 	// Drop them one by one. More than one batch of drops follows.
@@ -317,7 +338,8 @@ func TestTriggerRemove(t *testing.T) {
 		{[]string{"upper", fmt.Sprint(n.waiting()[0].ID)}, 0, "1 discarded\n"},
 		{[]string{"upper", "--waiting"}, 0, "1 discarded\n"},
 	} {
-		if out, stderr, code := n.run(append([]string{"trigger", "drop"}, q.args...)...); code != q.code || !strings.Contains(out+stderr, q.want) {
+		if out, stderr, code := n.run(append([]string{"trigger", "drop"}, q.args...)...); code != q.code ||
+			!strings.Contains(out+stderr, q.want) {
 			t.Errorf("trigger drop %v: exit %d, %s%s", q.args, code, out, stderr)
 		}
 	}
@@ -369,13 +391,16 @@ func TestTriggerNew(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	out, stderr, code := runWakefs(t, "trigger", "new", "measure")
-	if code != 0 || !strings.Contains(out, "trigger test measure.go") || !strings.Contains(out, "test it:     go mod init measure && go get github.com/wakefs/wakefs/triggers/wake && go test\n") {
+	if code != 0 || !strings.Contains(out, "trigger test measure.go") ||
+		!strings.Contains(out,
+			"test it:     go mod init measure && go get github.com/wakefs/wakefs/triggers/wake && go test\n") {
 		t.Fatalf("exit %d: %s%s", code, out, stderr)
 	}
 	if err := os.WriteFile("go.mod", []byte("module glue\n\nrequire github.com/wakefs/wakefs v0.1.0\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, _, _ := runWakefs(t, "trigger", "new", "second"); !strings.Contains(out, "test it:     mkdir second && mv second.go second_test.go second && cd second && go test\n") {
+	if out, _, _ := runWakefs(t, "trigger", "new", "second"); !strings.Contains(out,
+		"test it:     mkdir second && mv second.go second_test.go second && cd second && go test\n") {
 		t.Errorf("the second in a module: %s", out)
 	}
 	if err := os.WriteFile("sample", []byte("12345"), 0o644); err != nil {
@@ -385,10 +410,12 @@ func TestTriggerNew(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "wrote /inbox/sample.length (2 bytes)\n  5") {
 		t.Errorf("the scaffold does: exit %d, %s%s", code, out, stderr)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "new", "measure"); code != exitFailed || !strings.Contains(stderr, "already exists") {
+	if _, stderr, code = runWakefs(t, "trigger", "new", "measure"); code != exitFailed ||
+		!strings.Contains(stderr, "already exists") {
 		t.Errorf("once more: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "new", "x", "--like", "nothing"); code != exitUsage || !strings.Contains(stderr, "csv2json") {
+	if _, stderr, code = runWakefs(t, "trigger", "new", "x", "--like", "nothing"); code != exitUsage ||
+		!strings.Contains(stderr, "csv2json") {
 		t.Errorf("like nothing: exit %d, %s", code, stderr)
 	}
 }
@@ -400,7 +427,8 @@ func TestTriggerTestEvery(t *testing.T) {
 	if err := os.WriteFile(file, []byte(src), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, stderr, code := runWakefs(t, "trigger", "test", file); code != 0 || !strings.Contains(out, "wrote /report (5 bytes)\n  every") {
+	if out, stderr, code := runWakefs(t, "trigger", "test", file); code != 0 ||
+		!strings.Contains(out, "wrote /report (5 bytes)\n  every") {
 		t.Errorf("exit %d: %s%s", code, out, stderr)
 	}
 }
@@ -420,14 +448,18 @@ func TestRollback(t *testing.T) {
 			t.Errorf("rolled back to %.8s, want %.8s of %.8s", got, want, saved)
 		}
 	}
-	if _, stderr, code := n.run("trigger", "rollback", "upper"); code != exitFailed || !strings.Contains(stderr, "version before "+saved[0][:10]+" of upper: not found: ") {
+	if _, stderr, code := n.run("trigger", "rollback", "upper"); code != exitFailed ||
+		!strings.Contains(stderr, "version before "+saved[0][:10]+" of upper: not found: ") {
 		t.Errorf("behind the oldest: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "rollback", "upper", "zzz"); code != exitFailed || !strings.Contains(stderr, "version zzz of upper: not found: `wakefs trigger history upper`") {
+	if _, stderr, code := n.run("trigger", "rollback", "upper", "zzz"); code != exitFailed ||
+		!strings.Contains(stderr, "version zzz of upper: not found: `wakefs trigger history upper`") {
 		t.Errorf("to no version: exit %d, %s", code, stderr)
 	}
 	out := n.ok("trigger", "history", "upper")
-	if at := []int{strings.Index(out, saved[2][:10]), strings.Index(out, saved[1][:10]), strings.Index(out, saved[0][:10])}; at[0] < 0 || !slices.IsSorted(at) || !strings.HasSuffix(out, "live\n") {
+	if at := []int{
+		strings.Index(out, saved[2][:10]), strings.Index(out, saved[1][:10]), strings.Index(out, saved[0][:10]),
+	}; at[0] < 0 || !slices.IsSorted(at) || !strings.HasSuffix(out, "live\n") {
 		t.Errorf("the history is not in the order of the saves %.10s:\n%s", saved, out)
 	}
 	n.ok("trigger", "rollback", "upper", saved[2][:8])
@@ -499,8 +531,11 @@ func TestRunSkipsExcludedFiles(t *testing.T) {
 	n.write("photos/a.txt", "x")
 	n.write("photos/thumbs/a.txt", "x")
 	n.deploy("upper", strings.Replace(upperScript, "/inbox/**/*.txt", "/photos/** !/photos/thumbs/**", 1))
-	for glob, want := range map[string]string{"/photos/**": "/photos/a.txt", "/photos/thumbs/a.txt": "/photos/thumbs/a.txt"} {
-		if out := n.ok("trigger", "run", "upper", "--over", glob, "--dry-run"); !strings.Contains(out, want+"\n") || !strings.Contains(out, "1 file;") {
+	for glob, want := range map[string]string{
+		"/photos/**": "/photos/a.txt", "/photos/thumbs/a.txt": "/photos/thumbs/a.txt",
+	} {
+		if out := n.ok("trigger", "run", "upper", "--over", glob, "--dry-run"); !strings.Contains(out, want+"\n") ||
+			!strings.Contains(out, "1 file;") {
 			t.Errorf("over %s: %s", glob, out)
 		}
 	}
@@ -516,23 +551,29 @@ func TestWhy(t *testing.T) {
 	n.expect("outbox/a.txt", "X")
 	n.ok("trigger", "disable", "upper")
 	n.write("inbox/c.txt", "x")
-	n.deploy("picky", "//wake:on arrive /picky/*\n//wake:attempts 1\npackage main\n\nimport (\n\t\"errors\"\n\n\t\"github.com/wakefs/wakefs/triggers/wake\"\n)\n\nfunc Handle(*wake.Context, wake.Event) error { return errors.New(\"not this one\") }\n")
+	n.deploy("picky",
+		"//wake:on arrive /picky/*\n//wake:attempts 1\npackage main\n\nimport (\n\t\"errors\"\n\n\t\"github.com/wakefs/wakefs/triggers/wake\"\n)\n\nfunc Handle(*wake.Context, wake.Event) error { return errors.New(\"not this one\") }\n")
 	n.write("picky/d", "x")
 	n.write("elsewhere/moved/e.txt", "x")
 	if err := os.Rename(n.path("elsewhere/moved"), n.path("inbox/moved")); err != nil {
 		t.Fatal(err)
 	}
-	n.deploy("pile", "//wake:on arrive /pile/*\n//wake:batch 3 1h\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc HandleBatch(*wake.Context, []wake.Event) error { return nil }\n")
+	n.deploy("pile",
+		"//wake:on arrive /pile/*\n//wake:batch 3 1h\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\nfunc HandleBatch(*wake.Context, []wake.Event) error { return nil }\n")
 	for _, name := range []string{"1", "2", "3"} {
 		n.write("pile/"+name, "x")
 	}
 	n.eventually("each file's outcome is explained", func() error {
 		for _, want := range [][2]string{
-			{n.path("inbox/a.txt"), `upper  done  #`}, {"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
-			{"/inbox/c.txt", "the function is disabled"}, {"/inbox/old.txt", "wakefs trigger run upper --over '/inbox/old.txt'"},
+			{n.path("inbox/a.txt"), `upper  done  #`},
+			{"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
+			{"/inbox/c.txt", "the function is disabled"},
+			{"/inbox/old.txt", "wakefs trigger run upper --over '/inbox/old.txt'"},
 			{"/inbox/moved/e.txt", "//wake:on arrive,folder /inbox/**/*.txt !temporary !/inbox/b?.txt\n"},
-			{"/inbox/nosuch.txt", "upper  none  there is no such file"}, {"/elsewhere", "No function has a rule for /elsewhere"},
-			{"/picky/d", "picky  dead  #"}, {"/picky/d", ": not this one"}, {"/pile/1", "pile  done  #"}, {"/pile/3", "pile  done  #"},
+			{"/inbox/nosuch.txt", "upper  none  there is no such file"},
+			{"/elsewhere", "No function has a rule for /elsewhere"},
+			{"/picky/d", "picky  dead  #"}, {"/picky/d", ": not this one"}, {"/pile/1", "pile  done  #"},
+			{"/pile/3", "pile  done  #"},
 		} {
 			if out := n.ok("trigger", "why", want[0]); !strings.Contains(out, want[1]) {
 				return fmt.Errorf("why %s has no %q:\n%s", want[0], want[1], out)
@@ -540,7 +581,8 @@ func TestWhy(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "why", "/inbox/c.txt", "--json"); !strings.Contains(out, `"state": "waiting"`) || !strings.Contains(out, `"invocation": `) {
+	if out := n.ok("trigger", "why", "/inbox/c.txt", "--json"); !strings.Contains(out, `"state": "waiting"`) ||
+		!strings.Contains(out, `"invocation": `) {
 		t.Error(out)
 	}
 	var third []struct{ Invocation uint64 }
@@ -548,7 +590,8 @@ func TestWhy(t *testing.T) {
 		t.Fatal(third, err)
 	}
 	line := fmt.Sprintf("    #%d  \"/pile/3\"\n", third[0].Invocation)
-	if out := n.ok("trigger", "show", fmt.Sprint(third[0].Invocation)); !strings.Contains(out, "\"/pile/1\" and 2 more") || !strings.Contains(out, line) {
+	if out := n.ok("trigger", "show", fmt.Sprint(third[0].Invocation)); !strings.Contains(out, "\"/pile/1\" and 2 more") ||
+		!strings.Contains(out, line) {
 		t.Errorf("the batch does not name its third file:\n%s", out)
 	}
 	n.eventually("the batch in the file system's log", func() error {
@@ -558,7 +601,8 @@ func TestWhy(t *testing.T) {
 		}
 		return err
 	})
-	if _, stderr, code := n.run("trigger", "why", "inbox"); code != exitUsage || !strings.Contains(stderr, "must begin with /") {
+	if _, stderr, code := n.run("trigger", "why", "inbox"); code != exitUsage ||
+		!strings.Contains(stderr, "must begin with /") {
 		t.Errorf("%d, %s", code, stderr)
 	}
 	n.stop()

@@ -110,7 +110,8 @@ func TestEveryJourney(t *testing.T) {
 	r := n.triggers()["tick"]
 	list, err := os.ReadDir(n.path("ticks"))
 	if err != nil || uint64(len(list)) < r.Done || r.Failed != 0 {
-		t.Errorf("%d files of %d ticks (%d failed), %v: a time of the schedule was handled twice", len(list), r.Done, r.Failed, err)
+		t.Errorf("%d files of %d ticks (%d failed), %v: a time of the schedule was handled twice",
+			len(list), r.Done, r.Failed, err)
 	}
 	n.stop()
 }
@@ -133,7 +134,8 @@ func byHand(t *testing.T, n *testNode) {
 		if out := n.ok("trigger", "run", name, "--dry-run"); out != "it would run once; nothing was queued\n" {
 			t.Errorf("%s: %s", name, out)
 		}
-		if out := n.ok("trigger", "run", name, "--dry-run", "--effects"); !strings.HasPrefix(out, "every  done in ") || !strings.Contains(out, "    create every\n") {
+		if out := n.ok("trigger", "run", name, "--dry-run", "--effects"); !strings.HasPrefix(out, "every  done in ") ||
+			!strings.Contains(out, "    create every\n") {
 			t.Errorf("%s: %s", name, out)
 		}
 		n.ok("trigger", "run", name)
@@ -146,7 +148,8 @@ func byHand(t *testing.T, n *testNode) {
 	n.write("years/a.in", "x")
 	n.expect("years/arrive/years/a.in", "")
 	n.deploy("never", scriptOf("//wake:on arrive /never/*", one, "\n\treturn nil"))
-	if _, stderr, code := n.run("trigger", "run", "never"); code != exitUsage || !strings.Contains(stderr, "--over is missing") {
+	if _, stderr, code := n.run("trigger", "run", "never"); code != exitUsage ||
+		!strings.Contains(stderr, "--over is missing") {
 		t.Errorf("a function without a schedule: exit %d, %s", code, stderr)
 	}
 }
@@ -190,7 +193,8 @@ func TestBatchJourney(t *testing.T) {
 		return nil
 	})
 	n.expect("out/c4", "c4")
-	if out := n.ok("trigger", "logs", "bulk"); !strings.Contains(out, "and 4 more") || !strings.Contains(out, "batch of 5") || !strings.Contains(out, "bad file bad") {
+	if out := n.ok("trigger", "logs", "bulk"); !strings.Contains(out, "and 4 more") ||
+		!strings.Contains(out, "batch of 5") || !strings.Contains(out, "bad file bad") {
 		t.Error(out)
 	}
 	if out := n.ok("trigger", "logs", "--grep", "/in/b3$"); !strings.Contains(out, "/in/b0") {
@@ -301,9 +305,14 @@ func TestOrderJourney(t *testing.T) {
 func TestRefusedDirectives(t *testing.T) {
 	n := startNode(t)
 	for name, tt := range map[string]struct{ directives, want string }{
-		"a": {"//wake:on arrive /x\n//wake:often", "a.go:2:1: unknown directive //wake:often; valid directives are on, every,"},
+		"a": {
+			"//wake:on arrive /x\n//wake:often", "a.go:2:1: unknown directive //wake:often; valid directives are on, every,",
+		},
 		"b": {"//wake:every \"* * *\"", "b.go:1:14: \"* * *\" is not a valid schedule"},
-		"c": {"//wake:on arrive /x\n//wake:order trigger\n//wake:concurrency 8", "c.go:3:1: concurrency 8 contradicts //wake:order trigger"},
+		"c": {
+			"//wake:on arrive /x\n//wake:order trigger\n//wake:concurrency 8",
+			"c.go:3:1: concurrency 8 contradicts //wake:order trigger",
+		},
 		"d": {"//wake:on arrive /x\n//wake:batch 5 1s", "d.go:3:1: the script needs a func HandleBatch"},
 	} {
 		n.write("triggers/"+name+".go", scriptOf(tt.directives, one, "	return nil"))
@@ -386,7 +395,8 @@ func TestNamespaces(t *testing.T) {
 // that other functions do not.
 func TestLimitJourney(t *testing.T) {
 	n := startNode(t, "--owner-limit", "calls=3/1h")
-	n.deploy("few", strings.ReplaceAll(strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1), "/outbox/", "/few/"))
+	n.deploy("few", strings.ReplaceAll(strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1),
+		"/outbox/", "/few/"))
 	n.deploy("users", strings.ReplaceAll(upperScript, "/outbox/", "/users/"))
 	for _, dir := range []string{"few", "users"} {
 		if err := os.Mkdir(n.path(dir), 0o777); err != nil {
@@ -438,7 +448,8 @@ func TestLimitJourney(t *testing.T) {
 		return nil
 	})
 	n.stop()
-	if _, stderr, code := runWakefs(t, "up", "--owner-limit", "much"); code != exitUsage || !strings.Contains(stderr, "calls=100/1m or cpu=30s/1h") {
+	if _, stderr, code := runWakefs(t, "up", "--owner-limit", "much"); code != exitUsage ||
+		!strings.Contains(stderr, "calls=100/1m or cpu=30s/1h") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }

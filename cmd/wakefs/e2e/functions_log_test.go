@@ -39,7 +39,10 @@ func TestLogFolder(t *testing.T) {
 	n.eventually("the log in the file system", func() error {
 		b, err := os.ReadFile(log)
 		text := string(b)
-		for _, want := range []string{`chatty  done  #`, `arrive "/inbox/a.txt"`, "\n    seen a.txt\n", `chatty  dead  #`, "\n    no good\n    seen bad\n"} {
+		for _, want := range []string{
+			`chatty  done  #`, `arrive "/inbox/a.txt"`, "\n    seen a.txt\n", `chatty  dead  #`,
+			"\n    no good\n    seen bad\n",
+		} {
 			if !strings.Contains(text, want) {
 				return fmt.Errorf("no %q in %q: %v", want, text, err)
 			}

@@ -99,7 +99,9 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead", "other"); !strings.Contains(out, "this node does not allow requests to "+srv.URL+"/elsewhere: start it with `wakefs up --allow-http") || !strings.Contains(out, "with ***") {
+	if out := n.ok("trigger", "dead", "other"); !strings.Contains(out,
+		"this node does not allow requests to "+srv.URL+"/elsewhere: start it with `wakefs up --allow-http") ||
+		!strings.Contains(out, "with ***") {
 		t.Error(out)
 	}
 	mu.Lock()
@@ -116,15 +118,18 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		if e.Result == "done" {
 			shown = fmt.Sprint(e.Invocation)
-			if len(e.HTTP) != 1 || e.HTTP[0].Method != "POST" || e.HTTP[0].URL != srv.URL+"/hooks/1" || e.HTTP[0].Status != 200 || e.HTTP[0].Sent != 5 || e.HTTP[0].Received != 6 || e.HTTP[0].Took <= 0 {
+			if len(e.HTTP) != 1 || e.HTTP[0].Method != "POST" || e.HTTP[0].URL != srv.URL+"/hooks/1" ||
+				e.HTTP[0].Status != 200 || e.HTTP[0].Sent != 5 || e.HTTP[0].Received != 6 || e.HTTP[0].Took <= 0 {
 				t.Errorf("%+v", e.HTTP)
 			}
 		}
 	}
-	if out := n.ok("trigger", "show", shown); !strings.Contains(out, "http: POST "+srv.URL+"/hooks/1: 503 in ") || !strings.Contains(out, "used ***") {
+	if out := n.ok("trigger", "show", shown); !strings.Contains(out, "http: POST "+srv.URL+"/hooks/1: 503 in ") ||
+		!strings.Contains(out, "used ***") {
 		t.Error(out)
 	}
-	if out := n.ok("trigger", "run", "hook", "--over", "/in/a", "--dry-run", "--effects"); !strings.Contains(out, "http: POST "+srv.URL+"/hooks/1: not sent (5 bytes)") {
+	if out := n.ok("trigger", "run", "hook", "--over", "/in/a", "--dry-run", "--effects"); !strings.Contains(out,
+		"http: POST "+srv.URL+"/hooks/1: not sent (5 bytes)") {
 		t.Error(out)
 	}
 	if calls != 2 {
@@ -134,12 +139,14 @@ func TestOutboundJourney(t *testing.T) {
 		t.Error(out)
 	}
 
-	if out := n.ok("trigger", "show", "hook"); !strings.Contains(out, "may request") || !strings.Contains(out, srv.URL) || !strings.Contains(out, "secrets") {
+	if out := n.ok("trigger", "show", "hook"); !strings.Contains(out, "may request") || !strings.Contains(out, srv.URL) ||
+		!strings.Contains(out, "secrets") {
 		t.Error(out)
 	}
 
 	// No output contains the secret or the query.
-	output := n.ok("trigger", "show", "hook") + n.ok("trigger", "logs", "--json", "-n", "0") + n.ok("trigger", "dead", "--json") + n.ok("status", "--json") +
+	output := n.ok("trigger", "show", "hook") + n.ok("trigger", "logs", "--json", "-n", "0") + n.ok("trigger", "dead",
+		"--json") + n.ok("status", "--json") +
 		n.ok("secret", "list", "--json") + n.log.String()
 	err := filepath.WalkDir(n.data, func(path string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -170,7 +177,9 @@ func TestOutboundJourney(t *testing.T) {
 // TestOutboundIsOff checks that a node sends nothing without --allow-http, and `trigger test` never
 // does.
 func TestOutboundIsOff(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s %s arrived", r.Method, r.URL) }))
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("%s %s arrived", r.Method, r.URL)
+	}))
 	defer srv.Close()
 	src := scriptOf("//wake:on arrive /in/*\n//wake:retry 1\n//wake:secret hook\n//wake:allow http "+srv.URL, one, `
 	key := ""
@@ -195,7 +204,8 @@ func TestOutboundIsOff(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "this node does not allow functions to send HTTP requests: start it with `wakefs up --allow-http "+srv.URL+"/`") {
+	if out := n.ok("trigger", "dead"); !strings.Contains(out,
+		"this node does not allow functions to send HTTP requests: start it with `wakefs up --allow-http "+srv.URL+"/`") {
 		t.Error(out)
 	}
 	n.stop()
@@ -206,7 +216,8 @@ func TestOutboundIsOff(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out := n.ok("trigger", "test", file, "--file", sample); !strings.Contains(out, "http: PUT "+srv.URL+"/x: not sent (18 bytes)") || !strings.Contains(out, "status 200") {
+	if out := n.ok("trigger", "test", file, "--file", sample); !strings.Contains(out,
+		"http: PUT "+srv.URL+"/x: not sent (18 bytes)") || !strings.Contains(out, "status 200") {
 		t.Error(out)
 	}
 }

@@ -35,7 +35,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	n.write("in/scan.tif", "x")
 	n.eventually("the call is listed", func() error {
-		if out := n.ok("trigger", "waiting"); !strings.Contains(out, `"/in/scan.tif"`) || !strings.Contains(out, "running for") {
+		if out := n.ok("trigger", "waiting"); !strings.Contains(out, `"/in/scan.tif"`) ||
+			!strings.Contains(out, "running for") {
 			return fmt.Errorf("%s", out)
 		}
 		return nil

@@ -24,7 +24,8 @@ func TestSaveIsTried(t *testing.T) {
 	live := n.triggers()["tried"].Version
 	n.write("triggers/tried.go", fmt.Sprintf(script, "nil"))
 	n.eventually("the save is refused", func() error {
-		if r := n.triggers()["tried"]; !strings.HasPrefix(r.Refused, "tried.go:9: panic: assignment to entry in nil map") || r.Version != live {
+		if r := n.triggers()["tried"]; !strings.HasPrefix(r.Refused, "tried.go:9: panic: assignment to entry in nil map") ||
+			r.Version != live {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil

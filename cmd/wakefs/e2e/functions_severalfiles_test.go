@@ -46,7 +46,8 @@ func TestSeveralFiles(t *testing.T) {
 	}
 	sample := filepath.Join(local, "testdata", "in.txt")
 	for _, script := range []string{local, filepath.Join(local, "stamp.go")} {
-		if out, stderr, _ := runWakefs(t, "trigger", "test", script, "--file", sample); stderr != "" || !strings.Contains(out, "wrote /outbox/in.txt (3 bytes)\n  <a>") {
+		if out, stderr, _ := runWakefs(t, "trigger", "test", script, "--file", sample); stderr != "" ||
+			!strings.Contains(out, "wrote /outbox/in.txt (3 bytes)\n  <a>") {
 			t.Errorf("trigger test %s: %s", script, out)
 		}
 	}
@@ -97,7 +98,8 @@ func TestSeveralFiles(t *testing.T) {
 			}
 			for _, f := range []string{"stamp.go", "help.go"} {
 				b := make([]byte, 1000)
-				if size, err := unix.Getxattr(n.path("triggers/team/stamp/"+f), "user.wakefs.refused", b); err != nil || !strings.Contains(string(b[:size]), why) {
+				if size, err := unix.Getxattr(n.path("triggers/team/stamp/"+f), "user.wakefs.refused", b); err != nil ||
+					!strings.Contains(string(b[:size]), why) {
 					return fmt.Errorf("attribute of %s: %q, %w", f, b[:max(0, size)], err)
 				}
 			}
@@ -106,7 +108,9 @@ func TestSeveralFiles(t *testing.T) {
 	}
 	n.write("inbox/c.txt", "c") // the version before it is live
 	n.expect("outbox/c.txt", "[cstamped]")
-	if out := n.ok("trigger", "diff", "team.stamp"); !strings.Contains(out, "--- help.go@") || !strings.Contains(out, `+func stamp(s string) string { return fmt.Sprintf("[%s]", s+word) }`) && !strings.Contains(out, "s + word") {
+	if out := n.ok("trigger", "diff", "team.stamp"); !strings.Contains(out, "--- help.go@") ||
+		!strings.Contains(out, `+func stamp(s string) string { return fmt.Sprintf("[%s]", s+word) }`) &&
+			!strings.Contains(out, "s + word") {
 		t.Errorf("trigger diff:\n%s", out)
 	}
 
@@ -125,7 +129,8 @@ func TestSeveralFiles(t *testing.T) {
 	n.eventually("the second of a name is refused", func() error {
 		b := make([]byte, 1000)
 		size, err := unix.Getxattr(n.path("triggers/team.stamp.go"), "user.wakefs.refused", b)
-		if err == nil && string(b[:size]) != "/triggers/team/stamp/stamp.go already defines the function team.stamp: give this script another name" {
+		if err == nil &&
+			string(b[:size]) != "/triggers/team/stamp/stamp.go already defines the function team.stamp: give this script another name" {
 			t.Errorf("attribute: %q", b[:size])
 		}
 		return err
@@ -139,7 +144,8 @@ func TestSeveralFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.eventually("another user's file is refused", func() error {
-			if r := n.triggers()["team.stamp"]; !strings.Contains(r.Refused, "words.go belongs to user 1000 and /triggers/team/stamp/stamp.go to user 0") {
+			if r := n.triggers()["team.stamp"]; !strings.Contains(r.Refused,
+				"words.go belongs to user 1000 and /triggers/team/stamp/stamp.go to user 0") {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil
@@ -149,7 +155,8 @@ func TestSeveralFiles(t *testing.T) {
 	n.ok("trigger", "rm", "team.stamp")
 	n.eventually("it is gone, and what is no function's stays", func() error {
 		list, err := filepath.Glob(n.path("triggers/team/stamp/*"))
-		if err != nil || len(list) != 2 || filepath.Base(list[0]) != "stamp_test.go" || filepath.Base(list[1]) != "testdata" || len(n.triggers()) != 0 {
+		if err != nil || len(list) != 2 || filepath.Base(list[0]) != "stamp_test.go" ||
+			filepath.Base(list[1]) != "testdata" || len(n.triggers()) != 0 {
 			return fmt.Errorf("%v, %v, %v", list, n.triggers(), err)
 		}
 		return nil

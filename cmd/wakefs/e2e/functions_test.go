@@ -165,7 +165,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	})
 	n.ok("trigger", "rm", "picky")
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs trigger drop picky` discards") || strings.Contains(out, "trigger retry") {
+	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs trigger drop picky` discards") ||
+		strings.Contains(out, "trigger retry") {
 		t.Errorf("dead letters of a removed function: %s", out)
 	}
 	if out := n.ok("trigger", "drop", "picky"); out != "1 discarded\n" {
@@ -219,7 +220,8 @@ func TestPublish(t *testing.T) {
 	n.write("inbox/a.txt", "hello")
 	n.expect("outbox/a.txt", "HELLO")
 	// Save as an editor does: write a temporary file, then rename it.
-	if err := os.WriteFile(filepath.Join(host, ".new"), []byte(strings.ReplaceAll(upperScript, "outbox", "elsewhere")), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(host, ".new"), []byte(strings.ReplaceAll(upperScript, "outbox", "elsewhere")),
+		0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Rename(filepath.Join(host, ".new"), filepath.Join(host, "second.go")); err != nil {

@@ -243,7 +243,8 @@ func (p *modelProgram) turn(ctx context.Context, i int, mount, disk *modelSide) 
 		area.history = append(area.history[max(0, len(area.history)-30):], fmt.Sprintf("%s: %s: %s", p.name, name, got))
 		if got != want {
 			p.model.stop()
-			return fmt.Errorf("%s: %s, on the disk %s; the last steps:\n%s", name, got, want, strings.Join(area.history, "\n"))
+			return fmt.Errorf("%s: %s, on the disk %s; the last steps:\n%s",
+				name, got, want, strings.Join(area.history, "\n"))
 		}
 	}
 	return nil
@@ -287,8 +288,9 @@ func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 			return outcome(end, err)
 		}
 	case 3, 4, 5:
-		flags := []int{unix.O_RDONLY, unix.O_RDONLY, unix.O_RDWR, unix.O_RDWR | unix.O_CREAT, unix.O_RDWR | unix.O_CREAT | unix.O_EXCL,
-			unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC, unix.O_WRONLY | unix.O_APPEND}[r.IntN(7)]
+		flags := []int{unix.O_RDONLY, unix.O_RDONLY, unix.O_RDWR, unix.O_RDWR | unix.O_CREAT,
+			unix.O_RDWR | unix.O_CREAT | unix.O_EXCL, unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC,
+			unix.O_WRONLY | unix.O_APPEND}[r.IntN(7)]
 		return on(fmt.Sprintf("open %s (%#o)", a, flags)), func(s *modelSide) string {
 			err := s.close(slot)
 			if err == nil {
@@ -321,7 +323,9 @@ func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 	case 13:
 		return on("seek to the end"), func(s *modelSide) string { return outcome(unix.Seek(s.fds[slot], 0, io.SeekEnd)) }
 	case 14:
-		return on(fmt.Sprint("truncation to ", off)), func(s *modelSide) string { return outcome("ok", unix.Ftruncate(s.fds[slot], off)) }
+		return on(fmt.Sprint("truncation to ", off)), func(s *modelSide) string {
+			return outcome("ok", unix.Ftruncate(s.fds[slot], off))
+		}
 	case 15:
 		return "stat " + a, func(s *modelSide) string {
 			var st unix.Stat_t

@@ -196,7 +196,8 @@ func TestWALOnOneMountAtATime(t *testing.T) {
 		return f
 	}
 	first := attach(n.path("db-shm"), nil)
-	if err := unix.FcntlFlock(first.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Start: 128, Len: 1}); err != nil {
+	if err := unix.FcntlFlock(first.Fd(), unix.F_OFD_SETLK,
+		&unix.Flock_t{Type: unix.F_RDLCK, Start: 128, Len: 1}); err != nil {
 		t.Errorf("a second owner on the same mount: %v", err)
 	}
 	attach(m.path("db-shm"), unix.EAGAIN)
@@ -206,7 +207,8 @@ func TestWALOnOneMountAtATime(t *testing.T) {
 		}
 		return nil
 	})
-	if err := errors.Join(unix.FcntlFlock(first.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}), first.Close()); err != nil {
+	if err := errors.Join(unix.FcntlFlock(first.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}),
+		first.Close()); err != nil {
 		t.Fatal(err)
 	}
 	attach(m.path("db-shm"), nil)

@@ -18,7 +18,8 @@ func TestRootDirectory(t *testing.T) {
 		t.Skip("only root may mount so")
 	}
 	n := startNode(t, "--suid", "--dev")
-	if opts := mountOptions(t, n.mnt); strings.Contains(opts, "nosuid") || strings.Contains(opts, "nodev") || !strings.Contains(opts, "noatime") {
+	if opts := mountOptions(t, n.mnt); strings.Contains(opts, "nosuid") || strings.Contains(opts, "nodev") ||
+		!strings.Contains(opts, "noatime") {
 		t.Errorf("mounted with %s", opts)
 	}
 
@@ -83,7 +84,8 @@ func checkOverlay(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	var st unix.Stat_t
-	if err := unix.Lstat(filepath.Join(dir, "upper/a"), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFCHR || st.Rdev != 0 {
+	if err := unix.Lstat(filepath.Join(dir, "upper/a"), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFCHR ||
+		st.Rdev != 0 {
 		t.Errorf("what was removed is not a device 0:0 in the upper layer: mode %o, %v", st.Mode, err)
 	}
 	if err := os.Mkdir(a, 0o755); err != nil {

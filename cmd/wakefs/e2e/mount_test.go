@@ -134,7 +134,9 @@ func TestMountsInvalidateNames(t *testing.T) {
 		if st, err := os.Stat(at(there, "replaced")); err != nil || st.Size() != 18 {
 			t.Errorf("round %d: a file that was replaced: %v, %v", i, st, err)
 		}
-		for name, want := range map[string]error{"removed": os.ErrNotExist, "moved": os.ErrNotExist, "there": nil, "folder/f": os.ErrNotExist, "other/f": nil} {
+		for name, want := range map[string]error{
+			"removed": os.ErrNotExist, "moved": os.ErrNotExist, "there": nil, "folder/f": os.ErrNotExist, "other/f": nil,
+		} {
 			if _, err := os.Stat(at(there, name)); !errors.Is(err, want) {
 				t.Errorf("round %d: %s: %v, want %v", i, name, err, want)
 			}
@@ -298,7 +300,8 @@ func TestMountTimeout(t *testing.T) {
 	if _, err := os.ReadDir(m.path()); !errors.Is(err, syscall.ETIMEDOUT) {
 		t.Errorf("a look while the node is away: %v", err)
 	}
-	if _, stderr, code := runWakefs(t, "mount", n.data, t.TempDir()); code != exitNoNode || !strings.Contains(stderr, "no node answers") {
+	if _, stderr, code := runWakefs(t, "mount", n.data, t.TempDir()); code != exitNoNode ||
+		!strings.Contains(stderr, "no node answers") {
 		t.Errorf("mounting a node that is away: exit %d, %s", code, stderr)
 	}
 	n.start()
@@ -403,20 +406,25 @@ func TestMountWithToken(t *testing.T) {
 	}
 	m.stop()
 
-	if _, stderr, code := runWakefs(t, "mount", addr, t.TempDir(), "--token", token, "--state", t.TempDir()); code != exitFailed || !strings.Contains(stderr, "already used") {
+	if _, stderr, code := runWakefs(t, "mount", addr, t.TempDir(), "--token", token, "--state",
+		t.TempDir()); code != exitFailed || !strings.Contains(stderr, "already used") {
 		t.Errorf("a token that was used: exit %d, %s", code, stderr)
 	}
 	m = n.mountAt(addr, "--token", token, "--state", state) // the same machine again
 	n.expect("f", "from elsewhere")
 	asMachine := []string{"--node", addr, "--state", state}
-	for _, command := range [][]string{{"watch", "--once", "--name", "it", "/copied"}, {"cp", m.path("f"), "wakefs:/copied"}, {"watch", "--once", "--name", "it", "/copied", "--json"}} {
+	for _, command := range [][]string{
+		{"watch", "--once", "--name", "it", "/copied"}, {"cp", m.path("f"), "wakefs:/copied"},
+		{"watch", "--once", "--name", "it", "/copied", "--json"},
+	} {
 		out, stderr, code := runWakefs(t, append(command, asMachine...)...)
 		if code != exitOK || command[len(command)-1] == "--json" && !strings.Contains(out, `"path":"/copied"`) {
 			t.Errorf("%v: exit %d, %s%s", command, code, out, stderr)
 		}
 	}
 	var members []trust.Member
-	if err := json.Unmarshal([]byte(n.ok("token", "list", "--json")), &members); err != nil || len(members) != 1 || members[0].Name == "" {
+	if err := json.Unmarshal([]byte(n.ok("token", "list", "--json")), &members); err != nil || len(members) != 1 ||
+		members[0].Name == "" {
 		t.Fatalf("%v, %v", members, err)
 	}
 	n.ok("token", "revoke", members[0].ID)

@@ -24,9 +24,11 @@ func TestOrdinaryUser(t *testing.T) {
 	defer os.RemoveAll(dir)
 	home, roots, empty := filepath.Join(dir, "home"), filepath.Join(dir, "root"), filepath.Join(dir, "empty")
 	taken := filepath.Join(home, "lent") // the user's, where root ran a node once
-	err = errors.Join(os.Chmod(dir, 0o755), os.Mkdir(home, 0o755), os.Chown(home, user, user), os.Mkdir(roots, 0o755), os.Mkdir(empty, 0o755),
+	err = errors.Join(os.Chmod(dir, 0o755), os.Mkdir(home, 0o755), os.Chown(home, user, user), os.Mkdir(roots, 0o755),
+		os.Mkdir(empty, 0o755),
 		os.WriteFile(filepath.Join(roots, "node.json"), []byte(`{"version": 1}`), 0o600),
-		os.Mkdir(taken, 0o700), os.Chown(taken, user, user), os.WriteFile(filepath.Join(taken, "node.json"), []byte(`{"version": 1}`), 0o600))
+		os.Mkdir(taken, 0o700), os.Chown(taken, user, user),
+		os.WriteFile(filepath.Join(taken, "node.json"), []byte(`{"version": 1}`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +36,10 @@ func TestOrdinaryUser(t *testing.T) {
 		flags []string
 		want  []string // one of them
 	}{
-		{[]string{"--data", filepath.Join(home, "data"), "--mount", roots}, []string{"`chmod 666 /dev/fuse`", "install the package fuse3", "`chown` it", "there is no /dev/fuse"}},
+		{
+			[]string{"--data", filepath.Join(home, "data"), "--mount", roots},
+			[]string{"`chmod 666 /dev/fuse`", "install the package fuse3", "`chown` it", "there is no /dev/fuse"},
+		},
 		{[]string{"--data", taken}, []string{"`sudo chown -R 20001 " + taken + "`"}},
 		{[]string{"--data", roots}, []string{"belongs to another user: run this as that user"}},
 		{[]string{"--data", filepath.Join(home, "data"), "--disk", empty}, []string{"belongs to another user: `chown` it"}},

@@ -107,7 +107,8 @@ func TestSyncedWrites(t *testing.T) {
 		}
 		defer unix.Close(fd)
 		for i := range 10 {
-			if _, err := unix.Pwritev2(fd, [][]byte{[]byte(c.name), []byte{'0' + byte(i)}}, int64(i*(len(c.name)+1)), c.write); err != nil {
+			if _, err := unix.Pwritev2(fd, [][]byte{[]byte(c.name), []byte{'0' + byte(i)}}, int64(i*(len(c.name)+1)),
+				c.write); err != nil {
 				t.Fatal(err)
 			}
 		}

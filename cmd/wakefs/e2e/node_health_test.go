@@ -68,7 +68,8 @@ func TestHealth(t *testing.T) {
 		if err := json.Unmarshal([]byte(body), &h); err != nil {
 			t.Fatal(err)
 		}
-		if last := h.Checks[len(h.Checks)-1]; code != http.StatusServiceUnavailable || h.Ready || last.Name != "metadata" || !strings.Contains(last.Reason, "no leader responds") {
+		if last := h.Checks[len(h.Checks)-1]; code != http.StatusServiceUnavailable || h.Ready || last.Name != "metadata" ||
+			!strings.Contains(last.Reason, "no leader responds") {
 			return fmt.Errorf("%d %s", code, body)
 		}
 		return nil
@@ -76,7 +77,8 @@ func TestHealth(t *testing.T) {
 	if code, body := b.get("/healthz"); code != http.StatusOK {
 		t.Errorf("a new start would not help, but /healthz is %d %s", code, body)
 	}
-	if _, stderr, code := b.run("status", "--ready"); code != exitNoNode || !strings.Contains(stderr, "not ready: metadata: ") {
+	if _, stderr, code := b.run("status", "--ready"); code != exitNoNode ||
+		!strings.Contains(stderr, "not ready: metadata: ") {
 		t.Errorf("status --ready: exit %d, %s", code, stderr)
 	}
 	status, output := wakefsCommand(t.Context(), "status", "--data", b.data), &logBuffer{}

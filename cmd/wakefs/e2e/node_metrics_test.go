@@ -36,7 +36,8 @@ func TestMetrics(t *testing.T) {
 			return fmt.Errorf("%w: %s", err, b)
 		}
 		for _, want := range []string{
-			`wakefs_trigger_info{state="live",trigger="upper",`, `wakefs_trigger_done_total{trigger="upper"} 1`, `wakefs_trigger_calls_total{result="done",trigger="upper"} 1`,
+			`wakefs_trigger_info{state="live",trigger="upper",`, `wakefs_trigger_done_total{trigger="upper"} 1`,
+			`wakefs_trigger_calls_total{result="done",trigger="upper"} 1`,
 			`wakefs_trigger_written_bytes_total{trigger="upper"} 1`, `wakefs_trigger_call_seconds_count{trigger="upper"} 1`,
 			`wakefs_mount_request_seconds_count{op="create"} `, `wakefs_disk_failed{disk="`,
 		} {

@@ -19,11 +19,13 @@ func TestRefusals(t *testing.T) {
 	other := t.TempDir()
 	file := filepath.Join(other, "file")
 	full := filepath.Join(other, "full")
-	if err := errors.Join(os.WriteFile(file, nil, 0o644), os.Mkdir(full, 0o755), os.WriteFile(filepath.Join(full, "x"), nil, 0o644), os.Mkdir(filepath.Join(other, "m"), 0o755)); err != nil {
+	if err := errors.Join(os.WriteFile(file, nil, 0o644), os.Mkdir(full, 0o755),
+		os.WriteFile(filepath.Join(full, "x"), nil, 0o644), os.Mkdir(filepath.Join(other, "m"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	newer := filepath.Join(other, "newer")
-	if err := errors.Join(os.Mkdir(newer, 0o755), os.WriteFile(filepath.Join(newer, "node.json"), []byte(`{"version": 99}`), 0o644)); err != nil {
+	if err := errors.Join(os.Mkdir(newer, 0o755),
+		os.WriteFile(filepath.Join(newer, "node.json"), []byte(`{"version": 99}`), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	fresh := filepath.Join(other, "fresh")
@@ -37,7 +39,10 @@ func TestRefusals(t *testing.T) {
 		{[]string{"up", "--data", fresh, "--mount", file}, exitFailed, "not a directory"},
 		{[]string{"up", "--data", fresh, "--mount", full}, exitFailed, "not empty"},
 		{[]string{"up", "--data", fresh, "--mount", n.mnt}, exitFailed, "already a mount point"},
-		{[]string{"up", "--data", filepath.Join(other, "m", "data"), "--mount", filepath.Join(other, "m")}, exitUsage, "below the mount point"},
+		{
+			[]string{"up", "--data", filepath.Join(other, "m", "data"), "--mount", filepath.Join(other, "m")}, exitUsage,
+			"below the mount point",
+		},
 		{[]string{"up", "--data", newer}, exitFailed, "newer wakefs"},
 		{[]string{"up", "--data", n.dir}, exitUsage, n.data + " is: use that"},
 		{[]string{"status", "--data", n.dir}, exitNoNode, "did you mean --data " + n.data},
@@ -85,7 +90,8 @@ func TestContainerLacks(t *testing.T) {
 		{"exec setpriv --bounding-set -sys_admin", "--cap-add SYS_ADMIN"},
 		{`mkdir "$1/data" && mount --bind "$1/data" "$1/data" && mount -o remount,bind,ro "$1/data" &&`, "read-only"},
 	} {
-		cmd := exec.Command("unshare", "-m", "sh", "-c", c.take+` "$0" up --data "$1/data" --mount "$1/mnt" 2>&1`, exe, t.TempDir())
+		cmd := exec.Command("unshare", "-m", "sh", "-c", c.take+` "$0" up --data "$1/data" --mount "$1/mnt" 2>&1`,
+			exe, t.TempDir())
 		cmd.Env = append(os.Environ(), beWakefs+"=1")
 		if out, err := cmd.Output(); err == nil || !strings.Contains(string(out), c.want) {
 			t.Errorf("after %s\n%v\n%s", c.take, err, out)

@@ -66,8 +66,10 @@ func runSoak(t *testing.T, rounds int) {
 		name string
 		do   func()
 	}{
-		{"killed", s.killed}, {"killed again at its start", s.killedTwice}, {"stopped", s.stopped}, {"disk away for a while", s.diskAway},
-		{"disk lost and replaced", s.diskLost}, {"corruption on a disk", s.corrupt}, {"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
+		{"killed", s.killed}, {"killed again at its start", s.killedTwice}, {"stopped", s.stopped},
+		{"disk away for a while", s.diskAway},
+		{"disk lost and replaced", s.diskLost}, {"corruption on a disk", s.corrupt},
+		{"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
 	}
 	n.start()
 	count := map[string]int{}
@@ -373,7 +375,8 @@ func (s *soak) look(name string) (int, error) {
 	}
 	var whose string
 	var v int
-	if n, _ := fmt.Sscanf(string(b[:min(len(b), 40)]), "%s %d", &whose, &v); n == 2 && whose == name && bytes.Equal(b, soakContent(name, v)) {
+	if n, _ := fmt.Sscanf(string(b[:min(len(b), 40)]), "%s %d", &whose, &v); n == 2 && whose == name &&
+		bytes.Equal(b, soakContent(name, v)) {
 		return v, nil
 	}
 	s.t.Errorf("%s has %d bytes that begin with %.40q, which is no version of it", name, len(b), b)

@@ -91,7 +91,8 @@ func TestAlerts(t *testing.T) {
 		for name, values := range series {
 			fmt.Fprintf(&b, "      - {series: '%s', values: '%s'}\n", name, values)
 		}
-		fmt.Fprintf(&b, "    promql_expr_test: [{expr: 'count by (alertname) (ALERTS{alertstate=\"firing\"})', eval_time: 49h, exp_samples: %s}]\n", fires)
+		fmt.Fprintf(&b,
+			"    promql_expr_test: [{expr: 'count by (alertname) (ALERTS{alertstate=\"firing\"})', eval_time: 49h, exp_samples: %s}]\n", fires)
 	}
 	file := filepath.Join(t.TempDir(), "alerts.yml")
 	if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {

@@ -40,7 +40,8 @@ func TestMetadataDiskDies(t *testing.T) {
 	sh("truncate -s 10M img; losetup -c " + device)
 	n.eventually("it asks for a new start", func() error {
 		_ = os.WriteFile(n.path("f"), nil, 0o644) // it fails
-		if code, body := n.get("/healthz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "cannot write the raft log") {
+		if code, body := n.get("/healthz"); code != http.StatusServiceUnavailable ||
+			!strings.Contains(body, "cannot write the raft log") {
 			return fmt.Errorf("%d %s", code, body)
 		}
 		if _, body := n.get("/metrics"); !strings.Contains(body, "\nwakefs_metadata_stopped 1\n") {

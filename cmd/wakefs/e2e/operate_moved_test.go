@@ -24,7 +24,8 @@ func TestAllMoved(t *testing.T) {
 	}
 	start(nodes[2], "--listen", at)
 	nodes[2].eventually("it says what it waits for", func() error {
-		if _, stderr, code := runWakefs(t, "status", "--ready", "--data", nodes[2].data); code != exitNoNode || !strings.Contains(stderr, "is waiting for a quorum") {
+		if _, stderr, code := runWakefs(t, "status", "--ready", "--data", nodes[2].data); code != exitNoNode ||
+			!strings.Contains(stderr, "is waiting for a quorum") {
 			return fmt.Errorf("exit %d: %s", code, stderr)
 		}
 		return nil

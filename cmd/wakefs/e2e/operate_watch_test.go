@@ -19,7 +19,9 @@ func TestWatchOnOtherMachines(t *testing.T) {
 		"does not":  {"--data", b.data},
 		"elsewhere": {"--node", at, "--state", t.TempDir(), "--mount", b.mnt},
 	} {
-		watch := append([]string{"watch", "--name", strings.ReplaceAll(name, " ", "-"), "--once", "--on", "arrive", "/*.txt"}, flags...)
+		watch := append([]string{
+			"watch", "--name", strings.ReplaceAll(name, " ", "-"), "--once", "--on", "arrive", "/*.txt",
+		}, flags...)
 		if _, errs, code := runWakefs(t, watch...); code != exitOK {
 			t.Fatalf("%s: exit %d, %s", name, code, errs)
 		}

@@ -33,7 +33,8 @@ func keepReleased(t *testing.T, name string, lines []string) {
 		return
 	}
 	dir := filepath.Join("testdata/released", *release)
-	err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+	err := errors.Join(os.MkdirAll(dir, 0o755),
+		os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +75,8 @@ func TestReleasedCommands(t *testing.T) {
 			end++
 		}
 		if !slices.Contains(now[at:end], line) {
-			t.Errorf("%s has no longer %s; it has %s", strings.TrimPrefix(command, "== "), line, strings.Join(now[at+1:end], ", "))
+			t.Errorf("%s has no longer %s; it has %s", strings.TrimPrefix(command, "== "), line,
+				strings.Join(now[at+1:end], ", "))
 		}
 	}
 }
@@ -154,7 +156,9 @@ func compareMetrics(t *testing.T, served string) {
 		slices.Sort(name[1:])
 		now[strings.Join(name, " ")] = true
 	}
-	keepReleased(t, "metrics.txt", slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(name string) bool { return !strings.HasPrefix(name, "wakefs_") }))
+	keepReleased(t, "metrics.txt", slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(name string) bool {
+		return !strings.HasPrefix(name, "wakefs_")
+	}))
 	for _, line := range releasedList(t, "metrics.txt") {
 		if !now[line] {
 			t.Errorf("the metric is gone, or has other labels: %s", line)

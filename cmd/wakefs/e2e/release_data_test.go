@@ -216,7 +216,9 @@ func look(path string) (map[string]any, error) {
 	if err := unix.Lstat(path, &st); err != nil {
 		return nil, &os.PathError{Op: "lstat", Path: path, Err: err}
 	}
-	e := map[string]any{"mode": fmt.Sprintf("%o", st.Mode), "uid": st.Uid, "gid": st.Gid, "nlink": st.Nlink, "mtime_ns": st.Mtim.Nano()}
+	e := map[string]any{
+		"mode": fmt.Sprintf("%o", st.Mode), "uid": st.Uid, "gid": st.Gid, "nlink": st.Nlink, "mtime_ns": st.Mtim.Nano(),
+	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFREG:
 		f, err := os.Open(path)
@@ -296,7 +298,8 @@ func (r *released) compareTriggers(t *testing.T, n *testNode) {
 			return nil
 		})
 		b, err := os.ReadFile(n.path(unescape(t, e.File)))
-		if got := slices.Sorted(slices.Values(strings.Fields(string(b)))); err != nil || !slices.Equal(got, slices.Sorted(slices.Values(e.Lines))) {
+		if got := slices.Sorted(slices.Values(strings.Fields(string(b)))); err != nil ||
+			!slices.Equal(got, slices.Sorted(slices.Values(e.Lines))) {
 			t.Errorf("the effects of functions that were waiting: %v, %v", got, err)
 		}
 	}

@@ -39,8 +39,10 @@ func TestPackage(t *testing.T) {
 	if files := run("dpkg-deb", "-I", made[0], "conffiles"); files != serviceFile+"\n" {
 		t.Errorf("dpkg keeps what people change in %s", files)
 	}
-	set := regexp.MustCompile(`(?m)^[^#\n].*$`).FindAllString(run(bin, "up", "--print-config", "--config", root+serviceFile), -1)
-	if want := []string{"data: /var/lib/wakefs/node ", "mount: /mnt/wakefs "}; len(set) != 2 || !strings.HasPrefix(set[0], want[0]) || !strings.HasPrefix(set[1], want[1]) {
+	set := regexp.MustCompile(`(?m)^[^#\n].*$`).FindAllString(run(bin, "up", "--print-config", "--config", root+serviceFile),
+		-1)
+	if want := []string{"data: /var/lib/wakefs/node ", "mount: /mnt/wakefs "}; len(set) != 2 ||
+		!strings.HasPrefix(set[0], want[0]) || !strings.HasPrefix(set[1], want[1]) {
 		t.Errorf("the settings that it installs are %q", set)
 	}
 	unit, err := os.ReadFile(root + "/lib/systemd/system/wakefs.service")
@@ -51,7 +53,10 @@ func TestPackage(t *testing.T) {
 	if start == nil {
 		t.Fatalf("the unit starts something else:\n%s", unit)
 	}
-	for _, file := range []string{string(start[1]), string(start[2]), "/usr/sbin/mount.wakefs", "/usr/share/man/man1/wakefs.1.gz", "/usr/share/doc/wakefs/docs/OPERATING.md"} {
+	for _, file := range []string{
+		string(start[1]), string(start[2]), "/usr/sbin/mount.wakefs", "/usr/share/man/man1/wakefs.1.gz",
+		"/usr/share/doc/wakefs/docs/OPERATING.md",
+	} {
 		if st, err := os.Stat(root + file); err != nil || st.Size() == 0 {
 			t.Errorf("%s: %v", file, err)
 		}
@@ -67,7 +72,8 @@ func TestPackage(t *testing.T) {
 			t.Errorf("the package has no license for %s", module.Path)
 		}
 	}
-	if page := run("sh", "-c", "zcat "+root+"/usr/share/man/man1/wakefs.1.gz"); !strings.Contains(page, `.SS "wakefs trigger list"`) || !strings.Contains(page, `\-\-write\-buffers`) {
+	if page := run("sh", "-c", "zcat "+root+"/usr/share/man/man1/wakefs.1.gz"); !strings.Contains(page,
+		`.SS "wakefs trigger list"`) || !strings.Contains(page, `\-\-write\-buffers`) {
 		t.Error("the manual page does not have all commands")
 	}
 }

@@ -140,7 +140,8 @@ func (m *rightsModel) asUser(f func()) {
 	go func() {
 		runtime.LockOSThread()
 		// The functions of package unix for groups and IDs change this thread only.
-		err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setgroups(nil), unix.Setfsgid(modelUser), unix.Setfsuid(modelUser))
+		err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setgroups(nil), unix.Setfsgid(modelUser),
+			unix.Setfsuid(modelUser))
 		if err == nil {
 			unix.Umask(0o022)
 			f()

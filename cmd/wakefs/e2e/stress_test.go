@@ -86,7 +86,8 @@ func TestSlowDiskLatency(t *testing.T) {
 		after = append(after, write(fmt.Sprint("after", i)))
 	}
 	slices.Sort(after)
-	t.Logf("a file took %v before; at most %v in the first two seconds; then %v at the median, %v at most", before, worst, after[20], after[40])
+	t.Logf("a file took %v before; at most %v in the first two seconds; then %v at the median, %v at most",
+		before, worst, after[20], after[40])
 	if after[20] > 500*time.Millisecond {
 		t.Errorf("half of the files wait for the slow disk")
 	}
@@ -126,13 +127,16 @@ func TestCallLogOnAllNodes(t *testing.T) {
 	var last admin.Entry
 	for i, e := range a.calls("line") {
 		if i > 0 && (e.Invocation < last.Invocation || e.Time.Before(last.Time.Add(last.Wall))) {
-			t.Errorf("call %d at %v for event %d is not after that at %v for %d, which took %v", i, e.Time, e.Invocation, last.Time, last.Invocation, last.Wall)
+			t.Errorf("call %d at %v for event %d is not after that at %v for %d, which took %v",
+				i, e.Time, e.Invocation, last.Time, last.Invocation, last.Wall)
 		}
 		last = e
 		fmt.Fprintln(&want, e.Path[len("/in/"):])
 	}
-	if got, err := os.ReadFile(nodes[1].path("line")); err != nil || !bytes.Equal(got, want.Bytes()) || bytes.Count(got, []byte("\n")) != files {
-		t.Errorf("what runs alone and in order wrote %d lines, %v, other than the log has them", bytes.Count(got, []byte("\n")), err)
+	if got, err := os.ReadFile(nodes[1].path("line")); err != nil || !bytes.Equal(got, want.Bytes()) ||
+		bytes.Count(got, []byte("\n")) != files {
+		t.Errorf("what runs alone and in order wrote %d lines, %v, other than the log has them",
+			bytes.Count(got, []byte("\n")), err)
 	}
 
 	// Now a node leads that dispatched none of them.

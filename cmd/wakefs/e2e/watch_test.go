@@ -34,7 +34,8 @@ func TestWatch(t *testing.T) {
 	if err := os.Rename(n.path("in/x.part"), n.path("in/x")); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("sh", "-c", "for i in 1 2 3; do /bin/echo $i; done > "+n.path("in/loop")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("sh", "-c",
+		"for i in 1 2 3; do /bin/echo $i; done > "+n.path("in/loop")).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	if err := os.Remove(n.path("in/x")); err != nil {
@@ -44,13 +45,15 @@ func TestWatch(t *testing.T) {
 	n.start()
 
 	var first triggers.WatchEvent
-	if err := json.Unmarshal([]byte(n.ok(watch("--json", "-n", "1")...)), &first); err != nil || first.Type != "arrive" || first.Size != 1 {
+	if err := json.Unmarshal([]byte(n.ok(watch("--json", "-n", "1")...)), &first); err != nil || first.Type != "arrive" ||
+		first.Size != 1 {
 		t.Fatalf("the first event: %+v, %v", first, err)
 	}
 	if _, errs, code := n.run(watch("--exec", "exit 3")...); code != exitFailed || !strings.Contains(errs, "exit status 3") {
 		t.Fatalf("a command that fails: exit %d, %s", code, errs)
 	}
-	got := strings.Fields(n.ok(watch("--exec", `echo "$WAKEFS_EVENT:$WAKEFS_PATH:$(cat "$WAKEFS_FILE" 2>/dev/null | wc -c)"`)...))
+	got := strings.Fields(n.ok(watch("--exec",
+		`echo "$WAKEFS_EVENT:$WAKEFS_PATH:$(cat "$WAKEFS_FILE" 2>/dev/null | wc -c)"`)...))
 	got = append(got, first.Type+":"+first.Path+":1")
 	slices.Sort(got)
 	want := []string{"arrive:/in/loop:6", "arrive:/in/old/sub/there:1", "arrive:/in/x:1", "remove:/in/x:0"}
@@ -90,7 +93,8 @@ func TestWatchCommands(t *testing.T) {
 		t.Fatalf("a watch that was killed ended with 0: %s", errs)
 	}
 	out, errs, code := n.run(watch("--attempts", "2", "--exec", `echo "$WAKEFS_PATH"; [ "$WAKEFS_PATH" != /in/bad ]`)...)
-	if code != exitOK || out != "/in/bad\n/in/bad\n/in/c\n" || !strings.Contains(errs, "after 2 attempts the event is skipped") {
+	if code != exitOK || out != "/in/bad\n/in/bad\n/in/c\n" ||
+		!strings.Contains(errs, "after 2 attempts the event is skipped") {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
 	}
 	if out := n.ok(watch()...); out != "" {

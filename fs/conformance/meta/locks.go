@@ -32,20 +32,67 @@ func testLocks(e *env) {
 		name  string
 		steps []step
 	}{
-		{"readers share", []step{{0, posix(1, 1, r, 0, 9), granted}, {0, posix(1, 2, r, 5, 20), granted}, {1, posix(1, 1, w, 5, 5), held}}},
-		{"writers exclude", []step{{0, posix(1, 1, w, 0, 9), granted}, {0, posix(1, 2, r, 9, 9), held}, {1, posix(1, 1, w, 10, 20), granted}}},
+		{
+			"readers share", []step{
+				{0, posix(1, 1, r, 0, 9), granted}, {0, posix(1, 2, r, 5, 20), granted}, {1, posix(1, 1, w, 5, 5), held},
+			},
+		},
+		{
+			"writers exclude", []step{
+				{0, posix(1, 1, w, 0, 9), granted}, {0, posix(1, 2, r, 9, 9), held}, {1, posix(1, 1, w, 10, 20), granted},
+			},
+		},
 		{"sessions are different owners", []step{{0, posix(1, 1, w, 0, 9), granted}, {1, posix(1, 1, w, 0, 9), held}}},
 		{"files are different", []step{{0, posix(1, 1, w, 0, 9), granted}, {1, posix(2, 1, w, 0, 9), granted}}},
-		{"upgrade", []step{{0, posix(1, 1, r, 0, 9), granted}, {0, posix(1, 1, w, 3, 5), granted}, {1, posix(1, 1, r, 4, 4), held}, {1, posix(1, 1, r, 0, 2), granted}, {1, posix(1, 1, r, 6, 9), granted}}},
-		{"upgrade is refused", []step{{0, posix(1, 1, r, 0, 9), granted}, {1, posix(1, 1, r, 0, 9), granted}, {0, posix(1, 1, w, 0, 9), held}, {1, posix(1, 1, u, 0, 9), granted}, {0, posix(1, 1, w, 0, 9), granted}}},
-		{"downgrade", []step{{0, posix(1, 1, w, 0, 9), granted}, {0, posix(1, 1, r, 0, 9), granted}, {1, posix(1, 1, r, 0, 9), granted}}},
-		{"unlock splits", []step{{0, posix(1, 1, w, 0, 99), granted}, {0, posix(1, 1, u, 40, 59), granted}, {1, posix(1, 1, w, 40, 59), granted}, {1, posix(1, 1, w, 39, 39), held}, {1, posix(1, 1, w, 60, 60), held}}},
-		{"neighbours merge", []step{{0, posix(1, 1, w, 0, 4), granted}, {0, posix(1, 1, w, 5, 9), granted}, {0, posix(1, 1, u, 3, 6), granted}, {1, posix(1, 1, w, 3, 6), granted}, {1, posix(1, 1, w, 7, 7), held}}},
-		{"to the end", []step{{0, posix(1, 1, w, 10, fs.MaxSize), granted}, {1, posix(1, 1, w, fs.MaxSize, fs.MaxSize), held}, {1, posix(1, 1, w, 0, 9), granted}}},
+		{
+			"upgrade", []step{
+				{0, posix(1, 1, r, 0, 9), granted}, {0, posix(1, 1, w, 3, 5), granted}, {1, posix(1, 1, r, 4, 4), held},
+				{1, posix(1, 1, r, 0, 2), granted}, {1, posix(1, 1, r, 6, 9), granted},
+			},
+		},
+		{
+			"upgrade is refused", []step{
+				{0, posix(1, 1, r, 0, 9), granted}, {1, posix(1, 1, r, 0, 9), granted}, {0, posix(1, 1, w, 0, 9), held},
+				{1, posix(1, 1, u, 0, 9), granted}, {0, posix(1, 1, w, 0, 9), granted},
+			},
+		},
+		{
+			"downgrade", []step{
+				{0, posix(1, 1, w, 0, 9), granted}, {0, posix(1, 1, r, 0, 9), granted}, {1, posix(1, 1, r, 0, 9), granted},
+			},
+		},
+		{
+			"unlock splits", []step{
+				{0, posix(1, 1, w, 0, 99), granted}, {0, posix(1, 1, u, 40, 59), granted},
+				{1, posix(1, 1, w, 40, 59), granted}, {1, posix(1, 1, w, 39, 39), held}, {1, posix(1, 1, w, 60, 60), held},
+			},
+		},
+		{
+			"neighbours merge", []step{
+				{0, posix(1, 1, w, 0, 4), granted}, {0, posix(1, 1, w, 5, 9), granted}, {0, posix(1, 1, u, 3, 6), granted},
+				{1, posix(1, 1, w, 3, 6), granted}, {1, posix(1, 1, w, 7, 7), held},
+			},
+		},
+		{
+			"to the end", []step{
+				{0, posix(1, 1, w, 10, fs.MaxSize), granted}, {1, posix(1, 1, w, fs.MaxSize, fs.MaxSize), held},
+				{1, posix(1, 1, w, 0, 9), granted},
+			},
+		},
 		{"unlock of nothing", []step{{0, posix(1, 1, u, 0, 9), granted}}},
 		{"bad range", []step{{0, posix(1, 1, w, 9, 8), fs.KindInvalid}, {0, posix(1, 1, w, -1, 8), fs.KindInvalid}}},
-		{"flock excludes", []step{{0, flock(1, 1, w), granted}, {0, flock(1, 2, r), held}, {1, flock(1, 1, r), held}, {0, flock(1, 1, u), granted}, {1, flock(1, 1, r), granted}, {0, flock(1, 2, r), granted}}},
-		{"flock converts", []step{{0, flock(1, 1, r), granted}, {0, flock(1, 1, w), granted}, {1, flock(1, 1, r), held}, {0, flock(1, 1, r), granted}, {1, flock(1, 1, r), granted}}},
+		{
+			"flock excludes", []step{
+				{0, flock(1, 1, w), granted}, {0, flock(1, 2, r), held}, {1, flock(1, 1, r), held},
+				{0, flock(1, 1, u), granted}, {1, flock(1, 1, r), granted}, {0, flock(1, 2, r), granted},
+			},
+		},
+		{
+			"flock converts", []step{
+				{0, flock(1, 1, r), granted}, {0, flock(1, 1, w), granted}, {1, flock(1, 1, r), held},
+				{0, flock(1, 1, r), granted}, {1, flock(1, 1, r), granted},
+			},
+		},
 		{"flock and POSIX do not meet", []step{{0, flock(1, 1, w), granted}, {1, posix(1, 1, w, 0, 9), granted}}},
 	}
 	for i, test := range tests {

@@ -175,8 +175,10 @@ func testListings(e *env) {
 func testInvocations(e *env) {
 	m := e.session("a")
 	e.propose(m, &fs.PutTrigger{
-		Trigger: fs.Trigger{Name: "t", Version: "v1", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/in/**"}}}, MaxAttempts: 3},
-		Source:  []byte("package main"),
+		Trigger: fs.Trigger{
+			Name: "t", Version: "v1", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/in/**"}}}, MaxAttempts: 3,
+		},
+		Source: []byte("package main"),
 	})
 	dir := e.propose(m, e.create(m, fs.RootIno, "in", fs.ModeDir|0o755)).Ops[0].Attr.Ino
 	waiting := make(chan []fs.Invocation, 1)
@@ -211,7 +213,8 @@ func testInvocations(e *env) {
 	}
 	effect := e.create(worker, fs.RootIno, "out", 0o644)
 	e.propose(worker, effect, &fs.Ack{ID: inv.ID, Attempt: list[0].Attempt})
-	e.refused(worker, fs.KindConflict, e.create(worker, fs.RootIno, "twice", 0o644), &fs.Ack{ID: inv.ID, Attempt: list[0].Attempt})
+	e.refused(worker, fs.KindConflict, e.create(worker, fs.RootIno, "twice", 0o644),
+		&fs.Ack{ID: inv.ID, Attempt: list[0].Attempt})
 	_, err = m.Invocation(e.ctx, inv.ID)
 	e.is(err, fs.KindNotFound)
 	triggers, err := m.Triggers(e.ctx)
@@ -232,8 +235,10 @@ func testInvocations(e *env) {
 func testHeldFiles(e *env) {
 	m := e.session("a")
 	e.propose(m, &fs.PutTrigger{
-		Trigger: fs.Trigger{Name: "t", Version: "v1", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/**"}}}, MaxAttempts: 3},
-		Source:  []byte("package main"),
+		Trigger: fs.Trigger{
+			Name: "t", Version: "v1", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/**"}}}, MaxAttempts: 3,
+		},
+		Source: []byte("package main"),
 	})
 	waiting := func() (paths []string) {
 		list, err := m.Waiting(e.ctx, "", 0, 10, false)
@@ -282,7 +287,8 @@ func testPlacement(e *env) {
 	m := e.session("node")
 	var ids []fs.ServerID
 	for i := range 4 {
-		res := e.propose(m, &fs.PutServer{Info: fs.ServerInfo{UUID: fmt.Sprint("disk", i), Domain: fmt.Sprintf("host/%d", i)}})
+		res := e.propose(m,
+			&fs.PutServer{Info: fs.ServerInfo{UUID: fmt.Sprint("disk", i), Domain: fmt.Sprintf("host/%d", i)}})
 		ids = append(ids, fs.ServerID(res.Ops[0].ID))
 	}
 	report := func(healthy ...fs.ServerID) fs.ClusterMap {

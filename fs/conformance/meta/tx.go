@@ -82,7 +82,8 @@ func testErrors(e *env) {
 	e.refused(m, fs.KindNotFound, &fs.Unlink{Parent: fs.RootIno, Name: "none"})
 	e.refused(m, fs.KindNotEmpty, &fs.Unlink{Parent: fs.RootIno, Name: "dir", Dir: true})
 	e.refused(m, fs.KindIsDir, &fs.Unlink{Parent: fs.RootIno, Name: "dir"})
-	_, err = m.Propose(e.ctx, &fs.Tx{Cred: fs.Cred{UID: 7, GID: 7}, Check: true, Ops: []fs.Op{e.create(m, dir, "no", 0o644)}}, fs.Committed)
+	_, err = m.Propose(e.ctx,
+		&fs.Tx{Cred: fs.Cred{UID: 7, GID: 7}, Check: true, Ops: []fs.Op{e.create(m, dir, "no", 0o644)}}, fs.Committed)
 	e.is(err, fs.KindAccess)
 }
 

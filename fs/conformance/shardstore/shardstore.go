@@ -41,7 +41,9 @@ type suite struct {
 }
 
 // sizes are around the boundaries that an implementation may have.
-var sizes = []int{0, 1, 63, 64, 4095, 4096, 16383, 16384, 16385, 65535, 65536, 65537, 100_000, 1 << 20, 2<<20 + 1, fs.MaxStripe}
+var sizes = []int{
+	0, 1, 63, 64, 4095, 4096, 16383, 16384, 16385, 65535, 65536, 65537, 100_000, 1 << 20, 2<<20 + 1, fs.MaxStripe,
+}
 
 func addr(i int) fs.ShardAddr {
 	return fs.ShardAddr{PG: 1, Stripe: fs.StripeID(i + 1), Index: uint8(i % 3)}
@@ -218,7 +220,8 @@ func (s *suite) verify() {
 func (s *suite) status() {
 	before, err := s.st.Status(s.ctx)
 	s.check(err)
-	if before.Capacity == 0 || before.Free == 0 || before.Free > before.Capacity || before.Failed != "" || before.Shards != 0 {
+	if before.Capacity == 0 || before.Free == 0 || before.Free > before.Capacity || before.Failed != "" ||
+		before.Shards != 0 {
 		s.Fatalf("status of an empty store: %+v", before)
 	}
 	s.put(addr(1), bytesOf(addr(1), 10_000))

@@ -127,7 +127,9 @@ func (t *Table) register(id fs.SessionID) uint64 {
 	delete(t.unclaimed, id)
 	h := t.holders[id]
 	if h == nil {
-		h = &holder{id: id, awaitedBy: map[fs.SessionID]uint64{}, progress: make(chan struct{}), removed: make(chan struct{})}
+		h = &holder{
+			id: id, awaitedBy: map[fs.SessionID]uint64{}, progress: make(chan struct{}), removed: make(chan struct{}),
+		}
 		t.holders[id] = h
 		t.countLocked()
 	}

@@ -127,7 +127,9 @@ func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	defer t.mu.Unlock()
 	if f := t.files[key]; f != nil {
 		if h, blocked := f.conflict(want); blocked {
-			return fs.Lock{Ino: l.Ino, Flock: l.Flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid}, nil
+			return fs.Lock{
+				Ino: l.Ino, Flock: l.Flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid,
+			}, nil
 		}
 	}
 	l.Type = fs.Unlock
@@ -178,7 +180,8 @@ func lockRequest(op string, session fs.SessionID, l fs.Lock) (lockKey, heldLock,
 		h.start, h.end = 0, fs.MaxSize
 	}
 	if l.Type > fs.LockWrite || h.start < 0 || h.end < h.start {
-		return lockKey{}, h, fs.Errorf(op, fs.KindInvalid, "", "invalid lock: type %d, bytes %d to %d", l.Type, l.Start, l.End)
+		return lockKey{}, h, fs.Errorf(op, fs.KindInvalid, "", "invalid lock: type %d, bytes %d to %d",
+			l.Type, l.Start, l.End)
 	}
 	return lockKey{l.Ino, l.Flock}, h, nil
 }

@@ -137,7 +137,10 @@ func TestPlan(t *testing.T) {
 			[]*Node{founder(), voter("b"), lost(voter("c")), func() *Node { m := node("d"); m.Addr = "c:1"; return m }()},
 			"abd",
 		},
-		{"the only voter is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }(), node("b")}, "b"},
+		{
+			"the only voter is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }(), node("b")},
+			"b",
+		},
 		{"the only node is leaving", []*Node{func() *Node { m := founder(); m.Leaving = true; return m }()}, "a"},
 		{
 			"voters are spread over zones",

@@ -153,7 +153,8 @@ func (l *Log) startRaft(conf *raft.Config, logs logStore, known bool) (err error
 		}
 		var peers raft.Configuration
 		for _, p := range founders {
-			peers.Servers = append(peers.Servers, raft.Server{ID: raft.ServerID(p.Name), Address: raft.ServerAddress(p.Addr)})
+			peers.Servers = append(peers.Servers,
+				raft.Server{ID: raft.ServerID(p.Name), Address: raft.ServerAddress(p.Addr)})
 		}
 		if err := raft.BootstrapCluster(conf, logs, l.stable, l.snaps, l.transport, peers); err != nil {
 			return err

@@ -73,7 +73,9 @@ func (p *pipeline) forwardResponses() {
 }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(
+	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	now := time.Now()
 	if len(req.Entries) == 0 || req.LeaderCommitIndex >= p.sentCommit+commitIndexLag ||
 		now.Sub(p.sentCommitAt) > commitIndexInterval {

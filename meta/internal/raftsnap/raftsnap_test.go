@@ -168,7 +168,9 @@ func TestSnapshotCrash(t *testing.T) {
 	}
 	for _, received := range []bool{false, true} {
 		with, without := 0, 0
-		powerCuts(t, func(d disk.FS) error { return errors.Join(take(d, 5, received), d.SyncDir(".")) }, func(d disk.FS) error {
+		powerCuts(t, func(d disk.FS) error {
+			return errors.Join(take(d, 5, received), d.SyncDir("."))
+		}, func(d disk.FS) error {
 			return take(d, 9, received)
 		}, func(t *testing.T, d disk.FS, done bool) {
 			s, err := NewStore(d, "snapshots")

@@ -18,9 +18,10 @@ import (
 type dentryLeases struct {
 	mu sync.Mutex
 	// incremented when another mount changes a name; earlier lookups may be stale
-	gen        uint64
-	young, old map[Dentry]time.Time // expiry times, in two generations that rotate every fs.LeaseTTL
-	since      time.Time            // when young was started
+	gen uint64
+	// expiry times, in two generations that rotate every fs.LeaseTTL
+	young, old map[Dentry]time.Time
+	since      time.Time // when young was started
 	contended  map[fs.Ino]contention
 	resume     time.Time // no lease is granted before this time
 }

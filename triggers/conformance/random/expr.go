@@ -162,7 +162,8 @@ func (g *generator) callOf(f *function, depth int) string {
 	case 0: // a method expression
 		return fmt.Sprintf("(%s).%s(%s)", f.recv.name, f.name, strings.Join(append([]string{recv}, args...), ", "))
 	case 1: // a method value
-		return fmt.Sprintf("func(f func(%s) %s) %s { return f(%s) }(%s.%s)", f.paramList(), f.results[0].name, f.results[0].name, strings.Join(args, ", "), recv, f.name)
+		return fmt.Sprintf("func(f func(%s) %s) %s { return f(%s) }(%s.%s)",
+			f.paramList(), f.results[0].name, f.results[0].name, strings.Join(args, ", "), recv, f.name)
 	}
 	return fmt.Sprintf("%s.%s(%s)", recv, f.name, strings.Join(args, ", "))
 }
@@ -239,14 +240,16 @@ func (g *generator) integer(t *typ, depth int) string {
 			return fmt.Sprintf("(%s %s %s)", x(), pick(g, []string{"+", "-", "*", "&", "|", "^", "&^"}), g.expr(t, depth-1))
 		},
 		func() string {
-			return fmt.Sprintf("(%s %s %s)", g.operand(t, depth-1), pick(g, []string{"+", "-", "*", "&", "|", "^", "&^"}), x())
+			return fmt.Sprintf("(%s %s %s)", g.operand(t, depth-1), pick(g, []string{"+", "-", "*", "&", "|", "^", "&^"}),
+				x())
 		},
 		func() string {
 			return fmt.Sprintf("(%s %s (%s | 1))", x(), pick(g, []string{"/", "%"}), g.variable(t, depth-1))
 		},
 		func() string { return fmt.Sprintf("(%s %s %d)", x(), pick(g, []string{"/", "%"}), 1+g.IntN(9)) },
 		func() string {
-			return fmt.Sprintf("(%s %s (%s %% %d))", x(), pick(g, []string{"<<", ">>"}), g.variable(pick(g, []*typ{uintType, basicTypes[12]}), depth-1), 1+g.IntN(70))
+			return fmt.Sprintf("(%s %s (%s %% %d))", x(), pick(g, []string{"<<", ">>"}),
+				g.variable(pick(g, []*typ{uintType, basicTypes[12]}), depth-1), 1+g.IntN(70))
 		},
 		func() string {
 			return fmt.Sprintf("(%s & (1<<(%s&%d) - 1))", x(), g.variable(intType, depth-1), pick(g, []int{3, 7, 15}))
@@ -297,7 +300,8 @@ func (g *generator) text(t *typ, depth int) string {
 			return fmt.Sprintf("short%s(string(%s) + string(%s))", g.suffix, g.variable(t, depth-1), g.expr(t, depth-1))
 		},
 		func() string {
-			return fmt.Sprintf("strings.%s(string(%s))", pick(g, []string{"ToUpper", "TrimSpace", "ToLower"}), g.expr(t, depth-1))
+			return fmt.Sprintf("strings.%s(string(%s))", pick(g, []string{"ToUpper", "TrimSpace", "ToLower"}),
+				g.expr(t, depth-1))
 		},
 		func() string { return fmt.Sprintf("strconv.Itoa(%s)", g.expr(intType, depth-1)) },
 		func() string {

@@ -94,13 +94,15 @@ func (g *generator) generic(int) {
 		g.p("%s.push(pair%s[string, %s]{%s, %s})", s, g.suffix, t.name, g.expr(stringType, 1), g.expr(t, 2))
 	}
 	g.p("for i, x := range %s.all {\nif (%s) { break }\nfmt.Println(i, x.Key, x.Val)\n}", s, g.expr(boolType, 1))
-	g.p("fmt.Println(map%s(%s, func(item %s) %s { _ = item; return %s }))", g.suffix, g.literal(sliceOf(t), 2), t.name, u.name, g.expr(u, 2))
+	g.p("fmt.Println(map%s(%s, func(item %s) %s { _ = item; return %s }))",
+		g.suffix, g.literal(sliceOf(t), 2), t.name, u.name, g.expr(u, 2))
 }
 
 // values stores functions and method values in a map and defers them. Some recover.
 func (g *generator) values(int) {
 	t, m, s := pick(g, basicTypes), g.name("v"), g.name("v")
-	g.p("%s := stack%s[%s]{}\n%s := map[string]func(%s){\"push\": %s.push, \"guard\": guard%s[%s](%q),", s, g.suffix, t.name, m, t.name, s, g.suffix, t.name, m)
+	g.p("%s := stack%s[%s]{}\n%s := map[string]func(%s){\"push\": %s.push, \"guard\": guard%s[%s](%q),",
+		s, g.suffix, t.name, m, t.name, s, g.suffix, t.name, m)
 	g.vars = append(g.vars, &variable{name: "x", t: t})
 	g.p("\"own\": func(x %s) { _ = x; fmt.Println(%s, %s, recover()) },\n}", t.name, g.expr(t, 2), g.expr(t, 1))
 	g.vars = g.vars[:len(g.vars)-1]
@@ -134,11 +136,13 @@ func (g *generator) copies(int) {
 	t, u := pick(g, basicTypes), pick(g, basicTypes)
 	x, y, z, s, part := g.name("v"), g.name("v"), g.name("v"), g.name("v"), g.name("v")
 	g.p("{\ntype local struct {\nA %s\nB [2]%s\n}", t.name, u.name)
-	g.p("%s := struct {\nA %s\nB [2]%s\n}{%s, [2]%s{%s, %s}}", x, t.name, u.name, g.expr(t, 2), u.name, g.expr(u, 1), g.expr(u, 2))
+	g.p("%s := struct {\nA %s\nB [2]%s\n}{%s, [2]%s{%s, %s}}",
+		x, t.name, u.name, g.expr(t, 2), u.name, g.expr(u, 1), g.expr(u, 2))
 	g.p("%s := local(%s)\n%s := %s\n%s.B[%d] = %s", y, x, z, y, z, g.IntN(2), g.expr(u, 2))
 	g.p("fmt.Println(%s, %s, %s, %s == %s, %s == %s, %s.B == %s.B)", x, y, z, x, y, y, z, y, z)
 	g.p("%s := []%s{%s, %s, %s, %s}", s, t.name, g.expr(t, 1), g.expr(t, 1), g.expr(t, 2), g.expr(t, 1))
-	g.p("%s := %s[1:2:%d]\n%s = append(%s, %s)\n%s[0] = %s", part, s, 2+g.IntN(3), part, part, g.expr(t, 1), part, g.expr(t, 2))
+	g.p("%s := %s[1:2:%d]\n%s = append(%s, %s)\n%s[0] = %s",
+		part, s, 2+g.IntN(3), part, part, g.expr(t, 1), part, g.expr(t, 2))
 	g.p("fmt.Println(copy(%s[%d:], %s), %s, %s, len(%s))\n}", s, g.IntN(4), s, s, part, part)
 }
 
@@ -150,7 +154,8 @@ func (g *generator) errors(int) {
 	if g.IntN(2) == 0 {
 		g.p("%s = errors.Join(%s, errors.New(%s))", e, e, g.expr(stringType, 1))
 	}
-	g.p("var c%s code%s\nfmt.Println(%s, errors.Is(%s, base%s), errors.As(%s, &c%s), int(c%s))", e, g.suffix, e, e, e, e, e, e)
+	g.p("var c%s code%s\nfmt.Println(%s, errors.Is(%s, base%s), errors.As(%s, &c%s), int(c%s))",
+		e, g.suffix, e, e, e, e, e, e)
 }
 
 // iterate ranges over a function, and may exit early.
@@ -188,13 +193,15 @@ func (g *generator) sorted(depth int) {
 		g.vars = g.vars[:len(g.vars)-2]
 		g.loop, g.results = loop, results
 	}
-	g.p("return uint(i) < %d && uint(j) < %d && %s[i].Key %s %s[j].Key\n})\nfmt.Println(%s)", n, n, s, pick(g, []string{"<", ">"}), s, s)
+	g.p("return uint(i) < %d && uint(j) < %d && %s[i].Key %s %s[j].Key\n})\nfmt.Println(%s)",
+		n, n, s, pick(g, []string{"<", ">"}), s, s)
 }
 
 // mapped groups values in a map and ranges over it in key order.
 func (g *generator) mapped(int) {
 	m, t := g.name("v"), g.printableType()
-	g.p("%s := map[string][]%s{}\nfor i, w := range strings.Fields(%q) {\n_ = i", m, t.name, pick(g, []string{"a b a c b a", "x y", "go is go"}))
+	g.p("%s := map[string][]%s{}\nfor i, w := range strings.Fields(%q) {\n_ = i",
+		m, t.name, pick(g, []string{"a b a c b a", "x y", "go is go"}))
 	g.vars = append(g.vars, &variable{name: "i", t: intType, fixed: true}, &variable{name: "w", t: stringType, fixed: true})
 	g.p("%s[w] = append(%s[w], %s)\n}", m, m, g.expr(t, 2))
 	g.vars = g.vars[:len(g.vars)-2]
@@ -216,10 +223,12 @@ func (g *generator) reflected(int) {
 	case 0, 1:
 		g.p("json%s(%s)", g.suffix, v)
 	case 4, 5:
-		g.p("{\nvar x any = %s\nfmt.Printf(\"%%T %%v %%+v %%#v %%%s %%%s\\n\", x, x, x, x, x, x)\n}", v, pick(g, verbs), pick(g, verbs))
+		g.p("{\nvar x any = %s\nfmt.Printf(\"%%T %%v %%+v %%#v %%%s %%%s\\n\", x, x, x, x, x, x)\n}",
+			v, pick(g, verbs), pick(g, verbs))
 	case 6, 7: // usually an error
 		other := g.printableType()
-		g.p("{\nx, y := %s, %s\nb, _ := json.Marshal(map[string]any{%q: y})\nfmt.Println(json.Unmarshal(b, &x), x)\n", v, g.literalOf(other, 2), pick(g, []string{"F0", "f1", "a"}))
+		g.p("{\nx, y := %s, %s\nb, _ := json.Marshal(map[string]any{%q: y})\nfmt.Println(json.Unmarshal(b, &x), x)\n",
+			v, g.literalOf(other, 2), pick(g, []string{"F0", "f1", "a"}))
 		g.p("b, _ = json.Marshal(y)\nfmt.Println(json.Unmarshal(b, &x), x)\n}")
 	case 2:
 		g.p("log%s(%s)", g.suffix, v)

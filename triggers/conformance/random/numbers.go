@@ -27,7 +27,9 @@ type calculator struct {
 	result string
 }
 
-var numberTypes = []string{"int", "int", "int", "uint", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float64", "bool"}
+var numberTypes = []string{
+	"int", "int", "int", "uint", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float64", "bool",
+}
 
 // declareNumbers writes some numeric functions, and returns the statements that call them.
 func (g *generator) declareNumbers() (calls string) {
@@ -53,7 +55,8 @@ func (g *generator) declareNumbers() (calls string) {
 			for _, p := range c.params[1:] {
 				args = append(args, g.argument(p))
 			}
-			fmt.Fprintf(&b, "try%s(%q, func() { fmt.Println(%s(%s)) })\n", g.suffix, c.name, c.name, strings.Join(args, ", "))
+			fmt.Fprintf(&b, "try%s(%q, func() { fmt.Println(%s(%s)) })\n",
+				g.suffix, c.name, c.name, strings.Join(args, ", "))
 		}
 	}
 	return b.String()
@@ -165,7 +168,9 @@ func (n *numbers) expr(t string, depth int) string {
 		u := pick(n.generator, numberTypes)
 		ops := []string{"==", "!=", "<", "<=", ">", ">="}
 		if u == "bool" {
-			return n.one(func() string { return "!" + x }, func() string { return "(" + x + " && " + y() + ")" }, func() string { return "(" + x + " != " + y() + ")" })
+			return n.one(func() string { return "!" + x }, func() string {
+				return "(" + x + " && " + y() + ")"
+			}, func() string { return "(" + x + " != " + y() + ")" })
 		}
 		right := n.expr(u, depth-1)
 		if n.IntN(2) == 0 {
@@ -265,10 +270,12 @@ func (n *numbers) statement(depth int) {
 		n.p("%s[%s&3] = %s", list, n.value("int"), n.expr(elem, 2))
 	case k < 4 && list != "":
 		if w := n.variable(elem, true); w != "" {
-			n.p("%s = %s[%s]", w, list, pick(n.generator, []string{n.value("int") + "&1", n.value("uint8") + "%5", n.value("int")}))
+			n.p("%s = %s[%s]", w, list,
+				pick(n.generator, []string{n.value("int") + "&1", n.value("uint8") + "%5", n.value("int")}))
 		}
 	case k == 4 && list != "" && n.of[list][:2] != "[0":
-		n.p("if len(%s) > 0 {\n%[1]s = %[1]s[%s]\n}", list, pick(n.generator, []string{"1:", ":len(" + list + ")-1", "len(" + list + ")/2:", ":1"}))
+		n.p("if len(%s) > 0 {\n%[1]s = %[1]s[%s]\n}",
+			list, pick(n.generator, []string{"1:", ":len(" + list + ")-1", "len(" + list + ")/2:", ":1"}))
 	case k == 5 && t != "bool" && t != "float64":
 		n.p("%s %s= %s", v, pick(n.generator, []string{"/", "%"}), n.value(t))
 	case k == 6 && t != "bool" && t != "float64":

@@ -274,7 +274,8 @@ func (g *generator) tag(f *field) string {
 	if !g.reflects || f.name[0] != 'F' || g.IntN(3) != 0 {
 		return ""
 	}
-	return "`json:\"" + pick(g, []string{"a", "a,omitempty", ",omitzero", "-", ",string", "F0", "b,omitempty,string"}) + "\"`"
+	return "`json:\"" + pick(g,
+		[]string{"a", "a,omitempty", ",omitzero", "-", ",string", "F0", "b,omitempty,string"}) + "\"`"
 }
 
 // stringer sometimes gives a type a String method for fmt, or a marshaling method.
@@ -294,11 +295,13 @@ func (g *generator) stringer(t *typ) {
 	g.begin(true, []*typ{stringType})
 	switch t.kind {
 	case structKind:
-		g.p("func (x %s) String() string { return \"<%s \" + fmt.Sprint(x.%s) + \">\" }\n", t.name, strings.ToLower(t.name), g.printableField(t))
+		g.p("func (x %s) String() string { return \"<%s \" + fmt.Sprint(x.%s) + \">\" }\n",
+			t.name, strings.ToLower(t.name), g.printableField(t))
 	case sliceKind, mapKind:
 		g.p("func (x %s) String() string { return \"%s of \" + strconv.Itoa(len(x)) }\n", t.name, strings.ToLower(t.name))
 	default:
-		g.p("func (x %s) String() string { return fmt.Sprintf(\"%s(%%v)\", %s(x)) }\n", t.name, strings.ToLower(t.name), underlying(*t))
+		g.p("func (x %s) String() string { return fmt.Sprintf(\"%s(%%v)\", %s(x)) }\n",
+			t.name, strings.ToLower(t.name), underlying(*t))
 	}
 	g.end()
 }
@@ -315,7 +318,10 @@ func (g *generator) printableField(t *typ) string {
 // declareInterface declares an interface and the types that implement it.
 func (g *generator) declareInterface() {
 	t := &typ{name: g.name("I"), kind: interfaceKind}
-	m := &function{name: g.name("Do"), recv: t, params: []*typ{pick(g, basicTypes)}, results: []*typ{pick(g, basicTypes)}, pure: true, cost: 1}
+	m := &function{
+		name: g.name("Do"), recv: t, params: []*typ{pick(g, basicTypes)}, results: []*typ{pick(g, basicTypes)},
+		pure: true, cost: 1,
+	}
 	g.p("type %s interface { %s(%s) %s }\n", t.name, m.name, m.params[0].name, m.results[0].name)
 	for range 1 + g.IntN(3) {
 		impl := &typ{name: g.name("T"), kind: structKind, fields: []field{{name: "V", t: pick(g, basicTypes)}}}
@@ -380,7 +386,8 @@ func (g *generator) declareRecursive() {
 	t, u := pick(g, basicTypes), pick(g, basicTypes)
 	f := &function{name: g.name("f"), pure: true, params: []*typ{intType, t, u}, results: []*typ{t}}
 	vars := len(g.vars)
-	g.vars = append(g.vars, &variable{name: "n", t: intType, fixed: true}, &variable{name: "a", t: t}, &variable{name: "b", t: u})
+	g.vars = append(g.vars, &variable{name: "n", t: intType, fixed: true}, &variable{name: "a", t: t},
+		&variable{name: "b", t: u})
 	g.p("func %s(n int, a %s, b %s) %s {", f.name, t.name, u.name, t.name)
 	g.begin(true, f.results)
 	again := func() string { return fmt.Sprintf("%s(n-1, %s, %s)", f.name, g.expr(t, 2), g.expr(u, 2)) }

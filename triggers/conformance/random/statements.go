@@ -31,7 +31,8 @@ func (g *generator) statement(depth int) {
 		if g.reflects {
 			blocks = append(blocks, g.reflected, g.reflected, g.reflected)
 		}
-		blocks = append(blocks, g.closures, g.deferred, g.concurrent, g.selected, g.pointers, g.generic, g.errors, g.iterate, g.sorted, g.mapped, g.values, g.copies, g.changed)
+		blocks = append(blocks, g.closures, g.deferred, g.concurrent, g.selected, g.pointers, g.generic, g.errors,
+			g.iterate, g.sorted, g.mapped, g.values, g.copies, g.changed)
 	}
 	if g.IntN(5) < 2 {
 		pick(g, blocks)(depth)
@@ -59,7 +60,8 @@ func (g *generator) declare() {
 	v := &variable{name: g.name("v"), t: t}
 	value := g.expr(t, 3)
 	if outer := g.vars[:g.scope]; len(outer) > 0 && g.IntN(8) == 0 {
-		if o := pick(g, outer); o.name[0] == 'v' && !slices.ContainsFunc(g.vars[g.scope:], func(u *variable) bool { return u.name == o.name }) {
+		if o := pick(g, outer); o.name[0] == 'v' &&
+			!slices.ContainsFunc(g.vars[g.scope:], func(u *variable) bool { return u.name == o.name }) {
 			v.name = o.name // shadows it
 		}
 	}
@@ -161,10 +163,12 @@ func (g *generator) print() {
 	switch g.IntN(8) {
 	case 0:
 		t := g.printableType()
-		g.p("fmt.Printf(\"%s\\n\", %s)", pick(g, []string{"%+v", "%#v", "%T", "%v|%[1]T", "%6v|", "%s", "%q", "%x", "%d", "%05d", "%.2f"}), g.expr(t, 2))
+		g.p("fmt.Printf(\"%s\\n\", %s)", pick(g,
+			[]string{"%+v", "%#v", "%T", "%v|%[1]T", "%6v|", "%s", "%q", "%x", "%d", "%05d", "%.2f"}), g.expr(t, 2))
 	case 1:
 		if list := g.where(func(v *variable) bool {
-			return v.t != nil && v.t.kind == pointerKind && v.t.elem.kind >= structKind && v.t.elem.kind <= mapKind && v.t.elem.printable()
+			return v.t != nil && v.t.kind == pointerKind && v.t.elem.kind >= structKind && v.t.elem.kind <= mapKind &&
+				v.t.elem.printable()
 		}); len(list) > 0 {
 			g.p("fmt.Println(%s)", pick(g, list).name)
 			return

@@ -59,10 +59,14 @@ var (
 	uintType   = &typ{name: "uint", kind: uintKind, n: 64}
 	basicTypes = []*typ{
 		boolType, intType, intType, intType, stringType, stringType, floatType, uintType,
-		{name: "int8", kind: intKind, n: 8}, {name: "int16", kind: intKind, n: 16}, {name: "int32", kind: intKind, n: 32}, {name: "int64", kind: intKind, n: 64},
-		{name: "uint8", kind: uintKind, n: 8}, {name: "uint16", kind: uintKind, n: 16}, {name: "uint32", kind: uintKind, n: 32}, {name: "uint64", kind: uintKind, n: 64},
-		{name: "float32", kind: floatKind, n: 32}, {name: "rune", kind: intKind, n: 32}, {name: "byte", kind: uintKind, n: 8},
-		{name: "time.Month", kind: intKind, n: 64}, {name: "time.Duration", kind: intKind, n: 64}, {name: "fs.FileMode", kind: uintKind, n: 32},
+		{name: "int8", kind: intKind, n: 8}, {name: "int16", kind: intKind, n: 16}, {name: "int32", kind: intKind, n: 32},
+		{name: "int64", kind: intKind, n: 64},
+		{name: "uint8", kind: uintKind, n: 8}, {name: "uint16", kind: uintKind, n: 16},
+		{name: "uint32", kind: uintKind, n: 32}, {name: "uint64", kind: uintKind, n: 64},
+		{name: "float32", kind: floatKind, n: 32}, {name: "rune", kind: intKind, n: 32},
+		{name: "byte", kind: uintKind, n: 8},
+		{name: "time.Month", kind: intKind, n: 64}, {name: "time.Duration", kind: intKind, n: 64},
+		{name: "fs.FileMode", kind: uintKind, n: 32},
 		{name: "html.HTML", kind: stringKind},
 	}
 )
@@ -103,7 +107,8 @@ func (t *typ) comparable() bool {
 // keyable reports whether t can be the key of a map that is printed in a deterministic order.
 func (t *typ) keyable() bool {
 	basic := t.kind == intKind || t.kind == uintKind || t.kind == stringKind || t.kind == boolKind
-	return !t.coded && (basic || (t.kind == structKind || t.kind == arrayKind) && t.comparable() && t.printable() && !t.floats())
+	return !t.coded &&
+		(basic || (t.kind == structKind || t.kind == arrayKind) && t.comparable() && t.printable() && !t.floats())
 }
 
 // floats reports whether t contains a float. NaN makes such a type a bad key.

@@ -52,8 +52,11 @@ func TestHandle(t *testing.T) {
 
 // TestOddNames checks that names are escaped exactly as sha256sum escapes them.
 func TestOddNames(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/data/a\\b": "", "/data/c\nd": "", "/data/e\rf": "", "/data/ g ": "", "/data/-h": "", "/data/\xff": ""})
-	want := sumEmpty + "   g \n" + sumEmpty + "  -h\n\\" + sumEmpty + "  a\\\\b\n\\" + sumEmpty + "  c\\nd\n\\" + sumEmpty + "  e\\rf\n" + sumEmpty + "  \xff\n"
+	w := waketest.New(t, map[string]string{
+		"/data/a\\b": "", "/data/c\nd": "", "/data/e\rf": "", "/data/ g ": "", "/data/-h": "", "/data/\xff": "",
+	})
+	want := sumEmpty + "   g \n" + sumEmpty + "  -h\n\\" + sumEmpty + "  a\\\\b\n\\" + sumEmpty + "  c\\nd\n\\" +
+		sumEmpty + "  e\\rf\n" + sumEmpty + "  \xff\n"
 	for range 2 {
 		for name := range w.Files() {
 			if err := Handle(w.Context, w.Arrive(name)); err != nil {

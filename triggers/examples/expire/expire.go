@@ -92,7 +92,8 @@ func clean(c *wake.Context, folder string, days int, author wake.FileInfo) error
 	if err != nil {
 		return fmt.Errorf("%s: %w", folder, err)
 	}
-	c.Logf("%s: removed %d files of %d bytes, not changed since %s", folder, removed, bytes, oldest.UTC().Format("2006-01-02"))
+	c.Logf("%s: removed %d files of %d bytes, not changed since %s",
+		folder, removed, bytes, oldest.UTC().Format("2006-01-02"))
 	return nil
 }
 

@@ -40,7 +40,10 @@ func TestHandle(t *testing.T) {
 			t.Errorf("left: %s", got)
 		}
 	}
-	for name, days := range map[string]int{"/tmp/old": 8, "/tmp/a/b/older": 100, "/tmp/keep/old": 100, "/tmp/new": 6, "/elsewhere/old": 1000, "/tmp/.expire": 500} {
+	for name, days := range map[string]int{
+		"/tmp/old": 8, "/tmp/a/b/older": 100, "/tmp/keep/old": 100, "/tmp/new": 6, "/elsewhere/old": 1000,
+		"/tmp/.expire": 500,
+	} {
 		age(t, w, name, days)
 	}
 	handle(night, "/elsewhere/old /tmp/.expire /tmp/keep/.expire /tmp/keep/old /tmp/new")
@@ -64,7 +67,8 @@ func TestRuleOfAnotherUser(t *testing.T) {
 		age(t, w, name, 9)
 	}
 	err = Handle(w.Context, night)
-	if got := slices.Sorted(maps.Keys(w.Files())); err != nil || strings.Join(got, " ") != "/tmp/.expire /tmp/his /tmp/his-folder/f" {
+	if got := slices.Sorted(maps.Keys(w.Files())); err != nil ||
+		strings.Join(got, " ") != "/tmp/.expire /tmp/his /tmp/his-folder/f" {
 		t.Errorf("left: %q, %v", got, err)
 	}
 }

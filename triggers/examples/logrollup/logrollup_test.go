@@ -52,9 +52,11 @@ func TestHandle(t *testing.T) {
 	}
 	w := waketest.New(t, map[string]string{
 		"/logs/a/web.log": string(sample), "/logs/db.log": "no time\n2026-01-02 10:00:00 WARN slow\n",
-		"/logs/empty.log": "", "/logs/bad.log.gz": "\x1f\x8b no", "/rollup/2026-01-02/10.csv": "log,lines,warnings,errors\na/web.log,1,1,1\nold.log,1,0,0\n",
+		"/logs/empty.log": "", "/logs/bad.log.gz": "\x1f\x8b no",
+		"/rollup/2026-01-02/10.csv": "log,lines,warnings,errors\na/web.log,1,1,1\nold.log,1,0,0\n",
 	})
-	arrive(t, w, "/logs/a/web.log", "/logs/a/web.log", "/logs/db.log", "/logs/empty.log", "/logs/bad.log.gz", "/logs/gone.log")
+	arrive(t, w, "/logs/a/web.log", "/logs/a/web.log", "/logs/db.log", "/logs/empty.log", "/logs/bad.log.gz",
+		"/logs/gone.log")
 	const want = "2026-01-02/10 a/web.log 3 1 0\n2026-01-02/10 db.log 1 1 0\n2026-01-02/10 old.log 1 0 0\n2026-01-02/11 a/web.log 3 0 2\nunknown/00 db.log 1 0 0\n"
 	if got := counted(t, w); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
@@ -65,14 +67,16 @@ func TestHandle(t *testing.T) {
 func TestFormats(t *testing.T) {
 	for name, log := range map[string]string{
 		"byte order mark": "\ufeff2026-01-02 10:00:00 INFO a\r\n2026-01-02 11:00:00 ERROR b\r\n",
-		"UTF-16":          "\xff\xfe" + strings.Join(strings.Split("2026-01-02 10:00:00 INFO a\n2026-01-02 11:00:00 ERROR b\n", ""), "\x00") + "\x00",
-		"syslog":          "Jan  2 10:00:00 host app[7]: a\nJan  2 11:00:00 host app[7]: error: b\n",
-		"nginx":           "::1 - - [02/Jan/2026:10:00:00 +0000] \"GET /ERROR HTTP/1.1\" 200 5\n::1 - - [02/Jan/2026:11:00:00 +0000] \"GET / HTTP/1.1\" 500 5\n",
-		"Apache":          "[Fri Jan 02 10:00:00.123456 2026] [core:notice] a\n[Fri Jan 02 11:00:00.123456 2026] [core:error] b\n",
-		"Go":              "2026/01/02 10:00:00 a\n2026/01/02 11:00:00 panic: b\n",
-		"slog":            "time=2026-01-02T10:00:00.000Z level=INFO msg=a\ntime=2026-01-02T11:00:00.000Z level=ERROR msg=b\n",
-		"JSON":            `{"level":"info","ts":1767348000.5,"msg":"a"}` + "\n" + `{"level":"error","ts":1767351600,"msg":"b"}`,
-		"long lines":      "2026-01-02 10:00:00 INFO " + strings.Repeat("a", 3<<20) + "\n2026-01-02 11:00:00 ERROR b\n",
+		"UTF-16": "\xff\xfe" +
+			strings.Join(strings.Split("2026-01-02 10:00:00 INFO a\n2026-01-02 11:00:00 ERROR b\n", ""), "\x00") + "\x00",
+		"syslog": "Jan  2 10:00:00 host app[7]: a\nJan  2 11:00:00 host app[7]: error: b\n",
+		"nginx":  "::1 - - [02/Jan/2026:10:00:00 +0000] \"GET /ERROR HTTP/1.1\" 200 5\n::1 - - [02/Jan/2026:11:00:00 +0000] \"GET / HTTP/1.1\" 500 5\n",
+		"Apache": "[Fri Jan 02 10:00:00.123456 2026] [core:notice] a\n[Fri Jan 02 11:00:00.123456 2026] [core:error] b\n",
+		"Go":     "2026/01/02 10:00:00 a\n2026/01/02 11:00:00 panic: b\n",
+		"slog":   "time=2026-01-02T10:00:00.000Z level=INFO msg=a\ntime=2026-01-02T11:00:00.000Z level=ERROR msg=b\n",
+		"JSON": `{"level":"info","ts":1767348000.5,"msg":"a"}` + "\n" +
+			`{"level":"error","ts":1767351600,"msg":"b"}`,
+		"long lines": "2026-01-02 10:00:00 INFO " + strings.Repeat("a", 3<<20) + "\n2026-01-02 11:00:00 ERROR b\n",
 	} {
 		w := waketest.New(t, map[string]string{"/logs/a.log": log})
 		arrive(t, w, "/logs/a.log")
@@ -137,7 +141,9 @@ func TestRotation(t *testing.T) {
 // second.
 func TestSameFirstLine(t *testing.T) {
 	w := waketest.New(t, map[string]string{})
-	for _, name := range []string{"/logs/web1/app.log", "/logs/web2/app.log", "/logs/app1.log", "/logs/app2.log", "/logs/a\nb.log"} {
+	for _, name := range []string{
+		"/logs/web1/app.log", "/logs/web2/app.log", "/logs/app1.log", "/logs/app2.log", "/logs/a\nb.log",
+	} {
 		w.Write(name, "2026-01-02 10:00:00 start\n")
 		arrive(t, w, name)
 	}
@@ -147,7 +153,8 @@ func TestSameFirstLine(t *testing.T) {
 }
 
 func TestPrivate(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/logs/a.log": "2026-01-02 10:00:00 a\n", "/logs/b.log": "2026-01-02 10:00:00 b\n"})
+	w := waketest.New(t,
+		map[string]string{"/logs/a.log": "2026-01-02 10:00:00 a\n", "/logs/b.log": "2026-01-02 10:00:00 b\n"})
 	if err := w.Chmod("/logs/a.log", 0o640); err != nil {
 		t.Fatal(err)
 	}

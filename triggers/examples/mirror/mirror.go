@@ -97,15 +97,18 @@ func sign(header map[string]string, method, host, path string, body []byte, at t
 		names[i] = line[:strings.Index(line, ":")]
 	}
 	signed := strings.Join(names, ";")
-	request := sha256.Sum256([]byte(method + "\n" + path + "\n\n" + strings.Join(lines, "\n") + "\n\n" + signed + "\n" + header["x-amz-content-sha256"]))
+	request := sha256.Sum256([]byte(method + "\n" + path + "\n\n" + strings.Join(lines,
+		"\n") + "\n\n" + signed + "\n" + header["x-amz-content-sha256"]))
 	scope := now[:8] + "/" + region + "/s3/aws4_request"
 	mac := []byte("AWS4" + key)
-	for _, part := range append(strings.Split(scope, "/"), "AWS4-HMAC-SHA256\n"+now+"\n"+scope+"\n"+hex.EncodeToString(request[:])) {
+	for _, part := range append(strings.Split(scope, "/"),
+		"AWS4-HMAC-SHA256\n"+now+"\n"+scope+"\n"+hex.EncodeToString(request[:])) {
 		h := hmac.New(sha256.New, mac)
 		h.Write([]byte(part))
 		mac = h.Sum(nil)
 	}
-	header["Authorization"] = "AWS4-HMAC-SHA256 Credential=" + id + "/" + scope + ",SignedHeaders=" + signed + ",Signature=" + hex.EncodeToString(mac)
+	header["Authorization"] = "AWS4-HMAC-SHA256 Credential=" + id + "/" + scope + ",SignedHeaders=" + signed +
+		",Signature=" + hex.EncodeToString(mac)
 }
 
 // escape percent-encodes a path as S3 requires for signing.

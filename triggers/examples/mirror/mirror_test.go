@@ -91,7 +91,8 @@ func (s *store) signed(r *http.Request, body []byte) bool {
 	key := mac(mac(mac(mac([]byte("AWS4"+testKey), date[:8]), "eu-central-1"), "s3"), "aws4_request")
 	scope := date[:8] + "/eu-central-1/s3/aws4_request"
 	want := mac(key, fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", date, scope, sha256.Sum256(canonical.Bytes())))
-	return ok && fields["Credential"] == testID+"/"+scope && fields["Signature"] == hex.EncodeToString(want) && r.Header.Get("X-Amz-Content-Sha256") == sum
+	return ok && fields["Credential"] == testID+"/"+scope && fields["Signature"] == hex.EncodeToString(want) &&
+		r.Header.Get("X-Amz-Content-Sha256") == sum
 }
 
 // worldOf returns a filesystem whose HTTP requests go to a store.
@@ -124,7 +125,9 @@ func worldOf(t *testing.T, files map[string]string) (*waketest.World, *store) {
 
 func TestHandle(t *testing.T) {
 	const odd = "/mirror/ä ö+$&=:;,@!'()*[]%41#?.txt"
-	w, s := worldOf(t, map[string]string{"/mirror/a": "one", "/mirror/dir/b": "two", "/mirror/dir/sub/c": "", odd: "odd", "/other/x": "x"})
+	w, s := worldOf(t, map[string]string{
+		"/mirror/a": "one", "/mirror/dir/b": "two", "/mirror/dir/sub/c": "", odd: "odd", "/other/x": "x",
+	})
 	handle := func(e wake.Event, want map[string]string) {
 		t.Helper()
 		if err := Handle(w.Context, e); err != nil {
@@ -160,7 +163,8 @@ func TestHandle(t *testing.T) {
 		return e
 	}
 	handle(of(wake.Rename, "/mirror/new/b", "/mirror/dir/b"), map[string]string{"/d": "one", "/dir/sub/c": ""})
-	handle(of(wake.Arrive, "/mirror/new/b", "/mirror/dir/b"), map[string]string{"/d": "one", "/new/b": "two", "/dir/sub/c": ""})
+	handle(of(wake.Arrive, "/mirror/new/b", "/mirror/dir/b"),
+		map[string]string{"/d": "one", "/new/b": "two", "/dir/sub/c": ""})
 	handle(of(wake.Rename, "/mirror/new/sub/c", "/mirror/dir/sub/c"), map[string]string{"/d": "one", "/new/b": "two"})
 	rename("/mirror/new", "/other/new")
 	handle(of(wake.Rename, "/other/new/b", "/mirror/new/b"), map[string]string{"/d": "one"})
@@ -174,7 +178,8 @@ func TestHandle(t *testing.T) {
 	handle(e, map[string]string{"/sub/c": ""})
 
 	s.fail = 1
-	if err := Handle(w.Context, w.Arrive("/mirror/sub/c")); err == nil || !strings.Contains(err.Error(), "PUT /mirror/sub/c: status 503") {
+	if err := Handle(w.Context, w.Arrive("/mirror/sub/c")); err == nil ||
+		!strings.Contains(err.Error(), "PUT /mirror/sub/c: status 503") {
 		t.Errorf("%v", err)
 	}
 }

@@ -34,7 +34,8 @@ func TestHandle(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	w.Write("/events/web/visits.jsonl", `{"time":"2026-01-05"}`)
-	if got := handle(); !reflect.DeepEqual(got, map[string]string{"/tables/date=2026-01-05/web/visits.csv": "time\n2026-01-05\n"}) {
+	if got := handle(); !reflect.DeepEqual(got,
+		map[string]string{"/tables/date=2026-01-05/web/visits.csv": "time\n2026-01-05\n"}) {
 		t.Errorf("the second time: %q", got)
 	}
 }

@@ -45,16 +45,25 @@ func TestHandle(t *testing.T) {
 	w := waketest.New(t, map[string]string{
 		"/camera/1/may.jpg": string(sample), "/camera/june.JPG": photo(binary.LittleEndian, "2024:06:30 23:59:59"),
 		"/camera/2/june.JPG": photo(binary.BigEndian, "2024:06:01 00:00:00"), "/camera/none.jpg": "\xff\xd8\xff\xda",
-		"/camera/wrong.jpg": photo(binary.BigEndian, "2024:13:01 00:00:00"), "/camera/empty.jpg": "", "/camera/film.mov": "\x00\x00",
-		"/camera/-phone\n\xff.HEIC": "\x00\x00\x00\x24ftypheic infe Exif\x00\x00\x00\x00\x15infe" + photo(binary.BigEndian, "2024:06:02 00:00:00"),
-		"/camera/raw.nef":           photo(binary.LittleEndian, "2024:06:03 00:00:00")[18:],
+		"/camera/wrong.jpg": photo(binary.BigEndian, "2024:13:01 00:00:00"), "/camera/empty.jpg": "",
+		"/camera/film.mov": "\x00\x00",
+		"/camera/-phone\n\xff.HEIC": "\x00\x00\x00\x24ftypheic infe Exif\x00\x00\x00\x00\x15infe" + photo(binary.BigEndian,
+			"2024:06:02 00:00:00"),
+		"/camera/raw.nef": photo(binary.LittleEndian, "2024:06:03 00:00:00")[18:],
 	})
-	for _, name := range []string{"/camera/1/may.jpg", "/camera/june.JPG", "/camera/2/june.JPG", "/camera/none.jpg", "/camera/wrong.jpg", "/camera/empty.jpg", "/camera/gone.jpg", "/camera/film.mov", "/camera/-phone\n\xff.HEIC", "/camera/raw.nef"} {
+	for _, name := range []string{
+		"/camera/1/may.jpg", "/camera/june.JPG", "/camera/2/june.JPG", "/camera/none.jpg", "/camera/wrong.jpg",
+		"/camera/empty.jpg", "/camera/gone.jpg", "/camera/film.mov", "/camera/-phone\n\xff.HEIC", "/camera/raw.nef",
+	} {
 		if err := Handle(w.Context, w.Arrive(name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"/albums/2026/05/may.jpg", "/albums/2024/06/june.JPG", "/albums/2024/06/june-2.JPG", "/albums/undated/none.jpg", "/albums/undated/wrong.jpg", "/camera/empty.jpg", "/camera/film.mov", "/albums/2024/06/-phone\n\xff.HEIC", "/albums/2024/06/raw.nef"} {
+	for _, name := range []string{
+		"/albums/2026/05/may.jpg", "/albums/2024/06/june.JPG", "/albums/2024/06/june-2.JPG", "/albums/undated/none.jpg",
+		"/albums/undated/wrong.jpg", "/camera/empty.jpg", "/camera/film.mov", "/albums/2024/06/-phone\n\xff.HEIC",
+		"/albums/2024/06/raw.nef",
+	} {
 		if !w.Exists(name) {
 			t.Errorf("%s does not exist", name)
 		}
@@ -81,7 +90,8 @@ func TestCardImportedTwice(t *testing.T) {
 	if len(files) != 2 || files["/albums/2024/06/IMG_0011.JPG"] != one || files["/albums/2024/06/IMG_0011-2.JPG"] != other {
 		t.Errorf("%q", files)
 	}
-	if logs := w.Logs(); len(logs) != 4 || logs[3] != "/camera/IMG_0011.JPG removed: duplicate of /albums/2024/06/IMG_0011-2.JPG" {
+	if logs := w.Logs(); len(logs) != 4 ||
+		logs[3] != "/camera/IMG_0011.JPG removed: duplicate of /albums/2024/06/IMG_0011-2.JPG" {
 		t.Errorf("%q", logs)
 	}
 	// The owner of this photo may be unable to read another user's copy.
@@ -89,7 +99,8 @@ func TestCardImportedTwice(t *testing.T) {
 	if err := w.Chown("/camera/IMG_0011.JPG", 1234, 1234); err != nil {
 		t.Fatal(err)
 	}
-	if err := Handle(w.Context, w.Arrive("/camera/IMG_0011.JPG")); err != nil || !w.Exists("/albums/2024/06/IMG_0011-3.JPG") {
+	if err := Handle(w.Context, w.Arrive("/camera/IMG_0011.JPG")); err != nil ||
+		!w.Exists("/albums/2024/06/IMG_0011-3.JPG") {
 		t.Error(err, w.Logs())
 	}
 }

@@ -45,7 +45,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err := errors.Join(c.Rename(e.Path, to), c.Chmod(to, 0o600)); err != nil {
 		return err
 	}
-	note := fmt.Sprintf("was %s\nowner %d\nfound %s\nlisted as %s\n", e.Path, e.UID, e.Time.UTC().Format("2006-01-02 15:04:05"), why)
+	note := fmt.Sprintf("was %s\nowner %d\nfound %s\nlisted as %s\n",
+		e.Path, e.UID, e.Time.UTC().Format("2006-01-02 15:04:05"), why)
 	c.Logf("%s is in quarantine: %s", e.Path, why)
 	return c.WriteFile(to+".note", []byte(note))
 }

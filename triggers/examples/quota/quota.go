@@ -106,7 +106,9 @@ func measure(c *wake.Context, folder string, allowed map[string]string) ([]strin
 			c.Logf("%s is over its limit: %d of %d bytes", folder, size, maxBytes)
 		}
 	}
-	return []string{folder, fmt.Sprint(files), fmt.Sprint(size), limit, percent, state, c.Now().UTC().Format(time.RFC3339)}, nil
+	return []string{
+		folder, fmt.Sprint(files), fmt.Sprint(size), limit, percent, state, c.Now().UTC().Format(time.RFC3339),
+	}, nil
 }
 
 // parseSize parses a number of bytes with an optional unit: KiB, MiB, GiB or TiB.

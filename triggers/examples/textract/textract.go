@@ -412,7 +412,8 @@ func show(out *strings.Builder, content string, names map[string]*font) {
 			}
 			if y != line {
 				newLine(out)
-			} else if before := out.String(); moved && !strings.HasPrefix(text, " ") && !strings.HasSuffix(before, " ") && !strings.HasSuffix(before, "\n") {
+			} else if before := out.String(); moved && !strings.HasPrefix(text, " ") && !strings.HasSuffix(before, " ") &&
+				!strings.HasSuffix(before, "\n") {
 				out.WriteString(" ")
 			}
 			line, moved = y, false

@@ -53,11 +53,12 @@ func TestHandle(t *testing.T) {
 		"/documents/letter.pdf":     string(sample),
 		"/documents/sub/packed.pdf": fmt.Sprintf("%%PDF-1.4\n1 0 obj <</Length %d /Filter /FlateDecode>>\nstream\n%s\nendstream endobj", len(packed), packed),
 		"/documents/a.zip":          archive(t, "notes/a.txt", "first", "pic.png", "\x89PNG", "../b.md", "second"),
-		"/documents/b.docx":         archive(t, "word/document.xml", `<w:document xmlns:w="x"><w:p><w:r><w:t>Dear Ada,</w:t></w:r></w:p><w:p><w:t>hello &amp; bye</w:t></w:p></w:document>`),
-		"/documents/bad.zip":        "not a zip",
-		"/documents/bad.pdf":        "<</FlateDecode>>\nstream\nnot zlib\nendstream",
-		"/documents/blank.pdf":      "1 0 obj <<>>\nstream\nBT 7 7 Td ( ) Tj ET\nendstream endobj",
-		"/documents/office.pdf":     office("/FlateDecode", flate),
+		"/documents/b.docx": archive(t, "word/document.xml",
+			`<w:document xmlns:w="x"><w:p><w:r><w:t>Dear Ada,</w:t></w:r></w:p><w:p><w:t>hello &amp; bye</w:t></w:p></w:document>`),
+		"/documents/bad.zip":    "not a zip",
+		"/documents/bad.pdf":    "<</FlateDecode>>\nstream\nnot zlib\nendstream",
+		"/documents/blank.pdf":  "1 0 obj <<>>\nstream\nBT 7 7 Td ( ) Tj ET\nendstream endobj",
+		"/documents/office.pdf": office("/FlateDecode", flate),
 	})
 	for name, want := range map[string]string{
 		"letter.pdf":     "\nDear Mr. Babbage,\nthe engine works.\n",
@@ -75,7 +76,8 @@ func TestHandle(t *testing.T) {
 	}
 	for i, name := range []string{"bad.zip", "bad.pdf", "blank.pdf"} {
 		w.Write("/text/"+name+".txt", "of an earlier version")
-		if err := Handle(w.Context, w.Arrive("/documents/"+name)); err != nil || len(w.Logs()) != i+1 || w.Exists("/text/"+name+".txt") {
+		if err := Handle(w.Context, w.Arrive("/documents/"+name)); err != nil || len(w.Logs()) != i+1 ||
+			w.Exists("/text/"+name+".txt") {
 			t.Error(err, w.Logs())
 		}
 	}
@@ -89,14 +91,17 @@ func TestHandle(t *testing.T) {
 func office(filter string, pack func(string) string) string {
 	stream := func(number int, dict, content string) string {
 		packed := pack(content)
-		return fmt.Sprintf("%d 0 obj\n<</Length %d/Filter%s%s>>\nstream\n%s\nendstream\nendobj\n", number, len(packed), filter, dict, packed)
+		return fmt.Sprintf("%d 0 obj\n<</Length %d/Filter%s%s>>\nstream\n%s\nendstream\nendobj\n",
+			number, len(packed), filter, dict, packed)
 	}
 	packed := []string{"<</Font 9 0 R>>", "<</F1 7 0 R>>"}
 	return "%PDF-1.7\n" +
-		stream(1, "", "BT 56.8 775.8 Td /F1 10 Tf[<01>2<02>-7<03>2<0405>]TJ ET BT 90 775.8 Td /F1 10 Tf[(\\006\\007\\b)-333<090A02030A0b0c0D>]TJ ET") +
+		stream(1, "",
+			"BT 56.8 775.8 Td /F1 10 Tf[<01>2<02>-7<03>2<0405>]TJ ET BT 90 775.8 Td /F1 10 Tf[(\\006\\007\\b)-333<090A02030A0b0c0D>]TJ ET") +
 		stream(2, "", "BT 1 0 0 1 56.8 700 Tm /F1 10 Tf <00010003> Tj ET") +
-		stream(3, "", "1 begincodespacerange <00> <FF> endcodespacerange 11 beginbfchar <01> <017D> <02> <006C> <03> <0075> <04> <0074> <05> <00FD>"+
-			"<06> <043A> <07> <043E> <08> <0442> <09> <201C> <0D> <201D> endbfchar 1 beginbfrange <0A> <0c> [<0066> <0066> <0079>] endbfrange") +
+		stream(3, "",
+			"1 begincodespacerange <00> <FF> endcodespacerange 11 beginbfchar <01> <017D> <02> <006C> <03> <0075> <04> <0074> <05> <00FD>"+
+				"<06> <043A> <07> <043E> <08> <0442> <09> <201C> <0D> <201D> endbfchar 1 beginbfrange <0A> <0c> [<0066> <0066> <0079>] endbfrange") +
 		stream(4, "", "2 beginbfrange <0001> <0002> <00660069> <0003> <0004> <006E> endbfrange") +
 		"5 0 obj <</Type/Page/Resources 8 0 R/Contents 1 0 R>> endobj 6 0 obj <</Type/Page/Resources<</Font<</F1 10 0 R>>>>/Contents[2 0 R]>> endobj\n" +
 		"7 0 obj <</Type/Font/ToUnicode 3 0 R>> endobj 10 0 obj <</Type/Font/Encoding/Identity-H/ToUnicode 4 0 R>> endobj\n" +

@@ -30,7 +30,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	reason := thumb + ".txt"
 	switch strings.ToLower(path.Ext(photo)) {
 	case ".jpg", ".jpeg", ".png":
-	case ".gif", ".webp", ".tif", ".tiff", ".bmp", ".heic", ".heif", ".avif", ".dng", ".cr2", ".cr3", ".nef", ".arw", ".orf", ".raf", ".rw2":
+	case ".gif", ".webp", ".tif", ".tiff", ".bmp", ".heic", ".heif", ".avif", ".dng", ".cr2", ".cr3", ".nef", ".arw",
+		".orf", ".raf", ".rw2":
 		thumb += ".png" // thumbnails of these formats are PNGs
 	default:
 		return nil

@@ -35,7 +35,9 @@ func TestHandle(t *testing.T) {
 	if err := gif.Encode(&g, picture(20, 10), nil); err != nil {
 		t.Fatal(err)
 	}
-	w := waketest.New(t, map[string]string{"/photos/2026/a.jpg": j.String(), "/photos/b.png": p.String(), "/photos/-ä\n \xff.GIF": g.String()})
+	w := waketest.New(t, map[string]string{
+		"/photos/2026/a.jpg": j.String(), "/photos/b.png": p.String(), "/photos/-ä\n \xff.GIF": g.String(),
+	})
 	for _, tt := range []struct {
 		path, thumb, format string
 		w, h                int
@@ -78,7 +80,8 @@ func TestNoThumbnail(t *testing.T) {
 		}
 		handle(w.Arrive("/photos/x.png"))
 		info, err := w.Stat("/photos/thumbs/x.png.txt")
-		if err != nil || info.Mode() != 0o600 || !strings.Contains(w.Read("/photos/thumbs/x.png.txt"), why) || w.Exists("/photos/thumbs/x.png") {
+		if err != nil || info.Mode() != 0o600 || !strings.Contains(w.Read("/photos/thumbs/x.png.txt"), why) ||
+			w.Exists("/photos/thumbs/x.png") {
 			t.Errorf("%q: %v, %q, %v", content, info, w.Files(), err)
 		}
 		w.Write("/photos/x.png", good.String())
@@ -95,7 +98,9 @@ func TestMovedAndRemovedPhotos(t *testing.T) {
 	if err := png.Encode(&photo, picture(10, 10)); err != nil {
 		t.Fatal(err)
 	}
-	w := waketest.New(t, map[string]string{"/photos/a.png": photo.String(), "/photos/b.heic": "", "/home/c.png": photo.String(), "/home/thumbs/c.png": "mine"})
+	w := waketest.New(t, map[string]string{
+		"/photos/a.png": photo.String(), "/photos/b.heic": "", "/home/c.png": photo.String(), "/home/thumbs/c.png": "mine",
+	})
 	left := func(want string, events ...wake.Event) {
 		t.Helper()
 		for _, e := range events {
@@ -117,7 +122,8 @@ func TestMovedAndRemovedPhotos(t *testing.T) {
 		renamed.OldPath, arrived.OldPath = from, from
 		return renamed, arrived
 	}
-	left("/home/thumbs/c.png /photos/thumbs/a.png /photos/thumbs/b.heic.txt", w.Arrive("/photos/a.png"), w.Arrive("/photos/b.heic"))
+	left("/home/thumbs/c.png /photos/thumbs/a.png /photos/thumbs/b.heic.txt",
+		w.Arrive("/photos/a.png"), w.Arrive("/photos/b.heic"))
 	renamed, arrived := move("/photos/a.png", "/photos/2026/a.png")
 	left("/home/thumbs/c.png /photos/2026/thumbs/a.png /photos/thumbs/b.heic.txt", arrived, renamed)
 	renamed, arrived = move("/home/c.png", "/photos/c.png")
@@ -127,5 +133,6 @@ func TestMovedAndRemovedPhotos(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	left("/home/thumbs/c.png", w.Event(wake.Remove, "/photos/b.heic"), w.Event(wake.Remove, "/photos/c.png"), w.Event(wake.Remove, "/photos/2026/a.png"))
+	left("/home/thumbs/c.png", w.Event(wake.Remove, "/photos/b.heic"), w.Event(wake.Remove, "/photos/c.png"),
+		w.Event(wake.Remove, "/photos/2026/a.png"))
 }

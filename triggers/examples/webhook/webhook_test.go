@@ -25,7 +25,8 @@ func TestHandle(t *testing.T) {
 		calls++
 		mac := hmac.New(sha256.New, []byte("the key of the hook"))
 		mac.Write(r.Body)
-		if r.Method != "POST" || r.URL != "https://hooks.example.com/files" || r.Header["X-Signature"] != "sha256="+hex.EncodeToString(mac.Sum(nil)) ||
+		if r.Method != "POST" || r.URL != "https://hooks.example.com/files" ||
+			r.Header["X-Signature"] != "sha256="+hex.EncodeToString(mac.Sum(nil)) ||
 			r.Header["Idempotency-Key"] != waketest.Key || r.Header["Content-Type"] != "application/json" {
 			t.Errorf("%s %s %v", r.Method, r.URL, r.Header)
 		}

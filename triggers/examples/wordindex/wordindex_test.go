@@ -104,7 +104,8 @@ func TestPrivate(t *testing.T) {
 func TestOddFiles(t *testing.T) {
 	long := "/docs/" + strings.Repeat("ü", 100) + ".txt"
 	for name, content := range map[string]string{
-		"/docs/utf16.txt": "\xff\xfeG\x00\xe4\x00r\x00t\x00e\x00n\x00", "/docs/cafe\u0301 -\xff.md": "Gärten", long: "Ga\u0308rten",
+		"/docs/utf16.txt": "\xff\xfeG\x00\xe4\x00r\x00t\x00e\x00n\x00", "/docs/cafe\u0301 -\xff.md": "Gärten",
+		long:             "Ga\u0308rten",
 		"/docs/a\nb.txt": strings.Repeat("x", 2<<20) + " Gärten",
 	} {
 		w := waketest.New(t, map[string]string{name: content, "/docs/other.txt": "Gärten Gärten"})
@@ -123,7 +124,8 @@ func TestOddFiles(t *testing.T) {
 		if err := w.Remove(name); err != nil {
 			t.Fatal(err)
 		}
-		if err := HandleBatch(w.Context, []wake.Event{w.Event(wake.Remove, name)}); err != nil || w.Read("/index/words/gärten") != "2 /docs/other.txt\n" {
+		if err := HandleBatch(w.Context, []wake.Event{w.Event(wake.Remove, name)}); err != nil ||
+			w.Read("/index/words/gärten") != "2 /docs/other.txt\n" {
 			t.Errorf("%q is gone: %q, %v", name, w.Read("/index/words/gärten"), err)
 		}
 	}

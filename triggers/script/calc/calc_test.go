@@ -46,8 +46,11 @@ func TestFails(t *testing.T) {
 		"long slice": {{Do: Set, A: 0, K: 1 << 40}, {Do: Make, A: 0, B: 0, K: 8}, {Do: Return}},
 		"negative":   {{Do: Set, A: 0, K: -1}, {Do: Make, A: 0, B: 0, K: 8}, {Do: Return}},
 		"index":      {{Do: Set, A: 0, K: 3}, {Do: Make, A: 1, B: 0, K: 8}, {Do: Int64At, A: 0, B: 1, C: 0}, {Do: Return}},
-		"part":       {{Do: Set, A: 0, K: 3}, {Do: Make, A: 1, B: 0, K: 8}, {Do: Set, A: 2, K: 4}, {Do: Part, A: 0, B: 1, C: 0, To: 2, K: 8}, {Do: Return}},
-		"unknown":    {{Do: 255}},
+		"part": {
+			{Do: Set, A: 0, K: 3}, {Do: Make, A: 1, B: 0, K: 8}, {Do: Set, A: 2, K: 4},
+			{Do: Part, A: 0, B: 1, C: 0, To: 2, K: 8}, {Do: Return},
+		},
+		"unknown": {{Do: 255}},
 	} {
 		if _, ok := run(p, 5, 0); ok {
 			t.Errorf("%s: it did not fail", name)

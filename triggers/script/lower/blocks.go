@@ -154,7 +154,8 @@ func (f *body) onlyReturned(phi *ssa.Phi) bool {
 	b := phi.Block()
 	r, ok := b.Instrs[len(b.Instrs)-1].(*ssa.Return)
 	_, alone := b.Instrs[len(b.Instrs)-2].(*ssa.Phi)
-	return ok && alone && f.caller != nil && len(*phi.Referrers()) == 1 && (*phi.Referrers())[0] == ssa.Instruction(r) && len(r.Results) == 1 && f.duplicable(b)
+	return ok && alone && f.caller != nil && len(*phi.Referrers()) == 1 && (*phi.Referrers())[0] == ssa.Instruction(r) &&
+		len(r.Results) == 1 && f.duplicable(b)
 }
 
 // branch writes an If.
@@ -212,7 +213,8 @@ func (f *body) constantCond(cond ssa.Value) (holds, known bool) {
 		return false, false
 	}
 	x, y := f.constantOf(b.X), f.constantOf(b.Y)
-	if x == nil || y == nil || x.Value == nil || y.Value == nil || x.Value.Kind() != constant.Int || y.Value.Kind() != constant.Int {
+	if x == nil || y == nil || x.Value == nil || y.Value == nil || x.Value.Kind() != constant.Int ||
+		y.Value.Kind() != constant.Int {
 		return false, false
 	}
 	return constant.Compare(x.Value, b.Op, y.Value), true

@@ -143,7 +143,8 @@ func (p *proof) less(a, b linear, at *ssa.BasicBlock) bool {
 			continue
 		}
 		x, index := indexing(i)
-		if p.follows(a, b, p.f.linearOf(index), p.f.lengthOf(x), at) || p.follows(a, b, linear{offset: -1}, p.f.linearOf(index), at) {
+		if p.follows(a, b, p.f.linearOf(index), p.f.lengthOf(x), at) ||
+			p.follows(a, b, linear{offset: -1}, p.f.linearOf(index), at) {
 			return true
 		}
 	}

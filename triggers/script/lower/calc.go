@@ -40,7 +40,10 @@ func (l *lowerer) declareCalc(fn *ssa.Function) bool {
 	s := valueType(fn).(*types.Signature)
 	results := append(slices.Collect(s.Results().Variables()), types.NewParam(token.NoPos, nil, "", types.Typ[types.Bool]))
 	t := types.NewSignatureType(nil, nil, nil, s.Params(), types.NewTuple(results...), false)
-	l.global(name, l.typ(t), l.symbol(fmt.Sprint("Calc", n), object.Symbol{Op: object.Calculate, Type: l.id(s), To: l.id(t), Data: []byte(strconv.Itoa(entry))})+"("+otherwise+")")
+	l.global(name, l.typ(t), l.symbol(fmt.Sprint("Calc", n),
+		object.Symbol{
+			Op: object.Calculate, Type: l.id(s), To: l.id(t), Data: []byte(strconv.Itoa(entry)),
+		})+"("+otherwise+")")
 	l.global(fmt.Sprint("on", n), "bool", "true")
 	return true
 }
@@ -55,7 +58,8 @@ func (f *body) calcCall(i *ssa.Call, results []string) string {
 	}
 	unprofitable := f.take("bool")
 	defer f.release([]variable{unprofitable})
-	return fmt.Sprintf("%s, %s = num%d(%s)\nif %[2]s {\non%[3]d = false\n}", strings.Join(results, ", "), unprofitable.name, n, strings.Join(args, ", "))
+	return fmt.Sprintf("%s, %s = num%d(%s)\nif %[2]s {\non%[3]d = false\n}",
+		strings.Join(results, ", "), unprofitable.name, n, strings.Join(args, ", "))
 }
 
 // forwarder returns a function value that only calls fn, so that the body of fn is written once.
@@ -66,7 +70,8 @@ func (l *lowerer) forwarder(fn *ssa.Function) string {
 		args = append(args, fmt.Sprint("p", i))
 		params = append(params, fmt.Sprintf("p%d %s", i, l.typ(p.Type())))
 	}
-	fmt.Fprintf(&l.out, "func %s() %s {\n\treturn func(%s)%s {\n", name, l.typ(valueType(fn)), strings.Join(params, ", "), l.resultTypes(fn.Signature))
+	fmt.Fprintf(&l.out, "func %s() %s {\n\treturn func(%s)%s {\n",
+		name, l.typ(valueType(fn)), strings.Join(params, ", "), l.resultTypes(fn.Signature))
 	for r := range fn.Signature.Results().Variables() {
 		results = append(results, fmt.Sprint("r", len(results)))
 		fmt.Fprintf(&l.out, "\tvar %s %s\n", results[len(results)-1], l.typ(r.Type()))

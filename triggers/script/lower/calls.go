@@ -40,7 +40,8 @@ func (f *body) makerFor(i *ssa.MakeClosure, maker string, t types.Type) string {
 			params = append(params, types.NewParam(i.Pos(), nil, "", f.variableType(x)))
 		}
 		result := types.NewParam(i.Pos(), nil, "", t)
-		f.global(name, f.typ(types.NewSignatureType(nil, nil, nil, types.NewTuple(params...), types.NewTuple(result), false)), maker)
+		f.global(name,
+			f.typ(types.NewSignatureType(nil, nil, nil, types.NewTuple(params...), types.NewTuple(result), false)), maker)
 	}
 	return name
 }
@@ -125,7 +126,10 @@ func (f *body) compiledCallee(fn *ssa.Function, args []string) callee {
 	case fn.Origin() != nil:
 		f.checkGeneric(fn)
 		t := valueType(fn)
-		return callee{name: f.symbol(fmt.Sprint("G", f.number(fn)), object.Symbol{Op: object.Generic, Type: f.id(t), Func: fn.Origin().String()}), args: args}
+		return callee{
+			name: f.symbol(fmt.Sprint("G", f.number(fn)),
+				object.Symbol{Op: object.Generic, Type: f.id(t), Func: fn.Origin().String()}), args: args,
+		}
 	case recv != nil && object.Overlaid[fn.String()]:
 		name := "O" + strings.Map(func(r rune) rune {
 			if unicode.IsLetter(r) {

@@ -112,14 +112,15 @@ func (f *body) next(i *ssa.Next) {
 	m := x.Type().Underlying().(*types.Map)
 	key, val := part(1, m.Key()), part(2, m.Elem())
 	if it.key != "" {
-		f.p("%s_0 = %s.More()\nif %s_0 {\n%s = %s(%s)\n%s = %s(%s)\n}", v, it.iterator, v, key, it.key, it.iterator, val, it.value, it.iterator)
+		f.p("%s_0 = %s.More()\nif %s_0 {\n%s = %s(%s)\n%s = %s(%s)\n}",
+			v, it.iterator, v, key, it.key, it.iterator, val, it.value, it.iterator)
 		return
 	}
 	f.n++
 	// Keys are fetched in batches, because fetching all of them would slow down a loop that exits
 	// early. Keys deleted in the meantime are skipped.
-	f.p("%s", strings.NewReplacer("VAL", val, "OK", v+"_0", "LABEL", fmt.Sprint("N", f.n), "INDEX", it.index, "KEYS", it.keys, "ITERATOR", it.iterator,
-		"NEXT", it.next, "KEY", key, "MAP", f.v(x)).Replace(`OK = false
+	f.p("%s", strings.NewReplacer("VAL", val, "OK", v+"_0", "LABEL", fmt.Sprint("N", f.n), "INDEX", it.index, "KEYS",
+		it.keys, "ITERATOR", it.iterator, "NEXT", it.next, "KEY", key, "MAP", f.v(x)).Replace(`OK = false
 LABEL:
 if INDEX >= len(KEYS) {
 KEYS = NEXT(ITERATOR)

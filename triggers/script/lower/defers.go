@@ -73,7 +73,8 @@ func (f *body) thunk(c *ssa.CallCommon, defers string) string {
 		add(a)
 	}
 	t.thunkCall(c)
-	fmt.Fprintf(&f.out, "func %s(%s) %s {\n\treturn func() {\n%s%s\t}\n}\n\n", name, strings.Join(params, ", "), f.typ(emptySignature), t.declarations(), &t.b)
+	fmt.Fprintf(&f.out, "func %s(%s) %s {\n\treturn func() {\n%s%s\t}\n}\n\n",
+		name, strings.Join(params, ", "), f.typ(emptySignature), t.declarations(), &t.b)
 	return fmt.Sprintf("%s(%s)", name, strings.Join(args, ", "))
 }
 

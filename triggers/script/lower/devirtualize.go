@@ -25,7 +25,9 @@ func (l *lowerer) findConcrete() {
 		seen[fn] = true
 		for _, b := range fn.Blocks {
 			for _, in := range b.Instrs {
-				if m, ok := in.(*ssa.MakeInterface); ok && !slices.ContainsFunc(l.concrete, func(t types.Type) bool { return types.Identical(t, m.X.Type()) }) {
+				if m, ok := in.(*ssa.MakeInterface); ok && !slices.ContainsFunc(l.concrete, func(t types.Type) bool {
+					return types.Identical(t, m.X.Type())
+				}) {
 					l.concrete = append(l.concrete, m.X.Type())
 				}
 			}

@@ -80,7 +80,8 @@ func tidy(text string) string {
 		for i, l := range lines {
 			word := strings.TrimSpace(l)
 			label, isGoto := strings.CutPrefix(word, "goto ")
-			if isGoto && i+1 < len(lines) && strings.TrimSpace(lines[i+1]) == label+":" || isLabel(word) && !targeted[word[:len(word)-1]] {
+			if isGoto && i+1 < len(lines) && strings.TrimSpace(lines[i+1]) == label+":" ||
+				isLabel(word) && !targeted[word[:len(word)-1]] {
 				changed = true
 				continue
 			}
@@ -94,7 +95,9 @@ func tidy(text string) string {
 // isLabel reports whether a line is a label, such as L12: or BEGIN:.
 func isLabel(line string) bool {
 	name, ok := strings.CutSuffix(line, ":")
-	return ok && name != "" && strings.IndexFunc(name, func(r rune) bool { return (r < 'A' || r > 'Z') && (r < '0' || r > '9') }) < 0
+	return ok && name != "" && strings.IndexFunc(name, func(r rune) bool {
+		return (r < 'A' || r > 'Z') && (r < '0' || r > '9')
+	}) < 0
 }
 
 // separate inserts an empty statement between a label and a following jump, label or loop. Without
@@ -106,7 +109,8 @@ func separate(text string) string {
 	for l := range strings.Lines(text) {
 		word := strings.TrimSpace(l)
 		next := isLabel(word)
-		if label && (next || strings.HasPrefix(word, "return") || strings.HasPrefix(word, "goto") || strings.HasPrefix(word, "continue") || strings.HasPrefix(word, "for")) {
+		if label && (next || strings.HasPrefix(word, "return") || strings.HasPrefix(word, "goto") ||
+			strings.HasPrefix(word, "continue") || strings.HasPrefix(word, "for")) {
 			b.WriteString(";\n")
 		}
 		b.WriteString(l)

@@ -47,7 +47,8 @@ func (l *lowerer) newBody(fn *ssa.Function) *body {
 	return &body{
 		lowerer: l, fn: fn, names: map[ssa.Value]string{}, frame: newFrame(), iterations: map[ssa.Value]iteration{},
 		inlineState: inlineState{chosen: map[ssa.Value]ssa.Value{}},
-		cells:       map[*ssa.Alloc]bool{}, aliased: map[ssa.Value]bool{}, nested: map[ssa.Value]bool{}, fused: map[ssa.Value]bool{},
+		cells:       map[*ssa.Alloc]bool{}, aliased: map[ssa.Value]bool{}, nested: map[ssa.Value]bool{},
+		fused: map[ssa.Value]bool{},
 	}
 }
 
@@ -180,7 +181,8 @@ func (l *lowerer) writeFunc(v *specialization, maker bool) {
 		dp = []string{"dp rt.DP"}
 	}
 	if maker {
-		fmt.Fprintf(&l.out, "func mk%d(%s) %s {\n\treturn func(%s)%s {\n%s}\n}\n\n", v.n, strings.Join(free, ", "), l.typ(l.exactType(fn)), strings.Join(slices.Concat(dp, params), ", "), result, text)
+		fmt.Fprintf(&l.out, "func mk%d(%s) %s {\n\treturn func(%s)%s {\n%s}\n}\n\n", v.n, strings.Join(free, ", "),
+			l.typ(l.exactType(fn)), strings.Join(slices.Concat(dp, params), ", "), result, text)
 		return
 	}
 	fmt.Fprintf(&l.out, "func f%d(%s)%s {\n%s}\n\n", v.n, strings.Join(slices.Concat(dp, free, params), ", "), result, text)

@@ -73,7 +73,8 @@ func (f *body) hoist() {
 			if x, index := indexing(in); x != nil && !f.aliased[in.(ssa.Value)] {
 				f.hoistLength(x, index, in)
 			}
-			if !ok || !f.fused[load.X] || f.aliased[load] || flow.IsBranchCond(load) || f.rep(load.Type()).kind == reflect.Func {
+			if !ok || !f.fused[load.X] || f.aliased[load] || flow.IsBranchCond(load) ||
+				f.rep(load.Type()).kind == reflect.Func {
 				continue
 			}
 			var best *naturalLoop
@@ -92,7 +93,8 @@ func (f *body) hoist() {
 
 // hoistLength hoists the length that a bounds check in a loop compares with.
 func (f *body) hoistLength(x, index ssa.Value, in ssa.Instruction) {
-	if _, fixed := f.length(x); fixed >= 0 || f.constantOf(x) != nil || !f.own(f.fn) || f.less(f.linearOf(index), f.lengthOf(x), in) {
+	if _, fixed := f.length(x); fixed >= 0 || f.constantOf(x) != nil || !f.own(f.fn) ||
+		f.less(f.linearOf(index), f.lengthOf(x), in) {
 		return
 	}
 	var best *naturalLoop
@@ -155,7 +157,9 @@ func (f *body) isInvariant(load *ssa.UnOp, l *naturalLoop) bool {
 				continue
 			}
 		case *ssa.IndexAddr:
-			if !f.outside(a.Index, l) || !f.nonNegative(a.Index, 0) && !f.less(linear{offset: -1}, f.linearOf(a.Index), last) || !f.less(f.linearOf(a.Index), f.lengthOf(a.X), last) {
+			if !f.outside(a.Index, l) || !f.nonNegative(a.Index, 0) &&
+				!f.less(linear{offset: -1}, f.linearOf(a.Index), last) ||
+				!f.less(f.linearOf(a.Index), f.lengthOf(a.X), last) {
 				return false
 			}
 			x = a.X

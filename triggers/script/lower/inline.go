@@ -94,7 +94,8 @@ func size(fn *ssa.Function) int {
 // findInlined decides for each call whether it is inlined, specialized, devirtualized or run as
 // bytecode.
 func (f *body) findInlined() {
-	f.inlined, f.specialized, f.devirtualized = map[*ssa.Call]*ssa.Function{}, map[*ssa.Call]*specialization{}, map[*ssa.Call][]types.Type{}
+	f.inlined, f.specialized, f.devirtualized = map[*ssa.Call]*ssa.Function{}, map[*ssa.Call]*specialization{},
+		map[*ssa.Call][]types.Type{}
 	f.sorted, f.numeric = map[*ssa.Call]bool{}, map[*ssa.Call]int{}
 	for _, b := range f.fn.Blocks {
 		for _, in := range b.Instrs {
@@ -176,7 +177,9 @@ func (f *body) inline(i *ssa.Call, fn *ssa.Function) {
 
 // expand writes the body of fn in place of call i. args binds parameters to values of the caller,
 // names binds parameters and free variables to variables, and results receives the results.
-func (f *body) expand(i *ssa.Call, fn *ssa.Function, args map[ssa.Value]ssa.Value, names map[ssa.Value]string, results []string) {
+func (f *body) expand(
+	i *ssa.Call, fn *ssa.Function, args map[ssa.Value]ssa.Value, names map[ssa.Value]string, results []string,
+) {
 	was := f.current
 	defer func() { f.current = was }()
 	f.current = fn

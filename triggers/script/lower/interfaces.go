@@ -191,7 +191,8 @@ func (l *lowerer) writeDispatch(v *invoke) string {
 	if v.deferred {
 		head, dp = "dp rt.DP, ", "dp"
 	}
-	fmt.Fprintf(&o, "func inv%d(%s%s)%s {\n\tvar ok bool\n", v.n, head, strings.Join(append([]string{"r rt.A"}, params...), ", "), l.resultTypes(sig))
+	fmt.Fprintf(&o, "func inv%d(%s%s)%s {\n\tvar ok bool\n",
+		v.n, head, strings.Join(append([]string{"r rt.A"}, params...), ", "), l.resultTypes(sig))
 	for i := range sig.Results().Len() {
 		results = append(results, fmt.Sprint("r", i))
 		fmt.Fprintf(&o, "\tvar r%d %s\n", i, l.typ(sig.Results().At(i).Type()))

@@ -97,7 +97,8 @@ func (f *body) rangeLoop(h *ssa.BasicBlock) *rangeLoop {
 	}
 	l.over, l.body, l.exit, l.leaves = length.Call.Args[0], h.Succs[0], h.Succs[1], h
 	for _, in := range h.Instrs {
-		if _, ok := in.(*ssa.Phi); !ok && in != ssa.Instruction(next) && in != ssa.Instruction(cond) && in != ssa.Instruction(branch) {
+		if _, ok := in.(*ssa.Phi); !ok && in != ssa.Instruction(next) && in != ssa.Instruction(cond) &&
+			in != ssa.Instruction(branch) {
 			return nil
 		}
 	}
@@ -119,7 +120,8 @@ func (l *rangeLoop) element(f *body, next ssa.Value) {
 			continue
 		}
 		load, ok := (*addr.Referrers())[0].(*ssa.UnOp)
-		if !ok || load.Block() != l.body || !noWritesBefore(l.body.Instrs[:i+1], addr) || !noWritesBefore(l.body.Instrs[i+1:], load) {
+		if !ok || load.Block() != l.body || !noWritesBefore(l.body.Instrs[:i+1], addr) ||
+			!noWritesBefore(l.body.Instrs[i+1:], load) {
 			continue
 		}
 		// the interpreter would range over the element
@@ -213,7 +215,9 @@ func (l *lowerer) endless() string {
 
 // countsUp returns the phi and the increment of the induction variable if cond compares one that
 // starts at 0 with a bound. It returns nil otherwise, or if the variable is used outside blocks.
-func (f *body) countsUp(cond *ssa.BinOp, h *ssa.BasicBlock, blocks map[*ssa.BasicBlock]bool) (phi *ssa.Phi, next *ssa.BinOp) {
+func (f *body) countsUp(
+	cond *ssa.BinOp, h *ssa.BasicBlock, blocks map[*ssa.BasicBlock]bool,
+) (phi *ssa.Phi, next *ssa.BinOp) {
 	if cond.Op != token.LSS || len(*cond.Referrers()) != 1 || !f.isInt(cond.X) {
 		return nil, nil
 	}
@@ -293,7 +297,8 @@ func (f *body) forLoop(h *ssa.BasicBlock) *rangeLoop {
 	}
 	length, _ := cond.Y.(*ssa.Call)
 	for _, in := range h.Instrs {
-		if _, ok := in.(*ssa.Phi); !ok && in != ssa.Instruction(cond) && in != ssa.Instruction(branch) && (length == nil || in != ssa.Instruction(length)) {
+		if _, ok := in.(*ssa.Phi); !ok && in != ssa.Instruction(cond) && in != ssa.Instruction(branch) &&
+			(length == nil || in != ssa.Instruction(length)) {
 			return nil
 		}
 	}

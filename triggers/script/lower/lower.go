@@ -114,8 +114,11 @@ type lowerer struct {
 // s.Refuse.
 func Program(s Script) *object.File {
 	l := &lowerer{
-		typeTable: newTypeTable(s.Interpreted), Script: s, imports: map[string]string{}, known: map[string]bool{}, konsts: map[string]string{}, places: map[int]object.Function{}, byValue: map[*ssa.FreeVar]bool{}, funcs: map[*ssa.Function]int{},
-		inlinables: map[*ssa.Function]bool{}, specializations: map[string]*specialization{}, specializationCount: map[*ssa.Function]int{}, recovering: map[*ssa.Function]bool{},
+		typeTable: newTypeTable(s.Interpreted), Script: s, imports: map[string]string{}, known: map[string]bool{},
+		konsts: map[string]string{}, places: map[int]object.Function{}, byValue: map[*ssa.FreeVar]bool{},
+		funcs:      map[*ssa.Function]int{},
+		inlinables: map[*ssa.Function]bool{}, specializations: map[string]*specialization{},
+		specializationCount: map[*ssa.Function]int{}, recovering: map[*ssa.Function]bool{},
 	}
 	l.calc = calcgen.New(calcgen.Config{
 		Kind:     func(t types.Type) reflect.Kind { return l.rep(t).kind },
@@ -138,7 +141,10 @@ func Program(s Script) *object.File {
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)
 	text.WriteString(l.out.String())
 	text.WriteString(dispatch)
-	return &object.File{Text: text.String(), Imports: slices.Sorted(maps.Keys(l.imports)), Types: table, Symbols: l.symbols, Files: l.files, Functions: l.places, Inlined: l.inlines, Calc: l.calc.Program().Encode()}
+	return &object.File{
+		Text: text.String(), Imports: slices.Sorted(maps.Keys(l.imports)), Types: table, Symbols: l.symbols, Files: l.files,
+		Functions: l.places, Inlined: l.inlines, Calc: l.calc.Program().Encode(),
+	}
 }
 
 // functions writes every reachable function and returns the dispatch functions. It iterates to a

@@ -40,7 +40,8 @@ func (f *body) instr(in ssa.Instruction, b *ssa.BasicBlock) {
 	}
 	switch i := in.(type) {
 	case *ssa.DebugRef, *ssa.Phi, *ssa.Extract:
-	case *ssa.Alloc, *ssa.Store, *ssa.FieldAddr, *ssa.IndexAddr, *ssa.Field, *ssa.Index, *ssa.Lookup, *ssa.MapUpdate, *ssa.MakeSlice, *ssa.MakeMap, *ssa.MakeChan:
+	case *ssa.Alloc, *ssa.Store, *ssa.FieldAddr, *ssa.IndexAddr, *ssa.Field, *ssa.Index, *ssa.Lookup, *ssa.MapUpdate,
+		*ssa.MakeSlice, *ssa.MakeMap, *ssa.MakeChan:
 		f.memory(in)
 	case *ssa.UnOp:
 		f.unop(i)
@@ -56,7 +57,8 @@ func (f *body) instr(in ssa.Instruction, b *ssa.BasicBlock) {
 		f.convert(i, i.X)
 	case *ssa.SliceToArrayPointer:
 		f.mark(i.Pos())
-		name := f.symbol(fmt.Sprint("A", f.id(i.X.Type()), "_", f.id(i.Type())), object.Symbol{Op: object.Array, Type: f.id(i.X.Type()), To: f.id(i.Type())})
+		name := f.symbol(fmt.Sprint("A", f.id(i.X.Type()), "_", f.id(i.Type())),
+			object.Symbol{Op: object.Array, Type: f.id(i.X.Type()), To: f.id(i.Type())})
 		f.p("%s = %s(%s)", f.v(i), name, f.v(i.X))
 	case *ssa.MakeInterface:
 		f.makeInterface(i)
@@ -189,7 +191,8 @@ func (f *body) place(x ssa.Value) string {
 // array's range, which an argument of an inlined call can be.
 func (f *body) index(x, index ssa.Value) string {
 	if _, n := f.length(x); n >= 0 {
-		if c := f.constantOf(index); c != nil && c.Value != nil && constant.Compare(c.Value, token.GEQ, constant.MakeInt64(n)) {
+		if c := f.constantOf(index); c != nil && c.Value != nil &&
+			constant.Compare(c.Value, token.GEQ, constant.MakeInt64(n)) {
 			return f.v(index)
 		}
 	}

@@ -26,7 +26,8 @@ func (f *body) nest() {
 				continue
 			}
 			user := (*x.Referrers())[0]
-			if phi, ok := user.(*ssa.Phi); ok && i == len(b.Instrs)-2 && len(b.Succs) == 1 && f.onlyReturned(phi) && isComparison(x) {
+			if phi, ok := user.(*ssa.Phi); ok && i == len(b.Instrs)-2 && len(b.Succs) == 1 && f.onlyReturned(phi) &&
+				isComparison(x) {
 				f.nested[x] = true
 			}
 			if user.Block() == b && f.takesExpression(user, x) && (!f.reads(x) || noWritesBefore(b.Instrs[i+1:], user)) {
@@ -51,7 +52,8 @@ func isComparison(x ssa.Value) bool {
 // to panic. after holds the instructions that follow the call.
 func (f *body) nestableCall(x *ssa.Call, after []ssa.Instruction) bool {
 	fn, _ := f.target(&x.Call)
-	if fn == nil || isCompiled(fn) || f.aliased[x] || f.inlined[x] != nil || f.numeric[x] != 0 || !f.own(fn) || len(*x.Referrers()) != 1 || f.negativeZeroGuard(fn, &x.Call) != "" {
+	if fn == nil || isCompiled(fn) || f.aliased[x] || f.inlined[x] != nil || f.numeric[x] != 0 || !f.own(fn) ||
+		len(*x.Referrers()) != 1 || f.negativeZeroGuard(fn, &x.Call) != "" {
 		return false
 	}
 	if r := f.rep(x.Type()); !numeric(r) {
@@ -59,7 +61,8 @@ func (f *body) nestableCall(x *ssa.Call, after []ssa.Instruction) bool {
 	}
 	switch user := (*x.Referrers())[0].(type) {
 	case *ssa.BinOp:
-		if user.X == user.Y || user.Op.Precedence() < token.ADD.Precedence() || user.Op == token.SHL || user.Op == token.SHR {
+		if user.X == user.Y || user.Op.Precedence() < token.ADD.Precedence() || user.Op == token.SHL ||
+			user.Op == token.SHR {
 			return false
 		}
 	case *ssa.Return:
@@ -106,7 +109,8 @@ func (f *body) root(x ssa.Value) ssa.Instruction {
 // nestable reports whether x has a single use, no side effects, and a type that the interpreter
 // computes with natively.
 func (f *body) nestable(x ssa.Value) bool {
-	if _, isTuple := x.Type().(*types.Tuple); isTuple || x.Referrers() == nil || len(*x.Referrers()) != 1 || f.fused[x] || f.aliased[x] || f.hoisted[x] != nil {
+	if _, isTuple := x.Type().(*types.Tuple); isTuple || x.Referrers() == nil || len(*x.Referrers()) != 1 || f.fused[x] ||
+		f.aliased[x] || f.hoisted[x] != nil {
 		return false
 	}
 	if r := f.rep(x.Type()); !r.basic() || r.kind > reflect.Float64 {
@@ -168,7 +172,8 @@ func noWritesBefore(list []ssa.Instruction, user ssa.Instruction) bool {
 			return true
 		}
 		switch in := in.(type) {
-		case *ssa.DebugRef, *ssa.BinOp, *ssa.FieldAddr, *ssa.IndexAddr, *ssa.Field, *ssa.Index, *ssa.Extract, *ssa.ChangeType, *ssa.Convert, *ssa.Lookup:
+		case *ssa.DebugRef, *ssa.BinOp, *ssa.FieldAddr, *ssa.IndexAddr, *ssa.Field, *ssa.Index, *ssa.Extract,
+			*ssa.ChangeType, *ssa.Convert, *ssa.Lookup:
 		case *ssa.UnOp:
 			if in.Op == token.ARROW {
 				return false
@@ -203,7 +208,8 @@ func (f *body) takesExpression(in ssa.Instruction, x ssa.Value) bool {
 	case *ssa.Call:
 		b, _ := x.Type().Underlying().(*types.Basic)
 		// see negativeZeroGuard
-		if _, isBuiltin := i.Call.Value.(*ssa.Builtin); isBuiltin || f.inlined[i] != nil || f.devirtualized[i] != nil || b != nil && b.Info()&types.IsFloat != 0 {
+		if _, isBuiltin := i.Call.Value.(*ssa.Builtin); isBuiltin || f.inlined[i] != nil || f.devirtualized[i] != nil ||
+			b != nil && b.Info()&types.IsFloat != 0 {
 			return false
 		}
 		n := 0
@@ -233,7 +239,8 @@ func (f *body) operand(x ssa.Value, literal bool, op token.Token, right bool) st
 // binds reports whether x needs no parentheses as an operand of op.
 func (f *body) binds(x ssa.Value, op token.Token, right bool) bool {
 	inner, ok := x.(*ssa.BinOp)
-	return !ok || !f.nested[x] || inner.Op.Precedence() > op.Precedence() || !right && inner.Op.Precedence() == op.Precedence()
+	return !ok || !f.nested[x] || inner.Op.Precedence() > op.Precedence() ||
+		!right && inner.Op.Precedence() == op.Precedence()
 }
 
 // compute writes v = x op y for an operator whose result has the type of x. Where possible it
@@ -279,7 +286,9 @@ func (f *body) constantOf(x ssa.Value) *ssa.Const {
 
 // mentions reports whether an expression refers to the named variable.
 func mentions(expression, name string) bool {
-	for _, word := range strings.FieldsFunc(expression, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+	for _, word := range strings.FieldsFunc(expression, func(r rune) bool {
+		return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}) {
 		if word == name {
 			return true
 		}

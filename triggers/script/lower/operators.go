@@ -98,7 +98,8 @@ func (f *body) convert(to, from ssa.Value) {
 	}
 	v := f.v(to)
 	f.p("%s = %s", v, f.conversion(to.Type(), from.Type(), f.v(from)))
-	if c, ok := from.(*ssa.Const); ok && c.Value != nil && c.Value.Kind() == constant.String && f.rep(to.Type()).kind == reflect.Slice {
+	if c, ok := from.(*ssa.Const); ok && c.Value != nil && c.Value.Kind() == constant.String &&
+		f.rep(to.Type()).kind == reflect.Slice {
 		f.p("%s = %s[:len(%s):len(%s)]", v, v, v, v) // a converted constant has no spare capacity
 	}
 }
@@ -109,7 +110,8 @@ func (f *body) conversion(to, from types.Type, v string) string {
 	case f.rep(from) == f.rep(to):
 		return v
 	case f.foreign(from) != f.foreign(to) && isStruct(from):
-		return f.symbol(fmt.Sprint("C", f.id(from), "_", f.id(to)), object.Symbol{Op: object.Convert, Type: f.id(from), To: f.id(to)}) + "(" + v + ")"
+		return f.symbol(fmt.Sprint("C", f.id(from), "_", f.id(to)),
+			object.Symbol{Op: object.Convert, Type: f.id(from), To: f.id(to)}) + "(" + v + ")"
 	}
 	return f.typ(to) + "(" + v + ")"
 }

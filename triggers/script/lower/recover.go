@@ -19,7 +19,8 @@ import (
 // value is deferred, package rt maps it back to the underlying function.
 
 // deferStack is the type of dp.
-var deferStack = types.NewNamed(types.NewTypeName(token.NoPos, types.NewPackage("$ssa", "ssa"), "deferStack", nil), types.Typ[types.UnsafePointer], nil)
+var deferStack = types.NewNamed(types.NewTypeName(token.NoPos, types.NewPackage("$ssa", "ssa"), "deferStack", nil),
+	types.Typ[types.UnsafePointer], nil)
 
 // recovers reports whether a function has the parameter dp: it calls recover, or it is a wrapper
 // around a method that does.
@@ -155,7 +156,8 @@ func (l *lowerer) maker(fn *ssa.Function) string {
 	}
 	from, to := l.id(l.rep(l.exactType(fn)).t), l.id(l.rep(valueType(fn)).t)
 	value := l.symbol(fmt.Sprint("RF", from, "_", to), object.Symbol{Op: object.Recovers, Type: from, To: to})
-	fmt.Fprintf(&l.out, "func %s(%s) %s {\n\tvar v %s\n\tvar r %s\n\tv = %s(%s)\n\tr = %s(v)\n\treturn r\n}\n\n", name, strings.Join(params, ", "), l.typ(valueType(fn)),
-		l.typ(l.exactType(fn)), l.typ(valueType(fn)), exact, strings.Join(args, ", "), value)
+	fmt.Fprintf(&l.out, "func %s(%s) %s {\n\tvar v %s\n\tvar r %s\n\tv = %s(%s)\n\tr = %s(v)\n\treturn r\n}\n\n",
+		name, strings.Join(params, ", "), l.typ(valueType(fn)), l.typ(l.exactType(fn)), l.typ(valueType(fn)), exact,
+		strings.Join(args, ", "), value)
 	return name
 }

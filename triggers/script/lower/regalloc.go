@@ -56,7 +56,9 @@ type allocator struct {
 
 // allocateVariables assigns a variable to every value that needs one.
 func (f *body) allocateVariables() {
-	s := &allocator{body: f, points: map[ssa.Instruction]int{}, entry: map[*ssa.BasicBlock]int{}, groups: map[ssa.Value]*group{}}
+	s := &allocator{
+		body: f, points: map[ssa.Instruction]int{}, entry: map[*ssa.BasicBlock]int{}, groups: map[ssa.Value]*group{},
+	}
 	n := 0
 	for _, b := range f.fn.Blocks {
 		s.entry[b] = n
@@ -193,7 +195,8 @@ func (s *allocator) end(b *ssa.BasicBlock) int { return s.entry[b] + len(b.Instr
 // result, which may then share an operand's variable.
 func readsFirst(in ssa.Instruction) bool {
 	switch i := in.(type) {
-	case *ssa.BinOp, *ssa.UnOp, *ssa.Convert, *ssa.ChangeType, *ssa.Field, *ssa.Index, *ssa.Slice, *ssa.FieldAddr, *ssa.IndexAddr, *ssa.Store, *ssa.MapUpdate:
+	case *ssa.BinOp, *ssa.UnOp, *ssa.Convert, *ssa.ChangeType, *ssa.Field, *ssa.Index, *ssa.Slice, *ssa.FieldAddr,
+		*ssa.IndexAddr, *ssa.Store, *ssa.MapUpdate:
 		return true
 	case *ssa.Call:
 		if _, ok := i.Type().(*types.Tuple); ok {

@@ -15,7 +15,8 @@ import (
 // function.
 func (f *body) sorting(c *ssa.CallCommon) bool {
 	fn, _ := f.target(c)
-	if fn == nil || !isCompiled(fn) || fn.Pkg == nil || fn.Pkg.Pkg.Path() != "sort" || fn.Name() != "Slice" && fn.Name() != "SliceStable" {
+	if fn == nil || !isCompiled(fn) || fn.Pkg == nil || fn.Pkg.Pkg.Path() != "sort" ||
+		fn.Name() != "Slice" && fn.Name() != "SliceStable" {
 		return false
 	}
 	m, ok := c.Args[0].(*ssa.MakeInterface)

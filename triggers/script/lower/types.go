@@ -39,7 +39,9 @@ type typeTable struct {
 }
 
 func newTypeTable(interpreted func(*types.Package) bool) *typeTable {
-	w := &typeTable{interpreted: interpreted, types: make([]types.Type, 1), byKey: map[string]*rep{}, made: map[object.ID]bool{}}
+	w := &typeTable{
+		interpreted: interpreted, types: make([]types.Type, 1), byKey: map[string]*rep{}, made: map[object.ID]bool{},
+	}
 	w.any = w.rep(types.NewInterfaceType(nil, nil))
 	return w
 }
@@ -278,9 +280,12 @@ func basicName(t *types.Basic) string {
 }
 
 var basicKinds = map[types.BasicKind]reflect.Kind{
-	types.Bool: reflect.Bool, types.Int: reflect.Int, types.Int8: reflect.Int8, types.Int16: reflect.Int16, types.Int32: reflect.Int32,
-	types.Int64: reflect.Int64, types.Uint: reflect.Uint, types.Uint8: reflect.Uint8, types.Uint16: reflect.Uint16, types.Uint32: reflect.Uint32,
-	types.Uint64: reflect.Uint64, types.Uintptr: reflect.Uintptr, types.Float32: reflect.Float32, types.Float64: reflect.Float64,
+	types.Bool: reflect.Bool, types.Int: reflect.Int, types.Int8: reflect.Int8, types.Int16: reflect.Int16,
+	types.Int32: reflect.Int32,
+	types.Int64: reflect.Int64, types.Uint: reflect.Uint, types.Uint8: reflect.Uint8, types.Uint16: reflect.Uint16,
+	types.Uint32: reflect.Uint32,
+	types.Uint64: reflect.Uint64, types.Uintptr: reflect.Uintptr, types.Float32: reflect.Float32,
+	types.Float64:   reflect.Float64,
 	types.Complex64: reflect.Complex64, types.Complex128: reflect.Complex128, types.String: reflect.String,
 	types.UnsafePointer: reflect.UnsafePointer, types.UntypedNil: reflect.Interface,
 }
@@ -326,14 +331,17 @@ func (w *typeTable) entry(t types.Type) object.Type {
 	case *types.Struct:
 		for i := range u.NumFields() {
 			f := u.Field(i)
-			e.Fields = append(e.Fields, object.Field{Name: f.Name(), Type: w.id(f.Type()), Tag: u.Tag(i), Embedded: f.Embedded()})
+			e.Fields = append(e.Fields,
+				object.Field{Name: f.Name(), Type: w.id(f.Type()), Tag: u.Tag(i), Embedded: f.Embedded()})
 		}
 	case *types.Map:
 		e.Key, e.Elem = w.id(u.Key()), w.id(u.Elem())
 	case *types.Array:
 		e.Len, e.Elem = int(u.Len()), w.id(u.Elem())
 	case *types.Chan:
-		e.Dir, e.Elem = map[types.ChanDir]reflect.ChanDir{types.SendRecv: reflect.BothDir, types.SendOnly: reflect.SendDir, types.RecvOnly: reflect.RecvDir}[u.Dir()], w.id(u.Elem())
+		e.Dir, e.Elem = map[types.ChanDir]reflect.ChanDir{
+			types.SendRecv: reflect.BothDir, types.SendOnly: reflect.SendDir, types.RecvOnly: reflect.RecvDir,
+		}[u.Dir()], w.id(u.Elem())
 	case *types.Signature:
 		e.Variadic = u.Variadic()
 		for v := range u.Params().Variables() {
@@ -382,5 +390,7 @@ func (w *typeTable) method(m *types.Func) object.Method {
 		pkg = m.Pkg().Path()
 	}
 	s := m.Signature()
-	return object.Method{Name: m.Name(), Pkg: pkg, Type: w.id(types.NewSignatureType(nil, nil, nil, s.Params(), s.Results(), s.Variadic()))}
+	return object.Method{
+		Name: m.Name(), Pkg: pkg, Type: w.id(types.NewSignatureType(nil, nil, nil, s.Params(), s.Results(), s.Variadic())),
+	}
 }

@@ -87,7 +87,8 @@ func (l *lowerer) global(name, typ, value string) {
 // variable returns a variable that holds the address of a package-level variable.
 func (l *lowerer) variable(g *ssa.Global) string {
 	path := g.Pkg.Pkg.Path()
-	name := fmt.Sprintf("g_%s_%s", strings.NewReplacer("/", "_", ".", "_", "-", "_").Replace(path), strings.ReplaceAll(g.Name(), "$", "_"))
+	name := fmt.Sprintf("g_%s_%s", strings.NewReplacer("/", "_", ".", "_", "-", "_").Replace(path),
+		strings.ReplaceAll(g.Name(), "$", "_"))
 	if !l.once(name) {
 		return name
 	}

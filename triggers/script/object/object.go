@@ -171,9 +171,11 @@ func FieldName(name string, i int) string {
 
 // Generics lists the generic functions and methods of compiled packages that package rt implements.
 var Generics = map[string]bool{
-	"errors.AsType": true, "hash/maphash.Comparable": true, "hash/maphash.WriteComparable": true, "iter.Pull": true, "iter.Pull2": true,
+	"errors.AsType": true, "hash/maphash.Comparable": true, "hash/maphash.WriteComparable": true, "iter.Pull": true,
+	"iter.Pull2":      true,
 	"slices.overlaps": true, "sync.OnceValue": true, "sync.OnceValues": true, "(*sync/atomic.Pointer[T]).Load": true,
-	"(*sync/atomic.Pointer[T]).Store": true, "(*sync/atomic.Pointer[T]).Swap": true, "(*sync/atomic.Pointer[T]).CompareAndSwap": true,
+	"(*sync/atomic.Pointer[T]).Store": true, "(*sync/atomic.Pointer[T]).Swap": true,
+	"(*sync/atomic.Pointer[T]).CompareAndSwap": true,
 }
 
 // Overlaid lists the methods of compiled types that package rt replaces, because they inspect their

@@ -50,7 +50,8 @@ var (
 // HTTP implements wake.Outbound by calling Serve.
 func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {
 	if h.Serve == nil {
-		return wake.Response{}, fmt.Errorf("%s %s: no HTTP handler; set waketest.Host.Serve: %w", r.Method, r.URL, fs.ErrPermission)
+		return wake.Response{}, fmt.Errorf("%s %s: no HTTP handler; set waketest.Host.Serve: %w",
+			r.Method, r.URL, fs.ErrPermission)
 	}
 	return h.Serve(r)
 }
@@ -476,7 +477,8 @@ func (h *Host) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Hos
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	dir, last, n, err := h.walk(name, true)
-	if _, _, link, no := h.walk(name, false); no == nil && link != nil && flag&(wake.OpenCreate|wake.OpenExcl) == wake.OpenCreate|wake.OpenExcl {
+	if _, _, link, no := h.walk(name, false); no == nil && link != nil &&
+		flag&(wake.OpenCreate|wake.OpenExcl) == wake.OpenCreate|wake.OpenExcl {
 		err = fs.ErrExist // including a dangling symbolic link
 	}
 	switch {

@@ -50,7 +50,8 @@ func read(file *object.File, out io.Writer) (program *rt.Program, functions map[
 		return nil, nil, err
 	}
 	i := interp.New(interp.Options{
-		Stdin: bytes.NewReader(nil), Stdout: io.Discard, Stderr: &program.Trace, Args: []string{}, Env: []string{}, GoPath: "/nowhere",
+		Stdin: bytes.NewReader(nil), Stdout: io.Discard, Stderr: &program.Trace, Args: []string{}, Env: []string{},
+		GoPath: "/nowhere",
 	})
 	if err := i.Use(program.Exports()); err != nil {
 		return nil, nil, err

@@ -42,7 +42,8 @@ func (l nodes) detach(n unsafe.Pointer) {
 	}
 	children := l.children(n)
 	if len(children) == 4 && children[3] != nil {
-		if first := *(*unsafe.Pointer)(unsafe.Add(children[3], l.start)); first != nil && len(l.children(first)) < 4 && !l.assigned(first) {
+		if first := *(*unsafe.Pointer)(unsafe.Add(children[3], l.start)); first != nil && len(l.children(first)) < 4 &&
+			!l.assigned(first) {
 			*(*unsafe.Pointer)(unsafe.Add(first, l.anc)) = nil
 		}
 	}

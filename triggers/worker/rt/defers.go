@@ -103,7 +103,9 @@ func deferred(defers, f reflect.Value) reflect.Value {
 		return f
 	}
 	r := found.(weak.Pointer[recoverer]).Value()
-	return reflect.MakeFunc(f.Type(), func(in []reflect.Value) []reflect.Value { return r.call(defers.Interface().(*Defers), in) })
+	return reflect.MakeFunc(f.Type(), func(in []reflect.Value) []reflect.Value {
+		return r.call(defers.Interface().(*Defers), in)
+	})
 }
 
 // closure returns the pointer inside a function value, which identifies it.

@@ -53,13 +53,15 @@ func (p *Program) callMatcher(err error, method string, arg reflect.Value) bool 
 	v := Unwrap(err)
 	if fn, _ := p.methodOf(v, method); fn.IsValid() {
 		t := fn.Type()
-		return t.NumIn() == 2 && t.NumOut() == 1 && arg.Type().AssignableTo(t.In(1)) && t.Out(0).Kind() == reflect.Bool && p.callMethod(v, method, arg)[0].Bool()
+		return t.NumIn() == 2 && t.NumOut() == 1 && arg.Type().AssignableTo(t.In(1)) && t.Out(0).Kind() == reflect.Bool &&
+			p.callMethod(v, method, arg)[0].Bool()
 	}
 	if _, ok := err.(Err); ok {
 		return false
 	}
 	m := reflect.ValueOf(err).MethodByName(method)
-	return m.IsValid() && m.Type().NumIn() == 1 && m.Type().NumOut() == 1 && arg.Type().AssignableTo(m.Type().In(0)) && m.Call([]reflect.Value{arg})[0].Bool()
+	return m.IsValid() && m.Type().NumIn() == 1 && m.Type().NumOut() == 1 && arg.Type().AssignableTo(m.Type().In(0)) &&
+		m.Call([]reflect.Value{arg})[0].Bool()
 }
 
 // errorsIs implements errors.Is.

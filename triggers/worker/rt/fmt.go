@@ -47,9 +47,12 @@ func (l Located) String() string { return fmt.Sprint(current.arg(l.value)) }
 
 func (p *Program) fmtOverlays() map[string]any {
 	return map[string]any{
-		"Println":  func(a ...any) (int, error) { return fmt.Fprintln(p.out, p.args(a)...) },
-		"Print":    func(a ...any) (int, error) { return fmt.Fprint(p.out, p.spaced(a)...) },
-		"Printf":   func(s string, a ...any) (int, error) { s, a = p.verbs(s, a, false); return fmt.Fprintf(p.out, s, a...) },
+		"Println": func(a ...any) (int, error) { return fmt.Fprintln(p.out, p.args(a)...) },
+		"Print":   func(a ...any) (int, error) { return fmt.Fprint(p.out, p.spaced(a)...) },
+		"Printf": func(s string, a ...any) (int, error) {
+			s, a = p.verbs(s, a, false)
+			return fmt.Fprintf(p.out, s, a...)
+		},
 		"Sprintln": func(a ...any) string { return fmt.Sprintln(p.args(a)...) },
 		"Sprint":   func(a ...any) string { return fmt.Sprint(p.spaced(a)...) },
 		"Sprintf":  func(s string, a ...any) string { s, a = p.verbs(s, a, false); return fmt.Sprintf(s, a...) },
@@ -62,7 +65,10 @@ func (p *Program) fmtOverlays() map[string]any {
 		},
 		"Append":   func(b []byte, a ...any) []byte { return fmt.Append(b, p.spaced(a)...) },
 		"Appendln": func(b []byte, a ...any) []byte { return fmt.Appendln(b, p.args(a)...) },
-		"Appendf":  func(b []byte, s string, a ...any) []byte { s, a = p.verbs(s, a, false); return fmt.Appendf(b, s, a...) },
+		"Appendf": func(b []byte, s string, a ...any) []byte {
+			s, a = p.verbs(s, a, false)
+			return fmt.Appendf(b, s, a...)
+		},
 	}
 }
 
@@ -112,7 +118,8 @@ func (p *Program) plain(t *typeInfo) bool {
 		ok := true
 		switch {
 		case t.Path != "":
-		case t.Name != "" || t.Kind == reflect.Struct || t.Kind == reflect.Interface || t.Kind == reflect.Func || t.Kind == reflect.Chan:
+		case t.Name != "" || t.Kind == reflect.Struct || t.Kind == reflect.Interface || t.Kind == reflect.Func ||
+			t.Kind == reflect.Chan:
 			ok = false
 		default:
 			for _, id := range []int{int(t.Key), int(t.Elem)} {
@@ -450,7 +457,8 @@ func (p printer) methods(t *typeInfo, x reflect.Value) bool {
 		defer p.catchPanic(name, x)
 		return t.calls[name].Call(append([]reflect.Value{x}, in...))
 	}
-	if fn := t.calls["Format"]; fn.IsValid() && fn.Type().NumIn() == 3 && fn.Type().In(1) == reflect.TypeFor[fmt.State]() && fn.Type().In(2).Kind() == reflect.Int32 {
+	if fn := t.calls["Format"]; fn.IsValid() && fn.Type().NumIn() == 3 && fn.Type().In(1) == reflect.TypeFor[fmt.State]() &&
+		fn.Type().In(2).Kind() == reflect.Int32 {
 		call("Format", reflect.ValueOf(&p.f).Elem(), reflect.ValueOf(p.verb))
 		return true
 	}

@@ -54,7 +54,9 @@ func (p *Program) direct(v any, name string) reflect.Value {
 		return reflect.ValueOf(func() (byte, error) { return x.Interface().(io.ByteReader).ReadByte() })
 	}
 	m, _ := x.Type().MethodByName(name)
-	return reflect.MakeFunc(x.Method(m.Index).Type(), func(in []reflect.Value) []reflect.Value { return x.Method(m.Index).Call(in) })
+	return reflect.MakeFunc(x.Method(m.Index).Type(), func(in []reflect.Value) []reflect.Value {
+		return x.Method(m.Index).Call(in)
+	})
 }
 
 // methodOf returns the script's method of the value in an interface, and the receiver to call it
@@ -82,7 +84,8 @@ func Unwrap(v any) any {
 		return e.value()
 	}
 	t := reflect.TypeOf(v)
-	if t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct && t.Elem().NumField() > 0 && t.Elem().Field(0).Name == "IValue" {
+	if t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct && t.Elem().NumField() > 0 &&
+		t.Elem().Field(0).Name == "IValue" {
 		return reflect.ValueOf(v).Elem().Field(0).Interface()
 	}
 	return v

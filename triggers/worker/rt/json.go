@@ -304,7 +304,8 @@ func isEmpty(v reflect.Value) bool {
 
 func (p *Program) isZero(t *typeInfo, v reflect.Value) bool {
 	if fn, recv := p.coder(t, v, "IsZero", reflect.TypeFor[bool]()); fn.IsValid() {
-		return !(v.Kind() == reflect.Pointer && v.IsNil()) && fn.Call([]reflect.Value{recv})[0].Bool() || v.Kind() == reflect.Pointer && v.IsNil()
+		return !(v.Kind() == reflect.Pointer && v.IsNil()) && fn.Call([]reflect.Value{recv})[0].Bool() ||
+			v.Kind() == reflect.Pointer && v.IsNil()
 	}
 	if z, ok := v.Interface().(interface{ IsZero() bool }); ok && (v.Kind() != reflect.Pointer || !v.IsNil()) {
 		return z.IsZero()
@@ -350,7 +351,8 @@ func isName(k reflect.Kind) bool {
 
 // isKey reports whether map keys of type t can be object keys.
 func (p *Program) isKey(t *typeInfo) bool {
-	return isName(t.Kind) || returns(t.calls["MarshalText"], bytesType, errorType) || p.rep(t.id).Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return isName(t.Kind) || returns(t.calls["MarshalText"], bytesType, errorType) ||
+		p.rep(t.id).Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
 // keyText returns a map key as an object key.
@@ -425,7 +427,8 @@ func (p *Program) jsonFields(t *typeInfo) []jsonField {
 	for i, f := range all {
 		wins := true
 		for j, o := range all {
-			if i != j && o.name == f.name && (len(o.index) < len(f.index) || len(o.index) == len(f.index) && (o.tagged || !f.tagged)) {
+			if i != j && o.name == f.name &&
+				(len(o.index) < len(f.index) || len(o.index) == len(f.index) && (o.tagged || !f.tagged)) {
 				wins = false
 			}
 		}

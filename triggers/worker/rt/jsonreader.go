@@ -332,7 +332,8 @@ func (r *jsonReader) field(t *typeInfo, x reflect.Value, name string) error {
 		text, _ := unquote(item)
 		return r.literal(f.typ, x, []byte(text), true)
 	}
-	r.add(fmt.Errorf("json: invalid use of ,string struct tag, trying to unmarshal unquoted value into %s", r.typeName(f.typ)))
+	r.add(fmt.Errorf("json: invalid use of ,string struct tag, trying to unmarshal unquoted value into %s",
+		r.typeName(f.typ)))
 	return nil
 }
 

@@ -110,7 +110,8 @@ func CheckLayout() error {
 	fn := reflect.FuncOf([]reflect.Type{t, errorType}, []reflect.Type{anyType}, false)
 	for _, f := range []reflect.Type{fn, reflect.TypeFor[func(sample, error) any]()} {
 		h := (*funcType)(unsafe.Pointer(pointer(f)))
-		if l := list(f, 3); h.in != 2 || h.out != 1 || l[0] != pointer(t) || l[1] != pointer(errorType) || l[2] != pointer(anyType) {
+		if l := list(f, 3); h.in != 2 || h.out != 1 || l[0] != pointer(t) || l[1] != pointer(errorType) ||
+			l[2] != pointer(anyType) {
 			return wrong
 		}
 	}
@@ -118,7 +119,9 @@ func CheckLayout() error {
 	if h := (*mapType)(unsafe.Pointer(pointer(m))); h.key != pointer(m.Key()) || h.elem != pointer(t) {
 		return wrong
 	}
-	for _, e := range []reflect.Type{reflect.TypeFor[[]sample](), reflect.TypeFor[*sample](), reflect.TypeFor[chan sample]()} {
+	for _, e := range []reflect.Type{
+		reflect.TypeFor[[]sample](), reflect.TypeFor[*sample](), reflect.TypeFor[chan sample](),
+	} {
 		if (*elemType)(unsafe.Pointer(pointer(e))).elem != pointer(t) {
 			return wrong
 		}

@@ -183,7 +183,8 @@ func (w *mirrors) structure(t *typeInfo) (reflect.Type, error) {
 		if !exported(name) {
 			name = "X_" + name
 		}
-		fields = append(fields, reflect.StructField{Name: name, Type: ft, Tag: reflect.StructTag(f.Tag), Anonymous: embedded})
+		fields = append(fields,
+			reflect.StructField{Name: name, Type: ft, Tag: reflect.StructTag(f.Tag), Anonymous: embedded})
 	}
 	return reflect.StructOf(fields), nil
 }
@@ -210,7 +211,8 @@ func (w *mirrors) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 		to.Set(from)
 		return nil
 	}
-	if (t.Kind == reflect.Pointer || t.Kind == reflect.Slice || t.Kind == reflect.Map || t.Kind == reflect.Interface) && from.IsNil() {
+	if (t.Kind == reflect.Pointer || t.Kind == reflect.Slice || t.Kind == reflect.Map || t.Kind == reflect.Interface) &&
+		from.IsNil() {
 		to.SetZero()
 		return nil
 	}

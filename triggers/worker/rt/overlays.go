@@ -50,8 +50,9 @@ func (p *Program) overlays(path string) map[string]any {
 			return func(a ...any) string { return escape(p.spaced(a)...) }
 		}
 		return map[string]any{
-			"HTMLEscaper": escaper(template.HTMLEscaper), "JSEscaper": escaper(template.JSEscaper), "URLQueryEscaper": escaper(template.URLQueryEscaper),
-			"IsTrue": func(v any) (truth, ok bool) { return template.IsTrue(p.unbox(Unwrap(v))) },
+			"HTMLEscaper": escaper(template.HTMLEscaper), "JSEscaper": escaper(template.JSEscaper),
+			"URLQueryEscaper": escaper(template.URLQueryEscaper),
+			"IsTrue":          func(v any) (truth, ok bool) { return template.IsTrue(p.unbox(Unwrap(v))) },
 		}
 	case "errors":
 		return map[string]any{"Is": p.errorsIs, "As": p.errorsAs}
@@ -63,7 +64,10 @@ func (p *Program) overlays(path string) map[string]any {
 		}
 	case "encoding/json":
 		return map[string]any{
-			"Marshal": func(v any) ([]byte, error) { b, err := json.Marshal(p.encodable(v)); return b, unwrapProxyError(err) },
+			"Marshal": func(v any) ([]byte, error) {
+				b, err := json.Marshal(p.encodable(v))
+				return b, unwrapProxyError(err)
+			},
 			"MarshalIndent": func(v any, prefix, indent string) ([]byte, error) {
 				b, err := json.MarshalIndent(p.encodable(v), prefix, indent)
 				return b, unwrapProxyError(err)
@@ -77,8 +81,10 @@ func (p *Program) overlays(path string) map[string]any {
 // methodOverlays returns the replacements for the methods in object.Overlaid.
 func (p *Program) methodOverlays() map[string]any {
 	all := map[string]any{
-		"(log/slog.Value).Any":            func(v slog.Value) any { return Unwrap(v.Any()) },
-		"(*encoding/json.Encoder).Encode": func(e *json.Encoder, v any) error { return unwrapProxyError(e.Encode(p.encodable(v))) },
+		"(log/slog.Value).Any": func(v slog.Value) any { return Unwrap(v.Any()) },
+		"(*encoding/json.Encoder).Encode": func(e *json.Encoder, v any) error {
+			return unwrapProxyError(e.Encode(p.encodable(v)))
+		},
 		"(*encoding/json.Decoder).Decode": p.decodeNext,
 		"(*encoding/json.Decoder).UseNumber": func(d *json.Decoder) {
 			d.UseNumber()

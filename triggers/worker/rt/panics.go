@@ -57,7 +57,8 @@ func (e runtimeError) typeName() string {
 	switch {
 	case strings.HasPrefix(string(e), "interface conversion: "):
 		return "*runtime.TypeAssertionError"
-	case strings.HasPrefix(string(e), "runtime error: cannot convert slice"), strings.HasPrefix(string(e), "runtime error: index out of range"):
+	case strings.HasPrefix(string(e), "runtime error: cannot convert slice"), strings.HasPrefix(string(e),
+		"runtime error: index out of range"):
 		return "runtime.boundsError"
 	case strings.HasPrefix(string(e), "value method "):
 		return "runtime.plainError"

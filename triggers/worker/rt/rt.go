@@ -71,7 +71,10 @@ func Load(file *object.File, packages Packages, out io.Writer) (p *Program, err 
 			err = fmt.Errorf("cannot create the script's types: %v", r)
 		}
 	}()
-	p = &Program{file: file, packages: packages, out: out, infos: map[reflect.Type]*typeInfo{}, types: make([]*typeInfo, len(file.Types))}
+	p = &Program{
+		file: file, packages: packages, out: out, infos: map[reflect.Type]*typeInfo{},
+		types: make([]*typeInfo, len(file.Types)),
+	}
 	for i := range file.Types[1:] {
 		p.types[i+1] = &typeInfo{Type: &file.Types[i+1], id: object.ID(i + 1)}
 	}

@@ -208,7 +208,8 @@ func (w *mirrors) read(t *typeInfo, fn, recv reflect.Value, tokens []xml.Token) 
 		return err
 	}
 	if len(rest.tokens) > 0 {
-		return fmt.Errorf("xml: (*%s).UnmarshalXML did not consume entire <%s> element", w.typeName(t), start.(xml.StartElement).Name.Local)
+		return fmt.Errorf("xml: (*%s).UnmarshalXML did not consume entire <%s> element",
+			w.typeName(t), start.(xml.StartElement).Name.Local)
 	}
 	return nil
 }

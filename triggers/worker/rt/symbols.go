@@ -14,18 +14,22 @@ import (
 // functions returns the symbols that every program gets.
 func (p *Program) functions() map[string]reflect.Value {
 	all := map[string]reflect.Value{
-		"A": reflect.Zero(reflect.PointerTo(anyType)), "DP": reflect.ValueOf((**Defers)(nil)), "SP": reflect.ValueOf((**Selector)(nil)),
+		"A": reflect.Zero(reflect.PointerTo(anyType)), "DP": reflect.ValueOf((**Defers)(nil)),
+		"SP": reflect.ValueOf((**Selector)(nil)),
 		"KP": reflect.ValueOf((**Keys)(nil)), "OP": reflect.ValueOf((**Sorting)(nil)),
 	}
 	for name, f := range map[string]any{
-		"NewDefers": func() *Defers { return &Defers{} }, "Panic": func(v any) { panic(v) }, "Go": p.start, "Method": p.method, "Promoted": p.promoted,
+		"NewDefers": func() *Defers { return &Defers{} }, "Panic": func(v any) { panic(v) }, "Go": p.start,
+		"Method": p.method, "Promoted": p.promoted,
 		"Unwrap": Unwrap, "Same": func(a, b any) bool { return Unwrap(a) == Unwrap(b) },
-		"Send": send, "Close": func(c any) { reflect.ValueOf(c).Close() }, "NewSelect": func() *Selector { return &Selector{} },
-		"Clear": func(c any) { reflect.ValueOf(c).Clear() }, "CloneMap": cloneMap,
+		"Send": send, "Close": func(c any) { reflect.ValueOf(c).Close() },
+		"NewSelect": func() *Selector { return &Selector{} },
+		"Clear":     func(c any) { reflect.ValueOf(c).Clear() }, "CloneMap": cloneMap,
 		"NewSorting": p.newSorting, "Ask": ask,
 		"Keys":       func(m any) *Keys { return &Keys{it: reflect.ValueOf(m).MapRange()} },
 		"Rune":       func(s string, i int) (rune, int) { c, n := utf8.DecodeRuneInString(s[i:]); return c, i + n },
-		"PanicIndex": panicIndex, "PanicSlice": panicSlice, "PanicMake": panicMake, "PanicNil": panicNil, "PanicShift": panicShift, "PanicWrap": panicWrap,
+		"PanicIndex": panicIndex, "PanicSlice": panicSlice, "PanicMake": panicMake, "PanicNil": panicNil,
+		"PanicShift": panicShift, "PanicWrap": panicWrap,
 		"PanicAssert": p.panicAssert, "Print": p.print, "Args": p.args,
 		"Format": func(s string, a []any) (string, []any) { return p.verbs(s, a, false) },
 	} {
@@ -79,22 +83,26 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 			return []reflect.Value{v, reflect.ValueOf(ok)}
 		}), nil
 	case object.Received:
-		return function([]reflect.Type{reflect.TypeFor[*Selector](), reflect.TypeFor[int]()}, []reflect.Type{t}, func(in []reflect.Value) []reflect.Value {
-			return []reflect.Value{in[0].Interface().(*Selector).received(int(in[1].Int()), t)}
-		}), nil
+		return function([]reflect.Type{reflect.TypeFor[*Selector](), reflect.TypeFor[int]()}, []reflect.Type{t},
+			func(in []reflect.Value) []reflect.Value {
+				return []reflect.Value{in[0].Interface().(*Selector).received(int(in[1].Int()), t)}
+			}), nil
 	case object.Keys:
 		list := reflect.SliceOf(t.Key())
-		return function([]reflect.Type{reflect.TypeFor[*Keys]()}, []reflect.Type{list}, func(in []reflect.Value) []reflect.Value {
-			return []reflect.Value{in[0].Interface().(*Keys).next(list)}
-		}), nil
+		return function([]reflect.Type{reflect.TypeFor[*Keys]()}, []reflect.Type{list},
+			func(in []reflect.Value) []reflect.Value {
+				return []reflect.Value{in[0].Interface().(*Keys).next(list)}
+			}), nil
 	case object.Key:
-		return function([]reflect.Type{reflect.TypeFor[*Keys]()}, []reflect.Type{t.Key()}, func(in []reflect.Value) []reflect.Value {
-			return []reflect.Value{in[0].Interface().(*Keys).it.Key()}
-		}), nil
+		return function([]reflect.Type{reflect.TypeFor[*Keys]()}, []reflect.Type{t.Key()},
+			func(in []reflect.Value) []reflect.Value {
+				return []reflect.Value{in[0].Interface().(*Keys).it.Key()}
+			}), nil
 	case object.Value:
-		return function([]reflect.Type{reflect.TypeFor[*Keys]()}, []reflect.Type{t.Elem()}, func(in []reflect.Value) []reflect.Value {
-			return []reflect.Value{in[0].Interface().(*Keys).it.Value()}
-		}), nil
+		return function([]reflect.Type{reflect.TypeFor[*Keys]()}, []reflect.Type{t.Elem()},
+			func(in []reflect.Value) []reflect.Value {
+				return []reflect.Value{in[0].Interface().(*Keys).it.Value()}
+			}), nil
 	case object.Array:
 		to := p.rep(s.To)
 		return function([]reflect.Type{t}, []reflect.Type{to}, func(in []reflect.Value) []reflect.Value {
@@ -121,9 +129,10 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 			return []reflect.Value{recovering(in[0], to)}
 		}), nil
 	case object.Deferred:
-		return function([]reflect.Type{reflect.TypeFor[*Defers](), t}, []reflect.Type{t}, func(in []reflect.Value) []reflect.Value {
-			return []reflect.Value{deferred(in[0], in[1])}
-		}), nil
+		return function([]reflect.Type{reflect.TypeFor[*Defers](), t}, []reflect.Type{t},
+			func(in []reflect.Value) []reflect.Value {
+				return []reflect.Value{deferred(in[0], in[1])}
+			}), nil
 	case object.Address:
 		v := p.packages(s.Path)[s.Func]
 		if !v.IsValid() || !v.CanAddr() || v.Type() != t {

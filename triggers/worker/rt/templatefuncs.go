@@ -17,7 +17,8 @@ import (
 func (p *Program) templateFuncs(missing string, html bool) map[string]any {
 	return map[string]any{
 		"__member": func(v any, name string, args ...any) (any, error) { return p.member(v, name, missing, args) },
-		"__print":  func(v any) (any, error) { return p.printable(v, html) }, "__bare": p.unbox, "__truth": p.truth, "__range": p.rangeable, "__index": p.index, "__slice": p.slice, "call": p.callValue,
+		"__print":  func(v any) (any, error) { return p.printable(v, html) }, "__bare": p.unbox, "__truth": p.truth,
+		"__range": p.rangeable, "__index": p.index, "__slice": p.slice, "call": p.callValue,
 		"__const": func(place string, v any) any { return placedArg{v, place, true} },
 		"__arg":   func(place string, v any) any { return placedArg{v, place, false} },
 		"printf":  func(f string, a ...any) string { f, a = p.verbs(f, a, false); return fmt.Sprintf(f, a...) },
@@ -103,7 +104,8 @@ func (p *Program) printable(v any, html bool) (any, error) {
 	a := p.arg(v)
 	if k := reflect.ValueOf(p.unbox(Unwrap(v))).Kind(); k == reflect.Func || k == reflect.Chan {
 		t, _ := p.info(Unwrap(v))
-		if t == nil || !returns(t.calls["String"], reflect.TypeFor[string]()) && !returns(t.calls["Error"], reflect.TypeFor[string]()) {
+		if t == nil || !returns(t.calls["String"], reflect.TypeFor[string]()) &&
+			!returns(t.calls["Error"], reflect.TypeFor[string]()) {
 			return nil, fmt.Errorf("can't print %s of type %s", nodeMark, p.nameOf(v))
 		}
 	}

@@ -70,7 +70,9 @@ func options(t any, list []string) {
 	}
 }
 
-func (p *Program) execute(all []*parse.Tree, add func(map[string]any), funcs map[string]any, data any, run func(any) error) error {
+func (p *Program) execute(
+	all []*parse.Tree, add func(map[string]any), funcs map[string]any, data any, run func(any) error,
+) error {
 	trees.Lock()
 	add(funcs)
 	for _, t := range all {
@@ -225,7 +227,8 @@ var argFilters = map[string]string{
 
 // builtin lists the predefined template functions, which handle constants themselves.
 var builtin = map[string]bool{
-	"eq": true, "ne": true, "lt": true, "le": true, "gt": true, "ge": true, "len": true, "not": true, "urlquery": true, "html": true, "js": true, "and": true, "or": true,
+	"eq": true, "ne": true, "lt": true, "le": true, "gt": true, "ge": true, "len": true, "not": true, "urlquery": true,
+	"html": true, "js": true, "and": true, "or": true,
 	"call": true, "index": true, "slice": true, "print": true, "printf": true, "println": true,
 }
 
@@ -236,7 +239,9 @@ func placed(a parse.Node, place string) parse.Node {
 	case *parse.NumberNode, *parse.StringNode, *parse.BoolNode, *parse.NilNode:
 		name = "__const"
 	}
-	return pipe(a.Position(), identifier(name), &parse.StringNode{NodeType: parse.NodeString, Pos: a.Position(), Quoted: fmt.Sprintf("%q", place), Text: place}, a)
+	return pipe(a.Position(), identifier(name), &parse.StringNode{
+		NodeType: parse.NodeString, Pos: a.Position(), Quoted: fmt.Sprintf("%q", place), Text: place,
+	}, a)
 }
 
 func (c *rewriter) pipe(p *parse.PipeNode) {
@@ -289,7 +294,10 @@ func (c *rewriter) arg(cmd *parse.CommandNode, i int) (place string) {
 	}
 	base, names := c.split(old)
 	for k, name := range names {
-		args := []parse.Node{identifier("__member"), base, &parse.StringNode{NodeType: parse.NodeString, Pos: at, Quoted: fmt.Sprintf("%q", name), Text: name}}
+		args := []parse.Node{
+			identifier("__member"), base,
+			&parse.StringNode{NodeType: parse.NodeString, Pos: at, Quoted: fmt.Sprintf("%q", name), Text: name},
+		}
 		if i == 0 && k == len(names)-1 {
 			cmd.Args = append(args, cmd.Args[1:]...)
 			return was

@@ -28,7 +28,8 @@ func (t *Trace) Write(b []byte) (int, error) {
 	defer t.mu.Unlock()
 	if len(t.frames) < maxFrames {
 		// The body of a function with deferred calls is a closure, which is unwound first.
-		if m := frameName.FindSubmatch(b); m != nil && (string(m[1]) == "f" && len(m[3]) == 0 || string(m[1]) == "mk" && string(m[3]) == ".func") {
+		if m := frameName.FindSubmatch(b); m != nil &&
+			(string(m[1]) == "f" && len(m[3]) == 0 || string(m[1]) == "mk" && string(m[3]) == ".func") {
 			if n, err := strconv.Atoi(string(m[2])); err == nil {
 				t.frames = append(t.frames, n)
 			}

@@ -217,7 +217,9 @@ func (p *Program) layout(id object.ID) (r reflect.Type, exact bool) {
 
 // placeholder returns a unique type of the same kind as t.
 func (p *Program) placeholder(t *typeInfo) reflect.Type {
-	one := reflect.StructOf([]reflect.StructField{{Name: "X", Type: reflect.TypeFor[int](), Tag: reflect.StructTag(fmt.Sprintf(`wake:"P%d"`, t.id))}})
+	one := reflect.StructOf([]reflect.StructField{{
+		Name: "X", Type: reflect.TypeFor[int](), Tag: reflect.StructTag(fmt.Sprintf(`wake:"P%d"`, t.id)),
+	}})
 	if t.Kind == reflect.Func {
 		return reflect.FuncOf([]reflect.Type{one}, nil, false)
 	}
@@ -246,7 +248,9 @@ func (p *Program) dynamicType(t *typeInfo) reflect.Type {
 	if t.in == nil {
 		t.in = p.rep(t.id)
 		if t.Boxed {
-			t.in = reflect.StructOf([]reflect.StructField{{Name: "V", Type: t.in, Tag: reflect.StructTag(fmt.Sprintf(`wake:"B%d"`, t.id))}})
+			t.in = reflect.StructOf([]reflect.StructField{{
+				Name: "V", Type: t.in, Tag: reflect.StructTag(fmt.Sprintf(`wake:"B%d"`, t.id)),
+			}})
 		}
 		if p.infos[t.in] == nil {
 			p.infos[t.in] = t
@@ -281,8 +285,8 @@ func (p *Program) boxed(t *typeInfo, x reflect.Value) any {
 
 var basicTypes = func() map[reflect.Kind]reflect.Type {
 	m := map[reflect.Kind]reflect.Type{}
-	for _, v := range []any{false, 0, int8(0), int16(0), int32(0), int64(0), uint(0), uint8(0), uint16(0), uint32(0), uint64(0), uintptr(0),
-		float32(0), 0.0, complex64(0), complex128(0), ""} {
+	for _, v := range []any{false, 0, int8(0), int16(0), int32(0), int64(0), uint(0), uint8(0), uint16(0), uint32(0),
+		uint64(0), uintptr(0), float32(0), 0.0, complex64(0), complex128(0), ""} {
 		m[reflect.TypeOf(v).Kind()] = reflect.TypeOf(v)
 	}
 	return m

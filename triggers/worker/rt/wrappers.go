@@ -24,7 +24,8 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 	}
 	var best reflect.Type
 	methods := -1
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(append([]string{to.PkgPath(), "io", "io/fs"}, p.file.Imports...)))) {
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(append([]string{to.PkgPath(), "io", "io/fs"},
+		p.file.Imports...)))) {
 		symbols := p.packages(path)
 		for _, name := range slices.Sorted(maps.Keys(symbols)) {
 			w, t := symbols[name], symbols[strings.TrimPrefix(name, "_")]
@@ -145,5 +146,8 @@ func (r peekReader) Peek(n int) ([]byte, error)   { return r.WPeek(n) }
 // with the most first.
 var extendedWrappers = map[reflect.Type][]reflect.Type{
 	reflect.TypeFor[io.Writer](): {reflect.TypeFor[textWriter]()},
-	reflect.TypeFor[io.Reader](): {reflect.TypeFor[peekReader](), reflect.TypeFor[textReader](), reflect.TypeFor[byteReader](), reflect.TypeFor[runeReader]()},
+	reflect.TypeFor[io.Reader](): {
+		reflect.TypeFor[peekReader](), reflect.TypeFor[textReader](), reflect.TypeFor[byteReader](),
+		reflect.TypeFor[runeReader](),
+	},
 }

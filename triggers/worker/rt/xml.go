@@ -82,7 +82,9 @@ func (p *Program) streamOverlays() map[string]any {
 			}
 			return e.EncodeElement(mirror, start)
 		},
-		"(*encoding/xml.Decoder).Decode": func(d *xml.Decoder, v any) error { return p.xmlMirrors("Unmarshal").fill(v, d.Decode) },
+		"(*encoding/xml.Decoder).Decode": func(d *xml.Decoder, v any) error {
+			return p.xmlMirrors("Unmarshal").fill(v, d.Decode)
+		},
 		"(*encoding/xml.Decoder).DecodeElement": func(d *xml.Decoder, v any, start *xml.StartElement) error {
 			return p.xmlMirrors("Unmarshal").fill(v, func(v any) error { return d.DecodeElement(v, start) })
 		},

@@ -28,10 +28,15 @@ func dial() (*wire.Admin, error) {
 		}
 	}
 	if errors.Is(err, iofs.ErrPermission) {
-		return nil, &exitError{exitNoNode, fmt.Errorf("the data directory %s belongs to another user: run this command as that user or as root", dataDir)}
+		return nil, &exitError{
+			exitNoNode, fmt.Errorf("the data directory %s belongs to another user: run this command as that user or as root",
+				dataDir),
+		}
 	}
 	if errors.Is(err, iofs.ErrNotExist) {
-		return nil, &exitError{exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, path, howToStart(dataDir))}
+		return nil, &exitError{
+			exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, path, howToStart(dataDir)),
+		}
 	}
 	return admin.Dial(path), nil
 }
@@ -65,7 +70,9 @@ func explainUnavailable(err error) error {
 	}
 	if c, dialled := net.Dial("unix", admin.Socket(dataDir)); dialled == nil {
 		_ = c.Close()
-		return &exitError{exitNoNode, fmt.Errorf("the node on %s runs, but: %w; `wakefs status --ready` explains why", dataDir, err)}
+		return &exitError{
+			exitNoNode, fmt.Errorf("the node on %s runs, but: %w; `wakefs status --ready` explains why", dataDir, err),
+		}
 	}
 	return &exitError{exitNoNode, fmt.Errorf("the node on %s does not respond: %w; %s", dataDir, err, howToStart(dataDir))}
 }

@@ -37,7 +37,8 @@ func completeArgs(cmd *cobra.Command) {
 
 // completeFlag sets up shell completion for the values of a flag.
 func completeFlag(cmd *cobra.Command, flag string, values []string) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
+	if err := cmd.RegisterFlagCompletionFunc(flag,
+		cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // the flag is not defined
 	}
 }

@@ -49,7 +49,10 @@ add -T if the copy was to get a new name.`,
   wakefs cp -rT logs ` + inside + `/old      # logs becomes /old`,
 		Args: args(cobra.MinimumNArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			c := copyJob{recursive: recursive, quiet: quiet, exact: exact, out: cmd.OutOrStdout(), errs: cmd.ErrOrStderr(), remote: cfg.Addr != ""}
+			c := copyJob{
+				recursive: recursive, quiet: quiet, exact: exact, out: cmd.OutOrStdout(), errs: cmd.ErrOrStderr(),
+				remote: cfg.Addr != "",
+			}
 			err := c.run(cmd.Context(), cfg, a[:len(a)-1], a[len(a)-1])
 			if err == nil || cmd.Context().Err() == nil {
 				return err
@@ -63,11 +66,13 @@ add -T if the copy was to get a new name.`,
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&recursive, "recursive", "r", false, "copy directories and their contents")
-	f.BoolVarP(&exact, "no-target-directory", "T", false, "treat DESTINATION as the name of the copy, even if it is a directory")
+	f.BoolVarP(&exact, "no-target-directory", "T", false,
+		"treat DESTINATION as the name of the copy, even if it is a directory")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only errors")
 	f.StringVar(&cfg.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
 	f.StringVar(&cfg.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
-	f.StringVar(&cfg.State, "state", "", "with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.StringVar(&cfg.State, "state", "",
+		"with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
 	return cmd
 }
 
@@ -104,7 +109,9 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	for _, s := range sources {
 		p, in := c.translate(s)
 		if in == into {
-			return usagef("%s and %s are both %s; write a path in the file system as %s/PATH", s, dst, map[bool]string{true: "in the file system: use cp on a mount", false: "outside the file system"}[into], inside)
+			return usagef("%s and %s are both %s; write a path in the file system as %s/PATH", s, dst,
+				map[bool]string{true: "in the file system: use cp on a mount", false: "outside the file system"}[into],
+				inside)
 		}
 		from = append(from, p)
 		c.modes = append(c.modes, c.modeOf(s, dst, len(sources) == 1))
@@ -292,7 +299,8 @@ func (c *copyJob) get(ctx context.Context, sources []string, dst string) error {
 		}
 		c.renamed = !isDir && from.IsDir() && c.modes[i] == within
 		to := dst
-		if isDir && s != "/" && !(c.modes[i] == itself && (from.IsDir() || c.exact)) && !(c.modes[i] == contents && from.IsDir()) {
+		if isDir && s != "/" && !(c.modes[i] == itself && (from.IsDir() || c.exact)) &&
+			!(c.modes[i] == contents && from.IsDir()) {
 			to = filepath.Join(dst, path.Base(s))
 		}
 		if err := c.Get(ctx, from, to, s != "/" && c.modes[i] != contents); err != nil {
@@ -330,8 +338,9 @@ func (c *copyJob) progress(began time.Time) (stop func()) {
 func (c *copyJob) totals(began time.Time) string {
 	took := time.Since(began).Seconds()
 	files, bytes := c.Files.Load(), c.Bytes.Load()
-	text := fmt.Sprintf("%s, %s in %.1f s (%s/s, %s/s)", plural(int(files), "file", "files"), humanize.IBytes(uint64(max(bytes, 0))), took,
-		humanize.Comma(int64(float64(files)/max(took, 0.001))), humanize.IBytes(uint64(max(float64(bytes)/max(took, 0.001), 0))))
+	text := fmt.Sprintf("%s, %s in %.1f s (%s/s, %s/s)", plural(int(files), "file", "files"),
+		humanize.IBytes(uint64(max(bytes, 0))), took, humanize.Comma(int64(float64(files)/max(took, 0.001))),
+		humanize.IBytes(uint64(max(float64(bytes)/max(took, 0.001), 0))))
 	if same := c.Same.Load(); same > 0 {
 		text += fmt.Sprintf("; %s unchanged", humanize.Comma(same))
 	}

@@ -41,7 +41,8 @@ func checkData(dir string) error {
 		return fmt.Errorf("root has run a node on %s, and now owns files in it: run `sudo chown -R %d %s`, and likewise for disks elsewhere", dir, me, dir)
 	}
 	if below := dataBelow(dir); below != "" {
-		return usagef("--data %s is not a data directory, but %s is: use that, or an empty directory for a new file system", dir, below)
+		return usagef("--data %s is not a data directory, but %s is: use that, or an empty directory for a new file system",
+			dir, below)
 	}
 	return nil
 }
@@ -60,7 +61,8 @@ func howToStart(dir string) string {
 	if below := dataBelow(dir); below != "" {
 		return fmt.Sprintf("did you mean --data %s?", below)
 	}
-	if _, err := os.Stat("/run/systemd/system"); err == nil && os.Getenv("WAKEFS_CONFIG") == "" && abs(dir) == serviceData() {
+	if _, err := os.Stat("/run/systemd/system"); err == nil && os.Getenv("WAKEFS_CONFIG") == "" &&
+		abs(dir) == serviceData() {
 		return "`systemctl start wakefs` starts it, `journalctl -u wakefs` shows why it exited"
 	}
 	return fmt.Sprintf("start one with `wakefs up --data %s`, or name another with --data", dir)

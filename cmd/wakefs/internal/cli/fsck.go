@@ -37,13 +37,16 @@ Exit code 4 means that damage was found and not all of it was repaired.`,
 				printCheck(out, &last)
 			}
 			if err == nil && last.Damaged() {
-				err = &exitError{exitDamaged, errors.New("damage was found; `wakefs fsck --repair` rebuilds what can be rebuilt")}
+				err = &exitError{
+					exitDamaged, errors.New("damage was found; `wakefs fsck --repair` rebuilds what can be rebuilt"),
+				}
 			}
 			return err
 		},
 	}
 	cmd.Flags().BoolVar(&q.Quick, "quick", false, "only check that shards exist; do not read them")
-	cmd.Flags().BoolVar(&q.Repair, "repair", false, "rebuild damaged shards, repair the metadata, and put files without a name into /lost+found")
+	cmd.Flags().BoolVar(&q.Repair, "repair", false,
+		"rebuild damaged shards, repair the metadata, and put files without a name into /lost+found")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -82,7 +85,8 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 		fmt.Fprintf(out, "the metadata is the same on %d nodes\n", len(m.Equal))
 	}
 	for _, name := range m.Unchecked {
-		fmt.Fprintf(out, "the metadata on %s was not checked: the node is unreachable, lagging, or runs an older release\n", readable(name))
+		fmt.Fprintf(out, "the metadata on %s was not checked: the node is unreachable, lagging, or runs an older release\n",
+			readable(name))
 	}
 	for _, p := range r.Problems {
 		fmt.Fprintln(out, "  "+p)
@@ -95,7 +99,8 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 	}
 	faults := m.Violations + uint64(len(m.Different))
 	if faults > 0 {
-		fmt.Fprintf(out, "%d faults in the metadata, %d repaired; it differs on %d nodes\n", m.Violations, m.Repaired, len(m.Different))
+		fmt.Fprintf(out, "%d faults in the metadata, %d repaired; it differs on %d nodes\n",
+			m.Violations, m.Repaired, len(m.Different))
 	}
 	if r.Missing+r.Corrupt+r.Lost+r.Dangling == 0 {
 		if faults == 0 {

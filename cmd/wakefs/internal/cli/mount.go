@@ -71,9 +71,11 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 	f := cmd.Flags()
 	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token\" on the node, which admits this machine")
 	f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
-	f.StringVar(&cfg.State, "state", "", "directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.StringVar(&cfg.State, "state", "",
+		"directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
 	f.DurationVar(&wait, "wait", 0, "how long to retry a node that is not up yet, for example at boot (default: no retries)")
-	f.DurationVar(&cfg.Patience, "patience", 0, "timeout after which programs get an error while the node is unreachable (default: none)")
+	f.DurationVar(&cfg.Patience, "patience", 0,
+		"timeout after which programs get an error while the node is unreachable (default: none)")
 	f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount (root only)")
 	f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount (root only)")
 	writes.add(f)
@@ -98,14 +100,17 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	mountpoint.Seal(cfg.Dir)
 	cfg.Hides = mountpoint.AtBoot(cfg.Dir)
 	a, err := node.Attach(ctx, cfg, log)
-	for end := time.Now().Add(wait); fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(end) && fs.Sleep(ctx, attachRetry) == nil; {
+	for end := time.Now().Add(wait); fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(end) &&
+		fs.Sleep(ctx, attachRetry) == nil; {
 		a, err = node.Attach(ctx, cfg, log)
 	}
 	if err != nil {
 		undo()
 	}
 	if fs.KindOf(err) == fs.KindUnavailable {
-		return &exitError{exitNoNode, fmt.Errorf("no node answers at %s: is it running there, with --listen? (%w)", cfg.Addr, err)}
+		return &exitError{
+			exitNoNode, fmt.Errorf("no node answers at %s: is it running there, with --listen? (%w)", cfg.Addr, err),
+		}
 	}
 	if err != nil {
 		return err

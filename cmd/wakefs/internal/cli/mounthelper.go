@@ -44,8 +44,8 @@ var kernelOptions = map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_N
 
 // ignoredOptions are meant for readers of fstab, or restate a default.
 var ignoredOptions = []string{
-	"rw", "defaults", "auto", "noauto", "_netdev", "nofail", "user", "users", "nouser", "owner", "group", "exec", "nosuid", "nodev",
-	"noatime", "nodiratime", "relatime", "async", "allow_other", "remount",
+	"rw", "defaults", "auto", "noauto", "_netdev", "nofail", "user", "users", "nouser", "owner", "group", "exec",
+	"nosuid", "nodev", "noatime", "nodiratime", "relatime", "async", "allow_other", "remount",
 }
 
 // mountHelper implements the helper that mount(8) starts.
@@ -78,7 +78,8 @@ func mountHelper(ctx context.Context, args []string) int {
 	}
 	if slices.Contains(opts, "remount") {
 		if err := restrict(f.Arg(1), flags); err != nil {
-			fmt.Fprintf(os.Stderr, "mount.wakefs: remount %s: %v; only ro, rw and noexec can change while it is mounted\n", f.Arg(1), err)
+			fmt.Fprintf(os.Stderr, "mount.wakefs: remount %s: %v; only ro, rw and noexec can change while it is mounted\n",
+				f.Arg(1), err)
 			return mountFailed
 		}
 		return exitOK
@@ -120,7 +121,8 @@ func mountOptionsOf(options []string, sloppy bool) (env []string, flags uintptr,
 			}
 			env = append(env, variable(name)+"="+value)
 		case !sloppy:
-			return nil, 0, fmt.Errorf("unknown option %s; the options are the flags in `wakefs mount --help`, without --", name)
+			return nil, 0, fmt.Errorf("unknown option %s; the options are the flags in `wakefs mount --help`, without --",
+				name)
 		}
 	}
 	return env, flags, nil
@@ -169,7 +171,10 @@ func restrict(dir string, flags uintptr) error {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return err
 	}
-	for has, flag := range map[int64]uintptr{unix.ST_NOSUID: unix.MS_NOSUID, unix.ST_NODEV: unix.MS_NODEV, unix.ST_NOEXEC: unix.MS_NOEXEC, unix.ST_NOATIME: unix.MS_NOATIME} {
+	for has, flag := range map[int64]uintptr{
+		unix.ST_NOSUID: unix.MS_NOSUID, unix.ST_NODEV: unix.MS_NODEV, unix.ST_NOEXEC: unix.MS_NOEXEC,
+		unix.ST_NOATIME: unix.MS_NOATIME,
+	} {
 		if st.Flags&has != 0 {
 			flags |= flag
 		}

@@ -23,7 +23,8 @@ func newNodes() *cobra.Command {
 		Short: "List, drain and remove the nodes of the cluster",
 		Args:  args(cobra.NoArgs),
 	}
-	cmd.AddCommand(newList("node.list", "List the nodes, with their space and state", printNodes), newNodeDrain(), newNodeFar(), newNodeRemove())
+	cmd.AddCommand(newList("node.list", "List the nodes, with their space and state", printNodes), newNodeDrain(),
+		newNodeFar(), newNodeRemove())
 	return cmd
 }
 
@@ -47,7 +48,8 @@ func printNodes(out io.Writer, list []admin.Node) error {
 		if n.Metadata == admin.MetaLeads || n.Metadata == admin.MetaVotes {
 			voters, alone = voters+1, n
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%d\t%s\t%s\n", n.Name, n.ID, addr, n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks, n.Metadata, state)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%d\t%s\t%s\n",
+			n.Name, n.ID, addr, n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks, n.Metadata, state)
 	}
 	if err := w.Flush(); err != nil || voters != 1 || len(list) == 1 {
 		return err
@@ -94,7 +96,8 @@ and runs functions, but it is not part of the quorum, so no commit waits for it.
 ID or address. The change takes effect within seconds.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			if _, err := call[admin.Node](cmd.Context(), "node.far", admin.NodeRequest{Node: a[0], Undo: undo}); err != nil || undo {
+			if _, err := call[admin.Node](cmd.Context(), "node.far",
+				admin.NodeRequest{Node: a[0], Undo: undo}); err != nil || undo {
 				return err
 			}
 			list, err := call[[]admin.Node](cmd.Context(), "node.list", nil)
@@ -102,8 +105,8 @@ ID or address. The change takes effect within seconds.`,
 				return o.Metadata == admin.MetaFar || o.ID == a[0] || o.Name == a[0] || o.Addr == a[0]
 			})
 			if err == nil && len(near) < minVoters && len(list) >= minVoters {
-				fmt.Fprintf(cmd.ErrOrStderr(), "Only %s left that can vote, so the cluster will have a single voter, which must not fail: `wakefs node list` shows which. With three voters, any one may fail.\n",
-					plural(len(near), "node is", "nodes are"))
+				fmt.Fprintf(cmd.ErrOrStderr(),
+					"Only %s left that can vote, so the cluster will have a single voter, which must not fail: `wakefs node list` shows which. With three voters, any one may fail.\n", plural(len(near), "node is", "nodes are"))
 			}
 			return nil
 		},
@@ -173,7 +176,8 @@ be unreachable for good; its data is then rebuilt from the other nodes. If they 
 every file, the command changes nothing unless --lose-files is given.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			_, err := call[struct{}](cmd.Context(), "node.remove", admin.NodeRequest{Node: a[0], Lost: lost, LoseFiles: files})
+			_, err := call[struct{}](cmd.Context(), "node.remove",
+				admin.NodeRequest{Node: a[0], Lost: lost, LoseFiles: files})
 			return err
 		},
 	}

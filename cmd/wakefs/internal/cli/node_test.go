@@ -29,7 +29,8 @@ func TestNodeListWarnsOfSingleVoter(t *testing.T) {
 		if err := printNodes(&out, list); err != nil {
 			t.Fatal(err)
 		}
-		if stderr := strings.Count(out.String(), "\n") > len(list)+1; stderr != (c.want != "") || !strings.Contains(out.String(), c.want) {
+		if stderr := strings.Count(out.String(), "\n") > len(list)+1; stderr != (c.want != "") ||
+			!strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: want %q in\n%s", c.metadata, c.want, out.String())
 		}
 	}

@@ -28,7 +28,8 @@ names any that are missing, and reports what has changed since the copy was made
 			return node.Restore(&cfg, lost, file, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringArrayVar(&cfg.Disk, "disk", nil, "a folder that the node used as a disk; repeat it (default: as the data directory says)")
+	cmd.Flags().StringArrayVar(&cfg.Disk, "disk", nil,
+		"a folder that the node used as a disk; repeat it (default: as the data directory says)")
 	cmd.Flags().IntVar(&lost, "lost", 0, "how many of the node's disks are permanently lost")
 	cmd.Flags().IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory are disks")
 	return cmd

@@ -31,7 +31,8 @@ func sameDiskWarning(disks []string) string {
 	for _, d := range disks {
 		switch with, root := on[device(d)], device(d) == device("/"); {
 		case len(with) > 1:
-			return fmt.Sprintf("%s are on one file system, and are lost together: is each mounted?", strings.Join(with, " and "))
+			return fmt.Sprintf("%s are on one file system, and are lost together: is each mounted?",
+				strings.Join(with, " and "))
 		case root && len(on) > 1:
 			return fmt.Sprintf("%s is on the file system of /, and the others are not: is it mounted?", d)
 		}

@@ -38,7 +38,8 @@ func TestSameDiskWarning(t *testing.T) {
 	if got := sameDiskWarning(append(disks, "/")); !strings.Contains(got, "lost together") && device(dir) == device("/") {
 		t.Errorf("two folders of the machine's disk: %q", got)
 	}
-	if got := sameDiskWarning(disks); !strings.Contains(got, disks[2]+" is on the file system of /") && device(dir) == device("/") {
+	if got := sameDiskWarning(disks); !strings.Contains(got, disks[2]+" is on the file system of /") &&
+		device(dir) == device("/") {
 		t.Errorf("a disk that is not mounted: %q", got)
 	}
 }

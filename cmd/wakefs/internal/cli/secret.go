@@ -40,7 +40,8 @@ func newSecretSet() *cobra.Command {
 	var file string
 	q := admin.SecretRequest{Owner: uint32(os.Getuid())}
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Set a secret from standard input, without the final newline", Args: args(cobra.ExactArgs(1)),
+		Use: "set NAME", Short: "Set a secret from standard input, without the final newline",
+		Args:    args(cobra.ExactArgs(1)),
 		Example: "  printf %s \"$KEY\" | wakefs secret set webhook-key\n  wakefs secret set webhook-key --file key.txt",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if err := script.CheckSecretName(a[0]); err != nil {

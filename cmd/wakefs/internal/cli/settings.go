@@ -160,7 +160,9 @@ func set(f *pflag.Flag, values []string) error {
 	if f.Value.Set(values[0]) == nil {
 		return nil
 	}
-	need := map[string]string{"bool": "true or false", "int": "a whole number", "duration": "a time such as 30s"}[f.Value.Type()]
+	need := map[string]string{
+		"bool": "true or false", "int": "a whole number", "duration": "a time such as 30s",
+	}[f.Value.Type()]
 	return fmt.Errorf("%q: need %s", values[0], need)
 }
 
@@ -264,7 +266,9 @@ func readYAML(file string) ([]*yaml.Node, error) {
 	case err != nil && tab > 0: // tabs are invisible, and the parser's errors for them vary
 		return bad(tab, "the line begins with a tab: YAML is indented with spaces")
 	case errors.As(err, &wrong):
-		return bad(max(1, wrong.Mark.Line), "invalid YAML: %s; a value that begins with one of []{}#&*!|>%%@` or has \": \" in it needs quotes", wrong.Message)
+		return bad(max(1, wrong.Mark.Line),
+			"invalid YAML: %s; a value that begins with one of []{}#&*!|>%%@` or has \": \" in it needs quotes",
+			wrong.Message)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", file, err)
 	case len(docs) > 1:
@@ -345,7 +349,9 @@ func (s *settings) write(out io.Writer) error {
 		if hide {
 			value.Value = "(not shown)"
 		}
-		b, err := yaml.Dump(&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: f.Name}, value}})
+		b, err := yaml.Dump(&yaml.Node{
+			Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: f.Name}, value},
+		})
 		all = errors.Join(all, err)
 		text := strings.ToUpper(f.Usage[:1]) + strings.ReplaceAll(f.Usage[1:], "repeat it", "a list")
 		fmt.Fprintf(out, "# %s\n", strings.ReplaceAll(fold(text, commentWidth-2), "\n", "\n# "))

@@ -44,13 +44,15 @@ func TestSettings(t *testing.T) {
 	t.Setenv("WAKEFS_DISK", `/disk1,"/a,b"`)
 	t.Setenv("WAKEFS_TOKEN", "wakefs1.hidden")
 	t.Setenv("WAKEFS_METRIC", ":1")
-	out, err := printSettings(t, "\ufeffdata: /d\r\nworkers: 1\r\nmetrics: ':1'\r\nallow-http:\r\n- https://a/,b\r\n- https://c/\r\ntoken-file: \"3\"\r\n", "--workers", "3")
+	out, err := printSettings(t,
+		"\ufeffdata: /d\r\nworkers: 1\r\nmetrics: ':1'\r\nallow-http:\r\n- https://a/,b\r\n- https://c/\r\ntoken-file: \"3\"\r\n", "--workers", "3")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []string{
 		"data: /d  # from s.yaml:1", "disk: [/disk1, '/a,b']  # from $WAKEFS_DISK", "token-file: '3'  # from s.yaml:7",
-		"metrics: :9400  # from $WAKEFS_METRICS", "workers: 3  # from the command line", "allow-http: ['https://a/,b', 'https://c/']  # from s.yaml:4",
+		"metrics: :9400  # from $WAKEFS_METRICS", "workers: 3  # from the command line",
+		"allow-http: ['https://a/,b', 'https://c/']  # from s.yaml:4",
 	}
 	if got := setLines(out); strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got  %s\nwant %s", strings.Join(got, "\n     "), strings.Join(want, "\n     "))
@@ -80,7 +82,8 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	up.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "config" && f.Name != "print-config" && !is(f, isOnce) && !strings.Contains(out, "\n"+f.Name+": ") && !strings.Contains(out, "\n#"+f.Name+": ") {
+		if f.Name != "config" && f.Name != "print-config" && !is(f, isOnce) && !strings.Contains(out, "\n"+f.Name+": ") &&
+			!strings.Contains(out, "\n#"+f.Name+": ") {
 			t.Errorf("no setting %s", f.Name)
 		}
 	})
@@ -139,7 +142,8 @@ func TestWrongSettings(t *testing.T) {
 		t.Errorf("checking has made %v, %v", list, err)
 	}
 	t.Setenv("WAKEFS_DISKS", "x")
-	if _, err := printSettings(t, ""); !isUsage(err) || !strings.Contains(err.Error(), `$WAKEFS_DISKS: "x": need a whole number`) {
+	if _, err := printSettings(t, ""); !isUsage(err) ||
+		!strings.Contains(err.Error(), `$WAKEFS_DISKS: "x": need a whole number`) {
 		t.Error(err)
 	}
 }
@@ -180,7 +184,9 @@ func TestServiceData(t *testing.T) {
 	if err := os.WriteFile("s.yaml", []byte("data: /nowhere/wakefs"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for args, want := range map[string]string{"status": "no node runs on /nowhere/wakefs ", "status --data other": "no node runs on other "} {
+	for args, want := range map[string]string{
+		"status": "no node runs on /nowhere/wakefs ", "status --data other": "no node runs on other ",
+	} {
 		root := NewRoot()
 		root.SetArgs(strings.Fields(args))
 		if err := root.Execute(); err == nil || !strings.Contains(err.Error(), want) {

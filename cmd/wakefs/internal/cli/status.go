@@ -53,7 +53,8 @@ func newStatus() *cobra.Command {
 	cmd.Flags().DurationVarP(&every, "watch", "w", 0, "refresh every second, or every --watch=TIME, until ^C")
 	cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().BoolVar(&ready, "ready", false, "only check that the node is ready, as for a container's health check: exit code 0 or 3")
+	cmd.Flags().BoolVar(&ready, "ready", false,
+		"only check that the node is ready, as for a container's health check: exit code 0 or 3")
 	return cmd
 }
 
@@ -156,7 +157,8 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	if !st.Writable() && st.Free >= fullBelow {
 		writable = "; NO NEW DATA can be stored: too few disks are available"
 	}
-	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
+	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n",
+		humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
 	health := "all healthy"
 	if rest := st.Degraded - min(st.Lost, st.Degraded); rest > 0 {
 		health = fmt.Sprintf("%s are missing shards and being rebuilt", humanize.Comma(int64(rest)))
@@ -171,7 +173,8 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		health += fmt.Sprintf("; %s CANNOT BE READ until more disks are back", humanize.Comma(int64(st.Unreadable-st.Lost)))
 	}
 	if st.Lost > 0 {
-		health = strings.Replace(health, "all healthy", "all others healthy", 1) + fmt.Sprintf(", %s LOST: `wakefs fsck` names their files", humanize.Comma(int64(st.Lost)))
+		health = strings.Replace(health, "all healthy", "all others healthy",
+			1) + fmt.Sprintf(", %s LOST: `wakefs fsck` names their files", humanize.Comma(int64(st.Lost)))
 	}
 	fmt.Fprintf(w, "stripes\t%s, %s; %s repaired, %s compacted since the start\n", humanize.Comma(int64(st.Stripes)), health,
 		humanize.Comma(int64(st.Repaired)), humanize.Comma(int64(st.Compacted)))
@@ -192,8 +195,9 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		case d.Latency >= slowWrite:
 			state = fmt.Sprintf("SLOW: see `wakefs explain %d`", d.ID)
 		}
-		fmt.Fprintf(w, "%d\t%.0f\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n", d.ID, d.Score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)),
-			humanize.IBytes(d.Live), d.Latency*1e3, state, d.Path)
+		fmt.Fprintf(w, "%d\t%.0f\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n",
+			d.ID, d.Score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)), humanize.IBytes(d.Live),
+			d.Latency*1e3, state, d.Path)
 	}
 	if len(st.Mounts) > 1 { // a single mount is this node's own
 		fmt.Fprintln(w, "\nMOUNT\tSTATE")
@@ -209,7 +213,8 @@ func mountState(m *admin.Mount) string {
 	silent := time.Duration(m.Silent * float64(time.Second)).Round(time.Second)
 	switch m.State {
 	case admin.MountSlow:
-		return fmt.Sprintf("SLOW: changes wait up to %v to invalidate its cache", time.Duration(m.Wait*float64(time.Second)).Round(time.Millisecond))
+		return fmt.Sprintf("SLOW: changes wait up to %v to invalidate its cache",
+			time.Duration(m.Wait*float64(time.Second)).Round(time.Millisecond))
 	case admin.MountSilent:
 		return fmt.Sprintf("SILENT for %v: it is disconnected, busy or stopped", silent)
 	case admin.MountAway:

@@ -54,7 +54,8 @@ A node is trusted with everything.`,
 	cmd.Flags().StringVar(&q.Role, "role", "mount", "the machine's role: mount, or node to store data (wakefs up --join)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.AddCommand(newList("token.list", "List the tokens and the machines that used them", printTokens), &cobra.Command{
-		Use: "revoke ID...", Short: "Revoke tokens and the access of the machines that used them", Args: args(cobra.MinimumNArgs(1)),
+		Use: "revoke ID...", Short: "Revoke tokens and the access of the machines that used them",
+		Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var all error
 			for _, id := range a {

@@ -27,11 +27,13 @@ it is saved. These commands inspect and control the deployed functions.`,
 		Args: subcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newList("trigger.list", "List the functions with their counters", printTriggers), newTriggerShow(), newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(),
-		newTriggerHistory(), newTriggerDiff(), newTriggerRollback(),
+	cmd.AddCommand(newList("trigger.list", "List the functions with their counters", printTriggers), newTriggerShow(),
+		newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(), newTriggerHistory(), newTriggerDiff(),
+		newTriggerRollback(),
 		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
-		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(), newTriggerDrop())
+		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
+		newTriggerDrop())
 	return cmd
 }
 
@@ -47,15 +49,17 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		if p := r.Pace; p != nil {
 			rate, p50, p99 = fmt.Sprintf("%.3g/s", p.Rate), p.P50.String(), p.P99.String()
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\n", readable(r.Name), stateOf(&r), short(r.Version), r.Done, r.Failed, r.Dead, r.Backlog,
-			rate, p50, p99, strings.Join(r.On, "; "))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\n",
+			readable(r.Name), stateOf(&r), short(r.Version), r.Done, r.Failed, r.Dead, r.Backlog, rate, p50, p99,
+			strings.Join(r.On, "; "))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	for _, r := range rows {
 		if r.Refused != "" {
-			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n", readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
+			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n",
+				readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
 		}
 		if advice := mountpoint.RuleHint(r.On); advice != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
@@ -134,13 +138,16 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	fmt.Fprintf(w, "version\t%s, %s\n", short(d.Version), ago(d.Deployed))
 	fmt.Fprintf(w, "owner\tuid %d\n", d.Owner)
 	b := &d.Budget
-	fmt.Fprintf(w, "budget\tcpu %s, wall %s, memory %s, read %s, write %s, %s operations\n", time.Duration(b.CPU), time.Duration(b.Wall),
-		humanize.IBytes(uint64(b.Memory)), humanize.IBytes(uint64(b.Read)), humanize.IBytes(uint64(b.Write)), humanize.Comma(b.Ops))
+	fmt.Fprintf(w, "budget\tcpu %s, wall %s, memory %s, read %s, write %s, %s operations\n",
+		time.Duration(b.CPU), time.Duration(b.Wall), humanize.IBytes(uint64(b.Memory)), humanize.IBytes(uint64(b.Read)),
+		humanize.IBytes(uint64(b.Write)), humanize.Comma(b.Ops))
 	fmt.Fprintf(w, "invocations\t%d done, %d failed attempts, %d waiting, %d dead\n", d.Done, d.Failed, d.Backlog, d.Dead)
 	if p := d.Pace; p != nil {
-		fmt.Fprintf(w, "pace\t%.3g calls/s in the last minute; the last %d: p50 %s, p99 %s, woke after p50 %s, p99 %s\n", p.Rate, p.Calls, p.P50, p.P99, p.Wake50, p.Wake99)
-		fmt.Fprintf(w, "used\tcpu %s, read %s, wrote %s, %s operations, %d conflicts since the node started\n", p.Used.CPU.Round(time.Millisecond),
-			humanize.IBytes(uint64(p.Used.Read)), humanize.IBytes(uint64(p.Used.Written)), humanize.Comma(p.Used.Ops), p.Used.Conflicts)
+		fmt.Fprintf(w, "pace\t%.3g calls/s in the last minute; the last %d: p50 %s, p99 %s, woke after p50 %s, p99 %s\n",
+			p.Rate, p.Calls, p.P50, p.P99, p.Wake50, p.Wake99)
+		fmt.Fprintf(w, "used\tcpu %s, read %s, wrote %s, %s operations, %d conflicts since the node started\n",
+			p.Used.CPU.Round(time.Millisecond), humanize.IBytes(uint64(p.Used.Read)),
+			humanize.IBytes(uint64(p.Used.Written)), humanize.Comma(p.Used.Ops), p.Used.Conflicts)
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -181,7 +188,8 @@ func newTriggerLogs() *cobra.Command {
 			if since != "" {
 				var ok bool
 				if q.Since, ok = parseSince(since, time.Now()); !ok {
-					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z) or an age (24h)", since)
+					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z) or an age (24h)",
+						since)
 				}
 			}
 			if _, err := regexp.Compile(q.Grep); err != nil {
@@ -218,9 +226,11 @@ func printEntry(out io.Writer, line []byte, asJSON, whole bool) error {
 	}
 	if whole {
 		out.Write(e.AppendFiles(nil)) // the terminal
-		fmt.Fprintf(out, "    version %s, chain %v, woke after %s\n", short(e.Version), e.Chain, e.Latency.Round(10*time.Microsecond))
-		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %d operations\n", e.CPU.Round(10*time.Microsecond), e.Wall.Round(10*time.Microsecond),
-			humanize.IBytes(uint64(e.Memory)), humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), e.Ops)
+		fmt.Fprintf(out, "    version %s, chain %v, woke after %s\n",
+			short(e.Version), e.Chain, e.Latency.Round(10*time.Microsecond))
+		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %d operations\n",
+			e.CPU.Round(10*time.Microsecond), e.Wall.Round(10*time.Microsecond), humanize.IBytes(uint64(e.Memory)),
+			humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), e.Ops)
 		for i := range e.HTTP {
 			fmt.Fprintf(out, "    %s\n", &e.HTTP[i])
 		}
@@ -293,7 +303,8 @@ func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
 
 func newTriggerRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "rm NAME", Short: "Remove a function: its script, its versions, its waiting events", Args: args(cobra.ExactArgs(1)),
+		Use: "rm NAME", Short: "Remove a function: its script, its versions, its waiting events",
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call[struct{}](cmd.Context(), "trigger.remove", admin.FunctionRequest{Trigger: a[0]})
 			return err

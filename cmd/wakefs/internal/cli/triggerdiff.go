@@ -36,7 +36,8 @@ func newTriggerDiff() *cobra.Command {
 			if live.Version == "" || version == "" {
 				return fmt.Errorf("%s has no other version to compare with; see `wakefs trigger history %s`", a[0], a[0])
 			}
-			other, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", admin.FunctionRequest{Trigger: a[0], Version: version})
+			other, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show",
+				admin.FunctionRequest{Trigger: a[0], Version: version})
 			if err != nil {
 				return err
 			}
@@ -48,7 +49,8 @@ func newTriggerDiff() *cobra.Command {
 			all := maps.Clone(live.Files)
 			maps.Copy(all, other.Files)
 			for _, file := range slices.Sorted(maps.Keys(all)) {
-				text, err := diffLines(file+"@"+short(version), file+"@"+short(live.Version), other.Files[file], live.Files[file])
+				text, err := diffLines(file+"@"+short(version), file+"@"+short(live.Version), other.Files[file],
+					live.Files[file])
 				if err != nil {
 					return err
 				}
@@ -82,7 +84,10 @@ func diffLines(oldName, newName, old, new string) (string, error) {
 	}
 	var edits []udiff.Edit
 	for _, d := range lcs.DiffRunes(a, b) {
-		edits = append(edits, udiff.Edit{Start: length(before[:d.Start]), End: length(before[:d.End]), New: strings.Join(after[d.ReplStart:d.ReplEnd], "")})
+		edits = append(edits, udiff.Edit{
+			Start: length(before[:d.Start]), End: length(before[:d.End]),
+			New: strings.Join(after[d.ReplStart:d.ReplEnd], ""),
+		})
 	}
 	return udiff.ToUnified(oldName, newName, old, edits, udiff.DefaultContextLines)
 }

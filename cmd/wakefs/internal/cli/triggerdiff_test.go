@@ -31,7 +31,8 @@ func TestDiffLines(t *testing.T) {
 	if got, err := diffLines("a", "b", text, text); got != "" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := diffLines("a", "b", "x\ny", "x\ny\nz\n"); err != nil || !strings.HasSuffix(got, " x\n-y\n\\ No newline at end of file\n+y\n+z\n") {
+	if got, err := diffLines("a", "b", "x\ny", "x\ny\nz\n"); err != nil ||
+		!strings.HasSuffix(got, " x\n-y\n\\ No newline at end of file\n+y\n+z\n") {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -45,8 +45,9 @@ With --like the script is a copy of a sample. No node is needed.`,
 			if err := create(name+"_test.go", test); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "wrote %s.go and %s_test.go\n\ntry it:      wakefs trigger test %s.go --file SAMPLE\n"+
-				"test it:     %s\ndeploy it:   cp %s.go MOUNT/triggers/\n", name, name, name, howToTest(name), name)
+			fmt.Fprintf(cmd.OutOrStdout(),
+				"wrote %s.go and %s_test.go\n\ntry it:      wakefs trigger test %s.go --file SAMPLE\n"+
+					"test it:     %s\ndeploy it:   cp %s.go MOUNT/triggers/\n", name, name, name, howToTest(name), name)
 			return nil
 		},
 	}
@@ -120,7 +121,8 @@ func scaffold(name, like string) (string, error) {
 			return packageClause.ReplaceAllString(string(s.Source), "package "+name), nil
 		}
 	}
-	return "", usagef("--like %s: there is no such sample%s; there are %s", like, script.DidYouMean(like, sampleNames()), strings.Join(sampleNames(), ", "))
+	return "", usagef("--like %s: there is no such sample%s; there are %s",
+		like, script.DidYouMean(like, sampleNames()), strings.Join(sampleNames(), ", "))
 }
 
 // scaffoldTest returns a skeleton test for a script.

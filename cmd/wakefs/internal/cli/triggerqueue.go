@@ -74,7 +74,8 @@ func newTriggerWait() *cobra.Command {
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
 scripts and tests before reading a function's results. Dead letters and events of disabled
 functions do not count.`,
-		Example: "  cp *.jpg mnt/photos/ && wakefs trigger wait thumbnail && ls mnt/photos/thumbs", Args: args(cobra.MaximumNArgs(1)),
+		Example: "  cp *.jpg mnt/photos/ && wakefs trigger wait thumbnail && ls mnt/photos/thumbs",
+		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
 				q.Trigger = a[0]
@@ -90,7 +91,8 @@ functions do not count.`,
 func newTriggerDead() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "dead [NAME]", Short: "List dead letters: events on which a function has given up", Args: args(cobra.MaximumNArgs(1)),
+		Use: "dead [NAME]", Short: "List dead letters: events on which a function has given up",
+		Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var q admin.FunctionRequest
 			if len(a) == 1 {
@@ -110,7 +112,8 @@ func newTriggerDead() *cobra.Command {
 			}
 			for i := range list {
 				inv := &list[i]
-				fmt.Fprintf(out, "#%d  %s  %s %q  %d attempts\n    %s\n", inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, inv.Attempt,
+				fmt.Fprintf(out, "#%d  %s  %s %q  %d attempts\n    %s\n",
+					inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, inv.Attempt,
 					strings.ReplaceAll(inv.Error, "\n", "\n    "))
 			}
 			functions, err := call[[]admin.Function](cmd.Context(), "trigger.list", nil)
@@ -142,7 +145,8 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 		fmt.Fprintln(out, "`wakefs trigger retry NAME` runs them again, `wakefs trigger drop NAME` discards them.")
 	}
 	for _, name := range gone {
-		fmt.Fprintf(out, "The function %s was removed: `wakefs trigger drop %s` discards its events. To run them, save its script again first.\n", name, name)
+		fmt.Fprintf(out,
+			"The function %s was removed: `wakefs trigger drop %s` discards its events. To run them, save its script again first.\n", name, name)
 	}
 }
 

@@ -59,7 +59,8 @@ Without --over, a scheduled function runs once, as if it were due.`,
 			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), q, asJSON || byHand && !q.Effects)
 			if err != nil {
 				if last.Last != "" && !byHand {
-					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs trigger run %s --over '%s' --after '%s'", err, last.Queued, q.Trigger, q.Over, last.Last)
+					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs trigger run %s --over '%s' --after '%s'",
+						err, last.Queued, q.Trigger, q.Over, last.Last)
 				}
 				return err
 			}
@@ -78,11 +79,14 @@ Without --over, a scheduled function runs once, as if it were due.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&q.Over, "over", "", "which files: a glob of absolute paths, ** crosses directories; required unless the function is scheduled")
-	f.StringVar(&since, "since", "", "only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
+	f.StringVar(&q.Over, "over", "",
+		"which files: a glob of absolute paths, ** crosses directories; required unless the function is scheduled")
+	f.StringVar(&since, "since", "",
+		"only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
 	f.StringVar(&q.After, "after", "", "start after this path, to resume an interrupted run")
 	f.BoolVar(&q.DryRun, "dry-run", false, "print the files it would run on, and queue nothing")
-	f.BoolVar(&q.Effects, "effects", false, "with --dry-run: call the function on each, and print its changes without committing them")
+	f.BoolVar(&q.Effects, "effects", false,
+		"with --dry-run: call the function on each, and print its changes without committing them")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

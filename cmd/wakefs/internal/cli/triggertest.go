@@ -52,9 +52,11 @@ gets an event in turn. A scheduled script runs once.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&o.File, "file", "", "the sample, a local file, or a folder of samples; needed unless the event is every")
+	cmd.Flags().StringVar(&o.File, "file", "",
+		"the sample, a local file, or a folder of samples; needed unless the event is every")
 	cmd.Flags().StringVar(&o.As, "as", "", "the path at which the sample arrives (default: one that wakes the script)")
-	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:], ", ")+" (default: arrive, or another that wakes the script)")
+	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:],
+		", ")+" (default: arrive, or another that wakes the script)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON; for a folder, one value per call")
 	completeFlag(cmd, "event", fs.EventNames[:])
 	return cmd

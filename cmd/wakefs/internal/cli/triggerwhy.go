@@ -191,7 +191,10 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		if inv.Trigger != f.Name || inv.Event.Path != i.path {
 			continue
 		}
-		out := outcome{Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID), Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time)))}
+		out := outcome{
+			Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID),
+			Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time))),
+		}
 		switch {
 		case !inv.Since.IsZero():
 			out.State = "running"
@@ -200,13 +203,17 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		case inv.Error != "":
 			out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
 		case i.file != nil:
-			out.Reason += fmt.Sprintf(", one of %d; an event also waits while a program writes the file: fuser '%s'", f.Backlog, i.mounted)
+			out.Reason += fmt.Sprintf(", one of %d; an event also waits while a program writes the file: fuser '%s'",
+				f.Backlog, i.mounted)
 		}
 		return out
 	}
 	for k := range slices.Backward(i.entries) {
 		if e := &i.entries[k]; e.Trigger == f.Name {
-			out := outcome{Trigger: f.Name, State: e.Result, Invocation: e.Invocation, Reason: fmt.Sprintf("#%d, %s", e.Invocation, humanize.Time(e.Time))}
+			out := outcome{
+				Trigger: f.Name, State: e.Result, Invocation: e.Invocation,
+				Reason: fmt.Sprintf("#%d, %s", e.Invocation, humanize.Time(e.Time)),
+			}
 			if e.Error != "" {
 				out.Reason += ": " + e.Error
 			}

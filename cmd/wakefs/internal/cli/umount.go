@@ -34,7 +34,8 @@ killed process.`,
 			return ended.Wait(cmd.Context())
 		},
 	}
-	cmd.Flags().BoolVarP(&lazy, "lazy", "l", false, "detach it even if it is in use; the process exits when the last user is done")
+	cmd.Flags().BoolVarP(&lazy, "lazy", "l", false,
+		"detach it even if it is in use; the process exits when the last user is done")
 	return cmd
 }
 
@@ -61,7 +62,8 @@ func umount(dir string, lazy bool) error {
 		}
 	}
 	if errors.Is(err, unix.EBUSY) {
-		return fmt.Errorf("%s is in use: `fuser -vm %s` shows by whom, `wakefs umount --lazy %s` does not wait for them", dir, dir, dir)
+		return fmt.Errorf("%s is in use: `fuser -vm %s` shows by whom, `wakefs umount --lazy %s` does not wait for them",
+			dir, dir, dir)
 	}
 	return err
 }

@@ -77,24 +77,32 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	f.StringVar(&cfg.Mount, "mount", "", "mount point: an empty directory, created if missing (default: no mount)")
 	f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount, as a root file system needs (root only)")
 	f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount, as a root file system needs (root only)")
-	f.BoolVar(&cfg.LocalLocks, "local-locks", false, "enforce file locks on this mount only, which makes databases on it faster")
+	f.BoolVar(&cfg.LocalLocks, "local-locks", false,
+		"enforce file locks on this mount only, which makes databases on it faster")
 	f.IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory to use as disks")
 	f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
 	f.BoolVar(&cfg.Replace, "replace-disks", false, "treat an empty disk folder as the replacement of a lost disk")
-	f.StringArrayVar(&cfg.Wipe, "wipe", nil, "a disk to erase if it belongs to another file system or, with --replace-disks, a missing disk to give up; repeat it")
-	f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted, "how long deleted and moved data stays on the disks if there is room, so that metadata backups stay usable; the leader's value applies")
+	f.StringArrayVar(&cfg.Wipe, "wipe", nil,
+		"a disk to erase if it belongs to another file system or, with --replace-disks, a missing disk to give up; repeat it")
+	f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted,
+		"how long deleted and moved data stays on the disks if there is room, so that metadata backups stay usable; the leader's value applies")
 	f.BoolVar(&cfg.Samples, "samples", false, "install the sample functions in /triggers")
 	f.StringVar(&cfg.Triggers, "triggers", "", "a local folder whose scripts are published as they are saved")
 	writes.add(f)
-	f.StringVar(&cfg.Listen, "listen", "", "TCP address to serve besides the socket in the data directory, such as 0.0.0.0:7400; other machines need a token (wakefs token)")
-	f.StringVar(&cfg.Advertise, "advertise", "", "address at which other machines reach this node, such as box1:7400 (default: what --listen says)")
+	f.StringVar(&cfg.Listen, "listen", "",
+		"TCP address to serve besides the socket in the data directory, such as 0.0.0.0:7400; other machines need a token (wakefs token)")
+	f.StringVar(&cfg.Advertise, "advertise", "",
+		"address at which other machines reach this node, such as box1:7400 (default: what --listen says)")
 	f.StringVar(&cfg.Join, "join", "", "join the cluster of the node at this HOST:PORT; needed only the first time")
 	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token --role node\", which admits this node")
 	f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
-	f.StringVar(&cfg.Metrics, "metrics", "", "TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
-	f.StringArrayVar(&cfg.Owner, "owner-limit", nil, "combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
+	f.StringVar(&cfg.Metrics, "metrics", "",
+		"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
+	f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
+		"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
 	f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
-	f.StringArrayVar(&cfg.AllowHTTP, "allow-http", nil, "let functions request URLs with this prefix, such as https://hooks.example.com/, or \"public\" for all hosts with a public address; repeat it (default: none)")
+	f.StringArrayVar(&cfg.AllowHTTP, "allow-http", nil,
+		"let functions request URLs with this prefix, such as https://hooks.example.com/, or \"public\" for all hosts with a public address; repeat it (default: none)")
 	f.BoolVarP(&cfg.Verbose, "verbose", "v", false, "log more")
 	mark(f, isSecret, "token")
 	mark(f, isOnce, "replace-disks", "wipe")
@@ -106,15 +114,19 @@ type writeFlags struct{ durability, buffers string }
 
 func (w *writeFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&w.durability, "durability", "close", "when writes are durable: close or fsync")
-	f.StringVar(&w.buffers, "write-buffers", humanize.IBytes(client.DefaultBuffers), "memory for writes that are not on disk yet; writers block when it is full")
+	f.StringVar(&w.buffers, "write-buffers", humanize.IBytes(client.DefaultBuffers),
+		"memory for writes that are not on disk yet; writers block when it is full")
 }
 
 func (w *writeFlags) parse() (relaxed bool, buffers uint64, err error) {
 	if w.durability != "close" && w.durability != "fsync" {
-		return false, 0, usagef("--durability %s: need close (durable when close returns) or fsync (durable only after fsync)", w.durability)
+		return false, 0,
+			usagef("--durability %s: need close (durable when close returns) or fsync (durable only after fsync)",
+				w.durability)
 	}
 	if buffers, err = humanize.ParseBytes(w.buffers); err != nil || buffers < client.MinBuffers || buffers > math.MaxInt64 {
-		return false, 0, usagef("--write-buffers %s: need a size such as 128MiB, at least %s", w.buffers, humanize.IBytes(client.MinBuffers))
+		return false, 0, usagef("--write-buffers %s: need a size such as 128MiB, at least %s",
+			w.buffers, humanize.IBytes(client.MinBuffers))
 	}
 	return w.durability == "fsync", buffers, nil
 }

@@ -67,7 +67,8 @@ with --token. Commands then find files below --mount.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib", "events, as in //wake:on; add folder to include the files in a moved folder")
+	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib",
+		"events, as in //wake:on; add folder to include the files in a moved folder")
 	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
 	f.BoolVar(&forget, "forget", false, "delete the watch with that --name, and its retained events")
 	f.StringVar(&w.command, "exec", "", "run this command for each event instead of printing it")
@@ -77,7 +78,8 @@ with --token. Commands then find files below --mount.`,
 	f.BoolVar(&w.json, "json", false, "print JSON, one event per line")
 	f.StringVar(&w.at.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
 	f.StringVar(&w.at.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
-	f.StringVar(&w.at.State, "state", "", "with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
+	f.StringVar(&w.at.State, "state", "",
+		"with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
 	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
 	return cmd
 }
@@ -223,7 +225,8 @@ func (w *watcher) exec(ctx context.Context, e *triggers.WatchEvent, mount string
 			if w.q.Keep {
 				next = "the next watch of this name begins with this event"
 			}
-			return fmt.Errorf("%w. The watch has ended: %s, and with --attempts N it skips an event after N tries", err, next)
+			return fmt.Errorf("%w. The watch has ended: %s, and with --attempts N it skips an event after N tries",
+				err, next)
 		}
 		if attempt >= w.attempts {
 			fmt.Fprintf(w.errs, "wakefs: %v; after %d attempts the event is skipped\n", err, attempt)
@@ -238,7 +241,8 @@ func (w *watcher) exec(ctx context.Context, e *triggers.WatchEvent, mount string
 func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount string) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", w.command)
 	cmd.Stdout, cmd.Stderr = w.out, w.errs
-	cmd.Env = append(os.Environ(), "WAKEFS_EVENT="+e.Type, "WAKEFS_PATH="+e.Path, "WAKEFS_OLD_PATH="+e.OldPath, fmt.Sprint("WAKEFS_SIZE=", e.Size))
+	cmd.Env = append(os.Environ(), "WAKEFS_EVENT="+e.Type, "WAKEFS_PATH="+e.Path, "WAKEFS_OLD_PATH="+e.OldPath,
+		fmt.Sprint("WAKEFS_SIZE=", e.Size))
 	if mount != "" {
 		cmd.Env = append(cmd.Env, "WAKEFS_FILE="+filepath.Join(mount, e.Path))
 	}

@@ -25,7 +25,8 @@ func PathHint(path string) string {
 		if _, err := os.Lstat(mount + mount); err == nil {
 			return "" // wakefs really has such a directory
 		}
-		return fmt.Sprintf("%s is a host path below the mount point %s; write /%s, from the root of the file system", path, mount, rest)
+		return fmt.Sprintf("%s is a host path below the mount point %s; write /%s, from the root of the file system",
+			path, mount, rest)
 	}
 	return ""
 }

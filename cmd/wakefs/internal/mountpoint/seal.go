@@ -28,7 +28,8 @@ func Seal(dir string) {
 	}
 	defer f.Close()
 	var at unix.Statx_t
-	if _, err := f.Readdirnames(1); !errors.Is(err, io.EOF) || unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, 0, &at) != nil || at.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+	if _, err := f.Readdirnames(1); !errors.Is(err, io.EOF) ||
+		unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, 0, &at) != nil || at.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
 		return // not empty, or something is mounted on it
 	}
 	const immutable = 0x10 // FS_IMMUTABLE_FL
@@ -51,7 +52,8 @@ func inFstab(dir string) bool {
 	}
 	defer f.Close()
 	for lines := bufio.NewScanner(f); lines.Scan(); {
-		if field := strings.Fields(lines.Text()); len(field) > 2 && !strings.HasPrefix(field[0], "#") && unescapeMount.Replace(field[1]) == dir {
+		if field := strings.Fields(lines.Text()); len(field) > 2 && !strings.HasPrefix(field[0], "#") &&
+			unescapeMount.Replace(field[1]) == dir {
 			return true
 		}
 	}

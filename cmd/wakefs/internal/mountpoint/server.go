@@ -96,7 +96,8 @@ func (s Server) Wait(ctx context.Context) error {
 	_ = s.SetReadDeadline(time.Now().Add(exitTimeout)) // sockets support deadlines
 	_, err := s.Read(make([]byte, 1))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log", exitTimeout)
+		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log",
+			exitTimeout)
 	}
 	return ctx.Err()
 }

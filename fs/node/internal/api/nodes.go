@@ -154,7 +154,8 @@ func (h *nodeHandlers) findNode(ctx context.Context, name string) (admin.Node, e
 		return admin.Node{}, err
 	}
 	found := slices.DeleteFunc(list, func(o admin.Node) bool {
-		return !slices.Contains([]string{o.ID, o.Name, cmp.Or(o.Addr, o.ID), h.peers.DisplayName(o.ID, o.Name, o.Addr)}, name)
+		return !slices.Contains([]string{o.ID, o.Name, cmp.Or(o.Addr, o.ID), h.peers.DisplayName(o.ID, o.Name, o.Addr)},
+			name)
 	})
 	switch len(found) {
 	case 0:

@@ -79,7 +79,9 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	if err != nil {
 		return st, err
 	}
-	st.Data = admin.DataDir{Path: datadir.Abs(h.data), Free: space.Free, Low: meta.Low(space), Flush: h.flushTime().Seconds()}
+	st.Data = admin.DataDir{
+		Path: datadir.Abs(h.data), Free: space.Free, Low: meta.Low(space), Flush: h.flushTime().Seconds(),
+	}
 	scores := make(map[fs.ServerID]float64)
 	for i, s := range cluster.Servers {
 		if i < len(cluster.Scores) {

@@ -69,7 +69,8 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	if err != nil {
 		return errors.Join(err, disk.RemoveAll(dir, fresh))
 	}
-	if err := trust.NewGeneration(dir); err != nil { // start the new generation before the metadata appears
+	// start the new generation before the metadata appears
+	if err := trust.NewGeneration(dir); err != nil {
 		return err
 	}
 	if err := errors.Join(dir.Rename(fresh, filepath.Base(datadir.MetaDir(data))), dir.SyncDir(".")); err != nil {

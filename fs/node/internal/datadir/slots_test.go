@@ -41,7 +41,10 @@ func TestAssign(t *testing.T) {
 		},
 		{name: "ours is never wiped", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("uc")}, wipe: true},
 		{name: "twice", ids: [3]segment.Identity{mine("ua"), mine("ub"), mine("ub")}, want: "copies"},
-		{name: "damaged", ids: [3]segment.Identity{mine("ua"), mine("ub"), {Segments: true, Damaged: errors.New("corrupt")}}},
+		{
+			name: "damaged",
+			ids:  [3]segment.Identity{mine("ua"), mine("ub"), {Segments: true, Damaged: errors.New("corrupt")}},
+		},
 	} {
 		slots := []Slot{
 			{Folder: "/a", Path: "/a", ID: c.ids[0]}, {Folder: "/b", Path: "/b", ID: c.ids[1]},

@@ -51,7 +51,8 @@ func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	for end := time.Now().Add(exitWait); !free(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			return fmt.Errorf("process %s was killed but still locks %s; "+
-				"if its mount was not %s, abort that mount with `sudo umount -f DIR`", bytes.TrimSpace(pid), data, mountPoint)
+				"if its mount was not %s, abort that mount with `sudo umount -f DIR`", bytes.TrimSpace(pid),
+				data, mountPoint)
 		}
 	}
 	return nil

@@ -97,7 +97,9 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 }
 
 // openDisk opens the chunk server of a slot and returns its UUID.
-func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string, cache *pebble.Cache) (uuid string, err error) {
+func (p *opener) openDisk(
+	ctx context.Context, s *datadir.Slot, domain string, cache *pebble.Cache,
+) (uuid string, err error) {
 	if s.Lost != "" && !s.Wipe && !p.Replace {
 		return s.Lost, p.registerAbsent(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path), cache)
 	}
@@ -152,7 +154,9 @@ func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, doma
 const reopenInterval = 2 * time.Second
 
 // serveDisk serves the disk of a slot until the node stops, and reopens it whenever it returns.
-func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error, cache *pebble.Cache) {
+func (p *opener) serveDisk(
+	id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error, cache *pebble.Cache,
+) {
 	cache.Ref()
 	back := datadir.Slot{Path: s.Path, ID: segment.Identity{UUID: uuid, System: p.Layout.System}}
 	d := chunks.NewDisk(id, here, why, func() (chunks.Opened, error) {

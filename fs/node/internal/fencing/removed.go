@@ -30,7 +30,8 @@ func (f *Fence) ConfirmRemoval(ctx context.Context) error {
 		if fs.Sleep(ctx, removalPoll) != nil {
 			return conflictError{errors.New("a node rejects this one, but a majority of the other nodes does not " +
 				"confirm that\n" +
-				"  if this node was removed from the cluster (wakefs node remove), delete " + f.data + ": it still holds the keys\n" +
+				"  if this node was removed from the cluster (wakefs node remove), delete " + f.data +
+				": it still holds the keys\n" +
 				"  if another machine was restored from an older image, stop that one and start this one again")}
 		}
 	}

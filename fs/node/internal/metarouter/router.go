@@ -40,7 +40,9 @@ func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds [
 	} else if set.Addr() != "" {
 		addrs = append(addrs, set.Addr()) // its own replica may know a leader at a new address
 	}
-	r := &Router{local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self()}
+	r := &Router{
+		local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self(),
+	}
 	r.nodes.Store(&nodes)
 	return r
 }

@@ -246,7 +246,10 @@ func (w *Compiler) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 		case token.GTR, token.GEQ:
 			a, op, b = b, flow.Mirrored[op], a
 		}
-		do := map[token.Token]calc.Do{token.EQL: calc.IfEqualFloat, token.NEQ: calc.IfNotEqualFloat, token.LSS: calc.IfLessFloat, token.LEQ: calc.IfLessEqualFloat}[op]
+		do := map[token.Token]calc.Do{
+			token.EQL: calc.IfEqualFloat, token.NEQ: calc.IfNotEqualFloat, token.LSS: calc.IfLessFloat,
+			token.LEQ: calc.IfLessEqualFloat,
+		}[op]
 		x := w.register(a)
 		w.goTo(to, do, x, w.register(b), 0)
 		return true
@@ -263,7 +266,9 @@ func (w *Compiler) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 		if (op == token.LEQ || op == token.GTR) && n < math.MaxInt64 {
 			op, n = map[token.Token]token.Token{token.LEQ: token.LSS, token.GTR: token.GEQ}[op], n+1
 		}
-		if do, ok := map[token.Token]calc.Do{token.EQL: calc.IfEqualK, token.NEQ: calc.IfNotEqualK, token.LSS: calc.IfLessK, token.GEQ: calc.IfGreaterEqualK}[op]; ok {
+		if do, ok := map[token.Token]calc.Do{
+			token.EQL: calc.IfEqualK, token.NEQ: calc.IfNotEqualK, token.LSS: calc.IfLessK, token.GEQ: calc.IfGreaterEqualK,
+		}[op]; ok {
 			w.goTo(to, do, w.register(a), 0, n)
 			return true
 		}
@@ -271,7 +276,9 @@ func (w *Compiler) condition(x ssa.Value, not bool, to *ssa.BasicBlock) bool {
 	if op == token.LEQ || op == token.GTR {
 		a, op, b = b, flow.Mirrored[op], a
 	}
-	do := map[token.Token]calc.Do{token.EQL: calc.IfEqual, token.NEQ: calc.IfNotEqual, token.LSS: calc.IfLess, token.GEQ: calc.IfGreaterEqual}[op]
+	do := map[token.Token]calc.Do{
+		token.EQL: calc.IfEqual, token.NEQ: calc.IfNotEqual, token.LSS: calc.IfLess, token.GEQ: calc.IfGreaterEqual,
+	}[op]
 	if whole && op == token.LSS {
 		do = calc.IfLessUint
 	} else if whole && op == token.GEQ {

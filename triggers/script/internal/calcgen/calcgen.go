@@ -164,7 +164,8 @@ func loopsOrRecurs(fn *ssa.Function) bool {
 
 func (w *Compiler) function(fn *ssa.Function) bool {
 	w.begins[fn] = len(w.code)
-	w.registers, w.n, w.starts, w.jumps, w.windows, w.full = map[ssa.Value]int{}, 0, map[*ssa.BasicBlock]int{}, nil, nil, false
+	w.registers, w.n, w.starts, w.jumps, w.windows, w.full = map[ssa.Value]int{}, 0, map[*ssa.BasicBlock]int{},
+		nil, nil, false
 	for _, p := range fn.Params {
 		if !isFunc(p.Type()) {
 			w.registers[p] = w.fresh()

@@ -87,7 +87,8 @@ func generate() ([]byte, error) {
 // listExports asks the go command for the compiler's export data files. With -trimpath, their
 // positions do not depend on the build directory.
 func listExports(paths []string) (map[string]string, error) {
-	cmd := exec.Command("go", append([]string{"list", "-export", "-trimpath", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...)
+	cmd := exec.Command("go",
+		append([]string{"list", "-export", "-trimpath", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...)
 	cmd.Stderr = os.Stderr
 	list, err := cmd.Output()
 	if err != nil {

@@ -18,8 +18,10 @@ type Loop struct {
 
 // All lists the microbenchmarks.
 var All = []Loop{
-	{"Sum", Sum}, {"Range", Range}, {"Sieve", Sieve}, {"Fib", Fib}, {"Fields", Fields}, {"Methods", Methods}, {"Words", Words}, {"Build", Build},
-	{"Scan", Scan}, {"Bytes", Bytes}, {"Sort", Sort}, {"SortFunc", SortFunc}, {"Closures", Closures}, {"Interfaces", Interfaces}, {"Floats", Floats}, {"Matrix", Matrix},
+	{"Sum", Sum}, {"Range", Range}, {"Sieve", Sieve}, {"Fib", Fib}, {"Fields", Fields}, {"Methods", Methods},
+	{"Words", Words}, {"Build", Build},
+	{"Scan", Scan}, {"Bytes", Bytes}, {"Sort", Sort}, {"SortFunc", SortFunc}, {"Closures", Closures},
+	{"Interfaces", Interfaces}, {"Floats", Floats}, {"Matrix", Matrix},
 	{"Helpers", Helpers}, {"Parse", Parse}, {"Format", Format}, {"SortCompare", SortCompare}, {"Search", Search},
 }
 

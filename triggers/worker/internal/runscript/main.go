@@ -63,7 +63,8 @@ func build(path string, dump, times bool) error {
 	if _, err := image.Write(file.Encode()); err != nil {
 		return err
 	}
-	return syscall.Exec("/proc/self/exe", []string{os.Args[0], "-image", fmt.Sprint("-time=", times), image.Name()}, os.Environ())
+	return syscall.Exec("/proc/self/exe", []string{os.Args[0], "-image", fmt.Sprint("-time=", times), image.Name()},
+		os.Environ())
 }
 
 func run(path string, times bool) error {
@@ -114,7 +115,9 @@ func call(s *engine.Script) (err error) {
 		return nil
 	}
 	c := wake.NewContext(waketest.NewHost(nil, nil), wake.Invocation{
-		Trigger: "test", Attempt: 1, Budget: wake.Budget{CPU: time.Hour, Wall: time.Hour, Memory: 1 << 30, Read: 1 << 30, Write: 1 << 30, Ops: 1 << 30}, Log: func(s string) { fmt.Println(s) }, CPU: used,
+		Trigger: "test", Attempt: 1, Budget: wake.Budget{
+			CPU: time.Hour, Wall: time.Hour, Memory: 1 << 30, Read: 1 << 30, Write: 1 << 30, Ops: 1 << 30,
+		}, Log: func(s string) { fmt.Println(s) }, CPU: used,
 	})
 	if err = handle(c, wake.Event{Type: wake.Arrive, Path: "/in/file.txt", Name: "file.txt", Size: 5}); err == nil {
 		err = wake.End(c)
