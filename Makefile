@@ -28,16 +28,18 @@ PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./triggers/conforman
   ./triggers/examples/... ./triggers/wake/...
 # With and without: they count allocations or memory, test the sandbox as it is released, or run
 # fewer cases under the detector (see testkit.Race).
-BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/node ./fs/wire ./triggers/conformance \
+BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance \
   ./triggers/worker
 # Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,schedules
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
   -run "^($$(sed -n 's/^func \(Test\w*\)(.*/\1/p' $(call files-with,$(1)) | paste -sd '|'))$$" \
   $(sort $(dir $(call files-with,$(1))))
+# The simulation changes a table of the runtime; see fs/node/sim_clock_test.go.
+SIM = -ldflags=-checklinkname=0 $(call tagged,sim)
 .NOTPARALLEL:
 
 .PHONY: help
@@ -68,9 +70,9 @@ run: build ## run a node with the sample functions; it mounts ./mnt, and ^C stop
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples
 
 .PHONY: test
-test: deps lint build ## all that must pass: lint, test-race, test-plain and test-e2e
+test: deps lint build ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
 	@rm -rf bin/results
-	@$(MAKE) --no-print-directory -k -o deps -o build test-race test-plain test-e2e || { \
+	@$(MAKE) --no-print-directory -k -o deps -o build test-race test-plain test-sim test-e2e || { \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
 	    printf '\nFailures of make %s\n' $$(basename $$f .json); \
 	    $(GOTESTSUM) --format none --hide-summary skipped --raw-command -- cat $$f; \
@@ -84,6 +86,12 @@ test-race: deps build ## the packages with goroutines, under the race detector
 .PHONY: test-plain
 test-plain: deps build ## the packages that need a run without the race detector
 	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(BOTH) $(PLAIN)
+
+.PHONY: test-sim
+test-sim: ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
+	$(TEST) -- $(TEST_FLAGS) $(SIM)
+	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
+	  env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) $(SIM)
 
 .PHONY: test-e2e
 test-e2e: deps build ## the end-to-end tests: processes and real mounts
@@ -131,8 +139,8 @@ soak-cluster: deps build ## five nodes, of which up to two are killed or frozen,
 	$(PLAIN_NODES) $(GO) test -v -timeout 3h $(call tagged,soakcluster)
 
 .PHONY: schedules
-schedules: ## 500 clusters in one process: partitions, power loss, slow disks, clock jumps
-	$(GO) test -v -timeout 3h -parallel 4 $(call tagged,schedules)
+schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on
+	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-2000} $(GO) test -timeout 12h $(SIM)
 
 .PHONY: soak
 soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata

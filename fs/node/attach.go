@@ -58,7 +58,11 @@ const sessionPropagation = heartbeatInterval + mount.ShortTTL
 
 // Attach mounts the cluster of the node at cfg.Addr and returns once the mount is serving. On error
 // it stops whatever it has started.
-func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attached, err error) {
+func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (*Attached, error) {
+	return attach(ctx, cfg, thisMachine(), log)
+}
+
+func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Logger) (a *Attached, err error) {
 	if strings.ContainsRune(cfg.Addr, '/') {
 		if cfg.Addr, err = filepath.Abs(cfg.Addr); err != nil {
 			return nil, err
@@ -85,7 +89,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 	case local:
 		dial = localDialer(filepath.Dir(cfg.Addr))
 	}
-	options := wire.ClientOptions{Dial: dial, Ping: remotePing, MaxBackoff: peers.RedialBackoff}
+	options := wire.ClientOptions{Dial: env.dialer(dial), Ping: remotePing, MaxBackoff: peers.RedialBackoff}
 	service := wire.NewMetaClient(options, cfg.Addr)
 	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
 	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
@@ -114,7 +118,7 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}
 	a.frontend.open(client.Options{
-		Meta: session, Stripes: stripes, Clock: now, Log: files, Postpones: true, Relaxed: cfg.Relaxed, Distant: always,
+		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed, Distant: always,
 		Shared: shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {
@@ -168,7 +172,7 @@ func localDialer(data string) wire.Dialer {
 		if err != nil {
 			return nil, err
 		}
-		dir, err := disk.OpenReal(data)
+		dir, err := disk.OpenDir(data)
 		if err != nil {
 			return nil, err
 		}

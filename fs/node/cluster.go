@@ -63,7 +63,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		addr = n.advertised()
 	}
 	id := n.trust.Identity()
-	n.connect(addr, id, wire.ClientOptions{Dial: id.Dial, Ping: remotePing, MaxBackoff: peers.RedialBackoff})
+	n.connect(addr, id, wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: remotePing, MaxBackoff: peers.RedialBackoff})
 	n.group.Go(n.fence.WatchGeneration)
 	return n.fence.CheckClone(ctx)
 }

@@ -18,7 +18,7 @@ func (n *Node) openData(context.Context) error {
 	if err := n.findDisks(); err != nil {
 		return err // nothing has been written yet
 	}
-	dir, err := disk.MakeReal(n.cfg.Data)
+	dir, err := disk.MakeDir(n.cfg.Data)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (n *Node) findDisks() (err error) {
 func (n *Node) openDisks(ctx context.Context) error {
 	layout, before, err := disks.Open(ctx, disks.Options{
 		Slots: n.slots, Layout: &n.layout, Replace: n.cfg.Replace, Meta: n.session, Servers: n.servers,
-		Group: n.group, OnCorrupt: n.onCorrupt, Clock: n.clock, Log: n.log,
+		Group: n.group, OnCorrupt: n.onCorrupt, Tune: n.tuneChunks, Clock: n.clock, Log: n.log,
 	})
 	if err != nil {
 		return err

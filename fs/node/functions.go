@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
@@ -20,16 +18,12 @@ type pool interface {
 
 // openFunctions starts the worker pool, the function service and the publisher of scripts.
 func (n *Node) openFunctions(ctx context.Context) error {
-	logs := filepath.Join(n.cfg.Data, "logs")
-	if err := os.MkdirAll(logs, 0o700); err != nil {
-		return err
-	}
 	var err error
-	if n.output, err = triggers.OpenLog(filepath.Join(logs, "functions.jsonl")); err != nil {
+	if n.output, err = n.openLog(n.cfg.Data); err != nil {
 		return err
 	}
 	n.group.OnClose(func(context.Context) error { return n.output.Close() })
-	n.pool = worker.NewPool(worker.Options{MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy})
+	n.pool = n.newPool(worker.Options{MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy})
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
 	// probe the sandbox early; Status reports the result
 	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() })

@@ -23,7 +23,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 		if n.slots[i].ID.Blank() {
 			continue
 		}
-		d, err := disk.OpenReal(n.slots[i].Path)
+		d, err := disk.OpenDir(n.slots[i].Path)
 		if err != nil {
 			continue // it has disappeared; openDisks reports that
 		}
@@ -39,6 +39,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 	if n.layout.Joined() {
 		o.Name = n.layout.Node
 	}
+	n.tuneMeta(&o)
 	m, err := meta.Open(o)
 	if err != nil {
 		return n.fence.ExplainRollback(err)

@@ -56,9 +56,9 @@ import (
 // A Node is one process with every role. A field is set by one step of Open and is constant from
 // then on, unless it is atomic.
 type Node struct {
-	cfg     Config
-	log     *slog.Logger
-	clock   func() int64 // ns since the Unix epoch
+	cfg Config
+	log *slog.Logger
+	environment
 	started time.Time
 	group   *lifecycle.Group // everything that Close stops
 
@@ -106,11 +106,9 @@ type Node struct {
 	stopMetrics func() error
 }
 
-func now() int64 { return time.Now().UnixNano() }
-
 // newNode returns a node of which no part is open yet.
-func newNode(cfg Config, clock func() int64, log *slog.Logger) *Node {
-	n := &Node{cfg: cfg, log: log, clock: clock, started: time.Now(), group: lifecycle.New(context.Background(), log)}
+func newNode(cfg Config, env environment, log *slog.Logger) *Node {
+	n := &Node{cfg: cfg, log: log, environment: env, started: time.Now(), group: lifecycle.New(context.Background(), log)}
 	n.health = health.New(health.Options{
 		MountPoint: cfg.Mount,
 		Ping:       func(ctx context.Context) error { _, err := n.session.Status(ctx); return err },
@@ -127,6 +125,10 @@ func newNode(cfg Config, clock func() int64, log *slog.Logger) *Node {
 
 // Open starts a node and returns once it is serving. On error it stops whatever it has started.
 func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
+	return open(ctx, cfg, thisMachine(), log)
+}
+
+func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -134,7 +136,7 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 		// commands in other working directories are given this path
 		cfg.Mount = datadir.Abs(cfg.Mount)
 	}
-	n := newNode(cfg, now, log)
+	n := newNode(cfg, env, log)
 	for _, step := range []func(context.Context) error{
 		n.openData,
 		n.checkMountPoint,

@@ -30,6 +30,9 @@ func Listen(addr string, conf *tls.Config) (net.Listener, error) {
 }
 
 func listen(addr string) (net.Listener, error) {
+	if n := simulated.Load(); n != nil {
+		return (*n).Listen(addr)
+	}
 	if !isSocket(addr) {
 		return net.Listen("tcp", addr)
 	}
@@ -112,6 +115,9 @@ func dialUnix(ctx context.Context, path string) (nc net.Conn, err error) {
 // conf.ServerName is empty, the server's certificate must match the host in the address.
 func NetDialer(conf *tls.Config) Dialer {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
+		if n := simulated.Load(); n != nil {
+			return dialSimulated(ctx, *n, addr, conf)
+		}
 		if isSocket(addr) {
 			nc, err := dialUnix(ctx, addr)
 			if err != nil || conf == nil {

@@ -2,10 +2,10 @@ package archive
 
 import (
 	"errors"
-	"path/filepath"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -82,7 +82,7 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 // it.
 func readRestored(dir string, read func(kv.Reader) error) (err error) {
 	const look = "look"
-	root, err := disk.OpenReal(dir)
+	root, err := disk.OpenDir(dir)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func readRestored(dir string, read func(kv.Reader) error) (err error) {
 	if err = errors.Join(err, stream.Close()); err != nil {
 		return err
 	}
-	store, err := kv.OpenPebble(filepath.Join(root.Dir(), look), kv.Options{Rising: state.Rising})
+	store, err := kv.OpenPebble(look, kv.Options{FS: pebblefs.New(root), Rising: state.Rising})
 	if err != nil {
 		return err
 	}

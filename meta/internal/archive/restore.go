@@ -81,7 +81,7 @@ func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 // install atomically creates a metadata directory that holds only a raft snapshot, whose content
 // stream writes. A node that opens the directory restores its store from that snapshot.
 func install(dir string, c Copy, stream func(io.Writer) error) error {
-	parent, err := disk.MakeReal(filepath.Dir(dir))
+	parent, err := disk.MakeDir(filepath.Dir(dir))
 	if err != nil {
 		return err
 	}

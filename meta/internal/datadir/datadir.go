@@ -64,7 +64,7 @@ type Dir struct {
 
 // Exists reports whether a directory holds metadata, in whatever condition.
 func Exists(path string) bool {
-	root, err := disk.OpenReal(path)
+	root, err := disk.OpenDir(path)
 	if err != nil {
 		return false
 	}
@@ -79,11 +79,14 @@ func Exists(path string) bool {
 func Open(path string, other disk.FS) (*Dir, error) {
 	d := &Dir{FS: other}
 	if other == nil {
-		root, err := disk.MakeReal(path)
+		root, err := disk.MakeDir(path)
 		if err != nil {
 			return nil, fs.E("open metadata", fs.KindOf(err), path, err)
 		}
-		d.FS, d.path = root, root.Dir()
+		d.FS = root
+		if real, ok := root.(*disk.Real); ok {
+			d.path = real.Dir()
+		}
 	}
 	var err error
 	if d.lock, err = d.FS.Lock("LOCK"); err != nil {
@@ -168,7 +171,7 @@ func (d *Dir) OpenSub(name string) (disk.FS, error) {
 	if !d.IsReal() {
 		return disk.Sub(d.FS, name), errors.Join(d.FS.MkdirAll(name), d.FS.SyncDir("."))
 	}
-	f, err := disk.MakeReal(d.Path(name))
+	f, err := disk.MakeDir(d.Path(name))
 	if err != nil {
 		return nil, err
 	}

@@ -49,12 +49,12 @@ var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is startin
 // Register adds the routes to w. Until h reports that the node has started, only the health and
 // the replica's position, which applied returns, are served; other calls fail with
 // KindUnavailable.
-func (s *Server) Register(w *wire.Server, h *health.Checker, applied func() uint64) {
+func (s *Server) Register(w *wire.Server, h *health.Checker, process string, applied func() uint64) {
 	w.Handle(peers.HealthCall, jsonCall(func(ctx context.Context, _ struct{}) (admin.Health, error) {
 		return h.Check(ctx), nil
 	}))
 	w.Handle(peers.PositionCall, jsonCall(func(context.Context, struct{}) (peers.Position, error) {
-		return peers.Position{Process: peers.ProcessID(), Applied: applied()}, nil
+		return peers.Position{Process: process, Applied: applied()}, nil
 	}))
 	for name, f := range s.calls() {
 		w.Handle(name, func(ctx context.Context, req []byte) ([]byte, error) {

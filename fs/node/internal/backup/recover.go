@@ -29,7 +29,7 @@ func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *sl
 	if err != nil {
 		return err
 	}
-	dir, err := disk.OpenReal(data)
+	dir, err := disk.OpenDir(data)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ import (
 // Restore rebuilds the metadata in data from a copy, and binds the disks in slots to it. lost is
 // the number of the node's disks that are gone for good.
 func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file string, in io.Reader, out io.Writer) error {
-	dir, err := disk.MakeReal(data)
+	dir, err := disk.MakeDir(data)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func checkGiven(servers []fs.ServerInfo, slots []datadir.Slot, self string, lost
 
 func restoreFile(to, file string, in io.Reader) (meta.Copy, error) {
 	if file != "-" {
-		dir, err := disk.OpenReal(filepath.Dir(file))
+		dir, err := disk.OpenDir(filepath.Dir(file))
 		if err != nil {
 			return meta.Copy{}, err
 		}
@@ -217,7 +217,7 @@ func restoreNewest(to string, slots []datadir.Slot, out io.Writer) (c meta.Copy,
 		if slots[i].Err != nil || slots[i].ID.Blank() {
 			continue
 		}
-		d, err := disk.OpenReal(slots[i].Path)
+		d, err := disk.OpenDir(slots[i].Path)
 		if err != nil {
 			return c, err
 		}
@@ -305,7 +305,7 @@ func writtenSince(t time.Time, slots []datadir.Slot) (w written, err error) {
 }
 
 func (w *written) count(since time.Time, s *datadir.Slot) error {
-	d, err := disk.OpenReal(s.Path)
+	d, err := disk.OpenDir(s.Path)
 	if err != nil {
 		return err
 	}

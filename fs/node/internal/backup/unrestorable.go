@@ -29,7 +29,7 @@ func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slo
 		if i < 0 {
 			continue
 		}
-		d, failed := disk.OpenReal(slots[i].Path)
+		d, failed := disk.OpenDir(slots[i].Path)
 		if failed != nil {
 			return failed
 		}

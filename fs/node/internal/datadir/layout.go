@@ -65,11 +65,11 @@ func (l *Layout) uuidOf(folder string) string {
 // Load reads node.json. If there is none, it returns the layout of a new node.
 func Load(data string) (Layout, error) {
 	var l Layout
-	b, err := os.ReadFile(filepath.Join(data, LayoutFile))
-	if errors.Is(err, iofs.ErrNotExist) {
+	b, err := readLayoutFile(data)
+	if fs.KindOf(err) == fs.KindNotFound {
 		return Layout{Version: Version}, nil
 	}
-	if errors.Is(err, iofs.ErrPermission) {
+	if fs.KindOf(err) == fs.KindAccess {
 		return l, fmt.Errorf("the data directory %s belongs to another user: "+
 			"run this as that user, as root, or with another --data", data)
 	}
@@ -84,6 +84,15 @@ func Load(data string) (Layout, error) {
 			data, l.Version, Version)
 	}
 	return l, nil
+}
+
+func readLayoutFile(data string) ([]byte, error) {
+	dir, err := disk.OpenDir(data)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close() // nothing was written
+	return disk.ReadFile(dir, LayoutFile, 1<<20)
 }
 
 // Save writes node.json atomically.
@@ -101,7 +110,7 @@ func MetaDir(data string) string { return filepath.Join(data, "meta") }
 // SessionKey returns the secret with which clients reclaim their sessions after the node restarts.
 // It creates the key on first use and stores it in the data directory.
 func SessionKey(data string) ([]byte, error) {
-	dir, err := disk.OpenReal(data)
+	dir, err := disk.OpenDir(data)
 	if err != nil {
 		return nil, err
 	}

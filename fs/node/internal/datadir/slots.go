@@ -38,7 +38,7 @@ func Inspect(data string, folders, wipe []string) ([]Slot, error) {
 		for _, w := range wipe {
 			s.Wipe = s.Wipe || Abs(w) == Abs(s.Path)
 		}
-		dir, err := disk.OpenReal(s.Path)
+		dir, err := disk.OpenDir(s.Path)
 		if err == nil {
 			s.ID, err = segment.Inspect(dir)
 			err = errors.Join(err, dir.Close())
@@ -205,7 +205,7 @@ func CheckFolders(l *Layout, slots []Slot) error {
 // CheckPresent returns an error unless the folder holds the disk with the UUID. An unmounted disk
 // leaves an empty folder.
 func (s *Slot) CheckPresent(uuid string) error {
-	dir, err := disk.OpenReal(s.Path)
+	dir, err := disk.OpenDir(s.Path)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func ReleaseStaleLock(data, mountPoint string, log *slog.Logger) error {
 	if mountPoint == "" {
 		return nil
 	}
-	dir, err := disk.OpenReal(data)
+	dir, err := disk.OpenDir(data)
 	if err != nil {
 		return nil // it does not exist yet, or a later step reports the error
 	}

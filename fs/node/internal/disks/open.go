@@ -25,10 +25,11 @@ type Options struct {
 	Replace bool            // an empty folder replaces the disk that was there
 
 	Meta      fs.Meta
-	Servers   *Cluster           // receives the servers
-	Group     *lifecycle.Group   // closes them
-	OnCorrupt func(fs.ShardAddr) // called when a server finds a corrupt shard
-	Clock     func() int64       // ns since the Unix epoch
+	Servers   *Cluster              // receives the servers
+	Group     *lifecycle.Group      // closes them
+	OnCorrupt func(fs.ShardAddr)    // called when a server finds a corrupt shard
+	Tune      func(*chunks.Options) // adjusts the options of each server
+	Clock     func() int64          // ns since the Unix epoch
 	Log       *slog.Logger
 }
 
@@ -183,14 +184,14 @@ func (p *opener) serveDisk(
 // openedDisk is a chunk server that owns its folder.
 type openedDisk struct {
 	*chunks.Server
-	dir *disk.Real
+	dir disk.Dir
 }
 
 func (o openedDisk) Close() error { return errors.Join(o.Server.Close(), o.dir.Close()) }
 
 // openServer opens the chunk server in a slot, creating the folder if necessary.
 func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk, err error) {
-	dir, err := disk.MakeReal(s.Path)
+	dir, err := disk.MakeDir(s.Path)
 	if err != nil {
 		return o, err
 	}
@@ -205,11 +206,13 @@ func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk,
 		}
 		p.Log.Warn("erased the disk, as requested by --wipe", "disk", s.Path)
 	}
-	server, err := chunks.Open(chunks.Options{
+	options := chunks.Options{
 		ID: 1, Disk: dir, Segment: segment.Options{Cache: cache, System: p.Layout.System, UUID: s.ID.UUID},
 		Logger: p.Log.With("part", "chunks", "disk", s.Path), CPUIdle: p.Servers.CPUIdle,
 		OnCorrupt: p.OnCorrupt,
-	})
+	}
+	p.Tune(&options)
+	server, err := chunks.Open(options)
 	if err != nil {
 		return o, err
 	}

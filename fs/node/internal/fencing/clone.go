@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/node/internal/peers"
 )
 
 // listedElsewhere returns the address that the membership list has for this node, and whether that
@@ -28,7 +27,7 @@ func (f *Fence) CheckClone(ctx context.Context) error {
 	}
 	p, err := f.peers.PositionAt(ctx, addr)
 	older := fs.KindOf(err) == fs.KindUnsupported // release 10a41b0 does not know the call
-	if (older || err == nil && p.Process != peers.ProcessID()) && f.peers.Identity().NodeAt(addr) == f.peers.Self() {
+	if (older || err == nil && p.Process != f.peers.Process()) && f.peers.Identity().NodeAt(addr) == f.peers.Self() {
 		return cloneError(f.peers.Self(), "is already running at", addr)
 	}
 	return nil

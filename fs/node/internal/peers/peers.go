@@ -10,6 +10,7 @@ package peers
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"slices"
@@ -30,6 +31,7 @@ const HealthCall = "health"
 // A Set is the nodes of a cluster as one of them knows them. It is safe for concurrent use.
 type Set struct {
 	self, addr string
+	process    string
 	trust      *trust.Authority
 	identity   *trust.Identity
 	options    wire.ClientOptions
@@ -39,7 +41,7 @@ type Set struct {
 // that node at addr, which is empty if it does not listen. id must be the identity with which o
 // dials, because it records which node was met at each address.
 func NewSet(self, addr string, a *trust.Authority, id *trust.Identity, o wire.ClientOptions) *Set {
-	return &Set{self: self, addr: addr, trust: a, identity: id, options: o}
+	return &Set{self: self, addr: addr, process: rand.Text(), trust: a, identity: id, options: o}
 }
 
 // Self returns this node's ID.

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"crypto/rand"
 	"log/slog"
 	"sync"
 	"time"
@@ -17,10 +16,8 @@ type Position struct {
 	Applied uint64 `json:"applied"`
 }
 
-// ProcessID returns a random ID that distinguishes this process from a clone of the node.
-func ProcessID() string { return processID() }
-
-var processID = sync.OnceValue(rand.Text)
+// Process returns a random ID that distinguishes this process from a clone of the node.
+func (s *Set) Process() string { return s.process }
 
 // positionTimeout is how long PositionAt waits for a peer.
 const positionTimeout = 3 * time.Second

@@ -1,0 +1,169 @@
+//go:build sim
+
+package node
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"syscall"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/disk"
+)
+
+// injectFaults begins a fault now and then. Several machines may have one at a time.
+func (s *simulation) injectFaults(rng *rand.Rand) {
+	for left := 4 + rng.IntN(8); left > 0; left-- {
+		own := rand.New(rand.NewPCG(rng.Uint64(), 0)) // so that timing cannot shift later faults
+		time.Sleep(upTo(own, pick(own, time.Second, 10*time.Second, 30*time.Second)))
+		s.calm.RLock()
+		x := s.pickMachine(own, func(*machine) bool { return true })
+		if x == nil {
+			s.calm.RUnlock()
+			continue
+		}
+		s.faults.Go(func() {
+			defer s.calm.RUnlock()
+			defer x.busy.Unlock()
+			s.runFault(own, x)
+		})
+	}
+}
+
+// faultLength returns how long a fault lasts: mostly a moment, often longer than a session, and
+// sometimes long enough for the cluster to replace a voter or move a node's shards.
+func faultLength(rng *rand.Rand) time.Duration {
+	switch n := rng.IntN(200); {
+	case n < 100:
+		return upTo(rng, 2*time.Second)
+	case n < 180:
+		return upTo(rng, 45*time.Second)
+	case n < 199:
+		return upTo(rng, 150*time.Second)
+	}
+	return time.Hour
+}
+
+func (s *simulation) runFault(rng *rand.Rand, x *machine) {
+	s.stir(rng)
+	length := faultLength(rng)
+	f := s.inject(rng, x)
+	s.logf("%s %s for %v", x.addr, f.what, length.Round(time.Millisecond))
+	end := s.beginFault(x.addr, f.kind)
+	time.Sleep(length)
+	s.stir(rng)
+	f.undo()
+	end()
+	s.logf("%s: its fault has ended", x.addr)
+	if f.restart || x.isNode() && x.proc.Load().node.meta.Stopped() != nil {
+		if x.proc.Load() != nil { // after an error of its disk, a replica waits for a restart
+			x.stop()
+		}
+		s.must(x.addr+" does not restart", x.start("", ""))
+	}
+}
+
+// faultKind says which consequences of a fault are legitimate.
+type faultKind int
+
+const (
+	slowdown    faultKind = iota // operations may wait
+	unreachable                  // likewise, and the status must report it
+	diskError                    // operations may fail with an I/O error
+	diskFull                     // operations may fail for lack of space
+)
+
+type fault struct {
+	what    string
+	kind    faultKind
+	undo    func()
+	restart bool
+}
+
+// inject harms a running machine.
+func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
+	p := x.proc.Load()
+	heal := func() { p.healDisks(s.syncTime) }
+	choices := 11
+	if !x.isNode() {
+		choices = 5 // it has no disks
+	}
+	switch rng.IntN(choices) {
+	case 0:
+		x.kill(rng)
+		return fault{"is killed", unreachable, func() {}, true}
+	case 1:
+		x.kill(rng)
+		return fault{"loses power", unreachable, s.net.partition(x.addr, everybody()...), true}
+	case 2:
+		others := s.running()
+		other := others[rng.IntN(len(others))].addr
+		return fault{"cannot reach " + other, slowdown, s.net.partition(x.addr, other), false}
+	case 3:
+		return fault{"is isolated", unreachable, s.net.partition(x.addr, everybody()...), false}
+	case 4:
+		step := pick(rng, time.Hour, -time.Hour, 3*time.Second, -3*time.Second)
+		x.skew.Store(int64(step))
+		return fault{fmt.Sprint("has a clock that is off by ", step), slowdown, func() { x.skew.Store(0) }, false}
+	case 5, 6:
+		thaw := make(chan struct{})
+		p.data.Add(disk.Fault{Hook: func() { <-thaw }})
+		p.disk.Add(disk.Fault{Hook: func() { <-thaw }})
+		reconnect := s.net.partition(x.addr, everybody()...)
+		return fault{"freezes", unreachable, func() { heal(); close(thaw); reconnect() }, false}
+	case 7:
+		d, name := pickDisk(rng, p.data, p.disk)
+		each := upTo(rng, 200*time.Millisecond)
+		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
+		return fault{fmt.Sprintf("takes %v to sync its %s", each, name), slowdown, heal, false}
+	case 8:
+		op := pick(rng, disk.OpSync, disk.OpWrite, disk.OpRead)
+		p.disk.Add(disk.Fault{Op: op, Err: syscall.EIO})
+		return fault{fmt.Sprintf("fails every %s on its data disk", op), diskError, heal, false}
+	default:
+		d, name := pickDisk(rng, x.data, x.disk)
+		space, err := d.Space()
+		s.must("measuring a disk", err)
+		d.SetCapacity(int64(space.Total - space.Free))
+		return fault{"has a full " + name, diskFull, func() { d.SetCapacity(diskCapacity) }, false}
+	}
+}
+
+func pickDisk[D any](rng *rand.Rand, data, shards D) (D, string) {
+	if rng.IntN(2) == 0 {
+		return data, "metadata disk"
+	}
+	return shards, "data disk"
+}
+
+// A faultRecord is a fault that has begun.
+type faultRecord struct {
+	addr     string
+	kind     faultKind
+	from, to time.Time // to is zero while it lasts
+}
+
+// beginFault records a fault until end is called.
+func (s *simulation) beginFault(addr string, kind faultKind) (end func()) {
+	r := &faultRecord{addr: addr, kind: kind, from: time.Now()}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.faultLog = append(s.faultLog, r)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		r.to = time.Now()
+	}
+}
+
+// hadFault reports whether a fault that satisfies match has been present at any time since from.
+func (s *simulation) hadFault(from time.Time, match func(*faultRecord) bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.faultLog {
+		if (r.to.IsZero() || !r.to.Before(from)) && match(r) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,245 @@
+//go:build sim
+
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/chunks"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// diskCapacity is the size of every simulated disk.
+const diskCapacity = 1 << 30
+
+// A machine is a node or a client-only mount, with the state that outlives its processes.
+type machine struct {
+	s    *simulation
+	skew atomic.Int64 // clock offset, ns
+	proc atomic.Pointer[process]
+
+	// busy is held by the fault or the chore that works on the machine, and guards what follows.
+	busy       sync.Mutex
+	addr       string
+	data, disk *disk.Mem // the data directory and the one data disk; nil for a mount
+	state      string    // a mount's directory for credentials
+	attachTo   string    // the address in a mount's command
+}
+
+// A process is one run of `wakefs up` or `wakefs mount`, without the kernel's part.
+type process struct {
+	addr  string
+	dir   string // the path of the data directory, which is different for each process
+	ctx   context.Context
+	end   context.CancelFunc
+	ended atomic.Bool // killed or stopping: its operations have no defined outcome
+	dead  atomic.Bool // cut off from the network for good
+
+	data, disk *disk.Faulty
+	unmount    []func()
+
+	node  *Node // nil for a mount
+	files *client.Client
+	close func(context.Context) error
+}
+
+// newNodeMachine returns a machine with empty disks and an unused address.
+func (s *simulation) newNodeMachine() *machine {
+	x := &machine{s: s, addr: s.net.newAddress(), data: disk.NewMem(), disk: disk.NewMem()}
+	x.data.SetCapacity(diskCapacity)
+	x.disk.SetCapacity(diskCapacity)
+	return x
+}
+
+func (x *machine) isNode() bool { return x.data != nil }
+
+// newProcess mounts the machine's disks for a new process.
+func (x *machine) newProcess() *process {
+	p := &process{addr: x.addr, dir: fmt.Sprint("/sim/", x.s.processes.Add(1))}
+	p.ctx, p.end = context.WithCancel(context.WithValue(context.Background(), processKey{}, p))
+	if x.isNode() {
+		p.data, p.disk = disk.NewFaulty(x.data), disk.NewFaulty(x.disk)
+		p.healDisks(x.s.syncTime)
+		p.unmount = []func(){disk.Simulate(p.dir, p.data), disk.Simulate(p.dir+"/disks/0", p.disk)}
+	}
+	return p
+}
+
+// healDisks removes the faults of both disks. A healthy disk still takes time to sync.
+func (p *process) healDisks(syncTime time.Duration) {
+	for _, d := range []*disk.Faulty{p.data, p.disk} {
+		d.Heal()
+		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(syncTime) }})
+	}
+}
+
+func (x *machine) environment(p *process) environment {
+	return environment{
+		clock: func() int64 { return time.Now().UnixNano() + x.skew.Load() },
+		dialer: func(dial wire.Dialer) wire.Dialer {
+			return func(ctx context.Context, addr string) (net.Conn, error) {
+				return dial(context.WithValue(ctx, processKey{}, p), addr)
+			}
+		},
+		newPool:  func(worker.Options) pool { return inProcess{x.s.handle} },
+		openLog:  func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
+		tuneMeta: x.s.tuneMeta,
+		tuneChunks: func(o *chunks.Options) {
+			o.Segment.SegmentSize, o.Segment.Preallocate = 4<<20, 256<<10
+		},
+	}
+}
+
+func (p *process) config() Config {
+	return Config{Data: p.dir, Disks: 1, Listen: p.addr, Workers: 4, Buffers: 64 << 20, KeepDeleted: time.Minute}
+}
+
+// start runs `wakefs up` or `wakefs mount`, and returns when it serves. join and token may be
+// empty.
+func (x *machine) start(join, token string) error {
+	defer x.s.expect(x.addr + " starts")()
+	p := x.newProcess()
+	log := slog.New(x.s.log).With("on", x.addr)
+	if x.isNode() {
+		cfg := p.config()
+		cfg.Join, cfg.Token = join, token
+		n, err := open(p.ctx, cfg, x.environment(p), log)
+		if err != nil {
+			p.release()
+			return err
+		}
+		p.node, p.files, p.close = n, n.files, n.Close
+	} else {
+		a, err := attach(p.ctx, AttachConfig{Addr: x.attachTo, Token: token, State: x.state}, x.environment(p), log)
+		if err != nil {
+			p.release()
+			return err
+		}
+		p.files, p.close = a.files, a.Close
+	}
+	x.proc.Store(p)
+	return nil
+}
+
+// offline runs a command, such as `wakefs recover`, on the disks of a stopped node.
+func (x *machine) offline(command func(p *process) error) error {
+	p := x.newProcess()
+	defer p.release()
+	return command(p)
+}
+
+// stop ends the process as SIGTERM does.
+func (x *machine) stop() {
+	defer x.s.expect(x.addr + " stops")()
+	p := x.proc.Swap(nil)
+	p.ended.Store(true)
+	if err := p.close(context.Background()); err != nil {
+		x.s.logf("%s stopped with: %v", x.addr, err) // unsynced writes may be lost without a quorum
+	}
+	p.release()
+}
+
+// kill cuts the power. rng decides which unsynced writes survive.
+func (x *machine) kill(rng *rand.Rand) {
+	p := x.proc.Swap(nil)
+	p.ended.Store(true)
+	x.s.net.disconnect(p)
+	p.end()
+	if x.isNode() {
+		p.node.group.Cancel()
+		_ = p.node.listener.Close() // frees the address
+		x.data, x.disk = x.image(rng)
+	}
+	x.s.background.Go(func() {
+		if p.node != nil {
+			p.healDisks(0)
+		}
+		_ = p.close(p.ctx) // only frees memory: the process has lost its disks and its network
+		p.release()
+	})
+}
+
+// image returns the disks as a power loss would leave them now.
+func (x *machine) image(rng *rand.Rand) (data, shards *disk.Mem) {
+	data = x.data.Crashed(rng) // first, so that the metadata refers to no later shards
+	return data, x.disk.Crashed(rng)
+}
+
+func (p *process) release() {
+	p.dead.Store(true)
+	p.end()
+	for _, unmount := range p.unmount {
+		unmount()
+	}
+}
+
+// fenced returns the reason for which the node wants to exit, or nil.
+func (p *process) fenced() error {
+	if p.node != nil {
+		select {
+		case <-p.node.Fenced():
+			return p.node.FencingReason()
+		default:
+		}
+	}
+	return nil
+}
+
+// command makes an admin call through the node's socket, as the CLI does.
+func command[A any](p *process, name string, request any) (A, error) {
+	c := admin.Dial(admin.Socket(p.dir))
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(p.ctx, time.Minute)
+	defer cancel()
+	return admin.Call[A](ctx, c, name, request)
+}
+
+// inProcess is a pool that calls handle directly, whatever the script contains.
+type inProcess struct {
+	handle func(*wake.Context, wake.Event) error
+}
+
+func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,
+	budget wake.Budget, host wake.Host,
+) (worker.Outcome, error) {
+	start := time.Now()
+	c := wake.NewContext(host, wake.Invocation{Trigger: prog.Spec.Name, Attempt: attempt, Budget: budget, Started: start})
+	var err error
+	for i := range events {
+		if err == nil {
+			err = p.handle(c, events[i])
+		}
+	}
+	if end := wake.End(c); err == nil {
+		err = end
+	}
+	if ctx.Err() != nil {
+		return worker.Outcome{}, ctx.Err()
+	}
+	o := worker.Outcome{Result: worker.Succeeded, Wall: time.Since(start)}
+	if err != nil {
+		o.Result, o.Reason = worker.Failed, err.Error()
+	}
+	return o, nil
+}
+
+func (p inProcess) Load(context.Context, *script.Program) (worker.Outcome, error) {
+	return worker.Outcome{Result: worker.Succeeded}, nil
+}
+func (p inProcess) Warm()                     {}
+func (p inProcess) Layers() ([]string, error) { return nil, nil }
+func (p inProcess) Close() error              { return nil }
