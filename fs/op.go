@@ -296,11 +296,20 @@ type Missing struct {
 type Alloc struct{ Inos, Stripes uint32 }
 
 // OpenSession begins a session; OpResult.ID is its SessionID.
-type OpenSession struct{ Name string }
+type OpenSession struct {
+	Name string
+	// Resume, if not 0, is a suspended session to continue instead. If that has been closed, the
+	// error is KindStale.
+	Resume SessionID
+}
 
 // CloseSession ends a session, its orphans and dedup window, and announces the files that it held.
 // An unknown one is no error.
-type CloseSession struct{ ID SessionID }
+type CloseSession struct {
+	ID SessionID
+	// Suspend keeps the dedup window, so that OpenSession can resume the session.
+	Suspend bool
+}
 
 // PutServer registers a chunk server or changes its record. A server with Info.ID 0 is found by
 // its UUID or given a new ID, which OpResult.ID is.

@@ -318,11 +318,14 @@ func (o *OpenSession) Code() OpCode { return opOpenSession }
 
 func (o *OpenSession) append(b []byte) []byte {
 	b = AppendBytes(b, o.Name)
+	if o.Resume != 0 {
+		b = AppendUint(b, o.Resume)
+	}
 	return b
 }
 
 func (o *OpenSession) decode(d *Decoder) {
-	o.Name = d.String()
+	o.Name, o.Resume = d.String(), SessionID(d.Uint())
 }
 
 // Code implements Op.
@@ -330,11 +333,14 @@ func (o *CloseSession) Code() OpCode { return opCloseSession }
 
 func (o *CloseSession) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
+	if o.Suspend {
+		b = AppendBool(b, true)
+	}
 	return b
 }
 
 func (o *CloseSession) decode(d *Decoder) {
-	o.ID = SessionID(d.Uint())
+	o.ID, o.Suspend = SessionID(d.Uint()), d.Bool()
 }
 
 // Code implements Op.

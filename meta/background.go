@@ -11,6 +11,7 @@ import (
 // startBackground starts the work that a leader does on its own. It runs until the node closes.
 func (n *Node) startBackground() {
 	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, n.expireSessions)
+	n.every(func() time.Duration { return 20 * n.opts.SessionTTL }, n.closeSuspended)
 	n.background.Go(func() { n.reaper.Run(n.ctx) })
 	n.background.Go(func() { n.collector.Run(n.ctx) })
 	if !n.opts.FixedPlacement {

@@ -17,7 +17,7 @@ import (
 func read[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
 	n := svc.n
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return zero, err
 	}
 	if err := n.leaderCheck.check(ctx); err != nil {
@@ -75,7 +75,7 @@ func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 // each commit.
 func readOwn[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return zero, err
 	}
 	if err := svc.n.leaderCheck.check(ctx); err != nil {

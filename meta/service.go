@@ -42,12 +42,20 @@ func (svc *service) LastSeq() fs.Seq {
 
 // Propose implements fs.Meta.
 func (svc *service) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
-	return svc.n.propose(ctx, svc, tx, wait)
+	for {
+		if err := svc.alive(ctx); err != nil {
+			return fs.Result{}, err
+		}
+		res, err := svc.n.propose(ctx, svc, tx, wait)
+		if fs.KindOf(err) != fs.KindStale || svc.session().alive() == nil { // else it was just suspended
+			return res, err
+		}
+	}
 }
 
 // Sync implements fs.Meta.
 func (svc *service) Sync(ctx context.Context) error {
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return err
 	}
 	p := &svc.n.proposer
@@ -97,17 +105,17 @@ func (svc *service) checkNoLoss() error {
 
 // Alloc implements fs.Meta.
 func (svc *service) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return 0, 0, err
 	}
 	return svc.session().alloc.Take(ctx, svc.reserve)
 }
 
-// KeepAlive implements fs.Meta. If the session has expired, rather than been closed, it is replaced
-// by a new one. The old session's locks and open orphans are gone.
+// KeepAlive implements fs.Meta. If the session was suspended for too long to be resumed, it is
+// replaced by a new one.
 func (svc *service) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs.Orphan, error) {
-	if err := svc.session().alive(); err != nil {
-		if svc.closed.Load() {
+	if err := svc.alive(ctx); err != nil {
+		if svc.closed.Load() || fs.KindOf(err) != fs.KindStale {
 			return nil, err
 		}
 		s, err := svc.n.beginSession(ctx, svc.session().name)
@@ -149,7 +157,7 @@ func (svc *service) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) {
 
 // ready checks that the session is alive and that the node is the leader.
 func (svc *service) ready(ctx context.Context) error {
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return err
 	}
 	if err := svc.n.leaderCheck.check(ctx); err != nil {
@@ -166,7 +174,7 @@ func (svc *service) ready(ctx context.Context) error {
 
 // Changes implements fs.Meta.
 func (svc *service) Changes(ctx context.Context, after uint64) ([]fs.Change, uint64, error) {
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return nil, 0, err
 	}
 	if !svc.n.Leads() { // a follower's feed would never deliver anything
@@ -177,7 +185,7 @@ func (svc *service) Changes(ctx context.Context, after uint64) ([]fs.Change, uin
 
 // Recalls implements fs.Meta.
 func (svc *service) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
-	if err := svc.session().alive(); err != nil {
+	if err := svc.alive(ctx); err != nil {
 		return nil, 0, err
 	}
 	if !svc.n.Leads() {

@@ -57,15 +57,8 @@ func TestSessionExpires(t *testing.T) {
 	if err := <-got; err != nil {
 		t.Errorf("the lock of an expired session: %v", err)
 	}
-	until(t, "the session is gone", func() bool {
-		_, err := quiet.GetAttr(t.Context(), fs.RootIno)
-		return errors.Is(err, fs.KindStale)
-	})
-	if _, err := quiet.KeepAlive(t.Context(), nil); err != nil {
-		t.Errorf("KeepAlive of an expired session: %v", err)
-	}
-	if _, err := quiet.GetAttr(t.Context(), fs.RootIno); err != nil {
-		t.Errorf("a read after the session was reopened: %v", err)
+	if st, err := n.Status(); err != nil || len(st.Sessions) != 1 || st.Sessions[0].Name != "awake" {
+		t.Errorf("the live sessions are %+v, %v", st.Sessions, err)
 	}
 	until(t, "its orphan is gone", func() bool {
 		if err := releaseAll(t.Context(), awake); err != nil {

@@ -19,7 +19,7 @@ type session struct {
 	name     string // encodes the kind and a label; see fs.SessionKind.Name
 	kind     fs.SessionKind
 	lastSeen atomic.Int64 // time of the last KeepAlive or Tx, in ns; only for display
-	ended    atomic.Bool  // closed or expired
+	ended    atomic.Bool  // closed or suspended
 	// caching is set once the session has polled for invalidations. From then on its reads are
 	// tracked.
 	caching atomic.Bool
@@ -55,6 +55,8 @@ func (s *session) touch(now int64) {
 
 // sessionTable holds the live sessions. Its methods that end in Locked need the proposer's lock.
 type sessionTable struct {
+	transition sync.Mutex // held while a session is suspended or resumed; taken before all other locks
+
 	mu   sync.Mutex
 	byID map[fs.SessionID]*session
 	// By name, when sessions that expired and have not returned were last seen, in ns.
@@ -98,17 +100,6 @@ func (t *sessionTable) add(s *session) {
 	defer t.mu.Unlock()
 	t.byID[s.id] = s
 	delete(t.expired, s.name)
-}
-
-// addOnce adds a session unless the table has one with its ID, and returns the one in the table.
-func (t *sessionTable) addOnce(s *session) *session {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if known := t.byID[s.id]; known != nil {
-		return known
-	}
-	t.byID[s.id] = s
-	return s
 }
 
 func (t *sessionTable) remove(id fs.SessionID) {
@@ -224,23 +215,18 @@ func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	if err := n.leaderCheck.check(ctx); err != nil {
 		return nil, err
 	}
-	s, err := readApplied(n, func(r kv.Reader) (*session, error) {
-		info, err := state.GetSession(r, id)
-		if err != nil {
-			return nil, err
-		}
-		s := newSession(id, info.Name)
-		s.seq, err = state.LastSeq(r, id)
-		return s, err
-	})
+	info, err := readApplied(n, func(r kv.Reader) (fs.SessionInfo, error) { return state.GetSession(r, id) })
 	if errors.Is(err, fs.KindNotFound) {
 		return nil, fs.E("attach", fs.KindStale, "", err)
 	}
 	if err != nil {
 		return nil, checkStoreError(n, err)
 	}
-	s.touch(n.opts.Clock())
-	return newService(n, n.sessions.addOnce(s)), nil
+	s, err := n.resumeSession(ctx, newSession(id, info.Name))
+	if err != nil {
+		return nil, err
+	}
+	return newService(n, s), nil
 }
 
 // endSession commits the end of a session, and releases its locks, its lease and its orphans.
@@ -254,23 +240,4 @@ func (n *Node) endSession(ctx context.Context, id fs.SessionID) error {
 	n.leases.SessionEnded(id)
 	n.reaper.SessionEnded(id)
 	return nil
-}
-
-// expiryChecks is how often expireSessions runs per Options.SessionTTL.
-const expiryChecks = 8
-
-// expireSessions ends the sessions that have been silent for too long. It counts its own runs
-// instead of the time, so that a pause of this node or a jump of its clock expires nothing.
-func (n *Node) expireSessions(ctx context.Context) {
-	for _, s := range n.sessions.tick(expiryChecks) {
-		if !n.Leads() {
-			return
-		}
-		n.opts.Logger.Info("session expired", "session", s.id, "name", s.name)
-		if err := n.endSession(ctx, s.id); err != nil {
-			n.opts.Logger.Warn("session not closed; retrying", "session", s.id, "err", err)
-			return
-		}
-		n.sessions.recordExpiry(s)
-	}
 }

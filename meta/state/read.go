@@ -443,19 +443,36 @@ func PGs(r kv.Reader) ([]fs.PG, error) {
 	return list, wrapErr("placement groups", "", err)
 }
 
-// Sessions returns the open sessions, ordered by ID. Seen is the time at which each was opened.
+// Sessions returns the sessions that are not suspended, ordered by ID. Seen is the time at which
+// each was opened.
 func Sessions(r kv.Reader) ([]fs.SessionInfo, error) {
 	var list []fs.SessionInfo
 	err := eachNumber(r, tagSession, 0, math.MaxInt, func(k, v []byte) error {
 		var s session
 		err := parse(k, v, s.decode)
-		list = append(list, fs.SessionInfo{ID: fs.SessionID(number(k)), Name: s.Name, Seen: s.Opened})
+		if s.Suspended == 0 {
+			list = append(list, fs.SessionInfo{ID: fs.SessionID(number(k)), Name: s.Name, Seen: s.Opened})
+		}
 		return err
 	})
 	return list, wrapErr("sessions", "", err)
 }
 
-// GetSession returns an open session, or KindNotFound.
+// SuspendedSessions returns the time at which each suspended session was suspended.
+func SuspendedSessions(r kv.Reader) (map[fs.SessionID]int64, error) {
+	since := make(map[fs.SessionID]int64)
+	err := eachNumber(r, tagSession, 0, math.MaxInt, func(k, v []byte) error {
+		var s session
+		err := parse(k, v, s.decode)
+		if s.Suspended != 0 {
+			since[fs.SessionID(number(k))] = s.Suspended
+		}
+		return err
+	})
+	return since, wrapErr("sessions", "", err)
+}
+
+// GetSession returns a session, which may be suspended, or KindNotFound.
 func GetSession(r kv.Reader, id fs.SessionID) (fs.SessionInfo, error) {
 	var s session
 	ok, err := load(r, key1(nil, tagSession, id), s.decode)

@@ -107,17 +107,24 @@ func (c *Counters) decode(d *fs.Decoder) {
 type session struct {
 	Name   string
 	Opened int64 // nanoseconds
+	// Suspended is when the session was suspended, in nanoseconds, or 0. Release 10a41b0 ignores it,
+	// and closes the session when that expires again.
+	Suspended int64
 }
 
 func (s *session) append(b []byte) []byte {
 	return fs.AppendRecord(b, func(b []byte) []byte {
-		return fs.AppendInt(fs.AppendBytes(b, s.Name), s.Opened)
+		b = fs.AppendInt(fs.AppendBytes(b, s.Name), s.Opened)
+		if s.Suspended != 0 {
+			b = fs.AppendInt(b, s.Suspended)
+		}
+		return b
 	})
 }
 
 func (s *session) decode(d *fs.Decoder) {
 	r := d.Record()
-	s.Name, s.Opened = r.String(), r.Int()
+	s.Name, s.Opened, s.Suspended = r.String(), r.Int(), r.Int()
 	join(d, &r)
 }
 

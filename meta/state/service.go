@@ -43,12 +43,31 @@ func System(r kv.Reader) (fs.SystemID, error) {
 }
 
 func (t *txn) openSession(op *fs.OpenSession, r *fs.OpResult) error {
+	if op.Resume != 0 {
+		r.ID = uint64(op.Resume)
+		return t.setSuspended(op.Resume, 0)
+	}
 	s := session{Name: op.Name, Opened: t.tx.Time}
 	r.ID = uint64(t.c.NextSession)
 	t.set(key1(t.key[:0], tagSession, t.c.NextSession), s.append(t.buf[:0]))
 	t.c.NextSession++
 	t.eff.Sessions = true
 	return t.initRootTimes()
+}
+
+// setSuspended sets the time at which a session was suspended, or clears it if at is 0.
+func (t *txn) setSuspended(id fs.SessionID, at int64) error {
+	var s session
+	key := key1(nil, tagSession, id)
+	if ok, err := load(t.v, key, s.decode); err != nil {
+		return err
+	} else if !ok {
+		return fs.Errorf("", fs.KindStale, "", "session %d has ended", id)
+	}
+	s.Suspended = at
+	t.set(key, s.append(t.buf[:0]))
+	t.eff.Sessions = true
+	return nil
 }
 
 // initRootTimes sets the root directory's missing timestamps. Format cannot use a clock, because
@@ -78,7 +97,9 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 	} else if !ok {
 		return nil
 	}
-	t.v.Delete(t.key)
+	if !op.Suspend {
+		t.v.Delete(t.key)
+	}
 	var keys [][]byte // the held files, and at most Window results
 	collect := func(k, _ []byte) (bool, error) {
 		keys = append(keys, append([]byte(nil), k...))
@@ -100,7 +121,12 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 			return err
 		}
 	}
-	if err := scan(t.v, key1(nil, tagDone, op.ID), key1(nil, tagDone, op.ID+1), false, collect); err != nil {
+	if op.Suspend {
+		err = t.setSuspended(op.ID, max(t.tx.Time, 1))
+	} else {
+		err = scan(t.v, key1(nil, tagDone, op.ID), key1(nil, tagDone, op.ID+1), false, collect)
+	}
+	if err != nil {
 		return err
 	}
 	for _, k := range keys {

@@ -23,7 +23,8 @@ type Table struct {
 	files map[lockKey]*fileLocks
 	// blocked indexes the waiting requests by owner, so that deadlock detection need not visit
 	// every file.
-	blocked map[lockOwner][]*lockWaiter
+	blocked   map[lockOwner][]*lockWaiter
+	suspended map[fs.SessionID][]fs.Lock // see Suspend
 }
 
 // lockKey separates an inode's flock locks from its POSIX locks. The two kinds never conflict.
@@ -59,7 +60,9 @@ type lockWaiter struct {
 
 // New returns an empty table that accepts requests.
 func New() *Table {
-	return &Table{files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}}
+	return &Table{
+		files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}, suspended: map[fs.SessionID][]fs.Lock{},
+	}
 }
 
 // Set implements fs.Meta.Lock: it acquires or releases a lock for a session.
@@ -140,11 +143,17 @@ func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 func (t *Table) ReleaseSession(session fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	delete(t.suspended, session)
+	t.releaseLocked(session, fs.KindStale)
+}
+
+// releaseLocked releases a session's locks, and fails its waiting requests with an error of kind.
+func (t *Table) releaseLocked(session fs.SessionID, kind fs.Kind) {
 	for key, f := range t.files {
 		for _, w := range slices.Clone(f.waiters) {
 			if w.want.session == session {
 				t.cancelWaiterLocked(w)
-				w.granted <- fs.E("lock", fs.KindStale, "", nil)
+				w.granted <- fs.E("lock", kind, "", nil)
 			}
 		}
 		f.held = slices.DeleteFunc(f.held, func(h heldLock) bool { return h.session == session })
@@ -165,6 +174,7 @@ func (t *Table) Reset(cause error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cause = cause
+	clear(t.suspended)
 	for _, f := range t.files {
 		for _, w := range f.waiters {
 			w.granted <- cause

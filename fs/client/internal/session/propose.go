@@ -9,7 +9,7 @@ import (
 // Propose implements fs.Meta. It proposes a Tx in a new session only after KindStale, which
 // guarantees that the old session did not apply it.
 func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
-	full := false
+	full, inDoubt := false, false
 	r.mu.Lock()
 	before := r.mu.changes
 	r.mu.Unlock()
@@ -18,6 +18,10 @@ func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs
 			tx.Session, tx.Seq = 0, 0
 		}
 		res, err := s.Propose(ctx, tx, wait)
+		if inDoubt && fs.KindOf(err) == fs.KindStale { // an earlier attempt may have been applied
+			return res, fs.E("propose", fs.KindTimeout, "", err)
+		}
+		inDoubt = fs.KindOf(err) != fs.KindStale && tx.Seq != 0
 		if err == nil && wait == fs.Accepted && !r.retain(s, tx) {
 			return res, fs.Errorf("propose", fs.KindUnavailable, "", "leadership has changed")
 		}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/internal/replay"
@@ -54,12 +55,13 @@ func (r *reconnecting) failOver(ctx context.Context, old fs.Meta) error {
 		tx := new(fs.Tx)
 		tx.Decode(&fs.Decoder{B: e.Tx})
 		_, err := r.next.Propose(ctx, tx, fs.Accepted)
-		if err != nil && fs.Undecided(err) {
+		// after KindStale the session is gone, and the next request opens a new one
+		if err != nil && fs.Undecided(err) && !errors.Is(err, fs.KindStale) {
 			return err
 		}
 		r.mu.Lock()
-		r.mu.unconfirmed.Remove(e) // a concurrent Sync may have confirmed it already
-		if err != nil {
+		r.mu.unconfirmed.Remove(e)                       // a concurrent Sync may have confirmed it already
+		if err != nil && !errors.Is(err, fs.KindStale) { // reopen reports those
 			r.mu.lost = err
 		}
 		r.mu.Unlock()

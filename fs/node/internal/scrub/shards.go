@@ -7,13 +7,18 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// RunShards looks for absent shards until ctx is canceled: once a day, and whenever the node has a
-// new session. A new session means a restart or a long absence, as when a machine resumes from an
-// older image.
+// clockJump is the jump of the wall clock that suggests that the machine has resumed from an image.
+const clockJump = 30 * time.Second
+
+// RunShards looks for absent shards until ctx is canceled: once a day, and after a restart, a new
+// session or a jump of the clock, any of which may mean that the machine is back at an older image.
 func (sc *Scrubber) RunShards(ctx context.Context) {
 	var session fs.SessionID
 	var at time.Time
-	for {
+	for polled := sc.clock(); ; {
+		if time.Duration(sc.clock()-polled) > shardPoll+clockJump {
+			at = time.Time{}
+		}
 		if now := sc.session.Session(); now != session || time.Since(at) >= interval {
 			absent, err := sc.markAbsentShards(ctx)
 			if absent > 0 {
@@ -26,6 +31,7 @@ func (sc *Scrubber) RunShards(ctx context.Context) {
 				sc.log.Info("the scrub for missing shards failed; retrying", "err", err)
 			}
 		}
+		polled = sc.clock()
 		if fs.Sleep(ctx, shardPoll) != nil {
 			return
 		}

@@ -1,0 +1,116 @@
+package meta
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// This file suspends silent sessions and resumes them.
+//
+// A suspended session blocks nobody: its lease, locks and orphans are released, and the files that
+// it had open for writing are announced. Only its deduplication window stays. Its next request
+// resumes it, so a client that returns from a long outage replays its unconfirmed Txs as after any
+// failover, and each takes effect exactly once.
+
+const (
+	// expiryChecks is how often expireSessions runs per Options.SessionTTL.
+	expiryChecks = 8
+	// keepSuspended is how long a session can be resumed.
+	keepSuspended = 12 * time.Hour
+)
+
+// expireSessions suspends the sessions that have been silent for too long. It counts its own runs
+// instead of the time, so that a pause of this node or a jump of its clock expires nothing.
+func (n *Node) expireSessions(ctx context.Context) {
+	for _, s := range n.sessions.tick(expiryChecks) {
+		if !n.Leads() {
+			return
+		}
+		n.opts.Logger.Info("suspending a silent session", "session", s.id, "name", s.name)
+		if err := n.suspendSession(ctx, s); err != nil {
+			n.opts.Logger.Warn("cannot suspend a session; retrying", "session", s.id, "err", err)
+			return
+		}
+	}
+}
+
+func (n *Node) suspendSession(ctx context.Context, s *session) error {
+	n.sessions.transition.Lock()
+	defer n.sessions.transition.Unlock()
+	s.ended.Store(true) // from now on its requests wait in resumeSession
+	if _, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.CloseSession{ID: s.id, Suspend: true}}}, fs.Committed); err != nil {
+		return err
+	}
+	n.sessions.remove(s.id)
+	n.sessions.recordExpiry(s)
+	n.locks.Suspend(s.id)
+	n.leases.SessionEnded(s.id)
+	n.reaper.SessionEnded(s.id)
+	return nil
+}
+
+// resumeSession makes a suspended session live again, and returns its entry in the table, which is
+// s unless another request was faster. Errors: KindStale (it is closed), those of a Tx.
+func (n *Node) resumeSession(ctx context.Context, s *session) (*session, error) {
+	n.sessions.transition.Lock()
+	defer n.sessions.transition.Unlock()
+	if live := n.sessions.get(s.id); live != nil && !live.ended.Load() {
+		return live, nil
+	}
+	if _, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.OpenSession{Resume: s.id}}}, fs.Committed); err != nil {
+		return nil, err
+	}
+	last, err := readApplied(n, func(r kv.Reader) (fs.Seq, error) { return state.LastSeq(r, s.id) })
+	if err != nil {
+		return nil, checkStoreError(n, err)
+	}
+	n.proposer.Lock()
+	n.sessions.advanceLocked(s, last)
+	n.proposer.Unlock()
+	s.touch(n.opts.Clock())
+	s.caching.Store(false)
+	for _, l := range n.locks.Resume(s.id) {
+		n.opts.Logger.Error("a file lock was lost during an outage of its mount: another program now holds it",
+			"mount", s.name, "ino", l.Ino, "pid", l.PID)
+	}
+	s.ended.Store(false)
+	n.sessions.add(s)
+	return s, nil
+}
+
+// alive resumes the service's session if it is suspended. Errors: those of resumeSession.
+func (svc *service) alive(ctx context.Context) error {
+	s := svc.session()
+	if err := s.alive(); err == nil || svc.closed.Load() {
+		return err
+	}
+	s, err := svc.n.resumeSession(ctx, s)
+	if err == nil {
+		svc.current.Store(s)
+	}
+	return err
+}
+
+// closeSuspended closes the sessions that have been suspended for keepSuspended. A time in the
+// future counts too, since it comes from a wrong clock.
+func (n *Node) closeSuspended(ctx context.Context) {
+	if !n.Leads() {
+		return
+	}
+	n.sessions.transition.Lock()
+	defer n.sessions.transition.Unlock()
+	since, err := readApplied(n, state.SuspendedSessions)
+	for id, at := range since {
+		if err == nil && time.Duration(n.opts.Clock()-at).Abs() > keepSuspended {
+			err = n.endSession(ctx, id)
+		}
+	}
+	if err != nil && !errors.Is(err, context.Canceled) {
+		n.opts.Logger.Info("cannot close old suspended sessions; retrying later", "err", err)
+	}
+}
