@@ -59,6 +59,7 @@ func (n *Node) openRouter(ctx context.Context) error {
 	}
 	n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, nodes, seeds, n.health.Started) })
 	n.router = metarouter.New(n.meta, n.peers, n.trust.SessionKey(), nodes, seeds)
+	n.served.Router.Store(n.router)
 	n.group.OnClose(func(context.Context) error { n.router.Close(); return nil })
 	n.sessions = metarouter.NewSessions(n.router, n.fence, n.health.SetWaiting, n.log)
 	if !n.router.Others() {

@@ -83,6 +83,7 @@ type Node struct {
 
 	// The metadata.
 	meta     *meta.Node // this node's replica
+	served   metarouter.Served
 	router   *metarouter.Router
 	sessions *metarouter.Sessions
 	session  fs.Meta // for registrations, heartbeats and the admin API

@@ -16,7 +16,8 @@ import (
 // newServer creates the wire server and registers all services.
 func (n *Node) newServer() *wire.Server {
 	n.wire = wire.NewServer(wire.ServerOptions{Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey()})
-	n.wire.ServeMeta(n.meta)
+	n.served.Node = n.meta
+	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
 	n.api.Register(n.wire, n.health, n.peers.Process(), n.meta.Position)

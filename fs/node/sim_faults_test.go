@@ -59,7 +59,7 @@ func (s *simulation) runFault(rng *rand.Rand, x *machine) {
 		if x.proc.Load() != nil { // after an error of its disk, a replica waits for a restart
 			x.stop()
 		}
-		s.must(x.addr+" does not restart", x.start("", ""))
+		x.restart()
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/chunks"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -133,6 +134,17 @@ func (x *machine) start(join, token string) error {
 	}
 	x.proc.Store(p)
 	return nil
+}
+
+// restart starts the machine with its usual command. A mount has --wait.
+func (x *machine) restart() {
+	x.s.until(x.addr+" restarts", func() error {
+		err := x.start("", "")
+		if x.isNode() || fs.KindOf(err) != fs.KindUnavailable {
+			x.s.must(x.addr+" does not restart", err)
+		}
+		return err
+	})
 }
 
 // offline runs a command, such as `wakefs recover`, on the disks of a stopped node.

@@ -163,7 +163,7 @@ func (o operator) restartAfter(x *machine, pause time.Duration) {
 	end := o.beginFault(x.addr, unreachable)
 	time.Sleep(pause)
 	end()
-	o.must(x.addr+" does not restart", x.start("", ""))
+	x.restart()
 }
 
 // upgrade restarts all nodes, one after another.
@@ -179,7 +179,7 @@ func (o operator) upgrade() {
 // moveAddress restarts a node at a new address.
 func (o operator) moveAddress() {
 	if len(o.nodes()) < 3 {
-		return // a mount could be left without any address that it knows
+		return // the others could be left without any address that they know
 	}
 	if x := o.pickNode(); x != nil {
 		defer x.busy.Unlock()

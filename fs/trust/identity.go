@@ -32,11 +32,12 @@ type Identity struct {
 	cert      tls.Certificate   // this machine's certificate; empty before admission
 	// the node that owns the identity; nil for a mount or before admission
 	node *Authority
+	path string // of the file that holds the identity; empty for a node
 
 	met sync.Map // address → ID of the node last seen there
 }
 
-// NodeAt returns the ID of the node that was last seen at addr, or "".
+// NodeAt returns the ID of the node that the last attempt to connect found at addr, or "".
 func (id *Identity) NodeAt(addr string) string {
 	node, _ := id.met.Load(addr)
 	s, _ := node.(string)
@@ -110,7 +111,7 @@ func CheckToken(token string) error {
 
 // path returns the file in dir that holds the identity for an authority.
 func path(dir string, authority [sha256.Size]byte) string {
-	return filepath.Join(dir, hex.EncodeToString(authority[:8])+".pem")
+	return filepath.Join(dir, hex.EncodeToString(authority[:8])+identityExt)
 }
 
 // Join redeems a token at the node at addr, saves the resulting identity in dir and returns it. If
@@ -123,6 +124,25 @@ func Join(ctx context.Context, dir, addr, token, name string) (*Identity, error)
 	if id, err := load(path(dir, t.authority)); err == nil {
 		return id, nil
 	} else if !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	return Rejoin(ctx, dir, addr, token, name)
+}
+
+// CameFrom reports whether the identity was obtained with token.
+func (id *Identity) CameFrom(token string) bool {
+	t, err := parse(token)
+	if err != nil {
+		return false
+	}
+	cert, err := x509.ParseCertificate(id.cert.Certificate[0])
+	return err == nil && cert.Subject.CommonName == t.member
+}
+
+// Rejoin is like Join, but always uses the token, and replaces an identity that dir already has.
+func Rejoin(ctx context.Context, dir, addr, token, name string) (*Identity, error) {
+	t, err := parse(token)
+	if err != nil {
 		return nil, err
 	}
 	public, key, err := ed25519.GenerateKey(rand.Reader)
@@ -138,7 +158,8 @@ func Join(ctx context.Context, dir, addr, token, name string) (*Identity, error)
 		return nil, err
 	}
 	id := &Identity{authority: t.authority, cert: tls.Certificate{Certificate: [][]byte{resp.Cert}, PrivateKey: key}}
-	return id, id.save(dir)
+	id.path = path(dir, t.authority)
+	return id, id.save()
 }
 
 // redeem sends the token to the node at addr.
@@ -187,7 +208,7 @@ const (
 	pemKey       = "PRIVATE KEY"
 )
 
-func (id *Identity) save(dir string) error {
+func (id *Identity) save() error {
 	key, err := x509.MarshalPKCS8PrivateKey(id.cert.PrivateKey)
 	if err != nil {
 		return err
@@ -201,6 +222,12 @@ func (id *Identity) save(dir string) error {
 			return err
 		}
 	}
+	return replaceFile(id.path, b.Bytes())
+}
+
+// replaceFile atomically writes a file that only its owner can read.
+func replaceFile(name string, content []byte) error {
+	dir := filepath.Dir(name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -208,10 +235,10 @@ func (id *Identity) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(b.Bytes())
+	_, err = f.Write(content)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(f.Name(), path(dir, id.authority))
+		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
@@ -224,7 +251,7 @@ func load(name string) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := &Identity{}
+	id := &Identity{path: name}
 	for {
 		var block *pem.Block
 		if block, b = pem.Decode(b); block == nil {
@@ -251,9 +278,19 @@ func load(name string) (*Identity, error) {
 }
 
 // Known returns this machine's saved identity for the file system of the node at addr. It returns
-// KindPermission if the machine was never admitted there.
+// KindPermission if the machine was never admitted there. While the node is unreachable, it
+// returns the identity that was last used with that address.
 func Known(ctx context.Context, dir, addr string) (*Identity, error) {
+	last := findByAddress(dir, addr)
+	if last != "" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+	}
 	at, err := probe(ctx, addr)
+	if err != nil && last != "" {
+		return load(last)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -281,7 +318,11 @@ func (id *Identity) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if id.cert.PrivateKey != nil {
 		conf.Certificates = []tls.Certificate{id.cert}
 	}
-	return wire.NetDialer(conf)(ctx, addr)
+	nc, err := wire.NetDialer(conf)(ctx, addr)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		id.met.Delete(addr)
+	}
+	return nc, err
 }
 
 // verify checks that the peer's certificate is from the right authority and, if id belongs to a

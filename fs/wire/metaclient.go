@@ -57,6 +57,15 @@ func (c *MetaClient) SetAddrs(addrs ...string) {
 	}
 }
 
+// Addr returns the address of the node that the client is connected to, or "". That node was the
+// leader when it last responded.
+func (c *MetaClient) Addr() string {
+	if cc := c.main.anyAlive(); cc != nil {
+		return cc.addr
+	}
+	return ""
+}
+
 // errReconnect is the cause when the client closes a connection that may still work.
 var errReconnect = fs.E("reconnect", fs.KindUnavailable, "", nil)
 

@@ -218,7 +218,11 @@ func TestFarNode(t *testing.T) {
 	b.write("g", "x") // needs no quorum with the far node
 	a.start()
 	a.expect("g", "x")
-	b.ok("node", "far", "--undo", at)
+	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
+	m.expect("g", "x")
+	m.stop()
+	a.ok("trigger", "list")
+	a.ok("node", "far", "--undo", at)
 	parts(admin.MetaCopy, admin.MetaLeads)
 	a.stop()
 	b.stop()

@@ -387,7 +387,7 @@ func TestMountsAppend(t *testing.T) {
 }
 
 // TestMountWithToken checks that a token admits a machine, which can return without it until it is
-// revoked.
+// revoked. Then a new token admits it again.
 func TestMountWithToken(t *testing.T) {
 	detectRaces(t)
 	t.Parallel()
@@ -432,5 +432,8 @@ func TestMountWithToken(t *testing.T) {
 		t.Errorf("writing after the token was revoked: %v", err)
 	}
 	m.kill()
+	m = n.mountAt(addr, "--token", strings.TrimSpace(n.ok("token")), "--state", state)
+	m.write("late", "with a new token")
+	m.stop()
 	n.stop()
 }

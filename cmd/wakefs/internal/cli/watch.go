@@ -111,6 +111,7 @@ func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.Wa
 	there, err := node.Ask(ctx, w.at)
 	if err == nil {
 		defer there.Close()
+		w.at.Token = "" // it is spent, or was not needed
 		a, err = admin.Call[admin.WatchAnswer](ctx, there, "watch", q)
 	}
 	a.Mount = w.mount // the remote node's mount point is meaningless here

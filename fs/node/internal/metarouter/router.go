@@ -27,6 +27,7 @@ type Router struct {
 	remote *wire.MetaClient
 	key    []byte // signs session tokens
 	self   string // this node's ID
+	addr   string // and its address
 
 	nodes atomic.Pointer[[]fs.Member] // all known nodes
 }
@@ -42,6 +43,7 @@ func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds [
 	}
 	r := &Router{
 		local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self(),
+		addr: set.Addr(),
 	}
 	r.nodes.Store(&nodes)
 	return r
@@ -102,19 +104,16 @@ func addresses(nodes []fs.Member) []string {
 	return list
 }
 
-// Leader returns the address of the leader. A node without a replica does not know it, and returns
-// a node that can forward the call.
+// Leader returns the address of the leader. A node whose replica is outside the raft group, such
+// as a far node, knows it from its sessions.
 func (r *Router) Leader() (string, error) {
-	list := r.local.Members()
-	for _, m := range list {
+	for _, m := range r.local.Members() {
 		if m.Leader {
 			return m.Addr, nil
 		}
 	}
-	for _, o := range *r.nodes.Load() {
-		if len(list) == 0 && o.ID != r.self && o.Addr != "" {
-			return o.Addr, nil
-		}
+	if addr := r.remote.Addr(); addr != "" {
+		return addr, nil
 	}
 	return "", fs.Errorf("find the leader", fs.KindUnavailable, "", "no leader is known; try again")
 }
