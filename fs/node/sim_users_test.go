@@ -54,8 +54,12 @@ const (
 
 // scriptWith returns the source of a function with these directives. Its body is simulation.handle.
 func scriptWith(directives ...string) []byte {
-	return []byte("package main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\n//wake:" +
-		strings.Join(directives, "\n//wake:") + "\nfunc Handle(c *wake.Context, e wake.Event) error { return nil }\n")
+	head, handler := strings.Join(directives, "\n//wake:"), "Handle(c *wake.Context, e wake.Event)"
+	if strings.Contains(head, "batch") {
+		handler = "HandleBatch(c *wake.Context, e []wake.Event)"
+	}
+	return fmt.Appendf(nil, "package main\n\nimport %q\n\n//wake:%s\nfunc %s error { return nil }\n",
+		"github.com/wakefs/wakefs/triggers/wake", head, handler)
 }
 
 // handle counts the calls of the schedule, and appends a line for each file that arrives.
