@@ -32,9 +32,10 @@ node listens on (wakefs up --listen), or its data directory. A change that one m
 acknowledged is visible on all others.
 
 The first time, another machine needs a token, which "wakefs token" prints on the node. The
-machine then stays admitted until that token is revoked.
+machine then stays admitted until that token is revoked, and remembers the other nodes, so
+it no longer depends on NODE.
 
-While the node is unreachable, programs block and resume when it returns; a blocked program
+While the cluster is unreachable, programs block and resume when it returns; a blocked program
 can be killed. --patience sets a timeout after which they get an error.
 
 Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
