@@ -256,7 +256,13 @@ func (o operator) rollBack() {
 		o.logf("%s is rolled back", x.addr)
 		x.kill(o.rng)
 		x.data, x.disk = data, shards
-		o.must(x.addr+" does not start from its image", x.start("", ""))
+		if err := x.start("", ""); FencingReason(err) != nil { // it was the only voter at that time
+			o.logf("%s is refused, and rejoins without its metadata", x.addr)
+			o.must("deleting the metadata", disk.RemoveAll(x.data, "meta"))
+			o.admit(x)
+		} else {
+			o.must(x.addr+" does not start from its image", err)
+		}
 		o.until("the shards that "+x.addr+" lacks are rebuilt", o.intact)
 	})
 }
