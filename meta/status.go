@@ -22,6 +22,28 @@ func (n *Node) Stopped() error {
 	return nil
 }
 
+// Condition says whether a member can do its work.
+type Condition = raftlog.Condition
+
+// The conditions of a member.
+const (
+	Fit        = raftlog.Fit
+	LowOnSpace = raftlog.LowOnSpace // it writes its log, but its disk is full or nearly so
+	Unwritable = raftlog.Unwritable // it has no space for its log, and resumes when it has
+	Diverged   = raftlog.Diverged   // it waits for a raft snapshot; see Node.Resync
+	Stalled    = raftlog.Stalled    // it cannot apply an entry of a newer release
+	Stopped    = raftlog.Stopped    // see Node.Stopped
+)
+
+// Condition returns this member's condition. The error says why it does not follow the log; it is
+// nil for Fit and LowOnSpace.
+func (n *Node) Condition() (Condition, error) {
+	if n.raft == nil {
+		return Fit, nil
+	}
+	return n.raft.Condition()
+}
+
 // Status describes this node, whether or not it is the leader.
 func (n *Node) Status() (fs.MetaStatus, error) {
 	st := fs.MetaStatus{Node: n.opts.Name, Applied: n.applied.Load()}

@@ -62,6 +62,16 @@ func (l *Log) beginTerm() {
 		l.cfg.Logger.Warn("this node's metadata is unfit to serve; another node must lead", "transfer", err)
 		return
 	}
+	if l.full.Load() && !l.SoleVoter() {
+		// Heartbeats bring the conditions of the other voters.
+		if fs.Sleep(l.ctx, l.cfg.Election/2) != nil || l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term {
+			return
+		}
+		if l.canBeRelieved() {
+			l.relieve(l.transfer)
+			return
+		}
+	}
 	l.servedTerm.Store(term)
 	if err := l.host.Lead(term); err != nil {
 		l.host.Fail(err)
@@ -123,7 +133,12 @@ func (l *Log) transfer() error {
 		l.cfg.Logger.Debug("sessions will replay their last changes to the next leader", "err", err)
 	}
 	l.host.Resign(ErrLeaderChanged)
-	err := l.await(l.raft.LeadershipTransfer())
+	var err error
+	if to, ok := l.fitSuccessor(); ok {
+		err = l.await(l.raft.LeadershipTransferToServer(to.ID, to.Address))
+	} else {
+		err = l.await(l.raft.LeadershipTransfer())
+	}
 	if err != nil {
 		l.gate.StepDown(term)
 	}

@@ -132,10 +132,13 @@ type Log struct {
 	stalled  atomic.Pointer[error] // why nothing is applied any more; see applyFailed
 
 	// Disk space; see space.go.
-	ballast        *datadir.Ballast
-	lowSpace, full atomic.Bool
-	reclaimedIndex uint64    // the applied index at the last reclaimSpace; owned by its goroutine
-	reclaimedAt    time.Time // likewise
+	ballast *datadir.Ballast
+	// Three levels of shortage, from the mildest; see checkSpace.
+	lowSpace, nearlyFull, full atomic.Bool
+	refusedAt                  atomic.Pointer[time.Time] // when the log last found no space; nil if it has some
+	relievedAt                 atomic.Pointer[time.Time] // when relieve last ended a term; nil if never
+	reclaimedIndex             uint64                    // the applied index at the last reclaimSpace; owned by its goroutine
+	reclaimedAt                time.Time                 // likewise
 
 	// Raft snapshots; see snapshot.go.
 	appliedBytes int64        // owned by the applying goroutine
@@ -176,7 +179,7 @@ func (l *Log) Run(ctx context.Context) {
 			}
 		})
 	}
-	every(spaceInterval, l.checkSpace)
+	every(spaceInterval, l.watchSpace)
 	every(reclaimWhenFull, func() { l.reclaimSpace(ctx) })
 	every(l.cfg.DiskTimeout/5, l.watchDisk)
 	if l.cfg.Peers != nil {

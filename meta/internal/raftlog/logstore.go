@@ -77,11 +77,9 @@ func (s logStore) GetLog(index uint64, log *raft.Log) error {
 func (l *Log) write(logs []*raft.Log, wait bool) error {
 	l.watchdog.begin()
 	defer l.watchdog.end()
-	err := l.wal.Write(logs)
 	// An error would end the term, and reads with it.
-	if errors.Is(err, fs.KindNoSpace) && l.ballast.Release() {
-		err = l.wal.Write(logs)
-	}
+	err := l.withBallast(func() error { return l.wal.Write(logs) })
+	l.noteWrite(err)
 	if err == nil && wait {
 		l.cfg.BeforeSync()
 		err = l.watchdog.timeSync(l.wal.Sync)

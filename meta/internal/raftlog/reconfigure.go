@@ -67,6 +67,9 @@ func (r *reconfigurer) reconcile() {
 		return
 	}
 	all := r.members(list)
+	if !l.quorumResponds(l.raft.GetConfiguration().Configuration().Servers) {
+		return // no change could be committed
+	}
 	leaves := slices.ContainsFunc(all, func(m *membership.Node) bool { return m.Self && m.Leaving })
 	for _, s := range membership.Plan(all) {
 		if leaves && s.Name == l.cfg.Name {
@@ -135,9 +138,14 @@ func (r *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) 
 		return
 	}
 	f, began := r.l.transport.follower(s.ID)
-	m.Up = now.Sub(f.lastResponse) <= cfg.Election
+	// A member that cannot write its log is of no more use than an unreachable one.
+	useful := f.lastResponse
+	if f.condition == Unwritable {
+		useful = f.lastWritable
+	}
+	m.Up = now.Sub(useful) <= cfg.Election
 	m.Ready = m.Up && now.Sub(f.responsiveSince) >= cfg.Stable && f.lastIndex >= r.mark
-	m.Lost = now.Sub(latest(f.lastResponse, latest(began, r.invited[m.Name]))) >= cfg.Away
+	m.Lost = now.Sub(latest(useful, latest(began, r.invited[m.Name]))) >= cfg.Away
 	if m.Leaving {
 		m.Lost, m.Ready = true, false
 		return
@@ -208,13 +216,14 @@ func (r *reconfigurer) apply(s membership.Step) error {
 	})
 }
 
-// responsive reports whether a member has responded within the last election timeout.
+// responsive reports whether a member has responded within the last election timeout, and can
+// write its log.
 func (l *Log) responsive(id raft.ServerID) bool {
 	if string(id) == l.cfg.Name {
 		return true
 	}
 	f, _ := l.transport.follower(id)
-	return time.Since(f.lastResponse) <= l.cfg.Election
+	return time.Since(f.lastResponse) <= l.cfg.Election && f.condition != Unwritable
 }
 
 // quorumResponds reports whether a quorum of the voters among servers is responsive.

@@ -113,7 +113,7 @@ type termStore struct {
 // loop. Raft's deferred calls still reject the current request and complete its shutdown.
 func (s termStore) SetUint64(key []byte, v uint64) error {
 	if !bytes.Equal(key, termKey) {
-		return s.stableStore.SetUint64(key, v)
+		return s.l.withBallast(func() error { return s.stableStore.SetUint64(key, v) })
 	}
 	err := s.setTerm(v)
 	if err != nil && s.l.transport.raft.Load() != nil {
@@ -134,7 +134,12 @@ func (s termStore) setTerm(term uint64) error {
 	}
 	s.l.members.lease.setTerm(term)
 	s.l.term.Store(term)
-	return s.stableStore.SetUint64(termKey, term)
+	return s.l.withBallast(func() error { return s.stableStore.SetUint64(termKey, term) })
+}
+
+// Set implements raft.StableStore.
+func (s termStore) Set(key, v []byte) error {
+	return s.l.withBallast(func() error { return s.stableStore.Set(key, v) })
 }
 
 // termKey is where raft keeps its term in the stable store.

@@ -36,6 +36,9 @@ type transport struct {
 	// onLaterTerm is called when a member responds to a single voter with a later term than the
 	// voter's.
 	onLaterTerm func(term uint64)
+	// condition is Log.Condition, and halted is closed when raft no longer responds.
+	condition func() (Condition, error)
+	halted    <-chan struct{}
 
 	raft atomic.Pointer[raft.Raft] // nil until raft has started
 
@@ -52,6 +55,11 @@ type follower struct {
 	lastResponse    time.Time
 	lastIndex       uint64 // its last log index, as of lastResponse
 	sendingSnapshot uint64 // the index of the snapshot being sent to it, or 0
+
+	// As of its last response to a heartbeat.
+	condition    Condition // empty before the first
+	caughtUp     bool      // one request would bring it up to the commit index
+	lastWritable time.Time // when its condition was last other than Unwritable
 }
 
 // newTransport returns the transport that cfg asks for. Without one, the node has no network.
@@ -61,7 +69,7 @@ func newTransport(cfg *Config, members *configTracker, durable func() uint64, lo
 		maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now(),
 	}
 	t.preVotes, t.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
-	t.onLaterTerm = func(uint64) {}
+	t.onLaterTerm, t.condition = func(uint64) {}, func() (Condition, error) { return Fit, nil }
 	switch {
 	case cfg.Streams != nil:
 		t.layer = newStreamLayer(cfg.Streams, cfg.Name)
@@ -151,7 +159,7 @@ func (t *transport) firstNeeded() uint64 {
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	begun := time.Now()
+	begun, commit := time.Now(), t.quorumIndex()
 	capped := *req // raft reuses req, and a request that has timed out may still refer to it
 	capped.LeaderCommitIndex = min(req.LeaderCommitIndex, t.durable())
 	err := t.Transport.AppendEntries(id, t.address(id, to), &capped, resp)
@@ -165,6 +173,9 @@ func (t *transport) AppendEntries(
 				f.responsiveSince = now
 			}
 			f.lastResponse, f.lastIndex = now, resp.LastLog
+			if isHeartbeat(req) {
+				f.noteHeartbeat(resp, commit, now)
+			}
 		})
 		switch {
 		case resp.Term > req.Term && t.soleVoter():

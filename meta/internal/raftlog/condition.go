@@ -1,0 +1,97 @@
+package raftlog
+
+import (
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Condition says whether a member can do its work. Its values travel between members.
+type Condition string
+
+// The conditions. Only a Fit member is chosen as a successor.
+const (
+	Fit        Condition = "ok"
+	LowOnSpace Condition = "full"       // it writes its log, but its disk is full or nearly so
+	Unwritable Condition = "unwritable" // it has no space for its log, and resumes when it has
+	Diverged   Condition = "diverged"   // see resync.go
+	Stalled    Condition = "stalled"    // see Log.applyFailed
+	Stopped    Condition = "stopped"    // it has halted until it is reopened
+)
+
+// Condition returns this member's condition. The error says why it does not follow the log; it is
+// nil for Fit and LowOnSpace.
+func (l *Log) Condition() (Condition, error) {
+	if err := l.host.Stopped(); err != nil {
+		return Stopped, err
+	}
+	if err := l.stalled.Load(); err != nil {
+		return Stalled, *err
+	}
+	switch {
+	case l.refusedAt.Load() != nil:
+		return Unwritable, errUnwritable
+	case l.diverged.Load():
+		return Diverged, errDiverged
+	case l.nearlyFull.Load():
+		return LowOnSpace, nil
+	}
+	return Fit, nil
+}
+
+// A member that is not Fit tells the leader so in its responses to heartbeats. It puts
+// conditionMark and its condition in place of its address, which raft does not read in a response.
+// Members of release 10a41b0 neither send nor read it, and so count as Fit.
+const conditionMark = "condition:"
+
+// SetHeartbeatHandler implements raft.Transport. It adds this member's condition to the responses.
+func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.Transport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		c, _ := t.condition()
+		if c == Fit {
+			handle(rpc)
+			return
+		}
+		caller, response := rpc.RespChan, make(chan raft.RPCResponse, 1)
+		rpc.RespChan = response
+		handle(rpc)
+		select {
+		case r := <-response:
+			if resp, ok := r.Response.(*raft.AppendEntriesResponse); ok {
+				resp.Addr = []byte(conditionMark + c)
+			}
+			caller <- r
+		case <-t.halted:
+		}
+	})
+}
+
+// isHeartbeat reports whether raft's transport passes a request to the heartbeat handler.
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+}
+
+// noteHeartbeat records what the response to a heartbeat says about a member. commit is the commit
+// index when the heartbeat was sent.
+func (f *follower) noteHeartbeat(resp *raft.AppendEntriesResponse, commit uint64, now time.Time) {
+	f.condition = Fit
+	if c, ok := strings.CutPrefix(string(resp.Addr), conditionMark); ok {
+		f.condition = Condition(c)
+	}
+	if f.condition != Unwritable {
+		f.lastWritable = now
+	}
+	f.caughtUp = resp.LastLog+maxAppend >= commit
+}
+
+// fitSuccessor returns a voter that can take over from this leader at once and is Fit.
+func (l *Log) fitSuccessor() (raft.Server, bool) {
+	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
+		f, _ := l.transport.follower(s.ID)
+		if s.Suffrage == raft.Voter && f.condition == Fit && f.caughtUp && l.responsive(s.ID) {
+			return s, true
+		}
+	}
+	return raft.Server{}, false
+}
