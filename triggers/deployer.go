@@ -431,9 +431,7 @@ func (d *Deployer) propose(ctx context.Context, ops ...fs.Op) error {
 
 func (d *Deployer) record(e Entry) {
 	e.Time = time.Unix(0, d.clock())
-	if err := d.output.Add(e); err != nil {
-		d.log.Warn("cannot write the function log", "err", err)
-	}
+	d.output.addOrWarn(e, d.log)
 	if e.Error != "" {
 		d.log.Warn("trigger "+e.Result, "trigger", e.Trigger, "reason", e.Error)
 	} else {

@@ -41,13 +41,14 @@ func NewJournal(c *client.Client, self fs.Cred, from *Log, log *slog.Logger) *Jo
 // Run copies new entries until ctx is canceled.
 func (j *Journal) Run(ctx context.Context) error {
 	_, at, _ := j.from.inMemory(0, func(*Entry) bool { return false })
+	var failures outage
 	for ctx.Err() == nil {
 		if j.from.Wait(ctx, at) == nil {
 			_ = fs.Sleep(ctx, journalEvery)
 		}
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		var err error
-		if at, err = j.write(last, at); err != nil {
+		if at, err = j.write(last, at); err != nil && failures.begins() {
 			j.log.Warn("cannot write the function logs into the file system; the node's own log has them",
 				"dir", LogDir, "err", err)
 		}

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	iofs "io/fs"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gopkg.in/natefinch/lumberjack.v2"
@@ -60,8 +62,9 @@ type Entry struct {
 // A Log keeps all entries as JSON lines in a file that is rotated by size, and the newest in
 // memory. It is safe for concurrent use.
 type Log struct {
-	file  *lumberjack.Logger
-	stats stats
+	file   *lumberjack.Logger
+	outage outage // of file
+	stats  stats
 
 	mu      sync.Mutex
 	ring    []Entry       // about the newest keepEntries
@@ -124,6 +127,28 @@ func (l *Log) Add(e Entry) error {
 		_, err = l.file.Write(append(line, '\n'))
 	}
 	return err
+}
+
+// addOrWarn is Add for callers that go on if the file cannot be written.
+func (l *Log) addOrWarn(e Entry, log *slog.Logger) {
+	if err := l.Add(e); err != nil && l.outage.begins() {
+		log.Warn("cannot write the function log; entries are kept only in memory until it can be written", "err", err)
+	}
+}
+
+// An outage is a series of failures, such as those of a full disk, of which only the first is
+// logged. It is safe for concurrent use.
+type outage struct{ last atomic.Pointer[time.Time] }
+
+// outageEnd is how long no failure must occur for an outage to end. A success proves nothing: on a
+// full disk, short writes still fit now and then.
+const outageEnd = 10 * time.Minute
+
+// begins records a failure, and reports whether it is the first of an outage.
+func (o *outage) begins() bool {
+	now := time.Now()
+	last := o.last.Swap(&now)
+	return last == nil || now.Sub(*last) > outageEnd
 }
 
 // Pace returns a function's statistics since the node started. ok is false if it was not called.

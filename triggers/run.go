@@ -315,11 +315,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	return again
 }
 
-func (d *Dispatcher) record(e *Entry) {
-	if err := d.o.Output.Add(*e); err != nil {
-		d.o.Log.Warn("cannot write the function log", "err", err)
-	}
-}
+func (d *Dispatcher) record(e *Entry) { d.o.Output.addOrWarn(*e, d.o.Log) }
 
 // eventsOf returns the events that the function receives.
 func eventsOf(call []fs.Invocation) []wake.Event {
