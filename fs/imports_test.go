@@ -39,6 +39,7 @@ var allowed = map[string]string{
 
 	"fs/node":                     "fs/... meta chunks/... mount triggers/...",
 	"fs/node/internal/lifecycle":  "fs fs/client",
+	"fs/node/internal/diagnosis":  "fs/node/admin",
 	"fs/node/internal/health":     "fs fs/node/admin",
 	"fs/node/internal/metrics":    "fs/node/admin ./health",
 	"fs/node/internal/datadir":    "fs fs/disk chunks/segment mount",
@@ -51,7 +52,7 @@ var allowed = map[string]string{
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience meta
-		triggers triggers/script ./datadir ./disks ./functions ./health ./metarouter ./peers ./scrub`,
+		triggers triggers/script ./datadir ./diagnosis ./disks ./functions ./health ./metarouter ./peers ./scrub`,
 
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience",
 	"meta/kv":                  "fs fs/disk/...",

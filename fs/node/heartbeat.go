@@ -21,7 +21,7 @@ func (n *Node) openStripes(ctx context.Context) error {
 	n.group.Go(func(ctx context.Context) {
 		t := time.NewTicker(heartbeatInterval)
 		defer t.Stop()
-		for {
+		for failing := false; ; {
 			select {
 			case <-t.C:
 				err := n.heartbeat(ctx)
@@ -29,9 +29,10 @@ func (n *Node) openStripes(ctx context.Context) error {
 					n.fence.Trip(n.fence.ConfirmRemoval(ctx))
 					return
 				}
-				if err != nil && ctx.Err() == nil {
-					n.log.Warn("cannot send a heartbeat with the status of the disks", "err", err)
+				if err != nil && ctx.Err() == nil && !failing {
+					n.log.Warn("cannot send a heartbeat with the status of the disks; retrying every second", "err", err)
 				}
+				failing = err != nil
 			case <-ctx.Done():
 				return
 			}
@@ -59,8 +60,12 @@ func (n *Node) heartbeat(ctx context.Context) error {
 	}
 	nodes := n.trust.Nodes()
 	n.router.SetNodes(nodes)
+	n.api.ObserveNodes(nodes, time.Unix(0, n.clock()))
 	n.tracker.Update(nodes, &m, n.functions.LeaderSince())
 	st, err := n.meta.Status()
+	if err != nil && n.router.Others() { // the node goes on serving without its replica
+		st, err = n.session.Status(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@
 //	api         handlers of the admin API (package admin has the types and a client)
 //	backup      copies of the metadata on the data disks; restore and recover
 //	datadir     node.json, the identity of disks, the lock of the data directory
+//	diagnosis   whether the cluster is healthy, and what to do if not
 //	disks       chunk servers; missing and replaced disks
 //	fencing     exclusion of stale, removed and cloned nodes
 //	functions   the dispatcher on the leader; calls on other nodes
@@ -113,9 +114,10 @@ func newNode(cfg Config, env environment, log *slog.Logger) *Node {
 		MountPoint: cfg.Mount,
 		Ping:       func(ctx context.Context) error { _, err := n.session.Status(ctx); return err },
 		ReplicaErr: func() error { return n.meta.Stopped() },
+		Following:  func() error { _, err := n.meta.Condition(); return err },
 	})
 	n.metrics = metrics.New(metrics.Source{
-		Health: n.health, Status: n.api.Status, Leading: n.functions.Leading, Functions: n.api.Functions,
+		Health: n.health, Status: n.api.Figures, Leading: n.functions.Leading, Functions: n.api.Functions,
 		DataDeleted: func() bool { return datadir.Deleted(cfg.Data) },
 		CopyAge:     func() time.Duration { return n.copier.Age() },
 		Scrub:       func() (uint64, uint64) { return n.scrubber.Findings() },

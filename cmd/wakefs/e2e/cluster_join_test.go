@@ -52,10 +52,7 @@ func (n *testNode) nodes() map[string]admin.Node {
 func (n *testNode) spread(nodes int) {
 	n.t.Helper()
 	n.eventually("every stripe bears the loss of a node", func() error {
-		var st admin.Status
-		if err := json.Unmarshal([]byte(n.ok("status", "--json")), &st); err != nil {
-			return err
-		}
+		st := n.status()
 		if got := len(n.nodes()); got != nodes {
 			return fmt.Errorf("%d nodes", got)
 		}

@@ -147,7 +147,7 @@ func TestRestoredFromBefore(t *testing.T) {
 	}
 	a.eventually("each node has part of every file", func() error {
 		var st admin.Status
-		if err := json.Unmarshal([]byte(a.ok("status", "--json")), &st); err != nil {
+		if err := json.Unmarshal([]byte(a.printedStatus("--json")), &st); err != nil {
 			return err
 		}
 		if len(st.Disks) != len(disks) || st.Disks[0].Shards+st.Disks[1].Shards+st.Disks[2].Shards > uint64(len(files)) {

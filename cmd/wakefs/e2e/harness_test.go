@@ -311,10 +311,25 @@ func (n *testNode) waiting() []admin.Invocation {
 // status returns the node's status.
 func (n *testNode) status() (st admin.Status) {
 	n.t.Helper()
-	if err := json.Unmarshal([]byte(n.ok("status", "--json")), &st); err != nil {
+	if err := json.Unmarshal([]byte(n.printedStatus("--json")), &st); err != nil {
 		n.t.Fatal(err)
 	}
 	return st
+}
+
+// printedStatus returns what `wakefs status` prints once there is a leader.
+func (n *testNode) printedStatus(flags ...string) (out string) {
+	n.t.Helper()
+	n.eventually("the node has a leader", func() error {
+		stdout, stderr, code := n.run(append([]string{"status"}, flags...)...)
+		if out = stdout; strings.Contains(stderr, "no leader responds") && code == exitNoNode {
+			return errors.New(out)
+		} else if code != exitOK {
+			n.t.Fatalf("wakefs status: exit %d\n%s%s", code, out, stderr)
+		}
+		return nil
+	})
+	return out
 }
 
 // triggers returns the functions by name. It calls the admin socket directly, because tests poll it

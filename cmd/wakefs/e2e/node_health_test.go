@@ -81,26 +81,17 @@ func TestHealth(t *testing.T) {
 		!strings.Contains(stderr, "not ready: metadata: ") {
 		t.Errorf("status --ready: exit %d, %s", code, stderr)
 	}
-	status, output := wakefsCommand(t.Context(), "status", "--data", b.data), &logBuffer{}
-	status.Stderr = output
-	if err := status.Start(); err != nil {
-		t.Fatal(err)
+	if out, _, code := b.run("status"); code != exitNoNode ||
+		!strings.HasPrefix(out, "NOT HEALTHY: there is no quorum without node ") || !strings.Contains(firstLine(out), at) {
+		t.Errorf("status without a leader: exit %d\n%s", code, out)
 	}
-	b.eventually("status says what it waits for", func() error {
-		if !strings.Contains(output.String(), "waiting because the node is not ready: metadata: ") {
-			return errors.New(output.String())
-		}
-		return nil
-	})
 	if code, body := b.get("/metrics"); code != http.StatusOK || !strings.Contains(body, "\nwakefs_ready 0\n") {
 		t.Errorf("the metrics of a node that is not ready: %d %s", code, body)
 	}
 	if err := a.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	if err := status.Wait(); err != nil {
-		t.Errorf("status, when there is a leader again: %v %s", err, output)
-	}
+	b.awaitHealthy()
 	b.eventually("it is ready again", ready)
 	b.stop()
 	a.stop()

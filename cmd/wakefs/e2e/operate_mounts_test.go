@@ -56,7 +56,7 @@ func TestMountsAreSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	is(admin.MountSilent)
-	if out := b.ok("status"); !regexp.MustCompile(regexp.QuoteMeta(m.mnt) + " +SILENT for ").MatchString(out) {
+	if out := b.printedStatus(); !regexp.MustCompile(regexp.QuoteMeta(m.mnt) + " +SILENT for ").MatchString(out) {
 		t.Errorf("the status does not show it:\n%s", out)
 	}
 	if err := m.cmd.Process.Signal(syscall.SIGCONT); err != nil {

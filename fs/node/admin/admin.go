@@ -14,8 +14,16 @@ import (
 
 // The requests and responses. Each comment names the call that uses the type.
 type (
-	// Status is the response to "status".
+	// Status is the response to "status". If no leader responds, Leader is empty, and the figures
+	// of the cluster are zero.
 	Status struct {
+		// Healthy says that there are no Problems. A node of release 10a41b0 reports neither.
+		Healthy  bool          `json:"healthy"`
+		Problems List[Problem] `json:"problems"` // worst first
+		// Nodes is like the response to "node.list", but Left covers only the first few thousand
+		// stripes.
+		Nodes List[Node] `json:"nodes"`
+
 		Version  string        `json:"version"`
 		Uptime   time.Duration `json:"uptime_ns"`
 		Mount    string        `json:"mount,omitempty"`

@@ -7,7 +7,7 @@ type (
 		Ready  bool        `json:"ready"`
 		Checks List[Check] `json:"checks"`
 	}
-	// Check is the result for one part: node, metadata or mount.
+	// Check is the result for one part: node, metadata, mount or replica.
 	Check struct {
 		Name   string `json:"name"`
 		OK     bool   `json:"ok"`

@@ -30,14 +30,19 @@ func (l List[T]) MarshalJSON() ([]byte, error) {
 // MarshalJSON implements json.Marshaler.
 func (s Status) MarshalJSON() ([]byte, error) {
 	type old Status
+	healthy := &s.Healthy
+	if !s.Healthy && len(s.Problems) == 0 {
+		healthy = nil // an older node has not said
+	}
 	return json.Marshal(struct {
+		Healthy *bool `json:"healthy,omitempty"`
 		old
 		Uptime   float64 `json:"uptime_seconds"`
 		Used     uint64  `json:"used_bytes"`
 		Capacity uint64  `json:"capacity_bytes"`
 		Free     uint64  `json:"free_bytes"`
 		RSS      uint64  `json:"rss_bytes"`
-	}{old(s), s.Uptime.Seconds(), s.Used, s.Capacity, s.Free, s.RSS})
+	}{healthy, old(s), s.Uptime.Seconds(), s.Used, s.Capacity, s.Free, s.RSS})
 }
 
 // MarshalJSON implements json.Marshaler.

@@ -62,6 +62,11 @@ func outputs() map[string]any {
 	}
 	return map[string]any{
 		"status": Status{
+			Problems: List[Problem]{{
+				Kind: ProblemUnreachable, Node: "7be2f0a1", What: "node box2 (10.0.0.2:7400) is unreachable",
+				Advice: "it is drained, so run `wakefs node remove 7be2f0a1`", Command: "wakefs node remove 7be2f0a1",
+			}},
+			Nodes:   List[Node]{{ID: "7be2f0a1", Name: "box2", State: NodeDrained, Metadata: MetaNone, Unresponsive: true}},
 			Version: "0.1.0", Uptime: 90 * time.Second, Mount: "/mnt/wakefs", Leader: "1", Term: 2, Applied: 300,
 			Inodes: 40, Used: 5000, Capacity: 90000, Free: 80000, Stripes: 6,
 			Data: DataDir{Path: "/srv/wakefs", Free: 60000, Low: true},
@@ -102,6 +107,7 @@ func outputs() map[string]any {
 		"node-list": List[Node]{{
 			ID: "0c4a11d2", Name: "box1", Addr: "10.0.0.1:7400", State: NodeDraining, Disks: 2, Failed: 1,
 			Capacity: 90000, Free: 80000, Stored: 5000, Score: 88, Left: 6, Metadata: MetaLeads, Running: 3,
+			Full: 1, Replica: ReplicaOK,
 		}},
 		"explain": List[Explained]{{
 			ID: 4, Node: "box1", NodeID: "0c4a11d2", State: DiskFailed, Failed: "input/output error",

@@ -3,7 +3,8 @@ package admin
 // The states of a node.
 const (
 	NodeOK       = "ok"
-	NodeFailing  = "failing"  // some of its disks are unusable
+	NodeFailing  = "failing"  // some of its disks are unusable, or its replica is
+	NodeFull     = "full"     // one of its disks is full, or that of its data directory
 	NodeAway     = "away"     // none of its disks is reachable
 	NodeDraining = "draining" // its shards are moving to other nodes
 	NodeDrained  = "drained"  // no stripe needs it any more
@@ -16,6 +17,16 @@ const (
 	MetaCopy  = "copy"  // non-voter: can replace a voter
 	MetaNone  = "none"
 	MetaFar   = "far" // has no replica and will not be given one
+)
+
+// The states of a node's replica of the metadata.
+const (
+	ReplicaOK         = "ok"
+	ReplicaFull       = "full"       // it works, but its disk is full or nearly so
+	ReplicaUnwritable = "unwritable" // it has no space for its log, and resumes when it has
+	ReplicaDiverged   = "diverged"   // it differs from the others, and is being replaced
+	ReplicaStalled    = "stalled"    // it votes, but cannot apply the entries of a newer release
+	ReplicaStopped    = "stopped"    // it has failed until the node is restarted
 )
 
 type (
@@ -34,6 +45,13 @@ type (
 		Left     uint64  `json:"left_stripes"` // stripes that still have shards on a draining node
 		Metadata string  `json:"metadata"`     // raft role: leads, votes, copy, none or far
 		Running  int     `json:"running"`      // function calls
+
+		Full int `json:"full_disks"`
+		// Replica is one of the Replica constants, or empty if the node has not said.
+		Replica string `json:"replica,omitempty"`
+		// Unresponsive says that the node did not respond when it was asked just now. State follows
+		// the leader's view, which takes ten seconds to change.
+		Unresponsive bool `json:"unresponsive,omitempty"`
 	}
 	// NodeRequest is the request of "node.drain", "node.far" and "node.remove".
 	NodeRequest struct {

@@ -17,7 +17,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is running but not ready"
-          description: It has no leader, its mount hangs, or it is still starting. /readyz at the same address gives the reason.
+          description: It has no leader, its mount hangs, it cannot write its raft log, or it is still starting. /readyz at the same address gives the reason.
           runbook: docs/OPERATING.md#health-checks
       - alert: WakefsFull
         expr: min(wakefs_free_bytes) < 1e9
@@ -64,7 +64,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The data directory of {{ $labels.instance }} has {{ $value | humanize1024 }}B left
-          description: Below 64 MiB no files can be created while this node is the leader, even if the data disks have space.
+          description: Below 64 MiB it hands the leadership to a voter with more room. If there is none, no files can be created, even if the data disks have space.
           runbook: docs/TROUBLESHOOTING.md#errors-that-programs-get
       - alert: WakefsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(wakefs_mount_request_seconds_bucket{op="flush"}[5m]))) > 1

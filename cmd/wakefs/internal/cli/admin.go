@@ -76,3 +76,11 @@ func explainUnavailable(err error) error {
 	}
 	return &exitError{exitNoNode, fmt.Errorf("the node on %s does not respond: %w; %s", dataDir, err, howToStart(dataDir))}
 }
+
+// commandLine returns a command that a user can paste, and that reaches the same node as this one.
+func commandLine(args ...string) string {
+	if dataFlag != nil && dataFlag.Changed {
+		args = append(args, "--data", dataDir)
+	}
+	return admin.CommandLine(args...)
+}

@@ -28,28 +28,23 @@ func newNodes() *cobra.Command {
 	return cmd
 }
 
-func printNodes(out io.Writer, list []admin.Node) error {
+func printNodes(out io.Writer, list []admin.Node) error { return printNodeTable(out, list, true) }
+
+// printNodeTable prints the nodes. Without a leader, the figures of their disks are not known.
+func printNodeTable(out io.Writer, list []admin.Node, known bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tID\tADDRESS\tSCORE\tFREE\tDATA\tDISKS\tMETADATA\tSTATE")
 	voters, alone := 0, (*admin.Node)(nil)
 	for i := range list {
 		n := &list[i]
-		addr := n.Addr
-		if addr == "" {
-			addr = "-"
-		}
-		state := n.State
-		switch {
-		case n.State == admin.NodeDraining:
-			state = fmt.Sprintf("draining: %s left", plural(int(n.Left), "stripe", "stripes"))
-		case n.State == admin.NodeFailing:
-			state = fmt.Sprintf("%d of %d disks cannot be used", n.Failed, n.Disks)
-		}
 		if n.Metadata == admin.MetaLeads || n.Metadata == admin.MetaVotes {
 			voters, alone = voters+1, n
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%d\t%s\t%s\n",
-			n.Name, n.ID, addr, n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks, n.Metadata, state)
+		figures := "-\t-\t-\t-"
+		if known {
+			figures = fmt.Sprintf("%.0f\t%s\t%s\t%d", n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.ID, cmp.Or(n.Addr, "-"), figures, n.Metadata, nodeState(n))
 	}
 	if err := w.Flush(); err != nil || voters != 1 || len(list) == 1 {
 		return err
@@ -58,22 +53,63 @@ func printNodes(out io.Writer, list []admin.Node) error {
 	return nil
 }
 
+// replicaStates describes the states of a replica that are faults.
+var replicaStates = map[string]string{
+	admin.ReplicaFull:       "its metadata disk is full",
+	admin.ReplicaUnwritable: "cannot write its raft log",
+	admin.ReplicaDiverged:   "its metadata is being replaced",
+	admin.ReplicaStalled:    "needs an upgrade",
+	admin.ReplicaStopped:    "its metadata has stopped",
+}
+
+// nodeState describes a node's state, with all its faults.
+func nodeState(n *admin.Node) string {
+	var parts []string
+	switch n.State {
+	case admin.NodeOK, admin.NodeFailing, admin.NodeFull:
+	case admin.NodeDraining:
+		parts = append(parts, fmt.Sprintf("draining: %s left", plural(int(n.Left), "stripe", "stripes")))
+		if n.Left == 0 { // a status does not count them all
+			parts[0] = n.State
+		}
+	default:
+		parts = append(parts, n.State)
+	}
+	if n.Unresponsive && n.State != admin.NodeAway {
+		parts = append(parts, "does not respond")
+	}
+	// An older node does not say whether it responds.
+	if n.Failed > 0 && !n.Unresponsive && (n.State != admin.NodeAway || n.Replica != "") {
+		parts = append(parts, fmt.Sprintf("%d of %d disks cannot be used", n.Failed, n.Disks))
+	}
+	if n.Full > 0 {
+		parts = append(parts, fmt.Sprintf("%d of %d disks full", n.Full, n.Disks))
+	}
+	if fault := replicaStates[n.Replica]; fault != "" {
+		parts = append(parts, fault)
+	}
+	return cmp.Or(strings.Join(parts, "; "), n.State)
+}
+
 // minVoters is the smallest number of voters that keeps a quorum when one fails.
 const minVoters = 3
 
 // wouldHelp explains what a cluster with a single voter needs to survive the loss of any node.
 func wouldHelp(list []admin.Node) string {
 	var far []string
+	var farID string
 	for i := range list {
 		if list[i].Metadata == admin.MetaFar {
 			far = append(far, displayName(&list[i], list))
+			farID = cmp.Or(farID, list[i].ID)
 		}
 	}
 	switch {
 	case len(list)-len(far) >= minVoters:
 		return "The others become voters after ten seconds in the cluster; then any one node may fail."
 	case len(list) >= minVoters:
-		return fmt.Sprintf("Surviving a failure takes three voters, and %s cannot vote: add a node, or run `wakefs node far --undo %s`.", strings.Join(far, ", "), far[0])
+		return fmt.Sprintf("Surviving a failure takes three voters, and %s cannot vote: add a node, or run `%s`.",
+			strings.Join(far, ", "), commandLine("node", "far", "--undo", farID))
 	}
 	return "With three nodes, any one may fail."
 }
@@ -144,7 +180,7 @@ waiting, but not the drain.`,
 func awaitDrained(ctx context.Context, n admin.Node, out io.Writer) error {
 	for last := uint64(0); ; {
 		if n.State != admin.NodeDraining {
-			fmt.Fprintf(out, "%s is %s; `wakefs node remove %s` removes it\n", n.Name, n.State, n.ID)
+			fmt.Fprintf(out, "%s is %s; `%s` removes it\n", n.Name, n.State, commandLine("node", "remove", n.ID))
 			return nil
 		}
 		if n.Left != last {
@@ -152,7 +188,8 @@ func awaitDrained(ctx context.Context, n admin.Node, out io.Writer) error {
 			last = n.Left
 		}
 		if err := fs.Sleep(ctx, drainEvery); err != nil {
-			return fmt.Errorf("%s is still being drained; `wakefs node drain --undo %s` cancels that", n.Name, n.ID)
+			return fmt.Errorf("%s is still being drained; `%s` cancels that", n.Name,
+				commandLine("node", "drain", "--undo", n.ID))
 		}
 		list, err := call[[]admin.Node](ctx, "node.list", nil)
 		if err != nil {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -17,13 +18,13 @@ func TestNodeListWarnsOfSingleVoter(t *testing.T) {
 		{"leads", ""},
 		{"leads copy", "a must not fail: it is the only voter. With three nodes, any one may fail."},
 		{"leads copy copy", "The others become voters"},
-		{"leads copy far", "and c cannot vote: add a node, or run `wakefs node far --undo c`"},
+		{"leads copy far", "and c cannot vote: add a node, or run `wakefs node far --undo id2`"},
 		{"far leads copy far", "and a, d cannot"},
 		{"leads votes votes far", ""},
 	} {
 		var list []admin.Node
 		for i, part := range strings.Fields(c.metadata) {
-			list = append(list, admin.Node{ID: part, Name: string(rune('a' + i)), Metadata: part})
+			list = append(list, admin.Node{ID: fmt.Sprint("id", i), Name: string(rune('a' + i)), Metadata: part})
 		}
 		var out bytes.Buffer
 		if err := printNodes(&out, list); err != nil {

@@ -3,9 +3,11 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -22,8 +24,11 @@ func newStatus() *cobra.Command {
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show how the node is doing: metadata, disks, functions",
-		Args:  args(cobra.NoArgs),
+		Short: "Show whether the cluster is healthy, and how this node is doing",
+		Long: `Show whether the cluster is healthy, and how this node is doing. The first line is "healthy", or
+the worst problem and what to do about it. The exit code is 3 if the node has no leader or is not
+running, and otherwise 0 even if there are problems; --json has them as "healthy" and "problems".`,
+		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every < 0 {
 				return usagef("--watch=%v: need a time such as 5s", every)
@@ -39,10 +44,15 @@ func newStatus() *cobra.Command {
 					return nil // ^C is the normal way to stop
 				}
 				if err != nil {
+					return explainNoStatus(cmd.Context(), cmd.OutOrStdout(), err, asJSON)
+				}
+				if err := showStatus(cmd.OutOrStdout(), &st, asJSON, every > 0); err != nil {
 					return err
 				}
-				if err := showStatus(cmd.OutOrStdout(), &st, asJSON, every > 0); err != nil || every == 0 {
-					return err
+				if every == 0 && noLeader(&st) {
+					return &exitError{exitNoNode, errors.New("not ready: no leader responds")}
+				} else if every == 0 {
+					return nil
 				}
 				if fs.Sleep(cmd.Context(), every) != nil {
 					return nil
@@ -73,11 +83,27 @@ func notReady(h *admin.Health) error {
 	return &exitError{exitNoNode, fmt.Errorf("not ready: %s: %s", why.Name, why.Reason)}
 }
 
-// explainWait prints why the node is not ready if a request takes more than a second, as it does
-// without a leader. The returned function cancels that.
+// explainNoStatus prints the first line for a node that runs but has no status, because it is
+// starting. It returns err.
+func explainNoStatus(ctx context.Context, out io.Writer, err error, asJSON bool) error {
+	if asJSON || fs.KindOf(err) != fs.KindUnavailable {
+		return err
+	}
+	if h, failed := health(ctx); failed == nil && !h.Ready {
+		fmt.Fprintf(printable(out), "%s%s; check that the other nodes run, and see this node's log\n",
+			notHealthy, h.Checks[len(h.Checks)-1].Reason)
+	}
+	return err
+}
+
+// olderNodeWait is longer than a current node waits for a leader before it returns a status.
+const olderNodeWait = 5 * time.Second
+
+// explainWait prints why the node is not ready if a request takes long, as it does on a node of
+// release 10a41b0 without a leader. The returned function cancels that.
 func explainWait(ctx context.Context, out io.Writer) func() {
 	ctx, cancel := context.WithCancel(ctx)
-	t := time.AfterFunc(time.Second, func() {
+	t := time.AfterFunc(olderNodeWait, func() {
 		if h, err := health(ctx); err == nil && !h.Ready {
 			fmt.Fprintf(out, "waiting because the node is %v\n", notReady(&h))
 		}
@@ -117,14 +143,49 @@ func showStatus(out io.Writer, st *admin.Status, asJSON, again bool) error {
 	return printStatus(out, st)
 }
 
-// failedDisks counts the unusable disks.
-func failedDisks(st *admin.Status) (n int) {
-	for _, d := range st.Disks {
-		if d.Failed != "" {
-			n++
+// noLeader reports whether a status lacks the figures of the cluster.
+func noLeader(st *admin.Status) bool {
+	return len(st.Problems) > 0 && st.Problems[0].Kind == admin.ProblemNoLeader
+}
+
+const notHealthy = "NOT HEALTHY: "
+
+// printVerdict prints "healthy", or the problems, one on each line.
+func printVerdict(out io.Writer, st *admin.Status) {
+	switch {
+	case st.Healthy:
+		fmt.Fprintln(out, "healthy")
+	case len(st.Problems) == 0:
+		fmt.Fprintf(out, "health unknown: the node runs an older release; upgrade it, or see `%s`\n",
+			commandLine("node", "list"))
+	default:
+		fmt.Fprintf(out, "%s%v\n", notHealthy, st.Problems[0])
+		for _, p := range st.Problems[1:] {
+			fmt.Fprintf(out, "also: %v\n", p)
 		}
 	}
-	return n
+	fmt.Fprintln(out)
+}
+
+// countDisks counts the disks of the cluster, or of the node if it lists no nodes.
+func countDisks(st *admin.Status) (unusable, all int) {
+	for i := range st.Nodes {
+		n := &st.Nodes[i]
+		if all += n.Disks; n.Unresponsive {
+			unusable += n.Disks
+		} else {
+			unusable += n.Failed
+		}
+	}
+	if all > 0 {
+		return unusable, all
+	}
+	for _, d := range st.Disks {
+		if d.Failed != "" {
+			unusable++
+		}
+	}
+	return unusable, len(st.Disks)
 }
 
 // fullBelow is the free space, in bytes, below which a disk is full: the size of the largest shard.
@@ -134,55 +195,44 @@ const fullBelow = 4 << 20
 const slowWrite = 0.25
 
 func printStatus(out io.Writer, st *admin.Status) error {
+	out = printable(out)
+	printVerdict(out, st)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "wakefs %s, up %s, %s of memory\n", st.Version, st.Uptime.Round(time.Second), humanize.IBytes(st.RSS))
 	if st.Mount != "" {
 		fmt.Fprintf(w, "mount\t%s\n", st.Mount)
 	}
-	leader := st.Leader
-	if leader == "" {
-		leader = "none: no changes are possible"
+	if st.Leader == "" {
+		fmt.Fprintln(w, "metadata\tno leader: no changes are possible")
+	} else {
+		fmt.Fprintf(w, "metadata\tleader %s, term %d, %s Txs applied\n", leaderName(st), st.Term,
+			humanize.Comma(int64(st.Applied)))
 	}
-	fmt.Fprintf(w, "metadata\tleader %s, term %d, %s Txs applied\n", leader, st.Term, humanize.Comma(int64(st.Applied)))
 	if st.Data.Path != "" { // older nodes do not report it
 		full := ""
-		if st.Data.Low {
+		if st.Data.Low && len(st.Nodes) > 1 {
+			full = ": FULL or nearly so; free some space there"
+		} else if st.Data.Low {
 			full = ": FULL, new files are refused or soon will be; free some space there"
 		} else if st.Data.Flush >= slowWrite {
 			full = fmt.Sprintf(": SLOW, each close waits %.1f s for this disk", st.Data.Flush)
 		}
 		fmt.Fprintf(w, "data\t%s, %s free%s\n", st.Data.Path, humanize.IBytes(st.Data.Free), full)
 	}
-	writable := ""
-	if !st.Writable() && st.Free >= fullBelow {
-		writable = "; NO NEW DATA can be stored: too few disks are available"
+	if !noLeader(st) {
+		printFiles(w, st)
 	}
-	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n",
-		humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
-	health := "all healthy"
-	if rest := st.Degraded - min(st.Lost, st.Degraded); rest > 0 {
-		health = fmt.Sprintf("%s are missing shards and being rebuilt", humanize.Comma(int64(rest)))
-		if st.RepairLeft > 0 {
-			health += fmt.Sprintf(", about %v left", time.Duration(st.RepairLeft*float64(time.Second)))
-		}
-	}
-	if n := failedDisks(st); n > 0 {
-		health = fmt.Sprintf("%d of their %d disks cannot be used now", n, len(st.Disks))
-	}
-	if st.Unreadable > st.Lost {
-		health += fmt.Sprintf("; %s CANNOT BE READ until more disks are back", humanize.Comma(int64(st.Unreadable-st.Lost)))
-	}
-	if st.Lost > 0 {
-		health = strings.Replace(health, "all healthy", "all others healthy",
-			1) + fmt.Sprintf(", %s LOST: `wakefs fsck` names their files", humanize.Comma(int64(st.Lost)))
-	}
-	fmt.Fprintf(w, "stripes\t%s, %s; %s repaired, %s compacted since the start\n", humanize.Comma(int64(st.Stripes)), health,
-		humanize.Comma(int64(st.Repaired)), humanize.Comma(int64(st.Compacted)))
 	fmt.Fprintf(w, "functions\t%d running; sandbox: %s\n", st.Running, strings.Join(st.Sandbox, ", "))
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	fmt.Fprintln(out)
+	if len(st.Nodes) > 1 {
+		if err := printNodeTable(out, st.Nodes, !noLeader(st)); err != nil {
+			return err
+		}
+		fmt.Fprintln(out)
+	}
 	w = tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "DISK\tSCORE\tFREE\tSHARDS\tDATA\tWRITE\tSTATE\tPATH")
 	for _, d := range st.Disks {
@@ -193,7 +243,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		case d.Free < fullBelow:
 			state = "FULL: gets no new data"
 		case d.Latency >= slowWrite:
-			state = fmt.Sprintf("SLOW: see `wakefs explain %d`", d.ID)
+			state = fmt.Sprintf("SLOW: see `%s`", commandLine("explain", fmt.Sprint(d.ID)))
 		}
 		fmt.Fprintf(w, "%d\t%.0f\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n",
 			d.ID, d.Score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)), humanize.IBytes(d.Live),
@@ -206,6 +256,46 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		}
 	}
 	return w.Flush()
+}
+
+// leaderName returns the leader as the table of nodes shows it. Status.Leader is its name in raft.
+func leaderName(st *admin.Status) string {
+	if i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.Metadata == admin.MetaLeads }); i >= 0 {
+		return displayName(&st.Nodes[i], st.Nodes)
+	}
+	return st.Leader
+}
+
+// printFiles prints the lines about files and stripes.
+func printFiles(w io.Writer, st *admin.Status) {
+	writable := ""
+	if !st.Writable() && st.Free >= fullBelow {
+		writable = "; NO NEW DATA can be stored: too few disks are available"
+	}
+	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n",
+		humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
+	health := "all healthy"
+	if slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind == admin.ProblemNoRedundancy }) {
+		health = "some without redundancy"
+	}
+	if rest := st.Degraded - min(st.Lost, st.Degraded); rest > 0 {
+		health = fmt.Sprintf("%s are missing shards and being rebuilt", humanize.Comma(int64(rest)))
+		if st.RepairLeft > 0 {
+			health += fmt.Sprintf(", about %v left", time.Duration(st.RepairLeft*float64(time.Second)))
+		}
+	}
+	if n, all := countDisks(st); n > 0 {
+		health = fmt.Sprintf("%d of their %d disks cannot be used now", n, all)
+	}
+	if st.Unreadable > st.Lost {
+		health += fmt.Sprintf("; %s CANNOT BE READ until more disks are back", humanize.Comma(int64(st.Unreadable-st.Lost)))
+	}
+	if st.Lost > 0 {
+		health = strings.Replace(health, "all healthy", "all others healthy",
+			1) + fmt.Sprintf(", %s LOST: `%s` names their files", humanize.Comma(int64(st.Lost)), commandLine("fsck"))
+	}
+	fmt.Fprintf(w, "stripes\t%s, %s; %s repaired, %s compacted since the start\n", humanize.Comma(int64(st.Stripes)), health,
+		humanize.Comma(int64(st.Repaired)), humanize.Comma(int64(st.Compacted)))
 }
 
 // mountState describes a mount's state and its effect on other mounts.

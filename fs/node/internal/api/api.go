@@ -6,13 +6,14 @@
 // steps: Register adds the routes, and Bind supplies the parts before the node is marked as
 // started. Calls about functions and nodes are forwarded to the leader (forward.go).
 //
-// Handlers keep no state between calls and take no locks. To add a call, write a method of its
-// group and add a route in api.go; package wire decides which roles may make it.
+// Handlers keep no state between calls. To add a call, write a method of its group and add a route
+// in api.go; package wire decides which roles may make it.
 package api
 
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -37,6 +38,8 @@ type Server struct {
 	mounts   mountHandlers
 	nodes    nodeHandlers
 	peer     peerHandlers
+	removals removals
+	reporter reporter
 	secrets  secretHandlers
 	status   statusHandlers
 	tokens   tokenHandlers
@@ -46,8 +49,8 @@ type Server struct {
 
 var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is starting; try again")
 
-// Register adds the routes to w. Until h reports that the node has started, only the health and
-// the replica's position, which applied returns, are served; other calls fail with
+// Register adds the routes to w. Until h reports that the node has started, only the health, the
+// report and the replica's position, which applied returns, are served; other calls fail with
 // KindUnavailable.
 func (s *Server) Register(w *wire.Server, h *health.Checker, process string, applied func() uint64) {
 	w.Handle(peers.HealthCall, jsonCall(func(ctx context.Context, _ struct{}) (admin.Health, error) {
@@ -55,6 +58,12 @@ func (s *Server) Register(w *wire.Server, h *health.Checker, process string, app
 	}))
 	w.Handle(peers.PositionCall, jsonCall(func(context.Context, struct{}) (peers.Position, error) {
 		return peers.Position{Process: process, Applied: applied()}, nil
+	}))
+	w.Handle(reportCall, jsonCall(func(context.Context, struct{}) (report, error) {
+		if !h.Started() {
+			return report{Starting: true}, nil
+		}
+		return s.reporter.own(), nil
 	}))
 	for name, f := range s.calls() {
 		w.Handle(name, func(ctx context.Context, req []byte) ([]byte, error) {
@@ -122,10 +131,23 @@ func (s *Server) streams() map[string]stream {
 	}
 }
 
-// Status returns the response to the call "status". Bind must have been called.
+// Status is like the call "status", but waits for a leader. Bind must have been called.
 func (s *Server) Status(ctx context.Context) (admin.Status, error) {
-	return s.status.status(ctx, struct{}{})
+	for {
+		if _, err := s.status.session.Status(ctx); err != nil {
+			return admin.Status{}, err
+		}
+		if st, err := s.status.status(ctx, struct{}{}); err != nil || st.Leader != "" {
+			return st, err
+		}
+	}
 }
+
+// Figures is like Status, but leaves out the nodes and the problems, and so asks only the leader.
+func (s *Server) Figures(ctx context.Context) (admin.Status, error) { return s.status.figures(ctx) }
+
+// ObserveNodes records the current nodes, and so notices removals. now is the node's clock.
+func (s *Server) ObserveNodes(nodes []fs.Member, now time.Time) { s.removals.observe(nodes, now) }
 
 // Functions returns the state of every function. It may be called only on the leader.
 func (s *Server) Functions(ctx context.Context) ([]admin.Function, error) {

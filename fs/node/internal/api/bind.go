@@ -50,17 +50,19 @@ func (s *Server) Bind(p Parts) {
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
-	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward}
+	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
 	s.nodes = nodeHandlers{
-		session: p.Session, meta: p.Meta, servers: p.Servers, trust: p.Trust, peers: p.Peers,
+		session: p.Session, meta: p.Meta, servers: p.Servers, trust: p.Trust, peers: p.Peers, reporter: &s.reporter,
 		dispatcher: p.Functions.Dispatcher, clock: p.Clock,
 	}
+	s.reporter = reporter{data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,
 		session: p.Session, flushTime: p.Meta.FlushTime, disks: p.Servers.Local, janitor: p.Janitor,
-		repair: p.Repair, mounts: &s.mounts, running: p.Functions.Running, sandbox: p.Sandbox,
+		repair: p.Repair, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
+		running: p.Functions.Running, sandbox: p.Sandbox,
 	}
 	s.tokens = tokenHandlers{trust: p.Trust}
 	s.triggers = triggerHandlers{

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 
@@ -22,59 +23,75 @@ type nodeHandlers struct {
 	servers    fs.Servers
 	trust      *trust.Authority
 	peers      *peers.Set
+	reporter   *reporter
 	dispatcher func() *triggers.Dispatcher
 	clock      func() int64
 }
 
 func (h *nodeHandlers) nodeList(ctx context.Context, _ struct{}) ([]admin.Node, error) {
-	return h.nodes(ctx)
+	reports := h.reporter.collect(ctx)
+	list, err := h.nodes(ctx)
+	addReports(list, reports)
+	return list, err
 }
 
-// nodes returns all nodes, sorted by name.
+// nodes returns all nodes as the leader sees them, sorted by name.
 func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 	m, err := h.session.ClusterMap(ctx)
 	if err != nil {
 		return nil, err
 	}
+	list, err := h.rows(ctx, &m, rolesOf(h.meta), math.MaxInt)
+	running := h.dispatcher().Running()
+	for i := range list {
+		list[i].Running = running[list[i].ID]
+	}
+	return list, err
+}
+
+// memberRows returns a row for each node among members, without what its disks add.
+func memberRows(members []fs.Member, roles map[string]string) (list []admin.Node) {
+	for _, o := range members {
+		if o.Role != fs.NodeMember || o.Joined == 0 {
+			continue
+		}
+		role := cmp.Or(roles[o.Meta], admin.MetaNone)
+		if o.Far && role != admin.MetaLeads && role != admin.MetaVotes {
+			role = admin.MetaFar
+		}
+		list = append(list, admin.Node{ID: o.ID, Name: o.Name, Addr: o.Addr, State: admin.NodeOK, Score: 100, Metadata: role})
+	}
+	return list
+}
+
+func sortNodes(list []admin.Node) {
+	slices.SortFunc(list, func(a, b admin.Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
+}
+
+// fullBelow is the free space, in bytes, below which a disk is full: the size of the largest shard.
+const fullBelow = 4 << 20
+
+// rows returns all nodes, sorted by name. To follow drains, it examines up to limit stripes. It may
+// run on any node.
+func (h *nodeHandlers) rows(ctx context.Context, m *fs.ClusterMap, roles map[string]string, limit int) ([]admin.Node, error) {
 	members, err := h.session.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
-	parts := map[string]string{"": admin.MetaNone}
-	for _, m := range h.meta.Members() {
-		switch {
-		case m.Leader:
-			parts[m.Name] = admin.MetaLeads
-		case m.Voter:
-			parts[m.Name] = admin.MetaVotes
-		default:
-			parts[m.Name] = admin.MetaCopy
-		}
-	}
 	by := map[string]*admin.Node{}
-	var list []*admin.Node
-	add := func(id string) *admin.Node {
-		if by[id] == nil {
-			by[id] = &admin.Node{ID: id, Name: id, State: admin.NodeOK, Score: 100, Metadata: admin.MetaNone}
-			list = append(list, by[id])
-		}
-		return by[id]
-	}
-	for i := range members {
-		if o := &members[i]; o.Role == fs.NodeMember && o.Joined != 0 {
-			row := add(o.ID)
-			row.Name, row.Addr, row.Metadata = o.Name, o.Addr, parts[o.Meta]
-			if o.Far && row.Metadata != admin.MetaLeads && row.Metadata != admin.MetaVotes {
-				row.Metadata = admin.MetaFar
-			}
-		}
+	for _, row := range memberRows(members, roles) {
+		by[row.ID] = &row
 	}
 	draining := map[fs.ServerID]*admin.Node{}
 	for i, s := range m.Servers {
 		if s.Lost {
 			continue
 		}
-		row := add(s.Node())
+		row := by[s.Node()]
+		if row == nil {
+			row = &admin.Node{ID: s.Node(), Name: s.Node(), State: admin.NodeOK, Score: 100, Metadata: admin.MetaNone}
+			by[row.ID] = row
+		}
 		if s.Node() == h.peers.Self() && row.Addr == "" {
 			row.Name, row.Metadata = peers.HostName(), admin.MetaLeads
 		}
@@ -84,7 +101,7 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 		}
 		if s.Draining {
 			draining[s.ID] = row
-			row.State = admin.NodeDrained // unless stripes are left, see below
+			row.State = admin.NodeDrained // unless stripes are left, see countLeft
 		}
 		if i >= len(m.Status) {
 			continue
@@ -94,34 +111,36 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 			row.Failed++
 			continue
 		}
+		if st.Free < fullBelow {
+			row.Full++
+		}
 		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes
 	}
-	if err := h.countLeft(ctx, m.PGs, draining); err != nil {
+	if err := h.countLeft(ctx, m.PGs, draining, limit); err != nil {
 		return nil, err
 	}
-	running := h.dispatcher().Running()
-	out := make([]admin.Node, 0, len(list))
-	for _, row := range list {
-		row.Running = running[row.ID]
+	out := make([]admin.Node, 0, len(by))
+	for _, row := range by {
 		switch {
-		case row.Left > 0:
-			row.State = admin.NodeDraining
+		case row.State != admin.NodeOK:
 		case row.Disks == 0 && row.Addr == "": // admitted but never started
 			row.State = admin.NodeAway
-		case row.State == admin.NodeDrained || row.Failed == 0:
-		case row.Failed == row.Disks:
+		case row.Failed > 0 && row.Failed == row.Disks:
 			row.State = admin.NodeAway
-		default:
+		case row.Failed > 0:
 			row.State = admin.NodeFailing
+		case row.Full > 0:
+			row.State = admin.NodeFull
 		}
 		out = append(out, *row)
 	}
-	slices.SortFunc(out, func(a, b admin.Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
+	sortNodes(out)
 	return out, nil
 }
 
-// countLeft counts, for each draining node, the stripes that still need its disks.
-func (h *nodeHandlers) countLeft(ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node) error {
+// countLeft counts, for each draining node, the stripes that still need its disks, among the first
+// limit. A node that has some, or may have, gets the state NodeDraining.
+func (h *nodeHandlers) countLeft(ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node, limit int) error {
 	needs := map[fs.PGID][]*admin.Node{}
 	for _, pg := range groups {
 		for _, id := range pg.Members {
@@ -130,18 +149,25 @@ func (h *nodeHandlers) countLeft(ctx context.Context, groups []fs.PG, draining m
 			}
 		}
 	}
-	for after := fs.StripeID(0); len(needs) > 0; {
+	for after := fs.StripeID(0); len(needs) > 0 && limit > 0; {
 		list, err := h.session.Stripes(ctx, fs.AllStripes, after, fsckBatch)
 		if err != nil || len(list) == 0 {
 			return err
 		}
+		limit -= len(list)
 		for _, st := range list {
 			after = st.ID
 			for _, row := range needs[st.PG] {
 				if st.Live > 0 {
 					row.Left++
+					row.State = admin.NodeDraining
 				}
 			}
+		}
+	}
+	for _, rows := range needs {
+		for _, row := range rows {
+			row.State = admin.NodeDraining
 		}
 	}
 	return nil
@@ -204,7 +230,9 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 		return node, err
 	}
 	if !q.Undo { // draining the last node would block all writes and never finish
-		takes := func(o admin.Node) bool { return o.State == admin.NodeOK || o.State == admin.NodeFailing }
+		takes := func(o admin.Node) bool {
+			return o.State == admin.NodeOK || o.State == admin.NodeFailing || o.State == admin.NodeFull
+		}
 		if ok, err := h.hasOther(ctx, node.ID, takes); err != nil {
 			return node, err
 		} else if !ok {
@@ -252,7 +280,7 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 		return refuse("%d stripes still need it; `wakefs node list` shows how many are left", node.Left)
 	case node.Disks > 0 && node.State != admin.NodeDrained && !q.Lost:
 		return refuse("the node still holds data: run `wakefs node drain %s` first, or add --lost if it will never return",
-			q.Node)
+			node.ID)
 	case q.Lost && node.State != admin.NodeAway && node.Failed < node.Disks:
 		return refuse("the node is running and healthy, so it is not lost: stop it first, or drain it")
 	}

@@ -46,3 +46,13 @@ func TestLeaderRemovesItself(t *testing.T) {
 		t.Errorf("a rejected node revokes another: got %v, want KindPermission", err)
 	}
 }
+
+// selfOnly returns the peers of a single node.
+func selfOnly(t *testing.T) *peers.Set {
+	t.Helper()
+	a, err := trust.Open(disk.NewMem(), "self", []byte("key"), time.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return peers.NewSet("self", "", a, nil, wire.ClientOptions{})
+}

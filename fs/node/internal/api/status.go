@@ -2,9 +2,10 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"math/bits"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -14,7 +15,9 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -32,69 +35,187 @@ type statusHandlers struct {
 	janitor   *client.Janitor
 	repair    *RepairETA
 	mounts    *mountHandlers
+	nodes     *nodeHandlers
+	reporter  *reporter
 	running   func() int
 	sandbox   func() ([]string, error)
 }
 
-// status collects the state of the node and its cluster.
+// How long the call "status" waits for a leader's first response, which outlasts an election, and
+// for all the others.
+const (
+	statusLeaderWait  = 4 * time.Second
+	statusFiguresWait = 15 * time.Second
+)
+
+// status returns the state of the node and its cluster. Without a leader, it returns what the nodes
+// themselves say.
 func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, error) {
+	own, err := h.own(ctx)
+	if err != nil {
+		return own, err
+	}
+	collected := make(chan map[string]*report, 1)
+	go func() { collected <- h.reporter.collect(ctx) }()
+	first, cancel := context.WithTimeout(ctx, statusLeaderWait)
+	defer cancel()
+	m, err := h.session.Status(first)
+	reports := <-collected
+
+	st := own
+	var facts diagnosis.Facts
+	if err == nil {
+		rest, cancel := context.WithTimeout(ctx, statusFiguresWait)
+		defer cancel()
+		facts, err = h.examine(rest, &st, &m, reports)
+	}
+	if err != nil {
+		if ctx.Err() != nil || !leaderless(err) {
+			return admin.Status{}, err
+		}
+		st = own
+		facts = h.withoutLeader(&st, reports)
+	}
+	_, facts.Sandbox = h.sandbox()
+	facts.Status = &st
+	st.Problems = diagnosis.Problems(facts)
+	st.Healthy = len(st.Problems) == 0
+	return st, nil
+}
+
+// leaderless reports whether an error means that no leader has responded.
+func leaderless(err error) bool {
+	switch fs.KindOf(err) {
+	case fs.KindTimeout, fs.KindUnavailable, fs.KindNotLeader:
+		return true
+	}
+	return errors.Is(err, context.DeadlineExceeded)
+}
+
+// examine adds the cluster's figures and nodes to st.
+func (h *statusHandlers) examine(
+	ctx context.Context, st *admin.Status, m *fs.MetaStatus, reports map[string]*report,
+) (diagnosis.Facts, error) {
+	cluster, err := h.settledMap(ctx, reports)
+	if err != nil {
+		return diagnosis.Facts{}, err
+	}
+	for _, d := range st.Disks { // the leader learns of a failure only with the next heartbeat
+		i := slices.IndexFunc(cluster.Servers, func(s fs.ServerInfo) bool { return uint32(s.ID) == d.ID })
+		if i >= 0 && d.Failed != "" {
+			cluster.Status[i].Failed = d.Failed
+		}
+	}
+	stripes, err := h.addCluster(ctx, st, m, &cluster)
+	if err != nil {
+		return diagnosis.Facts{}, err
+	}
+	roles := rolesOf(h.reporter.meta)
+	for _, r := range reports {
+		if r != nil && r.Roles[m.Leader] == admin.MetaLeads {
+			roles = r.Roles // this node's replica may be out of date, or no member
+		}
+	}
+	if st.Nodes, err = h.nodes.rows(ctx, &cluster, roles, stripeSample); err != nil {
+		return diagnosis.Facts{}, err
+	}
+	for i := range st.Nodes {
+		if r := reports[st.Nodes[i].ID]; r != nil {
+			st.Nodes[i].Running = r.Running
+		}
+	}
+	nodes := addReports(st.Nodes, reports)
+	for i, s := range cluster.Servers {
+		at := slices.IndexFunc(nodes, func(n diagnosis.Node) bool { return n.ID == s.Node() })
+		if is := &cluster.Status[i]; at >= 0 && !s.Lost && (is.Failed != "" || is.Free < fullBelow && !s.Draining) {
+			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
+		}
+	}
+	return diagnosis.Facts{Nodes: nodes, Exposed: stripes.exposed, SingleCopy: stripes.singleCopy}, nil
+}
+
+// firstHeartbeatWait is how long it may take until a new leader has heard from a running node.
+const firstHeartbeatWait = 2 * time.Second
+
+// settledMap returns the cluster map. After an election it waits for the heartbeats of the nodes
+// that have reported, whose disks would otherwise count as unreachable.
+func (h *statusHandlers) settledMap(ctx context.Context, reports map[string]*report) (fs.ClusterMap, error) {
+	for deadline := time.Now().Add(firstHeartbeatWait); ; {
+		cluster, err := h.session.ClusterMap(ctx)
+		awaited := false
+		for i, s := range cluster.Servers {
+			r := reports[s.Node()]
+			awaited = awaited || r != nil && !r.Starting && !s.Lost && cluster.Status[i].Failed == meta.Unheard
+		}
+		if err != nil || !awaited || time.Now().After(deadline) {
+			return cluster, err
+		}
+		if err := fs.Sleep(ctx, leaderPoll); err != nil {
+			return cluster, err
+		}
+	}
+}
+
+// withoutLeader adds the nodes to st, as this node last knew them.
+func (h *statusHandlers) withoutLeader(st *admin.Status, reports map[string]*report) diagnosis.Facts {
+	st.Nodes = memberRows(h.reporter.peers.Nodes(), rolesOf(h.reporter.meta))
+	self := h.reporter.peers.Self()
+	if !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == self }) { // a single node
+		st.Nodes = append(st.Nodes, admin.Node{ID: self, Name: peers.HostName(), State: admin.NodeOK, Metadata: admin.MetaVotes})
+	}
+	for i := range st.Nodes {
+		row := &st.Nodes[i]
+		if row.Score = 0; row.Metadata == admin.MetaLeads {
+			row.Metadata = admin.MetaVotes
+		}
+		if reports[row.ID] == nil {
+			row.State = admin.NodeAway
+		}
+	}
+	sortNodes(st.Nodes)
+	return diagnosis.Facts{NoLeader: true, Nodes: addReports(st.Nodes, reports)}
+}
+
+// figures returns a status without nodes and problems. It waits for a leader, and asks no other
+// node.
+func (h *statusHandlers) figures(ctx context.Context) (admin.Status, error) {
+	st, err := h.own(ctx)
+	if err != nil {
+		return st, err
+	}
 	m, err := h.session.Status(ctx)
 	if err != nil {
-		return admin.Status{}, err
-	}
-	size, err := h.session.StatFS(ctx)
-	if err != nil {
-		return admin.Status{}, err
+		return st, err
 	}
 	cluster, err := h.session.ClusterMap(ctx)
 	if err != nil {
-		return admin.Status{}, err
+		return st, err
 	}
-	st := admin.Status{
-		Version: h.version, Uptime: time.Since(h.started), Mount: h.mountPoint,
-		Leader: m.Leader, Term: m.Term, Applied: m.Applied, Inodes: m.Inodes, Orphans: m.Orphans,
-		Capacity: size.Capacity, Free: size.Free,
-		Stripes: m.Stripes, Degraded: m.Degraded, Dead: m.Dead,
-		RSS: rss(), CPUIdle: h.disks.CPUIdle(), Goroutines: runtime.NumGoroutine(),
+	_, err = h.addCluster(ctx, &st, &m, &cluster)
+	return st, err
+}
+
+// addCluster adds the figures that come from the leader to st.
+func (h *statusHandlers) addCluster(
+	ctx context.Context, st *admin.Status, m *fs.MetaStatus, cluster *fs.ClusterMap,
+) (stripeHealth, error) {
+	size, err := h.session.StatFS(ctx)
+	if err != nil {
+		return stripeHealth{}, err
 	}
-	if st.Lost, err = h.lostStripes(ctx, &cluster, m.Degraded); err != nil {
-		return admin.Status{}, err
+	stripes, err := examineStripes(ctx, h.session, cluster, m.Degraded)
+	if err != nil {
+		return stripeHealth{}, err
 	}
-	if st.Unreadable, err = h.unreadable(ctx, &cluster); err != nil {
-		return admin.Status{}, err
-	}
-	st.Unreadable = max(st.Unreadable, st.Lost)
+	st.Leader, st.Term, st.Applied, st.Inodes, st.Orphans = m.Leader, m.Term, m.Applied, m.Inodes, m.Orphans
+	st.Capacity, st.Free = size.Capacity, size.Free
+	st.Stripes, st.Degraded, st.Dead = m.Stripes, m.Degraded, m.Dead
+	st.Lost, st.Unreadable = stripes.lost, stripes.unreadable
 	st.RepairLeft = h.repair.left(m.Degraded).Seconds()
-	if st.Sandbox, err = h.sandbox(); err != nil {
-		st.Sandbox = []string{"none: functions cannot run: " + err.Error()}
-	}
-	st.Running = h.running()
-	done := h.janitor.Counts()
-	st.Repaired, st.Compacted, st.Packed, st.Swept = done.Repaired, done.Compacted, done.Packed, done.Swept
 	for _, s := range m.Sessions {
 		st.Sessions = append(st.Sessions, s.Name)
 	}
 	st.Mounts = h.mounts.allMounts(ctx)
-	space, err := h.dir.Space()
-	if err != nil {
-		return st, err
-	}
-	st.Data = admin.DataDir{
-		Path: datadir.Abs(h.data), Free: space.Free, Low: meta.Low(space), Flush: h.flushTime().Seconds(),
-	}
-	scores := make(map[fs.ServerID]float64)
-	for i, s := range cluster.Servers {
-		if i < len(cluster.Scores) {
-			scores[s.ID] = cluster.Scores[i]
-		}
-	}
-	for _, d := range h.disks.Usage(ctx) {
-		st.Used += d.LiveBytes
-		st.Disks = append(st.Disks, admin.Disk{
-			ID: uint32(d.ID), Path: h.disks.Path(d.ID), Score: scores[d.ID], Capacity: d.Capacity, Free: d.Free,
-			Shards: d.Shards, Live: d.LiveBytes, Latency: d.Latency, Failed: d.Failed,
-		})
-	}
 	for _, g := range cluster.PGs {
 		row := admin.Group{
 			ID: uint32(g.ID), Scheme: fmt.Sprintf("%d+%d", g.Scheme.K, g.Scheme.M), Writable: g.Writable && g.Weight > 0,
@@ -107,59 +228,41 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 		}
 		st.Groups = append(st.Groups, row)
 	}
+	for i, s := range cluster.Servers {
+		at := slices.IndexFunc(st.Disks, func(d admin.Disk) bool { return d.ID == uint32(s.ID) })
+		if at >= 0 && i < len(cluster.Scores) {
+			st.Disks[at].Score = cluster.Scores[i]
+		}
+	}
+	return stripes, nil
+}
+
+// own returns a status with the figures of this process and its disks.
+func (h *statusHandlers) own(ctx context.Context) (admin.Status, error) {
+	space, err := h.dir.Space()
+	if err != nil {
+		return admin.Status{}, err
+	}
+	done := h.janitor.Counts()
+	st := admin.Status{
+		Version: h.version, Uptime: time.Since(h.started), Mount: h.mountPoint, Running: h.running(),
+		Repaired: done.Repaired, Compacted: done.Compacted, Packed: done.Packed, Swept: done.Swept,
+		RSS: rss(), CPUIdle: h.disks.CPUIdle(), Goroutines: runtime.NumGoroutine(),
+		Data: admin.DataDir{
+			Path: datadir.Abs(h.data), Free: space.Free, Low: meta.Low(space), Flush: h.flushTime().Seconds(),
+		},
+	}
+	if st.Sandbox, err = h.sandbox(); err != nil {
+		st.Sandbox = []string{"none: functions cannot run: " + err.Error()}
+	}
+	for _, d := range h.disks.Usage(ctx) {
+		st.Used += d.LiveBytes
+		st.Disks = append(st.Disks, admin.Disk{
+			ID: uint32(d.ID), Path: h.disks.Path(d.ID), Capacity: d.Capacity, Free: d.Free,
+			Shards: d.Shards, Live: d.LiveBytes, Latency: d.Latency, Failed: d.Failed,
+		})
+	}
 	return st, nil
-}
-
-// lostStripes counts the stripes that miss more shards than parity covers, among the first 4096
-// degraded ones.
-func (h *statusHandlers) lostStripes(ctx context.Context, cluster *fs.ClusterMap, degraded uint64) (lost uint64, err error) {
-	if degraded == 0 {
-		return 0, nil
-	}
-	parity := make(map[fs.PGID]int, len(cluster.PGs))
-	for _, g := range cluster.PGs {
-		parity[g.ID] = int(g.Scheme.M)
-	}
-	list, err := h.session.Stripes(ctx, fs.MissingStripes, 0, 4096)
-	for _, s := range list {
-		if bits.OnesCount32(s.Missing) > parity[s.PG] {
-			lost++
-		}
-	}
-	return lost, err
-}
-
-// unreadable counts the stripes with too few reachable disks, among the first 4096.
-func (h *statusHandlers) unreadable(ctx context.Context, cluster *fs.ClusterMap) (count uint64, err error) {
-	gone := make(map[fs.ServerID]bool)
-	for i := range cluster.Servers {
-		gone[cluster.Servers[i].ID] = i < len(cluster.Status) && cluster.Status[i].Failed != ""
-	}
-	type group struct {
-		away   uint32 // bit mask of members, as in Stripe.Missing
-		parity int
-	}
-	groups, worst := make(map[fs.PGID]group, len(cluster.PGs)), 0
-	for _, g := range cluster.PGs {
-		is := group{parity: int(g.Scheme.M)}
-		for i, id := range g.Members {
-			if gone[id] {
-				is.away |= 1 << i
-			}
-		}
-		groups[g.ID] = is
-		worst = max(worst, bits.OnesCount32(is.away)-is.parity)
-	}
-	if worst <= 0 {
-		return 0, nil
-	}
-	list, err := h.session.Stripes(ctx, fs.AllStripes, 0, 4096)
-	for _, s := range list {
-		if g := groups[s.PG]; s.Live > 0 && bits.OnesCount32(s.Missing|g.away) > g.parity {
-			count++
-		}
-	}
-	return count, err
 }
 
 // rss returns the resident memory of the process in bytes, or 0 if it is unknown.

@@ -22,6 +22,7 @@ type Options struct {
 	MountPoint string                      // empty if the node has no mount
 	Ping       func(context.Context) error // makes a request to the metadata leader
 	ReplicaErr func() error                // returns why the node's own replica stopped, or nil
+	Following  func() error                // returns why it does not follow the log now, or nil
 }
 
 // A Checker knows the phase of a node and probes its parts. It is safe for concurrent use.
@@ -57,9 +58,11 @@ const (
 	checkNode     = "node"
 	checkMetadata = "metadata"
 	checkMount    = "mount"
+	checkReplica  = "replica"
 )
 
-// Check probes the node, the metadata and the mount in that order, and stops at the first failure.
+// Check probes the node, the metadata, the mount and the node's own replica in that order, and
+// stops at the first failure.
 func (h *Checker) Check(ctx context.Context) admin.Health {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -73,10 +76,23 @@ func (h *Checker) Check(ctx context.Context) admin.Health {
 		return c.OK
 	}
 	a.Ready = add(checkNode, h.serving()) &&
-		add(checkMetadata, h.metadata.run(ctx, h.pingMetadata,
-			"no leader responds: the cluster has no quorum, or this node is partitioned from it")) &&
-		(h.o.MountPoint == "" || add(checkMount, h.mount.run(ctx, h.statMount, "the mount does not respond")))
+		add(checkMetadata, h.probeMetadata(ctx)) &&
+		(h.o.MountPoint == "" || add(checkMount, h.mount.run(ctx, h.statMount, "the mount does not respond"))) &&
+		add(checkReplica, h.o.Following())
 	return a
+}
+
+// Serves reports whether the node serves requests. It does while only its own replica has failed,
+// because they go to the leader.
+func Serves(a *admin.Health) bool { return a.Ready || a.Checks[len(a.Checks)-1].Name == checkReplica }
+
+func (h *Checker) probeMetadata(ctx context.Context) error {
+	err := h.metadata.run(ctx, h.pingMetadata,
+		"no leader responds: the cluster has no quorum, or this node is partitioned from it")
+	if own := h.o.Following(); err != nil && own != nil && !errors.Is(err, own) {
+		return fmt.Errorf("%w; %w", err, own)
+	}
+	return err
 }
 
 func (h *Checker) serving() error {

@@ -17,10 +17,6 @@ func (h *Checker) Routes(mux *http.ServeMux) {
 		// fails if only the mount hangs, or if the replica has stopped
 		h.serve(w, r, func(a *admin.Health) bool {
 			last := a.Checks[len(a.Checks)-1]
-			// the other replicas keep the node ready
-			if err := h.ReplicaErr(); err != nil && last.OK {
-				a.Checks = append(a.Checks, admin.Check{Name: checkMetadata, Reason: err.Error()})
-			}
 			return (last.Name != checkMount || last.OK) && h.ReplicaErr() == nil
 		})
 	})

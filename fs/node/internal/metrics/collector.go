@@ -1,8 +1,8 @@
 // Package metrics exports a node's metrics to Prometheus.
 //
 // Only the latency of mount requests is recorded as it happens. Everything else is read from a
-// Source during a scrape, so an unscraped node pays nothing for it. A node that is not ready
-// reports little more than that. Metric names and labels are released interfaces and must not
+// Source during a scrape, so an unscraped node pays nothing for it. A node that does not
+// serve reports little more than that. Metric names and labels are released interfaces and must not
 // change.
 package metrics
 
@@ -90,11 +90,11 @@ func (m *Collector) Collect(series chan<- prometheus.Metric) {
 	}
 	out.gauge(scrubViolations, float64(violations))
 	out.counter(scrubDifferences, float64(differences))
-	if !m.src.Health.Check(ctx).Ready { // the sources would hang, or do not exist yet
-		out.gauge(nodeReady, 0)
+	checked := m.src.Health.Check(ctx)
+	out.gauge(nodeReady, oneIf(checked.Ready))
+	if !health.Serves(&checked) { // the sources would hang, or do not exist yet
 		return
 	}
-	out.gauge(nodeReady, 1)
 	if err := errors.Join(m.collectTriggers(ctx, out), m.collectNode(ctx, out)); err != nil {
 		series <- prometheus.NewInvalidMetric(collectProblem, err)
 	}

@@ -1,0 +1,49 @@
+package admin
+
+import "strings"
+
+// The kinds of problem, from the worst to the mildest. Later releases may add kinds.
+const (
+	ProblemNoLeader       = "no-leader"        // no quorum, or this node is partitioned from it
+	ProblemDataDeleted    = "data-deleted"     // a running node's data directory is gone
+	ProblemLost           = "lost"             // stripes cannot be rebuilt
+	ProblemUnreadable     = "unreadable"       // stripes have too few reachable disks
+	ProblemMetadataDamage = "metadata-damaged" // a check has found violations
+	ProblemNotWritable    = "not-writable"     // no placement group takes new data
+	ProblemUnreachable    = "node-unreachable" // a node does not respond, or is still starting
+	ProblemReplica        = "replica-failed"   // a node does not follow the raft log
+	ProblemDiskFailed     = "disk-failed"
+	ProblemMetadataFull   = "metadata-full" // the disk of a data directory is full, or nearly so
+	ProblemDiskFull       = "disk-full"
+	ProblemNoRedundancy   = "no-redundancy"  // data would not survive the loss of one more disk
+	ProblemNoSpareVoter   = "no-spare-voter" // the quorum would not survive the loss of a voter
+	ProblemDegraded       = "degraded"       // stripes are missing shards
+	ProblemNoSandbox      = "no-sandbox"     // functions cannot run on this node
+)
+
+// Problem is something that keeps a cluster from being healthy.
+type Problem struct {
+	Kind   string `json:"kind"`              // one of the Problem constants
+	Node   string `json:"node_id,omitempty"` // the node that has it, if it is one node's
+	What   string `json:"what"`
+	Advice string `json:"advice"`
+	// Command is the command that Advice ends in, if any. A shell on the machine of the node that
+	// reported the problem accepts it as it is.
+	Command string `json:"command,omitempty"`
+}
+
+// String returns what is wrong and what to do, in one line.
+func (p Problem) String() string { return p.What + "; " + p.Advice }
+
+// CommandLine returns a wakefs command for a POSIX shell, with the arguments quoted as necessary.
+func CommandLine(args ...string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:"
+	line := "wakefs"
+	for _, a := range args {
+		if a == "" || strings.Trim(a, plain) != "" {
+			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
+		}
+		line += " " + a
+	}
+	return line
+}

@@ -1,0 +1,133 @@
+package api
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
+	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/node/internal/scrub"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// reportCall is the call that returns a report. A node serves it while it starts, and without a
+// leader.
+const reportCall = "node.report"
+
+// A report is what a node says about itself. That of a node of release 10a41b0 is empty.
+type report struct {
+	ID          string         `json:"id,omitempty"`
+	Starting    bool           `json:"starting,omitempty"`
+	Data        string         `json:"data,omitempty"`
+	DataDeleted bool           `json:"data_deleted,omitempty"`
+	Replica     meta.Condition `json:"replica,omitempty"`
+	ReplicaErr  string         `json:"replica_error,omitempty"`
+	Violations  uint64         `json:"violations,omitempty"`
+	Running     int            `json:"running,omitempty"`
+	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
+	Roles map[string]string `json:"roles,omitempty"`
+}
+
+// A reporter makes this node's report, and collects those of the others.
+type reporter struct {
+	data     string // path of the data directory
+	meta     *meta.Node
+	peers    *peers.Set
+	scrubber *scrub.Scrubber
+	running  func() int
+}
+
+func (h *reporter) own() report {
+	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
+	var err error
+	if r.Replica, err = h.meta.Condition(); err != nil {
+		r.ReplicaErr = err.Error()
+	}
+	if h.meta.Leads() {
+		r.Roles = rolesOf(h.meta)
+		r.Violations, _ = h.scrubber.Findings()
+	}
+	return r
+}
+
+// rolesOf returns the role of each raft member by name, as far as a replica knows.
+func rolesOf(replica *meta.Node) map[string]string {
+	roles := map[string]string{}
+	for _, m := range replica.Members() {
+		switch {
+		case m.Leader:
+			roles[m.Name] = admin.MetaLeads
+		case m.Voter:
+			roles[m.Name] = admin.MetaVotes
+		default:
+			roles[m.Name] = admin.MetaCopy
+		}
+	}
+	return roles
+}
+
+// reportTimeout is how long a node may take to report.
+const reportTimeout = 2 * time.Second
+
+// collect asks all known nodes at once. It returns the reports by node ID; a node that does not
+// respond has a nil report.
+func (h *reporter) collect(ctx context.Context) map[string]*report {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	own := h.own()
+	reports := map[string]*report{own.ID: &own}
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for _, o := range h.peers.Nodes() {
+		if o.ID == own.ID || o.Addr == "" {
+			continue
+		}
+		calls.Go(func() {
+			r, err := peers.Call[*report](ctx, h.peers, o.Addr, reportCall, nil)
+			switch {
+			case fs.KindOf(err) == fs.KindUnsupported:
+				r = &report{}
+			case err != nil, r != nil && r.ID != "" && r.ID != o.ID: // another node has its address
+				r = nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			reports[o.ID] = r
+		})
+	}
+	calls.Wait()
+	return reports
+}
+
+// addReports combines the leader's view of each node with the node's own report.
+func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node {
+	nodes := make([]diagnosis.Node, len(rows))
+	for i := range rows {
+		row := &rows[i]
+		r, asked := reports[row.ID]
+		if r == nil {
+			// One that was not asked has no address, or has only just joined.
+			if row.Unresponsive = asked || row.State == admin.NodeAway; row.Unresponsive && row.Disks == 0 {
+				row.State = admin.NodeAway
+			}
+			r = &report{}
+		}
+		row.Replica = string(r.Replica)
+		switch {
+		case row.State != admin.NodeOK && row.State != admin.NodeFull:
+		case r.ReplicaErr != "":
+			row.State = admin.NodeFailing
+		case r.Replica == meta.LowOnSpace:
+			row.State = admin.NodeFull
+		}
+		nodes[i] = diagnosis.Node{
+			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
+			Violations: r.Violations,
+		}
+	}
+	return nodes
+}

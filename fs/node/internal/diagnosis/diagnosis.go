@@ -1,0 +1,280 @@
+// Package diagnosis decides whether a cluster is healthy, and if not, what an operator should do.
+//
+// Problems is a pure function of the Facts that a node has gathered. A cluster is healthy if it has
+// all the redundancy that its size allows. So a single disk without parity is healthy, as are two
+// nodes of which only one votes.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// Facts are what one node knows about its cluster.
+type Facts struct {
+	// Status has only the node's own figures if NoLeader is set.
+	Status   *admin.Status
+	NoLeader bool
+	Nodes    []Node
+
+	// Exposed counts the stripes that the loss of one more disk or node would make unreadable.
+	// SingleCopy says that a group in use keeps only one copy. Both are zero with only one disk.
+	Exposed    uint64
+	SingleCopy bool
+	Sandbox    error // why functions cannot run on this node
+}
+
+// Node is a node with what it has said about itself.
+type Node struct {
+	admin.Node
+	Starting    bool
+	Data        string // path of its data directory
+	DataDeleted bool
+	ReplicaErr  string // why it does not follow the raft log
+	Violations  uint64 // found in the metadata by its last check
+	BadDisks    []Disk
+}
+
+// Disk is a disk that takes no new data.
+type Disk struct {
+	ID     uint32
+	Failed string // empty if it is merely full
+}
+
+// order lists the kinds of problem, worst first. A cause precedes its milder consequences.
+var order = []string{
+	admin.ProblemNoLeader, admin.ProblemDataDeleted, admin.ProblemLost, admin.ProblemUnreadable,
+	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
+	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemNoRedundancy,
+	admin.ProblemNoSpareVoter, admin.ProblemDegraded, admin.ProblemNoSandbox,
+}
+
+// Problems returns all that is wrong, worst first.
+func Problems(f Facts) []admin.Problem {
+	d := diagnosis{Facts: f}
+	for i := range f.Nodes {
+		d.checkNode(&f.Nodes[i])
+	}
+	if f.NoLeader {
+		d.explainNoLeader()
+	} else {
+		d.checkVoters()
+		d.checkStripes()
+		d.checkWritable()
+	}
+	if f.Sandbox != nil {
+		d.add(admin.ProblemNoSandbox, "", "functions cannot run on this node: "+f.Sandbox.Error(),
+			"remove the cause and restart the node")
+	}
+	slices.SortStableFunc(d.found, func(a, b admin.Problem) int {
+		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))
+	})
+	return d.found
+}
+
+type diagnosis struct {
+	Facts
+	found []admin.Problem
+}
+
+// add records a problem. If args are given, the advice ends in that wakefs command.
+func (d *diagnosis) add(kind, node, what, advice string, args ...string) {
+	p := admin.Problem{Kind: kind, Node: node, What: strings.ReplaceAll(what, "\n", "; "), Advice: advice}
+	if len(args) > 0 {
+		p.Command = admin.CommandLine(append(args, "--data", d.Status.Data.Path)...)
+		p.Advice += " `" + p.Command + "`"
+	}
+	d.found = append(d.found, p)
+}
+
+func (n *Node) label() string {
+	if n.Addr == "" {
+		return "node " + n.Name
+	}
+	return fmt.Sprintf("node %s (%s)", n.Name, n.Addr)
+}
+
+func (n *Node) votes() bool { return n.Metadata == admin.MetaLeads || n.Metadata == admin.MetaVotes }
+
+// acknowledges reports whether the node's replica can take part in a commit.
+func (n *Node) acknowledges() bool {
+	return !n.Unresponsive && n.Replica != admin.ReplicaUnwritable && n.Replica != admin.ReplicaStopped
+}
+
+func (d *diagnosis) checkNode(n *Node) {
+	switch {
+	case n.Addr == "" && n.Disks == 0 && n.Unresponsive:
+		return // it used a token but never started, so nothing depends on it
+	case n.Unresponsive:
+		d.explainUnreachable(n)
+		return
+	case n.Starting:
+		d.add(admin.ProblemUnreachable, n.ID, n.label()+" is starting", "if that lasts, see its log")
+		return
+	}
+	if n.DataDeleted {
+		d.add(admin.ProblemDataDeleted, n.ID, fmt.Sprintf("the data directory %s of %s was deleted", n.Data, n.label()),
+			"its metadata is lost when it exits: on a single node, copy the files out of the mount first")
+	}
+	if n.Violations > 0 && n.Metadata == admin.MetaLeads {
+		d.add(admin.ProblemMetadataDamage, "", "the metadata is inconsistent in "+count(n.Violations, "place", "places"),
+			"run", "fsck", "--repair")
+	}
+	d.checkReplica(n)
+	for _, disk := range n.BadDisks {
+		name := fmt.Sprintf("disk %d of %s", disk.ID, n.label())
+		if disk.Failed != "" {
+			d.add(admin.ProblemDiskFailed, n.ID, name+" cannot be used: "+disk.Failed,
+				"bring it back or replace it; for details run", "explain", fmt.Sprint(disk.ID))
+		} else {
+			d.add(admin.ProblemDiskFull, n.ID, name+" is full", "delete files, or add a disk or a node")
+		}
+	}
+}
+
+func (d *diagnosis) explainUnreachable(n *Node) {
+	what := n.label() + " is unreachable"
+	switch {
+	case d.NoLeader:
+		d.add(admin.ProblemUnreachable, n.ID, what, "start it, or repair its network")
+	case n.State == admin.NodeDrained:
+		d.add(admin.ProblemUnreachable, n.ID, what, "it is drained, so run", "node", "remove", n.ID)
+	default:
+		d.add(admin.ProblemUnreachable, n.ID, what, "start it or repair its network, or if it is gone for good, run",
+			"node", "remove", n.ID, "--lost")
+	}
+}
+
+func (d *diagnosis) checkReplica(n *Node) {
+	free := "free some space on the disk of " + n.Data + " there"
+	switch n.Replica {
+	case "", admin.ReplicaOK:
+	case admin.ReplicaFull:
+		what := "the metadata disk of " + n.label() + " is full or nearly so"
+		if n.Metadata == admin.MetaLeads {
+			what += ", and new files are refused or soon will be"
+		}
+		d.add(admin.ProblemMetadataFull, n.ID, what, free)
+	case admin.ReplicaUnwritable:
+		d.add(admin.ProblemReplica, n.ID, n.label()+" cannot write its raft log, because its metadata disk is full",
+			free+", and it resumes by itself")
+	case admin.ReplicaDiverged:
+		d.add(admin.ProblemReplica, n.ID, "the metadata of "+n.label()+" differs from the others' and is being replaced",
+			"check that machine's memory and disk, and then run", "fsck")
+	case admin.ReplicaStalled:
+		d.add(admin.ProblemReplica, n.ID, n.label()+" cannot apply the raft log",
+			"upgrade it to the release that the other nodes run")
+	default:
+		d.add(admin.ProblemReplica, n.ID, "the metadata of "+n.label()+" has failed: "+n.ReplicaErr,
+			"remove the cause and restart that node")
+	}
+}
+
+// voters returns the number of voters, and the labels of those that cannot take part in a commit.
+func (d *diagnosis) voters() (all int, missing []string) {
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; n.votes() {
+			if all++; !n.acknowledges() {
+				missing = append(missing, n.label())
+			}
+		}
+	}
+	return all, missing
+}
+
+func quorum(voters int) int { return voters/2 + 1 }
+
+func (d *diagnosis) explainNoLeader() {
+	all, missing := d.voters()
+	unreachable := slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.votes() && n.Unresponsive })
+	what := fmt.Sprintf("there is no quorum without %s, so file operations wait", strings.Join(missing, " and "))
+	if len(missing) > 1 {
+		what = fmt.Sprintf("there is no quorum, so file operations wait: %d of %d voters are missing, %s",
+			len(missing), all, strings.Join(missing, " and "))
+	}
+	switch {
+	case len(missing) == 0 || all-len(missing) >= quorum(all):
+		d.add(admin.ProblemNoLeader, "", "no leader responds to this node, so its file operations wait",
+			"if that lasts, check the network between the nodes, their metadata disks and their logs")
+	case unreachable:
+		d.add(admin.ProblemNoLeader, "", what,
+			"start what is down or repair the network, or if the quorum is gone for good, read", "recover", "--help")
+	default:
+		d.add(admin.ProblemNoLeader, "", what, "free or repair the metadata disk there")
+	}
+}
+
+// minVoters is the smallest number of voters that keeps a quorum when one fails.
+const minVoters = 3
+
+func (d *diagnosis) checkVoters() {
+	all, missing := d.voters()
+	eligible := 0
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; n.Metadata != admin.MetaFar && n.Addr != "" {
+			eligible++
+		}
+	}
+	switch {
+	case all > 1 && len(missing) > 0 && all-len(missing) <= quorum(all):
+		d.add(admin.ProblemNoSpareVoter, "",
+			fmt.Sprintf("only %d of %d voters work, so the loss of another stops the cluster", all-len(missing), all),
+			"stop no other node until all work again")
+	case all > 0 && all < minVoters && eligible >= minVoters:
+		d.add(admin.ProblemNoSpareVoter, "",
+			fmt.Sprintf("only %d of %d nodes vote so far, so the loss of a voter stops the cluster", all, eligible),
+			"a node votes once it has been reachable for ten seconds; follow that with", "node", "list")
+	}
+}
+
+func (d *diagnosis) checkStripes() {
+	st := d.Status
+	if st.Lost > 0 {
+		d.add(admin.ProblemLost, "", count(st.Lost, "stripe is", "stripes are")+" lost",
+			"restore the files from a backup or delete them; to list them, run", "fsck")
+	}
+	if st.Unreadable > st.Lost {
+		d.add(admin.ProblemUnreadable, "",
+			count(st.Unreadable-st.Lost, "stripe", "stripes")+" cannot be read, because too few disks are available",
+			"bring the missing nodes and disks back before you replace any")
+	}
+	var exposed []string
+	if d.SingleCopy {
+		exposed = append(exposed, "data is stored with only one copy")
+	}
+	if d.Exposed > 0 {
+		exposed = append(exposed, count(d.Exposed, "stripe has", "stripes have")+" no redundancy")
+	}
+	if len(exposed) > 0 {
+		d.add(admin.ProblemNoRedundancy, "", strings.Join(exposed, " and ")+" for now",
+			"stop no other node until the missing disks are back or the data is rebuilt")
+	}
+	if st.Degraded > st.Lost {
+		d.add(admin.ProblemDegraded, "", count(st.Degraded-st.Lost, "stripe is", "stripes are")+" missing shards",
+			"they are rebuilt if there are enough disks; follow that with", "status", "--watch")
+	}
+}
+
+func (d *diagnosis) checkWritable() {
+	if d.Status.Writable() {
+		return
+	}
+	if slices.ContainsFunc(d.found, func(p admin.Problem) bool { return p.Kind == admin.ProblemDiskFull }) {
+		d.add(admin.ProblemNotWritable, "", "no new data can be stored, because too few disks have free space",
+			"delete files, or add a disk or a node")
+		return
+	}
+	d.add(admin.ProblemNotWritable, "", "no new data can be stored, because too few disks are available",
+		"bring the missing nodes and disks back, or add a disk or a node")
+}
+
+func count(n uint64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}

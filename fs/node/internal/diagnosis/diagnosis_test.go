@@ -1,0 +1,101 @@
+package diagnosis
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// cluster returns the facts of working nodes with the given roles.
+func cluster(roles string) Facts {
+	f := Facts{Status: &admin.Status{Data: admin.DataDir{Path: "/srv/my data"}, Groups: []admin.Group{{Writable: true}}}}
+	for i, role := range strings.Fields(roles) {
+		f.Nodes = append(f.Nodes, Node{Data: "/srv/wakefs", Node: admin.Node{
+			ID: fmt.Sprint("id", i), Name: "vm", Addr: fmt.Sprintf("10.0.0.%d:7400", i), State: admin.NodeOK,
+			Disks: 1, Metadata: role, Replica: admin.ReplicaOK,
+		}})
+	}
+	return f
+}
+
+func TestProblems(t *testing.T) {
+	const three, five = "leads votes votes", "leads votes votes votes votes"
+	for _, c := range []struct {
+		name, roles string
+		harm        func(*Facts)
+		kinds       string
+		first       string // part of the first problem
+	}{
+		{"one node", "leads", func(*Facts) {}, "", ""},
+		{"two nodes", "leads copy", func(*Facts) {}, "", ""},
+		{"a far node", "leads copy far", func(*Facts) {}, "", ""},
+		{"three nodes", three, func(*Facts) {}, "", ""},
+		{"an older node", three, func(f *Facts) { f.Nodes[1].Replica = "" }, "", ""},
+		{"a join that failed", "leads copy none", func(f *Facts) {
+			f.Nodes[2].Addr, f.Nodes[2].Disks, f.Nodes[2].Unresponsive = "", 0, true
+		}, "", ""},
+		{"new nodes", "leads copy copy", func(*Facts) {}, "no-spare-voter", "only 1 of 3 nodes"},
+		{"a node is gone", three, func(f *Facts) {
+			f.Nodes[2].Unresponsive, f.Nodes[2].BadDisks, f.Exposed = true, []Disk{{3, "silent"}}, 8
+		}, "node-unreachable no-redundancy no-spare-voter", "`wakefs node remove id2 --lost --data '/srv/my data'`"},
+		{"one of five is gone", five, func(f *Facts) { f.Nodes[2].Unresponsive = true }, "node-unreachable", "10.0.0.2"},
+		{"a drained node is gone", five, func(f *Facts) {
+			f.Nodes[2].Unresponsive, f.Nodes[2].State = true, admin.NodeDrained
+		}, "node-unreachable", "node remove id2 --data"},
+		{"a node starts", three, func(f *Facts) { f.Nodes[1].Starting = true }, "node-unreachable", "is starting"},
+		{"the copy is gone", "leads copy", func(f *Facts) {
+			f.Nodes[1].Unresponsive, f.SingleCopy, f.Status.Degraded = true, true, 2
+		}, "node-unreachable no-redundancy degraded", "10.0.0.1"},
+		{"a disk has failed", three, func(f *Facts) {
+			f.Nodes[1].BadDisks = []Disk{{2, "input/output\nerror"}}
+		}, "disk-failed", "wakefs explain 2 "},
+		{"a disk is full", three, func(f *Facts) { f.Nodes[1].BadDisks = []Disk{{ID: 2}} }, "disk-full", "disk 2 of"},
+		{"the only disk is full", "leads", func(f *Facts) {
+			f.Nodes[0].BadDisks, f.Status.Groups[0].Writable = []Disk{{ID: 1}}, false
+		}, "not-writable disk-full", "delete files"},
+		{"a metadata disk is full", three, func(f *Facts) {
+			f.Nodes[1].Replica = admin.ReplicaFull
+		}, "metadata-full", "/srv/wakefs"},
+		{"a log cannot be written", three, func(f *Facts) {
+			f.Nodes[1].Replica = admin.ReplicaUnwritable
+		}, "replica-failed no-spare-voter", "cannot write its raft log"},
+		{"a replica has stopped", three, func(f *Facts) {
+			f.Nodes[1].Replica, f.Nodes[1].ReplicaErr = admin.ReplicaStopped, "dead disk"
+		}, "replica-failed no-spare-voter", "dead disk"},
+		{"a replica has stalled", three, func(f *Facts) {
+			f.Nodes[1].Replica = admin.ReplicaStalled
+		}, "replica-failed", "upgrade"},
+		{"stripes in all states", three, func(f *Facts) {
+			f.Status.Lost, f.Status.Unreadable, f.Status.Degraded = 1, 3, 5
+		}, "lost unreadable degraded", "1 stripe is lost"},
+		{"damaged metadata", three, func(f *Facts) { f.Nodes[0].Violations = 2 }, "metadata-damaged", "fsck --repair"},
+		{"a deleted directory", "leads", func(f *Facts) { f.Nodes[0].DataDeleted = true }, "data-deleted", "copy the files"},
+		{"no sandbox", "leads", func(f *Facts) { f.Sandbox = errors.New("no seccomp") }, "no-sandbox", "no seccomp"},
+		{"no quorum", "votes votes votes", func(f *Facts) {
+			f.NoLeader, f.Nodes[1].Unresponsive, f.Nodes[2].Unresponsive = true, true, true
+		}, "no-leader node-unreachable node-unreachable", "2 of 3 voters are missing"},
+		{"no quorum for lack of space", "votes votes votes", func(f *Facts) {
+			f.NoLeader, f.Nodes[1].Replica, f.Nodes[2].Replica = true, admin.ReplicaUnwritable, admin.ReplicaUnwritable
+		}, "no-leader replica-failed replica-failed", "metadata disk"},
+		{"an election", "votes votes votes", func(f *Facts) { f.NoLeader = true }, "no-leader", "no leader responds"},
+	} {
+		f := cluster(c.roles)
+		c.harm(&f)
+		var kinds []string
+		problems := Problems(f)
+		for _, p := range problems {
+			kinds = append(kinds, p.Kind)
+			if p.What == "" || p.Advice == "" || strings.Contains(p.String(), "\n") {
+				t.Errorf("%s: %q is not one line with a fault and advice", c.name, p)
+			}
+		}
+		if got := strings.Join(kinds, " "); got != c.kinds {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.kinds)
+		} else if got != "" && !strings.Contains(problems[0].String(), c.first) {
+			t.Errorf("%s: %q lacks %q", c.name, problems[0], c.first)
+		}
+	}
+}
