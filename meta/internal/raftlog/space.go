@@ -56,8 +56,7 @@ func (l *Log) relieve(transfer func() error) {
 	l.relievedAt.Store(&now)
 }
 
-var errUnwritable = fs.Errorf("metadata", fs.KindNoSpace, "",
-	"this node cannot write its raft log: free some space on the disk of its data directory")
+var errUnwritable = errors.New("this node cannot write its raft log: free some space on the disk of its data directory")
 
 // maxRetryPause exceeds the time after which a leader sends rejected entries again.
 const maxRetryPause = 15 * time.Second

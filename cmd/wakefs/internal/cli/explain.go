@@ -85,6 +85,9 @@ func measured(d *admin.Explained, term string) string {
 		if d.State == admin.DiskFailed {
 			return "no: " + d.Failed
 		}
+		if d.State == admin.DiskAway {
+			return "not known"
+		}
 		return "yes"
 	case admin.TermSpace:
 		return fmt.Sprintf("%s of %s free", humanize.IBytes(d.Free), humanize.IBytes(d.Capacity))

@@ -245,8 +245,12 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		case d.Latency >= slowWrite:
 			state = fmt.Sprintf("SLOW: see `%s`", commandLine("explain", fmt.Sprint(d.ID)))
 		}
-		fmt.Fprintf(w, "%d\t%.0f\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n",
-			d.ID, d.Score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)), humanize.IBytes(d.Live),
+		score := fmt.Sprintf("%.0f", d.Score)
+		if noLeader(st) {
+			score = "-"
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%.1f ms\t%s\t%s\n",
+			d.ID, score, humanize.IBytes(d.Free), humanize.Comma(int64(d.Shards)), humanize.IBytes(d.Live),
 			d.Latency*1e3, state, d.Path)
 	}
 	if len(st.Mounts) > 1 { // a single mount is this node's own
