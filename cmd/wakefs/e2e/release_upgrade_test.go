@@ -1,0 +1,159 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+const releasedCluster = "testdata/released/10a41b0/cluster"
+
+// TestUpgradeFromReleasedData starts three nodes on the data of release 10a41b0, and restarts them
+// one by one under load.
+func TestUpgradeFromReleasedData(t *testing.T) {
+	t.Parallel()
+	upgradeUnderLoad(t, "")
+}
+
+// upgradeUnderLoad starts the released cluster and a mount that stores nothing with the program
+// old, or with this version if that is empty. It then replaces the nodes one by one, while programs
+// write on all other mounts. No write may fail, and each file must have its function's effect once.
+func upgradeUnderLoad(t *testing.T, old string) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root: the released files belong to several users")
+	}
+	nodes := releasedNodes(t, releasedCluster+".tar.zst")
+	var want released
+	exact(t, unzstd(t, releasedCluster+".json.zst"), &want)
+	current := nodes[0].bin
+	start := func(n *testNode) {
+		if old != "" {
+			n.bin = old
+		}
+		n.launch()
+	}
+	for _, n := range nodes {
+		start(n)
+	}
+	for _, n := range nodes {
+		n.awaitReady()
+	}
+	client := newNode(t, "--token", strings.TrimSpace(nodes[0].ok("token")), "--state", t.TempDir())
+	client.at, client.net = nodes[0].listen(), nodes[0].net
+	start(client)
+	client.awaitReady()
+	if line := firstLine(nodes[0].printedStatus()); old != "" && !strings.HasPrefix(line, "health unknown") {
+		t.Errorf("the status of a released node begins with %q", line)
+	}
+
+	mounts := append(slices.Clone(nodes), client)
+	writers := make([]*steadyWriter, len(mounts))
+	for i, n := range mounts {
+		writers[i] = &steadyWriter{n: n, prefix: fmt.Sprintf("w%d-", i)}
+		writers[i].start()
+		t.Cleanup(writers[i].stop)
+	}
+	awaitWrites := func(except int) {
+		t.Helper()
+		for i, w := range writers {
+			if i != except {
+				w.awaitProgress()
+			}
+		}
+	}
+	awaitWrites(-1)
+	for i, n := range nodes {
+		writers[i].stop()
+		n.stop()
+		awaitWrites(i)
+		n.bin = current
+		n.start()
+		writers[i].start()
+		n.awaitHealthy() // as an operator would, before the next node
+		awaitWrites(-1)
+	}
+
+	var written []string
+	for _, w := range writers {
+		w.stop()
+		written = append(written, w.names...)
+	}
+	t.Logf("%d files were written", len(written))
+	want.Effects.Lines = append(want.Effects.Lines, written...)
+	want.Later = append(want.Later, "in/tally")
+	delete(want.Files, "in/tally") // its time has changed
+	for _, name := range written {
+		want.Later = append(want.Later, "in/tally/"+name)
+	}
+	nodes[0].ok("trigger", "wait", "tally")
+	want.compareTriggers(t, nodes[0])
+	for _, n := range []*testNode{nodes[1], client} {
+		want.compareFiles(t, n)
+		for _, name := range written {
+			if b, err := os.ReadFile(n.path("in/tally", name)); err != nil || string(b) != block(name) {
+				t.Errorf("%s on %s: %d bytes, %v", name, n.mnt, len(b), err)
+			}
+		}
+	}
+	if out, stderr, code := nodes[2].run("fsck"); code != exitOK {
+		t.Errorf("fsck: exit %d\n%s%s", code, out, stderr)
+	}
+}
+
+// A steadyWriter writes and syncs one file after another into the folder of the function tally.
+type steadyWriter struct {
+	n      *testNode
+	prefix string
+
+	names   []string // of the files written; valid after stop
+	count   atomic.Int64
+	stopped atomic.Bool
+	running sync.WaitGroup
+}
+
+func (w *steadyWriter) start() {
+	w.stopped.Store(false)
+	w.running.Go(func() {
+		for ; !w.stopped.Load(); time.Sleep(100 * time.Millisecond) {
+			name := fmt.Sprint(w.prefix, len(w.names))
+			f, err := os.OpenFile(w.n.path("in/tally", name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+			if err == nil {
+				_, err = f.WriteString(block(name))
+				err = errors.Join(err, f.Sync(), f.Close())
+			}
+			if err != nil {
+				w.n.t.Errorf("a write during the upgrade: %v", err)
+				w.stopped.Store(true)
+				return
+			}
+			w.names = append(w.names, name)
+			w.count.Add(1)
+		}
+	})
+}
+
+func (w *steadyWriter) stop() {
+	w.stopped.Store(true)
+	w.running.Wait()
+}
+
+// awaitProgress waits until some more files are written.
+func (w *steadyWriter) awaitProgress() {
+	w.n.t.Helper()
+	goal := w.count.Load() + 3
+	w.n.eventually("files are written on "+w.n.mnt, func() error {
+		if w.stopped.Load() {
+			w.n.t.FailNow() // the writer has reported why
+		}
+		if now := w.count.Load(); now < goal {
+			return fmt.Errorf("%d of %d", now, goal)
+		}
+		return nil
+	})
+}
