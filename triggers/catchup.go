@@ -28,13 +28,13 @@ func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) err
 	}
 	tx := &fs.Tx{Time: d.clock()}
 	done := make(map[fs.Ino]bool)
-	closing := d.clock() + int64(debounce) // the release of a closed file may be in flight
+	closing := time.Now().Add(debounce) // the release of a closed file may be in flight
 	for _, ino := range changed {
 		if done[ino] {
 			continue
 		}
 		done[ino] = true
-		for d.dispatcher.isWritten(ino) && d.clock() < closing && ctx.Err() == nil {
+		for d.dispatcher.isWritten(ino) && time.Now().Before(closing) && ctx.Err() == nil {
 			_ = fs.Sleep(ctx, time.Millisecond)
 		}
 		if d.dispatcher.isWritten(ino) {

@@ -71,6 +71,9 @@ type Dispatcher struct {
 	local *Runner
 	peers peerSet
 
+	started     time.Time // with a monotonic reading; see now
+	startedWall int64     // Options.Clock at that time
+
 	broken   sync.Map // versions that do not compile
 	executed atomic.Uint64
 
@@ -83,6 +86,7 @@ type Dispatcher struct {
 	cond      *sync.Cond // signaled when the queue changes or no runner is fetching
 	q         *sched.Queue
 	cursor    fs.InvocationID // highest ID offered to q
+	caughtUp  bool            // cursor has passed the invocations that were queued before the start
 	fetching  bool            // a runner is long-polling the metadata
 	refilling bool            // a runner is refilling a window
 	// counts calls of Forget, which invalidate reads in flight
@@ -93,8 +97,9 @@ type Dispatcher struct {
 	underway   map[fs.InvocationID]Underway // invocations of the active calls
 	idle       bool                         // the node is idle
 	cpuIdle    float64                      // last result of Options.Idle
-	nextDue    int64                        // next time of any schedule, ns; 0 if none
-	nextWakeup int64                        // when the timer loop wakes next, ns
+	nextRuns   map[string]int64             // next time of each schedule, by Options.Clock
+	nextDue    int64                        // the earliest of those; 0 if there is none
+	nextWakeup int64                        // when the timer loop wakes next, by now
 	triggers   map[string]fs.Trigger
 	held       map[string]bool // triggers paused by the deployer
 	closed     bool
@@ -103,10 +108,14 @@ type Dispatcher struct {
 // NewDispatcher returns a Dispatcher; call Run to start it.
 func NewDispatcher(o Options) *Dispatcher {
 	o.setDefaults()
+	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
 	calls, _, _ := o.Output.inMemory(0, func(e *Entry) bool { return e.Invocation != 0 })
 	for i := range calls {
 		e := &calls[i]
+		if e.Time.UnixNano() > wall {
+			continue // the clock was ahead, or is behind
+		}
 		history = append(history, sched.PastCall{Trigger: e.Trigger, Time: e.Time, Wall: e.Wall, CPU: e.CPU})
 	}
 	q := sched.New(sched.Options{
@@ -115,12 +124,20 @@ func NewDispatcher(o Options) *Dispatcher {
 	})
 	d := &Dispatcher{
 		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
+		started: started, startedWall: wall,
 		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
 		underway: make(map[fs.InvocationID]Underway), schedules: make(map[string]script.Schedule),
 	}
 	d.cond = sync.NewCond(&d.mu)
 	return d
 }
+
+// now returns the time by which all waits are measured, in ns. It starts at Options.Clock and
+// follows the monotonic clock, so setting the wall clock does not affect it.
+func (d *Dispatcher) now() int64 { return d.startedWall + int64(time.Since(d.started)) }
+
+// wallOffset returns what to add to a time by now to get one by Options.Clock.
+func (d *Dispatcher) wallOffset() int64 { return d.o.Clock() - d.now() }
 
 // eventSize returns the size of an event as it is sent to a worker, in bytes.
 func eventSize(e *fs.Event) int {
@@ -167,7 +184,7 @@ func (d *Dispatcher) work(ctx context.Context) {
 // timerLoop wakes the runners for delayed invocations, fires schedules and rescans the metadata,
 // until ctx is canceled.
 func (d *Dispatcher) timerLoop(ctx context.Context) {
-	looked := d.o.Clock()
+	looked := d.now()
 	for ctx.Err() == nil {
 		t := time.NewTimer(d.untilNext())
 		select {
@@ -176,7 +193,7 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		t.Stop()
-		if now := d.o.Clock(); now-looked >= int64(refreshEvery) {
+		if now := d.now(); now-looked >= int64(refreshEvery) {
 			looked = now
 			if err := d.Rescan(ctx); err != nil && ctx.Err() == nil {
 				d.o.Log.Warn("cannot rescan the queue of invocations; retrying", "err", err)
@@ -194,7 +211,7 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 			d.peers.extraRunner = true
 			d.runners.Go(func() { d.work(ctx) })
 		}
-		d.q.Promote(d.o.Clock())
+		d.q.Promote(d.now())
 		d.cond.Broadcast()
 		d.mu.Unlock()
 	}
@@ -211,12 +228,14 @@ func (d *Dispatcher) untilNext() time.Duration {
 	if d.q.HasIdleWork() {
 		wait = idleEvery
 	}
-	now := d.o.Clock()
-	for _, at := range []int64{d.q.NextWakeup(), d.nextDue} {
-		if at != 0 {
-			wait = min(wait, max(time.Millisecond, time.Duration(at-now)))
-		}
+	now := d.now()
+	if at := d.q.NextWakeup(); at != 0 {
+		wait = min(wait, time.Duration(at-now))
 	}
+	if d.nextDue != 0 {
+		wait = min(wait, time.Duration(d.nextDue-d.o.Clock()))
+	}
+	wait = max(wait, time.Millisecond)
 	d.nextWakeup = now + int64(wait)
 	return wait
 }
@@ -250,13 +269,13 @@ func (d *Dispatcher) Rescan(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.q.EndRead()
-	d.q.ExpireEnded(d.o.Clock())
+	d.q.ExpireEnded(d.now())
 	if err != nil || d.forgets != forgets {
 		return err
 	}
 	for _, inv := range batch {
 		if inv.ID <= d.cursor {
-			d.q.Offer(inv, d.o.Clock())
+			d.q.Offer(inv, d.now())
 		}
 	}
 	return nil
@@ -371,7 +390,7 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 			}
 			last := d.o.Workers >= reserveSlotFrom && d.active-d.peers.remote == d.o.Workers-1 && !d.peers.roomLocked(0)
 			free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: full, LastSlot: last}
-			if call := d.q.Pick(d.o.Clock(), free); call != nil {
+			if call := d.q.Pick(d.now(), free); call != nil {
 				d.active++
 				for i := range call {
 					d.underway[call[i].ID] = Underway{Since: d.o.Clock(), Node: d.o.Name}
@@ -393,9 +412,9 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 // fetchLocked long-polls for new invocations. It releases mu while it waits.
 func (d *Dispatcher) fetchLocked(ctx context.Context) {
 	d.fetching = true
-	after, forgets := d.cursor, d.forgets
+	after, forgets, caughtUp := d.cursor, d.forgets, d.caughtUp
 	d.mu.Unlock()
-	batch, err := d.o.Meta.Waiting(ctx, "", after, fetchLimit, true)
+	batch, err := d.o.Meta.Waiting(ctx, "", after, fetchLimit, caughtUp)
 	if err != nil && ctx.Err() == nil {
 		d.o.Log.Warn("cannot fetch new invocations; retrying", "err", err)
 		_ = fs.Sleep(ctx, time.Second)
@@ -406,7 +425,9 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 	if d.forgets != forgets {
 		return // the cursor is unchanged, so the rest is fetched again
 	}
-	now := d.o.Clock()
+	now := d.now()
+	d.noteSeenLocked(batch, now)
+	d.caughtUp = caughtUp || err == nil && len(batch) < fetchLimit
 	for _, inv := range batch {
 		if _, ok := d.triggers[inv.Trigger]; !ok {
 			// Registered since the last refresh: an unknown trigger has no waiting invocations.
@@ -419,6 +440,18 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 		}
 		d.q.Offer(inv, now)
 		d.cursor = max(d.cursor, inv.ID)
+	}
+}
+
+// noteSeenLocked tells the queue when the invocations of a page were queued, as far as that is
+// known without trusting a wall clock.
+func (d *Dispatcher) noteSeenLocked(page []fs.Invocation, now int64) {
+	switch n := len(page); {
+	case n == 0:
+	case d.caughtUp:
+		d.q.Arrived(page[n-1].ID, now)
+	default:
+		d.q.Inherited(page[n-1].ID, now)
 	}
 }
 
@@ -444,7 +477,8 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 	if n := len(page); n == fetchLimit {
 		through = page[n-1].ID
 	}
-	if d.q.Refill(trigger, after, page, through, d.cursor, d.o.Clock()) {
+	d.noteSeenLocked(page, d.now()) // it may reach beyond the cursor
+	if d.q.Refill(trigger, after, page, through, d.cursor, d.now()) {
 		d.cond.Broadcast()
 	}
 }
@@ -465,7 +499,7 @@ func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
-	d.q.FinishFolder(inv, failed, d.o.Clock())
+	d.q.FinishFolder(inv, failed, d.now())
 	d.cond.Signal()
 }
 
@@ -477,7 +511,7 @@ func (d *Dispatcher) done(call, again []fs.Invocation, used sched.Usage) {
 	for i := range call {
 		delete(d.underway, call[i].ID)
 	}
-	d.q.Finish(call, again, used, d.o.Clock())
+	d.q.Finish(call, again, used, d.now())
 	if again != nil {
 		d.cond.Broadcast()
 	}
@@ -503,7 +537,7 @@ func (d *Dispatcher) Released(ino fs.Ino) {
 		return
 	}
 	d.mu.Lock()
-	others := d.q.Released(ino, d.o.Clock())
+	others := d.q.Released(ino, d.now())
 	d.cond.Signal()
 	d.mu.Unlock()
 	if len(others) > 0 {
@@ -528,11 +562,11 @@ func (d *Dispatcher) forget(ids []fs.InvocationID) {
 func (d *Dispatcher) Limited(trigger string) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	until := d.q.LimitedUntil(trigger, d.o.Clock())
+	until := d.q.LimitedUntil(trigger, d.now())
 	if until == 0 {
 		return time.Time{}
 	}
-	return time.Unix(0, until)
+	return time.Unix(0, until+d.wallOffset())
 }
 
 // Load returns the number of calls running on this node, of invocations queued in memory, and of

@@ -54,6 +54,13 @@ func (c *cluster) clock() int64 { return time.Now().UnixNano() + c.skew.Load() }
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
+	pool := worker.NewPool(worker.Options{})
+	t.Cleanup(func() { _ = pool.Close() })
+	return newClusterWith(t, pool)
+}
+
+func newClusterWith(t *testing.T, pool Pool) *cluster {
+	t.Helper()
 	c := &cluster{t: t}
 	all := servers{}
 	n, err := meta.Memory(meta.Options{Servers: all, Clock: c.clock})
@@ -74,8 +81,6 @@ func newCluster(t *testing.T) *cluster {
 	must(t, err)
 	c.out, err = OpenLog("")
 	must(t, err)
-	pool := worker.NewPool(worker.Options{})
-	t.Cleanup(func() { _ = pool.Close() })
 	c.d = NewDispatcher(Options{
 		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
 	})
@@ -200,8 +205,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 `
 
 // A file that is written many times causes one call, with the newest event.
-func TestDispatchSettle(t *testing.T) {
-	c := newCluster(t)
+func TestDispatchSettle(t *testing.T) { testkit.Simulate(t, dispatchSettle) }
+
+func dispatchSettle(t *testing.T) {
+	c := newClusterWith(t, new(recordingPool))
+	c.keepAlive()
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:settle 1h\n"+handle)
 	c.run()
 	for i := range 20 {
@@ -211,8 +219,7 @@ func TestDispatchSettle(t *testing.T) {
 	if s := c.stats("t"); s.Backlog != 2 || s.Done != 0 {
 		t.Fatalf("called before the files were quiet: %+v", s)
 	}
-	c.skew.Add(int64(time.Hour + time.Minute))
-	c.d.wakeTimerLoop()
+	time.Sleep(time.Hour + time.Minute)
 	c.until("both are handled once", c.ended("t", 2))
 	var entries []Entry
 	c.until("the log has the entry", func() error { // the log is written after the commit

@@ -85,7 +85,7 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 		p := list[i]
 		p.Peer = now[i]
 		p.idle = p.policy.Update(p.Idle)
-		if p.Well && !p.accepts && !p.probing && p.probeAt <= d.o.Clock() {
+		if p.Well && !p.accepts && !p.probing && p.probeAt <= d.now() {
 			p.probing = true
 			go d.probe(ctx, p, p.Ask)
 		}
@@ -108,7 +108,7 @@ func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Contex
 	defer d.mu.Unlock()
 	p.probing = false
 	if err != nil {
-		p.backOffLocked(err, d.o.Clock())
+		p.backOffLocked(err, d.now())
 		return
 	}
 	p.accepts = true
@@ -188,7 +188,7 @@ func (d *Dispatcher) attempt(
 		e.TakenOver++
 		if len(d.stillWaiting(ctx, call)) == 0 {
 			d.mu.Lock()
-			d.q.MarkEnded(call, d.o.Clock())
+			d.q.MarkEnded(call, d.now())
 			d.mu.Unlock()
 			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
 			return nil
@@ -254,7 +254,7 @@ func (d *Dispatcher) chooseLocked(w *sched.Job, t *fs.Trigger, prog *script.Prog
 	}
 	i := w.Choose(nodes)
 	if i < 0 {
-		d.q.KeepLocal(t.Name, d.o.Clock()+int64(keepLocalFor))
+		d.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))
 		return nil, false
 	}
 	return peers[i], true
@@ -271,7 +271,7 @@ func (d *Dispatcher) release(p *peer, t *fs.Trigger, call []fs.Invocation, a *re
 		p.setOfferLocked(a.Offer)
 	}
 	if err == nil {
-		d.q.MarkEnded(call, d.o.Clock())
+		d.q.MarkEnded(call, d.now())
 	}
 	var failover *failoverError
 	switch {
@@ -283,7 +283,7 @@ func (d *Dispatcher) release(p *peer, t *fs.Trigger, call []fs.Invocation, a *re
 		if a != nil {
 			p.failures++
 		}
-		p.backOffLocked(failover.err, d.o.Clock())
+		p.backOffLocked(failover.err, d.now())
 	}
 }
 

@@ -17,10 +17,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// Retries and their backoff.
+// Retries that use up no attempt.
 const (
-	firstRetry   = 100 * time.Millisecond // quadruples with each further attempt
-	longestRetry = time.Minute
 	startRetry   = time.Second // after no worker could be started
 	maxConflicts = 50          // conflicts after which the attempt counts as failed
 	// To prevent starvation, after every exclusiveEvery conflicts no other call starts during the
@@ -135,7 +133,7 @@ func (d *Dispatcher) setExclusive(on bool) {
 func (d *Dispatcher) retryLater(call []fs.Invocation) []fs.Invocation {
 	again := slices.Clone(call)
 	for i := range again {
-		again[i].RetryAt = d.o.Clock() + int64(startRetry)
+		again[i].RetryAt = d.now() + int64(startRetry)
 	}
 	return again
 }
@@ -263,8 +261,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	e *Entry,
 ) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
-	wait := min(firstRetry<<(2*min(call[0].Attempt, 10)), longestRetry)
-	retryAt, dead := d.o.Clock()+int64(wait), attempts >= max(1, t.MaxAttempts)
+	retryAt, dead := d.now()+int64(sched.Backoff(attempts)), attempts >= max(1, t.MaxAttempts)
 	report.Error = cause.Error()
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
@@ -278,10 +275,10 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	at := func(i int) int64 { return retryAt + int64(i/together) }
 	var err error
 	for range 3 {
-		tx := &fs.Tx{Time: d.o.Clock()}
+		tx, offset := &fs.Tx{Time: d.o.Clock()}, d.wallOffset()
 		for i := range call {
 			tx.Ops = append(tx.Ops,
-				&fs.Fail{ID: call[i].ID, Attempt: call[i].Attempt, RetryAt: at(i), Dead: dead, Report: report})
+				&fs.Fail{ID: call[i].ID, Attempt: call[i].Attempt, RetryAt: at(i) + offset, Dead: dead, Report: report})
 		}
 		_, err = d.o.Meta.Propose(ctx, tx, fs.Accepted)
 		if fs.KindOf(err) != fs.KindConflict {

@@ -16,7 +16,6 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	var taken []int
 	mine := make(map[fs.InvocationID]bool)
 	size, full := 0, false
-	oldest := int64(0)
 	for i := 0; i < len(l.items) && i < maxSkip+r.Batch && !full; i++ {
 		inv := l.items[i]
 		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
@@ -35,20 +34,19 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 		q.claim(&inv)
 		mine[inv.ID] = true
 		call, taken = append(call, inv), append(taken, i)
-		if since := max(inv.Event.Time, inv.RetryAt); oldest == 0 || since < oldest {
-			oldest = since
-		}
 		full = len(call) >= r.Batch
 	}
 	if len(call) == 0 {
 		return nil
 	}
-	if due := oldest + int64(r.BatchWait); !full && call[0].Attempt == 0 && now < due {
-		l.batchDue = due
-		for _, inv := range call {
-			q.yield(&inv)
+	if !full && call[0].Attempt == 0 {
+		if due := q.oldest(call) + int64(r.BatchWait); now < due {
+			l.batchDue = due
+			for _, inv := range call {
+				q.yield(&inv)
+			}
+			return nil
 		}
-		return nil
 	}
 	kept := l.items[:0]
 	for i, inv := range l.items {
@@ -60,4 +58,13 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	}
 	l.items = kept
 	return call
+}
+
+// oldest returns since when the first of some first attempts has been ready.
+func (q *Queue) oldest(call []fs.Invocation) int64 {
+	since := q.timeline.settledAt(&call[0])
+	for i := 1; i < len(call); i++ {
+		since = min(since, q.timeline.settledAt(&call[i]))
+	}
+	return since
 }

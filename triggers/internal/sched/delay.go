@@ -6,10 +6,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// delay holds an invocation until its RetryAt. When debouncing, it supersedes an older event of the
+// delay holds an invocation until it is due. When debouncing, it supersedes an older event of the
 // same file, as the metadata does.
-func (q *Queue) delay(l *lane, inv fs.Invocation) {
-	w := &delayedItem{inv: inv, retry: inv.Attempt > 0 || !q.rules[inv.Trigger].Settle}
+func (q *Queue) delay(l *lane, inv fs.Invocation, due int64) {
+	w := &delayedItem{inv: inv, due: due, retry: inv.Attempt > 0 || !q.rules[inv.Trigger].Settle}
 	heap.Push(&q.delayed, w)
 	if w.retry {
 		l.retrying++
@@ -48,10 +48,10 @@ func (q *Queue) settled(w *delayedItem) {
 
 // Promote makes the delayed invocations that are due ready to run.
 func (q *Queue) Promote(now int64) {
-	for len(q.delayed) > 0 && q.delayed[0].inv.RetryAt <= now {
+	for len(q.delayed) > 0 && q.delayed[0].due <= now {
 		w := heap.Pop(&q.delayed).(*delayedItem)
 		q.undelay(w)
-		q.put(w.inv, now)
+		q.put(w.inv, now, now)
 	}
 }
 
@@ -65,21 +65,22 @@ func (q *Queue) undelay(w *delayedItem) {
 	q.settled(w)
 }
 
-// delayedItem is an invocation that waits for its RetryAt.
+// delayedItem is an invocation that waits until it is due.
 type delayedItem struct {
 	inv   fs.Invocation
+	due   int64
 	retry bool // backing off after a failure, rather than debouncing
 	at    int  // its index in the heap
 }
 
-// delayHeap is a min-heap by RetryAt, then by ID.
+// delayHeap is a min-heap by due time, then by ID.
 type delayHeap []*delayedItem
 
 func (d delayHeap) Len() int { return len(d) }
 
 func (d delayHeap) Less(i, j int) bool {
-	a, b := &d[i].inv, &d[j].inv
-	return a.RetryAt < b.RetryAt || a.RetryAt == b.RetryAt && a.ID < b.ID
+	a, b := d[i], d[j]
+	return a.due < b.due || a.due == b.due && a.inv.ID < b.inv.ID
 }
 
 func (d delayHeap) Swap(i, j int) {

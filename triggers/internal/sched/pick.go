@@ -22,7 +22,7 @@ func (q *Queue) Pick(now int64, c Capacity) []fs.Invocation {
 }
 
 // Finish ends a call and updates the estimates for its function. again holds those of its
-// invocations that are to be retried at their RetryAt.
+// invocations that are to be retried, with the time for that in RetryAt.
 func (q *Queue) Finish(call, again []fs.Invocation, used Usage, now int64) {
 	l := q.lane(call[0].Trigger)
 	l.estimate.learn(used)
@@ -49,7 +49,7 @@ func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 	r := q.rules[l.trigger]
 	if len(l.items) == 0 || q.lastSlot && l.slow() || l.serial > 0 && l.running > 0 ||
-		l.running >= r.allowed(idle, time.Duration(now-l.items[0].Event.Time)) ||
+		l.running >= q.allowed(l, &r, idle, now) ||
 		q.remoteOnly && (l.estimate.light() || now < l.localUntil) {
 		l.batchDue, l.limited = 0, 0
 		q.meters.yieldTurn(l.trigger, r.Owner)
@@ -82,10 +82,10 @@ func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 	return call
 }
 
-// allowed returns how many calls may run at once. waited is the age of the oldest invocation.
-func (r *Rule) allowed(idle bool, waited time.Duration) int {
+// allowed returns how many calls of a lane with ready invocations may run at once.
+func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 	if r.Idle && !idle {
-		if waited < idleAging {
+		if time.Duration(now-q.timeline.queuedAt(&l.items[0])) < idleAging {
 			return 0
 		}
 		return min(1, r.Concurrency)
@@ -133,7 +133,13 @@ func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
 	}
 	for _, inv := range again { // a retry keeps its keys, so later events wait for it
 		q.claim(&inv) // another member of the batch may have held them
-		q.put(inv, now)
+		due := inv.RetryAt
+		// without a new attempt, RetryAt still holds the settle time or identifies the batch
+		if i := slices.IndexFunc(call, func(x fs.Invocation) bool { return x.ID == inv.ID }); i >= 0 &&
+			call[i].Attempt == inv.Attempt {
+			inv.RetryAt = call[i].RetryAt
+		}
+		q.put(inv, due, now)
 	}
 }
 

@@ -8,7 +8,7 @@
 //   - fair share: worker time is divided evenly among owners, then among each owner's triggers
 //     (fairshare.go)
 //   - ordering: events of one file, directory or trigger run one at a time (order.go)
-//   - retry backoff and debouncing: an invocation waits for its RetryAt (delay.go)
+//   - retry backoff and debouncing: an invocation waits until it is due (delay.go)
 //   - rate limits on calls and CPU time, in sliding windows (limit.go)
 //   - batching (batch.go), and running only on idle nodes (idle.go)
 //
@@ -16,8 +16,9 @@
 //
 // Invariant: an invocation is in memory at most once, so it never runs twice at the same time.
 //
-// The package does no I/O and reads no clock; times are nanoseconds since the Unix epoch. A Queue
-// is not safe for concurrent use: the dispatcher calls it under its own mutex.
+// The package does no I/O and reads no clock. Times are nanoseconds on the caller's clock, which
+// starts at the Unix time and never jumps; timeline.go maps stored times to it. A Queue is not safe
+// for concurrent use: the dispatcher calls it under its own mutex.
 package sched
 
 import (
@@ -51,6 +52,7 @@ type Queue struct {
 	remoteOnly bool                         // see Capacity.RemoteOnly
 	lastSlot   bool                         // see Capacity.LastSlot
 	floor      int64                        // virtual time of the owner served last
+	timeline   timeline
 	meters     meters
 	demands    map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
 
@@ -167,21 +169,23 @@ func (q *Queue) attach(l *lane) {
 // add adds an invocation that is not known yet.
 func (q *Queue) add(inv fs.Invocation, now int64) {
 	q.known[inv.ID] = true
-	if inv.Attempt > 0 && inv.RetryAt > now {
+	due := q.timeline.dueAt(&inv, now)
+	if inv.Attempt > 0 && due > now {
 		q.claim(&inv) // its retry precedes later events
 	}
-	q.put(inv, now)
+	q.put(inv, due, now)
 }
 
-func (q *Queue) put(inv fs.Invocation, now int64) {
+// put makes an invocation ready at the time due.
+func (q *Queue) put(inv fs.Invocation, due, now int64) {
 	l := q.lane(inv.Trigger)
 	if inv.Event.Type == fs.EventFolder {
 		l.held++
 		q.folders = append(q.folders, inv)
 		return
 	}
-	if inv.RetryAt > now {
-		q.delay(l, inv)
+	if due > now {
+		q.delay(l, inv, due)
 		return
 	}
 	if inv.Event.Type == fs.EventArrive && inv.Attempt == 0 && q.writing != nil && q.holdIfOpen(l, inv) {
@@ -201,7 +205,7 @@ func (q *Queue) put(inv fs.Invocation, now int64) {
 func (q *Queue) NextWakeup() int64 {
 	at := int64(0)
 	if len(q.delayed) > 0 {
-		at = q.delayed[0].inv.RetryAt
+		at = q.delayed[0].due
 	}
 	for _, l := range q.order {
 		for _, t := range []int64{l.batchDue, l.limited} {

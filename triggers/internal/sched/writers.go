@@ -38,7 +38,7 @@ func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
 			others = append(others, inv.ID)
 			continue
 		}
-		q.put(inv, now)
+		q.put(inv, now, now)
 	}
 	return others
 }

@@ -120,7 +120,7 @@ func whenOf(t *fs.Trigger) []string {
 }
 
 // nextOf returns the next time of a trigger's schedule, or zero if it has none.
-func nextOf(t *fs.Trigger) time.Time {
+func (h *triggerHandlers) nextOf(t *fs.Trigger) time.Time {
 	if t.Every == "" || t.Disabled || t.Version == "" {
 		return time.Time{}
 	}
@@ -128,7 +128,13 @@ func nextOf(t *fs.Trigger) time.Time {
 	if err != nil {
 		return time.Time{}
 	}
-	return s.Next(time.Unix(0, max(t.Stats.Due, t.Deployed)))
+	last := max(t.Stats.Due, t.Deployed)
+	if last > h.clock() { // the dispatcher may have rewound it
+		if next := h.dispatcher().NextRun(t.Name); !next.IsZero() {
+			return next.UTC()
+		}
+	}
+	return s.Next(time.Unix(0, last))
 }
 
 // find returns the named trigger. Its error suggests similar names.
@@ -154,7 +160,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		return admin.FunctionDetail{}, err
 	}
 	d := admin.FunctionDetail{
-		Function: h.rowOf(&t), Budget: admin.Budget{Budget: t.Budget}, When: whenOf(&t), Next: nextOf(&t),
+		Function: h.rowOf(&t), Budget: admin.Budget{Budget: t.Budget}, When: whenOf(&t), Next: h.nextOf(&t),
 		Files: map[string]string{},
 	}
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
