@@ -35,6 +35,9 @@ type PG struct {
 	// Past lists the previous server at each position, or 0. A stripe that was committed late may
 	// still have its shard there.
 	Past []ServerID
+	// Absent has bit i set if the group is writable although member i is unreachable. Writers skip
+	// that shard and record it as missing, so it is rebuilt when the member returns.
+	Absent uint32
 }
 
 // ServerInfo is the persistent record of a chunk server.

@@ -105,6 +105,9 @@ func TestRecordsGrow(t *testing.T) {
 			continue // its operations are covered above
 		}
 		fill(r, reflect.ValueOf(rec).Elem())
+		if pg, ok := rec.(*PG); ok {
+			pg.Absent |= 1 // its last field is left out if it is zero
+		}
 		b := rec.Append(nil)
 		d := Decoder{B: b}
 		body := d.Record()

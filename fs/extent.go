@@ -97,10 +97,14 @@ func (p *PG) Append(b []byte) []byte {
 		b = appendServers(b, p.Members)
 		b = AppendBool(b, p.Writable)
 		b = AppendUint(b, p.Weight)
-		if len(p.Next) == 0 && len(p.Past) == 0 {
+		if len(p.Next) == 0 && len(p.Past) == 0 && p.Absent == 0 {
 			return b
 		}
-		return appendServers(appendServers(b, p.Next), p.Past)
+		b = appendServers(appendServers(b, p.Next), p.Past)
+		if p.Absent == 0 {
+			return b
+		}
+		return AppendUint(b, p.Absent)
 	})
 }
 
@@ -110,7 +114,7 @@ func (p *PG) Decode(d *Decoder) {
 	*p = PG{ID: PGID(r.Uint32()), Epoch: Epoch(r.Uint32()), Scheme: Scheme{K: uint8(r.Uint()), M: uint8(r.Uint())}}
 	p.Members = decodeServers(&r)
 	p.Writable, p.Weight = r.Bool(), r.Uint32()
-	p.Next, p.Past = decodeServers(&r), decodeServers(&r)
+	p.Next, p.Past, p.Absent = decodeServers(&r), decodeServers(&r), r.Uint32()
 	d.join(&r)
 }
 

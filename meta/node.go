@@ -135,7 +135,8 @@ func newNode(o Options, s statestore.Store) *Node {
 	n.leases = leases.New()
 	n.leaderCheck.n = n
 	n.placer = placement.New(n.ctx, backgroundHost{n}, placement.Config{
-		Servers: o.Servers, ReportTTL: o.ServerTTL, DrainAfter: o.ServerAway, Clock: o.Clock, Logger: o.Logger,
+		Servers: o.Servers, ReportTTL: o.ServerTTL, DrainAfter: o.ServerAway, WaitForHosts: o.WaitForNodes,
+		Logger: o.Logger,
 	})
 	garbage := gc.Config{
 		Servers: o.Servers, ServerStatus: n.placer.Status, KeepDead: o.KeepDead, Clock: o.Clock, Logger: o.Logger,

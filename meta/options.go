@@ -96,6 +96,9 @@ type Options struct {
 	// ServerAway is how long a chunk server may be unreachable or unhealthy before its shards move
 	// to other servers, if there are any. The default is 10 min, so that a reboot moves nothing.
 	ServerAway time.Duration
+	// WaitForNodes makes no placement group writable while only one of several nodes is reachable.
+	// By default, new data is then stored on that node alone.
+	WaitForNodes bool
 	// Election is the election timeout. After a leader falls silent, an election starts within one
 	// to two times this. The default is 500 ms.
 	Election time.Duration

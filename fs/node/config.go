@@ -47,6 +47,9 @@ type Config struct {
 	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
 	// permitting. A backup of the metadata remains usable for that long.
 	KeepDeleted time.Duration
+	// WaitForNodes makes writers wait, while this node leads, if only one node of a cluster is
+	// reachable. By default their data is stored on that node, and copied when another returns.
+	WaitForNodes bool
 }
 
 // Validate checks the settings without looking at the data directory.

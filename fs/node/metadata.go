@@ -39,6 +39,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 	if n.layout.Joined() {
 		o.Name = n.layout.Node
 	}
+	o.WaitForNodes = n.cfg.WaitForNodes
 	n.tuneMeta(&o)
 	m, err := meta.Open(o)
 	if err != nil {

@@ -3,13 +3,15 @@
 // A Placer collects the status reports of chunk servers (health.go). When a server's health
 // changes, and once a second, it computes which groups to create, close, repair or move, and
 // commits the changes (placer.go). The computation is the pure function plan (plan.go,
-// rebalance.go, spare.go).
+// rebalance.go, spare.go, outage.go).
 //
 // Invariants:
 //
-//  1. Only groups whose members are all healthy are writable.
+//  1. Only groups whose members are all healthy are writable, except for mirrors whose other half
+//     is on the unreachable one of two hosts (fs.PG.Absent).
 //  2. A lost member's shards are marked missing before another server takes its place.
 //  3. A new leader changes nothing until every server has reported, or Config.ReportTTL has passed.
+//  4. All waits are measured on the monotonic clock.
 //
 // A Placer has one mutex. It is never held while the Host is called.
 package placement

@@ -3,6 +3,7 @@ package placement
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
@@ -15,8 +16,7 @@ import (
 func fill(t *testing.T, room []uint64) (data uint64) {
 	t.Helper()
 	rng := testkit.Rand(t)
-	now := int64(time.Hour)
-	p := New(t.Context(), nil, Config{Clock: func() int64 { return now }, ReportTTL: 10 * time.Second})
+	p := New(t.Context(), nil, Config{ReportTTL: 10 * time.Second})
 	m := fs.ClusterMap{}
 	free := make([]uint64, len(room))
 	for i := range room {
@@ -24,7 +24,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 		free[i] = room[i]
 	}
 	replan := func() {
-		for _, pg := range plan(p.candidates(&m), m.PGs, rng) {
+		for _, pg := range plan(p.survey(&m), m.PGs, rng) {
 			if pg.ID == 0 {
 				pg.ID = fs.PGID(len(m.PGs) + 1)
 				m.PGs = append(m.PGs, pg)
@@ -35,10 +35,10 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 	}
 	refused := 0
 	for second := 0; refused < 20; second++ {
-		now += int64(time.Second)
+		time.Sleep(time.Second)
 		if second%2 == 0 {
 			for i := range room {
-				p.observe([]fs.ServerStatus{{ID: fs.ServerID(i + 1), Capacity: room[i], Free: free[i], CPUIdle: 1}})
+				p.observe([]fs.ServerStatus{{ID: fs.ServerID(i + 1), Capacity: room[i], Free: free[i], CPUIdle: 1}}, false)
 			}
 		}
 		replan()
@@ -53,7 +53,7 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 			shard := uint64(pg.Scheme.ShardLen(fs.MaxStripe))
 			for _, id := range pg.Members {
 				if free[id-1] < shard {
-					p.observe([]fs.ServerStatus{{ID: id, Failed: "no space"}})
+					p.observe([]fs.ServerStatus{{ID: id, Failed: "no space"}}, false)
 					replan()
 					continue writes
 				}
@@ -73,7 +73,9 @@ func fill(t *testing.T, room []uint64) (data uint64) {
 
 // TestUnequalDisks checks that servers of different sizes are filled to nearly the theoretical
 // limit.
-func TestUnequalDisks(t *testing.T) {
+func TestUnequalDisks(t *testing.T) { synctest.Test(t, unequalDisks) }
+
+func unequalDisks(t *testing.T) {
 	for _, c := range []struct {
 		sizes []uint64
 		least float64 // fraction of the theoretical limit

@@ -14,9 +14,13 @@ import (
 // report is the latest status of a server.
 type report struct {
 	fs.ServerStatus
-	at        int64 // ns
-	healthyAt int64 // when it last reported no failure, in ns
+	at          time.Time
+	healthyAt   time.Time // when it last reported no failure
+	unreachable bool      // the status is that of a probe without a response
 }
+
+// fresh reports whether a report is recent enough to be believed.
+func (p *Placer) fresh(r *report, now time.Time) bool { return now.Sub(r.at) < p.cfg.ReportTTL }
 
 // snapshotReports returns a copy of the latest reports.
 func (p *Placer) snapshotReports() map[fs.ServerID]report {
@@ -31,7 +35,7 @@ func (p *Placer) snapshotReports() map[fs.ServerID]report {
 func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.cfg.Clock()-p.since >= int64(p.cfg.ReportTTL) {
+	if time.Since(p.since) >= p.cfg.ReportTTL {
 		return false
 	}
 	for _, s := range m.Servers {
@@ -53,7 +57,7 @@ func (p *Placer) Report(status []fs.ServerStatus) {
 			own = append(own, s)
 		}
 	}
-	p.observe(own)
+	p.observe(own, false)
 }
 
 // probeTimeout is how long a server may take to respond to a probe.
@@ -85,26 +89,27 @@ func (p *Placer) probe(id fs.ServerID) {
 			st = fs.ServerStatus{Failed: err.Error()}
 		}
 		st.ID = id
-		p.observe([]fs.ServerStatus{st})
+		p.observe([]fs.ServerStatus{st}, err != nil)
 	}()
 }
 
-// observe records trusted reports. If a server's health has changed, it wakes Run.
-func (p *Placer) observe(status []fs.ServerStatus) {
-	now := p.cfg.Clock()
+// observe records trusted reports, or the failures of probes if unreachable is set. If a server's
+// health has changed, it wakes Run.
+func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
+	now := time.Now()
 	changed := false
 	p.mu.Lock()
 	slow := p.slowLocked(now)
 	for _, s := range status {
 		was := p.healthyLocked(s.ID, now)
 		old, known := p.reports[s.ID]
-		r := report{s, now, old.healthyAt}
+		r := report{s, now, old.healthyAt, unreachable}
 		if s.Failed == "" {
 			r.healthyAt = now
 		}
 		p.reports[s.ID] = r
-		p.tracker.Observe(time.Unix(0, now), s)
-		changed = changed || !known || was != p.healthyLocked(s.ID, now)
+		p.tracker.Observe(now, s)
+		changed = changed || !known || old.unreachable != unreachable || was != p.healthyLocked(s.ID, now)
 	}
 	changed = changed || !maps.Equal(slow, p.slowLocked(now))
 	p.mu.Unlock()
@@ -114,9 +119,9 @@ func (p *Placer) observe(status []fs.ServerStatus) {
 }
 
 // healthyLocked reports whether a server can take new data.
-func (p *Placer) healthyLocked(id fs.ServerID, now int64) bool {
+func (p *Placer) healthyLocked(id fs.ServerID, now time.Time) bool {
 	r, ok := p.reports[id]
-	return ok && r.Failed == "" && r.Free > 0 && now-r.at < int64(p.cfg.ReportTTL)
+	return ok && r.Failed == "" && r.Free > 0 && p.fresh(&r, now)
 }
 
 // A server is slow if its write latency exceeds both slowLatency seconds and slowFactor times the
@@ -128,7 +133,7 @@ const (
 
 // slowLocked returns the servers that are healthy but slow. Every stripe would wait for such a
 // straggler, so it gets no new data as long as two other servers remain.
-func (p *Placer) slowLocked(now int64) map[fs.ServerID]bool {
+func (p *Placer) slowLocked(now time.Time) map[fs.ServerID]bool {
 	var all []float64
 	for id, r := range p.reports {
 		if p.healthyLocked(id, now) {
@@ -154,35 +159,35 @@ const Unheard = "nothing was heard of it"
 
 // Status returns a server's latest report, marked as failed if it is missing or stale.
 func (p *Placer) Status(id fs.ServerID) fs.ServerStatus {
-	now := p.cfg.Clock()
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, ok := p.reports[id]
 	switch {
 	case !ok:
 		return fs.ServerStatus{ID: id, Failed: Unheard}
-	case now-r.at >= int64(p.cfg.ReportTTL) && r.Failed == "":
-		r.Failed = fmt.Sprintf("silent for %v", time.Duration(now-r.at).Round(time.Second))
+	case !p.fresh(&r, now) && r.Failed == "":
+		r.Failed = fmt.Sprintf("silent for %v", now.Sub(r.at).Round(time.Second))
 	}
 	return r.ServerStatus
 }
 
 // Score returns a server's health score, from 0 to 100.
 func (p *Placer) Score(id fs.ServerID) float64 {
-	return p.tracker.Score(time.Unix(0, p.cfg.Clock()), id)
+	return p.tracker.Score(time.Now(), id)
 }
 
 // Space returns the total and the free capacity of the healthy servers, in bytes of user data. Each
 // report passes through adjust before its free space is counted.
 func (p *Placer) Space(m *fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerStatus) (capacity, free uint64) {
-	now := p.cfg.Clock()
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	hosts := map[string]bool{}
 	var size, room []uint64
 	for _, s := range m.Servers {
 		r, ok := p.reports[s.ID]
-		if !ok || s.Lost || r.Failed != "" || now-r.at >= int64(p.cfg.ReportTTL) {
+		if !ok || s.Lost || r.Failed != "" || !p.fresh(&r, now) {
 			continue
 		}
 		hosts[hostOf(s.Domain)] = true
@@ -194,9 +199,9 @@ func (p *Placer) Space(m *fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerS
 // Explain returns the reason for a server's score, and whether it gets no new data because it is
 // slow. known is false if the server has never reported.
 func (p *Placer) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
-	now := p.cfg.Clock()
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, known = p.tracker.Explain(time.Unix(0, now), id)
+	r, known = p.tracker.Explain(now, id)
 	return r, p.slowLocked(now)[id], known
 }

@@ -30,7 +30,7 @@ type Host interface {
 	Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error)
 }
 
-// Config configures a Placer. Only Servers is optional.
+// Config configures a Placer. Servers and WaitForHosts are optional.
 type Config struct {
 	// Servers is used to probe a server that a client reports as failed. If it is nil, such reports
 	// are trusted.
@@ -39,8 +39,9 @@ type Config struct {
 	ReportTTL time.Duration
 	// DrainAfter is how long a server may be unhealthy before its shards move to other servers.
 	DrainAfter time.Duration
-	Clock      func() int64 // ns since the Unix epoch
-	Logger     *slog.Logger
+	// WaitForHosts closes all groups while only one of several hosts is reachable.
+	WaitForHosts bool
+	Logger       *slog.Logger
 }
 
 // Placer tracks the health of chunk servers and keeps the placement groups as plan wants them. Its
@@ -55,7 +56,7 @@ type Placer struct {
 	mu      sync.Mutex
 	reports map[fs.ServerID]report
 	probing map[fs.ServerID]bool // servers with a probe in flight
-	since   int64                // when this node became the leader, in ns
+	since   time.Time            // when this node became the leader
 }
 
 // New returns a Placer that works until ctx ends.
@@ -73,7 +74,7 @@ func New(ctx context.Context, host Host, cfg Config) *Placer {
 func (p *Placer) Lead() {
 	p.mu.Lock()
 	clear(p.reports)
-	p.since = p.cfg.Clock()
+	p.since = time.Now()
 	p.mu.Unlock()
 	p.Kick()
 }
@@ -121,8 +122,7 @@ func (p *Placer) place(ctx context.Context) error {
 	if len(m.Servers) == 0 || p.awaitsFirstReports(&m, heard) {
 		return nil
 	}
-	c := p.candidates(&m)
-	changes := plan(c, m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
+	changes := plan(p.survey(&m), m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
 	for _, pg := range changes {
 		if err := p.put(ctx, pg, m.PGs); err != nil {
 			return err
@@ -131,24 +131,37 @@ func (p *Placer) place(ctx context.Context) error {
 	return nil
 }
 
-// candidates returns all servers in the map with their scores. A server that must get no new data
-// has the score 0.
-func (p *Placer) candidates(m *fs.ClusterMap) []conscience.Candidate {
-	now := p.cfg.Clock()
+// minMoveRoom is the free space below which a server is no destination for moves, in bytes. Its
+// disk refuses a shard before it reports no free space at all.
+const minMoveRoom = 2 * fs.MaxStripe
+
+// survey returns the present state of all servers in the map.
+func (p *Placer) survey(m *fs.ClusterMap) cluster {
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var out []conscience.Candidate
-	slow := p.slowLocked(now)
+	out := cluster{away: map[fs.ServerID]bool{}, full: map[fs.ServerID]bool{}, waitForHosts: p.cfg.WaitForHosts}
+	slow, reachable := p.slowLocked(now), map[string]bool{}
 	for _, s := range m.Servers {
-		c := conscience.Candidate{Info: s, Size: p.reports[s.ID].Capacity}
+		if r, ok := p.reports[s.ID]; ok && !r.unreachable && p.fresh(&r, now) {
+			reachable[hostOf(s.Domain)] = true
+			out.full[s.ID] = r.Failed == "" && r.Free < minMoveRoom
+		}
+	}
+	for _, s := range m.Servers {
+		r := p.reports[s.ID]
+		c := conscience.Candidate{Info: s, Size: r.Capacity}
 		if p.healthyLocked(s.ID, now) && !slow[s.ID] && !s.Lost && !s.Draining {
 			// A server that has just recovered has a low score for a while, but is writable.
-			c.Score = max(p.tracker.Score(time.Unix(0, now), s.ID), 1)
+			c.Score = max(p.tracker.Score(now, s.ID), 1)
 		}
-		if away := int64(p.cfg.DrainAfter); away > 0 && !s.Lost && now-max(p.reports[s.ID].healthyAt, p.since) >= away {
+		if !s.Lost && !s.Draining && !reachable[hostOf(s.Domain)] {
+			out.away[s.ID] = true
+		}
+		if limit := p.cfg.DrainAfter; limit > 0 && !s.Lost && min(now.Sub(r.healthyAt), now.Sub(p.since)) >= limit {
 			c.Info.Draining = true // its shards are rebuilt elsewhere, from the other members
 		}
-		out = append(out, c)
+		out.servers = append(out.servers, c)
 	}
 	return out
 }

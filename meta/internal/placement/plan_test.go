@@ -29,7 +29,7 @@ func scores(list ...float64) []conscience.Candidate {
 func evolve(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {
 	t.Helper()
 	out := planned(t, pgs, servers, rng)
-	if again := plan(servers, out, rng); len(again) != 0 {
+	if again := plan(cluster{servers: servers}, out, rng); len(again) != 0 {
 		t.Errorf("the plan does not settle: %+v", again)
 	}
 	return out
@@ -38,8 +38,17 @@ func evolve(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand
 // planned applies a plan to the groups, as the state machine would.
 func planned(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {
 	t.Helper()
+	return apply(t, pgs, plan(cluster{servers: servers}, pgs, rng))
+}
+
+func apply(t *testing.T, pgs, changes []fs.PG) []fs.PG {
+	t.Helper()
 	out := slices.Clone(pgs)
-	for _, p := range plan(servers, pgs, rng) {
+	for _, p := range changes {
+		if n := len(p.Members); n != p.Scheme.Shards() || repeats(p.Members) || repeats(p.Next) ||
+			len(p.Next) > 0 && len(p.Next) != n && len(p.Next) != n+1 {
+			t.Fatalf("the metadata would refuse %+v", p)
+		}
 		if p.ID == 0 {
 			p.ID = fs.PGID(len(out) + 1)
 			out = append(out, p)
@@ -51,6 +60,10 @@ func planned(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *ran
 		out[p.ID-1] = p
 	}
 	return out
+}
+
+func repeats(ids []fs.ServerID) bool {
+	return len(slices.Compact(slices.Sorted(slices.Values(ids)))) < len(ids)
 }
 
 // writable returns the writable groups, without spares.

@@ -13,13 +13,11 @@ const maxMoving = 4
 // rebalance sets pg.Next to the servers that the group's members must move to. It reports whether
 // they can stay where they are.
 func (p *planner) rebalance(pg *fs.PG) (settled bool) {
-	if len(pg.Next) > 0 {
-		if p.movePossible(pg) {
-			return false
-		}
-		pg.Next = nil
-		p.moving--
+	// A move is no longer needed once a drain is canceled, or an unreachable host is back.
+	if len(pg.Next) > 0 && p.movePossible(pg) && !p.toleratesHostLoss(pg) {
+		return false
 	}
+	p.cancelMove(pg)
 	keep, target := p.inPlace(pg)
 	if len(keep) == len(pg.Members) && target == pg.Scheme {
 		return true
@@ -31,7 +29,7 @@ func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 	if grow { // add a parity shard first, which gives misplaced members somewhere to go
 		keep, target = pg.Members, fs.Scheme{K: pg.Scheme.K, M: pg.Scheme.M + 1}
 	}
-	placed, err := conscience.Place(p.servers, target, p.rng, keep...)
+	placed, err := conscience.Place(p.targets, target, p.rng, keep...)
 	if err != nil {
 		return true // there is no better place
 	}
@@ -51,16 +49,27 @@ func (p *planner) rebalance(pg *fs.PG) (settled bool) {
 	return false
 }
 
-// movePossible reports whether a move in progress can still complete.
+func (p *planner) cancelMove(pg *fs.PG) {
+	if len(pg.Next) > 0 {
+		pg.Next = nil
+		p.moving--
+	}
+}
+
+// movePossible reports whether a move in progress can still complete: some server has yet to take
+// over a slot, and each one can.
 func (p *planner) movePossible(pg *fs.PG) bool {
 	for i, m := range pg.Next {
 		c := p.byID[m]
-		if c == nil || c.Info.Lost || i < len(pg.Members) && m != pg.Members[i] && c.Info.Draining ||
-			slices.Index(pg.Next, m) != i {
+		if c == nil || c.Info.Lost || slices.Index(pg.Next, m) != i {
+			return false
+		}
+		incoming := i >= len(pg.Members) || m != pg.Members[i]
+		if incoming && (c.Info.Draining || p.full[m] || slices.Contains(pg.Members, m)) {
 			return false
 		}
 	}
-	return true
+	return !slices.Equal(pg.Next, pg.Members)
 }
 
 // inPlace returns the members that may stay where they are, and the scheme that the group needs to

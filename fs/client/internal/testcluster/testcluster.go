@@ -46,7 +46,8 @@ func New(t *testing.T) *Cluster {
 	w.Clock.Store(time.Now().UnixNano())
 	clock := func() int64 { return w.Clock.Add(1000) }
 	var err error
-	if w.Node, err = meta.Memory(meta.Options{Servers: w.Servers, Clock: clock}); err != nil {
+	// the servers send no heartbeats, so their one report must last
+	if w.Node, err = meta.Memory(meta.Options{Servers: w.Servers, Clock: clock, ServerTTL: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = w.Node.Close() })
