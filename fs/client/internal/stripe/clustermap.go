@@ -30,15 +30,32 @@ func (s *Store) SetMap(m fs.ClusterMap) {
 		return
 	}
 	s.mu.m, s.mu.byID, s.mu.loaded, s.mu.fetched = m, byID, true, time.Now()
+	s.mu.absent = slices.ContainsFunc(m.PGs, hasAbsent)
 }
 
-func (s *Store) hasMap() bool {
+func hasAbsent(pg fs.PG) bool { return pg.Absent != 0 }
+
+// needsMap reports whether a write must fetch the cluster map first. Only a recent map justifies
+// skipping a member.
+func (s *Store) needsMap() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.loaded
+	return !s.mu.loaded || s.mu.absent && time.Since(s.mu.fetched) > mapMaxAge
 }
 
-// mapMaxAge is the age from which a failed shard read causes a refresh of the cluster map.
+// skipped returns the members of a group that a write leaves out, as a bit mask. A leader of an
+// earlier release does not clear fs.PG.Absent when the member returns.
+func (s *Store) skipped(pg *fs.PG) (mask uint32) {
+	for i, id := range pg.Members {
+		if pg.Absent&(1<<i) != 0 && !s.Healthy(id) {
+			mask |= 1 << i
+		}
+	}
+	return mask
+}
+
+// mapMaxAge is the age from which a failed shard read, or a write of a single copy, causes a
+// refresh of the cluster map.
 const mapMaxAge = time.Second
 
 // refreshGroup returns the current state of a placement group, and reports whether its epoch has

@@ -1,41 +1,164 @@
 package stripe
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
+// In a cluster, a read or write that finds too few disks tries again. If it lacks disks of nodes
+// that are down or partitioned, it waits for as long as that lasts. If the nodes respond and their
+// disks have failed, it gives up after a grace period. Both kinds of server return
+// KindUnavailable, so they are told apart by a request for their status, which a running node
+// answers even for a failed or missing disk.
+
 const (
-	// outageRetry is the pause between attempts during an outage.
-	outageRetry = 100 * time.Millisecond
-	// serverGracePeriod is how long chunk servers may stay unreachable once the metadata service is
-	// back.
+	// The pause between attempts grows from minOutageRetry to maxOutageRetry during an outage.
+	minOutageRetry = 100 * time.Millisecond
+	maxOutageRetry = time.Second
+	// serverGracePeriod is how long disks may keep failing while their nodes and the metadata
+	// service are reachable.
 	serverGracePeriod = 30 * time.Second
+	// probeTimeout is how long a server may take to return its status.
+	probeTimeout = 2 * time.Second
 )
 
-// retryDuringOutage calls f until it returns something other than KindUnavailable. It retries only
-// if Config.Remote is true, and gives up serverGracePeriod after the metadata service is reachable.
-func (s *Store) retryDuringOutage(ctx context.Context, f func() error) error {
-	var back time.Time // since when the metadata service has been reachable
-	for {
-		err := f()
-		if !s.cfg.Remote() || fs.KindOf(err) != fs.KindUnavailable || ctx.Err() != nil {
+// outageError wraps a KindUnavailable error that ends when unreachable nodes return.
+type outageError struct{ error }
+
+func (e outageError) Unwrap() error { return e.error }
+
+// retryDuringOutage calls f until it returns something other than KindUnavailable, with a fresh
+// cluster map for each retry. It retries only if Config.Remote is true. It gives up
+// serverGracePeriod after the last outageError or outage of the metadata service. f is told whether
+// its previous error was an outageError.
+func (s *Store) retryDuringOutage(ctx context.Context, f func(outage bool) error) error {
+	var back time.Time // since when all that f needs has been reachable
+	for pause, outage := minOutageRetry, false; ; {
+		err := f(outage)
+		if !s.cfg.Remote() || fs.KindOf(err) != fs.KindUnavailable {
+			return err
+		}
+		outage = errors.As(err, new(outageError))
+		if err := fs.Sleep(ctx, pause); err != nil {
 			return err
 		}
 		start := time.Now()
 		if err := s.Refresh(ctx); err != nil { // blocks while the metadata service is unreachable
 			return err
 		}
-		if now := time.Now(); back.IsZero() || now.Sub(start) > time.Second {
+		if now := time.Now(); outage || back.IsZero() || now.Sub(start) > time.Second {
 			back = now
 		}
 		if time.Since(back) > serverGracePeriod {
 			return err
 		}
-		if err := fs.Sleep(ctx, outageRetry); err != nil {
-			return err
+		if outage {
+			pause = min(pause+pause/4, maxOutageRetry)
 		}
 	}
 }
+
+// census counts servers by their state, as this process sees it. Failed ones are not counted.
+type census struct{ healthy, full, unreachable int }
+
+// takeCensus asks servers for their status, in parallel.
+func (s *Store) takeCensus(ctx context.Context, servers []fs.ServerID) (c census) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, id := range servers {
+		store, err := s.cfg.Servers.Server(id)
+		if err != nil {
+			continue // no node claims it
+		}
+		wg.Go(func() {
+			st, err := store.Status(ctx)
+			if far, ok := store.(remoteStore); ok && err == nil {
+				far.stats.reads.reset() // the backoff could outlast the grace period
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case err != nil:
+				c.unreachable++
+			case st.Failed != "":
+			case st.Free == 0:
+				c.full++
+			default:
+				c.healthy++
+			}
+		})
+	}
+	wg.Wait()
+	return c
+}
+
+// shortageError wraps the error of a read that found too few shards.
+type shortageError struct {
+	error
+	// awaited lists the unavailable servers that could make the read succeed. If it is empty, the
+	// shards are gone.
+	awaited []fs.ServerID
+}
+
+func (e *shortageError) Unwrap() error { return e.error }
+
+// readPatiently is Read in a cluster.
+func (s *Store) readPatiently(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+	retried := false // the map is fresh, so shards that are not found have not merely moved
+	return s.retryDuringOutage(ctx, func(bool) error {
+		err := s.read(ctx, e, skip, dst)
+		if err == nil {
+			return nil
+		}
+		var short *shortageError
+		switch {
+		case !errors.As(err, &short):
+		case len(short.awaited) == 0 && retried: // perhaps restriped while the read waited
+			err = fs.E("read stripe", fs.KindNotFound, "", err)
+		case s.takeCensus(ctx, short.awaited).unreachable > 0:
+			err = outageError{err}
+		}
+		retried = true
+		return err
+	})
+}
+
+// explainWrite returns the error of a write that found no group that works. last is the error of
+// its last attempt, or nil if no group was writable.
+func (s *Store) explainWrite(ctx context.Context, last error) error {
+	if fs.KindOf(last) == fs.KindNoSpace {
+		return last
+	}
+	var staying []fs.ServerID
+	for _, x := range s.Map().Servers {
+		if !x.Lost && !x.Draining {
+			staying = append(staying, x.ID)
+		}
+	}
+	need := 1
+	if len(staying) > 1 {
+		need = 2 // for redundancy
+	}
+	c := s.takeCensus(ctx, staying)
+	usable := c.healthy + c.unreachable
+	if last == nil && usable < need && usable+c.full >= need {
+		return fs.Errorf("store stripe", fs.KindNoSpace, "", "the disks are full; see `wakefs status`")
+	}
+	// a disk's error is reported as temporary: other disks may recover soon
+	err := fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: %w",
+		cmp.Or(last, errTooFewDisks))
+	// If enough disks respond and no group is writable, it is the leader that cannot reach them.
+	if usable >= need && (c.unreachable > 0 || last == nil) {
+		return outageError{err}
+	}
+	return err
+}
+
+var errTooFewDisks = errors.New("too few healthy disks; see `wakefs status`")

@@ -35,7 +35,12 @@ func (s *Store) put(
 	}
 	results := make(chan shardResult, len(pg.Members))
 	remote := make([]*transfer, len(pg.Members)) // nil for a local disk
+	skipped := s.skipped(&pg)
+	w.missing = skipped
 	for i, member := range pg.Members {
+		if skipped&(1<<i) != 0 {
+			continue
+		}
 		store, err := s.cfg.Servers.Server(member)
 		if err != nil {
 			results <- shardResult{i, err}
@@ -53,7 +58,7 @@ func (s *Store) put(
 		}()
 	}
 	ok, waiting, err := w.await(&pg, results, remote, minTimeout)
-	good := w.missing == 0 || ok >= int(pg.Scheme.K)+1
+	good := w.missing == skipped || ok >= int(pg.Scheme.K)+1
 	// the ID belongs to another stripe, whose shards must not be deleted
 	foreign := fs.KindOf(err) == fs.KindExists
 	finish := func() {
@@ -90,8 +95,9 @@ type shardResult struct {
 	err   error
 }
 
-// await collects the servers' responses. It returns the number of shards stored, the number of
-// stragglers that it stopped waiting for, and the most informative error.
+// await collects the responses for the shards that are not yet known to be missing. It returns the
+// number of shards stored, the number of stragglers that it stopped waiting for, and the most
+// informative error.
 func (w *putResult) await(
 	pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration,
 ) (ok, waiting int, err error) {
@@ -99,7 +105,7 @@ func (w *putResult) await(
 	var slowest, timeout time.Duration
 	timer := time.NewTimer(math.MaxInt64) // there is no timeout until one shard provides a baseline
 	defer timer.Stop()
-	pending := uint32(1)<<len(pg.Members) - 1
+	pending := (uint32(1)<<len(pg.Members) - 1) &^ w.missing
 	for pending != 0 {
 		select {
 		case a := <-results:

@@ -3,6 +3,7 @@ package stripe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/wakefs/wakefs/chunks/ec"
@@ -17,8 +18,13 @@ import (
 // exists, which means that the extent is stale and must be looked up again.
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	if s.cfg.Remote() {
-		return s.retryDuringOutage(ctx, func() error { return s.read(ctx, e, skip, dst) })
+		return s.readPatiently(ctx, e, skip, dst)
 	}
+	return s.read(ctx, e, skip, dst)
+}
+
+// TryRead is like Read, but does not wait out an outage. It is for background work.
+func (s *Store) TryRead(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	return s.read(ctx, e, skip, dst)
 }
 
@@ -104,6 +110,11 @@ func (s *Store) RebuildShard(ctx context.Context, pg fs.PG, id fs.StripeID, p ec
 	if fs.KindOf(cause) == fs.KindNotFound {
 		unknown++
 	}
+	var awaited []fs.ServerID
+	if s.mayReturn(pg, p.Shard, cause) {
+		awaited = append(awaited, pg.Members[p.Shard])
+	}
+	own := len(awaited) > 0 // that server alone would do
 	for i := 0; i < len(shards) && got < int(pg.Scheme.K); i++ {
 		if i == p.Shard {
 			continue
@@ -116,17 +127,34 @@ func (s *Store) RebuildShard(ctx context.Context, pg fs.PG, id fs.StripeID, p ec
 			got++
 		case fs.KindOf(err) == fs.KindNotFound:
 			unknown++
+		case s.mayReturn(pg, i, err):
+			awaited = append(awaited, pg.Members[i])
 		}
 	}
 	if unknown == len(shards) {
 		return fs.E("read stripe", fs.KindNotFound, "", cause)
 	}
 	if got < int(pg.Scheme.K) {
-		return fs.Errorf("read stripe", fs.KindUnavailable, "", "stripe %x has only %d of the %d shards needed: %w",
-			uint64(id), got, pg.Scheme.K, cause)
+		if !own && got+len(awaited) < int(pg.Scheme.K) {
+			awaited = nil
+		}
+		return &shortageError{fs.Errorf("read stripe", fs.KindUnavailable, "",
+			"stripe %x has only %d of the %d shards needed: %w", uint64(id), got, pg.Scheme.K, cause), awaited}
 	}
 	shards[p.Shard] = dst[:0]
 	return code.Reconstruct(shards, p.Shard)
+}
+
+// mayReturn reports whether a shard whose read failed with err may be readable later.
+func (s *Store) mayReturn(pg fs.PG, shard int, err error) bool {
+	k := fs.KindOf(err)
+	return k != fs.KindNotFound && k != fs.KindCorrupt && shard < len(pg.Members) && !s.lost(pg.Members[shard])
+}
+
+// Gone reports whether an error of RebuildShard means that the shard can never be reconstructed.
+func Gone(err error) bool {
+	var short *shortageError
+	return fs.KindOf(err) == fs.KindNotFound || errors.As(err, &short) && len(short.awaited) == 0
 }
 
 // InPlace reports whether the group's current member for a shard holds it.

@@ -22,7 +22,7 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 	}
 	shards := make([][]byte, pg.Scheme.Shards())
 	n := pg.Scheme.ShardLen(int(st.Len))
-	var lost []int
+	var lost, misplaced []int
 	var gone uint32 // those of lost that are permanently gone
 	for i := range shards {
 		b := GetBuffer(n)[:n]
@@ -36,8 +36,12 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 			continue
 		}
 		shards[i] = b
+		// a stripe that was committed late: the previous member may be removed at any time
+		if i < len(pg.Past) && pg.Past[i] != 0 && !s.InPlace(ctx, pg, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}) {
+			misplaced = append(misplaced, i)
+		}
 	}
-	if len(lost) == 0 {
+	if len(lost)+len(misplaced) == 0 {
 		return 0, nil
 	}
 	if n := bits.OnesCount32(gone); n > int(pg.Scheme.M) {
@@ -48,10 +52,12 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 		return gone, fs.Errorf("repair stripe", fs.KindCorrupt, "",
 			"stripe %x is lost: %d of its %d shards are gone", uint64(st.ID), n, len(shards))
 	}
-	if err := code.Reconstruct(shards, lost...); err != nil {
-		return 0, err
+	if len(lost) > 0 {
+		if err := code.Reconstruct(shards, lost...); err != nil {
+			return 0, err
+		}
 	}
-	for _, i := range lost {
+	for _, i := range append(lost, misplaced...) {
 		store, err := s.cfg.Servers.Server(pg.Members[i])
 		if err == nil {
 			err = store.Put(ctx, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}, owner, shards[i])

@@ -37,6 +37,7 @@ type Store struct {
 		byID    map[fs.PGID]fs.PG // the groups of m
 		loaded  bool              // m has been set
 		fetched time.Time         // when that last happened
+		absent  bool              // some group of m has absent members
 
 		rng          *rand.Rand
 		load         map[fs.PGID]int64        // bytes in flight

@@ -2,6 +2,7 @@ package stripe
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
@@ -18,8 +19,8 @@ const (
 
 // Write stores data, which is 1 to fs.MaxStripe bytes long, as stripe id, and returns the stripe's
 // record for an fs.Commit. On return, at least K+1 shards are durable, or all of them if the scheme
-// has fewer; the record's Missing lists any others. If a placement group fails, Write tries
-// another.
+// has fewer, or all but those that the leader has waived (fs.PG.Absent); the record's Missing lists
+// any others. If a placement group fails, Write tries another.
 //
 // Write may overwrite the spare capacity of data. The caller must not change data during the call,
 // nor afterwards if busy is true: a straggler may still be reading it.
@@ -29,27 +30,43 @@ const (
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
-	err = s.retryDuringOutage(ctx, func() error {
+	err = s.retryDuringOutage(ctx, func(outage bool) error {
 		var b bool
-		st, b, err = s.write(ctx, id, owner, data)
+		st, b, err = s.write(ctx, id, owner, data, writeOptions{skipAbsent: true, outage: outage})
 		busy = busy || b
 		return err
 	})
 	return st, busy, err
 }
 
-func (s *Store) write(
+// TryWrite is like Write, but for data that is already stored elsewhere: it does not wait out an
+// outage, and does not settle for a single copy.
+func (s *Store) TryWrite(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
+	return s.write(ctx, id, owner, data, writeOptions{})
+}
+
+type writeOptions struct {
+	skipAbsent bool // groups with absent members may be used
+	outage     bool // the caller polls, so there is no need to wait for a writable group
+}
+
+func (s *Store) write(
+	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte, o writeOptions,
+) (st fs.Stripe, busy bool, err error) {
 	var last error
-	timeout, ignoreBackoff := minWriteTimeout, false
+	timeout, ignoreBackoff := minWriteTimeout, o.outage
 	for range writeTries {
-		if !s.hasMap() {
+		if s.needsMap() {
 			if err := s.Refresh(ctx); err != nil {
 				return fs.Stripe{}, busy, err
 			}
 		}
-		pg, done, ok := s.pick(len(data), ignoreBackoff)
+		pg, done, ok := s.pick(len(data), ignoreBackoff, o.skipAbsent)
+		if !ok && o.outage && ignoreBackoff {
+			break
+		}
 		if !ok {
 			ignoreBackoff = true // the servers in backoff may only have been busy
 			if err := fs.Sleep(ctx, writeWait); err != nil {
@@ -65,7 +82,7 @@ func (s *Store) write(
 		busy = busy || w.busy
 		if err == nil {
 			s.recordWrite(pg.Members, w.failed)
-			if w.missing != 0 {
+			if len(w.failed) > 0 {
 				s.cfg.Degraded(id)
 			}
 			return fs.Stripe{ID: id, PG: pg.ID, Len: uint32(len(data)), Missing: w.missing}, busy, nil
@@ -87,54 +104,19 @@ func (s *Store) write(
 			s.SetMap(m)
 		}
 	}
-	if fs.KindOf(last) == fs.KindNoSpace {
-		return fs.Stripe{}, busy, last
-	}
-	if last != nil { // report a disk's error as temporary: other disks may recover soon
-		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "",
-			"no placement group can be written: %w", last)
-	}
-	if s.disksFull(ctx) {
-		return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindNoSpace, "", "the disks are full; see `wakefs status`")
-	}
-	return fs.Stripe{}, busy, fs.Errorf("store stripe", fs.KindUnavailable, "",
-		"no placement group can be written: too few healthy disks; see `wakefs status`")
-}
-
-// disksFull reports whether lack of space is the reason that no group is writable: some group has
-// only healthy servers, and one of them is full. If all of them have space, the leader just has not
-// received their status yet.
-func (s *Store) disksFull(ctx context.Context) bool {
-	s.mu.Lock()
-	pgs := s.mu.m.PGs
-	s.mu.Unlock()
-	look := func(id fs.ServerID) (healthy, full bool) {
-		store, err := s.cfg.Servers.Server(id)
-		if err != nil {
-			return false, false
-		}
-		st, err := store.Status(ctx)
-		return err == nil && st.Failed == "", st.Free == 0
-	}
-	for i := range pgs {
-		ok, none := true, false
-		for _, id := range pgs[i].Members {
-			healthy, full := look(id)
-			ok, none = ok && healthy, none || full
-		}
-		if ok && none {
-			return true
-		}
-	}
-	return false
+	return fs.Stripe{}, busy, s.explainWrite(ctx, last)
 }
 
 // pick chooses a writable group for n bytes, and counts them as in flight until done is called. It
-// avoids servers in write backoff unless ignoreBackoff is set.
-func (s *Store) pick(n int, ignoreBackoff bool) (pg fs.PG, done func(), ok bool) {
+// avoids servers in write backoff unless ignoreBackoff is set, and groups with absent members
+// unless skipAbsent is set.
+func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool) (pg fs.PG, done func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pgs := s.mu.m.PGs
+	if s.mu.absent && !skipAbsent {
+		pgs = slices.DeleteFunc(slices.Clone(pgs), hasAbsent)
+	}
 	if !ignoreBackoff && len(s.mu.writeBackoff) > 0 {
 		pgs = s.avoidBackedOffLocked(pgs, time.Now())
 	}
