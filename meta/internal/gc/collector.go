@@ -152,7 +152,8 @@ func shardBytes(s *state.DeadStripe, pg *fs.PG) int64 {
 type pass struct {
 	c           *Collector
 	unreachable map[fs.ServerID]bool
-	failed      error // the error of the last unreachable server
+	lost        map[fs.ServerID]bool // their shards count as deleted
+	failed      error                // the error of the last unreachable server
 	scanned     time.Duration
 }
 
@@ -168,7 +169,14 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 			if err != nil {
 				return err
 			}
-			pgs = byID(list)
+			servers, err := state.Servers(v)
+			if err != nil {
+				return err
+			}
+			pgs, p.lost = byID(list), map[fs.ServerID]bool{}
+			for _, s := range servers {
+				p.lost[s.ID] = s.Lost
+			}
 			dead, err = state.DeadStripes(v, after, deadBatch)
 			return err
 		})
@@ -209,7 +217,7 @@ func (p *pass) deleteShards(ctx context.Context, dead []fs.Stripe, pgs map[fs.PG
 		}
 	}
 	for id, addrs := range byServer {
-		if p.unreachable[id] {
+		if p.unreachable[id] || p.lost[id] {
 			continue
 		}
 		if err := p.c.deleteAt(ctx, id, addrs); err != nil {
