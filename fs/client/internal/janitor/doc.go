@@ -9,11 +9,14 @@
 //   - restriping: rewrite the data of groups that have too few disks left (restripe.go)
 //   - sweep: delete shards that the metadata does not refer to (sweep.go)
 //
+// Compaction, packing and restriping all move data with rewrite.go.
+//
 // Invariants:
 //
 //   - The janitor never changes a file's content or attributes. It relocates data with a Tx that is
 //     conditional on the file's DataVersion, so a concurrent writer always wins.
 //   - It deletes a new stripe only if the Tx that refers to it has definitely failed.
+//   - No task waits for an unreachable node. It fails, and is repeated later.
 //   - The tasks need no coordination between nodes. Each node derives its share of the work from
 //     the cluster map, and duplicate work is harmless.
 //

@@ -25,8 +25,8 @@ type Janitor struct {
 
 	mu         sync.Mutex
 	recent     map[fs.StripeID]bool // stripes checked since the last tick
-	fragmented map[fs.Ino]int64     // candidates for compaction → last commit, ns
-	inlined    map[fs.Ino]int64     // candidates for packing → last commit, ns
+	fragmented map[fs.Ino]time.Time // candidates for compaction → last commit
+	inlined    map[fs.Ino]time.Time // candidates for packing → last commit
 	counts     Counts
 	failing    map[string]time.Time // failing tasks → time of the last warning
 
@@ -90,8 +90,8 @@ func New(cfg Config) *Janitor {
 		busy:       cfg.Busy,
 		sweepAfter: cfg.SweepAfter,
 		recent:     make(map[fs.StripeID]bool),
-		fragmented: make(map[fs.Ino]int64),
-		inlined:    make(map[fs.Ino]int64),
+		fragmented: make(map[fs.Ino]time.Time),
+		inlined:    make(map[fs.Ino]time.Time),
 		passed:     make(map[slot]bool),
 		failing:    make(map[string]time.Time),
 	}
@@ -122,6 +122,7 @@ func (j *Janitor) Run(ctx context.Context) {
 	defer tick.Stop()
 	sweep := time.NewTimer(sweepFirst)
 	defer sweep.Stop()
+	watch := newClockWatch(j.clock)
 	var moves sync.WaitGroup
 	moves.Go(func() { j.runRebalance(ctx) })
 	defer moves.Wait()
@@ -141,7 +142,7 @@ func (j *Janitor) Run(ctx context.Context) {
 			j.warn("compaction", j.compactIdle(ctx))
 			j.warn("packing small files", j.packIdle(ctx))
 		case <-sweep.C:
-			j.warn("sweep", j.Sweep(ctx, sweepAge))
+			j.warn("sweep", j.Sweep(ctx, sweepAge+watch.advanced()))
 			j.warn("reclaiming space", j.Reclaim(ctx))
 			sweep.Reset(sweepEvery)
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
 // Packing moves the inline data of small files from the metadata into shared stripes. The data then
@@ -17,7 +16,6 @@ const (
 	packFiles  = 256              // maximum files per stripe and per Tx
 	minPack    = 1 << 20          // bytes; a smaller pack waits for more files
 	maxInlined = 1 << 17          // maximum queued files; Reclaim finds the rest
-	packTries  = 4
 )
 
 // QueuePacking queues a file with inline data for packing. It never blocks.
@@ -25,17 +23,17 @@ func (j *Janitor) QueuePacking(ino fs.Ino) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.inlined) < maxInlined {
-		j.inlined[ino] = j.clock()
+		j.inlined[ino] = time.Now()
 	}
 }
 
 // packIdle packs the files reported to QueuePacking that have been idle for packAfter.
 func (j *Janitor) packIdle(ctx context.Context) error {
-	old := j.clock() - int64(packAfter)
+	old := time.Now().Add(-packAfter)
 	var ready []fs.Ino
 	j.mu.Lock()
 	for ino, at := range j.inlined {
-		if at < old {
+		if at.Before(old) {
 			ready = append(ready, ino)
 			delete(j.inlined, ino)
 		}
@@ -52,151 +50,74 @@ func (j *Janitor) packIdle(ctx context.Context) error {
 // If the last stripe would hold fewer than least bytes, Pack does not write it and returns its
 // files. It skips files that change in the meantime.
 func (j *Janitor) Pack(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
-	p := &pack{}
+	var p pack
+	write := func() error {
+		moved, err := j.rewrite(ctx, p.take(), 0)
+		j.count(func(c *Counts) { c.Packed += uint64(moved) })
+		return err
+	}
 	for _, ino := range inos {
-		op, err := j.relocation(ctx, ino)
+		r, err := j.unpacked(ctx, ino)
 		if err != nil && fs.KindOf(err) != fs.KindNotFound && fs.KindOf(err) != fs.KindInvalid {
 			return nil, err
 		}
-		if err != nil || op == nil {
+		if r == nil {
 			continue // the file is gone or has nothing to move
 		}
-		if p.size+total(op.Extents) > fs.MaxStripe || len(p.ops) == packFiles {
-			if err := j.writePack(ctx, p); err != nil {
+		if !p.fits(r) {
+			if err := write(); err != nil {
 				return nil, err
 			}
-			p = &pack{}
 		}
-		p.ops = append(p.ops, op)
-		p.size += total(op.Extents)
+		p.add(r)
 	}
 	if p.size < int64(least) {
-		for _, op := range p.ops {
-			left = append(left, op.Ino)
+		for _, r := range p.files {
+			left = append(left, r.ino)
 		}
 		return left, nil
 	}
-	return nil, j.writePack(ctx, p)
+	return nil, write()
 }
 
-// pack holds the files for one new stripe. Until it is written, the extents in ops describe the
-// data's current location.
+// pack collects the data of several files for one new stripe.
 type pack struct {
-	ops  []*fs.Relocate
-	size int64
+	files []*relocation
+	size  int64
 }
 
-func total(extents []fs.Extent) (n int64) {
-	for i := range extents {
-		n += extents[i].Len
-	}
-	return n
+func (p *pack) fits(r *relocation) bool {
+	return p.size+r.size() <= fs.MaxStripe && len(p.files) < packFiles
 }
 
-// relocation returns the extents of a small file that should be packed, or nil if there are none.
-func (j *Janitor) relocation(ctx context.Context, ino fs.Ino) (*fs.Relocate, error) {
+func (p *pack) add(r *relocation) { p.files, p.size = append(p.files, r), p.size+r.size() }
+
+// take empties the pack and returns its files.
+func (p *pack) take() []*relocation {
+	files := p.files
+	*p = pack{}
+	return files
+}
+
+// unpacked returns the extents of a small file that should be packed, or nil if there are none.
+func (j *Janitor) unpacked(ctx context.Context, ino fs.Ino) (*relocation, error) {
 	attr, extents, err := j.meta.Extents(ctx, ino, 0, smallFile)
 	if err != nil || attr.Size > smallFile {
 		return nil, err
 	}
-	op := &fs.Relocate{Ino: ino, IfData: attr.DataVersion}
+	r := &relocation{ino: ino, version: attr.DataVersion}
 	for i := range extents {
 		if extents[i].Inline != nil || j.mostlyDead(ctx, extents[i].Stripe) {
-			op.Extents = append(op.Extents, extents[i])
+			r.from = append(r.from, extents[i])
 		}
 	}
-	if len(op.Extents) == 0 {
+	if len(r.from) == 0 {
 		return nil, nil
 	}
-	return op, nil
+	return r, nil
 }
 
 func (j *Janitor) mostlyDead(ctx context.Context, id fs.StripeID) bool {
 	st, err := j.meta.Stripe(ctx, id)
 	return err == nil && st.MostlyDead()
-}
-
-// writePack writes a pack's stripe and moves its files there in one Tx.
-func (j *Janitor) writePack(ctx context.Context, p *pack) error {
-	if p.size == 0 {
-		return nil
-	}
-	data := stripe.GetBuffer(int(p.size))[:p.size]
-	busy := false
-	defer func() {
-		if !busy {
-			stripe.PutBuffer(data)
-		}
-	}()
-	pos := int64(0)
-	for _, op := range p.ops {
-		for i := range op.Extents {
-			e := &op.Extents[i]
-			if err := j.readExtent(ctx, e, data[pos:pos+e.Len]); err != nil {
-				return err
-			}
-			*e = fs.Extent{Off: e.Off, Len: e.Len, StripeOff: uint32(pos), StripeLen: uint32(p.size)}
-			pos += e.Len
-		}
-	}
-	_, id, err := j.meta.Alloc(ctx)
-	if err != nil {
-		return err
-	}
-	var st fs.Stripe
-	st, busy, err = j.stripes.Write(ctx, id, fs.Owner{Ino: p.ops[0].Ino}, data)
-	if err != nil {
-		return err
-	}
-	for _, op := range p.ops {
-		for i := range op.Extents {
-			op.Extents[i].PG, op.Extents[i].Stripe = st.PG, st.ID
-		}
-	}
-	if err := j.relocate(ctx, p.ops, st); err != nil {
-		j.abandon(ctx, st, err)
-		if fs.KindOf(err) == fs.KindConflict || fs.KindOf(err) == fs.KindNotFound {
-			return nil // the files are changing too often
-		}
-		return err
-	}
-	j.count(func(c *Counts) { c.Packed += uint64(len(p.ops)) })
-	return nil
-}
-
-func (j *Janitor) readExtent(ctx context.Context, e *fs.Extent, dst []byte) error {
-	if e.Inline != nil {
-		copy(dst, e.Inline)
-		return nil
-	}
-	return j.stripes.Read(ctx, e, 0, dst)
-}
-
-// relocate proposes the relocations. After a conflict it retries without the files that have
-// changed.
-func (j *Janitor) relocate(ctx context.Context, ops []*fs.Relocate, st fs.Stripe) error {
-	var err error
-	for range packTries {
-		if len(ops) == 0 {
-			return fs.E("pack", fs.KindConflict, "", nil)
-		}
-		list := make([]fs.Op, len(ops))
-		for i, op := range ops {
-			op.Stripes = nil
-			list[i] = op
-		}
-		ops[0].Stripes = []fs.Stripe{st}
-		err = j.commit(ctx, list...)
-		if fs.KindOf(err) != fs.KindConflict && fs.KindOf(err) != fs.KindNotFound {
-			return err
-		}
-		same := ops[:0]
-		for _, op := range ops {
-			if a, gone := j.meta.GetAttr(ctx, op.Ino); gone == nil && a.DataVersion == op.IfData {
-				same = append(same, op)
-			}
-		}
-		ops = same
-	}
-	return err
 }

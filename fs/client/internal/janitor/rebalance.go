@@ -36,6 +36,7 @@ type migration struct {
 	mu     sync.Mutex
 	copied int
 	failed error
+	broken bool // the new server has failed or is full
 }
 
 // Interval and page size of the rebalance passes.
@@ -144,40 +145,56 @@ func (j *Janitor) copyAll(ctx context.Context, list map[fs.PGID][]*migration) (e
 	}
 }
 
-// copyShard copies one shard to its new server. It returns only errors of ctx and of that server.
-// If the shard cannot be read for now, it records that in the migration.
+// copyShard copies one shard to its new server. It returns only errors of ctx, and records others
+// in the migration.
 func (j *Janitor) copyShard(ctx context.Context, m *migration, st fs.Stripe) error {
+	m.mu.Lock()
+	broken := m.broken
+	m.mu.Unlock()
+	if broken {
+		return ctx.Err()
+	}
 	addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(m.index)}
-	if err := m.store.Get(ctx, addr, 0, nil); fs.KindOf(err) != fs.KindNotFound {
-		return err
+	err := m.store.Get(ctx, addr, 0, nil)
+	if k := fs.KindOf(err); k != fs.KindNotFound && k != fs.KindCorrupt {
+		m.fail(err, true)
+		return ctx.Err()
 	}
 	began := time.Now()
 	n := m.pg.Scheme.ShardLen(int(st.Len))
 	data := stripe.GetBuffer(n)[:n]
 	defer stripe.PutBuffer(data)
-	err := j.stripes.ReadShard(ctx, m.pg, st.ID, m.index, 0, data)
-	if err != nil {
-		// gone already, so moving on without it loses nothing
-		lost := fs.KindOf(err) != fs.KindUnavailable
+	if err = j.stripes.ReadShard(ctx, m.pg, st.ID, m.index, 0, data); err != nil {
+		absent := fs.KindOf(err) != fs.KindUnavailable && m.index < len(m.pg.Members)
 		err = j.stripes.RebuildShard(ctx, m.pg, st.ID, ec.Piece{Shard: m.index, Len: n}, data, err)
-		if err != nil && lost && m.index < len(m.pg.Members) {
+		if err != nil && (absent || stripe.Gone(err)) { // moving on without it loses nothing
+			j.QueueRepair(st.ID)
 			return ctx.Err()
 		}
 	}
 	if err != nil {
-		m.mu.Lock()
-		m.failed = err
-		m.mu.Unlock()
+		m.fail(err, false)
 		return ctx.Err()
 	}
 	if err := m.store.Put(ctx, addr, fs.Owner{}, data); err != nil {
-		return err
+		m.fail(err, true)
+		return ctx.Err()
 	}
 	m.mu.Lock()
 	m.copied++
 	m.mu.Unlock()
 	j.count(func(c *Counts) { c.Moved++ })
 	return fs.Sleep(ctx, time.Since(began)) // leave half of the time to foreground I/O
+}
+
+// fail records err unless it is nil. If it comes from the new server, the pass copies nothing more.
+func (m *migration) fail(err error, ofServer bool) {
+	if err == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failed, m.broken = err, m.broken || ofServer
 }
 
 // takeOver makes the new server the slot's member and deletes the shards from the old one. The

@@ -8,6 +8,23 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
+// clockWatch detects steps of the wall clock. A machine without a hardware clock starts in 1970,
+// and once its clock is set, the shards of uncommitted writes would seem old enough to be swept.
+type clockWatch struct {
+	clock func() int64
+	wall  int64
+	at    time.Time
+}
+
+func newClockWatch(clock func() int64) *clockWatch { return &clockWatch{clock, clock(), time.Now()} }
+
+// advanced returns how far the wall clock was set forward since the last call.
+func (w *clockWatch) advanced() time.Duration {
+	last := *w
+	w.wall, w.at = w.clock(), time.Now()
+	return max(0, time.Duration(w.wall-last.wall)-w.at.Sub(last.at))
+}
+
 // Sweep deletes this node's shards that are older than age and that the metadata does not refer to.
 // Such shards remain when a writer crashes or gives up before its Tx.
 func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {

@@ -1,0 +1,245 @@
+package janitor_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// site is a cluster together with the files that it must keep.
+type site struct {
+	*testcluster.Hosts
+	hosts []*testcluster.Host
+	files map[string][]byte
+}
+
+func newSite(t *testing.T, disks ...int) *site {
+	s := &site{Hosts: testcluster.NewHosts(t, meta.Options{}), files: map[string][]byte{}}
+	s.join(disks...)
+	s.rest()
+	return s
+}
+
+func (s *site) join(disks ...int) {
+	for _, n := range disks {
+		s.hosts = append(s.hosts, s.Join(n))
+	}
+	time.Sleep(2 * time.Second)
+}
+
+func (s *site) put(size int) string {
+	name, data := fmt.Sprint("/", len(s.files)), make([]byte, size)
+	_, err := rand.NewChaCha8([32]byte{byte(len(s.files)), byte(len(s.files) >> 8)}).Read(data)
+	s.Must(err)
+	s.Must(s.Write(name, data))
+	s.files[name] = data
+	return name
+}
+
+func (s *site) drain(h *testcluster.Host, on bool) {
+	s.Change(h, func(x *fs.ServerInfo) { x.Draining = on })
+}
+
+func (s *site) remove(h *testcluster.Host) {
+	h.Down.Store(true)
+	s.Change(h, func(x *fs.ServerInfo) { x.Lost, x.Draining = true, false })
+}
+
+// rest waits until nothing moves, and no stripe is degraded or needs a drained or lost disk. It
+// then verifies all files, and returns the number of live stripes.
+func (s *site) rest() (stripes int) {
+	s.T.Helper()
+	var err error
+	for range 200 {
+		time.Sleep(3 * time.Second)
+		if stripes, err = s.atRest(); err == nil {
+			break
+		}
+	}
+	s.Must(err)
+	s.Must(s.Client.Stripes().Refresh(s.T.Context()))
+	for name, want := range s.files {
+		if got, err := s.Read(name); err != nil || !bytes.Equal(got, want) {
+			s.T.Fatalf("%s has %d bytes of %d, or other content: %v", name, len(got), len(want), err)
+		}
+	}
+	return stripes
+}
+
+func (s *site) atRest() (stripes int, err error) {
+	m, err := s.Meta.ClusterMap(s.T.Context())
+	s.Must(err)
+	list, err := s.Meta.Stripes(s.T.Context(), fs.AllStripes, 0, 1<<20)
+	s.Must(err)
+	if i := slices.IndexFunc(m.PGs, func(pg fs.PG) bool { return len(pg.Next) > 0 }); i >= 0 {
+		return 0, fmt.Errorf("a group still moves: %+v", m.PGs[i])
+	}
+	gone := func(id fs.ServerID) bool { return m.Servers[id-1].Lost || m.Servers[id-1].Draining }
+	for _, st := range list {
+		if st.Live == 0 {
+			continue
+		}
+		if pg := m.PGs[st.PG-1]; st.Missing != 0 || slices.ContainsFunc(pg.Members, gone) {
+			return 0, fmt.Errorf("stripe %+v is in group %+v", st, pg)
+		}
+		stripes++
+	}
+	return stripes, nil
+}
+
+// TestDrainsEnd moves all data from generation to generation of hosts, so that schemes shrink and
+// grow again.
+func TestDrainsEnd(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		for _, disks := range [][]int{{1}, {6}, {1, 1}, {2, 2, 2}, {2}, {1, 1, 1}, {1}} {
+			s.put(100 << 10)
+			s.put(1500 << 10)
+			old := s.hosts
+			s.hosts = nil
+			s.join(disks...)
+			for _, h := range old {
+				s.drain(h, true)
+			}
+			s.rest()
+			for _, h := range old {
+				s.remove(h)
+			}
+			s.rest()
+		}
+	})
+}
+
+// TestInterruptedDrainsEnd disturbs a drain at several moments.
+func TestInterruptedDrainsEnd(t *testing.T) {
+	for name, disturb := range map[string]func(*site){
+		"canceled":         func(s *site) { s.drain(s.hosts[0], false) },
+		"its host is down": func(s *site) { s.hosts[0].Down.Store(true) },
+		"its host is lost": func(s *site) { s.remove(s.hosts[0]) },
+		"another is lost":  func(s *site) { s.remove(s.hosts[1]) },
+		"another is full":  func(s *site) { s.hosts[1].Disks[0].SetCapacity(1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Simulate(t, func(t *testing.T) {
+				for after := time.Duration(0); after < 8*time.Second; after += 1700 * time.Millisecond {
+					s := newSite(t, 1, 1, 1, 1)
+					for range 12 {
+						s.put(20 << 10)
+					}
+					s.drain(s.hosts[0], true)
+					time.Sleep(after)
+					disturb(s)
+					s.rest()
+				}
+			})
+		})
+	}
+}
+
+// TestRestripeKeepsFilesPacked checks that small files still share stripes after a restripe.
+func TestRestripeKeepsFilesPacked(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		s := newSite(t, 1, 1, 1)
+		var inos []fs.Ino
+		for i := range 300 {
+			a, err := s.Client.Resolve(t.Context(), s.put(2000), true)
+			s.Must(err)
+			if inos = append(inos, a.Ino); i%100 == 0 {
+				s.put(2 << 20)
+			}
+		}
+		_, err := client.NewJanitor(s.Client, nil).Pack(t.Context(), inos, 0)
+		s.Must(err)
+		before := s.rest()
+		s.remove(s.hosts[2])
+		if after := s.rest(); after > before+1 { // each of the two hosts packs its share
+			t.Errorf("%d stripes became %d", before, after)
+		}
+		time.Sleep(time.Minute)
+		list, err := s.Meta.Stripes(t.Context(), fs.AllStripes, 0, 1000)
+		if s.Must(err); slices.ContainsFunc(list, func(st fs.Stripe) bool { return st.Live == 0 }) {
+			t.Errorf("dead stripes wait for the lost disk: %+v", list)
+		}
+	})
+}
+
+// writingMeta changes a file whenever its janitor is about to store a stripe.
+type writingMeta struct {
+	fs.Meta
+	write func()
+}
+
+func (m writingMeta) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
+	m.write()
+	return m.Meta.Alloc(ctx)
+}
+
+// TestRestripeMovesBusyFile checks that a drain ends although a file changes during each attempt to
+// rewrite it, and that the changes survive.
+func TestRestripeMovesBusyFile(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		name, writes := s.put(200<<10), 0
+		want := bytes.Clone(s.files[name])
+		delete(s.files, name)
+		changed := make(chan []byte, 1)
+		changed <- want
+		s.JoinWith(1, func(m fs.Meta) fs.Meta {
+			return writingMeta{m, func() {
+				ctx, want := t.Context(), <-changed
+				defer func() { changed <- want }()
+				writes++
+				copy(want[writes*1000:], "changed")
+				a, err := s.Client.Resolve(ctx, name, true)
+				var h *client.Handle
+				if err == nil {
+					h, _, err = s.Client.Open(ctx, testcluster.Root, a.Ino, client.Write)
+				}
+				if err == nil {
+					err = errors.Join(h.WriteAt(ctx, []byte("changed"), int64(writes*1000), false), h.Flush(ctx), h.Release(ctx))
+				}
+				if err != nil && ctx.Err() == nil {
+					t.Error(err)
+				}
+			}}
+		})
+		s.drain(s.hosts[0], true)
+		s.rest()
+		s.remove(s.hosts[0])
+		s.files[name] = <-changed
+		changed <- want
+		if s.rest(); writes == 0 {
+			t.Error("the file never changed")
+		}
+	})
+}
+
+// TestParityGrowsDespiteLostStripe checks that a stripe that cannot be read does not hold up the
+// move of its group.
+func TestParityGrowsDespiteLostStripe(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		s := newSite(t, 1)
+		delete(s.files, s.put(100<<10))
+		disk := s.hosts[0].Disks[0]
+		shards, err := disk.List(t.Context(), fs.ShardAddr{}, 1)
+		s.Must(err)
+		s.Must(disk.Delete(t.Context(), []fs.ShardAddr{shards[0].Addr}))
+		s.join(1)
+		time.Sleep(time.Minute)
+		m, err := s.Meta.ClusterMap(t.Context())
+		if s.Must(err); m.PGs[0].Scheme.M != 1 || len(m.PGs[0].Next) > 0 {
+			t.Errorf("the group is %+v", m.PGs[0])
+		}
+	})
+}
