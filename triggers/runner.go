@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -83,7 +84,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
-	h := newHost(ctx, meta, r.o.Stripes, r.o.Clock, t, append(chain[:len(chain):len(chain)], t.Name))
+	var waited atomic.Bool
+	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t, append(chain[:len(chain):len(chain)], t.Name))
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -103,6 +105,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		err = &functionError{out.Reason}
 		if view, ok := h.spec.(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
+		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
+			err = &failoverError{err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
 		} else if !dryRun && e.Conflicts < maxConflicts && r.conflicted(ctx, h, &out) {
 			err = fs.Errorf("call", fs.KindConflict, "", "its reads conflicted with another change: %w", err)
 		}

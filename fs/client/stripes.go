@@ -81,6 +81,12 @@ const (
 	MinBuffers     = stripe.MinBuffers
 )
 
+// NoteOutages returns a context whose reads and writes of stripes set waited when they have to wait
+// for unreachable nodes.
+func NoteOutages(ctx context.Context, waited *atomic.Bool) context.Context {
+	return stripe.NoteOutages(ctx, waited)
+}
+
 // WithTimeouts wraps remote chunk servers with adaptive timeouts and backoff, so that a read fails
 // over to parity instead of waiting for a server that is powered off, partitioned or frozen.
 func WithTimeouts(servers fs.Servers) fs.Servers { return stripe.WithTimeouts(servers) }

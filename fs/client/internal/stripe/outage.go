@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -32,6 +33,13 @@ type outageError struct{ error }
 
 func (e outageError) Unwrap() error { return e.error }
 
+type waitedKey struct{}
+
+// NoteOutages returns a context whose reads and writes set waited when they wait for nodes.
+func NoteOutages(ctx context.Context, waited *atomic.Bool) context.Context {
+	return context.WithValue(ctx, waitedKey{}, waited)
+}
+
 // retryDuringOutage calls f until it returns something other than KindUnavailable, with a fresh
 // cluster map for each retry. It retries only if Config.Remote is true. It gives up
 // serverGracePeriod after the last outageError or outage of the metadata service. f is told whether
@@ -44,6 +52,9 @@ func (s *Store) retryDuringOutage(ctx context.Context, f func(outage bool) error
 			return err
 		}
 		outage = errors.As(err, new(outageError))
+		if waited, ok := ctx.Value(waitedKey{}).(*atomic.Bool); ok && outage {
+			waited.Store(true)
+		}
 		if err := fs.Sleep(ctx, pause); err != nil {
 			return err
 		}
