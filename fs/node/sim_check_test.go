@@ -53,8 +53,8 @@ func (s *simulation) healthy() error {
 			return fmt.Errorf("status on %s: %w", p.addr, err)
 		}
 		moving := slices.ContainsFunc(st.Groups, func(g admin.Group) bool { return len(g.Next) > 0 })
-		if st.Degraded > 0 || st.Unreadable > 0 || moving || !st.Writable() {
-			return fmt.Errorf("%d stripes are degraded and %d unreadable; groups: %v", st.Degraded, st.Unreadable, st.Groups)
+		if !st.Healthy || st.Degraded > 0 || st.Unreadable > 0 || moving || !st.Writable() {
+			return fmt.Errorf("%s has the problems %q and the groups %v", p.addr, st.Problems, st.Groups)
 		}
 		list, err := command[[]admin.Node](p, "node.list", struct{}{})
 		if err != nil {
@@ -122,7 +122,8 @@ func (s *simulation) checkFunctions() {
 	})
 }
 
-// watchStatus asks random nodes for their status, which must not hide an unreachable node.
+// watchStatus asks random nodes for their status, which must neither hide an unreachable node nor
+// report a loss.
 func (s *simulation) watchStatus(seed uint64) func(done <-chan struct{}) {
 	const noticed = 20 * time.Second
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -137,16 +138,19 @@ func (s *simulation) watchStatus(seed uint64) func(done <-chan struct{}) {
 			if p == nil {
 				continue
 			}
-			list, err := command[[]admin.Node](p, "node.list", struct{}{})
+			st, err := command[admin.Status](p, "status", struct{}{})
 			if err != nil {
 				continue // an error claims nothing
 			}
-			for _, n := range list {
-				if n.State == admin.NodeOK && s.hadFault(time.Now(), func(r *faultRecord) bool {
+			for _, n := range st.Nodes {
+				if st.Healthy && s.hadFault(time.Now(), func(r *faultRecord) bool {
 					return r.addr == n.Addr && r.kind == unreachable && asked.Sub(r.from) > noticed
 				}) {
-					s.fatalf("%s reports that %s is ok, which has been unreachable for %v", p.addr, n.Addr, noticed)
+					s.fatalf("%s reports a healthy cluster, but %s has been unreachable for %v", p.addr, n.Addr, noticed)
 				}
+			}
+			if st.Lost > 0 {
+				s.fatalf("%s reports %d lost stripes", p.addr, st.Lost)
 			}
 		}
 	}
