@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	iofs "io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -153,6 +152,6 @@ func SweepDeadline(now int64) time.Time {
 // Deleted reports whether the data directory of a running node has been deleted. The node keeps
 // working on its open files until it exits.
 func Deleted(data string) bool {
-	_, err := os.Stat(filepath.Join(data, LayoutFile))
-	return errors.Is(err, iofs.ErrNotExist)
+	_, err := readLayoutFile(data)
+	return fs.KindOf(err) == fs.KindNotFound
 }
