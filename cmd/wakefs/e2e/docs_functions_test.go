@@ -115,7 +115,7 @@ func TestFunctionsDocLists(t *testing.T) {
 		has("package", "`"+p+"`")
 	}
 	_, err = script.Parse("x", map[string]string{"x.go": "//wake:none\npackage x\n"})
-	_, names, ok := strings.Cut(fmt.Sprint(err), "there are ")
+	_, names, ok := strings.Cut(fmt.Sprint(err), "valid directives are ")
 	if !ok {
 		t.Fatal(err)
 	}
