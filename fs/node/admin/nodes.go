@@ -10,6 +10,9 @@ const (
 	NodeDrained  = "drained"  // no stripe needs it any more
 )
 
+// FullBelow is the free space, in bytes, below which a disk is full: the size of the largest shard.
+const FullBelow = 4 << 20
+
 // The roles of a node in the raft group of the metadata.
 const (
 	MetaLeads = "leads"

@@ -132,13 +132,14 @@ type Log struct {
 	stalled  atomic.Pointer[error] // why nothing is applied any more; see applyFailed
 
 	// Disk space; see space.go.
-	ballast *datadir.Ballast
-	// Three levels of shortage, from the mildest; see checkSpace.
-	lowSpace, nearlyFull, full atomic.Bool
-	refusedAt                  atomic.Pointer[time.Time] // when the log last found no space; nil if it has some
-	relievedAt                 atomic.Pointer[time.Time] // when relieve last ended a term; nil if never
-	reclaimedIndex             uint64                    // the applied index at the last reclaimSpace; owned by its goroutine
-	reclaimedAt                time.Time                 // likewise
+	ballast        *datadir.Ballast
+	reclaimedIndex uint64    // the applied index at the last reclaimSpace; owned by its goroutine
+	reclaimedAt    time.Time // likewise
+
+	lowSpace, nearlyFull, full atomic.Bool // the levels of shortage, from the mildest
+
+	refusedAt  atomic.Pointer[time.Time] // when the log last found no space; nil if it has some
+	relievedAt atomic.Pointer[time.Time] // when relieve last ended a term; nil if never
 
 	// Raft snapshots; see snapshot.go.
 	appliedBytes int64        // owned by the applying goroutine

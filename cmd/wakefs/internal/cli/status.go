@@ -188,9 +188,6 @@ func countDisks(st *admin.Status) (unusable, all int) {
 	return unusable, len(st.Disks)
 }
 
-// fullBelow is the free space, in bytes, below which a disk is full: the size of the largest shard.
-const fullBelow = 4 << 20
-
 // slowWrite is the write latency, in seconds, from which a disk is shown as slow.
 const slowWrite = 0.25
 
@@ -240,7 +237,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		switch {
 		case d.Failed != "":
 			state = "FAILED: " + d.Failed
-		case d.Free < fullBelow:
+		case d.Free < admin.FullBelow:
 			state = "FULL: gets no new data"
 		case d.Latency >= slowWrite:
 			state = fmt.Sprintf("SLOW: see `%s`", commandLine("explain", fmt.Sprint(d.ID)))
@@ -273,7 +270,7 @@ func leaderName(st *admin.Status) string {
 // printFiles prints the lines about files and stripes.
 func printFiles(w io.Writer, st *admin.Status) {
 	writable := ""
-	if !st.Writable() && st.Free >= fullBelow {
+	if !st.Writable() && st.Free >= admin.FullBelow {
 		writable = "; NO NEW DATA can be stored: too few disks are available"
 	}
 	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n",

@@ -68,9 +68,6 @@ func sortNodes(list []admin.Node) {
 	slices.SortFunc(list, func(a, b admin.Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
 }
 
-// fullBelow is the free space, in bytes, below which a disk is full: the size of the largest shard.
-const fullBelow = 4 << 20
-
 // rows returns all nodes, sorted by name. To follow drains, it examines up to limit stripes. It may
 // run on any node.
 func (h *nodeHandlers) rows(ctx context.Context, m *fs.ClusterMap, roles map[string]string, limit int) ([]admin.Node, error) {
@@ -111,7 +108,7 @@ func (h *nodeHandlers) rows(ctx context.Context, m *fs.ClusterMap, roles map[str
 			row.Failed++
 			continue
 		}
-		if st.Free < fullBelow {
+		if st.Free < admin.FullBelow {
 			row.Full++
 		}
 		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes

@@ -127,7 +127,7 @@ func (h *statusHandlers) examine(
 	nodes := addReports(st.Nodes, reports)
 	for i, s := range cluster.Servers {
 		at := slices.IndexFunc(nodes, func(n diagnosis.Node) bool { return n.ID == s.Node() })
-		if is := &cluster.Status[i]; at >= 0 && !s.Lost && (is.Failed != "" || is.Free < fullBelow && !s.Draining) {
+		if is := &cluster.Status[i]; at >= 0 && !s.Lost && (is.Failed != "" || is.Free < admin.FullBelow && !s.Draining) {
 			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
 		}
 	}
@@ -137,11 +137,14 @@ func (h *statusHandlers) examine(
 // firstHeartbeatWait is how long it may take until a new leader has heard from a running node.
 const firstHeartbeatWait = 2 * time.Second
 
-// settledMap returns the cluster map. After an election it waits for the heartbeats of the nodes
-// that have reported, whose disks would otherwise count as unreachable.
+// settledMap returns the cluster map, with a status for each server. After an election it waits for
+// the heartbeats of the nodes that have reported, whose disks would otherwise count as unreachable.
 func (h *statusHandlers) settledMap(ctx context.Context, reports map[string]*report) (fs.ClusterMap, error) {
 	for deadline := time.Now().Add(firstHeartbeatWait); ; {
 		cluster, err := h.session.ClusterMap(ctx)
+		for len(cluster.Status) < len(cluster.Servers) {
+			cluster.Status = append(cluster.Status, fs.ServerStatus{Failed: meta.Unheard})
+		}
 		awaited := false
 		for i, s := range cluster.Servers {
 			r := reports[s.Node()]
@@ -160,8 +163,9 @@ func (h *statusHandlers) settledMap(ctx context.Context, reports map[string]*rep
 func (h *statusHandlers) withoutLeader(st *admin.Status, reports map[string]*report) diagnosis.Facts {
 	st.Nodes = memberRows(h.reporter.peers.Nodes(), rolesOf(h.reporter.meta))
 	self := h.reporter.peers.Self()
-	if !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == self }) { // a single node
-		st.Nodes = append(st.Nodes, admin.Node{ID: self, Name: peers.HostName(), State: admin.NodeOK, Metadata: admin.MetaVotes})
+	if !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == self }) {
+		single := admin.Node{ID: self, Name: peers.HostName(), State: admin.NodeOK, Metadata: admin.MetaVotes}
+		st.Nodes = append(st.Nodes, single)
 	}
 	for i := range st.Nodes {
 		row := &st.Nodes[i]

@@ -42,7 +42,7 @@ func examineGroup(cluster *fs.ClusterMap, pg *fs.PG) groupHealth {
 		if s.Lost {
 			g.lost |= 1 << member
 		}
-		if s.Lost || cluster.Status[i].Failed != "" {
+		if s.Lost || i < len(cluster.Status) && cluster.Status[i].Failed != "" {
 			g.away |= 1 << member
 		}
 		onNode[s.Node()]++
