@@ -21,6 +21,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,10 @@ type Store struct {
 	dir          string // on disk
 	stallTimeout time.Duration
 	lastIndex    atomic.Uint64
+
+	// removing is held while a snapshot is removed or replaced, and while Open lists its files. A
+	// stream with only some of them would look complete, and would stop the member that gets it.
+	removing sync.Mutex
 }
 
 // LastIndex returns the index of the last entry that the newest snapshot covers, or 0 if there is
@@ -157,6 +162,8 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 
 // Open implements raft.SnapshotStore.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
 	r, err := s.record(id)
 	if err != nil {
 		return nil, nil, err
@@ -203,6 +210,8 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, conf ra
 
 // Prune removes all but the newest keep snapshots.
 func (s *Store) Prune(keep int) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
 	records, err := s.Records()
 	if err != nil {
 		return err
@@ -297,14 +306,23 @@ func (k *Sink) finish() error {
 	if err := disk.WriteFile(d, path.Join(k.dir, "meta"), b); err != nil {
 		return err
 	}
-	final := path.Join(k.store.dir, k.r.ID)
-	if err := disk.RemoveAll(d, final); err != nil { // same index and term, so the same state
-		return err
-	}
-	if err := d.Rename(k.dir, final); err != nil {
+	if err := k.publish(); err != nil {
 		return err
 	}
 	return d.SyncDir(k.store.dir)
+}
+
+// publish gives the snapshot its final name. It replaces one with the same index and term, which
+// has the same state.
+func (k *Sink) publish() error {
+	s := k.store
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	final := path.Join(s.dir, k.r.ID)
+	if err := disk.RemoveAll(s.disk, final); err != nil {
+		return err
+	}
+	return s.disk.Rename(k.dir, final)
 }
 
 // Cancel implements raft.SnapshotSink.

@@ -262,3 +262,47 @@ func FuzzStream(f *testing.F) {
 		}
 	})
 }
+
+// TestOpenWhileReplaced opens a snapshot while another with the same ID replaces it, as happens
+// when several members join at once. The stream must have all files.
+func TestOpenWhileReplaced(t *testing.T) {
+	d := disk.NewFaulty(disk.NewMem())
+	s, err := NewStore(d, "snapshots")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{"a": "1", "b": "2", "c": "3"}
+	take := func() {
+		sink, err := s.Create(1, 7, 2, raft.Configuration{}, 1, nil)
+		if err == nil {
+			err = sink.(*Sink).Checkpoint(func(dir string) (uint64, error) { return 7, writeFiles(d, dir, files) })
+		}
+		if err := errors.Join(err, sink.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	take()
+	var size int64
+	opened := make(chan struct{})
+	d.Add(disk.Fault{Op: disk.OpRemove, Path: "snapshots/*2/checkpoint/b", Count: 1, Hook: func() {
+		go func() {
+			defer close(opened)
+			m, r, err := s.Open(snapshotID(7, 2))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			size = m.Size
+			r.Close()
+		}()
+		select {
+		case <-opened:
+		case <-time.After(100 * time.Millisecond): // Open waits, as it should
+		}
+	}})
+	take()
+	<-opened
+	if want := len(streamOf(t, files, 7)); size != int64(want) {
+		t.Errorf("the stream has %d bytes, want %d", size, want)
+	}
+}
