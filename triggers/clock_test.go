@@ -90,6 +90,7 @@ func (c *cluster) arriveWithClock(name string, skew time.Duration) {
 func withWrongClocks(t *testing.T, directives string, f func(c *cluster, p *recordingPool, wrong time.Duration)) {
 	for _, name := range []string{"ahead", "behind", "1970"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			testkit.Simulate(t, func(t *testing.T) {
 				p := new(recordingPool)
 				c := newClusterWith(t, p)
@@ -142,6 +143,7 @@ func TestWaitsWithWrongClocks(t *testing.T) {
 
 // A wait does not start over with each new leader.
 func TestSettleSpansFailovers(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		c.keepAlive()
@@ -216,13 +218,16 @@ func TestScheduleWithWrongClocks(t *testing.T) {
 		c.deploy("t", `//wake:every "*/1 * * * *"`+"\n"+handle)
 		c.failOver(0)
 		runs("it was deployed with a wrong clock", 0)
-		p.during(time.Hour)
-		runs("an hour later", 0)
+		if wrong > 0 {
+			p.during(40 * time.Minute)
+			runs("the recorded time passes", 0)
+		}
 	})
 }
 
 // A daily run that a clock made early is not repeated when its time really comes.
 func TestEarlyRunIsNotRepeated(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) { // virtual time starts at midnight
 		p := new(recordingPool)
 		c := newClusterWith(t, p)

@@ -53,6 +53,7 @@ func (d *distantDisk) Status(ctx context.Context) (fs.ServerStatus, error) {
 
 // A call that runs out of time while it waits for a node uses up no attempt.
 func TestOutageUsesNoAttempt(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(writingPool))
 		disk := &distantDisk{ShardStore: c.disks.(servers)[1]}

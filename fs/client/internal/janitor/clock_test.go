@@ -17,6 +17,7 @@ import (
 // TestSweepAfterClockIsSet checks that the shards of a write in progress survive when the clock is
 // set forward, as after a boot without a hardware clock.
 func TestSweepAfterClockIsSet(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		w := testcluster.New(t)
 		c := client.New(client.Options{Meta: w.Meta, Stripes: w.Stripes, Clock: w.Clock.Load, Log: slog.New(slog.DiscardHandler)})

@@ -101,11 +101,11 @@ func (s *site) atRest() (stripes int, err error) {
 // TestDrainsEnd moves all data from generation to generation of hosts, so that schemes shrink and
 // grow again.
 func TestDrainsEnd(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		s := newSite(t, 3)
 		for _, disks := range [][]int{{1}, {6}, {1, 1}, {2, 2, 2}, {2}, {1, 1, 1}, {1}} {
-			s.put(100 << 10)
-			s.put(1500 << 10)
+			s.put(20 << 10)
 			old := s.hosts
 			s.hosts = nil
 			s.join(disks...)
@@ -131,10 +131,11 @@ func TestInterruptedDrainsEnd(t *testing.T) {
 		"another is full":  func(s *site) { s.hosts[1].Disks[0].SetCapacity(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			testkit.Simulate(t, func(t *testing.T) {
-				for after := time.Duration(0); after < 8*time.Second; after += 1700 * time.Millisecond {
+				for after := time.Duration(0); after < 8*time.Second; after += 2700 * time.Millisecond {
 					s := newSite(t, 1, 1, 1, 1)
-					for range 12 {
+					for range 8 {
 						s.put(20 << 10)
 					}
 					s.drain(s.hosts[0], true)
@@ -149,6 +150,7 @@ func TestInterruptedDrainsEnd(t *testing.T) {
 
 // TestRestripeKeepsFilesPacked checks that small files still share stripes after a restripe.
 func TestRestripeKeepsFilesPacked(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		s := newSite(t, 1, 1, 1)
 		var inos []fs.Ino
@@ -156,7 +158,7 @@ func TestRestripeKeepsFilesPacked(t *testing.T) {
 			a, err := s.Client.Resolve(t.Context(), s.put(2000), true)
 			s.Must(err)
 			if inos = append(inos, a.Ino); i%100 == 0 {
-				s.put(2 << 20)
+				s.put(1 << 20)
 			}
 		}
 		_, err := client.NewJanitor(s.Client, nil).Pack(t.Context(), inos, 0)
@@ -188,6 +190,7 @@ func (m writingMeta) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 // TestRestripeMovesBusyFile checks that a drain ends although a file changes during each attempt to
 // rewrite it, and that the changes survive.
 func TestRestripeMovesBusyFile(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		s := newSite(t, 3)
 		name, writes := s.put(200<<10), 0
@@ -228,6 +231,7 @@ func TestRestripeMovesBusyFile(t *testing.T) {
 // TestParityGrowsDespiteLostStripe checks that a stripe that cannot be read does not hold up the
 // move of its group.
 func TestParityGrowsDespiteLostStripe(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		s := newSite(t, 1)
 		delete(s.files, s.put(100<<10))

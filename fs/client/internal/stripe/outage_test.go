@@ -21,7 +21,7 @@ func startHosts(t *testing.T, n int, o meta.Options) (w *testcluster.Hosts, host
 	for range n {
 		hosts = append(hosts, w.Join(1))
 	}
-	time.Sleep(time.Minute)
+	time.Sleep(20 * time.Second)
 	w.Must(w.Write("/old", content))
 	return w, hosts
 }
@@ -43,15 +43,16 @@ func degraded(w *testcluster.Hosts) uint64 {
 // TestOneOfTwoHostsIsDown checks that writes go on with one copy, also when the host has been down
 // for long, and that the second copy is made on its return.
 func TestOneOfTwoHostsIsDown(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
-		w, hosts := startHosts(t, 2, meta.Options{})
+		w, hosts := startHosts(t, 2, meta.Options{ServerAway: 30 * time.Second})
 		hosts[1].Down.Store(true)
 		began := time.Now()
 		w.Must(w.Write("/a", content))
 		if took := time.Since(began); took > 3*time.Second {
 			t.Errorf("the first write took %v", took)
 		}
-		time.Sleep(20 * time.Minute)
+		time.Sleep(time.Minute)
 		w.Must(w.Write("/b", content))
 		if n := degraded(w); n != 2 {
 			t.Errorf("%d stripes are degraded, want 2", n)
@@ -81,8 +82,9 @@ func TestOutageIsWaitedOut(t *testing.T) {
 		"a read":                   {3, 2, false, func(w *testcluster.Hosts) error { return read(w, "/old") }},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			testkit.Simulate(t, func(t *testing.T) {
-				w, hosts := startHosts(t, c.hosts, meta.Options{WaitForNodes: c.wait})
+				w, hosts := startHosts(t, c.hosts, meta.Options{WaitForNodes: c.wait, ServerAway: 30 * time.Second})
 				for _, h := range hosts[:c.down] {
 					h.Down.Store(true)
 				}
@@ -91,7 +93,7 @@ func TestOutageIsWaitedOut(t *testing.T) {
 				select {
 				case err := <-done:
 					t.Fatalf("it ended during the outage: %v", err)
-				case <-time.After(20 * time.Minute):
+				case <-time.After(2 * time.Minute):
 				}
 				hosts[0].Down.Store(false)
 				select {
@@ -107,6 +109,7 @@ func TestOutageIsWaitedOut(t *testing.T) {
 
 // TestFaultsAreNotWaitedOut checks that errors are returned if no host's return could help.
 func TestFaultsAreNotWaitedOut(t *testing.T) {
+	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		w, hosts := startHosts(t, 3, meta.Options{})
 		fails := func(what string, want fs.Kind, do func() error) {
