@@ -143,6 +143,7 @@ func New(o Options) (*Mount, error) {
 	m.kernel, m.direct = kernel, m.direct && kernel.Offers(gofuse.CAP_DIRECT_IO_ALLOW_MMAP)
 	m.cache = kcache.New(kernel, kcache.Host{
 		AutoInvalidate: m.direct,
+		CanExpire:      kernel.Offers(gofuse.CAP_HAS_EXPIRE_ONLY),
 		Shared:         m.shared,
 		Leased:         m.c.Caching,
 		GetAttr:        m.c.GetAttr,

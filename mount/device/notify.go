@@ -27,10 +27,17 @@ func (c *Conn) DropPages(ino fs.Ino) {
 	_ = notify(c, gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino)}, nil)
 }
 
-// DropName invalidates a dentry. It waits for requests that hold the directory's lock.
-func (c *Conn) DropName(dir fs.Ino, name string) {
+// DropName removes a dentry. Like a deletion, that detaches the working directories and mounts at
+// and below it (d_invalidate in fs/dcache.c). It waits for requests that hold the directory's lock.
+func (c *Conn) DropName(dir fs.Ino, name string) { c.invalidateName(dir, name, 0) }
+
+// ExpireName ends a dentry's TTL, so that the kernel looks the name up again at its next use. It
+// waits as DropName does. A kernel that does not offer CAP_HAS_EXPIRE_ONLY may treat it as DropName.
+func (c *Conn) ExpireName(dir fs.Ino, name string) { c.invalidateName(dir, name, gofuse.EXPIRE_ONLY) }
+
+func (c *Conn) invalidateName(dir fs.Ino, name string, flags uint32) {
 	_ = notify(c, gofuse.NOTIFY_INVAL_ENTRY,
-		gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name))}, []byte(name+"\x00"))
+		gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name)), Flags: flags}, []byte(name+"\x00"))
 }
 
 // StorePages stores the start of a file in the page cache. It waits for requests that read the

@@ -14,8 +14,12 @@ type Kernel interface {
 	InvalidateAttr(ino fs.Ino) error
 	// DropPages drops an inode's pages and attributes. It waits for requests that read the file.
 	DropPages(ino fs.Ino)
-	// DropName drops a dentry. It waits for requests that hold the directory's lock.
+	// DropName drops a dentry, and detaches the working directories and mounts at and below it. It
+	// waits for requests that hold the directory's lock.
 	DropName(dir fs.Ino, name string)
+	// ExpireName ends a dentry's TTL, and detaches nothing. It waits as DropName does, and requires
+	// Host.CanExpire.
+	ExpireName(dir fs.Ino, name string)
 	// MayWait announces that the calling handler is about to block.
 	MayWait()
 }
@@ -25,6 +29,8 @@ type Host struct {
 	// AutoInvalidate is true if the kernel drops a file's pages by itself when it sees a new size
 	// or mtime.
 	AutoInvalidate bool
+	// CanExpire is true if the kernel supports Kernel.ExpireName.
+	CanExpire bool
 	// Shared reports whether other mounts may change the file system.
 	Shared func() bool
 	// Leased reports whether the client holds metadata leases, so that Recalled is called for each

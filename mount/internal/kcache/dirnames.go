@@ -57,6 +57,13 @@ func (p *dirNames) renamed(from, to Dentry, exchange bool) {
 	}
 }
 
+// has reports whether the kernel knows a directory under this name.
+func (p *dirNames) has(d Dentry) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.at[d] != 0
+}
+
 // forget removes a directory that the kernel has forgotten.
 func (p *dirNames) forget(dir fs.Ino) {
 	p.mu.Lock()

@@ -19,8 +19,10 @@
 //   - Invalidating attributes takes no kernel lock, so a handler may do it. Invalidating a name
 //     waits for its directory's lock, which requests hold, so it always runs on another goroutine,
 //     and any wait for it is bounded.
+//   - Only a name that has changed is dropped, because programs lose the working directories and
+//     mounts below it. A name that may still be valid is expired.
 //
 // Lock order: an inodeShard comes before replies.mu and the locks of Host.Readers and Host.Writers.
-// All other mutexes are leaves. None is held during Host.GetAttr, Kernel.DropName or
-// Kernel.DropPages.
+// All other mutexes are leaves. None is held during Host.GetAttr or a notification that
+// may wait.
 package kcache

@@ -10,36 +10,34 @@ import (
 // changeQueue holds pending invalidations, without duplicates.
 type changeQueue struct {
 	mu      sync.Mutex
-	pending map[fs.Change]bool // true for a first invalidation, false for its repetition
+	pending map[fs.Change]struct{}
 	wake    chan struct{}      // holds a token if there is work
 	closed  bool
 }
 
 func (q *changeQueue) init() {
-	q.pending = make(map[fs.Change]bool)
+	q.pending = make(map[fs.Change]struct{})
 	q.wake = make(chan struct{}, 1)
 }
 
-func (q *changeQueue) add(first bool, list ...fs.Change) {
+func (q *changeQueue) add(c fs.Change) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return
 	}
-	for _, c := range list {
-		q.pending[c] = first || q.pending[c]
-	}
+	q.pending[c] = struct{}{}
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (q *changeQueue) take() map[fs.Change]bool {
+func (q *changeQueue) take() map[fs.Change]struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	p := q.pending
-	q.pending = make(map[fs.Change]bool)
+	q.pending = make(map[fs.Change]struct{})
 	return p
 }
 
@@ -56,7 +54,7 @@ func (q *changeQueue) close() {
 // everything. Changed never blocks.
 func (k *Cache) Changed(c fs.Change) {
 	k.longNames.gen.Add(1)
-	k.changes.add(true, c)
+	k.changes.add(c)
 }
 
 // Run sends queued invalidations to the kernel until Close.
@@ -65,32 +63,24 @@ func (k *Cache) Changed(c fs.Change) {
 // of its own. If the process is killed during such a wait, the requests get no reply and keep their
 // locks. The waiting thread then keeps the connection open, and everything hangs until mount.Abort
 // ends it. To make that rare, Run invalidates only what the kernel may have cached.
-//
-// A name with the long TTL is invalidated twice, because an older reply may have been in flight.
 func (k *Cache) Run() {
 	for range k.changes.wake {
-		var more []fs.Change
-		for c, first := range k.changes.take() {
-			if k.invalidate(c) && first {
-				more = append(more, c)
-			}
-		}
-		if len(more) > 0 {
-			time.AfterFunc(reinvalidateAfter, func() { k.changes.add(false, more...) })
+		for c := range k.changes.take() {
+			k.invalidate(c)
 		}
 	}
 }
 
-// invalidate invalidates one change, and reports whether it affected a name with the long TTL.
-func (k *Cache) invalidate(c fs.Change) (longLived bool) {
+// invalidate invalidates one change.
+func (k *Cache) invalidate(c fs.Change) {
 	if c == (fs.Change{}) {
 		k.invalidateAll()
-		return true
+		return
 	}
 	recalled := k.host.Shared() && k.host.Leased() // if so, Recalled has revoked the attributes
 	if c.Parent != 0 {
-		if longLived = k.longNames.drop(c.Parent, c.Name); longLived || k.longNames.hasUntracked() {
-			k.kernel.DropName(c.Parent, c.Name)
+		if k.longNames.drop(c.Parent, c.Name) || k.longNames.hasUntracked() {
+			k.invalidateName(Dentry{c.Parent, c.Name})
 		}
 		if !recalled {
 			k.DropAttr(c.Parent)
@@ -104,19 +94,39 @@ func (k *Cache) invalidate(c fs.Change) (longLived bool) {
 	case !recalled:
 		k.DropAttr(c.Ino)
 	}
-	return longLived
 }
 
-// invalidateAll invalidates all names with the long TTL, and all attributes.
+// invalidateName invalidates a name that has changed. The kernel may have looked it up after the
+// change, and a program may have entered the new directory, so a directory's name is only expired.
+func (k *Cache) invalidateName(d Dentry) {
+	if k.host.CanExpire && k.dirs.has(d) {
+		k.expire([]Dentry{d})
+		return
+	}
+	k.kernel.DropName(d.Dir, d.Name)
+}
+
+// invalidateAll expires all names with the long TTL, and invalidates all attributes. A kernel that
+// cannot expire names has none with that TTL.
 func (k *Cache) invalidateAll() {
-	for _, d := range k.longNames.take() {
-		k.kernel.DropName(d.Dir, d.Name)
+	if k.host.CanExpire {
+		k.expire(k.longNames.take())
 	}
 	k.inodes.each(k.DropAttr)
 }
 
-// reinvalidateAfter is the delay before a name is invalidated for the second time.
-const reinvalidateAfter = 3 * time.Millisecond
+// expire makes the kernel look names up again. It does so twice: the kernel revalidates a dentry
+// without its directory's lock, so a reply that is in flight can renew the TTL after the first time
+// (fuse_dentry_revalidate in fs/fuse/dir.c).
+func (k *Cache) expire(names []Dentry) {
+	all := func() {
+		for _, d := range names {
+			k.kernel.ExpireName(d.Dir, d.Name)
+		}
+	}
+	time.AfterFunc(applyWithin, all)
+	all()
+}
 
 // Invalidate revokes the kernel's leases on the attributes and names that another session has
 // changed, and waits until the kernel no longer uses them. If requests block that, it waits only

@@ -11,6 +11,7 @@ import (
 // TTLs of a sole mount. It is notified of every change by other sessions, so its kernel can cache
 // names and attributes for a long time. Names with longTTL are tracked, so that they can be
 // invalidated, for example when another mount joins. Whatever cannot be tracked gets ShortTTL.
+// So do all names if the kernel cannot expire them, since dropping them would harm programs.
 const (
 	ShortTTL = time.Second
 	longTTL  = time.Minute
@@ -30,10 +31,14 @@ type longNames struct {
 	since      time.Time           // when young was started
 }
 
-// add tracks a name, and reports whether there was room for it.
-func (b *longNames) add(dir fs.Ino, name string, now time.Time) bool {
+// add tracks a name that was looked up in generation gen. It returns false if there has been a
+// change since, or there is no room.
+func (b *longNames) add(dir fs.Ino, name string, gen uint64, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if gen != b.gen.Load() { // checked under mu, so that a later change finds the name
+		return false
+	}
 	if now.Sub(b.since) > longTTL {
 		b.young, b.old, b.since = make(map[Dentry]struct{}), b.young, now
 	}
@@ -74,20 +79,27 @@ func (b *longNames) take() []Dentry {
 	return all
 }
 
-// GrantName returns the TTL of a dentry that refers to a, or of a negative one if a is nil. With
-// other mounts, that is at most a short lease, so that their acknowledged changes are visible
-// immediately.
+// GrantName returns the TTL of a dentry that refers to a. With other mounts, that is at most a
+// short lease, so that their acknowledged changes are visible immediately.
 func (k *Cache) GrantName(r *Request, dir fs.Ino, name string, a *fs.Attr) time.Duration {
 	switch {
 	case k.host.Shared():
-		if a != nil && name != "" && !r.leaseEnd.IsZero() {
+		if name != "" && !r.leaseEnd.IsZero() {
 			return k.leases.grant(Dentry{dir, name}, a.IsDir(), r.leaseGen, r.leaseEnd)
 		}
 		return 0
 	case name == "": // O_TMPFILE
 		return ShortTTL
-	case r.longGen != k.longNames.gen.Load() || !k.longNames.add(dir, name, time.Now()):
-		k.longNames.shortUntil.Store(time.Now().Add(ShortTTL + reinvalidateAfter).UnixNano())
+	case !k.longNames.add(dir, name, r.longGen, time.Now()):
+		k.longNames.shortUntil.Store(time.Now().Add(ShortTTL + replyLatency).UnixNano())
+		return ShortTTL
+	}
+	return k.trackedTTL()
+}
+
+// trackedTTL returns the TTL of a name in longNames.
+func (k *Cache) trackedTTL() time.Duration {
+	if !k.host.CanExpire {
 		return ShortTTL
 	}
 	return longTTL
@@ -110,8 +122,8 @@ func (k *Cache) attrTTL(r *Request, a *fs.Attr) time.Duration {
 
 // GrantNegative returns the TTL of a negative dentry, or 0 if the kernel must not cache the miss.
 func (k *Cache) GrantNegative(r *Request, dir fs.Ino, name string) time.Duration {
-	if !k.host.Shared() && k.GrantName(r, dir, name, nil) == longTTL {
-		return longTTL
+	if !k.host.Shared() && k.longNames.add(dir, name, r.longGen, time.Now()) {
+		return k.trackedTTL()
 	}
 	return 0
 }
