@@ -24,6 +24,10 @@ func (m *Mount) DropsPages() bool { return m.direct }
 // Holds reports whether the kernel still references an inode, with or without a name.
 func (m *Mount) Holds(ino fs.Ino) bool { return m.cache.Holds(ino) }
 
+// Evict asks the kernel to let go of an inode that has neither a name nor a handle. Holds becomes
+// false soon afterwards, unless a program still uses the inode.
+func (m *Mount) Evict(ino fs.Ino) { m.cache.Evict(ino) }
+
 // Forget implements gofuse.RawFileSystem.
 func (m *Mount) Forget(ino, lookups uint64) {
 	if m.cache.Forget(fs.Ino(ino), lookups) {

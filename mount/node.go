@@ -223,7 +223,10 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("unlink", h)
 	defer r.end()
-	_, err := m.c.Unlink(r.ctx, cred(h), fs.Ino(h.NodeId), name, false)
+	a, err := m.c.Unlink(r.ctx, cred(h), fs.Ino(h.NodeId), name, false)
+	if err == nil {
+		m.cache.Unlinked(&a)
+	}
 	return m.status("unlink", h.NodeId, err)
 }
 
@@ -254,8 +257,10 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	}
 	from, to := kcache.Dentry{Dir: op.Parent, Name: op.Name}, kcache.Dentry{Dir: op.NewParent, Name: op.NewName}
 	m.cache.Renaming(from, to)
-	if _, err = m.c.Rename(r.ctx, cred(&in.InHeader), op); err == nil {
+	replaced, err := m.c.Rename(r.ctx, cred(&in.InHeader), op)
+	if err == nil {
 		m.cache.Renamed(from, to, op.Exchange)
+		m.cache.Unlinked(&replaced)
 	}
 	return m.status("rename", in.NodeId, err)
 }

@@ -41,6 +41,9 @@ type Options struct {
 	// references an inode that may be unlinked. That holder calls Client.Forget when its reference
 	// ends. Holds must not block.
 	Holds func(fs.Ino) bool
+	// Evict, if set, asks that holder to drop its reference to an unlinked inode if the reference is
+	// merely cached. Run calls it after each keep-alive, for as long as Holds returns true.
+	Evict func(fs.Ino)
 	// Released, if set, is called when the last writer of a file releases it. It must not block.
 	Released func(fs.Ino)
 	// Shared, if set, reports whether other mounts may change the file system. While it returns
@@ -73,9 +76,9 @@ type Client struct {
 	mu struct {
 		sync.Mutex
 		files map[fs.Ino]*file
-		// Orphans that the leader has queried: orphans has the marks of those still in use here,
-		// and released has the unused ones until they are reported.
-		orphans  map[fs.Ino]uint64
+		// Orphans that the leader has queried: orphans has those still in use here, and
+		// released has the unused ones until they are reported.
+		orphans  map[fs.Ino]heldOrphan
 		released []fs.Orphan
 	}
 }
@@ -102,7 +105,7 @@ func New(o Options) *Client {
 		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
-	c.mu.orphans = make(map[fs.Ino]uint64)
+	c.mu.orphans = make(map[fs.Ino]heldOrphan)
 	return c
 }
 
@@ -138,6 +141,7 @@ func (c *Client) Run(ctx context.Context) {
 		if err := c.KeepAlive(ctx); err != nil && ctx.Err() == nil {
 			c.o.Log.Warn("session keep-alive failed", "err", err)
 		}
+		c.evictOrphans()
 	}
 	wg.Wait()
 }

@@ -1,10 +1,12 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -101,4 +103,44 @@ func TestManyUnlinkedOpenFiles(t *testing.T) {
 	}
 	wg.Wait()
 	w.WaitReaped()
+}
+
+// TestCachedOrphansAreEvicted checks that a deleted file is not kept for a kernel that merely
+// remembers it, but is while it is open.
+func TestCachedOrphansAreEvicted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := testcluster.New(t)
+		var evicted sync.Map
+		w.Client = client.New(client.Options{
+			Meta: w.Meta, Stripes: w.Stripes, Clock: w.Clock.Load,
+			Holds: func(ino fs.Ino) bool { _, gone := evicted.Load(ino); return !gone },
+			Evict: func(ino fs.Ino) { evicted.Store(ino, true) },
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { w.Client.Run(ctx) })
+		defer running.Wait()
+		defer stop()
+		files := map[string]*client.Handle{"first": w.Create("first"), "second": w.Create("second")}
+		for name := range files {
+			if _, err := w.Client.Unlink(ctx, testcluster.Root, fs.RootIno, name, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for closed, h := range files {
+			if err := h.Release(ctx); err != nil {
+				t.Fatal(err)
+			}
+			delete(files, closed)
+			time.Sleep(10 * time.Second)
+			if _, err := w.Meta.GetAttr(ctx, h.Ino()); fs.KindOf(err) != fs.KindNotFound {
+				t.Errorf("the closed file is not deleted: %v", err)
+			}
+			for _, open := range files {
+				if _, err := w.Meta.GetAttr(ctx, open.Ino()); err != nil {
+					t.Errorf("the open file: %v", err)
+				}
+			}
+		}
+	})
 }

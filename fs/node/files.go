@@ -28,6 +28,11 @@ func (v *frontend) open(o client.Options) {
 		m := v.mount.Load()
 		return m != nil && m.Holds(ino)
 	}
+	o.Evict = func(ino fs.Ino) {
+		if m := v.mount.Load(); m != nil {
+			m.Evict(ino)
+		}
+	}
 	o.Changed = func(c fs.Change) {
 		if m := v.mount.Load(); m != nil {
 			m.Changed(c)

@@ -1,6 +1,7 @@
 package device
 
 import (
+	"encoding/binary"
 	"unsafe"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -38,6 +39,12 @@ func (c *Conn) ExpireName(dir fs.Ino, name string) { c.invalidateName(dir, name,
 func (c *Conn) invalidateName(dir fs.Ino, name string, flags uint32) {
 	_ = notify(c, gofuse.NOTIFY_INVAL_ENTRY,
 		gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name)), Flags: flags}, []byte(name+"\x00"))
+}
+
+// Prune drops those dentries of an inode that nothing uses. If none is left, the kernel forgets the
+// inode. It takes no directory's lock. Kernels before 6.18 return EINVAL.
+func (c *Conn) Prune(ino fs.Ino) error {
+	return notify(c, gofuse.NOTIFY_PRUNE, gofuse.NotifyPruneOut{Count: 1}, binary.NativeEndian.AppendUint64(nil, uint64(ino)))
 }
 
 // StorePages stores the start of a file in the page cache. It waits for requests that read the

@@ -3,10 +3,15 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // holdPath returns an O_PATH descriptor, which references a dentry as a working directory does.
@@ -56,4 +61,51 @@ func TestSecondMountDetachesNothing(t *testing.T) {
 	if _, err := os.Stat(n.path("app/cache/kept")); err != nil {
 		t.Errorf("the tmpfs is unmounted: %v", err)
 	}
+}
+
+// TestDeletedFilesFreeTheirSpace deletes files that another mount has looked at. Only the one that
+// is open there may keep its space, until it is closed.
+func TestDeletedFilesFreeTheirSpace(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	m := n.mount()
+	const size = 1 << 20
+	content := strings.Repeat("x", size)
+	for _, name := range []string{"seen", "linked", "open"} {
+		n.write(name, content)
+	}
+	f, err := os.Open(m.path("open"))
+	if err = errors.Join(err, os.Link(n.path("linked"), n.path("link"))); err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	names := []string{"seen", "linked", "link", "open"}
+	for _, name := range names {
+		if _, err := os.Stat(m.path(name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	time.Sleep(2 * fs.LeaseTTL) // or revoking their leases would drop the names
+	for _, name := range names {
+		if err := os.Remove(n.path(name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitFiles := func(want uint64) {
+		t.Helper()
+		n.eventually("the space is free", func() error {
+			if used := uint64(n.status().Used); used/size != want {
+				return fmt.Errorf("%d bytes are in use, want those of %d files", used, want)
+			}
+			return nil
+		})
+	}
+	awaitFiles(1)
+	if b, err := io.ReadAll(f); err != nil || string(b) != content {
+		t.Errorf("the open file has %d bytes, %v", len(b), err)
+	}
+	if err := f.Close(); err != nil {
+		t.Error(err)
+	}
+	awaitFiles(0)
 }

@@ -131,6 +131,7 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	}
 	if kind&NamesInode != 0 {
 		v.lookups++
+		v.namedFile, v.abandoned = a.IsRegular() && a.Nlink > 0, 0
 	}
 	p.m[a.Ino] = v
 	p.mu.Unlock()

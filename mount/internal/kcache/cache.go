@@ -20,6 +20,8 @@ type Kernel interface {
 	// ExpireName ends a dentry's TTL, and detaches nothing. It waits as DropName does, and requires
 	// Host.CanExpire.
 	ExpireName(dir fs.Ino, name string)
+	// Prune drops an inode's unused dentries. It fails if the kernel cannot do that.
+	Prune(ino fs.Ino) error
 	// MayWait announces that the calling handler is about to block.
 	MayWait()
 }

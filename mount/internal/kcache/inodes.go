@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -27,8 +28,10 @@ type inodeShard struct {
 
 // inode is the kernel's state of one inode.
 type inode struct {
-	lookups uint32 // the FUSE lookup count
-	cached  cachedAttr
+	lookups   uint32        // the FUSE lookup count
+	namedFile bool          // a regular file, of which the kernel may keep an unused dentry
+	abandoned time.Duration // uptime from which the reference does not count; 0 for never
+	cached    cachedAttr
 }
 
 // lock returns the shard of an inode, locked.
@@ -87,9 +90,6 @@ func (n *inodeTable) known(ino fs.Ino) bool {
 	defer p.mu.Unlock()
 	return ino == fs.RootIno || p.m[ino].lookups > 0
 }
-
-// Holds reports whether the kernel still references an inode, with or without a name.
-func (k *Cache) Holds(ino fs.Ino) bool { return k.inodes.known(ino) }
 
 // Forget handles FORGET for a number of lookups, and reports whether the kernel has dropped its
 // last reference to the inode.

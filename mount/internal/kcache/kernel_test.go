@@ -4,13 +4,14 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
-// fakeKernel records the notifications about names.
+// fakeKernel records the notifications about dentries.
 type fakeKernel struct {
 	old bool // like Linux 6.1
 
@@ -45,6 +46,14 @@ func (f *fakeKernel) ExpireName(dir fs.Ino, name string) {
 		return
 	}
 	f.record("expire " + name)
+}
+
+func (f *fakeKernel) Prune(fs.Ino) error {
+	if f.old {
+		return syscall.EINVAL
+	}
+	f.record("prune")
+	return nil
 }
 
 // soleMount returns the running Cache of a sole mount.
