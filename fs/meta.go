@@ -251,6 +251,10 @@ const (
 	Unlock LockType = iota
 	LockRead
 	LockWrite
+	// LockClosing changes no lock. It announces that the owner has closed a descriptor, and will
+	// release its locks in a moment if that was the last. A leader of release 10a41b0 or earlier
+	// returns KindInvalid.
+	LockClosing
 )
 
 // Lock is a POSIX record lock, or with Flock one of flock(2).

@@ -207,6 +207,7 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	}
 	err := o.file.Flush(r.ctx)
 	o.flushed.Store(err == nil)
+	m.announceClose(r.ctx, o.file.Ino(), in.Fh)
 	return m.status("flush", in.NodeId, err)
 }
 

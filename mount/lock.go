@@ -129,6 +129,23 @@ func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
 	_ = m.locks.awaitRelease(ctx, ino, w) // fails only if the caller has stopped waiting
 }
 
+// announceTimeout limits how long a close waits for announceClose during an outage.
+const announceTimeout = time.Second
+
+// announceClose tells the leader that the locks taken through a handle may be about to end. They do
+// at RELEASE, for which close(2) does not wait, so a lock would otherwise seem to outlive its close.
+func (m *Mount) announceClose(ctx context.Context, ino fs.Ino, fh uint64) {
+	for _, w := range m.locks.ownersOf(ino, fh) {
+		ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+		err := m.c.Meta().Lock(ctx, fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.LockClosing})
+		cancel()
+		if err != nil { // RELEASE ends the lock all the same
+			m.log.Debug("could not announce the close of a locked file", "ino", ino, "err", err)
+			return
+		}
+	}
+}
+
 // owner identifies the holder of POSIX locks or of a flock.
 type owner struct {
 	id    uint64

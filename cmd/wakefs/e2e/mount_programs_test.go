@@ -109,3 +109,27 @@ func TestDeletedFilesFreeTheirSpace(t *testing.T) {
 	}
 	awaitFiles(0)
 }
+
+// TestLockEndsWithClose has two mounts take turns with a lock that only close releases. The next
+// attempt, which does not block, must find it free.
+func TestLockEndsWithClose(t *testing.T) {
+	// Not parallel: a process that another test starts would hold the descriptor until its exec.
+	n := startNode(t)
+	mounts := []*testNode{n, n.mount()}
+	for name, lock := range map[string]func(*os.File) error{
+		"flock": func(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) },
+		"ofd": func(f *os.File) error {
+			return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+		},
+	} {
+		for i := range 1000 {
+			f, err := os.OpenFile(mounts[i%2].path(name), os.O_CREATE|os.O_RDWR, 0o644)
+			if err == nil {
+				err = errors.Join(lock(f), f.Close())
+			}
+			if err != nil {
+				t.Fatalf("%s, turn %d: %v", name, i, err)
+			}
+		}
+	}
+}

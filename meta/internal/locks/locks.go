@@ -49,6 +49,7 @@ type heldLock struct {
 type fileLocks struct {
 	held    []heldLock
 	waiters []*lockWaiter
+	closing map[lockOwner]*closing // owners in held that have announced a close
 }
 
 type lockWaiter struct {
@@ -64,11 +65,21 @@ func New() *Table {
 
 // Set implements fs.Meta.Lock: it acquires or releases a lock for a session.
 func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
+	if l.Type == fs.LockClosing {
+		t.announceClose(lockKey{l.Ino, l.Flock}, lockOwner{session, l.Owner})
+		return nil
+	}
 	key, want, err := lockRequest("lock", session, l)
 	if err != nil {
 		return err
 	}
 	t.mu.Lock()
+	if !l.Wait {
+		if err := t.awaitClosingLocked(ctx, key, want); err != nil {
+			t.mu.Unlock()
+			return err
+		}
+	}
 	if t.cause != nil {
 		defer t.mu.Unlock()
 		return t.cause
@@ -125,6 +136,9 @@ func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if err := t.awaitClosingLocked(context.Background(), key, want); err != nil {
+		return fs.Lock{}, err
+	}
 	if f := t.files[key]; f != nil {
 		if h, blocked := f.conflict(want); blocked {
 			return fs.Lock{
@@ -210,6 +224,7 @@ func (h *heldLock) excludes(w *heldLock) bool {
 // put sets the owner's lock type for a range. The owner's existing locks there are trimmed or
 // split, and adjacent locks of the same type are merged.
 func (f *fileLocks) put(n heldLock) {
+	f.endClosing(n.lockOwner)
 	out := make([]heldLock, 0, len(f.held)+2)
 	for _, h := range f.held {
 		if h.lockOwner != n.lockOwner {

@@ -23,6 +23,9 @@ func sameOwner(a, b *fs.Lock) bool {
 
 // record records that a lock was granted or released.
 func (h *heldLocks) record(l fs.Lock) {
+	if l.Type == fs.LockClosing {
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.recordLocked(l)
