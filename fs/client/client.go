@@ -163,7 +163,7 @@ func (c *Client) writeBack(ctx context.Context) {
 			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close",
 				"ino", f.ino, "err", err)
 		}
-		c.put(f)
+		c.putAndDiscard(ctx, f)
 	}
 }
 
@@ -208,7 +208,8 @@ func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops .
 	return c.meta.Propose(ctx, tx, wait)
 }
 
-// SyncAll flushes every open file and waits until all changes are durable.
+// SyncAll flushes every open file and waits until all changes are durable. It does not repeat
+// the KindNoSpace that a Flush has returned.
 func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Lock()
 	files := make([]*file, 0, len(c.mu.files))
@@ -221,10 +222,10 @@ func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Unlock()
 	var first error
 	for _, f := range files {
-		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); err != nil && first == nil {
+		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); first == nil && !f.fullReported(err) {
 			first = err
 		}
-		c.put(f)
+		c.putAndDiscard(ctx, f)
 	}
 	if first != nil {
 		return first

@@ -116,7 +116,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 		f.mu.wrote, f.mu.touched = f.mu.wrote || saved.wrote, f.mu.touched || saved.touched
 		return err
 	}
-	f.mu.unsynced = o.wait != fs.Committed
+	f.mu.unsynced, f.mu.reported = o.wait != fs.Committed, 0
 	if len(op.Extents) > 0 {
 		f.ownVersionLocked(attr.Version)
 	}
@@ -271,8 +271,13 @@ func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans s
 // discardLocked drops all uncommitted writes. The caller holds f.flush.
 func (f *file) discardLocked(ctx context.Context) {
 	f.mu.Lock()
+	f.discardAndUnlock(ctx)
+}
+
+// discardAndUnlock is discardLocked for a caller that also holds f.mu.
+func (f *file) discardAndUnlock(ctx context.Context) {
 	bufs, undecided := f.mu.bufs, f.mu.undecided
-	f.mu.bufs, f.mu.cur, f.mu.spans, f.mu.dirty = nil, nil, nil, 0
+	f.mu.bufs, f.mu.cur, f.mu.spans, f.mu.dirty, f.mu.reported = nil, nil, nil, 0, 0
 	f.mu.Unlock()
 	for _, b := range bufs {
 		if b.done != nil {

@@ -32,6 +32,10 @@ type file struct {
 		mtime     int64 // time of the newest uncommitted write, ns
 		keepTimes bool  // a utimens came after that write
 
+		writes uint64 // counts the calls of write
+		// the value of writes when a close last reported that full disks, or 0; see full.go
+		reported uint64
+
 		undecided bool // a failed commit may still be applied, so its stripes must stay
 
 		writers  int  // writable handles whose Release has not begun

@@ -22,6 +22,7 @@ const (
 type Handle struct {
 	f     *file
 	flags OpenFlags
+	since uint64 // the file's count of writes when it was opened
 }
 
 // Open opens a regular file. cred is used only for truncation. Errors: KindIsDir, KindInvalid (not
@@ -36,8 +37,7 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 	f.mu.Lock()
 	f.mu.validated = cmp.Or(f.mu.validated, attr.Version)
 	f.mu.Unlock()
-	f.opened(flags)
-	return &Handle{f: f, flags: flags}, attr, nil
+	return f.newHandle(flags), attr, nil
 }
 
 func (c *Client) open(ctx context.Context, cred *fs.Cred, f *file, flags OpenFlags) (fs.Attr, error) {
@@ -86,8 +86,7 @@ func (c *Client) Create(
 		f.cacheLocked(&attr, 0, fs.MaxSize, nil)
 	}
 	f.mu.Unlock()
-	f.opened(flags)
-	return &Handle{f: f, flags: flags}, attr, nil
+	return f.newHandle(flags), attr, nil
 }
 
 // Ino returns the file's inode number.
@@ -116,18 +115,30 @@ func (h *Handle) Flush(ctx context.Context) error {
 	if h.flags&Write == 0 {
 		return nil
 	}
+	o := flushOptions{wait: fs.Committed, close: true}
 	if f.c.o.Relaxed {
-		return f.commit(ctx, flushOptions{wait: fs.Accepted, close: true})
+		o.wait = fs.Accepted
 	}
-	return f.commit(ctx, flushOptions{wait: fs.Committed, close: true})
+	writes := f.writeCount()
+	err := f.commit(ctx, o)
+	if h.spared(err) {
+		return nil
+	}
+	f.noteReported(err, writes)
+	return err
 }
 
 // FlushWaits reports whether Flush is likely to wait for a disk.
 func (h *Handle) FlushWaits() bool { return h.flags&Write != 0 && !h.f.c.o.Relaxed }
 
-// Fsync makes the file's current state durable.
+// Fsync makes the file's current state durable, except for other handles' writes whose Flush has
+// already failed with KindNoSpace.
 func (h *Handle) Fsync(ctx context.Context) error {
-	return h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})
+	err := h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})
+	if h.spared(err) {
+		return h.f.c.meta.Sync(ctx)
+	}
+	return err
 }
 
 // Release closes the handle. It commits any data written through mmap after the last Flush, and
@@ -143,6 +154,9 @@ func (h *Handle) Release(ctx context.Context) error {
 		f.mu.Unlock()
 		c.openWriters.Add(-1)
 		err = f.commit(ctx, flushOptions{wait: fs.Accepted, close: true, released: last})
+		if f.fullReported(err) {
+			f.discardReported(ctx, err)
+		}
 		if c.addWriters(f, -1) == 0 && c.o.Released != nil {
 			c.o.Released(f.ino)
 		}
@@ -150,25 +164,35 @@ func (h *Handle) Release(ctx context.Context) error {
 	if err != nil && ctx.Err() != nil { // the mount is shutting down; SyncAll stores what it can
 		return err
 	}
-	if c.put(f) {
-		f.flush.Lock()
-		f.discardLocked(ctx) // uncommitted data is lost, and the error has been returned
-		f.flush.Unlock()
-		c.Forget(ctx, f.ino)
-	}
+	c.putAndDiscard(ctx, f)
 	return err
 }
 
-// opened counts a new handle.
-func (f *file) opened(flags OpenFlags) {
-	if flags&Write == 0 {
+// putAndDiscard drops a reference to a file. With the last, it frees any data that could not be
+// committed, for which the last writer's Release has returned an error.
+func (c *Client) putAndDiscard(ctx context.Context, f *file) {
+	if !c.put(f) {
 		return
 	}
-	f.c.addWriters(f, 1)
-	f.c.openWriters.Add(1)
+	f.flush.Lock()
+	f.discardLocked(ctx)
+	f.flush.Unlock()
+	c.Forget(ctx, f.ino)
+}
+
+// newHandle returns a handle for a reference that the caller has taken.
+func (f *file) newHandle(flags OpenFlags) *Handle {
+	writes := flags&Write != 0
+	if writes {
+		f.c.addWriters(f, 1)
+		f.c.openWriters.Add(1)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.writers++
+	if writes {
+		f.mu.writers++
+	}
+	return &Handle{f: f, flags: flags, since: f.mu.writes}
 }
 
 // addWriters adjusts a file's count of writable handles and returns the new count.

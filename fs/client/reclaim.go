@@ -27,7 +27,7 @@ func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 			failed := b.f.commit(ctx, flushOptions{wait: fs.Accepted, stored: b.full > 0})
 			freed, err = failed == nil && b.f.editCount() != b.edits, cmp.Or(err, failed)
 		}
-		c.put(b.f)
+		c.putAndDiscard(ctx, b.f)
 	}
 	if freed { // a file that failed keeps its data, and its own close reports the error
 		return true, nil

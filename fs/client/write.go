@@ -30,6 +30,7 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 		f.mu.dirty = now
 	}
 	f.mu.mtime, f.mu.keepTimes, f.mu.wrote = now, false, true
+	f.mu.writes++
 	manySpans, manyBuffers := len(f.mu.spans) > maxSpans, len(f.mu.bufs) > maxBuffers
 	f.mu.Unlock()
 	for _, b := range sealed {

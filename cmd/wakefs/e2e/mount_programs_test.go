@@ -133,3 +133,31 @@ func TestLockEndsWithClose(t *testing.T) {
 		}
 	}
 }
+
+// TestFullDiskErrorIsNotRepeated checks that neither a later fsync nor the node's stop repeats the
+// error of a close, although a reader keeps the file open.
+func TestFullDiskErrorIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to mount a small disk")
+	}
+	disk := t.TempDir()
+	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=16m"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
+	n := startNode(t, "--disk", disk)
+	n.write("big", "")
+	reader, err := os.Open(n.path("big"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if err := os.WriteFile(n.path("big"), make([]byte, 20<<20), 0o644); !errors.Is(err, unix.ENOSPC) {
+		t.Fatalf("writing more than fits: %v", err)
+	}
+	if err := reader.Sync(); err != nil {
+		t.Errorf("a later fsync: %v", err)
+	}
+	n.stop()
+}
