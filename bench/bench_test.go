@@ -285,3 +285,27 @@ func TestTriggerFinished(t *testing.T) {
 		}
 	}
 }
+
+// TestStepsBesideWakefs runs the steps whose other side is wakefs too, in plain directories. Each
+// goal must get a ratio.
+func TestStepsBesideWakefs(t *testing.T) {
+	b := &bench{
+		config: &config{rounds: 1}, sizes: &tinySizes, node: &node{mount: t.TempDir()}, report: &report{},
+		say: &progress{out: t.Output(), start: time.Now()},
+	}
+	must(t, b.manyWriters(t.Context()))
+	for i := range workloads {
+		if w := &workloads[i]; slices.Contains(remoteWorkloads, w.name) {
+			must(t, b.compareRemote(t.Context(), w, &node{mount: t.TempDir()}))
+		}
+	}
+	if got := len(b.report.results); got != 6 {
+		t.Errorf("%d metrics, want two for many writers and four for the client-only mount", got)
+	}
+	for _, res := range b.report.results {
+		if _, ok := res.ratio(); !ok {
+			t.Errorf("%s has no ratio", res.metric.name)
+		}
+	}
+	wantEmpty(t, b.node.mount)
+}

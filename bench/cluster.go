@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,13 +31,8 @@ var clusterMemory = metric{"three nodes: memory of all, idle", megabytes, goal{a
 // cluster measures three nodes on this machine, through the leader's mount and a follower's,
 // alternating with the single node.
 func (b *bench) cluster(ctx context.Context) (err error) {
-	nodes, err := b.threeNodes(ctx)
-	defer func() {
-		for i := len(nodes) - 1; i >= 0; i-- {
-			_, e := nodes[i].release()
-			err = errors.Join(err, e)
-		}
-	}()
+	nodes, err := b.threeNodes(ctx, clusterName)
+	defer func() { err = errors.Join(err, releaseAll(nodes)) }()
 	if err != nil {
 		return err
 	}
@@ -96,10 +92,18 @@ func clusterRound(ctx context.Context, mount, where string, threads int, g goal,
 	return samples, nil
 }
 
-// threeNodes starts three nodes with one disk each, and waits until all vote and hold a shard of
-// each stripe. The first leads. It returns the running nodes even on error.
-func (b *bench) threeNodes(ctx context.Context) (nodes []*node, err error) {
-	var first string
+// releaseAll stops the nodes, the last one first.
+func releaseAll(nodes []*node) (err error) {
+	for _, n := range slices.Backward(nodes) {
+		_, e := n.release()
+		err = errors.Join(err, e)
+	}
+	return err
+}
+
+// threeNodes starts three nodes with one disk each for a step, and waits until all vote and hold a
+// shard of each stripe. The first leads. It returns the running nodes even on error.
+func (b *bench) threeNodes(ctx context.Context, step string) (nodes []*node, err error) {
 	for i := range 3 {
 		// Each node gets its own address, so that no outgoing connection takes the port in the
 		// meantime.
@@ -111,19 +115,17 @@ func (b *bench) threeNodes(ctx context.Context) (nodes []*node, err error) {
 		l.Close()
 		c := *b.config
 		c.disks = 1
-		n, err := newNode(&c, filepath.Join(b.dir, "node"+strconv.Itoa(i+1)))
+		n, err := newNode(&c, filepath.Join(b.dir, step, "node"+strconv.Itoa(i+1)))
 		if err != nil {
 			return nodes, err
 		}
-		n.more = []string{"--listen", at}
-		if i == 0 {
-			first = at
-		} else {
+		n.listen, n.more = at, []string{"--listen", at}
+		if i > 0 {
 			token, err := nodes[0].ask(ctx, "token", "--role", "node")
 			if err != nil {
 				return nodes, err
 			}
-			n.more = append(n.more, "--join", first, "--token", strings.TrimSpace(string(token)))
+			n.more = append(n.more, "--join", nodes[0].listen, "--token", strings.TrimSpace(string(token)))
 		}
 		if _, err := n.start(ctx); err != nil {
 			return nodes, err

@@ -27,6 +27,8 @@ type node struct {
 	disks  int
 	log    string   // file that takes what it says on stderr
 	more   []string // flags
+	listen string   // the address in its --listen, if any
+	server string   // if set, the process is only a mount of the node at this address
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process is gone
@@ -53,6 +55,9 @@ func (n *node) start(ctx context.Context) (float64, error) {
 	}
 	defer logFile.Close() // the process has its own copy
 	cmd := exec.Command(n.binary, "up", "--data", n.data, "--mount", n.mount, "--disks", strconv.Itoa(n.disks))
+	if n.server != "" {
+		cmd = exec.Command(n.binary, "mount", n.server, n.mount, "--state", n.data)
+	}
 	cmd.Args = append(cmd.Args, n.more...)
 	cmd.Stderr = logFile
 	// Use our own pipe, because Wait would close StdoutPipe's reader while we read it.

@@ -135,7 +135,8 @@ func (b *bench) steps() []step {
 			return b.compare(ctx, w)
 		}})
 	}
-	all = append(all, step{floorName, b.floor}, step{copyName, b.copyTree}, step{clusterName, b.cluster},
+	all = append(all, step{writersName, b.manyWriters}, step{floorName, b.floor}, step{copyName, b.copyTree},
+		step{clusterName, b.cluster}, step{remoteName, b.remoteMount},
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
 		step{deployName, b.deploys},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},

@@ -75,8 +75,8 @@ func allNames() []string {
 	for _, w := range workloads {
 		names = append(names, w.name)
 	}
-	return append(names, floorName, copyName, clusterName, latencyName, invocationsName, drainName, deployName,
-		workerName, foregroundName, millionName, growthName)
+	return append(names, writersName, floorName, copyName, clusterName, remoteName, latencyName, invocationsName,
+		drainName, deployName, workerName, foregroundName, millionName, growthName)
 }
 
 // timed returns how many seconds f took.
