@@ -62,6 +62,21 @@ func TestMountHelper(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "g"), nil, 0o644); err != nil {
 		t.Errorf("writing to what was mounted anew for that: %v", err)
 	}
+	// without a line in fstab, mount(8) repeats what the kernel lists
+	for _, restriction := range []string{"nosuid,", "nodev,", "noexec,"} {
+		all := strings.Replace(mountOptions(t, strings.ReplaceAll(dir, " ", `\040`)), restriction, "", 1)
+		for _, restricted := range []bool{true, false} {
+			options := "remount," + all
+			if restricted {
+				options = restriction + options
+			}
+			out, code := mount(options)
+			now := mountOptions(t, strings.ReplaceAll(dir, " ", `\040`))
+			if code != 0 || strings.Contains(now, restriction) != restricted {
+				t.Errorf("-o %s: exit %d, %s; the mount has %s", options, code, out, now)
+			}
+		}
+	}
 	n.ok("umount", dir) // which waits until what was written is stored
 	if _, err := os.Stat(filepath.Join(dir, "f")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("it is mounted twice: %v", err)

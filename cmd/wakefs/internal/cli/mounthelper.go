@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -39,13 +40,26 @@ func isMountHelper(arg0 string) bool {
 	return name == "mount.wakefs" || name == "mount.fuse.wakefs"
 }
 
-// kernelOptions are the options that the kernel enforces for any file system.
-var kernelOptions = map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXEC}
+// restrictions are the options that the kernel enforces for any file system, each with the option
+// that lifts it.
+var restrictions = []struct {
+	set, lift string
+	flag      uintptr
+}{
+	{"ro", "rw", unix.MS_RDONLY}, {"noexec", "exec", unix.MS_NOEXEC},
+	{"nosuid", "suid", unix.MS_NOSUID}, {"nodev", "dev", unix.MS_NODEV},
+}
 
-// ignoredOptions are meant for readers of fstab, or restate a default.
-var ignoredOptions = []string{
-	"rw", "defaults", "auto", "noauto", "_netdev", "nofail", "user", "users", "nouser", "owner", "group", "exec",
-	"nosuid", "nodev", "noatime", "nodiratime", "relatime", "async", "allow_other", "remount",
+// privileged are the restrictions that a mount has by default.
+const privileged = unix.MS_NOSUID | unix.MS_NODEV
+
+// otherOptions are those that are not flags of `wakefs mount`: restrictions, options for readers of
+// fstab, defaults, and what the kernel lists for any FUSE mount.
+var otherOptions = []string{
+	"ro", "rw", "noexec", "exec", "nosuid", "nodev", "remount",
+	"defaults", "auto", "noauto", "_netdev", "nofail", "user", "users", "nouser", "owner", "group", "comment",
+	"noatime", "nodiratime", "relatime", "async",
+	"allow_other", "default_permissions", "user_id", "group_id", "max_read",
 }
 
 // mountHelper implements the helper that mount(8) starts.
@@ -65,9 +79,8 @@ func mountHelper(ctx context.Context, args []string) int {
 	}
 	opts := strings.Split(strings.Join(*options, ","), ",")
 	var env []string
-	var flags uintptr
 	if err == nil {
-		env, flags, err = mountOptionsOf(opts, *sloppy)
+		env, err = mountOptionsOf(opts, *sloppy)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mount.wakefs: "+err.Error())
@@ -77,8 +90,8 @@ func mountHelper(ctx context.Context, args []string) int {
 		return exitOK
 	}
 	if slices.Contains(opts, "remount") {
-		if err := restrict(f.Arg(1), flags); err != nil {
-			fmt.Fprintf(os.Stderr, "mount.wakefs: remount %s: %v; only ro, rw and noexec can change while it is mounted\n",
+		if err := remount(f.Arg(1), func(has uintptr) uintptr { return flagsAfter(has, opts) }); err != nil {
+			fmt.Fprintf(os.Stderr, "mount.wakefs: remount %s: %v; it must be mounted, and only root can remount it\n",
 				f.Arg(1), err)
 			return mountFailed
 		}
@@ -88,44 +101,42 @@ func mountHelper(ctx context.Context, args []string) int {
 		fmt.Fprintln(os.Stderr, "mount.wakefs: "+err.Error())
 		return mountFailed
 	}
+	flags := flagsAfter(0, opts) &^ privileged // `wakefs mount` has applied those
 	if flags == 0 {
 		return exitOK
 	}
-	if err := restrict(f.Arg(1), flags); err != nil {
+	if err := remount(f.Arg(1), func(has uintptr) uintptr { return has&^unix.MS_RDONLY | flags }); err != nil {
 		fmt.Fprintf(os.Stderr, "mount.wakefs: %s is mounted, but its options could not be applied: %v\n", f.Arg(1), err)
 		return mountFailed
 	}
 	return exitOK
 }
 
-// mountOptionsOf translates options into mount flags and into environment variables for `wakefs
-// mount`. Unlike arguments, variables do not appear in process listings.
-func mountOptionsOf(options []string, sloppy bool) (env []string, flags uintptr, err error) {
+// mountOptionsOf translates options into environment variables for `wakefs mount`. Unlike
+// arguments, variables do not appear in process listings.
+func mountOptionsOf(options []string, sloppy bool) (env []string, err error) {
 	known := newMount().Flags()
 	for _, o := range options {
 		name, value, has := strings.Cut(o, "=")
 		f := known.Lookup(name)
 		switch {
-		case o == "" || slices.Contains(ignoredOptions, name) || strings.HasPrefix(name, "x-") || name == "comment":
-		case kernelOptions[o] != 0:
-			flags |= kernelOptions[o]
+		case o == "" || slices.Contains(otherOptions, name) || strings.HasPrefix(name, "x-"):
 		case f != nil && !f.Hidden:
 			if !has && f.Value.Type() == "bool" {
 				value, has = "true", true
 			}
 			if !has || value == "" {
-				return nil, 0, fmt.Errorf("the option %s needs a value: %s=…", name, name)
+				return nil, fmt.Errorf("the option %s needs a value: %s=…", name, name)
 			}
 			if err := set(f, []string{value}); err != nil {
-				return nil, 0, fmt.Errorf("the option %s: %w", name, err)
+				return nil, fmt.Errorf("the option %s: %w", name, err)
 			}
 			env = append(env, variable(name)+"="+value)
 		case !sloppy:
-			return nil, 0, fmt.Errorf("unknown option %s; the options are the flags in `wakefs mount --help`, without --",
-				name)
+			return nil, fmt.Errorf("unknown option %s; the options are the flags in `wakefs mount --help`, without --", name)
 		}
 	}
-	return env, flags, nil
+	return env, nil
 }
 
 // background starts `wakefs mount` and returns when the mount is ready.
@@ -165,19 +176,41 @@ func background(ctx context.Context, node, dir string, env []string) error {
 	return errors.New(strings.TrimPrefix(strings.TrimSpace(stderr.String()), "wakefs: "))
 }
 
-// restrict remounts dir with flags in addition to those it has. Without ro it becomes writable.
-func restrict(dir string, flags uintptr) error {
+// flagsAfter returns the flags that a mount with the flags has should get from the options.
+//
+// mount(8) passes all options that are to hold, and may leave out exec, suid and dev. A restriction
+// that is not named is therefore lifted. nosuid and nodev are the exception, because a line of fstab
+// implies them: they stay, unless the options come from the kernel's table or include suid=true or
+// dev=true, which mount(8) does pass on.
+func flagsAfter(has uintptr, options []string) uintptr {
+	fromKernel := slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "user_id=") })
+	for _, r := range restrictions {
+		on := has&r.flag&privileged != 0 && !fromKernel
+		for _, o := range options {
+			if value, ok := strings.CutPrefix(o, r.lift+"="); ok && r.flag&privileged != 0 {
+				lifted, err := strconv.ParseBool(value)
+				on = err != nil || !lifted
+			}
+		}
+		for _, o := range options {
+			if o == r.set || o == r.lift {
+				on = o == r.set
+			}
+		}
+		if has &^= r.flag; on {
+			has |= r.flag
+		}
+	}
+	return has
+}
+
+// remount changes the flags of the mount at dir.
+func remount(dir string, change func(has uintptr) uintptr) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return err
 	}
-	for has, flag := range map[int64]uintptr{
-		unix.ST_NOSUID: unix.MS_NOSUID, unix.ST_NODEV: unix.MS_NODEV, unix.ST_NOEXEC: unix.MS_NOEXEC,
-		unix.ST_NOATIME: unix.MS_NOATIME,
-	} {
-		if st.Flags&has != 0 {
-			flags |= flag
-		}
-	}
-	return unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_BIND|flags, "")
+	// statfs(2) has the same bits for these as mount(2)
+	has := uintptr(st.Flags) & (unix.MS_RDONLY | unix.MS_NOEXEC | privileged | unix.MS_NOATIME)
+	return unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_BIND|change(has), "")
 }
