@@ -148,3 +148,44 @@ func TestManyOpenFilesDoNotWait(t *testing.T) {
 		}
 	})
 }
+
+// TestManyOpenFilesOverlapUploads writes more files in turns than have room for a buffer. On disks
+// that only have latency, that must not take one upload's time per write.
+func TestManyOpenFilesOverlapUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files, rounds, size, latency = 64, 2, 64 << 10, 10 * time.Millisecond
+		w := testcluster.New(t)
+		ctx := t.Context()
+		w.Stripes.LimitBuffers(client.MinBuffers)
+		for _, m := range w.Disks {
+			m.SetDelay(latency)
+		}
+		var open []*client.Handle
+		for i := range files {
+			open = append(open, w.Create(fmt.Sprint(i)))
+		}
+		chunk := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, size) }
+		began := time.Now()
+		for i := range files * rounds {
+			if err := open[i%files].WriteAt(ctx, chunk(i), 0, true); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took > files*rounds*latency/4 {
+			t.Errorf("%d writes took %v", files*rounds, took)
+		}
+		for i, h := range open {
+			if err := h.Release(ctx); err != nil {
+				t.Fatal(err)
+			}
+			got := make([]byte, rounds*size+1)
+			n, err := w.Client.ReadCommitted(ctx, h.Ino(), got)
+			if err != nil || !bytes.Equal(got[:n], append(chunk(i), chunk(i+files)...)) {
+				t.Errorf("file %d: %d bytes, wrong content or error: %v", i, n, err)
+			}
+		}
+		if free := w.Stripes.FreeBuffers(); free != client.MinBuffers {
+			t.Errorf("%d bytes of %d are free in the end", free, client.MinBuffers)
+		}
+	})
+}

@@ -22,6 +22,11 @@ func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 	}
 	c.mu.Unlock()
 	slices.SortFunc(list, func(a, b buffered) int { return cmp.Or(cmp.Compare(b.full, a.full), cmp.Compare(a.at, b.at)) })
+	if len(list) >= 2*maxUploads { // with fewer, it would cut short the stripes of active writers
+		for _, b := range list[:maxUploads] {
+			b.f.writeBehind(ctx)
+		}
+	}
 	for _, b := range list {
 		if !freed {
 			failed := b.f.commit(ctx, flushOptions{wait: fs.Accepted, stored: b.full > 0})
@@ -33,6 +38,21 @@ func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 		return true, nil
 	}
 	return false, err
+}
+
+// writeBehind starts to upload the buffer of a file that reclaim will soon commit, unless the file
+// has a full one or its data will be inline. Writes to many files in turns then overlap with the
+// disks, instead of waiting for one stripe each. That makes writes of 1 MiB to 64 or 1,000 files
+// 1.7 times as fast (bench, many-writers).
+func (f *file) writeBehind(ctx context.Context) {
+	f.mu.Lock()
+	if f.mu.cur == nil || len(f.mu.bufs) > 1 || len(f.mu.cur.data) <= f.c.o.InlineMax {
+		f.mu.Unlock()
+		return
+	}
+	b := f.sealLocked()
+	f.mu.Unlock()
+	f.startUpload(ctx, b)
 }
 
 // buffered describes a file that has buffers.

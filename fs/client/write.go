@@ -34,11 +34,7 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 	manySpans, manyBuffers := len(f.mu.spans) > maxSpans, len(f.mu.bufs) > maxBuffers
 	f.mu.Unlock()
 	for _, b := range sealed {
-		f.c.uploads <- struct{}{}
-		go func() {
-			f.upload(context.WithoutCancel(ctx), b)
-			<-f.c.uploads
-		}()
+		f.startUpload(ctx, b)
 	}
 	if manySpans || manyBuffers {
 		return off, f.commit(ctx, flushOptions{wait: fs.Accepted, stored: !manySpans})
@@ -125,12 +121,26 @@ func (f *file) writeLocked(p []byte, off int64) (sealed []*buffer) {
 		f.mu.spans.insert(span{off: off, end: off + int64(n), buf: b, pos: pos})
 		p, off = p[n:], off+int64(n)
 		if b.room() == 0 {
-			b.done = make(chan struct{})
-			sealed = append(sealed, b)
-			f.mu.cur = nil
+			sealed = append(sealed, f.sealLocked())
 		}
 	}
 	return sealed
+}
+
+// sealLocked ends the writes to the current buffer, and returns it for the caller to upload.
+func (f *file) sealLocked() *buffer {
+	b := f.mu.cur
+	b.done, f.mu.cur = make(chan struct{}), nil
+	return b
+}
+
+// startUpload uploads a sealed buffer in the background, once fewer than maxUploads are running.
+func (f *file) startUpload(ctx context.Context, b *buffer) {
+	f.c.uploads <- struct{}{}
+	go func() {
+		f.upload(context.WithoutCancel(ctx), b)
+		<-f.c.uploads
+	}()
 }
 
 // inPlaceLocked returns the span of the current buffer that covers n bytes at off, or nil.
