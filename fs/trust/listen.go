@@ -84,13 +84,16 @@ func (p *peer) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		if first[0] == tlsRecord || !p.plain {
-			p.secure = tls.Server(p.begin, p.conf)
+			p.secure = tls.Server(wire.Batched(p.begin), p.conf)
 			p.Conn = p.secure
 		}
 		p.begun = true
 	}
 	return p.Conn.Read(b)
 }
+
+// NetConn returns the connection that p reads from and writes to.
+func (p *peer) NetConn() net.Conn { return p.Conn }
 
 // Role implements wire.Peer.
 func (p *peer) Role() wire.Role {

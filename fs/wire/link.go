@@ -175,6 +175,11 @@ func (l *link) writePartsLocked(before, b, bulk []byte) error {
 	if n == 0 {
 		return nil
 	}
+	if batch := underlying[*batchConn](l.nc); batch != nil {
+		err := batch.writeAll(l.nc, l.parts[:n])
+		l.parts = [3][]byte{}
+		return err
+	}
 	if n == 1 {
 		_, err := l.nc.Write(l.parts[0])
 		l.parts[0] = nil

@@ -143,7 +143,7 @@ func clientTLS(ctx context.Context, nc net.Conn, addr string, conf *tls.Config) 
 		conf = conf.Clone()
 		conf.ServerName = host
 	}
-	tc := tls.Client(nc, conf)
+	tc := tls.Client(Batched(nc), conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = nc.Close() // err is the more useful error
 		return nil, err
@@ -162,11 +162,8 @@ func tcpBytes(nc net.Conn) (bytes uint64) {
 
 // tcpInfo returns the kernel's TCP_INFO for nc, or nil if nc is not TCP or is closed.
 func tcpInfo(nc net.Conn) (info *unix.TCPInfo) {
-	if over, ok := nc.(*tls.Conn); ok {
-		nc = over.NetConn()
-	}
-	tcp, ok := nc.(*net.TCPConn)
-	if !ok {
+	tcp := underlying[*net.TCPConn](nc)
+	if tcp == nil {
 		return nil
 	}
 	raw, err := tcp.SyscallConn()
