@@ -189,3 +189,28 @@ func TestManyOpenFilesOverlapUploads(t *testing.T) {
 		}
 	})
 }
+
+// TestWriteBehindStuckUploadsEnds checks that a write that waits for its turn to upload returns when
+// its context ends, and that its data is stored later.
+func TestWriteBehindStuckUploadsEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stripes, outage = 9, 5 * time.Second
+		w := testcluster.New(t)
+		for _, m := range w.Disks {
+			m.SetDelay(outage)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		h, began := w.Create("f"), time.Now()
+		err := h.WriteAt(ctx, make([]byte, stripes*fs.MaxStripe), 0, false)
+		if took := time.Since(began); err != nil || took != time.Second {
+			t.Errorf("the write returned %v after %v", err, took)
+		}
+		for _, m := range w.Disks {
+			m.SetDelay(0)
+		}
+		if err := h.Flush(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}

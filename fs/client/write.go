@@ -134,13 +134,22 @@ func (f *file) sealLocked() *buffer {
 	return b
 }
 
-// startUpload uploads a sealed buffer in the background, once fewer than maxUploads are running.
+// startUpload uploads a sealed buffer in the background, once fewer than maxUploads are running. It
+// waits for that turn, unless ctx ends first, as it may during an outage.
 func (f *file) startUpload(ctx context.Context, b *buffer) {
-	f.c.uploads <- struct{}{}
-	go func() {
+	upload := func() {
 		f.upload(context.WithoutCancel(ctx), b)
 		<-f.c.uploads
-	}()
+	}
+	select {
+	case f.c.uploads <- struct{}{}:
+		go upload()
+	case <-ctx.Done():
+		go func() {
+			f.c.uploads <- struct{}{}
+			upload()
+		}()
+	}
 }
 
 // inPlaceLocked returns the span of the current buffer that covers n bytes at off, or nil.
