@@ -163,7 +163,7 @@ func (o operator) restartAfter(x *machine, pause time.Duration) {
 	end := o.beginFault(x.addr, unreachable)
 	time.Sleep(pause)
 	end()
-	o.must(x.addr+" does not restart", x.start("", ""))
+	x.restart()
 }
 
 // upgrade restarts all nodes, one after another.
@@ -179,7 +179,7 @@ func (o operator) upgrade() {
 // moveAddress restarts a node at a new address.
 func (o operator) moveAddress() {
 	if len(o.nodes()) < 3 {
-		return // a mount could be left without any address that it knows
+		return // the others could be left without any address that they know
 	}
 	if x := o.pickNode(); x != nil {
 		defer x.busy.Unlock()
@@ -256,7 +256,13 @@ func (o operator) rollBack() {
 		o.logf("%s is rolled back", x.addr)
 		x.kill(o.rng)
 		x.data, x.disk = data, shards
-		o.must(x.addr+" does not start from its image", x.start("", ""))
+		if err := x.start("", ""); FencingReason(err) != nil { // it was the only voter at that time
+			o.logf("%s is refused, and rejoins without its metadata", x.addr)
+			o.must("deleting the metadata", disk.RemoveAll(x.data, "meta"))
+			o.admit(x)
+		} else {
+			o.must(x.addr+" does not start from its image", err)
+		}
 		o.until("the shards that "+x.addr+" lacks are rebuilt", o.intact)
 	})
 }

@@ -52,10 +52,7 @@ func (n *testNode) nodes() map[string]admin.Node {
 func (n *testNode) spread(nodes int) {
 	n.t.Helper()
 	n.eventually("every stripe bears the loss of a node", func() error {
-		var st admin.Status
-		if err := json.Unmarshal([]byte(n.ok("status", "--json")), &st); err != nil {
-			return err
-		}
+		st := n.status()
 		if got := len(n.nodes()); got != nodes {
 			return fmt.Errorf("%d nodes", got)
 		}
@@ -218,7 +215,11 @@ func TestFarNode(t *testing.T) {
 	b.write("g", "x") // needs no quorum with the far node
 	a.start()
 	a.expect("g", "x")
-	b.ok("node", "far", "--undo", at)
+	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
+	m.expect("g", "x")
+	m.stop()
+	a.ok("trigger", "list")
+	a.ok("node", "far", "--undo", at)
 	parts(admin.MetaCopy, admin.MetaLeads)
 	a.stop()
 	b.stop()
