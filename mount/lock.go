@@ -133,7 +133,8 @@ func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
 const announceTimeout = time.Second
 
 // announceClose tells the leader that the locks taken through a handle may be about to end. They do
-// at RELEASE, for which close(2) does not wait, so a lock would otherwise seem to outlive its close.
+// at RELEASE, for which close(2) does not wait, so a lock would otherwise seem to outlive its
+// close.
 func (m *Mount) announceClose(ctx context.Context, ino fs.Ino, fh uint64) {
 	for _, w := range m.locks.ownersOf(ino, fh) {
 		ctx, cancel := context.WithTimeout(ctx, announceTimeout)

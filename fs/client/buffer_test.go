@@ -190,8 +190,8 @@ func TestManyOpenFilesOverlapUploads(t *testing.T) {
 	})
 }
 
-// TestWriteBehindStuckUploadsEnds checks that a write that waits for its turn to upload returns when
-// its context ends, and that its data is stored later.
+// TestWriteBehindStuckUploadsEnds checks that a write that waits for its turn to upload returns
+// when its context ends, and that its data is stored later.
 func TestWriteBehindStuckUploadsEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stripes, outage = 9, 5 * time.Second

@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 )
 
-// TestFullDiskIsReportedOnce checks who gets the error for data that full disks have refused, before
-// and after a close has reported it.
+// TestFullDiskIsReportedOnce checks who gets the error for data that full disks have refused,
+// before and after a close has reported it.
 func TestFullDiskIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := testcluster.New(t)

@@ -33,7 +33,8 @@ func (c *Conn) DropPages(ino fs.Ino) {
 func (c *Conn) DropName(dir fs.Ino, name string) { c.invalidateName(dir, name, 0) }
 
 // ExpireName ends a dentry's TTL, so that the kernel looks the name up again at its next use. It
-// waits as DropName does. A kernel that does not offer CAP_HAS_EXPIRE_ONLY may treat it as DropName.
+// waits as DropName does. A kernel that does not offer CAP_HAS_EXPIRE_ONLY may treat it as
+// DropName.
 func (c *Conn) ExpireName(dir fs.Ino, name string) { c.invalidateName(dir, name, gofuse.EXPIRE_ONLY) }
 
 func (c *Conn) invalidateName(dir fs.Ino, name string, flags uint32) {

@@ -11,7 +11,7 @@ import (
 type changeQueue struct {
 	mu      sync.Mutex
 	pending map[fs.Change]struct{}
-	wake    chan struct{}      // holds a token if there is work
+	wake    chan struct{} // holds a token if there is work
 	closed  bool
 }
 

@@ -179,9 +179,9 @@ func background(ctx context.Context, node, dir string, env []string) error {
 // flagsAfter returns the flags that a mount with the flags has should get from the options.
 //
 // mount(8) passes all options that are to hold, and may leave out exec, suid and dev. A restriction
-// that is not named is therefore lifted. nosuid and nodev are the exception, because a line of fstab
-// implies them: they stay, unless the options come from the kernel's table or include suid=true or
-// dev=true, which mount(8) does pass on.
+// that is not named is therefore lifted. nosuid and nodev are the exception, because a line of
+// fstab implies them: they stay, unless the options come from the kernel's table or include
+// suid=true or dev=true, which mount(8) does pass on.
 func flagsAfter(has uintptr, options []string) uintptr {
 	fromKernel := slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "user_id=") })
 	for _, r := range restrictions {
