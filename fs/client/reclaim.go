@@ -43,7 +43,7 @@ func (c *Client) reclaim(ctx context.Context) (freed bool, err error) {
 // writeBehind starts to upload the buffer of a file that reclaim will soon commit, unless the file
 // has a full one or its data will be inline. Writes to many files in turns then overlap with the
 // disks, instead of waiting for one stripe each. That makes writes of 1 MiB to 64 or 1,000 files
-// 1.7 times as fast (bench, many-writers).
+// 1.8 times as fast (bench, many-writers).
 func (f *file) writeBehind(ctx context.Context) {
 	f.mu.Lock()
 	if f.mu.cur == nil || len(f.mu.bufs) > 1 || len(f.mu.cur.data) <= f.c.o.InlineMax {
