@@ -41,6 +41,9 @@ type Options struct {
 	// references an inode that may be unlinked. That holder calls Client.Forget when its reference
 	// ends. Holds must not block.
 	Holds func(fs.Ino) bool
+	// Evict, if set, asks that holder to drop its reference to an unlinked inode if the reference is
+	// merely cached. Run calls it after each keep-alive, for as long as Holds returns true.
+	Evict func(fs.Ino)
 	// Released, if set, is called when the last writer of a file releases it. It must not block.
 	Released func(fs.Ino)
 	// Shared, if set, reports whether other mounts may change the file system. While it returns
@@ -73,9 +76,9 @@ type Client struct {
 	mu struct {
 		sync.Mutex
 		files map[fs.Ino]*file
-		// Orphans that the leader has queried: orphans has the marks of those still in use here,
-		// and released has the unused ones until they are reported.
-		orphans  map[fs.Ino]uint64
+		// Orphans that the leader has queried: orphans has those still in use here, and
+		// released has the unused ones until they are reported.
+		orphans  map[fs.Ino]heldOrphan
 		released []fs.Orphan
 	}
 }
@@ -102,7 +105,7 @@ func New(o Options) *Client {
 		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
-	c.mu.orphans = make(map[fs.Ino]uint64)
+	c.mu.orphans = make(map[fs.Ino]heldOrphan)
 	return c
 }
 
@@ -138,6 +141,7 @@ func (c *Client) Run(ctx context.Context) {
 		if err := c.KeepAlive(ctx); err != nil && ctx.Err() == nil {
 			c.o.Log.Warn("session keep-alive failed", "err", err)
 		}
+		c.evictOrphans()
 	}
 	wg.Wait()
 }
@@ -159,7 +163,7 @@ func (c *Client) writeBack(ctx context.Context) {
 			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close",
 				"ino", f.ino, "err", err)
 		}
-		c.put(f)
+		c.putAndDiscard(ctx, f)
 	}
 }
 
@@ -204,7 +208,8 @@ func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops .
 	return c.meta.Propose(ctx, tx, wait)
 }
 
-// SyncAll flushes every open file and waits until all changes are durable.
+// SyncAll flushes every open file and waits until all changes are durable. It does not repeat
+// the KindNoSpace that a Flush has returned.
 func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Lock()
 	files := make([]*file, 0, len(c.mu.files))
@@ -217,10 +222,10 @@ func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Unlock()
 	var first error
 	for _, f := range files {
-		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); err != nil && first == nil {
+		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); first == nil && !f.fullReported(err) {
 			first = err
 		}
-		c.put(f)
+		c.putAndDiscard(ctx, f)
 	}
 	if first != nil {
 		return first

@@ -30,14 +30,11 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 		f.mu.dirty = now
 	}
 	f.mu.mtime, f.mu.keepTimes, f.mu.wrote = now, false, true
+	f.mu.writes++
 	manySpans, manyBuffers := len(f.mu.spans) > maxSpans, len(f.mu.bufs) > maxBuffers
 	f.mu.Unlock()
 	for _, b := range sealed {
-		f.c.uploads <- struct{}{}
-		go func() {
-			f.upload(context.WithoutCancel(ctx), b)
-			<-f.c.uploads
-		}()
+		f.startUpload(ctx, b)
 	}
 	if manySpans || manyBuffers {
 		return off, f.commit(ctx, flushOptions{wait: fs.Accepted, stored: !manySpans})
@@ -124,12 +121,35 @@ func (f *file) writeLocked(p []byte, off int64) (sealed []*buffer) {
 		f.mu.spans.insert(span{off: off, end: off + int64(n), buf: b, pos: pos})
 		p, off = p[n:], off+int64(n)
 		if b.room() == 0 {
-			b.done = make(chan struct{})
-			sealed = append(sealed, b)
-			f.mu.cur = nil
+			sealed = append(sealed, f.sealLocked())
 		}
 	}
 	return sealed
+}
+
+// sealLocked ends the writes to the current buffer, and returns it for the caller to upload.
+func (f *file) sealLocked() *buffer {
+	b := f.mu.cur
+	b.done, f.mu.cur = make(chan struct{}), nil
+	return b
+}
+
+// startUpload uploads a sealed buffer in the background, once fewer than maxUploads are running. It
+// waits for that turn, unless ctx ends first, as it may during an outage.
+func (f *file) startUpload(ctx context.Context, b *buffer) {
+	upload := func() {
+		f.upload(context.WithoutCancel(ctx), b)
+		<-f.c.uploads
+	}
+	select {
+	case f.c.uploads <- struct{}{}:
+		go upload()
+	case <-ctx.Done():
+		go func() {
+			f.c.uploads <- struct{}{}
+			upload()
+		}()
+	}
 }
 
 // inPlaceLocked returns the span of the current buffer that covers n bytes at off, or nil.
