@@ -28,6 +28,7 @@ type Mem struct {
 	journal  []nameOp // directory changes that are not synced yet
 	locks    map[string]bool
 	capacity int64 // bytes of file data; 0 is no limit
+	foreign  int64 // the part of used that is in no file; see SetForeign
 	used     int64
 	vanished bool
 	syncs    int
@@ -80,6 +81,13 @@ func (op nameOp) apply() {
 	}
 }
 
+// SetForeign sets how many bytes other programs occupy on the disk. A crash frees them.
+func (m *Mem) SetForeign(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.used, m.foreign = m.used-m.foreign+bytes, bytes
+}
+
 // SetCapacity limits the total size of all files. Holes count as data until punched at the end of a
 // file; directory entries take no space.
 func (m *Mem) SetCapacity(bytes int64) {
@@ -116,7 +124,7 @@ func (m *Mem) Crash(rng *rand.Rand) {
 		}
 	}
 	m.journal = nil
-	m.used = 0
+	m.used, m.foreign = 0, 0
 	seen := make(map[*memNode]bool)
 	m.crashLocked(m.root, rng, seen)
 }

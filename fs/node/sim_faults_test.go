@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
@@ -67,10 +68,11 @@ func (s *simulation) runFault(rng *rand.Rand, x *machine) {
 type faultKind int
 
 const (
-	slowdown    faultKind = iota // operations may wait
-	unreachable                  // likewise, and the status must report it
-	diskError                    // operations may fail with an I/O error
-	diskFull                     // operations may fail for lack of space
+	slowdown     faultKind = iota // operations may wait
+	unreachable                   // likewise, and the status must report it
+	diskError                     // operations may fail with an I/O error
+	diskFull                      // operations may fail for lack of space
+	oneVoterFull                  // likewise, but only together with another fault
 )
 
 type fault struct {
@@ -102,7 +104,7 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 	case 3:
 		return fault{"is isolated", unreachable, s.net.partition(x.addr, everybody()...), false}
 	case 4:
-		step := pick(rng, time.Hour, -time.Hour, 3*time.Second, -3*time.Second)
+		step := pick(rng, time.Hour, -time.Hour, time.Unix(1, 0).Sub(s.begun), 3*time.Second, -3*time.Second)
 		x.skew.Store(int64(step))
 		return fault{fmt.Sprint("has a clock that is off by ", step), slowdown, func() { x.skew.Store(0) }, false}
 	case 5, 6:
@@ -124,9 +126,33 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		d, name := pickDisk(rng, x.data, x.disk)
 		space, err := d.Space()
 		s.must("measuring a disk", err)
-		d.SetCapacity(int64(space.Total - space.Free))
-		return fault{"has a full " + name, diskFull, func() { d.SetCapacity(diskCapacity) }, false}
+		d.SetForeign(int64(space.Free))
+		kind := diskFull
+		if d == x.data && s.othersCanLead(x) {
+			kind = oneVoterFull
+		}
+		return fault{"has a full " + name, kind, func() { d.SetForeign(0) }, false}
 	}
+}
+
+// othersCanLead reports whether two voters besides x are there to take over.
+func (s *simulation) othersCanLead(x *machine) bool {
+	n, others := x.proc.Load().node, 0
+	for _, m := range n.meta.Members() {
+		if m.Voter && m.Name != n.meta.Name() {
+			others++
+		}
+	}
+	return others >= 2
+}
+
+// explains reports whether the faults since from justify an operation's error.
+func (s *simulation) explains(from time.Time, err error) bool {
+	faults, voterFull := 0, false
+	return s.hadFault(from, func(r *faultRecord) bool {
+		faults, voterFull = faults+1, voterFull || r.kind == oneVoterFull
+		return r.kind == diskError || fs.KindOf(err) == fs.KindNoSpace && (r.kind == diskFull || voterFull && faults > 1)
+	})
 }
 
 func pickDisk[D any](rng *rand.Rand, data, shards D) (D, string) {

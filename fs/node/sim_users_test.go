@@ -201,20 +201,14 @@ func (u *user) acked(l *process, what string, err error) bool {
 		return true
 	}
 	u.s.logf("%s: %s failed: %v", l.addr, strings.TrimSpace(what), err)
-	if !u.s.hadFault(u.begun.Add(-faultEcho), func(r *faultRecord) bool {
-		return r.kind == diskError || r.kind == diskFull && fs.KindOf(err) == fs.KindNoSpace
-	}) && !(fs.KindOf(err) == fs.KindStale && time.Since(u.begun) > sessionAtRisk) {
+	if !u.s.explains(u.begun.Add(-faultEcho), err) {
 		u.s.fatalf("no fault explains that error")
 	}
 	return false
 }
 
-const (
-	// faultEcho is how long after its end a disk's fault may still cause errors.
-	faultEcho = 15 * time.Second
-	// sessionAtRisk is the outage after which a session may have expired with its open files.
-	sessionAtRisk = 20 * time.Second
-)
+// faultEcho is how long after its end a disk's fault may still cause errors.
+const faultEcho = 15 * time.Second
 
 // contentOf returns the content for a name: up to 100 KB, and occasionally several stripes.
 func contentOf(name string) []byte {
