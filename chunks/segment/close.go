@@ -2,9 +2,12 @@ package segment
 
 import (
 	"errors"
+	"io"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 )
 
 // closeWait is how long Close waits for the index database on a failed disk.
@@ -45,8 +48,8 @@ func (s *Store) Close() error {
 	return err
 }
 
-// closeIndex closes the database. It does not wait if the index was abandoned, because that would
-// block forever.
+// closeIndex closes the database. An abandoned one would block forever, so only its lock is
+// released, which lets the disk be reopened.
 func (s *Store) closeIndex() error {
 	closed := make(chan error, 1)
 	go func() { closed <- s.ix.db.Close() }()
@@ -55,7 +58,7 @@ func (s *Store) closeIndex() error {
 		s.released = true
 		return err
 	case <-s.abandoned:
-		return nil
+		return s.unlockIndex()
 	case <-s.broken:
 	}
 	select {
@@ -63,8 +66,28 @@ func (s *Store) closeIndex() error {
 		s.released = true
 		return err
 	case <-s.abandoned:
-		return nil
+		return s.unlockIndex()
 	case <-time.After(closeWait):
 		return nil
 	}
 }
+
+// indexDisk is the disk as the index sees it. It keeps the index's lock in Store.unlockIndex.
+type indexDisk struct {
+	disk.FS
+	s *Store
+}
+
+// Lock implements disk.FS.
+func (d indexDisk) Lock(name string) (io.Closer, error) {
+	lock, err := d.FS.Lock(name)
+	if err != nil {
+		return nil, err
+	}
+	d.s.unlockIndex = sync.OnceValue(lock.Close)
+	return closerFunc(d.s.unlockIndex), nil
+}
+
+type closerFunc func() error
+
+func (f closerFunc) Close() error { return f() }

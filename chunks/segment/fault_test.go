@@ -181,3 +181,21 @@ func TestNoSpaceForTheIndex(t *testing.T) {
 	check(t, s.Reclaim())
 	check(t, s.Close())
 }
+
+// TestReopenAfterAbandonedIndex fails a store in the middle of an index flush. Pebble's database
+// can then never be closed, but the disk must be usable once it works again.
+func TestReopenAfterAbandonedIndex(t *testing.T) {
+	d := disk.NewFaulty(disk.NewMem())
+	o := small
+	o.FlushBytes, o.FlushInterval = 1<<40, time.Hour
+	s := openStore(t, d, o)
+	put(t, s, 0, 100)
+	d.Add(disk.Fault{Op: disk.OpOpen, Err: syscall.EROFS})
+	wantKind(t, s.flush(), fs.KindUnavailable)
+	<-s.abandoned
+	check(t, s.Close())
+	d.Heal()
+	s = openStore(t, d, o)
+	wantShard(t, s, 0, 100)
+	check(t, s.Close())
+}

@@ -42,6 +42,8 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 	if err := s.open(); err != nil {
 		if s.ix != nil && s.failed() == nil {
 			err = errors.Join(err, s.ix.db.Close())
+		} else if s.ix != nil {
+			_ = s.closeIndex() // err says why the store has failed
 		}
 		err = errors.Join(err, s.handles.closeAll(), lock.Close())
 		if s.damaged.Load() && !o.NewIndex {
@@ -127,7 +129,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 		defer cache.Unref() // the database has its own reference
 	}
 	o := &pebble.Options{
-		FS:                          pebblefs.New(s.fsys),
+		FS:                          pebblefs.New(indexDisk{s.fsys, s}),
 		Cache:                       cache,
 		DisableWAL:                  true,
 		MemTableSize:                1 << 20,

@@ -62,6 +62,7 @@ type Store struct {
 
 	abandoned   chan struct{} // closed by abandonIndex
 	abandonOnce sync.Once
+	unlockIndex func() error // set when the index is opened
 	wakeup      chan struct{}
 	done        sync.WaitGroup // the maintenance goroutine
 	checked     atomic.Int64   // when the disk's presence was last checked, in Unix ns
