@@ -202,7 +202,9 @@ func (s *metaSession) reserve() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.c.opts.Stall)
 	defer cancel()
 	res, err := s.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: allocBlock, Stripes: allocBlock}}}, fs.Committed)
-	if err == nil && len(res.Ops) != 1 {
+	if fs.KindOf(err) == fs.KindTimeout { // not the caller's deadline, so the caller may try again
+		err = fs.Errorf("alloc", fs.KindUnavailable, "", "the metadata service does not respond: %v", err)
+	} else if err == nil && len(res.Ops) != 1 {
 		err = fs.Errorf("alloc", fs.KindUnavailable, "", "got %d results for one operation", len(res.Ops))
 	}
 	b := &s.ids
