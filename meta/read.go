@@ -107,6 +107,10 @@ func readCached[T any](ctx context.Context, svc *service, f func(kv.Reader) (T, 
 	if !svc.session().caching.Load() {
 		return read(ctx, svc, f)
 	}
+	if err := svc.alive(ctx); err != nil { // an ended session must not become a holder
+		var zero T
+		return zero, err
+	}
 	return leases.Read(svc.n.leases, svc.session().id, func() (T, error) { return read(ctx, svc, f) }, keys)
 }
 

@@ -47,7 +47,8 @@ func (svc *service) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Re
 			return fs.Result{}, err
 		}
 		res, err := svc.n.propose(ctx, svc, tx, wait)
-		if fs.KindOf(err) != fs.KindStale || svc.session().alive() == nil { // else it was just suspended
+		// else it was just suspended
+		if fs.KindOf(err) != fs.KindStale || svc.session().alive() == nil {
 			return res, err
 		}
 	}

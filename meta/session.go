@@ -20,8 +20,8 @@ type session struct {
 	kind     fs.SessionKind
 	lastSeen atomic.Int64 // time of the last KeepAlive or Tx, in ns; only for display
 	ended    atomic.Bool  // closed or suspended
-	// caching is set once the session has polled for invalidations. From then on its reads are
-	// tracked.
+	// caching is set once the session has polled for invalidations, here or perhaps at another
+	// leader. From then on its reads are tracked.
 	caching atomic.Bool
 	// missedChecks counts the runs of expireSessions since the session was last seen.
 	missedChecks atomic.Int32
@@ -55,7 +55,8 @@ func (s *session) touch(now int64) {
 
 // sessionTable holds the live sessions. Its methods that end in Locked need the proposer's lock.
 type sessionTable struct {
-	transition sync.Mutex // held while a session is suspended or resumed; taken before all other locks
+	// held while a session is suspended or resumed; taken before all other locks
+	transition sync.Mutex
 
 	mu   sync.Mutex
 	byID map[fs.SessionID]*session
@@ -225,6 +226,9 @@ func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	s, err := n.resumeSession(ctx, newSession(id, info.Name))
 	if err != nil {
 		return nil, err
+	}
+	if s.kind.Caches() { // its subscription at the previous leader may still seem alive to it
+		s.caching.Store(true)
 	}
 	return newService(n, s), nil
 }

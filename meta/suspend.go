@@ -73,7 +73,6 @@ func (n *Node) resumeSession(ctx context.Context, s *session) (*session, error) 
 	n.sessions.advanceLocked(s, last)
 	n.proposer.Unlock()
 	s.touch(n.opts.Clock())
-	s.caching.Store(false)
 	for _, l := range n.locks.Resume(s.id) {
 		n.opts.Logger.Error("a file lock was lost during an outage of its mount: another program now holds it",
 			"mount", s.name, "ino", l.Ino, "pid", l.PID)

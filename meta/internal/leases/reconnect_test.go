@@ -90,3 +90,29 @@ func TestResentTxWaitsForInvalidations(t *testing.T) {
 		}
 	})
 }
+
+// TestReadBeforeRegistration has a session read from a new leader while it is still subscribed to
+// the old one. It caches the response, so a change must wait for that lease.
+func TestReadBeforeRegistration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reader, writer, ino = 1, 2, 7
+		table := New()
+		table.Lead([]fs.SessionInfo{{ID: reader, Name: fs.SessionMount.Name("a")}}, time.Now())
+		time.Sleep(time.Minute) // the old leader's leases are over
+		if _, err := Read(table, reader, func() (int, error) { return 0, nil },
+			func(*int) []uint64 { return []uint64{table.InodeKey(ino)} }); err != nil {
+			t.Fatal(err)
+		}
+		start := time.Now()
+		p := table.Invalidate(writer, []fs.Change{{Ino: ino}})
+		if p.Wait(t.Context()); time.Since(start) != fs.LeaseExpiry {
+			t.Errorf("the change waited for %v, want %v", time.Since(start), fs.LeaseExpiry)
+		}
+		if table.Renew(reader) != 0 {
+			t.Error("it got a lease on what it has cached from the old leader")
+		}
+		if changes, next, err := table.Poll(t.Context(), reader, 1); err != nil || next != 0 || len(changes) != 1 {
+			t.Errorf("its old poll returned %v, %d, %v; want it to clear its cache", changes, next, err)
+		}
+	})
+}

@@ -29,6 +29,7 @@ type Table struct {
 // holder is a session that caches metadata under a lease. Table.mu guards its fields.
 type holder struct {
 	id          fs.SessionID
+	registered  bool                // it has polled in this term; see Table.expect
 	cached      map[uint64]struct{} // keys of the items that it may have cached
 	invalidated map[uint64]uint64   // by key, the position after each unconfirmed invalidation
 	overflowed  bool                // too much to track: it may have cached anything
@@ -120,19 +121,35 @@ func (t *Table) SessionEnded(id fs.SessionID) {
 
 func (t *Table) countLocked() { t.active.Store(int32(len(t.holders) + len(t.unclaimed))) }
 
+// expect tracks a session even if it has not registered. Its reads may reach a new leader while its
+// poll still waits at the old one, and it then caches the responses. It cannot be sent
+// invalidations, so changes of what it reads wait until its lease has expired.
+func (t *Table) expect(id fs.SessionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.holderLocked(id)
+}
+
+// holderLocked returns a session's holder, and adds one if there is none.
+func (t *Table) holderLocked(id fs.SessionID) *holder {
+	if t.holders[id] == nil {
+		t.holders[id] = &holder{
+			id: id, cached: map[uint64]struct{}{}, invalidated: map[uint64]uint64{}, awaitedBy: map[fs.SessionID]uint64{},
+			progress: make(chan struct{}), removed: make(chan struct{}),
+		}
+		t.countLocked()
+	}
+	return t.holders[id]
+}
+
 // register adds or resets a holder with an empty cache, and returns its position.
 func (t *Table) register(id fs.SessionID) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.unclaimed, id)
-	h := t.holders[id]
-	if h == nil {
-		h = &holder{
-			id: id, awaitedBy: map[fs.SessionID]uint64{}, progress: make(chan struct{}), removed: make(chan struct{}),
-		}
-		t.holders[id] = h
-		t.countLocked()
-	}
+	h := t.holderLocked(id)
+	t.countLocked()
+	h.registered = true
 	h.cached, h.invalidated, h.overflowed, h.queue = map[uint64]struct{}{}, map[uint64]uint64{}, false, nil
 	// This may be a delayed request from a dead connection. A new position makes the live poll
 	// start over too, since nothing that it has cached is tracked any more.
@@ -160,7 +177,7 @@ func (t *Table) Poll(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Ch
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for h := t.holders[id]; h != nil && h == t.holders[id] && h.confirmed <= done && done <= h.next; {
+	for h := t.holders[id]; h != nil && h.registered && h == t.holders[id] && h.confirmed <= done && done <= h.next; {
 		h.queue = h.queue[done-h.confirmed:]
 		t.confirmLocked(h, done)
 		if len(h.queue) > 0 {
@@ -191,7 +208,7 @@ func (t *Table) Renew(id fs.SessionID) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h := t.holders[id]
-	if h == nil {
+	if h == nil || !h.registered {
 		return 0
 	}
 	h.leaseEnd = time.Now().Add(fs.LeaseExpiry)

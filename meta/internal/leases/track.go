@@ -11,6 +11,7 @@ import (
 // Read calls read for a session that may cache the response, and tracks what the response is about,
 // as given by keys. If one of those items changes during the read, read is called again.
 func Read[T any](t *Table, id fs.SessionID, read func() (T, error), keys func(*T) []uint64) (T, error) {
+	t.expect(id)
 	for range 2 {
 		since := t.position()
 		v, err := read()
@@ -102,6 +103,7 @@ func (t *Table) TrackTx(id fs.SessionID, tx *fs.Tx) {
 			inode(op.Ino)
 		}
 	}
+	t.expect(id)
 	t.track(id, keys)
 }
 
