@@ -69,7 +69,7 @@ var allowed = map[string]string{
 	"meta/internal/gc":         "fs meta/kv meta/state",
 	"meta/internal/pending":    "fs meta/kv meta/state",
 	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience",
-	"meta/internal/archive":    "fs fs/disk meta/kv meta/state ./datadir ./raftsnap",
+	"meta/internal/archive":    "fs fs/disk/... meta/kv meta/state ./datadir ./raftsnap",
 	"meta/internal/statestore": "fs fs/disk meta/kv meta/state ./archive ./datadir",
 	"meta/internal/raftlog":    "fs fs/disk meta/wal ./datadir ./membership ./raftgate ./raftsnap",
 

@@ -41,8 +41,8 @@ type Options struct {
 	// references an inode that may be unlinked. That holder calls Client.Forget when its reference
 	// ends. Holds must not block.
 	Holds func(fs.Ino) bool
-	// Evict, if set, asks that holder to drop its reference to an unlinked inode if the reference is
-	// merely cached. Run calls it after each keep-alive, for as long as Holds returns true.
+	// Evict, if set, asks that holder to drop its reference to an unlinked inode if the reference
+	// is merely cached. Run calls it after each keep-alive, for as long as Holds returns true.
 	Evict func(fs.Ino)
 	// Released, if set, is called when the last writer of a file releases it. It must not block.
 	Released func(fs.Ino)

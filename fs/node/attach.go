@@ -80,7 +80,8 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	service := wire.NewMetaClient(options, c.addrs...)
 	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
 	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
-	if cfg.Dir == "" { // no cache to invalidate, and write errors go to the caller
+	// no cache to invalidate, and write errors go to the caller
+	if cfg.Dir == "" && !env.cachesWithoutMount {
 		name, shared, files = "copy "+peers.HostName(), nil, nil
 	}
 	session, err := client.OpenReconnecting(ctx, service, name, log.With("part", "metadata"))

@@ -20,6 +20,8 @@ type environment struct {
 	newPool func(worker.Options) pool
 	openLog func(data string) (*triggers.Log, error)
 
+	cachesWithoutMount bool // an Attached without a mount point behaves like one with
+
 	tuneMeta   func(*meta.Options)
 	tuneChunks func(*chunks.Options)
 }

@@ -36,7 +36,7 @@ func (s *simulation) checkRegisters() {
 		return
 	}
 	for _, op := range s.history {
-		s.logf("%v %.4f to %.4f: %s %s", op.ClientId, float64(op.Call)/1e9, float64(op.Return)/1e9,
+		s.logf("%v %.4f to %.4f: %s %s", op.Metadata, float64(op.Call)/1e9, float64(op.Return)/1e9,
 			op.Input.(register).name, registerModel.DescribeOperation(op.Input, op.Output))
 	}
 	s.fatalf("the history of the registers is not linearizable")
@@ -60,7 +60,8 @@ func (s *simulation) healthy() error {
 		if err != nil {
 			return fmt.Errorf("node list on %s: %w", p.addr, err)
 		}
-		list = slices.DeleteFunc(list, func(n admin.Node) bool { return n.Addr == "" }) // tokens of failed joins
+		// tokens of failed joins
+		list = slices.DeleteFunc(list, func(n admin.Node) bool { return n.Addr == "" })
 		if len(list) != len(nodes) || slices.ContainsFunc(list, func(n admin.Node) bool { return n.State != admin.NodeOK }) {
 			return fmt.Errorf("%d nodes are running, and the list is %+v", len(nodes), list)
 		}

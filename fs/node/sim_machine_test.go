@@ -96,9 +96,10 @@ func (x *machine) environment(p *process) environment {
 				return dial(context.WithValue(ctx, processKey{}, p), addr)
 			}
 		},
-		newPool:  func(worker.Options) pool { return inProcess{x.s.handle} },
-		openLog:  func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
-		tuneMeta: x.s.tuneMeta,
+		newPool:            func(worker.Options) pool { return inProcess{x.s.handle} },
+		openLog:            func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
+		cachesWithoutMount: true,
+		tuneMeta:           x.s.tuneMeta,
 		tuneChunks: func(o *chunks.Options) {
 			o.Segment.SegmentSize, o.Segment.Preallocate = 4<<20, 256<<10
 		},

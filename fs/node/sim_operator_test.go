@@ -255,6 +255,8 @@ func (o operator) rollBack() {
 		}
 		o.logf("%s is rolled back", x.addr)
 		x.kill(o.rng)
+		// the others elect a leader, so its forgotten votes do not count
+		time.Sleep(10 * time.Second)
 		x.data, x.disk = data, shards
 		if err := x.start("", ""); FencingReason(err) != nil { // it was the only voter at that time
 			o.logf("%s is refused, and rejoins without its metadata", x.addr)

@@ -68,7 +68,8 @@ func (s *simulation) handle(c *wake.Context, e wake.Event) error {
 		s.ticks.Add(1)
 		return nil
 	}
-	time.Sleep(time.Duration(len(contentOf(e.Path))%20) * time.Millisecond) // some calls go to other nodes
+	// some calls go to other nodes
+	time.Sleep(time.Duration(len(contentOf(e.Path))%20) * time.Millisecond)
 	w, err := c.Append("/seen/" + path.Base(e.Path))
 	if err == nil {
 		_, err = io.WriteString(w, "once\n")
@@ -343,7 +344,7 @@ func (u *user) write(l *process) {
 	} else if !u.acked(l, "writing "+tmp, l.files.WriteFile(l.ctx, &fs.Cred{}, tmp, []byte(in.value), 0o666)) {
 		return
 	}
-	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since()}
+	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since(), Metadata: l.addr}
 	if u.acked(l, "replacing register "+in.name, set()) {
 		op.Return = u.since()
 	} else { // it may take effect at any later time
@@ -382,7 +383,7 @@ func chmod(ctx context.Context, c *client.Client, name string, mode uint32) erro
 func (u *user) read(l *process) {
 	r := u.rng.IntN(registers + 1)
 	in := register{name: fmt.Sprint(r)}
-	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since()}
+	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since(), Metadata: l.addr}
 	var b []byte
 	var err error
 	if r == registers {

@@ -60,7 +60,8 @@ func (r *reconnecting) failOver(ctx context.Context, old fs.Meta) error {
 			return err
 		}
 		r.mu.Lock()
-		r.mu.unconfirmed.Remove(e)                       // a concurrent Sync may have confirmed it already
+		// a concurrent Sync may have confirmed it already
+		r.mu.unconfirmed.Remove(e)
 		if err != nil && !errors.Is(err, fs.KindStale) { // reopen reports those
 			r.mu.lost = err
 		}
