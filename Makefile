@@ -32,7 +32,7 @@ BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance 
   ./triggers/worker
 # Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -141,6 +141,10 @@ soak-cluster: deps build ## five nodes, of which up to two are killed or frozen,
 .PHONY: schedules
 schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on
 	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-2000} $(GO) test -timeout 12h $(SIM)
+
+.PHONY: upgrade
+upgrade: deps build ## upgrade three nodes under load from release 10a41b0, built from the git history
+	$(PLAIN_NODES) $(GO) test -v -timeout 30m $(call tagged,upgrade)
 
 .PHONY: soak
 soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata
