@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +62,9 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	cache := pebble.NewCache(pick(o.BlockCache, 64<<20))
 	defer cache.Unref()
 	log := &logger{onError: o.OnError}
+	if o.OnError != nil {
+		o.FS = manifestFS{cmp.Or(o.FS, vfs.Default), log}
+	}
 	po := &pebble.Options{
 		FS:                          o.FS,
 		Cache:                       cache,
