@@ -92,6 +92,9 @@ func (s *simulation) intact() error {
 // checkFunctions verifies that each file was handled exactly once, and that the schedule runs.
 func (s *simulation) checkFunctions() {
 	p, ticks := s.nodes()[0].proc.Load(), s.ticks.Load()
+	if s.explains(s.begun, fs.KindNoSpace) { // calls may have used up their attempts
+		ask[any](operator{s, s.rng}, "trigger.requeue", admin.RequeueRequest{Trigger: "count"})
+	}
 	for _, name := range s.files {
 		// if its writer was killed before the release, only after the session expires
 		s.until("the function has seen "+name, func() error {
@@ -150,7 +153,8 @@ func (s *simulation) watchStatus(seed uint64) func(done <-chan struct{}) {
 					s.fatalf("%s reports a healthy cluster, but %s has been unreachable for %v", p.addr, n.Addr, noticed)
 				}
 			}
-			if st.Lost > 0 {
+			// an unreadable shard counts as gone, even if its disk recovers later
+			if st.Lost > 0 && !s.hadFault(s.begun, func(r *faultRecord) bool { return r.kind == diskError }) {
 				s.fatalf("%s reports %d lost stripes", p.addr, st.Lost)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
@@ -49,11 +50,19 @@ func TestSimulation(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
+			var s *simulation
+			defer func() {
+				// Pebble's goroutines outlive a database whose disk has failed, which synctest reports.
+				if r := recover(); r != nil && (s == nil || !s.passed || !s.explains(s.begun, fs.KindNoSpace)) {
+					panic(r)
+				}
+			}()
 			testkit.Simulate(t, func(t *testing.T) {
 				fmt.Printf("to repeat: WAKEFS_SEED=%d WAKEFS_SCHEDULES=1 make schedules\n", seed)
 				runtime.GOMAXPROCS(1) // faster, and closer to deterministic
 				debug.SetGCPercent(400)
-				newSimulation(t, seed).run()
+				s = newSimulation(t, seed)
+				s.run()
 			})
 		})
 	}
@@ -64,6 +73,7 @@ type simulation struct {
 	t        *testing.T
 	rng      *rand.Rand // owned by the test's goroutine
 	begun    time.Time
+	passed   bool
 	log      slog.Handler
 	net      *network
 	syncTime time.Duration
@@ -135,6 +145,7 @@ func (s *simulation) run() {
 	}
 	s.background.Wait()
 	stopWatchdog()
+	s.passed = true
 	s.logf("passed with %d files, %d lines and %d operations on registers", len(s.files), len(s.lines), len(s.history))
 }
 
