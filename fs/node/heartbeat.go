@@ -13,7 +13,7 @@ const heartbeatInterval = time.Second
 
 // openStripes creates the stripe reader and writer, and starts the heartbeats.
 func (n *Node) openStripes(ctx context.Context) error {
-	n.stripes = client.NewStripes(n.session, n.servers, uint64(n.clock()))
+	n.stripes = client.NewStripes(serverLearner{n.session, n}, n.servers, uint64(n.clock()))
 	n.stripes.LimitBuffers(int64(n.cfg.Buffers))
 	if err := n.heartbeat(ctx); err != nil {
 		return err
@@ -41,17 +41,43 @@ func (n *Node) openStripes(ctx context.Context) error {
 	return nil
 }
 
+// serverLearner learns the servers' addresses from each cluster map that the stripes fetch. A read
+// may need a node that has joined since the last heartbeat.
+type serverLearner struct {
+	fs.Meta
+	n *Node
+}
+
+// ClusterMap implements fs.Maintenance.
+func (l serverLearner) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+	m, err := l.Meta.ClusterMap(ctx)
+	if err == nil {
+		l.n.learnServers(&m)
+	}
+	return m, err
+}
+
+// ReportStatus implements fs.Maintenance.
+func (l serverLearner) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
+	m, err := l.Meta.ReportStatus(ctx, status)
+	if err == nil {
+		l.n.learnServers(&m)
+	}
+	return m, err
+}
+
+func (n *Node) learnServers(m *fs.ClusterMap) { n.stripes.Patient.Store(n.servers.SetServers(m)) }
+
 // heartbeat reports the status of the disks to the leader, and distributes the cluster map that it
 // returns.
 func (n *Node) heartbeat(ctx context.Context) error {
 	disks := n.servers.Status(ctx)
-	m, err := n.session.ReportStatus(ctx, disks)
+	m, err := serverLearner{n.session, n}.ReportStatus(ctx, disks)
 	if err != nil {
 		return err
 	}
 	n.servers.NoteRetained(disks, m.Status)
 	n.stripes.SetMap(m)
-	n.stripes.Patient.Store(n.servers.SetServers(m.Servers))
 	if err := n.trust.Refresh(ctx); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ package disks
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -28,6 +29,10 @@ type Cluster struct {
 	remote   *wire.Servers
 	adaptive fs.Servers // remote, with adaptive timeouts
 	self     string     // this node's address
+
+	updating  sync.Mutex // guards what follows
+	index     uint64     // of the last cluster map
+	hasRemote bool
 }
 
 // NewCluster returns a Cluster without any disks, for the node at the address self. The caller
@@ -48,9 +53,15 @@ func (c *Cluster) Server(id fs.ServerID) (fs.ShardStore, error) {
 	return c.adaptive.Server(id)
 }
 
-// SetServers updates the addresses of the remote servers and reports whether there are any.
-func (c *Cluster) SetServers(list []fs.ServerInfo) (any bool) {
-	others := slices.Clone(list)
+// SetServers updates the addresses of the remote servers, unless it has seen a newer map, and
+// reports whether there are any.
+func (c *Cluster) SetServers(m *fs.ClusterMap) (any bool) {
+	c.updating.Lock()
+	defer c.updating.Unlock()
+	if m.Index < c.index {
+		return c.hasRemote
+	}
+	others := slices.Clone(m.Servers)
 	for i := range others {
 		// a former disk of this node: do not forward requests to ourselves
 		if others[i].Addr == c.self {
@@ -58,7 +69,9 @@ func (c *Cluster) SetServers(list []fs.ServerInfo) (any bool) {
 		}
 	}
 	c.remote.Update(others)
-	return slices.ContainsFunc(others, func(s fs.ServerInfo) bool { return s.Addr != "" && !s.Lost })
+	c.index = m.Index
+	c.hasRemote = slices.ContainsFunc(others, func(s fs.ServerInfo) bool { return s.Addr != "" && !s.Lost })
+	return c.hasRemote
 }
 
 // remoteDisks counts reads from other nodes for the functions' statistics. It implements
