@@ -124,7 +124,8 @@ func TestAllVotersFull(t *testing.T) {
 			time.Sleep(time.Second) // for a heartbeat
 		}
 		time.Sleep(30 * time.Second)
-		if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, "new"), fs.Committed); !errors.Is(err, fs.KindNoSpace) {
+		if _, err := s.Propose(t.Context(), createTx(t, s, fs.RootIno, "new"), fs.Committed); !errors.Is(err,
+			fs.KindNoSpace) {
 			t.Errorf("creating a file: got %v, want KindNoSpace", err)
 		}
 		unlink := &fs.Tx{Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "old"}}}
@@ -151,7 +152,8 @@ func TestFullVoterDoesNotServe(t *testing.T) {
 		g.fill(full)
 		g.await(full, LowOnSpace)
 		term, _ := lead.node.log.Position()
-		err := lead.raftLog().Raft.LeadershipTransferToServer(raft.ServerID(full.name), raft.ServerAddress(full.addr)).Error()
+		err := lead.raftLog().Raft.LeadershipTransferToServer(raft.ServerID(full.name),
+			raft.ServerAddress(full.addr)).Error()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -43,7 +43,8 @@ func (n *Node) suspendSession(ctx context.Context, s *session) error {
 	n.sessions.transition.Lock()
 	defer n.sessions.transition.Unlock()
 	s.ended.Store(true) // from now on its requests wait in resumeSession
-	if _, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.CloseSession{ID: s.id, Suspend: true}}}, fs.Committed); err != nil {
+	if _, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.CloseSession{ID: s.id, Suspend: true}}},
+		fs.Committed); err != nil {
 		return err
 	}
 	n.sessions.remove(s.id)

@@ -63,7 +63,8 @@ func (c *cluster) keepAlive() {
 	for _, s := range []fs.Meta{c.meta, c.d.o.Meta} {
 		go func() {
 			for fs.Sleep(c.t.Context(), 5*time.Second) == nil {
-				_ = client.KeepSessionAlive(c.t.Context(), s) // a lost session fails the test elsewhere
+				// a lost session fails the test elsewhere
+				_ = client.KeepSessionAlive(c.t.Context(), s)
 			}
 		}()
 	}
@@ -191,7 +192,8 @@ func TestScheduleWithWrongClocks(t *testing.T) {
 				c.t.Fatalf("%s: %d calls in three minutes", when, len(calls))
 			}
 			last := calls[len(calls)-1].events[0].Time
-			for range 3 { // each new leader is a little behind, and takes over just before or after a run
+			// each new leader is a little behind, and takes over just before or after a run
+			for range 3 {
 				time.Sleep(last.Add(time.Minute + time.Second).Sub(time.Unix(0, c.clock())))
 				c.failOver(skew - 3*time.Second)
 				calls = p.during(65 * time.Second)

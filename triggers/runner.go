@@ -85,7 +85,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		meta = clusterMeta{Meta: meta}
 	}
 	var waited atomic.Bool
-	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t, append(chain[:len(chain):len(chain)], t.Name))
+	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
+		append(chain[:len(chain):len(chain)], t.Name))
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial

@@ -106,8 +106,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}
 	a.frontend.open(client.Options{
-		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed, Distant: always,
-		Shared: shared,
+		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
+		Distant: always,
+		Shared:  shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err

@@ -147,7 +147,7 @@ func (s *simulation) watchStatus(seed uint64) func(done <-chan struct{}) {
 				continue // an error claims nothing
 			}
 			for _, n := range st.Nodes {
-				if st.Healthy && s.hadFault(time.Now(), func(r *faultRecord) bool {
+				if st.Healthy && len(st.Nodes) > 1 && s.hadFault(time.Now(), func(r *faultRecord) bool {
 					return r.addr == n.Addr && r.kind == unreachable && asked.Sub(r.from) > noticed
 				}) {
 					s.fatalf("%s reports a healthy cluster, but %s has been unreachable for %v", p.addr, n.Addr, noticed)

@@ -15,7 +15,7 @@ import (
 // injectFaults begins a fault now and then. Several machines may have one at a time.
 func (s *simulation) injectFaults(rng *rand.Rand) {
 	for left := 4 + rng.IntN(8); left > 0; left-- {
-		own := rand.New(rand.NewPCG(rng.Uint64(), 0)) // so that timing cannot shift later faults
+		own := split(rng)
 		time.Sleep(upTo(own, pick(own, time.Second, 10*time.Second, 30*time.Second)))
 		s.calm.RLock()
 		x := s.pickMachine(own, func(*machine) bool { return true })
@@ -99,7 +99,7 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		return fault{"loses power", unreachable, s.net.partition(x.addr, everybody()...), true}
 	case 2:
 		others := s.running()
-		other := others[rng.IntN(len(others))].addr
+		other := pick(split(rng), others...).addr
 		return fault{"cannot reach " + other, slowdown, s.net.partition(x.addr, other), false}
 	case 3:
 		return fault{"is isolated", unreachable, s.net.partition(x.addr, everybody()...), false}

@@ -188,6 +188,7 @@ func (x *machine) kill(rng *rand.Rand) {
 
 // image returns the disks as a power loss would leave them now.
 func (x *machine) image(rng *rand.Rand) (data, shards *disk.Mem) {
+	rng = split(rng)
 	data = x.data.Crashed(rng) // first, so that the metadata refers to no later shards
 	return data, x.disk.Crashed(rng)
 }

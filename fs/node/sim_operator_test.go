@@ -30,7 +30,7 @@ const maxNodes = 5
 
 func (s *simulation) operate(rng *rand.Rand) {
 	for range 2 + rng.IntN(4) {
-		o := operator{s, rand.New(rand.NewPCG(rng.Uint64(), 0))}
+		o := operator{s, split(rng)}
 		time.Sleep(upTo(o.rng, 15*time.Second))
 		s.stir(o.rng)
 		pick(o.rng, o.join, o.join, o.drain, o.drain, o.far, o.restart, o.upgrade, o.moveAddress,
@@ -44,6 +44,7 @@ func (o operator) pickNode() *machine { return o.pickMachine(o.rng, (*machine).i
 // ask repeats a command on any running node until it succeeds. It returns false if the cluster
 // refuses the command with advice, as it may when other nodes have faults.
 func ask[A any](o operator, name string, request any) (answer A, accepted bool) {
+	o.rng = split(o.rng) // the number of attempts depends on timing
 	o.until(fmt.Sprintf("%s %+v succeeds", name, request), func() (err error) {
 		p := o.anyNode(o.rng)
 		if p == nil {

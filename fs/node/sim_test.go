@@ -52,7 +52,8 @@ func TestSimulation(t *testing.T) {
 			t.Parallel()
 			var s *simulation
 			defer func() {
-				// Pebble's goroutines outlive a database whose disk has failed, which synctest reports.
+				// Pebble's goroutines outlive a database whose disk has failed, which synctest
+				// reports.
 				if r := recover(); r != nil && (s == nil || !s.passed || !s.explains(s.begun, fs.KindNoSpace)) {
 					panic(r)
 				}
@@ -95,6 +96,9 @@ type simulation struct {
 
 func pick[T any](rng *rand.Rand, of ...T) T { return of[rng.IntN(len(of))] }
 
+// split returns a generator that is independent of later uses of rng.
+func split(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(), 0)) }
+
 func upTo(rng *rand.Rand, most time.Duration) time.Duration {
 	return time.Duration(rng.Int64N(int64(most)))
 }
@@ -123,16 +127,17 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 }
 
 func (s *simulation) run() {
+	// Each part has its own random numbers, so that timing cannot shift the decisions of another.
+	users, status, faults, chores := s.rng.Uint64(), s.rng.Uint64(), split(s.rng), split(s.rng)
 	stopWatchdog := s.spawn(s.watchdog)
 	s.bootstrap()
 	s.prepareFiles()
-	stopUsers := s.spawn(s.runUsers(s.rng.Uint64()))
-	stopStatus := s.spawn(s.watchStatus(s.rng.Uint64()))
+	stopUsers := s.spawn(s.runUsers(users))
+	stopStatus := s.spawn(s.watchStatus(status))
 	s.awaitWork()
 
-	faultRNG := rand.New(rand.NewPCG(s.rng.Uint64(), 0))
-	s.faults.Go(func() { s.injectFaults(faultRNG) })
-	s.operate(s.rng)
+	s.faults.Go(func() { s.injectFaults(faults) })
+	s.operate(chores)
 	s.faults.Wait()
 	s.logf("all faults and chores have ended")
 
@@ -161,7 +166,7 @@ func (s *simulation) bootstrap() {
 	first := s.newNodeMachine()
 	s.must("the first node does not start", first.start("", ""))
 	s.add(first)
-	o := operator{s, s.rng}
+	o := operator{s, split(s.rng)}
 	for range pick(s.rng, 1, 2, 2, 2, 3, 4) {
 		o.join()
 	}
@@ -311,13 +316,14 @@ func (s *simulation) anyNode(rng *rand.Rand) *process {
 	if len(list) == 0 {
 		return nil
 	}
-	return pick(rng, list...)
+	return pick(split(rng), list...)
 }
 
 // pickMachine returns a running machine that satisfies fit, with its busy lock held, or nil if all
 // are busy. It prefers the leader, whose failure matters most.
 func (s *simulation) pickMachine(rng *rand.Rand, fit func(*machine) bool) *machine {
 	list := s.allMachines()
+	rng = split(rng) // how many numbers this takes depends on timing
 	rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	if i := slices.IndexFunc(list, (*machine).leads); i > 0 && rng.IntN(3) == 0 {
 		list[0], list[i] = list[i], list[0]

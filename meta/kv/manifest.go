@@ -9,7 +9,8 @@ import (
 )
 
 // Pebble retries a flush that finds the disk full, but a failed write of its manifest is fatal.
-// manifestFS therefore retries that write, after Options.OnError has had the chance to free some space.
+// manifestFS therefore retries that write, after Options.OnError has had the chance to free some
+// space.
 type manifestFS struct {
 	vfs.FS
 	log *logger

@@ -45,7 +45,8 @@ func (c *Conn) invalidateName(dir fs.Ino, name string, flags uint32) {
 // Prune drops those dentries of an inode that nothing uses. If none is left, the kernel forgets the
 // inode. It takes no directory's lock. Kernels before 6.18 return EINVAL.
 func (c *Conn) Prune(ino fs.Ino) error {
-	return notify(c, gofuse.NOTIFY_PRUNE, gofuse.NotifyPruneOut{Count: 1}, binary.NativeEndian.AppendUint64(nil, uint64(ino)))
+	return notify(c, gofuse.NOTIFY_PRUNE, gofuse.NotifyPruneOut{Count: 1},
+		binary.NativeEndian.AppendUint64(nil, uint64(ino)))
 }
 
 // StorePages stores the start of a file in the page cache. It waits for requests that read the

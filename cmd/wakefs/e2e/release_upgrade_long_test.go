@@ -17,7 +17,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "sh", "-ec",
-		`git -C "$1" archive "$2" | tar -x; go build -buildvcs=false -o wakefs ./cmd/wakefs`, "sh", absolute(t, repoRoot), release)
+		`git -C "$1" archive "$2" | tar -x; go build -buildvcs=false -o wakefs ./cmd/wakefs`,
+		"sh", absolute(t, repoRoot), release)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building release %s: %v\n%s", release, err, out)

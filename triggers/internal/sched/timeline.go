@@ -71,7 +71,9 @@ func (t *timeline) queuedAt(inv *fs.Invocation) int64 {
 	if inv.ID <= t.inherited {
 		return min(inv.Event.Time, t.start)
 	}
-	i, _ := slices.BinarySearchFunc(t.marks, inv.ID, func(m mark, id fs.InvocationID) int { return cmp.Compare(m.through, id) })
+	i, _ := slices.BinarySearchFunc(t.marks, inv.ID, func(m mark, id fs.InvocationID) int {
+		return cmp.Compare(m.through, id)
+	})
 	if i == len(t.marks) {
 		return inv.Event.Time
 	}

@@ -25,12 +25,16 @@ func TestStatusBeginsWithVerdict(t *testing.T) {
 	}{
 		{admin.Status{Healthy: true, Leader: "meta", Nodes: nodes[:1]}, "healthy", nil, []string{"NODE"}},
 		{
-			admin.Status{Leader: "meta"}, "health unknown: the node runs an older release; upgrade it, or see `wakefs node list`",
+			admin.Status{Leader: "meta"},
+			"health unknown: the node runs an older release; upgrade it, or see `wakefs node list`",
 			[]string{"leader meta", "stripes"}, nil,
 		},
 		{
-			admin.Status{Leader: "meta", Nodes: nodes, Problems: problems(admin.ProblemUnreachable)}, "NOT HEALTHY: worst; act",
-			[]string{"also: mild", "leader a,", "1 of their 3 disks cannot be used", "1 of 1 disks full", "does not respond"},
+			admin.Status{Leader: "meta", Nodes: nodes, Problems: problems(admin.ProblemUnreachable)},
+			"NOT HEALTHY: worst; act",
+			[]string{
+				"also: mild", "leader a,", "1 of their 3 disks cannot be used", "1 of 1 disks full", "does not respond",
+			},
 			[]string{"all healthy", "\x1b"},
 		},
 		{

@@ -20,7 +20,9 @@ func TestSweepAfterClockIsSet(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		w := testcluster.New(t)
-		c := client.New(client.Options{Meta: w.Meta, Stripes: w.Stripes, Clock: w.Clock.Load, Log: slog.New(slog.DiscardHandler)})
+		c := client.New(client.Options{
+			Meta: w.Meta, Stripes: w.Stripes, Clock: w.Clock.Load, Log: slog.New(slog.DiscardHandler),
+		})
 		j := client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore { return w.Servers })
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup

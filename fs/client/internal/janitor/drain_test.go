@@ -210,7 +210,8 @@ func TestRestripeMovesBusyFile(t *testing.T) {
 					h, _, err = s.Client.Open(ctx, testcluster.Root, a.Ino, client.Write)
 				}
 				if err == nil {
-					err = errors.Join(h.WriteAt(ctx, []byte("changed"), int64(writes*1000), false), h.Flush(ctx), h.Release(ctx))
+					err = errors.Join(h.WriteAt(ctx, []byte("changed"), int64(writes*1000), false), h.Flush(ctx),
+						h.Release(ctx))
 				}
 				if err != nil && ctx.Err() == nil {
 					t.Error(err)

@@ -37,7 +37,8 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 		}
 		shards[i] = b
 		// a stripe that was committed late: the previous member may be removed at any time
-		if i < len(pg.Past) && pg.Past[i] != 0 && !s.InPlace(ctx, pg, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}) {
+		if i < len(pg.Past) && pg.Past[i] != 0 &&
+			!s.InPlace(ctx, pg, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}) {
 			misplaced = append(misplaced, i)
 		}
 	}

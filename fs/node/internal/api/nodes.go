@@ -59,7 +59,8 @@ func memberRows(members []fs.Member, roles map[string]string) (list []admin.Node
 		if o.Far && role != admin.MetaLeads && role != admin.MetaVotes {
 			role = admin.MetaFar
 		}
-		list = append(list, admin.Node{ID: o.ID, Name: o.Name, Addr: o.Addr, State: admin.NodeOK, Score: 100, Metadata: role})
+		list = append(list,
+			admin.Node{ID: o.ID, Name: o.Name, Addr: o.Addr, State: admin.NodeOK, Score: 100, Metadata: role})
 	}
 	return list
 }
@@ -70,7 +71,9 @@ func sortNodes(list []admin.Node) {
 
 // rows returns all nodes, sorted by name. To follow drains, it examines up to limit stripes. It may
 // run on any node.
-func (h *nodeHandlers) rows(ctx context.Context, m *fs.ClusterMap, roles map[string]string, limit int) ([]admin.Node, error) {
+func (h *nodeHandlers) rows(
+	ctx context.Context, m *fs.ClusterMap, roles map[string]string, limit int,
+) ([]admin.Node, error) {
 	members, err := h.session.Members(ctx)
 	if err != nil {
 		return nil, err
@@ -137,7 +140,9 @@ func (h *nodeHandlers) rows(ctx context.Context, m *fs.ClusterMap, roles map[str
 
 // countLeft counts, for each draining node, the stripes that still need its disks, among the first
 // limit. A node that has some, or may have, gets the state NodeDraining.
-func (h *nodeHandlers) countLeft(ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node, limit int) error {
+func (h *nodeHandlers) countLeft(
+	ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node, limit int,
+) error {
 	needs := map[fs.PGID][]*admin.Node{}
 	for _, pg := range groups {
 		for _, id := range pg.Members {
