@@ -74,7 +74,10 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.writableLocked("write"); err != nil {
 		return 0, err
 	}
-	return len(p), f.writeLocked(p, off)
+	if err := f.writeLocked(p, off); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 func (f *memFile) writeLocked(p []byte, off int64) error {
