@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // image stops a node and saves its directory. The returned function stops the node and restores
@@ -76,21 +78,30 @@ func TestRolledBackSoleVoterStopsMember(t *testing.T) {
 
 func TestRolledBackSoleVoterDoesNotStart(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, func(t *testing.T) {
-		g, voter := steadyGrid(t, 2)
-		member := g.nodes[1]
-		furthest := func() (uint64, string) { return member.node.Position(), member.addr }
-		voter.adjust = func(o *Options) { o.Furthest = furthest }
-		rollBack := voter.image()
-		voter.start() // a restart, not a rollback
-		g.createSome(t, 1, "between", 1)
-		g.converged()
-		rollBack()
-		_, err := Open(Options{Dir: voter.dir, Furthest: furthest})
-		if e, ok := errors.AsType[*RollbackError](err); !ok || e.Peer != member.addr {
-			t.Fatalf("it starts with %v", err)
-		}
-	})
+	for name, demoted := range map[string]bool{"always alone": false, "others were demoted": true} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Simulate(t, func(t *testing.T) {
+				g, voter := steadyGrid(t, 2)
+				member := g.nodes[1]
+				furthest := func() (uint64, string) { return member.node.Position(), member.addr }
+				voter.adjust = func(o *Options) { o.Furthest = furthest }
+				if demoted { // what a demotion leaves until the next election
+					if err := os.WriteFile(filepath.Join(voter.dir, datadir.SharedMarker), nil, 0o600); err != nil {
+						t.Fatal(err)
+					}
+				}
+				rollBack := voter.image()
+				voter.start() // a restart, not a rollback
+				g.createSome(t, 1, "between", 1)
+				g.converged()
+				rollBack()
+				_, err := Open(Options{Dir: voter.dir, Furthest: furthest})
+				if e, ok := errors.AsType[*RollbackError](err); !ok || e.Peer != member.addr {
+					t.Fatalf("it starts with %v", err)
+				}
+			})
+		})
+	}
 }
 
 func TestRolledBackVoterAmongThreeCatchesUp(t *testing.T) {

@@ -117,12 +117,15 @@ func (l *Log) start() error {
 		}
 		l.members.soleVoter.Store(false)
 	}
+	var inSnapshot raft.Configuration
 	if newest, err := l.snaps.LoadNewest(); err != nil {
 		return err
 	} else if newest != nil {
-		l.members.committed(newest.ConfigurationIndex, newest.Configuration)
+		inSnapshot = newest.Configuration
+		l.members.committed(newest.ConfigurationIndex, inSnapshot)
 	}
-	if known && !l.members.shared {
+	// The marker stays when the other voters are demoted.
+	if known && (!l.members.shared || l.members.isSoleVoter(l.newestConfiguration(inSnapshot))) {
 		if err := l.guardSoleVoter(); err != nil {
 			return err
 		}

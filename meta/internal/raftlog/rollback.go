@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
@@ -35,6 +37,22 @@ type ForkError struct {
 func (e *ForkError) Error() string {
 	return fmt.Sprintf("the leader at %s has lost metadata that this node has (from entry %d on)",
 		e.Leader, e.Index)
+}
+
+// newestConfiguration returns the configuration with which raft will start: the last one in the
+// log, or else that of the newest snapshot.
+func (l *Log) newestConfiguration(inSnapshot raft.Configuration) raft.Configuration {
+	last, _ := l.wal.LastIndex() // raft will hit the same error
+	for index := last; index > l.snaps.LastIndex(); index-- {
+		var e raft.Log
+		if l.wal.GetLog(index, &e) != nil {
+			break // likewise
+		}
+		if e.Type == raft.LogConfiguration {
+			return raft.DecodeConfiguration(e.Data)
+		}
+	}
+	return inSnapshot
 }
 
 // maxTermJump limits how many terms guardSoleVoter skips.
