@@ -1,5 +1,7 @@
 package fs
 
+import "hash/crc32"
+
 // Extent is a range of a file and where its bytes are. Where no extent covers a
 // file's range there is a hole, which reads as zeros.
 type Extent struct {
@@ -63,6 +65,9 @@ type Stripe struct {
 	Len     uint32 // bytes of data
 	Live    int64  // bytes that extents refer to, counted once for each extent; 0: to be deleted
 	Missing uint32 // bit i: shard i is not in its place and must be rebuilt
+	// WrittenTo is the PG.Fingerprint that the writer saw, or 0. It is set only in the Tx that adds
+	// the stripe, which marks the stripe for repair if the group has other members by then.
+	WrittenTo uint32
 }
 
 // MostlyDead reports whether more than half of the stripe is unreferenced, which makes it worth
@@ -76,16 +81,25 @@ func (s *Stripe) Append(b []byte) []byte {
 		b = AppendUint(b, s.PG)
 		b = AppendUint(b, s.Len)
 		b = AppendInt(b, s.Live)
-		return AppendUint(b, s.Missing)
+		if b = AppendUint(b, s.Missing); s.WrittenTo != 0 {
+			b = AppendUint(b, s.WrittenTo)
+		}
+		return b
 	})
 }
 
 // Decode reads what Append wrote.
 func (s *Stripe) Decode(d *Decoder) {
 	r := d.Record()
-	*s = Stripe{ID: StripeID(r.Uint()), PG: PGID(r.Uint32()), Len: r.Uint32(), Live: r.Int(), Missing: r.Uint32()}
+	*s = Stripe{
+		ID: StripeID(r.Uint()), PG: PGID(r.Uint32()), Len: r.Uint32(), Live: r.Int(), Missing: r.Uint32(),
+		WrittenTo: r.Uint32(),
+	}
 	d.join(&r)
 }
+
+// Fingerprint identifies the group's list of members. It is never 0.
+func (p *PG) Fingerprint() uint32 { return max(crc32.ChecksumIEEE(appendServers(nil, p.Members)), 1) }
 
 // Append encodes the placement group as a framed record.
 func (p *PG) Append(b []byte) []byte {

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
 )
@@ -54,10 +56,28 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 			return err
 		}
 		s := &stripe{Stripe: *n, made: true, dirty: true}
-		s.Live = 0
+		s.Live, s.WrittenTo = 0, 0
+		if err := t.markIfMoved(&s.Stripe, n.WrittenTo); err != nil {
+			return err
+		}
 		t.stripes.add(n.ID, s)
 	}
 	return nil
+}
+
+// markIfMoved marks a new stripe for repair if its group has changed members since it was written,
+// as during a long outage of the writer. The move did not know of the stripe. One bit is enough,
+// because a repair examines all shards.
+func (t *txn) markIfMoved(s *fs.Stripe, writtenTo uint32) error {
+	if writtenTo == 0 || s.Missing != 0 {
+		return nil
+	}
+	var pg fs.PG
+	ok, err := load(t.v, key1(nil, tagPG, s.PG), pg.Decode)
+	if err == nil && ok && pg.Fingerprint() != writtenTo {
+		s.Missing = 1 << max(slices.IndexFunc(pg.Past, func(id fs.ServerID) bool { return id != 0 }), 0)
+	}
+	return err
 }
 
 // flushStripes writes the changed stripes and updates their indexes and counters.

@@ -85,7 +85,9 @@ func (s *Store) write(
 			if len(w.failed) > 0 {
 				s.cfg.Degraded(id)
 			}
-			return fs.Stripe{ID: id, PG: pg.ID, Len: uint32(len(data)), Missing: w.missing}, busy, nil
+			return fs.Stripe{
+				ID: id, PG: pg.ID, Len: uint32(len(data)), Missing: w.missing, WrittenTo: pg.Fingerprint(),
+			}, busy, nil
 		}
 		if ctx.Err() != nil {
 			return fs.Stripe{}, busy, ctx.Err()
