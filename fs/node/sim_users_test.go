@@ -202,10 +202,24 @@ func (u *user) acked(l *process, what string, err error) bool {
 		return true
 	}
 	u.s.logf("%s: %s failed: %v", l.addr, strings.TrimSpace(what), err)
-	if !u.s.explains(u.begun.Add(-faultEcho), err) {
+	since := u.begun.Add(-faultEcho)
+	if errors.Is(err, errEarlier) {
+		since = u.s.begun
+	}
+	if !u.s.explains(since, err) {
 		u.s.fatalf("no fault explains that error")
 	}
 	return false
+}
+
+// errEarlier marks the error of a Sync, which may concern any earlier change on that mount.
+var errEarlier = errors.New("an earlier change is lost")
+
+func syncAll(ctx context.Context, c *client.Client) error {
+	if err := c.Meta().Sync(ctx); err != nil {
+		return fmt.Errorf("%w: %w", err, errEarlier)
+	}
+	return nil
 }
 
 // faultEcho is how long after its end a disk's fault may still cause errors.
@@ -366,7 +380,7 @@ func rename(ctx context.Context, c *client.Client, from, to string) error {
 	if _, err := c.Rename(ctx, &fs.Cred{}, &fs.Rename{Parent: a.Ino, Name: x, NewParent: b.Ino, NewName: y}); err != nil {
 		return err
 	}
-	return c.Meta().Sync(ctx)
+	return syncAll(ctx, c)
 }
 
 func chmod(ctx context.Context, c *client.Client, name string, mode uint32) error {
@@ -377,7 +391,7 @@ func chmod(ctx context.Context, c *client.Client, name string, mode uint32) erro
 	if _, err := c.SetAttr(ctx, &fs.Cred{}, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode}); err != nil {
 		return err
 	}
-	return c.Meta().Sync(ctx)
+	return syncAll(ctx, c)
 }
 
 func (u *user) read(l *process) {
@@ -398,7 +412,7 @@ func (u *user) read(l *process) {
 	}
 	if err == nil {
 		// the value may be this node's unsynced write, which a crash loses
-		err = l.files.Meta().Sync(l.ctx)
+		err = syncAll(l.ctx, l.files)
 	}
 	if u.acked(l, "reading register "+in.name, err) {
 		op.Output, op.Return = string(b), u.since()
@@ -440,7 +454,7 @@ func (u *user) changeOwn(l *process) {
 			_, err = l.files.Unlink(l.ctx, &fs.Cred{}, dir.Ino, base, false)
 		}
 		if err == nil {
-			err = l.files.Meta().Sync(l.ctx)
+			err = syncAll(l.ctx, l.files)
 		}
 		if u.acked(l, "removing "+from, err) {
 			set(from, content{""})

@@ -3,6 +3,8 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,7 +25,13 @@ func TestOneOfTwoIsStopped(t *testing.T) {
 			a.spread(2)
 			b.stop()
 			written := make(chan error, 1)
-			go func() { written <- os.WriteFile(a.path("file"), []byte(content), 0o644) }()
+			// The writer is a process of its own. If this one had the file open, each of its children
+			// would block in closing it, including the node that must end the outage.
+			source := filepath.Join(t.TempDir(), "source")
+			if err := os.WriteFile(source, []byte(content), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			go func() { written <- exec.CommandContext(t.Context(), "cp", source, a.path("file")).Run() }()
 			a.eventually("the write has one copy, or waits", func() error {
 				if st := a.status(); wait && st.Writable() || !wait && (len(written) == 0 || st.Degraded == 0) {
 					return fmt.Errorf("%d stripes are degraded; groups: %+v", st.Degraded, st.Groups)
