@@ -33,7 +33,7 @@ func (s *simulation) injectFaults(rng *rand.Rand) {
 
 // faultLength returns how long a fault lasts: mostly a moment, often longer than a session, and
 // sometimes long enough for the cluster to replace a voter or move a node's shards.
-func faultLength(rng *rand.Rand) time.Duration {
+func (s *simulation) faultLength(rng *rand.Rand) time.Duration {
 	switch n := rng.IntN(200); {
 	case n < 100:
 		return upTo(rng, 2*time.Second)
@@ -42,12 +42,12 @@ func faultLength(rng *rand.Rand) time.Duration {
 	case n < 199:
 		return upTo(rng, 150*time.Second)
 	}
-	return time.Hour
+	return s.longestFault
 }
 
 func (s *simulation) runFault(rng *rand.Rand, x *machine) {
 	s.stir(rng)
-	length := faultLength(rng)
+	length := s.faultLength(rng)
 	f := s.inject(rng, x)
 	s.logf("%s %s for %v", x.addr, f.what, length.Round(time.Millisecond))
 	end := s.beginFault(x.addr, f.kind)

@@ -174,6 +174,7 @@ func (x *machine) kill(rng *rand.Rand) {
 	p.end()
 	if x.isNode() {
 		p.node.group.Cancel()
+		p.node.router.Close()       // ends the commits that outlive their callers
 		_ = p.node.listener.Close() // frees the address
 		x.data, x.disk = x.image(rng)
 	}

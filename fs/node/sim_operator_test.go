@@ -154,7 +154,7 @@ func (o operator) far() {
 func (o operator) restart() {
 	if x := o.pickMachine(o.rng, func(*machine) bool { return true }); x != nil {
 		defer x.busy.Unlock()
-		o.restartAfter(x, faultLength(o.rng))
+		o.restartAfter(x, o.faultLength(o.rng))
 	}
 }
 

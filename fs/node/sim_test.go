@@ -35,7 +35,7 @@ import (
 // seed and WAKEFS_SCHEDULES their number. WAKEFS_LOG=1 adds the nodes' logs and, on failure, the
 // stacks of all goroutines.
 func TestSimulation(t *testing.T) {
-	first, count := uint64(1), uint64(20)
+	first, count := uint64(1), uint64(quickSeeds)
 	if testkit.Race {
 		count = 2
 	}
@@ -69,16 +69,20 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// quickSeeds is the number of seeds that `make test` runs.
+const quickSeeds = 20
+
 // simulation is one cluster with its users, faults and operator.
 type simulation struct {
-	t        *testing.T
-	rng      *rand.Rand // owned by the test's goroutine
-	begun    time.Time
-	passed   bool
-	log      slog.Handler
-	net      *network
-	syncTime time.Duration
-	tuneMeta func(*meta.Options)
+	t            *testing.T
+	rng          *rand.Rand // owned by the test's goroutine
+	begun        time.Time
+	passed       bool
+	log          slog.Handler
+	net          *network
+	syncTime     time.Duration
+	longestFault time.Duration
+	tuneMeta     func(*meta.Options)
 
 	calm       sync.RWMutex // each fault holds it for reading
 	idle       sync.RWMutex // each operation of a user holds it for reading
@@ -110,6 +114,9 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		net:      newNetwork(pick(rng, 100*time.Microsecond, 2*time.Millisecond)),
 		syncTime: pick(rng, 200*time.Microsecond, 5*time.Millisecond),
 		leaving:  make(map[*machine]bool), pending: make(map[*expectation]bool),
+	}
+	if s.longestFault = time.Hour; seed <= quickSeeds { // an hour takes half a minute of CPU time
+		s.longestFault = 3 * time.Minute
 	}
 	s.workload.init()
 	wire.Simulate(s.net)
@@ -148,7 +155,9 @@ func (s *simulation) run() {
 	for _, x := range slices.Backward(s.allMachines()) {
 		x.stop()
 	}
+	cleanedUp := s.expect("killed processes have freed their memory")
 	s.background.Wait()
+	cleanedUp()
 	stopWatchdog()
 	s.passed = true
 	s.logf("passed with %d files, %d lines and %d operations on registers", len(s.files), len(s.lines), len(s.history))
