@@ -44,6 +44,9 @@ type Options struct {
 	Writing func(fs.Ino) bool
 	HTTP    *Outbound // nil: functions cannot make requests
 	Secrets *Secrets  // nil: no secrets
+	// Runnable returns the sorted names of the programs that functions can run on this node. The
+	// result changes when a program is installed or removed. nil: none.
+	Runnable func() []string
 
 	ID, Name string // of this node, for log entries; empty outside a cluster
 	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.
@@ -56,6 +59,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Idle == nil {
 		o.Idle = func() float64 { return 1 }
+	}
+	if o.Runnable == nil {
+		o.Runnable = func() []string { return nil }
 	}
 	if o.HTTP == nil {
 		o.HTTP = &Outbound{}

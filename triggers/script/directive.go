@@ -57,6 +57,7 @@ func (s *source) parseDirectives() *Spec {
 			}
 		}
 	}
+	d.budgetForPrograms()
 	if len(s.errs) == 0 {
 		d.contradictions()
 	}
@@ -225,6 +226,18 @@ func separateGlobs(glob string) string {
 		out.WriteByte(glob[i])
 	}
 	return strings.TrimSpace(out.String())
+}
+
+func (d *directives) allow(pos token.Pos, args []word) {
+	switch {
+	case len(args) >= 2 && args[0].text == "http":
+		d.allowHTTP(args[1:])
+	case len(args) >= 2 && args[0].text == "run":
+		d.allowRun(args[1:])
+	default:
+		d.errorf(pos, "usage: //wake:allow http URLPREFIX… or //wake:allow run NAME…, "+
+			"as in //wake:allow http https://hooks.example.com/path/")
+	}
 }
 
 func (d *directives) budget(pos token.Pos, args []word) {

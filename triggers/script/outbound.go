@@ -114,13 +114,9 @@ func (p *Prefix) Names(hostport string) bool {
 
 func (p *Prefix) String() string { return p.Scheme + "://" + net.JoinHostPort(p.Host, p.Port) + p.Path }
 
-// allow parses //wake:allow http URLPREFIX….
-func (d *directives) allow(pos token.Pos, args []word) {
-	if len(args) < 2 || args[0].text != "http" {
-		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, as in //wake:allow http https://hooks.example.com/path/")
-		return
-	}
-	for _, a := range args[1:] {
+// allowHTTP parses the prefixes of //wake:allow http URLPREFIX….
+func (d *directives) allowHTTP(prefixes []word) {
+	for _, a := range prefixes {
 		if _, err := ParsePrefix(a.text); err != nil {
 			d.errorf(a.pos, "%v", err)
 		} else if d.once(a.pos, "allow "+a.text) {

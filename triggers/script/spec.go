@@ -36,6 +36,7 @@ type Spec struct {
 
 	HTTP    []string `json:"http,omitempty"`    // URL prefixes that it may request; see ParsePrefix
 	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read
+	Run     []string `json:"run,omitempty"`     // names of the programs that it may run
 }
 
 // A Rule selects the events that wake a trigger: those with one of its types whose path matches one
