@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Filesystem errors that package io/fs does not define. Test for them with errors.Is. They are
@@ -32,6 +33,45 @@ var (
 	// ErrFormat means that a file is malformed, or is not in a format that the helper reads.
 	ErrFormat = errors.New("not in the expected format")
 )
+
+// Permanent marks an error that no retry can cure. If a handler returns it, or an error that wraps
+// it, the event becomes a dead letter at once. A batch is split first, as after any failure.
+// Permanent(nil) is nil.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &PermanentError{err}
+}
+
+// A PermanentError is the result of [Permanent].
+type PermanentError struct{ Err error }
+
+func (e *PermanentError) Error() string { return e.Err.Error() }
+func (e *PermanentError) Unwrap() error { return e.Err }
+
+// RetryAfter returns an error by which a handler asks to be called again after a delay, without
+// using up an attempt. Its changes are discarded, as after any error. reason says what it waits
+// for, and may be nil.
+//
+// The delay is at least 100 ms and at most 24 hours. It ends early if the cluster's leader changes
+// or restarts.
+func RetryAfter(delay time.Duration, reason error) error { return &RetryError{delay, reason} }
+
+// A RetryError is the result of [RetryAfter].
+type RetryError struct {
+	After time.Duration
+	Err   error // may be nil
+}
+
+func (e *RetryError) Error() string {
+	if e.Err == nil {
+		return "the function asked to be called again later"
+	}
+	return e.Err.Error()
+}
+
+func (e *RetryError) Unwrap() error { return e.Err }
 
 // errEnded is returned by a Context that is used after its handler has returned.
 var errEnded = &contextError{"the handler that this Context belongs to has returned", fs.ErrClosed}

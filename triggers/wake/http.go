@@ -1,8 +1,10 @@
 package wake
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 )
 
@@ -12,6 +14,13 @@ type Request struct {
 	URL    string            // absolute; must be covered by a //wake:allow http directive
 	Header map[string]string // the node sets Host, Content-Length and other connection headers
 	Body   []byte            // at most MaxBody bytes
+
+	// BodyFile is the path of a file to send instead of Body. It may have any size.
+	BodyFile string
+	// ResponseFile is the path of a file that receives the body of a response with a 2xx status,
+	// whatever its size. The file is created as by Create or, if BodyFile is set, as by CreateFrom
+	// with that source. With any other status it is left alone, and the body is in Response.Body.
+	ResponseFile string
 }
 
 // A Response is the server's reply to a Request.
@@ -23,7 +32,8 @@ type Response struct {
 	Body    []byte   // not decompressed, even if the request set Accept-Encoding
 }
 
-// MaxBody is the maximum body size of a Request or Response, in bytes.
+// MaxBody is the maximum size of Request.Body and Response.Body, in bytes. Larger bodies need
+// Request.BodyFile or Request.ResponseFile.
 const MaxBody = 16 << 20
 
 // Outbound is an optional Host interface that provides HTTP requests and secrets. Its error
@@ -35,6 +45,14 @@ type Outbound interface {
 	Secret(name string) (string, error)
 }
 
+// streamer is an optional Host interface for bodies that need not fit in memory.
+type streamer interface {
+	// StreamHTTP is like Outbound.HTTP, but returns the response body as a stream, which the caller
+	// must close. If file is not nil, it is a file of this Host, and its first size bytes are the
+	// request body. It may be read until the stream is closed.
+	StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error)
+}
+
 // HTTP sends a request from the node and returns the response. It follows redirects. An HTTP error
 // status is not an error: check Response.Status.
 //
@@ -42,7 +60,9 @@ type Outbound interface {
 // sends it again. Send [Context.Key] with it so that the server can detect duplicates.
 //
 // The request body counts against the write budget, the response body against the read budget, and
-// the time against the wall-clock budget.
+// the time against the wall-clock budget. Reading BodyFile and writing ResponseFile count as well.
+// If a response breaks off, HTTP returns an error and leaves ResponseFile incomplete; return that
+// error from the handler to undo the change.
 func (c *Context) HTTP(r Request) (Response, error) {
 	if err := c.beginOutbound(len(r.Body)); err != nil {
 		return Response{}, fmt.Errorf("http: %w", err)
@@ -52,9 +72,106 @@ func (c *Context) HTTP(r Request) (Response, error) {
 		return Response{}, fmt.Errorf("http: %w", ErrNotSupported)
 	}
 	c.written.Add(int64(len(r.Body)))
+	if r.BodyFile != "" || r.ResponseFile != "" {
+		return c.transfer(out, r)
+	}
 	res, err := out.HTTP(context.Background(), r)
 	c.read.Add(int64(len(res.Body)))
 	return res, err
+}
+
+// transfer sends a request that has a file as its body, or as the destination of the response.
+func (c *Context) transfer(out Outbound, r Request) (Response, error) {
+	if r.BodyFile != "" && len(r.Body) > 0 {
+		return Response{}, fmt.Errorf("http: the request has both Body and BodyFile: %w", fs.ErrInvalid)
+	}
+	if _, err := clean(r.ResponseFile); err != nil && r.ResponseFile != "" {
+		return Response{}, pathErr("create", r.ResponseFile, err)
+	}
+	var file io.ReaderAt
+	var size int64
+	if r.BodyFile != "" {
+		f, err := c.Open(r.BodyFile)
+		if err != nil {
+			return Response{}, err
+		}
+		defer f.Close()
+		// The server may respond before it has read the whole request.
+		if r.ResponseFile != "" && c.names(r.ResponseFile, f) {
+			return Response{}, fmt.Errorf("http: BodyFile and ResponseFile are the same file: %w", fs.ErrInvalid)
+		}
+		file, size = f.h, f.Size()
+		c.read.Add(size)
+		c.written.Add(size)
+	}
+	s, ok := out.(streamer)
+	if !ok {
+		s = buffered{out}
+	}
+	res, body, err := s.StreamHTTP(context.Background(), r, file, size)
+	if err != nil {
+		return Response{}, err
+	}
+	defer body.Close()
+	if r.ResponseFile != "" && res.Status/100 == 2 {
+		return res, c.save(&r, body)
+	}
+	res.Body, err = io.ReadAll(io.LimitReader(body, MaxBody+1))
+	c.read.Add(int64(len(res.Body)))
+	if err == nil && len(res.Body) > MaxBody {
+		err = fmt.Errorf("http: the response has more than %d MiB; set Request.ResponseFile", MaxBody>>20)
+	}
+	if err != nil {
+		return Response{}, err
+	}
+	return res, nil
+}
+
+// names reports whether name leads to the open file f.
+func (c *Context) names(name string, f *File) bool {
+	info, err := c.Stat(name)
+	return err == nil && info.Ino() == f.info.Ino()
+}
+
+// save writes a response body to the request's ResponseFile.
+func (c *Context) save(r *Request, body io.Reader) (err error) {
+	var w *Writer
+	if r.BodyFile != "" {
+		w, err = c.CreateFrom(r.ResponseFile, r.BodyFile)
+	} else {
+		w, err = c.Create(r.ResponseFile)
+	}
+	if err != nil {
+		return err
+	}
+	size := bufferSize
+	if c.takeLarge() {
+		defer c.dropLarge()
+		size = maxIO
+	}
+	n, err := io.CopyBuffer(w, struct{ io.Reader }{body}, make([]byte, size))
+	c.read.Add(n)
+	c.ops.Add(n/int64(size) + 1)
+	if cerr := w.Close(); err == nil {
+		err = cerr
+	}
+	return err
+}
+
+// buffered implements streamer in memory, for a Host that cannot stream.
+type buffered struct{ Outbound }
+
+func (b buffered) StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error) {
+	if file != nil {
+		r.Body = make([]byte, size)
+		if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), r.Body); err != nil {
+			return Response{}, nil, pathErr("read", r.BodyFile, err)
+		}
+	}
+	res, err := b.HTTP(ctx, r)
+	body := io.NopCloser(bytes.NewReader(res.Body))
+	res.Body = nil
+	return res, body, err
 }
 
 // Secret returns the value of a secret. The script must declare it in a //wake:secret directive,
@@ -80,7 +197,8 @@ func (c *Context) beginOutbound(body int) error {
 		return err
 	}
 	if body > MaxBody {
-		return fmt.Errorf("the request body has %d bytes, the limit is %d: %w", body, MaxBody, ErrFileTooLarge)
+		return fmt.Errorf("the request body has %d bytes, the limit is %d (BodyFile has none): %w", body, MaxBody,
+			ErrFileTooLarge)
 	}
 	c.ops.Add(1)
 	return nil

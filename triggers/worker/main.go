@@ -241,6 +241,7 @@ func (w *worker) invoke(d *decoder) error {
 	inv.CPU = func() time.Duration { return cpuTime() - cpu }
 	c := wake.NewContext(w.host, inv)
 	failure, panicked := w.run(c, events)
+	advice := adviceOf(failure)
 	leftover := w.leftover()
 	w.freeGarbage()
 	w.host.mu.Lock()
@@ -251,6 +252,7 @@ func (w *worker) invoke(d *decoder) error {
 	w.conn.putBool(leftover)
 	if failure != nil {
 		w.conn.putString(clip(errorText(failure)))
+		w.conn.putAdvice(advice)
 	}
 	return w.conn.send()
 }

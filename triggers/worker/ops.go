@@ -37,6 +37,9 @@ const (
 	opHTTP
 	opReadBody
 	opSecret
+	opOpenStream
+	opReadStream
+	opCloseStream
 	opGuards
 )
 

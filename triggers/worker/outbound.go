@@ -68,30 +68,47 @@ func headSize(h map[string]string) int {
 	return n
 }
 
-// HTTP implements wake.Outbound. Bodies are sent in pieces that fit in a frame.
-func (h *client) HTTP(_ context.Context, r wake.Request) (res wake.Response, err error) {
-	if len(r.Method)+len(r.URL)+headSize(r.Header) > maxHead {
-		return res, fmt.Errorf("http: the URL and header exceed %d bytes: %w", maxHead, fs.ErrInvalid)
+func (c *conn) putRequest(r *wake.Request) {
+	c.putString(r.Method)
+	c.putString(r.URL)
+	c.putHeader(r.Header)
+}
+
+// head decodes a response without its body.
+func (d *decoder) head() wake.Response {
+	res := wake.Response{Status: int(d.uint()), Header: d.header()}
+	for range d.count() {
+		res.Cookies = append(res.Cookies, d.string())
 	}
-	h.http.Lock()
-	defer h.http.Unlock()
+	return res
+}
+
+// sendBody checks the size of a request, and sends its body in pieces that fit in a frame.
+func (h *client) sendBody(r *wake.Request) error {
+	if len(r.Method)+len(r.URL)+headSize(r.Header) > maxHead {
+		return fmt.Errorf("http: the URL and header exceed %d bytes: %w", maxHead, fs.ErrInvalid)
+	}
 	for part := range slices.Chunk(r.Body, maxData) {
 		if err := h.call(opSendBody, func(c *conn) { c.putBytes(part) }, nil); err != nil {
-			return res, err
+			return err
 		}
 	}
+	return nil
+}
+
+// HTTP implements wake.Outbound.
+func (h *client) HTTP(_ context.Context, r wake.Request) (res wake.Response, err error) {
+	h.http.Lock()
+	defer h.http.Unlock()
+	if err := h.sendBody(&r); err != nil {
+		return res, err
+	}
 	size := 0
-	lost := h.call(opHTTP,
-		func(c *conn) { c.putString(r.Method); c.putString(r.URL); c.putHeader(r.Header) },
-		func(d *decoder) {
-			if err = d.error(); err == nil {
-				res.Status, res.Header = int(d.uint()), d.header()
-				for range d.count() {
-					res.Cookies = append(res.Cookies, d.string())
-				}
-				size = int(d.uint())
-			}
-		})
+	lost := h.call(opHTTP, func(c *conn) { c.putRequest(&r) }, func(d *decoder) {
+		if err = d.error(); err == nil {
+			res, size = d.head(), int(d.uint())
+		}
+	})
 	if err = errors.Join(lost, err); err != nil {
 		return res, err
 	}
@@ -161,21 +178,45 @@ func (s *server) onOutbound(o op, d *decoder) error {
 		}
 		return nil
 	}
-	r := wake.Request{Method: d.string(), URL: d.string(), Header: d.header(), Body: s.requestBody}
-	s.requestBody, s.responseBody = nil, nil
+	r := s.request(d)
 	if err := d.end(); err != nil {
 		return err
 	}
 	res, err := out.HTTP(s.ctx, r)
+	if over := s.checkWall(); over != nil {
+		return over
+	}
+	if !s.putHead(&res, err) {
+		return nil
+	}
+	s.c.putUint(uint64(len(res.Body)))
+	s.responseBody = res.Body
+	return s.countRead(len(res.Body))
+}
+
+// request decodes a request, adds the body that preceded it, and discards the previous response.
+func (s *server) request(d *decoder) wake.Request {
+	r := wake.Request{Method: d.string(), URL: d.string(), Header: d.header(), Body: s.requestBody}
+	s.requestBody, s.responseBody = nil, nil
+	s.closeStream()
+	return r
+}
+
+// checkWall returns an error if a wait for the network has used up the wall budget.
+func (s *server) checkWall() error {
 	if errors.Is(s.ctx.Err(), context.DeadlineExceeded) {
 		return &budgetError{fmt.Sprintf("wall budget of %s exceeded", formatDuration(s.budget.Wall))}
 	}
+	return nil
+}
+
+// putHead appends the result of a request, without the body, and reports whether it is a response.
+func (s *server) putHead(res *wake.Response, err error) bool {
 	if err == nil && headSize(res.Header) > maxHead {
 		err = fmt.Errorf("http: the response header exceeds %d bytes", maxHead)
 	}
-	s.c.putError(err)
-	if err != nil {
-		return nil
+	if s.c.putError(err); err != nil {
+		return false
 	}
 	s.c.putUint(uint64(res.Status))
 	s.c.putHeader(res.Header)
@@ -183,9 +224,7 @@ func (s *server) onOutbound(o op, d *decoder) error {
 	for _, value := range res.Cookies {
 		s.c.putString(value)
 	}
-	s.c.putUint(uint64(len(res.Body)))
-	s.responseBody = res.Body
-	return s.countRead(len(res.Body))
+	return true
 }
 
 // noOutbound is used for a Host that does not implement wake.Outbound.

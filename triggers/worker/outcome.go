@@ -1,6 +1,11 @@
 package worker
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
 
 // A Result says how an invocation ended.
 type Result uint8
@@ -29,6 +34,11 @@ func (r Result) String() string {
 type Outcome struct {
 	Result Result
 	Reason string // the handler's error or why it was killed, for display; "" on success
+	// Permanent says that a retry would fail too: the handler returned wake.Permanent, or exceeded
+	// its read, write or ops budget.
+	Permanent bool
+	// RetryAfter is the delay that the handler asked for with wake.RetryAfter; 0 if it did not.
+	RetryAfter time.Duration
 
 	CPU     time.Duration // used by the worker during the invocation, including loading the script
 	Wall    time.Duration
@@ -44,14 +54,54 @@ type Outcome struct {
 // Failed reports whether the invocation did not succeed.
 func (o *Outcome) Failed() bool { return o.Result != Succeeded }
 
+// The bounds of Outcome.RetryAfter.
+const (
+	minRetryAfter = 100 * time.Millisecond
+	maxRetryAfter = 24 * time.Hour
+)
+
+// retryAdvice is what a handler's error says about the next attempt.
+type retryAdvice struct {
+	never bool
+	after time.Duration // 0: the usual backoff
+}
+
+// adviceOf examines a handler's error, whose Unwrap methods may panic.
+func adviceOf(err error) (a retryAdvice) {
+	defer func() { _ = recover() }() // it is then an ordinary failure
+	if _, ok := errors.AsType[*wake.PermanentError](err); ok {
+		a.never = true
+	} else if retry, ok := errors.AsType[*wake.RetryError](err); ok {
+		a.after = max(retry.After, 1)
+	}
+	return a
+}
+
+func (c *conn) putAdvice(a retryAdvice) {
+	c.putBool(a.never)
+	c.putInt(int64(a.after))
+}
+
+func (d *decoder) advice() retryAdvice {
+	a := retryAdvice{d.bool(), time.Duration(d.int())}
+	if a.after != 0 {
+		a.after = min(max(a.after, minRetryAfter), maxRetryAfter)
+	}
+	return a
+}
+
 // output collects text up to a limit.
 type output struct {
 	text  []byte
 	limit int
 	cut   bool
+	tee   func([]byte) // if not nil, receives all text, also that beyond the limit
 }
 
 func (o *output) add(text []byte) {
+	if o.tee != nil {
+		o.tee(text)
+	}
 	if room := o.limit - len(o.text); len(text) > room {
 		text, o.cut = text[:room], true
 	}

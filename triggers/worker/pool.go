@@ -283,7 +283,9 @@ func (p *Pool) reap() {
 // that is in progress. host should therefore end its calls at that point too.
 //
 // If host implements wake.Outbound, the script can use it. If host has a method Key() string,
-// Context.Key returns its result.
+// Context.Key returns its result. If it has a method Output([]byte), that receives the output while
+// the script runs. If it has a method SharedBy(sync.Locker), that receives the lock under which the
+// Pool uses host, so that the caller can use host too while the script runs.
 func (p *Pool) Invoke(
 	ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host wake.Host,
 ) (Outcome, error) {
@@ -332,6 +334,12 @@ func (p *Pool) run(
 		run := &run{
 			pool: p, p: w, prog: prog, events: events, attempt: attempt, key: key,
 			server: server{host: host, budget: budget, c: w.conn},
+		}
+		if h, ok := host.(interface{ Output([]byte) }); ok {
+			run.out.tee = h.Output
+		}
+		if h, ok := host.(interface{ SharedBy(sync.Locker) }); ok {
+			h.SharedBy(&run.server.hostMu)
 		}
 		out, err := run.do(ctx)
 		if errors.Is(err, errStale) {

@@ -35,6 +35,7 @@ type run struct {
 type completion struct {
 	result   Result
 	reason   string
+	advice   retryAdvice
 	leftover bool
 }
 
@@ -61,7 +62,7 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	if err == nil && r.p.reason() == "" {
 		cpu, _ := r.p.cpu()
 		o.CPU, o.Memory = cpu-r.cpu, max(peak, r.p.memory())
-		o.Result, o.Reason = done.result, done.reason
+		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.never, done.advice.after
 		r.p.retire = done.leftover || done.result == Panicked || done.result == Broken
 		r.finish(&o)
 		r.pool.put(r.p)
@@ -75,6 +76,7 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
+		r.finish(&o)
 		return o, err
 	}
 	r.finish(&o)
@@ -91,6 +93,7 @@ func (r *run) stale() error {
 // finish fills in the fields that every outcome has.
 func (r *run) finish(o *Outcome) {
 	o.Wall = time.Since(r.started)
+	o.Permanent = o.Permanent || o.Result == Exceeded && overspent(o.Reason)
 	o.Output, o.Truncated = strings.ToValidUTF8(string(r.out.text), "�"), r.out.cut
 	if r.out.cut {
 		o.Output += cutNote
@@ -183,7 +186,7 @@ func (r *run) takeDone(payload []byte) (completion, error) {
 	failed, panicked, leftover := d.bool(), d.bool(), d.bool()
 	a := completion{result: Succeeded, leftover: leftover}
 	if failed {
-		a.result, a.reason = Failed, d.string()
+		a.result, a.reason, a.advice = Failed, d.string(), d.advice()
 	}
 	if panicked {
 		a.result = Panicked

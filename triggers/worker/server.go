@@ -9,6 +9,7 @@ import (
 	"math"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -24,6 +25,7 @@ func (e *budgetError) Error() string { return e.what }
 
 // server serves the calls of one invocation on the node, and does the accounting for them.
 type server struct {
+	hostMu sync.Mutex // serializes all use of host and its files; not held during network waits
 	host   wake.Host
 	budget wake.Budget
 	c      *conn
@@ -31,6 +33,7 @@ type server struct {
 	ctx          context.Context // ends with the wall budget
 	requestBody  []byte          // the body of the next HTTP request, as received so far
 	responseBody []byte          // the unread part of the last response body
+	stream       io.ReadCloser   // the body of a streamed response; nil if none is open
 
 	read, written, ops int64
 	files              map[uint64]openFile
@@ -44,6 +47,9 @@ type openFile struct {
 
 // close closes what the worker left open.
 func (s *server) close() {
+	s.closeStream()
+	s.hostMu.Lock()
+	defer s.hostMu.Unlock()
 	for id, f := range s.files {
 		f.Close() // the invocation is over, so there is no caller to report to
 		delete(s.files, id)
@@ -76,6 +82,14 @@ func (s *server) serve(payload []byte) error {
 
 func (s *server) dispatch(o op, d *decoder) error {
 	switch o {
+	case opSendBody, opHTTP, opReadBody, opSecret:
+		return s.onOutbound(o, d)
+	case opOpenStream, opReadStream, opCloseStream:
+		return s.onStream(o, d)
+	}
+	s.hostMu.Lock()
+	defer s.hostMu.Unlock()
+	switch o {
 	case opReadAt, opWriteAt, opClose:
 		return s.onFile(o, d)
 	case opOpen, opReadWhole, opWriteWhole:
@@ -86,8 +100,6 @@ func (s *server) dispatch(o op, d *decoder) error {
 		return s.onLookup(o, d)
 	case opMkdir, opRemove, opRename, opSymlink, opLink, opSetAttr:
 		return s.onChange(o, d)
-	case opSendBody, opHTTP, opReadBody, opSecret:
-		return s.onOutbound(o, d)
 	}
 	return violation("unknown operation %d", o)
 }
@@ -426,6 +438,13 @@ func (s *server) countRead(n int) error {
 		return &budgetError{fmt.Sprintf("read budget of %s exceeded", formatSize(s.budget.Read))}
 	}
 	return nil
+}
+
+// overspent reports whether reason is an excess of the read, write or ops budget. Unlike time and
+// memory, these do not depend on the machine, so the same input would exceed them again.
+func overspent(reason string) bool {
+	budget, _, _ := strings.Cut(reason, " budget of ")
+	return budget == "read" || budget == "write" || budget == "ops"
 }
 
 // countWrite charges n bytes to the write budget, before they are written.

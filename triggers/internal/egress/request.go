@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -24,6 +26,32 @@ var reservedHeaders = map[string]bool{
 	"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Connection": true, "Keep-Alive": true,
 	"Upgrade": true, "Te": true,
 	"Trailer": true, "Expect": true, "Proxy-Authorization": true, "Proxy-Connection": true,
+}
+
+// fileBuffer is how much of a file is read at once for a request body, in bytes.
+const fileBuffer = 1 << 20
+
+// setBody makes the first size bytes of a file the body of a request. It stores in sent how far the
+// file has been read.
+func setBody(req *http.Request, file io.ReaderAt, size int64, sent *atomic.Int64) {
+	req.ContentLength = size
+	req.GetBody = func() (io.ReadCloser, error) { // also called after a redirect
+		r := io.NewSectionReader(meteredFile{file, sent}, 0, size)
+		return io.NopCloser(bufio.NewReaderSize(r, int(min(size, fileBuffer)))), nil
+	}
+	req.Body, _ = req.GetBody()
+}
+
+// meteredFile records the end of the last read.
+type meteredFile struct {
+	io.ReaderAt
+	end *atomic.Int64
+}
+
+func (f meteredFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.ReaderAt.ReadAt(p, off)
+	f.end.Store(off + int64(n))
+	return n, err
 }
 
 // newRequest validates a function's request, except against the allowlists.
@@ -72,8 +100,8 @@ func isToken(s string) bool {
 const maxRedirects = 10
 
 // do sends a request and follows redirects as far as check and the node's allowlist permit. It also
-// returns the number of redirects.
-func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Response, int, error) {
+// returns the number of redirects. The caller must close the response body.
+func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (*http.Response, int, error) {
 	hops, away := 0, false // away: the chain has left the first origin
 	client := http.Client{Transport: o.client, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		hops = len(via)
@@ -112,21 +140,18 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (wake.Respo
 		if res != nil {
 			res.Body.Close()
 		}
-		return wake.Response{}, hops, err
+		return nil, hops, err
 	}
-	defer res.Body.Close()
+	return res, hops, nil
+}
+
+// headOf returns a response without its body.
+func headOf(res *http.Response) wake.Response {
 	out := wake.Response{
 		Status: res.StatusCode, Header: make(map[string]string, len(res.Header)), Cookies: res.Header.Values("Set-Cookie"),
 	}
 	for name, values := range res.Header {
 		out.Header[name] = strings.Join(values, ", ")
 	}
-	out.Body, err = io.ReadAll(io.LimitReader(res.Body, wake.MaxBody+1))
-	if err == nil && len(out.Body) > wake.MaxBody {
-		err = fmt.Errorf("the response has more than %d MiB", wake.MaxBody>>20)
-	}
-	if err != nil {
-		return wake.Response{}, hops, err
-	}
-	return out, hops, nil
+	return out
 }

@@ -5,8 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"io"
+	"net/http"
 	"net/url"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -16,6 +19,10 @@ import (
 
 // A Scope is one call's access to HTTP and secrets. It implements wake.Outbound.
 type Scope struct {
+	// Waiting, if not nil, is called with true when a request is sent, and with false when its
+	// response has been read.
+	Waiting func(bool)
+
 	out     *Outbound
 	secrets *Secrets     // nil: no secrets
 	spec    *script.Spec // the script's directives
@@ -84,38 +91,114 @@ func (o *Scope) check(u *url.URL) error {
 
 // HTTP implements wake.Outbound.
 func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
-	started := time.Now()
-	c := Record{Method: r.Method, URL: "?", Sent: len(r.Body), Held: o.dryRun}
-	res, err := o.send(ctx, &r, &c)
-	c.Status, c.Received, c.Took = res.Status, len(res.Body), time.Since(started)
+	res, x, err := o.begin(ctx, &r, nil, 0)
 	if err != nil {
-		c.Error = err.Error()
-		err = fmt.Errorf("http: %s %s: %w", c.Method, c.URL, err)
+		return res, err
 	}
-	o.calls = append(o.calls, c)
-	return res, err
+	defer x.Close()
+	res.Body, err = io.ReadAll(io.LimitReader(x, wake.MaxBody+1))
+	if err == nil && len(res.Body) > wake.MaxBody {
+		err = x.fail(fmt.Errorf("the response has more than %d MiB; set Request.ResponseFile", wake.MaxBody>>20))
+	}
+	if err != nil {
+		return wake.Response{}, err
+	}
+	return res, nil
 }
 
-func (o *Scope) send(ctx context.Context, r *wake.Request, c *Record) (res wake.Response, err error) {
+// StreamHTTP is like HTTP, but returns the response body as a stream, which the caller must close
+// before the next request. If file is not nil, its first size bytes are the request body. It is read
+// by another goroutine, possibly even after the stream is closed.
+func (o *Scope) StreamHTTP(
+	ctx context.Context, r wake.Request, file io.ReaderAt, size int64,
+) (wake.Response, io.ReadCloser, error) {
+	res, x, err := o.begin(ctx, &r, file, size)
+	if err != nil {
+		return res, nil, err
+	}
+	return res, x, nil
+}
+
+// An exchange is a request in progress. Reading it yields the response body, and closing it records
+// the request.
+type exchange struct {
+	scope   *Scope
+	record  Record
+	started time.Time
+	waiting bool          // Scope.Waiting was called with true
+	sent    atomic.Int64  // bytes of the request body
+	body    io.ReadCloser // of the response
+}
+
+// begin sends a request and returns the response without its body.
+func (o *Scope) begin(ctx context.Context, r *wake.Request, file io.ReaderAt, size int64) (wake.Response, *exchange, error) {
+	x := &exchange{scope: o, record: Record{Method: r.Method, URL: "?", Held: o.dryRun}, started: time.Now(), body: http.NoBody}
+	x.sent.Store(int64(len(r.Body)))
+	res, err := x.send(ctx, r, file, size)
+	if err != nil {
+		defer x.Close()
+		return res, nil, x.fail(err)
+	}
+	x.record.Status = res.Status
+	return res, x, nil
+}
+
+func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, size int64) (none wake.Response, err error) {
+	o := x.scope
 	req, err := newRequest(ctx, r)
 	if err != nil {
-		return res, err
+		return none, err
 	}
-	c.Method, c.URL = req.Method, withoutQuery(req.URL)
+	x.record.Method, x.record.URL = req.Method, withoutQuery(req.URL)
 	if err := o.check(req.URL); err != nil {
-		return res, err
+		return none, err
 	}
 	if !o.trial {
 		if err := o.out.allows(req.URL); err != nil {
-			return res, err
+			return none, err
 		}
 	}
 	if o.dryRun {
+		x.sent.Add(size)
 		// Report success, so that the dry run shows what else the function would do.
 		return wake.Response{Status: 200, Header: map[string]string{}}, nil
 	}
-	res, c.Hops, err = o.out.do(req, o.check)
-	return res, err
+	if file != nil && size > 0 {
+		setBody(req, file, size, &x.sent)
+	}
+	if x.waiting = o.Waiting != nil; x.waiting {
+		o.Waiting(true)
+	}
+	var res *http.Response
+	if res, x.record.Hops, err = o.out.do(req, o.check); err != nil {
+		return none, err
+	}
+	x.body = res.Body
+	return headOf(res), nil
+}
+
+// fail records an error, and returns it with the request's method and URL.
+func (x *exchange) fail(err error) error {
+	x.record.Error = err.Error()
+	return fmt.Errorf("http: %s %s: %w", x.record.Method, x.record.URL, err)
+}
+
+func (x *exchange) Read(p []byte) (int, error) {
+	n, err := x.body.Read(p)
+	if x.record.Received += n; err != nil && err != io.EOF {
+		// Not %w: an error that matches io.EOF would pass for the end of the body.
+		err = x.fail(fmt.Errorf("the response broke off after %d bytes: %v", x.record.Received, err))
+	}
+	return n, err
+}
+
+func (x *exchange) Close() error {
+	x.record.Sent, x.record.Took = int(x.sent.Load()), time.Since(x.started)
+	x.scope.calls = append(x.scope.calls, x.record)
+	if x.waiting {
+		x.scope.Waiting(false)
+	}
+	return x.body.Close()
 }
 
 // Secret implements wake.Outbound.

@@ -1,0 +1,161 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// This file has the HTTP requests whose bodies need not fit in memory. The node reads the request
+// body from a file that the worker has open, so it can send it again after a redirect. The worker
+// pulls the response body one frame at a time. An invocation has at most one stream.
+
+// streamer is the optional Host interface for such requests; see package wake.
+type streamer interface {
+	StreamHTTP(ctx context.Context, r wake.Request, file io.ReaderAt, size int64) (wake.Response, io.ReadCloser, error)
+}
+
+// StreamHTTP implements streamer. Other requests wait until the stream is closed.
+func (h *client) StreamHTTP(
+	_ context.Context, r wake.Request, file io.ReaderAt, size int64,
+) (res wake.Response, body io.ReadCloser, err error) {
+	var id uint64 // 0: no file
+	if f, ok := file.(*clientFile); ok {
+		id = f.id
+	}
+	h.http.Lock()
+	if err = h.sendBody(&r); err == nil {
+		lost := h.call(opOpenStream, func(c *conn) { c.putRequest(&r); c.putUint(id); c.putInt(size) }, func(d *decoder) {
+			if err = d.error(); err == nil {
+				res = d.head()
+			}
+		})
+		err = errors.Join(lost, err)
+	}
+	if err != nil {
+		h.http.Unlock()
+		return res, nil, err
+	}
+	return res, clientStream{h}, nil
+}
+
+// clientStream is the body of a response that the node holds open.
+type clientStream struct{ h *client }
+
+func (s clientStream) Read(p []byte) (n int, err error) {
+	lost := s.h.call(opReadStream, func(c *conn) { c.putUint(uint64(min(len(p), maxData))) }, func(d *decoder) {
+		n, err = copy(p, d.bytes(maxData)), d.error()
+	})
+	if errors.Is(err, io.EOF) {
+		return n, io.EOF
+	}
+	return n, errors.Join(lost, err)
+}
+
+func (s clientStream) Close() error {
+	defer s.h.http.Unlock()
+	return s.h.call(opCloseStream, func(*conn) {}, nil)
+}
+
+func (s *server) onStream(o op, d *decoder) error {
+	switch o {
+	case opOpenStream:
+		return s.openStream(d)
+	case opReadStream:
+		return s.readStream(d)
+	}
+	s.closeStream()
+	return d.end()
+}
+
+func (s *server) openStream(d *decoder) error {
+	r, id, size := s.request(d), d.uint(), d.int()
+	if id != 0 && s.files[id].flag&wake.OpenRead == 0 || size < 0 {
+		d.fail("bad request body")
+	}
+	if err := d.end(); err != nil {
+		return err
+	}
+	var file io.ReaderAt
+	if id != 0 {
+		// The file is charged first, so that no request is sent that cannot be completed.
+		n := int(min(size, math.MaxInt/2))
+		if err := s.countRead(n); err != nil {
+			s.read -= int64(n)
+			return err
+		}
+		if err := s.countWrite(n); err != nil {
+			return err
+		}
+		file = sharedFile{s, id}
+	}
+	var res wake.Response
+	err := fmt.Errorf("http: %w", wake.ErrNotSupported)
+	if h, ok := s.host.(streamer); ok {
+		res, s.stream, err = h.StreamHTTP(s.ctx, r, file, size)
+	}
+	if !s.putHead(&res, err) {
+		s.closeStream()
+	}
+	return s.checkWall()
+}
+
+// readStream fills the worker's buffer, so that a slow server costs no more operations than a fast
+// one.
+func (s *server) readStream(d *decoder) error {
+	want := d.uint()
+	if s.stream == nil || want > maxData {
+		d.fail("bad read of a stream")
+	}
+	if err := d.end(); err != nil {
+		return err
+	}
+	err := s.putRead(filling{s.stream}, 0, int(want))
+	if _, over := errors.AsType[*budgetError](err); over {
+		return err
+	}
+	s.c.putError(err)
+	return s.checkWall()
+}
+
+func (s *server) closeStream() {
+	if s.stream != nil {
+		s.stream.Close() // nothing depends on the unread rest
+		s.stream = nil
+	}
+}
+
+// filling reads a stream until the buffer is full, whatever the offset. Unlike io.ReadFull, it
+// keeps the end of a stream distinct from a stream that was cut off.
+type filling struct{ io.Reader }
+
+func (f filling) ReadAt(p []byte, _ int64) (n int, err error) {
+	for n < len(p) && err == nil {
+		var got int
+		got, err = f.Read(p[n:])
+		n += got
+	}
+	return n, err
+}
+
+// sharedFile is an open file of the worker, for use by another goroutine. It fails once the file is
+// closed.
+type sharedFile struct {
+	s  *server
+	id uint64
+}
+
+func (f sharedFile) ReadAt(p []byte, off int64) (int, error) {
+	f.s.hostMu.Lock()
+	defer f.s.hostMu.Unlock()
+	file, ok := f.s.files[f.id]
+	if !ok {
+		return 0, fs.ErrClosed
+	}
+	return file.ReadAt(p, off)
+}
