@@ -1,5 +1,6 @@
-// Mirrors the files below /mirror to an S3 bucket as they arrive, are removed or are renamed. Files
-// larger than 16 MiB are skipped.
+// Mirrors the files below /mirror to an S3 bucket as they arrive, are removed or are renamed. A file
+// that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
+// becomes a dead letter.
 //
 // To use it, put your bucket and region into the allow directive and the constants, and set the
 // secrets s3-key-id and s3-key.
@@ -7,7 +8,7 @@
 //wake:on arrive,remove,rename,folder /mirror/** !temporary
 //wake:allow http https://my-bucket.s3.eu-central-1.amazonaws.com/
 //wake:secret s3-key-id s3-key
-//wake:budget wall=300s memory=256MiB
+//wake:budget cpu=5m wall=2h read=11GiB write=6GiB
 //wake:attempts 10
 package mirror
 
@@ -30,6 +31,8 @@ const (
 	root   = "/mirror/"
 	bucket = "my-bucket.s3.eu-central-1.amazonaws.com"
 	region = "eu-central-1"
+
+	maxSize = 5 << 30 // of one PUT; the budget allows for reading that twice and sending it once
 )
 
 // Handle updates the bucket to match the current state of the event's file.
@@ -47,23 +50,27 @@ func sync(c *wake.Context, name string) error {
 	switch {
 	case !strings.HasPrefix(name, root), err == nil && !info.Mode().IsRegular():
 		return nil
-	case !utf8.ValidString(name), err == nil && info.Size() > wake.MaxBody:
-		// a retry would not help
-		c.Logf("%q is not mirrored: its name is not UTF-8, or it is too large", name)
-		return nil
+	case errors.Is(err, fs.ErrNotExist) && !utf8.ValidString(name):
+		return nil // it cannot be in the bucket
 	case errors.Is(err, fs.ErrNotExist):
-		return send(c, "DELETE", name, nil)
+		return send(c, wake.Request{Method: "DELETE"}, name, fmt.Sprintf("%x", sha256.Sum256(nil)))
 	case err != nil:
 		return err
+	case !utf8.ValidString(name):
+		return wake.Permanent(fmt.Errorf("%q is not mirrored: S3 requires names in UTF-8; rename it", name))
+	case info.Size() > maxSize:
+		return wake.Permanent(fmt.Errorf("%q is not mirrored: it has more than 5 GiB; split it", name))
 	}
-	body, err := c.ReadFile(name)
+	sum, err := c.SHA256(name)
 	if err != nil {
 		return err
 	}
-	return send(c, "PUT", name, body)
+	return send(c, wake.Request{Method: "PUT", BodyFile: name}, name, sum)
 }
 
-func send(c *wake.Context, method, name string, body []byte) error {
+// send signs and sends a request for the object of a file. sum is the SHA-256 digest of its body,
+// which S3 verifies.
+func send(c *wake.Context, r wake.Request, name, sum string) error {
 	id, err := c.Secret("s3-key-id")
 	if err != nil {
 		return err
@@ -73,20 +80,19 @@ func send(c *wake.Context, method, name string, body []byte) error {
 		return err
 	}
 	path := escape("/" + strings.TrimPrefix(name, root))
-	header := map[string]string{}
-	sign(header, method, bucket, path, body, c.Now(), region, id, key)
-	res, err := c.HTTP(wake.Request{Method: method, URL: "https://" + bucket + path, Header: header, Body: body})
+	r.URL, r.Header = "https://"+bucket+path, map[string]string{}
+	sign(r.Header, r.Method, bucket, path, sum, c.Now(), region, id, key)
+	res, err := c.HTTP(r)
 	if err == nil && res.Status/100 != 2 {
-		err = fmt.Errorf("%s %s: status %d: %.500s", method, name, res.Status, res.Body)
+		err = fmt.Errorf("%s %s: status %d: %.500s", r.Method, name, res.Status, res.Body)
 	}
 	return err
 }
 
 // sign adds the headers of an AWS Signature Version 4, which covers those already in header.
-func sign(header map[string]string, method, host, path string, body []byte, at time.Time, region, id, key string) {
+func sign(header map[string]string, method, host, path, sum string, at time.Time, region, id, key string) {
 	now := at.UTC().Format("20060102T150405Z")
-	sum := sha256.Sum256(body)
-	header["x-amz-date"], header["x-amz-content-sha256"] = now, hex.EncodeToString(sum[:])
+	header["x-amz-date"], header["x-amz-content-sha256"] = now, sum
 	lines := []string{"host:" + host}
 	for name, value := range header {
 		lines = append(lines, strings.ToLower(name)+":"+strings.TrimSpace(value))

@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -26,7 +27,8 @@ const (
 // TestVector checks the signature against the "PUT Object" example in the S3 documentation.
 func TestVector(t *testing.T) {
 	header := map[string]string{"Date": "Fri, 24 May 2013 00:00:00 GMT", "x-amz-storage-class": "REDUCED_REDUNDANCY"}
-	sign(header, "PUT", "examplebucket.s3.amazonaws.com", escape("/test$file.text"), []byte("Welcome to Amazon S3."),
+	sign(header, "PUT", "examplebucket.s3.amazonaws.com", escape("/test$file.text"),
+		fmt.Sprintf("%x", sha256.Sum256([]byte("Welcome to Amazon S3."))),
 		time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC), "us-east-1", testID, testKey)
 	const want = "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request," +
 		"SignedHeaders=date;host;x-amz-content-sha256;x-amz-date;x-amz-storage-class," +
@@ -184,18 +186,22 @@ func TestHandle(t *testing.T) {
 	}
 }
 
-// TestNotMirrored checks that files which cannot be uploaded are logged and not retried.
+func TestLargeFile(t *testing.T) {
+	large := strings.Repeat("x", wake.MaxBody+1)
+	w, s := worldOf(t, map[string]string{"/mirror/large": large})
+	if err := Handle(w.Context, w.Arrive("/mirror/large")); err != nil || s.objects["/large"] != large {
+		t.Errorf("the object has %d bytes: %v", len(s.objects["/large"]), err)
+	}
+}
+
+// TestNotMirrored checks that a file which cannot be uploaded is neither called done nor retried.
 func TestNotMirrored(t *testing.T) {
-	w, s := worldOf(t, map[string]string{"/mirror/\xff": "x", "/mirror/large": strings.Repeat("x", wake.MaxBody+1)})
-	for name := range w.Files() {
-		if err := Handle(w.Context, w.Arrive(name)); err != nil {
-			t.Error(err)
-		}
+	w, s := worldOf(t, map[string]string{"/mirror/\xff": "x"})
+	err := Handle(w.Context, w.Arrive("/mirror/\xff"))
+	if _, ok := errors.AsType[*wake.PermanentError](err); !ok || len(s.objects) != 0 {
+		t.Errorf("%d objects, %v", len(s.objects), err)
 	}
 	if err := Handle(w.Context, w.Event(wake.Remove, "/mirror/gone\xff")); err != nil {
 		t.Error(err)
-	}
-	if len(s.objects) != 0 || len(w.Logs()) != 3 {
-		t.Errorf("%d objects, %q", len(s.objects), w.Logs())
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -50,8 +51,14 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	if res.Status/100 != 2 {
-		return fmt.Errorf("%s: status %d", hook, res.Status) // the event will be retried
+	if res.Status/100 == 2 {
+		return nil
 	}
-	return nil
+	err = fmt.Errorf("%s: status %d", hook, res.Status)
+	// A busy service says when to come back. For a day, that uses up no attempt.
+	seconds, bad := strconv.Atoi(res.Header["Retry-After"])
+	if bad == nil && c.Now().Sub(e.Time) < 24*time.Hour {
+		return wake.RetryAfter(time.Duration(min(max(seconds, 1), 3600))*time.Second, err)
+	}
+	return err // the event will be retried
 }
