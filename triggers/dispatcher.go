@@ -3,8 +3,7 @@ package triggers
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,7 +32,9 @@ type Options struct {
 	Output  *Log
 	Clock   func() int64 // ns since the Unix epoch
 	Log     *slog.Logger // nil: discard
-	Workers int          // concurrent calls on this node; default: twice the CPUs, at least 4
+	// Workers is the number of slots for calls on this node. The default is twice the CPUs, at
+	// least 4. The Pool should allow MaxCalls(Workers) invocations.
+	Workers int
 	// Idle returns the fraction of the node's CPU, 0 to 1, that is unused. It drives //wake:idle.
 	// One goroutine calls it, at most a few times a second. nil: always 1.
 	Idle func() float64
@@ -54,9 +55,7 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	if o.Workers == 0 {
-		o.Workers = max(4, 2*runtime.NumCPU())
-	}
+	o.Workers = workersOrDefault(o.Workers)
 	if o.Idle == nil {
 		o.Idle = func() float64 { return 1 }
 	}
@@ -81,6 +80,7 @@ type Dispatcher struct {
 	startedWall int64     // Options.Clock at that time
 
 	broken   sync.Map // versions that do not compile
+	parsed   sync.Map // needs of the latest version seen, by trigger
 	executed atomic.Uint64
 
 	poke      chan struct{}              // wakes the timer loop; capacity 1
@@ -97,15 +97,20 @@ type Dispatcher struct {
 	refilling bool            // a runner is refilling a window
 	// counts calls of Forget, which invalidate reads in flight
 	forgets    int
-	fetched    int                          // invocations read from the metadata, including repeats
-	active     int                          // number of calls
-	exclusive  int                          // active calls that block new ones; see setExclusive
-	underway   map[fs.InvocationID]Underway // invocations of the active calls
-	idle       bool                         // the node is idle
-	cpuIdle    float64                      // last result of Options.Idle
-	nextRuns   map[string]int64             // next time of each schedule, by Options.Clock
-	nextDue    int64                        // the earliest of those; 0 if there is none
-	nextWakeup int64                        // when the timer loop wakes next, by now
+	fetched    int                             // invocations read from the metadata, including repeats
+	atHand     int                             // runners without a call
+	calls      []*activeCall                   // in the order of their start
+	underway   map[fs.InvocationID]*activeCall // by each of their invocations
+	exclusive  int                             // active calls that block new ones; see setExclusive
+	networked  int                             // calls on this node that wait for the network
+	spareTimer bool                            // a timer will wake a runner when a spare slot opens
+	needs      map[string]needs                // of the triggers that run programs
+	runnable   []string                        // last result of Options.Runnable
+	idle       bool                            // the node is idle
+	cpuIdle    float64                         // last result of Options.Idle
+	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
+	nextDue    int64                           // the earliest of those; 0 if there is none
+	nextWakeup int64                           // when the timer loop wakes next, by now
 	triggers   map[string]fs.Trigger
 	held       map[string]bool // triggers paused by the deployer
 	closed     bool
@@ -132,9 +137,10 @@ func NewDispatcher(o Options) *Dispatcher {
 		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
 		started: started, startedWall: wall,
 		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
-		underway: make(map[fs.InvocationID]Underway), schedules: make(map[string]script.Schedule),
+		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
 	d.cond = sync.NewCond(&d.mu)
+	d.local.waiting = d.noteWaiting
 	return d
 }
 
@@ -167,23 +173,34 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		d.mu.Unlock()
 	})
 	defer stop()
-	for range d.o.Workers + 1 { // one extra to fetch new invocations
-		d.runners.Go(func() { d.work(ctx) })
-	}
+	d.mu.Lock()
+	d.addRunnersLocked(ctx)
+	d.mu.Unlock()
 	d.timerLoop(ctx)
 	d.runners.Wait()
 	return nil
 }
 
+// minAtHand is how many runners are kept without a call: one fetches new invocations, and one waits
+// for a slot or for an invocation to become due.
+const minAtHand = 2
+
+// addRunnersLocked starts runners until enough are at hand.
+func (d *Dispatcher) addRunnersLocked(ctx context.Context) {
+	for ; d.atHand < minAtHand; d.atHand++ {
+		d.runners.Go(func() { d.work(ctx) })
+	}
+}
+
 // work is a runner: it executes calls until next returns nil.
 func (d *Dispatcher) work(ctx context.Context) {
 	for {
-		call := d.next(ctx)
-		if call == nil {
+		c := d.next(ctx)
+		if c == nil {
 			return
 		}
-		again, used := d.run(ctx, call)
-		d.done(call, again, used)
+		again, used := d.run(c)
+		d.done(c, again, used)
 	}
 }
 
@@ -213,10 +230,6 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 		quiet := d.policy.Update(left)
 		d.mu.Lock()
 		d.idle, d.cpuIdle = quiet, left
-		if d.peers.any.Load() && !d.peers.extraRunner {
-			d.peers.extraRunner = true
-			d.runners.Go(func() { d.work(ctx) })
-		}
 		d.q.Promote(d.now())
 		d.cond.Broadcast()
 		d.mu.Unlock()
@@ -241,9 +254,8 @@ func (d *Dispatcher) untilNext() time.Duration {
 	if d.nextDue != 0 {
 		wait = min(wait, time.Duration(d.nextDue-d.o.Clock()))
 	}
-	wait = max(wait, time.Millisecond)
-	d.nextWakeup = now + int64(wait)
-	return wait
+	d.nextWakeup = now + int64(wait) // before rounding, or pokeLocked would end the sleep at once
+	return max(wait, time.Millisecond)
 }
 
 // pokeLocked wakes the timer loop if something is due before its next wakeup.
@@ -294,11 +306,17 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	needs := d.needsOf(ctx, list)
+	var runnable []string
+	if len(needs) > 0 {
+		runnable = d.o.Runnable()
+	}
 	m := make(map[string]fs.Trigger, len(list))
 	rules := make(map[string]sched.Rule, len(list))
 	for i := range list {
 		m[list[i].Name] = list[i]
 		r := ruleOf(&list[i])
+		_, r.Programs = needs[list[i].Name]
 		if _, ok := d.broken.Load(list[i].Name + "@" + list[i].Version); ok {
 			r.Concurrency = 0
 		}
@@ -321,7 +339,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 			d.q.Rewind(name) // requeued dead letters keep their old IDs
 		}
 	}
-	d.triggers = m
+	d.triggers, d.needs, d.runnable = m, needs, runnable
 	d.cond.Broadcast()
 	if d.nextDue == 0 {
 		d.wakeTimerLoop() // a schedule may have been added
@@ -365,27 +383,23 @@ func ruleOf(t *fs.Trigger) sched.Rule {
 	return r
 }
 
-// reserveSlotFrom is the number of workers from which one slot is reserved for fast functions. With
-// fewer, none can be spared.
-const reserveSlotFrom = 4
-
 // fetchLimit is how many invocations are fetched at once.
 const fetchLimit = 512
 
-// next returns the invocations of the next call, or nil if the dispatcher has stopped or has a
-// surplus runner. The runner that fetches new invocations also executes the first of them, so a
-// single event involves no handoff between goroutines. One runner is always fetching, however long
-// the backlog, so new events are seen.
-func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
+// next returns the next call, or nil if the dispatcher has stopped or has a surplus runner. The
+// runner that fetches new invocations also executes the first of them, so a single event involves
+// no handoff between goroutines. One runner is always fetching, however long the backlog, so new
+// events are seen.
+func (d *Dispatcher) next(ctx context.Context) *activeCall {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for !d.closed {
-		if d.peers.dismissLocked() {
+		if d.atHand > d.o.Workers+minAtHand {
+			d.atHand--
 			d.cond.Signal() // pass the wakeup on
 			return nil
 		}
-		if full := d.active-d.peers.remote >= d.o.Workers; d.exclusive == 0 &&
-			(!full || d.peers.roomLocked(d.active-d.peers.remote-d.o.Workers)) {
+		if free := d.capacityLocked(); d.exclusive == 0 && (!free.Full || free.Spare) {
 			if trigger, after, ok := d.q.NextRefill(); ok && !d.refilling {
 				d.refillLocked(ctx, trigger, after)
 				continue
@@ -394,15 +408,11 @@ func (d *Dispatcher) next(ctx context.Context) []fs.Invocation {
 				d.unfoldLocked(ctx, inv)
 				continue
 			}
-			last := d.o.Workers >= reserveSlotFrom && d.active-d.peers.remote == d.o.Workers-1 && !d.peers.roomLocked(0)
-			free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: full, LastSlot: last}
 			if call := d.q.Pick(d.now(), free); call != nil {
-				d.active++
-				for i := range call {
-					d.underway[call[i].ID] = Underway{Since: d.o.Clock(), Node: d.o.Name}
-				}
+				d.atHand--
+				d.addRunnersLocked(ctx)
 				d.cond.Signal() // there may be more work, and no runner may be fetching
-				return call
+				return d.startLocked(ctx, call, free)
 			}
 			d.pokeLocked()
 		}
@@ -509,15 +519,52 @@ func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 	d.cond.Signal()
 }
 
+// An activeCall is a call from its pick to its end, including its repetitions.
+type activeCall struct {
+	invocations []fs.Invocation // as picked
+	ctx         context.Context
+	cancel      context.CancelCauseFunc
+	ended       chan struct{} // closed by done
+	spare       bool          // it runs on this node, in a spare slot
+	programs    bool          // it needs a node that has its programs
+	resumed     bool          // it was postponed before
+
+	// Dispatcher.mu guards the rest.
+	since     int64  // start on its present node, by now
+	peer      *peer  // where it runs; nil for this node
+	unplaced  bool   // it needs programs, and has no node at the moment
+	networked bool   // it waits for the network
+	output    string // the last line that another node has reported
+}
+
+// startLocked registers a call that was picked with the given capacity.
+func (d *Dispatcher) startLocked(ctx context.Context, call []fs.Invocation, free sched.Capacity) *activeCall {
+	c := &activeCall{invocations: call, ended: make(chan struct{}), since: d.now()}
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	_, c.resumed = d.q.Postponed(call[0].ID)
+	_, c.programs = d.needs[call[0].Trigger]
+	c.unplaced = c.programs && d.peers.any.Load()
+	c.spare = free.Spare && !c.programs && (free.Full || d.q.StaysLocal(call[0].Trigger, c.since))
+	d.calls = append(d.calls, c)
+	for i := range call {
+		d.underway[call[i].ID] = c
+	}
+	return c
+}
+
 // done finishes a call. The invocations in again are retried.
-func (d *Dispatcher) done(call, again []fs.Invocation, used sched.Usage) {
+func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage) {
+	c.cancel(nil)
+	defer close(c.ended)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.active--
-	for i := range call {
-		delete(d.underway, call[i].ID)
+	d.atHand++
+	d.setNetworkedLocked(c, false)
+	d.calls = slices.DeleteFunc(d.calls, func(x *activeCall) bool { return x == c })
+	for i := range c.invocations {
+		delete(d.underway, c.invocations[i].ID)
 	}
-	d.q.Finish(call, again, used, d.now())
+	d.q.Finish(c.invocations, again, used, d.now())
 	if again != nil {
 		d.cond.Broadcast()
 	}
@@ -527,13 +574,40 @@ func (d *Dispatcher) done(call, again []fs.Invocation, used sched.Usage) {
 type Underway struct {
 	Since int64  // start of its call, ns
 	Node  string // where it runs
+	// Output is the last complete line that the call has logged or printed, without secrets. It may
+	// have control characters. That of a call on another node is up to a second old.
+	Output string
 }
 
 // Underway returns the events that are being handled, by invocation ID.
 func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
+	lines := make(map[*activeCall]string)
+	here := d.local.progress()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return maps.Clone(d.underway)
+	for _, p := range here {
+		lines[d.underway[p.ID]] = p.Output
+	}
+	m, offset := make(map[fs.InvocationID]Underway, len(d.underway)), d.wallOffset()
+	for id, c := range d.underway {
+		m[id] = Underway{Since: c.since + offset, Node: d.o.Name, Output: lines[c]}
+		if c.peer != nil {
+			m[id] = Underway{Since: c.since + offset, Node: c.peer.Name, Output: c.output}
+		}
+	}
+	return m
+}
+
+// Postponed returns until when an event waits because its function returned wake.RetryAfter, and
+// the reason that it gave. The time is zero if the event does not wait for that.
+func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p, ok := d.q.Postponed(id)
+	if !ok || p.Until <= d.now() {
+		return time.Time{}, ""
+	}
+	return time.Unix(0, p.Until+d.wallOffset()), p.Reason
 }
 
 // Released notifies the dispatcher that the last writer has closed a file. It blocks only on the
@@ -583,7 +657,7 @@ func (d *Dispatcher) Load() (running, queued int, executed uint64) {
 	return d.runningHereLocked(), d.q.Len(), d.executed.Load()
 }
 
-func (d *Dispatcher) runningHereLocked() int { return d.active - d.peers.remote - d.peers.waiting }
+func (d *Dispatcher) runningHereLocked() int { return len(d.calls) - d.peers.remote - d.peers.waiting }
 
 // Running returns the number of running calls, by node ID.
 func (d *Dispatcher) Running() map[string]int {

@@ -9,6 +9,8 @@
 //
 // A cluster has one Dispatcher, on the leader, and a Runner on every node. remote.go is the
 // leader's side of a call on another node, and remoteserve.go the protocol and the other side.
+// places.go counts the nodes' slots and matches programs to nodes. longcall.go looks after calls
+// while they run: their last line of output, early checks for conflicts, and cancellation.
 //
 // Package internal/sched decides which call runs next and where: fair share, ordering, rate limits
 // and batching. Package internal/egress controls HTTP requests and secrets. Debouncing is done by

@@ -29,7 +29,7 @@ type Entry struct {
 	// the paths of a batch, in the order of Batch; Path is the first
 	Paths []string `json:"paths,omitempty"`
 	Chain []string `json:"chain,omitempty"`
-	// done, failed, dead, dropped, deployed, refused, removed
+	// done, failed, postponed, dead, dropped, deployed, refused, removed
 	Result string        `json:"result"`
 	Error  string        `json:"error,omitempty"`
 	Output string        `json:"output,omitempty"` // what the function printed and logged
@@ -57,6 +57,8 @@ type Entry struct {
 	// owner is the owner of the function or script, who may read the entry in the file system. It
 	// is nil if the entry contains nothing private.
 	owner *fs.Cred
+	// resumed says that the call was postponed before, so Latency is not the time to wake.
+	resumed bool
 }
 
 // A Log keeps all entries as JSON lines in a file that is rotated by size, and the newest in

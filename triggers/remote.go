@@ -34,25 +34,24 @@ type Peer struct {
 // peer is the dispatcher's state for a Peer.
 type peer struct {
 	Peer
-	offer    offer
-	accepts  bool // it has confirmed that it accepts calls
-	probing  bool // a probe is in flight
-	probeAt  int64
-	failures int // consecutive calls that it could not run
-	running  int // calls from this dispatcher
-	policy   sched.IdlePolicy
-	idle     bool
-	unfit    map[string]bool // function versions that it cannot run
+	offer     offer
+	accepts   bool // it has confirmed that it accepts calls
+	probing   bool // a probe is in flight
+	probeAt   int64
+	failures  int // consecutive calls that it could not run
+	running   int // calls from this dispatcher
+	networked int // those that wait for the network, as of the last probe
+	policy    sched.IdlePolicy
+	idle      bool
+	unfit     map[string]bool // function versions that it cannot run
 }
 
 // peerSet is the other nodes. Dispatcher.mu guards all fields except any.
 type peerSet struct {
-	any         atomic.Bool // list is not empty
-	list        []*peer
-	remote      int  // calls running on other nodes
-	waiting     int  // calls waiting for a slot on any node
-	surplus     int  // runners that should exit
-	extraRunner bool // an extra runner exists, to send calls away while all others are busy
+	any     atomic.Bool // list is not empty
+	list    []*peer
+	remote  int // calls running on other nodes
+	waiting int // calls waiting for a slot on any node
 }
 
 const (
@@ -85,9 +84,11 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 		p := list[i]
 		p.Peer = now[i]
 		p.idle = p.policy.Update(p.Idle)
-		if p.Well && !p.accepts && !p.probing && p.probeAt <= d.now() {
+		// Calls make progress, and programs are installed and removed.
+		outdated := p.accepts && (p.running > 0 || len(d.needs) > 0)
+		if !p.probing && (outdated || p.Well && !p.accepts && p.probeAt <= d.now()) {
 			p.probing = true
-			go d.probe(ctx, p, p.Ask)
+			go d.probe(ctx, p, p.Ask, p.accepts)
 		}
 	}
 	o.list = list
@@ -95,8 +96,9 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 	d.local.clustered.Store(len(list) > 0)
 }
 
-// probe asks a node whether it accepts calls.
-func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Context, []byte) ([]byte, error)) {
+// probe asks a node what it offers and how its calls are doing. accepted says whether it accepted
+// calls before; if it has failed one since, this response does not end its backoff.
+func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Context, []byte) ([]byte, error), accepted bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	b, err := ask(ctx, nil)
@@ -111,14 +113,20 @@ func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Contex
 		p.backOffLocked(err, d.now())
 		return
 	}
-	p.accepts = true
+	p.accepts = p.accepts || !accepted
 	p.setOfferLocked(a.Offer)
+	for _, news := range a.Running {
+		if c := d.underway[news.ID]; c != nil && c.peer == p {
+			c.output = news.Output
+			d.setNetworkedLocked(c, news.Networked)
+		}
+	}
 	d.cond.Broadcast()
 }
 
 // setOfferLocked records a node's capabilities.
 func (p *peer) setOfferLocked(o offer) {
-	if o != p.offer {
+	if !o.equal(&p.offer) {
 		clear(p.unfit) // it may have been upgraded
 	}
 	p.offer = o
@@ -137,8 +145,10 @@ func (p *peer) freeLocked() int {
 	if !p.accepts || !p.Well {
 		return 0
 	}
-	return max(0, p.offer.Workers-p.running)
+	return max(0, p.offer.Workers-p.usedLocked())
 }
+
+func (p *peer) usedLocked() int { return slotsUsed(p.running, p.networked, p.offer.Workers) }
 
 // roomLocked reports whether the other nodes have a free slot after taking waiting more calls.
 func (o *peerSet) roomLocked(waiting int) bool {
@@ -153,22 +163,22 @@ func (o *peerSet) anyIdleLocked() bool {
 	return slices.ContainsFunc(o.list, func(p *peer) bool { return p.idle && p.freeLocked() > 0 })
 }
 
-// dismissLocked reports whether the calling runner is surplus and must exit.
-func (o *peerSet) dismissLocked() bool {
-	if o.surplus == 0 {
-		return false
-	}
-	o.surplus--
-	return true
-}
-
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(
-	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
-) error {
+func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
+	ctx, n := c.ctx, needsOfSpec(t.Version, prog.Spec)
+	here := len(n.programs) == 0 || n.metBy(d.o.Runnable())
+	if !d.peers.any.Load() {
+		if !here {
+			return errNoNode
+		}
+		return d.local.attempt(ctx, t, prog, call, e, true)
+	}
 	for {
-		p, node := d.place(ctx, t, prog, call)
+		p, node, err := d.place(c, t, &n, here, call)
+		if err != nil {
+			return err
+		}
 		if p == nil {
 			var r reads
 			e.Node, e.NodeID = d.o.Name, d.o.ID
@@ -177,8 +187,11 @@ func (d *Dispatcher) attempt(
 			return err
 		}
 		e.Node, e.NodeID = node.Name, node.ID
+		began := time.Now()
 		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.impl().Policy())
-		d.release(p, t, call, a, err)
+		if output := d.release(c, t, call, a, err); a == nil && ctx.Err() != nil {
+			e.Wall, e.Output = time.Since(began), output // all that is known of a canceled call
+		}
 		var failover *failoverError
 		if !errors.As(err, &failover) || ctx.Err() != nil {
 			return err
@@ -186,7 +199,7 @@ func (d *Dispatcher) attempt(
 		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
 			"node", node.Name, "id", node.ID, "err", err)
 		e.TakenOver++
-		if len(d.stillWaiting(ctx, call)) == 0 {
+		if len(stillWaiting(ctx, d.o.Meta, call)) == 0 && ctx.Err() == nil {
 			d.mu.Lock()
 			d.q.MarkEnded(call, d.now())
 			d.mu.Unlock()
@@ -196,9 +209,15 @@ func (d *Dispatcher) attempt(
 	}
 }
 
-// place chooses the node for a call, waiting until one has a free slot. It returns nil for this
-// node. Otherwise it also returns a copy of the Peer, and the caller must call release.
-func (d *Dispatcher) place(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation) (*peer, Peer) {
+// place chooses the node for a call. here says whether this node has its programs. It returns nil
+// for this node. Otherwise it also returns a copy of the Peer, and the caller must call release.
+//
+// It waits until a node has a free slot, unless the call needs programs: that wait could be long,
+// so it returns errNoNode.
+func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *needs, here bool, call []fs.Invocation) (*peer, Peer, error) {
+	if c.spare && here {
+		return nil, Peer{}, nil
+	}
 	bytes := bytesOf(call)
 	if t.Budget.Read > 0 {
 		bytes = min(bytes, t.Budget.Read)
@@ -208,65 +227,79 @@ func (d *Dispatcher) place(ctx context.Context, t *fs.Trigger, prog *script.Prog
 	d.mu.Unlock()
 	var near map[string]int64
 	if d.o.Near != nil && w.LocalityMatters() {
-		near = d.o.Near(ctx, call)
+		near = d.o.Near(c.ctx, call)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for {
-		p, ok := d.chooseLocked(&w, t, prog, near)
-		if ok && p != nil {
+	for c.ctx.Err() == nil {
+		p, ok := d.chooseLocked(c, &w, n, here, near)
+		if ok && (p != nil || c.unplaced) {
+			c.unplaced = false
+			d.cond.Signal() // it no longer counts against the slots of other nodes
+		}
+		switch {
+		case ok && p != nil:
 			p.running++
 			d.peers.remote++
-			for i := range call {
-				d.underway[call[i].ID] = Underway{Since: d.o.Clock(), Node: p.Name}
-			}
-			d.runners.Go(func() { d.work(ctx) }) // replaces this runner, which will only wait
-			d.cond.Signal()
-			return p, p.Peer
+			c.peer, c.since = p, d.now()
+			return p, p.Peer, nil
+		case ok:
+			return nil, Peer{}, nil
+		case len(n.programs) > 0:
+			return nil, Peer{}, errNoNode
 		}
-		if ok || ctx.Err() != nil {
-			return nil, Peer{}
-		}
+		d.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))
 		d.peers.waiting++
 		d.mu.Unlock()
-		_ = fs.Sleep(ctx, placeRetry)
+		_ = fs.Sleep(c.ctx, placeRetry)
 		d.mu.Lock()
 		d.peers.waiting--
 	}
+	return nil, Peer{}, c.ctx.Err()
 }
 
-// chooseLocked returns the best node for a call, nil for this one. It returns false if no node has
-// a free slot.
-func (d *Dispatcher) chooseLocked(w *sched.Job, t *fs.Trigger, prog *script.Program, near map[string]int64) (*peer, bool) {
-	o := &d.peers
-	here := d.runningHereLocked() - 1 // excluding this call
+// chooseLocked returns the best node for a call, nil for this one. It returns false if no suitable
+// node has a free slot.
+func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *needs, here bool, near map[string]int64) (*peer, bool) {
+	used := d.usedLocked() - d.peers.waiting
+	for _, x := range d.calls {
+		if x == c || x.unplaced {
+			used--
+		}
+	}
 	peers, nodes := []*peer{nil}, []sched.Node{{
-		Slots: d.o.Workers - here, Running: here, CPUs: runtime.NumCPU(), Idle: d.cpuIdle, Quiet: d.idle, Near: near[d.o.ID],
+		Running: used, CPUs: runtime.NumCPU(), Idle: d.cpuIdle, Quiet: d.idle, Near: near[d.o.ID],
 	}}
-	for _, p := range o.list {
-		if p.unfit[t.Version] || len(prog.Spec.HTTP) > 0 && p.offer.HTTP != d.o.HTTP.impl().Policy() {
+	if here {
+		nodes[0].Slots = d.o.Workers - used
+	}
+	for _, p := range d.peers.list {
+		if !d.suitsLocked(p, n) {
 			continue
 		}
 		peers = append(peers, p)
 		nodes = append(nodes, sched.Node{
-			Slots: p.freeLocked(), Running: p.running, CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.idle, Near: near[p.ID],
+			Slots: p.freeLocked(), Running: p.usedLocked(), CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.idle, Near: near[p.ID],
 		})
 	}
 	i := w.Choose(nodes)
 	if i < 0 {
-		d.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))
 		return nil, false
 	}
 	return peers[i], true
 }
 
-// release frees the slot that place took, and updates the node's state from the outcome.
-func (d *Dispatcher) release(p *peer, t *fs.Trigger, call []fs.Invocation, a *response, err error) {
+// release frees the slot that place took, and updates the node's state from the outcome. It returns
+// the call's last line of output.
+func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation, a *response, err error) (output string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.setNetworkedLocked(c, false)
+	p := c.peer
+	// A repetition will need the slot again.
+	output, c.peer, c.output, c.unplaced = c.output, nil, "", c.programs
 	p.running--
 	d.peers.remote--
-	d.peers.surplus++
 	if a != nil {
 		p.setOfferLocked(a.Offer)
 	}
@@ -275,6 +308,7 @@ func (d *Dispatcher) release(p *peer, t *fs.Trigger, call []fs.Invocation, a *re
 	}
 	var failover *failoverError
 	switch {
+	case c.ctx.Err() != nil: // says nothing about the node
 	case !errors.As(err, &failover):
 		p.failures = 0
 	case failover.unfit:
@@ -285,6 +319,26 @@ func (d *Dispatcher) release(p *peer, t *fs.Trigger, call []fs.Invocation, a *re
 		}
 		p.backOffLocked(failover.err, d.now())
 	}
+	return output
+}
+
+// previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
+// this node, it takes no slot.
+func (d *Dispatcher) previewElsewhere(
+	ctx context.Context, t *fs.Trigger, n *needs, here []string, call []fs.Invocation, e *Entry,
+) error {
+	d.mu.Lock()
+	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })
+	if i < 0 {
+		defer d.mu.Unlock()
+		return fs.Errorf("dry run", fs.KindUnsupported, t.Name, "%s", d.unrunnableLocked(n, here))
+	}
+	node := d.peers.list[i].Peer
+	d.mu.Unlock()
+	e.Node, e.NodeID = node.Name, node.ID
+	q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, preview: true}
+	_, err := node.send(ctx, &q, e)
+	return err
 }
 
 // failoverError reports that another node must run the call.
@@ -300,9 +354,13 @@ func (e *failoverError) Unwrap() error { return e.err }
 func (p *Peer) attempt(
 	ctx context.Context, t *fs.Trigger, call []fs.Invocation, e *Entry, policy string,
 ) (*response, error) {
+	return p.send(ctx, &task{trigger: *t, started: e.Time.UnixNano(), policy: policy, call: call}, e)
+}
+
+// send sends a task to the node, and records its results in e.
+func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
 	e.note(&worker.Outcome{}) // clear the previous attempt
 	e.Effects = nil
-	q := task{trigger: *t, started: e.Time.UnixNano(), policy: policy, call: call}
 	b, err := p.Ask(ctx, q.append(nil))
 	a := new(response)
 	if err == nil {

@@ -4,7 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -22,6 +26,8 @@ type task struct {
 	started int64  // ns, by the leader's clock
 	policy  string // the leader's HTTP allowlist
 	call    []fs.Invocation
+	// preview discards the changes. Only nodes that offer programs know it, and only they get it.
+	preview bool
 }
 
 func (q *task) append(b []byte) []byte {
@@ -31,6 +37,9 @@ func (q *task) append(b []byte) []byte {
 	b = fs.AppendUint(b, uint(len(q.call)))
 	for i := range q.call {
 		b = q.call[i].Append(b)
+	}
+	if q.preview {
+		b = fs.AppendUint(b, uint(1))
 	}
 	return b
 }
@@ -44,6 +53,7 @@ func (q *task) decode(b []byte) error {
 		inv.Decode(&d)
 		q.call = append(q.call, inv)
 	}
+	q.preview = len(d.B) > 0 && d.Uint() == 1
 	if d.Err == nil && len(q.call) == 0 {
 		return errors.New("a call without events")
 	}
@@ -56,6 +66,13 @@ type offer struct {
 	CPUs    int    `json:"cpus"`
 	HTTP    string `json:"http,omitempty"` // its HTTP allowlist
 	Started int64  `json:"started"`        // ns; a change may mean an upgrade
+	// Programs lists what functions can run there, sorted.
+	Programs []string `json:"programs,omitempty"`
+}
+
+func (o *offer) equal(x *offer) bool {
+	return o.Workers == x.Workers && o.CPUs == x.CPUs && o.HTTP == x.HTTP && o.Started == x.Started &&
+		slices.Equal(o.Programs, x.Programs)
 }
 
 // outcome is how an attempt ended.
@@ -69,13 +86,19 @@ const (
 	wasFailover outcome = "elsewhere" // not run, or unknown: fail over
 )
 
-// response is the reply to a task. The reply to an empty request has only Offer.
+// response is the reply to a task. The reply to an empty request has only Offer and Running.
 type response struct {
 	Offer  offer   `json:"offer"`
 	Result outcome `json:"result,omitempty"`
 	Kind   fs.Kind `json:"kind,omitempty"`
 	Error  string  `json:"error,omitempty"`
 	Entry  Entry   `json:"entry"` // the attempt's usage, output and effects
+
+	// With wasFailure, the fields of the functionError:
+	Permanent  bool          `json:"permanent,omitempty"`
+	RetryAfter time.Duration `json:"retry_after_ns,omitempty"`
+
+	Running []progress `json:"running,omitempty"`
 }
 
 // err returns the error that a local attempt would have returned.
@@ -85,7 +108,7 @@ func (a *response) err() error {
 	case wasDone:
 		return nil
 	case wasFailure:
-		return &functionError{a.Error}
+		return &functionError{a.Error, a.Permanent, a.RetryAfter}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
@@ -100,8 +123,10 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	a := response{Offer: offer{
 		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
+		Programs: r.o.Runnable(),
 	}}
 	if len(req) == 0 {
+		a.Running = r.progress()
 		return json.Marshal(&a)
 	}
 	var q task
@@ -115,7 +140,9 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name,
 			"canceled: the node is stopping, or the leader no longer waits")
 	}
-	if err != nil {
+	if failed, ok := err.(*functionError); ok {
+		a.Error, a.Permanent, a.RetryAfter = failed.msg, failed.permanent, failed.retryAfter
+	} else if err != nil {
 		a.Error = err.Error()
 	}
 	return json.Marshal(&a)
@@ -136,6 +163,10 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 		a.Result = wasUnfit
 		return errors.New("its HTTP allowlist differs from the leader's")
 	}
+	if n := needsOfSpec(t.Version, prog.Spec); !n.metBy(a.Offer.Programs) {
+		// not wasUnfit: the offer tells the leader, and the program may come back
+		return fmt.Errorf("it may not run %s", strings.Join(n.missing(a.Offer.Programs), " or "))
+	}
 	if len(prog.Spec.Secrets) > 0 {
 		if err := r.o.Secrets.Reload(); err != nil {
 			return err
@@ -143,7 +174,11 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	}
 	a.Entry.Time = time.Unix(0, q.started)
 	var n reads
-	err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, true)
+	if q.preview {
+		err = r.preview(ctx, t, prog, q.call, &a.Entry)
+	} else {
+		err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, true)
+	}
 	a.Entry.noteReads(&n)
 	var failed *functionError
 	var start *worker.StartError
@@ -171,4 +206,28 @@ func (e *Entry) merge(x *Entry) {
 // noteReads adds the bytes that an attempt read from disks.
 func (e *Entry) noteReads(r *reads) {
 	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
+}
+
+// reads counts the bytes that an attempt reads from disks. Small files stored inline in the
+// metadata are not included.
+type reads struct{ near, far atomic.Int64 }
+
+type readsKey struct{}
+
+// counting returns a context whose reads are counted.
+func (r *reads) counting(ctx context.Context) context.Context {
+	return context.WithValue(ctx, readsKey{}, r)
+}
+
+// NoteRead records a read from a chunk server for the attempt that ctx belongs to, if any. near
+// says whether the disk is local.
+func NoteRead(ctx context.Context, bytes int, near bool) {
+	r, ok := ctx.Value(readsKey{}).(*reads)
+	switch {
+	case !ok:
+	case near:
+		r.near.Add(int64(bytes))
+	default:
+		r.far.Add(int64(bytes))
+	}
 }

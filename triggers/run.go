@@ -21,6 +21,8 @@ import (
 const (
 	startRetry   = time.Second // after no worker could be started
 	maxConflicts = 50          // conflicts after which the attempt counts as failed
+	// A run that takes more than longRun is expensive to repeat, so only maxLongConflicts are.
+	longRun, maxLongConflicts = 2 * time.Second, 3
 	// To prevent starvation, after every exclusiveEvery conflicts no other call starts during the
 	// next exclusiveRuns runs. The first of those can still conflict with a call that started
 	// earlier. Other functions lose at most a fifth of their time, even to one that never succeeds.
@@ -36,40 +38,43 @@ func needsExclusive(conflicts int, took time.Duration) bool {
 
 // run executes a call, repeating it after conflicts. It returns the invocations that must be
 // retried, in their updated state.
-func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.Invocation, used sched.Usage) {
+func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage) {
+	ctx, call := c.ctx, c.invocations
 	d.mu.Lock()
 	t := d.triggers[call[0].Trigger]
 	d.mu.Unlock()
 	if t.Settle > 0 {
 		// A newer event of the file may have superseded an invocation since it was fetched.
-		if call = d.stillWaiting(ctx, call); len(call) == 0 {
+		if call = stillWaiting(ctx, d.o.Meta, call); len(call) == 0 {
 			return nil, used
 		}
 	}
 	prog, err := d.local.program(ctx, &t)
 	if err != nil {
-		return d.postpone(ctx, call, &t, err), used
+		return d.awaitScript(ctx, call, &t, err), used
 	}
 	d.executed.Add(1)
 	e := entryOf(call, &t, d.o.Clock())
+	e.resumed = c.resumed
 	used.Size = bytesOf(call)
-	exclusive := false
+	exclusive, longRuns := false, 0
 	defer func() {
 		if exclusive {
 			d.setExclusive(false)
 		}
 	}()
 	for err == nil {
-		if d.peers.any.Load() {
-			err = d.attempt(ctx, &t, prog, call, &e)
-		} else {
-			err = d.local.attempt(ctx, &t, prog, call, &e, true)
-		}
-		used.CPU, used.Wall, used.Read = used.CPU+e.CPU, used.Wall+e.Wall, e.Read
-		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts {
+		if err = d.attempt(c, &t, prog, call, &e); err == errNoNode {
 			break
 		}
-		if call = d.stillWaiting(ctx, call); len(call) == 0 {
+		used.CPU, used.Wall, used.Read = used.CPU+e.CPU, used.Wall+e.Wall, e.Read
+		if e.Wall > longRun {
+			longRuns++
+		}
+		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
+			break
+		}
+		if call = stillWaiting(ctx, d.o.Meta, call); len(call) == 0 {
 			// Its trigger was removed, another node ran it, or a newer event superseded it.
 			e.Result = "dropped"
 			d.record(&e)
@@ -84,35 +89,52 @@ func (d *Dispatcher) run(ctx context.Context, call []fs.Invocation) (again []fs.
 		err = nil
 		_ = fs.Sleep(ctx, time.Duration(rand.Int64N(int64(min(e.Conflicts, 20))*int64(time.Millisecond))))
 	}
-	if ctx.Err() != nil { // shutdown: the invocations stay queued
-		return call, used
-	}
-	if err == nil {
+	return d.conclude(ctx, call, &t, err, &e), used
+}
+
+// conclude records how a call has ended, given the error of its last run. It returns the
+// invocations that must be retried.
+func (d *Dispatcher) conclude(
+	ctx context.Context, call []fs.Invocation, t *fs.Trigger, err error, e *Entry,
+) (again []fs.Invocation) {
+	switch {
+	case context.Cause(ctx) == errCanceled:
+		e.Result, e.Error = "dead", errCanceled.Error()
+		d.record(e)
+		return nil
+	case ctx.Err() != nil: // shutdown: the invocations stay queued
+		return call
+	case err == nil:
 		e.Result = "done"
-		d.record(&e)
-		return nil, used
+		d.record(e)
+		return nil
+	case err == errNoNode:
+		return d.retryLater(call)
 	}
 	// leadership was probably lost; not the function's failure
 	if failover := (*failoverError)(nil); errors.As(err, &failover) {
 		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", err)
-		return d.retryLater(call), used
+		return d.retryLater(call)
 	}
 	// the function never ran, so no attempt is used
 	if start := (*worker.StartError)(nil); errors.As(err, &start) {
 		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", err)
-		return d.retryLater(call), used
+		return d.retryLater(call)
 	}
 	if d.gone(ctx, call) {
 		e.Result, e.Error = "dropped", "the file is gone: "+err.Error()
 		if d.drop(ctx, call) {
-			d.record(&e)
-			return nil, used
+			d.record(e)
+			return nil
 		}
 	}
-	if conflict(err) && e.Conflicts >= maxConflicts {
+	if asked, ok := err.(*functionError); ok && asked.retryAfter > 0 {
+		return d.postpone(call, asked, e)
+	}
+	if conflict(err) {
 		err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w", e.Conflicts+1, err)
 	}
-	return d.failed(ctx, call, &t, err, e.report(), &e), used
+	return d.failed(ctx, call, t, err, e.report(), e)
 }
 
 // setExclusive blocks or unblocks the start of new calls, for the sake of one that keeps
@@ -138,10 +160,25 @@ func (d *Dispatcher) retryLater(call []fs.Invocation) []fs.Invocation {
 	return again
 }
 
-// postpone delays the events of a function whose live version cannot be loaded. If it does not
+// postpone delays the invocations of a call as its function has asked, without using up an attempt.
+func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Entry) []fs.Invocation {
+	p := sched.Postponement{Until: d.now() + int64(asked.retryAfter), Reason: clipTo(asked.msg, maxBatchError)}
+	d.mu.Lock()
+	d.q.Postpone(call, p)
+	d.mu.Unlock()
+	e.Result, e.Error = "postponed", asked.Error()
+	d.record(e)
+	again := slices.Clone(call)
+	for i := range again {
+		again[i].RetryAt = p.Until
+	}
+	return again
+}
+
+// awaitScript delays the events of a function whose live version cannot be loaded. If it does not
 // compile, as can happen after an upgrade, they wait for a new version, like those of a disabled
 // function.
-func (d *Dispatcher) postpone(ctx context.Context, call []fs.Invocation, t *fs.Trigger, err error) []fs.Invocation {
+func (d *Dispatcher) awaitScript(ctx context.Context, call []fs.Invocation, t *fs.Trigger, err error) []fs.Invocation {
 	if ctx.Err() != nil {
 		return call
 	}
@@ -208,10 +245,10 @@ func conflict(err error) bool {
 }
 
 // stillWaiting returns the invocations of a call that are unchanged in the metadata.
-func (d *Dispatcher) stillWaiting(ctx context.Context, call []fs.Invocation) []fs.Invocation {
+func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
 	var left []fs.Invocation
 	for _, inv := range call {
-		now, err := d.o.Meta.Invocation(ctx, inv.ID)
+		now, err := m.Invocation(ctx, inv.ID)
 		if err == nil && (now.Dead || now.Attempt != inv.Attempt) || fs.KindOf(err) == fs.KindNotFound {
 			continue
 		}
@@ -221,24 +258,24 @@ func (d *Dispatcher) stillWaiting(ctx context.Context, call []fs.Invocation) []f
 }
 
 // Preview calls a function for an event, discards its changes, and describes them in the entry. It
-// returns an error only if the function could not be called. A failure of the function is in the
-// entry.
+// uses another node if this one lacks the function's programs. It returns an error only if the
+// function could not be called. A failure of the function is in the entry.
 func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (Entry, error) {
 	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
 	e := entryOf(call, t, d.o.Clock())
 	e.Result, e.Latency = "done", 0
 	prog, err := d.local.program(ctx, t)
-	var h *host
-	if err == nil {
-		h, _, err = d.local.call(ctx, t, prog, call, &e, true)
+	if err != nil {
+		return e, err
+	}
+	if n, here := needsOfSpec(t.Version, prog.Spec), d.o.Runnable(); n.metBy(here) {
+		err = d.local.preview(ctx, t, prog, call, &e)
+	} else {
+		err = d.previewElsewhere(ctx, t, &n, here, call, &e)
 	}
 	if failed, ok := err.(*functionError); ok {
-		e.Result, e.Error = "failed", failed.msg
+		e.Result, e.Error = "failed", failed.Error()
 		return e, nil
-	}
-	if err == nil {
-		h.abandon(context.WithoutCancel(ctx))
-		h.closeView()
 	}
 	return e, err
 }
@@ -262,6 +299,10 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 ) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
 	retryAt, dead := d.now()+int64(sched.Backoff(attempts)), attempts >= max(1, t.MaxAttempts)
+	// A batch is split all the same: the cause may be its size, or only one of its events.
+	if failure, ok := cause.(*functionError); ok && failure.permanent && len(call) == 1 {
+		dead = true
+	}
 	report.Error = cause.Error()
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
@@ -284,7 +325,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 		if fs.KindOf(err) != fs.KindConflict {
 			break
 		}
-		if call = d.stillWaiting(ctx, call); len(call) == 0 {
+		if call = stillWaiting(ctx, d.o.Meta, call); len(call) == 0 {
 			// They are no longer waiting: their trigger was removed, or another node ran them.
 			e.Result = "dropped"
 			d.record(e)

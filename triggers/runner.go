@@ -27,10 +27,13 @@ type Runner struct {
 	started   int64        // ns
 	running   atomic.Int64 // calls from other nodes
 	clustered atomic.Bool  // leadership may move during a call
+	live      liveHosts
+	// waiting, if not nil, is told when a call begins and ends a wait for the network.
+	waiting func(call fs.InvocationID, on bool)
 }
 
 // NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
-// Pool, Clock, Workers, HTTP and Secrets.
+// Pool, Clock, Workers, HTTP, Secrets and Runnable.
 func NewRunner(o Options) *Runner {
 	o.setDefaults()
 	o.Meta = clusterMeta{o.Meta, true}
@@ -38,9 +41,18 @@ func NewRunner(o Options) *Runner {
 }
 
 // functionError is a failure of the function itself.
-type functionError struct{ msg string }
+type functionError struct {
+	msg        string
+	permanent  bool          // no retry can succeed
+	retryAfter time.Duration // if not 0, it asked to be called again after this, using no attempt
+}
 
-func (e *functionError) Error() string { return e.msg }
+func (e *functionError) Error() string {
+	if e.retryAfter > 0 {
+		return fmt.Sprintf("again in %v: %s", e.retryAfter, e.msg)
+	}
+	return e.msg
+}
 
 // attempt calls the function once and commits its changes, together with the acknowledgement of the
 // events if ack is set. It records usage and output in e. The error is a *functionError if the
@@ -73,6 +85,16 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	return nil
 }
 
+// preview is like attempt, but sends no HTTP request and discards the changes.
+func (r *Runner) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
+	h, _, err := r.call(ctx, t, prog, call, e, true)
+	if err == nil {
+		h.abandon(context.WithoutCancel(ctx))
+		h.closeView()
+	}
+	return err
+}
+
 // call calls the function once in a new transaction, and returns that uncommitted. On error the
 // transaction is abandoned. If dryRun is set, no HTTP request is sent.
 func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
@@ -94,7 +116,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		mode = egress.DryRun
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
-	out, err := r.o.Pool.InvokeBatch(ctx, prog, eventsOf(call), int(call[0].Attempt)+1, budgetOf(&t.Budget), h)
+	out, err := r.invoke(ctx, t, prog, call, h, !dryRun)
 	v := h.Redactor()
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
@@ -103,7 +125,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		if h.paths.refused != nil { // the function saw only "permission denied"
 			out.Reason += "\n" + v.Redact(h.paths.refused.Error())
 		}
-		err = &functionError{out.Reason}
+		err = &functionError{out.Reason, out.Permanent, out.RetryAfter}
 		if view, ok := h.spec.(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
@@ -125,6 +147,24 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	return h, tx, nil
 }
 
+// invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as it
+// is found unable to commit.
+func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, h *host,
+	queued bool,
+) (worker.Outcome, error) {
+	l := &liveHost{host: h, id: call[0].ID}
+	if queued {
+		var stop func()
+		ctx, stop = r.follow(ctx, l, call)
+		defer stop()
+	}
+	out, err := r.o.Pool.InvokeBatch(ctx, prog, eventsOf(call), int(call[0].Attempt)+1, budgetOf(&t.Budget), l)
+	if (err != nil || out.Failed()) && context.Cause(ctx) == errOvertaken {
+		err = fs.E("call", fs.KindConflict, "", errOvertaken)
+	}
+	return out, err
+}
+
 // conflicted reports whether something that a failed call read has changed since. That may have
 // caused the failure: a listed file can be gone when it is opened. A call that has sent HTTP
 // requests is not repeated for this.
@@ -133,8 +173,7 @@ func (r *Runner) conflicted(ctx context.Context, h *host, out *worker.Outcome) b
 		return false
 	}
 	tx := h.tx()
-	_, err := r.o.Meta.Propose(ctx, &fs.Tx{Time: r.o.Clock(), Pre: tx.Pre, Chain: tx.Chain}, fs.Accepted)
-	return fs.KindOf(err) == fs.KindConflict
+	return r.conflicts(ctx, tx.Pre, tx.Chain)
 }
 
 // tx returns the reads and writes of the transaction. Normally the Tx may commit as of its earlier

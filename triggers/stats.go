@@ -114,7 +114,7 @@ func (s *stats) note(e *Entry) {
 	u.Conflicts += uint64(e.Conflicts)
 	f.last, f.lastAt = e.Result, e.Time
 	f.wall.add(e.Wall)
-	if e.Attempt == 1 {
+	if e.Attempt == 1 && !e.resumed {
 		f.wake.add(e.Latency)
 		u.Woken++
 		u.Wake += e.Latency

@@ -23,7 +23,7 @@ func (n *Node) openFunctions(ctx context.Context) error {
 		return err
 	}
 	n.group.OnClose(func(context.Context) error { return n.output.Close() })
-	n.pool = n.newPool(worker.Options{MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy})
+	n.pool = n.newPool(worker.Options{MaxRunning: triggers.MaxCalls(n.cfg.Workers), Foreground: n.metrics.MountBusy})
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
 	// probe the sandbox early; Status reports the result
 	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() })

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,34 @@ import (
 // streamer is the optional Host interface for such requests; see package wake.
 type streamer interface {
 	StreamHTTP(ctx context.Context, r wake.Request, file io.ReaderAt, size int64) (wake.Response, io.ReadCloser, error)
+}
+
+// streamerOf returns the streamer of a Host. One that has only wake.Outbound gets bodies in memory.
+func streamerOf(host wake.Host) streamer {
+	switch h := host.(type) {
+	case streamer:
+		return h
+	case wake.Outbound:
+		return buffered{h}
+	}
+	return buffered{noOutbound{}}
+}
+
+type buffered struct{ wake.Outbound }
+
+func (b buffered) StreamHTTP(
+	ctx context.Context, r wake.Request, file io.ReaderAt, size int64,
+) (res wake.Response, body io.ReadCloser, err error) {
+	if size > wake.MaxBody {
+		return res, nil, fmt.Errorf("http: this host cannot send more than %d bytes: %w", wake.MaxBody, wake.ErrFileTooLarge)
+	}
+	if file != nil {
+		if r.Body, err = io.ReadAll(io.NewSectionReader(file, 0, size)); err != nil {
+			return res, nil, err
+		}
+	}
+	res, err = b.HTTP(ctx, r)
+	return res, io.NopCloser(bytes.NewReader(res.Body)), err
 }
 
 // StreamHTTP implements streamer. Other requests wait until the stream is closed.
@@ -94,12 +123,8 @@ func (s *server) openStream(d *decoder) error {
 		}
 		file = sharedFile{s, id}
 	}
-	var res wake.Response
-	err := fmt.Errorf("http: %w", wake.ErrNotSupported)
-	if h, ok := s.host.(streamer); ok {
-		res, s.stream, err = h.StreamHTTP(s.ctx, r, file, size)
-	}
-	if !s.putHead(&res, err) {
+	res, body, err := streamerOf(s.host).StreamHTTP(s.ctx, r, file, size)
+	if s.stream = body; !s.putHead(&res, err) {
 		s.closeStream()
 	}
 	return s.checkWall()

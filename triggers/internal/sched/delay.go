@@ -6,10 +6,36 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
+// A Postponement is a function's request to be called again later. It exists only in memory.
+type Postponement struct {
+	Until  int64
+	Reason string
+}
+
+// Postpone records the request of a running call, so that it also holds if the invocations are read
+// from the metadata again. The caller passes them to Finish as retries.
+func (q *Queue) Postpone(call []fs.Invocation, p Postponement) {
+	for i := range call {
+		q.postponed[call[i].ID] = p
+	}
+}
+
+// Postponed returns the latest postponement of an unfinished invocation, which may have expired.
+func (q *Queue) Postponed(id fs.InvocationID) (p Postponement, ok bool) {
+	p, ok = q.postponed[id]
+	return p, ok
+}
+
+// ran reports whether the function was called for an invocation before.
+func (q *Queue) ran(inv *fs.Invocation) bool {
+	_, postponed := q.postponed[inv.ID]
+	return inv.Attempt > 0 || postponed
+}
+
 // delay holds an invocation until it is due. When debouncing, it supersedes an older event of the
 // same file, as the metadata does.
 func (q *Queue) delay(l *lane, inv fs.Invocation, due int64) {
-	w := &delayedItem{inv: inv, due: due, retry: inv.Attempt > 0 || !q.rules[inv.Trigger].Settle}
+	w := &delayedItem{inv: inv, due: due, retry: q.ran(&inv) || !q.rules[inv.Trigger].Settle}
 	heap.Push(&q.delayed, w)
 	if w.retry {
 		l.retrying++

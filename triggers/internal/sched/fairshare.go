@@ -9,16 +9,22 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// longCall is the duration from which a function counts as slow.
-const longCall = 100 * time.Millisecond
+// LongCall is the duration from which a function counts as slow.
+const LongCall = 100 * time.Millisecond
 
-// slow reports whether the lane's next call is likely to make others wait. A function without a
-// finished call counts as slow from its second concurrent call on.
-func (l *lane) slow() bool {
+// slow reports whether the lane's next call is likely to make others wait: its calls have been
+// slow, or a running one is. Before a call has finished, only the first gets the benefit of the
+// doubt, and only if it runs no programs.
+func (l *lane) slow(r *Rule, now int64) bool {
 	if !l.estimate.known {
-		return l.running > 0
+		return l.running > 0 || r.Programs
 	}
-	return l.estimate.wall >= longCall
+	for _, began := range l.began {
+		if now-began >= int64(LongCall) {
+			return true
+		}
+	}
+	return l.estimate.wall >= LongCall
 }
 
 // fairShare is the virtual time of an owner or a trigger: the worker time it has consumed. The one
@@ -64,7 +70,7 @@ func (q *Queue) sortByShare(now int64) {
 		}
 		o.update(all, q.floor, busy)
 	}
-	if most < longCall || most/similarRatio <= least {
+	if most < LongCall || most/similarRatio <= least {
 		return
 	}
 	for _, o := range q.owners {

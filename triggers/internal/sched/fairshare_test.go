@@ -36,7 +36,7 @@ func TestFairShareProtectsFastFunction(t *testing.T) {
 				}
 			}
 			for len(running) < places {
-				q.lastSlot = len(running) == places-1
+				q.free.LastSlot = len(running) == places-1
 				call := q.pick(now, true)
 				if call == nil {
 					break

@@ -12,12 +12,32 @@ type Capacity struct {
 	Idle       bool // some node is idle, so functions with //wake:idle may run
 	RemoteOnly bool // this node is full: only calls worth sending to another node may start
 	LastSlot   bool // a single slot is left, which is reserved for fast functions
+	Full       bool // no node has a free slot
+
+	// Spare says that although this node is full, it takes a call of a function that is known to be
+	// fast. Trial extends that to a function's first call.
+	Spare, Trial bool
+	// Blocked reports whether no node that has a trigger's programs has a free slot. It is required
+	// if a Rule has Programs.
+	Blocked func(trigger string) bool
+}
+
+// fits reports whether the capacity of the current pick allows a call of a lane.
+func (q *Queue) fits(l *lane, r *Rule, now int64) bool {
+	c, slow := &q.free, l.slow(r, now)
+	switch {
+	case r.Programs:
+		return !c.Full && !(c.LastSlot && slow) && !c.Blocked(l.trigger)
+	case c.Spare && !slow && (l.estimate.known || c.Trial):
+		return true
+	}
+	return !c.Full && !(c.LastSlot && slow) && !(c.RemoteOnly && q.StaysLocal(l.trigger, now))
 }
 
 // Pick returns the invocations of the next call, or nil if none may start now. The caller must
 // pass them to Finish.
 func (q *Queue) Pick(now int64, c Capacity) []fs.Invocation {
-	q.remoteOnly, q.lastSlot = c.RemoteOnly, c.LastSlot
+	q.free = c
 	return q.pick(now, c.Idle)
 }
 
@@ -48,9 +68,8 @@ func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 
 func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 	r := q.rules[l.trigger]
-	if len(l.items) == 0 || q.lastSlot && l.slow() || l.serial > 0 && l.running > 0 ||
-		l.running >= q.allowed(l, &r, idle, now) ||
-		q.remoteOnly && (l.estimate.light() || now < l.localUntil) {
+	if len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
+		!q.fits(l, &r, now) {
 		l.batchDue, l.limited = 0, 0
 		q.meters.yieldTurn(l.trigger, r.Owner)
 		return nil
@@ -127,6 +146,7 @@ func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
 		}
 		q.yield(&inv)
 		delete(q.known, inv.ID)
+		delete(q.postponed, inv.ID)
 	}
 	if q.reads > 0 && len(again) == 0 {
 		q.MarkEnded(call, now)

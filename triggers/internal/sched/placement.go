@@ -118,3 +118,9 @@ func (w *Job) LocalityMatters() bool {
 
 // KeepLocal makes a trigger's calls wait for a slot on this node until the given time.
 func (q *Queue) KeepLocal(trigger string, until int64) { q.lane(trigger).localUntil = until }
+
+// StaysLocal reports whether a trigger's calls wait for this node instead of going to another.
+func (q *Queue) StaysLocal(trigger string, now int64) bool {
+	l := q.lane(trigger)
+	return l.estimate.light() || now < l.localUntil
+}

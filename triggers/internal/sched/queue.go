@@ -33,28 +33,28 @@ import (
 
 // A Queue holds the invocations that are in memory: ready, delayed or running.
 type Queue struct {
-	lanes      map[string]*lane
-	order      []*lane // all lanes, in order of creation
-	owners     []*owner
-	maxWindow  int // largest window of a lane
-	delayed    delayHeap
-	settling   map[orderKey]*delayedItem    // the invocation that is being debounced
-	known      map[fs.InvocationID]bool     // queued, delayed or running
-	ended      map[fs.InvocationID]int64    // ignore offers of these until this time; see MarkEnded
-	reads      int                          // metadata reads in flight
-	busy       map[orderKey]fs.InvocationID // holder of each key: running, or awaiting a retry
-	rules      map[string]Rule              // by trigger
-	folders    []fs.Invocation              // moved folders awaiting expansion
-	expanding  bool                         // a folder is being expanded
-	open       map[fs.Ino][]fs.Invocation   // arrivals of files that are still open for writing
-	writing    func(fs.Ino) bool            // nil: never
-	openCount  atomic.Int32                 // invocations in open; read without the lock
-	remoteOnly bool                         // see Capacity.RemoteOnly
-	lastSlot   bool                         // see Capacity.LastSlot
-	floor      int64                        // virtual time of the owner served last
-	timeline   timeline
-	meters     meters
-	demands    map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
+	lanes     map[string]*lane
+	order     []*lane // all lanes, in order of creation
+	owners    []*owner
+	maxWindow int // largest window of a lane
+	delayed   delayHeap
+	settling  map[orderKey]*delayedItem    // the invocation that is being debounced
+	known     map[fs.InvocationID]bool     // queued, delayed or running
+	ended     map[fs.InvocationID]int64    // ignore offers of these until this time; see MarkEnded
+	reads     int                          // metadata reads in flight
+	busy      map[orderKey]fs.InvocationID // holder of each key: running, or awaiting a retry
+	rules     map[string]Rule              // by trigger
+	folders   []fs.Invocation              // moved folders awaiting expansion
+	expanding bool                         // a folder is being expanded
+	open      map[fs.Ino][]fs.Invocation   // arrivals of files that are still open for writing
+	writing   func(fs.Ino) bool            // nil: never
+	openCount atomic.Int32                 // invocations in open; read without the lock
+	postponed map[fs.InvocationID]Postponement
+	free      Capacity // of the current pick
+	floor     int64    // virtual time of the owner served last
+	timeline  timeline
+	meters    meters
+	demands   map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
 
 	eventSize    func(*fs.Event) int // nil: batches have no size limit
 	maxBatchSize int
@@ -73,6 +73,7 @@ type Rule struct {
 	Limits      []fs.Limit
 	Version     string
 	CPU         int64 // CPU budget of a call, ns; 0: none
+	Programs    bool  // it runs programs, which only some nodes may have
 }
 
 // A lane is one trigger's invocations in memory.
@@ -140,7 +141,7 @@ func newQueue() *Queue {
 		lanes: make(map[string]*lane), maxWindow: MaxWindow, settling: make(map[orderKey]*delayedItem),
 		known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
 		busy: make(map[orderKey]fs.InvocationID), rules: make(map[string]Rule), open: make(map[fs.Ino][]fs.Invocation),
-		demands: make(map[fs.InvocationID]demand),
+		demands: make(map[fs.InvocationID]demand), postponed: make(map[fs.InvocationID]Postponement),
 	}
 }
 
@@ -169,8 +170,8 @@ func (q *Queue) attach(l *lane) {
 // add adds an invocation that is not known yet.
 func (q *Queue) add(inv fs.Invocation, now int64) {
 	q.known[inv.ID] = true
-	due := q.timeline.dueAt(&inv, now)
-	if inv.Attempt > 0 && due > now {
+	due := max(q.timeline.dueAt(&inv, now), q.postponed[inv.ID].Until)
+	if q.ran(&inv) && due > now {
 		q.claim(&inv) // its retry precedes later events
 	}
 	q.put(inv, due, now)

@@ -113,8 +113,14 @@ func (q *Queue) MarkEnded(call []fs.Invocation, now int64) {
 	}
 }
 
-// ExpireEnded forgets the expired entries of MarkEnded.
+// ExpireEnded forgets the expired entries of MarkEnded, and the postponements of invocations that
+// were dropped.
 func (q *Queue) ExpireEnded(now int64) {
+	for id, p := range q.postponed {
+		if p.Until <= now && !q.known[id] {
+			delete(q.postponed, id)
+		}
+	}
 	for id, until := range q.ended {
 		if until <= now {
 			delete(q.ended, id)

@@ -1,0 +1,212 @@
+package triggers
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/lastline"
+)
+
+// This file looks after calls while they run: it reports their progress, ends those that can no
+// longer commit, and cancels them on request.
+
+// A liveHost is the host of a running function, with the methods by which the Pool keeps its Runner
+// informed.
+type liveHost struct {
+	*host
+	id        fs.InvocationID // the call's first
+	line      lastline.Line
+	networked atomic.Bool
+	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
+}
+
+// Output receives what the function logs and prints.
+func (l *liveHost) Output(text []byte) { l.line.Add(text) }
+
+// SharedBy receives the lock under which the Pool uses the host.
+func (l *liveHost) SharedBy(mu sync.Locker) { l.hostMu.Store(&mu) }
+
+// progress is the state of a running call.
+type progress struct {
+	ID        fs.InvocationID `json:"id"`                  // its first invocation
+	Output    string          `json:"output,omitempty"`    // its last line, without secrets
+	Networked bool            `json:"networked,omitempty"` // it waits for the network
+}
+
+// liveHosts is the set of a Runner's running calls. The zero value is empty.
+type liveHosts struct {
+	mu  sync.Mutex // leaf
+	all map[*liveHost]struct{}
+}
+
+// progress describes the running calls.
+func (r *Runner) progress() (list []progress) {
+	r.live.mu.Lock()
+	hosts := slices.Collect(maps.Keys(r.live.all))
+	r.live.mu.Unlock()
+	for _, l := range hosts {
+		line := l.line.String() // first, so that the Redactor has every secret in it
+		list = append(list, progress{l.id, strings.TrimSpace(l.Redactor().Redact(line)), l.networked.Load()})
+	}
+	return list
+}
+
+const (
+	// checkEvery is how often a running call is checked for conflicts.
+	checkEvery = 3 * time.Second
+	// checkShare keeps the checks of a large transaction to 1/checkShare of the time.
+	checkShare = 50
+)
+
+// errOvertaken ends a call that can no longer commit.
+var errOvertaken = errors.New("it was stopped early, because something that it had read has changed")
+
+// follow reports on a queued call and checks it for conflicts, until stop is called. The returned
+// context ends with errOvertaken once the call can no longer commit.
+func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) (_ context.Context, stop func()) {
+	l.Waiting = func(on bool) {
+		if l.networked.Store(on); r.waiting != nil {
+			r.waiting(l.id, on)
+		}
+	}
+	r.live.mu.Lock()
+	if r.live.all == nil {
+		r.live.all = make(map[*liveHost]struct{})
+	}
+	r.live.all[l] = struct{}{}
+	r.live.mu.Unlock()
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	checked := make(chan struct{})
+	first := time.AfterFunc(checkEvery, func() { // most calls need no goroutine
+		defer close(checked)
+		for {
+			began := time.Now()
+			if r.overtaken(ctx, l, call) {
+				cancel(errOvertaken)
+			}
+			if fs.Sleep(ctx, max(checkEvery, checkShare*time.Since(began))) != nil {
+				return
+			}
+		}
+	})
+	return ctx, func() {
+		if cancel(nil); !first.Stop() {
+			<-checked
+		}
+		r.live.mu.Lock()
+		defer r.live.mu.Unlock()
+		delete(r.live.all, l)
+	}
+}
+
+// overtaken reports whether a running call would conflict: something that it has read has changed,
+// or one of its events is no longer waiting. If it cannot tell, the commit will.
+func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocation) bool {
+	if len(stillWaiting(ctx, r.o.Meta, call)) < len(call) {
+		return true
+	}
+	mu := l.hostMu.Load()
+	if mu == nil {
+		return false
+	}
+	(*mu).Lock()
+	tx := l.spec.Tx()
+	pre, chain := slices.Clone(tx.Pre), tx.Chain
+	(*mu).Unlock()
+	// There is no inode 0. Either the call has a read view, with which it may commit whatever has
+	// changed, or the Tx could not be fetched.
+	if len(pre) == 0 || pre[0].Ino == 0 {
+		return false
+	}
+	// The metadata gives a function a read view after a few conflicts in a row. A check that passes
+	// must not break that row, so only the confirmation of a conflict names the function.
+	return r.conflicts(ctx, pre, nil) && r.conflicts(ctx, pre, chain)
+}
+
+// conflicts reports whether a precondition no longer holds.
+func (r *Runner) conflicts(ctx context.Context, pre []fs.Pre, chain []string) bool {
+	_, err := r.o.Meta.Propose(ctx, &fs.Tx{Time: r.o.Clock(), Pre: pre, Chain: chain}, fs.Accepted)
+	return fs.KindOf(err) == fs.KindConflict
+}
+
+// errCanceled ends a call, and is the error of its dead letters.
+var errCanceled = errors.New("canceled by `wakefs trigger cancel`")
+
+// Cancel stops a function's running calls, on whichever node: those that handle the given events,
+// or all if there are none. The events of these calls become dead letters, and Cancel returns their
+// number once the calls have ended. A call that commits first is not counted. It is KindNotFound if
+// one of the events is not running.
+func (d *Dispatcher) Cancel(ctx context.Context, trigger string, ids []fs.InvocationID) (events int, err error) {
+	calls, err := d.callsOf(trigger, ids)
+	if len(calls) == 0 {
+		return 0, err
+	}
+	// A call may have returned its events to the queue in the meantime.
+	defer d.Forget(trigger)
+	var stopped []*activeCall
+	for _, c := range calls {
+		// The events die first. That decides between this and the call's commit, and keeps a new
+		// leader from running them.
+		n, err := d.bury(ctx, c.invocations)
+		if err != nil {
+			return events, err
+		}
+		if events += n; n > 0 {
+			c.cancel(errCanceled)
+			stopped = append(stopped, c)
+		}
+	}
+	for _, c := range stopped {
+		select {
+		case <-c.ended:
+		case <-ctx.Done():
+			return events, ctx.Err()
+		}
+	}
+	return events, d.Refresh(ctx)
+}
+
+// callsOf returns the active calls that Cancel selects.
+func (d *Dispatcher) callsOf(trigger string, ids []fs.InvocationID) (calls []*activeCall, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, id := range ids {
+		if c := d.underway[id]; c == nil || c.invocations[0].Trigger != trigger {
+			return nil, fs.Errorf("trigger", fs.KindNotFound, trigger, "the function is not running for event %d; "+
+				"see `wakefs trigger waiting`, and discard a waiting event with `wakefs trigger drop`", id)
+		}
+	}
+	for _, c := range d.calls {
+		named := slices.ContainsFunc(ids, func(id fs.InvocationID) bool { return d.underway[id] == c })
+		if named || len(ids) == 0 && c.invocations[0].Trigger == trigger {
+			calls = append(calls, c)
+		}
+	}
+	return calls, nil
+}
+
+// bury makes dead letters of those invocations of a call that are still waiting, and returns their
+// number.
+func (d *Dispatcher) bury(ctx context.Context, call []fs.Invocation) (int, error) {
+	tx := &fs.Tx{Time: d.o.Clock()}
+	for _, inv := range stillWaiting(ctx, d.o.Meta, call) {
+		tx.Ops = append(tx.Ops,
+			&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true, Report: fs.Report{Error: errCanceled.Error()}})
+	}
+	if len(tx.Ops) == 0 {
+		return 0, nil
+	}
+	_, err := d.o.Meta.Propose(ctx, tx, fs.Committed)
+	if fs.KindOf(err) == fs.KindConflict { // the call has just ended
+		return 0, nil
+	}
+	return len(tx.Ops), err
+}

@@ -1,0 +1,249 @@
+package triggers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// hereAndElsewhere runs a test twice: a function "f" with the given directives runs on the leader,
+// and on another node.
+func hereAndElsewhere(t *testing.T, play func(*scene) worker.Outcome, test func(t *testing.T, s *stage, node string),
+	directives ...string,
+) {
+	for _, node := range []string{"a", "b"} {
+		t.Run("on "+node, func(t *testing.T) {
+			onStage(t, play, func(t *testing.T, s *stage) {
+				s.join("b")
+				s.install(node, "tool")
+				s.function("f", append(directives, "//wake:allow run tool")...)
+				time.Sleep(2 * time.Second)
+				test(t, s, node)
+			})
+		})
+	}
+}
+
+// results returns the results of the calls in the log, and the last entry.
+func (s *stage) results() (results string, last Entry) {
+	list, _ := s.out.Since(0, func(e *Entry) bool { return e.Invocation != 0 })
+	for _, last = range list {
+		results += last.Result + " "
+	}
+	return strings.TrimSpace(results), last
+}
+
+func (s *stage) waiting() []fs.Invocation {
+	list, err := s.meta.Waiting(s.t.Context(), "", 0, 100, false)
+	must(s.t, err)
+	return list
+}
+
+func TestRetryAfterUsesNoAttempt(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		if s.began.Sub(s.events[0].Time) < 95*time.Second {
+			return worker.Outcome{Result: worker.Failed, Reason: "not ready", RetryAfter: 30 * time.Second}
+		}
+		return succeeded
+	}
+	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
+		s.arrive("f", 1)
+		time.Sleep(10 * time.Second)
+		until, reason := s.d.Postponed(s.waiting()[0].ID)
+		if time.Until(until).Round(time.Second) != 20*time.Second || reason != "not ready" {
+			t.Errorf("postponed for %v: %q", time.Until(until), reason)
+		}
+		if _, e := s.results(); e.Error != "again in 30s: not ready" {
+			t.Errorf("%+v", e)
+		}
+		s.d.Forget("f") // as after dropping another event
+		time.Sleep(2 * time.Minute)
+		s.wantStats("f", 1, 0, 0, 0)
+		runs := s.runs("f")
+		for i, run := range runs {
+			if at := run.began.Sub(runs[0].began).Round(time.Second); run.attempt != 1 || at != time.Duration(i)*30*time.Second {
+				t.Errorf("run %d is attempt %d, after %v", i, run.attempt, at)
+			}
+		}
+		if results, _ := s.results(); results != "postponed postponed postponed postponed done" {
+			t.Error(results)
+		}
+		if pace, _ := s.out.Pace("f"); pace.Used.Woken != 1 {
+			t.Errorf("%+v", pace)
+		}
+	}, "//wake:attempts 1")
+}
+
+// A permanent failure makes a dead letter of its own event, but not of the rest of a batch.
+func TestPermanentFailure(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		if slices.ContainsFunc(s.events, func(e wake.Event) bool { return e.Name == "0" }) {
+			return worker.Outcome{Result: worker.Failed, Reason: "never", Permanent: true}
+		}
+		return succeeded
+	}
+	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
+		s.arrive("f", 1)
+		time.Sleep(time.Minute)
+		s.wantStats("f", 0, 1, 1, 0)
+		s.function("batch", "//wake:batch 10 1s")
+		s.arrive("batch", 10)
+		time.Sleep(time.Minute)
+		if got := s.stats("batch"); got.Done != 9 || got.Dead != 1 {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
+// transcode reads the attributes of its file, and prints its progress for a minute.
+func transcode(s *scene) worker.Outcome {
+	s.hostMu.Lock()
+	_, err := s.host.Stat(s.events[0].Path, true)
+	if err == nil {
+		err = s.host.Mkdir("/result-"+s.events[0].Name, 0o755)
+	}
+	s.hostMu.Unlock()
+	if err != nil {
+		return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
+	}
+	for i := 0; i < 6 && s.ctx.Err() == nil; i++ {
+		s.host.Output(fmt.Appendf(nil, "frame=%d\r", i))
+		s.take(10 * time.Second)
+	}
+	return succeeded
+}
+
+func TestLastLineAndCancel(t *testing.T) {
+	hereAndElsewhere(t, transcode, func(t *testing.T, s *stage, node string) {
+		s.arrive("f", 3)
+		time.Sleep(25 * time.Second)
+		events := s.waiting()
+		if u := s.d.Underway()[events[0].ID]; u.Output != "frame=2" || u.Node != node {
+			t.Errorf("%+v", u)
+		}
+		if _, err := s.d.Cancel(t.Context(), "f", []fs.InvocationID{events[0].ID, events[2].ID}); fs.KindOf(err) != fs.KindNotFound {
+			t.Errorf("canceling an event that is not running: %v", err)
+		}
+		s.wantRunning("f", node+node)
+		if n, err := s.d.Cancel(t.Context(), "f", []fs.InvocationID{events[0].ID}); n != 1 || err != nil {
+			t.Errorf("%d, %v", n, err)
+		}
+		if results, e := s.results(); results != "dead" || e.Error != errCanceled.Error() || e.Wall < 25*time.Second {
+			t.Errorf("%s: %+v", results, e)
+		}
+		time.Sleep(time.Millisecond)
+		s.wantRunning("f", node+node) // the next has started, so the node is not suspected
+		if n, err := s.d.Cancel(t.Context(), "f", nil); n != 2 || err != nil {
+			t.Errorf("%d, %v", n, err)
+		}
+		time.Sleep(2 * time.Minute)
+		s.wantStats("f", 0, 3, 3, 0)
+		if _, err := s.meta.Lookup(t.Context(), fs.RootIno, "result-0"); fs.KindOf(err) != fs.KindNotFound || len(s.runs("f")) != 3 {
+			t.Errorf("%d runs; the result of the first: %v", len(s.runs("f")), err)
+		}
+		s.do(&fs.Requeue{IDs: []fs.InvocationID{events[0].ID}})
+		time.Sleep(2 * time.Minute)
+		s.wantStats("f", 1, 3, 2, 0)
+	}, "//wake:concurrency 2")
+}
+
+type memorySecrets struct{ blob []byte }
+
+func (m *memorySecrets) Load() ([]byte, error) { return m.blob, nil }
+func (m *memorySecrets) Save(b []byte) error   { m.blob = b; return nil }
+
+func TestLastLineHidesSecrets(t *testing.T) {
+	const secret = "first-half\rsecond-half"
+	long := strings.Repeat("x", 495)
+	lines := []struct{ printed, shown string }{
+		{"key " + secret + " sent\n", "*** sent"},
+		{"start\nkey " + secret[:8], "start"},
+		{long + secret[:10] + "\n", long + "*** … (cut)"},
+	}
+	play := func(s *scene) worker.Outcome {
+		if _, err := s.host.Secret("key"); err != nil {
+			return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
+		}
+		s.host.Output([]byte(lines[s.events[0].Name[0]-'0'].printed))
+		return s.take(time.Minute)
+	}
+	onStage(t, play, func(t *testing.T, s *stage) {
+		secrets, err := OpenSecrets(new(memorySecrets))
+		must(t, err)
+		must(t, secrets.Set("key", secret, 0, time.Now()))
+		s.d.local.o.Secrets = secrets
+		s.function("f", "//wake:secret key")
+		s.arrive("f", len(lines))
+		time.Sleep(time.Second)
+		for i, line := range lines {
+			if got := s.d.Underway()[s.waiting()[i].ID].Output; got != line.shown {
+				t.Errorf("%q is shown as %q", line.printed, got)
+			}
+		}
+	})
+}
+
+func TestDroppedCallStops(t *testing.T) {
+	hereAndElsewhere(t, transcode, func(t *testing.T, s *stage, _ string) {
+		s.arrive("f", 1)
+		time.Sleep(10 * time.Second)
+		s.do(&fs.Requeue{IDs: []fs.InvocationID{s.waiting()[0].ID}, Drop: true})
+		time.Sleep(checkEvery + time.Second)
+		s.wantRunning("f", "")
+		if results, _ := s.results(); results != "dropped" {
+			t.Error(results)
+		}
+	})
+}
+
+func (s *stage) chmod(name string, mode uint32) {
+	a, err := s.files.Resolve(s.t.Context(), name, true)
+	must(s.t, err)
+	s.do(&fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode})
+}
+
+// A long call starts over soon after its input has changed. If the input never rests, the third
+// repetition has a read view and commits.
+func TestLongCallAndChmod(t *testing.T) {
+	hereAndElsewhere(t, transcode, func(t *testing.T, s *stage, _ string) {
+		s.arrive("f", 1)
+		for i := range 12 {
+			time.Sleep(10 * time.Second)
+			s.chmod("/f/0", 0o600+uint32(i))
+		}
+		s.wantStats("f", 1, 0, 0, 0)
+		runs := s.runs("f")
+		if len(runs) != 4 || runs[3].began.Sub(runs[0].began) > 30*time.Second+checkEvery+time.Second {
+			t.Errorf("%d runs, the last after %v", len(runs), runs[len(runs)-1].began.Sub(runs[0].began))
+		}
+	})
+}
+
+// No read view helps a call whose output keeps changing, so its attempt fails.
+func TestLongCallIsRepeatedThreeTimes(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		s.hostMu.Lock()
+		err := s.host.SetXattr(s.events[0].Path, "user.seen", nil, wake.XattrAny)
+		s.hostMu.Unlock()
+		if err != nil {
+			return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
+		}
+		return s.take(time.Minute)
+	}
+	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
+		s.arrive("f", 1)
+		for i := range 20 {
+			time.Sleep(10 * time.Second)
+			s.chmod("/f/0", 0o600+uint32(i))
+		}
+		if results, e := s.results(); results != "dead" || len(s.runs("f")) != 4 || !strings.HasPrefix(e.Error, "it ran 4 times") {
+			t.Errorf("%d runs, %s: %+v", len(s.runs("f")), results, e)
+		}
+	}, "//wake:attempts 1")
+}

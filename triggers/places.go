@@ -1,0 +1,244 @@
+package triggers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// This file decides where there is room for a call: which slots are free, and which nodes have the
+// programs that it needs.
+//
+// A node has Options.Workers slots. A call gives up its slot while it waits for the network. It
+// continues as soon as the response arrives, and no new call starts until a slot is free again.
+//
+// One slot is reserved for fast functions, but a call may turn out to be slow after it got that
+// slot, as a function's first call often does. So whenever all slots are held by slow calls, the
+// node opens a spare one. Stopping the slow call instead would waste its work and repeat its
+// requests.
+
+const (
+	// reserveSlotFrom is the number of workers from which one slot is reserved for fast functions.
+	// With fewer, none can be spared.
+	reserveSlotFrom = 4
+	// waitersPerSlot bounds the calls that wait for the network without a slot. Each is a process.
+	waitersPerSlot = 8
+)
+
+func workersOrDefault(workers int) int {
+	if workers == 0 {
+		return max(4, 2*runtime.NumCPU())
+	}
+	return workers
+}
+
+// MaxCalls returns how many calls a node with the given Options.Workers can have at once: one in
+// each slot, as many in spare slots, and those that wait for the network.
+func MaxCalls(workers int) int { return (2 + waitersPerSlot) * workersOrDefault(workers) }
+
+// slotsUsed returns how many slots a node's calls hold, if networked of them wait for the network.
+func slotsUsed(calls, networked, workers int) int {
+	return calls - min(networked, waitersPerSlot*workers)
+}
+
+// usedLocked returns the slots in use on this node. Calls that have no node yet count too.
+func (d *Dispatcher) usedLocked() int {
+	return slotsUsed(len(d.calls)-d.peers.remote, d.networked, d.o.Workers)
+}
+
+// capacityLocked describes the room for the next call.
+func (d *Dispatcher) capacityLocked() sched.Capacity {
+	used, slots := d.usedLocked(), d.o.Workers
+	free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: used >= slots}
+	if len(d.needs) > 0 {
+		free.Blocked = d.blockedLocked
+	}
+	free.Full = free.RemoteOnly && !d.peers.roomLocked(used-slots)
+	if slots >= reserveSlotFrom {
+		free.LastSlot = used == slots-1 && !d.peers.roomLocked(0)
+		free.Spare = used >= slots && used < 2*slots && d.allSlowLocked()
+		free.Trial = used < 2*slots-1 // the last is for functions that are known to be fast
+	}
+	return free
+}
+
+// allSlowLocked reports whether all calls that hold a slot of this node have turned out to be slow.
+// If not, it arranges for a runner to look again when they may have.
+func (d *Dispatcher) allSlowLocked() bool {
+	var wait time.Duration
+	now := d.now()
+	for _, c := range d.calls {
+		if c.peer == nil && !c.networked {
+			wait = max(wait, sched.LongCall-time.Duration(now-c.since))
+		}
+	}
+	if wait > 0 && !d.spareTimer {
+		d.spareTimer = true
+		time.AfterFunc(wait, func() {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.spareTimer = false
+			d.cond.Signal()
+		})
+	}
+	return wait == 0
+}
+
+// noteWaiting records that a call on this node begins or ends a wait for the network.
+func (d *Dispatcher) noteWaiting(id fs.InvocationID, waiting bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c := d.underway[id]; c != nil { // a preview has none
+		d.setNetworkedLocked(c, waiting)
+	}
+}
+
+func (d *Dispatcher) setNetworkedLocked(c *activeCall, on bool) {
+	count := &d.networked
+	if c.peer != nil {
+		count = &c.peer.networked
+	}
+	switch {
+	case on && !c.networked:
+		*count++
+		d.cond.Signal()
+	case !on && c.networked:
+		*count--
+	}
+	c.networked = on
+}
+
+// needs is what a version of a function requires of a node.
+type needs struct {
+	version  string
+	programs []string
+	http     bool // the same HTTP allowlist as the leader's
+}
+
+func needsOfSpec(version string, s *script.Spec) needs { return needs{version, s.Run, len(s.HTTP) > 0} }
+
+// missing returns the needed programs that are not among those of a node.
+func (n *needs) missing(runnable []string) []string {
+	return slices.DeleteFunc(slices.Clone(n.programs), func(name string) bool { return slices.Contains(runnable, name) })
+}
+
+// metBy reports whether a node has all needed programs.
+func (n *needs) metBy(runnable []string) bool { return len(n.missing(runnable)) == 0 }
+
+// needsOf returns the needs of those triggers that run programs. They are not part of a
+// registration, so it parses each version's directives once.
+func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]needs {
+	all, live := make(map[string]needs), make(map[any]bool, len(list))
+	for i := range list {
+		t := &list[i]
+		if t.Version == "" || IsWatch(t.Name) {
+			continue
+		}
+		live[t.Name] = true
+		cached, _ := d.parsed.Load(t.Name)
+		n, _ := cached.(needs)
+		if n.version != t.Version {
+			src, err := d.o.Meta.TriggerSource(ctx, t.Name, t.Version)
+			if err != nil {
+				continue // a call reports the error, and checks the programs itself
+			}
+			n = parseNeeds(t, src)
+			d.parsed.Store(t.Name, n)
+		}
+		if len(n.programs) > 0 {
+			all[t.Name] = n
+		}
+	}
+	for name := range d.parsed.Range {
+		if !live[name] {
+			d.parsed.Delete(name)
+		}
+	}
+	return all
+}
+
+// parseNeeds returns the needs of a stored script. One that cannot be parsed has none; its first
+// call reports the error.
+func parseNeeds(t *fs.Trigger, src []byte) needs {
+	if files, err := script.Unpack(t.Name, src); err == nil {
+		if spec, _ := script.Parse(t.Name, files); spec != nil {
+			return needsOfSpec(t.Version, spec)
+		}
+	}
+	return needs{version: t.Version}
+}
+
+// suitsLocked reports whether another node can run a function, if it has a free slot.
+func (d *Dispatcher) suitsLocked(p *peer, n *needs) bool {
+	return p.accepts && p.Well && !p.unfit[n.version] && (!n.http || p.offer.HTTP == d.o.HTTP.impl().Policy()) &&
+		n.metBy(p.offer.Programs)
+}
+
+// blockedLocked reports whether no node that has a trigger's programs has a free slot. The call
+// then stays in the queue, where it holds no slot.
+func (d *Dispatcher) blockedLocked(trigger string) bool {
+	n, free, unplaced := d.needs[trigger], 0, 0
+	for _, c := range d.calls {
+		if c.unplaced {
+			unplaced++
+		}
+	}
+	if n.metBy(d.runnable) {
+		free = max(0, d.o.Workers-(d.usedLocked()-unplaced))
+	}
+	for _, p := range d.peers.list {
+		if d.suitsLocked(p, &n) {
+			free += p.freeLocked()
+		}
+	}
+	return free <= unplaced
+}
+
+// errNoNode means that a call must go back to the queue, because the nodes that have its programs
+// are full or gone.
+var errNoNode = errors.New("no node with the function's programs has a free slot")
+
+// Unrunnable returns why no node can run a function's programs, and what to do about it. It
+// returns "" if a node can, or if the function runs none.
+func (d *Dispatcher) Unrunnable(trigger string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n := d.needs[trigger]
+	return d.unrunnableLocked(&n, d.runnable)
+}
+
+// unrunnableLocked implements Unrunnable. here is the programs of this node.
+func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
+	if n.metBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
+		return ""
+	}
+	names, anywhere := strings.Join(n.programs, " and "), slices.Clone(here)
+	for _, p := range d.peers.list {
+		anywhere = append(anywhere, p.offer.Programs...)
+		switch {
+		case !n.metBy(p.offer.Programs):
+		case !p.accepts || !p.Well:
+			return fmt.Sprintf("node %s may run %s, but takes no calls at present: see `wakefs status`", p.Name, names)
+		case p.unfit[n.version]:
+			return fmt.Sprintf("node %s may run %s, but cannot load the function: give it the leader's release", p.Name, names)
+		default:
+			return fmt.Sprintf("node %s may run %s, but its --allow-http differs from the leader's: make them the same",
+				p.Name, names)
+		}
+	}
+	command := "wakefs up --allow-run " + strings.Join(n.programs, " --allow-run ")
+	if missing := n.missing(anywhere); len(missing) > 0 {
+		names = strings.Join(missing, " and ")
+		return fmt.Sprintf("no node may run %s: install %s on a node, and start it with `%s`",
+			strings.Join(missing, " or "), names, command)
+	}
+	return fmt.Sprintf("no single node may run %s: install them on one node, and start it with `%s`", names, command)
+}
