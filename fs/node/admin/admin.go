@@ -106,6 +106,9 @@ type (
 		Backlog    uint64    `json:"backlog"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.
 		LimitedUntil time.Time `json:"limited_until,omitzero"`
+		// Unrunnable says why no node can run the function's programs, and what to do. Its events
+		// wait until one can.
+		Unrunnable string `json:"unrunnable,omitempty"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.
 		Pace *Pace `json:"pace,omitempty"`
@@ -135,6 +138,12 @@ type (
 		Drop    bool              `json:"drop,omitempty"`
 		Waiting bool              `json:"waiting,omitempty"`
 	}
+	// CancelRequest asks "trigger.cancel" to stop running calls. The response is the number of
+	// events that have become dead letters.
+	CancelRequest struct {
+		Trigger string            `json:"trigger"`
+		IDs     []fs.InvocationID `json:"ids,omitempty"` // empty for all of the trigger's
+	}
 	// WaitingRequest asks for the oldest waiting invocations of one trigger, or of all.
 	WaitingRequest struct {
 		Trigger string `json:"trigger,omitempty"`
@@ -144,6 +153,8 @@ type (
 	Waiting struct {
 		Total       uint64           `json:"total"`
 		Invocations List[Invocation] `json:"invocations"`
+		// Unrunnable holds Function.Unrunnable by name, for the functions that have waiting events.
+		Unrunnable map[string]string `json:"unrunnable,omitempty"`
 	}
 	// FunctionDetail is the response to "trigger.show".
 	FunctionDetail struct {
@@ -152,6 +163,7 @@ type (
 		When     List[string]  `json:"when"`
 		HTTP     List[string]  `json:"http"`          // URL prefixes it may request
 		Secrets  List[string]  `json:"secrets"`       // names of the secrets it may read
+		Run      []string      `json:"run,omitempty"` // names of the programs it may run
 		Next     time.Time     `json:"next,omitzero"` // next scheduled run
 		Versions List[Version] `json:"versions"`
 		// source by file name, of the requested version or else the live one

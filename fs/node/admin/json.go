@@ -123,6 +123,10 @@ type Invocation struct {
 	fs.Invocation
 	Since time.Time `json:"running_since,omitzero"` // start of the call that is handling it
 	Node  string    `json:"node,omitempty"`         // where that call runs
+	// Output is the last line that the call has logged or printed. It may have control characters.
+	Output string `json:"last_output,omitempty"`
+	// Postponed is the reason that the function gave for waiting until RetryAt.
+	Postponed string `json:"postponed,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -133,15 +137,20 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 	}
 	return json.Marshal(struct {
 		triggers.WatchEvent
-		Trigger  string    `json:"trigger"`
-		Attempts uint32    `json:"attempts"` // failed attempts
-		Error    string    `json:"error,omitempty"`
-		Dead     bool      `json:"dead"`
-		Retry    time.Time `json:"retry_at,omitzero"`
-		Since    time.Time `json:"running_since,omitzero"`
-		Node     string    `json:"node,omitempty"`
+		Trigger   string    `json:"trigger"`
+		Attempts  uint32    `json:"attempts"` // failed attempts
+		Error     string    `json:"error,omitempty"`
+		Dead      bool      `json:"dead"`
+		Retry     time.Time `json:"retry_at,omitzero"`
+		Since     time.Time `json:"running_since,omitzero"`
+		Node      string    `json:"node,omitempty"`
+		Output    string    `json:"last_output,omitempty"`
+		Postponed string    `json:"postponed,omitempty"`
 		fs.Invocation
-	}{triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Invocation})
+	}{
+		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Output,
+		i.Postponed, i.Invocation,
+	})
 }
 
 // Entry is an entry of the function log.

@@ -33,7 +33,7 @@ it is saved. These commands inspect and control the deployed functions.`,
 		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
 		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
-		newTriggerDrop())
+		newTriggerDrop(), newTriggerCancel())
 	return cmd
 }
 
@@ -61,6 +61,9 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n",
 				readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
 		}
+		if r.Unrunnable != "" {
+			fmt.Fprintf(out, "\n%s\n", unrunnableText(r.Name, r.Unrunnable))
+		}
 		if advice := mountpoint.RuleHint(r.On); advice != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
 		}
@@ -73,6 +76,9 @@ func stateOf(f *admin.Function) string {
 	s := f.State
 	if s == admin.StateLive && f.Refused != "" {
 		s += " (new save refused)"
+	}
+	if f.Unrunnable != "" {
+		s += ", no node can run it"
 	}
 	if !f.LimitedUntil.IsZero() {
 		s += ", limited until " + f.LimitedUntil.Local().Format(time.TimeOnly)
@@ -129,6 +135,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if len(d.HTTP) > 0 {
 		fmt.Fprintf(w, "may request\t%s\n", strings.Join(d.HTTP, " "))
 	}
+	if len(d.Run) > 0 {
+		fmt.Fprintf(w, "may run\t%s\n", strings.Join(d.Run, " "))
+	}
 	if len(d.Secrets) > 0 {
 		fmt.Fprintf(w, "secrets\t%s\n", strings.Join(d.Secrets, " "))
 	}
@@ -154,6 +163,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	}
 	if d.Refused != "" {
 		fmt.Fprintf(out, "\nthe newest save was refused:\n  %s\n", strings.ReplaceAll(d.Refused, "\n", "\n  "))
+	}
+	if d.Unrunnable != "" {
+		fmt.Fprintf(out, "\n%s\n", unrunnableText(d.Name, d.Unrunnable))
 	}
 	if advice := mountpoint.RuleHint(d.On); advice != "" {
 		fmt.Fprintf(out, "\n%s\n", advice)

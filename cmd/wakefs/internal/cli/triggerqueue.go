@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -39,32 +42,68 @@ func newTriggerWaiting() *cobra.Command {
 				fmt.Fprintln(out, "No events are waiting.")
 				return nil
 			}
-			for i := range list.Invocations {
-				inv := &list.Invocations[i]
-				fmt.Fprintf(out, "#%d  %s  %s", inv.ID, readable(inv.Trigger), inv.Event.Type)
-				if inv.Event.Path != "" {
-					fmt.Fprintf(out, " %q", inv.Event.Path)
-				}
-				fmt.Fprintf(out, "  %s", humanize.Time(time.Unix(0, inv.Event.Time)))
-				if !inv.Since.IsZero() {
-					fmt.Fprintf(out, ", running for %v on %s", time.Since(inv.Since).Round(100*time.Millisecond), inv.Node)
-				} else if inv.RetryAt > time.Now().UnixNano() {
-					fmt.Fprintf(out, ", to run %s", humanize.Time(time.Unix(0, inv.RetryAt)))
-				}
-				fmt.Fprintln(out)
-				if inv.Error != "" {
-					fmt.Fprintf(out, "    attempt %d: %s\n", inv.Attempt, strings.ReplaceAll(inv.Error, "\n", "\n    "))
-				}
-			}
-			if more := list.Total - min(list.Total, uint64(len(list.Invocations))); more > 0 {
-				fmt.Fprintf(out, "and %s more\n", humanize.Comma(int64(more)))
-			}
+			printWaiting(out, &list)
 			return nil
 		},
 	}
 	cmd.Flags().IntVarP(&q.Limit, "limit", "n", 100, "how many events to list")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+func printWaiting(out io.Writer, list *admin.Waiting) {
+	for i := range list.Invocations {
+		inv := &list.Invocations[i]
+		fmt.Fprintf(out, "#%d  %s  %s", inv.ID, readable(inv.Trigger), inv.Event.Type)
+		if inv.Event.Path != "" {
+			fmt.Fprintf(out, " %q", inv.Event.Path)
+		}
+		fmt.Fprintf(out, "  %s", humanize.Time(time.Unix(0, inv.Event.Time)))
+		if !inv.Since.IsZero() {
+			fmt.Fprintf(out, ", running for %v on %s", time.Since(inv.Since).Round(100*time.Millisecond), inv.Node)
+		} else if inv.RetryAt > time.Now().UnixNano() {
+			fmt.Fprintf(out, ", to run %s", humanize.Time(time.Unix(0, inv.RetryAt)))
+		}
+		fmt.Fprintln(out)
+		detail := func(label, text string) {
+			if text != "" {
+				fmt.Fprintf(out, "    %s: %s\n", label, strings.ReplaceAll(text, "\n", "\n    "))
+			}
+		}
+		detail(fmt.Sprint("attempt ", inv.Attempt), inv.Error)
+		detail("postponed", inv.Postponed)
+		detail("output", inv.Output)
+	}
+	if more := list.Total - min(list.Total, uint64(len(list.Invocations))); more > 0 {
+		fmt.Fprintf(out, "and %s more\n", humanize.Comma(int64(more)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(list.Unrunnable)) {
+		fmt.Fprintf(out, "\n%s\n", unrunnableText(name, list.Unrunnable[name]))
+	}
+}
+
+// unrunnableText explains why the events of a function wait for a node.
+func unrunnableText(name, why string) string {
+	return fmt.Sprintf("The events of %s wait, because %s.", readable(name), why)
+}
+
+// unrunnableEvery is how often `trigger wait` looks for events that no node can run.
+const unrunnableEvery = 2 * time.Second
+
+// reportUnrunnable prints once why no node can run the waiting events of a function, or of any if
+// name is empty. It returns when ctx ends.
+func reportUnrunnable(ctx context.Context, out io.Writer, name string) {
+	said := make(map[string]string)
+	for fs.Sleep(ctx, unrunnableEvery) == nil {
+		list, _ := call[[]admin.Function](ctx, "trigger.list", nil) // the wait itself reports errors
+		for _, f := range list {
+			awaited := (name == "" || f.Name == name) && f.State == admin.StateLive && f.Backlog > 0
+			if awaited && f.Unrunnable != "" && said[f.Name] != f.Unrunnable {
+				said[f.Name] = f.Unrunnable
+				fmt.Fprintln(out, unrunnableText(f.Name, f.Unrunnable))
+			}
+		}
+	}
 }
 
 func newTriggerWait() *cobra.Command {
@@ -80,7 +119,12 @@ functions do not count.`,
 			if len(a) == 1 {
 				q.Trigger = a[0]
 			}
-			_, err := call[struct{}](cmd.Context(), "trigger.wait", q)
+			ctx, stop := context.WithCancel(cmd.Context())
+			var reporting sync.WaitGroup
+			reporting.Go(func() { reportUnrunnable(ctx, cmd.ErrOrStderr(), q.Trigger) })
+			_, err := call[struct{}](ctx, "trigger.wait", q)
+			stop()
+			reporting.Wait()
 			return err
 		},
 	}
@@ -164,7 +208,8 @@ func newTriggerDrop() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drop NAME [INVOCATION...]", Short: "Discard dead letters or waiting events",
 		Long: `Discard a function's dead letters or, with --waiting, its waiting events. Given invocation
-IDs, discard those events, whether dead or waiting.`,
+IDs, discard those events, whether dead or waiting. A call that is running for a discarded event
+is stopped within seconds, and changes no file.`,
 		Example: "  wakefs trigger drop thumbnail\n  wakefs trigger drop thumbnail --waiting\n  wakefs trigger drop thumbnail 17 18",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -179,14 +224,49 @@ IDs, discard those events, whether dead or waiting.`,
 	return cmd
 }
 
-func requeue(cmd *cobra.Command, a []string, q admin.RequeueRequest, say string) error {
-	q.Trigger = a[0]
-	for _, s := range a[1:] {
+func newTriggerCancel() *cobra.Command {
+	return &cobra.Command{
+		Use: "cancel NAME [INVOCATION...]", Short: "Stop running calls; their events become dead letters",
+		Long: `Stop a function's running calls, on whichever node they run. Given invocation IDs, stop only
+the calls for those events. A canceled call changes no file, and its events become dead letters.
+Waiting events still run: to hold them back, disable the function first.`,
+		Example: "  wakefs trigger cancel video\n  wakefs trigger cancel video 17",
+		Args:    args(cobra.MinimumNArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			ids, err := parseInvocations(a[1:], "waiting")
+			if err != nil {
+				return err
+			}
+			n, err := call[int](cmd.Context(), "trigger.cancel", admin.CancelRequest{Trigger: a[0], IDs: ids})
+			if err != nil {
+				return err
+			}
+			out, name := cmd.OutOrStdout(), readable(a[0])
+			if fmt.Fprintf(out, "%d canceled\n", n); n > 0 {
+				fmt.Fprintf(out, "Canceled events are dead letters: `wakefs trigger retry %s` runs them again, "+
+					"`wakefs trigger drop %s` discards them.\n", name, name)
+			}
+			return nil
+		},
+	}
+}
+
+// parseInvocations parses invocation IDs. list is the subcommand that shows them.
+func parseInvocations(words []string, list string) (ids []fs.InvocationID, err error) {
+	for _, s := range words {
 		id, err := strconv.ParseUint(strings.TrimPrefix(s, "#"), 10, 64)
 		if err != nil {
-			return usagef("invalid invocation ID %q: expected a number; see `wakefs trigger dead`", s)
+			return nil, usagef("invalid invocation ID %q: expected a number; see `wakefs trigger %s`", s, list)
 		}
-		q.IDs = append(q.IDs, fs.InvocationID(id))
+		ids = append(ids, fs.InvocationID(id))
+	}
+	return ids, nil
+}
+
+func requeue(cmd *cobra.Command, a []string, q admin.RequeueRequest, say string) (err error) {
+	q.Trigger = a[0]
+	if q.IDs, err = parseInvocations(a[1:], "dead"); err != nil {
+		return err
 	}
 	n, err := call[uint64](cmd.Context(), "trigger.requeue", q)
 	if err == nil {

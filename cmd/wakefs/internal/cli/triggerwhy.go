@@ -198,8 +198,15 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		switch {
 		case !inv.Since.IsZero():
 			out.State = "running"
+			if inv.Output != "" {
+				out.Reason += ": " + inv.Output
+			}
 		case f.State == "disabled":
 			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs trigger enable %s`", f.Name)
+		case f.Unrunnable != "":
+			out.Reason += ": " + f.Unrunnable
+		case inv.Postponed != "":
+			out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
 		case inv.Error != "":
 			out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
 		case i.file != nil:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -107,13 +108,29 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 	list, err := h.session.Waiting(ctx, q.Trigger, 0, min(max(q.Limit, 1), maxWaiting), false)
 	l.Invocations = invocations(slices.DeleteFunc(list,
 		func(inv fs.Invocation) bool { return triggers.IsWatch(inv.Trigger) }))
-	underway := h.dispatcher().Underway()
+	d := h.dispatcher()
+	underway := d.Underway()
+	l.Unrunnable = make(map[string]string)
 	for i := range l.Invocations {
-		if u, ok := underway[l.Invocations[i].ID]; ok {
-			l.Invocations[i].Since, l.Invocations[i].Node = time.Unix(0, u.Since), u.Node
+		inv := &l.Invocations[i]
+		if u, ok := underway[inv.ID]; ok {
+			inv.Since, inv.Node, inv.Output = time.Unix(0, u.Since), u.Node, u.Output
+		} else if until, reason := d.Postponed(inv.ID); !until.IsZero() {
+			inv.RetryAt, inv.Postponed = until.UnixNano(), reason
+		}
+		if _, known := l.Unrunnable[inv.Trigger]; !known {
+			l.Unrunnable[inv.Trigger] = d.Unrunnable(inv.Trigger)
 		}
 	}
+	maps.DeleteFunc(l.Unrunnable, func(_, why string) bool { return why == "" })
 	return l, err
+}
+
+func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelRequest) (int, error) {
+	if _, err := h.find(ctx, q.Trigger); err != nil {
+		return 0, err
+	}
+	return h.dispatcher().Cancel(ctx, q.Trigger, q.IDs)
 }
 
 // maxWaiting bounds the invocations in one response.
@@ -169,7 +186,11 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string) (string, er
 	var busy []string
 	for i := range list {
 		if t := &list[i]; (name == "" || t.Name == name) && !t.Disabled && t.Version != "" && t.Stats.Backlog > 0 {
-			busy = append(busy, fmt.Sprintf("%d events of %s", t.Stats.Backlog, t.Name))
+			what := fmt.Sprintf("%d events of %s", t.Stats.Backlog, t.Name)
+			if why := h.dispatcher().Unrunnable(t.Name); why != "" {
+				what += " (" + why + ")"
+			}
+			busy = append(busy, what)
 		}
 	}
 	return strings.Join(busy, ", "), nil

@@ -71,7 +71,7 @@ func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	if t.Deployed != 0 {
 		r.DeployedAt = r.Deployed
 	}
-	r.LimitedUntil = h.dispatcher().Limited(t.Name)
+	r.LimitedUntil, r.Unrunnable = h.dispatcher().Limited(t.Name), h.dispatcher().Unrunnable(t.Name)
 	r.On = rulesOf(t)
 	if p, ok := h.output.Pace(t.Name); ok {
 		r.Pace = &admin.Pace{Pace: p}
@@ -186,7 +186,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		}
 		// it parsed when it was deployed
 		if spec, err := script.Parse(t.Name, d.Files); err == nil {
-			d.HTTP, d.Secrets = spec.HTTP, spec.Secrets
+			d.HTTP, d.Secrets, d.Run = spec.HTTP, spec.Secrets, spec.Run
 		}
 	}
 	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10},

@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// shows waits until a command prints all of the given texts.
+func (n *testNode) shows(command string, want ...string) {
+	n.t.Helper()
+	n.eventually("`"+command+"` says "+want[0], func() error {
+		out := n.ok(strings.Fields(command)...)
+		for _, text := range want {
+			if !strings.Contains(out, text) {
+				return fmt.Errorf("%q is not in:\n%s", text, out)
+			}
+		}
+		return nil
+	})
+}
+
+// TestWaitingJourney follows calls that wait: for the network, for a time of their choice, for a
+// program, and for a user to cancel them.
+func TestWaitingJourney(t *testing.T) {
+	const together = 3 // more than the node has workers
+	var arrived atomic.Int64
+	all := make(chan struct{})
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // the result shows a failure
+		if arrived.Add(1) == together {
+			close(all)
+		}
+		select {
+		case <-all:
+			fmt.Fprint(w, strings.ToUpper(string(body)))
+		case <-t.Context().Done():
+		}
+	}))
+	t.Cleanup(srv.Close)
+	n := startNode(t, "--allow-http", srv.URL, "--workers", "2")
+	n.deploy("job", strings.Replace(scriptOf("//wake:on arrive /in/*\n//wake:budget wall=1h\n//wake:allow http "+srv.URL, one, `
+	switch e.Name {
+	case "later":
+		return wake.RetryAfter(time.Hour, errors.New("the shop is closed"))
+	case "never":
+		return wake.Permanent(errors.New("not for us"))
+	case "long":
+		if err := c.WriteFile("/out/long", nil); err != nil {
+			return err
+		}
+		fmt.Print("frame=1\rframe=2 \x1b[2J\r")
+		time.Sleep(time.Hour)
+	}
+	_, err := c.HTTP(wake.Request{Method: "PUT", URL: "`+srv.URL+`", BodyFile: e.Path, ResponseFile: "/out/" + e.Name})
+	return err`), `"fmt"`, `"fmt"; "time"`, 1))
+	n.deploy("video", scriptOf("//wake:on arrive /videos/*\n//wake:allow run ffmpeg", one, "return nil"))
+	n.write("videos/a.mov", "film")
+	for i := range together {
+		n.write(fmt.Sprint("in/", i), "hello")
+	}
+	for i := range together {
+		n.expect(fmt.Sprint("out/", i), "HELLO")
+	}
+
+	const advice = "no node may run ffmpeg: install ffmpeg on a node, and start it with `wakefs up --allow-run ffmpeg`"
+	for _, command := range []string{"list", "show video", "waiting", "why /videos/a.mov"} {
+		n.shows("trigger "+command, advice)
+	}
+	if _, stderr, code := n.run("trigger", "wait", "video", "--timeout", "1s"); code != 1 || !strings.Contains(stderr, "video") {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+
+	for _, name := range []string{"later", "never", "long"} {
+		n.write("in/"+name, "x")
+	}
+	n.shows("trigger dead", `"/in/never"  1 attempts`, "not for us")
+	n.shows("trigger waiting job", "postponed: the shop is closed", "from now", `output: frame=2 \x1b[2J`)
+	n.shows("trigger why /in/later", "postponed until")
+	if out := n.ok("trigger", "cancel", "job"); !strings.HasPrefix(out, "1 canceled\n") {
+		t.Error(out)
+	}
+	n.shows("trigger why /in/long", "dead", "canceled by `wakefs trigger cancel`")
+	n.shows("trigger logs job", "frame=1")
+	if _, err := os.Stat(n.path("out/long")); !os.IsNotExist(err) {
+		t.Errorf("the canceled call has had an effect: %v", err)
+	}
+	if r := n.triggers(); r["job"].Backlog != 1 || r["job"].Failed != 2 || r["video"].Backlog != 1 || r["video"].Failed != 0 {
+		t.Errorf("%+v", r)
+	}
+}
