@@ -85,6 +85,7 @@ var allowed = map[string]string{
 
 	"triggers":                 "fs fs/client fs/disk triggers/...",
 	"triggers/internal/sched":  "fs",
+	"triggers/internal/tail":   "",
 	"triggers/internal/egress": "fs triggers/script triggers/wake",
 	"triggers/wake":            "triggers/wake",
 	"triggers/examples":        "triggers/wake",

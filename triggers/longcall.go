@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/lastline"
+	"github.com/wakefs/wakefs/triggers/internal/tail"
 )
 
 // This file looks after calls while they run: it reports their progress, ends those that can no
@@ -22,7 +22,7 @@ import (
 type liveHost struct {
 	*host
 	id        fs.InvocationID // the call's first
-	line      lastline.Line
+	line      tail.Line
 	networked atomic.Bool
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
 }

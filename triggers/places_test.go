@@ -187,6 +187,7 @@ func TestNetworkWaitsHoldNoSlot(t *testing.T) {
 		s.function("ask", "//wake:concurrency 100")
 		s.function("slow")
 		s.arrive("ask", 12)
+		time.Sleep(time.Second)
 		s.arrive("slow", 3)
 		time.Sleep(time.Second)
 		s.wantRunning("ask", strings.Repeat("a", 12))

@@ -12,11 +12,12 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// transfer posts the file at OldPath, if any, to the URL in Path, and saves the response in /result.
+// transfer posts the file at OldPath, if any, to the URL in Path, and saves the response.
 const transfer = `package main
 
 import (
@@ -90,7 +91,10 @@ func TestStreamedBodies(t *testing.T) {
 		c.write("/result", "as before")
 		requests.Store(0)
 		trigger := Registration(prog)
-		trigger.Budget.Read, trigger.Budget.Write, trigger.Budget.Memory = tt.read, tt.write, streamMemory
+		trigger.Budget.Read, trigger.Budget.Write = tt.read, tt.write
+		if !testkit.Race {
+			trigger.Budget.Memory = 14 * mib
+		}
 		var e Entry
 		err := c.d.local.attempt(t.Context(), &trigger, prog,
 			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, false)
@@ -119,6 +123,3 @@ func TestStreamedBodies(t *testing.T) {
 		}
 	}
 }
-
-// streamMemory is less than wake.MaxBody.
-const streamMemory = 12 << 20

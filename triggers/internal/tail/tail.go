@@ -1,5 +1,5 @@
-// Package lastline keeps the latest line of a stream of text, in bounded memory.
-package lastline
+// Package tail keeps the latest line of a stream of text, in bounded memory.
+package tail
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package lastline
+package tail
 
 import (
 	"strings"
