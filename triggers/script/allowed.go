@@ -101,7 +101,7 @@ var allowed = map[string][]string{
 	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
 		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
-		"XattrReplace"},
+		"XattrReplace", "Commands"},
 }
 
 // Packages returns the import paths that scripts may use, sorted. The generators of the data that

@@ -21,6 +21,7 @@ type Context struct {
 	inv  Invocation
 
 	read, written, ops atomic.Int64 // usage, for Left; the node keeps its own count
+	programCPU         atomic.Int64 // ns used by the programs that have ended
 	large              atomic.Int64 // number of open files that may use a buffer of maxIO bytes
 
 	mu struct {
@@ -120,7 +121,7 @@ func (c *Context) Budget() Budget { return c.inv.Budget }
 // limit. The result is an estimate: the node enforces the budget with its own counters.
 func (c *Context) Left() Budget {
 	b := c.inv.Budget
-	b.CPU = max(0, b.CPU-c.inv.CPU())
+	b.CPU = max(0, b.CPU-c.inv.CPU()-time.Duration(c.programCPU.Load()))
 	b.Wall = max(0, c.Deadline().Sub(c.Now()))
 	b.Read = max(0, b.Read-c.read.Load())
 	b.Write = max(0, b.Write-c.written.Load())

@@ -9,9 +9,10 @@ import (
 
 // client is the wake.Host inside a worker. It forwards each call to the node.
 type client struct {
-	http sync.Mutex // held across the calls of one HTTP request; taken before mu
-	mu   sync.Mutex // serializes calls and output; guards c
-	c    *conn
+	http    sync.Mutex // held across the calls of one HTTP request; taken before mu
+	command sync.Mutex // held while a program runs; taken before http
+	mu      sync.Mutex // serializes calls and output; guards c
+	c       *conn
 	// die ends the process. A worker that cannot reach its node is useless.
 	die func(error)
 }

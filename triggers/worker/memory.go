@@ -81,8 +81,8 @@ func (m *memory) relieve(active map[*watched]struct{}, now time.Time) {
 	}
 	m.lastKill = now
 	if large > 1 {
-		youngest.p.kill(noMemoryForAnother)
+		youngest.kill(noMemoryForAnother)
 	} else {
-		youngest.p.kill(noMemoryLeft)
+		youngest.kill(noMemoryLeft)
 	}
 }

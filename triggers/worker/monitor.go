@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -18,23 +19,34 @@ const monitorIdleTicks = 100
 
 // watched is one running invocation.
 type watched struct {
-	p       *process
-	budget  wake.Budget
-	started time.Time
-	cpu     time.Duration // the process's CPU clock at the start
-	memory  int64         // in use, in bytes; guarded by monitor.mu
-	peak    int64         // the highest value of memory; guarded by monitor.mu
+	p        *process
+	programs *programs // that the worker runs; they count as part of it
+	budget   wake.Budget
+	started  time.Time
+	cpu      time.Duration // the process's CPU clock at the start
+	memory   int64         // in use, in bytes; guarded by monitor.mu
+	peak     int64         // the highest value of memory; guarded by monitor.mu
 
 	starved   time.Duration // time spent runnable but waiting for a CPU
 	polled    time.Time     // when the worker was last polled
 	polledCPU time.Duration // its CPU clock at that time
+
+	demotedProgram *command.Process // the program that yields to foreground work, or nil
+}
+
+// kill kills the worker and its program. Only the first reason is recorded.
+func (w *watched) kill(reason string) {
+	w.p.kill(reason)
+	if p := w.programs.running(); p != nil {
+		p.Kill()
+	}
 }
 
 // monitor kills workers that exceed their CPU, wall-time or memory budget or exhaust the machine's
 // memory, and demotes workers during foreground work. Its goroutine runs only while there are
 // invocations.
 type monitor struct {
-	mu       sync.Mutex // only process.mu is taken under it
+	mu       sync.Mutex // only leaf locks are taken under it
 	active   map[*watched]struct{}
 	running  bool
 	priority priority
@@ -79,6 +91,7 @@ func (m *monitor) loop() {
 		last = now
 		for w := range m.active {
 			m.priority.apply(w.p, m.demoted)
+			m.priority.applyToProgram(w, m.demoted)
 		}
 		if idle++; len(m.active) > 0 {
 			idle = 0
@@ -95,7 +108,7 @@ func (m *monitor) loop() {
 // runnableLocked reports whether any invocation is runnable.
 func (m *monitor) runnableLocked() bool {
 	for w := range m.active {
-		if w.p.runnable() {
+		if w.p.runnable() || w.programs.usage().Starving {
 			return true
 		}
 	}
@@ -123,17 +136,18 @@ func (w *watched) account(cpu time.Duration) (ran time.Duration) {
 // poll kills the worker if it has exceeded a budget. It returns the CPU time used since the last
 // poll.
 func (w *watched) poll() (ran time.Duration) {
-	w.memory = w.p.memory()
+	program := w.programs.usage()
+	w.memory = w.p.memory() + program.Memory
 	w.peak = max(w.peak, w.memory)
 	cpu, _ := w.p.cpu()
 	ran = w.account(cpu)
 	switch {
 	case w.peak > w.budget.Memory:
-		w.p.kill(fmt.Sprintf("memory budget of %s exceeded", formatSize(w.budget.Memory)))
-	case cpu-w.cpu > w.budget.CPU:
-		w.p.kill(fmt.Sprintf("cpu budget of %s exceeded", formatDuration(w.budget.CPU)))
-	case time.Since(w.started)-w.starved > w.budget.Wall:
-		w.p.kill(fmt.Sprintf("wall budget of %s exceeded", formatDuration(w.budget.Wall)))
+		w.kill(fmt.Sprintf("memory budget of %s exceeded", formatSize(w.budget.Memory)))
+	case cpu-w.cpu+program.CPU > w.budget.CPU:
+		w.kill(fmt.Sprintf("cpu budget of %s exceeded", formatDuration(w.budget.CPU)))
+	case time.Since(w.started)-min(w.starved+program.Starved, (maxStarved-1)*w.budget.Wall) > w.budget.Wall:
+		w.kill(fmt.Sprintf("wall budget of %s exceeded", formatDuration(w.budget.Wall)))
 	}
 	return ran
 }

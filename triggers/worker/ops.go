@@ -41,6 +41,10 @@ const (
 	opReadStream
 	opCloseStream
 	opGuards
+	opCommand
+	opCommandNext
+	opCommandInput
+	opCommandKill
 )
 
 // maxPage limits the directory entries that one call lists, so that they fit in a frame.

@@ -36,6 +36,11 @@ type Options struct {
 	// workers are kept off one CPU. It is called every 10 ms while functions run, and must not
 	// block. If it is nil, there is never such work.
 	Foreground func() bool
+	// Programs are those that scripts may run. If it is nil, there are none.
+	Programs *Programs
+	// OwnCgroup lets the Pool divide the cgroup of this process, if that is delegated, to give each
+	// program one of its own. At most one Pool of a process may do so.
+	OwnCgroup bool
 }
 
 func (o *Options) setDefaults() {
@@ -62,12 +67,13 @@ func (o *Options) setDefaults() {
 // Pool runs invocations in worker processes, which it starts on demand. It is safe for concurrent
 // use.
 type Pool struct {
-	opt     Options
-	spawner *spawner
-	monitor monitor
-	slots   chan struct{} // a semaphore with one slot per running invocation
-	starts  sync.WaitGroup
-	probing sync.Mutex // held by Layers; taken before mu
+	opt      Options
+	spawner  *spawner
+	launcher *launcher
+	monitor  monitor
+	slots    chan struct{} // a semaphore with one slot per running invocation
+	starts   sync.WaitGroup
+	probing  sync.Mutex // held by Layers; taken before mu
 
 	mu       sync.Mutex
 	closed   bool
@@ -85,6 +91,7 @@ func NewPool(opt Options) *Pool {
 	p := &Pool{
 		opt: opt, spawner: newSpawner(), slots: make(chan struct{}, opt.MaxRunning), running: map[*process]struct{}{},
 	}
+	p.launcher = newLauncher(&opt, p.spawner)
 	p.monitor.priority.init(opt.Foreground)
 	p.monitor.machine.init()
 	return p
@@ -333,7 +340,7 @@ func (p *Pool) run(
 		}
 		run := &run{
 			pool: p, p: w, prog: prog, events: events, attempt: attempt, key: key,
-			server: server{host: host, budget: budget, c: w.conn},
+			server: server{host: host, budget: budget, c: w.conn, mayRun: prog.Spec.Run},
 		}
 		if h, ok := host.(interface{ Output([]byte) }); ok {
 			run.out.tee = h.Output

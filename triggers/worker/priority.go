@@ -67,9 +67,27 @@ func (c *priority) decide(since, ran time.Duration, starving func() bool) (demot
 
 // apply demotes a worker, or restores its normal priority.
 func (c *priority) apply(p *process, demoted bool) {
-	if p.demoted == demoted {
+	if p.demoted != demoted {
+		eachThread(p.proc.Pid, c.setter(demoted))
+		p.demoted = demoted
+	}
+}
+
+// applyToProgram does the same for the program that a worker runs. What that starts later inherits
+// the setting.
+func (c *priority) applyToProgram(w *watched, demoted bool) {
+	p := w.programs.running()
+	if p == nil || (w.demotedProgram == p) == demoted {
 		return
 	}
+	p.EachThread(c.setter(demoted))
+	if w.demotedProgram = nil; demoted {
+		w.demotedProgram = p
+	}
+}
+
+// setter returns a function that demotes a thread, or restores its normal priority.
+func (c *priority) setter(demoted bool) func(tid int) {
 	set, policy := &c.cpus.all, uint32(unix.SCHED_NORMAL)
 	if demoted {
 		policy = unix.SCHED_IDLE
@@ -77,18 +95,22 @@ func (c *priority) apply(p *process, demoted bool) {
 			set = &c.cpus.demoted
 		}
 	}
-	eachThread(p.proc.Pid, func(tid int) {
+	return func(tid int) {
 		_ = unix.SchedSetaffinity(tid, set)
 		if c.canRestore {
 			_ = schedule(tid, policy)
 		}
-	})
-	p.demoted = demoted
+	}
 }
 
-// schedule sets the scheduling policy of a thread, or of the calling thread if tid is 0.
+// schedule sets the scheduling policy of a thread, or of the calling thread if tid is 0. The thread
+// keeps its nice value.
 func schedule(tid int, policy uint32) error {
-	return unix.SchedSetAttr(tid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: policy}, 0)
+	attr, err := unix.SchedGetAttr(tid, 0)
+	if err != nil {
+		return err
+	}
+	return unix.SchedSetAttr(tid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: policy, Nice: attr.Nice}, 0)
 }
 
 // canRestorePolicy reports whether this process may switch a thread from SCHED_IDLE back to

@@ -61,6 +61,7 @@ type spawner struct {
 }
 
 type spawnRequest struct {
+	name  string
 	attr  *os.ProcAttr
 	reply chan<- spawnReply
 }
@@ -83,7 +84,7 @@ func (s *spawner) loop() {
 		select {
 		case r := <-s.requests:
 			closeOnExec()
-			proc, err := os.StartProcess("/proc/self/exe", []string{argv0}, r.attr)
+			proc, err := os.StartProcess("/proc/self/exe", []string{r.name}, r.attr)
 			r.reply <- spawnReply{proc, err}
 		case <-s.stop:
 			return
@@ -100,10 +101,10 @@ func closeOnExec() {
 	_ = unix.CloseRange(first, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC)
 }
 
-func (s *spawner) start(attr *os.ProcAttr) (*os.Process, error) {
+func (s *spawner) start(name string, attr *os.ProcAttr) (*os.Process, error) {
 	reply := make(chan spawnReply, 1)
 	select {
-	case s.requests <- spawnRequest{attr, reply}:
+	case s.requests <- spawnRequest{name, attr, reply}:
 		r := <-reply
 		return r.proc, r.err
 	case <-s.stop:
@@ -239,7 +240,7 @@ func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *pro
 		attr.Sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Geteuid(), Size: 1}}
 		attr.Sys.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getegid(), Size: 1}}
 	}
-	proc, err := s.start(attr)
+	proc, err := s.start(argv0, attr)
 	if err != nil {
 		ours.Close()
 		stderr.Close()

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -49,19 +50,25 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	if r.cpu, known = r.p.cpu(); !known {
 		return Outcome{}, r.stale()
 	}
-	watch := &watched{p: r.p, budget: r.server.budget, started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu}
+	programs := &r.server.programs
+	programs.launcher, programs.left = r.pool.launcher, r.left
+	watch := &watched{
+		p: r.p, programs: programs, budget: r.server.budget, started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu,
+	}
 	r.pool.monitor.add(watch)
-	stop := context.AfterFunc(ctx, func() { r.p.kill(errCanceled) })
+	stop := context.AfterFunc(ctx, func() { watch.kill(errCanceled) })
 	fresh := r.p.version == ""
 	done, err := r.exchange()
 	stop()
 	peak := r.pool.monitor.remove(watch)
 	r.server.close()
 
-	o := Outcome{Read: r.server.read, Written: r.server.written, Ops: r.server.ops}
+	used, ran := r.server.used(), programs.usage()
+	o := Outcome{CPU: ran.CPU, Read: used.Read, Written: used.Write, Ops: used.Ops}
+	peak = max(peak, ran.Peak)
 	if err == nil && r.p.reason() == "" {
 		cpu, _ := r.p.cpu()
-		o.CPU, o.Memory = cpu-r.cpu, max(peak, r.p.memory())
+		o.CPU, o.Memory = o.CPU+cpu-r.cpu, max(peak, r.p.memory())
 		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.never, done.advice.after
 		r.p.retire = done.leftover || done.result == Panicked || done.result == Broken
 		r.finish(&o)
@@ -69,7 +76,7 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 		return o, nil
 	}
 	o.Memory = peak
-	if !fresh && errors.Is(err, syscall.EPIPE) && r.server.ops == 0 {
+	if !fresh && errors.Is(err, syscall.EPIPE) && used.Ops == 0 {
 		return Outcome{}, r.stale()
 	}
 	if err := r.terminate(&o, err); err != nil {
@@ -81,6 +88,13 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	}
 	r.finish(&o)
 	return o, nil
+}
+
+// left returns what the worker has left of the budget. A program gets some memory in any case: if
+// there is none, the monitor is about to end the invocation.
+func (r *run) left() command.Limits {
+	cpu, _ := r.p.cpu()
+	return command.Limits{CPU: r.server.budget.CPU - (cpu - r.cpu), Memory: max(1<<20, r.server.budget.Memory-r.p.memory())}
 }
 
 func (r *run) stale() error {
@@ -222,9 +236,12 @@ func (r *run) terminate(o *Outcome, err error) error {
 	stderr := r.p.crashOutput()
 	r.pool.remove(r.p)
 	if state != nil {
-		o.CPU = max(0, state.UserTime()+state.SystemTime()-r.cpu)
+		o.CPU += max(0, state.UserTime()+state.SystemTime()-r.cpu)
 	}
 	o.Result, o.Reason = Exceeded, r.p.reason()
+	if start, ok := errors.AsType[*StartError](err); ok && o.Reason == "" {
+		return start
+	}
 	switch o.Reason {
 	case ErrClosed.Error():
 		return ErrClosed

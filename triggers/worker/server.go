@@ -10,6 +10,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -35,7 +36,11 @@ type server struct {
 	responseBody []byte          // the unread part of the last response body
 	stream       io.ReadCloser   // the body of a streamed response; nil if none is open
 
-	read, written, ops int64
+	mayRun        []string // the programs that the script declares
+	programs      programs
+	beforeCommand wake.Budget // what was used when the running program started
+
+	read, written, ops atomic.Int64 // a program's file system counts too
 	files              map[uint64]openFile
 	lastID             uint64
 }
@@ -47,6 +52,7 @@ type openFile struct {
 
 // close closes what the worker left open.
 func (s *server) close() {
+	s.killCommand()
 	s.closeStream()
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()
@@ -57,18 +63,20 @@ func (s *server) close() {
 }
 
 // serve serves one call. An error is fatal for the worker: it violated the protocol, exceeded a
-// budget or is unreachable.
+// budget or is unreachable, or the node has no sandbox for its program.
 func (s *server) serve(payload []byte) error {
-	if s.ops++; s.ops > s.budget.Ops {
-		return &budgetError{fmt.Sprintf("ops budget of %d exceeded", s.budget.Ops)}
-	}
 	d := decoder{b: payload}
 	o := op(d.byte())
+	if o != opCommandNext && o != opCommandInput { // their number depends on timing
+		if err := s.countOp(); err != nil {
+			return err
+		}
+	}
 	s.c.begin(kindReply)
 	s.c.putByte(0)
 	err := s.dispatch(o, &d)
 	var over *budgetError
-	if errors.Is(err, errProtocol) || errors.As(err, &over) {
+	if errors.Is(err, errProtocol) || errors.As(err, &over) || errors.As(err, new(*StartError)) {
 		return err
 	}
 	if err != nil {
@@ -86,6 +94,8 @@ func (s *server) dispatch(o op, d *decoder) error {
 		return s.onOutbound(o, d)
 	case opOpenStream, opReadStream, opCloseStream:
 		return s.onStream(o, d)
+	case opCommand, opCommandNext, opCommandInput, opCommandKill:
+		return s.onCommand(o, d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()
@@ -352,7 +362,7 @@ func (s *server) writeWhole(p string, perm fs.FileMode, data []byte) error {
 	if err != nil {
 		return err
 	}
-	s.written += int64(len(data))
+	s.written.Add(int64(len(data)))
 	if len(data) > 0 {
 		_, err = f.WriteAt(data, 0)
 	}
@@ -413,7 +423,7 @@ func (s *server) putRead(f io.ReaderAt, off int64, n int) error {
 	at := len(s.c.out)
 	s.c.out = append(s.c.out, 0x80, 0x80, 0x80, 0)
 	// Reading one byte beyond the budget is enough to show that it is exceeded.
-	if left := s.budget.Read - s.read; int64(n) > left {
+	if left := max(0, s.budget.Read-s.read.Load()); int64(n) > left {
 		n = int(left) + 1
 	}
 	if need := len(s.c.out) + n; cap(s.c.out) < need {
@@ -433,8 +443,15 @@ func (s *server) putRead(f io.ReaderAt, off int64, n int) error {
 	return err
 }
 
+func (s *server) countOp() error {
+	if s.ops.Add(1) > s.budget.Ops {
+		return &budgetError{fmt.Sprintf("ops budget of %d exceeded", s.budget.Ops)}
+	}
+	return nil
+}
+
 func (s *server) countRead(n int) error {
-	if s.read += int64(n); s.read > s.budget.Read {
+	if s.read.Add(int64(n)) > s.budget.Read {
 		return &budgetError{fmt.Sprintf("read budget of %s exceeded", formatSize(s.budget.Read))}
 	}
 	return nil
@@ -452,12 +469,12 @@ func (s *server) countWrite(n int) error {
 	if err := s.checkWrite(n); err != nil {
 		return err
 	}
-	s.written += int64(n)
+	s.written.Add(int64(n))
 	return nil
 }
 
 func (s *server) checkWrite(n int) error {
-	if s.written+int64(n) > s.budget.Write {
+	if s.written.Load()+int64(n) > s.budget.Write {
 		return &budgetError{fmt.Sprintf("write budget of %s exceeded", formatSize(s.budget.Write))}
 	}
 	return nil

@@ -86,7 +86,7 @@ func (s *server) openStream(d *decoder) error {
 		// The file is charged first, so that no request is sent that cannot be completed.
 		n := int(min(size, math.MaxInt/2))
 		if err := s.countRead(n); err != nil {
-			s.read -= int64(n)
+			s.read.Add(-int64(n))
 			return err
 		}
 		if err := s.countWrite(n); err != nil {

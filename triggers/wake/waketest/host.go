@@ -34,6 +34,9 @@ type Host struct {
 	// values for Context.Secret. Set both before the handler runs.
 	Serve   func(r wake.Request) (wake.Response, error)
 	Secrets map[string]string
+	// Run stands in for the programs that the script runs; if it is nil, they are refused. It can
+	// use the command's streams and change the World's files, and returns the program's exit code.
+	Run func(cmd *wake.Cmd) (exitCode int)
 
 	now func() time.Time
 
@@ -45,7 +48,16 @@ type Host struct {
 var (
 	_ wake.Host     = (*Host)(nil)
 	_ wake.Outbound = (*Host)(nil)
+	_ wake.Commands = (*Host)(nil)
 )
+
+// RunCommand implements wake.Commands by calling Run.
+func (h *Host) RunCommand(cmd *wake.Cmd) (wake.Exit, error) {
+	if h.Run == nil {
+		return wake.Exit{}, fmt.Errorf("a test runs no programs; set waketest.Host.Run: %w", fs.ErrPermission)
+	}
+	return wake.Exit{Code: h.Run(cmd)}, nil
+}
 
 // HTTP implements wake.Outbound by calling Serve.
 func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {

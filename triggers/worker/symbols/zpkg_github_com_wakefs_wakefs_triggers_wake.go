@@ -35,6 +35,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"EventTypes":       reflect.ValueOf(wake.EventTypes),
 		"Every":            reflect.ValueOf(wake.Every),
 		"MaxBody":          reflect.ValueOf(constant.MakeFromLiteral("16777216", token.INT, 0)),
+		"MaxCommand":       reflect.ValueOf(constant.MakeFromLiteral("524288", token.INT, 0)),
 		"MaxPixels":        reflect.ValueOf(constant.MakeFromLiteral("67108864", token.INT, 0)),
 		"Permanent":        reflect.ValueOf(wake.Permanent),
 		"Remove":           reflect.ValueOf(wake.Remove),
@@ -43,9 +44,12 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 
 		// type definitions
 		"Budget":         reflect.ValueOf((*wake.Budget)(nil)),
+		"Cmd":            reflect.ValueOf((*wake.Cmd)(nil)),
 		"Context":        reflect.ValueOf((*wake.Context)(nil)),
 		"Event":          reflect.ValueOf((*wake.Event)(nil)),
 		"EventType":      reflect.ValueOf((*wake.EventType)(nil)),
+		"Exit":           reflect.ValueOf((*wake.Exit)(nil)),
+		"ExitError":      reflect.ValueOf((*wake.ExitError)(nil)),
 		"File":           reflect.ValueOf((*wake.File)(nil)),
 		"FileInfo":       reflect.ValueOf((*wake.FileInfo)(nil)),
 		"LogLine":        reflect.ValueOf((*wake.LogLine)(nil)),

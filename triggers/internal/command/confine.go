@@ -1,0 +1,101 @@
+package command
+
+import (
+	"errors"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// niceness keeps programs behind the node's own work.
+const niceness = 10
+
+// maxDescriptors limits the open files of each process.
+const maxDescriptors = 1024
+
+// confine drops the privileges of the calling thread, which then starts the program. It reports
+// whether the kernel has Landlock.
+func confine(p *plan) (hasLandlock bool, err error) {
+	var s steps
+	for resource, limit := range map[int]uint64{
+		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: maxDescriptors, unix.RLIMIT_NPROC: p.Tasks,
+	} {
+		s.do("set a resource limit", func() error {
+			var old syscall.Rlimit
+			if err := syscall.Getrlimit(resource, &old); err != nil {
+				return err
+			}
+			limit = min(limit, old.Max)
+			return syscall.Setrlimit(resource, &syscall.Rlimit{Cur: limit, Max: limit})
+		})
+	}
+	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, niceness) // fails if the node is nicer already
+	if !p.UserNS {
+		s.do("change the user", func() error {
+			return errors.Join(syscall.Setgroups(nil), syscall.Setresgid(p.UID, p.UID, p.UID),
+				syscall.Setresuid(p.UID, p.UID, p.UID))
+		})
+	}
+	s.do("drop capabilities", dropCapabilities)
+	// A change of user has cleared the parent-death signal.
+	s.do("set the parent-death signal", func() error {
+		return unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)
+	})
+	// This keeps the program out of the init process's memory and descriptors.
+	s.do("forbid tracing", func() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) })
+	s.do("set no_new_privs", func() error { return unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) })
+	s.do("enable Landlock", func() (err error) {
+		hasLandlock, err = landlock()
+		return err
+	})
+	s.do("enable seccomp", installSeccomp)
+	return hasLandlock, s.err
+}
+
+// dropCapabilities clears the capabilities of all threads. In a binary with cgo, such as one with
+// the race detector, Go can do so only for the calling thread.
+func dropCapabilities() error {
+	header := &unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	none := new([2]unix.CapUserData)
+	_, _, errno := syscall.AllThreadsSyscall(unix.SYS_CAPSET,
+		uintptr(unsafe.Pointer(header)), uintptr(unsafe.Pointer(none)), 0)
+	switch errno {
+	case 0:
+		return nil
+	case syscall.ENOTSUP:
+		return unix.Capset(header, &none[0])
+	}
+	return errno
+}
+
+// landlock adds a second barrier where the kernel has one: no file that is not below the new root,
+// and no change of mounts.
+func landlock() (enabled bool, err error) {
+	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
+	if errno != 0 || abi < 2 { // version 1 forbids moving a file to another directory
+		return false, nil
+	}
+	attr := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_REFER<<1 - 1}
+	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET,
+		uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr.Handled_access_fs), 0)
+	if errno != 0 {
+		return false, errno
+	}
+	defer unix.Close(int(ruleset))
+	root, err := unix.Open("/", unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false, err
+	}
+	defer unix.Close(root)
+	rule := unix.LandlockPathBeneathAttr{Allowed_access: attr.Handled_access_fs, Parent_fd: int32(root)}
+	_, _, errno = unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE,
+		ruleset, unix.LANDLOCK_RULE_PATH_BENEATH, uintptr(unsafe.Pointer(&rule)), 0, 0, 0)
+	if errno == 0 {
+		_, _, errno = unix.Syscall(unix.SYS_LANDLOCK_RESTRICT_SELF, ruleset, 0, 0)
+	}
+	if errno != 0 {
+		return false, errno
+	}
+	return true, nil
+}

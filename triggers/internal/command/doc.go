@@ -1,0 +1,17 @@
+// Package command runs a program of the machine for a function, in a sandbox whose root directory
+// is the function's private view of the file system.
+//
+// The node starts its own binary as the init process of new mount, PID, network, IPC and UTS
+// namespaces. That process mounts FUSE as its root and hands the descriptor to the node, mounts
+// parts of the machine on top, drops its privileges and starts the program. The node serves the
+// mount from the function's wake.Host, so a program can do nothing that its function cannot, and
+// what it writes is part of the function's transaction. No other process sees the mount. The kernel
+// ends every process of the sandbox with the init process, and that one with the node.
+//
+//   - policy.go: the programs and paths that the operator allows
+//   - launcher.go: starting a sandbox; process.go: a running one; streams.go: its input and output
+//   - init.go, rootdir.go, confine.go, seccomp*.go: the init process
+//   - scope.go: which files a program sees
+//   - view*.go: the FUSE file system, and the loop that serves it
+//   - usage.go, cgroup.go: CPU time and memory
+package command

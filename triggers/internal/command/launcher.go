@@ -1,0 +1,259 @@
+package command
+
+import (
+	"cmp"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// A Launcher starts programs. It is safe for concurrent use.
+type Launcher struct {
+	Policy *Policy
+	Cgroup Cgroup // if not empty, each sandbox gets a cgroup below it
+	// Spawn starts this binary with the given name, from a thread that outlives the process. Only
+	// the descriptors in attr may reach it.
+	Spawn func(name string, attr *os.ProcAttr) (*os.Process, error)
+}
+
+// A Spec describes one run of a program. Its first fields are those of wake.Cmd.
+type Spec struct {
+	Args, Env   []string
+	Dir         string
+	Paths, From []string
+	Stdin       bool // Process.Next asks for input
+	Combined    bool // standard error goes to standard output
+}
+
+// A Call is the function that a program runs for.
+type Call struct {
+	Host   wake.Host
+	Meter  Meter
+	Lock   sync.Locker // held while Host or Meter is used
+	Limits Limits
+}
+
+// Limits are what is left of a call's budget. The caller enforces them, by Process.Usage; here they
+// size /tmp and the cgroup, and set the pace of sampling.
+type Limits struct {
+	CPU    time.Duration
+	Memory int64 // bytes
+}
+
+// A Meter charges a program's file operations to its call. An error ends the program, and is the
+// error of its Process.
+type Meter interface {
+	CountOp() error
+	CountRead(bytes int) error
+	CountWrite(bytes int) error
+	WriteLeft() int64 // bytes
+}
+
+// A SandboxError reports that this node could not build a sandbox. The function is not at fault.
+type SandboxError struct{ err error }
+
+func (e *SandboxError) Unwrap() error { return e.err }
+
+func (e *SandboxError) Error() string {
+	text := "cannot build the sandbox: " + e.err.Error()
+	switch {
+	case errors.Is(e.err, unix.ENOSYS):
+		return text + "; it needs Linux 5.12"
+	case !errors.Is(e.err, fs.ErrPermission) && !errors.Is(e.err, unix.ENOSPC):
+		return text
+	case os.Geteuid() == 0:
+		return text + "; a container needs CAP_SYS_ADMIN, /dev/fuse and a /proc that is not masked"
+	}
+	return text + "; run the node as root, or allow its user to open /dev/fuse and to mount in a user namespace"
+}
+
+// maxTasks limits the processes and threads of a sandbox. Programs size their thread pools by the
+// number of CPUs.
+func maxTasks() uint64 { return uint64(max(256, 16*runtime.NumCPU())) }
+
+// Start starts a program. The caller must call Next until the program has ended, or Kill and Wait.
+// It must not hold call.Lock during any of these.
+func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
+	file, err := l.Policy.Find(spec.Args[0])
+	if err != nil {
+		return nil, err
+	}
+	return l.start(file, spec, call)
+}
+
+func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
+	plan := &plan{
+		File: file, Args: append([]string{file}, spec.Args[1:]...), Env: environment(spec.Env), Dir: cmp.Or(spec.Dir, "/tmp"),
+		Binds: l.Policy.binds(), TmpSize: call.Limits.Memory, Tasks: maxTasks(),
+	}
+	plan.UID, plan.UserNS = chooseUser()
+	scope, err := scopeOf(spec, plan.Binds, call)
+	if err != nil {
+		return nil, err
+	}
+	p := &Process{limits: call.Limits, done: make(chan struct{})}
+	p.view = newView(call, scope, spec.From, uint32(plan.UID), plan.Binds, p.fail)
+	if err := l.spawn(p, plan, spec); err != nil {
+		p.release()
+		return nil, &SandboxError{err}
+	}
+	p.streams.start()
+	go p.supervise()
+	return p, nil
+}
+
+// spawn starts the init process. What it opens for p stays open if it fails.
+func (l *Launcher) spawn(p *Process, plan *plan, spec *Spec) error {
+	sys := &syscall.SysProcAttr{
+		Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
+		Pdeathsig:  syscall.SIGKILL, Setpgid: true,
+	}
+	pipeOwner := plan.UID
+	if plan.UserNS {
+		pipeOwner = -1 // the node's user is the program's
+		sys.Cloneflags |= unix.CLONE_NEWUSER
+		sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: plan.UID, HostID: os.Geteuid(), Size: 1}}
+		sys.GidMappings = []syscall.SysProcIDMap{{ContainerID: plan.UID, HostID: os.Getegid(), Size: 1}}
+		sys.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN}
+	}
+	var err error
+	if l.Cgroup != "" {
+		if p.cgroup, err = l.Cgroup.child(p.limits.Memory, plan.Tasks); err != nil {
+			return fmt.Errorf("create a cgroup: %w", err)
+		}
+		dir, err := os.Open(string(p.cgroup))
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		sys.UseCgroupFD, sys.CgroupFD = true, int(dir.Fd())
+	}
+	files, err := p.streams.open(spec, pipeOwner)
+	defer func() {
+		for _, f := range files {
+			f.Close() // the init process has its own
+		}
+	}()
+	if err != nil {
+		return err
+	}
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return os.NewSyscallError("socketpair", err)
+	}
+	p.socket = os.NewFile(uintptr(pair[0]), "sandbox")
+	files = append(files, os.NewFile(uintptr(pair[1]), "node"))
+	planFile, err := plan.file()
+	if err != nil {
+		return err
+	}
+	files = append(files, planFile)
+	p.init, err = l.Spawn(initName, &os.ProcAttr{
+		Dir: "/", Files: files, Sys: sys,
+		Env: []string{envInit + "=1", "GOMAXPROCS=1", "GORACE=" + os.Getenv("GORACE")},
+	})
+	if err != nil {
+		return fmt.Errorf("create its namespaces: %w", err)
+	}
+	return nil
+}
+
+// file returns a file in memory that holds the plan. JSON would not do: arguments are any bytes.
+func (p *plan) file() (*os.File, error) {
+	fd, err := unix.MemfdCreate("plan", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, os.NewSyscallError("memfd_create", err)
+	}
+	f := os.NewFile(uintptr(fd), "plan")
+	if err := gob.NewEncoder(io.NewOffsetWriter(f, 0)).Encode(p); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// The user IDs of programs. A node that runs as root picks one of uidCount from firstUID on, which
+// follow those of workers.
+const (
+	firstUID     = 2_001_000_000
+	uidCount     = 1_000_000
+	nobodyUID    = 65534 // where large IDs are not mapped
+	namespaceUID = 1000  // in a user namespace; programs would take 0 for root
+)
+
+// chooseUser returns the user ID for a program, and whether it needs a user namespace for it.
+func chooseUser() (uid int, userNS bool) {
+	if os.Geteuid() != 0 {
+		return namespaceUID, true
+	}
+	ranges, _ := os.ReadFile("/proc/self/uid_map") // a container's root may have few IDs to give
+	for _, uid := range []int{firstUID + rand.IntN(uidCount), nobodyUID} {
+		for line := range strings.Lines(string(ranges)) {
+			var first, outside, count int
+			if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && uid >= first && uid < first+count {
+				return uid, false
+			}
+		}
+	}
+	return namespaceUID, true
+}
+
+// environment adds a command's variables to the defaults. The last value of a name counts.
+func environment(own []string) []string {
+	all := append([]string{
+		"PATH=" + strings.Join(searchPath, ":"), "HOME=/tmp", "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
+		"PYTHONDONTWRITEBYTECODE=1",
+	}, own...)
+	var env []string
+	set := map[string]bool{}
+	for _, variable := range slices.Backward(all) {
+		if name, _, _ := strings.Cut(variable, "="); !set[name] {
+			env, set[name] = append(env, variable), true
+		}
+	}
+	return env
+}
+
+// Probe builds a sandbox and runs the program true in it. It returns the names of the sandbox's
+// layers.
+func (l *Launcher) Probe() (layers []string, err error) {
+	file := search("true")
+	if file == "" {
+		return nil, errors.New("the program true is not installed, so the sandbox cannot be tested")
+	}
+	p, err := l.start(file, &Spec{Args: []string{"true"}}, Call{
+		Lock: new(sync.Mutex), Limits: Limits{CPU: time.Minute, Memory: 64 << 20},
+	})
+	if err != nil {
+		return nil, err
+	}
+	if exit, err := p.Wait(); err != nil {
+		return nil, err
+	} else if exit.Code != 0 {
+		return nil, fmt.Errorf("the sandbox does not work: %w", &wake.ExitError{Exit: exit, Name: file})
+	}
+	layers = []string{"private root", "namespaces", "no capabilities", "rlimits", "seccomp"}
+	if _, userNS := chooseUser(); !userNS {
+		layers = append(layers, "own uid")
+	}
+	if p.result.Landlock {
+		layers = append(layers, "landlock")
+	}
+	if l.Cgroup != "" {
+		layers = append(layers, "cgroup ("+strings.Join(l.Cgroup.controllers(), " ")+")")
+	}
+	return layers, nil
+}

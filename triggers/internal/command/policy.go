@@ -1,0 +1,194 @@
+package command
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// searchPath is where programs are looked for, and the PATH that they get.
+var searchPath = []string{"/usr/local/bin", "/usr/bin", "/bin", "/usr/local/sbin", "/usr/sbin", "/sbin"}
+
+// systemPaths are the parts of the machine that every program can read. They are globs, and need
+// not match. Those in /etc are what Debian's builds of common programs need to start.
+var systemPaths = []string{
+	"/usr", "/bin", "/sbin", "/lib", "/lib64", "/sys/devices/system/cpu", "/var/cache/fontconfig",
+	"/etc/ld.so.cache", "/etc/alternatives", "/etc/fonts", "/etc/ImageMagick-*", "/etc/libreoffice",
+	"/etc/papersize", "/etc/mime.types", "/etc/java-*", "/etc/perl", "/var/lib/ghostscript",
+}
+
+// ownDirs are the directories that a sandbox has of its own.
+var ownDirs = []string{"/proc", "/tmp", "/dev", "/etc"}
+
+// A Policy says which programs functions may run on a node, and what they see of the machine.
+type Policy struct {
+	programs map[string]string // the file for each name; empty to search for it
+	paths    []string          // in addition to systemPaths
+}
+
+// NewPolicy returns the Policy that allows programs, each NAME or NAME=FILE, and shows them the
+// given paths of the machine. The programs need not be installed yet.
+func NewPolicy(programs, paths []string) (*Policy, error) {
+	p := &Policy{programs: map[string]string{}}
+	for _, at := range paths {
+		clean := filepath.Clean(at)
+		switch {
+		case !filepath.IsAbs(at):
+			return nil, fmt.Errorf("--run-path %s: need an absolute path", at)
+		case clean == "/" || slices.Contains(ownDirs, clean) || within(clean, "/proc") || within(clean, "/dev"):
+			return nil, fmt.Errorf("--run-path %s: the sandbox has its own; name what the program needs, "+
+				"such as /etc/clamav", at)
+		}
+		if _, err := os.Stat(clean); err != nil {
+			return nil, fmt.Errorf("--run-path: %w", err)
+		}
+		p.paths = append(p.paths, clean)
+	}
+	for _, program := range programs {
+		name, file, explicit := strings.Cut(program, "=")
+		if script.CheckProgramName(name) != nil || explicit && !filepath.IsAbs(file) {
+			return nil, fmt.Errorf("--allow-run %s: need a name such as ffmpeg, or a name and an absolute path "+
+				"such as py=/opt/venv/bin/python", program)
+		}
+		if explicit {
+			file = filepath.Clean(file)
+		}
+		if old, ok := p.programs[name]; ok && old != file {
+			return nil, fmt.Errorf("--allow-run %s: the name %s is given twice", program, name)
+		}
+		p.programs[name] = file
+	}
+	return p, nil
+}
+
+// within reports whether path is dir or lies below it.
+func within(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
+
+// Names returns the sorted names of the allowed programs.
+func (p *Policy) Names() []string { return slices.Sorted(maps.Keys(p.programs)) }
+
+// Find returns the file of an allowed program, or an error that says how to make it available.
+func (p *Policy) Find(name string) (string, error) {
+	file, ok := p.programs[name]
+	if !ok {
+		return "", errorf(fs.ErrPermission, "this node does not allow it; start the node with --allow-run %s", name)
+	}
+	if file == "" {
+		if file = search(name); file == "" {
+			return "", errorf(fs.ErrNotExist,
+				"it is not installed in /usr/bin or /usr/local/bin; install it, or use --allow-run %s=FILE", name)
+		}
+	} else if !executable(file) {
+		return "", errorf(fs.ErrNotExist, "%s is not an executable file; install it, or correct --allow-run", file)
+	}
+	target, err := filepath.EvalSymlinks(file)
+	if err != nil {
+		return "", err
+	}
+	for _, at := range []string{file, target} {
+		if !p.shows(at) {
+			return "", errorf(fs.ErrNotExist,
+				"the sandbox does not have %s; add --run-path for the directory that holds the program and its files", at)
+		}
+	}
+	return file, nil
+}
+
+// causedError is an error whose text does not repeat that of its cause.
+type causedError struct {
+	text  string
+	cause error
+}
+
+func (e *causedError) Error() string { return e.text }
+func (e *causedError) Unwrap() error { return e.cause }
+
+func errorf(cause error, format string, args ...any) error {
+	return &causedError{fmt.Sprintf(format, args...), cause}
+}
+
+// search returns the file of a program in searchPath, or "".
+func search(name string) string {
+	for _, dir := range searchPath {
+		if file := filepath.Join(dir, name); executable(file) {
+			return file
+		}
+	}
+	return ""
+}
+
+func executable(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
+}
+
+// shows reports whether programs can read a path of the machine.
+func (p *Policy) shows(path string) bool {
+	return slices.ContainsFunc(slices.Concat(systemPaths, p.paths), func(dir string) bool { return within(path, dir) })
+}
+
+// Exposes returns the path through which programs could read some of dir, or "" if there is none.
+func (p *Policy) Exposes(dir string) string {
+	if len(p.programs) == 0 {
+		return ""
+	}
+	dir = resolved(dir)
+	for _, b := range p.binds() {
+		if shown := resolved(b.Path); within(dir, shown) || within(shown, dir) {
+			return b.Path
+		}
+	}
+	return ""
+}
+
+// resolved returns an absolute path without symbolic links. Its end need not exist.
+func resolved(path string) string {
+	path, _ = filepath.Abs(path) // fails only without a working directory
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	if dir := filepath.Dir(path); dir != path {
+		return filepath.Join(resolved(dir), filepath.Base(path))
+	}
+	return path
+}
+
+// A bind is a part of the machine that a sandbox has at the same path, read-only.
+type bind struct {
+	Path string
+	Link string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
+	File bool   // not a directory
+}
+
+// binds lists what exists of the paths that programs see. None lies below another.
+func (p *Policy) binds() []bind {
+	paths := slices.Clone(p.paths)
+	for _, glob := range systemPaths {
+		found, _ := filepath.Glob(glob) // the patterns are valid
+		paths = append(paths, found...)
+	}
+	slices.Sort(paths)
+	var list []bind
+	for _, at := range paths {
+		if slices.ContainsFunc(list, func(b bind) bool { return within(at, b.Path) }) {
+			continue
+		}
+		if target, err := os.Readlink(at); err == nil && slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
+			list = append(list, bind{Path: at, Link: target})
+		} else if info, err := os.Stat(at); err == nil {
+			list = append(list, bind{Path: at, File: !info.IsDir()})
+		}
+	}
+	return list
+}
+
+// inOwnDir reports whether path lies in one of ownDirs.
+func inOwnDir(path string) bool {
+	return slices.ContainsFunc(ownDirs, func(dir string) bool { return within(path, dir) })
+}

@@ -1,0 +1,171 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+
+	"golang.org/x/sys/unix"
+)
+
+// newRoot is where the init process assembles the sandbox's root directory.
+const newRoot = "/tmp"
+
+var devices = []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"}
+
+// steps runs functions until one fails, and keeps that error.
+type steps struct{ err error }
+
+func (s *steps) do(what string, f func() error) {
+	if s.err == nil {
+		if err := f(); err != nil {
+			s.err = fmt.Errorf("%s: %w", what, err)
+		}
+	}
+}
+
+// rootBuilder assembles the root directory.
+type rootBuilder struct {
+	steps
+	trees map[string]int // detached copies of the machine's mounts, by path
+}
+
+// buildRoot replaces the root directory of the init process with that of the sandbox.
+func buildRoot(p *plan) error {
+	b := rootBuilder{trees: map[string]int{}}
+	unix.Umask(0o022)
+	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
+	// Copy these first, since newRoot may hide them.
+	for _, m := range p.Binds {
+		if m.Link == "" {
+			b.detach(m.Path, unix.MOUNT_ATTR_NODEV)
+		}
+	}
+	for _, dev := range devices {
+		b.detach(dev, unix.MOUNT_ATTR_NOEXEC)
+	}
+	b.do("mount FUSE", mountView)
+	b.mount("/proc", "proc", unix.MS_NOEXEC|unix.MS_RDONLY, "")
+	b.mount("/tmp", "tmpfs", 0, fmt.Sprintf("size=%d,nr_inodes=%d,mode=1777", p.TmpSize, max(1024, p.TmpSize/4096)))
+	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	b.mount("/etc", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	for _, m := range p.Binds {
+		b.attach(m)
+	}
+	for _, dev := range devices {
+		b.attach(bind{Path: dev, File: true})
+	}
+	for name, target := range map[string]string{
+		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2", "shm": "/tmp",
+	} {
+		b.attach(bind{Path: "/dev/" + name, Link: target})
+	}
+	for name, text := range map[string]string{
+		"/etc/passwd": fmt.Sprintf("wakefs:x:%d:%[1]d::/tmp:/bin/false\n", p.UID),
+		"/etc/group":  fmt.Sprintf("wakefs:x:%d:\n", p.UID),
+		"/etc/hosts":  "127.0.0.1 localhost wakefs\n",
+	} {
+		if _, shown := b.trees[name]; !shown {
+			b.do("write "+name, func() error { return os.WriteFile(newRoot+name, []byte(text), 0o644) })
+		}
+	}
+	const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOEXEC
+	b.mount("/dev", "", readOnly, "")
+	b.mount("/etc", "", readOnly, "")
+	b.do("set the host name", func() error { return unix.Sethostname([]byte("wakefs")) })
+	// The OOM killer should prefer programs to the node, because a function can be retried.
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
+	b.do("change the root directory", changeRoot)
+	b.do("pass /proc and /tmp to the node", func() error {
+		proc, err := unix.Open("/proc", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(proc)
+		tmp, err := unix.Open("/tmp", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(tmp)
+		return message{}.send(proc, tmp)
+	})
+	return b.err
+}
+
+// detach makes a read-only copy of what is mounted at and below a path. It needs Linux 5.12.
+func (b *rootBuilder) detach(at string, attr uint64) {
+	b.do("bind "+at, func() error {
+		fd, err := unix.OpenTree(unix.AT_FDCWD, at, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
+		if err != nil {
+			return err
+		}
+		b.trees[at] = fd
+		return unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE,
+			&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID})
+	})
+}
+
+// attach puts a detached copy, or a symbolic link, into the new root.
+func (b *rootBuilder) attach(m bind) {
+	b.do("bind "+m.Path, func() error {
+		if inOwnDir(m.Path) { // the view provides the other mount points
+			if err := makeMountPoint(m); err != nil {
+				return err
+			}
+		}
+		if m.Link != "" {
+			return nil
+		}
+		defer unix.Close(b.trees[m.Path])
+		return unix.MoveMount(b.trees[m.Path], "", unix.AT_FDCWD, newRoot+m.Path, unix.MOVE_MOUNT_F_EMPTY_PATH)
+	})
+}
+
+func makeMountPoint(m bind) error {
+	at := newRoot + m.Path
+	switch err := os.MkdirAll(path.Dir(at), 0o755); {
+	case err != nil:
+		return err
+	case m.Link != "":
+		return os.Symlink(m.Link, at)
+	case m.File:
+		return unix.Mknod(at, unix.S_IFREG|0o444, 0)
+	}
+	return os.Mkdir(at, 0o755)
+}
+
+func (b *rootBuilder) mount(at, kind string, flags uintptr, options string) {
+	b.do("mount "+at, func() error {
+		return unix.Mount(kind, newRoot+at, kind, flags|unix.MS_NOSUID|unix.MS_NODEV, options)
+	})
+}
+
+// mountView mounts FUSE at newRoot and passes the connection to the node. The node cannot open the
+// device itself: that must happen in the user namespace that mounts it.
+func mountView() error {
+	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("open /dev/fuse: %w", err)
+	}
+	defer unix.Close(fd)
+	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOATIME
+	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=%d,group_id=%d,allow_other,max_read=%d",
+		fd, os.Geteuid(), os.Getegid(), maxTransfer)
+	if err := unix.Mount("wakefs-call", newRoot, "fuse.wakefs-call", flags, options); err != nil {
+		return err
+	}
+	return message{}.send(fd)
+}
+
+// changeRoot makes newRoot the root, and detaches all other mounts. There is no fallback to chroot
+// for a machine that runs from its initial ramdisk, where pivot_root fails: that would leave them.
+func changeRoot() error {
+	if err := unix.Chdir(newRoot); err != nil {
+		return err
+	}
+	if err := unix.PivotRoot(".", "."); err != nil {
+		return err
+	}
+	return errors.Join(unix.Unmount(".", unix.MNT_DETACH), unix.Chdir("/"))
+}

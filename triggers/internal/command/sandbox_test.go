@@ -1,0 +1,216 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestMachineIsOutOfReach tries files, sockets and a process that it has made itself. Each attempt
+// must work outside the sandbox.
+func TestMachineIsOutOfReach(t *testing.T) {
+	dir := t.TempDir()
+	outside, shown, socket := filepath.Join(dir, "outside"), filepath.Join(dir, "shown"), filepath.Join(dir, "s")
+	abstract := fmt.Sprint("@wakefs-test-", os.Getpid())
+	err := errors.Join(os.Mkdir(shown, 0o777), os.WriteFile(outside, nil, 0o666), os.WriteFile(shown+"/file", nil, 0o666))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var tcp string
+	for _, at := range [][2]string{{"unix", socket}, {"unix", abstract}, {"tcp", "127.0.0.1:0"}} {
+		l, err := net.Listen(at[0], at[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		tcp = l.Addr().String()
+	}
+	for _, p := range []string{dir, shown, shown + "/file", outside, socket} {
+		if err := os.Chmod(p, 0o777); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("CANARY", "x")
+	w := newWorld(t, nil, shown)
+	w.ok(act("read", encode(shown+"/file")))
+	for _, args := range [][]string{
+		{"read", encode(outside)}, {"read", encode(shown + "/../outside")},
+		{"write", encode(shown + "/file")}, {"write", encode(shown + "/new")},
+		{"dial", "tcp", encode(tcp)}, {"dial", "unix", encode(socket)}, {"dial", "unix", encode(abstract)},
+		{"signal", strconv.Itoa(os.Getpid())}, {"getenv", "CANARY"}, {"memfd"},
+	} {
+		if err := actions[args[0]](args[1:]); err != nil {
+			t.Errorf("%q does not work outside the sandbox either: %v", args, err)
+		}
+		if args[0] != "signal" || os.Getpid() > int(maxTasks()) { // or the sandbox could have that ID too
+			w.refused(act(args...))
+		}
+	}
+	w.refused(act("namespace"))
+	w.refused(act("read", encode("/proc/1/root"+outside)))
+	w.refused(act("read", encode("/proc/1/environ")))
+	got := w.ok(shell(`grep -E '^(CapEff|CapPrm|CapAmb|NoNewPrivs|Seccomp):' /proc/self/status; id -u; ls /proc/self/fd`))
+	none := "0000000000000000"
+	want := []string{"CapPrm:", none, "CapEff:", none, "CapAmb:", none, "NoNewPrivs:", "1", "Seccomp:", "2"}
+	if words := strings.Fields(got); len(words) < 11 || !slices.Equal(words[:10], want) || words[10] == "0" ||
+		!slices.Equal(words[11:], []string{"0", "1", "2", "3"}) { // 3 is the directory that ls reads
+		t.Errorf("the program's privileges, user and descriptors:\n%s", got)
+	}
+}
+
+// marked returns the IDs of the processes that have mark among their arguments.
+func marked(mark string) (pids []string) {
+	all, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, file := range all {
+		if b, _ := os.ReadFile(file); slices.Contains(strings.Split(string(b), "\x00"), mark) {
+			pids = append(pids, filepath.Base(filepath.Dir(file)))
+		}
+	}
+	return pids
+}
+
+func TestNoProcessIsLeft(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	mark := fmt.Sprint("mark-", os.Getpid())
+	const daemon = `mkfifo /tmp/f; setsid sh -c 'echo > /tmp/f; sleep 1000; :' "$1" & read x < /tmp/f; echo started`
+	if w.ok(shell(daemon, mark)); len(marked(mark)) > 0 {
+		t.Error("a daemon has outlived its program")
+	}
+
+	spec := shell(daemon+"; sleep 1000", mark)
+	p, err := w.launcher.Start(&spec, w.call)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if e := p.Next(time.Hour); string(e.Data) != "started\n" || len(marked(mark)) < 2 {
+		t.Errorf("%+v, with the processes %v", e, marked(mark))
+	}
+	p.Kill()
+	if _, err := p.Wait(); err != ErrKilled || len(marked(mark)) > 0 {
+		t.Errorf("after Kill: %v, with the processes %v", err, marked(mark))
+	}
+}
+
+func TestEndings(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	if _, exit, err := w.run(shell("exit 7")); err != nil || exit.Code != 7 {
+		t.Errorf("%+v, %v", exit, err)
+	}
+	if _, exit, err := w.run(shell("kill -KILL 0")); err != nil || exit.Code != -1 || exit.Signal != "killed" {
+		t.Errorf("%+v, %v", exit, err)
+	}
+	spec := shell("true")
+	spec.Dir = "/none"
+	if _, _, err := w.run(spec); !errors.Is(err, fs.ErrNotExist) || errors.As(err, new(*SandboxError)) {
+		t.Errorf("with a missing working directory: %v", err)
+	}
+	spec = shell(`echo "$HOME $A"`)
+	spec.Env = []string{"A=1", "HOME=/h", "A=2"}
+	if got := w.ok(spec); got != "/h 2\n" {
+		t.Errorf("got %q", got)
+	}
+	if layers, err := w.launcher.Probe(); err != nil || !slices.Contains(layers, "seccomp") {
+		t.Errorf("probe: %q, %v", layers, err)
+	}
+}
+
+func TestProcessLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	out, exit, err := w.run(shell(`i=0; while [ $i -lt $1 ]; do sleep 1000 & i=$((i+1)); done`, fmt.Sprint(maxTasks()+1)))
+	if err != nil || exit.Code == 0 || !strings.Contains(out, "fork") {
+		t.Errorf("%+v, %v: %s", exit, err, out)
+	}
+}
+
+// TestCgroup needs a cgroup v2 that it may divide. `make kernels` provides one with all controllers.
+func TestCgroup(t *testing.T) {
+	own, err := ownCgroup()
+	if err != nil {
+		t.Skip("no cgroup: ", err)
+	}
+	dir, err := os.MkdirTemp(string(own), "wakefs-test-")
+	if err != nil {
+		t.Skip("cannot create a cgroup: ", err)
+	}
+	g := Cgroup(dir)
+	if g.delegated() {
+		t.Error("a new cgroup counts as delegated")
+	}
+	if err := g.adopt(); err != nil {
+		t.Skip("cannot enter a cgroup: ", errors.Join(err, os.Remove(dir+"/"+nodeCgroup), os.Remove(dir)))
+	}
+	defer func() {
+		// This fails if a sandbox's cgroup is left.
+		err := errors.Join(own.set("cgroup.procs", os.Getpid()), os.Remove(dir+"/"+nodeCgroup), os.Remove(dir))
+		if err != nil {
+			t.Error(err)
+		}
+	}()
+	w := newWorld(t, nil)
+	w.launcher.Cgroup = g
+	if out, exit, err := w.run(act("unwaited")); err != nil || exit.Code != 0 || exit.Used.CPU < burnTime {
+		t.Errorf("a child that nobody waits for: %+v, %v: %s", exit, err, out)
+	}
+	if !slices.Contains(g.controllers(), "memory") {
+		if os.Getenv("WAKEFS_CGROUP_CONTROLLERS") != "" {
+			t.Errorf("the cgroup has only %q", g.controllers())
+		}
+		return
+	}
+	// Nothing else enforces the limit here.
+	w.call.Limits.Memory = 32 << 20
+	if out, exit, err := w.run(shell(`x=a; while :; do x=$x$x; done`)); err != ErrMemory {
+		t.Errorf("a program that takes all memory: %+v, %v: %s", exit, err, out)
+	}
+	// The page cache is charged to the cgroup too, but is reclaimed.
+	w.ok(shell(`dd if=/dev/zero of="$1" bs=1M count=100; cat "$1" > /dev/null`, "/large"))
+}
+
+// TestAsOrdinaryUser repeats tests in a user namespace, as for a node that is not root.
+func TestAsOrdinaryUser(t *testing.T) {
+	t.Parallel()
+	if os.Getenv("WAKEFS_ORDINARY_USER") != "" {
+		if _, err := newWorld(t, nil).launcher.Probe(); errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOSPC) {
+			fmt.Println("no sandbox:", err)
+		}
+		return
+	}
+	if os.Geteuid() != 0 {
+		t.Skip("all tests run as an ordinary user")
+	}
+	self, err := os.ReadFile("/proc/self/exe")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	bin := filepath.Join(dir, "test")
+	syscall.ForkLock.RLock() // a process that is forked now would keep the file busy
+	err = os.WriteFile(bin, self, 0o755)
+	syscall.ForkLock.RUnlock()
+	if err := errors.Join(err, os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(bin, "-test.run", "AsOrdinaryUser|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped")
+	cmd.Dir, cmd.Env = dir, []string{"WAKEFS_ORDINARY_USER=1", "PATH=" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 54321, Gid: 54321}}
+	out, err := cmd.CombinedOutput()
+	if _, why, found := strings.Cut(string(out), "no sandbox:"); found {
+		t.Skipf("this machine gives ordinary users no sandbox: %.200s", why)
+	}
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

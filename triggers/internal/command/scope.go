@@ -1,0 +1,146 @@
+package command
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+// scope is the part of the file system that one program sees. It is derived from names alone, so it
+// adds no precondition to the transaction.
+type scope struct {
+	all      bool
+	named    map[string]bool            // paths that are visible, with everything below them
+	patterns map[string][]string        // by directory: names that contain a counter, such as %03d
+	parents  map[string]bool            // directories of named paths; new names can be made in them
+	routes   map[string]map[string]bool // by directory: its entries on the way to a named path
+}
+
+// maxPath is PATH_MAX. No program can open a longer path.
+const maxPath = 4096
+
+// namedPaths returns the clean paths that a command names. An argument cannot name the root.
+func namedPaths(spec *Spec) (list []string) {
+	for _, arg := range spec.Args[1:] {
+		if !path.IsAbs(arg) {
+			_, arg, _ = strings.Cut(arg, "=")
+		}
+		if arg = path.Clean(arg); arg != "/" {
+			list = append(list, arg)
+		}
+	}
+	for _, p := range append([]string{spec.Dir}, spec.Paths...) {
+		list = append(list, path.Clean(p))
+	}
+	return slices.DeleteFunc(list, func(p string) bool {
+		return !path.IsAbs(p) || len(p) >= maxPath || strings.IndexByte(p, 0) >= 0
+	})
+}
+
+func newScope(paths []string) *scope {
+	s := &scope{
+		named: map[string]bool{}, patterns: map[string][]string{}, parents: map[string]bool{},
+		routes: map[string]map[string]bool{},
+	}
+	for _, p := range paths {
+		s.add(p)
+	}
+	return s
+}
+
+// scopeOf returns the scope of a command. It fails if the command names a file that the sandbox
+// covers with one of its own directories: the program would get another file, or none.
+func scopeOf(spec *Spec, binds []bind, call Call) (*scope, error) {
+	covering := slices.Clone(ownDirs)
+	for _, b := range binds {
+		covering = append(covering, b.Path)
+	}
+	call.Lock.Lock()
+	defer call.Lock.Unlock()
+	var paths []string
+	for _, p := range namedPaths(spec) {
+		i := slices.IndexFunc(covering, func(dir string) bool { return within(p, dir) })
+		if i < 0 {
+			paths = append(paths, p)
+		} else if _, err := call.Host.Stat(p, false); err == nil && p != covering[i] {
+			return nil, errorf(fs.ErrInvalid, "%q is hidden from programs, because their sandbox has its own %s; "+
+				"keep the file elsewhere, or pass it through Stdin", p, covering[i])
+		}
+	}
+	return newScope(paths), nil
+}
+
+func (s *scope) add(p string) {
+	if p == "/" {
+		s.all = true
+		return
+	}
+	dir, name := path.Dir(p), path.Base(p)
+	s.named[p], s.parents[dir] = true, true
+	if i := strings.LastIndexByte(name, '['); i > 0 && strings.HasSuffix(name, "]") {
+		s.named[path.Join(dir, name[:i])] = true // options or a page, as in x.jpg[Q=80] and x.pdf[0]
+	}
+	if _, _, ok := cutCounter(name); ok && !slices.Contains(s.patterns[dir], name) {
+		s.patterns[dir] = append(s.patterns[dir], name)
+	}
+	for ; p != "/"; p = path.Dir(p) {
+		dir := path.Dir(p)
+		if s.routes[dir] == nil {
+			s.routes[dir] = map[string]bool{}
+		}
+		s.routes[dir][path.Base(p)] = true
+	}
+}
+
+// sees reports whether a name in dir is visible: it is named, or it is such a name followed by "-",
+// "." or "_" and anything.
+func (s *scope) sees(dir, name string) bool {
+	if !s.parents[dir] {
+		return false
+	}
+	for end := 1; end <= len(name); end++ {
+		if end < len(name) && !strings.Contains("-._", name[end:end+1]) {
+			continue
+		}
+		stem := name[:end]
+		if s.named[path.Join(dir, stem)] && stem != "." && stem != ".." ||
+			slices.ContainsFunc(s.patterns[dir], func(pattern string) bool { return matches(pattern, stem) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// leadsOn reports whether p is a directory on the way to a named path.
+func (s *scope) leadsOn(p string) bool { return len(s.routes[p]) > 0 }
+
+const digits = "0123456789"
+
+// cutCounter splits a name around its first %d or %03d.
+func cutCounter(name string) (before, after string, found bool) {
+	for i := range len(name) {
+		if name[i] != '%' {
+			continue
+		}
+		if after, ok := strings.CutPrefix(strings.TrimLeft(name[i+1:], digits), "d"); ok {
+			return name[:i], after, true
+		}
+	}
+	return name, "", false
+}
+
+// matches reports whether name is pattern with a number in place of each counter.
+func matches(pattern, name string) bool {
+	for {
+		before, after, found := cutCounter(pattern)
+		rest, ok := strings.CutPrefix(name, before)
+		if !found || !ok {
+			return ok && rest == ""
+		}
+		if name = strings.TrimLeft(rest, digits); name == rest {
+			return false
+		}
+		pattern = strings.TrimLeft(after, digits) // the number has swallowed these too
+	}
+}

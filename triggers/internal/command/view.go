@@ -1,0 +1,304 @@
+package command
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// view serves a wake.Host to the kernel as the root directory of one sandbox. Its fields are
+// guarded by call.Lock. The function waits while its program runs, so the kernel may cache
+// everything for good, write back lazily and keep locks to itself.
+type view struct {
+	fuse.RawFileSystem
+	call    Call // without a Host, the view has nothing but the sandbox's mount points
+	scope   *scope
+	from    []string   // see wake.Cmd.From
+	owner   fuse.Owner // of every file, as the program sees it; the Host checks the real permissions
+	fail    func(error)
+	started time.Time
+
+	nodes    []*node // by node ID; the ops budget bounds their number
+	byIno    map[uint64]*node
+	listings map[uint64]*listing // by file handle
+	handles  uint64              // the last one given out
+	open     int                 // files that are open in the Host
+	writers  int                 // those among them that are open for writing
+	hidden   []string            // paths outside the scope that the program looked for
+	failed   bool                // every further change is refused
+}
+
+// node is a file or directory that the kernel knows.
+type node struct {
+	id       uint64
+	names    []entry // none once it is removed
+	attr     wake.Attr
+	children map[string]*node // those that the kernel knows
+
+	visible    bool   // it is in the scope, with all below it; otherwise it is on the way there
+	missing    bool   // a directory on the way that the Host may not have yet
+	mountPoint bool   // it belongs to the sandbox, not to the Host
+	target     string // of a symbolic link that belongs to the sandbox
+
+	file    wake.HostFile // shared by all descriptors
+	flag    wake.OpenFlag
+	opens   int
+	created bool        // by this program
+	written bool        // its content has changed
+	pending wake.Change // applied at the last close, since a file made read-only may still be written
+}
+
+// entry is a name in a directory.
+type entry struct {
+	dir  *node
+	name string
+}
+
+// newView returns the view for a program. fail ends the program with an error.
+func newView(call Call, s *scope, from []string, owner uint32, binds []bind, fail func(error)) *view {
+	v := &view{
+		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: from,
+		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
+		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
+	}
+	v.add(nil, "", v.emptyDir()).visible = s.all
+	for _, dir := range ownDirs {
+		v.addMountPoint(bind{Path: dir})
+	}
+	for _, b := range binds {
+		if !inOwnDir(b.Path) {
+			v.addMountPoint(b)
+		}
+	}
+	return v
+}
+
+func (v *view) addMountPoint(b bind) {
+	n := v.nodes[fuse.FUSE_ROOT_ID]
+	for name := range strings.SplitSeq(b.Path[1:], "/") {
+		if n.children[name] == nil {
+			child := v.add(n, name, v.emptyDir())
+			child.missing, child.visible = true, n.visible || v.scope.sees(n.path(), name)
+		}
+		n = n.children[name]
+	}
+	n.mountPoint, n.visible, n.target = true, false, b.Link
+	if b.Link != "" {
+		n.attr.Mode = fs.ModeSymlink | 0o777
+	} else if b.File {
+		n.attr.Mode = 0o444
+	}
+}
+
+func (v *view) emptyDir() wake.Attr {
+	return wake.Attr{Mode: fs.ModeDir | 0o755, ModTime: v.started, AccessTime: v.started, ChangeTime: v.started}
+}
+
+// add records that a directory has an entry, and returns its node. Hard links share a node.
+func (v *view) add(dir *node, name string, a wake.Attr) *node {
+	n := v.byIno[a.Ino]
+	if n == nil {
+		n = &node{id: uint64(len(v.nodes)), attr: a}
+		v.nodes = append(v.nodes, n)
+		if a.Mode.IsDir() {
+			n.children = map[string]*node{}
+		} else {
+			v.byIno[a.Ino] = n
+		}
+	}
+	if dir != nil {
+		dir.link(name, n)
+	}
+	return n
+}
+
+func (n *node) link(name string, child *node) {
+	child.names, n.children[name] = append(child.names, entry{n, name}), child
+}
+
+func (n *node) unlink(name string) {
+	if child := n.children[name]; child != nil {
+		delete(n.children, name)
+		child.names = slices.DeleteFunc(child.names, func(e entry) bool { return e == entry{n, name} })
+	}
+}
+
+// path returns a path of the node, or "" if it has been removed.
+func (n *node) path() string {
+	switch {
+	case n.id == fuse.FUSE_ROOT_ID:
+		return "/"
+	case len(n.names) == 0:
+		return ""
+	}
+	return n.names[0].dir.below(n.names[0].name)
+}
+
+// below returns the path of a name in a directory, or "" if the directory has been removed.
+func (n *node) below(name string) string {
+	if dir := n.path(); dir != "" {
+		return path.Join(dir, name)
+	}
+	return ""
+}
+
+// find returns the node of a name, or nil if the program does not have it. The Host is not asked
+// about what lies outside the scope, so files that arrive there cause no conflict.
+func (v *view) find(dir *node, name string) (*node, error) {
+	if n := dir.children[name]; n != nil {
+		return n, nil
+	}
+	p := dir.below(name)
+	visible := dir.visible || v.scope.sees(dir.path(), name)
+	if p == "" || !visible && !v.scope.leadsOn(p) {
+		v.noteHidden(p)
+		return nil, nil
+	}
+	if err := v.countOp(); err != nil {
+		return nil, err
+	}
+	// The kernel follows symbolic links, so they lead only to what is visible anyway.
+	a, err := v.call.Host.Stat(p, false)
+	missing := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case missing && v.scope.leadsOn(p):
+		a = v.emptyDir()
+	case missing, err == nil && !visible && a.Mode.IsRegular():
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	n := v.add(dir, name, a)
+	n.visible, n.missing = n.visible || visible, missing
+	return n, nil
+}
+
+// maxHidden is how many hidden paths are reported.
+const maxHidden = 5
+
+// systemDirs are where programs look for optional settings and data. That is not worth reporting.
+var systemDirs = []string{
+	"/sys", "/selinux", "/var", "/run", "/opt", "/root", "/system", "/lib32", "/libx32", "/lib64",
+}
+
+func (v *view) noteHidden(p string) {
+	system := slices.ContainsFunc(systemDirs, func(dir string) bool { return within(p, dir) })
+	if p != "" && !system && !slices.Contains(v.hidden, p) {
+		v.hidden = append(v.hidden[max(0, len(v.hidden)+1-maxHidden):], p) // the last ones led to a failure
+	}
+}
+
+// abort ends the program, and makes its command fail with err unless that is nil.
+func (v *view) abort(err error) error {
+	if err != nil {
+		v.failed = true
+		v.fail(err)
+	}
+	return err
+}
+
+// countOp charges one request to the Host.
+func (v *view) countOp() error {
+	if v.failed {
+		return wake.ErrIO
+	}
+	return v.abort(v.call.Meter.CountOp())
+}
+
+// errnos maps the errors of a Host. A specific error precedes any general one that it matches.
+var errnos = []struct {
+	err   error
+	errno syscall.Errno
+}{
+	{wake.ErrNotEmpty, unix.ENOTEMPTY}, {wake.ErrIsDir, unix.EISDIR}, {wake.ErrNotDir, unix.ENOTDIR},
+	{wake.ErrNoSpace, unix.ENOSPC}, {wake.ErrQuota, unix.EDQUOT}, {wake.ErrNameTooLong, unix.ENAMETOOLONG},
+	{wake.ErrFileTooLarge, unix.EFBIG}, {wake.ErrLoop, unix.ELOOP}, {wake.ErrReadOnly, unix.EROFS},
+	{unix.EMFILE, unix.EMFILE}, {fs.ErrNotExist, unix.ENOENT}, {fs.ErrExist, unix.EEXIST},
+	{fs.ErrPermission, unix.EACCES}, {fs.ErrInvalid, unix.EINVAL},
+}
+
+// status returns the reply for an error of the Host. An I/O error also ends the program: many take
+// one for the end of their input, and would leave a short result that looks whole.
+func (v *view) status(err error) fuse.Status {
+	if err == nil {
+		return fuse.OK
+	}
+	for _, e := range errnos {
+		if errors.Is(err, e.err) {
+			return fuse.Status(e.errno)
+		}
+	}
+	_ = v.abort(err)
+	return fuse.EIO
+}
+
+// fileType returns the type bits of a mode. The Host opens no sockets, pipes or devices, so they
+// appear as regular files.
+func fileType(mode fs.FileMode) uint32 {
+	switch {
+	case mode.IsDir():
+		return unix.S_IFDIR
+	case mode&fs.ModeSymlink != 0:
+		return unix.S_IFLNK
+	}
+	return unix.S_IFREG
+}
+
+// cacheTimeout is longer than any wall budget.
+const cacheTimeout = 30 * 24 * time.Hour
+
+func (v *view) fillAttr(n *node, out *fuse.Attr) {
+	a := &n.attr
+	*out = fuse.Attr{
+		Ino: n.id, Size: uint64(a.Size), Blocks: uint64(a.Size+511) / 512, Blksize: 128 << 10,
+		Mode: fileType(a.Mode) | uint32(a.Mode.Perm()), Nlink: uint32(len(n.names)), Owner: v.owner,
+	}
+	if a.Mode.IsDir() {
+		out.Nlink = 1 // the number of subdirectories is unknown
+	}
+	out.SetTimes(&a.AccessTime, &a.ModTime, &a.ChangeTime)
+}
+
+// fillEntry replies with a node or, if that is nil, with the absence of one.
+func (v *view) fillEntry(n *node, out *fuse.EntryOut) {
+	out.SetEntryTimeout(cacheTimeout)
+	out.SetAttrTimeout(cacheTimeout)
+	if n != nil {
+		out.NodeId = n.id
+		v.fillAttr(n, &out.Attr)
+	}
+}
+
+func (v *view) Lookup(_ <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
+	n, err := v.find(v.nodes[h.NodeId], name)
+	v.fillEntry(n, out)
+	return v.status(err)
+}
+
+func (v *view) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
+	out.SetTimeout(cacheTimeout)
+	v.fillAttr(v.nodes[in.NodeId], &out.Attr)
+	return fuse.OK
+}
+
+// StatFs reports what is left of the write budget as the free space.
+func (v *view) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	const block = 4096
+	var free uint64
+	if v.call.Meter != nil {
+		free = uint64(max(0, v.call.Meter.WriteLeft())) / block
+	}
+	*out = fuse.StatfsOut{
+		Blocks: free, Bfree: free, Bavail: free, Files: 1 << 20, Ffree: 1 << 20, Bsize: block, Frsize: block, NameLen: 255,
+	}
+	return fuse.OK
+}

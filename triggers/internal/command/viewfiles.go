@@ -1,0 +1,266 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// maxOpen limits the files, and the directories, that the processes of a sandbox have open
+// together.
+const maxOpen = 2 * maxDescriptors
+
+// readWrite is how files are opened for writing: the kernel reads a page to write part of it.
+const readWrite = wake.OpenRead | wake.OpenWrite
+
+func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
+	if v.open >= maxOpen {
+		return fuse.Status(unix.EMFILE)
+	}
+	dir, perm := v.nodes[in.NodeId], fs.FileMode(in.Mode).Perm()
+	p, err := v.mayName(dir, name)
+	if err != nil {
+		return v.status(err)
+	}
+	f, a, err := v.call.Host.Open(p, readWrite|wake.OpenCreate|wake.OpenExcl, perm|0o600)
+	if err != nil {
+		return v.status(err)
+	}
+	n := v.add(dir, name, a)
+	n.visible, n.created, n.written, n.opens = true, true, true, 1
+	v.attach(n, f, readWrite)
+	if perm|0o600 != perm {
+		n.attr.Mode, n.pending.Mode = perm, &perm
+	}
+	v.fillEntry(n, &out.EntryOut)
+	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
+	return fuse.OK
+}
+
+func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	n, flag := v.nodes[in.NodeId], wake.OpenRead
+	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY {
+		if err := n.mayChange(); err != nil {
+			return v.status(err)
+		}
+		flag = readWrite
+	}
+	if n.flag&flag != flag {
+		if err := v.reopen(n, flag); err != nil {
+			return v.status(err)
+		}
+	}
+	n.opens++
+	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
+	return fuse.OK
+}
+
+// reopen opens a file in the Host, in place of the handle that its node has.
+func (v *view) reopen(n *node, flag wake.OpenFlag) error {
+	switch {
+	case n.path() == "" || !n.visible:
+		return fs.ErrNotExist
+	case n.file == nil && v.open >= maxOpen:
+		return unix.EMFILE
+	}
+	if err := v.countOp(); err != nil {
+		return err
+	}
+	f, _, err := v.call.Host.Open(n.path(), flag, 0)
+	if err != nil {
+		return err
+	}
+	v.detach(n)
+	v.attach(n, f, flag)
+	return nil
+}
+
+func (v *view) attach(n *node, f wake.HostFile, flag wake.OpenFlag) {
+	n.file, n.flag = f, flag
+	if v.open++; flag&wake.OpenWrite != 0 {
+		v.writers++
+	}
+}
+
+// detach closes a node's handle. No program would hear of an error, so the command fails.
+func (v *view) detach(n *node) {
+	if n.file == nil {
+		return
+	}
+	v.lost(n, "write", n.file.Close())
+	if v.open--; n.flag&wake.OpenWrite != 0 {
+		v.writers--
+	}
+	n.file, n.flag = nil, 0
+}
+
+// lost fails the command if err is not nil.
+func (v *view) lost(n *node, op string, err error) {
+	if err != nil {
+		_ = v.abort(&fs.PathError{Op: op, Path: n.path(), Err: err})
+	}
+}
+
+func (v *view) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
+	n := v.nodes[in.NodeId]
+	if n.opens--; n.opens == 0 {
+		v.detach(n)
+		v.lost(n, "change", v.applyPending(n))
+	}
+}
+
+func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
+	n := v.nodes[in.NodeId]
+	if n.file == nil || v.failed {
+		return nil, fuse.EIO
+	}
+	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
+	if err != nil && err != io.EOF {
+		v.lost(n, "read", err)
+	} else {
+		_ = v.abort(v.call.Meter.CountRead(got))
+	}
+	if v.failed {
+		return nil, fuse.EIO
+	}
+	return fuse.ReadResultData(buf[:got]), fuse.OK
+}
+
+// Write fails the command on any error: the kernel writes back after the program's write has
+// succeeded.
+func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+	n := v.nodes[in.NodeId]
+	if n.flag&wake.OpenWrite == 0 {
+		v.lost(n, "write", fs.ErrClosed)
+	}
+	if v.failed || v.abort(v.call.Meter.CountWrite(len(data))) != nil {
+		return 0, fuse.EIO
+	}
+	if _, err := n.file.WriteAt(data, int64(in.Offset)); err != nil {
+		v.lost(n, "write", err)
+		return 0, fuse.EIO
+	}
+	n.attr.Size, n.written = max(n.attr.Size, int64(in.Offset)+int64(len(data))), true
+	return uint32(len(data)), fuse.OK
+}
+
+// After ENOSYS the kernel stops sending these, and reports success to programs. Nothing is durable
+// before the function's transaction, and everything is with it.
+func (v *view) Flush(<-chan struct{}, *fuse.FlushIn) fuse.Status    { return fuse.ENOSYS }
+func (v *view) Fsync(<-chan struct{}, *fuse.FsyncIn) fuse.Status    { return fuse.ENOSYS }
+func (v *view) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fuse.ENOSYS }
+
+// SetAttr ignores owners and access times, and sets no setuid, setgid or sticky bit.
+func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	n := v.nodes[in.NodeId]
+	err := n.mayChange()
+	if err == nil && n.attr.Mode&fs.ModeSymlink == 0 { // the Host would follow a link
+		err = v.change(n, in)
+	}
+	out.SetTimeout(cacheTimeout)
+	v.fillAttr(n, &out.Attr)
+	return v.status(err)
+}
+
+func (v *view) change(n *node, in *fuse.SetAttrIn) error {
+	if size, ok := in.GetSize(); ok {
+		if err := v.truncate(n, int64(size)); err != nil {
+			return err
+		}
+	}
+	if mode, ok := in.GetMode(); ok && fs.FileMode(mode).Perm() != n.attr.Mode.Perm() {
+		n.pending.Mode = new(fs.FileMode(mode).Perm())
+		n.attr.Mode = n.attr.Mode.Type() | *n.pending.Mode
+	}
+	if t, ok := in.GetMTime(); ok && !t.Equal(n.attr.ModTime) {
+		n.attr.ModTime, n.pending.ModTime = t, &t
+		// The kernel reports the time of the last write, which the transaction records anyway.
+		if n.written && t.After(v.started.Add(-time.Second)) && time.Until(t) < time.Second {
+			n.pending.ModTime = nil
+		}
+	}
+	if n.opens > 0 {
+		return nil
+	}
+	return v.applyPending(n)
+}
+
+func (v *view) applyPending(n *node) error {
+	change := n.pending
+	n.pending = wake.Change{}
+	if change == (wake.Change{}) || n.path() == "" {
+		return nil
+	}
+	if err := errors.Join(v.countOp(), v.makeDir(n)); err != nil {
+		return err
+	}
+	return v.call.Host.SetAttr(n.path(), change)
+}
+
+// truncater is an optional interface of a wake.HostFile. It works for a file without a name.
+type truncater interface{ Truncate(size int64) error }
+
+func (v *view) truncate(n *node, size int64) error {
+	overwrite := size == 0 && len(v.from) > 0 && !n.created && len(n.names) == 1
+	if size == n.attr.Size && !overwrite {
+		return nil
+	}
+	err := v.countOp()
+	switch f, ok := n.file.(truncater); {
+	case err != nil:
+	case overwrite:
+		err = v.recreate(n)
+	case n.path() != "":
+		err = v.call.Host.SetAttr(n.path(), wake.Change{Size: &size})
+	case ok:
+		err = f.Truncate(size)
+	default:
+		err = fs.ErrPermission
+	}
+	if err == nil {
+		n.attr.Size, n.written = size, true
+	}
+	return err
+}
+
+// recreate empties an earlier result as wake.Context.CreateFrom does. That replaces the file if it
+// has other names, or if a user who must not read the result could have it open.
+func (v *view) recreate(n *node) error {
+	flag := n.flag
+	v.detach(n)
+	w, err := v.context().CreateFrom(n.path(), v.from...)
+	if err == nil {
+		err = w.Close()
+	}
+	if err == nil && flag != 0 {
+		err = v.reopen(n, flag)
+	}
+	delete(v.byIno, n.attr.Ino)
+	n.created = true
+	return v.abort(err)
+}
+
+func (v *view) context() *wake.Context { return wake.NewContext(v.call.Host, wake.Invocation{}) }
+
+// finish closes what the kernel has not released, and applies wake.Cmd.From.
+func (v *view) finish() {
+	for _, n := range v.nodes[1:] {
+		v.detach(n)
+		if v.failed {
+			continue
+		}
+		v.lost(n, "change", v.applyPending(n))
+		if len(v.from) > 0 && n.written && n.path() != "" {
+			if err := v.context().Inherit(n.path(), v.from...); err != nil {
+				_ = v.abort(fmt.Errorf("give %s the permissions of its sources: %w", n.path(), err))
+			}
+		}
+	}
+}

@@ -1,0 +1,268 @@
+package command
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// scriptDir is the directory of scripts. A program that could write there could deploy a function.
+const scriptDir = "/triggers"
+
+// mayChange guards every change to an existing file or directory.
+func (n *node) mayChange() error {
+	if !n.visible {
+		return fs.ErrPermission
+	}
+	for _, e := range n.names {
+		if within(e.dir.below(e.name), scriptDir) {
+			return wake.ErrReadOnly
+		}
+	}
+	return nil
+}
+
+// mayName guards every new name, and returns its path. It creates the missing directories on the
+// way, as the methods of wake.Context do.
+func (v *view) mayName(dir *node, name string) (string, error) {
+	p := dir.below(name)
+	switch {
+	case p == "":
+		return "", fs.ErrNotExist
+	case within(p, scriptDir):
+		return "", wake.ErrReadOnly
+	case !dir.visible && !v.scope.parents[dir.path()]:
+		v.noteHidden(p)
+		return "", fs.ErrPermission
+	}
+	if err := v.countOp(); err != nil {
+		return "", err
+	}
+	if old := dir.children[name]; old != nil {
+		return p, old.mayChange()
+	}
+	if !dir.visible && !v.scope.sees(dir.path(), name) {
+		// It must not replace what it does not see.
+		if _, err := v.call.Host.Stat(p, false); err == nil {
+			v.noteHidden(p)
+			return "", fs.ErrPermission
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+	}
+	return p, v.makeDir(dir)
+}
+
+// makeDir creates a directory in the Host if it is missing there.
+func (v *view) makeDir(dir *node) error {
+	if !dir.missing || len(dir.names) == 0 {
+		return nil
+	}
+	if err := v.makeDir(dir.names[0].dir); err != nil {
+		return err
+	}
+	if err := v.call.Host.Mkdir(dir.path(), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	dir.missing = false
+	return nil
+}
+
+// newName calls create with the path of a new name, and replies with its node.
+func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
+	p, err := v.mayName(v.nodes[dir], name)
+	if err == nil {
+		err = create(p)
+	}
+	if err != nil {
+		return v.status(err)
+	}
+	a, err := v.call.Host.Stat(p, false)
+	if err != nil {
+		return v.status(err)
+	}
+	n := v.add(v.nodes[dir], name, a)
+	n.visible = true
+	v.fillEntry(n, out)
+	return fuse.OK
+}
+
+func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
+	return v.newName(in.NodeId, name, out, func(p string) error { return v.call.Host.Mkdir(p, fs.FileMode(in.Mode).Perm()) })
+}
+
+// Symlink creates only links that stay within what the program sees. They belong to the function's
+// owner, so functions would follow them anywhere.
+func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
+	if !v.nodes[h.NodeId].visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
+		return fuse.EPERM
+	}
+	return v.newName(h.NodeId, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
+}
+
+func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
+	old := v.nodes[in.Oldnodeid]
+	if old.mayChange() != nil || !old.attr.Mode.IsRegular() || old.path() == "" {
+		return fuse.EPERM
+	}
+	return v.newName(in.NodeId, name, out, func(p string) error { return v.call.Host.Link(old.path(), p) })
+}
+
+// Readlink refuses a link that the Host would not follow, because the kernel is about to.
+func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Status) {
+	n := v.nodes[h.NodeId]
+	if n.mountPoint {
+		return []byte(n.target), fuse.OK
+	}
+	if n.path() == "" {
+		return nil, fuse.ENOENT
+	}
+	if err := v.countOp(); err != nil {
+		return nil, v.status(err)
+	}
+	if _, err := v.call.Host.Stat(n.path(), true); errors.Is(err, fs.ErrPermission) {
+		return nil, fuse.EACCES
+	}
+	target, err := v.call.Host.Readlink(n.path())
+	return []byte(target), v.status(err)
+}
+
+// mayRemove returns the node of a name that the program may remove or rename.
+func (v *view) mayRemove(dir *node, name string) (*node, error) {
+	n := dir.children[name]
+	if n == nil {
+		return nil, fs.ErrNotExist
+	}
+	if err := n.mayChange(); err != nil {
+		return nil, err
+	}
+	if err := v.countOp(); err != nil {
+		return nil, err
+	}
+	return n, v.makeDir(n)
+}
+
+func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
+	dir := v.nodes[h.NodeId]
+	_, err := v.mayRemove(dir, name)
+	if err == nil {
+		err = v.call.Host.Remove(dir.below(name))
+	}
+	if err == nil {
+		dir.unlink(name)
+	}
+	return v.status(err)
+}
+
+func (v *view) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
+	return v.Unlink(cancel, h, name)
+}
+
+func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
+	if in.Flags&^unix.RENAME_NOREPLACE != 0 { // the kernel has checked that one
+		return fuse.EINVAL
+	}
+	from, to := v.nodes[in.NodeId], v.nodes[in.Newdir]
+	n, err := v.mayRemove(from, oldName)
+	if err != nil {
+		return v.status(err)
+	}
+	if n.attr.Mode&fs.ModeSymlink != 0 && !to.visible { // it would lead to what is hidden there
+		return fuse.EPERM
+	}
+	p, err := v.mayName(to, newName)
+	if err == nil {
+		err = v.call.Host.Rename(from.below(oldName), p)
+	}
+	if err == nil {
+		from.unlink(oldName)
+		to.unlink(newName)
+		to.link(newName, n)
+	}
+	return v.status(err)
+}
+
+// A listing is an open directory. It holds one page of entries, so a large directory takes no more
+// memory than a small one.
+type listing struct {
+	dir   *node
+	page  []fuse.DirEntry
+	first uint64          // the offset of the page
+	local map[string]bool // the names on the first page
+	after string          // the last name that the Host has listed
+	done  bool            // the page is the last
+}
+
+// pageSize is how many entries are asked of the Host at once.
+const pageSize = 1000
+
+func (v *view) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	if len(v.listings) >= maxOpen {
+		return fuse.Status(unix.EMFILE)
+	}
+	v.handles++
+	v.listings[v.handles], out.Fh = &listing{dir: v.nodes[in.NodeId]}, v.handles
+	return fuse.OK
+}
+
+func (v *view) ReleaseDir(in *fuse.ReleaseIn) { delete(v.listings, in.Fh) }
+
+func (v *view) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	l := v.listings[in.Fh]
+	if l.local == nil || in.Offset == 0 || in.Offset < l.first {
+		v.rewind(l)
+	}
+	for in.Offset >= l.first+uint64(len(l.page)) && !l.done {
+		if err := v.nextPage(l); err != nil {
+			return v.status(err)
+		}
+	}
+	for at := in.Offset; at-l.first < uint64(len(l.page)); at++ {
+		e := l.page[at-l.first]
+		if e.Off = at + 1; !out.AddDirEntry(e) {
+			break
+		}
+	}
+	return fuse.OK
+}
+
+// rewind makes the first page of a listing: the entries that the Host does not list. A directory
+// that is only on the way to the scope has just the entries that are known already.
+func (v *view) rewind(l *listing) {
+	dir := l.dir
+	for name := range v.scope.routes[dir.path()] {
+		_, _ = v.find(dir, name) // what cannot be looked up is not listed
+	}
+	*l = listing{dir: dir, local: map[string]bool{}, done: !dir.visible || dir.path() == ""}
+	l.page = []fuse.DirEntry{{Name: ".", Mode: unix.S_IFDIR}, {Name: "..", Mode: unix.S_IFDIR}}
+	for _, name := range slices.Sorted(maps.Keys(dir.children)) {
+		if n := dir.children[name]; l.done || n.missing {
+			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: fileType(n.attr.Mode)}), true
+		}
+	}
+}
+
+func (v *view) nextPage(l *listing) error {
+	if err := v.countOp(); err != nil {
+		return err
+	}
+	attrs, err := v.call.Host.ReadDir(l.dir.path(), l.after, pageSize)
+	if err != nil && !(l.dir.missing && errors.Is(err, fs.ErrNotExist)) {
+		return err
+	}
+	l.first, l.page, l.done = l.first+uint64(len(l.page)), l.page[:0], len(attrs) == 0
+	for _, a := range attrs {
+		if l.after = a.Name; !l.local[a.Name] {
+			l.page = append(l.page, fuse.DirEntry{Name: a.Name, Mode: fileType(a.Mode)})
+		}
+	}
+	return nil
+}

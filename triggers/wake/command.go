@@ -1,0 +1,258 @@
+package wake
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strconv"
+	"strings"
+)
+
+// A Cmd is a program of the machine that a function runs, as in package os/exec. The script must
+// name the program in a //wake:allow run directive, and the node must allow it.
+//
+// The program runs in a sandbox without a network, and shares the function's budget. Its root
+// directory is the file system as the function sees it, so what it writes is committed with the
+// function's other changes, or not at all.
+//
+// The program sees only what its arguments name:
+//   - An argument that is an absolute path, or has one after its first "=", names that file, or
+//     that directory with everything in it.
+//   - A path x also names x.txt, x-1.png and x_old, and %d or %03d in a name stands for any number.
+//   - Next to a named path the program can create files, but not replace those that it does not
+//     see. Missing parent directories are created.
+//
+// The program also has the machine's /usr and libraries, read-only, and an empty /tmp that counts
+// as memory and ends with it. These hide the file system's directories of the same names.
+type Cmd struct {
+	// Args holds the name of the program and its arguments.
+	Args []string
+	// Env holds NAME=value pairs. They add to PATH, HOME, TMPDIR, LANG and TZ, or replace them.
+	Env []string
+	// Dir is the working directory, which the program sees whole. The default is its own /tmp.
+	Dir string
+	// Paths lists further paths that the program sees. "/" is all that the function's owner may see.
+	Paths []string
+	// From lists source files. If it is set, each file that the program writes gets its owner and
+	// permissions from them, as with [Context.WriteFileFrom].
+	From []string
+
+	// Stdin is the program's standard input. If it is nil, the input is empty.
+	Stdin io.Reader
+	// Stdout and Stderr receive the program's output. If one is nil, its lines go to the log.
+	Stdout, Stderr io.Writer
+
+	c *Context
+}
+
+// MaxCommand is the maximum size of a Cmd's arguments, environment and paths together, in bytes.
+const MaxCommand = 512 << 10
+
+// Commands is an optional Host interface that runs programs. Its error messages are meant for
+// users.
+type Commands interface {
+	// RunCommand runs a program to its end. cmd.Stdout and cmd.Stderr are not nil, and are used by
+	// one goroutine at a time. A program that fails is not an error.
+	RunCommand(cmd *Cmd) (Exit, error)
+}
+
+// An Exit describes how a program ended.
+type Exit struct {
+	Code   int      // the exit code, or -1 if a signal ended the program
+	Signal string   // that signal, such as "segmentation fault"
+	Hidden []string // some of the paths that the program looked for and was not allowed to see
+	Used   Budget   // its CPU, Read, Write and Ops
+}
+
+// An ExitError reports that a program failed. What it has written so far is still in place: return
+// the error, so that nothing is committed, or remove it.
+type ExitError struct {
+	Exit
+	Name   string // of the program
+	Stderr []byte // the last 16 KiB of its standard error
+}
+
+// ExitCode returns the program's exit code, or -1 if a signal ended it.
+func (e *ExitError) ExitCode() int { return e.Code }
+
+// errorLines is how many lines of standard error an ExitError shows.
+const errorLines = 3
+
+func (e *ExitError) Error() string {
+	text := fmt.Sprintf("%s: exit status %d", e.Name, e.Code)
+	if e.Signal != "" {
+		text = fmt.Sprintf("%s: signal: %s", e.Name, e.Signal)
+	}
+	lines := strings.FieldsFunc(string(e.Stderr), func(r rune) bool { return r == '\n' || r == '\r' })
+	if len(lines) > 0 {
+		text += ": " + strings.Join(lines[max(0, len(lines)-errorLines):], " / ")
+	}
+	if len(e.Hidden) > 0 {
+		text += " (it looked for " + quoteAll(e.Hidden, ", ") + ", which no argument names; see Cmd.Paths)"
+	}
+	return text
+}
+
+func quoteAll(list []string, separator string) string {
+	quoted := make([]string, len(list))
+	for i, s := range list {
+		quoted[i] = strconv.Quote(s)
+	}
+	return strings.Join(quoted, separator)
+}
+
+// Command returns the Cmd that runs the named program with the given arguments. Pass files by their
+// absolute paths, such as Event.Path: a bare name could be taken for an option.
+func (c *Context) Command(name string, args ...string) *Cmd {
+	return &Cmd{Args: append([]string{name}, args...), c: c}
+}
+
+// String describes the command for a log.
+func (cmd *Cmd) String() string { return quoteAll(cmd.Args, " ") }
+
+// Run runs the program and waits for it to end. The error is an *ExitError if the program ran and
+// failed. A function runs one program at a time.
+func (cmd *Cmd) Run() error {
+	if err := cmd.check(); err != nil {
+		return err
+	}
+	c, name := cmd.c, cmd.Args[0]
+	host, ok := c.host.(Commands)
+	if !ok {
+		return fmt.Errorf("run %s: %w", name, ErrNotSupported)
+	}
+	stdout, stderr := &lineLogger{log: c.inv.Log}, &lineLogger{log: c.inv.Log}
+	defer stderr.flush()
+	defer stdout.flush()
+	run := *cmd
+	tail := &tailWriter{to: stderr}
+	if cmd.Stderr != nil {
+		tail.to = cmd.Stderr
+	}
+	if run.Stderr = tail; cmd.Stdout == nil {
+		run.Stdout = stdout
+	} else if sameWriter(cmd.Stdout, cmd.Stderr) {
+		run.Stdout = tail // the host then keeps the order of the two
+	}
+	exit, err := host.RunCommand(&run)
+	c.programCPU.Add(int64(exit.Used.CPU))
+	c.read.Add(exit.Used.Read)
+	c.written.Add(exit.Used.Write)
+	c.ops.Add(1 + exit.Used.Ops)
+	switch {
+	case err != nil:
+		return fmt.Errorf("run %s: %w", name, err)
+	case exit.Code != 0:
+		return &ExitError{Exit: exit, Name: name, Stderr: tail.last}
+	}
+	return nil
+}
+
+// Output runs the program and returns its standard output.
+func (cmd *Cmd) Output() ([]byte, error) {
+	if cmd.Stdout != nil {
+		return nil, errors.New("run: Output needs a Cmd without Stdout")
+	}
+	var b bytes.Buffer
+	cmd.Stdout = &b
+	err := cmd.Run()
+	return b.Bytes(), err
+}
+
+// CombinedOutput runs the program and returns its standard output and standard error.
+func (cmd *Cmd) CombinedOutput() ([]byte, error) {
+	if cmd.Stdout != nil || cmd.Stderr != nil {
+		return nil, errors.New("run: CombinedOutput needs a Cmd without Stdout and Stderr")
+	}
+	var b bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &b, &b
+	err := cmd.Run()
+	return b.Bytes(), err
+}
+
+// maxArgument is the maximum size of one argument, variable or path, in bytes.
+const maxArgument = 64 << 10
+
+func (cmd *Cmd) check() error {
+	if cmd.c == nil || len(cmd.Args) == 0 {
+		return fmt.Errorf("run: a Cmd must come from Context.Command and name a program: %w", fs.ErrInvalid)
+	}
+	invalid := func(format string, args ...any) error {
+		return fmt.Errorf("run %.64s: %s: %w", cmd.Args[0], fmt.Sprintf(format, args...), fs.ErrInvalid)
+	}
+	paths := append(append([]string{}, cmd.Paths...), cmd.From...)
+	if cmd.Dir != "" {
+		paths = append(paths, cmd.Dir)
+	}
+	size := 0
+	for _, list := range [][]string{cmd.Args, cmd.Env, paths} {
+		for _, word := range list {
+			if len(word) > maxArgument || strings.IndexByte(word, 0) >= 0 {
+				return invalid("%.40q has a zero byte or more than %d bytes; pass data through Stdin", word, maxArgument)
+			}
+			size += len(word) + 1
+		}
+	}
+	if size > MaxCommand {
+		return invalid("the command has %d bytes, the limit is %d; pass long lists through Stdin", size, MaxCommand)
+	}
+	for _, p := range paths {
+		if !strings.HasPrefix(p, "/") {
+			return invalid("the path %q is not absolute", p)
+		}
+	}
+	return cmd.c.alive()
+}
+
+// sameWriter reports whether a and b are equal. Values that cannot be compared are not.
+func sameWriter(a, b io.Writer) (same bool) {
+	defer func() { _ = recover() }()
+	return a == b
+}
+
+// maxTail is how much of a program's standard error an ExitError keeps, in bytes.
+const maxTail = 16 << 10
+
+// tailWriter passes data on and keeps the end of it.
+type tailWriter struct {
+	to   io.Writer
+	last []byte
+}
+
+func (t *tailWriter) Write(p []byte) (int, error) {
+	if t.last = append(t.last, p[max(0, len(p)-maxTail):]...); len(t.last) > maxTail {
+		t.last = t.last[:copy(t.last, t.last[len(t.last)-maxTail:])]
+	}
+	return t.to.Write(p)
+}
+
+// lineLogger logs what is written to it, line by line. A carriage return ends a line too, because
+// programs use it to show progress.
+type lineLogger struct {
+	log  func(line string)
+	line []byte
+}
+
+func (l *lineLogger) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		end := bytes.IndexAny(rest, "\r\n")
+		if end < 0 {
+			if l.line = append(l.line, rest...); len(l.line) >= maxTail {
+				l.flush()
+			}
+			break
+		}
+		l.line, rest = append(l.line, rest[:end]...), rest[end+1:]
+		l.flush()
+	}
+	return len(p), nil
+}
+
+func (l *lineLogger) flush() {
+	if len(l.line) > 0 {
+		l.log(string(l.line))
+		l.line = l.line[:0]
+	}
+}

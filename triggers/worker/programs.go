@@ -1,0 +1,157 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Programs holds the programs that scripts may run on a node, and what these see of the machine.
+type Programs struct{ policy *command.Policy }
+
+// AllowPrograms returns the Programs that allow the given ones, each NAME or NAME=FILE. Besides the
+// system's directories they can read paths. An error names the flag that is wrong.
+func AllowPrograms(programs, paths []string) (*Programs, error) {
+	policy, err := command.NewPolicy(programs, paths)
+	if err != nil {
+		return nil, err
+	}
+	return &Programs{policy}, nil
+}
+
+// Exposes returns the path through which programs could read some of dir, or "" if there is none.
+func (p *Programs) Exposes(dir string) string { return p.policy.Exposes(dir) }
+
+// ProgramStatus says whether a Pool can run programs.
+type ProgramStatus struct {
+	Allowed []string         // sorted
+	Missing map[string]error // those among them that cannot be started, and why
+	Layers  []string         // of their sandbox
+	Lacks   []string         // layers that the machine does not provide, each with its consequence
+	Err     error            // why the sandbox does not work
+}
+
+// launcher starts the programs of a Pool.
+type launcher struct {
+	command.Launcher
+	noCgroup error // why there is no cgroup
+
+	mu     sync.Mutex // held during a probe
+	probed time.Time
+	layers []string
+	err    error
+}
+
+func newLauncher(o *Options, s *spawner) *launcher {
+	l := &launcher{Launcher: command.Launcher{Policy: new(command.Policy), Spawn: s.start}}
+	if o.Programs != nil {
+		l.Policy = o.Programs.policy
+	}
+	if l.noCgroup = errors.New("none is used"); o.OwnCgroup && len(l.Policy.Names()) > 0 {
+		if g, err := command.AdoptCgroup(); err == nil {
+			l.Cgroup, l.noCgroup = g, nil
+		} else {
+			l.noCgroup = err
+		}
+	}
+	return l
+}
+
+// reprobeAfter is how long the failure of a probe is remembered.
+const reprobeAfter = 10 * time.Second
+
+// probe tests the sandbox until it has worked once.
+func (l *launcher) probe() ([]string, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.layers == nil && time.Since(l.probed) > reprobeAfter {
+		l.layers, l.err = l.Probe()
+		l.probed = time.Now()
+	}
+	return slices.Clone(l.layers), l.err
+}
+
+// ProgramStatus tests the sandbox for programs if any is allowed, and looks for each.
+func (p *Pool) ProgramStatus() ProgramStatus {
+	l := p.launcher
+	st := ProgramStatus{Allowed: l.Policy.Names(), Missing: map[string]error{}}
+	if len(st.Allowed) == 0 {
+		return st
+	}
+	for _, name := range st.Allowed {
+		if _, err := l.Policy.Find(name); err != nil {
+			st.Missing[name] = err
+		}
+	}
+	if st.Layers, st.Err = l.probe(); st.Err != nil {
+		return st
+	}
+	if !slices.Contains(st.Layers, layerLandlock) {
+		st.Lacks = append(st.Lacks, "landlock (the kernel has none)")
+	}
+	if l.noCgroup != nil {
+		st.Lacks = append(st.Lacks, fmt.Sprintf("cgroup (%v, so CPU and memory are sampled)", l.noCgroup))
+	}
+	return st
+}
+
+// Runnable returns the sorted names of the programs that scripts can run now.
+func (p *Pool) Runnable() []string {
+	st := p.ProgramStatus()
+	return slices.DeleteFunc(st.Allowed, func(name string) bool { return st.Err != nil || st.Missing[name] != nil })
+}
+
+// programs are those that one invocation runs, one after the other. They share its budget with the
+// worker. The invocation's goroutine starts and waits for them, and the monitor watches them.
+type programs struct {
+	launcher *launcher
+	left     func() command.Limits // returns what the worker has left of the budget
+
+	mu      sync.Mutex // a leaf lock
+	current *command.Process
+	past    command.Usage // of those that have ended
+}
+
+func (ps *programs) start(spec *command.Spec, call command.Call) error {
+	call.Limits = ps.left()
+	call.Limits.CPU -= ps.usage().CPU
+	p, err := ps.launcher.Start(spec, call)
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.current = p
+	return err
+}
+
+// running returns the program that has been started and not waited for, or nil.
+func (ps *programs) running() *command.Process {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.current
+}
+
+func (ps *programs) wait() (wake.Exit, error) {
+	exit, err := ps.running().Wait()
+	total := ps.usage()
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.current, ps.past = nil, total
+	return exit, err
+}
+
+// usage returns the memory of the running program, and the times and peak of all.
+func (ps *programs) usage() command.Usage {
+	ps.mu.Lock()
+	p, u := ps.current, ps.past
+	ps.mu.Unlock()
+	if p == nil {
+		return u
+	}
+	now := p.Usage()
+	now.CPU, now.Starved, now.Peak = now.CPU+u.CPU, now.Starved+u.Starved, max(now.Peak, u.Peak)
+	return now
+}
