@@ -6,12 +6,14 @@ import (
 	"io"
 	iofs "io/fs"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/fold"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -29,13 +31,29 @@ type host struct {
 	unread bool
 }
 
+// inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
+// because the Tx of a call on another node must fit into one message.
+const inlineTotal = 4 << 20
+
 // newHost begins the transaction of an invocation of t.
 func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger,
 	chain []string,
 ) *host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
-	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock})
+	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock, InlineTotal: inlineTotal})
 	return &host{ctx: ctx, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
+}
+
+// fold returns tx without the files that the call has created and removed again, and deletes their
+// shards. The call must have ended.
+func (h *host) fold(ctx context.Context, tx *fs.Tx) *fs.Tx {
+	folded := *tx
+	ops, unused := fold.Ops(tx)
+	folded.Ops = slices.Clip(ops)
+	for _, st := range unused {
+		_ = h.c.Stripes().Delete(ctx, st) // the janitor's sweep finds what is left
+	}
+	return &folded
 }
 
 // abandon deletes the shards that the invocation stored and that will never be committed. The
@@ -404,6 +422,15 @@ func (f *hostFile) WriteAt(p []byte, off int64) (int, error) {
 		return 0, toScript(err)
 	}
 	return len(p), nil
+}
+
+// Truncate changes the size of the file, even if it has no name any more.
+func (f *hostFile) Truncate(size int64) error {
+	if f.flag&wake.OpenWrite == 0 {
+		return iofs.ErrPermission
+	}
+	_, err := f.h.c.SetAttr(f.h.ctx, &f.h.cred, &fs.SetAttr{Ino: f.f.Ino(), Set: fs.SetSize, Size: size})
+	return toScript(err)
 }
 
 // Close implements wake.HostFile.

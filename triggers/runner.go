@@ -117,7 +117,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		h.closeView()
 		return nil, nil, err
 	}
-	tx := h.tx()
+	tx := h.fold(ctx, h.tx())
 	e.Effects = effects(tx)
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])

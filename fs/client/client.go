@@ -29,6 +29,9 @@ type Options struct {
 	// InlineMax is the most dirty bytes that a flush stores inline in the Tx instead of in a
 	// stripe. The default is 16 KiB.
 	InlineMax int
+	// InlineTotal, if not 0, limits the bytes that the Client ever stores inline. It keeps the single
+	// Tx of a speculation small enough to be sent.
+	InlineTotal int64
 	// Postpones defers attribute changes on a new file until its data is committed; see
 	// Client.DeferSetAttr.
 	Postpones bool
@@ -70,6 +73,7 @@ type Client struct {
 	uploads  chan struct{} // a semaphore for background uploads
 	listings listings
 	budget   *stripe.Budget // limits the write buffers
+	inlined  atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
 
 	openWriters atomic.Int64 // sum of the files' mu.writers
 

@@ -219,9 +219,14 @@ func leavesFragments(op *fs.Commit) bool {
 	return false
 }
 
+// mayInline reports whether a flush of n bytes goes into the Tx, and counts them if so.
+func (c *Client) mayInline(n int) bool {
+	return n <= c.o.InlineMax && (c.o.InlineTotal == 0 || c.inlined.Add(int64(n)) <= c.o.InlineTotal)
+}
+
 // store makes the buffers durable and fills in the extents and stripes of op.
 func (f *file) store(ctx context.Context, op *fs.Commit, bufs []*buffer, spans spanMap) error {
-	if len(bufs) == 1 && bufs[0].done == nil && len(bufs[0].data) <= f.c.o.InlineMax {
+	if len(bufs) == 1 && bufs[0].done == nil && f.c.mayInline(len(bufs[0].data)) {
 		for i := range spans {
 			s := &spans[i]
 			op.Extents = append(op.Extents, fs.Extent{Off: s.off, Len: s.end - s.off, Inline: s.bytes()})

@@ -364,6 +364,9 @@ func describe(op fs.Op) string {
 
 // finish writes the changed records and stores the result for deduplication.
 func (t *txn) finish(res *fs.Result) error {
+	if err := t.settleEvents(); err != nil {
+		return err
+	}
 	if err := t.queueEvents(); err != nil {
 		return err
 	}
