@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // Config holds the settings of `wakefs up`.
@@ -43,6 +44,8 @@ type Config struct {
 	Buffers   uint64   // limit of the write buffers in bytes
 	Workers   int      // concurrent function calls; 0: derived from the number of CPUs
 	AllowHTTP []string // URL prefixes that functions may request, or "public"; empty: none
+	AllowRun  []string // programs that functions may run, each NAME or NAME=FILE; empty: none
+	RunPath   []string // paths of the machine that those programs can read, besides the system's
 
 	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
 	// permitting. A backup of the metadata remains usable for that long.
@@ -70,6 +73,9 @@ func (c *Config) Validate() error {
 	if _, err := triggers.NewOutbound(c.AllowHTTP); err != nil {
 		return badConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
 	}
+	if _, err := c.programs(c.Disk); err != nil {
+		return err
+	}
 	seen := make(map[string]bool)
 	for _, d := range c.Disk {
 		abs, err := filepath.Abs(d)
@@ -95,6 +101,25 @@ func (c *Config) Validate() error {
 		return checkNesting(c.Data, c.Mount)
 	}
 	return nil
+}
+
+// programs parses c.AllowRun and c.RunPath. It refuses to show programs the node's own files or the
+// given disks, where they could read every user's data.
+func (c *Config) programs(disks []string) (*worker.Programs, error) {
+	programs, err := worker.AllowPrograms(c.AllowRun, c.RunPath)
+	if err != nil {
+		return nil, badConfig("%w", err)
+	}
+	for _, dir := range append([]string{c.Data, c.Mount}, disks...) {
+		if dir == "" {
+			continue
+		}
+		if shown := programs.Exposes(dir); shown != "" {
+			return nil, badConfig("programs would see %s, and with it files of %s; "+
+				"give a narrower --run-path, or move that directory", shown, dir)
+		}
+	}
+	return programs, nil
 }
 
 // ownerLimits parses c.Owner.

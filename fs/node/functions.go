@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -13,6 +14,8 @@ import (
 type pool interface {
 	triggers.Pool
 	Layers() ([]string, error)
+	ProgramStatus() worker.ProgramStatus
+	Runnable() []string
 	Close() error
 }
 
@@ -23,7 +26,17 @@ func (n *Node) openFunctions(ctx context.Context) error {
 		return err
 	}
 	n.group.OnClose(func(context.Context) error { return n.output.Close() })
-	n.pool = n.newPool(worker.Options{MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy})
+	var disks []string
+	for id := range n.servers.All() {
+		disks = append(disks, n.servers.Path(id))
+	}
+	programs, err := n.cfg.programs(disks)
+	if err != nil {
+		return err
+	}
+	n.pool = n.newPool(worker.Options{
+		MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy, Programs: programs, OwnCgroup: true,
+	})
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
 	// probe the sandbox early; Status reports the result
 	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() })
@@ -71,4 +84,19 @@ func (n *Node) openFunctionService() error {
 		CPUIdle: n.servers.CPUIdle, Trust: n.trust, Dir: n.dir, Clock: n.clock, Log: n.log,
 	})
 	return nil
+}
+
+// programStatus says which programs functions can run on this node.
+func (n *Node) programStatus() admin.Programs {
+	st := n.pool.ProgramStatus()
+	out := admin.Programs{Allowed: st.Allowed, Sandbox: st.Layers, Lacks: st.Lacks}
+	if st.Err != nil {
+		out.Error = st.Err.Error()
+	}
+	for _, name := range st.Allowed {
+		if err := st.Missing[name]; err != nil {
+			out.Missing = append(out.Missing, admin.MissingProgram{Name: name, Reason: err.Error()})
+		}
+	}
+	return out
 }

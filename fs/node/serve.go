@@ -51,7 +51,8 @@ func (n *Node) markStarted() {
 		Version: Version(), Started: n.started, MountPoint: n.cfg.Mount, Data: n.cfg.Data, Dir: n.dir,
 		Meta: n.meta, Session: n.session, Router: n.router, Peers: n.peers, Trust: n.trust,
 		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
-		Functions: &n.functions, Output: n.output, Sandbox: n.pool.Layers, Clock: n.clock, Log: n.log,
+		Functions: &n.functions, Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
+		Clock: n.clock, Log: n.log,
 	})
 	n.health.MarkStarted()
 }

@@ -228,6 +228,9 @@ type inProcess struct {
 	handle func(*wake.Context, wake.Event) error
 }
 
+func (inProcess) ProgramStatus() worker.ProgramStatus { return worker.ProgramStatus{} }
+func (inProcess) Runnable() []string                  { return nil }
+
 func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,
 	budget wake.Budget, host wake.Host,
 ) (worker.Outcome, error) {

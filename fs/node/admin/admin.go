@@ -50,6 +50,7 @@ type (
 		Mounts     List[Mount]  `json:"mounts"`
 		Sessions   List[string] `json:"sessions"`
 		Sandbox    List[string] `json:"sandbox"` // active layers of the functions' sandbox
+		Programs   Programs     `json:"programs"`
 		Running    int          `json:"running"` // function calls
 		Repaired   uint64       `json:"repaired"`
 		Compacted  uint64       `json:"compacted"`

@@ -19,6 +19,7 @@ const (
 	ProblemNoSpareVoter   = "no-spare-voter" // the quorum would not survive the loss of a voter
 	ProblemDegraded       = "degraded"       // stripes are missing shards
 	ProblemNoSandbox      = "no-sandbox"     // functions cannot run on this node
+	ProblemNoProgram      = "no-program"     // a program that is allowed cannot run on this node
 )
 
 // Problem is something that keeps a cluster from being healthy.

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
@@ -21,6 +23,9 @@ type scratch struct {
 	files *client.Client
 	me    fs.Cred
 	date  int64 // timestamp for writes, ns; 0 for the current time
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
 }
 
 type memoryServers map[fs.ServerID]fs.ShardStore
@@ -49,13 +54,11 @@ func newScratch(ctx context.Context) (*scratch, error) {
 	}}}}, fs.Committed); err != nil {
 		return nil, err
 	}
-	st, err := servers[id].Status(ctx)
-	if err != nil {
+	if err := s.report(ctx, servers[id]); err != nil {
 		return nil, err
 	}
-	if _, err := s.meta.ReportStatus(ctx, []fs.ServerStatus{st}); err != nil {
-		return nil, err
-	}
+	ctx, s.stop = context.WithCancel(ctx)
+	s.running.Go(func() { s.keepAlive(ctx, servers[id]) })
 	s.files = client.New(client.Options{Meta: s.meta, Stripes: client.NewStripes(s.meta, servers, 1), Clock: s.clock})
 	return s, nil
 }
@@ -67,7 +70,36 @@ func (s *scratch) clock() int64 {
 	return now()
 }
 
-func (s *scratch) close() { _ = s.node.Close() } // nothing is persistent
+func (s *scratch) report(ctx context.Context, disk fs.ShardStore) error {
+	st, err := disk.Status(ctx)
+	if err == nil {
+		_, err = s.meta.ReportStatus(ctx, []fs.ServerStatus{st})
+	}
+	return err
+}
+
+// keepAlive renews the session and reports the disk until ctx ends. The metadata gives up both if
+// they stay silent for as long as a function may run.
+func (s *scratch) keepAlive(ctx context.Context, disk fs.ShardStore) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		// If these keep failing, the function's next write reports it.
+		_ = s.report(ctx, disk)
+		_, _ = s.meta.KeepAlive(ctx, nil)
+	}
+}
+
+func (s *scratch) close() {
+	s.stop()
+	s.running.Wait()
+	_ = s.node.Close() // nothing is persistent
+}
 
 // tree returns the attributes of all files except directories, by path.
 func (s *scratch) tree(ctx context.Context) (map[string]fs.Attr, error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // Options select a script and its input.
@@ -24,6 +23,9 @@ type Options struct {
 	File   string // a sample file or a folder of them; empty for a scheduled event
 	As     string // the sample's path in the file system; empty for one that wakes the script
 	Event  string // the event type; empty for arrive or, failing that, the script's first
+
+	// AllowRun and RunPath are as for a node. The programs that the script names are allowed anyway.
+	AllowRun, RunPath []string
 }
 
 // OptionError reports an invalid option.
@@ -56,8 +58,16 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	if err != nil {
 		return err
 	}
-	pool := worker.NewPool(worker.Options{})
+	pool, err := o.newPool(prog)
+	if err != nil {
+		return err
+	}
 	defer pool.Close()
+	if len(prog.Spec.Run) > 0 {
+		if err := s.putCompanions(ctx, o.Script); err != nil {
+			return err
+		}
+	}
 	calls := slices.Collect(slices.Chunk(events, max(1, prog.Spec.Batch)))
 	failed := 0
 	for _, call := range calls {

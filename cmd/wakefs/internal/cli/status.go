@@ -220,6 +220,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		printFiles(w, st)
 	}
 	fmt.Fprintf(w, "functions\t%d running; sandbox: %s\n", st.Running, strings.Join(st.Sandbox, ", "))
+	printPrograms(w, &st.Programs)
 	if err := w.Flush(); err != nil {
 		return err
 	}

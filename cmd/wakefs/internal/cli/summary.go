@@ -42,7 +42,30 @@ func summary(st *admin.Status, cfg *node.Config, metrics string, out io.Writer) 
 		fmt.Fprintf(w, "http\t%s\n", strings.Join(cfg.AllowHTTP, ", "))
 	}
 	fmt.Fprintf(w, "sandbox\t%s\n", strings.Join(st.Sandbox, ", "))
+	if len(cfg.AllowRun) > 0 {
+		printPrograms(w, &st.Programs)
+	}
 	return w.Flush()
+}
+
+// printPrograms adds the rows about the programs that functions can run to a table.
+func printPrograms(w io.Writer, p *admin.Programs) {
+	if len(p.Allowed) == 0 {
+		fmt.Fprintln(w, "programs\tnone; wakefs up --allow-run NAME lets functions run one")
+		return
+	}
+	fmt.Fprintf(w, "programs\t%s\n", strings.Join(p.Allowed, ", "))
+	for _, m := range p.Missing {
+		fmt.Fprintf(w, "\t%s cannot run: %s\n", m.Name, m.Reason)
+	}
+	if p.Error != "" {
+		fmt.Fprintf(w, "\tnone can run: %s\n", p.Error)
+		return
+	}
+	fmt.Fprintf(w, "\tsandbox: %s\n", strings.Join(p.Sandbox, ", "))
+	if len(p.Lacks) > 0 {
+		fmt.Fprintf(w, "\twithout: %s\n", strings.Join(p.Lacks, ", "))
+	}
 }
 
 func describeScheme(s []string) string {

@@ -31,7 +31,7 @@ With --like the script is a copy of a sample. No node is needed.`,
 			if !token.IsIdentifier(name) {
 				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos", name)
 			}
-			src, err := scaffold(name, like)
+			src, python, err := scaffold(name, like)
 			if err != nil {
 				return err
 			}
@@ -45,9 +45,20 @@ With --like the script is a copy of a sample. No node is needed.`,
 			if err := create(name+"_test.go", test); err != nil {
 				return err
 			}
+			files := []string{name + ".go"}
+			if python != "" {
+				if err := create(name+".py", python); err != nil {
+					return err
+				}
+				files = []string{name + ".py", name + ".go"}
+			}
 			fmt.Fprintf(cmd.OutOrStdout(),
-				"wrote %s.go and %s_test.go\n\ntry it:      wakefs trigger test %s.go --file SAMPLE\n"+
-					"test it:     %s\ndeploy it:   cp %s.go MOUNT/triggers/\n", name, name, name, howToTest(name), name)
+				"wrote %s and %s_test.go\n\ntry it:      wakefs trigger test %s.go --file SAMPLE\n"+
+					"test it:     %s\ndeploy it:   cp %s MOUNT/triggers/\n",
+				strings.Join(files, ", "), name, name, howToTest(name), strings.Join(files, " "))
+			if spec, err := script.Parse(name, map[string]string{name + ".go": src}); err == nil && len(spec.Run) > 0 {
+				fmt.Fprintf(cmd.OutOrStdout(), "allow it:    wakefs up --allow-run %s\n", strings.Join(spec.Run, " --allow-run "))
+			}
 			return nil
 		},
 	}
@@ -90,7 +101,7 @@ func goMod() (text string, ok bool) {
 
 func sampleNames() []string {
 	var names []string
-	for _, s := range examples.Samples() {
+	for _, s := range examples.Library() {
 		names = append(names, s.Name)
 	}
 	return names
@@ -111,17 +122,17 @@ func create(name, content string) error {
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
 
-// scaffold returns the source of a new script.
-func scaffold(name, like string) (string, error) {
+// scaffold returns the source of a new script, and that of the Python script that it runs, if any.
+func scaffold(name, like string) (src, python string, err error) {
 	if like == "" {
-		return strings.ReplaceAll(newScript, "NAME", name), nil
+		return strings.ReplaceAll(newScript, "NAME", name), "", nil
 	}
-	for _, s := range examples.Samples() {
+	for _, s := range examples.Library() {
 		if s.Name == like {
-			return packageClause.ReplaceAllString(string(s.Source), "package "+name), nil
+			return packageClause.ReplaceAllString(string(s.Source), "package "+name), string(s.Python), nil
 		}
 	}
-	return "", usagef("--like %s: there is no such sample%s; there are %s",
+	return "", "", usagef("--like %s: there is no such sample%s; there are %s",
 		like, script.DidYouMean(like, sampleNames()), strings.Join(sampleNames(), ", "))
 }
 
@@ -144,8 +155,13 @@ func scaffoldTest(name, src string) (string, error) {
 	if prog.Spec.Batch > 0 {
 		event = "[]wake.Event{" + event + "}"
 	}
-	text := strings.NewReplacer("HANDLER", prog.Spec.Handler(), "EVENT", event, "FILES", files).Replace(newTest)
-	if !strings.Contains(text, "wake.Event") {
+	programs := ""
+	if len(prog.Spec.Run) > 0 {
+		programs = newTestPrograms
+	}
+	text := strings.NewReplacer("HANDLER", prog.Spec.Handler(), "EVENT", event, "FILES", files, "PROGRAMS", programs).
+		Replace(newTest)
+	if !strings.Contains(text, "wake.Event") && programs == "" {
 		text = strings.Replace(text, "\t\"github.com/wakefs/wakefs/triggers/wake\"\n", "", 1)
 	}
 	return strings.NewReplacer("FILE", file, "NAME", name).Replace(text), nil
@@ -174,6 +190,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
+const newTestPrograms = `
+	w.Host.Run = func(cmd *wake.Cmd) int {
+		t.Log("runs", cmd) // write the program's results here, with w.Write or to cmd.Stdout
+		return 0
+	}`
+
 const newTest = `package NAME
 
 import (
@@ -184,7 +206,7 @@ import (
 )
 
 func TestHANDLER(t *testing.T) {
-	w := waketest.New(t, FILES)
+	w := waketest.New(t, FILES)PROGRAMS
 	if err := HANDLER(w.Context, EVENT); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 
 func TestScaffoldOfEachSample(t *testing.T) {
 	for _, name := range sampleNames() {
-		src, err := scaffold("mine", name)
+		src, _, err := scaffold("mine", name)
 		if err != nil {
 			t.Fatal(err)
 		}

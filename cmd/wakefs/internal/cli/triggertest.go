@@ -28,7 +28,8 @@ that has only the sample; nothing on disk changes. SCRIPT is a Go file, or the f
 a function of several files.
 
 If SAMPLE is a folder, all of its contents are loaded, and each file that wakes the script
-gets an event in turn. A scheduled script runs once.`,
+gets an event in turn. A scheduled script runs once. The programs that a script names run
+in their sandbox, and find the files that lie next to the script in /triggers.`,
 		Example: "  wakefs trigger test csv2json.go --file orders.csv --as /inbox/orders.csv\n  wakefs trigger test tidy.go --file downloads --as /tmp",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -57,6 +58,10 @@ gets an event in turn. A scheduled script runs once.`,
 	cmd.Flags().StringVar(&o.As, "as", "", "the path at which the sample arrives (default: one that wakes the script)")
 	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:],
 		", ")+" (default: arrive, or another that wakes the script)")
+	cmd.Flags().StringArrayVar(&o.AllowRun, "allow-run", nil,
+		"NAME=FILE says where a program is; those that the script names are allowed anyway")
+	cmd.Flags().StringArrayVar(&o.RunPath, "run-path", nil,
+		"a file or directory of this machine that programs can read, besides /usr; repeat it")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON; for a folder, one value per call")
 	completeFlag(cmd, "event", fs.EventNames[:])
 	return cmd

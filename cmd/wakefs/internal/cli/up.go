@@ -105,6 +105,10 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
 	f.StringArrayVar(&cfg.AllowHTTP, "allow-http", nil,
 		"let functions request URLs with this prefix, such as https://hooks.example.com/, or \"public\" for all hosts with a public address; repeat it (default: none)")
+	f.StringArrayVar(&cfg.AllowRun, "allow-run", nil,
+		"let functions run this program in a sandbox: a name such as ffmpeg, or NAME=FILE; repeat it (default: none)")
+	f.StringArrayVar(&cfg.RunPath, "run-path", nil,
+		"a file or directory of this machine that those programs can read, besides /usr; repeat it")
 	f.BoolVarP(&cfg.Verbose, "verbose", "v", false, "log more")
 	mark(f, isSecret, "token")
 	mark(f, isOnce, "replace-disks", "wipe")

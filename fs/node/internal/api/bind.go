@@ -6,6 +6,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
@@ -40,6 +41,7 @@ type Parts struct {
 	Functions *functions.Service
 	Output    *triggers.Log
 	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
+	Programs  func() admin.Programs
 
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
@@ -62,7 +64,7 @@ func (s *Server) Bind(p Parts) {
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,
 		session: p.Session, flushTime: p.Meta.FlushTime, disks: p.Servers.Local, janitor: p.Janitor,
 		repair: p.Repair, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
-		running: p.Functions.Running, sandbox: p.Sandbox,
+		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
 	}
 	s.tokens = tokenHandlers{trust: p.Trust}
 	s.triggers = triggerHandlers{

@@ -39,6 +39,7 @@ type statusHandlers struct {
 	reporter  *reporter
 	running   func() int
 	sandbox   func() ([]string, error)
+	programs  func() admin.Programs
 }
 
 // How long the call "status" waits for a leader's first response, which outlasts an election, and
@@ -256,6 +257,7 @@ func (h *statusHandlers) own(ctx context.Context) (admin.Status, error) {
 			Path: datadir.Abs(h.data), Free: space.Free, Low: meta.Low(space), Flush: h.flushTime().Seconds(),
 		},
 	}
+	st.Programs = h.programs()
 	if st.Sandbox, err = h.sandbox(); err != nil {
 		st.Sandbox = []string{"none: functions cannot run: " + err.Error()}
 	}

@@ -50,7 +50,7 @@ var order = []string{
 	admin.ProblemNoLeader, admin.ProblemDataDeleted, admin.ProblemLost, admin.ProblemUnreadable,
 	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
 	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemNoRedundancy,
-	admin.ProblemNoSpareVoter, admin.ProblemDegraded, admin.ProblemNoSandbox,
+	admin.ProblemNoSpareVoter, admin.ProblemDegraded, admin.ProblemNoSandbox, admin.ProblemNoProgram,
 }
 
 // Problems returns all that is wrong, worst first.
@@ -70,6 +70,7 @@ func Problems(f Facts) []admin.Problem {
 		d.add(admin.ProblemNoSandbox, "", "functions cannot run on this node: "+f.Sandbox.Error(),
 			"remove the cause and restart the node")
 	}
+	d.checkPrograms()
 	slices.SortStableFunc(d.found, func(a, b admin.Problem) int {
 		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))
 	})
@@ -277,4 +278,22 @@ func count(n uint64, one, many string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+// checkPrograms reports the programs that this node is to run and cannot.
+func (d *diagnosis) checkPrograms() {
+	programs := &d.Status.Programs
+	add := func(what, reason string) {
+		cause, advice, found := strings.Cut(reason, "; ")
+		if !found {
+			advice = "remove the cause, or start the node without --allow-run"
+		}
+		d.add(admin.ProblemNoProgram, "", what+" cannot run on this node: "+cause, advice)
+	}
+	if programs.Error != "" {
+		add("programs", programs.Error)
+	}
+	for _, p := range programs.Missing {
+		add(p.Name, p.Reason)
+	}
 }

@@ -1,0 +1,71 @@
+package trial
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// newPool returns a pool that can run the programs which the script names.
+func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
+	allow := slices.Clone(o.AllowRun)
+	for _, name := range prog.Spec.Run {
+		if !slices.ContainsFunc(o.AllowRun, func(given string) bool { return strings.HasPrefix(given, name+"=") }) {
+			allow = append(allow, name)
+		}
+	}
+	programs, err := worker.AllowPrograms(allow, o.RunPath)
+	if err != nil {
+		return nil, badOption("%v", err)
+	}
+	return worker.NewPool(worker.Options{Programs: programs}), nil
+}
+
+// putCompanions copies the files that a script's programs may need into triggers.Dir: the other
+// files in the folder of a function of several files, or else those named like the script, such as
+// stats.py for stats.go.
+func (s *scratch) putCompanions(ctx context.Context, scriptPath string) error {
+	at, err := filepath.Abs(scriptPath)
+	if err != nil {
+		return err
+	}
+	if triggers.IsMain(at) {
+		at = filepath.Dir(at)
+	}
+	name := strings.TrimSuffix(filepath.Base(at), ".go")
+	dir, targets, prefix := filepath.Dir(at), []string{triggers.Dir}, name+"."
+	if info, err := os.Stat(at); err == nil && info.IsDir() {
+		// A folder with one script may be deployed whole, or its files may be copied.
+		dir, targets, prefix = at, append(targets, path.Join(triggers.Dir, name)), ""
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil || !info.Mode().IsRegular() || info.Size() > maxCompanion ||
+			!strings.HasPrefix(e.Name(), prefix) || strings.HasSuffix(e.Name(), ".go") {
+			continue
+		}
+		for _, target := range targets {
+			_, err := s.put(ctx, path.Join(target, e.Name()), sample{local: filepath.Join(dir, e.Name())}, fs.EventArrive)
+			if err != nil {
+				return fmt.Errorf("copy %s next to the script: %w", e.Name(), err)
+			}
+		}
+	}
+	return nil
+}
+
+// maxCompanion is the size in bytes above which a file next to a script is taken for a sample.
+const maxCompanion = 16 << 20
