@@ -11,6 +11,8 @@ import (
 //go:embed thumbnail/thumbnail.go csv2json/csv2json.go checksum/checksum.go chargeback/chargeback.go wordindex/wordindex.go
 //go:embed quarantine/quarantine.go logrollup/logrollup.go textract/textract.go photosort/photosort.go dedup/dedup.go
 //go:embed expire/expire.go partition/partition.go quota/quota.go webhook/webhook.go mirror/mirror.go
+//go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
+//go:embed pystats/pystats.go pystats/pystats.py
 var sources embed.FS
 
 // A Sample is an example trigger, to be written to /triggers/NAME.go.
@@ -18,6 +20,7 @@ type Sample struct {
 	Name   string // trigger name
 	About  string // one-line description
 	Source []byte
+	Python []byte // if not nil, a script that the trigger runs, to be written to /triggers/NAME.py
 }
 
 // library lists all examples in display order.
@@ -38,6 +41,13 @@ var library = []Sample{
 	{Name: "quota", About: "/quota/report.csv compares the size of each folder in /home with /quota/limits.csv"},
 	{Name: "webhook", About: "each file that arrives in /notify is reported to a web service in a signed JSON POST"},
 	{Name: "mirror", About: "files in /mirror are mirrored to an S3 bucket, including removals and renames"},
+	{Name: "transcode", About: "videos in /videos become MP4 files with a poster in /web, by ffmpeg"},
+	{Name: "ocr", About: "the text of images in /scans is read into /text, by tesseract"},
+	{Name: "preview", About: "office files and PDFs in /office get a picture and their text in /previews, " +
+		"by LibreOffice and poppler"},
+	{Name: "heic2jpeg", About: "HEIC photos in /photos get a JPEG copy, by heif-convert"},
+	{Name: "virusscan", About: "infected files in /uploads are moved to /infected, by ClamAV"},
+	{Name: "pystats", About: "a Python script summarizes the CSV files in /measurements, in /statistics"},
 }
 
 // numSamples is how many of the first examples a new filesystem can start with.
@@ -56,6 +66,7 @@ func Library() []Sample {
 			panic(err) // cannot happen: the file is embedded
 		}
 		list[i].Source = source
+		list[i].Python, _ = sources.ReadFile(path.Join(list[i].Name, list[i].Name+".py")) // most have none
 	}
 	return list
 }

@@ -1,0 +1,34 @@
+// Puts a JPEG copy next to each HEIC photo in /photos: a.heic gets a.heic.jpg, with the same EXIF
+// data. A file with several images gets a.heic-1.jpg, a.heic-2.jpg and so on.
+//
+// It needs a node with libheif's converter:
+//
+//	apt install libheif-examples
+//	wakefs up --allow-run heif-convert
+//
+//wake:on arrive,folder /photos/**/*.{heic,HEIC,heif,HEIF} !temporary
+//wake:allow run heif-convert
+package heic2jpeg
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Handle converts one photo.
+func Handle(c *wake.Context, e wake.Event) error {
+	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil // it was removed in the meantime
+	}
+	cmd := c.Command("heif-convert", "-q", "90", e.Path, e.Path+".jpg")
+	cmd.Paths = []string{e.Path + "-%d.jpg"} // so that it can replace earlier results
+	cmd.From = []string{e.Path}              // whoever cannot read the photo cannot read the copy
+	err := cmd.Run()
+	var exit *wake.ExitError
+	if errors.As(err, &exit) && exit.Code > 0 {
+		return wake.Permanent(err) // the converter rejects the file, and would again
+	}
+	return err
+}

@@ -1,0 +1,40 @@
+// Reads the text in each scanned image in /scans: /scans/a.png gives /text/scans/a.png.txt.
+//
+// It needs a node with tesseract:
+//
+//	apt install tesseract-ocr
+//	wakefs up --allow-run tesseract
+//
+//wake:on arrive,folder /scans/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp} !temporary
+//wake:allow run tesseract
+package ocr
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// languages can be several, as in "eng+deu". Each needs its package, such as tesseract-ocr-deu.
+const languages = "eng"
+
+// Handle reads one image.
+func Handle(c *wake.Context, e wake.Event) error {
+	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil // it was removed in the meantime
+	}
+	text, err := c.CreateFrom("/text"+e.Path+".txt", e.Path)
+	if err != nil {
+		return err
+	}
+	cmd := c.Command("tesseract", e.Path, "stdout", "-l", languages)
+	cmd.Env = []string{"OMP_THREAD_LIMIT=1"} // several calls at once use the CPUs better
+	cmd.Stdout = text
+	err = cmd.Run()
+	var exit *wake.ExitError
+	if errors.As(err, &exit) && exit.Code > 0 {
+		return wake.Permanent(err) // tesseract rejects the file, and would again
+	}
+	return errors.Join(err, text.Close())
+}

@@ -1,0 +1,60 @@
+// Gives each office document and PDF in /office a folder in /previews: /office/a.docx gets
+// /previews/a.docx/page.png with the first page, text.txt with all text, and a PDF.
+//
+// It needs a node with LibreOffice and poppler:
+//
+//	apt install libreoffice-nogui poppler-utils
+//	wakefs up --allow-run soffice --allow-run pdftoppm --allow-run pdftotext
+//
+//wake:on arrive,folder /office/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp} !temporary
+//wake:allow run soffice pdftoppm pdftotext
+package preview
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Handle makes the preview of one document.
+func Handle(c *wake.Context, e wake.Event) error {
+	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil // it was removed in the meantime
+	}
+	dir := "/previews/" + strings.TrimPrefix(e.Path, "/office/")
+	if err := errors.Join(c.RemoveAll(dir), c.MkdirAll(dir)); err != nil {
+		return err
+	}
+	pdf := e.Path
+	if ext := path.Ext(e.Name); !strings.EqualFold(ext, ".pdf") {
+		// A program sees all of a folder that it is given, so each document has its own.
+		if err := run(c, e, "soffice", "--headless", "--convert-to", "pdf", "--outdir", dir, e.Path); err != nil {
+			return err
+		}
+		pdf = path.Join(dir, strings.TrimSuffix(e.Name, ext)+".pdf")
+		if _, err := c.Stat(pdf); errors.Is(err, fs.ErrNotExist) { // it reports success anyway
+			return wake.Permanent(fmt.Errorf("LibreOffice cannot read %s: it is damaged, has a password, "+
+				"or needs a part of LibreOffice that is not installed", e.Path))
+		}
+	}
+	if err := run(c, e, "pdftoppm", "-png", "-singlefile", "-scale-to", "1200", pdf, dir+"/page"); err != nil {
+		return err
+	}
+	return run(c, e, "pdftotext", "-layout", pdf, dir+"/text.txt")
+}
+
+// run runs a program whose results only the readers of the document may read.
+func run(c *wake.Context, e wake.Event, name string, args ...string) error {
+	cmd := c.Command(name, args...)
+	cmd.From = []string{e.Path}
+	err := cmd.Run()
+	var exit *wake.ExitError
+	if errors.As(err, &exit) && exit.Code > 0 {
+		return wake.Permanent(err) // the program rejects the file, and would again
+	}
+	return err
+}

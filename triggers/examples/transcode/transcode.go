@@ -1,0 +1,42 @@
+// Turns each video in /videos into an MP4 file that browsers play, with a poster image:
+// /videos/trip/a.mov gives /web/trip/a.mov.mp4 and /web/trip/a.mov.jpg. Both appear together.
+//
+// It needs a node with ffmpeg:
+//
+//	apt install ffmpeg
+//	wakefs up --allow-run ffmpeg
+//
+//wake:on arrive,folder /videos/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv} !temporary
+//wake:allow run ffmpeg
+//wake:budget cpu=8h wall=2h memory=2GiB
+//wake:concurrency 2
+package transcode
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Handle transcodes one video.
+func Handle(c *wake.Context, e wake.Event) error {
+	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil // it was removed in the meantime
+	}
+	out := "/web/" + strings.TrimPrefix(e.Path, "/videos/")
+	cmd := c.Command("ffmpeg", "-y", "-v", "error", "-stats", "-i", e.Path,
+		// H.264 needs an even width and height. With faststart, playing begins during the download.
+		"-vf", "scale=trunc(iw/2)*2:trunc(ih/2)*2", "-pix_fmt", "yuv420p", "-c:v", "libx264", "-preset", "veryfast",
+		"-c:a", "aac", "-movflags", "+faststart", out+".mp4",
+		// The poster is a typical one of the first frames. With -update, a % in the name is no pattern.
+		"-vf", "scale='min(1280,iw)':-2,thumbnail=30", "-frames:v", "1", "-update", "1", out+".jpg")
+	cmd.From = []string{e.Path} // whoever cannot read the video cannot read the results
+	err := cmd.Run()
+	var exit *wake.ExitError
+	if errors.As(err, &exit) && exit.Code > 0 {
+		return wake.Permanent(err) // ffmpeg rejects the file, and would again
+	}
+	return err
+}

@@ -1,0 +1,67 @@
+// Scans the files that arrive in /uploads for viruses, and moves infected ones to /infected, which
+// only the function's owner can enter. The log names each of them.
+//
+// It needs a node with ClamAV and its signatures, which freshclam keeps up to date:
+//
+//	apt install clamav
+//	wakefs up --allow-run clamscan --run-path /var/lib/clamav
+//
+// If the file system has a folder /signatures, the signatures in it are used instead.
+//
+//wake:on arrive,folder /uploads/** !temporary
+//wake:allow run clamscan
+//wake:batch 100 2s
+//wake:concurrency 1
+//wake:budget cpu=20m wall=30m memory=3GiB
+package virusscan
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+const (
+	infected   = "/infected"
+	signatures = "/signatures"
+
+	found = 1 // clamscan's exit code if a file is infected
+)
+
+// HandleBatch scans many files at once, because loading the signatures takes many seconds.
+func HandleBatch(c *wake.Context, events []wake.Event) error {
+	var files []string
+	seen := map[string]bool{}
+	for _, e := range events {
+		info, err := c.Lstat(e.Path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err == nil && info.Mode().IsRegular() && !seen[e.Path] {
+			files, seen[e.Path] = append(files, e.Path), true
+		}
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	if _, err := c.Stat(infected); errors.Is(err, fs.ErrNotExist) {
+		if err := errors.Join(c.MkdirAll(infected), c.Chmod(infected, 0o700)); err != nil {
+			return err
+		}
+	}
+	// A file that is too large to scan counts as infected: by default it would pass.
+	args := []string{
+		"--no-summary", "--infected", "--move=" + infected,
+		"--max-filesize=2000M", "--max-scansize=4000M", "--alert-exceeds-max",
+	}
+	if _, err := c.Stat(signatures); err == nil {
+		args = append(args, "--database="+signatures)
+	}
+	err := c.Command("clamscan", append(args, files...)...).Run()
+	var exit *wake.ExitError
+	if errors.As(err, &exit) && exit.Code == found {
+		return nil
+	}
+	return err
+}
