@@ -237,8 +237,8 @@ func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
 	command := "wakefs up --allow-run " + strings.Join(n.programs, " --allow-run ")
 	if missing := n.missing(anywhere); len(missing) > 0 {
 		names = strings.Join(missing, " and ")
-		return fmt.Sprintf("no node may run %s: install %s on a node, and start it with `%s`",
-			strings.Join(missing, " or "), names, command)
+		return fmt.Sprintf("no node may run %s: install %s on a node, and start it with `%s`; "+
+			"if you have, see `wakefs status` there", strings.Join(missing, " or "), names, command)
 	}
 	return fmt.Sprintf("no single node may run %s: install them on one node, and start it with `%s`", names, command)
 }

@@ -47,6 +47,7 @@ type Options struct {
 	Workers     int
 	OwnerLimits []fs.Limit
 	CPUIdle     func() float64
+	Runnable    func() []string
 
 	// Secrets.
 	Trust *trust.Authority // encrypts them
