@@ -116,7 +116,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		mode = egress.DryRun
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
-	out, err := r.invoke(ctx, t, prog, call, h, !dryRun)
+	out, err := r.invoke(ctx, t, prog, call, h)
 	v := h.Redactor()
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
@@ -149,11 +149,11 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 
 // invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as
 // it is found unable to commit.
-func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, h *host,
-	queued bool,
+func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
+	h *host,
 ) (worker.Outcome, error) {
 	l := &liveHost{host: h, id: call[0].ID}
-	if queued {
+	if l.id != 0 { // previews and trials have no invocation
 		var stop func()
 		ctx, stop = r.follow(ctx, l, call)
 		defer stop()

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // shows waits until a command prints all of the given texts.
@@ -72,8 +74,11 @@ func TestWaitingJourney(t *testing.T) {
 	for _, command := range []string{"list", "show video", "waiting", "why /videos/a.mov"} {
 		n.shows("trigger "+command, advice)
 	}
-	if _, stderr, code := n.run("trigger", "wait", "video", "--timeout", "1s"); code != 1 || !strings.Contains(stderr, "video") {
-		t.Errorf("exit code %d: %s", code, stderr)
+	var stderr logBuffer
+	wait := wakefsCommand(t.Context(), "trigger", "wait", "video", "--data", n.data)
+	wait.Stderr = &stderr
+	if err := wait.Start(); err != nil {
+		t.Fatal(err)
 	}
 
 	for _, name := range []string{"later", "never", "long"} {
@@ -92,5 +97,11 @@ func TestWaitingJourney(t *testing.T) {
 	}
 	if r := n.triggers(); r["job"].Backlog != 1 || r["job"].Failed != 2 || r["video"].Backlog != 1 || r["video"].Failed != 0 {
 		t.Errorf("%+v", r)
+	}
+
+	testkit.Until(t, "`trigger wait` says why it waits", func() bool { return strings.Contains(stderr.String(), advice) })
+	n.ok("trigger", "drop", "video", "--waiting")
+	if err := wait.Wait(); err != nil {
+		t.Errorf("%v: %s", err, &stderr)
 	}
 }
