@@ -35,7 +35,8 @@ func (n *Node) openFunctions(ctx context.Context) error {
 		return err
 	}
 	n.pool = n.newPool(worker.Options{
-		MaxRunning: n.cfg.Workers, Foreground: n.metrics.MountBusy, Programs: programs, OwnCgroup: true,
+		MaxRunning: triggers.MaxCalls(n.cfg.Workers), Foreground: n.metrics.MountBusy,
+		Programs: programs, OwnCgroup: true,
 	})
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
 	// probe the sandbox early; Status reports the result
