@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -28,13 +29,16 @@ func (t *txn) settleEvents() error {
 		path string
 	}
 	seen := map[key]bool{}
-	all := t.events
-	t.events = nil
-	for _, e := range all {
-		if !e.n.made || e.n.IsDir() && carriesOld && e.oldPath != "" {
-			t.events = append(t.events, e)
-			continue
+	// The events of new inodes come last: one may take a name that an old one has lost.
+	var ofNew []event
+	t.events = slices.DeleteFunc(t.events, func(e event) bool {
+		rewrite := e.n.made && !(e.n.IsDir() && carriesOld && e.oldPath != "")
+		if rewrite {
+			ofNew = append(ofNew, e)
 		}
+		return rewrite
+	})
+	for _, e := range ofNew {
 		if e.n.Nlink == 0 || e.typ&(fs.EventRename|fs.EventRemove|fs.EventFolder) != 0 {
 			continue
 		}

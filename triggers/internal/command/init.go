@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"syscall"
@@ -94,7 +95,10 @@ func runProgram(result *message) error {
 	if os.Getpid() != 1 {
 		return errors.New("the init process has no PID namespace of its own")
 	}
-	unix.CloseOnExec(fdNode)
+	// The program gets nothing but its three streams.
+	if err := unix.CloseRange(fdNode, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC); err != nil {
+		return fmt.Errorf("close descriptors: %w", err)
+	}
 	var p plan
 	file := os.NewFile(fdPlan, "plan")
 	if err := errors.Join(gob.NewDecoder(file).Decode(&p), file.Close()); err != nil {

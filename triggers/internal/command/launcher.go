@@ -25,8 +25,7 @@ import (
 type Launcher struct {
 	Policy *Policy
 	Cgroup Cgroup // if not empty, each sandbox gets a cgroup below it
-	// Spawn starts this binary with the given name, from a thread that outlives the process. Only
-	// the descriptors in attr may reach it.
+	// Spawn starts this binary with the given name, from a thread that outlives the process.
 	Spawn func(name string, attr *os.ProcAttr) (*os.Process, error)
 }
 

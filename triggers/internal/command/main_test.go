@@ -71,6 +71,26 @@ var actions = map[string]func(args []string) error{
 		copy(b, strings.Repeat("m", mappedSize))
 		return err
 	},
+	// ordinary runs tests as a user who may open /dev/fuse, as on most machines. It needs a mount
+	// namespace of its own.
+	"ordinary": func(args []string) error {
+		var fuse unix.Stat_t
+		if err := errors.Join(unix.Stat("/dev/fuse", &fuse), os.Mkdir("dev", 0o755)); err != nil {
+			return err
+		}
+		if err := unix.Mount("tmpfs", "dev", "tmpfs", 0, ""); err != nil {
+			return err
+		}
+		err := errors.Join(unix.Mknod("dev/fuse", unix.S_IFCHR, int(fuse.Rdev)), os.Chmod("dev/fuse", 0o666),
+			unix.Mount("dev/fuse", "/dev/fuse", "", unix.MS_BIND, ""))
+		if err != nil {
+			return err
+		}
+		cmd := exec.Command(os.Args[0], args...)
+		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 54321, Gid: 54321}}
+		return cmd.Run()
+	},
 	"burn": func([]string) error {
 		for ts := (unix.Timespec{}); time.Duration(ts.Nano()) < burnTime; {
 			if err := unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &ts); err != nil {

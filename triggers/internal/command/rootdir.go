@@ -155,7 +155,12 @@ func mountView() error {
 	if err := unix.Mount("wakefs-call", newRoot, "fuse.wakefs-call", flags, options); err != nil {
 		return err
 	}
-	return message{}.send(fd)
+	if err := (message{}).send(fd); err != nil {
+		return err
+	}
+	// Until the kernel has asked, the root belongs to a user that a user namespace does not have,
+	// and nothing can be created in it.
+	return unix.Stat(newRoot, new(unix.Stat_t))
 }
 
 // changeRoot makes newRoot the root, and detaches all other mounts. There is no fallback to chroot

@@ -203,9 +203,9 @@ func TestAsOrdinaryUser(t *testing.T) {
 	if err := errors.Join(err, os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(bin, "-test.run", "AsOrdinaryUser|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped")
+	cmd := exec.Command(bin, "act", "ordinary", "-test.run", "AsOrdinaryUser|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped")
 	cmd.Dir, cmd.Env = dir, []string{"WAKEFS_ORDINARY_USER=1", "PATH=" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 54321, Gid: 54321}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if _, why, found := strings.Cut(string(out), "no sandbox:"); found {
 		t.Skipf("this machine gives ordinary users no sandbox: %.200s", why)

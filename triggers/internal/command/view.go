@@ -132,6 +132,16 @@ func (n *node) unlink(name string) {
 	}
 }
 
+// remove is unlink for a name that is gone from the Host too.
+func (n *node) remove(name string) {
+	if child := n.children[name]; child != nil && child.attr.Mode.IsDir() {
+		child.attr.Nlink = 0
+	} else if child != nil {
+		child.attr.Nlink--
+	}
+	n.unlink(name)
+}
+
 // path returns a path of the node, or "" if it has been removed.
 func (n *node) path() string {
 	switch {
@@ -260,9 +270,9 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 	a := &n.attr
 	*out = fuse.Attr{
 		Ino: n.id, Size: uint64(a.Size), Blocks: uint64(a.Size+511) / 512, Blksize: 128 << 10,
-		Mode: fileType(a.Mode) | uint32(a.Mode.Perm()), Nlink: uint32(len(n.names)), Owner: v.owner,
+		Mode: fileType(a.Mode) | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(len(n.names))), Owner: v.owner,
 	}
-	if a.Mode.IsDir() {
+	if a.Mode.IsDir() && out.Nlink > 0 {
 		out.Nlink = 1 // the number of subdirectories is unknown
 	}
 	out.SetTimes(&a.AccessTime, &a.ModTime, &a.ChangeTime)

@@ -90,7 +90,7 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 		return v.status(err)
 	}
 	n := v.add(v.nodes[dir], name, a)
-	n.visible = true
+	n.visible, n.attr.Nlink = true, a.Nlink
 	v.fillEntry(n, out)
 	return fuse.OK
 }
@@ -157,7 +157,7 @@ func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Sta
 		err = v.call.Host.Remove(dir.below(name))
 	}
 	if err == nil {
-		dir.unlink(name)
+		dir.remove(name)
 	}
 	return v.status(err)
 }
@@ -184,7 +184,7 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	}
 	if err == nil {
 		from.unlink(oldName)
-		to.unlink(newName)
+		to.remove(newName)
 		to.link(newName, n)
 	}
 	return v.status(err)

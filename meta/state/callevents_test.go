@@ -1,0 +1,57 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+func TestEventsOfACallDescribeItsOutcome(t *testing.T) {
+	const file, other, dir, old = 1 << 10, 1<<10 + 1, 1<<10 + 2, 1<<10 + 3
+	create := func(parent fs.Ino, name string, ino fs.Ino) fs.Op {
+		return &fs.Create{Parent: parent, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644}
+	}
+	rename := func(name string, parent fs.Ino, newName string) fs.Op {
+		return &fs.Rename{Parent: 1, Name: name, NewParent: parent, NewName: newName}
+	}
+	closed := &fs.Commit{Ino: file, Close: true}
+	mkdir := &fs.Create{Parent: 1, Name: "t", Ino: dir, Mode: fs.ModeDir | 0o755}
+	for _, tt := range []struct {
+		what string
+		ops  []fs.Op
+		want []string
+	}{
+		{
+			"a temporary name", []fs.Op{create(1, "t", file), closed, rename("t", 1, "a")},
+			[]string{"t create /a", "t close /a", "t arrive /a"},
+		},
+		{
+			"over an old file", []fs.Op{create(1, "t", file), closed, rename("t", 1, "old")},
+			[]string{"t remove /old", "t create /old", "t close /old", "t arrive /old"},
+		},
+		{"a temporary file", []fs.Op{create(1, "t", file), closed, &fs.Unlink{Parent: 1, Name: "t"}}, nil},
+		{
+			"a temporary directory", []fs.Op{mkdir, create(dir, "f", file), closed, rename("t", 1, "d")},
+			[]string{"t create /d", "t create /d/f", "t close /d/f", "t arrive /d/f"},
+		},
+		{
+			"hard links",
+			[]fs.Op{create(1, "t", other), &fs.Link{Ino: other, Parent: 1, Name: "a"}, rename("t", 1, "b")},
+			[]string{"t create /b", "t create /a", "t arrive /a", "t arrive /b"},
+		},
+		{"an old file", []fs.Op{rename("old", 1, "a")}, []string{"t rename /a < /old", "t arrive /a < /old"}},
+	} {
+		w := newWorld(t)
+		w.do(create(1, "old", old))
+		w.trigger("t", everything, "/**")
+		tx := w.tx(tt.ops...)
+		tx.Chain = []string{"writer"}
+		if _, err := w.apply(tx); err != nil {
+			t.Fatal(err)
+		}
+		if got := w.queued(new(fs.InvocationID)); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: %q, want %q", tt.what, got, tt.want)
+		}
+	}
+}
