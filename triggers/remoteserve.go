@@ -187,6 +187,9 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	case err == nil:
 		a.Result = wasDone
 	case errors.As(err, &failover):
+		if failover.unfit {
+			a.Result = wasUnfit
+		}
 	case errors.As(err, &failed):
 		a.Result = wasFailure
 	case errors.As(err, &start):

@@ -80,6 +80,9 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
 			h.abandon(context.WithoutCancel(ctx))
 		}
+		if view, ok := h.spec.(*monitoredView); ok && view.remote && fs.KindOf(err) == fs.KindTooBig {
+			return tooLarge(prog.Spec, err)
+		}
 		return err
 	}
 	return nil
@@ -140,6 +143,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		return nil, nil, err
 	}
 	tx := h.fold(ctx, h.tx())
+	if view, ok := h.spec.(*monitoredView); ok && fs.KindOf(view.txErr()) == fs.KindTooBig {
+		h.closeView() // the sweep finds its shards
+		return nil, nil, tooLarge(prog.Spec, view.txErr())
+	}
 	e.Effects = effects(tx)
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])

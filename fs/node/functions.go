@@ -81,8 +81,8 @@ func (n *Node) openFunctionService() error {
 	n.functions.Open(n.group, functions.Options{
 		Meta: n.session, IsLeader: n.meta.Leads, Router: n.router, Sessions: n.sessions, Peers: n.peers,
 		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.files.Writing, User: n.user(),
-		Pool: n.pool, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers, OwnerLimits: limits,
-		CPUIdle: n.servers.CPUIdle, Trust: n.trust, Dir: n.dir, Clock: n.clock, Log: n.log,
+		Pool: n.pool, Runnable: n.pool.Runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,
+		OwnerLimits: limits, CPUIdle: n.servers.CPUIdle, Trust: n.trust, Dir: n.dir, Clock: n.clock, Log: n.log,
 	})
 	return nil
 }

@@ -13,6 +13,7 @@ type speculation struct {
 	*metaSession
 	parent *metaSession
 	opts   fs.SpeculateOptions
+	txErr  error // of the last call of Tx
 }
 
 // Speculate implements fs.Meta. It calls the server; if that fails, so does every method of the
@@ -71,13 +72,17 @@ func (s *speculation) Tx() *fs.Tx {
 		tx.Decode(&cl.d)
 		err = cl.decodeErr()
 	}
-	if err != nil { // this precondition always fails: there is no inode 0
+	if s.txErr = err; err != nil { // this precondition always fails: there is no inode 0
 		return &fs.Tx{
 			Time: s.opts.Time, Cred: s.opts.Cred, Chain: s.opts.Chain, Pre: []fs.Pre{{Kind: fs.PreVersion, Version: 1}},
 		}
 	}
 	return tx
 }
+
+// TxErr returns why the last call of Tx failed, or nil. Starting over does not help after
+// KindTooBig.
+func (s *speculation) TxErr() error { return s.txErr }
 
 // Close implements fs.Speculation. The server discards the view.
 func (s *speculation) Close(ctx context.Context) error {

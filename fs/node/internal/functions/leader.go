@@ -82,7 +82,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	f.dispatcher = triggers.NewDispatcher(triggers.Options{
 		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()),
 		Near: others.localBytes,
-		HTTP: sv.o.HTTP, Secrets: f.secrets, Writing: sv.o.Writing,
+		HTTP: sv.o.HTTP, Runnable: sv.o.Runnable, Secrets: f.secrets, Writing: sv.o.Writing,
 		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
 		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,
 		Idle: sv.o.CPUIdle, OwnerLimits: sv.o.OwnerLimits,

@@ -44,6 +44,7 @@ type Options struct {
 	Pool        triggers.Pool
 	Output      *triggers.Log
 	HTTP        *triggers.Outbound
+	Runnable    func() []string // the programs that functions can run on this node
 	Workers     int
 	OwnerLimits []fs.Limit
 	CPUIdle     func() float64
