@@ -64,22 +64,30 @@ deb: build ## Debian packages in bin, for amd64 and arm64 (ARCHS=amd64: only tha
 deps: ## install fuse3, and a C compiler for the race detector, if they are missing
 	@command -v gcc >/dev/null || set -- gcc libc6-dev; ./.ci/deps "$$@"
 
+# The programs that the samples run.
+SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nogui fonts-dejavu-core \
+  poppler-utils libheif-examples clamav python3
+
+.PHONY: programs
+programs: ## install the programs that the samples run, which their tests need
+	@./.ci/deps $(SAMPLE_PROGRAMS)
+
 .PHONY: run
 run: build ## run a node with the sample functions; it mounts ./mnt, and ^C stops it
 	@./.ci/deps
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples
 
 .PHONY: test
-test: deps lint build ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
+test: deps programs lint build ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
 	@rm -rf bin/results
-	@$(MAKE) --no-print-directory -k -o deps -o build test-race test-plain test-sim test-e2e || { \
+	@$(MAKE) --no-print-directory -k -o deps -o programs -o build test-race test-plain test-sim test-e2e || { \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
 	    printf '\nFailures of make %s\n' $$(basename $$f .json); \
 	    $(GOTESTSUM) --format none --hide-summary skipped --raw-command -- cat $$f; \
 	  done; exit 1; }
 
 .PHONY: test-race
-test-race: deps build ## the packages with goroutines, under the race detector
+test-race: deps programs build ## the packages with goroutines, under the race detector
 	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) \
 	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(PLAIN))")
 
@@ -94,7 +102,7 @@ test-sim: ## whole clusters in virtual time, with faults and an operator: 20 see
 	  env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) $(SIM)
 
 .PHONY: test-e2e
-test-e2e: deps build ## the end-to-end tests: processes and real mounts
+test-e2e: deps programs build ## the end-to-end tests: processes and real mounts
 	CGO_ENABLED=1 $(GO) build -race -o bin/wakefs-race ./cmd/wakefs
 	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(E2E)
 
@@ -120,9 +128,10 @@ fuzz: ## each fuzz target for 20 s
 	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime 20s $$p; done; done
 
 .PHONY: kernels
-kernels: ## the POSIX suite on Debian 12's kernel and a newer one, in qemu (30 minutes)
+kernels: ## the programs' sandbox and the POSIX suite on two kernels of Debian 12, in qemu (30 minutes)
 	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86)
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
+	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/internal/command $(KERNELS_FLAGS))
 	./bin/wakefs-kernels $(KERNELS_FLAGS)
 
 .PHONY: fuzz-scripts

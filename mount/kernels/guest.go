@@ -48,14 +48,30 @@ func guest() {
 	}
 }
 
+// leaveRamdisk makes the root directory an ordinary mount, as on a machine with a disk. A sandbox
+// cannot replace the initial ramdisk as its root.
+func leaveRamdisk() error {
+	if err := unix.Mount("/", "/mnt", "", unix.MS_BIND, ""); err != nil {
+		return err
+	}
+	return errors.Join(unix.Chdir("/mnt"), unix.Mount(".", "/", "", unix.MS_MOVE, ""), unix.Chroot("."), unix.Chdir("/"))
+}
+
 func runTests() error {
+	if err := leaveRamdisk(); err != nil {
+		return fmt.Errorf("leave the ramdisk: %w", err)
+	}
 	for _, m := range []struct{ kind, dir, data string }{
 		{"devtmpfs", "/dev", ""}, {"proc", "/proc", ""}, {"sysfs", "/sys", ""}, {"tmpfs", "/tmp", ""},
-		{"tmpfs", "/data", "size=60%"},
+		{"tmpfs", "/data", "size=60%"}, {"cgroup2", "/sys/fs/cgroup", ""},
 	} {
 		if err := unix.Mount(m.kind, m.dir, m.kind, 0, m.data); err != nil {
 			return fmt.Errorf("mount %s: %w", m.dir, err)
 		}
+	}
+	// As systemd does, pass the controllers on to the cgroups that tests create.
+	if err := os.WriteFile("/sys/fs/cgroup/cgroup.subtree_control", []byte("+memory +pids"), 0); err != nil {
+		return err
 	}
 	if err := loadModules(); err != nil {
 		return err
@@ -77,7 +93,7 @@ func runTests() error {
 	}
 	tests := exec.Command("/tests", "-test.v", "-test.run="+j.Run, "-test.timeout=2h")
 	tests.Dir = filepath.Join("/", sourceDir, j.Package)
-	tests.Env = append(os.Environ(), "WAKEFS_BIN=/wakefs")
+	tests.Env = append(os.Environ(), "WAKEFS_BIN=/wakefs", "WAKEFS_CGROUP_CONTROLLERS=1")
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
 	run := func() error {
 		if err := tests.Run(); err != nil {

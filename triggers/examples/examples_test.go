@@ -1,10 +1,12 @@
 package examples
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +53,7 @@ func TestAPI(t *testing.T) {
 		"func Handle(c *wake.Context, e wake.Event) error { return nil }\n\n"
 	for _, typ := range []reflect.Type{
 		reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer](),
+		reflect.TypeFor[*wake.Cmd](),
 	} {
 		for i := range typ.NumMethod() {
 			src += fmt.Sprintf("var _ = (%s).%s\n", typ, typ.Method(i).Name)
@@ -69,7 +72,8 @@ func TestOpsSuffice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b := spec.Budget; b.Ops < (b.Read+b.Write)/(256<<10)+1000 {
+		// What a program reads and writes takes no operations.
+		if b := spec.Budget; len(spec.Run) == 0 && b.Ops < (b.Read+b.Write)/(256<<10)+1000 {
 			t.Errorf("%s: ops=%d is too low for read=%d MiB and write=%d MiB", s.Name, b.Ops, b.Read>>20, b.Write>>20)
 		}
 	}
@@ -145,10 +149,12 @@ func TestLibraryRuns(t *testing.T) {
 	}
 	pool := worker.NewPool(worker.Options{})
 	defer pool.Close()
-	if len(Library()) != len(tests) {
-		t.Errorf("%d scripts, %d tests", len(Library()), len(tests))
+	// The end-to-end tests run the others, with their programs.
+	scripts := slices.DeleteFunc(Library(), func(s Sample) bool { return bytes.Contains(s.Source, []byte("//wake:allow run")) })
+	if len(scripts) != len(tests) {
+		t.Errorf("%d scripts, %d tests", len(scripts), len(tests))
 	}
-	for _, s := range Library() {
+	for _, s := range scripts {
 		t.Run(s.Name, func(t *testing.T) {
 			prog, err := script.Compile(s.Name, map[string]string{s.Name + ".go": string(s.Source)})
 			if err != nil {
