@@ -2,12 +2,14 @@ package wake
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A Cmd is a program of the machine that a function runs, as in package os/exec. The script must
@@ -123,7 +125,7 @@ func (cmd *Cmd) Run() error {
 	if !ok {
 		return fmt.Errorf("run %s: %w", name, ErrNotSupported)
 	}
-	stdout, stderr := &lineLogger{log: c.inv.Log}, &lineLogger{log: c.inv.Log}
+	stdout, stderr := &lineLogger{c: c}, &lineLogger{c: c}
 	defer stderr.flush()
 	defer stdout.flush()
 	run := *cmd
@@ -228,11 +230,13 @@ func (t *tailWriter) Write(p []byte) (int, error) {
 	return t.to.Write(p)
 }
 
-// lineLogger logs what is written to it, line by line. A carriage return ends a line too, because
-// programs use it to show progress.
+// lineLogger logs what is written to it, line by line. Programs show progress with lines that end in
+// a carriage return. Those are logged ever more seldom, so that hours of them fit into the log.
 type lineLogger struct {
-	log  func(line string)
-	line []byte
+	c        *Context
+	line     []byte
+	progress string    // the last line of progress, unless it has been logged
+	due      time.Time // when the next one is logged
 }
 
 func (l *lineLogger) Write(p []byte) (int, error) {
@@ -244,15 +248,28 @@ func (l *lineLogger) Write(p []byte) (int, error) {
 			}
 			break
 		}
-		l.line, rest = append(l.line, rest[:end]...), rest[end+1:]
-		l.flush()
+		if l.line = append(l.line, rest[:end]...); rest[end] == '\n' {
+			l.flush()
+		} else if len(l.line) > 0 {
+			l.noteProgress()
+		}
+		rest = rest[end+1:]
 	}
 	return len(p), nil
 }
 
-func (l *lineLogger) flush() {
-	if len(l.line) > 0 {
-		l.log(string(l.line))
-		l.line = l.line[:0]
+func (l *lineLogger) noteProgress() {
+	l.progress, l.line = string(l.line), l.line[:0]
+	if now := l.c.Now(); !now.Before(l.due) {
+		l.due = now.Add(max(time.Second, now.Sub(l.c.inv.Started)/50))
+		l.flush()
 	}
+}
+
+// flush logs the current line or, if that is empty, the progress that it would have replaced.
+func (l *lineLogger) flush() {
+	if line := cmp.Or(string(l.line), l.progress); line != "" {
+		l.c.inv.Log(line)
+	}
+	l.line, l.progress = l.line[:0], ""
 }
