@@ -179,8 +179,10 @@ func (o operator) upgrade() {
 
 // moveAddress restarts a node at a new address.
 func (o operator) moveAddress() {
-	if len(o.nodes()) < 3 {
-		return // the others could be left without any address that they know
+	// The others ask a replica of the metadata for the new address. If they know none that stays,
+	// they need --join, as OPERATING.md says.
+	if len(o.nodes()) < 3 || o.voters() < 2 {
+		return
 	}
 	if x := o.pickNode(); x != nil {
 		defer x.busy.Unlock()
@@ -206,15 +208,18 @@ func (o operator) whenHealthy(f func()) {
 // toleratesLoss reports whether the cluster survives the loss of any one node.
 func (o operator) toleratesLoss() bool {
 	st, _ := ask[admin.Status](o, "status", struct{}{})
+	unprotected := func(g admin.Group) bool { return strings.HasSuffix(g.Scheme, "+0") }
+	return o.voters() >= 3 && !slices.ContainsFunc(st.Groups, unprotected)
+}
+
+func (o operator) voters() (voters int) {
 	list, _ := ask[[]admin.Node](o, "node.list", struct{}{})
-	voters := 0
 	for _, n := range list {
 		if n.Metadata == admin.MetaLeads || n.Metadata == admin.MetaVotes {
 			voters++
 		}
 	}
-	unprotected := func(g admin.Group) bool { return strings.HasSuffix(g.Scheme, "+0") }
-	return voters >= 3 && !slices.ContainsFunc(st.Groups, unprotected)
+	return voters
 }
 
 // loseNode destroys a machine, perhaps in the middle of its drain, and removes it as lost.
