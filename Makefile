@@ -73,9 +73,9 @@ programs: ## install the programs that the samples run, which their tests need
 	@./.ci/deps $(SAMPLE_PROGRAMS)
 
 .PHONY: run
-run: build ## run a node with the sample functions; it mounts ./mnt, and ^C stops it
+run: build ## run a node with the sample functions; it mounts ./mnt, and takes more FLAGS
 	@./.ci/deps
-	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples
+	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples $(FLAGS)
 
 .PHONY: test
 test: deps programs lint build ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e

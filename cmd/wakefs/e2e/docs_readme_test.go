@@ -11,16 +11,19 @@ import (
 	"testing"
 )
 
-// TestReadme pastes the commands of README's first minute into a shell, all at once.
-func TestReadme(t *testing.T) {
+// pasteReadme pastes the commands of a section of README into a shell, all at once, and returns
+// their output.
+func (n *testNode) pasteReadme(title string) []byte {
+	t := n.t
+	t.Helper()
 	readme, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, ok := strings.Cut(string(readme), "\n## A first minute\n")
+	_, section, ok := strings.Cut(string(readme), "\n## "+title+"\n")
 	section, _, ends := strings.Cut(section, "\n## ")
 	if !ok || !ends {
-		t.Fatal("README has no first minute any more")
+		t.Fatalf("README has no section %q", title)
 	}
 	var commands strings.Builder
 	for line := range strings.Lines(section) {
@@ -28,16 +31,8 @@ func TestReadme(t *testing.T) {
 			commands.WriteString(code)
 		}
 	}
-	n := startNode(t, "--samples")
-	var photo bytes.Buffer
-	if err := jpeg.Encode(&photo, image.NewRGBA(image.Rect(0, 0, 640, 480)), nil); err != nil {
-		t.Fatal(err)
-	}
 	bin, err := os.Readlink("/proc/self/exe")
 	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(n.dir, "holiday.jpg"), photo.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(filepath.Join(n.dir, "bin"), 0o755); err != nil {
@@ -54,6 +49,19 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s\n%s", err, commands.String(), out)
 	}
+	return out
+}
+
+func TestReadme(t *testing.T) {
+	n := startNode(t, "--samples")
+	var photo bytes.Buffer
+	if err := jpeg.Encode(&photo, image.NewRGBA(image.Rect(0, 0, 640, 480)), nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(n.dir, "holiday.jpg"), photo.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	out := n.pasteReadme("A first minute")
 	for _, want := range []string{`{"name": "Ada", "age": "36"}`, "\nHELLO\n", "thumbnail"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("%q is not in the output:\n%s", want, out)
@@ -66,4 +74,12 @@ func TestReadme(t *testing.T) {
 		t.Errorf("one file woke the new function %d times", done)
 	}
 	n.stop()
+}
+
+func TestReadmeFFmpeg(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, allowRun(t, "ffmpeg")...)
+	makeVideo(t, filepath.Join(n.dir, "holiday.mov"))
+	n.pasteReadme("ffmpeg, exactly once")
+	checkVideo(t, n.path("web/holiday.mov.mp4"))
 }

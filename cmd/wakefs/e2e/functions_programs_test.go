@@ -48,7 +48,7 @@ func produce(t *testing.T, dir, program string, args ...string) string {
 
 func makeVideo(t *testing.T, file string) {
 	t.Helper()
-	produce(t, "", "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "testsrc=d=1:r=10:s=161x121", "-c:v", "mjpeg", file)
+	produce(t, "", "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "testsrc=d=1:r=10:s=160x120", "-c:v", "mjpeg", file)
 }
 
 // checkVideo checks that a file is the whole of makeVideo's, in H.264.
