@@ -66,7 +66,7 @@ func Library() []Sample {
 			panic(err) // cannot happen: the file is embedded
 		}
 		list[i].Source = source
-		list[i].Python, _ = sources.ReadFile(path.Join(list[i].Name, list[i].Name+".py")) // most have none
+		list[i].Python, _ = sources.ReadFile(path.Join(list[i].Name, list[i].Name+".py")) // if any
 	}
 	return list
 }

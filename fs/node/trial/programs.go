@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -15,15 +16,19 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
+// Programs has the settings of a node for programs. Those that a script names are allowed anyway.
+type Programs struct{ AllowRun, RunPath []string }
+
 // newPool returns a pool that can run the programs which the script names.
 func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
-	allow := slices.Clone(o.AllowRun)
+	settings := cmp.Or(o.Programs, new(Programs))
+	allow := slices.Clone(settings.AllowRun)
 	for _, name := range prog.Spec.Run {
-		if !slices.ContainsFunc(o.AllowRun, func(given string) bool { return strings.HasPrefix(given, name+"=") }) {
+		if !slices.ContainsFunc(settings.AllowRun, func(given string) bool { return strings.HasPrefix(given, name+"=") }) {
 			allow = append(allow, name)
 		}
 	}
-	programs, err := worker.AllowPrograms(allow, o.RunPath)
+	programs, err := worker.AllowPrograms(allow, settings.RunPath)
 	if err != nil {
 		return nil, badOption("%v", err)
 	}

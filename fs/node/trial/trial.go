@@ -24,8 +24,7 @@ type Options struct {
 	As     string // the sample's path in the file system; empty for one that wakes the script
 	Event  string // the event type; empty for arrive or, failing that, the script's first
 
-	// AllowRun and RunPath are as for a node. The programs that the script names are allowed anyway.
-	AllowRun, RunPath []string
+	Programs *Programs // nil if the script's programs need no settings
 }
 
 // OptionError reports an invalid option.

@@ -113,7 +113,8 @@ func (g Cgroup) child(memory int64, tasks uint64) (Cgroup, error) {
 	for name, value := range map[string]any{
 		"memory.max": memory + initMemory, "memory.swap.max": 0, "memory.oom.group": 1, "pids.max": tasks,
 	} {
-		if err := child.set(name, value); err != nil && !errors.Is(err, os.ErrNotExist) { // no such controller
+		// A file is missing if its controller is.
+		if err := child.set(name, value); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return "", errors.Join(err, os.Remove(dir))
 		}
 	}

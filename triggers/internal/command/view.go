@@ -203,7 +203,7 @@ var systemDirs = []string{
 func (v *view) noteHidden(p string) {
 	system := slices.ContainsFunc(systemDirs, func(dir string) bool { return within(p, dir) })
 	if p != "" && !system && !slices.Contains(v.hidden, p) {
-		v.hidden = append(v.hidden[max(0, len(v.hidden)+1-maxHidden):], p) // the last ones led to a failure
+		v.hidden = append(v.hidden[max(0, len(v.hidden)+1-maxHidden):], p) // keep the last ones
 	}
 }
 

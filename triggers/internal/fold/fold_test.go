@@ -75,8 +75,8 @@ func (e editor) tree(dir fs.Ino, prefix string, into map[string]string) map[stri
 	return into
 }
 
-// call commits the folded Tx of edit, checks its outcome, and returns how many operations the Tx had
-// before and after.
+// call commits the folded Tx of edit, checks its outcome, and returns how many operations the Tx
+// had before and after.
 func (e editor) call(edit func(editor)) (before, after int) {
 	e.t.Helper()
 	spec := e.m.Speculate(fs.SpeculateOptions{Time: 1})
@@ -104,7 +104,7 @@ func TestTemporariesAreLeftOut(t *testing.T) {
 		{[][3]string{{"mkdir", "d"}, {"create", "da"}, {"rename", "da", "db"}, {"remove", "db"}, {"remove", "d"}}, 0},
 		{[][3]string{{"create", "a"}, {"link", "a", "b"}, {"remove", "a"}, {"remove", "b"}}, 0},
 		{[][3]string{{"create", "a"}, {"write", "a"}, {"create", "b"}, {"rename", "b", "a"}}, 2},
-		{[][3]string{{"create", "a"}, {"rename", "a", "o"}, {"remove", "o"}}, 3}, // it removes the old file
+		{[][3]string{{"create", "a"}, {"rename", "a", "o"}, {"remove", "o"}}, 3}, // removes the old file
 	} {
 		e := newEditor(t)
 		e.do("create", "o", "-")

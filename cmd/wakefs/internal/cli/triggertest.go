@@ -17,7 +17,7 @@ import (
 )
 
 func newTriggerTest() *cobra.Command {
-	var o trial.Options
+	o := trial.Options{Programs: new(trial.Programs)}
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "test SCRIPT --file SAMPLE",
@@ -58,9 +58,9 @@ in their sandbox, and find the files that lie next to the script in /triggers.`,
 	cmd.Flags().StringVar(&o.As, "as", "", "the path at which the sample arrives (default: one that wakes the script)")
 	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:],
 		", ")+" (default: arrive, or another that wakes the script)")
-	cmd.Flags().StringArrayVar(&o.AllowRun, "allow-run", nil,
+	cmd.Flags().StringArrayVar(&o.Programs.AllowRun, "allow-run", nil,
 		"NAME=FILE says where a program is; those that the script names are allowed anyway")
-	cmd.Flags().StringArrayVar(&o.RunPath, "run-path", nil,
+	cmd.Flags().StringArrayVar(&o.Programs.RunPath, "run-path", nil,
 		"a file or directory of this machine that programs can read, besides /usr; repeat it")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON; for a folder, one value per call")
 	completeFlag(cmd, "event", fs.EventNames[:])
