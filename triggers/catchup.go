@@ -2,8 +2,8 @@ package triggers
 
 import (
 	"context"
-	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -123,7 +123,7 @@ func (d *Deployer) arrival(ctx context.Context, ino fs.Ino) (fs.Event, error) {
 		return fs.Event{}, ignoreGone(err)
 	}
 	p, err := d.c.Meta().Path(ctx, ino)
-	if err != nil || path.Dir(p) == Dir {
+	if err != nil || strings.HasPrefix(p, Dir+"/") {
 		return fs.Event{}, ignoreGone(err)
 	}
 	return fs.Event{

@@ -131,3 +131,23 @@ func TestTemporaryOfAnotherRelease(t *testing.T) {
 		t.Error(want.On)
 	}
 }
+
+// A new function catches up on the files that arrived while it was deployed, which must not include
+// its own script.
+func TestOwnScriptWakesNothing(t *testing.T) {
+	c := newCluster(t)
+	d := NewDeployer(client.New(client.Options{Meta: c.meta, Stripes: c.d.o.Stripes, Clock: c.clock}),
+		c.d.o.Pool, c.d, c.out, c.clock, slog.New(slog.DiscardHandler))
+	for name, arrives := range map[string]bool{
+		"/triggers/t.go": false, "/triggers/team/t.go": false, "/triggers/a/b/notes": false, "/triggersmith/t.go": true,
+	} {
+		c.write(name, "x")
+		a, err := d.c.Resolve(t.Context(), name, true)
+		must(t, err)
+		e, err := d.arrival(t.Context(), a.Ino)
+		must(t, err)
+		if (e.Path == name) != arrives {
+			t.Errorf("%s: event %+v", name, e)
+		}
+	}
+}
