@@ -53,8 +53,9 @@ func ParseEventType(name string) EventType {
 	return 0
 }
 
-// MaxChain is how many triggers may have led to an event. A deeper invocation becomes a dead letter
-// at once, with the cycle as its error.
+// MaxChain is the length of Event.Chain at which an invocation becomes a dead letter at once, with
+// the cycle as its error. The first entry of a longer chain that is no cycle holds several names,
+// separated by slashes.
 const MaxChain = 8
 
 // Event records a change. It is written by the Tx that made the change.

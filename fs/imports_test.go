@@ -85,8 +85,10 @@ var allowed = map[string]string{
 
 	"triggers":                 "fs fs/client fs/disk triggers/...",
 	"triggers/internal/sched":  "fs",
+	"triggers/internal/chain":  "fs",
 	"triggers/internal/egress": "fs triggers/script triggers/wake",
-	"triggers/wake":            "triggers/wake",
+	"triggers/wake":            "triggers/wake triggers/wake/internal/...",
+	"triggers/wake/internal":   "",
 	"triggers/examples":        "triggers/wake",
 	"triggers/script":          "triggers/wake triggers/script/...",
 	"triggers/script/internal": "triggers/script/...",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -326,13 +327,13 @@ func eventsOf(call []fs.Invocation) []wake.Event {
 // chainOf returns the longest chain among a call's events. The events that the call causes continue
 // it.
 func chainOf(call []fs.Invocation) []string {
-	var chain []string
+	var longest []string
 	for i := range call {
-		if c := call[i].Event.Chain; len(c) > len(chain) {
-			chain = c
+		if c := chain.Names(call[i].Event.Chain); len(c) > len(longest) {
+			longest = c
 		}
 	}
-	return chain
+	return longest
 }
 
 // latency returns the age of a call's oldest event.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -79,14 +80,13 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	dryRun bool,
 ) (*host, *fs.Tx, error) {
 	e.Effects = nil // clear the previous run
-	chain := chainOf(call)
 	meta := r.o.Meta
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
 	var waited atomic.Bool
 	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
-		append(chain[:len(chain):len(chain)], t.Name))
+		chain.Extend(chainOf(call), t.Name))
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -180,7 +180,7 @@ func eventOf(e *fs.Event) wake.Event {
 	return wake.Event{
 		Type: wake.EventType(e.Type.String()), Path: e.Path, OldPath: e.OldPath, Name: name,
 		Ino: uint64(e.Ino), Version: uint64(e.Version), Size: e.Size, UID: e.UID, GID: e.GID,
-		Time: time.Unix(0, e.Time), Chain: e.Chain,
+		Time: time.Unix(0, e.Time), Chain: chain.Names(e.Chain),
 	}
 }
 

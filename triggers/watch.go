@@ -1,14 +1,17 @@
 package triggers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -49,6 +52,11 @@ func IsWatch(trigger string) bool { return strings.HasPrefix(trigger, watchPrefi
 // isWatch is like IsWatch, but excludes a script that merely has such a name.
 func isWatch(t *fs.Trigger) bool { return IsWatch(t.Name) && t.Source == 0 }
 
+// NamedWatch returns the name that a user gave to a watch, and false for any other registration.
+func NamedWatch(t *fs.Trigger) (name string, ok bool) {
+	return strings.TrimPrefix(t.Name, watchPrefix), isWatch(t) && !t.Idle
+}
+
 // WatchRequest asks for the next events of a watch. The first request creates the watch.
 type WatchRequest struct {
 	Name string `json:"name"` // of the watch
@@ -76,6 +84,23 @@ type WatchEvent struct {
 	GID     uint32          `json:"gid"`
 	Time    time.Time       `json:"time"`
 	Chain   []string        `json:"chain"` // functions that led to it, earliest first
+
+	// The bytes of Path and OldPath, if they are not UTF-8: JSON strings cannot hold those.
+	RawPath    []byte `json:"path_base64,omitempty"`
+	RawOldPath []byte `json:"old_path_base64,omitempty"`
+}
+
+// Paths returns Path and OldPath as the file system has them, also after a trip through JSON.
+func (e *WatchEvent) Paths() (path, oldPath string) {
+	return cmp.Or(string(e.RawPath), e.Path), cmp.Or(string(e.RawOldPath), e.OldPath)
+}
+
+// rawPath returns the bytes of a path that JSON would alter, and nil for any other.
+func rawPath(p string) []byte {
+	if utf8.ValidString(p) {
+		return nil
+	}
+	return []byte(p)
 }
 
 // EventOf returns the event of an invocation.
@@ -83,8 +108,8 @@ func EventOf(inv *fs.Invocation) WatchEvent {
 	e := &inv.Event
 	return WatchEvent{
 		ID: inv.ID, Type: e.Type.String(), Path: e.Path, OldPath: e.OldPath, Ino: e.Ino, Mode: e.Mode, Size: e.Size,
-		UID: e.UID, GID: e.GID,
-		Time: time.Unix(0, e.Time), Chain: append([]string{}, e.Chain...),
+		UID: e.UID, GID: e.GID, RawPath: rawPath(e.Path), RawOldPath: rawPath(e.OldPath),
+		Time: time.Unix(0, e.Time), Chain: append([]string{}, chain.Names(e.Chain)...),
 	}
 }
 

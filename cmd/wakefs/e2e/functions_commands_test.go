@@ -433,8 +433,8 @@ func TestTriggerTestEvery(t *testing.T) {
 	}
 }
 
-// TestRollback checks that each rollback without a version goes back one more save, whatever was
-// live in between.
+// TestRollback checks that each rollback without a version goes back one more save, and with
+// --previous-save whatever was live in between.
 func TestRollback(t *testing.T) {
 	n := startNode(t)
 	var saved []string
@@ -463,7 +463,7 @@ func TestRollback(t *testing.T) {
 		t.Errorf("the history is not in the order of the saves %.10s:\n%s", saved, out)
 	}
 	n.ok("trigger", "rollback", "upper", saved[2][:8])
-	n.ok("trigger", "rollback", "upper")
+	n.ok("trigger", "rollback", "upper", "--previous-save")
 	if got := n.triggers()["upper"].Version; got != saved[1] {
 		t.Errorf("after a named one it is %.8s, want %.8s", got, saved[1])
 	}

@@ -127,6 +127,8 @@ type (
 		Trigger string `json:"trigger"`
 		Version string `json:"version,omitempty"`
 		Drop    bool   `json:"drop,omitempty"`
+		// LastLive makes a rollback without a Version skip the versions that were rolled back.
+		LastLive bool `json:"last_live,omitempty"`
 	}
 	// RequeueRequest requeues dead letters or, with Drop, discards dead letters or waiting events.
 	RequeueRequest struct {
@@ -286,6 +288,16 @@ type RunReport struct {
 type WatchAnswer struct {
 	Mount  string                `json:"mount,omitempty"`
 	Events []triggers.WatchEvent `json:"events"`
+	// the bytes of Mount, if they are not UTF-8
+	RawMount []byte `json:"mount_base64,omitempty"`
+}
+
+// Watch is a named watch, in the response to "watch.list".
+type Watch struct {
+	Name    string    `json:"name"`
+	On      string    `json:"on"`                 // its rule, as in //wake:on
+	Waiting uint64    `json:"waiting"`            // events that no program has acknowledged
+	Oldest  time.Time `json:"oldest_at,omitzero"` // the time of the first of them
 }
 
 // Damaged reports whether the check found damage that it did not repair.

@@ -27,13 +27,24 @@ it is saved. These commands inspect and control the deployed functions.`,
 		Args: subcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newList("trigger.list", "List the functions with their counters", printTriggers), newTriggerShow(),
+	cmd.AddCommand(newTriggerList(), newTriggerShow(),
 		newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(), newTriggerHistory(), newTriggerDiff(),
 		newTriggerRollback(),
 		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
 		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
 		newTriggerDrop())
+	return cmd
+}
+
+func newTriggerList() *cobra.Command {
+	var cmd *cobra.Command
+	cmd = newList("trigger.list", "List the functions with their counters", func(out io.Writer, rows []admin.Function) error {
+		if err := printTriggers(out, rows); err != nil {
+			return err
+		}
+		return noteWatches(cmd.Context(), out)
+	})
 	return cmd
 }
 
@@ -271,14 +282,19 @@ func newTriggerHistory() *cobra.Command {
 }
 
 func newTriggerRollback() *cobra.Command {
-	return &cobra.Command{
+	var bySave bool
+	cmd := &cobra.Command{
 		Use: "rollback NAME [VERSION]", Short: "Make the previous version, or a named one, live again",
-		Long: `Make a version live again: the named one, or the one that was saved before the live one.
-Repeated rollbacks step back one save at a time, down to the oldest.`,
+		Long: `Make a version live again: the named one, or else the older version that was live most recently.
+That skips versions that you rolled back before. Repeated rollbacks step further back, down to the
+oldest version.`,
 		Example: "  wakefs trigger history thumbnail\n  wakefs trigger rollback thumbnail\n  wakefs trigger rollback thumbnail 1f0c36d2",
 		Args:    args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			q := admin.FunctionRequest{Trigger: a[0]}
+			if bySave && len(a) == 2 {
+				return usagef("give either a VERSION or --previous-save")
+			}
+			q := admin.FunctionRequest{Trigger: a[0], LastLive: !bySave}
 			if len(a) == 2 {
 				q.Version = a[1]
 			}
@@ -289,6 +305,8 @@ Repeated rollbacks step back one save at a time, down to the oldest.`,
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&bySave, "previous-save", false, "go back exactly one save, even to a version that was rolled back")
+	return cmd
 }
 
 func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -11,8 +12,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"text/tabwriter"
 	"time"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs"
@@ -23,7 +27,7 @@ import (
 
 func newWatch() *cobra.Command {
 	w := watcher{q: triggers.WatchRequest{}}
-	var forget bool
+	var forget, list bool
 	cmd := &cobra.Command{
 		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print file events as they happen",
 		Long: `Print file events from the whole cluster, including changes by functions and other machines,
@@ -31,7 +35,8 @@ which inotify does not see. Globs are as in //wake:on, from the root of the file
 default is /**.
 
 With --name the watch is durable: events are retained for the next watch of that name until they
-have been printed or their command has succeeded. --forget deletes a durable watch.
+have been printed or their command has succeeded. --list shows the durable watches and how many
+events wait for each; --forget deletes one.
 
 --exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
 system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch
@@ -49,6 +54,12 @@ with --token. Commands then find files below --mount.`,
   wakefs watch '/video/*.mov' --on arrive --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, globs []string) error {
+			if list {
+				if len(globs) > 0 || forget || w.q.Name != "" || w.command != "" || w.at.Addr != "" {
+					return usagef("--list shows all named watches, and runs on a node: it takes only --json and --data")
+				}
+				return listWatches(cmd.Context(), cmd.OutOrStdout(), w.json)
+			}
 			if w.q.Globs = globs; len(globs) == 0 {
 				w.q.Globs = []string{"/**"}
 			}
@@ -70,6 +81,7 @@ with --token. Commands then find files below --mount.`,
 	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib",
 		"events, as in //wake:on; add folder to include the files in a moved folder")
 	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
+	f.BoolVar(&list, "list", false, "list the durable watches, with the number of events that wait for each")
 	f.BoolVar(&forget, "forget", false, "delete the watch with that --name, and its retained events")
 	f.StringVar(&w.command, "exec", "", "run this command for each event instead of printing it")
 	f.IntVar(&w.attempts, "attempts", 0, "how often to try the --exec command before skipping an event; 0 exits on failure")
@@ -83,6 +95,49 @@ with --token. Commands then find files below --mount.`,
 	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
 	return cmd
 }
+
+func listWatches(ctx context.Context, out io.Writer, asJSON bool) error {
+	list, err := call[[]admin.Watch](ctx, "watch.list", nil)
+	switch {
+	case unknownCall(err):
+		return errors.New("this node or the leader runs an older release, which cannot list watches; upgrade it")
+	case err != nil:
+		return err
+	case asJSON:
+		return printJSON(out, list)
+	case len(list) == 0:
+		_, err := fmt.Fprintln(out, "No named watches: `wakefs watch --name NAME` creates one.")
+		return err
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tWAITING\tOLDEST\tON")
+	for _, w := range list {
+		oldest := "-"
+		if !w.Oldest.IsZero() {
+			oldest = humanize.Time(w.Oldest)
+		}
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", readable(w.Name), w.Waiting, oldest, readable(w.On))
+	}
+	return table.Flush()
+}
+
+// noteWatches names the watches for which events wait. They pile up if a watch's program has ended.
+func noteWatches(ctx context.Context, out io.Writer) error {
+	list, err := call[[]admin.Watch](ctx, "watch.list", nil)
+	if unknownCall(err) {
+		return nil
+	}
+	for _, w := range list {
+		if w.Waiting > 0 {
+			fmt.Fprintf(out, "\nThe watch %s has %s waiting; see `wakefs watch --list`.\n",
+				readable(w.Name), english.Plural(int(w.Waiting), "event", ""))
+		}
+	}
+	return err
+}
+
+// unknownCall reports whether err comes from a node of a release that lacks the call.
+func unknownCall(err error) bool { return fs.KindOf(err) == fs.KindUnsupported }
 
 // watcher is the client side of a watch.
 type watcher struct {
@@ -103,9 +158,8 @@ type watcher struct {
 // send sends a request to the local node, or to the one named by --node.
 func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
 	if w.at.Addr == "" {
-		if a, err = call[admin.WatchAnswer](ctx, "watch", q); w.mount != "" {
-			a.Mount = w.mount
-		}
+		a, err = call[admin.WatchAnswer](ctx, "watch", q)
+		a.Mount = cmp.Or(w.mount, string(a.RawMount), a.Mount)
 		return a, err
 	}
 	there, err := node.Ask(ctx, w.at)
@@ -156,6 +210,7 @@ func (w *watcher) watch(ctx context.Context) error {
 		}
 		for i := range a.Events {
 			e := &a.Events[i]
+			e.Path, e.OldPath = e.Paths()
 			if err := w.deliver(ctx, e, a.Mount); err != nil {
 				return err
 			}

@@ -112,6 +112,7 @@ func (s *Server) calls() map[string]call {
 		"trigger.wait":     jsonCall(s.triggers.triggerWait),
 		"trigger.waiting":  jsonCall(s.triggers.triggerWaiting),
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
+		"watch.list":       jsonCall(s.watch.watchList),
 		"secret.set":       jsonCall(s.secrets.secretSet),
 		"secret.list":      jsonCall(s.secrets.secretList),
 		"secret.remove":    jsonCall(s.secrets.secretRemove),

@@ -39,7 +39,7 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	if b.q.Over != "" && (!strings.HasPrefix(b.q.Over, "/") || !doublestar.ValidatePattern(b.q.Over)) {
 		return fs.Errorf("run", fs.KindInvalid, "", "invalid glob %q: expected a pattern of absolute paths", b.q.Over)
 	}
-	t, err := h.find(ctx, b.q.Trigger)
+	t, err := h.findSaved(ctx, b.q.Trigger)
 	if err != nil {
 		return err
 	}

@@ -69,5 +69,5 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 	}
-	s.watch = watchHandlers{watches: p.Functions.Watches, mountPoint: p.MountPoint}
+	s.watch = watchHandlers{session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint}
 }

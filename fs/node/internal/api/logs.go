@@ -139,7 +139,7 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 		return err
 	}
 	if q.Trigger != "" {
-		if _, err := h.find(ctx, q.Trigger); err != nil {
+		if _, err := h.findSaved(ctx, q.Trigger); err != nil {
 			known := func(e *triggers.Entry) bool { return e.Trigger == q.Trigger }
 			if entries, _ := h.output.Since(0, known); len(entries) == 0 {
 				return err

@@ -154,8 +154,20 @@ func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, er
 		script.DidYouMean(name, names))
 }
 
+// saveWait is how long a request about one function waits for recently saved scripts. It is longer
+// than deployWait, because the request would otherwise concern the wrong version.
+const saveWait = 5 * time.Second
+
+// findSaved is like find, but first waits for the scripts that were saved before the call.
+func (h *triggerHandlers) findSaved(ctx context.Context, name string) (fs.Trigger, error) {
+	soon, cancel := context.WithTimeout(ctx, saveWait)
+	_ = h.deployer().Settled(soon) // on timeout, use the current state
+	cancel()
+	return h.find(ctx, name)
+}
+
 func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionRequest) (admin.FunctionDetail, error) {
-	t, err := h.find(ctx, q.Trigger)
+	t, err := h.findSaved(ctx, q.Trigger)
 	if err != nil {
 		return admin.FunctionDetail{}, err
 	}
@@ -207,7 +219,7 @@ func (h *triggerHandlers) propose(ctx context.Context, op fs.Op) (fs.OpResult, e
 
 // triggerSet disables (Drop) or enables a trigger.
 func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
-	t, err := h.find(ctx, q.Trigger)
+	t, err := h.findSaved(ctx, q.Trigger)
 	if err == nil {
 		_, err = h.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: q.Drop, Refused: t.Refused})
 	}
@@ -218,7 +230,7 @@ func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionReques
 // script, the registration and any events queued since.
 func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
 	var none struct{}
-	t, err := h.find(ctx, q.Trigger)
+	t, err := h.findSaved(ctx, q.Trigger)
 	if err != nil {
 		return none, err
 	}

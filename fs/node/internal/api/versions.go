@@ -10,10 +10,10 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// triggerRollback makes the requested version live, or by default the one saved before the live
-// one, and returns it.
+// triggerRollback makes the requested version live, or by default one that was saved before the
+// live one, and returns it.
 func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionRequest) (string, error) {
-	t, err := h.find(ctx, q.Trigger)
+	t, err := h.findSaved(ctx, q.Trigger)
 	if err != nil {
 		return "", err
 	}
@@ -23,7 +23,7 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	}
 	var want string
 	if q.Version == "" {
-		want, err = versionBefore(&t, versions)
+		want, err = versionBefore(&t, versions, q.LastLive)
 	} else {
 		want, err = pickVersion(&t, versions, q.Version)
 	}
@@ -42,8 +42,9 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	return want, err
 }
 
-// versionBefore returns the version that was saved before the live one.
-func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) {
+// versionBefore returns one of the versions that were saved before the live one: the last to be
+// saved or, with lastLive, the last to be live. The two differ after a rollback.
+func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion, lastLive bool) (string, error) {
 	if t.Version == "" {
 		return "", fs.Errorf("rollback", fs.KindInvalid, t.Name,
 			"the function has no version yet because its script was refused; see `wakefs trigger show %s`", t.Name)
@@ -55,7 +56,11 @@ func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion) (string, error) 
 		}
 	}
 	for _, v := range versions {
-		if v.Saved < live.Saved && v.Saved > before.Saved {
+		later := v.Saved > before.Saved
+		if lastLive && v.Deployed != before.Deployed {
+			later = v.Deployed > before.Deployed
+		}
+		if v.Saved < live.Saved && later {
 			before = v
 		}
 	}

@@ -3,13 +3,18 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"strings"
+	"time"
+	"unicode/utf8"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 )
 
 // watchHandlers serve `wakefs watch`.
 type watchHandlers struct {
+	session    fs.Meta
 	watches    func() *triggers.Watches
 	mountPoint string
 }
@@ -17,6 +22,32 @@ type watchHandlers struct {
 func (h *watchHandlers) watch(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
 	a.Events, err = h.watches().Next(ctx, q)
 	return a, err
+}
+
+// watchList returns the named watches.
+func (h *watchHandlers) watchList(ctx context.Context, _ struct{}) ([]admin.Watch, error) {
+	registered, err := h.session.Triggers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list := []admin.Watch{}
+	for i := range registered {
+		t := &registered[i]
+		name, ok := triggers.NamedWatch(t)
+		if !ok {
+			continue
+		}
+		w := admin.Watch{Name: name, On: strings.Join(rulesOf(t), "; "), Waiting: t.Stats.Backlog}
+		first, err := h.session.Waiting(ctx, t.Name, 0, 1, false)
+		if err != nil {
+			return nil, err
+		}
+		if len(first) > 0 {
+			w.Oldest = time.Unix(0, first[0].Event.Time)
+		}
+		list = append(list, w)
+	}
+	return list, nil
 }
 
 // withMountPoint adds this node's mount point to the leader's response, because the watching
@@ -31,7 +62,10 @@ func (h *watchHandlers) withMountPoint(next call) call {
 		if err := json.Unmarshal(b, &a); err != nil {
 			return nil, err
 		}
-		a.Mount = h.mountPoint
+		a.Mount, a.RawMount = h.mountPoint, nil
+		if !utf8.ValidString(a.Mount) {
+			a.RawMount = []byte(a.Mount)
+		}
 		return json.Marshal(a)
 	}
 }
