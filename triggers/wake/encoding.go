@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
@@ -164,6 +165,12 @@ func (t *text) detect(piece []byte) error {
 	if !t.sawUTF8 && bad >= good {
 		odd := oddIn1252(piece)
 		if odd < 0 {
+			odd = signOfMacRoman(piece, t.macEnds)
+		}
+		if odd < 0 {
+			odd = signOfShiftJIS(piece)
+		}
+		if odd < 0 {
 			t.in = inWindows1252
 			return nil
 		}
@@ -219,6 +226,49 @@ func oddIn1252(b []byte) int {
 		return first
 	}
 	return -1
+}
+
+// signOfMacRoman returns the offset of the first sign that b is Mac Roman, or -1. That code page
+// has its accented letters from 0x80 to 0x9f. The signs are such a byte:
+//   - next to a letter, if it is ƒ ‡ ˆ or ˜ in Windows-1252, or if lines end as on a classic Mac;
+//   - inside a lowercase word, if it is one of the capitals Š Œ Ž Ÿ: "JosŽ", "MŸnchen".
+func signOfMacRoman(b []byte, macEnds bool) int {
+	lower := func(c byte) bool { return c >= 'a' && c <= 'z' }
+	for i, c := range b {
+		if c < 0x80 || c > 0x9f {
+			continue
+		}
+		before, after := b[max(i-1, 0)], b[min(i+1, len(b)-1)]
+		if (isLetter(before) || isLetter(after)) && (macEnds || strings.IndexByte("\x83\x87\x88\x98", c) >= 0) ||
+			(lower(before) || isLetter(before) && lower(after)) && strings.IndexByte("\x8a\x8c\x8e\x9f", c) >= 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+// signOfShiftJIS returns the offset of the first Japanese word in b, or -1 if it has none or is not
+// valid Shift-JIS. A word is a run of two-byte characters with no Latin letter beside it, of which
+// at least two begin with a byte that is mostly punctuation in Windows-1252. Kana and the common
+// kanji all do.
+func signOfShiftJIS(b []byte) int {
+	lead := func(c byte) bool { return c >= 0x81 && c <= 0x9f || c >= 0xe0 && c <= 0xfc }
+	first := -1
+	for i := 0; i < len(b); i++ {
+		start, common := i, 0
+		for ; i+1 < len(b) && lead(b[i]); i += 2 {
+			if trail := b[i+1]; trail < 0x40 || trail == 0x7f || trail > 0xfc {
+				return -1
+			}
+			if b[i] <= 0x9f {
+				common++
+			}
+		}
+		if first < 0 && common >= 2 && (start == 0 || !isLetter(b[start-1])) && (i == len(b) || !isLetter(b[i])) {
+			first = start
+		}
+	}
+	return first
 }
 
 // inWords lists the Windows-1252 characters from 0x80 to 0xbf that can occur between two letters: Š

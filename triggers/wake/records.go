@@ -69,29 +69,11 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 // A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
 // other rows and then returns ErrFormat with the line number. It gives up after 100 malformed
 // records. If the encoding, separator or header is ambiguous, it returns ErrFormat at once.
+//
+// The file may also be an Excel workbook (.xlsx), whatever its name. EachCSV then reads its first
+// sheet, as described at [Context.EachSheetRow].
 func (c *Context) EachCSV(name string, each func(row map[string]string) error) error {
-	return c.records(name, func(r *bufio.Reader) error {
-		t, err := newTable(r)
-		if err != nil {
-			return err
-		}
-		for {
-			record, err := t.next()
-			if err == io.EOF {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			row := make(map[string]string, len(record))
-			for i, v := range record {
-				row[t.columns[i]] = v
-			}
-			if err := each(row); err != nil {
-				return err
-			}
-		}
-	})
+	return c.table(name, func(t *table) error { return t.each(each) })
 }
 
 // EachJSON calls each for every object in a JSON file. The file holds either a sequence of objects,
@@ -331,39 +313,58 @@ func (c *Context) plain(name string, read func(*bufio.Reader) error) error {
 }
 
 func (c *Context) text(name string, strict bool, read func(*bufio.Reader) error) error {
+	return c.decode(name, func(_ source, r *bufio.Reader) error { return readText(r, strict, read) })
+}
+
+// A source is a file that is being decoded.
+type source interface {
+	io.ReaderAt
+	Size() int64
+}
+
+// decode opens a file and calls read with it, and with a reader at its start. It adds the file name
+// to format errors.
+func (c *Context) decode(name string, read func(source, *bufio.Reader) error) error {
 	data, whole, err := c.readWhole(name)
 	if err != nil {
 		return err
 	}
 	if whole {
-		// conversion to UTF-8 at most triples the size
-		size := min(bufferSize, 3*len(data)+utf8.UTFMax)
-		if bytes.HasPrefix(data, []byte(gzipMagic)) {
-			size = bufferSize
+		err = read(inMemory(data))
+	} else {
+		var f *File
+		if f, err = c.Open(name); err != nil {
+			return err
 		}
-		return readText(name, bytes.NewReader(data), size, strict, read)
-	}
-	f, err := c.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return readText(name, f, bufferSize, strict, read)
-}
-
-// readText calls read with the decoded text of f, the file at name, using buffers of size bytes.
-func readText(name string, f io.Reader, size int, strict bool, read func(*bufio.Reader) error) error {
-	r, err := decompress(bufio.NewReaderSize(f, size))
-	if err == nil {
-		err = read(newText(r, size, strict))
+		defer f.Close()
+		err = read(f, bufio.NewReaderSize(f, bufferSize))
 	}
 	if err == fs.SkipAll {
 		return nil
 	}
 	if bad, ok := err.(*badRecord); ok {
-		return pathErr("read", name, fmt.Errorf("%w: %w", ErrFormat, bad.err))
+		return pathErr("read", name, bad.format())
 	}
 	return err
+}
+
+// inMemory returns the arguments of decode's function for a file that has been read.
+func inMemory(data []byte) (source, *bufio.Reader) {
+	size := min(bufferSize, 3*len(data)+utf8.UTFMax) // conversion to UTF-8 at most triples the size
+	if bytes.HasPrefix(data, []byte(gzipMagic)) {
+		size = bufferSize
+	}
+	f := bytes.NewReader(data)
+	return f, bufio.NewReaderSize(f, size)
+}
+
+// readText calls read with the decoded text of a file, using buffers of the size of r's.
+func readText(r *bufio.Reader, strict bool, read func(*bufio.Reader) error) error {
+	plain, err := decompress(r)
+	if err != nil {
+		return err
+	}
+	return read(newText(plain, r.Size(), strict))
 }
 
 // badRecord marks an error in the file's format, as opposed to an I/O error or an error from a
@@ -371,6 +372,9 @@ func readText(name string, f io.Reader, size int, strict bool, read func(*bufio.
 type badRecord struct{ err error }
 
 func (b *badRecord) Error() string { return b.err.Error() }
+
+// format returns the error as callers get it.
+func (b *badRecord) format() error { return fmt.Errorf("%w: %w", ErrFormat, b.err) }
 
 // lines calls each for every line, with its number, starting at 1. Lines are truncated to limit
 // bytes; 0 means no limit.

@@ -9,14 +9,15 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/triggers/wake/internal/xlsx"
 )
 
-// A table reads a CSV file with a header line and a detected separator. If the first records are
-// ambiguous, opening it fails with an error that says how to fix the file.
+// A table reads a CSV file or a worksheet that has a header. If the first records are ambiguous,
+// opening it fails with an error that says how to fix the file.
 type table struct {
-	in      *csv.Reader
-	lines   *lineReader // the source of in
-	columns []string    // unique names
+	read    func() (record []string, line int, err error) // the next record, and its line number
+	columns []string                                      // unique names
 
 	bad    error // the error of the first skipped record
 	badNum int   // number of skipped records
@@ -25,28 +26,72 @@ type table struct {
 // maxBad is the number of malformed records after which reading stops.
 const maxBad = 100
 
-// newTable reads through the header. If there is no header, the table has no columns.
-func newTable(r *bufio.Reader) (*table, error) {
+// table opens a CSV file, or the first sheet of a workbook, and calls read with it.
+func (c *Context) table(name string, read func(*table) error) error {
+	return c.decode(name, func(f source, r *bufio.Reader) error {
+		use := func(t *table, err error) error {
+			if err != nil {
+				return err
+			}
+			return read(t)
+		}
+		if m := magic(r); m == zipMagic || m == oleMagic {
+			return use(sheetTable(f, r, ""))
+		}
+		return readText(r, true, func(r *bufio.Reader) error { return use(csvTable(r)) })
+	})
+}
+
+// csvTable reads a CSV file through its header. It detects the separator.
+func csvTable(r *bufio.Reader) (*table, error) {
 	sample, err := r.Peek(bufferSize / 4)
 	comma, header, ambiguity := findHeader(sample, err != nil)
 	if ambiguity != nil {
 		return nil, &badRecord{ambiguity}
 	}
-	t := &table{lines: &lineReader{r: r}}
-	t.in = csv.NewReader(t.lines)
-	t.in.Comma, t.in.FieldsPerRecord, t.in.ReuseRecord = comma, -1, true
-	t.in.TrimLeadingSpace = spaced(sample, comma)
+	rows := &csvRows{lines: &lineReader{r: r}}
+	rows.in = csv.NewReader(rows.lines)
+	rows.in.Comma, rows.in.FieldsPerRecord, rows.in.ReuseRecord = comma, -1, true
+	rows.in.TrimLeadingSpace = spaced(sample, comma)
+	t := &table{read: rows.read}
+	return t, t.readHeader(header)
+}
+
+// readHeader reads through the header, which is in the given line. If there is none, the table has
+// no columns.
+func (t *table) readHeader(header int) error {
 	for {
 		record, line, err := t.read()
+		switch {
+		case err == io.EOF:
+			return nil
+		case isMalformed(err):
+			return &badRecord{err}
+		case err != nil:
+			return err
+		case line >= header:
+			t.columns = columnNames(record)
+			return nil
+		}
+	}
+}
+
+// each calls f for every row.
+func (t *table) each(f func(row map[string]string) error) error {
+	for {
+		record, err := t.next()
 		if err == io.EOF {
-			return t, nil
+			return nil
 		}
 		if err != nil {
-			return nil, malformed(err)
+			return err
 		}
-		if line >= header {
-			t.columns = columnNames(record)
-			return t, nil
+		row := make(map[string]string, len(record))
+		for i, v := range record {
+			row[t.columns[i]] = v
+		}
+		if err := f(row); err != nil {
+			return err
 		}
 	}
 }
@@ -68,7 +113,7 @@ func (t *table) next() ([]string, error) {
 			}
 			err = &csv.ParseError{StartLine: line, Line: line, Column: 1, Err: csv.ErrFieldCount}
 		}
-		if _, ok := err.(*csv.ParseError); !ok {
+		if !isMalformed(err) {
 			return nil, err
 		}
 		if t.badNum++; t.bad == nil {
@@ -81,8 +126,13 @@ func (t *table) next() ([]string, error) {
 	return nil, io.EOF
 }
 
-// read returns the next record and its line number.
-func (t *table) read() (record []string, line int, err error) {
+// csvRows reads the records of a CSV file.
+type csvRows struct {
+	in    *csv.Reader
+	lines *lineReader // the source of in
+}
+
+func (t *csvRows) read() (record []string, line int, err error) {
 	record, err = t.in.Read()
 	if bareQuote(err) {
 		if record = splitLine(t.lines.line, t.in.Comma, t.in.TrimLeadingSpace); record != nil {
@@ -167,12 +217,13 @@ func splitLine(text []byte, comma rune, trim bool) (fields []string) {
 	return fields
 }
 
-// malformed wraps a CSV parse error in a badRecord and returns I/O errors unchanged.
-func malformed(err error) error {
-	if parse, ok := err.(*csv.ParseError); ok {
-		return &badRecord{parse}
+// isMalformed reports whether err concerns only one record.
+func isMalformed(err error) bool {
+	switch err.(type) {
+	case *csv.ParseError, *xlsx.CellError:
+		return true
 	}
-	return err
+	return false
 }
 
 // columnNames names unnamed columns by their position, and adds a numeric suffix to repeated names.
@@ -268,13 +319,17 @@ type row struct {
 	gap    bool // an empty line or record precedes it
 }
 
-// layOut parses the sample with comma as the separator and finds the header: the first record, or
-// the first below a title.
+// layOut parses the sample with comma as the separator and finds the header.
 func layOut(sample []byte, comma rune, whole, given bool) layout {
 	rows := sampleRows(sample, comma, whole)
 	if given && len(rows) > 0 {
 		rows = rows[1:] // skip the sep= line
 	}
+	return layOutRows(rows, comma)
+}
+
+// layOutRows finds the header: the first row, or the first below a title.
+func layOutRows(rows []row, comma rune) layout {
 	l := layout{comma: comma, line: 1}
 	if len(rows) == 0 {
 		return l
@@ -315,13 +370,16 @@ func layOut(sample []byte, comma rune, whole, given bool) layout {
 	return l
 }
 
+// sampledRows is how many rows are examined to find the header.
+const sampledRows = 100
+
 // sampleRows reads the first records of a sample, stopping at a malformed one.
 func sampleRows(sample []byte, comma rune, whole bool) []row {
 	in := csv.NewReader(bytes.NewReader(sample))
 	in.Comma, in.FieldsPerRecord, in.TrimLeadingSpace = comma, -1, spaced(sample, comma)
 	var rows []row
 	gap := false
-	for len(rows) < 100 {
+	for len(rows) < sampledRows {
 		if rest := bytes.TrimPrefix(sample[in.InputOffset():], []byte("\r")); bytes.HasPrefix(rest, []byte("\n")) {
 			gap = true
 		}

@@ -270,3 +270,33 @@ func TestWordsWithMarks(t *testing.T) {
 		t.Errorf("%v, %v", words, err)
 	}
 }
+
+// TestOtherCodePages checks that text which is also valid as Windows-1252 is not taken for it, and
+// that similar text in Windows-1252 is.
+func TestOtherCodePages(t *testing.T) {
+	for name, text := range map[string]string{
+		"Shift-JIS, kanji":      "a,b\r\n\x8e\x52\x93\x63,\x93\x8c\x8b\x9e\r\n",
+		"Shift-JIS, katakana":   "a,b\r\n1,\x83\x65\x83\x58\x83\x67\r\n",
+		"Mac Roman, é":          "a,b\nJos\x8e,1\n",
+		"Mac Roman, á":          "a,b\nBogot\x87,1\n",
+		"Mac Roman, ö, classic": "a,b\rK\x9aln,1\r",
+		"Mac Roman, ü":          "a,b\nM\x9fnchen,1\n",
+	} {
+		if got, err := rows(t, text); !errors.Is(err, wake.ErrFormat) || !strings.Contains(err.Error(), "save the file as UTF-8") {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+		if got, err := wake.DecodeText([]byte(text)); !errors.Is(err, wake.ErrFormat) {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+	for text, want := range map[string]string{
+		"\x8ai\x9aka,\x8ei\x9eek\r\n":           "Šiška,Žižek\n",
+		"\x93I\x92m\x94 \x96 it\x92s 5\x80\x85": "“I’m” – it’s 5€…",
+		"l\x92\xe9t\xe9 au c\x9cur, \x8cuvre":   "l’été au cœur, Œuvre",
+		"Jos\xe9\rK\xf6ln 5 \x80\r":             "José\nKöln 5 €\n",
+	} {
+		if got, err := wake.DecodeText([]byte(text)); got != want || err != nil {
+			t.Errorf("%s: %s, %v", want, got, err)
+		}
+	}
+}

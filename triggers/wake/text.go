@@ -2,6 +2,7 @@ package wake
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"io"
 	"strings"
@@ -22,6 +23,17 @@ func (c *Context) ReadText(name string) (string, error) {
 	return strings.ReplaceAll(string(all), "\r\n", "\n"), err
 }
 
+// DecodeText is like [Context.ReadText] for text that is not a file, such as a member of an
+// archive. It does not decompress. It returns ErrFormat if the text is not UTF-8, UTF-16 or
+// Windows-1252.
+func DecodeText(data []byte) (string, error) {
+	all, err := io.ReadAll(newText(bytes.NewReader(data), bufferSize, true))
+	if bad, ok := err.(*badRecord); ok {
+		return "", bad.format()
+	}
+	return strings.ReplaceAll(string(all), "\r\n", "\n"), err
+}
+
 // CSVToJSON converts src, read as by EachCSV, to a JSON array with one object per row, and returns
 // the number of rows. Keys keep the order of the columns, and values remain strings. If malformed
 // records were skipped, the array has all other rows and the error is ErrFormat. dst inherits the
@@ -31,8 +43,8 @@ func (c *Context) CSVToJSON(src, dst string) (rows int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = c.records(src, func(r *bufio.Reader) (err error) {
-		rows, err = csvToJSON(w, r)
+	err = c.table(src, func(t *table) (err error) {
+		rows, err = csvToJSON(w, t)
 		return err
 	})
 	if cerr := w.Close(); err == nil {
@@ -41,11 +53,7 @@ func (c *Context) CSVToJSON(src, dst string) (rows int, err error) {
 	return rows, err
 }
 
-func csvToJSON(w io.Writer, r *bufio.Reader) (rows int, err error) {
-	t, err := newTable(r)
-	if err != nil {
-		return 0, err
-	}
+func csvToJSON(w io.Writer, t *table) (rows int, err error) {
 	keys := make([][]byte, len(t.columns))
 	for i, name := range t.columns {
 		keys[i] = appendJSON(nil, name)

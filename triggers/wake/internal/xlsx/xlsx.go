@@ -1,0 +1,252 @@
+// Package xlsx reads the cells of an Office Open XML workbook (ECMA-376) as text.
+//
+// [Open] reads the list of sheets, and [Book.Sheet] streams the rows of one. Only the workbook's
+// shared strings and one row are in memory, and both are limited, because a small archive can
+// expand to terabytes.
+package xlsx
+
+import (
+	"archive/zip"
+	"bufio"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Limits, in bytes unless they count something.
+const (
+	maxShared  = 32 << 20 // all shared strings, with 4 bytes more for each
+	maxText    = 1 << 20  // one cell, and one token of XML; Excel allows 32,767 characters
+	maxRow     = 4 << 20
+	maxColumns = 16_384 // as in Excel
+)
+
+// A Book is an open workbook.
+type Book struct {
+	Sheets []Info // the worksheets, in the order of their tabs
+
+	parts    map[string]*zip.File // by lowercase name
+	from1904 bool                 // its dates count from 1904
+	shared   string               // the names of parts, or ""
+	styles   string
+}
+
+// Info describes a worksheet.
+type Info struct {
+	Name   string
+	Hidden bool
+	part   string
+}
+
+// Open reads the structure of a workbook. Errors of r are wrapped; any other error of this package
+// means that the file is malformed or exceeds a limit.
+func Open(r io.ReaderAt, size int64) (*Book, error) {
+	archive, err := zip.NewReader(&window{r: r}, size)
+	if err != nil {
+		return nil, err
+	}
+	b := &Book{parts: make(map[string]*zip.File, len(archive.File))}
+	for _, f := range archive.File {
+		b.parts[strings.ToLower(strings.TrimPrefix(strings.ReplaceAll(f.Name, `\`, "/"), "/"))] = f
+	}
+	main := "xl/workbook.xml"
+	if b.parts["_rels/.rels"] != nil {
+		err = b.related("", func(_, kind, part string) {
+			if kind == "officeDocument" {
+				main = part
+			}
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	if b.parts[main] == nil || !strings.HasPrefix(path.Base(main), "workbook") || path.Ext(main) != ".xml" {
+		return nil, errors.New("it is a zip archive, but no Excel workbook; save it as .xlsx or CSV")
+	}
+	sheets := map[string]string{} // parts by ID
+	err = b.related(main, func(id, kind, part string) {
+		switch kind {
+		case "worksheet":
+			sheets[id] = part
+		case "sharedStrings":
+			b.shared = part
+		case "styles":
+			b.styles = part
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return b, b.elements(main, func(e *xml.StartElement) {
+		switch part := sheets[attr(e, "id")]; {
+		case e.Name.Local == "workbookPr":
+			b.from1904 = b.from1904 || isTrue(attr(e, "date1904"))
+		case e.Name.Local == "sheet" && part != "": // not a chart
+			state := attr(e, "state")
+			b.Sheets = append(b.Sheets, Info{unescape(attr(e, "name")), state != "" && state != "visible", part})
+		}
+	})
+}
+
+func isTrue(s string) bool { return s == "1" || s == "true" }
+
+// related calls f for each part that a part refers to, with the last word of the relationship's
+// type. The part "" is the archive.
+func (b *Book) related(from string, f func(id, kind, part string)) error {
+	dir, name := path.Split(from)
+	return b.elements(dir+"_rels/"+name+".rels", func(e *xml.StartElement) {
+		if e.Name.Local != "Relationship" {
+			return
+		}
+		target := attr(e, "Target")
+		if !path.IsAbs(target) {
+			target = path.Join("/", dir, target)
+		}
+		f(attr(e, "Id"), path.Base(attr(e, "Type")), strings.ToLower(target[1:]))
+	})
+}
+
+// elements calls f for each element of a small part.
+func (b *Book) elements(name string, f func(*xml.StartElement)) error {
+	p, err := b.open(name)
+	if err != nil {
+		return err
+	}
+	if size := b.parts[name].UncompressedSize64; size > maxShared {
+		return fmt.Errorf("%s has %d bytes, more than the limit of %d MiB", name, size, maxShared>>20)
+	}
+	for {
+		t, err := p.token()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if e, ok := t.(xml.StartElement); ok {
+			f(&e)
+		}
+	}
+}
+
+// attr returns the value of an attribute in any namespace, or "".
+func attr(e *xml.StartElement, name string) string {
+	if i := slices.IndexFunc(e.Attr, func(a xml.Attr) bool { return a.Name.Local == name }); i >= 0 {
+		return e.Attr[i].Value
+	}
+	return ""
+}
+
+// A part is an XML file in the archive that is being read.
+type part struct {
+	name   string
+	in     *bufio.Reader
+	tokens *xml.Decoder
+	size   int // of the current token
+	depth  int // of open elements
+}
+
+func (b *Book) open(name string) (*part, error) {
+	f := b.parts[name]
+	if f == nil {
+		return nil, fmt.Errorf("the workbook lacks its part %s", name)
+	}
+	r, err := f.Open() // it holds nothing that must be released
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	p := &part{name: name, in: bufio.NewReaderSize(r, 32<<10)}
+	p.tokens = xml.NewDecoder(p)
+	return p, nil
+}
+
+var errLongText = fmt.Errorf("a cell or tag is longer than %d MiB", maxText>>20)
+
+// Read makes part an io.Reader. Package xml calls only ReadByte.
+func (p *part) Read(b []byte) (int, error) { return p.in.Read(b) }
+
+// ReadByte implements io.ByteReader.
+func (p *part) ReadByte() (byte, error) {
+	if p.size++; p.size > maxText {
+		return 0, errLongText
+	}
+	return p.in.ReadByte()
+}
+
+// token returns the next token, or io.EOF. It keeps no stack of open elements, which could grow
+// without bound.
+func (p *part) token() (xml.Token, error) {
+	p.size = 0
+	t, err := p.tokens.RawToken()
+	switch t.(type) {
+	case xml.StartElement:
+		p.depth++
+	case xml.EndElement:
+		p.depth--
+	}
+	if err == io.EOF && p.depth != 0 {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("%s: %w", p.name, err)
+	}
+	return t, err
+}
+
+// text reads to the end of the current element, and returns the text of the elements v and t in it,
+// and whether it has a formula. Phonetic guides are left out.
+func (p *part) text() (text string, formula bool, err error) {
+	var all []byte
+	wanted, phonetic := false, false
+	for depth := p.depth; p.depth >= depth; {
+		t, err := p.token()
+		if err != nil {
+			return "", false, err
+		}
+		switch t := t.(type) {
+		case xml.StartElement:
+			wanted = t.Name.Local == "v" || t.Name.Local == "t"
+			phonetic, formula = phonetic || t.Name.Local == "rPh", formula || t.Name.Local == "f"
+		case xml.EndElement:
+			wanted, phonetic = false, phonetic && t.Name.Local != "rPh"
+		case xml.CharData:
+			if wanted && !phonetic {
+				all = append(all, t...)
+			}
+			if len(all) > maxText {
+				return "", false, fmt.Errorf("%s: %w", p.name, errLongText)
+			}
+		}
+	}
+	return string(all), formula, nil
+}
+
+// window reads a file in large pieces. Package zip reads 4 KiB at a time, and each read would count
+// against a function's budget of operations.
+type window struct {
+	r    io.ReaderAt
+	at   int64
+	data []byte
+}
+
+const windowSize = 256 << 10
+
+// ReadAt implements io.ReaderAt, for one goroutine.
+func (w *window) ReadAt(p []byte, off int64) (int, error) {
+	if off < 0 {
+		return 0, zip.ErrFormat
+	}
+	if off < w.at || off-w.at > int64(len(w.data)-len(p)) {
+		size := max(windowSize, len(p))
+		w.data = slices.Grow(w.data[:0], size)[:size]
+		n, err := w.r.ReadAt(w.data, off)
+		if w.at, w.data = off, w.data[:n]; n < len(p) {
+			return copy(p, w.data), err
+		}
+	}
+	return copy(p, w.data[off-w.at:]), nil
+}

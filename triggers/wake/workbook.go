@@ -1,0 +1,158 @@
+package wake
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/wakefs/wakefs/triggers/wake/internal/xlsx"
+)
+
+// Sheets returns the names of the worksheets of an Excel workbook (.xlsx), in the order of their
+// tabs and including hidden ones.
+func (c *Context) Sheets(name string) (sheets []string, err error) {
+	err = c.decode(name, func(f source, r *bufio.Reader) error {
+		book, err := openBook(f, r)
+		if err != nil {
+			return err
+		}
+		sheets = sheetNames(book)
+		return nil
+	})
+	return sheets, err
+}
+
+// EachSheetRow calls each for every row of a worksheet in an Excel workbook (.xlsx). The sheet ""
+// is the first one that is not hidden. The header, the rows and errors are as in [Context.EachCSV].
+//
+// A date is "2026-01-31", a time "14:30:00", both "2026-01-31T14:30:00", and a duration "36:00:00".
+// Other numbers are not formatted: 15 % is "0.15". A formula has the value that was saved with it,
+// and a row in which it has none counts as malformed. A merged cell has its value at the top left.
+//
+// EachSheetRow streams the rows, but keeps the workbook's distinct texts in memory. It returns
+// ErrFormat if they exceed 32 MiB.
+func (c *Context) EachSheetRow(name, sheet string, each func(row map[string]string) error) error {
+	return c.decode(name, func(f source, r *bufio.Reader) error {
+		t, err := sheetTable(f, r, sheet)
+		if err != nil {
+			return err
+		}
+		return t.each(each)
+	})
+}
+
+// The first bytes of an .xlsx file, and of an .xls file or a workbook with a password.
+const (
+	zipMagic = "PK\x03\x04"
+	oleMagic = "\xd0\xcf\x11\xe0"
+)
+
+// magic returns the first four bytes of a file.
+func magic(r *bufio.Reader) string {
+	head, _ := r.Peek(4) // the next read returns any error again
+	return string(head)
+}
+
+// openBook opens the workbook f, whose start is in r.
+func openBook(f source, r *bufio.Reader) (*xlsx.Book, error) {
+	if magic(r) == oleMagic {
+		return nil, &badRecord{errors.New("it is an .xls file, or has a password; save it as .xlsx or CSV, without one")}
+	}
+	book, err := xlsx.Open(f, f.Size())
+	return book, bookError(err)
+}
+
+// bookError tells the errors of a malformed workbook from those of reading its file.
+func bookError(err error) error {
+	if read, ok := errors.AsType[*fs.PathError](err); ok {
+		return read
+	}
+	if _, cell := err.(*xlsx.CellError); cell || err == nil || err == io.EOF {
+		return err
+	}
+	return &badRecord{err}
+}
+
+func sheetNames(book *xlsx.Book) (names []string) {
+	for _, s := range book.Sheets {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// sheetTable reads a worksheet through its header.
+func sheetTable(f source, r *bufio.Reader, name string) (*table, error) {
+	book, err := openBook(f, r)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(book.Sheets, func(s xlsx.Info) bool { return s.Name == name || name == "" && !s.Hidden })
+	if i < 0 {
+		return nil, &badRecord{fmt.Errorf("it has no sheet %q, only %q", name, sheetNames(book))}
+	}
+	sheet, err := book.Sheet(book.Sheets[i])
+	if err != nil {
+		return nil, bookError(err)
+	}
+	rows := &sheetRows{sheet: sheet}
+	l := layOutRows(rows.sample(), ',')
+	if l.ambiguity != nil {
+		return nil, &badRecord{l.ambiguity}
+	}
+	t := &table{read: rows.read}
+	return t, t.readHeader(l.line)
+}
+
+// sheetRows gives the rows of a worksheet the same width, as saving it as CSV would. That is the
+// width of the widest among the first rows.
+type sheetRows struct {
+	sheet *xlsx.Sheet
+	ahead []sheetRow // read for the sample
+	width int
+}
+
+type sheetRow struct {
+	cells  []string
+	number int
+	err    error
+}
+
+// sample reads ahead, and returns the first rows.
+func (s *sheetRows) sample() (rows []row) {
+	for size, last := 0, 0; len(s.ahead) < sampledRows && (size < bufferSize || len(rows) < 2); {
+		cells, number, err := s.sheet.Next()
+		s.ahead = append(s.ahead, sheetRow{cells, number, err})
+		if _, cell := err.(*xlsx.CellError); err != nil && !cell {
+			break
+		}
+		rows, last = append(rows, row{cells, number, number > last+1}), number
+		s.width = max(s.width, len(cells))
+		for _, c := range cells {
+			size += len(c) + 1
+		}
+	}
+	for i := range rows {
+		rows[i].fields = s.widen(rows[i].fields)
+	}
+	return rows
+}
+
+func (s *sheetRows) widen(cells []string) []string {
+	return append(cells, make([]string, max(0, s.width-len(cells)))...)
+}
+
+func (s *sheetRows) read() (record []string, line int, err error) {
+	if len(s.ahead) > 0 {
+		record, line, err = s.ahead[0].cells, s.ahead[0].number, s.ahead[0].err
+		s.ahead = s.ahead[1:]
+	} else {
+		record, line, err = s.sheet.Next()
+	}
+	if err == nil && !fits(s.widen(record), s.width) {
+		err = &xlsx.CellError{Row: line, Column: len(record), Problem: "is in a column without a name; give it one in the header"}
+	}
+	return s.widen(record), line, bookError(err)
+}
