@@ -2,11 +2,19 @@ package script
 
 import (
 	"maps"
+	"path"
 	"slices"
+	"strings"
 )
 
 // WakePath is the import path of the package that every script imports.
 const WakePath = "github.com/wakefs/wakefs/triggers/wake"
+
+// The packages from outside the standard library that scripts may import.
+const (
+	yamlPath = "go.yaml.in/yaml/v4"
+	zstdPath = "github.com/klauspost/compress/zstd"
+)
 
 // allowed maps the packages that scripts may import to the names in them that scripts may not use.
 // What remains can only compute: it has no access to files, the network, processes or the
@@ -28,6 +36,7 @@ var allowed = map[string][]string{
 	"context":              {"AfterFunc"},
 	"crypto/hmac":          nil,
 	"crypto/md5":           nil,
+	"crypto/rand":          nil,
 	"crypto/sha1":          nil,
 	"crypto/sha256":        nil,
 	"crypto/sha3":          nil,
@@ -67,12 +76,14 @@ var allowed = map[string][]string{
 	"maps":                 nil,
 	"slices":               nil,
 	"io/fs":                nil,
+	"log":                  nil,
 	"log/slog":             {"SetDefault", "SetLogLoggerLevel", "NewLogLogger"},
 	"math":                 nil,
 	"math/big":             nil,
 	"math/bits":            nil,
 	"math/cmplx":           nil,
 	"math/rand":            nil,
+	"math/rand/v2":         nil,
 	"mime":                 nil,
 	"mime/multipart":       {"Reader.ReadForm", "FileHeader.Open"},
 	"mime/quotedprintable": nil,
@@ -98,10 +109,44 @@ var allowed = map[string][]string{
 	"unicode/utf16":  nil,
 	"unicode/utf8":   nil,
 
+	yamlPath: nil, // see only
+	zstdPath: nil,
+
 	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
 		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
 		"XattrReplace"},
+}
+
+// only lists all the names that scripts may use, for packages of which they get a small part. Of
+// package yaml that is the interface of its version 3: the options and plugins of version 4 would
+// not see the methods of a script's types.
+var only = map[string][]string{
+	yamlPath: {
+		"Marshal", "Unmarshal", "NewEncoder", "NewDecoder", "Encoder", "Decoder", "Marshaler", "Unmarshaler", "IsZeroer",
+		"LoadError", "LoadErrors", "Mark", "Node", "Kind", "DocumentNode", "SequenceNode", "MappingNode", "ScalarNode",
+		"AliasNode", "Style", "TaggedStyle", "DoubleQuotedStyle", "SingleQuotedStyle", "LiteralStyle", "FoldedStyle",
+		"FlowStyle",
+	},
+}
+
+// isHidden reports whether scripts may not use a name of a package. A method is named TYPE.METHOD.
+func isHidden(path, name string) bool {
+	if path == yamlPath+"/internal/libyaml" {
+		return name == "Node.Load" || name == "Node.Dump"
+	}
+	if list := only[path]; list != nil && !strings.Contains(name, ".") {
+		return !slices.Contains(list, name)
+	}
+	return slices.Contains(allowed[path], name)
+}
+
+// Only returns all the names of a package that scripts may use, or nil if Hidden lists the others.
+func Only(path string) []string { return slices.Clone(only[path]) }
+
+// packageName returns the name of a package that scripts may import.
+func packageName(importPath string) string {
+	return path.Base(strings.TrimSuffix(strings.TrimSuffix(importPath, "/v2"), "/v4"))
 }
 
 // Packages returns the import paths that scripts may use, sorted. The generators of the data that
@@ -129,8 +174,6 @@ var alternatives = map[string]string{
 	"os":            "use the methods of wake.Context",
 	"io/ioutil":     "use the methods of wake.Context",
 	"path/filepath": "use package path and the methods of wake.Context",
-	"log":           "use Log and Logf of wake.Context, or log/slog",
-	"math/rand/v2":  "use math/rand",
 	"net":           "use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX",
 	"net/http":      "use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX",
 	"os/exec":       "scripts cannot start programs",
@@ -141,4 +184,9 @@ var alternatives = map[string]string{
 	"runtime":       "scripts cannot reach the runtime",
 	"embed":         "read the file with wake.Context.ReadFile",
 	"C":             "scripts run without cgo",
+
+	"gopkg.in/yaml.v2": useYAML, "gopkg.in/yaml.v3": useYAML, "go.yaml.in/yaml/v3": useYAML, "sigs.k8s.io/yaml": useYAML,
+	"compress/zstd": `use "` + zstdPath + `"`,
 }
+
+const useYAML = `use "` + yamlPath + `"`

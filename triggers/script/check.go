@@ -3,7 +3,6 @@ package script
 import (
 	"go/ast"
 	"go/types"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -65,7 +64,7 @@ func (s *source) imports() {
 				case strings.HasSuffix("/"+path, "/wake"):
 					what = "its path is " + strconv.Quote(WakePath)
 				case strings.Contains(first, "."):
-					what = "only the standard library is supported; copy the package's files " +
+					what = "only the standard library, YAML and zstd are built in; copy the package's files " +
 						"into the function's folder and give them its package name"
 				}
 				s.errorf(spec.Path.Pos(), "package %q is not available to scripts%s", path, advice(what))
@@ -161,7 +160,7 @@ func hiddenName(obj types.Object) (name string, hidden bool) {
 	} else if obj.Parent() != obj.Pkg().Scope() && !forbidden[path] {
 		return "", false
 	}
-	return obj.Pkg().Name() + "." + name, forbidden[path] || slices.Contains(allowed[path], name)
+	return obj.Pkg().Name() + "." + name, forbidden[path] || isHidden(path, name)
 }
 
 // forbidden lists the packages that would let a script do more than compute.

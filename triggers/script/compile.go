@@ -73,9 +73,10 @@ func compile(name string, files map[string]string, head func(*source) *Spec) (fi
 	}
 	c.ranges()
 	c.order()
-	ssaProg, main := shared.program(c.pkg, s.files, c.info)
+	tables, literals := c.literals()
+	ssaProg, main := shared.program(c.pkg, s.files, c.info, tables)
 	file = lower.Program(lower.Script{
-		Program: ssaProg, Main: main, Entry: entry,
+		Program: ssaProg, Main: main, Entry: entry, Literals: literals,
 		Interpreted: func(p *types.Package) bool { return p == c.pkg || shared.interpreted(p) },
 		Refuse:      func(pos token.Pos, why string) { s.errorf(pos, "%s", why) },
 	})

@@ -3,7 +3,6 @@ package script
 import (
 	"fmt"
 	"go/types"
-	"path"
 	"regexp"
 	"slices"
 )
@@ -18,7 +17,7 @@ var (
 func hint(msg string, lib types.Importer) string {
 	if m := undefinedName.FindStringSubmatch(msg); m != nil {
 		for _, p := range slices.Backward(Packages()) { // prefer text/template to html/template
-			if path.Base(p) == m[1] {
+			if packageName(p) == m[1] && p != "math/rand/v2" {
 				return fmt.Sprintf(": add import %q", p)
 			}
 		}

@@ -112,8 +112,11 @@ func (l *library) importSource(importPath string) (*types.Package, error) {
 	return s.pkg, nil
 }
 
-// program returns the SSA form of a script and of the packages that it imports.
-func (l *library) program(pkg *types.Package, files []*ast.File, info *types.Info) (*ssa.Program, *ssa.Package) {
+// program returns the SSA form of a script and of the packages that it imports. tables is the
+// package that checked.literals made.
+func (l *library) program(
+	pkg *types.Package, files []*ast.File, info *types.Info, tables *types.Package,
+) (*ssa.Program, *ssa.Package) {
 	prog := ssa.NewProgram(l.fset, ssa.InstantiateGenerics|ssa.BuildSerially)
 	created := map[*types.Package]bool{}
 	var create func(list []*types.Package)
@@ -131,7 +134,7 @@ func (l *library) program(pkg *types.Package, files []*ast.File, info *types.Inf
 			}
 		}
 	}
-	create(pkg.Imports())
+	create(append([]*types.Package{tables}, pkg.Imports()...))
 	main := prog.CreatePackage(pkg, files, info, false)
 	prog.Build()
 	return prog, main

@@ -274,7 +274,7 @@ func TestRejected(t *testing.T) {
 		},
 		{
 			"third party", head + "import \"example.org/x\"\n" + handle + "return nil }",
-			`s.go:4:8: package "example.org/x" is not available to scripts: only the standard library is supported`,
+			`s.go:4:8: package "example.org/x" is not available to scripts: only the standard library, YAML and zstd are built in`,
 		},
 		{
 			"interpreter", head + "import \"github.com/traefik/yaegi/interp\"\n" + handle + "return nil }",

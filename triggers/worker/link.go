@@ -18,13 +18,17 @@ func (w *worker) link(batch bool) error {
 		return err
 	}
 	if f, ok := w.script.Entry.(func(*wake.Context, []wake.Event) error); ok && batch {
-		w.handler = f
+		w.handler = func(c *wake.Context, events []wake.Event) error {
+			return w.script.Run(func() error { return f(c, events) })
+		}
 		return nil
 	}
 	f, ok := w.script.Entry.(func(*wake.Context, wake.Event) error)
 	if !ok {
 		return errors.New("the script has no handler")
 	}
-	w.handler = func(c *wake.Context, events []wake.Event) error { return f(c, events[0]) }
+	w.handler = func(c *wake.Context, events []wake.Event) error {
+		return w.script.Run(func() error { return f(c, events[0]) })
+	}
 	return nil
 }

@@ -123,6 +123,9 @@ func (f *body) compiledCallee(fn *ssa.Function, args []string) callee {
 	variadic := fn.Signature.Variadic()
 	recv := fn.Signature.Recv()
 	switch {
+	case f.Literals[fn.Object()] != nil:
+		result := fn.Signature.Results().At(0).Type()
+		return callee{name: f.symbol(fn.Name(), object.Symbol{Op: object.Table, Type: f.id(result), Data: f.Literals[fn.Object()]})}
 	case fn.Origin() != nil:
 		f.checkGeneric(fn)
 		t := valueType(fn)
@@ -147,7 +150,7 @@ func (f *body) compiledCallee(fn *ssa.Function, args []string) callee {
 		return callee{name: "rt.CloneMap", args: args}
 	}
 	path := fn.Object().Pkg().Path()
-	return callee{f.imported(path, fn.Name()), args, variadic, strings.HasPrefix(path, "log") && takesAny(fn.Signature)}
+	return callee{f.imported(path, fn.Name()), args, variadic, path == "log/slog" && takesAny(fn.Signature)}
 }
 
 // method returns the call of a compiled method. For a method like fmt.Printf, it adapts the format

@@ -75,6 +75,8 @@ type Script struct {
 	// reports whether a package's function bodies are in Program
 	Interpreted func(*types.Package) bool
 	Refuse      func(pos token.Pos, why string)
+	// the values of functions without a body that stand for large literals
+	Literals map[types.Object]object.Literal
 }
 
 // lowerer generates the program for one script.
@@ -171,6 +173,9 @@ func (l *lowerer) functions() (dispatch string) {
 		}
 	}
 }
+
+// Kind returns the reflect.Kind of t.
+func Kind(t types.Type) reflect.Kind { return kindOf(t) }
 
 // refuse reports an unsupported construct.
 func (l *lowerer) refuse(pos token.Pos, format string, args ...any) {

@@ -120,7 +120,7 @@ type Symbol struct {
 	Path string `json:",omitempty"` // import path
 	// the name in that package, or that of a method or generic function
 	Func string `json:",omitempty"`
-	Data []byte `json:",omitempty"` // see Const
+	Data []byte `json:",omitempty"` // see Const and Table
 }
 
 // Op is the kind of a Symbol. Below, T stands for the symbol's Type.
@@ -150,6 +150,7 @@ const (
 	Recovers Op = "recovers"
 	Deferred Op = "deferred" // func(*Defers, T) T: binds a function value to a defer stack
 	Address  Op = "address"  // func() *T: the address of the variable Path.Func
+	Table    Op = "table"    // func() T: a new value from the Literal in Data
 	Overlay  Op = "overlay"  // package rt's replacement for the method Func
 
 	// Calculate is a func(T) To. The returned function runs File.Calc from the entry point in Data,
@@ -172,14 +173,14 @@ func FieldName(name string, i int) string {
 // Generics lists the generic functions and methods of compiled packages that package rt implements.
 var Generics = map[string]bool{
 	"errors.AsType": true, "hash/maphash.Comparable": true, "hash/maphash.WriteComparable": true, "iter.Pull": true,
-	"iter.Pull2":      true,
+	"iter.Pull2": true, "math/rand/v2.N": true,
 	"slices.overlaps": true, "sync.OnceValue": true, "sync.OnceValues": true, "(*sync/atomic.Pointer[T]).Load": true,
 	"(*sync/atomic.Pointer[T]).Store": true, "(*sync/atomic.Pointer[T]).Swap": true,
 	"(*sync/atomic.Pointer[T]).CompareAndSwap": true,
 }
 
 // Overlaid lists the methods of compiled types that package rt replaces, because they inspect their
-// arguments by reflection.
+// arguments by reflection, or the process that they run in.
 var Overlaid = map[string]bool{
 	"(*encoding/xml.Encoder).Encode":                 true,
 	"(*encoding/xml.Encoder).EncodeElement":          true,
@@ -200,4 +201,14 @@ var Overlaid = map[string]bool{
 	"(*encoding/json.Decoder).UseNumber":             true,
 	"(*encoding/json.Decoder).DisallowUnknownFields": true,
 	"(*encoding/json.Decoder).Decode":                true,
+
+	"(*go.yaml.in/yaml/v4.Encoder).Encode":               true,
+	"(*go.yaml.in/yaml/v4.Decoder).Decode":               true,
+	"(*go.yaml.in/yaml/v4/internal/libyaml.Node).Encode": true,
+	"(*go.yaml.in/yaml/v4/internal/libyaml.Node).Decode": true,
+
+	"(*log.Logger).SetFlags": true,
+	"(*log.Logger).Fatal":    true,
+	"(*log.Logger).Fatalf":   true,
+	"(*log.Logger).Fatalln":  true,
 }

@@ -36,7 +36,9 @@ func Start(file *object.File, out io.Writer) (s *Script, err error) {
 		}
 	}()
 	get["Setup"].Call(nil)
-	get["Init"].Call(nil)
+	if err := program.Run(func() error { get["Init"].Call(nil); return nil }); err != nil {
+		return nil, fmt.Errorf("log.Fatal while initializing the script, before any event: %w", err)
+	}
 	return &Script{program, get["Entry"].Call(nil)[0].Interface()}, nil
 }
 

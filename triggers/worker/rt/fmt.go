@@ -221,6 +221,11 @@ func (p printer) value(t *typeInfo, x reflect.Value, depth int, a access) {
 		p.other(x, depth, a)
 		return
 	}
+	// a pointer to a compiled type has that type's methods
+	if a == open && t.Kind == reflect.Pointer && t.Name == "" && p.formatsItself(x.Interface()) {
+		p.leaf(x.Interface())
+		return
+	}
 	switch t.Kind {
 	case reflect.Struct:
 		p.structure(t, x, depth, a)

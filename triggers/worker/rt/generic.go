@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"iter"
+	"math/rand/v2"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,13 @@ func (p *Program) generic(name string, id object.ID) (reflect.Value, error) {
 		return make(func(a []reflect.Value) []reflect.Value {
 			maphash.WriteComparable(a[0].Interface().(*maphash.Hash), a[1].Interface())
 			return nil
+		})
+	case "math/rand/v2.N":
+		return make(func(a []reflect.Value) []reflect.Value {
+			if a[0].CanInt() {
+				return []reflect.Value{reflect.ValueOf(rand.N(a[0].Int())).Convert(t.Out(0))}
+			}
+			return []reflect.Value{reflect.ValueOf(rand.N(a[0].Uint())).Convert(t.Out(0))}
 		})
 	case "slices.overlaps":
 		return make(func(a []reflect.Value) []reflect.Value { return one(overlap(a[0], a[1])) })

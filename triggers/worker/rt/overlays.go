@@ -4,6 +4,7 @@ import (
 	"encoding/asn1"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	htmltemplate "html/template"
 	"io"
@@ -12,11 +13,13 @@ import (
 	"reflect"
 	"sort"
 	"strconv"
+	"syscall"
 	"text/template"
+	"time"
 )
 
 // overlays returns the replacements for the functions of a compiled package that inspect their
-// arguments.
+// arguments, or the process that they run in.
 func (p *Program) overlays(path string) map[string]any {
 	switch path {
 	case "fmt":
@@ -25,6 +28,12 @@ func (p *Program) overlays(path string) map[string]any {
 		return all
 	case "io":
 		return p.ioOverlays()
+	case "log":
+		return p.logOverlays()
+	case "time":
+		return map[string]any{"LoadLocation": loadLocation}
+	case yamlPath:
+		return p.yamlOverlays()
 	case "log/slog":
 		return p.slogOverlays()
 	case "encoding/xml":
@@ -120,7 +129,19 @@ func (p *Program) methodOverlays() map[string]any {
 		},
 	}
 	maps.Copy(all, p.streamOverlays())
+	maps.Copy(all, p.yamlMethodOverlays())
+	maps.Copy(all, p.loggerOverlays())
 	return all
+}
+
+// loadLocation implements time.LoadLocation, which for a name that is not built in would report
+// that the sandbox forbids reading the machine's time zones.
+func loadLocation(name string) (*time.Location, error) {
+	zone, err := time.LoadLocation(name)
+	if _, denied := errors.AsType[syscall.Errno](err); denied {
+		return nil, errors.New("unknown time zone " + name)
+	}
+	return zone, err
 }
 
 // unbox takes a value out of its box.

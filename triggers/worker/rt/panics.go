@@ -117,12 +117,14 @@ func (p *Program) renamed(text string) string {
 	if !strings.Contains(text, `wake:\"`) {
 		return text
 	}
+	var names []string
 	for r, t := range p.infos {
 		if r.Kind() == reflect.Struct {
-			text = strings.ReplaceAll(text, r.String(), p.typeName(t))
+			names = append(names, r.String(), p.typeName(t))
 		}
 	}
-	return text
+	// in one pass, since one struct may contain another
+	return strings.NewReplacer(names...).Replace(text)
 }
 
 // recovered returns the value that f panics with.

@@ -32,7 +32,9 @@ package rt
 import (
 	"fmt"
 	"io"
+	"log"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/wakefs/wakefs/triggers/script/calc"
@@ -48,6 +50,9 @@ type Program struct {
 	file     *object.File
 	packages Packages
 	out      io.Writer
+	logger   *log.Logger // the standard logger
+	logs     bool        // the script uses package log
+	exited   chan error  // receives the message of log.Fatal
 	types    []*typeInfo // by object.ID
 	fixes    []fix       // pending for the types under construction
 	depth    int         // recursion depth of rep
@@ -73,7 +78,7 @@ func Load(file *object.File, packages Packages, out io.Writer) (p *Program, err 
 	}()
 	p = &Program{
 		file: file, packages: packages, out: out, infos: map[reflect.Type]*typeInfo{},
-		types: make([]*typeInfo, len(file.Types)),
+		types: make([]*typeInfo, len(file.Types)), logger: log.New(out, "", 0), exited: make(chan error),
 	}
 	for i := range file.Types[1:] {
 		p.types[i+1] = &typeInfo{Type: &file.Types[i+1], id: object.ID(i + 1)}
@@ -81,6 +86,7 @@ func Load(file *object.File, packages Packages, out io.Writer) (p *Program, err 
 	for _, t := range p.types[1:] {
 		p.complete(t)
 	}
+	p.logs = slices.Contains(file.Imports, "log") || slices.ContainsFunc(p.types[1:], isLogger)
 	p.pointers = map[*typeInfo]*typeInfo{}
 	for _, t := range p.types[1:] {
 		if t.Kind == reflect.Pointer && t.Name == "" {

@@ -64,6 +64,10 @@ func (p *Program) symbol(s *object.Symbol) (reflect.Value, error) {
 	case object.Const:
 		v, err := constant(t, string(s.Data))
 		return getter(v), err
+	case object.Table:
+		return function(nil, []reflect.Type{t}, func([]reflect.Value) []reflect.Value {
+			return []reflect.Value{object.Literal(s.Data).Value(t)}
+		}), nil
 	case object.Wrap:
 		return function([]reflect.Type{anyType}, []reflect.Type{t}, func(in []reflect.Value) []reflect.Value {
 			return []reflect.Value{p.wrapped(in[0].Interface(), t)}

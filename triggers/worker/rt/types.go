@@ -154,7 +154,7 @@ func (p *Program) structOf(t *typeInfo) reflect.Type {
 		}
 		tag := f.Tag
 		if !token.IsExported(f.Name) {
-			tag = `json:"-" xml:"-"`
+			tag = `json:"-" xml:"-" yaml:"-"`
 		}
 		if i == 0 && t.Own {
 			tag = strings.TrimSpace(fmt.Sprintf(`%s wake:"T%d"`, tag, t.id))
@@ -313,7 +313,8 @@ func (p *Program) compiled(t *typeInfo) reflect.Type {
 	// The type has no name that scripts may use, so search the types of the symbols that they may
 	// use.
 	s := search{path: t.Path, name: name, seen: map[reflect.Type]bool{}}
-	for _, from := range append([]string{t.Path}, p.file.Imports...) {
+	public, _, _ := strings.Cut(t.Path, "/internal/") // has aliases for its internal types
+	for _, from := range append([]string{public}, p.file.Imports...) {
 		for symbol, v := range p.packages(from) {
 			if v.IsValid() && symbol[0] != '_' && s.find(v.Type()) {
 				return s.found

@@ -24,7 +24,8 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 	}
 	var best reflect.Type
 	methods := -1
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(append([]string{to.PkgPath(), "io", "io/fs"},
+	public, _, _ := strings.Cut(to.PkgPath(), "/internal/") // as in Program.compiled
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(append([]string{public, "io", "io/fs"},
 		p.file.Imports...)))) {
 		symbols := p.packages(path)
 		for _, name := range slices.Sorted(maps.Keys(symbols)) {

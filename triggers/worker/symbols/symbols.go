@@ -2,10 +2,7 @@
 // format. All other files are generated from the list in package script.
 package symbols
 
-import (
-	"path"
-	"reflect"
-)
+import "reflect"
 
 //go:generate go run ../internal/gensymbols .
 
@@ -18,5 +15,8 @@ func Package(importPath string) map[string]reflect.Value {
 	}
 	all := map[string]map[string]reflect.Value{}
 	load(all)
-	return all[importPath+"/"+path.Base(importPath)]
+	for _, symbols := range all { // the only one, under its path and name
+		return symbols
+	}
+	return nil
 }

@@ -18,6 +18,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Attrib":           reflect.ValueOf(wake.Attrib),
 		"Close":            reflect.ValueOf(wake.Close),
 		"Create":           reflect.ValueOf(wake.Create),
+		"DecodeText":       reflect.ValueOf(wake.DecodeText),
 		"ErrFileTooLarge":  reflect.ValueOf(&wake.ErrFileTooLarge).Elem(),
 		"ErrFormat":        reflect.ValueOf(&wake.ErrFormat).Elem(),
 		"ErrIO":            reflect.ValueOf(&wake.ErrIO).Elem(),

@@ -19,8 +19,10 @@ import (
 )
 
 var (
-	initFunc = regexp.MustCompile(`func init\(\) \{\n\tSymbols\["([^"]+)"\] = `)
-	buildTag = regexp.MustCompile(`(?m)^// ?\+build.*\n|^//go:build.*\n`)
+	initFunc       = regexp.MustCompile(`func init\(\) \{\n\tSymbols\["([^"]+)"\] = `)
+	internalImport = regexp.MustCompile(`\t".*/internal/libyaml"\n`)
+	standIn        = regexp.MustCompile(`\blog(Fatal|Fatalf|Fatalln|New|Logger)\b`)
+	buildTag       = regexp.MustCompile(`(?m)^// ?\+build.*\n|^//go:build.*\n`)
 )
 
 func main() {
@@ -63,6 +65,9 @@ func generate(path, name string) ([]byte, error) {
 	for _, hidden := range slices.Sorted(slices.Values(script.Hidden(path))) {
 		e.Exclude = append(e.Exclude, "^"+hidden+"$")
 	}
+	for _, name := range script.Only(path) {
+		e.Include = append(e.Include, "^"+name+"$")
+	}
 	var out bytes.Buffer
 	if _, err := e.Extract(path, path, &out); err != nil {
 		return nil, err
@@ -70,6 +75,10 @@ func generate(path, name string) ([]byte, error) {
 	src := buildTag.ReplaceAll(out.Bytes(), nil)
 	src = bytes.Replace(src, []byte("by 'yaegi extract "+path+"'. DO NOT EDIT.\n"),
 		[]byte("by gensymbols. DO NOT EDIT.\n\n//lint:file-ignore SA1019 Scripts may use what is deprecated.\n"), 1)
+	// Package yaml has aliases for the types of an internal package, which the extractor names.
+	src = bytes.ReplaceAll(internalImport.ReplaceAll(src, nil), []byte("libyaml."), []byte("yaml."))
+	// It also names its own stand-ins for log.Fatal and others. Package rt has ours.
+	src = standIn.ReplaceAll(src, []byte("log.$1"))
 	if !initFunc.Match(src) {
 		return nil, fmt.Errorf("unexpected output from the extractor")
 	}

@@ -370,3 +370,24 @@ func Search() int {
 	}
 	return n
 }
+
+// Remainder adds the remainders of a division by a constant, which the Go compiler turns into a
+// multiplication.
+func Remainder() int {
+	s := 0
+	for i := 0; i < 300000; i++ {
+		s += i % 7
+	}
+	return s
+}
+
+// Vowels ranges over the characters of a string.
+func Vowels() int {
+	n := 0
+	for _, r := range strings.Repeat("the quick brown fox jumps over the lazy dog ", 2000) {
+		if r == 'a' || r == 'e' || r == 'i' || r == 'o' || r == 'u' {
+			n++
+		}
+	}
+	return n
+}
