@@ -28,7 +28,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if e.Size == 0 || !photos.MatchString(e.Name) { // browsers start a download with an empty file
 		return nil
 	}
-	head, err := readHead(c, e.Path)
+	head, err := readExif(c, e.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -74,14 +74,103 @@ func equal(c *wake.Context, first, second string) (bool, error) {
 	return sum == other, err
 }
 
-// readHead returns the start of a file, where photos keep their EXIF data.
-func readHead(c *wake.Context, name string) ([]byte, error) {
+// maxExif is how many bytes are searched for the date.
+const maxExif = 256 << 10
+
+// readExif returns the part of a photo that has its EXIF data. That is the start of the file,
+// unless a HEIF file's table of items names another place.
+func readExif(c *wake.Context, name string) ([]byte, error) {
 	f, err := c.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, 256<<10))
+	head, err := io.ReadAll(io.LimitReader(f, maxExif))
+	at, ok := exifItem(head)
+	if err != nil || !ok || at >= uint64(f.Size()) {
+		return head, err
+	}
+	data, err := io.ReadAll(io.NewSectionReader(f, int64(at), maxExif))
+	item := reader(data)
+	item.next(item.number(4)) // the item begins with the offset of the data
+	if _, dated := taken(item); !dated {
+		return head, err
+	}
+	return item, err
+}
+
+// A reader takes big-endian fields from the front of its bytes. At their end it returns zeros.
+type reader []byte
+
+func (r *reader) next(n uint64) reader {
+	n = min(n, uint64(len(*r)))
+	taken := (*r)[:n]
+	*r = (*r)[n:]
+	return taken
+}
+
+func (r *reader) number(size uint64) (n uint64) {
+	for _, b := range r.next(size) {
+		n = n<<8 | uint64(b)
+	}
+	return n
+}
+
+// box returns the version and content of the next box of a kind, as ISO 14496-12 defines them.
+func (r *reader) box(kind string) (version uint64, content reader) {
+	for len(*r) > 0 {
+		size, name := r.number(4), string(r.next(4))
+		if size == 1 {
+			size = r.number(8) - 8
+		}
+		if content = r.next(size - 8); name == kind {
+			return content.number(4) >> 24, content
+		}
+	}
+	return 0, nil
+}
+
+// wide returns the size of a field that has 4 bytes from a version on, and 2 before.
+func wide(version, from uint64) uint64 {
+	if version >= from {
+		return 4
+	}
+	return 2
+}
+
+// exifItem returns the position of the item Exif in a HEIF file.
+func exifItem(file reader) (at uint64, ok bool) {
+	if !bytes.HasPrefix(file[min(4, len(file)):], []byte("ftyp")) {
+		return 0, false
+	}
+	_, meta := file.box("meta")
+	boxes := meta
+	version, items := boxes.box("iinf")
+	for items.next(wide(version, 1)); len(items) > 0; {
+		version, item := items.box("infe")
+		id := item.number(wide(version, 3))
+		if item.next(2); version >= 2 && string(item.next(4)) == "Exif" {
+			return locate(meta, id)
+		}
+	}
+	return 0, false
+}
+
+// locate returns the position of an item's first extent.
+func locate(meta reader, id uint64) (at uint64, ok bool) {
+	version, table := meta.box("iloc")
+	sizes := table.number(2)
+	offsetSize, lengthSize, baseSize, indexSize := sizes>>12, sizes>>8&15, sizes>>4&15, sizes&15*min(version, 1)
+	for table.next(wide(version, 2)); len(table) > 0; {
+		item, method := table.number(wide(version, 2)), table.number(2*min(version, 1))&15
+		table.next(2)
+		base := table.number(baseSize)
+		extents := table.next(table.number(2) * (indexSize + offsetSize + lengthSize))
+		if extents.next(indexSize); item == id {
+			return base + extents.number(offsetSize), method == 0 // otherwise it is inside meta
+		}
+	}
+	return 0, false
 }
 
 // taken returns the time at which a photo was taken. EXIF data has the structure of a TIFF file. A

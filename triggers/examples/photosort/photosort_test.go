@@ -130,3 +130,33 @@ func TestCorruptPhotos(t *testing.T) {
 		t.Error("found a date")
 	}
 }
+
+// TestHEIF uses a photo that libheif wrote, and moves its EXIF data to where only the table of
+// items leads.
+func TestHEIF(t *testing.T) {
+	photo, err := os.ReadFile("testdata/january.heic")
+	if err != nil {
+		t.Fatal(err)
+	}
+	at, ok := exifItem(photo)
+	place := binary.BigEndian.AppendUint32(nil, uint32(at))
+	if !ok || bytes.Count(photo[:at], place) != 1 {
+		t.Fatalf("the item Exif is at %d, %v", at, ok)
+	}
+	const gap = 600_000
+	moved := bytes.Replace(photo[:at], place, binary.BigEndian.AppendUint32(nil, uint32(at)+gap), 1)
+	moved = append(append(moved, make([]byte, gap)...), photo[at:]...)
+	w := waketest.New(t, map[string]string{"/camera/a.heic": string(photo), "/camera/b.heic": string(moved)})
+	for _, name := range []string{"a.heic", "b.heic"} {
+		if err := Handle(w.Context, w.Arrive("/camera/"+name)); err != nil || !w.Exists("/albums/2022/01/"+name) {
+			t.Error(err, w.Logs())
+		}
+	}
+	for i := range min(at, 600) { // a damaged table must not panic or loop
+		for _, b := range []byte{0, 1, 0xff} {
+			damaged := bytes.Clone(photo)
+			damaged[i] = b
+			exifItem(damaged)
+		}
+	}
+}

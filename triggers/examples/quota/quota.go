@@ -2,9 +2,10 @@
 // bytes and limit. The limits are not enforced.
 //
 // Set limits in /quota/limits.csv with lines of the form FOLDER,BYTES, such as /home/ada,10GiB. The
-// folder * sets the default. Semicolons or tabs may replace the commas, as spreadsheets write them.
-// A folder is measured a few seconds after a file in it arrives or is removed, and all folders are
-// measured when the limits are saved.
+// folder * sets the default. Semicolons or tabs may replace the commas, as spreadsheets write them,
+// and further columns are ignored. The report says so if a limit cannot be read. A folder is
+// measured a few seconds after a file in it arrives or is removed, and all folders are measured
+// when the limits are saved.
 //
 //wake:on arrive,remove /home/*/** /quota/limits.csv
 //wake:batch 1000 5s
@@ -18,6 +19,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
+	"regexp"
 	"sort"
 	"strconv"
 	"strings"
@@ -111,26 +114,37 @@ func measure(c *wake.Context, folder string, allowed map[string]string) ([]strin
 	}, nil
 }
 
-// parseSize parses a number of bytes with an optional unit: KiB, MiB, GiB or TiB.
+var (
+	sized   = regexp.MustCompile(`^([\d.,' \x{a0}\x{202f}]+?)\s*([KMGT]iB)?$`)
+	grouped = regexp.MustCompile(`^[1-9]\d{0,2}(\D\d{3})+$`) // 2,000 or 2.000 or 2 000
+	digits  = regexp.MustCompile(`\d+`)
+)
+
+// parseSize parses a number of bytes with an optional unit: KiB, MiB, GiB or TiB. A number with a
+// unit may have a decimal point or comma. It rejects 1,500 GiB, which countries read differently.
 func parseSize(s string) (int64, error) {
-	factor := int64(1)
-	for _, unit := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		factor *= 1024
-		if digits, ok := strings.CutSuffix(s, unit); ok {
-			n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
-			return n * factor, err
-		}
+	m := sized.FindStringSubmatch(s)
+	switch {
+	case m == nil, m[2] != "" && grouped.MatchString(m[1]):
+		return 0, strconv.ErrSyntax
+	case grouped.MatchString(m[1]):
+		return strconv.ParseInt(strings.Join(digits.FindAllString(m[1], -1), ""), 10, 64)
+	case m[2] == "":
+		return strconv.ParseInt(m[1], 10, 64)
 	}
-	return strconv.ParseInt(s, 10, 64)
+	n, err := strconv.ParseFloat(strings.Replace(m[1], ",", ".", 1), 64)
+	if n = math.Ldexp(n, 10*(1+strings.Index("KMGT", m[2][:1]))); n >= math.MaxInt64 {
+		return 0, strconv.ErrRange
+	}
+	return int64(n), err
 }
 
-// readLimits returns the limits by folder.
+// readLimits returns the limits by folder, as they are written.
 func readLimits(c *wake.Context) (map[string]string, error) {
 	allowed := map[string]string{}
 	err := c.EachLine(limits, func(line string) error {
-		line = strings.ReplaceAll(line, `"`, "")
-		if i := strings.LastIndexAny(line, ",;\t"); i >= 0 {
-			allowed[strings.TrimRight(line[:i], "/ ")] = strings.TrimSpace(line[i+1:])
+		if folder, limit, ok := parseLimit(line); ok {
+			allowed[strings.TrimRight(folder, "/ ")] = limit
 		}
 		return nil
 	})
@@ -138,6 +152,36 @@ func readLimits(c *wake.Context) (map[string]string, error) {
 		err = nil
 	}
 	return allowed, err
+}
+
+var (
+	// columns match a folder, a separator and the other columns. They are tried in turn. The
+	// second is for a name with a comma, which needs no quotes where the separator is another.
+	columns = []*regexp.Regexp{
+		regexp.MustCompile(`^\s*"(.*?)"\s*([,;\t])(.*)`),
+		regexp.MustCompile(`^([^,;\t]*(?:,[^\d",;\t]+)*)([;\t])(\s*"?\d.*)`),
+		regexp.MustCompile(`^(.*?)([,;\t])(.*)`),
+	}
+	// split matches a number that an unquoted comma has cut in two, as in 2,000 or 1,5 GiB.
+	split = regexp.MustCompile(`^\d{1,3},\d[^,]*`)
+)
+
+// parseLimit splits a line of the limits.
+func parseLimit(line string) (folder, limit string, ok bool) {
+	for _, pattern := range columns {
+		m := pattern.FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+		rest := strings.TrimLeft(m[3], " ")
+		if quoted, ok := strings.CutPrefix(rest, `"`); ok {
+			limit, _, _ = strings.Cut(quoted, `"`)
+		} else if limit = split.FindString(rest); limit == "" || m[2] != "," {
+			limit, _, _ = strings.Cut(rest, m[2])
+		}
+		return m[1], strings.TrimSpace(limit), true
+	}
+	return "", "", false
 }
 
 // readReport returns the rows of the report by folder.

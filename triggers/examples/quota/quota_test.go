@@ -65,3 +65,31 @@ func TestOddFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestLimitsOfSpreadsheets checks that a limit is used or reported as unreadable, but never
+// ignored.
+func TestLimitsOfSpreadsheets(t *testing.T) {
+	const unreadable = -1
+	for line, want := range map[string]int64{
+		"/home/a,2000,": 2000, "/home/a,2000,until May; ask": 2000, "/home/a,2000,2026-05-01": 2000,
+		`/home/a,"2,000"`: 2000, "/home/a,2,000": 2000, "/home/a;2.000.000;x,y": 2_000_000, "/home/a\t2\u00a0000": 2000,
+		"/home/a;1,5 KiB": 1536, "/home/a,1.5KiB,a;b": 1536, `"/home/a", "1,5 KiB"`: 1536, "/home/a,1,5 KiB": 1536,
+		"/home/a, b;7": 7, `"/home/a, b",7`: 7,
+		"/home/a;1,500 GiB": unreadable, "/home/a,1.5": unreadable, "/home/a,10 GB": unreadable,
+		"/home/a,much,2026": unreadable, "/home/a,99999999 TiB": unreadable, "/home/a,-1": unreadable,
+		"/home/a,much,until May; ask": unreadable,
+	} {
+		folder, limit, _ := parseLimit(line)
+		got, err := parseSize(limit)
+		if err != nil {
+			got = unreadable
+		}
+		wantFolder := "/home/a"
+		if want == 7 {
+			wantFolder += ", b"
+		}
+		if folder != wantFolder || got != want || limit == "" {
+			t.Errorf("%s: folder %q, limit %q, %d bytes", line, folder, limit, got)
+		}
+	}
+}

@@ -4,7 +4,8 @@
 //
 // In a PDF it reads uncompressed and Flate-compressed streams, and maps character codes with each
 // font's ToUnicode table, or else as Latin-1. That covers most output of office suites, browsers
-// and TeX, but not scanned or encrypted documents.
+// and TeX, but not scanned or encrypted documents. Where it has reason to doubt its result, it says
+// so in the log and in the last line of the text. The sample preview reads such files with poppler.
 //
 //wake:on arrive,remove,rename,folder /documents/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT} !temporary
 //wake:budget cpu=120s wall=300s memory=256MiB read=256MiB write=64MiB ops=10000
@@ -46,7 +47,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	}
 	result := "/text/" + name + ".txt"
-	text, err := extract(c, document)
+	text, doubt, err := extract(c, document)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return c.RemoveAll(result)
@@ -58,6 +59,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	case !strings.ContainsFunc(text, readable):
 		c.Logf("no text found in %s", document)
 		return c.RemoveAll(result)
+	case doubt != "":
+		c.Logf("%s: %s", document, doubt)
+		text += "[textract: " + doubt + "]\n"
 	}
 	return c.WriteFileFrom(result, []byte(text), document)
 }
@@ -66,63 +70,103 @@ var errNoText = errors.New("no text")
 
 func readable(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) }
 
-func extract(c *wake.Context, document string) (string, error) {
+// extract returns the text of a document, and why it may be wrong or incomplete, if there is a
+// reason.
+func extract(c *wake.Context, document string) (text, doubt string, err error) {
 	info, err := c.Stat(document)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	if info.Size() > maxDocument {
-		return "", fmt.Errorf("%w: too large (%d bytes)", errNoText, info.Size())
+		return "", "", fmt.Errorf("%w: too large (%d bytes)", errNoText, info.Size())
 	}
 	data, err := c.ReadFile(document)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
-	if strings.EqualFold(path.Ext(document), ".pdf") {
-		return fromPDF(data), nil
+	if !strings.EqualFold(path.Ext(document), ".pdf") {
+		if text, doubt, err = fromZip(data); err != nil {
+			err = fmt.Errorf("%w: %w", errNoText, err)
+		}
+		return text, doubt, err
 	}
-	text, err := fromZip(data)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", errNoText, err)
+	if text, doubt = fromPDF(data); doubt == "" {
+		return text, "", nil
 	}
-	return text, nil
+	doubt += "; the sample preview reads more PDFs, with poppler"
+	if !strings.ContainsFunc(text, readable) {
+		return "", "", fmt.Errorf("%w: %s", errNoText, doubt)
+	}
+	return text, "this text may be wrong or incomplete: " + doubt, nil
 }
+
+// wordParts matches the parts of a .docx file that have text.
+var wordParts = regexp.MustCompile(`^word/(document|footnotes|endnotes|comments|header|footer)\d*\.xml$`)
 
 // fromZip returns the text files in a zip archive, or the text of an office document, which is a
 // zip archive of XML files.
-func fromZip(data []byte) (string, error) {
+func fromZip(data []byte) (text, doubt string, err error) {
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
-	var out strings.Builder
+	var body, notes strings.Builder
+	left := int64(maxText)
 	for _, f := range archive.File {
-		office := f.Name == "word/document.xml" || f.Name == "content.xml"
-		if ext := strings.ToLower(path.Ext(f.Name)); !office && ext != ".txt" && ext != ".md" && ext != ".csv" {
+		word, ext := wordParts.MatchString(f.Name), strings.ToLower(path.Ext(f.Name))
+		plain := (ext == ".txt" || ext == ".md" || ext == ".csv") && !strings.HasPrefix(f.Name, "__MACOSX/")
+		if !word && !plain && f.Name != "content.xml" {
 			continue
 		}
+		if f.UncompressedSize64 > uint64(left) {
+			doubt = fmt.Sprintf("%q was left out, because the archive has more than %d MiB of text", f.Name, maxText>>20)
+			continue
+		}
+		left -= int64(f.UncompressedSize64)
 		r, err := f.Open()
 		if err != nil {
-			return "", err
+			return "", "", err
 		}
-		part := io.LimitReader(r, int64(maxText-out.Len()))
-		if office {
-			err = fromXML(&out, part)
-		} else {
-			fmt.Fprintf(&out, "== %s ==\n", f.Name)
-			_, err = io.Copy(&out, part)
-			out.WriteString("\n")
+		switch {
+		case plain:
+			if err = fromPlain(&body, f.Name, r); errors.Is(err, wake.ErrFormat) {
+				doubt, err = fmt.Sprintf("%q was left out: %v", f.Name, err), nil
+			}
+		case word && !strings.HasPrefix(f.Name, "word/document"):
+			err = fromXML(&notes, r, word)
+		default:
+			err = fromXML(&body, r, word)
 		}
 		if err != nil {
-			return "", fmt.Errorf("%s: %w", f.Name, err)
+			return "", "", fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
-	return out.String(), nil
+	if body.Len() == 0 && doubt != "" {
+		return "", "", errors.New(doubt)
+	}
+	if strings.ContainsFunc(notes.String(), readable) {
+		body.WriteString(notes.String())
+	}
+	return body.String(), doubt, nil
 }
 
-// fromXML writes the text between the tags, with a newline after each paragraph.
-func fromXML(out *strings.Builder, r io.Reader) error {
-	for d := xml.NewDecoder(r); ; {
+// fromPlain writes a text file as UTF-8, below its name.
+func fromPlain(out *strings.Builder, name string, r io.Reader) error {
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	text, err := wake.DecodeText(data)
+	if err == nil {
+		fmt.Fprintf(out, "== %s ==\n%s\n", strings.ToValidUTF8(name, "?"), text)
+	}
+	return err
+}
+
+// fromXML writes the text between the tags, with a newline after each paragraph. In a file of Word,
+// only the elements t have text; others have positions, field codes or what was deleted.
+func fromXML(out *strings.Builder, r io.Reader, word bool) error {
+	for d, wanted := xml.NewDecoder(r), !word; ; {
 		token, err := d.Token()
 		if err == io.EOF {
 			return nil
@@ -132,16 +176,25 @@ func fromXML(out *strings.Builder, r io.Reader) error {
 		}
 		switch t := token.(type) {
 		case xml.CharData:
-			out.Write(t)
+			if wanted {
+				out.Write(t)
+			}
 		case xml.StartElement:
+			wanted = !word || t.Name.Local == "t"
 			switch t.Name.Local {
-			case "tab", "s": // spaces
+			case "tab", "s", "note-citation", "note-body": // spaces, and the parts of a footnote
 				out.WriteString(" ")
-			case "br", "line-break":
+			case "br", "cr", "line-break":
 				out.WriteString("\n")
+			case "noBreakHyphen":
+				out.WriteString("-")
+			case "Fallback", "tabs", "tracked-changes": // a copy of a text box, tab stops, deleted text
+				if err := d.Skip(); err != nil {
+					return err
+				}
 			}
 		case xml.EndElement:
-			if t.Name.Local == "p" || t.Name.Local == "h" {
+			if wanted = !word; t.Name.Local == "p" || t.Name.Local == "h" {
 				out.WriteString("\n")
 			}
 		}
@@ -156,6 +209,9 @@ type object struct {
 
 // content returns the object's decompressed stream, or nil if it cannot be read.
 func (o object) content() []byte {
+	if otherFilter.Match(o.value) {
+		return nil
+	}
 	if !bytes.Contains(o.value, []byte("/FlateDecode")) {
 		return o.stream
 	}
@@ -224,6 +280,17 @@ var (
 	contents    = regexp.MustCompile(`/Contents\s*(?:\[[^\]]*\]|\d+\s+\d+\s+R)`)
 	number      = regexp.MustCompile(`(\d+)\s+\d+\s+R\b`)
 
+	otherFilter = regexp.MustCompile(`/(?:ASCII85|ASCIIHex|LZW|RunLength)Decode`)
+	encrypted   = regexp.MustCompile(`/Encrypt\s*(?:<<|\d+\s+\d+\s+R)`)
+	// notContent matches the dictionary of a picture, font, profile or other stream that draws
+	// nothing.
+	notContent = regexp.MustCompile(`/(?:Type|Subtype|Length1|N|FunctionType|ShadingType)\b`)
+	form       = regexp.MustCompile(`/Subtype\s*/Form\b`)
+	inline     = regexp.MustCompile(`(?s)\bBI\s.*?\sID\s.*?\sEI\b`) // a picture in a content stream
+	letter     = regexp.MustCompile(`(?:<[0-9A-Fa-f]{2,4}>|\(\\?.\))\s*Tj`)
+	ownCodes   = regexp.MustCompile(`/Encoding\s*(?:\d|<<|/(?:MacRoman|[\w-]+-[HV]\b))|/Type3\b`)
+	runOn      = regexp.MustCompile(`[A-Za-z]{40}`)
+
 	mapped = regexp.MustCompile(`(?s)beginbf(char|range)(.*?)endbf`)
 	code   = regexp.MustCompile(`<[0-9A-Fa-f\s]*>|\[|\]`)
 
@@ -239,8 +306,9 @@ var (
 
 // A font maps character codes to text.
 type font struct {
-	width int // bytes per code
-	text  map[string]string
+	guessed bool // it has its own codes, but no table
+	width   int  // bytes per code
+	text    map[string]string
 }
 
 // decode converts a string in this font to text. A nil font decodes as Latin-1.
@@ -338,7 +406,9 @@ func (f *fonts) at(number string) *font {
 			}
 		}
 		if known == nil && bytes.Contains(value, []byte("/Identity-H")) {
-			known = &font{width: 2} // its codes are glyph IDs, which cannot be decoded
+			known = &font{width: 2, guessed: true} // its codes are glyph IDs, which cannot be decoded
+		} else if known == nil && ownCodes.Match(value) {
+			known = &font{width: 1, guessed: true}
 		}
 	}
 	f.known[number] = known
@@ -359,8 +429,11 @@ func (f *fonts) in(value []byte, names map[string]*font, depth int) {
 	}
 }
 
-// fromPDF returns the text that a PDF's content streams display.
-func fromPDF(pdf []byte) string {
+// fromPDF returns the text that a PDF's content streams display, and a reason to doubt it, or "".
+func fromPDF(pdf []byte) (text, doubt string) {
+	if encrypted.Match(pdf) {
+		return "", "the document is encrypted"
+	}
 	all := objects(pdf)
 	f := &fonts{objects: map[string]object{}, known: map[string]*font{}}
 	for _, o := range all {
@@ -375,11 +448,26 @@ func fromPDF(pdf []byte) string {
 		}
 	}
 	var out strings.Builder
+	bare := 0 // pages that only place pictures or forms, less the forms with text
 	for _, o := range all {
-		if o.stream == nil || out.Len() > maxText {
+		if o.stream == nil || notContent.Match(o.value) && !form.Match(o.value) {
 			continue
 		}
+		if out.Len() > maxText {
+			doubt = "the document is too long"
+			break
+		}
 		content := o.content()
+		if bytes.Contains(content, []byte("EI")) {
+			content = inline.ReplaceAllLiteral(content, []byte("Do"))
+		}
+		if page := pages[o.number] != nil; page && content == nil {
+			doubt = "a page is damaged, or is not compressed with Flate"
+		} else if page && !bytes.Contains(content, []byte("Tf")) && bytes.Contains(content, []byte("Do")) {
+			bare++
+		} else if form.Match(o.value) && bytes.Contains(content, []byte("Tf")) {
+			bare--
+		}
 		if !bytes.Contains(content, []byte("BT")) {
 			continue // no text in this stream
 		}
@@ -389,13 +477,25 @@ func fromPDF(pdf []byte) string {
 		}
 		f.in(pages[o.number], names, 0)
 		f.in(o.value, names, 0)
-		show(&out, string(content), names)
+		if show(&out, string(content), names) {
+			doubt = "a font does not say which letters it has"
+		}
 	}
-	return out.String()
+	switch {
+	case doubt != "":
+	case bare > 0:
+		doubt = "a page has only pictures or drawings, and a scan needs OCR"
+	case runOn.MatchString(out.String()):
+		doubt = "the spaces between words are missing"
+	}
+	return out.String(), doubt
 }
 
-// show writes the text of a content stream, with a newline wherever the baseline changes.
-func show(out *strings.Builder, content string, names map[string]*font) {
+// show writes the text of a content stream, with a newline wherever the baseline changes. It
+// reports whether it had to guess the letters of a font.
+func show(out *strings.Builder, content string, names map[string]*font) (guessed bool) {
+	// Some programs place each letter by itself, spaces too. A step to the right then ends no word.
+	byLetter := 2*len(letter.FindAllStringIndex(content, -1)) > strings.Count(content, "Tj")+strings.Count(content, "TJ")
 	var current *font
 	var y float64
 	// baseline of the last text; whether the position has moved since
@@ -410,19 +510,20 @@ func show(out *strings.Builder, content string, names map[string]*font) {
 			} else {
 				text = current.decode(unhex(s[:end]))
 			}
+			text = strings.ReplaceAll(text, "\t", " ") // Qt maps the glyph of a space to a tab
 			if y != line {
 				newLine(out)
 			} else if before := out.String(); moved && !strings.HasPrefix(text, " ") && !strings.HasSuffix(before, " ") &&
 				!strings.HasSuffix(before, "\n") {
 				out.WriteString(" ")
 			}
-			line, moved = y, false
+			line, moved, guessed = y, false, guessed || current != nil && current.guessed
 			out.WriteString(text)
 			if end < len(s)-1 {
 				out.WriteString(" ")
 			}
 		case s == "BT":
-			y = 0
+			y, moved = 0, true
 		case s == "T*" || s == "'":
 			newLine(out)
 		case s[0] == '/':
@@ -433,10 +534,11 @@ func show(out *strings.Builder, content string, names map[string]*font) {
 				y = 0
 			}
 			y += n
-			moved = true
+			moved = moved || !byLetter || n != 0 || strings.HasSuffix(s, "Tm")
 		}
 	}
 	newLine(out)
+	return guessed
 }
 
 func newLine(out *strings.Builder) {

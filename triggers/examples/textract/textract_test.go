@@ -147,7 +147,7 @@ func TestTextFollowsDocument(t *testing.T) {
 // TestCorruptPDFs checks that corrupt PDFs cause no panic.
 func TestCorruptPDFs(t *testing.T) {
 	whole := office("[]", func(s string) string { return s })
-	if !strings.Contains(fromPDF([]byte(whole)), "fluffy") {
+	if text, _ := fromPDF([]byte(whole)); !strings.Contains(text, "fluffy") {
 		t.Fatal("the test is vacuous")
 	}
 	seed := int64(1)
@@ -170,5 +170,52 @@ func TestCorruptPDFs(t *testing.T) {
 			}
 		}
 		fromPDF(b)
+	}
+}
+
+// page returns a PDF with one page, the font F and further objects.
+func page(content, font, more string) string {
+	return "1 0 obj <</Type/Page/Contents 2 0 R/Resources<</Font<</F 3 0 R>>>>>> endobj\n" +
+		"2 0 obj <<>>\nstream\n" + content + "\nendstream endobj\n3 0 obj <</Type/Font" + font + ">> endobj\n" + more
+}
+
+// TestDoubts checks that text is either right, or comes with a warning.
+func TestDoubts(t *testing.T) {
+	letters := func(text string) (out string) {
+		for _, c := range []byte(text) {
+			out += fmt.Sprintf("<%02x> Tj 7.2 0 Td\n", c)
+		}
+		return "BT /F 12 Tf 72 720 Td\n" + out + "ET\n"
+	}
+	const hello = "BT /F 12 Tf 72 720 Td (a) Tj 9 0 Td (small) Tj 40 0 Td (cat) Tj ET"
+	const picture = "4 0 obj <</Subtype/Image>>\nstream\nBT (pixels) Tj ET\nendstream endobj"
+	run := strings.Repeat("nospaces", 5)
+	for _, tt := range []struct{ name, content, text, doubt string }{
+		{"letters.pdf", page(letters("Invoice for\tMarch")+letters("cell"), "", ""), "Invoice for March cell", ""},
+		{"words.pdf", page(hello+" BI /W 1 ID (pixels) EI", "", picture), "a small cat", ""},
+		{"form.pdf", page("/X Do", "", "4 0 obj <</Type/XObject/Subtype/Form>>\nstream\n"+hello+"\nendstream"), "a small cat", ""},
+		{"scan.pdf", page("/P Do", "", picture), "", "a scan needs OCR; the sample preview"},
+		{"run.pdf", page(letters(run), "", ""), run, "spaces between words are missing; the sample preview"},
+		{"codes.pdf", page(hello, "/Encoding 5 0 R", ""), "a small cat", "a font does not say"},
+		{"glyphs.pdf", page(hello, "/Encoding/Identity-H", ""), "", "a font does not say"},
+		{"locked.pdf", page(hello, "", "trailer <</Encrypt 9 0 R>>"), "", "encrypted"},
+		{"filter.pdf", strings.Replace(page(hello, "", ""), "<<>>", "<</Filter/LZWDecode>>", 1), "", "not compressed with Flate"},
+		{"notes.docx", archive(t, "word/footnotes.xml", "<p><t>without tax</t></p>", "word/document.xml",
+			"<p><posOffset>914400</posOffset><t>250 euros</t><delText>300</delText><Fallback><t>again</t></Fallback></p>",
+		), "250 euros\nwithout tax", ""},
+		{"windows.zip", archive(t, "a.txt", "K\xf6ln\r\n5 \x80", "b.txt", "\xff\xfe\xfc\x00", "__MACOSX/._a.txt", "\x00\x05"),
+			"== a.txt ==\nKöln\n5 €\n== b.txt ==\nü", ""},
+		{"russian.zip", archive(t, "a.txt", "ok", "b.txt", "\xcc\xee\xf1\xea\xe2\xe0"), "== a.txt ==\nok", `"b.txt" was left out`},
+	} {
+		w := waketest.New(t, map[string]string{"/documents/" + tt.name: tt.content})
+		if err := Handle(w.Context, w.Arrive("/documents/"+tt.name)); err != nil {
+			t.Fatal(err)
+		}
+		text, note, _ := strings.Cut(w.Files()["/text/"+tt.name+".txt"], "[textract: ")
+		logs := strings.Join(w.Logs(), "\n")
+		if strings.TrimSpace(text) != tt.text || !strings.Contains(logs, tt.doubt) || tt.doubt == "" && logs+note != "" ||
+			text != "" && !strings.Contains(note, tt.doubt) {
+			t.Errorf("%s: text %q, note %q, log %q", tt.name, text, note, logs)
+		}
 	}
 }
