@@ -215,14 +215,14 @@ func runHere(file *object.File, out io.Writer) error {
 		}
 	}()
 	if main, ok := s.Entry.(func()); ok {
-		main()
-		return nil
+		return s.Run(func() error { main(); return nil })
 	}
 	c := wake.NewContext(waketest.NewHost(nil, nil), wake.Invocation{
 		Trigger: "test", Attempt: 1, Budget: waketest.Budget, Log: func(s string) { fmt.Fprintln(out, s) },
 	})
 	event := wake.Event{Type: wake.Arrive, Path: "/in/file.txt", Name: "file.txt", Size: 5}
-	if err = s.Entry.(func(*wake.Context, wake.Event) error)(c, event); err == nil {
+	handle := s.Entry.(func(*wake.Context, wake.Event) error)
+	if err = s.Run(func() error { return handle(c, event) }); err == nil {
 		err = wake.End(c)
 	}
 	if err != nil {

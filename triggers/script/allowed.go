@@ -176,7 +176,7 @@ var alternatives = map[string]string{
 	"path/filepath": "use package path and the methods of wake.Context",
 	"net":           "use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX",
 	"net/http":      "use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX",
-	"os/exec":       "scripts cannot start programs",
+	"os/exec":       "use Command of wake.Context, with a directive //wake:allow run PROGRAM",
 	"flag":          "scripts have no arguments; read a file with wake.Context.ReadFile",
 	"reflect":       "scripts run without reflection",
 	"unsafe":        "scripts run without unsafe code",

@@ -93,3 +93,52 @@ func TestNamedWatchIsListed(t *testing.T) {
 	}
 	n.stop()
 }
+
+// TestWorkbookToYAML converts a workbook of LibreOffice, and gives up on a file that is none.
+func TestWorkbookToYAML(t *testing.T) {
+	book, err := os.ReadFile("../../../triggers/wake/testdata/workbooks/libreoffice.xlsx")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t)
+	n.deploy("orders", `//wake:on arrive /in/*
+//wake:retry 1
+package main
+
+import (
+	"log"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+	"go.yaml.in/yaml/v4"
+)
+
+type order struct {
+	Price string
+	Day   string `+"`yaml:\"on_day,omitempty\"`"+`
+}
+
+func Handle(c *wake.Context, e wake.Event) error {
+	var orders []order
+	err := c.EachSheetRow(e.Path, "Orders", func(row map[string]string) error {
+		orders = append(orders, order{row["price"], row["day"]})
+		return nil
+	})
+	if err != nil {
+		log.Fatal("giving up: ", err)
+	}
+	text, err := yaml.Marshal(orders[:2])
+	if err != nil {
+		return err
+	}
+	return c.WriteFile("/out/"+e.Name, text)
+}
+`)
+	n.write("in/bad", "no workbook")
+	n.write("in/good", string(book))
+	n.expect("out/good", "- price: \"0.3\"\n  on_day: \"2026-01-31\"\n- price: \"1234567890123\"\n")
+	n.ok("trigger", "wait")
+	if out := n.ok("trigger", "dead"); !strings.Contains(out, "giving up: read /in/bad: not in the expected format") {
+		t.Errorf("the dead letter lacks the message:\n%s", out)
+	}
+	n.stop()
+}

@@ -23,7 +23,7 @@ var All = []Loop{
 	{"Scan", Scan}, {"Bytes", Bytes}, {"Sort", Sort}, {"SortFunc", SortFunc}, {"Closures", Closures},
 	{"Interfaces", Interfaces}, {"Floats", Floats}, {"Matrix", Matrix},
 	{"Helpers", Helpers}, {"Parse", Parse}, {"Format", Format}, {"SortCompare", SortCompare}, {"Search", Search},
-	{"Remainder", Remainder}, {"Vowels", Vowels},
+	{"Remainder", Remainder}, {"RemainderBesideCall", RemainderBesideCall}, {"Vowels", Vowels},
 }
 
 // Script returns a program that runs the loop and prints its result.

@@ -381,6 +381,16 @@ func Remainder() int {
 	return s
 }
 
+// RemainderBesideCall is Remainder in a function that also calls a package, as a handler does. Such
+// a function is not compiled to bytecode.
+func RemainderBesideCall() int {
+	s := 0
+	for i := 0; i < 300000; i++ {
+		s += i % 7
+	}
+	return s + len(fmt.Sprint(s))
+}
+
 // Vowels ranges over the characters of a string.
 func Vowels() int {
 	n := 0

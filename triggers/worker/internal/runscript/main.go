@@ -111,15 +111,15 @@ func call(s *engine.Script) (err error) {
 	}()
 	handle, ok := s.Entry.(func(*wake.Context, wake.Event) error)
 	if !ok {
-		s.Entry.(func())()
-		return nil
+		return s.Run(func() error { s.Entry.(func())(); return nil })
 	}
 	c := wake.NewContext(waketest.NewHost(nil, nil), wake.Invocation{
 		Trigger: "test", Attempt: 1, Budget: wake.Budget{
 			CPU: time.Hour, Wall: time.Hour, Memory: 1 << 30, Read: 1 << 30, Write: 1 << 30, Ops: 1 << 30,
 		}, Log: func(s string) { fmt.Println(s) }, CPU: used,
 	})
-	if err = handle(c, wake.Event{Type: wake.Arrive, Path: "/in/file.txt", Name: "file.txt", Size: 5}); err == nil {
+	event := wake.Event{Type: wake.Arrive, Path: "/in/file.txt", Name: "file.txt", Size: 5}
+	if err = s.Run(func() error { return handle(c, event) }); err == nil {
 		err = wake.End(c)
 	}
 	if err != nil {
