@@ -115,7 +115,7 @@ var allowed = map[string][]string{
 	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
 		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
-		"XattrReplace"},
+		"XattrReplace", "Commands"},
 }
 
 // only lists all the names that scripts may use, for packages of which they get a small part. Of

@@ -113,6 +113,7 @@ func (s *Server) calls() map[string]call {
 		"trigger.waiting":  jsonCall(s.triggers.triggerWaiting),
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
 		"watch.list":       jsonCall(s.watch.watchList),
+		"trigger.cancel":   jsonCall(s.triggers.triggerCancel),
 		"secret.set":       jsonCall(s.secrets.secretSet),
 		"secret.list":      jsonCall(s.secrets.secretList),
 		"secret.remove":    jsonCall(s.secrets.secretRemove),
