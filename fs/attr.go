@@ -21,7 +21,8 @@ const (
 type Flags uint32
 
 // The flags. Immutable and AppendOnly are enforced for everyone, including root and functions. The
-// others are only stored.
+// others are only stored, except that no trash is kept for a file with NoDump, or below a directory
+// with it.
 const (
 	Immutable  Flags = 0x10 // i: neither the inode nor a directory's entries change
 	AppendOnly Flags = 0x20 // a: content and directory entries can only be added
@@ -64,6 +65,9 @@ type Attr struct {
 	// HasXattr reports whether any extended attribute or ACL is set.
 	HasXattr bool
 	Flags    Flags
+	// Now is set for an inode in the past that still exists and whose permissions may have changed.
+	// It is the present inode. A caller needs permission for both.
+	Now Ino
 }
 
 // IsDir reports whether the inode is a directory.
@@ -91,8 +95,11 @@ func (a *Attr) Append(b []byte) []byte {
 		b = AppendUint(b, a.DataVersion)
 		b = AppendUint(b, a.Parent)
 		b = AppendBool(b, a.HasXattr)
-		if a.Flags != 0 { // rarely set
+		if a.Flags != 0 || a.Now != 0 { // rarely set
 			b = AppendUint(b, a.Flags)
+		}
+		if a.Now != 0 {
+			b = AppendUint(b, a.Now)
 		}
 		return b
 	})
@@ -105,7 +112,7 @@ func (a *Attr) Decode(d *Decoder) {
 		Ino: Ino(r.Uint()), Mode: r.Uint32(), Nlink: r.Uint32(), UID: r.Uint32(), GID: r.Uint32(), Rdev: r.Uint32(),
 		Size: r.Int(), Used: r.Int(), Atime: r.Int(), Mtime: r.Int(), Ctime: r.Int(), Btime: r.Int(),
 		Version: Version(r.Uint()), DataVersion: Version(r.Uint()), Parent: Ino(r.Uint()), HasXattr: r.Bool(),
-		Flags: Flags(r.Uint32()),
+		Flags: Flags(r.Uint32()), Now: Ino(r.Uint()),
 	}
 	d.join(&r)
 }

@@ -94,7 +94,8 @@ type record interface {
 
 func records() []record {
 	return []record{new(Attr), new(Cred), new(Extent), new(Stripe), new(PG), new(ServerInfo), new(Event), new(Invocation),
-		new(Match), new(Budget), new(Trigger), new(TriggerStats), new(TriggerVersion), new(Report), new(Result), new(Tx)}
+		new(Match), new(Budget), new(Trigger), new(TriggerStats), new(TriggerVersion), new(Report), new(Result), new(Tx),
+		new(Origin)}
 }
 
 // TestRecordsGrow checks that unknown trailing fields are skipped and missing ones read as zero.
@@ -107,6 +108,9 @@ func TestRecordsGrow(t *testing.T) {
 		fill(r, reflect.ValueOf(rec).Elem())
 		if pg, ok := rec.(*PG); ok {
 			pg.Absent |= 1 // its last field is left out if it is zero
+		}
+		if a, ok := rec.(*Attr); ok {
+			a.Now |= 1
 		}
 		b := rec.Append(nil)
 		d := Decoder{B: b}

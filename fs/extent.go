@@ -68,6 +68,9 @@ type Stripe struct {
 	// WrittenTo is the PG.Fingerprint that the writer saw, or 0. It is set only in the Tx that adds
 	// the stripe, which marks the stripe for repair if the group has other members by then.
 	WrittenTo uint32
+	// Past is the part of Live that before-images refer to. Reclaimable is the part of Past that no
+	// named snapshot needs.
+	Past, Reclaimable int64
 }
 
 // MostlyDead reports whether more than half of the stripe is unreferenced, which makes it worth
@@ -81,8 +84,11 @@ func (s *Stripe) Append(b []byte) []byte {
 		b = AppendUint(b, s.PG)
 		b = AppendUint(b, s.Len)
 		b = AppendInt(b, s.Live)
-		if b = AppendUint(b, s.Missing); s.WrittenTo != 0 {
+		if b = AppendUint(b, s.Missing); s.WrittenTo != 0 || s.Past|s.Reclaimable != 0 {
 			b = AppendUint(b, s.WrittenTo)
+		}
+		if s.Past|s.Reclaimable != 0 {
+			b = AppendInt(AppendInt(b, s.Past), s.Reclaimable)
 		}
 		return b
 	})
@@ -93,7 +99,7 @@ func (s *Stripe) Decode(d *Decoder) {
 	r := d.Record()
 	*s = Stripe{
 		ID: StripeID(r.Uint()), PG: PGID(r.Uint32()), Len: r.Uint32(), Live: r.Int(), Missing: r.Uint32(),
-		WrittenTo: r.Uint32(),
+		WrittenTo: r.Uint32(), Past: r.Int(), Reclaimable: r.Int(),
 	}
 	d.join(&r)
 }

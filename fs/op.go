@@ -42,6 +42,14 @@ const (
 	opPutMember
 	opDropMember
 	opPutNote
+	opSetHistory
+	opSnapshot
+	opRelease
+	opTrim
+	opUndo
+	opPurge
+	opSetQuota
+	opAddUsage
 )
 
 func newOp(c OpCode) Op {
@@ -106,6 +114,22 @@ func newOp(c OpCode) Op {
 		return new(DropMember)
 	case opPutNote:
 		return new(PutNote)
+	case opSetHistory:
+		return new(SetHistory)
+	case opSnapshot:
+		return new(Snapshot)
+	case opRelease:
+		return new(Release)
+	case opTrim:
+		return new(Trim)
+	case opUndo:
+		return new(Undo)
+	case opPurge:
+		return new(Purge)
+	case opSetQuota:
+		return new(SetQuota)
+	case opAddUsage:
+		return new(AddUsage)
 	}
 	return nil
 }
@@ -184,6 +208,10 @@ const (
 	SetClose
 	SetKillGroup // with SetKillPriv: always clear setgid, for a writer outside the group
 	SetFlags     // needs permission; the only change that an immutable inode allows
+	// with SetSize: a truncation that is alone in its Tx may stop early, to keep the Tx small. It
+	// then sets only a smaller size, OpResult.ID is 1, and the caller repeats it with SetResume.
+	SetStep
+	SetResume // with SetStep: for history, this is the same change as the previous step
 )
 
 // SetAttr changes attributes. A mode set on an inode with an ACL changes the ACL's mask too. ctime
@@ -251,10 +279,13 @@ type Commit struct {
 type Punch struct {
 	Ino      Ino
 	Off, Len int64
+	Step     bool // as for Clone
 }
 
 // Clone makes Dst's range share Src's extents (a reflink): holes are copied as holes, the
 // destination grows as needed. Inline bytes are copied. Src's range must lie within its size.
+// Src may be in the past.
+//
 // Errors: KindNotFound, KindInvalid (overlap within one file; not regular files).
 type Clone struct {
 	Src    Ino
@@ -262,11 +293,15 @@ type Clone struct {
 	Dst    Ino
 	DstOff int64
 	Len    int64
+	// Step lets an operation that is alone in its Tx stop early, to keep the Tx small. OpResult.ID
+	// is the number of bytes left at the end of the range.
+	Step bool
 }
 
 // Relocate moves data without changing it, for compaction and packing: Extents cover the same
 // ranges with the same bytes. Versions and times do not change. If DataVersion differs from IfData,
-// it fails with KindConflict and the caller deletes its new stripes.
+// it fails with KindConflict and the caller deletes its new stripes. For an inode in the past, it
+// moves those extents that one of Extents covers entirely.
 type Relocate struct {
 	Ino     Ino
 	IfData  Version
@@ -362,6 +397,10 @@ type Ack struct {
 	ID      InvocationID
 	Attempt uint32
 	Report  Report
+	// Version is that of the function that ran, for provenance. If it is empty, the live version is
+	// assumed.
+	Version string
+	NoUndo  bool // make no undo record for this Tx
 }
 
 // Fail ends an attempt of an invocation: it waits until RetryAt, or is Dead. KindConflict as for

@@ -186,6 +186,9 @@ func (o *Punch) append(b []byte) []byte {
 	b = AppendUint(b, o.Ino)
 	b = AppendInt(b, o.Off)
 	b = AppendInt(b, o.Len)
+	if o.Step {
+		b = AppendBool(b, true)
+	}
 	return b
 }
 
@@ -193,6 +196,7 @@ func (o *Punch) decode(d *Decoder) {
 	o.Ino = Ino(d.Uint())
 	o.Off = d.Int()
 	o.Len = d.Int()
+	o.Step = d.Bool()
 }
 
 // Code implements Op.
@@ -204,6 +208,9 @@ func (o *Clone) append(b []byte) []byte {
 	b = AppendUint(b, o.Dst)
 	b = AppendInt(b, o.DstOff)
 	b = AppendInt(b, o.Len)
+	if o.Step {
+		b = AppendBool(b, true)
+	}
 	return b
 }
 
@@ -213,6 +220,7 @@ func (o *Clone) decode(d *Decoder) {
 	o.Dst = Ino(d.Uint())
 	o.DstOff = d.Int()
 	o.Len = d.Int()
+	o.Step = d.Bool()
 }
 
 // Code implements Op.
@@ -418,6 +426,9 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
+	if o.Version != "" || o.NoUndo {
+		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
+	}
 	return b
 }
 
@@ -425,6 +436,7 @@ func (o *Ack) decode(d *Decoder) {
 	o.ID = InvocationID(d.Uint())
 	o.Attempt = d.Uint32()
 	o.Report.Decode(d)
+	o.Version, o.NoUndo = d.String(), d.Bool()
 }
 
 // Code implements Op.

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"context"
-	"errors"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
@@ -56,16 +55,12 @@ func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error
 	}
 }
 
-func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
-	s, err := n.beginScan(ctx)
-	if err != nil {
-		return nil, err
-	}
-	f, err := state.Inspect(s)
-	if interrupted := s.Interrupted(); interrupted != nil {
-		err = interrupted // not a failure of the store
-	}
-	return f, checkStoreError(n, errors.Join(err, s.Close()))
+func (n *Node) inspect(ctx context.Context) (f *state.Findings, err error) {
+	err = n.scanApplied(ctx, func(r kv.Reader) error {
+		f, err = state.Inspect(r)
+		return err
+	})
+	return f, err
 }
 
 // servedTerm returns the term in which the proposer accepts Txs.

@@ -13,6 +13,9 @@ type Overlay struct {
 // NewOverlay returns an empty Overlay on base.
 func NewOverlay(base Reader) *Overlay { return &Overlay{base: base} }
 
+// Base returns the reader beneath the changes.
+func (o *Overlay) Base() Reader { return o.base }
+
 // Len returns the number of changed keys.
 func (o *Overlay) Len() int { return o.t.n }
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -23,6 +24,7 @@ type Effects struct {
 	Orphans  []fs.Ino    // inodes that lost their last link and are not yet deleted
 	Dead     int         // number of stripes that lost their last reference
 	Missing  int         // number of stripes with newly missing shards
+	History  bool        // the mode of history was set, or a hold was released
 }
 
 // Machine applies Txs. Its caches are fully determined by the contents of the view, so it can be
@@ -31,9 +33,13 @@ type Machine struct {
 	// NoEvents disables events, for the private view of an optimistic transaction. The Tx that
 	// finally commits the changes generates them.
 	NoEvents bool
+	// Shared, with NoEvents, is the state beneath the private view. The past is read from it,
+	// because a private view keeps no before-images.
+	Shared kv.Reader
 
-	triggers matcher
-	t        txn
+	stepExtents int // replaces the constant, in tests
+	triggers    matcher
+	t           txn
 }
 
 // NewMachine returns a Machine.
@@ -115,12 +121,22 @@ type txn struct {
 	events  []event
 	closed  bool // this Tx closed its own session
 
+	// num is the Tx's number if it uses one, or 0 if it keeps no history.
+	num     fs.TxNum
+	journal journal
+	changes []change // scratch of keepImages
+	moved   int      // bytes that Reap, Trim and Purge have written or deleted
+
 	key, buf []byte // scratch
 }
 
 // end releases all references to the Tx, and any scratch buffer that grew large.
 func (t *txn) end() {
 	keep := txn{key: t.key, buf: t.buf, entries: t.entries[:0], events: t.events[:0]}
+	if cap(t.changes) <= 1024 {
+		clear(t.changes)
+		keep.changes = t.changes[:0]
+	}
 	keep.inodes, keep.stripes, keep.stats = t.inodes.reset(), t.stripes.reset(), t.stats.reset()
 	if cap(keep.buf) > 1<<20 {
 		keep.buf = nil
@@ -141,7 +157,7 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 	if t.m.NoEvents {
 		t.c.NextIno, t.c.NextStripe = maxIno, math.MaxUint64
 	}
-	t.first = t.c
+	t.begin()
 	if res, retried, err = t.retry(); err != nil || retried {
 		return res, retried, err
 	}
@@ -158,6 +174,15 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 		}
 	}
 	return res, false, t.finish(&res)
+}
+
+// begin starts a Tx whose counters have been loaded.
+func (t *txn) begin() {
+	t.first = t.c
+	if t.c.History.Mode != fs.HistoryNever && !t.m.NoEvents {
+		t.num = t.c.History.TxNum + 1
+		t.journal.wanted = t.c.History.Mode == fs.HistoryOn && slices.ContainsFunc(t.tx.Ops, isUndoableCall)
+	}
 }
 
 // retry validates the session. If the Tx was already applied, it returns the original result and
@@ -211,6 +236,9 @@ func (t *txn) preconditions() error {
 }
 
 func (t *txn) holds(p *fs.Pre) (bool, error) {
+	if p.Ino.IsPast() {
+		return true, nil
+	}
 	if p.Kind == fs.PreEntry {
 		e, ok, err := t.entry(p.Ino, p.Name)
 		if err != nil || !ok {
@@ -307,6 +335,22 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 		return t.dropMember(op)
 	case *fs.PutNote:
 		return t.putNote(op)
+	case *fs.SetHistory:
+		return t.setHistory(op)
+	case *fs.Snapshot:
+		return t.snapshot(op, r)
+	case *fs.Release:
+		return t.releaseHold(op.Hold)
+	case *fs.Trim:
+		return t.trim(op, r)
+	case *fs.Undo:
+		return t.undo(op, r)
+	case *fs.Purge:
+		return t.purge(op, r)
+	case *fs.SetQuota:
+		return t.setQuota(op, r)
+	case *fs.AddUsage:
+		return t.addUsage(op)
 	}
 	return fs.KindUnsupported
 }
@@ -358,6 +402,14 @@ func describe(op fs.Op) string {
 		return "ack"
 	case *fs.Fail:
 		return "fail"
+	case *fs.SetHistory, *fs.Release, *fs.Trim, *fs.Purge:
+		return "history"
+	case *fs.Snapshot:
+		return "snapshot"
+	case *fs.Undo:
+		return "undo"
+	case *fs.SetQuota, *fs.AddUsage:
+		return "quota"
 	}
 	return "apply"
 }
@@ -367,8 +419,17 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.queueEvents(); err != nil {
 		return err
 	}
-	t.flushStripes()
+	if err := t.writeUndoRecord(); err != nil {
+		return err
+	}
 	t.flushInodes()
+	if err := t.chargeQuotas(); err != nil {
+		return err
+	}
+	if err := t.keepImages(); err != nil {
+		return err
+	}
+	t.flushStripes()
 	for _, s := range t.stats.list {
 		if s.gone {
 			t.remove(keyString(t.key[:0], tagStats, s.name))
@@ -391,6 +452,8 @@ func (t *txn) flushInodes() {
 	for _, n := range t.inodes.list {
 		if n.gone {
 			t.remove(key1(t.key[:0], tagInode, n.Ino))
+		} else if n.dirty && t.num != 0 && n.keepsBirth() {
+			t.v.Set(key1(t.key[:0], tagInode, n.Ino), fs.AppendUint(n.append(t.buf[:0]), n.born))
 		} else if n.dirty {
 			t.set(key1(t.key[:0], tagInode, n.Ino), n.append(t.buf[:0]))
 		}
@@ -404,8 +467,12 @@ func (t *txn) flushInodes() {
 	t.eff.Changes = append(t.eff.Changes, t.entries...)
 }
 
-// set writes a key. key and val may be the scratch buffers.
+// set writes a key, and the Tx's number after a record of the tree. key and val may be the scratch
+// buffers.
 func (t *txn) set(key, val []byte) {
+	if t.num != 0 && inTree(key) {
+		val = fs.AppendUint(val, t.num)
+	}
 	t.key, t.buf = key, val
 	t.v.Set(key, val)
 }

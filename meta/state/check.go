@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -18,15 +19,16 @@ type Findings struct {
 	inodes  []fs.Ino
 	strays  [][]byte // keys of records whose inode or stripe does not exist
 	stripes []liveError
+	quotas  []Quota // with the amounts by which the usage is too low
 
 	counted, found Counters // the stored and the actual counts; other fields are unused
 }
 
-// liveError records by how many bytes a stripe's Live is too low. That is 0 if only its index
+// liveError records by how many bytes a stripe's counts are too low. That is 0 if only its index
 // entries are wrong.
 type liveError struct {
 	id fs.StripeID
-	by int64
+	by references
 }
 
 // maxFindings limits each list in Findings.
@@ -60,7 +62,7 @@ func inspect(r kv.Reader, inodeWindow, stripeWindow int) (*Findings, error) {
 		c.reportf("the counters are missing or corrupt")
 		return &c.Findings, nil
 	}
-	for _, step := range []func() error{c.checkSystem, c.checkTree, c.checkStripes, c.checkQueue} {
+	for _, step := range []func() error{c.checkSystem, c.checkTree, c.checkHistory, c.checkStripes, c.checkQueue} {
 		if err := errors.Join(step(), c.failed); err != nil {
 			return &c.Findings, wrapErr("check", "", err)
 		}
@@ -80,10 +82,14 @@ type count struct {
 }
 
 // counts returns the counters that can be verified by counting records.
-func (c *Counters) counts() [6]count {
+func (c *Counters) counts() [13]count {
+	h := &c.History
 	return [...]count{
 		{"inodes", &c.Inodes}, {"bytes in use", &c.Used}, {"stripes", &c.Stripes},
 		{"orphans", &c.Orphans}, {"dead stripes", &c.Dead}, {"degraded stripes", &c.Degraded},
+		{"before-images", &h.Images}, {"bytes of before-images", &h.ImageBytes},
+		{"undo records", &h.Records}, {"bytes of undo records", &h.RecordBytes},
+		{"bytes retained by history", &h.Retained}, {"reclaimable bytes", &h.Reclaimable}, {"quotas", &h.Quotas},
 	}
 }
 
@@ -95,9 +101,9 @@ type checker struct {
 	inodeWindow, stripeWindow int // how many of each are held in memory at a time
 
 	rooted map[fs.Ino]bool // cache of directories known not to be in a cycle
-	// liveSum is the weighted sum of all extent lengths minus that of all stripes' Live. See
+	// sums holds the weighted sums of all extent lengths minus those of all stripes' counts. See
 	// weight.
-	liveSum uint64
+	sums references
 }
 
 func (c *checker) reportf(format string, args ...any) {
@@ -149,4 +155,71 @@ func (c *checker) checkSystem() error {
 		c.reportf("the filesystem ID is corrupt: %q", id)
 	}
 	return err
+}
+
+// checkQueue checks the triggers' counters and indexes against the invocations.
+func (c *checker) checkQueue() error {
+	var inv fs.Invocation
+	count := map[string]fs.TriggerStats{}
+	for _, tag := range []byte{tagInvocation, tagLetter} {
+		listed := 0
+		var unread error
+		err := c.each(tag, inv.Decode, func([]byte) {
+			s := count[inv.Trigger]
+			if tag == tagLetter {
+				s.Dead++
+			} else {
+				s.Backlog++
+			}
+			count[inv.Trigger] = s
+			listed++
+			if _, ok, err := c.r.Get(keyOf(nil, tag, inv.Trigger, inv.ID)); err != nil {
+				unread = err
+			} else if !ok {
+				c.reportf("invocation %d is missing from the index of trigger %s", inv.ID, inv.Trigger)
+			}
+			if inv.Dead != (tag == tagLetter) {
+				c.reportf("invocation %d has a dead-letter flag that does not match its key", inv.ID)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if unread != nil {
+			return storage(unread)
+		}
+		if err := c.each(ofTrigger(tag), nil, func([]byte) { listed-- }); err != nil {
+			return err
+		}
+		if listed != 0 {
+			c.reportf("the per-trigger invocation indexes have %d extra entries", -listed)
+		}
+	}
+	if err := c.checkSettling(); err != nil {
+		return err
+	}
+	list, err := Triggers(c.r)
+	for _, tr := range list {
+		if s := count[tr.Name]; s.Dead != tr.Stats.Dead || s.Backlog != tr.Stats.Backlog {
+			c.reportf("trigger %s records %d pending and %d dead invocations, but there are %d and %d",
+				tr.Name, tr.Stats.Backlog, tr.Stats.Dead, s.Backlog, s.Dead)
+		}
+	}
+	return err
+}
+
+// checkSettling checks the debounce index against the invocations.
+func (c *checker) checkSettling() error {
+	var id fs.InvocationID
+	return c.each(tagSettling, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) }, func(k []byte) {
+		inv, err := GetInvocation(c.r, id)
+		if err != nil || inv.Dead || inv.Attempt > 0 || inv.RetryAt == 0 || !isSettlingKey(&inv, k) {
+			c.reportf("invocation %d is in the debounce index under %q, but is not being debounced", id, k[1:])
+		}
+	})
+}
+
+func isSettlingKey(inv *fs.Invocation, k []byte) bool {
+	keys := settlingKeys(inv)
+	return bytes.Equal(keys[0], k) || bytes.Equal(keys[1], k)
 }

@@ -4,17 +4,29 @@ import (
 	"bytes"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // weight returns an odd pseudo-random number for a stripe (the finalizer of SplitMix64). Extents
 // are not ordered by stripe, so summing them per stripe would take memory or many passes. Instead
 // the checker sums bytes times weight over all extents and over all stripes. The sums are equal if
 // every Live is correct, and otherwise only with a probability of about 2^-40.
-func weight(id fs.StripeID) uint64 {
+func weight(id fs.StripeID) int64 {
 	x := uint64(id)
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31 | 1
+	return int64(x ^ x>>31 | 1)
+}
+
+// references counts the bytes that refer to a stripe; see fs.Stripe.
+type references struct{ live, past, reclaimable int64 }
+
+func referencesOf(s *fs.Stripe) references { return references{s.Live, s.Past, s.Reclaimable} }
+
+func (r *references) add(o references, times int64) {
+	r.live += o.live * times
+	r.past += o.past * times
+	r.reclaimable += o.reclaimable * times
 }
 
 func (c *checker) checkWithin(ino fs.Ino, e *fs.Extent) {
@@ -27,12 +39,16 @@ func (c *checker) checkWithin(ino fs.Ino, e *fs.Extent) {
 	}
 }
 
-// checkStripes checks the stripes and their indexes. It must run after checkTree.
+// checkStripes checks the stripes and their indexes. It must run after checkTree and
+// checkHistory.
 func (c *checker) checkStripes() error {
 	var s fs.Stripe
 	err := c.each(tagStripe, s.Decode, func(k []byte) {
 		c.found.Stripes++
-		c.liveSum -= uint64(s.Live) * weight(s.ID)
+		c.sums.add(referencesOf(&s), -weight(s.ID))
+		bytes, reclaimable := retained(&s)
+		c.found.History.Retained += bytes
+		c.found.History.Reclaimable += reclaimable
 		if id := fs.StripeID(number(k)); s.ID != id || id >= c.counted.NextStripe {
 			c.reportf("stripe %d is stored as %d, or was not allocated", s.ID, id)
 		}
@@ -49,7 +65,7 @@ func (c *checker) checkStripes() error {
 	if err == nil {
 		err = c.checkIndex(tagMissing, nil, "missing shards", &c.found.Degraded)
 	}
-	if err != nil || c.liveSum == 0 {
+	if err != nil || c.sums == (references{}) {
 		return err
 	}
 	return c.findLiveErrors()
@@ -69,35 +85,58 @@ func (c *checker) checkIndex(tag byte, decode func(*fs.Decoder), what string, co
 func (c *checker) findLiveErrors() error {
 	for after := uint64(0); len(c.stripes) < maxFindings; {
 		var ids []fs.StripeID
-		short := map[fs.StripeID]int64{}
+		short := map[fs.StripeID]references{}
 		err := eachNumber(c.r, tagStripe, after, c.stripeWindow, func(k, v []byte) error {
 			var s fs.Stripe
 			if after = number(k); parse(k, v, s.Decode) == nil {
-				ids, short[s.ID] = append(ids, s.ID), -s.Live
+				ids, short[s.ID] = append(ids, s.ID), references{-s.Live, -s.Past, -s.Reclaimable}
 			}
 			return nil
 		})
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		err = scan(c.r, []byte{tagExtent}, tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
-			var e fs.Extent
-			if parse(k, v, e.Decode) == nil && e.Inline == nil {
-				if sum, ok := short[e.Stripe]; ok {
-					short[e.Stripe] = sum + e.Len
-				}
+		err = eachReference(c.r, func(id fs.StripeID, refs references) {
+			if sum, ok := short[id]; ok {
+				sum.add(refs, 1)
+				short[id] = sum
 			}
-			return true, nil
 		})
 		if err != nil {
 			return err
 		}
 		for _, id := range ids {
-			if by := short[id]; by != 0 {
-				c.reportf("the extents in stripe %d differ from its live bytes by %d", id, by)
-				note(&c.stripes, liveError{id, by})
+			switch by := short[id]; {
+			case by.live != 0:
+				c.reportf("the extents in stripe %d differ from its live bytes by %d", id, by.live)
+			case by != references{}:
+				c.reportf("the before-images in stripe %d differ from its counts by %d and %d bytes",
+					id, by.past, by.reclaimable)
+			default:
+				continue
 			}
+			note(&c.stripes, liveError{id, short[id]})
 		}
 	}
 	return nil
+}
+
+// eachReference calls fn for every readable extent and before-image that refers to a stripe.
+func eachReference(r kv.Reader, fn func(fs.StripeID, references)) error {
+	var e fs.Extent
+	err := scan(r, []byte{tagExtent}, tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
+		if parse(k, v, e.Decode) == nil && e.Inline == nil {
+			fn(e.Stripe, references{live: e.Len})
+		}
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	return scan(r, []byte{tagImage, tagExtent}, []byte{tagImage, tagExtent + 1}, false, func(k, v []byte) (bool, error) {
+		if m, err := parseImage(k, v); err == nil && parse(k, m.val, e.Decode) == nil && e.Inline == nil {
+			fn(e.Stripe, m.references(&e))
+		}
+		return true, nil
+	})
 }

@@ -172,7 +172,7 @@ func (c *checker) readExtents(w *window) error {
 	lo, hi := w.keys(tagExtent)
 	return c.between(lo, hi, e.Decode, func(k []byte) {
 		if e.Inline == nil {
-			c.liveSum += uint64(e.Len) * weight(e.Stripe)
+			c.sums.add(references{live: e.Len}, weight(e.Stripe))
 		}
 		c.found.Used += uint64(e.Len)
 		n := c.owner(w, k, "an extent")
@@ -224,6 +224,9 @@ func (c *checker) checkInode(n *checked) {
 	if n.Extents != n.extents || n.Used != n.used || n.ExtEnd < n.end || n.IsRegular() && n.end > n.Size {
 		c.reportf("inode %d has %d extents of %d bytes up to %d, its record says %d, %d, %d, size %d",
 			n.Ino, n.extents, n.used, n.end, n.Extents, n.Used, n.ExtEnd, n.Size)
+	}
+	if n.HasQuota && !c.has(key1(nil, tagQuota, n.Ino)) {
+		c.reportf("the quota of directory %d is missing", n.Ino)
 	}
 	if n.Xattrs != n.xattrs || n.HasXattr != (n.xattrs > 0) {
 		c.reportf("inode %d has %d attributes, its record says %d", n.Ino, n.xattrs, n.Xattrs)

@@ -11,9 +11,13 @@
 //   - apply.go: Machine, which applies a Tx atomically and exactly once
 //   - namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
 //   - extents.go, stripes.go: operations on file data, and the life cycle of stripes
-//   - access.go, acl.go: permissions
+//   - access.go: permissions and ACLs
 //   - events.go, queue.go: events, triggers and their invocations
-//   - service.go: sessions, ID allocation, chunk servers and placement groups
+//   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
+//   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
+//   - undo.go: making undo records, and taking their Txs back
+//   - past.go, trash.go: the read-only tree below fs.PastIno
+//   - quota.go: limits of directories
 //   - read.go, readqueue.go: reads, on any kv.Reader
 //   - check.go, repair.go: checking and restoring the invariants
 //
@@ -23,7 +27,9 @@
 //   - An inode's Nlink is its number of hard links; for a directory, 2 plus one per subdirectory.
 //     An inode with Nlink 0 is in the orphan index.
 //   - An inode's extents do not overlap, lie within its size, and add up to Used.
-//   - A stripe's Live is the total length of the extents that refer to it. A stripe with Live 0 is
-//     in the dead index; any other with missing shards is in the missing index.
+//   - A stripe's Live is the total length of the extents that refer to it, including their
+//     before-images. A stripe with Live 0 is in the dead index; any other with missing shards is in
+//     the missing index.
+//   - Every before-image is filed under one hold, which sees it or has been released.
 //   - The counters equal the actual counts.
 package state

@@ -281,6 +281,9 @@ func (t *txn) queueEvents() error {
 // offer queues a located event, in the form in which the trigger may see it, if the trigger
 // subscribes to it.
 func (t *txn) offer(w *subscriber, e *event) error {
+	if u := t.journal.undoes; u != nil && u.Trigger == w.name {
+		return nil // it would do again what is being undone
+	}
 	e, err := t.seenBy(w, e)
 	if err != nil || e == nil || !w.wakes(e) {
 		return err

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 func (t *txn) commit(op *fs.Commit, r *fs.OpResult) error {
@@ -115,6 +117,7 @@ func (t *txn) commitAttr(op *fs.Commit, n *inode, wrote bool) {
 		n.Ctime = t.tx.Time
 	} else if mode != n.Mode || mtime != n.Mtime {
 		t.bump(n)
+		n.edited = true
 	}
 	n.Mode, n.Mtime = mode, mtime
 	if op.KeepTimes {
@@ -200,7 +203,7 @@ func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 	if n.Extents == 0 || off >= n.ExtEnd || off >= end {
 		return 0, nil
 	}
-	list, err := t.overlapping(n, off, end, 0)
+	list, err := t.overlapping(n, off, end)
 	if err != nil {
 		return 0, err
 	}
@@ -236,10 +239,9 @@ func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 	return covered, nil
 }
 
-// overlapping returns copies of the extents that overlap [off, end), untrimmed and in order. A
-// nonzero limit caps their number. Inline data is included only for extents that reach outside the
-// range.
-func (t *txn) overlapping(n *inode, off, end int64, limit int) ([]fs.Extent, error) {
+// overlapping returns copies of the extents that overlap [off, end), untrimmed and in order.
+// Inline data is included only for extents that reach outside the range.
+func (t *txn) overlapping(n *inode, off, end int64) ([]fs.Extent, error) {
 	var list []fs.Extent
 	err := walkExtents(t.v, n.Ino, off, end, func(e fs.Extent) bool {
 		if e.Inline != nil {
@@ -250,9 +252,65 @@ func (t *txn) overlapping(n *inode, off, end int64, limit int) ([]fs.Extent, err
 			}
 		}
 		list = append(list, e)
-		return limit == 0 || len(list) < limit
+		return true
 	})
 	return list, err
+}
+
+// An operation that may be done in steps changes at most this many extents and inline bytes in one
+// Tx. Inline bytes count when they are deleted too, because they may become before-images.
+const (
+	stepExtents = 512
+	stepBytes   = 1 << 20
+)
+
+// inSteps reports whether the Tx's operation may stop early. A function's may not: its Tx is
+// executed twice, and must do the same both times.
+func (t *txn) inSteps() bool { return len(t.tx.Ops) == 1 && !t.m.NoEvents }
+
+// stepBudget is what a step may still take.
+type stepBudget struct{ extents, bytes int }
+
+func (t *txn) stepBudget() stepBudget {
+	return stepBudget{cmp.Or(t.m.stepExtents, stepExtents), stepBytes}
+}
+
+// take adds an extent, unless the step is full.
+func (b *stepBudget) take(e *fs.Extent) bool {
+	if b.extents <= 0 || b.bytes <= 0 {
+		return false
+	}
+	b.extents--
+	b.bytes -= len(e.Inline)
+	return true
+}
+
+// stepEnd returns where the first step through [off, end) of a file ends.
+func (t *txn) stepEnd(r kv.Reader, ino fs.Ino, off, end int64) (int64, error) {
+	b, stop := t.stepBudget(), end
+	err := walkExtents(r, ino, off, end, func(e fs.Extent) bool {
+		if !b.take(&e) {
+			stop = e.Off
+		}
+		return stop == end
+	})
+	return stop, err
+}
+
+// stepStart returns where the first step from the end of a file back to off ends.
+func (t *txn) stepStart(r kv.Reader, ino fs.Ino, off int64) (int64, error) {
+	b, stop := t.stepBudget(), off
+	err := scan(r, keyExtent(nil, ino, off), key1(nil, tagExtent, ino+1), true, func(k, v []byte) (bool, error) {
+		var e fs.Extent
+		if err := parse(k, v, extentOf(k, &e)); err != nil {
+			return false, err
+		}
+		if !b.take(&e) {
+			stop = e.End()
+		}
+		return stop == off, nil
+	})
+	return stop, err
 }
 
 func (t *txn) punch(op *fs.Punch, r *fs.OpResult) error {
@@ -267,7 +325,14 @@ func (t *txn) punch(op *fs.Punch, r *fs.OpResult) error {
 		return invalid("range of %d bytes at %d", op.Len, op.Off)
 	}
 	if op.Off < n.Size {
-		if _, err := t.cut(n, op.Off, op.Off+op.Len); err != nil {
+		end := op.Off + op.Len
+		if op.Step && t.inSteps() {
+			if end, err = t.stepEnd(t.v, n.Ino, op.Off, end); err != nil {
+				return err
+			}
+			r.ID = uint64(op.Off + op.Len - end)
+		}
+		if _, err := t.cut(n, op.Off, end); err != nil {
 			return err
 		}
 		if err := t.wrote(n); err != nil {
@@ -289,15 +354,12 @@ func (t *txn) wrote(n *inode) error {
 }
 
 func (t *txn) clone(op *fs.Clone, r *fs.OpResult) error {
-	src, err := t.file(op.Src)
+	from, src, err := t.cloneSource(op.Src)
 	if err != nil {
 		return err
 	}
 	dst, err := t.file(op.Dst)
 	if err != nil {
-		return err
-	}
-	if err := t.may(src, MayRead); err != nil && !src.made {
 		return err
 	}
 	if err := t.mayWrite(dst); err != nil {
@@ -312,7 +374,14 @@ func (t *txn) clone(op *fs.Clone, r *fs.OpResult) error {
 		r.Attr = dst.Attr
 		return nil
 	}
-	if err := t.share(op, src, dst); err != nil {
+	if op.Step && t.inSteps() {
+		step := *op
+		if step.Len, err = t.cloneStep(op, from, src.Ino); err != nil {
+			return err
+		}
+		r.ID, op = uint64(op.Len-step.Len), &step
+	}
+	if err := t.share(op, from, src, dst); err != nil {
 		return err
 	}
 	dst.Size = max(dst.Size, op.DstOff+op.Len)
@@ -323,11 +392,41 @@ func (t *txn) clone(op *fs.Clone, r *fs.OpResult) error {
 	return nil
 }
 
+// cloneSource returns a file that the Tx may read, and the view that has its extents.
+func (t *txn) cloneSource(ino fs.Ino) (kv.Reader, *inode, error) {
+	if !ino.IsPast() {
+		n, err := t.file(ino)
+		if err == nil && !n.made {
+			err = t.may(n, MayRead)
+		}
+		return t.v, n, err
+	}
+	p, err := findPast(t.shared(), ino)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case !p.n.IsRegular():
+		return nil, nil, invalid("inode %d is not a regular file", ino)
+	case t.tx.Check:
+		err = Access(t.shared(), &p.attr, &t.tx.Cred, MayRead)
+	}
+	return p.view, p.n, err
+}
+
+// cloneStep returns how many bytes of a Clone fit into one Tx.
+func (t *txn) cloneStep(op *fs.Clone, from kv.Reader, src fs.Ino) (int64, error) {
+	end, err := t.stepEnd(from, src, op.SrcOff, op.SrcOff+op.Len)
+	if err == nil {
+		end, err = t.stepEnd(t.v, op.Dst, op.DstOff, op.DstOff+end-op.SrcOff)
+	}
+	return end - op.DstOff, err
+}
+
 // share replaces the destination range with the source's extents.
-func (t *txn) share(op *fs.Clone, src, dst *inode) error {
+func (t *txn) share(op *fs.Clone, from kv.Reader, src, dst *inode) error {
 	var list []fs.Extent
 	end := op.SrcOff + op.Len
-	err := walkExtents(t.v, src.Ino, op.SrcOff, end, func(e fs.Extent) bool {
+	err := walkExtents(from, src.Ino, op.SrcOff, end, func(e fs.Extent) bool {
 		e = e.Slice(max(e.Off, op.SrcOff), min(e.End(), end))
 		if e.Inline != nil {
 			e.Inline = append([]byte{}, e.Inline...)
@@ -351,6 +450,9 @@ func (t *txn) share(op *fs.Clone, src, dst *inode) error {
 }
 
 func (t *txn) relocate(op *fs.Relocate, r *fs.OpResult) error {
+	if op.Ino.IsPast() {
+		return t.relocatePast(op)
+	}
 	n, err := t.file(op.Ino)
 	if err != nil {
 		return err
@@ -377,7 +479,7 @@ func (t *txn) relocate(op *fs.Relocate, r *fs.OpResult) error {
 			return err
 		}
 	}
-	n.changed = true // the data moved, but the version is unchanged
+	n.changed, n.relocated = true, true // the data moved, but the version is unchanged
 	r.Attr = n.Attr
 	return nil
 }
@@ -394,12 +496,24 @@ func (t *txn) reap(op *fs.Reap, r *fs.OpResult) error {
 		return err
 	}
 	if n.Extents > 0 {
-		list, err := t.overlapping(n, 0, math.MaxInt64, op.Max)
+		// Only with history do deleted bytes travel in the Tx's changes. Without it, replaying the
+		// log of an earlier release must delete what that did.
+		left, end := op.Max, int64(0)
+		err := walkExtents(t.v, n.Ino, 0, math.MaxInt64, func(e fs.Extent) bool {
+			if t.num != 0 && t.moved >= stepBytes {
+				return false
+			}
+			left, end, t.moved = left-1, e.End(), t.moved+len(e.Inline)
+			return left > 0
+		})
 		if err != nil {
 			return err
 		}
-		if _, err := t.cut(n, list[0].Off, list[len(list)-1].End()); err != nil {
+		if _, err := t.cut(n, 0, end); err != nil {
 			return err
+		}
+		if end > 0 && t.num != 0 {
+			n.Partial, n.restore = true, progress{}
 		}
 	}
 	r.ID = n.Extents

@@ -67,15 +67,46 @@ func history() []*fs.Tx {
 	return list
 }
 
+// withHistory continues history with Txs that create every kind of record of snapshots, undo
+// records and quotas.
+func withHistory() []*fs.Tx {
+	list := history()
+	add := func(ops ...fs.Op) {
+		list = append(list, &fs.Tx{Time: list[len(list)-1].Time + 1e9, Cred: fs.Cred{UID: 1000}, Ops: ops})
+	}
+	add(&fs.SetHistory{Mode: fs.HistoryOn, MinAge: 1})
+	add(&fs.Snapshot{Name: "first"}) // 2
+	add(&fs.SetXattr{Ino: 3, Name: "user.k", Value: []byte("w")}, &fs.Punch{Ino: 3, Off: 100, Len: 4})
+	add(&fs.SetQuota{Dir: 2, MaxBytes: 1 << 30, MaxFiles: 99}) // 4
+	add(&fs.AddUsage{Dir: 2, Snapshot: 4, Bytes: 8, Files: 1})
+	add(&fs.Create{Parent: 2, Name: "out", Ino: 7, Mode: fs.ModeRegular | 0o644}, // 5
+		&fs.Commit{Ino: 3, Extents: []fs.Extent{{Len: 4, Inline: []byte("DATA")}}}, &fs.Ack{ID: 2, Version: "abc"})
+	list[len(list)-1].Pre = []fs.Pre{{Kind: fs.PreData, Ino: 4, Version: 1}}
+	add(&fs.Unlink{Parent: 1, Name: "s"}) // 6
+	add(&fs.Undo{Record: 6})
+	add(&fs.Create{Parent: 2, Name: "d", Ino: 8, Mode: fs.ModeDir | 0o750})
+	add(&fs.Unlink{Parent: 2, Name: "d", Dir: true})
+	add(&fs.Snapshot{}) // 10
+	add(&fs.Unlink{Parent: 1, Name: "dev"})
+	add(&fs.Release{Hold: 10})
+	add(&fs.Purge{Ino: 4})
+	return list
+}
+
 // TestGolden compares the stored records with a golden file. A difference is a change to the
 // on-disk format.
 func TestGolden(t *testing.T) {
+	compareGolden(t, golden, history(), "cidbxesDMoSwvgturRqQzfmn")
+	compareGolden(t, "testdata/history.golden", withHistory(), "XHKPpTNVIkYU")
+}
+
+func compareGolden(t *testing.T, golden string, txs []*fs.Tx, wantTags string) {
 	w := newWorld(t)
 	w.v = kv.NewMem()
 	if err := Format(w.v, 1); err != nil {
 		t.Fatal(err)
 	}
-	for _, tx := range history() {
+	for _, tx := range txs {
 		if _, err := w.apply(tx); err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +122,7 @@ func TestGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, tag := range "cidbxesDMoSwvgturRqQzfmn" {
+	for _, tag := range wantTags {
 		if !tags[byte(tag)] {
 			t.Errorf("the history makes no record of %c", tag)
 		}
@@ -126,7 +157,7 @@ func TestDeterminism(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := NewMachine()
-	for i, tx := range history() {
+	for i, tx := range withHistory() {
 		var copied fs.Tx
 		d := fs.Decoder{B: tx.Append(nil)}
 		copied.Decode(&d)
@@ -151,17 +182,22 @@ func TestDeterminism(t *testing.T) {
 // TestCheckFinds corrupts each record of a view in turn. Check must notice, unless no invariant
 // covers the record.
 func TestCheckFinds(t *testing.T) {
+	checkFinds(t, history(), "SwvgrRumn")
+	checkFinds(t, withHistory(), "SwvgrRumn"+"XK"+"bdei") // a record without its birth counts as old
+}
+
+// checkFinds implements TestCheckFinds. silent lists the tags that no invariant covers.
+func checkFinds(t *testing.T, txs []*fs.Tx, silent string) {
 	v := kv.NewMem()
 	if err := Format(v, 1); err != nil {
 		t.Fatal(err)
 	}
 	m := NewMachine()
-	for _, tx := range history() {
+	for _, tx := range txs {
 		if _, _, err := m.Apply(v, tx); err != nil {
 			t.Fatal(err)
 		}
 	}
-	const silent = "SwvgrRumn" // tags that no invariant covers
 	var keys []string
 	if err := v.Scan(nil, nil, false, func(k, _ []byte) bool { keys = append(keys, string(k)); return true }); err != nil {
 		t.Fatal(err)
@@ -194,7 +230,7 @@ func FuzzRecords(f *testing.F) {
 		f.Fatal(err)
 	}
 	m := NewMachine()
-	for _, tx := range history() {
+	for _, tx := range withHistory() {
 		if _, _, err := m.Apply(v, tx); err != nil {
 			f.Fatal(err)
 		}
@@ -210,6 +246,7 @@ func FuzzRecords(f *testing.F) {
 		for _, mk := range []func() codec{
 			func() codec { return new(inode) }, func() codec { return new(entry) }, func() codec { return new(Counters) },
 			func() codec { return new(session) }, func() codec { return new(done) },
+			func() codec { return new(Hold) }, func() codec { return new(item) }, func() codec { return new(Quota) },
 		} {
 			x, y := mk(), mk()
 			if parse(nil, b, x.decode) != nil {
@@ -239,7 +276,7 @@ func damagedView(t *testing.T, b []byte) {
 	if err := Format(base, 1); err != nil {
 		t.Fatal(err)
 	}
-	for _, tx := range history() {
+	for _, tx := range withHistory() {
 		if _, _, err := Apply(base, tx); err != nil {
 			t.Fatal(err)
 		}
@@ -251,13 +288,19 @@ func damagedView(t *testing.T, b []byte) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for _, tag := range []byte("cidexstuqQSwvg") {
+	for _, tag := range []byte("cidexstuqQSwvgXHKPpNVkYU") {
 		o := kv.NewOverlay(base)
 		o.Set(tags[tag], b)
 		_, _, _ = Apply(o, &fs.Tx{Session: 1, Seq: 50, Ops: []fs.Op{
 			&fs.Rename{Parent: 2, Name: "h", NewParent: 1, NewName: "s"}, &fs.Punch{Ino: 3, Off: 1, Len: 200},
 			&fs.Unlink{Parent: 1, Name: "g"}, &fs.Unlink{Parent: 1, Name: "s"}, &fs.Reap{Ino: 3, Max: 9},
 			&fs.Requeue{IDs: []fs.InvocationID{1}}, &fs.DropTrigger{Name: "csv"}}})
+		for _, op := range []fs.Op{&fs.Undo{Record: 5}, &fs.Release{Hold: 5}, &fs.Trim{Hold: 10, Max: 9}, &fs.Purge{Ino: 3}} {
+			_, _, _ = Apply(o, &fs.Tx{Ops: []fs.Op{op}})
+		}
+		for _, dir := range []fs.Ino{fs.PastIno, fs.TrashIno, (firstSlot+1)<<48 | 2} {
+			_, _ = ReadDir(o, dir, "", 9)
+		}
 		_, _ = Check(o)
 	}
 }

@@ -12,6 +12,9 @@ const dirSize = 4096
 // inode returns an inode to read or modify, or KindNotFound. A caller that modifies it must call
 // touch, bump or edit.
 func (t *txn) inode(ino fs.Ino) (*inode, error) {
+	if ino.IsPast() {
+		return nil, fs.KindReadOnly
+	}
 	if n := t.inodes.get(ino); n != nil {
 		if n.gone {
 			return nil, fs.KindNotFound
@@ -76,7 +79,7 @@ func (t *txn) edit(dir *inode) {
 
 // write increments a file's version after a change to its data. The caller updates the times.
 func (n *inode) write() {
-	n.dirty, n.changed, n.data = true, true, true
+	n.dirty, n.changed, n.data, n.edited = true, true, true, true
 	n.Version++
 	n.DataVersion = n.Version
 }

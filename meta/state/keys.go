@@ -36,6 +36,20 @@ const (
 	tagNote       = 'n' // name → value
 	tagMember     = 'm' // ID → member
 	tagSettling   = 'z' // trigger, 0, ino or path → invocation; the debounce index
+
+	// These exist only after history has been started.
+	tagBorn     = 'X' // ino, name → TxNum of an xattr, whose value has no room for it
+	tagImage    = 'H' // key, 0, TxNum of its death → before-image
+	tagFiled    = 'K' // hold, the rest of a before-image's key → nothing
+	tagHold     = 'P' // TxNum → snapshot or undo record
+	tagPin      = 'p' // ino, hold → pin; for snapshots the ino is allNamed or allAutomatic
+	tagReleased = 'T' // hold → the rest of the key under tagFiled at which Trim continues
+	tagSnapshot = 'N' // name → slot
+	tagSlot     = 'V' // slot → TxNum, name
+	tagCall     = 'I' // invocation → its undo record
+	tagItem     = 'k' // ID → file or folder in the trash
+	tagTrash    = 'Y' // folder's ID, list, name, 0, inverted TxNum → ID
+	tagQuota    = 'U' // directory → quota
 )
 
 // AppliedKey is reserved for the node, which stores the raft index of the last applied entry there.
@@ -51,7 +65,7 @@ func NoteKey(name string) []byte { return keyString(nil, tagNote, name) }
 // Incidental reports whether key holds counters, which nearly every Tx updates as a side effect. No
 // reader depends on them, so reads need not wait for pending writes to them.
 func Incidental(key []byte) bool {
-	return len(key) > 0 && (key[0] == tagCounters || key[0] == tagStats)
+	return len(key) > 0 && (key[0] == tagCounters || key[0] == tagStats || key[0] == tagQuota)
 }
 
 // Rising lists the tags whose keys are allocated in ascending order. See kv.Options.

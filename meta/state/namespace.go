@@ -5,6 +5,9 @@ import (
 )
 
 func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
+	if op.Parent == fs.PastIno {
+		return t.mkdirPast(op, r)
+	}
 	dir, err := t.dir(op.Parent)
 	if err != nil {
 		return err
@@ -133,6 +136,9 @@ func (t *txn) inheritMode(dir, n *inode, umask uint32) error {
 
 // enter adds the directory entry for a new inode.
 func (t *txn) enter(dir *inode, name string, n *inode) error {
+	if err := t.noteStep(StepAdd, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
+		return err
+	}
 	t.setEntry(dir, name, n)
 	dir.Entries++
 	n.Nlink, n.Name = 1, name
@@ -168,6 +174,9 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	if n.Nlink >= fs.MaxLinks {
 		return fs.KindLinks
 	}
+	if err := t.noteStep(StepAdd, n, nameIn{dir.Ino, op.Name}, nameIn{}); err != nil {
+		return err
+	}
 	t.setEntry(dir, op.Name, n)
 	dir.Entries++
 	t.edit(dir)
@@ -186,6 +195,9 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 }
 
 func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
+	if op.Parent == fs.PastIno {
+		return t.rmdirPast(op, r)
+	}
 	dir, err := t.dir(op.Parent)
 	if err != nil {
 		return err
@@ -228,7 +240,11 @@ func removable(n *inode, dir bool) error {
 
 // release updates an inode after one of its names was removed or replaced.
 func (t *txn) release(dir *inode, name string, n *inode) error {
-	if n.IsDir() {
+	if err := t.noteStep(StepRemove, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
+		return err
+	}
+	if n.dropped = true; n.IsDir() {
+		t.removeQuota(n)
 		n.Nlink = 0
 		dir.Nlink--
 		t.orphan(n)

@@ -299,6 +299,9 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err != nil {
 		return err
 	}
+	if err := t.noteCall(op, &inv); err != nil {
+		return err
+	}
 	t.deleteInvocation(tagInvocation, &inv)
 	if err := t.endDebounce(&inv); err != nil {
 		return err

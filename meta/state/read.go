@@ -33,7 +33,11 @@ func getDir(r kv.Reader, ino fs.Ino) (*inode, error) {
 
 // Lookup finds a name in a directory. It does not resolve "." or "..".
 func Lookup(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
-	a, err := lookup(r, dir, name)
+	find := lookup
+	if dir.IsPast() {
+		find = lookupPast
+	}
+	a, err := find(r, dir, name)
 	return a, wrapErr("lookup", name, err)
 }
 
@@ -69,6 +73,10 @@ func dangling(err error, ino fs.Ino) error {
 
 // GetAttr returns the attributes of an inode, which may be an orphan.
 func GetAttr(r kv.Reader, ino fs.Ino) (fs.Attr, error) {
+	if ino.IsPast() {
+		p, err := findPast(r, ino)
+		return p.attr, wrapErr("getattr", "", err)
+	}
 	n, err := getInode(r, ino)
 	if err != nil {
 		return fs.Attr{}, wrapErr("getattr", "", err)
@@ -78,6 +86,10 @@ func GetAttr(r kv.Reader, ino fs.Ino) (fs.Attr, error) {
 
 // ReadDir returns up to limit entries with names greater than after, with complete attributes.
 func ReadDir(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	if dir.IsPast() {
+		list, err := readDirPast(r, dir, after, limit)
+		return list, wrapErr("readdir", "", err)
+	}
 	list, err := names(r, dir, after, limit)
 	for i := range list {
 		if err != nil {
@@ -96,6 +108,10 @@ func ReadDir(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, err
 
 // Names is like ReadDir, but fills in only the inode number and type of each entry.
 func Names(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	if dir.IsPast() {
+		list, err := readDirPast(r, dir, after, limit)
+		return list, wrapErr("names", "", err)
+	}
 	list, err := names(r, dir, after, limit)
 	return list, wrapErr("names", "", err)
 }
@@ -123,6 +139,13 @@ func names(r kv.Reader, dir fs.Ino, after string, limit int) ([]fs.Dirent, error
 
 // Readlink returns a symbolic link's target.
 func Readlink(r kv.Reader, ino fs.Ino) (string, error) {
+	if ino.IsPast() {
+		p, err := findPast(r, ino)
+		if err != nil {
+			return "", wrapErr("readlink", "", err)
+		}
+		return Readlink(p.view, p.n.Ino)
+	}
 	n, err := getInode(r, ino)
 	if err == nil && n.Mode&fs.ModeType != fs.ModeSymlink {
 		err = invalid("inode %d is not a symbolic link", ino)
@@ -135,6 +158,13 @@ func Readlink(r kv.Reader, ino fs.Ino) (string, error) {
 
 // GetXattr returns an extended attribute.
 func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
+	if ino.IsPast() {
+		p, err := findPast(r, ino)
+		if err != nil {
+			return nil, wrapErr("getxattr", "", err)
+		}
+		return GetXattr(p.view, p.n.Ino, name)
+	}
 	v, ok, err := r.Get(keyName(nil, tagXattr, ino, name))
 	if err != nil {
 		return nil, wrapErr("getxattr", name, storage(err))
@@ -151,6 +181,13 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 
 // ListXattr returns the names of the extended attributes in order.
 func ListXattr(r kv.Reader, ino fs.Ino) ([]string, error) {
+	if ino.IsPast() {
+		p, err := findPast(r, ino)
+		if err != nil {
+			return nil, wrapErr("listxattr", "", err)
+		}
+		return ListXattr(p.view, p.n.Ino)
+	}
 	n, err := getInode(r, ino)
 	if err != nil || n.Xattrs == 0 {
 		return nil, wrapErr("listxattr", "", err)
@@ -166,6 +203,14 @@ func ListXattr(r kv.Reader, ino fs.Ino) ([]string, error) {
 // Extents returns a file's attributes and the extents that overlap [off, off+length), untrimmed and
 // in order.
 func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	if ino.IsPast() {
+		p, err := findPast(r, ino)
+		if err != nil {
+			return fs.Attr{}, nil, wrapErr("extents", "", err)
+		}
+		_, list, err := Extents(p.view, p.n.Ino, off, length)
+		return p.attr, list, err
+	}
 	n, err := getInode(r, ino)
 	if err == nil && (!n.IsRegular() || off < 0 || length < 0) {
 		err = invalid("range of %d bytes at %d of inode %d", length, off, ino)
@@ -242,6 +287,10 @@ func walkExtents(r kv.Reader, ino fs.Ino, off, end int64, fn func(fs.Extent) (mo
 
 // Path returns one of an inode's paths, "/" for the root, or KindNotFound for an orphan.
 func Path(r kv.Reader, ino fs.Ino) (string, error) {
+	if ino.IsPast() {
+		p, err := pathPast(r, ino)
+		return p, wrapErr("path", "", err)
+	}
 	n, err := getInode(r, ino)
 	if err != nil {
 		return "", wrapErr("path", "", err)
@@ -278,56 +327,99 @@ func Inodes(r kv.Reader, after fs.Ino, limit int) ([]fs.Attr, error) {
 	return list, wrapErr("inodes", "", err)
 }
 
-// Misplaced implements fs.Maintenance.Misplaced, scanning up to limit extents.
-func Misplaced(r kv.Reader, what fs.Misplacement, from fs.Spot, limit int) (fs.Misplaced, error) {
-	type part struct {
-		ino    fs.Ino
-		stripe fs.StripeID // the stripe to look up, or 0 if found is final
-		end    int64       // end offset within the stripe
-		found  bool
-	}
-	var parts []part
-	var out fs.Misplaced
-	err := scan(r, keyExtent(nil, from.Ino, from.Off), tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
-		var e fs.Extent
-		err := parse(k, v, extentOf(k, &e))
-		p := part{ino: fs.Ino(number(k))}
-		switch {
-		case len(parts) == limit:
-			out.Next = fs.Spot{Ino: p.ino, Off: e.Off}
-			return false, err
-		case len(what.Groups) > 0:
-			p.found = e.Inline == nil && slices.Contains(what.Groups, e.PG)
-		case e.Inline != nil:
-			p.found = !what.Dangling
-		default:
-			p.stripe, p.end = e.Stripe, int64(e.StripeOff)+e.Len
-		}
-		parts = append(parts, p)
-		return true, err
-	})
-	out.Looked = len(parts)
+// Misplaced implements fs.Maintenance.Misplaced, scanning about limit extents.
+func Misplaced(r kv.Reader, what fs.Misplacement, from fs.Spot, limit int) (out fs.Misplaced, err error) {
 	stripes := map[fs.StripeID]fs.Stripe{}
-	for _, p := range parts {
-		if err != nil {
-			break
+	out, err = findFiles(r, from, limit, func(e *fs.Extent) (bool, error) {
+		switch {
+		case len(what.Groups) > 0:
+			return e.Inline == nil && slices.Contains(what.Groups, e.PG), nil
+		case e.Inline != nil:
+			return !what.Dangling, nil
 		}
-		if p.stripe != 0 {
-			s, known := stripes[p.stripe]
-			if !known {
-				s, err = getStripe(r, p.stripe)
-				if fs.KindOf(err) == fs.KindNotFound {
-					err = nil
-				}
-				stripes[p.stripe] = s
+		s, known := stripes[e.Stripe]
+		if !known {
+			var err error
+			if s, err = getStripe(r, e.Stripe); err != nil && err != fs.KindNotFound {
+				return false, err
 			}
-			p.found = !what.Dangling && s.MostlyDead() || what.Dangling && p.end > int64(s.Len)
+			stripes[e.Stripe] = s
 		}
-		if n := len(out.Files); p.found && (n == 0 || out.Files[n-1] != p.ino) {
-			out.Files = append(out.Files, p.ino)
+		if what.Dangling {
+			return int64(e.StripeOff)+e.Len > int64(s.Len), nil
+		}
+		return s.MostlyDead(), nil
+	})
+	return out, wrapErr("misplaced", "", err)
+}
+
+// findFiles scans about limit extents, first those of the present and then the before-images, and
+// returns the files that have one for which match is true. For a before-image that is an inode in
+// the past that shows it. match sees no inline bytes, only whether Inline is nil.
+func findFiles(r kv.Reader, from fs.Spot, limit int, match func(*fs.Extent) (bool, error)) (fs.Misplaced, error) {
+	list, next, err := scanExtents(r, from, limit)
+	out := fs.Misplaced{Looked: len(list), Next: next}
+	found := map[fs.Ino]bool{0: true}
+	for i := 0; i < len(list) && err == nil; i++ {
+		x, ok := &list[i], false
+		if ok, err = match(&x.Extent); !ok {
+			continue
+		}
+		if x.died != 0 {
+			x.ino, err = inodeShowing(r, x.ino, x.born, x.died)
+		}
+		if !found[x.ino] {
+			found[x.ino], out.Files = true, append(out.Files, x.ino)
 		}
 	}
-	return out, wrapErr("misplaced", "", err)
+	return out, err
+}
+
+// scannedExtent is an extent of a file, or the before-image of one if died is not 0.
+type scannedExtent struct {
+	fs.Extent
+	ino        fs.Ino
+	born, died fs.TxNum
+}
+
+// amongImages is set in the inode number of a Spot that lies among the before-images.
+const amongImages fs.Ino = 0x7ffd << 48
+
+// scanExtents returns about limit extents, and where to continue. The before-images of one offset
+// come together.
+func scanExtents(r kv.Reader, from fs.Spot, limit int) (list []scannedExtent, next fs.Spot, err error) {
+	visit := func(k, v []byte, x scannedExtent, mark fs.Ino) (bool, error) {
+		x.ino = fs.Ino(number(k))
+		if err := parse(k, v, extentOf(k, &x.Extent)); err != nil {
+			return false, err
+		}
+		if n := len(list); n >= limit && (n == 0 || list[n-1].ino != x.ino || list[n-1].Off != x.Off || list[n-1].died == 0) {
+			next = fs.Spot{Ino: mark | x.ino, Off: x.Off}
+			return false, nil
+		}
+		if x.Inline != nil {
+			x.Inline = []byte{}
+		}
+		list = append(list, x)
+		return true, nil
+	}
+	if from.Ino < amongImages {
+		err = scan(r, keyExtent(nil, from.Ino, from.Off), tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
+			return visit(k, v, scannedExtent{}, 0)
+		})
+		if from = (fs.Spot{}); err != nil || next != from {
+			return list, next, err
+		}
+	}
+	lo := keyExtent([]byte{tagImage}, from.Ino&maxIno, from.Off)
+	err = scan(r, lo, []byte{tagImage, tagExtent + 1}, false, func(ik, v []byte) (bool, error) {
+		m, err := parseImage(ik, v)
+		if err != nil {
+			return false, err
+		}
+		return visit(m.key, m.val, scannedExtent{born: m.born, died: m.died}, amongImages)
+	})
+	return list, next, err
 }
 
 // Orphans returns up to limit orphans with inode numbers greater than after.
@@ -351,24 +443,11 @@ func eachNumber(r kv.Reader, tag byte, after uint64, limit int, fn func(k, v []b
 	})
 }
 
-// FilesOn scans up to limit extents, starting at from, and returns the files that have data in the
+// FilesOn scans about limit extents, starting at from, and returns the files that have data in the
 // stripes selected by on. next is where to resume, or the zero Spot at the end.
 func FilesOn(r kv.Reader, on func(fs.StripeID) bool, from fs.Spot, limit int) (files []fs.Ino, next fs.Spot, err error) {
-	looked := 0
-	err = scan(r, keyExtent(nil, from.Ino, from.Off), tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
-		var e fs.Extent
-		err := parse(k, v, extentOf(k, &e))
-		ino := fs.Ino(number(k))
-		if looked++; looked > limit {
-			next = fs.Spot{Ino: ino, Off: e.Off}
-			return false, err
-		}
-		if n := len(files); e.Inline == nil && on(e.Stripe) && (n == 0 || files[n-1] != ino) {
-			files = append(files, ino)
-		}
-		return true, err
-	})
-	return files, next, wrapErr("files on stripes", "", err)
+	out, err := findFiles(r, from, limit, func(e *fs.Extent) (bool, error) { return e.Inline == nil && on(e.Stripe), nil })
+	return out.Files, out.Next, wrapErr("files on stripes", "", err)
 }
 
 // Stripes returns up to limit stripes that match want and have IDs greater than after.

@@ -15,6 +15,19 @@ type inode struct {
 	Xattrs  uint64 // number of xattrs, including ACLs
 	// Closed and Arrived are the DataVersions of the last close and arrive events.
 	Closed, Arrived fs.Version
+	inodeHistory
+
+	born fs.TxNum // of this record
+	was  stored
+	// What this Tx did, as far as history needs to know.
+	edited    bool     // changed its content or attributes
+	dropped   bool     // removed one of its names
+	emptied   bool     // truncated it to 0 bytes
+	relocated bool     // moved its data
+	reverted  bool     // gave it the content of an earlier time
+	purged    bool     // hid it from the existing holds
+	heldBy    fs.TxNum // the StepRecord of an undo that it completed
+	youngest  fs.TxNum // the latest birth among the records that it replaced
 
 	made     bool // created by this Tx
 	dirty    bool // must be written
@@ -22,6 +35,58 @@ type inode struct {
 	data     bool // its data changed too
 	gone     bool // deleted by this Tx
 	orphaned bool // created or left without links by this Tx
+}
+
+// inodeHistory is the part of an inode's record that is zero until history is started.
+type inodeHistory struct {
+	// Edited is the last change of content or attributes. Moving the data or the name leaves it,
+	// and an undo brings the earlier value back.
+	Edited   fs.TxNum
+	Pinned   fs.TxNum // no undo record that holds the inode is newer
+	Purged   fs.TxNum // no hold up to this number sees the inode
+	HasQuota bool
+	Partial  bool // an orphan that lacks some of its extents
+	restore  progress
+	Origin   fs.Origin
+}
+
+// progress is how far an undo in several steps has restored a file.
+type progress struct {
+	record fs.TxNum // the record that is being undone
+	began  fs.TxNum // the record of the first step, or 0 for an orphan
+	off    int64    // the data before this offset is restored
+}
+
+// stored is what an inode's record said before the Tx.
+type stored struct {
+	version fs.Version
+	extents uint64
+	used    int64
+	at      nameIn
+	named   bool
+}
+
+func (h *inodeHistory) append(b []byte) []byte {
+	start := len(b)
+	b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, h.Edited), h.Pinned), h.Purged)
+	b = fs.AppendBool(fs.AppendBool(b, h.HasQuota), h.Partial)
+	b = fs.AppendInt(fs.AppendUint(fs.AppendUint(b, h.restore.record), h.restore.began), h.restore.off)
+	if h.Origin.Trigger != "" {
+		return h.Origin.Append(b)
+	}
+	for len(b) > start && b[len(b)-1] == 0 { // missing fields read as zero
+		b = b[:len(b)-1]
+	}
+	return b
+}
+
+func (h *inodeHistory) decode(d *fs.Decoder) {
+	h.Edited, h.Pinned, h.Purged = fs.TxNum(d.Uint()), fs.TxNum(d.Uint()), fs.TxNum(d.Uint())
+	h.HasQuota, h.Partial = d.Bool(), d.Bool()
+	h.restore = progress{fs.TxNum(d.Uint()), fs.TxNum(d.Uint()), d.Int()}
+	if len(d.B) > 0 {
+		h.Origin.Decode(d)
+	}
 }
 
 func (n *inode) append(b []byte) []byte {
@@ -34,7 +99,7 @@ func (n *inode) append(b []byte) []byte {
 		b = fs.AppendUint(b, n.Entries)
 		b = fs.AppendUint(b, n.Xattrs)
 		b = fs.AppendUint(b, n.Closed)
-		return fs.AppendUint(b, n.Arrived)
+		return n.inodeHistory.append(fs.AppendUint(b, n.Arrived))
 	})
 }
 
@@ -45,7 +110,10 @@ func (n *inode) decode(d *fs.Decoder) {
 	n.Name, n.Target = r.String(), r.String()
 	n.Extents, n.ExtEnd, n.Entries, n.Xattrs = r.Uint(), r.Int(), r.Uint(), r.Uint()
 	n.Closed, n.Arrived = fs.Version(r.Uint()), fs.Version(r.Uint())
+	n.inodeHistory.decode(&r)
 	join(d, &r)
+	n.born = fs.TxNum(d.Uint())
+	n.was = stored{n.Version, n.Extents, n.Used, nameIn{n.Parent, n.Name}, n.Nlink > 0}
 }
 
 // entry is the stored value of a directory entry.
@@ -78,6 +146,57 @@ type Counters struct {
 	MapIndex uint64 // increases with every change to servers or placement groups
 	// Epoch identifies the set of triggers. It is a hash of the changes that produced the set.
 	Epoch uint64
+
+	History History
+}
+
+// History holds the settings and totals of history. It is zero until history is started.
+type History struct {
+	Mode    fs.HistoryMode
+	MinAge  int64    // see fs.SetHistory
+	TxNum   fs.TxNum // the last number that was used
+	Changed fs.TxNum // the last Tx that changed what a snapshot would show
+	// The newest snapshot of each kind, or 0.
+	Named, Automatic fs.TxNum
+
+	Images      uint64 // before-images
+	ImageBytes  uint64 // their keys and values
+	Records     uint64 // undo records
+	RecordBytes uint64 // their values
+	Retained    uint64 // bytes of the stripes that only before-images refer to
+	Reclaimable uint64 // the part of Retained that no named snapshot needs
+	Quotas      uint64
+
+	slots, items uint64 // the last slot and the last ID in the trash that were given out
+}
+
+func (h *History) numbers() [13]*uint64 {
+	return [...]*uint64{
+		(*uint64)(&h.TxNum), (*uint64)(&h.Changed), (*uint64)(&h.Named), (*uint64)(&h.Automatic),
+		&h.Images, &h.ImageBytes, &h.Records, &h.RecordBytes, &h.Retained, &h.Reclaimable, &h.Quotas,
+		&h.slots, &h.items,
+	}
+}
+
+func (h *History) append(b []byte) []byte {
+	if h.Mode == fs.HistoryNever {
+		return b
+	}
+	b = fs.AppendInt(fs.AppendUint(b, h.Mode), h.MinAge)
+	for _, n := range h.numbers() {
+		b = fs.AppendUint(b, *n)
+	}
+	return b
+}
+
+func (h *History) decode(d *fs.Decoder) {
+	if h.Mode = fs.HistoryMode(d.Uint()); h.Mode == fs.HistoryNever {
+		return
+	}
+	h.MinAge = d.Int()
+	for _, n := range h.numbers() {
+		*n = d.Uint()
+	}
 }
 
 func (c *Counters) append(b []byte) []byte {
@@ -88,7 +207,7 @@ func (c *Counters) append(b []byte) []byte {
 		} {
 			b = fs.AppendUint(b, v)
 		}
-		return b
+		return c.History.append(b)
 	})
 }
 
@@ -100,6 +219,7 @@ func (c *Counters) decode(d *fs.Decoder) {
 		Inodes: r.Uint(), Used: r.Uint(), Stripes: r.Uint(), Orphans: r.Uint(), Dead: r.Uint(), Degraded: r.Uint(),
 		MapIndex: r.Uint(), Epoch: r.Uint(),
 	}
+	c.History.decode(&r)
 	join(d, &r)
 }
 

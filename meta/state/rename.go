@@ -27,6 +27,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.mayMove(&m, op.Exchange); err != nil {
 		return err
 	}
+	if err := t.mayCrossQuotas(&m, op.Exchange); err != nil {
+		return err
+	}
 	before, err := t.pathBelow(m.from, m.name)
 	if err != nil {
 		return err
@@ -43,6 +46,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 		}
 		r.Attr = m.old.Attr
 		m.to.Entries--
+	}
+	if err := t.noteStep(StepMove, m.n, nameIn{m.to.Ino, m.newName}, nameIn{m.from.Ino, m.name}); err != nil {
+		return err
 	}
 	t.deleteEntry(m.from, m.name)
 	m.from.Entries--
@@ -172,6 +178,10 @@ func (t *txn) inside(dir, top *inode) (bool, error) {
 func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
 	oldBefore, err := t.pathBelow(m.to, m.newName)
 	if err != nil {
+		return err
+	}
+	from, to := nameIn{m.from.Ino, m.name}, nameIn{m.to.Ino, m.newName}
+	if err := orElse(t.noteStep(StepSwap, m.old, from, to), t.noteStep(StepSwapped, m.n, to, from)); err != nil {
 		return err
 	}
 	t.place(m.n, m.from, m.name, m.to, m.newName)

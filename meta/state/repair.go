@@ -22,7 +22,8 @@ func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error)
 	if ok, err := load(v, []byte{tagCounters}, t.c.decode); err != nil || !ok {
 		return Effects{}, wrapErr("repair", "", err)
 	}
-	t.first = t.c
+	t.begin()
+	t.journal.repair = true
 	for _, step := range []func(*Findings) error{t.repairTree, t.repairStripes, t.repairCounters} {
 		if err := step(f); err != nil {
 			return Effects{}, wrapErr("repair", "", err)
@@ -120,7 +121,7 @@ func (t *txn) repairInode(ino fs.Ino) error {
 func (t *txn) rewrite(n *inode) {
 	n.Version++
 	n.Ctime = t.tx.Time
-	t.v.Set(key1(nil, tagInode, n.Ino), n.append(nil))
+	t.set(key1(nil, tagInode, n.Ino), n.append(nil))
 	t.eff.Changes = append(t.eff.Changes, fs.Change{Ino: n.Ino, Data: n.IsRegular()})
 }
 
@@ -156,7 +157,7 @@ func (t *txn) setListed(key []byte, want bool) error {
 	switch {
 	case err != nil || is == want:
 	case want:
-		t.v.Set(key, nil)
+		t.set(key, nil)
 	default:
 		t.v.Delete(key)
 	}
@@ -299,8 +300,8 @@ func (t *txn) repairStripes(f *Findings) error {
 		if err != nil {
 			continue
 		}
-		if x.by != 0 {
-			s.Live += x.by
+		if x.by != (references{}) {
+			s.Live, s.Past, s.Reclaimable = s.Live+x.by.live, s.Past+x.by.past, s.Reclaimable+x.by.reclaimable
 			t.v.Set(key1(nil, tagStripe, s.ID), s.Append(nil))
 		}
 		err = errors.Join(
@@ -323,5 +324,5 @@ func (t *txn) repairCounters(f *Findings) error {
 	for i, c := range t.c.counts() {
 		*c.n += *found[i].n - *counted[i].n
 	}
-	return nil
+	return t.repairQuotas(f)
 }

@@ -18,6 +18,10 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 	}
 	before := n.Version
 	if op.Set&fs.SetSize != 0 {
+		n.emptied = n.emptied || op.Size == 0 && n.Size > 0 && op.Set&fs.SetResume == 0
+		if op, err = t.truncationStep(op, n, r); err != nil {
+			return err
+		}
 		if err := t.resize(n, op.Size); err != nil {
 			return err
 		}
@@ -45,6 +49,7 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 		n.Flags = op.Flags
 	}
 	t.setTimes(op, n)
+	n.edited = op.Set&fs.SetResume == 0 || !t.inSteps()
 	if n.Version == before { // otherwise resize has already bumped it
 		t.bump(n)
 	}
@@ -58,6 +63,20 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 		return t.emitClosed(n)
 	}
 	return nil
+}
+
+// truncationStep returns op, or the part of it that this Tx does.
+func (t *txn) truncationStep(op *fs.SetAttr, n *inode, r *fs.OpResult) (*fs.SetAttr, error) {
+	if op.Set&fs.SetStep == 0 || !t.inSteps() || n.Extents < 2 || op.Size >= n.ExtEnd {
+		return op, nil
+	}
+	size, err := t.stepStart(t.v, n.Ino, op.Size)
+	if err != nil || size == op.Size {
+		return op, err
+	}
+	r.ID = 1
+	const kept = fs.SetSize | fs.SetKillPriv | fs.SetKillGroup | fs.SetResume
+	return &fs.SetAttr{Ino: op.Ino, Set: op.Set & kept, Size: size}, nil
 }
 
 func (t *txn) setTimes(op *fs.SetAttr, n *inode) {

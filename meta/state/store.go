@@ -35,8 +35,13 @@ func corrupt(key []byte, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fs.E("", fs.KindCorrupt, fmt.Sprintf("record %q", key), err)
+	return fs.E("", fs.KindCorrupt, fmt.Sprintf("record %q", key), corruptRecord{err})
 }
+
+// corruptRecord marks an error in decoding, as opposed to one of the storage.
+type corruptRecord struct{ error }
+
+func (e corruptRecord) Unwrap() error { return e.error }
 
 // scan is like r.Scan, but fn can return an error.
 func scan(r kv.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) (bool, error)) error {
@@ -54,6 +59,9 @@ func scan(r kv.Reader, lo, hi []byte, reverse bool, fn func(k, v []byte) (bool, 
 
 // storage marks err as a storage failure.
 func storage(err error) error {
+	if errors.As(err, new(corruptRecord)) {
+		return err // from a view of the past, which decodes records
+	}
 	if !errors.Is(err, kv.ErrIO) {
 		err = fmt.Errorf("%w: %w", kv.ErrIO, err)
 	}
@@ -81,4 +89,30 @@ func wrapErr(op, path string, err error) error {
 
 func invalid(format string, args ...any) error {
 	return fs.Errorf("", fs.KindInvalid, "", format, args...)
+}
+
+// table holds the decoded records that a Tx uses, by key and in order of first use.
+type table[K comparable, V any] struct {
+	byKey map[K]*V
+	list  []*V
+}
+
+func (t *table[K, V]) get(k K) *V { return t.byKey[k] }
+
+func (t *table[K, V]) add(k K, v *V) {
+	if t.byKey == nil {
+		t.byKey = make(map[K]*V)
+	}
+	t.byKey[k] = v
+	t.list = append(t.list, v)
+}
+
+// reset returns an empty table that reuses t's memory, unless that is large.
+func (t *table[K, V]) reset() table[K, V] {
+	if len(t.list) > 256 {
+		return table[K, V]{}
+	}
+	clear(t.byKey)
+	clear(t.list)
+	return table[K, V]{byKey: t.byKey, list: t.list[:0]}
 }

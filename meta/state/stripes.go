@@ -16,6 +16,8 @@ type stripe struct {
 	wasDead    bool
 	wasMissing bool // it was in the missing index
 	was        uint32
+	// the stripe's share of History.Retained and History.Reclaimable
+	wasRetained, wasReclaimable uint64
 }
 
 func (t *txn) stripe(id fs.StripeID) (*stripe, error) {
@@ -35,12 +37,25 @@ func (t *txn) stripe(id fs.StripeID) (*stripe, error) {
 		return nil, fs.KindNotFound
 	}
 	s.wasDead, s.wasMissing, s.was = s.Live == 0, s.degraded(), s.Stripe.Missing
+	s.wasRetained, s.wasReclaimable = retained(&s.Stripe)
 	t.stripes.add(id, s)
 	return s, nil
 }
 
 // degraded reports whether the stripe has shards to rebuild. A dead stripe never has.
 func (s *stripe) degraded() bool { return s.Live > 0 && s.Missing != 0 }
+
+// retained returns a stripe's length if only before-images refer to it, and once more if no named
+// snapshot needs any of them.
+func retained(s *fs.Stripe) (bytes, reclaimable uint64) {
+	if s.Live > 0 && s.Live == s.Past {
+		bytes = uint64(s.Len)
+	}
+	if s.Live > 0 && s.Live == s.Reclaimable {
+		reclaimable = uint64(s.Len)
+	}
+	return bytes, reclaimable
+}
 
 // addStripes creates the records of new stripes.
 func (t *txn) addStripes(list []fs.Stripe) error {
@@ -56,7 +71,7 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 			return err
 		}
 		s := &stripe{Stripe: *n, made: true, dirty: true}
-		s.Live, s.WrittenTo = 0, 0
+		s.Live, s.WrittenTo, s.Past, s.Reclaimable = 0, 0, 0, 0
 		if err := t.markIfMoved(&s.Stripe, n.WrittenTo); err != nil {
 			return err
 		}
@@ -96,6 +111,9 @@ func (t *txn) flushStripes() {
 		if s.made && !s.gone {
 			t.c.Stripes++
 		}
+		bytes, reclaimable := retained(&s.Stripe)
+		t.c.History.Retained += bytes - s.wasRetained
+		t.c.History.Reclaimable += reclaimable - s.wasReclaimable
 		t.index(tagDead, s.ID, s.wasDead, dead, &t.c.Dead, &t.eff.Dead)
 		if dead && !s.wasDead {
 			t.set(key1(t.key[:0], tagDead, s.ID), fs.AppendInt(t.buf[:0], t.tx.Time))

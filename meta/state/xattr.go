@@ -55,6 +55,7 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 		t.storeXattr(n, op.Name, op.Value, exists)
 	}
 	t.bump(n)
+	n.edited = true
 	r.Attr = n.Attr
 	return t.emitForLinks(fs.EventAttrib, n)
 }

@@ -1,0 +1,514 @@
+package state
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"iter"
+	"math"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// Every record of the tree carries the number of the Tx that wrote it: its birth. Records from
+// before history was started have none, which reads as 0. When a record is replaced or deleted
+// while a hold lies in (born, died], it is kept as a before-image, and filed under one such hold.
+//
+// Two rules keep history small. Moving data is invisible: the new extents are as old as the
+// youngest that they replace, so packing under a snapshot stores nothing twice. And the records of
+// an orphan died when it lost its last name, not when it is reaped.
+
+// inTree reports whether a key is that of a record with a birth.
+func inTree(k []byte) bool {
+	switch k[0] {
+	case tagInode, tagEntry, tagExtent, tagXattr, tagBack:
+		return true
+	}
+	return false
+}
+
+// bornOf returns the birth of a record of the tree.
+func bornOf(r kv.Reader, k, v []byte) (fs.TxNum, error) {
+	d := fs.Decoder{B: v}
+	switch k[0] {
+	case tagInode, tagExtent:
+		d.Bytes()
+	case tagEntry:
+		new(entry).decode(&d)
+	case tagXattr:
+		var err error
+		if d.B, _, err = r.Get(keyBorn(k)); err != nil {
+			return 0, storage(err)
+		}
+	}
+	return fs.TxNum(d.Uint()), corrupt(k, d.Err)
+}
+
+func keyBorn(xattr []byte) []byte { return append([]byte{tagBorn}, xattr[1:]...) }
+
+// image is a before-image.
+type image struct {
+	key, val    []byte // of the record
+	born, died  fs.TxNum
+	reclaimable bool // the hold that it is filed under is not a named snapshot
+}
+
+// keyImage returns the key of a before-image. These sort like the records' own keys, because no
+// name contains a NUL.
+func keyImage(k []byte, died fs.TxNum) []byte {
+	b := append(make([]byte, 0, len(k)+10), tagImage)
+	return binary.BigEndian.AppendUint64(append(append(b, k...), 0), uint64(died))
+}
+
+func keyFiled(hold fs.TxNum, ik []byte) []byte {
+	return append(key1(make([]byte, 0, len(ik)+8), tagFiled, hold), ik[1:]...)
+}
+
+// imageOfFiled is the inverse of keyFiled.
+func imageOfFiled(k []byte) []byte { return append([]byte{tagImage}, k[min(len(k), 9):]...) }
+
+// parseImage decodes a before-image, which aliases ik and v.
+func parseImage(ik, v []byte) (m image, err error) {
+	if len(ik) < 1+9+9 {
+		return m, corrupt(ik, errors.New("the key is too short"))
+	}
+	m.key, m.died = ik[1:len(ik)-9], fs.TxNum(binary.BigEndian.Uint64(ik[len(ik)-8:]))
+	err = parse(ik, v, func(d *fs.Decoder) { m.born, m.reclaimable = fs.TxNum(d.Uint()), d.Bool(); m.val = d.B })
+	return m, err
+}
+
+func getImage(r kv.Reader, ik []byte) (m image, ok bool, err error) {
+	v, ok, err := r.Get(ik)
+	if err != nil {
+		return m, false, storage(err)
+	}
+	if ok {
+		m, err = parseImage(ik, v)
+	}
+	return m, ok, err
+}
+
+func (m *image) seenAt(at fs.TxNum) bool { return m.born < at && at <= m.died }
+
+func (m *image) size() int { return len(m.key) + len(m.val) }
+
+// references returns what the before-image of extent e adds to the counts of its stripe.
+func (m *image) references(e *fs.Extent) references {
+	refs := references{live: e.Len, past: e.Len}
+	if m.reclaimable {
+		refs.reclaimable = e.Len
+	}
+	return refs
+}
+
+// change is a key of the tree that a Tx has written.
+type change struct {
+	old     image // its key is always set, and the rest if had
+	val     []byte
+	deleted bool
+	had     bool
+	n       *inode // the inode that the key belongs to
+}
+
+// keepImages makes before-images of what the Tx has replaced. It examines the keys that were
+// written, so no operation can forget it.
+func (t *txn) keepImages() error {
+	if t.num == 0 {
+		return nil
+	}
+	t.v.Changes(func(k, v []byte, deleted bool) bool {
+		if inTree(k) && !t.journal.repointed[string(k)] {
+			t.changes = append(t.changes, change{old: image{key: k}, val: v, deleted: deleted})
+		}
+		return true
+	})
+	for i := range t.changes {
+		if err := t.readOld(&t.changes[i]); err != nil && (!t.journal.repair || unreadable(err)) {
+			return err
+		}
+	}
+	for i := range t.changes {
+		if err := t.keepImage(&t.changes[i]); err != nil && (!t.journal.repair || unreadable(err)) {
+			return err
+		}
+	}
+	return nil
+}
+
+// readOld fills in a change, and reads the previous value of its key unless no hold can see that.
+func (t *txn) readOld(c *change) (err error) {
+	h, k := &t.c.History, c.old.key
+	h.TxNum = t.num
+	if c.n = t.inodes.get(fs.Ino(number(k))); c.n == nil { // a repair, which bypasses the table
+		if c.n, err = getInode(t.v.Base(), fs.Ino(number(k))); err != nil {
+			return err
+		}
+	}
+	n := c.n
+	if !n.keepsBirth() {
+		h.Changed = t.num
+	}
+	switch {
+	case n.made, k[0] == tagExtent && n.was.extents == 0 && !t.journal.repair:
+		return nil
+	case k[0] == tagInode && (n.born >= max(h.Named, h.Automatic, n.Pinned) || n.keepsBirth()):
+		return nil
+	case (k[0] == tagEntry || k[0] == tagBack) && max(h.Named, h.Automatic) == 0:
+		return nil
+	}
+	val, had, err := t.v.Base().Get(k)
+	if err != nil {
+		return storage(err)
+	}
+	if !had {
+		return nil
+	}
+	born, err := bornOf(t.v.Base(), k, val)
+	c.had, c.old.val, c.old.born = err == nil, val, max(born, n.Purged)
+	n.youngest = max(n.youngest, c.old.born)
+	return err
+}
+
+// onlyMoved reports whether the Tx has moved a file's data and done nothing else to it.
+func (n *inode) onlyMoved() bool {
+	return n.relocated && n.Nlink > 0 && n.Version == n.was.version && !n.edited && !n.purged
+}
+
+// keepsBirth reports whether the inode's new record counts as the old one. The birth of an orphan's
+// record is thus when it lost its name.
+func (n *inode) keepsBirth() bool { return !n.made && (n.onlyMoved() || n.Nlink == 0 && !n.was.named) }
+
+func (t *txn) keepImage(c *change) error {
+	m, n := &c.old, c.n
+	m.died = t.num
+	switch {
+	case m.key[0] == tagXattr && c.deleted:
+		t.v.Delete(keyBorn(m.key))
+	case m.key[0] == tagXattr:
+		t.v.Set(keyBorn(m.key), fs.AppendUint(nil, t.num))
+	case m.key[0] == tagExtent && n.onlyMoved():
+		if m.died = n.youngest; !c.deleted {
+			d := fs.Decoder{B: c.val}
+			t.v.Set(m.key, fs.AppendUint(fs.AppendBytes(nil, d.Bytes()), m.died))
+		}
+	}
+	if !c.had {
+		return nil
+	}
+	// An orphan that gets a name keeps extents that the snapshots of its nameless time see. They
+	// must see its record too, or the before-images of those extents could never be moved.
+	if !n.was.named && (n.Nlink == 0 || m.key[0] != tagInode) {
+		m.died = n.born
+	}
+	p, err := holder(t.v, &t.c.History, m, n.Pinned)
+	if p.hold == 0 || err != nil {
+		return err
+	}
+	m.reclaimable = p.ino != allNamed
+	if err := t.putImage(m); err != nil {
+		return err
+	}
+	t.v.Set(keyFiled(p.hold, keyImage(m.key, m.died)), nil)
+	return nil
+}
+
+func (t *txn) putImage(m *image) error {
+	if err := t.countImage(m, 1); err != nil {
+		return err
+	}
+	t.buf = append(fs.AppendBool(fs.AppendUint(t.buf[:0], m.born), m.reclaimable), m.val...)
+	t.v.Set(keyImage(m.key, m.died), t.buf)
+	return nil
+}
+
+func (t *txn) deleteImage(m *image) error {
+	t.v.Delete(keyImage(m.key, m.died))
+	return t.countImage(m, -1)
+}
+
+// countImage counts a before-image in or out. That of an extent keeps its stripe alive like any
+// extent, so collection, repair and rebalancing need not know of history.
+func (t *txn) countImage(m *image, sign int64) error {
+	if m.key[0] == tagExtent {
+		var e fs.Extent
+		if err := parse(m.key, m.val, e.Decode); err != nil {
+			return err
+		}
+		if err := t.refer(&e, sign*e.Len); err != nil {
+			return err
+		}
+		if e.Inline == nil {
+			s, refs := t.stripes.get(e.Stripe), m.references(&e)
+			s.Past += sign * refs.past
+			s.Reclaimable += sign * refs.reclaimable
+		}
+	}
+	t.c.History.Images += uint64(sign)
+	t.c.History.ImageBytes += uint64(sign * int64(m.size()))
+	return nil
+}
+
+// firstKeys returns copies of up to limit keys in [lo, hi).
+func firstKeys(r kv.Reader, lo, hi []byte, limit int) (keys [][]byte, err error) {
+	err = scan(r, lo, hi, false, func(k, _ []byte) (bool, error) {
+		keys = append(keys, bytes.Clone(k))
+		return len(keys) < limit, nil
+	})
+	return keys, err
+}
+
+func (t *txn) trim(op *fs.Trim, r *fs.OpResult) error {
+	if op.Max <= 0 || op.Max == math.MaxInt {
+		return invalid("limit of %d before-images", op.Max)
+	}
+	released := key1(nil, tagReleased, op.Hold)
+	rest, ok, err := t.v.Get(released)
+	if err != nil {
+		return storage(err)
+	} else if !ok {
+		return nil
+	}
+	if r.ID = 1; t.moved >= stepBytes {
+		return nil
+	}
+	filed, err := firstKeys(t.v, append(key1(nil, tagFiled, op.Hold), rest...), key1(nil, tagFiled, op.Hold+1), op.Max+1)
+	if err != nil {
+		return err
+	}
+	for i, k := range filed {
+		if i == op.Max || t.moved >= stepBytes {
+			t.v.Set(released, k[9:]) // so that the next scan need not skip the tombstones
+			return nil
+		}
+		if err := t.trimImage(imageOfFiled(k)); err != nil {
+			return err
+		}
+		t.v.Delete(k)
+	}
+	r.ID = 0
+	t.v.Delete(released)
+	return nil
+}
+
+// trimImage files a before-image under another hold that sees it, or deletes it.
+func (t *txn) trimImage(ik []byte) error {
+	m, ok, err := getImage(t.v, ik)
+	if t.moved += len(ik) + m.size(); err != nil || !ok { // it may have been purged
+		return err
+	}
+	p, err := holder(t.v, &t.c.History, &m, math.MaxUint64)
+	if err != nil {
+		return err
+	}
+	if p.hold == 0 {
+		return t.deleteImage(&m)
+	}
+	t.v.Set(keyFiled(p.hold, ik), nil)
+	if m.reclaimable == (p.ino != allNamed) {
+		return nil
+	}
+	if err := t.countImage(&m, -1); err != nil {
+		return err
+	}
+	m.reclaimable = !m.reclaimable
+	return t.putImage(&m)
+}
+
+// purge deletes the before-images of the inode's own record first, which hides it from every hold.
+// Their keys under tagFiled stay until Trim.
+func (t *txn) purge(op *fs.Purge, r *fs.OpResult) error {
+	if err := t.needHistory(); err != nil {
+		return err
+	}
+	if err := t.noQuotaCounting(); err != nil {
+		return err
+	}
+	switch n, err := t.inode(op.Ino); {
+	case err == fs.KindNotFound:
+	case err != nil:
+		return err
+	case n.IsDir():
+		return fs.KindIsDir
+	default:
+		n.Purged, n.purged, n.dirty = t.num, true, true
+	}
+	t.c.History.TxNum = t.num
+	left := t.stepBudget().extents
+	for _, tag := range []byte{tagInode, tagXattr, tagBack, tagExtent} {
+		keys, err := firstKeys(t.v, key1([]byte{tagImage}, tag, op.Ino), key1([]byte{tagImage}, tag, op.Ino+1), left+1)
+		if err != nil {
+			return err
+		}
+		for _, ik := range keys {
+			if left == 0 {
+				r.ID = 1
+				return nil
+			}
+			if err := t.purgeImage(ik); err != nil {
+				return err
+			}
+			left--
+		}
+	}
+	return nil
+}
+
+func (t *txn) purgeImage(ik []byte) error {
+	m, _, err := getImage(t.v, ik)
+	if err != nil {
+		return err
+	}
+	if n := new(inode); m.key[0] == tagInode && parse(ik, m.val, n.decode) == nil && n.IsDir() {
+		return fs.KindIsDir
+	}
+	return t.deleteImage(&m)
+}
+
+// relocatePast points the extents of a file in the past to new stripes. Each keeps its key and its
+// lifetime, whether it is a before-image or still part of the present file.
+func (t *txn) relocatePast(op *fs.Relocate) error {
+	p, err := findPast(t.v, op.Ino)
+	if err != nil {
+		return err
+	}
+	if !p.n.IsRegular() {
+		return invalid("inode %d is not a regular file", op.Ino)
+	}
+	if err := orElse(t.addStripes(op.Stripes), t.checkExtents(op.Extents)); err != nil {
+		return err
+	}
+	for i := range op.Extents {
+		to := &op.Extents[i]
+		var list []fs.Extent
+		err := walkExtents(p.view, p.n.Ino, to.Off, to.End(), func(e fs.Extent) bool {
+			if e.Off >= to.Off && e.End() <= to.End() {
+				list = append(list, to.Slice(e.Off, e.End()))
+			}
+			return true
+		})
+		for j := 0; j < len(list) && err == nil; j++ {
+			err = t.repoint(p.n.Ino, p.at, &list[j])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// repoint replaces the extent that a hold sees at e's offset with e.
+func (t *txn) repoint(ino fs.Ino, at fs.TxNum, e *fs.Extent) error {
+	key := keyExtent(nil, ino, e.Off)
+	m, _, err := view{t.v, at}.find(key)
+	if err != nil {
+		return err
+	}
+	val := fs.AppendUint(e.Append(nil), m.born)
+	if m.died != 0 {
+		if err := t.countImage(&m, -1); err != nil {
+			return err
+		}
+		m.val = val
+		return t.putImage(&m)
+	}
+	if t.v.Changed(key) && !t.journal.repointed[string(key)] {
+		return invalid("the extent of inode %d at %d is moved twice", ino, e.Off)
+	}
+	n, err := t.inode(ino)
+	if err != nil {
+		return err
+	}
+	var old fs.Extent
+	if err := parse(key, m.val, old.Decode); err != nil {
+		return err
+	}
+	if t.journal.repointed == nil {
+		t.journal.repointed = map[string]bool{}
+	}
+	n.changed, t.journal.repointed[string(key)] = true, true
+	t.v.Set(key, val)
+	return orElse(t.refer(&old, -old.Len), t.refer(e, e.Len))
+}
+
+// At returns the state just before the Tx with a number. All reads of this package work on it. It
+// is complete if the number is a snapshot's, except for purged files. If it is an undo record's, it
+// has the attributes and content of the files that the record holds.
+func At(r kv.Reader, at fs.TxNum) kv.Reader { return view{r, at} }
+
+type view struct {
+	r  kv.Reader
+	at fs.TxNum
+}
+
+// find returns the before-image that the view has for a key of the tree, or else the present record
+// with died 0. A record that has not changed since costs no search.
+func (p view) find(key []byte) (m image, ok bool, err error) {
+	if m.val, ok, err = p.r.Get(key); err != nil {
+		return m, false, storage(err)
+	}
+	if m.key = key; ok {
+		if m.born, err = bornOf(p.r, key, m.val); err != nil || m.born < p.at {
+			return m, err == nil, err
+		}
+	}
+	ok = false
+	err = scan(p.r, keyImage(key, p.at), keyImage(key, math.MaxUint64), false, func(ik, v []byte) (_ bool, err error) {
+		m, err = parseImage(ik, bytes.Clone(v))
+		m.key, ok = key, err == nil && m.seenAt(p.at)
+		return false, err
+	})
+	return m, ok, err
+}
+
+// Get implements kv.Reader.
+func (p view) Get(key []byte) ([]byte, bool, error) {
+	if !inTree(key) {
+		return p.r.Get(key)
+	}
+	m, ok, err := p.find(key)
+	if !ok {
+		return nil, false, err
+	}
+	return m.val, true, nil
+}
+
+// Scan implements kv.Reader for a range within one tag. It merges the records with the
+// before-images; at one time, a key has at most one of either.
+func (p view) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
+	if len(lo) == 0 || !inTree(lo) {
+		return p.r.Scan(lo, hi, reverse, fn)
+	}
+	var failed error
+	next, stop := iter.Pull(func(yield func(image) bool) {
+		from, to := append([]byte{tagImage}, lo...), append([]byte{tagImage}, hi...)
+		failed = scan(p.r, from, to, reverse, func(ik, v []byte) (bool, error) {
+			m, err := parseImage(ik, v)
+			return err == nil && yield(m), err
+		})
+	})
+	defer stop()
+	m, ok := next()
+	more := true
+	imagesBefore := func(key []byte) {
+		for more && ok && (key == nil || bytes.Compare(m.key, key) < 0 != reverse) {
+			if m.seenAt(p.at) && bytes.Compare(m.key, lo) >= 0 {
+				more = fn(m.key, m.val)
+			}
+			if more {
+				m, ok = next()
+			}
+		}
+	}
+	err := scan(p.r, lo, hi, reverse, func(k, v []byte) (bool, error) {
+		born, err := bornOf(p.r, k, v)
+		if imagesBefore(k); more && err == nil && failed == nil && born < p.at {
+			more = fn(k, v)
+		}
+		return more, orElse(err, failed)
+	})
+	if err == nil {
+		imagesBefore(nil)
+	}
+	return orElse(err, failed)
+}

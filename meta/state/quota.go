@@ -1,0 +1,305 @@
+package state
+
+import (
+	"math"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// Quota is a directory's limits, and the usage below it. An inode counts once, in its Attr.Parent,
+// with its Attr.Used. Orphans and history do not count.
+type Quota struct {
+	Dir                fs.Ino
+	MaxBytes, MaxFiles int64 // 0: no limit
+	Bytes, Files       int64
+	// Counting is the snapshot whose usage has yet to be added, or 0; see fs.SetQuota.
+	Counting fs.TxNum
+}
+
+func (q *Quota) append(b []byte) []byte {
+	return fs.AppendRecord(b, func(b []byte) []byte {
+		b = fs.AppendInt(fs.AppendInt(fs.AppendUint(b, q.Dir), q.MaxBytes), q.MaxFiles)
+		return fs.AppendUint(fs.AppendInt(fs.AppendInt(b, q.Bytes), q.Files), q.Counting)
+	})
+}
+
+func (q *Quota) decode(d *fs.Decoder) {
+	r := d.Record()
+	*q = Quota{fs.Ino(r.Uint()), r.Int(), r.Int(), r.Int(), r.Int(), fs.TxNum(r.Uint())}
+	join(d, &r)
+}
+
+func getQuota(r kv.Reader, dir fs.Ino) (q Quota, ok bool, err error) {
+	ok, err = load(r, key1(nil, tagQuota, dir), q.decode)
+	return q, ok, err
+}
+
+func (t *txn) putQuota(q *Quota) { t.set(key1(t.key[:0], tagQuota, q.Dir), q.append(t.buf[:0])) }
+
+func (t *txn) setQuota(op *fs.SetQuota, r *fs.OpResult) error {
+	if err := t.needHistory(); err != nil {
+		return err
+	}
+	if len(t.tx.Ops) != 1 || op.MaxBytes < 0 || op.MaxFiles < 0 {
+		return invalid("a quota needs a Tx of its own, and limits that are not negative")
+	}
+	n, err := t.dir(op.Dir)
+	if err != nil {
+		return err
+	}
+	if op.Remove {
+		t.removeQuota(n)
+		return nil
+	}
+	q, ok, err := getQuota(t.v, op.Dir)
+	if err == nil && q.Counting != 0 {
+		ok, err = exists(t.v, key1(nil, tagHold, q.Counting))
+	}
+	if err != nil {
+		return err
+	}
+	if !ok {
+		if q = (Quota{Dir: op.Dir}); n.Entries > 0 {
+			if err := t.snapshot(&fs.Snapshot{}, r); err != nil {
+				return err
+			}
+			q.Counting = t.num
+		}
+	}
+	if !n.HasQuota {
+		n.HasQuota, n.dirty = true, true
+		t.c.History.Quotas++
+	}
+	q.MaxBytes, q.MaxFiles = op.MaxBytes, op.MaxFiles
+	t.putQuota(&q)
+	r.ID, r.Attr = uint64(q.Counting), n.Attr
+	return nil
+}
+
+func (t *txn) removeQuota(n *inode) {
+	if n.HasQuota {
+		n.HasQuota, n.dirty = false, true
+		t.c.History.Quotas--
+		t.remove(key1(t.key[:0], tagQuota, n.Ino))
+	}
+}
+
+func (t *txn) addUsage(op *fs.AddUsage) error {
+	q, _, err := getQuota(t.v, op.Dir)
+	if err != nil {
+		return err
+	}
+	if q.Counting == 0 || q.Counting != op.Snapshot {
+		return fs.Errorf("", fs.KindConflict, "", "directory %d does not wait for the usage in snapshot %d", op.Dir, op.Snapshot)
+	}
+	q.Bytes, q.Files, q.Counting = q.Bytes+op.Bytes, q.Files+op.Files, 0
+	t.putQuota(&q)
+	return nil
+}
+
+// noQuotaCounting returns KindConflict if a quota needs its snapshot to stay as it is.
+func (t *txn) noQuotaCounting() error {
+	list, err := Quotas(t.v)
+	for i := 0; i < len(list) && err == nil; i++ {
+		var held bool
+		if held, err = exists(t.v, key1(nil, tagHold, list[i].Counting)); held {
+			err = fs.Errorf("", fs.KindConflict, "", "the usage of a new quota is being counted; try again when that is done")
+		}
+	}
+	return err
+}
+
+// quotaDirs returns the directories with a quota from dir up to the root.
+func quotaDirs(dir fs.Ino, get func(fs.Ino) (*inode, error)) (list []fs.Ino, err error) {
+	for range maxDepth {
+		n, err := get(dir)
+		if err != nil {
+			return nil, err
+		}
+		if n.HasQuota {
+			list = append(list, dir)
+		}
+		if dir == fs.RootIno {
+			return list, nil
+		}
+		dir = n.Parent
+	}
+	return nil, fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir)
+}
+
+// mayCrossQuotas refuses to move a directory with entries to where other quotas apply, since its
+// usage is unknown. mv then copies it, which shares the data.
+func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
+	if t.c.History.Quotas == 0 || m.from == m.to || m.n.Entries == 0 && (!exchange || m.old.Entries == 0) {
+		return nil
+	}
+	from, err := quotaDirs(m.from.Ino, t.inode)
+	if err != nil {
+		return err
+	}
+	to, err := quotaDirs(m.to.Ino, t.inode)
+	if err == nil && !slices.Equal(from, to) {
+		err = fs.Errorf("", fs.KindCrossDevice, m.name, "the folder would move to another quota; copy it instead")
+	}
+	return err
+}
+
+// charge is what a Tx adds to a quota.
+type charge struct {
+	dir          fs.Ino
+	bytes, files int64
+	// The part of it that removing a hard link has moved here, which is never refused.
+	freeBytes, freeFiles int64
+}
+
+// chargeQuotas takes each changed inode out of the quotas where it was, and adds it to those where
+// it is.
+func (t *txn) chargeQuotas() error {
+	if t.first.History.Quotas == 0 {
+		return nil
+	}
+	var charges table[fs.Ino, charge]
+	add := func(dir fs.Ino, get func(fs.Ino) (*inode, error), bytes, files int64, free bool) error {
+		dirs, err := quotaDirs(dir, get)
+		for _, dir := range dirs {
+			c := charges.get(dir)
+			if c == nil {
+				c = &charge{dir: dir}
+				charges.add(dir, c)
+			}
+			if c.bytes, c.files = c.bytes+bytes, c.files+files; free {
+				c.freeBytes, c.freeFiles = c.freeBytes+bytes, c.freeFiles+files
+			}
+		}
+		return err
+	}
+	for _, n := range t.inodes.list {
+		var err error
+		switch {
+		case !n.dirty || n.Ino == fs.RootIno:
+		case n.was.named && n.Nlink > 0 && n.Parent == n.was.at.dir && !t.journal.renamed:
+			if n.Used != n.was.used {
+				err = add(n.Parent, t.inode, n.Used-n.was.used, 0, false)
+			}
+		default:
+			free := n.dropped && n.Nlink > 0 && n.was.named && n.Used <= n.was.used
+			if n.was.named {
+				err = add(n.was.at.dir, t.inodeBefore, -n.was.used, -1, free)
+			}
+			if n.Nlink > 0 && err == nil {
+				err = add(n.Parent, t.inode, n.Used, 1, free)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, c := range charges.list {
+		if err := t.chargeQuota(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *txn) chargeQuota(c *charge) error {
+	if c.bytes == 0 && c.files == 0 {
+		return nil
+	}
+	q, ok, err := getQuota(t.v, c.dir)
+	if err != nil || !ok { // this Tx may have removed it
+		return err
+	}
+	q.Bytes, q.Files = q.Bytes+c.bytes, q.Files+c.files
+	t.putQuota(&q)
+	limit, unit := q.MaxBytes, "bytes"
+	if c.bytes <= max(c.freeBytes, 0) || q.MaxBytes == 0 || q.Bytes <= q.MaxBytes {
+		if c.files <= max(c.freeFiles, 0) || q.MaxFiles == 0 || q.Files <= q.MaxFiles {
+			return nil
+		}
+		limit, unit = q.MaxFiles, "files"
+	}
+	dir, err := t.inode(c.dir)
+	if err != nil {
+		return err
+	}
+	path, err := t.path(dir)
+	return orElse(err, fs.Errorf("", fs.KindQuota, path, "the folder is limited to %d %s; delete files in it, or raise its quota", limit, unit))
+}
+
+// repairQuotas corrects the usage by the differences that Inspect found.
+func (t *txn) repairQuotas(f *Findings) error {
+	for _, by := range f.quotas {
+		q, ok, err := getQuota(t.v, by.Dir)
+		if unreadable(err) {
+			return err
+		}
+		if ok && err == nil && q.Counting == 0 {
+			q.Bytes, q.Files = q.Bytes+by.Bytes, q.Files+by.Files
+			t.putQuota(&q)
+		}
+	}
+	return nil
+}
+
+// Quotas returns all quotas, ordered by directory.
+func Quotas(r kv.Reader) (list []Quota, err error) {
+	err = eachNumber(r, tagQuota, 0, math.MaxInt, func(k, v []byte) error {
+		list = append(list, Quota{})
+		return parse(k, v, list[len(list)-1].decode)
+	})
+	return list, wrapErr("quotas", "", err)
+}
+
+// QuotasOf returns the quotas that limit what is written to a file or created in a directory, the
+// nearest first. An orphan and an inode in the past have none.
+func QuotasOf(r kv.Reader, ino fs.Ino) (list []Quota, err error) {
+	c, err := GetCounters(r)
+	if err != nil || c.History.Quotas == 0 || ino.IsPast() {
+		return nil, err
+	}
+	n, err := getInode(r, ino)
+	if err != nil || n.Nlink == 0 {
+		return nil, wrapErr("quotas", "", err)
+	}
+	dirs, err := quotaDirs(ino, func(i fs.Ino) (*inode, error) { return getInode(r, i) })
+	for i := 0; i < len(dirs) && err == nil; i++ {
+		list = append(list, Quota{})
+		list[i], _, err = getQuota(r, dirs[i])
+	}
+	return list, wrapErr("quotas", "", err)
+}
+
+// CountUsage walks the tree below a directory and returns its usage, as a Quota counts it. For
+// fs.AddUsage, r is At the quota's snapshot, which must exist in the state beneath.
+func CountUsage(r kv.Reader, dir fs.Ino) (bytes, files int64, err error) {
+	const page = 1024
+	type place struct {
+		dir   fs.Ino
+		after string
+	}
+	for todo := []place{{dir: dir}}; len(todo) > 0; {
+		at := todo[len(todo)-1]
+		todo = todo[:len(todo)-1]
+		list, err := names(r, at.dir, at.after, page)
+		if len(list) == page {
+			todo = append(todo, place{at.dir, list[page-1].Name})
+		}
+		for i := 0; i < len(list) && err == nil; i++ {
+			var n *inode
+			n, err = getInode(r, list[i].Attr.Ino)
+			if err != nil || n.Parent != at.dir || n.Name != list[i].Name || n.Ino == dir {
+				continue
+			}
+			if bytes, files = bytes+n.Used, files+1; n.IsDir() {
+				todo = append(todo, place{dir: n.Ino})
+			}
+		}
+		if err != nil {
+			return 0, 0, wrapErr("count usage", "", err)
+		}
+	}
+	return bytes, files, nil
+}

@@ -1,0 +1,645 @@
+package state
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// journal is what a Tx notes for history while its operations run.
+type journal struct {
+	wanted  bool // the Tx makes an undo record if it changes anything
+	steps   []notedStep
+	renamed bool // a name was moved or removed
+
+	origin  fs.Origin // of a call
+	version string
+	calls   []Call
+
+	undoes    *Hold
+	stepwise  bool // the undo only restores a part of a file
+	rehearsal bool // the undo runs on a scratch view, to find conflicts, and restores no data
+	repair    bool // the Tx is a repair, and the records that it replaces may be corrupt
+
+	repointed map[string]bool   // keys of present extents that relocatePast has replaced
+	folders   map[fs.Ino]fs.Ino // directory → its folder in the trash
+	before    map[fs.Ino]*inode // cache of inodeBefore
+}
+
+// notedStep is a Step whose paths may not be known yet.
+type notedStep struct {
+	Step
+	at, from nameIn
+}
+
+// maxInputs limits the inputs that an undo record lists.
+const maxInputs = 64
+
+func isUndoableCall(op fs.Op) bool {
+	ack, ok := op.(*fs.Ack)
+	return ok && !ack.NoUndo
+}
+
+// noteCall notes that the Tx completes an invocation.
+func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
+	j := &t.journal
+	if t.num == 0 {
+		return nil
+	}
+	if j.calls = append(j.calls, Call{inv.ID, inv.Event}); len(j.calls) > 1 {
+		return nil
+	}
+	if j.version = op.Version; j.version == "" {
+		tr, err := t.trigger(inv.Trigger)
+		if err != nil {
+			return err
+		}
+		if tr != nil {
+			j.version = tr.Version
+		}
+	}
+	j.origin = fs.Origin{
+		Trigger: inv.Trigger, Version: j.version[:min(len(j.version), 16)], Invocation: inv.ID,
+		Path: inv.Event.Path, Ino: inv.Event.Ino, InputVersion: inv.Event.Version,
+	}
+	return nil
+}
+
+// noteStep notes a change to a name. Most Txs make no undo record, so paths are computed only once
+// one is certain.
+func (t *txn) noteStep(kind StepKind, n *inode, at, from nameIn) error {
+	j := &t.journal
+	j.renamed = j.renamed || kind != StepAdd
+	if t.num == 0 {
+		return nil
+	}
+	step := Step{Kind: kind, Ino: n.Ino, Type: n.Mode & fs.ModeType, dir: at.dir, oldDir: from.dir}
+	if j.steps = append(j.steps, notedStep{step, at, from}); !j.wanted {
+		return nil
+	}
+	return t.fillPaths(&j.steps[len(j.steps)-1])
+}
+
+func (t *txn) fillPaths(s *notedStep) (err error) {
+	if s.Path != "" {
+		return nil
+	}
+	if s.Path, err = pathOf(s.at, t.inode); err == nil && s.from.dir != 0 {
+		s.OldPath, err = pathOf(s.from, t.inode)
+	}
+	return err
+}
+
+func pathOf(at nameIn, get func(fs.Ino) (*inode, error)) (string, error) {
+	dir, err := get(at.dir)
+	if err != nil {
+		return "", dangling(err, at.dir)
+	}
+	p, err := path(dir, get)
+	return below(p, at.name), err
+}
+
+// inodeBefore returns an inode that had a name before the Tx, as it was then.
+func (t *txn) inodeBefore(ino fs.Ino) (*inode, error) {
+	if n := t.inodes.get(ino); n != nil && !n.dirty {
+		return n, nil
+	}
+	j := &t.journal
+	if n := j.before[ino]; n != nil {
+		return n, nil
+	}
+	n, err := getInode(t.v.Base(), ino)
+	if err != nil {
+		return nil, dangling(err, ino)
+	}
+	if j.before == nil {
+		j.before = map[fs.Ino]*inode{}
+	}
+	j.before[ino] = n
+	return n, nil
+}
+
+// writeUndoRecord gives changed inodes their provenance, and makes an undo record if the Tx needs
+// one.
+func (t *txn) writeUndoRecord() error {
+	j := &t.journal
+	if t.num == 0 {
+		return nil
+	}
+	mayLose := !j.wanted && j.undoes == nil && len(j.calls) == 0 && t.c.History.Mode == fs.HistoryOn
+	for _, n := range t.inodes.list {
+		if (n.edited || n.made) && !n.reverted {
+			n.Edited, n.Origin = t.num, j.origin
+		}
+		if (n.data || n.edited) && !n.reverted {
+			n.restore = progress{}
+		}
+		if mayLose && !j.wanted && (n.dropped || n.emptied) {
+			var err error
+			if j.wanted, err = t.worthKeeping(n); err != nil {
+				return err
+			}
+		}
+	}
+	if !j.wanted {
+		return nil
+	}
+	h, err := t.newRecord()
+	if err != nil || len(h.Steps)+len(h.Files) == 0 {
+		return err
+	}
+	t.addHold(&h)
+	return nil
+}
+
+// worthKeeping reports whether someone may want back what a program has removed or emptied.
+func (t *txn) worthKeeping(n *inode) (bool, error) {
+	young := func(since int64) bool { return max(t.tx.Time-since, since-t.tx.Time) < t.c.History.MinAge }
+	if !n.was.named || !n.IsDir() && young(n.Btime) { // even a young directory may have had old files
+		return false, nil
+	}
+	if !n.dropped && n.Pinned != 0 { // a file that is rewritten all the time
+		if p, ok, err := getPin(t.v, n.Ino, n.Pinned); err != nil || ok && young(p.time) {
+			return false, err
+		}
+	}
+	for range maxDepth {
+		if n.Flags&fs.NoDump != 0 || n.Ino == fs.RootIno {
+			break
+		}
+		var err error
+		if n, err = t.inode(n.was.at.dir); err != nil {
+			return false, err
+		}
+	}
+	return n.Flags&fs.NoDump == 0, nil
+}
+
+// newRecord returns the Tx's undo record, and adds its files to the trash.
+func (t *txn) newRecord() (Hold, error) {
+	j := &t.journal
+	h := Hold{Num: t.num, Kind: RemovalRecord, Time: t.tx.Time, UID: t.tx.Cred.UID}
+	switch {
+	case j.stepwise:
+		h.Kind, h.Undoes = StepRecord, j.undoes.Num
+	case j.undoes != nil:
+		h.Kind, h.Undoes = UndoRecord, j.undoes.Num
+	case len(j.calls) > 0:
+		h.Kind, h.Trigger, h.Version, h.Calls = CallRecord, j.origin.Trigger, j.version, j.calls
+		for _, p := range t.tx.Pre {
+			if p.Kind == fs.PreData && len(h.Inputs) < maxInputs {
+				h.Inputs = append(h.Inputs, Input{p.Ino, p.Version})
+			}
+		}
+	}
+	removed := map[fs.Ino]nameIn{}
+	for i := range j.steps {
+		s := &j.steps[i]
+		if err := t.fillPaths(s); err != nil {
+			return h, err
+		}
+		if h.Steps = append(h.Steps, s.Step); s.Kind == StepRemove {
+			removed[s.Ino] = s.at
+		}
+	}
+	for _, n := range t.inodes.list {
+		if appeared := !n.was.named && n.Nlink > 0; n.edited || n.dropped || appeared {
+			f, err := t.recordFile(n, removed[n.Ino])
+			if err != nil {
+				return h, err
+			}
+			h.Files = append(h.Files, f)
+		}
+	}
+	return h, nil
+}
+
+// recordFile pins an inode for the Tx's undo record. removed is a name that it has lost, if any.
+func (t *txn) recordFile(n *inode, removed nameIn) (f File, err error) {
+	f = File{
+		Ino: n.Ino, Type: n.Mode & fs.ModeType, Existed: n.was.named, Exists: n.Nlink > 0,
+		Edited: n.edited || !n.was.named, edited: n.Edited, from: n.heldBy,
+	}
+	if f.Path, err = t.path(n); err != nil || !f.pinned() {
+		return f, err
+	}
+	at := n.was.at
+	if removed.dir != 0 && removed != at { // another hard link, or a name that this Tx gave it
+		if ok, err := isNamed(t.v.Base(), n, removed); err != nil {
+			return f, err
+		} else if ok {
+			at = removed
+		}
+	}
+	if !f.Exists {
+		if f.Path, err = pathOf(at, t.inodeBefore); err != nil {
+			return f, err
+		}
+	}
+	n.Pinned = t.num
+	f.Before, err = t.addToTrash(n, at)
+	return f, err
+}
+
+// ConflictReason says why an undo was refused.
+type ConflictReason uint8
+
+// The reasons.
+const (
+	ConflictChanged ConflictReason = iota + 1 // see fs.Undo.Force
+	ConflictGone                              // the file or its directory was moved or removed
+	ConflictTaken                             // another file has the name
+	ConflictNotKept                           // the file's former state was purged or released
+	ConflictRefused                           // a rule forbids it, such as an immutable flag
+)
+
+// Conflict is the cause of an undo's KindConflict; get it with errors.As.
+type Conflict struct {
+	Reason ConflictReason
+	Ino    fs.Ino
+	Path   string // as in the undo record
+	Err    error  // for ConflictRefused
+}
+
+func (c *Conflict) Error() string {
+	switch c.Reason {
+	case ConflictChanged:
+		return "it has been changed since"
+	case ConflictGone:
+		return "it or its folder has been moved or removed since"
+	case ConflictTaken:
+		return "another file has its name now"
+	case ConflictNotKept:
+		return "its former content is no longer kept"
+	}
+	return c.Err.Error()
+}
+
+func conflict(reason ConflictReason, ino fs.Ino, path string, cause error) error {
+	return fs.E("", fs.KindConflict, path, &Conflict{reason, ino, path, cause})
+}
+
+// reversal is an inode that an undo gives its former content and attributes.
+type reversal struct {
+	n   *inode // nil if it has been reaped
+	old pastInode
+	off int64 // where its data still has to be restored
+}
+
+func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
+	h, err := getHold(t.v, op.Record)
+	switch {
+	case err != nil:
+		return err
+	case h.IsSnapshot():
+		return invalid("%d is a snapshot, not an undo record", h.Num)
+	case len(t.tx.Ops) != 1:
+		return invalid("an undo must be alone in its Tx")
+	case h.UndoneBy != 0:
+		return nil
+	}
+	j := &t.journal
+	j.undoes = &h
+	list, err := t.planUndo(&h, op.Force)
+	if err != nil {
+		return err
+	}
+	for i := 0; i < len(list) && !j.rehearsal; i++ {
+		if end, err := t.restoreEnd(&list[i]); err != nil {
+			return err
+		} else if end < math.MaxInt64 {
+			r.ID2 = 1
+			return t.undoStep(&list[i], end)
+		}
+	}
+	j.wanted = true
+	if err := t.takeBack(&h, list); err != nil || j.rehearsal {
+		return err
+	}
+	r.ID, t.c.History.TxNum = uint64(t.num), t.num
+	return t.markUndone(&h)
+}
+
+// markUndone marks a record as undone by this Tx. If that is an undo's, the record that it had
+// taken back is in effect again, and so on.
+func (t *txn) markUndone(first *Hold) (err error) {
+	h := *first
+	for by, left := t.num, stepExtents; left > 0; left-- {
+		t.putHold(&h, -1)
+		h.UndoneBy = by
+		if t.putHold(&h, 1); h.Kind != UndoRecord {
+			break
+		}
+		if by == 0 {
+			by = h.Num
+		} else {
+			by = 0
+		}
+		if h, err = getHold(t.v, h.Undoes); err != nil {
+			break
+		}
+	}
+	if err == fs.KindNotFound {
+		return nil
+	}
+	return err
+}
+
+// planUndo checks that a record's files are as its Tx left them, and returns those to revert.
+func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
+	for i := range h.Files {
+		f := &h.Files[i]
+		n, err := t.inode(f.Ino)
+		if err != nil && err != fs.KindNotFound {
+			return nil, err
+		}
+		intact := n != nil && !n.Partial
+		switch {
+		case f.Edited && f.Exists && (n == nil || n.Nlink == 0):
+			return nil, conflict(ConflictGone, f.Ino, f.Path, nil)
+		case f.Edited && intact && n.Edited != f.edited && (!force || n.protected()):
+			return nil, conflict(ConflictChanged, f.Ino, f.Path, nil)
+		case !f.Existed:
+			continue
+		}
+		v := reversal{n: n}
+		if v.old, err = t.formerState(h, f); err == fs.KindNotFound {
+			return nil, conflict(ConflictNotKept, f.Ino, f.Path, nil)
+		} else if err != nil {
+			return nil, err
+		}
+		if n != nil && n.restore.record == h.Num {
+			v.off = n.restore.off
+		}
+		// A deleted file that is still there keeps what was written to it through an open descriptor.
+		if f.Edited || !intact {
+			list = append(list, v)
+		}
+	}
+	return list, nil
+}
+
+// formerState returns a file as it was before a record's Tx.
+func (t *txn) formerState(h *Hold, f *File) (pastInode, error) {
+	if f.from == 0 {
+		return findAt(t.shared(), h.Num, f.Ino)
+	}
+	if _, ok, err := getPin(t.v, f.Ino, f.from); err != nil || !ok {
+		return pastInode{}, orElse(err, fs.KindNotFound)
+	}
+	return findAt(t.shared(), f.from, f.Ino)
+}
+
+// restoreEnd returns the offset up to which one Tx can restore a file's data.
+func (t *txn) restoreEnd(v *reversal) (int64, error) {
+	if !v.old.n.IsRegular() {
+		return math.MaxInt64, nil
+	}
+	end, err := t.stepEnd(v.old.view, v.old.n.Ino, v.off, math.MaxInt64)
+	if err != nil || v.n == nil {
+		return end, err
+	}
+	return t.stepEnd(t.v, v.n.Ino, v.off, end)
+}
+
+// undoStep restores a part of a large file's data. The first step checks that the whole undo is
+// possible. For a file with a name it makes a StepRecord, so that the undo can be undone.
+func (t *txn) undoStep(v *reversal, end int64) error {
+	j := &t.journal
+	j.stepwise = true
+	if v.off == 0 {
+		m := Machine{NoEvents: true, Shared: t.shared()}
+		m.t.journal.rehearsal = true
+		if _, _, err := m.Run(kv.NewOverlay(t.v.Base()), t.tx); err != nil {
+			return err
+		}
+	}
+	n := v.n
+	if n == nil {
+		n = t.revive(v.old.n)
+		n.orphaned = false // the reaper would race with the next steps
+	}
+	if v.off == 0 {
+		if n.restore = (progress{record: j.undoes.Num}); n.Nlink > 0 {
+			j.wanted, n.restore.began = true, t.num
+		}
+	}
+	n.restore.off, n.reverted, n.Partial = end, true, n.Nlink == 0
+	n.Size = max(n.Size, v.old.n.Size)
+	n.write()
+	_, err := t.restoreData(v, n, end)
+	return err
+}
+
+// takeBack reverts the files, and then does the opposite of each step, the last first. It uses the
+// ordinary operations, with their rules and their events.
+func (t *txn) takeBack(h *Hold, list []reversal) error {
+	for i := range list {
+		if err := t.revert(&list[i]); err != nil {
+			return err
+		}
+	}
+	for i := len(h.Steps) - 1; i >= 0; i-- {
+		s := &h.Steps[i]
+		path := s.Path
+		err := t.stepBack(s)
+		if s.Kind == StepMove && fs.KindOf(err) == fs.KindExists {
+			path = s.OldPath
+		}
+		switch {
+		case err == nil:
+		case isDamage(err):
+			return err
+		case fs.KindOf(err) == fs.KindNotFound:
+			return conflict(ConflictGone, s.Ino, path, nil)
+		case fs.KindOf(err) == fs.KindExists:
+			return conflict(ConflictTaken, s.Ino, path, nil)
+		default:
+			return conflict(ConflictRefused, s.Ino, path, err)
+		}
+	}
+	for _, n := range t.inodes.list {
+		if n.reverted && n.data {
+			if err := t.emitClosed(n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *txn) stepBack(s *Step) error {
+	var r fs.OpResult
+	at, from := s.at(), s.from()
+	if s.Kind == StepRemove {
+		return t.giveBack(s)
+	}
+	if e, ok, err := t.entry(at.dir, at.name); err != nil || !ok || e.Ino != s.Ino {
+		return orElse(err, fs.KindNotFound)
+	}
+	switch s.Kind {
+	case StepSwapped:
+		return nil
+	case StepMove, StepSwap:
+		return t.rename(&fs.Rename{
+			Parent: at.dir, Name: at.name, NewParent: from.dir, NewName: from.name,
+			NoReplace: s.Kind == StepMove, Exchange: s.Kind == StepSwap,
+		}, &r)
+	}
+	err := t.unlink(&fs.Unlink{Parent: at.dir, Name: at.name, Dir: s.Type == fs.ModeDir}, &r)
+	if err == fs.KindNotEmpty { // others use the directory, so it stays
+		return nil
+	}
+	return err
+}
+
+// giveBack gives an inode the name that a step removed.
+func (t *txn) giveBack(s *Step) error {
+	at := s.at()
+	n, err := t.inode(s.Ino)
+	if err == fs.KindNotFound { // the Tx created it too, and it is needed until that is undone
+		n, err = t.revive(&inode{Attr: fs.Attr{Ino: s.Ino, Mode: s.Type}}), nil
+	}
+	if err != nil {
+		return err
+	}
+	if !n.IsDir() {
+		return t.link(&fs.Link{Ino: s.Ino, Parent: at.dir, Name: at.name}, &fs.OpResult{})
+	}
+	dir, err := t.dir(at.dir)
+	if err != nil || n.Nlink > 0 {
+		return orElse(err, fs.KindExists)
+	}
+	if err := orElse(t.checkNewName(dir, at.name), t.mayEdit(dir)); err != nil {
+		return err
+	}
+	t.c.Orphans--
+	t.remove(key1(t.key[:0], tagOrphan, n.Ino))
+	n.Parent = dir.Ino
+	t.bump(n)
+	return t.enter(dir, at.name, n)
+}
+
+// revive recreates a reaped inode as an empty orphan under its own number, so that hard links and
+// earlier records still fit. Its versions continue from the time of day, beyond any that a cache
+// may remember.
+func (t *txn) revive(old *inode) *inode {
+	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
+	n.Nlink, n.Used, n.HasXattr = 0, 0, false
+	n.Version = max(n.Version+1, fs.Version(t.tx.Time))
+	n.DataVersion = n.Version
+	n.Pinned = t.c.History.TxNum // any record may hold it
+	t.inodes.add(n.Ino, n)
+	t.c.Inodes++
+	t.orphan(n)
+	return n
+}
+
+// revert gives an inode its former content and attributes. The caller takes care of its names.
+func (t *txn) revert(v *reversal) error {
+	n, old := v.n, v.old.n
+	if n == nil {
+		n = t.revive(old)
+	}
+	if n.IsRegular() && !t.journal.rehearsal {
+		wrote, err := t.restoreData(v, n, math.MaxInt64)
+		if err != nil {
+			return err
+		}
+		if wrote || v.off > 0 || n.Size != old.Size {
+			n.write()
+		}
+		n.Size = old.Size
+	}
+	if err := t.restoreXattrs(&v.old, n); err != nil {
+		return err
+	}
+	if v.off > 0 {
+		n.heldBy = n.restore.began
+	}
+	attrib := n.Mode != old.Mode || n.UID != old.UID || n.GID != old.GID || !n.data
+	t.bump(n)
+	n.Mode, n.UID, n.GID, n.Flags, n.Atime, n.Mtime = old.Mode, old.UID, old.GID, old.Flags, old.Atime, old.Mtime
+	n.Edited, n.Origin, n.Partial, n.restore = old.Edited, old.Origin, false, progress{}
+	if n.edited, n.reverted = true, true; !attrib {
+		return nil
+	}
+	return t.emitForLinks(fs.EventAttrib, n)
+}
+
+// restoreData makes n's extents in [v.off, end) the former ones, and reports whether any differed.
+func (t *txn) restoreData(v *reversal, n *inode, end int64) (bool, error) {
+	want, err := clipped(v.old.view, n.Ino, v.off, end)
+	if err != nil {
+		return false, err
+	}
+	have, err := clipped(t.v, n.Ino, v.off, end)
+	if err != nil {
+		return false, err
+	}
+	times := map[string]int{}
+	for _, e := range slices.Concat(want, have) {
+		times[string(e.Append(nil))]++
+	}
+	same := func(e fs.Extent) bool { return times[string(e.Append(nil))] == 2 }
+	want, have = slices.DeleteFunc(want, same), slices.DeleteFunc(have, same)
+	for i := range have {
+		if _, err := t.cut(n, have[i].Off, have[i].End()); err != nil {
+			return false, err
+		}
+	}
+	for i := range want {
+		if err := t.add(n, &want[i]); err != nil {
+			return false, err
+		}
+	}
+	return len(want)+len(have) > 0, nil
+}
+
+// clipped returns copies of the parts of a file's extents that lie in [off, end).
+func clipped(r kv.Reader, ino fs.Ino, off, end int64) (list []fs.Extent, err error) {
+	err = walkExtents(r, ino, off, end, func(e fs.Extent) bool {
+		e = e.Slice(max(e.Off, off), min(e.End(), end))
+		e.Inline = bytes.Clone(e.Inline)
+		list = append(list, e)
+		return true
+	})
+	return list, err
+}
+
+func (t *txn) restoreXattrs(old *pastInode, n *inode) error {
+	want, err := xattrs(old.view, old.n)
+	if err != nil {
+		return err
+	}
+	have, err := xattrs(t.v, n)
+	if err != nil {
+		return err
+	}
+	for _, x := range have {
+		t.dropXattr(n, x.name)
+	}
+	for _, x := range want {
+		t.storeXattr(n, x.name, x.value, false)
+	}
+	return nil
+}
+
+type xattr struct {
+	name  string
+	value []byte
+}
+
+func xattrs(r kv.Reader, n *inode) (list []xattr, err error) {
+	if n.Xattrs == 0 {
+		return nil, nil
+	}
+	err = scan(r, key1(nil, tagXattr, n.Ino), key1(nil, tagXattr, n.Ino+1), false, func(k, v []byte) (bool, error) {
+		list = append(list, xattr{string(k[9:]), bytes.Clone(v)})
+		return true, nil
+	})
+	return list, err
+}
