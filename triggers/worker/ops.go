@@ -37,7 +37,14 @@ const (
 	opHTTP
 	opReadBody
 	opSecret
+	opOpenStream
+	opReadStream
+	opCloseStream
 	opGuards
+	opCommand
+	opCommandNext
+	opCommandInput
+	opCommandKill
 )
 
 // maxPage limits the directory entries that one call lists, so that they fit in a frame.
