@@ -154,8 +154,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	return h, tx, nil
 }
 
-// invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as it
-// is found unable to commit.
+// invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as
+// it is found unable to commit.
 func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, h *host,
 	queued bool,
 ) (worker.Outcome, error) {

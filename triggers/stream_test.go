@@ -16,7 +16,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// transfer posts the file at OldPath, if any, to the URL in Path, and saves the response in /result.
+// transfer posts the file at OldPath, if any, to the URL in Path, and saves the response in
+// /result.
 const transfer = `package main
 
 import (

@@ -230,8 +230,8 @@ func (t *tailWriter) Write(p []byte) (int, error) {
 	return t.to.Write(p)
 }
 
-// lineLogger logs what is written to it, line by line. Programs show progress with lines that end in
-// a carriage return. Those are logged ever more seldom, so that hours of them fit into the log.
+// lineLogger logs what is written to it, line by line. Programs show progress with lines that end
+// in a carriage return. Those are logged ever more seldom, so that hours of them fit into the log.
 type lineLogger struct {
 	c        *Context
 	line     []byte

@@ -99,8 +99,8 @@ func (n *testNode) arrivals() []string {
 	return slices.Sorted(slices.Values(strings.Split(strings.TrimSpace(string(b)), "\n")))
 }
 
-// The samples run with Debian's programs on the one node of three that has them, while that node and
-// the leader are killed.
+// The samples run with Debian's programs on the one node of three that has them, while that node
+// and the leader are killed.
 func TestSamplesRunPrograms(t *testing.T) {
 	t.Parallel()
 	flags := allowRun(t, "ffmpeg", "tesseract", "soffice", "pdftoppm", "pdftotext", "heif-convert", "clamscan", "python3")

@@ -1,5 +1,5 @@
-// Mirrors the files below /mirror to an S3 bucket as they arrive, are removed or are renamed. A file
-// that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
+// Mirrors the files below /mirror to an S3 bucket as they arrive, are removed or are renamed. A
+// file that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
 // becomes a dead letter.
 //
 // To use it, put your bucket and region into the allow directive and the constants, and set the

@@ -135,7 +135,8 @@ func TestProcessLimit(t *testing.T) {
 	}
 }
 
-// TestCgroup needs a cgroup v2 that it may divide. `make kernels` provides one with all controllers.
+// TestCgroup needs a cgroup v2 that it may divide. `make kernels` provides one with all
+// controllers.
 func TestCgroup(t *testing.T) {
 	own, err := ownCgroup()
 	if err != nil {

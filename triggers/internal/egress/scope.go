@@ -107,8 +107,8 @@ func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error)
 }
 
 // StreamHTTP is like HTTP, but returns the response body as a stream, which the caller must close
-// before the next request. If file is not nil, its first size bytes are the request body. It is read
-// by another goroutine, possibly even after the stream is closed.
+// before the next request. If file is not nil, its first size bytes are the request body. It is
+// read by another goroutine, possibly even after the stream is closed.
 func (o *Scope) StreamHTTP(
 	ctx context.Context, r wake.Request, file io.ReaderAt, size int64,
 ) (wake.Response, io.ReadCloser, error) {

@@ -75,8 +75,8 @@ func (e editor) tree(dir fs.Ino, prefix string, into map[string]string) map[stri
 	return into
 }
 
-// call commits the folded Tx of edit, checks its outcome, and returns how many operations the Tx had
-// before and after.
+// call commits the folded Tx of edit, checks its outcome, and returns how many operations the Tx
+// had before and after.
 func (e editor) call(edit func(editor)) (before, after int) {
 	e.t.Helper()
 	spec := e.m.Speculate(fs.SpeculateOptions{Time: 1})
