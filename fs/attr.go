@@ -68,6 +68,12 @@ type Attr struct {
 	// Now is set for an inode in the past that still exists and whose permissions may have changed.
 	// It is the present inode. A caller needs permission for both.
 	Now Ino
+	// Digest describes a file's content, as given by Publish. Any change of the content clears it,
+	// and so does any change by a leader of release 10a41b0, which drops the fields that it lacks.
+	Digest string
+	// Implied marks a directory that exists only for the sake of what is in it; see Prune. Moving
+	// it, or setting its mode, owner, flags or extended attributes, clears the mark.
+	Implied bool
 }
 
 // IsDir reports whether the inode is a directory.
@@ -95,11 +101,15 @@ func (a *Attr) Append(b []byte) []byte {
 		b = AppendUint(b, a.DataVersion)
 		b = AppendUint(b, a.Parent)
 		b = AppendBool(b, a.HasXattr)
-		if a.Flags != 0 || a.Now != 0 { // rarely set
+		object := a.Digest != "" || a.Implied
+		if a.Flags != 0 || a.Now != 0 || object { // rarely set
 			b = AppendUint(b, a.Flags)
 		}
-		if a.Now != 0 {
+		if a.Now != 0 || object {
 			b = AppendUint(b, a.Now)
+		}
+		if object {
+			b = AppendBool(AppendBytes(b, a.Digest), a.Implied)
 		}
 		return b
 	})
@@ -112,7 +122,7 @@ func (a *Attr) Decode(d *Decoder) {
 		Ino: Ino(r.Uint()), Mode: r.Uint32(), Nlink: r.Uint32(), UID: r.Uint32(), GID: r.Uint32(), Rdev: r.Uint32(),
 		Size: r.Int(), Used: r.Int(), Atime: r.Int(), Mtime: r.Int(), Ctime: r.Int(), Btime: r.Int(),
 		Version: Version(r.Uint()), DataVersion: Version(r.Uint()), Parent: Ino(r.Uint()), HasXattr: r.Bool(),
-		Flags: Flags(r.Uint32()), Now: Ino(r.Uint()),
+		Flags: Flags(r.Uint32()), Now: Ino(r.Uint()), Digest: r.String(), Implied: r.Bool(),
 	}
 	d.join(&r)
 }

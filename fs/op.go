@@ -50,6 +50,9 @@ const (
 	opPurge
 	opSetQuota
 	opAddUsage
+	opPublish
+	opImply
+	opPrune
 )
 
 func newOp(c OpCode) Op {
@@ -130,6 +133,12 @@ func newOp(c OpCode) Op {
 		return new(SetQuota)
 	case opAddUsage:
 		return new(AddUsage)
+	case opPublish:
+		return new(Publish)
+	case opImply:
+		return new(Imply)
+	case opPrune:
+		return new(Prune)
 	}
 	return nil
 }

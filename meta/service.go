@@ -290,6 +290,16 @@ func (svc *service) Path(ctx context.Context, ino fs.Ino) (string, error) {
 	return read(ctx, svc, func(r kv.Reader) (string, error) { return state.Path(r, ino) })
 }
 
+// Walk implements fs.ObjectReader.
+func (svc *service) Walk(ctx context.Context, q *fs.WalkRequest) (fs.Walk, error) {
+	return read(ctx, svc, func(r kv.Reader) (fs.Walk, error) { return state.Walk(r, q) })
+}
+
+// Keys implements fs.ObjectReader.
+func (svc *service) Keys(ctx context.Context, q *fs.KeysRequest) (fs.Keys, error) {
+	return read(ctx, svc, func(r kv.Reader) (fs.Keys, error) { return state.Keys(r, q) })
+}
+
 // Triggers implements fs.Invocations.
 func (svc *service) Triggers(ctx context.Context) ([]fs.Trigger, error) {
 	return read(ctx, svc, state.Triggers)

@@ -204,6 +204,8 @@ const (
 	mNote
 	mLease
 	mMisplaced
+	mWalk
+	mKeys
 
 	methodEnd
 )

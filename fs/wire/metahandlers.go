@@ -55,6 +55,8 @@ var metaHandlers = map[method]metaHandler{
 	mRecalls:         serveRecalls,
 	mLease:           serveLease,
 	mMisplaced:       serveMisplaced,
+	mWalk:            serveWalk,
+	mKeys:            serveKeys,
 	mSpeculationTx:   serveSpeculationTx,
 }
 

@@ -285,6 +285,12 @@ func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
 		return t.punch(op, r)
 	case *fs.Clone:
 		return t.clone(op, r)
+	case *fs.Publish:
+		return t.publish(op, r)
+	case *fs.Imply:
+		return t.imply(op)
+	case *fs.Prune:
+		return t.prune(op)
 	case *fs.Alloc:
 		return t.alloc(op, r)
 	case *fs.OpenSession:
@@ -361,13 +367,13 @@ func describe(op fs.Op) string {
 	switch op.(type) {
 	case *fs.Create:
 		return "create"
-	case *fs.Link:
+	case *fs.Link, *fs.Publish:
 		return "link"
-	case *fs.Unlink:
+	case *fs.Unlink, *fs.Prune:
 		return "unlink"
 	case *fs.Rename:
 		return "rename"
-	case *fs.SetAttr:
+	case *fs.SetAttr, *fs.Imply:
 		return "setattr"
 	case *fs.SetXattr:
 		return "setxattr"

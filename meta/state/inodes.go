@@ -81,7 +81,7 @@ func (t *txn) edit(dir *inode) {
 func (n *inode) write() {
 	n.dirty, n.changed, n.data, n.edited = true, true, true, true
 	n.Version++
-	n.DataVersion = n.Version
+	n.DataVersion, n.Digest = n.Version, ""
 }
 
 // entry looks up a directory entry.

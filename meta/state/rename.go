@@ -199,7 +199,7 @@ func (t *txn) place(n, from *inode, name string, to *inode, newName string) {
 	if n.IsDir() {
 		from.Nlink--
 		to.Nlink++
-		n.Parent, n.Name = to.Ino, newName
+		n.Parent, n.Name, n.Implied = to.Ino, newName, false
 	} else {
 		t.moveName(n, from.Ino, name, to.Ino, newName)
 	}

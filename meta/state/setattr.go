@@ -48,6 +48,7 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 	if op.Set&fs.SetFlags != 0 {
 		n.Flags = op.Flags
 	}
+	n.Implied = n.Implied && op.Set&(fs.SetMode|fs.SetUID|fs.SetGID|fs.SetFlags) == 0
 	t.setTimes(op, n)
 	n.edited = op.Set&fs.SetResume == 0 || !t.inSteps()
 	if n.Version == before { // otherwise resize has already bumped it

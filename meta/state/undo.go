@@ -552,7 +552,7 @@ func (t *txn) revert(v *reversal) error {
 		if wrote || v.off > 0 || n.Size != old.Size {
 			n.write()
 		}
-		n.Size = old.Size
+		n.Size, n.Digest = old.Size, old.Digest
 	}
 	if err := t.restoreXattrs(&v.old, n); err != nil {
 		return err

@@ -55,7 +55,7 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 		t.storeXattr(n, op.Name, op.Value, exists)
 	}
 	t.bump(n)
-	n.edited = true
+	n.edited, n.Implied = true, false
 	r.Attr = n.Attr
 	return t.emitForLinks(fs.EventAttrib, n)
 }

@@ -79,6 +79,28 @@ func (r *reconnecting) StatFS(ctx context.Context) (fs.StatFS, error) {
 	return retry(ctx, r, func(s fs.Meta) (fs.StatFS, error) { return s.StatFS(ctx) })
 }
 
+// Walk implements fs.ObjectReader.
+func (r *reconnecting) Walk(ctx context.Context, q *fs.WalkRequest) (fs.Walk, error) {
+	return retry(ctx, r, func(s fs.Meta) (fs.Walk, error) {
+		objects, err := fs.AsObjectReader(s)
+		if err != nil {
+			return fs.Walk{}, err
+		}
+		return objects.Walk(ctx, q)
+	})
+}
+
+// Keys implements fs.ObjectReader.
+func (r *reconnecting) Keys(ctx context.Context, q *fs.KeysRequest) (fs.Keys, error) {
+	return retry(ctx, r, func(s fs.Meta) (fs.Keys, error) {
+		objects, err := fs.AsObjectReader(s)
+		if err != nil {
+			return fs.Keys{}, err
+		}
+		return objects.Keys(ctx, q)
+	})
+}
+
 // Triggers implements fs.Meta.
 func (r *reconnecting) Triggers(ctx context.Context) ([]fs.Trigger, error) {
 	return retry(ctx, r, func(s fs.Meta) ([]fs.Trigger, error) { return s.Triggers(ctx) })

@@ -160,7 +160,7 @@ func (b *backfill) walk(ctx context.Context, dir fs.Ino, at string) error {
 			p := path.Join(at, e.Name)
 			switch {
 			case e.Attr.IsDir():
-				if p != triggers.Dir && !b.passed(p, true) && !tooDeep(b.q.Over, p) {
+				if p != triggers.Dir && p != fs.UploadDir && !b.passed(p, true) && !tooDeep(b.q.Over, p) {
 					err = b.walk(ctx, e.Attr.Ino, p)
 				}
 			case !b.passed(p, false):
