@@ -29,6 +29,7 @@ type Store struct {
 
 	budget      Budget // for all write buffers
 	functions   Budget // the share of all functions together
+	uploads     Budget // see UploadBudget
 	perFunction int64  // the share of one function run, in bytes
 
 	mu struct {
