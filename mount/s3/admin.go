@@ -1,0 +1,58 @@
+package s3
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/s3/internal/objects"
+	"github.com/wakefs/wakefs/mount/s3/internal/sign"
+)
+
+// This file has what an operator can do without a Server.
+
+// Public is what unsigned requests may do in a bucket.
+type Public string
+
+// The levels. They are stored.
+const (
+	Private    Public = ""
+	PublicRead Public = "read"
+	PublicList Public = "list" // read and list
+)
+
+// SetPublic sets what unsigned requests may do in a bucket. Unless that is nothing, it also lets
+// other users enter and read the bucket's folder.
+func SetPublic(ctx context.Context, m fs.Meta, bucket string, p Public) error {
+	return objects.SetPublic(ctx, m, bucket, string(p))
+}
+
+// CheckBucket returns an error if a name cannot be that of a bucket.
+func CheckBucket(name string) error {
+	if !objects.ValidBucket(name) {
+		return fs.Errorf("bucket", fs.KindInvalid, name, objects.BucketRule)
+	}
+	return nil
+}
+
+// MaxShare is how long a link from Share can be valid.
+const MaxShare = sign.MaxExpiry
+
+// Share returns a link that lets anybody read an object as the key would. endpoint is the server's
+// scheme and host as the link's users reach it.
+func Share(ctx context.Context, m fs.Meta, endpoint *url.URL, k *accesskey.Key, bucket, key string, life time.Duration) (string, error) {
+	path := "/" + bucket + "/" + key
+	if !objects.ValidBucket(bucket) || objects.CheckKey(key) != nil {
+		return "", fs.Errorf("share", fs.KindInvalid, path, "only a file in a bucket can be shared, which is a folder in /; "+objects.BucketRule)
+	}
+	if !k.Grants(bucket) {
+		return "", fs.Errorf("share", fs.KindAccess, path, "the key %s is not valid for this bucket", k.Name)
+	}
+	if err := objects.CheckFile(ctx, m, &objects.Ref{Cred: k.Cred(), Bucket: bucket, Key: key}); err != nil {
+		return "", fs.E("share", fs.KindOf(err), path, nil)
+	}
+	return sign.Presign(http.MethodGet, endpoint, path, k.ID, k.Secret, time.Now(), life), nil
+}

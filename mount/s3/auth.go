@@ -1,0 +1,103 @@
+package s3
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/s3/internal/fault"
+	"github.com/wakefs/wakefs/mount/s3/internal/objects"
+)
+
+// access is what an operation needs, besides the permissions of the files.
+type access uint8
+
+const (
+	signed     access = iota // any key
+	reads                    // a key for the bucket
+	writes                   // one that is not read-only
+	publicRead               // a key for the bucket, or a public bucket
+	publicList               // a key for the bucket, or a public bucket that may be listed
+	byForm                   // writes, but the signature is in the body
+)
+
+// nobody is the identity of unsigned requests.
+var nobody = fs.Cred{UID: 65534, GID: 65534}
+
+// admit verifies the request's claim, checks its grant, and sets its identity.
+func (c *call) admit(need access) error {
+	if c.claim == nil {
+		return c.admitPublic(need)
+	}
+	key, err := c.o.Keys.Lookup(c.ctx, c.claim.KeyID)
+	if err != nil {
+		return err
+	}
+	if key == nil {
+		return fault.InvalidAccessKey.New("the access key does not exist; `wakefs s3 key add` makes one")
+	}
+	if err := c.claim.Verify(key.Secret); err != nil {
+		return err
+	}
+	c.key, c.cred, c.AccessKey = key, key.Cred(), key.Name
+	if need == writes && key.ReadOnly {
+		return fault.AccessDenied.New("the access key is read-only")
+	}
+	if need == signed {
+		return nil
+	}
+	return c.checkGrant(c.Bucket)
+}
+
+func (c *call) checkGrant(bucket string) error {
+	if !c.key.Grants(bucket) {
+		return fault.AccessDenied.New("the access key is not valid for the bucket %q", bucket)
+	}
+	return nil
+}
+
+func (c *call) admitPublic(need access) error {
+	c.cred = nobody
+	if need == publicRead || need == publicList {
+		public, err := c.publicAccess()
+		if err != nil || public == PublicList || public == PublicRead && need == publicRead {
+			return err
+		}
+	}
+	return fault.AccessDenied.New("the request is not signed")
+}
+
+// publicAccess returns what unsigned requests may do in the request's bucket.
+func (c *call) publicAccess() (Public, error) {
+	settings, err := c.bucketSettings()
+	if c.Bucket == accesskey.ScriptBucket {
+		return Private, err
+	}
+	return Public(settings[objects.PublicXattr]), err
+}
+
+// bucketSettings returns the attributes of the request's bucket, whoever asks. A bucket that does
+// not exist has none.
+func (c *call) bucketSettings() (objects.Xattrs, error) {
+	b, err := c.objects.Bucket(c.ctx, fs.Cred{}, c.Bucket)
+	if fault.NoSuchBucket.Matches(err) {
+		return nil, nil
+	}
+	return b.Xattrs, err
+}
+
+// adoptQuery turns the x-amz parameters of a presigned URL into the headers that they stand for.
+func (c *call) adoptQuery() {
+	if c.claim == nil {
+		return
+	}
+	for name, values := range c.query {
+		name = http.CanonicalHeaderKey(name)
+		// Some SDKs presign the CRC of the empty body that they were given in place of the real one.
+		placeholder := strings.HasPrefix(name, "X-Amz-Checksum-Crc") && strings.Trim(values[0], "A=") == ""
+		if strings.HasPrefix(name, "X-Amz-") && !placeholder && c.r.Header[name] == nil {
+			c.r.Header[name] = values
+		}
+	}
+}

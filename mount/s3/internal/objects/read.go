@@ -1,0 +1,223 @@
+package objects
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"sort"
+	"sync"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/s3/internal/checksum"
+	"github.com/wakefs/wakefs/mount/s3/internal/fault"
+)
+
+// Object is a file or folder as it was at one moment.
+type Object struct {
+	Attr fs.Attr
+	Size int64 // 0 for a folder
+	checksum.Digest
+	Xattrs Xattrs
+
+	// The extents that overlap [from, to).
+	extents  []fs.Extent
+	from, to int64
+}
+
+func objectOf(a *fs.Attr) Object {
+	o := Object{Attr: *a, Digest: checksum.Of(a)}
+	if !a.IsDir() {
+		o.Size = a.Size
+	}
+	return o
+}
+
+// Stat returns an object that the caller may read. forRead saves Read a lookup.
+func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, error) {
+	p, err := locate(ctx, s.reader, ref, objectXattrs, forRead)
+	switch {
+	case err != nil:
+		return nil, err
+	case !p.exists():
+		return nil, errNoKey(ref.Key)
+	case !p.last().MayRead:
+		return nil, fs.KindAccess
+	}
+	o := objectOf(&p.last().Attr)
+	if o.Xattrs, o.extents = xattrsOf(p.Xattrs), p.Extents; p.AllExtents {
+		o.to = o.Size
+	}
+	return &o, nil
+}
+
+// CheckFile returns an error of the file system unless ref is a regular file that may be read.
+func CheckFile(ctx context.Context, m fs.Meta, ref *Ref) error {
+	from, err := fs.AsObjectReader(m)
+	if err != nil {
+		return err
+	}
+	switch p, err := locate(ctx, from, ref, nil, false); {
+	case fault.NoSuchBucket.Matches(err), err == nil && !p.found():
+		return fs.KindNotFound
+	case err != nil:
+		return err
+	case p.last().Attr.IsDir():
+		return fs.KindIsDir
+	case !p.exists():
+		return fs.KindInvalid
+	case !p.last().MayRead:
+		return fs.KindAccess
+	}
+	return nil
+}
+
+// ErrChanged is the error of reading an object that a program has since written to.
+var ErrChanged = fault.ServiceUnavailable.New("a program keeps writing to the file; try again")
+
+const (
+	extentWindow = 256 << 20 // bytes of a file whose extents are fetched at once
+	// Up to maxStreams reads use two large buffers each, and the others one small one.
+	largeRead  = 1 << 20
+	smallRead  = 64 << 10
+	maxStreams = 32
+)
+
+var (
+	largeBuffers = sync.Pool{New: func() any { return new([2][largeRead]byte) }}
+	smallBuffers = sync.Pool{New: func() any { return new([smallRead]byte) }}
+)
+
+// Read writes n bytes of an object to w, from off on. They are all of the content that Stat saw,
+// even if the object is replaced or deleted meanwhile, or else the error is ErrChanged.
+func (s *Store) Read(ctx context.Context, o *Object, off, n int64, w io.Writer) error {
+	if len(o.extents) == 1 && o.extents[0].Off == 0 && int64(len(o.extents[0].Inline)) == o.Size {
+		_, err := w.Write(o.extents[0].Inline[off : off+n])
+		return err
+	}
+	defer s.hold(o.Attr.Ino)()
+	if n > smallRead {
+		select {
+		case s.streams <- struct{}{}:
+			defer func() { <-s.streams }()
+			return s.stream(ctx, o, off, off+n, w)
+		default:
+		}
+	}
+	buf := smallBuffers.Get().(*[smallRead]byte)
+	defer smallBuffers.Put(buf)
+	for end := off + n; off < end; off += smallRead {
+		p := buf[:min(smallRead, end-off)]
+		if err := s.readAt(ctx, o, p, off); err != nil {
+			return err
+		}
+		if _, err := w.Write(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stream reads into one buffer while it writes the other.
+func (s *Store) stream(ctx context.Context, o *Object, off, end int64, w io.Writer) error {
+	bufs := largeBuffers.Get().(*[2][largeRead]byte)
+	defer largeBuffers.Put(bufs)
+	p := bufs[0][:min(largeRead-off%largeRead, end-off)]
+	err := s.readAt(ctx, o, p, off)
+	read := make(chan error, 1)
+	for i := 1; err == nil && len(p) > 0; i++ {
+		off += int64(len(p))
+		next := bufs[i%2][:min(largeRead, end-off)]
+		go func() { read <- s.readAt(ctx, o, next, off) }()
+		_, err = w.Write(p)
+		p, err = next, errors.Join(err, <-read)
+	}
+	return err
+}
+
+// readAt fills p with an object's bytes from off on.
+func (s *Store) readAt(ctx context.Context, o *Object, p []byte, off int64) (err error) {
+	if len(p) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	defer cancel()
+	for range 4 { // the janitor may move the data
+		if off < o.from || off+int64(len(p)) > o.to {
+			a, extents, err := s.o.Reader.Extents(ctx, o.Attr.Ino, off, extentWindow)
+			// an orphan's extents are complete for as long as its Used is
+			if fs.KindOf(err) == fs.KindNotFound || err == nil && (a.DataVersion != o.Attr.DataVersion || a.Used != o.Attr.Used) {
+				return ErrChanged
+			} else if err != nil {
+				return err
+			}
+			o.extents, o.from, o.to = extents, off, off+min(extentWindow, o.Size-off)
+		}
+		if err = s.readExtents(ctx, o.extents, p, off); fs.KindOf(err) != fs.KindNotFound {
+			return err
+		}
+		o.to = 0
+	}
+	return fs.Errorf("read", fs.KindCorrupt, "", "the data of inode %d at offset %d is lost; `wakefs fsck` lists all affected files: %w",
+		o.Attr.Ino, off, err)
+}
+
+func (s *Store) readExtents(ctx context.Context, extents []fs.Extent, p []byte, off int64) error {
+	at, end := off, off+int64(len(p))
+	i := sort.Search(len(extents), func(i int) bool { return extents[i].End() > off })
+	for ; i < len(extents) && extents[i].Off < end; i++ {
+		e := &extents[i]
+		from, to := max(e.Off, at), min(e.End(), end)
+		clear(p[at-off : from-off])
+		if part := p[from-off : to-off]; e.Inline != nil {
+			copy(part, e.Inline[from-e.Off:])
+		} else if err := s.o.Stripes.Read(ctx, e, int(from-e.Off), part); err != nil {
+			return err
+		}
+		at = to
+	}
+	clear(p[at-off:])
+	return nil
+}
+
+// Parts returns the sizes of the parts in which an object was uploaded, and their checksums if they
+// were kept. It returns none for an object that has no parts.
+func (s *Store) Parts(ctx context.Context, o *Object) ([]checksum.Part, error) {
+	x, err := s.partXattrs(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	var parts []checksum.Part
+	left, sums, each := o.Size, x[partSumsXattr], o.Algorithm.Size()
+	for b := []byte(x[partSizesXattr]); len(b) > 0; {
+		size, n := binary.Uvarint(b)
+		if n <= 0 || size > uint64(left) {
+			return nil, nil // its owner has changed the attribute
+		}
+		part := checksum.Part{Size: int64(size)}
+		if i := len(parts); i < o.Parts && len(sums) == o.Parts*each {
+			part.Algorithm, part.Sum = o.Algorithm, sums[i*each:][:each]
+		}
+		parts, b, left = append(parts, part), b[n:], left-part.Size
+	}
+	if left != 0 || len(parts) != o.Parts {
+		return nil, nil
+	}
+	return parts, nil
+}
+
+// partXattrs returns the attributes that describe an object's parts.
+func (s *Store) partXattrs(ctx context.Context, o *Object) (Xattrs, error) {
+	x := Xattrs{}
+	if o.Attr.Digest == "" || o.Parts == 0 {
+		return x, nil
+	}
+	for _, name := range []string{partSizesXattr, partSumsXattr} {
+		if b, err := s.o.Reader.GetXattr(ctx, o.Attr.Ino, name); err == nil {
+			x[name] = string(b)
+		} else if fs.KindOf(err) != fs.KindNoAttr {
+			return nil, err
+		}
+	}
+	return x, nil
+}
