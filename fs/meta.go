@@ -209,6 +209,9 @@ type ClusterMap struct {
 	Scores  []float64 // 0..100, of Servers in their order
 	PGs     []PG
 	Status  []ServerStatus // last reports, in the order of Servers; Failed if silent
+	// Reclaiming says that history has space to give up, or has just done so. A writer that finds the
+	// disks full should wait.
+	Reclaiming bool
 }
 
 // MetaStatus is the state of the metadata service.

@@ -56,6 +56,11 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 				"index", l.Index, "term", d.term, "number", d.number)
 			continue
 		}
+		if d.history {
+			if err := n.fenceOldReleases(); err != nil {
+				return nil, fmt.Errorf("%w: raising the format of the metadata: %w", kv.ErrIO, err)
+			}
+		}
 		id = next
 		n.stats.applied.Add(1)
 		// The leader validated its own entries of this term on exactly the state that precedes
@@ -181,6 +186,7 @@ func (n *Node) notifyApplied(txs []accepted) {
 		sum.Orphans = append(sum.Orphans, t.effects.Orphans...)
 		sum.Dead += t.effects.Dead
 		sum.Map = sum.Map || t.effects.Map
+		sum.History = sum.History || t.effects.History
 		sum.Missing += t.effects.Missing
 	}
 	if queued > 0 {
@@ -191,6 +197,9 @@ func (n *Node) notifyApplied(txs []accepted) {
 	}
 	if sum.Dead > 0 {
 		n.collector.Kick()
+	}
+	if sum.History {
+		n.keeper.Kick()
 	}
 	if sum.Map {
 		n.placer.Kick()

@@ -14,13 +14,14 @@ func (n *Node) startBackground() {
 	n.every(func() time.Duration { return 20 * n.opts.SessionTTL }, n.closeSuspended)
 	n.background.Go(func() { n.reaper.Run(n.ctx) })
 	n.background.Go(func() { n.collector.Run(n.ctx) })
+	n.background.Go(func() { n.keeper.Run(n.ctx) })
 	if !n.opts.FixedPlacement {
 		n.background.Go(n.placer.Run)
 	}
 }
 
-// backgroundHost is the node as garbage collection and placement see it. It implements gc.Host and
-// placement.Host.
+// backgroundHost is the node as garbage collection, placement and history see it. It implements the
+// Host of each.
 type backgroundHost struct{ n *Node }
 
 func (h backgroundHost) Leads() bool { return h.n.Leads() }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -79,7 +78,7 @@ func (p *proposer) servedTerm() (uint64, error) {
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
 	if n.dir != nil {
-		if err := datadir.RaiseFormat(n.dir.FS); err != nil {
+		if err := n.dir.RaiseFormat(); err != nil {
 			return nil, nil, err
 		}
 	}

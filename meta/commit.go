@@ -176,6 +176,9 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, er
 		return receipt{}, err
 	}
 	logged, v, err := p.validateLocked(tx)
+	if err == nil {
+		err = p.n.admitHistory(s, &v.effects)
+	}
 	if err != nil {
 		if errors.Is(err, kv.ErrIO) {
 			go p.n.fatal(err)
@@ -217,7 +220,7 @@ func (n *Node) checkRoom(tx *fs.Tx) error {
 	}
 	for _, op := range tx.Ops {
 		switch o := op.(type) {
-		case *fs.Create, *fs.Link, *fs.Commit, *fs.Clone, *fs.PutTrigger:
+		case *fs.Create, *fs.Link, *fs.Commit, *fs.Clone, *fs.PutTrigger, *fs.Snapshot, *fs.Undo:
 		case *fs.SetAttr:
 			// A program that truncates a file to rewrite it would be left with nothing.
 			if o.Set&(fs.SetSize|fs.SetClose) != fs.SetSize || o.Size > 0 {

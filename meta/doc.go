@@ -10,6 +10,7 @@
 //   - Reads: read.go, leadercheck.go.
 //   - Sessions: session.go, service.go (fs.Meta).
 //   - Optimistic transactions of functions: speculation.go, readview.go.
+//   - Snapshots and the rest of history: history.go.
 //   - Life cycle: open.go, node.go, leadership.go, members.go.
 //   - Verification: check.go (invariants), digest.go (comparison of members).
 //
@@ -28,6 +29,7 @@
 //	locks       flock and POSIX locks
 //	idalloc     inode numbers and stripe IDs
 //	gc          deletion of orphans and dead stripes
+//	history     automatic snapshots, expiry, and giving way when space is short
 //	placement   placement groups
 //	archive     copies and backups
 //

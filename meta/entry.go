@@ -31,9 +31,13 @@ import (
 // If there are other members, entries hold changes. Two releases might execute a Tx differently and
 // diverge silently, and an older one could not execute a new operation at all. A single member
 // writes Txs, which are a quarter of the size.
+//
+// From the entry that starts history on, entryHistory is added to the format. A member of an
+// earlier release stalls at such an entry, and so never leads over records that it would damage.
 const (
 	entryTxs     = 1
 	entryChanges = 2
+	entryHistory = 2
 )
 
 // entry is a batch of accepted Txs on its way into the log. The proposer's lock guards the first
@@ -88,7 +92,7 @@ func (e *entry) encodeAsChanges() {
 		all.Adopt(e.txs[i].delta)
 	}
 	b := make([]byte, 0, all.Size())
-	b = append(b, entryChanges)
+	b = append(b, e.data[0]-entryTxs+entryChanges)
 	b = fs.AppendUint(b, e.term)
 	b = fs.AppendUint(b, e.number)
 	e.data = appendChanges(b, all)
@@ -167,6 +171,7 @@ func (e *entry) resolveDurable(err error) {
 type decodedEntry struct {
 	term, number uint64
 	changes      bool       // rest holds changes, not Txs
+	history      bool       // history has been started
 	rest         fs.Decoder // not decoded yet
 }
 
@@ -174,19 +179,21 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 	if len(b) == 0 {
 		return decodedEntry{}, errors.New("log entry is empty")
 	}
-	if b[0] != entryTxs && b[0] != entryChanges {
+	if b[0] < entryTxs || b[0] > entryChanges+entryHistory {
 		return decodedEntry{}, fmt.Errorf("log entry has format %d, from a newer release; this one reads up to %d",
-			b[0], entryChanges)
+			b[0], entryChanges+entryHistory)
 	}
 	d := fs.Decoder{B: b[1:]}
-	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: b[0] == entryChanges}
+	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: !holdsTxs(b), history: b[0] > entryChanges}
 	e.rest = d
 	return e, d.Err
 }
 
 // holdsTxs reports whether an encoded entry holds Txs. What a Tx does depends on the release that
 // executes it, so such an entry should not be sent to another member.
-func holdsTxs(data []byte) bool { return len(data) > 0 && data[0] == entryTxs }
+func holdsTxs(data []byte) bool {
+	return len(data) > 0 && (data[0] == entryTxs || data[0] == entryTxs+entryHistory)
+}
 
 // wait waits until the entry is applied, or returns the error with which it was lost.
 func (e *entry) wait(ctx context.Context) error {

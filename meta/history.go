@@ -3,9 +3,238 @@ package meta
 import (
 	"context"
 	"errors"
+	"time"
 
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/history"
+	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
 )
+
+// The defaults of history.
+const (
+	DefaultSnapshotEvery = 15 * time.Minute
+	DefaultMinAge        = 10 * time.Second // see fs.SetHistory
+)
+
+// HistoryState is the mode of history, and what it holds.
+type HistoryState struct {
+	Mode   fs.HistoryMode
+	MinAge time.Duration
+	// GaveWay is when history was last deleted to free space, or zero.
+	GaveWay time.Time
+
+	Records       uint64 // undo records
+	DataBytes     uint64 // of the stripes that only history needs
+	Reclaimable   uint64 // the part of DataBytes that no named snapshot needs
+	MetadataBytes uint64
+}
+
+// HistoryState returns the state of history, at the cost of a few reads. Errors: KindNotLeader,
+// KindUnavailable.
+func (n *Node) HistoryState() (HistoryState, error) {
+	st, err := readApplied(n, historyState)
+	return st, checkStoreError(n, err)
+}
+
+func historyState(r kv.Reader) (HistoryState, error) {
+	c, err := state.GetCounters(r)
+	if err != nil {
+		return HistoryState{}, err
+	}
+	h := &c.History
+	st := HistoryState{
+		Mode: h.Mode, MinAge: time.Duration(h.MinAge), Records: h.Records,
+		DataBytes: h.Retained, Reclaimable: h.Reclaimable, MetadataBytes: h.ImageBytes + h.RecordBytes,
+	}
+	st.GaveWay, err = history.GaveWay(r)
+	return st, err
+}
+
+// Snapshot describes a snapshot.
+type Snapshot struct {
+	Name      string
+	Num       fs.TxNum
+	Taken     time.Time
+	Automatic bool
+}
+
+// Snapshots returns all snapshots, oldest first. Errors: KindNotLeader, KindUnavailable.
+func (n *Node) Snapshots(ctx context.Context) (list []Snapshot, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		list, err = snapshots(r)
+		return err
+	})
+	return list, err
+}
+
+func snapshots(r kv.Reader) (list []Snapshot, err error) {
+	holds, err := state.Snapshots(r)
+	for _, h := range holds {
+		list = append(list, Snapshot{h.Name, h.Num, time.Unix(0, h.Time), h.Kind == state.AutomaticSnapshot})
+	}
+	return list, err
+}
+
+// HistoryReport is the reach and the cost of history.
+type HistoryReport struct {
+	HistoryState
+	Every        time.Duration // between automatic snapshots
+	Snapshots    []Snapshot    // oldest first
+	OldestRecord time.Time     // zero if there is no undo record
+	Costliest    []FileCost    // the largest first
+}
+
+// FileCost is how much of a file's former content history refers to.
+type FileCost struct {
+	Path  string // its present path or, if it has none, one in the past
+	Bytes int64
+}
+
+// History describes history, with up to files of the files that take the most space in it. For
+// those it reads all before-images. Errors: KindNotLeader, KindUnavailable.
+func (n *Node) History(ctx context.Context, files int) (h HistoryReport, err error) {
+	h.Every = n.opts.SnapshotEvery
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		if h.HistoryState, err = historyState(r); err != nil {
+			return err
+		}
+		if h.Snapshots, err = snapshots(r); err != nil {
+			return err
+		}
+		err := state.EachHold(r, 0, ^fs.TxNum(0), false, func(hold *state.Hold) bool {
+			if !hold.IsSnapshot() {
+				h.OldestRecord = time.Unix(0, hold.Time)
+			}
+			return hold.IsSnapshot()
+		})
+		if err == nil && files > 0 {
+			h.Costliest, err = costliest(r, files)
+		}
+		return err
+	})
+	return h, err
+}
+
+func costliest(r kv.Reader, limit int) (list []FileCost, err error) {
+	files, err := state.Costliest(r, limit)
+	for _, f := range files {
+		path, err := state.Path(r, f.Ino)
+		if fs.KindOf(err) == fs.KindNotFound {
+			path, err = state.Path(r, f.Shown)
+		}
+		if err == nil {
+			list = append(list, FileCost{path, f.Bytes})
+		} else if fs.KindOf(err) != fs.KindNotFound { // otherwise it only waits to be trimmed
+			return nil, err
+		}
+	}
+	return list, err
+}
+
+// Forget removes from all snapshots and undo records every file that has, or once had, the path or
+// one below it. It returns how many files that were. The present files and all folders stay. It may
+// be repeated after an error. Errors: KindNotLeader, KindUnavailable, and those of fs.Purge.
+func (n *Node) Forget(ctx context.Context, path string) (files int, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		files, err = history.Forget(ctx, backgroundHost{n}, r, path)
+		return err
+	})
+	return files, err
+}
+
+// Space implements history.Host.
+func (h backgroundHost) Space() (s history.Space, err error) {
+	n := h.n
+	m, err := readApplied(n, placement.ReadMap)
+	if err != nil {
+		return s, checkStoreError(n, err)
+	}
+	s.Capacity, s.Free = n.placer.Space(&m, n.collector.CountAsFree)
+	for _, server := range m.Servers {
+		s.Partial = s.Partial || !server.Lost && n.placer.Status(server.ID).Failed != ""
+	}
+	if n.dir == nil {
+		return s, nil
+	}
+	disk, err := n.dir.FS.Space()
+	s.MetadataCapacity, s.MetadataLow = disk.Total, raftlog.Low(n.opts.Reserve, disk)
+	return s, err
+}
+
+// admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.
+func (n *Node) admitHistory(s *session, effects *state.Effects) error {
+	if effects.History {
+		return n.fenceOldReleases()
+	}
+	if effects.KeptFor == 0 || s == nil || !n.log.DiskFull() {
+		return nil
+	}
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	h, err := state.GetHold(n.mu.pending.View(n.store, s.id), effects.KeptFor)
+	if err != nil {
+		return err
+	}
+	return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name,
+		"the metadata disk is full, and snapshot %q would keep what this changes; delete that snapshot first", h.Name)
+}
+
+// fenceOldReleases makes releases that do not know history refuse this node's directory, and the
+// raft snapshots, copies and backups that it makes from now on.
+func (n *Node) fenceOldReleases() error {
+	if n.dir == nil || n.fenced.Load() {
+		return nil
+	}
+	if err := n.dir.RaiseToHistory(); err != nil {
+		return err
+	}
+	n.fenced.Store(true)
+	return nil
+}
+
+// fenceIfHistory calls fenceOldReleases if the store has history.
+func (n *Node) fenceIfHistory() error {
+	c, err := state.GetCounters(n.store)
+	if fs.KindOf(err) == fs.KindNotFound || fs.KindOf(err) == fs.KindCorrupt && !errors.Is(err, kv.ErrIO) {
+		return nil // a new store, or one that fsck will report
+	}
+	if err != nil || c.History.Mode == fs.HistoryNever {
+		return err
+	}
+	return n.fenceOldReleases()
+}
+
+// streamVersion returns the version for a checkpoint that has already been taken.
+func (n *Node) streamVersion() raftsnap.Version {
+	if n.fenced.Load() {
+		return raftsnap.History
+	}
+	return raftsnap.Plain
+}
+
+// readRange is like read, for a listing or the extents of an inode. In the past, these step over
+// the before-images of other times, so they are read from a frozen state, without blocking writers.
+func readRange[T any](ctx context.Context, svc *service, ino fs.Ino, f func(kv.Reader) (T, error)) (out T, err error) {
+	if !ino.IsPast() {
+		return read(ctx, svc, f)
+	}
+	if err := svc.ready(ctx); err != nil {
+		return out, err
+	}
+	changes := ino == fs.PastIno || ino.Partition() == fs.TrashIno.Partition()
+	run := func(r kv.Reader) (err error) { out, err = f(r); return err }
+	if !changes { // a snapshot is complete as soon as it is applied
+		if err := svc.n.scanApplied(ctx, run); fs.KindOf(err) != fs.KindNotFound {
+			return out, err
+		}
+	}
+	err = svc.n.scanState(ctx, run)
+	return out, err
+}
 
 // scanState calls f with a frozen state that has every Tx accepted before the call. It holds no
 // lock meanwhile, so f may take long and may propose Txs. Errors: KindNotLeader, KindUnavailable,

@@ -11,21 +11,22 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// openingTx returns the first Tx of a term. It also gives a new file system its ID.
-func (n *Node) openingTx() (*fs.Tx, error) {
-	c, err := state.GetCounters(n.store)
-	if err != nil {
-		return nil, err
-	}
+// openingTx returns the first Tx of a term. It also gives a new file system its ID, and starts its
+// history.
+func (n *Node) openingTx(c *state.Counters) (*fs.Tx, error) {
 	n.firstStripe.Store(uint64(c.NextStripe))
 	var b [24]byte
 	if _, err := io.ReadFull(n.opts.Random, b[:]); err != nil {
 		return nil, err
 	}
-	return &fs.Tx{Ops: []fs.Op{&fs.Begin{
+	tx := &fs.Tx{Ops: []fs.Op{&fs.Begin{
 		System: fs.SystemID(hex.EncodeToString(b[:16])),
 		Stripe: idalloc.FirstStripe(n.opts.Clock(), binary.BigEndian.Uint64(b[16:])),
-	}}}, nil
+	}}}
+	if n.opts.History && c.NextSession == 1 && c.History.Mode == fs.HistoryNever {
+		tx.Ops = append(tx.Ops, &fs.SetHistory{Mode: fs.HistoryOn, MinAge: int64(DefaultMinAge)})
+	}
+	return tx, nil
 }
 
 // FirstStripe returns the next unused stripe ID that this node knew of when it became the leader. A

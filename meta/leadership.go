@@ -18,17 +18,22 @@ func (n *Node) lead(term uint64) error {
 		return err
 	}
 	n.locks.Open()
-	opening, err := n.openingTx()
+	c, err := state.GetCounters(n.store)
 	if err != nil {
 		return err
 	}
-	if err := n.proposer.begin(term, opening); err != nil {
+	opening, err := n.openingTx(&c)
+	if err != nil {
+		return err
+	}
+	if err := n.proposer.begin(term, c.History.Mode != fs.HistoryNever, opening); err != nil {
 		return err
 	}
 	n.invocations.wake()
 	n.reaper.Kick()
 	n.collector.Kick()
 	n.placer.Lead()
+	n.keeper.Lead()
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/feed"
 	"github.com/wakefs/wakefs/meta/internal/gc"
+	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/internal/locks"
 	"github.com/wakefs/wakefs/meta/internal/pending"
@@ -66,11 +67,14 @@ type Node struct {
 	reaper    *gc.Reaper
 	collector *gc.Collector
 	placer    *placement.Placer
+	keeper    *history.Keeper
 	scans     statestore.Scans
 	digests   digests
 
 	// machine executes the entries that this node did not validate. The applying goroutine owns it.
 	machine *state.Machine
+	// fenced is set once the directory's format keeps releases without history out.
+	fenced atomic.Bool
 	// losses counts the terms that ended with accepted Txs that were not applied.
 	losses atomic.Uint64
 	// applied is the raft index of the last entry in the store. The applying goroutine writes it.
@@ -143,6 +147,7 @@ func newNode(o Options, s statestore.Store) *Node {
 	}
 	n.reaper = gc.NewReaper(backgroundHost{n}, garbage)
 	n.collector = gc.NewCollector(backgroundHost{n}, garbage)
+	n.keeper = history.NewKeeper(backgroundHost{n}, history.Config{Every: o.SnapshotEvery, Clock: o.Clock, Logger: o.Logger})
 	return n
 }
 

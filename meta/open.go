@@ -117,6 +117,7 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	}
 	n := newNode(o, store)
 	n.dir, n.storeConfig = dir, storeConfig
+	snaps.Version = n.streamVersion
 	n.raft = raftlog.New(o.raftConfig(), raftHost{n}, dir, snaps, ballast)
 	n.log = n.raft
 	for _, step := range []func() error{n.loadPosition, n.raft.CatchUp, n.format, func() error { return start(n.raft) }} {

@@ -64,6 +64,10 @@ type Options struct {
 	// KeepDead is how long the shards of a dead stripe are retained, space permitting, so that
 	// older copies of the metadata remain usable. By default they are deleted at once.
 	KeepDead time.Duration
+	// History starts history in a new file system. Earlier releases cannot serve or join it then.
+	History bool
+	// SnapshotEvery is the interval between automatic snapshots. The default is 15 min.
+	SnapshotEvery time.Duration
 	// FixedPlacement turns off the management of placement groups, so that the caller can propose
 	// them.
 	FixedPlacement bool
@@ -131,6 +135,7 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 	}
+	def(&o.SnapshotEvery, DefaultSnapshotEvery)
 	def(&o.Cache, 24<<20)
 	def(&o.BlockCache, 32<<20)
 	def(&o.Queue, 16<<20)

@@ -55,6 +55,9 @@ func (n *Node) loadPosition() error {
 	if d.Err != nil || at != index {
 		id = entryID{}
 	}
+	if err := n.fenceIfHistory(); err != nil {
+		return err
+	}
 	n.applied.Store(index)
 	n.lastEntry = id
 	return n.markDigestMissed()

@@ -26,6 +26,7 @@ type proposer struct {
 	term    uint64
 	gen     pending.Gen // the last accepted Tx
 	number  uint64      // the last entry's number in this term
+	history bool        // history has been started, perhaps by a Tx that is only accepted
 
 	queue    []*entry // not dispatched yet; the last one is open for more Txs
 	inFlight []*entry // dispatched but not applied, oldest first
@@ -84,6 +85,9 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 		e = newEntry(p.term, p.number)
 		e.data = slices.Grow(e.data, p.lastSize)
 		p.queue = append(p.queue, e)
+	}
+	if p.history = p.history || effects.History; p.history {
+		e.data[0] = entryTxs + entryHistory
 	}
 	p.gen++
 	before := len(e.data)
@@ -167,11 +171,11 @@ func (p *proposer) drain(ctx context.Context) error {
 }
 
 // begin starts accepting Txs for a term, with opening as the first.
-func (p *proposer) begin(term uint64, opening *fs.Tx) error {
+func (p *proposer) begin(term uint64, history bool, opening *fs.Tx) error {
 	p.Lock()
 	defer p.Unlock()
 	p.leading = true
-	p.term, p.gen, p.number = term, 0, 0
+	p.term, p.gen, p.number, p.history = term, 0, 0, history
 	p.n.mu.Lock()
 	p.n.mu.pending.Reset()
 	p.n.mu.serving = true

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -58,7 +59,13 @@ func (n *Node) checkpoint(dir string) (index uint64, err error) {
 func (n *Node) restore(r io.Reader) error {
 	n.restoring.Lock()
 	defer n.restoring.Unlock()
-	if _, err := raftsnap.ReadStream(r, n.dir.FS, "state.new"); err != nil {
+	stream := bufio.NewReader(r)
+	if raftsnap.VersionOf(stream) == raftsnap.History {
+		if err := n.fenceOldReleases(); err != nil {
+			return err
+		}
+	}
+	if _, err := raftsnap.ReadStream(stream, n.dir.FS, "state.new"); err != nil {
 		return errors.Join(err, disk.RemoveAll(n.dir.FS, "state.new"))
 	}
 	n.storeMu.Lock()

@@ -277,6 +277,8 @@ func changedBy(tx *fs.Tx) (changes map[item]bool, known bool) {
 			changes[item{ino: o.Ino}] = true
 		case *fs.Punch:
 			changes[item{ino: o.Ino}] = true
+		case *fs.Clone: // it reads its source when it commits, so that must be unchanged too
+			changes[item{ino: o.Src}], changes[item{ino: o.Dst}] = true, true
 		case *fs.Ack:
 		default:
 			return nil, false

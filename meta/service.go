@@ -217,6 +217,9 @@ func (svc *service) Close(ctx context.Context) error {
 
 // Lookup implements fs.Namespace.
 func (svc *service) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	if dir.IsPast() { // never leased
+		return read(ctx, svc, func(r kv.Reader) (fs.Attr, error) { return state.Lookup(r, dir, name) })
+	}
 	return readCached(ctx, svc, func(r kv.Reader) (fs.Attr, error) { return state.Lookup(r, dir, name) },
 		func(a *fs.Attr) []uint64 {
 			return []uint64{svc.n.leases.DentryKey(dir, name), svc.n.leases.InodeKey(a.Ino)}
@@ -225,12 +228,18 @@ func (svc *service) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Att
 
 // GetAttr implements fs.Namespace.
 func (svc *service) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	if ino.IsPast() {
+		return read(ctx, svc, func(r kv.Reader) (fs.Attr, error) { return state.GetAttr(r, ino) })
+	}
 	return readCached(ctx, svc, func(r kv.Reader) (fs.Attr, error) { return state.GetAttr(r, ino) },
 		func(*fs.Attr) []uint64 { return []uint64{svc.n.leases.InodeKey(ino)} })
 }
 
 // ReadDir implements fs.Namespace.
 func (svc *service) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	if dir.IsPast() {
+		return readRange(ctx, svc, dir, func(r kv.Reader) ([]fs.Dirent, error) { return state.ReadDir(r, dir, after, limit) })
+	}
 	return readCached(ctx, svc, func(r kv.Reader) ([]fs.Dirent, error) { return state.ReadDir(r, dir, after, limit) },
 		func(list *[]fs.Dirent) []uint64 {
 			keys := make([]uint64, 0, 2*len(*list)+1)
@@ -243,7 +252,7 @@ func (svc *service) ReadDir(ctx context.Context, dir fs.Ino, after string, limit
 
 // Names implements fs.Namespace.
 func (svc *service) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return read(ctx, svc, func(r kv.Reader) ([]fs.Dirent, error) { return state.Names(r, dir, after, limit) })
+	return readRange(ctx, svc, dir, func(r kv.Reader) ([]fs.Dirent, error) { return state.Names(r, dir, after, limit) })
 }
 
 // Readlink implements fs.Namespace.
@@ -269,7 +278,7 @@ type fileExtents struct {
 
 // Extents implements fs.Namespace.
 func (svc *service) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
-	out, err := read(ctx, svc, func(r kv.Reader) (fileExtents, error) {
+	out, err := readRange(ctx, svc, ino, func(r kv.Reader) (fileExtents, error) {
 		a, e, err := state.Extents(r, ino, off, length)
 		return fileExtents{a, e}, err
 	})
@@ -427,6 +436,7 @@ func (svc *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	if err != nil {
 		return fs.ClusterMap{}, err
 	}
+	m.Reclaiming = svc.n.keeper.Reclaiming()
 	m.Scores = make([]float64, len(m.Servers))
 	m.Status = make([]fs.ServerStatus, len(m.Servers))
 	for i := range m.Servers {
@@ -453,6 +463,7 @@ func (svc *service) StatFS(ctx context.Context) (fs.StatFS, error) {
 		return fs.StatFS{}, err
 	}
 	capacity, free := svc.n.placer.Space(&s.m, svc.n.collector.CountAsFree)
+	free = min(free+s.c.History.Reclaimable, max(capacity, free))
 	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
 }
 

@@ -50,7 +50,7 @@ type switchable struct{ kv.Reader }
 
 func newSpeculation(svc *service, o fs.SpeculateOptions) *speculation {
 	s := &speculation{svc: svc, opts: o, machine: state.NewMachine(), seen: map[preKey]bool{}}
-	s.machine.NoEvents = true
+	s.machine.NoEvents, s.machine.Shared = true, &s.base
 	s.changes = kv.NewOverlay(&s.base)
 	s.tx = fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain}
 	return s
@@ -106,7 +106,20 @@ type readSet struct {
 	strict bool
 }
 
+// of returns the state in which to read an inode. The speculation's changes keep no before-images,
+// so they would show in the past.
+func (rs *readSet) of(ino fs.Ino) kv.Reader {
+	if ino.IsPast() {
+		return rs.base
+	}
+	return rs.view
+}
+
+// attr returns an inode of the shared state that needs preconditions. One in the past does not.
 func (rs *readSet) attr(ino fs.Ino) (fs.Attr, bool) {
+	if ino.IsPast() {
+		return fs.Attr{}, false
+	}
 	a, err := state.GetAttr(rs.base, ino)
 	if err != nil && !errors.Is(err, fs.KindNotFound) && rs.err == nil {
 		rs.err = err
@@ -147,11 +160,11 @@ func (rs *readSet) entry(dir fs.Ino, name string) {
 
 // checkAccess checks a permission on an inode as the speculation sees it.
 func (rs *readSet) checkAccess(ino fs.Ino, mask uint32) error {
-	a, err := state.GetAttr(rs.view, ino)
+	a, err := state.GetAttr(rs.of(ino), ino)
 	if err != nil {
 		return err
 	}
-	return state.Access(rs.view, &a, rs.cred, mask)
+	return state.Access(rs.of(ino), &a, rs.cred, mask)
 }
 
 // Propose implements fs.Meta. It applies the Tx to this view only.
@@ -226,6 +239,10 @@ func (rs *readSet) targets(op fs.Op) {
 		rs.changed(o.Ino)
 	case *fs.Punch:
 		rs.changed(o.Ino)
+	case *fs.Clone:
+		rs.version(o.Src)
+		rs.data(o.Src)
+		rs.changed(o.Dst)
 	}
 }
 

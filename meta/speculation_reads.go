@@ -63,7 +63,7 @@ func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.A
 			return fs.Attr{}, err
 		}
 		rs.entry(dir, name)
-		a, err := state.Lookup(rs.view, dir, name)
+		a, err := state.Lookup(rs.of(dir), dir, name)
 		if err == nil && !a.IsDir() {
 			rs.version(a.Ino)
 		}
@@ -74,7 +74,7 @@ func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.A
 // GetAttr implements fs.Namespace.
 func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	return track(ctx, s, func(rs *readSet) (fs.Attr, error) {
-		a, err := state.GetAttr(rs.view, ino)
+		a, err := state.GetAttr(rs.of(ino), ino)
 		if err == nil && !a.IsDir() {
 			rs.version(ino)
 		}
@@ -88,18 +88,18 @@ func (s *speculation) ReadDir(ctx context.Context, dir fs.Ino, after string, lim
 		err := rs.checkAccess(dir, state.MayExec)
 		// stat(2) of the entries would fail: names and types only.
 		if fs.KindOf(err) == fs.KindAccess {
-			return state.Names(rs.view, dir, after, limit)
+			return state.Names(rs.of(dir), dir, after, limit)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return state.ReadDir(rs.view, dir, after, limit)
+		return state.ReadDir(rs.of(dir), dir, after, limit)
 	})
 }
 
 // Names implements fs.Namespace.
 func (s *speculation) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return s.list(ctx, dir, func(rs *readSet) ([]fs.Dirent, error) { return state.Names(rs.view, dir, after, limit) })
+	return s.list(ctx, dir, func(rs *readSet) ([]fs.Dirent, error) { return state.Names(rs.of(dir), dir, after, limit) })
 }
 
 func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*readSet) ([]fs.Dirent, error)) ([]fs.Dirent, error) {
@@ -114,7 +114,7 @@ func (s *speculation) list(ctx context.Context, dir fs.Ino, read func(*readSet) 
 
 // Readlink implements fs.Namespace. A link's target never changes.
 func (s *speculation) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
-	return track(ctx, s, func(rs *readSet) (string, error) { return state.Readlink(rs.view, ino) })
+	return track(ctx, s, func(rs *readSet) (string, error) { return state.Readlink(rs.of(ino), ino) })
 }
 
 // GetXattr implements fs.Namespace.
@@ -127,7 +127,7 @@ func (s *speculation) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]
 		if rs.hides(name) {
 			return nil, fs.E("getxattr", fs.KindNoAttr, name, nil)
 		}
-		return state.GetXattr(rs.view, ino, name)
+		return state.GetXattr(rs.of(ino), ino, name)
 	})
 }
 
@@ -140,7 +140,7 @@ func (rs *readSet) hides(xattr string) bool {
 func (s *speculation) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
 	return track(ctx, s, func(rs *readSet) ([]string, error) {
 		rs.version(ino)
-		names, err := state.ListXattr(rs.view, ino)
+		names, err := state.ListXattr(rs.of(ino), ino)
 		return slices.DeleteFunc(names, rs.hides), err
 	})
 }
@@ -152,7 +152,7 @@ func (s *speculation) Extents(ctx context.Context, ino fs.Ino, off, length int64
 			return fileExtents{}, err
 		}
 		rs.data(ino)
-		a, e, err := state.Extents(rs.view, ino, off, length)
+		a, e, err := state.Extents(rs.of(ino), ino, off, length)
 		return fileExtents{a, e}, err
 	})
 	return out.attr, out.extents, err
@@ -160,7 +160,7 @@ func (s *speculation) Extents(ctx context.Context, ino fs.Ino, off, length int64
 
 // Path implements fs.Namespace. It is meant for messages, and adds no precondition.
 func (s *speculation) Path(ctx context.Context, ino fs.Ino) (string, error) {
-	return track(ctx, s, func(rs *readSet) (string, error) { return state.Path(rs.view, ino) })
+	return track(ctx, s, func(rs *readSet) (string, error) { return state.Path(rs.of(ino), ino) })
 }
 
 // StatFS implements fs.Namespace.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -13,6 +14,9 @@ import (
 func (m *Mount) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	r := m.begin("opendir", &in.InHeader)
 	defer r.end()
+	if err := m.mayNow(r.ctx, &in.InHeader, unix.R_OK); err != nil {
+		return m.staleStatus("opendir", in.NodeId, err)
+	}
 	d, err := m.c.OpenDir(r.ctx, fs.Ino(in.NodeId))
 	if err != nil {
 		return m.status("opendir", in.NodeId, err)

@@ -103,6 +103,9 @@ func (m *Mount) created(r *request, h *client.Handle, a *fs.Attr, flags uint32, 
 func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	r := m.begin("open", &in.InHeader)
 	defer r.end()
+	if err := m.mayNow(r.ctx, &in.InHeader, accessOf(in.Flags)); err != nil {
+		return m.staleStatus("open", in.NodeId, err)
+	}
 	if in.Flags&unix.O_TRUNC != 0 && in.Mode&gofuse.OPEN_KILL_SUIDGID != 0 {
 		if err := m.killPriv(r.ctx, &in.InHeader, fs.Ino(in.NodeId)); err != nil {
 			return m.status("open", in.NodeId, err)

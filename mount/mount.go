@@ -21,6 +21,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -81,6 +82,7 @@ type Mount struct {
 	handles handles
 	locks   lockTable
 	wal     walGuard
+	pastDir atomic.Pointer[recentAttr] // see pastDirAttr
 
 	// the parent of all requests; canceled when Close gives up on a remote mount
 	ctx     context.Context

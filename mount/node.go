@@ -54,8 +54,12 @@ func join(sec uint64, nsec uint32) int64 {
 // entry fills in the reply for a directory entry.
 func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcache.ReplyKind, out *gofuse.EntryOut) {
 	out.NodeId = uint64(a.Ino)
-	out.SetAttrTimeout(m.cache.GrantAttr(r.ctx, &r.cache, a, kind|kcache.NamesInode))
-	out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
+	out.SetAttrTimeout(m.grantAttr(r, a, kind|kcache.NamesInode))
+	if a.Ino.IsPast() {
+		out.SetEntryTimeout(m.pastNameTTL(r.ctx, dir))
+	} else {
+		out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
+	}
 	fill(a, &out.Attr)
 }
 
@@ -63,6 +67,9 @@ func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcac
 func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *gofuse.EntryOut) gofuse.Status {
 	r := m.begin("lookup", h)
 	defer r.end()
+	if err := m.mayNow(r.ctx, h, unix.X_OK); err != nil {
+		return m.staleStatus("lookup", h.NodeId, err)
+	}
 	a, err := m.lookup(r.ctx, fs.Ino(h.NodeId), name)
 	if fs.KindOf(err) == fs.KindNotFound {
 		if t := m.cache.GrantNegative(&r.cache, fs.Ino(h.NodeId), name); t > 0 {
@@ -108,7 +115,7 @@ func (m *Mount) GetAttr(_ <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.Att
 	if in.Flags()&gofuse.FUSE_GETATTR_FH != 0 {
 		kind = kcache.BeforeRead
 	}
-	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kind))
+	out.SetTimeout(m.grantAttr(&r, &a, kind))
 	fill(&a, &out.Attr)
 	return gofuse.OK
 }
@@ -293,7 +300,7 @@ func (m *Mount) Statx(_ <-chan struct{}, in *gofuse.StatxIn, out *gofuse.StatxOu
 	if err != nil {
 		return m.status("statx", in.NodeId, err)
 	}
-	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, 0))
+	out.SetTimeout(m.grantAttr(&r, &a, 0))
 	out.Statx = gofuse.Statx{
 		Mask: unix.STATX_BASIC_STATS | unix.STATX_BTIME, Blksize: 4096, Nlink: a.Nlink, Uid: a.UID, Gid: a.GID,
 		Mode: uint16(a.Mode), Ino: uint64(a.Ino), Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512,

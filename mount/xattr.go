@@ -21,6 +21,14 @@ func (m *Mount) GetXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string, des
 	if name == capability && m.c.Dirty(fs.Ino(h.NodeId)) {
 		return 0, gofuse.ENODATA // committing the buffered writes will remove it
 	}
+	if name == capability && m.disarms(fs.Ino(h.NodeId)) {
+		return 0, gofuse.ENODATA
+	}
+	if strings.HasPrefix(name, "user.") {
+		if err := m.mayNow(r.ctx, h, unix.R_OK); err != nil {
+			return 0, m.status("getxattr", h.NodeId, err)
+		}
+	}
 	v, err := m.c.Meta().GetXattr(r.ctx, fs.Ino(h.NodeId), name)
 	if err != nil {
 		return 0, m.status("getxattr", h.NodeId, err)
@@ -38,7 +46,8 @@ func (m *Mount) ListXAttr(_ <-chan struct{}, h *gofuse.InHeader, dest []byte) (u
 	}
 	var b []byte
 	for _, n := range names {
-		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") || n == capability && m.c.Dirty(fs.Ino(h.NodeId)) {
+		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") ||
+			n == capability && (m.c.Dirty(fs.Ino(h.NodeId)) || m.disarms(fs.Ino(h.NodeId))) {
 			continue // hidden from this caller, or about to be removed
 		}
 		b = append(append(b, n...), 0)

@@ -162,6 +162,7 @@ func (s *Store) deleted(a fs.ShardAddr, e entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.corrupt, a)
+	s.deletedBytes += recordLen(e.length)
 	if recordLen(e.length) >= punchMin {
 		s.punches = append(s.punches, punch{addr: a, e: e})
 	}

@@ -90,6 +90,9 @@ func (s *Store) maintainOnce(due bool) bool {
 	defer s.maintMu.Unlock()
 	s.mu.Lock()
 	due = due || s.unsaved >= s.opts.FlushBytes
+	if space := s.space.Load(); space != nil { // a nearly full disk needs deleted shards' space now
+		due = due || s.deletedBytes > int64(space.Free/4)
+	}
 	s.mu.Unlock()
 	var err error
 	switch {
@@ -115,7 +118,7 @@ var errStopped = errors.New("stopped")
 // flush makes all index changes so far durable.
 func (s *Store) flush() error {
 	s.mu.Lock()
-	s.unsaved = 0
+	s.unsaved, s.deletedBytes = 0, 0
 	s.mu.Unlock()
 	if err := s.ix.apply(); err != nil {
 		return err

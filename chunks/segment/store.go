@@ -75,11 +75,12 @@ type Store struct {
 
 	mu sync.Mutex
 	// Puts in flight; the channel is created by the first waiter and closed at the end
-	inflight map[fs.ShardAddr]chan struct{}
-	corrupt  map[fs.ShardAddr]struct{}
-	punches  []punch // bodies of deleted records, to be punched after the next flush
-	stuck    map[uint32]struct{}
-	unsaved  int64 // bytes written since the last flush
+	inflight     map[fs.ShardAddr]chan struct{}
+	corrupt      map[fs.ShardAddr]struct{}
+	punches      []punch // bodies of deleted records, to be punched after the next flush
+	stuck        map[uint32]struct{}
+	unsaved      int64 // bytes written since the last flush
+	deletedBytes int64 // of the records deleted since the last flush
 }
 
 type failure struct{ err error }

@@ -26,8 +26,11 @@ type Handle struct {
 }
 
 // Open opens a regular file. cred is used only for truncation. Errors: KindIsDir, KindInvalid (not
-// a regular file), KindNotFound.
+// a regular file), KindNotFound, KindReadOnly (writing to the past).
 func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags OpenFlags) (*Handle, fs.Attr, error) {
+	if ino.IsPast() && flags&(Write|Truncate) != 0 {
+		return nil, fs.Attr{}, fs.E("open", fs.KindReadOnly, "", nil)
+	}
 	f := c.get(ino)
 	attr, err := c.open(ctx, cred, f, flags)
 	if err != nil {

@@ -7,8 +7,12 @@ import (
 )
 
 // Lookup returns the attributes of a directory entry, including this client's uncommitted changes.
+// It finds fs.PastName in the root, so the caller must enforce fs.Attr.Now.
 func (c *Client) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	attr, err := c.meta.Lookup(ctx, dir, name)
+	if dir == fs.RootIno && name == fs.PastName && fs.KindOf(err) == fs.KindNotFound {
+		return c.meta.GetAttr(ctx, fs.PastIno)
+	}
 	if err == nil {
 		err = c.Overlay(ctx, &attr)
 	}
@@ -84,7 +88,7 @@ func (c *Client) invalidate(ino fs.Ino) {
 func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
 	f := c.peek(op.Ino)
 	if f == nil {
-		return c.proposeOne(ctx, cred, op)
+		return c.setAttrInSteps(ctx, cred, op)
 	}
 	if attr, ok := c.DeferSetAttr(cred, op); ok {
 		return attr, nil
@@ -109,6 +113,24 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 	return attr, c.Overlay(ctx, &attr)
 }
 
+// setAttrInSteps proposes op. A file with many extents is truncated from its end, in several Txs.
+func (c *Client) setAttrInSteps(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
+	if op.Set&fs.SetSize == 0 {
+		return c.proposeOne(ctx, cred, op)
+	}
+	for more := fs.SetStep; ; more |= fs.SetResume {
+		step := *op
+		step.Set |= more
+		res, err := c.propose(ctx, cred, fs.Accepted, &step)
+		if err != nil {
+			return fs.Attr{}, err
+		}
+		if res.Ops[0].ID == 0 {
+			return res.Ops[0].Attr, nil
+		}
+	}
+}
+
 // resize truncates or extends a file that this client has open.
 func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetAttr) (fs.Attr, error) {
 	if op.Size > 0 {
@@ -118,8 +140,9 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 	}
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	attr, err := c.proposeOne(ctx, cred, op)
+	attr, err := c.setAttrInSteps(ctx, cred, op)
 	if err != nil {
+		f.invalidate() // some steps may have been done
 		return attr, err
 	}
 	if op.Size == 0 {

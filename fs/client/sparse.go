@@ -36,22 +36,39 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 	if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
 		return err
 	}
-	var ops []fs.Op
-	if mode&(AllocPunch|AllocZero) != 0 {
-		ops = append(ops, &fs.Punch{Ino: f.ino, Off: off, Len: length})
-	}
 	grow := &fs.Commit{Ino: f.ino, Mtime: c.o.Clock()} // always updates mtime, as on a local disk
 	if mode&(AllocPunch|AllocKeepSize) == 0 {
 		grow.MinSize = off + length
 	}
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	_, err := c.propose(ctx, nil, fs.Accepted, append(ops, grow)...)
+	var err error
+	if mode&(AllocPunch|AllocZero) != 0 {
+		_, err = c.inSteps(ctx, length, func(done int64) fs.Op {
+			return &fs.Punch{Ino: f.ino, Off: off + done, Len: length - done, Step: true}
+		})
+	}
+	if err == nil {
+		_, err = c.propose(ctx, nil, fs.Accepted, grow)
+	}
 	f.mu.Lock()
 	f.mu.touched = true
 	f.invalidateLocked()
 	f.mu.Unlock()
 	return err
+}
+
+// inSteps proposes the operations that step returns for the rest of a range, until all of its
+// length bytes are done. It returns how many are.
+func (c *Client) inSteps(ctx context.Context, length int64, step func(done int64) fs.Op) (done int64, err error) {
+	for done < length {
+		res, err := c.propose(ctx, nil, fs.Accepted, step(done))
+		if err != nil {
+			return done, err
+		}
+		done = length - int64(res.Ops[0].ID)
+	}
+	return done, nil
 }
 
 // Seek implements lseek(2) with SEEK_DATA or, if hole is set, SEEK_HOLE. It returns the first such
@@ -107,8 +124,8 @@ func (h *Handle) Seek(ctx context.Context, off int64, hole bool) (int64, error) 
 }
 
 // CopyRange implements copy_file_range(2) by making dst share the data of src. It returns the
-// number of bytes copied, which is less than length at the end of src. It returns KindInvalid for
-// overlapping ranges of one file.
+// number of bytes copied, which is less than length at the end of src, or if a step after the first
+// fails. It returns KindInvalid for overlapping ranges of one file.
 func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstOff, length int64) (int64, error) {
 	c := src.f.c
 	for _, f := range []*file{src.f, dst.f} {
@@ -126,14 +143,15 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 	f := dst.f
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	_, err = c.propose(ctx, nil, fs.Accepted,
-		&fs.Clone{Src: src.f.ino, SrcOff: srcOff, Dst: f.ino, DstOff: dstOff, Len: length})
-	if err != nil {
+	done, err := c.inSteps(ctx, length, func(done int64) fs.Op {
+		return &fs.Clone{Src: src.f.ino, SrcOff: srcOff + done, Dst: f.ino, DstOff: dstOff + done, Len: length - done, Step: true}
+	})
+	if done == 0 {
 		return 0, err
 	}
 	f.mu.Lock()
 	f.mu.wrote = true
 	f.invalidateLocked()
 	f.mu.Unlock()
-	return length, nil
+	return done, nil
 }

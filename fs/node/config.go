@@ -50,6 +50,10 @@ type Config struct {
 	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
 	// permitting. A backup of the metadata remains usable for that long.
 	KeepDeleted time.Duration
+	// History starts history if the node creates a new file system.
+	History bool
+	// SnapshotEvery is the interval between automatic snapshots while this node leads; 0: the default.
+	SnapshotEvery time.Duration
 	// WaitForNodes makes writers wait, while this node leads, if only one node of a cluster is
 	// reachable. By default their data is stored on that node, and copied when another returns.
 	WaitForNodes bool
@@ -62,6 +66,8 @@ func (c *Config) Validate() error {
 		return badConfig("--disks %d: need 1 to 64", c.Disks)
 	case len(c.Disk) > 64:
 		return badConfig("--disk: at most 64 folders")
+	case c.SnapshotEvery != 0 && c.SnapshotEvery < time.Second:
+		return badConfig("--snapshot-every %v: need 1s or more", c.SnapshotEvery)
 	case c.KeepDeleted < 0:
 		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
 	case c.Workers < 0:

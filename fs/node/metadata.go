@@ -39,7 +39,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 	if n.layout.Joined() {
 		o.Name = n.layout.Node
 	}
-	o.WaitForNodes = n.cfg.WaitForNodes
+	o.WaitForNodes, o.History, o.SnapshotEvery = n.cfg.WaitForNodes, n.cfg.History, n.cfg.SnapshotEvery
 	n.tuneMeta(&o)
 	m, err := meta.Open(o)
 	if err != nil {

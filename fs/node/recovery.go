@@ -6,7 +6,11 @@ import (
 	"log/slog"
 
 	"github.com/wakefs/wakefs/fs/node/internal/backup"
+	"github.com/wakefs/wakefs/meta"
 )
+
+// DefaultSnapshotEvery is the default of Config.SnapshotEvery.
+const DefaultSnapshotEvery = meta.DefaultSnapshotEvery
 
 // DefaultKeepDeleted is the default of Config.KeepDeleted: the age of the oldest of the three
 // copies of the metadata on a disk.

@@ -191,7 +191,7 @@ func JoinNode(ctx context.Context, dir disk.FS, addr, token, name string, clear 
 	if err != nil {
 		return "", err
 	}
-	resp, err := t.redeem(ctx, addr, Request{Name: name})
+	resp, err := t.redeem(ctx, addr, Request{Name: name, History: true})
 	if err == nil {
 		err = clear()
 	}

@@ -366,6 +366,8 @@ type Request struct {
 	Secret []byte `json:"secret"`
 	Key    []byte `json:"key,omitempty"` // a mount's public key, PKIX
 	Name   string `json:"name"`          // the machine's display name
+	// History says that a joining node can serve a file system that keeps history.
+	History bool `json:"history,omitempty"`
 }
 
 // Answer is the response to a Request.

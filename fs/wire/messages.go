@@ -139,7 +139,10 @@ func appendClusterMap(b []byte, m *fs.ClusterMap) []byte {
 		b = appendList(b, m.Servers, func(b []byte, s *fs.ServerInfo) []byte { return s.Append(b) })
 		b = appendList(b, m.Scores, func(b []byte, f *float64) []byte { return appendFloat(b, *f) })
 		b = appendList(b, m.PGs, func(b []byte, p *fs.PG) []byte { return p.Append(b) })
-		return appendList(b, m.Status, appendServerStatus)
+		if b = appendList(b, m.Status, appendServerStatus); m.Reclaiming {
+			b = fs.AppendBool(b, true)
+		}
+		return b
 	})
 }
 
@@ -150,6 +153,7 @@ func decodeClusterMap(d *fs.Decoder) (m fs.ClusterMap) {
 		m.Scores = decodeList(r, func(d *fs.Decoder, f *float64) { *f = decodeFloat(d) })
 		m.PGs = decodeList(r, func(d *fs.Decoder, p *fs.PG) { p.Decode(d) })
 		m.Status = decodeList(r, decodeServerStatus)
+		m.Reclaiming = r.Bool()
 	})
 	return m
 }

@@ -25,6 +25,7 @@ type Effects struct {
 	Dead     int         // number of stripes that lost their last reference
 	Missing  int         // number of stripes with newly missing shards
 	History  bool        // the mode of history was set, or a hold was released
+	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 }
 
 // Machine applies Txs. Its caches are fully determined by the contents of the view, so it can be

@@ -18,7 +18,7 @@
 //   - undo.go: making undo records, and taking their Txs back
 //   - past.go, trash.go: the read-only tree below fs.PastIno
 //   - quota.go: limits of directories
-//   - read.go, readqueue.go: reads, on any kv.Reader
+//   - read.go: reads, on any kv.Reader
 //   - check.go, repair.go: checking and restoring the invariants
 //
 // Invariants:

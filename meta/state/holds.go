@@ -517,10 +517,16 @@ func EachHold(r kv.Reader, from, to fs.TxNum, newestFirst bool, fn func(*Hold) (
 }
 
 // Snapshots returns all snapshots, oldest first.
-func Snapshots(r kv.Reader) ([]Hold, error) {
+func Snapshots(r kv.Reader) ([]Hold, error) { return snapshots(r, allNamed, allAutomatic) }
+
+// AutomaticSnapshots returns the snapshots without a name of their own, oldest first.
+func AutomaticSnapshots(r kv.Reader) ([]Hold, error) { return snapshots(r, allAutomatic) }
+
+func snapshots(r kv.Reader, kinds ...fs.Ino) (_ []Hold, err error) {
 	var nums []fs.TxNum
-	collect := func(p pin) bool { nums = append(nums, p.hold); return true }
-	err := orElse(eachPin(r, allNamed, 0, math.MaxUint64, collect), eachPin(r, allAutomatic, 0, math.MaxUint64, collect))
+	for _, kind := range kinds {
+		err = orElse(err, eachPin(r, kind, 0, math.MaxUint64, func(p pin) bool { nums = append(nums, p.hold); return true }))
+	}
 	slices.Sort(nums)
 	list := make([]Hold, len(nums))
 	for i := 0; i < len(nums) && err == nil; i++ {

@@ -2,10 +2,12 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -205,7 +207,9 @@ func (t *txn) keepImage(c *change) error {
 	if p.hold == 0 || err != nil {
 		return err
 	}
-	m.reclaimable = p.ino != allNamed
+	if m.reclaimable = p.ino != allNamed; !m.reclaimable {
+		t.eff.KeptFor = p.hold
+	}
 	if err := t.putImage(m); err != nil {
 		return err
 	}
@@ -341,7 +345,7 @@ func (t *txn) purge(op *fs.Purge, r *fs.OpResult) error {
 			return err
 		}
 		for _, ik := range keys {
-			if left == 0 {
+			if left == 0 || t.moved >= stepBytes {
 				r.ID = 1
 				return nil
 			}
@@ -362,6 +366,7 @@ func (t *txn) purgeImage(ik []byte) error {
 	if n := new(inode); m.key[0] == tagInode && parse(ik, m.val, n.decode) == nil && n.IsDir() {
 		return fs.KindIsDir
 	}
+	t.moved += len(ik) + m.size()
 	return t.deleteImage(&m)
 }
 
@@ -511,4 +516,43 @@ func (p view) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error
 		imagesBefore(nil)
 	}
 	return orElse(err, failed)
+}
+
+// FileCost is what the before-images of one file's extents refer to.
+type FileCost struct {
+	Ino   fs.Ino
+	Bytes int64  // data that several of them share counts for each
+	Shown fs.Ino // an inode in the past that shows one of them, or 0
+}
+
+// Costliest returns the limit files with the most bytes in before-images, the largest first. It
+// reads the before-images of all extents.
+func Costliest(r kv.Reader, limit int) (top []FileCost, err error) {
+	var file FileCost
+	var last image
+	rank := func() (err error) {
+		i, _ := slices.BinarySearchFunc(top, file, func(a, b FileCost) int { return cmp.Compare(b.Bytes, a.Bytes) })
+		if file.Bytes > 0 && i < limit {
+			file.Shown, err = inodeShowing(r, file.Ino, last.born, last.died)
+			top = slices.Insert(top, i, file)[:min(len(top)+1, limit)]
+		}
+		return err
+	}
+	err = scan(r, []byte{tagImage, tagExtent}, []byte{tagImage, tagExtent + 1}, false, func(ik, v []byte) (bool, error) {
+		m, err := parseImage(ik, v)
+		var e fs.Extent
+		if err = orElse(err, parse(ik, m.val, e.Decode)); err != nil {
+			return false, err
+		}
+		if ino := fs.Ino(number(m.key)); ino != file.Ino {
+			err = rank()
+			file = FileCost{Ino: ino}
+		}
+		file.Bytes, last = file.Bytes+e.Len, m
+		return true, err
+	})
+	if err == nil {
+		err = rank()
+	}
+	return top, wrapErr("history", "", err)
 }

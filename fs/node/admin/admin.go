@@ -59,6 +59,8 @@ type (
 		RSS        uint64       `json:"rss"`      // bytes
 		CPUIdle    float64      `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1
 		Goroutines int          `json:"goroutines"`
+		// History is nil without a leader, or if that runs release 10a41b0.
+		History *HistoryState `json:"history,omitempty"`
 	}
 	// DataDir describes the disk of the data directory, which holds the metadata.
 	DataDir struct {

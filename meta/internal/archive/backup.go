@@ -17,7 +17,7 @@ func (c *Checkpoint) WriteBackup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	b, err := json.Marshal(copyRecord{Format: copyFormat, Version: copyVersion, Copy: c.Copy})
+	b, err := json.Marshal(copyRecord{Format: copyFormat, Version: c.Version, Copy: c.Copy})
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (c *Checkpoint) WriteBackup(ctx context.Context, w io.Writer) error {
 	if _, err := w.Write(append(b, '\n')); err != nil {
 		return err
 	}
-	return raftsnap.WriteStream(w, files, c.Applied)
+	return raftsnap.WriteStream(w, files, c.Applied, c.Version)
 }
 
 // RestoreBackup creates a metadata directory from the output of WriteBackup. Errors: KindExists,
@@ -43,7 +43,7 @@ func RestoreBackup(dir string, r io.Reader) (Copy, error) {
 	if err := rec.check(); err != nil {
 		return Copy{}, err
 	}
-	return rec.Copy, install(dir, rec.Copy, func(w io.Writer) error {
+	return rec.Copy, install(dir, &rec, func(w io.Writer) error {
 		_, err := io.Copy(w, b)
 		return err
 	})

@@ -23,7 +23,6 @@ const (
 	positionFile  = copiesDir + "/position.json"
 	aheadSuffix   = ".ahead"
 	copyFormat    = "wakefs metadata"
-	copyVersion   = 1
 	keepCopies    = 3
 	maxCopyRecord = 64 << 20 // bytes of copy.json, enough for about 500,000 tables
 )
@@ -38,8 +37,8 @@ type Copy struct {
 
 // copyRecord is the content of copy.json. Without Files, it is the first line of a backup.
 type copyRecord struct {
-	Format  string `json:"format"`
-	Version int    `json:"version"`
+	Format  string           `json:"format"`
+	Version raftsnap.Version `json:"version"`
 	Copy
 	Files []copiedFile `json:"files,omitempty"`
 
@@ -56,9 +55,9 @@ func (r *copyRecord) check() error {
 	if r.Format != copyFormat {
 		return errors.New("not a copy of wakefs metadata")
 	}
-	if r.Version > copyVersion {
+	if r.Version > raftsnap.History {
 		return fs.Errorf("read copy", fs.KindUnsupported, "",
-			"the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, copyVersion)
+			"the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, raftsnap.History)
 	}
 	return nil
 }
@@ -66,15 +65,16 @@ func (r *copyRecord) check() error {
 // Checkpoint is a directory with the files of a state store, which do not change while it is used.
 type Checkpoint struct {
 	Copy
-	Disk disk.FS
-	Dir  string // on Disk
+	Version raftsnap.Version // also that of its copies and backups
+	Disk    disk.FS
+	Dir     string // on Disk
 }
 
 // Save copies the checkpoint to a data disk, at up to rate bytes per second (0 is unlimited), and
 // prunes old copies. It returns KindNoSpace if the copy would leave too little space for files.
 func (c *Checkpoint) Save(ctx context.Context, to disk.FS, rate int64) error {
 	s := copier{ctx: ctx, from: c.Disk, dir: c.Dir, to: to, rate: rate}
-	return s.save(c.Copy)
+	return s.save(c.Copy, c.Version)
 }
 
 // copier copies a checkpoint to one disk.
@@ -87,7 +87,7 @@ type copier struct {
 	buf  []byte
 }
 
-func (s *copier) save(c Copy) error {
+func (s *copier) save(c Copy, version raftsnap.Version) error {
 	files, _, err := raftsnap.ListFiles(s.from, s.dir)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *copier) save(c Copy) error {
 	if err := s.to.MkdirAll(name + ".tmp"); err != nil {
 		return err
 	}
-	r := copyRecord{Format: copyFormat, Version: copyVersion, Copy: c}
+	r := copyRecord{Format: copyFormat, Version: version, Copy: c}
 	for _, f := range files {
 		to := path.Join(name+".tmp", f.Name)
 		got := copiedFile{Name: f.Name, Size: f.Size}

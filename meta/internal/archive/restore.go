@@ -52,7 +52,7 @@ func FindCopies(disks []disk.FS) ([]Found, error) {
 // Restore creates a metadata directory from the copy. A file that is corrupt on one disk is read
 // from another. Errors: KindExists, KindCorrupt (a file is corrupt on every disk).
 func (f *Found) Restore(dir string) error {
-	return install(dir, f.Copy, func(w io.Writer) error {
+	return install(dir, &f.records[0], func(w io.Writer) error {
 		files := make([]raftsnap.File, 0, len(f.records[0].Files))
 		for i := range f.records[0].Files {
 			e, err := f.findIntact(&f.records[0].Files[i])
@@ -61,7 +61,7 @@ func (f *Found) Restore(dir string) error {
 			}
 			files = append(files, e)
 		}
-		return raftsnap.WriteStream(w, files, f.Applied)
+		return raftsnap.WriteStream(w, files, f.Applied, max(f.records[0].Version, raftsnap.Plain))
 	})
 }
 
@@ -80,7 +80,7 @@ func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 
 // install atomically creates a metadata directory that holds only a raft snapshot, whose content
 // stream writes. A node that opens the directory restores its store from that snapshot.
-func install(dir string, c Copy, stream func(io.Writer) error) error {
+func install(dir string, c *copyRecord, stream func(io.Writer) error) error {
 	parent, err := disk.MakeDir(filepath.Dir(dir))
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func install(dir string, c Copy, stream func(io.Writer) error) error {
 	return parent.SyncDir(".")
 }
 
-func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error) error {
+func installIn(parent disk.FS, tmp string, c *copyRecord, stream func(io.Writer) error) error {
 	if err := parent.MkdirAll(tmp); err != nil {
 		return err
 	}
@@ -131,7 +131,11 @@ func installIn(parent disk.FS, tmp string, c Copy, stream func(io.Writer) error)
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, datadir.SingleNodeFormat))
+	format := datadir.SingleNodeFormat
+	if c.Version == raftsnap.History {
+		format = datadir.HistoryFormat
+	}
+	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, format))
 }
 
 // trailingSum forwards a stream, and compares its last four bytes with the checksum of the rest.

@@ -5,6 +5,7 @@
 //	LOCK           locked while a process uses the directory; holds its pid
 //	NAME           the node's name among the members; DefaultName if it is missing
 //	shared         see SharedMarker
+//	had-members    see HadMembers
 //	diverged       see DivergedMarker
 //	state.damaged  see DamagedMarker
 //	ballast        see Ballast
@@ -23,6 +24,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -36,9 +38,13 @@ import (
 const (
 	// SingleNodeFormat is the format of a new directory.
 	SingleNodeFormat = 2
-	// NewestFormat allows log entries that hold changes instead of Txs. A directory is raised to it
+	// ChangesFormat allows log entries that hold changes instead of Txs. A directory is raised to it
 	// when the node gets other members, or when its state is repaired.
-	NewestFormat = 3
+	ChangesFormat = 3
+	// HistoryFormat is that of a file system whose history has been started. A release that does not
+	// know it would drop the records' transaction numbers, and keep no before-images.
+	HistoryFormat = 4
+	NewestFormat  = HistoryFormat
 )
 
 // Names of the marker files. Only their presence matters.
@@ -50,6 +56,8 @@ const (
 	DivergedMarker = "diverged"
 	// DamagedMarker exists if the store has corruption that could not be repaired in place.
 	DamagedMarker = "state.damaged"
+	// membersMarker stands for ChangesFormat in a directory of HistoryFormat.
+	membersMarker = "had-members"
 )
 
 // DefaultName is the name of every node that founded a cluster under the first release.
@@ -60,6 +68,8 @@ type Dir struct {
 	FS   disk.FS
 	path string // for libraries that open files themselves; empty on a simulated disk
 	lock io.Closer
+
+	formatMu sync.Mutex // serializes the changes of FORMAT, so that none lowers it
 }
 
 // Exists reports whether a directory holds metadata, in whatever condition.
@@ -115,8 +125,8 @@ func (d *Dir) checkFormat() error {
 		return fs.E("open metadata", fs.KindOf(err), d.path, err)
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil { // the file is corrupt; the newest format covers whatever the directory holds
-		return disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, NewestFormat))
+	if err != nil { // the file is corrupt; the node raises it further if it finds history
+		return writeFormat(d.FS, ChangesFormat)
 	}
 	if v > NewestFormat {
 		return fs.Errorf("open metadata", fs.KindInvalid, d.path,
@@ -125,21 +135,65 @@ func (d *Dir) checkFormat() error {
 	return nil
 }
 
-// HasNewestFormat reports whether a directory has NewestFormat.
-func HasNewestFormat(d disk.FS) (bool, error) {
+// readFormat returns a directory's format, or 0 if it has none or that is corrupt.
+func readFormat(d disk.FS) (int, error) {
 	b, err := disk.ReadFile(d, "FORMAT", 100)
 	if fs.KindOf(err) == fs.KindNotFound {
-		return false, nil
+		return 0, nil
 	}
-	return strings.TrimSpace(string(b)) == strconv.Itoa(NewestFormat), err
+	v, _ := strconv.Atoi(strings.TrimSpace(string(b)))
+	return v, err
 }
 
-// RaiseFormat sets a directory's format to NewestFormat.
-func RaiseFormat(d disk.FS) error {
-	if has, err := HasNewestFormat(d); has || err != nil {
+func writeFormat(d disk.FS, v int) error { return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, v)) }
+
+// HadMembers reports whether RaiseFormat was ever called for a directory.
+func HadMembers(d disk.FS) (bool, error) {
+	v, err := readFormat(d)
+	if err != nil || v < HistoryFormat {
+		return v == ChangesFormat, err
+	}
+	if _, err = d.Stat(membersMarker); fs.KindOf(err) == fs.KindNotFound {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// RaiseFormat raises a directory's format to at least ChangesFormat.
+func (d *Dir) RaiseFormat() error {
+	d.formatMu.Lock()
+	defer d.formatMu.Unlock()
+	if had, err := HadMembers(d.FS); had || err != nil {
 		return err
 	}
-	return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, NewestFormat))
+	if has, err := HasHistory(d.FS); err != nil {
+		return err
+	} else if has {
+		return disk.WriteFile(d.FS, membersMarker, nil)
+	}
+	return writeFormat(d.FS, ChangesFormat)
+}
+
+// HasHistory reports whether a directory has HistoryFormat.
+func HasHistory(d disk.FS) (bool, error) {
+	v, err := readFormat(d)
+	return v >= HistoryFormat, err
+}
+
+// RaiseToHistory raises a directory's format to HistoryFormat.
+func (d *Dir) RaiseToHistory() error {
+	d.formatMu.Lock()
+	defer d.formatMu.Unlock()
+	v, err := readFormat(d.FS)
+	if err != nil || v >= HistoryFormat {
+		return err
+	}
+	if v == ChangesFormat {
+		if err := disk.WriteFile(d.FS, membersMarker, nil); err != nil {
+			return err
+		}
+	}
+	return writeFormat(d.FS, HistoryFormat)
 }
 
 // NodeName returns the node's name. A new directory is given the name wanted.

@@ -14,7 +14,7 @@ import (
 // soon as it is stored, before it is committed or applied: from then on, an entry on this node's
 // disk alone is no longer committed.
 type configTracker struct {
-	disk  disk.FS
+	dir   *datadir.Dir
 	name  string // this node's name
 	lease leaderLease
 
@@ -26,9 +26,9 @@ type configTracker struct {
 	shared bool   // datadir.SharedMarker exists
 }
 
-func openConfigTracker(d disk.FS, name string) *configTracker {
-	_, err := d.Stat(datadir.SharedMarker)
-	c := &configTracker{disk: d, name: name, shared: err == nil}
+func openConfigTracker(dir *datadir.Dir, name string) *configTracker {
+	_, err := dir.FS.Stat(datadir.SharedMarker)
+	c := &configTracker{dir: dir, name: name, shared: err == nil}
 	c.lease.self = raft.ServerID(name)
 	c.soleVoter.Store(!c.shared)
 	c.soleMember.Store(!c.shared)
@@ -55,10 +55,10 @@ func (c *configTracker) markSharedLocked() error {
 	if c.shared {
 		return nil
 	}
-	if err := datadir.RaiseFormat(c.disk); err != nil {
+	if err := c.dir.RaiseFormat(); err != nil {
 		return err
 	}
-	if err := disk.WriteFile(c.disk, datadir.SharedMarker, nil); err != nil {
+	if err := disk.WriteFile(c.dir.FS, datadir.SharedMarker, nil); err != nil {
 		return err
 	}
 	c.shared = true
@@ -72,7 +72,7 @@ func (c *configTracker) storing(index uint64, conf raft.Configuration) error {
 	c.stored = index
 	c.lease.configure(conf)
 	if len(conf.Servers) > 1 {
-		if err := datadir.RaiseFormat(c.disk); err != nil {
+		if err := c.dir.RaiseFormat(); err != nil {
 			return err
 		}
 		c.soleMember.Store(false)
@@ -124,16 +124,16 @@ func (c *configTracker) elected(conf raft.Configuration) error {
 		c.activateLocked(conf)
 	}
 	if len(conf.Servers) > 1 {
-		if err := datadir.RaiseFormat(c.disk); err != nil {
+		if err := c.dir.RaiseFormat(); err != nil {
 			return err
 		}
 	}
 	if !c.soleVoter.Load() || !c.shared {
 		return nil
 	}
-	if err := c.disk.Remove(datadir.SharedMarker); err != nil {
+	if err := c.dir.FS.Remove(datadir.SharedMarker); err != nil {
 		return err
 	}
 	c.shared = false
-	return c.disk.SyncDir(".")
+	return c.dir.FS.SyncDir(".")
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 )
 
@@ -19,7 +20,7 @@ func TestConfigTracker(t *testing.T) {
 	defer d.Close()
 	one := raft.Configuration{Servers: []raft.Server{{ID: "a"}}}
 	two := raft.Configuration{Servers: []raft.Server{{ID: "a"}, {ID: "b"}}}
-	c := openConfigTracker(d, "a")
+	c := openConfigTracker(&datadir.Dir{FS: d}, "a")
 	want := func(what string, alone bool) {
 		t.Helper()
 		if c.soleVoter.Load() != alone {
@@ -34,7 +35,7 @@ func TestConfigTracker(t *testing.T) {
 	want("a second voter is being written", false)
 	c.committed(1, one)
 	want("an older configuration is committed", false)
-	if again := openConfigTracker(d, "a"); again.soleVoter.Load() {
+	if again := openConfigTracker(&datadir.Dir{FS: d}, "a"); again.soleVoter.Load() {
 		t.Error("after a restart it counts as the only voter")
 	}
 	c.truncated(5)
@@ -42,7 +43,7 @@ func TestConfigTracker(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("the entry was not written", true)
-	if again := openConfigTracker(d, "a"); !again.soleVoter.Load() {
+	if again := openConfigTracker(&datadir.Dir{FS: d}, "a"); !again.soleVoter.Load() {
 		t.Error("after another restart it does not count as the only voter")
 	}
 	if err := c.storing(6, two); err != nil {
@@ -67,14 +68,14 @@ func TestReceivedConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := openConfigTracker(d, "b")
+	c := openConfigTracker(&datadir.Dir{FS: d}, "b")
 	s.OnReceive = c.committed
 	conf := raft.Configuration{Servers: []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "d"}}}
 	sink, err := s.Create(1, 9, 1, conf, 7, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := raftsnap.WriteStream(sink, nil, 9); err != nil {
+	if err := raftsnap.WriteStream(sink, nil, 9, raftsnap.Plain); err != nil {
 		t.Fatal(err)
 	}
 	if err := sink.Close(); err != nil {

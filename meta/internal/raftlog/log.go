@@ -158,7 +158,7 @@ type Log struct {
 func New(cfg Config, host Host, dir *datadir.Dir, snaps *raftsnap.Store, ballast *datadir.Ballast) *Log {
 	l := &Log{
 		cfg: cfg, host: host, dir: dir, snaps: snaps, ballast: ballast, opened: time.Now(),
-		members:    openConfigTracker(dir.FS, cfg.Name),
+		members:    openConfigTracker(dir, cfg.Name),
 		notify:     make(chan bool, 64),
 		transfers:  make(chan chan<- error),
 		snapshotCh: make(chan struct{}, 1),

@@ -71,7 +71,7 @@ func (l *Log) guardSoleVoter() error {
 			return &RollbackError{Peer: addr, Own: own, Peers: index}
 		}
 	}
-	if hadMembers, err := datadir.HasNewestFormat(l.dir.FS); !hadMembers || err != nil {
+	if hadMembers, err := datadir.HadMembers(l.dir.FS); !hadMembers || err != nil {
 		return err
 	}
 	term, err := l.storedTerm()

@@ -24,9 +24,17 @@ import (
 
 const (
 	streamMagic     = "WKMS"
-	streamVersion   = 1
 	streamHeaderLen = 4 + 4 + 8 + 4
 	fileHeaderLen   = 4 + 8
+)
+
+// Version is the format version of a stream. The layout is the same for all.
+type Version uint32
+
+// The versions.
+const (
+	Plain   Version = 1
+	History Version = 2 // the store may have history, so earlier releases must refuse it
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -58,12 +66,12 @@ func ListFiles(d disk.FS, dir string) ([]File, int64, error) {
 }
 
 // WriteStream writes files as a stream. They must not change meanwhile.
-func WriteStream(to io.Writer, files []File, applied uint64) error {
+func WriteStream(to io.Writer, files []File, applied uint64, version Version) error {
 	sum := crc32.New(castagnoli)
 	buf := bufio.NewWriterSize(to, 256<<10)
 	w := io.MultiWriter(buf, sum)
 	head := append([]byte(nil), streamMagic...)
-	head = binary.BigEndian.AppendUint32(head, streamVersion)
+	head = binary.BigEndian.AppendUint32(head, uint32(version))
 	head = binary.BigEndian.AppendUint64(head, applied)
 	head = binary.BigEndian.AppendUint32(head, uint32(len(files)))
 	if _, err := w.Write(head); err != nil {
@@ -105,10 +113,20 @@ func streamApplied(r io.Reader) (uint64, error) {
 	if string(head[:4]) != streamMagic {
 		return 0, errors.New("snapshot stream: bad magic number")
 	}
-	if v := binary.BigEndian.Uint32(head[4:]); v != streamVersion {
-		return 0, fmt.Errorf("snapshot stream: format %d, this version reads %d", v, streamVersion)
+	if v := binary.BigEndian.Uint32(head[4:]); Version(v) != Plain && Version(v) != History {
+		return 0, fmt.Errorf("snapshot stream: format %d, this version reads up to %d", v, History)
 	}
 	return binary.BigEndian.Uint64(head[8:]), nil
+}
+
+// VersionOf returns the version of the stream that r begins with, without consuming it. It returns
+// 0 for a stream that is too short, which ReadStream reports.
+func VersionOf(r *bufio.Reader) Version {
+	head, err := r.Peek(8)
+	if err != nil {
+		return 0
+	}
+	return Version(binary.BigEndian.Uint32(head[4:]))
 }
 
 // ReadStream unpacks a stream durably into dir, replacing whatever is there.

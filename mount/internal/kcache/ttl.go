@@ -109,6 +109,8 @@ func (k *Cache) trackedTTL() time.Duration {
 // waiting for kernel locks.
 func (k *Cache) attrTTL(r *Request, a *fs.Attr) time.Duration {
 	switch {
+	case a.Ino.IsPast():
+		return ShortTTL
 	case k.host.Shared() && k.host.Leased():
 		return max(time.Until(r.leaseEnd), 0) // counted from the request, as the leader does
 	case k.host.Shared():
@@ -122,6 +124,9 @@ func (k *Cache) attrTTL(r *Request, a *fs.Attr) time.Duration {
 
 // GrantNegative returns the TTL of a negative dentry, or 0 if the kernel must not cache the miss.
 func (k *Cache) GrantNegative(r *Request, dir fs.Ino, name string) time.Duration {
+	if dir.IsPast() || name == fs.PastName { // nobody reports when these appear
+		return 0
+	}
 	if !k.host.Shared() && k.longNames.add(dir, name, r.longGen, time.Now()) {
 		return k.trackedTTL()
 	}

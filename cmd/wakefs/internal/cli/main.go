@@ -145,7 +145,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), newMan())
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newToken(), newNodes(), newExplain(), newFsck(),
-		newRestore(), newRecover(), newVersion(),
+		newSnapshot(), newHistory(), newRestore(), newRecover(), newVersion(),
 	} {
 		cmd.SetOut(printableWriter(root.OutOrStdout))
 		cmd.SetErr(printableWriter(root.ErrOrStderr))

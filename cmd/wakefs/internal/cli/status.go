@@ -205,6 +205,9 @@ func printStatus(out io.Writer, st *admin.Status) error {
 		fmt.Fprintf(w, "metadata\tleader %s, term %d, %s Txs applied\n", leaderName(st), st.Term,
 			humanize.Comma(int64(st.Applied)))
 	}
+	if st.History != nil {
+		fmt.Fprintf(w, "history\t%s\n", historyLine(st.History))
+	}
 	if st.Data.Path != "" { // older nodes do not report it
 		full := ""
 		if st.Data.Low && len(st.Nodes) > 1 {

@@ -86,6 +86,10 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		"a disk to erase if it belongs to another file system or, with --replace-disks, a missing disk to give up; repeat it")
 	f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted,
 		"how long deleted and moved data stays on the disks if there is room, so that metadata backups stay usable; the leader's value applies")
+	f.BoolVar(&cfg.History, "history", true,
+		"start a new file system with snapshots, trash and undo; =false lets nodes of release 10a41b0 join it")
+	f.DurationVar(&cfg.SnapshotEvery, "snapshot-every", node.DefaultSnapshotEvery,
+		"the interval between automatic snapshots; the leader's value applies")
 	f.BoolVar(&cfg.Samples, "samples", false, "install the sample functions in /triggers")
 	f.StringVar(&cfg.Triggers, "triggers", "", "a local folder whose scripts are published as they are saved")
 	writes.add(f)

@@ -151,6 +151,9 @@ func (c *Cache) beginLocked() request {
 // whatever was invalidated after the request was sent. An a.Ino of 0 with a non-nil err makes a
 // negative entry. It returns false if the dentry was not cached.
 func (c *Cache) insertLocked(req request, n dentry, a *fs.Attr, err error) (all bool) {
+	if a.Ino.IsPast() || n.dir.IsPast() { // the leader sends no invalidations for the past
+		return false
+	}
 	if c.inserted++; c.inserted > fs.MaxLeased {
 		c.resubscribe()
 		return false

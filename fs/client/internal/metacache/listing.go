@@ -12,7 +12,7 @@ const attrPage = 4096
 // Names implements fs.Meta. A listing is usually followed by a stat of each entry, so Names
 // prefetches the attributes unless there are too many to cache.
 func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	if !c.active.Load() {
+	if !c.active.Load() || dir.IsPast() {
 		return c.Meta.Names(ctx, dir, after, limit)
 	}
 	c.mu.Lock()

@@ -8,7 +8,7 @@ import (
 
 // Lookup implements fs.Meta.
 func (c *Cache) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	if !c.active.Load() {
+	if !c.active.Load() || dir.IsPast() {
 		return c.Meta.Lookup(ctx, dir, name)
 	}
 	key := dentry{dir, name}
@@ -56,7 +56,7 @@ func (c *Cache) versionLocked(dir fs.Ino, now monotime) fs.Version {
 
 // GetAttr implements fs.Meta.
 func (c *Cache) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	if !c.active.Load() {
+	if !c.active.Load() || ino.IsPast() {
 		return c.Meta.GetAttr(ctx, ino)
 	}
 	c.mu.Lock()

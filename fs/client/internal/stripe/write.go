@@ -15,6 +15,8 @@ const (
 	// writeWait is the pause when no group is writable. It gives the leader time to form groups
 	// from the remaining servers.
 	writeWait = 50 * time.Millisecond
+	// reclaimWait is how long a write waits at most for history to give way on full disks.
+	reclaimWait = time.Minute
 )
 
 // Write stores data, which is 1 to fs.MaxStripe bytes long, as stripe id, and returns the stripe's
@@ -30,13 +32,27 @@ const (
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
-	err = s.retryDuringOutage(ctx, func(outage bool) error {
-		var b bool
-		st, b, err = s.write(ctx, id, owner, data, writeOptions{skipAbsent: true, outage: outage})
-		busy = busy || b
-		return err
-	})
-	return st, busy, err
+	for deadline := time.Now().Add(reclaimWait); ; {
+		err = s.retryDuringOutage(ctx, func(outage bool) error {
+			var b bool
+			st, b, err = s.write(ctx, id, owner, data, writeOptions{skipAbsent: true, outage: outage})
+			busy = busy || b
+			return err
+		})
+		if fs.KindOf(err) != fs.KindNoSpace || time.Now().After(deadline) || !s.awaitReclaim(ctx) {
+			return st, busy, err
+		}
+	}
+}
+
+// awaitReclaim pauses if the leader is freeing the space of history, and reports whether it did.
+func (s *Store) awaitReclaim(ctx context.Context) bool {
+	m, err := s.cfg.Maintenance.ClusterMap(ctx)
+	if err != nil || !m.Reclaiming {
+		return false // the caller reports that the disks are full
+	}
+	s.SetMap(m)
+	return fs.Sleep(ctx, 4*writeWait) == nil
 }
 
 // TryWrite is like Write, but for data that is already stored elsewhere: it does not wait out an

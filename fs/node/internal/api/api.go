@@ -34,6 +34,7 @@ type (
 type Server struct {
 	forward  forwarder
 	fsck     fsckHandlers
+	history  historyHandlers
 	logs     logHandlers
 	mounts   mountHandlers
 	nodes    nodeHandlers
@@ -99,6 +100,12 @@ func (s *Server) calls() map[string]call {
 	for name, f := range map[string]call{ // served by the leader
 		mountList:          jsonCall(s.mounts.mounts),
 		"explain":          jsonCall(s.nodes.explain),
+		"history":          jsonCall(s.history.show),
+		"history.set":      jsonCall(s.history.set),
+		"history.forget":   jsonCall(s.history.forget),
+		"snapshot.create":  jsonCall(s.history.snapshotCreate),
+		"snapshot.list":    jsonCall(s.history.snapshotList),
+		"snapshot.delete":  jsonCall(s.history.snapshotDelete),
 		"node.list":        jsonCall(s.nodes.nodeList),
 		"node.drain":       jsonCall(s.nodes.nodeDrain),
 		"node.far":         jsonCall(s.nodes.nodeFar),

@@ -51,6 +51,7 @@ type Parts struct {
 func (s *Server) Bind(p Parts) {
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
+	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
 	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
 	s.nodes = nodeHandlers{
@@ -66,7 +67,7 @@ func (s *Server) Bind(p Parts) {
 		repair: p.Repair, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
 		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
 	}
-	s.tokens = tokenHandlers{trust: p.Trust}
+	s.tokens = tokenHandlers{trust: p.Trust, session: p.Session}
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,

@@ -28,6 +28,10 @@ type report struct {
 	ReplicaErr  string         `json:"replica_error,omitempty"`
 	Violations  uint64         `json:"violations,omitempty"`
 	Running     int            `json:"running,omitempty"`
+	// KnowsHistory is false for a release that must not serve a file system that keeps history.
+	KnowsHistory bool `json:"knows_history,omitempty"`
+	// History is sent only by the leader.
+	History *admin.HistoryState `json:"history,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
 	Roles map[string]string `json:"roles,omitempty"`
 }
@@ -43,6 +47,7 @@ type reporter struct {
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
+	r.KnowsHistory = true
 	var err error
 	if r.Replica, err = h.meta.Condition(); err != nil {
 		r.ReplicaErr = err.Error()
@@ -50,6 +55,9 @@ func (h *reporter) own() report {
 	if h.meta.Leads() {
 		r.Roles = rolesOf(h.meta)
 		r.Violations, _ = h.scrubber.Findings()
+		if st, err := h.meta.HistoryState(); err == nil { // it may have just stopped leading
+			r.History = historyState(&st)
+		}
 	}
 	return r
 }

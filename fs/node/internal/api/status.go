@@ -114,6 +114,7 @@ func (h *statusHandlers) examine(
 	roles := rolesOf(h.reporter.meta)
 	for _, r := range reports {
 		if r != nil && r.Roles[m.Leader] == admin.MetaLeads {
+			st.History = r.History
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
 	}

@@ -10,7 +10,10 @@ import (
 )
 
 // tokenHandlers serve `wakefs token` and admit machines that present a token.
-type tokenHandlers struct{ trust *trust.Authority }
+type tokenHandlers struct {
+	trust   *trust.Authority
+	session fs.Meta
+}
 
 // tokenNew creates a token that admits one machine.
 func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
@@ -35,5 +38,13 @@ func (h *tokenHandlers) tokenList(ctx context.Context, _ struct{}) ([]trust.Memb
 }
 
 func (h *tokenHandlers) admit(ctx context.Context, q trust.Request) (trust.Answer, error) {
+	if len(q.Key) == 0 && !q.History { // a node of an earlier release
+		if _, err := h.session.GetAttr(ctx, fs.PastIno); err == nil {
+			return trust.Answer{}, fs.Errorf("join", fs.KindUnsupported, "",
+				"this file system keeps history, which the joining node's release does not know; upgrade that node")
+		} else if fs.KindOf(err) != fs.KindNotFound {
+			return trust.Answer{}, err
+		}
+	}
 	return h.trust.Admit(ctx, q)
 }

@@ -1,0 +1,214 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newSnapshot() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "snapshot",
+		Short: "Create, list and delete snapshots of the whole file system",
+		Long: `A snapshot keeps the whole file system as it is, and takes no time or space until files change.
+It appears read-only as .past/NAME in the root of every mount, where mkdir and rmdir do the same as
+these commands. Data that programs have written but not yet closed or synced may be missing from it.`,
+		Example: "  wakefs snapshot create before-upgrade\n  cp -a mnt/.past/before-upgrade/project mnt/    # shares the data",
+		Args:    subcommand,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	var asJSON bool
+	each := func(method, done string) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, names []string) (all error) {
+			for _, name := range names {
+				s, err := call[admin.Snapshot](cmd.Context(), method, admin.SnapshotRequest{Name: []byte(name)})
+				if err == nil && asJSON {
+					err = printJSON(cmd.OutOrStdout(), s)
+				} else if err == nil {
+					fmt.Fprintf(cmd.OutOrStdout(), "%s %s\n", done, readable(s.Path))
+				}
+				all = errors.Join(all, err)
+			}
+			return all
+		}
+	}
+	for _, sub := range []*cobra.Command{{
+		Use: "create NAME", Short: "Take a snapshot, which stays until it is deleted",
+		Args: args(cobra.ExactArgs(1)), RunE: each("snapshot.create", "created"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}, {
+		Use: "delete NAME...", Short: "Delete snapshots; their space is freed in the background",
+		Args: args(cobra.MinimumNArgs(1)), RunE: each("snapshot.delete", "deleted"),
+		ValidArgsFunction: completeSnapshots,
+	}} {
+		sub.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+		cmd.AddCommand(sub)
+	}
+	cmd.AddCommand(newList("snapshot.list", "List the snapshots, oldest first", printSnapshots))
+	return cmd
+}
+
+func completeSnapshots(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
+	defer cancel()
+	list, _ := call[[]admin.Snapshot](ctx, "snapshot.list", nil) // no node, no names
+	for _, s := range list {
+		names = append(names, s.Name)
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+func printSnapshots(out io.Writer, list []admin.Snapshot) error {
+	if len(list) == 0 {
+		fmt.Fprintln(out, "No snapshots. `wakefs snapshot create NAME` takes one.")
+		return nil
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tTAKEN\tKEPT")
+	for _, s := range list {
+		kept := "until it is deleted"
+		if s.Automatic {
+			kept = "automatically"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", readable(s.Name), humanize.Time(s.Taken), kept)
+	}
+	return w.Flush()
+}
+
+func newHistory() *cobra.Command {
+	var asJSON bool
+	var minAge time.Duration
+	show := func(cmd *cobra.Command, method string, request any) error {
+		h, err := call[admin.History](cmd.Context(), method, request)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return printJSON(cmd.OutOrStdout(), h)
+		}
+		return printHistory(cmd.OutOrStdout(), &h)
+	}
+	cmd := &cobra.Command{
+		Use:   "history",
+		Short: "Show how far back history reaches and what it costs, or turn it on or off",
+		Long: `History is the automatic snapshots in .past, the deleted files in .past/deleted, and the records that
+undo needs. It lives in free space: when that is short, its oldest part is deleted.`,
+		Args: subcommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, "history", nil) },
+	}
+	on := &cobra.Command{
+		Use: "on", Short: "Keep automatic snapshots, deleted files and undo records",
+		Long: `Keep automatic snapshots, deleted files and undo records. The first time, all nodes must be running
+and upgraded, and release 10a41b0 can never serve the file system again.`,
+		Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			q := admin.HistoryRequest{On: true}
+			if seconds := minAge.Seconds(); seconds < 0 {
+				return usagef("--min-age %v: need 0s or more", minAge)
+			} else if cmd.Flags().Changed("min-age") {
+				q.MinAge = &seconds
+			}
+			return show(cmd, "history.set", q)
+		},
+	}
+	on.Flags().DurationVar(&minAge, "min-age", 0,
+		"how old a file must be to go to the trash; younger ones count as scratch files (default: unchanged, at first 10s)")
+	cmd.PersistentFlags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.AddCommand(on, &cobra.Command{
+		Use: "off", Short: "Delete all automatic history and keep no more; named snapshots stay",
+		Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, "history.set", admin.HistoryRequest{}) },
+	}, &cobra.Command{
+		Use: "forget PATH", Short: "Remove a file, or those below a folder, from all snapshots and the trash",
+		Long: `Remove from all snapshots, including named ones, and from the trash every file that has or had PATH,
+or a path below it. This cannot be undone. The present files are not touched, so delete them first if
+they are to go too. PATH is a path in the file system, or one below the node's mount point.`,
+		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			p, err := forgottenPath(cmd.Context(), a[0])
+			if err != nil {
+				return err
+			}
+			f, err := call[admin.Forgotten](cmd.Context(), "history.forget", admin.ForgetRequest{Path: []byte(p)})
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), f)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "removed %s at %s from history\n", plural(f.Files, "file", "files"), readable(f.Path))
+			return nil
+		},
+	})
+	return cmd
+}
+
+// forgottenPath returns the path in the file system for an argument, which need not exist.
+func forgottenPath(ctx context.Context, name string) (string, error) {
+	st, err := call[admin.Status](ctx, "status", nil)
+	if err != nil {
+		return "", err
+	}
+	if abs, err := filepath.Abs(name); err == nil && st.Mount != "" && name != "" {
+		if below, ok := strings.CutPrefix(abs+"/", st.Mount+"/"); ok {
+			return "/" + below, nil
+		}
+	}
+	if !strings.HasPrefix(name, "/") {
+		return "", usagef("%s is not below the node's mount point; give a path from the root of the file system, such as /a/b",
+			readable(name))
+	}
+	return name, nil
+}
+
+// historyLine describes the state of history in one line, with a warning if space has been short.
+func historyLine(h *admin.HistoryState) string {
+	switch {
+	case h.State == admin.HistoryNotStarted:
+		return fmt.Sprintf("not started; `%s` does that", commandLine("history", "on"))
+	case h.State == admin.HistoryPaused:
+		return "PAUSED for lack of space: deleted files cannot be brought back; free some space, or add a disk"
+	case h.State == admin.HistoryOn && time.Since(h.GaveWay) < 24*time.Hour:
+		return fmt.Sprintf("on, but CUT SHORT %s to free space; `%s` shows what is left and what fills it",
+			humanize.Time(h.GaveWay), commandLine("history"))
+	}
+	return h.State
+}
+
+func printHistory(out io.Writer, h *admin.History) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "history\t%s\n", historyLine(&h.HistoryState))
+	if h.State == admin.HistoryNotStarted {
+		return w.Flush()
+	}
+	oldest := func(t time.Time) string {
+		if t.IsZero() {
+			return ""
+		}
+		return ", the oldest from " + humanize.Time(t)
+	}
+	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+	fmt.Fprintf(w, "snapshots\t%d named; %d automatic (every %v)%s\n",
+		h.Named, h.Automatic, seconds(h.Every), oldest(h.OldestSnapshot))
+	fmt.Fprintf(w, "undo\t%s%s; files younger than %v skip the trash\n",
+		plural(int(h.UndoRecords), "record", "records"), oldest(h.OldestRecord), seconds(h.MinAge))
+	fmt.Fprintf(w, "space\t%s of data, of which %s counts as free; %s of metadata\n",
+		humanize.IBytes(h.Data), humanize.IBytes(h.Reclaimable), humanize.IBytes(h.Metadata))
+	label := "largest"
+	for _, f := range h.Largest {
+		fmt.Fprintf(w, "%s\t%s  %s\n", label, humanize.IBytes(uint64(f.Bytes)), readable(f.Path))
+		label = ""
+	}
+	return w.Flush()
+}

@@ -1,0 +1,168 @@
+package api
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// historyHandlers serve `wakefs snapshot` and `wakefs history`, on the leader.
+type historyHandlers struct {
+	meta     *meta.Node
+	session  fs.Meta
+	reporter *reporter
+}
+
+var historyStates = map[fs.HistoryMode]string{
+	fs.HistoryNever: admin.HistoryNotStarted, fs.HistoryOff: admin.HistoryOff,
+	fs.HistoryOn: admin.HistoryOn, fs.HistoryPaused: admin.HistoryPaused,
+}
+
+func historyState(st *meta.HistoryState) *admin.HistoryState {
+	return &admin.HistoryState{
+		State: historyStates[st.Mode], GaveWay: st.GaveWay, UndoRecords: st.Records,
+		Data: st.DataBytes, Reclaimable: st.Reclaimable, Metadata: st.MetadataBytes,
+	}
+}
+
+// largestFiles is how many files the call "history" names.
+const largestFiles = 5
+
+func (h *historyHandlers) show(ctx context.Context, _ struct{}) (admin.History, error) {
+	return h.describe(ctx, largestFiles)
+}
+
+func (h *historyHandlers) describe(ctx context.Context, files int) (admin.History, error) {
+	r, err := h.meta.History(ctx, files)
+	out := admin.History{
+		HistoryState: *historyState(&r.HistoryState), Every: r.Every.Seconds(), MinAge: r.MinAge.Seconds(),
+		OldestRecord: r.OldestRecord,
+	}
+	for _, s := range slices.Backward(r.Snapshots) {
+		if s.Automatic {
+			out.Automatic, out.OldestSnapshot = out.Automatic+1, s.Taken
+		} else {
+			out.Named++
+		}
+	}
+	for _, f := range r.Costliest {
+		out.Largest = append(out.Largest, admin.HistoryFile(f))
+	}
+	return out, err
+}
+
+func (h *historyHandlers) set(ctx context.Context, q admin.HistoryRequest) (admin.History, error) {
+	was, err := h.meta.History(ctx, 0)
+	if err != nil {
+		return admin.History{}, err
+	}
+	op := &fs.SetHistory{Mode: fs.HistoryOff, MinAge: int64(was.MinAge)}
+	if was.Mode == fs.HistoryNever {
+		if !q.On {
+			return h.describe(ctx, 0)
+		}
+		if err := h.checkNodes(ctx); err != nil {
+			return admin.History{}, err
+		}
+		op.MinAge = int64(meta.DefaultMinAge)
+	}
+	if q.On {
+		op.Mode = fs.HistoryOn
+	}
+	if q.MinAge != nil {
+		op.MinAge = int64(*q.MinAge * float64(time.Second))
+	}
+	if err := h.commit(ctx, op); err != nil {
+		return admin.History{}, err
+	}
+	return h.describe(ctx, 0)
+}
+
+// checkNodes returns an error unless every node says that it knows history. One that does not would
+// stop serving, and could cost the cluster its last possible leader.
+func (h *historyHandlers) checkNodes(ctx context.Context) error {
+	members, err := h.session.Members(ctx)
+	if err != nil {
+		return err
+	}
+	reports := h.reporter.collect(ctx)
+	for _, m := range members {
+		const op = "start history"
+		switch r := reports[m.ID]; {
+		case m.Role != fs.NodeMember || m.Addr == "": // it has never run as a member
+		case r == nil || r.Starting:
+			return fs.Errorf(op, fs.KindConflict, "", "node %s (%s) does not respond, so its release is unknown; "+
+				"bring it back, or remove it with `wakefs node remove`", m.Name, m.Addr)
+		case !r.KnowsHistory:
+			return fs.Errorf(op, fs.KindUnsupported, "", "node %s (%s) runs a release without history; upgrade it first",
+				m.Name, m.Addr)
+		}
+	}
+	return nil
+}
+
+func (h *historyHandlers) commit(ctx context.Context, op fs.Op) error {
+	_, err := h.session.Propose(ctx, &fs.Tx{Ops: []fs.Op{op}}, fs.Committed)
+	return err
+}
+
+func (h *historyHandlers) forget(ctx context.Context, q admin.ForgetRequest) (admin.Forgotten, error) {
+	p := string(q.Path)
+	if !strings.HasPrefix(p, "/") {
+		return admin.Forgotten{}, fs.Errorf("forget", fs.KindInvalid, p, "the path must begin with /")
+	}
+	p = path.Clean(p)
+	files, err := h.meta.Forget(ctx, p)
+	if err == nil && files == 0 {
+		err = fs.Errorf("forget", fs.KindNotFound, p,
+			"no file has or had this path; give the path that the file had, outside %s and without symbolic links", fs.PastName)
+	}
+	return admin.Forgotten{Path: p, Files: files}, err
+}
+
+func snapshotOf(s *meta.Snapshot) admin.Snapshot {
+	return admin.Snapshot{Name: s.Name, Path: "/" + fs.PastName + "/" + s.Name, Taken: s.Taken, Automatic: s.Automatic}
+}
+
+func (h *historyHandlers) snapshotList(ctx context.Context, _ struct{}) (out admin.List[admin.Snapshot], err error) {
+	list, err := h.meta.Snapshots(ctx)
+	for i := range list {
+		out = append(out, snapshotOf(&list[i]))
+	}
+	return out, err
+}
+
+func (h *historyHandlers) snapshotCreate(ctx context.Context, q admin.SnapshotRequest) (admin.Snapshot, error) {
+	if len(q.Name) == 0 {
+		return admin.Snapshot{}, fs.Errorf("snapshot", fs.KindInvalid, "", "a snapshot needs a name")
+	}
+	if err := h.commit(ctx, &fs.Snapshot{Name: string(q.Name)}); err != nil {
+		return admin.Snapshot{}, err
+	}
+	s, err := h.find(ctx, string(q.Name))
+	return snapshotOf(&s), err
+}
+
+func (h *historyHandlers) snapshotDelete(ctx context.Context, q admin.SnapshotRequest) (admin.Snapshot, error) {
+	s, err := h.find(ctx, string(q.Name))
+	if err == nil {
+		err = h.commit(ctx, &fs.Release{Hold: s.Num})
+	}
+	return snapshotOf(&s), err
+}
+
+func (h *historyHandlers) find(ctx context.Context, name string) (meta.Snapshot, error) {
+	list, err := h.meta.Snapshots(ctx)
+	if i := slices.IndexFunc(list, func(s meta.Snapshot) bool { return s.Name == name }); i >= 0 {
+		return list[i], nil
+	} else if err == nil {
+		err = fs.Errorf("snapshot", fs.KindNotFound, name, "`wakefs snapshot list` shows the snapshots")
+	}
+	return meta.Snapshot{}, err
+}

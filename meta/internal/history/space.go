@@ -1,0 +1,193 @@
+package history
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// Automatic history lives in free space. When that is short, the oldest holds without a name are
+// released until it is not. If nothing is left to gain, history is paused, so that deleting a file
+// frees its space.
+
+// Space is the space on the disks.
+type Space struct {
+	// Capacity and Free are those of the data disks, in bytes of user data. Dead stripes count as
+	// free.
+	Capacity, Free uint64
+	Partial        bool // some disks are missing from these figures
+
+	MetadataCapacity uint64 // bytes of the leader's metadata disk; 0 if it has none
+	MetadataLow      bool   // it is full, or soon will be
+}
+
+const (
+	// History leaves reservePercent of the data disks free, but no more than maxReserve bytes.
+	reservePercent = 15
+	maxReserve     = 16 << 30
+	// metadataShare is the inverse of the part of the metadata disk that history may take.
+	metadataShare = 10
+	// trifle is how many bytes of metadata are not worth freeing.
+	trifle = 1 << 20
+	// settleTime is how long it takes until the disks report the space of stripes that have died.
+	settleTime = 3 * time.Second
+	// freeingTime is how long that may take on busy disks.
+	freeingTime = 12 * time.Second
+	// partialWait is how long a shortage must last if disks are missing from the figures, which after
+	// an election or a restart is a matter of seconds.
+	partialWait = 20 * time.Second
+)
+
+func (s *Space) reserve() uint64 { return min(s.Capacity/100*reservePercent, maxReserve) }
+
+// metadataLimit returns how many bytes of metadata history may take.
+func (s *Space) metadataLimit() uint64 {
+	if s.MetadataLow {
+		return trifle
+	}
+	if s.MetadataCapacity == 0 {
+		return ^uint64(0)
+	}
+	return s.MetadataCapacity / metadataShare
+}
+
+func (k *Keeper) uptime() time.Duration { return time.Since(k.started) + 1 }
+
+func (k *Keeper) freedWithin(d time.Duration) bool {
+	at := time.Duration(k.freedAt.Load())
+	return at != 0 && k.uptime()-at < d
+}
+
+// Reclaiming reports whether full data disks are about to have space again; see fs.ClusterMap.
+func (k *Keeper) Reclaiming() bool { return k.reclaimable.Load() || k.freedWithin(freeingTime) }
+
+// giveWay releases holds while space is short, and pauses or resumes history.
+func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
+	s, err := k.host.Space()
+	if err != nil {
+		return err
+	}
+	h, err := k.counters()
+	if err != nil {
+		return err
+	}
+	missing := uint64(0) // bytes on the data disks
+	switch {
+	case s.Free >= s.reserve():
+		k.term.shortAt = time.Time{}
+	case k.term.shortAt.IsZero() && s.Partial:
+		k.term.shortAt = time.Now()
+	case s.Partial && time.Since(k.term.shortAt) < partialWait, k.freedWithin(settleTime):
+	default:
+		missing = s.reserve() + s.reserve()/4 - s.Free
+	}
+	// History that has no stripe to itself stays, unless the disks are all but full. Its extents may
+	// then keep stripes from being compacted.
+	desperate, before := missing > 0 && s.Free < s.reserve()/16, h
+	freed := func() uint64 { return before.Reclaimable - min(h.Reclaimable, before.Reclaimable) }
+	short := func() bool {
+		return freed() < missing && (h.Reclaimable > 0 || desperate && h.ImageBytes > trifle) ||
+			h.ImageBytes+h.RecordBytes > s.metadataLimit()
+	}
+	released := 0
+	for batch := 1; short() && err == nil; batch = min(2*batch, batchHolds) {
+		var n int
+		if n, err = k.releaseOldest(ctx, batch, until); err != nil {
+			break
+		}
+		last := h
+		if h, err = k.counters(); n == 0 && h.Images == last.Images {
+			break // named snapshots hold the rest
+		}
+		if released += n; !time.Now().Before(until) {
+			k.Kick()
+			break
+		}
+	}
+	if freed() > 0 {
+		k.freedAt.Store(int64(k.uptime()))
+	}
+	if err == nil && released > 0 {
+		err = k.noteGaveWay(ctx, &s)
+	}
+	if err != nil {
+		return err
+	}
+	stuck := missing > 0 && h.Reclaimable == 0 && freed() < missing && s.Free+freed() < s.reserve()
+	return k.pauseOrResume(ctx, h.Mode, &s, stuck || s.MetadataLow)
+}
+
+// releaseOldest trims what has been released or, if there is nothing, releases up to limit holds.
+// It returns how many.
+func (k *Keeper) releaseOldest(ctx context.Context, limit int, until time.Time) (int, error) {
+	var holds []fs.TxNum
+	err := k.host.Read(func(r kv.Reader) (err error) {
+		holds, err = state.Released(r, 0, 1)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	if len(holds) > 0 {
+		return 0, k.trim(ctx, until, false)
+	}
+	holds, err = k.oldestHolds(limit, func(h *state.Hold) (take, more bool) { return true, !h.IsSnapshot() })
+	if err != nil || len(holds) == 0 {
+		return 0, err
+	}
+	return len(holds), k.release(ctx, holds, false)
+}
+
+func (k *Keeper) pauseOrResume(ctx context.Context, mode fs.HistoryMode, s *Space, pause bool) error {
+	op := &fs.SetHistory{From: mode}
+	switch {
+	case mode == fs.HistoryOn && pause:
+		op.Mode = fs.HistoryPaused
+		k.cfg.Logger.Warn("history is paused until there is more free space: deleted files cannot be brought back",
+			"free", humanize.IBytes(s.Free), "needs", humanize.IBytes(s.reserve()), "metadata_disk_full", s.MetadataLow)
+	case mode == fs.HistoryPaused && !s.MetadataLow && s.Capacity > 0 && s.Free >= s.reserve()+s.reserve()/4:
+		op.Mode = fs.HistoryOn
+		k.cfg.Logger.Info("history is resumed", "free", humanize.IBytes(s.Free))
+	default:
+		return nil
+	}
+	_, err := k.commit(ctx, false, op)
+	return err
+}
+
+// gaveWayNote holds when history last gave way, in decimal ns.
+const gaveWayNote = "history gave way"
+
+// GaveWay returns when holds were last released to free space, to the minute, or the zero time.
+func GaveWay(r kv.Reader) (time.Time, error) {
+	note, err := state.Note(r, gaveWayNote)
+	if ns, syntax := strconv.ParseInt(string(note), 10, 64); syntax == nil {
+		return time.Unix(0, ns), err
+	}
+	return time.Time{}, err
+}
+
+func (k *Keeper) noteGaveWay(ctx context.Context, s *Space) error {
+	now := k.cfg.Clock()
+	op := &fs.PutNote{Name: gaveWayNote, Value: strconv.AppendInt(nil, now, 10)}
+	var last time.Time
+	err := k.host.Read(func(r kv.Reader) (err error) {
+		if last, err = GaveWay(r); err == nil {
+			op.Old, err = state.Note(r, gaveWayNote)
+		}
+		return err
+	})
+	if err != nil || time.Unix(0, now).Sub(last).Abs() < time.Minute {
+		return err
+	}
+	k.cfg.Logger.Warn("space is short, so the oldest automatic history was deleted; see `wakefs history`",
+		"free", humanize.IBytes(s.Free), "metadata_disk_full", s.MetadataLow)
+	_, err = k.commit(ctx, false, op)
+	return err
+}
