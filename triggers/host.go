@@ -424,6 +424,16 @@ func (f *hostFile) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
+// Share is the optional method of a wake.HostFile.
+func (f *hostFile) Share(src wake.HostFile, size int64) (int64, error) {
+	from, ok := src.(*hostFile)
+	if !ok || from.flag&wake.OpenRead == 0 || f.flag&wake.OpenWrite == 0 {
+		return 0, iofs.ErrPermission
+	}
+	n, err := client.CopyRange(f.h.ctx, from.f, 0, f.f, 0, size)
+	return n, toScript(err)
+}
+
 // Truncate changes the size of the file, even if it has no name any more.
 func (f *hostFile) Truncate(size int64) error {
 	if f.flag&wake.OpenWrite == 0 {

@@ -256,6 +256,8 @@ func effects(tx *fs.Tx) []string {
 				continue
 			}
 			s = fmt.Sprintf("write %d bytes", n)
+		case *fs.Clone:
+			s = fmt.Sprintf("write %d bytes", o.Len)
 		case *fs.Unlink:
 			s = "remove " + o.Name
 		case *fs.Rename:

@@ -7,6 +7,7 @@ import (
 	"crypto/sha3"
 	"crypto/sha512"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/crc32"
@@ -63,6 +64,9 @@ func (c *Context) Hash(name string, algorithms ...string) ([]string, error) {
 
 // Copy copies the contents of src to dst and returns the number of bytes copied. dst inherits the
 // owner and permissions of src, as described at [Context.WriteFileFrom].
+//
+// On a node the copy shares the source's data, so it is quick and takes no space. The bytes still
+// count as read and written.
 func (c *Context) Copy(src, dst string) (int64, error) {
 	f, err := c.Open(src)
 	if err != nil {
@@ -73,9 +77,34 @@ func (c *Context) Copy(src, dst string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	n, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{f}, f.copyBuffer())
+	n, err := w.share(f)
+	if errors.Is(err, ErrNotSupported) {
+		n, err = io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{f}, f.copyBuffer())
+	}
 	if cerr := w.Close(); err == nil {
 		err = cerr
 	}
 	return n, err
+}
+
+// share makes a new, empty file share the data of f. It returns ErrNotSupported if the Host cannot,
+// or if f is so small that copying it is as quick.
+func (w *Writer) share(f *File) (int64, error) {
+	h, ok := w.h.(interface {
+		Share(src HostFile, size int64) (int64, error)
+	})
+	if !ok || f.Size() <= firstRead {
+		return 0, ErrNotSupported
+	}
+	if err := w.c.alive(); err != nil {
+		return 0, pathErr("write", w.path, err)
+	}
+	w.c.ops.Add(1)
+	n, err := h.Share(f.h, f.Size())
+	w.c.read.Add(n)
+	w.c.written.Add(n)
+	if err != nil {
+		return n, pathErr("write", w.path, err)
+	}
+	return n, nil
 }

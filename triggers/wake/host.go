@@ -99,6 +99,9 @@ type Host interface {
 
 // HostFile is an open file of a Host. ReadAt and WriteAt do not retain the buffer. Close is called
 // exactly once, at the latest when the invocation ends.
+//
+// A HostFile may also have the method Share(src HostFile, size int64) (int64, error), which makes
+// its first size bytes those of src without copying them, and returns how many src had.
 type HostFile interface {
 	// ReadAt follows io.ReaderAt: a short read returns an error, which is io.EOF at the end of the
 	// file.

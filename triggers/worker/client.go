@@ -294,6 +294,22 @@ func (f *clientFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+// Share is the optional method of a wake.HostFile.
+func (f *clientFile) Share(src wake.HostFile, size int64) (n int64, err error) {
+	from, ok := src.(*clientFile)
+	if !ok {
+		return 0, wake.ErrNotSupported
+	}
+	err = f.h.call(opShare,
+		func(c *conn) { c.putUint(f.id); c.putUint(from.id); c.putInt(size) },
+		func(d *decoder) {
+			if len(d.b) > 0 {
+				n = d.int()
+			}
+		})
+	return n, err
+}
+
 func (f *clientFile) Close() error {
 	return f.h.call(opClose, func(c *conn) { c.putUint(f.id) }, nil)
 }

@@ -45,6 +45,7 @@ const (
 	opCommandNext
 	opCommandInput
 	opCommandKill
+	opShare
 )
 
 // maxPage limits the directory entries that one call lists, so that they fit in a frame.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,6 +103,8 @@ func (s *server) dispatch(o op, d *decoder) error {
 	switch o {
 	case opReadAt, opWriteAt, opClose:
 		return s.onFile(o, d)
+	case opShare:
+		return s.onShare(d)
 	case opOpen, opReadWhole, opWriteWhole:
 		return s.onOpen(o, d)
 	case opGetXattr, opSetXattr, opListXattr, opRemoveXattr:
@@ -413,6 +416,36 @@ func (s *server) onFile(o op, d *decoder) error {
 		return err
 	}
 	_, err := f.WriteAt(data, off)
+	return err
+}
+
+// onShare makes one open file share the data of another, which counts as reading and writing it.
+func (s *server) onShare(d *decoder) error {
+	dst, okDst := s.files[d.uint()]
+	src, okSrc := s.files[d.uint()]
+	size := d.int()
+	if d.err == nil && (!okDst || !okSrc || size < 0) {
+		d.fail("no such open file, or bad length")
+	}
+	if err := d.end(); err != nil {
+		return err
+	}
+	if src.flag&wake.OpenRead == 0 || dst.flag&wake.OpenWrite == 0 {
+		return fs.ErrPermission
+	}
+	h, ok := dst.HostFile.(interface {
+		Share(src wake.HostFile, size int64) (int64, error)
+	})
+	if !ok {
+		return wake.ErrNotSupported
+	}
+	// One byte more than the budget is enough to exceed it, and keeps the sums from overflowing.
+	charged := int(min(size-1, max(s.budget.Read, s.budget.Write), math.MaxInt64/4) + 1)
+	if err := cmp.Or(s.countWrite(charged), s.countRead(charged)); err != nil {
+		return err
+	}
+	n, err := h.Share(src.HostFile, size)
+	s.c.putInt(n)
 	return err
 }
 
