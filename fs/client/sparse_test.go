@@ -55,3 +55,42 @@ func TestHolesCostFewRequests(t *testing.T) {
 		t.Errorf("compaction: %v", err)
 	}
 }
+
+// TestFragmentedFilesInSteps clones, punches and truncates a file with more extents than one Tx
+// takes.
+func TestFragmentedFilesInSteps(t *testing.T) {
+	const extents = 1300
+	w, ctx := testcluster.New(t), t.Context()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	src, dst := w.Create("src"), w.Create("dst")
+	op := &fs.Commit{Ino: src.Ino()}
+	for i := range int64(extents) {
+		op.Extents = append(op.Extents, fs.Extent{Off: 2 * i, Len: 1, Inline: []byte{1}})
+	}
+	_, err := w.Meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{op}}, fs.Committed)
+	must(err)
+	must(src.Release(ctx))
+	src, _, err = w.Client.Open(ctx, nil, op.Ino, client.Read|client.Write)
+	must(err)
+	expect := func(h *client.Handle, size, used int64) {
+		t.Helper()
+		// Each Tx makes a version.
+		if a, err := w.Client.GetAttr(ctx, h.Ino()); err != nil || a.Size != size || a.Used != used || a.Version < 4 {
+			t.Errorf("%+v, %v; want %d bytes, of which %d are data, after three Txs or more", a, err, size, used)
+		}
+	}
+	if n, err := client.CopyRange(ctx, src, 0, dst, 0, 1<<20); n != 2*extents-1 || err != nil {
+		t.Errorf("%d bytes were copied: %v", n, err)
+	}
+	expect(dst, 2*extents-1, extents)
+	must(dst.Allocate(ctx, client.AllocPunch, 2, 1<<20))
+	expect(dst, 2*extents-1, 1)
+	_, err = w.Client.SetAttr(ctx, nil, &fs.SetAttr{Ino: src.Ino(), Set: fs.SetSize, Size: 4})
+	must(err)
+	expect(src, 4, 2)
+}

@@ -58,7 +58,11 @@ func (o *orphanTable) add(inos []fs.Ino, sessions []fs.SessionID) (ready bool) {
 	defer o.mu.Unlock()
 	for _, ino := range inos {
 		if o.orphans[ino] != nil {
-			continue
+			if len(sessions) == 0 {
+				continue
+			}
+			// It had a name again, as after an undo, so those who had released it may have opened it.
+			o.ready = slices.DeleteFunc(o.ready, func(i fs.Ino) bool { return i == ino })
 		}
 		o.mark++
 		n := &orphan{mark: o.mark, holders: slices.Clone(sessions)}

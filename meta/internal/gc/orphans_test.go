@@ -117,3 +117,22 @@ func TestOrphansAreOfferedInBatches(t *testing.T) {
 		t.Errorf("the next keep-alive is offered %d orphans", len(again))
 	}
 }
+
+// TestOrphanedAgain checks that a release does not count for the next loss of an inode's name.
+func TestOrphanedAgain(t *testing.T) {
+	var o orphanTable
+	o.reset(1)
+	sessions := []fs.SessionID{1, 2}
+	o.add([]fs.Ino{7}, sessions)
+	first, _ := o.release(1, nil)
+	o.release(1, first)
+	o.add([]fs.Ino{7}, sessions) // session 1 has it open this time
+	second, _ := o.release(2, nil)
+	if _, ready := o.release(2, second); ready {
+		t.Fatal("the orphan is ready although a session has not released it")
+	}
+	second, _ = o.release(1, nil)
+	if _, ready := o.release(1, second); !ready {
+		t.Error("the orphan is not ready although all have released it")
+	}
+}

@@ -121,6 +121,33 @@ func TestDrainsEnd(t *testing.T) {
 	})
 }
 
+// TestDrainsKeepHistory drains hosts whose data only a snapshot and the trash still need, to fewer
+// disks than its stripes have shards.
+func TestDrainsKeepHistory(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		propose := func(op fs.Op) {
+			_, err := s.Meta.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{op}}, fs.Committed)
+			s.Must(err)
+		}
+		propose(&fs.SetHistory{Mode: fs.HistoryOn})
+		overwritten, kept := s.put(100<<10), s.put(20<<10)
+		propose(&fs.Snapshot{Name: "s"})
+		deleted := s.put(50 << 10)
+		s.files["/.past/s"+overwritten], s.files["/.past/s"+kept] = s.files[overwritten], s.files[kept]
+		s.files["/.past/deleted"+deleted], s.files[overwritten] = s.files[deleted], []byte("new")
+		s.Must(s.Write(overwritten, s.files[overwritten]))
+		propose(&fs.Unlink{Parent: fs.RootIno, Name: deleted[1:]})
+		delete(s.files, deleted)
+		s.join(1)
+		s.drain(s.hosts[0], true)
+		s.rest()
+		s.remove(s.hosts[0])
+		s.rest()
+	})
+}
+
 // TestInterruptedDrainsEnd disturbs a drain at several moments.
 func TestInterruptedDrainsEnd(t *testing.T) {
 	for name, disturb := range map[string]func(*site){

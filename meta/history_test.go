@@ -1,0 +1,271 @@
+package meta
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+)
+
+// historyNode is a node in memory with history and one data disk, in virtual time.
+type historyNode struct {
+	*Node
+	t       *testing.T
+	m       fs.Meta
+	servers *fakeServers
+	stripes int // written so far, of fileSize each
+}
+
+const fileSize = 1 << 20
+
+func newHistoryNode(t *testing.T, every time.Duration) *historyNode {
+	h := &historyNode{t: t, servers: &fakeServers{deleted: map[fs.ServerID][]fs.ShardAddr{}}}
+	h.Node = memory(t, Options{Servers: h.servers, FixedPlacement: true, History: true, SnapshotEvery: every})
+	h.m = openSession(t, h.Node, "a")
+	h.propose(&fs.PutServer{Info: fs.ServerInfo{UUID: "disk"}},
+		&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1}, Members: []fs.ServerID{1}, Writable: true, Weight: 1}})
+	return h
+}
+
+func (h *historyNode) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *historyNode) propose(ops ...fs.Op) {
+	h.t.Helper()
+	_, err := h.m.Propose(h.t.Context(), &fs.Tx{Ops: ops}, fs.Committed)
+	h.must(err)
+}
+
+func (h *historyNode) write(name string) {
+	h.t.Helper()
+	ino, stripe, err := h.m.Alloc(h.t.Context())
+	h.must(err)
+	h.stripes++
+	h.propose(&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644}, &fs.Commit{
+		Ino: ino, Extents: []fs.Extent{{Len: fileSize, PG: 1, Stripe: stripe, StripeLen: fileSize}},
+		Stripes: []fs.Stripe{{ID: stripe, PG: 1, Len: fileSize}},
+	})
+}
+
+func (h *historyNode) remove(name string) {
+	h.t.Helper()
+	h.propose(&fs.Unlink{Parent: fs.RootIno, Name: name})
+	synctest.Wait()
+	h.must(releaseAll(h.t.Context(), h.m))
+}
+
+func (h *historyNode) report() HistoryReport {
+	h.t.Helper()
+	synctest.Wait()
+	r, err := h.History(h.t.Context(), 1)
+	h.must(err)
+	return r
+}
+
+// run lets time pass while the disk, which holds 100 files, reports its status. other files' worth
+// of it is used by something else.
+func (h *historyNode) run(d time.Duration, other int) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+		synctest.Wait()
+		free := uint64(100-other-h.stripes+h.servers.count(1)) * fileSize
+		_, err := h.m.ReportStatus(h.t.Context(), []fs.ServerStatus{{ID: 1, Capacity: 100 * fileSize, Free: free}})
+		h.must(err)
+	}
+}
+
+// TestAutomaticSnapshots checks that snapshots are taken only after changes, and thinned out later.
+func TestAutomaticSnapshots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Minute)
+		for i := range 30 {
+			h.write(fmt.Sprint(i))
+			time.Sleep(time.Minute + time.Second)
+		}
+		// The first is the first of its hour, and 24 intervals are kept in full.
+		if n := len(h.report().Snapshots); n < 25 || n > 27 {
+			t.Errorf("%d snapshots of 30 are kept", n)
+		}
+		h.propose(&fs.Snapshot{Name: "mine"})
+		time.Sleep(30 * time.Minute)
+		var names []string
+		for _, s := range h.report().Snapshots {
+			names = append(names, s.Name)
+		}
+		if len(names) != 3 || names[0] != "2000-01-01_00.01.00" || names[1][:16] != "2000-01-01_00.30" || names[2] != "mine" {
+			t.Errorf("after half an hour without changes there are %q", names)
+		}
+	})
+}
+
+// TestUndoRecordsExpire checks that a deleted file's data is freed after a week, and counts as free
+// until then.
+func TestUndoRecordsExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, 1000*time.Hour)
+		h.write("f")
+		h.run(DefaultMinAge, 0)
+		_, err := h.m.Propose(t.Context(), &fs.Tx{
+			Time: time.Now().Add(5*time.Minute - 7*24*time.Hour).UnixNano(), // nearly a week ago
+			Ops:  []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "f"}},
+		}, fs.Committed)
+		h.must(err)
+		synctest.Wait()
+		h.must(releaseAll(t.Context(), h.m))
+		h.run(4*time.Minute, 0)
+		df, err := h.m.StatFS(t.Context())
+		if r := h.report(); r.Records != 1 || r.Reclaimable != fileSize || df.Free != df.Capacity || err != nil {
+			t.Errorf("a minute before the record expires: %+v, %+v, %v", r, df, err)
+		}
+		h.run(3*time.Minute, 0)
+		if r := h.report(); r.Records != 0 || r.MetadataBytes != 0 || h.servers.count(1) != 1 || !r.GaveWay.IsZero() {
+			t.Errorf("after it has expired: %+v", r)
+		}
+	})
+}
+
+// TestHistoryGivesWay fills the disk. History must lose its oldest part and no more, then pause,
+// and resume when there is space. A named snapshot stays.
+func TestHistoryGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.write("precious")
+		h.propose(&fs.Snapshot{Name: "mine"})
+		h.remove("precious")
+		for i := range 50 {
+			h.write(fmt.Sprint(i))
+		}
+		h.run(DefaultMinAge, 0)
+		for i := range 50 {
+			h.remove(fmt.Sprint(i))
+		}
+		inTrash := func(name string) bool {
+			_, err := h.m.Lookup(t.Context(), fs.TrashIno, name)
+			return err == nil
+		}
+		h.run(time.Minute, 34) // 15 are free
+		if r := h.report(); r.Records != 50 || !r.GaveWay.IsZero() {
+			t.Fatalf("with just enough space: %+v", r)
+		}
+		h.run(time.Minute, 40)
+		if r := h.report(); r.Records < 30 || r.Records > 44 || r.GaveWay.IsZero() || r.Mode != fs.HistoryOn ||
+			inTrash("0") || !inTrash("49") {
+			t.Fatalf("with 6 files too many: %+v", r)
+		}
+		for other := 45; other <= 95; other += 5 {
+			h.run(10*time.Second, other)
+		}
+		h.run(time.Minute, 95)
+		m, err := h.m.ClusterMap(t.Context())
+		if r := h.report(); r.Records != 0 || r.Mode != fs.HistoryPaused || r.DataBytes != fileSize || len(r.Snapshots) != 1 ||
+			m.Reclaiming || err != nil {
+			t.Fatalf("on a full disk: %+v, reclaiming: %v, %v", r, m.Reclaiming, err)
+		}
+		h.run(time.Minute, 0)
+		if r := h.report(); r.Mode != fs.HistoryOn {
+			t.Fatalf("with space again: %+v", r)
+		}
+	})
+}
+
+// TestFullMetadataDiskNamesTheSnapshot checks that a deletion that would free nothing is refused,
+// and possible once the snapshot is gone.
+func TestFullMetadataDiskNamesTheSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.write("f")
+		h.propose(&fs.Snapshot{Name: "mine"})
+		h.log.(*memLog).full.Store(true)
+		_, err := h.m.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: "f"}}}, fs.Committed)
+		if !errors.Is(err, fs.KindNoSpace) || !strings.Contains(err.Error(), `"mine"`) {
+			t.Errorf("deleting a file: %v", err)
+		}
+		h.propose(&fs.Unlink{Parent: fs.PastIno, Name: "mine", Dir: true})
+		h.remove("f")
+	})
+}
+
+// TestHistoryFencesOldReleases checks that starting history marks every member's directory, log
+// entries and backups, and that nothing is marked before.
+func TestHistoryFencesOldReleases(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	format := func(dir string) string {
+		b, err := os.ReadFile(filepath.Join(dir, "FORMAT"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSpace(string(b))
+	}
+	check := func(wantFormat string, version raftsnap.Version, restoredFormat string) {
+		t.Helper()
+		c.converge()
+		for i, dir := range c.dirs {
+			var backup bytes.Buffer
+			if err := c.node(i).Backup(t.Context(), &backup); err != nil {
+				t.Fatal(err)
+			}
+			line, stream, _ := strings.Cut(backup.String(), "\n")
+			restored := filepath.Join(t.TempDir(), "meta")
+			if _, err := RestoreBackup(restored, &backup); err != nil {
+				t.Fatal(err)
+			}
+			if format(dir) != wantFormat || format(restored) != restoredFormat || stream[7] != byte(version) ||
+				!strings.Contains(line, fmt.Sprintf(`"version":%d`, version)) {
+				t.Errorf("member %d has format %s; its backup begins with %s and %q, and restores to format %s",
+					i, format(dir), line, stream[:8], format(restored))
+			}
+		}
+	}
+	k := c.client("a")
+	if _, err := k.propose(t.Context(), &fs.Snapshot{Name: "s"}); !errors.Is(err, fs.KindUnsupported) {
+		t.Errorf("a snapshot before history was started: %v", err)
+	}
+	check("3", raftsnap.Plain, "2")
+	if _, err := k.propose(t.Context(), &fs.SetHistory{Mode: fs.HistoryOn}); err != nil {
+		t.Fatal(err)
+	}
+	// A follower raises its format only for an entry of the new kinds.
+	check("4", raftsnap.History, "4")
+	c.stop(0)
+	if err := os.WriteFile(filepath.Join(c.dirs[0], "FORMAT"), []byte("?"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.start(0)
+	check("4", raftsnap.History, "4")
+}
+
+// TestSpeculationLeavesThePast checks that a function's own changes do not show in a snapshot.
+func TestSpeculationLeavesThePast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.write("f")
+		h.propose(&fs.Snapshot{Name: "s"})
+		s := h.m.Speculate(fs.SpeculateOptions{Time: 1})
+		f, err := s.Lookup(t.Context(), fs.RootIno, "f")
+		h.must(err)
+		_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: f.Ino, Set: fs.SetSize}}}, fs.Accepted)
+		h.must(err)
+		root, err := s.Lookup(t.Context(), fs.PastIno, "s")
+		h.must(err)
+		old, err := s.Lookup(t.Context(), root.Ino, "f")
+		h.must(err)
+		_, err = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Clone{Src: old.Ino, Dst: f.Ino, Len: fileSize}}}, fs.Accepted)
+		h.must(err)
+		_, err = h.m.Propose(t.Context(), s.Tx(), fs.Committed)
+		h.must(err)
+		if now, err := h.m.GetAttr(t.Context(), f.Ino); err != nil || old.Size != fileSize || now.Used != fileSize {
+			t.Errorf("the file had %d bytes, and has %d now: %v", old.Size, now.Used, err)
+		}
+	})
+}
