@@ -104,7 +104,11 @@ func TestFunctionsDocLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc := string(b)
+	programs, err := os.ReadFile("../../../docs/RUNNING-PROGRAMS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	doc := string(b) + string(programs)
 	has := func(what, name string) {
 		t.Helper()
 		if !strings.Contains(doc, name) {

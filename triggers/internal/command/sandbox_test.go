@@ -88,7 +88,7 @@ func TestNoProcessIsLeft(t *testing.T) {
 		t.Error("a daemon has outlived its program")
 	}
 
-	spec := shell(daemon+"; sleep 1000", mark)
+	spec := shell(daemon+"; sleep 1000; :", mark)
 	p, err := w.launcher.Start(&spec, w.call)
 	if err != nil {
 		t.Fatal(err)

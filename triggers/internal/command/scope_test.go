@@ -69,7 +69,7 @@ func TestPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for data, want := range map[string]string{
-		dir + "/new/data": link, filepath.Dir(dir): link, dir + "2": "", "/usr/local/wakefs": "/usr",
+		dir + "/new/data": link, filepath.Dir(dir): link, dir + "2": "", "/bin/wakefs": "/bin",
 	} {
 		if got := p.Exposes(data); got != want {
 			t.Errorf("Exposes(%s) = %q, want %q", data, got, want)

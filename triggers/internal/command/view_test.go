@@ -16,8 +16,8 @@ func TestProgramSeesWhatIsNamed(t *testing.T) {
 	t.Parallel()
 	const odd = "/in/-i concat:a|b %d \xff\n.mov"
 	w := newWorld(t, map[string]string{"/in/a": "1", "/in/a.txt": "2", "/in/b": "3", odd: "4", "/dir/x/y": "5"})
-	if got := w.ok(shell(`cat "$1" "$1.txt" "$2" "$3/x/y"; ls /in | grep -c .`, "/in/a", odd, "/dir")); got != "12454\n" {
-		t.Errorf("got %q", got) // the odd name has two lines
+	if got := w.ok(shell(`cat "$1" "$1.txt" "$2" "$3/x/y"; set /in/*; echo $#`, "/in/a", odd, "/dir")); got != "12453\n" {
+		t.Errorf("got %q", got)
 	}
 	w.ok(shell(`echo new > "$1"; echo beside > /out/deep/other`, "/out/deep/a"))
 	if got := w.Read("/out/deep/a") + w.Read("/out/deep/other"); got != "new\nbeside\n" {
