@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -104,14 +105,13 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	dryRun bool,
 ) (*host, *fs.Tx, error) {
 	e.Effects = nil // clear the previous run
-	chain := chainOf(call)
 	meta := r.o.Meta
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
 	var waited atomic.Bool
 	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
-		append(chain[:len(chain):len(chain)], t.Name))
+		chain.Extend(chainOf(call), t.Name))
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -119,7 +119,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		mode = egress.DryRun
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
-	out, err := r.invoke(ctx, t, prog, call, h, !dryRun)
+	out, err := r.invoke(ctx, t, prog, call, h)
 	v := h.Redactor()
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
@@ -154,13 +154,13 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	return h, tx, nil
 }
 
-// invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as it
-// is found unable to commit.
-func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, h *host,
-	queued bool,
+// invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as
+// it is found unable to commit.
+func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
+	h *host,
 ) (worker.Outcome, error) {
 	l := &liveHost{host: h, id: call[0].ID}
-	if queued {
+	if l.id != 0 { // previews and trials have no invocation
 		var stop func()
 		ctx, stop = r.follow(ctx, l, call)
 		defer stop()
@@ -226,7 +226,7 @@ func eventOf(e *fs.Event) wake.Event {
 	return wake.Event{
 		Type: wake.EventType(e.Type.String()), Path: e.Path, OldPath: e.OldPath, Name: name,
 		Ino: uint64(e.Ino), Version: uint64(e.Version), Size: e.Size, UID: e.UID, GID: e.GID,
-		Time: time.Unix(0, e.Time), Chain: e.Chain,
+		Time: time.Unix(0, e.Time), Chain: chain.Names(e.Chain),
 	}
 }
 
