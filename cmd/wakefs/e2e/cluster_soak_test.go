@@ -71,6 +71,8 @@ type clusterSoak struct {
 	writers []*exec.Cmd
 	acks    string // folder
 	down    map[int]func()
+	// snapshots counts those that were acknowledged. Each has contentOf its name in one file.
+	snapshots int
 }
 
 // TestSoakCluster (`make soak-cluster`) keeps killing or freezing up to two of five nodes for
@@ -145,6 +147,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		case gone < 2:
 			s.injectFault(i)
 		}
+		s.snapshot()
 		time.Sleep(time.Duration(s.rng.IntN(4000)) * time.Millisecond)
 	}
 	for i, back := range s.down {
@@ -157,6 +160,18 @@ func Handle(c *wake.Context, e wake.Event) error {
 	s.check(injected)
 	for i := len(s.nodes) - 1; i >= 0; i-- {
 		s.nodes[i].stop()
+	}
+}
+
+// snapshot rewrites a file on a running node, and takes a snapshot there.
+func (s *clusterSoak) snapshot() {
+	for _, i := range s.rng.Perm(len(s.nodes)) {
+		if n, name := s.nodes[i], fmt.Sprint("s", s.snapshots); s.down[i] == nil {
+			n.write("archived", string(contentOf(name)))
+			n.prints("mkdir .past/"+name+"; sync .past", "")
+			s.snapshots++
+			return
+		}
 	}
 }
 
@@ -259,6 +274,12 @@ func (s *clusterSoak) check(injected int) {
 				}
 				return err
 			})
+		}
+	}
+	for i := range s.snapshots {
+		name := fmt.Sprint("s", i)
+		if got, err := os.ReadFile(s.nodes[i%len(s.nodes)].path(".past", name, "archived")); !bytes.Equal(got, contentOf(name)) || err != nil {
+			s.t.Errorf("snapshot %s: %d bytes, %v", name, len(got), err)
 		}
 	}
 	extra := 0

@@ -25,6 +25,14 @@ type soak struct {
 
 	mu    sync.Mutex
 	files map[string]*fileState
+
+	snapshots []soakSnapshot // oldest first
+}
+
+// soakSnapshot is a snapshot, and the version that each file has in it.
+type soakSnapshot struct {
+	name     string
+	versions map[string]int
 }
 
 // fileState is what is known about one name.
@@ -42,7 +50,8 @@ const (
 )
 
 // TestSoak injects one fault per round, never more than parity covers. Every acknowledged change
-// must survive, and no file may ever have another's content.
+// must survive, as must the snapshots between the rounds, and no file may ever have another's
+// content.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	runSoak(t, 8)
@@ -79,14 +88,42 @@ func runSoak(t *testing.T, rounds int) {
 			fault = faultKinds[s.rng.IntN(len(faultKinds))]
 		}
 		fault.do()
+		s.checkSnapshots(fault.name)
 		count[fault.name]++
 		s.check(fmt.Sprintf("round %d, %s", round, fault.name))
 		if t.Failed() {
 			return
 		}
+		s.snapshot(fmt.Sprint("round", round))
 	}
 	n.stop()
 	t.Logf("%d rounds: %v", rounds, count)
+}
+
+// snapshot takes a snapshot after check, and keeps only the newest two.
+func (s *soak) snapshot(name string) {
+	s.ok("snapshot", "create", name)
+	snapshot := soakSnapshot{name, map[string]int{}}
+	for file, k := range s.files {
+		for v := range k.possible { // there is only one
+			snapshot.versions[file] = v
+		}
+	}
+	if s.snapshots = append(s.snapshots, snapshot); len(s.snapshots) > 2 {
+		s.ok("snapshot", "delete", s.snapshots[0].name)
+		s.snapshots = s.snapshots[1:]
+	}
+}
+
+// checkSnapshots reads all files in the snapshots.
+func (s *soak) checkSnapshots(when string) {
+	for _, snapshot := range s.snapshots {
+		for file, want := range snapshot.versions {
+			if v, err := s.lookIn(".past/"+snapshot.name, file); err != nil || v != want {
+				s.t.Errorf("%s: %s has version %d in %s, %v; want %d", when, file, v, snapshot.name, err, want)
+			}
+		}
+	}
 }
 
 // soakContent returns version v of a file. Every byte identifies the file and version.
@@ -365,8 +402,11 @@ func (s *soak) awaitRepaired() {
 
 // look returns the stored version of a file, or an error if it is unreadable. Foreign content fails
 // the test.
-func (s *soak) look(name string) (int, error) {
-	b, err := os.ReadFile(s.path(name))
+func (s *soak) look(name string) (int, error) { return s.lookIn("", name) }
+
+// lookIn is like look, in a folder.
+func (s *soak) lookIn(dir, name string) (int, error) {
+	b, err := os.ReadFile(s.path(dir, name))
 	if errors.Is(err, iofs.ErrNotExist) {
 		return 0, nil
 	}

@@ -23,7 +23,8 @@ func TestUpgradeFromReleasedData(t *testing.T) {
 
 // upgradeUnderLoad starts the released cluster and a mount that stores nothing with the program
 // old, or with this version if that is empty. It then replaces the nodes one by one, while programs
-// write on all other mounts. No write may fail, and each file must have its function's effect once.
+// write on all other mounts, and starts history. No write may fail, and each file must have its
+// function's effect once.
 func upgradeUnderLoad(t *testing.T, old string) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: the released files belong to several users")
@@ -77,6 +78,17 @@ func upgradeUnderLoad(t *testing.T, old string) {
 		writers[i].start()
 		n.awaitHealthy() // as an operator would, before the next node
 		awaitWrites(-1)
+		if old != "" && i < len(nodes)-1 {
+			if _, stderr, code := n.run("history", "on"); code != exitFailed {
+				t.Errorf("history on beside a released node: exit %d, %s", code, stderr)
+			}
+		}
+	}
+	nodes[0].ok("history", "on")
+	nodes[1].ok("snapshot", "create", "upgraded")
+	awaitWrites(-1)
+	if _, err := os.Stat(client.path(".past/upgraded")); (err == nil) != (old == "") {
+		t.Errorf("only a current mount may show the past: %v", err)
 	}
 
 	var written []string
