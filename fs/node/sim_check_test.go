@@ -25,6 +25,7 @@ func (s *simulation) check() {
 	s.until("the cluster is healthy", s.healthy)
 	for _, p := range s.running() {
 		s.compare(p)
+		s.archivist.check(p)
 		s.must("writing on "+p.addr, p.files.WriteFile(p.ctx, &fs.Cred{}, "/tmp/last", make([]byte, 200<<10), 0o666))
 	}
 	s.checkFunctions()

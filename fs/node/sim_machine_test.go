@@ -107,7 +107,10 @@ func (x *machine) environment(p *process) environment {
 }
 
 func (p *process) config() Config {
-	return Config{Data: p.dir, Disks: 1, Listen: p.addr, Workers: 4, Buffers: 64 << 20, KeepDeleted: time.Minute}
+	return Config{
+		Data: p.dir, Disks: 1, Listen: p.addr, Workers: 4, Buffers: 64 << 20, KeepDeleted: time.Minute,
+		SnapshotEvery: 20 * time.Second,
+	}
 }
 
 // start runs `wakefs up` or `wakefs mount`, and returns when it serves. join and token may be
@@ -118,7 +121,7 @@ func (x *machine) start(join, token string) error {
 	log := slog.New(x.s.log).With("on", x.addr)
 	if x.isNode() {
 		cfg := p.config()
-		cfg.Join, cfg.Token = join, token
+		cfg.Join, cfg.Token, cfg.History = join, token, x.s.keepsHistory
 		n, err := open(p.ctx, cfg, x.environment(p), log)
 		if err != nil {
 			p.release()

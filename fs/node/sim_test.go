@@ -26,9 +26,9 @@ import (
 
 // TestSimulation runs whole clusters in virtual time, on simulated disks and a simulated network.
 // Nodes and mounts start through the same code as `wakefs up` and `wakefs mount`. Users work
-// (sim_users_test.go) while machines fail (sim_faults_test.go) and an operator does chores
-// (sim_operator_test.go). In the end nothing acknowledged may be lost, and everything must work
-// again (sim_check_test.go).
+// (sim_users_test.go) and take snapshots (sim_history_test.go) while machines fail
+// (sim_faults_test.go) and an operator does chores (sim_operator_test.go). In the end nothing
+// acknowledged may be lost, and everything must work again (sim_check_test.go).
 //
 // A seed fixes the cluster, its faults and its chores, but not the order of goroutines that are
 // ready at the same instant, so a failure replays often but not always. WAKEFS_SEED sets the first
@@ -83,6 +83,8 @@ type simulation struct {
 	syncTime     time.Duration
 	longestFault time.Duration
 	tuneMeta     func(*meta.Options)
+	keepsHistory bool
+	archivist    *archivist
 
 	calm       sync.RWMutex // each fault holds it for reading
 	idle       sync.RWMutex // each operation of a user holds it for reading
@@ -118,6 +120,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	if s.longestFault = time.Hour; seed <= quickSeeds { // an hour takes half a minute of CPU time
 		s.longestFault = 3 * time.Minute
 	}
+	s.keepsHistory = seed%4 != 0
 	s.workload.init()
 	wire.Simulate(s.net)
 	if os.Getenv("WAKEFS_LOG") != "" {
@@ -140,6 +143,7 @@ func (s *simulation) run() {
 	s.bootstrap()
 	s.prepareFiles()
 	stopUsers := s.spawn(s.runUsers(users))
+	stopArchivist := s.spawn(s.runArchivist(users))
 	stopStatus := s.spawn(s.watchStatus(status))
 	s.awaitWork()
 
@@ -150,6 +154,7 @@ func (s *simulation) run() {
 
 	s.awaitWork()
 	stopUsers()
+	stopArchivist()
 	stopStatus()
 	s.check()
 	for _, x := range slices.Backward(s.allMachines()) {
