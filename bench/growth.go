@@ -19,23 +19,35 @@ const (
 	growthTree  = growthDirs * growthFiles
 )
 
-// growth compares a few thousand files with many, with cold caches.
-func (b *bench) growth(ctx context.Context) error {
+// growthTree makes the tree on the local disk, and returns its path.
+func (b *bench) growthTree() (string, error) {
 	tree := filepath.Join(b.local, "grown")
 	for i := range growthTree {
 		dir := filepath.Join(tree, fmt.Sprint(i/growthFiles))
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return err
+			return "", err
 		}
 		if err := os.WriteFile(fileName(dir, i%growthFiles), fmt.Appendln(nil, "file", i), 0o644); err != nil {
-			return err
+			return "", err
 		}
+	}
+	return tree, nil
+}
+
+// growthCopies returns how many copies of the tree count as many files.
+func (b *bench) growthCopies() int { return max(cmp.Or(b.config.files, b.sizes.many)/growthTree, 1) }
+
+// growth compares a few thousand files with many, with cold caches.
+func (b *bench) growth(ctx context.Context) error {
+	tree, err := b.growthTree()
+	if err != nil {
+		return err
 	}
 	defer os.RemoveAll(tree)
 	if err := os.Mkdir(filepath.Join(b.node.mount, growthName), 0o755); err != nil {
 		return err
 	}
-	copies := max(cmp.Or(b.config.files, b.sizes.many)/growthTree, 1)
+	copies := b.growthCopies()
 	for i := range copies {
 		if err := b.copyIn(ctx, tree, fmt.Sprint(growthName, "/", i)); err != nil {
 			return err

@@ -100,7 +100,7 @@ func command() *cobra.Command {
 		"compare with this `DIR`, such as another file system's mount, instead of the disk under wakefs")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
-	f.IntVar(&c.files, "files", 0, "how many small files the step growth makes (default a million)")
+	f.IntVar(&c.files, "files", 0, "how many small files the steps growth and snapshots make (default a million)")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")

@@ -140,7 +140,7 @@ func (b *bench) steps() []step {
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
 		step{deployName, b.deploys}, step{programsName, b.programs},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
-		step{growthName, b.growth})
+		step{historyName, b.history}, step{snapshotsName, b.snapshots}, step{growthName, b.growth})
 	var chosen []step
 	for _, s := range all {
 		if b.config.match.MatchString(s.name) {
