@@ -37,7 +37,7 @@ var allowed = map[string]string{
 	"fs/client/internal/janitor":     "fs chunks/ec ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 
-	"fs/node":                     "fs/... meta chunks/... mount triggers/...",
+	"fs/node":                     "fs/... meta chunks/... mount mount/s3/... triggers/...",
 	"fs/node/internal/lifecycle":  "fs fs/client",
 	"fs/node/internal/diagnosis":  "fs/node/admin",
 	"fs/node/internal/health":     "fs fs/node/admin",
@@ -52,7 +52,7 @@ var allowed = map[string]string{
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience meta
-		triggers triggers/script ./datadir ./diagnosis ./disks ./functions ./health ./metarouter ./peers ./scrub`,
+		mount/s3 mount/s3/accesskey triggers triggers/script ./datadir ./diagnosis ./disks ./functions ./health ./metarouter ./peers ./scrub`,
 
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience",
 	"meta/kv":                  "fs fs/disk/...",
@@ -79,10 +79,16 @@ var allowed = map[string]string{
 	"chunks/conscience": "fs",
 	"chunks/segment":    "fs fs/disk/...",
 
-	"mount":                 "fs fs/client mount/device mount/internal/kcache",
-	"mount/internal/kcache": "fs",
-	"mount/device":          "fs",
-	"mount/posixtest":       "",
+	"mount":                      "fs fs/client mount/device mount/internal/kcache",
+	"mount/internal/kcache":      "fs",
+	"mount/device":               "fs",
+	"mount/s3":                   "fs fs/client mount/s3/...",
+	"mount/s3/accesskey":         "fs",
+	"mount/s3/internal/fault":    "fs fs/client",
+	"mount/s3/internal/sign":     "./fault",
+	"mount/s3/internal/checksum": "fs ./fault",
+	"mount/s3/internal/objects":  "fs fs/client ./checksum ./fault",
+	"mount/posixtest":            "",
 
 	"triggers":                  "fs fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",

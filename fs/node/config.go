@@ -57,6 +57,8 @@ type Config struct {
 	// WaitForNodes makes writers wait, while this node leads, if only one node of a cluster is
 	// reachable. By default their data is stored on that node, and copied when another returns.
 	WaitForNodes bool
+
+	S3 S3Config
 }
 
 // Validate checks the settings without looking at the data directory.
@@ -74,6 +76,9 @@ func (c *Config) Validate() error {
 		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}
 	if _, err := c.ownerLimits(); err != nil {
+		return err
+	}
+	if err := c.S3.validate(); err != nil {
 		return err
 	}
 	if _, err := triggers.NewOutbound(c.AllowHTTP); err != nil {

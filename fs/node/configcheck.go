@@ -40,6 +40,9 @@ func (c *Config) Check() error {
 	if st, err := os.Stat(c.Triggers); c.Triggers != "" && (err != nil || !st.IsDir()) {
 		return badConfig("--triggers %s: no such folder", c.Triggers)
 	}
+	if _, err := c.S3.certificate(nil); err != nil && !errors.Is(err, iofs.ErrPermission) {
+		return err
+	}
 	n := &Node{cfg: *c}
 	if err := n.findDisks(); err != nil {
 		if fs.KindOf(err) == fs.KindAccess {

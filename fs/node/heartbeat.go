@@ -96,7 +96,7 @@ func (n *Node) heartbeat(ctx context.Context) error {
 		return err
 	}
 	n.repair.Observe(st.Degraded)
-	shared := n.router.Others() || severalMounts(st.Sessions, n.mountName())
+	shared := n.router.Others() || n.s3.listener != nil || severalMounts(st.Sessions, n.mountName())
 	if was := n.shared.Swap(shared); shared && !was {
 		if m := n.frontend.mount.Load(); m != nil {
 			m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL

@@ -101,6 +101,7 @@ type Node struct {
 
 	// The servers.
 	wire        *wire.Server
+	s3          objectServer
 	api         api.Server
 	health      *health.Checker
 	metrics     *metrics.Collector
@@ -144,6 +145,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openData,
 		n.checkMountPoint,
 		n.openMetrics,
+		n.listenS3,
 		n.openIdentity,
 		n.openMeta,
 		n.openWire,
@@ -156,6 +158,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openFunctions,
 		n.openMount,
 		n.makeFolders,
+		n.openS3,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(exportPast(err), n.Close(context.WithoutCancel(ctx)))

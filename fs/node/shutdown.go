@@ -25,11 +25,12 @@ func (n *Node) Close(ctx context.Context) error {
 		flushCtx, cancel = context.WithTimeout(ctx, flushWait)
 		defer cancel()
 	}
+	stopped := n.closeS3(ctx)
 	err := n.frontend.close(flushCtx)
 	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("the other nodes are unreachable, so the last writes that were not synced are lost: %w", err)
 	}
-	err = errors.Join(err, n.closeMountSession(ctx))
+	err = errors.Join(stopped, err, n.closeMountSession(ctx))
 	if n.meta != nil {
 		n.meta.HandOver()
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/examples"
 )
 
-func summary(st *admin.Status, cfg *node.Config, metrics string, out io.Writer) error {
+func summary(st *admin.Status, cfg *node.Config, metrics, s3 string, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "wakefs %s\n", st.Version)
 	if cfg.Mount != "" {
@@ -35,6 +35,9 @@ func summary(st *admin.Status, cfg *node.Config, metrics string, out io.Writer) 
 	}
 	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
 	fmt.Fprintf(w, "files\t%s, %s stored\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used))
+	if s3 != "" {
+		fmt.Fprintf(w, "s3\t%s\n", s3)
+	}
 	if metrics != "" {
 		fmt.Fprintf(w, "metrics\thttp://%s/metrics\n", metrics)
 	}

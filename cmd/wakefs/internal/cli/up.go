@@ -104,6 +104,12 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
 	f.StringVar(&cfg.Metrics, "metrics", "",
 		"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
+	f.StringVar(&cfg.S3.Listen, "s3", "",
+		"TCP address that serves the files over S3, such as 127.0.0.1:9000; clients need a key (wakefs s3 key add)")
+	f.StringVar(&cfg.S3.Cert, "s3-cert", "", "a PEM file with the certificate for S3 over TLS; it is read again when it changes")
+	f.StringVar(&cfg.S3.CertKey, "s3-cert-key", "", "a PEM file with that certificate's private key")
+	f.StringVar(&cfg.S3.Domain, "s3-domain", "", "the host name of S3, such as s3.example.com; BUCKET.s3.example.com then works too")
+	f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")
 	f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
 		"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
 	f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
@@ -173,7 +179,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	if err := summary(&st, cfg, n.MetricsAddr(), out); err != nil {
+	if err := summary(&st, cfg, n.MetricsAddr(), n.S3Endpoint(), out); err != nil {
 		return err
 	}
 	if cfg.Samples {

@@ -41,6 +41,7 @@ type Server struct {
 	peer     peerHandlers
 	removals removals
 	reporter reporter
+	s3       s3Handlers
 	secrets  secretHandlers
 	status   statusHandlers
 	tokens   tokenHandlers
@@ -88,6 +89,11 @@ func (s *Server) calls() map[string]call {
 	routes := map[string]call{
 		wire.Admission:    jsonCall(s.tokens.admit),
 		"status":          jsonCall(s.status.status),
+		"s3.key.add":      jsonCall(s.s3.keyAdd),
+		"s3.key.list":     jsonCall(s.s3.keyList),
+		"s3.key.remove":   jsonCall(s.s3.keyRemove),
+		"s3.public":       jsonCall(s.s3.public),
+		"s3.share":        jsonCall(s.s3.share),
 		"token.new":       jsonCall(s.tokens.tokenNew),
 		"token.list":      jsonCall(s.tokens.tokenList),
 		"token.revoke":    jsonCall(s.tokens.tokenRevoke),

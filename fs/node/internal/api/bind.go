@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/triggers"
 )
 
@@ -43,6 +44,9 @@ type Parts struct {
 	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
 	Programs  func() admin.Programs
 
+	S3Keys     *accesskey.Ring
+	S3Endpoint string // empty if the node does not serve S3
+
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
 }
@@ -60,6 +64,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.reporter = reporter{data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
+	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, endpoint: p.S3Endpoint}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,

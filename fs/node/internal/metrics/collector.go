@@ -1,6 +1,6 @@
 // Package metrics exports a node's metrics to Prometheus.
 //
-// Only the latency of mount requests is recorded as it happens. Everything else is read from a
+// Only mount and S3 requests are recorded as they happen. Everything else is read from a
 // Source during a scrape, so an unscraped node pays nothing for it. A node that does not
 // serve reports little more than that. Metric names and labels are released interfaces and must not
 // change.
@@ -43,6 +43,7 @@ type Source struct {
 type Collector struct {
 	src      Source
 	log      *slog.Logger
+	s3       s3Series
 	requests *prometheus.HistogramVec
 	// caches the observers of requests: a lookup there is slower than many requests
 	byOp     sync.Map
@@ -51,7 +52,7 @@ type Collector struct {
 
 // New returns a Collector that reads from src.
 func New(src Source, log *slog.Logger) *Collector {
-	return &Collector{src: src, log: log, requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+	return &Collector{src: src, log: log, s3: newS3Series(), requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name: "wakefs_mount_request_seconds", Help: "Latency of FUSE requests.",
 		// 50 µs to 26 s, which caps the quantiles
 		Buckets: prometheus.ExponentialBuckets(50e-6, 2, 20),
@@ -61,7 +62,7 @@ func New(src Source, log *slog.Logger) *Collector {
 // Handler returns the handler of /metrics.
 func (m *Collector) Handler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(m, m.requests, collectors.NewGoCollector(),
+	registry.MustRegister(m, m.requests, m.s3.seconds, m.s3.requests, m.s3.bytes, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelWarn)})
 }

@@ -1,0 +1,193 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newS3() *cobra.Command {
+	help := func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	cmd := &cobra.Command{
+		Use:   "s3",
+		Short: "Manage who can reach the files over S3",
+		Long: `Manage who can reach the files over S3. A node that was started with --s3 serves each folder
+in / as a bucket: s3://photos/2026/a.jpg is /photos/2026/a.jpg.`,
+		Args: subcommand, RunE: help,
+	}
+	key := &cobra.Command{Use: "key", Short: "Manage access keys", Args: subcommand, RunE: help}
+	key.AddCommand(newS3KeyAdd(), newList("s3.key.list", "List the access keys, without their secrets", printS3Keys), &cobra.Command{
+		Use: "remove NAME", Aliases: []string{"rm"}, Short: "Revoke an access key, and all links that it has signed",
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			_, err := call[struct{}](cmd.Context(), "s3.key.remove", admin.S3Key{Name: a[0]})
+			return err
+		},
+	})
+	cmd.AddCommand(key, newS3Share(), newS3Public())
+	return cmd
+}
+
+func newS3KeyAdd() *cobra.Command {
+	var k admin.S3Key
+	var who string
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Make an access key, and print its secret this once",
+		Long: `Make an access key, and print its secret this once, as commands for a shell. The key works on
+every node. It acts as a user, so file permissions and quotas apply as on a mount.
+
+--all-buckets leaves out the bucket triggers: a key that can write there can run code.`,
+		Example: "  eval \"$(wakefs s3 key add laptop --all-buckets)\"\n" +
+			"  wakefs s3 key add camera --user 1001 --bucket photos --json",
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			if !k.AllBuckets && len(k.Buckets) == 0 {
+				return usagef("say what the key is for: --bucket NAME, or --all-buckets")
+			}
+			if k.UID, k.GIDs, err = parseIdentity(who); err != nil {
+				return usagef("--user %s: %w; need USER or UID[:GID[:GID…]]", who, err)
+			}
+			k.Name = a[0]
+			added, err := call[admin.NewS3Key](cmd.Context(), "s3.key.add", k)
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), added)
+			}
+			text := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", added.ID, added.Secret)
+			if added.Endpoint != "" {
+				text += "export AWS_ENDPOINT_URL='" + strings.ReplaceAll(added.Endpoint, "'", "") + "'\n"
+			}
+			_, err = io.WriteString(cmd.OutOrStdout(), text)
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&who, "user", "", "the user that it acts as: a name, or UID[:GID[:GID…]] (default: you)")
+	f.StringArrayVar(&k.Buckets, "bucket", nil, "a bucket that it is valid for; repeat it")
+	f.BoolVar(&k.AllBuckets, "all-buckets", false, "make it valid for all buckets but triggers")
+	f.BoolVar(&k.ReadOnly, "read-only", false, "let it change nothing")
+	f.BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+// parseIdentity parses --user. Without groups, a user gets those that this machine knows for it, or
+// else the group with its own number.
+func parseIdentity(s string) (uid uint32, gids []uint32, err error) {
+	if s == "" {
+		s = strconv.Itoa(os.Getuid())
+	}
+	ids := strings.Split(s, ":")
+	if len(ids) == 1 {
+		u, err := user.LookupId(s)
+		if _, notNumber := strconv.Atoi(s); notNumber != nil {
+			if u, err = user.Lookup(s); err != nil {
+				return 0, nil, err
+			}
+		}
+		if ids = []string{s, s}; err == nil {
+			more, err := u.GroupIds()
+			if err != nil {
+				return 0, nil, err
+			}
+			ids = append([]string{u.Uid, u.Gid}, slices.DeleteFunc(more, func(g string) bool { return g == u.Gid })...)
+		}
+	}
+	for _, id := range ids {
+		n, err := strconv.ParseUint(id, 10, 32)
+		if err != nil {
+			return 0, nil, fmt.Errorf("%q is not a number", id)
+		}
+		gids = append(gids, uint32(n))
+	}
+	return gids[0], gids[1:], nil
+}
+
+func printS3Keys(out io.Writer, list []admin.S3Key) error {
+	if len(list) == 0 {
+		_, err := fmt.Fprintln(out, "No access keys.")
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tACCESS KEY\tUSER\tMAY\tBUCKETS\tMADE")
+	for _, k := range list {
+		may := "read, write"
+		if k.ReadOnly {
+			may = "read"
+		}
+		if k.AllBuckets {
+			k.Buckets = append([]string{"(all)"}, k.Buckets...)
+		}
+		fmt.Fprintf(w, "%s\t%s\tuid %d\t%s\t%s\t%s\n", k.Name, k.ID, k.UID, may, strings.Join(k.Buckets, ", "), humanize.Time(k.Created))
+	}
+	return w.Flush()
+}
+
+func newS3Share() *cobra.Command {
+	var q admin.S3Share
+	cmd := &cobra.Command{
+		Use:   "share PATH",
+		Short: "Print a link with which anybody can download a file for a while",
+		Long: `Print a link with which anybody can download a file for a while. It serves whatever is at the
+path when it is used. PATH is on the node's mount, from the root of the file system, or
+s3://BUCKET/KEY.
+
+Links are signed with the key "share", which is made on first use and reads as root. Removing
+that key revokes them all.`,
+		Example: "  wakefs s3 share mnt/photos/a.jpg --for 24h",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			var isURL bool
+			if q.Path, isURL = strings.CutPrefix(a[0], "s3://"); !isURL {
+				if q.Path, err = forgottenPath(cmd.Context(), a[0]); err != nil {
+					return err
+				}
+			}
+			link, err := call[string](cmd.Context(), "s3.share", q)
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), link)
+			}
+			return err
+		},
+	}
+	cmd.Flags().DurationVar(&q.For, "for", time.Hour, "how long the link works, at most 168h")
+	cmd.Flags().StringVar(&q.Key, "key", "", "the name of another access key to sign it with")
+	cmd.Flags().StringVar(&q.Endpoint, "endpoint", "", "the URL at which others reach S3 (default: this node's)")
+	return cmd
+}
+
+func newS3Public() *cobra.Command {
+	var list, off bool
+	cmd := &cobra.Command{
+		Use:   "public BUCKET",
+		Short: "Let anybody read a bucket without a key",
+		Long: `Let anybody read a bucket without a key. Such requests act as user 65534, so they get only the
+files that other users may read. The bucket's folder gets o+rx, which --off leaves in place.`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if list && off {
+				return usagef("--list and --off do not go together; run it with neither to allow only reading")
+			}
+			bucket := strings.Trim(strings.TrimPrefix(a[0], "s3://"), "/")
+			_, err := call[struct{}](cmd.Context(), "s3.public", admin.S3Public{Bucket: bucket, Read: !off, List: list})
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&list, "list", false, "let anybody list its keys too")
+	cmd.Flags().BoolVar(&off, "off", false, "make it private again")
+	return cmd
+}

@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"time"
+
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+)
+
+// S3Key is an access key: the request of "s3.key.add", of "s3.key.remove" with only its name, and
+// an element of the response to "s3.key.list", which has no secrets.
+type S3Key = accesskey.Key
+
+// NewS3Key is the response to "s3.key.add".
+type NewS3Key struct {
+	S3Key
+	Endpoint string `json:"endpoint,omitempty"` // of the node that was asked, if it serves S3
+}
+
+// S3Share is the request of "s3.share". The response is the link.
+type S3Share struct {
+	Path     string        `json:"path"`
+	For      time.Duration `json:"for"`
+	Key      string        `json:"key,omitempty"`      // its name; empty for S3ShareKey
+	Endpoint string        `json:"endpoint,omitempty"` // empty for that of the node
+}
+
+// S3ShareKey is the name of the key that signs links unless another is chosen. It is made when it
+// is first needed, and can read all that root can.
+const S3ShareKey = "share"
+
+// S3Public is the request of "s3.public".
+type S3Public struct {
+	Bucket string `json:"bucket"`
+	Read   bool   `json:"read"`
+	List   bool   `json:"list"`
+}

@@ -1,0 +1,92 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/s3"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+)
+
+// s3Handlers serve `wakefs s3`, on any node.
+type s3Handlers struct {
+	session  fs.Meta
+	keys     *accesskey.Ring
+	endpoint string // empty if this node does not serve S3
+}
+
+func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key, error) {
+	for _, bucket := range k.Buckets {
+		if err := s3.CheckBucket(bucket); err != nil {
+			return admin.NewS3Key{}, err
+		}
+	}
+	k, err := h.keys.Add(ctx, k)
+	return admin.NewS3Key{S3Key: k, Endpoint: h.endpoint}, err
+}
+
+func (h *s3Handlers) keyList(ctx context.Context, _ struct{}) ([]admin.S3Key, error) {
+	list, err := h.keys.List(ctx)
+	for i := range list {
+		list[i].Secret = ""
+	}
+	return list, err
+}
+
+func (h *s3Handlers) keyRemove(ctx context.Context, k admin.S3Key) (struct{}, error) {
+	return struct{}{}, h.keys.Remove(ctx, k.Name)
+}
+
+func (h *s3Handlers) public(ctx context.Context, q admin.S3Public) (struct{}, error) {
+	access := s3.Private
+	if q.List {
+		access = s3.PublicList
+	} else if q.Read {
+		access = s3.PublicRead
+	}
+	return struct{}{}, s3.SetPublic(ctx, h.session, q.Bucket, access)
+}
+
+func (h *s3Handlers) share(ctx context.Context, q admin.S3Share) (string, error) {
+	if q.For < time.Second || q.For > s3.MaxShare {
+		return "", fs.Errorf("share", fs.KindInvalid, "", "a link can be valid for one second to seven days, not for %v", q.For)
+	}
+	if q.Endpoint+h.endpoint == "" {
+		return "", fs.Errorf("share", fs.KindInvalid, "", "this node does not serve S3; start it with --s3, or name another with --endpoint")
+	}
+	endpoint, err := url.Parse(cmp.Or(q.Endpoint, h.endpoint))
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || len(endpoint.Path) > 1 {
+		return "", fs.Errorf("share", fs.KindInvalid, q.Endpoint, "need an endpoint such as https://s3.example.com, without a path")
+	}
+	k, err := h.signingKey(ctx, cmp.Or(q.Key, admin.S3ShareKey))
+	if err != nil {
+		return "", err
+	}
+	bucket, key, _ := strings.Cut(strings.Trim(q.Path, "/"), "/")
+	return s3.Share(ctx, h.session, endpoint, &k, bucket, key, q.For)
+}
+
+func (h *s3Handlers) signingKey(ctx context.Context, name string) (accesskey.Key, error) {
+	for {
+		list, err := h.keys.List(ctx)
+		if err != nil {
+			return accesskey.Key{}, err
+		}
+		if i := slices.IndexFunc(list, func(k accesskey.Key) bool { return k.Name == name }); i >= 0 {
+			return list[i], nil
+		}
+		if name != admin.S3ShareKey {
+			return accesskey.Key{}, fs.Errorf("key", fs.KindNotFound, name, "`wakefs s3 key list` shows the names")
+		}
+		k, err := h.keys.Add(ctx, accesskey.Key{Name: name, GIDs: []uint32{0}, AllBuckets: true, ReadOnly: true})
+		if fs.KindOf(err) != fs.KindExists {
+			return k, err
+		}
+	}
+}
