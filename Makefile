@@ -6,6 +6,8 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
 RUN_DIR ?= .wakefs
 MNT ?= mnt
+# S3 is served on port 9000 (2328 in hex), or on any free one if something listens there.
+S3 ?= 127.0.0.1:$(if $(shell grep -s ':2328 0*:0000 0A' /proc/net/tcp /proc/net/tcp6),0,9000)
 ARCHS ?= amd64 arm64
 # pebblegozstd selects Pebble's compression in Go: the one in C takes minutes to compile in race
 # builds, and the format is the same. With the same flags everywhere the code is compiled only twice:
@@ -24,8 +26,9 @@ PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
 # Packages are tested with the race detector unless they are named here.
 E2E := ./cmd/wakefs/e2e
 # Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
-PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./triggers/conformance/random \
-  ./triggers/examples/... ./triggers/wake/...
+# sdktest is here because the SDKs take long to compile.
+PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./mount/s3/sdktest \
+  ./triggers/conformance/random ./triggers/examples/... ./triggers/wake/...
 # With and without: they count allocations or memory, test the sandbox as it is released, or run
 # fewer cases under the detector (see testkit.Race).
 BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance \
@@ -69,13 +72,13 @@ SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nog
   poppler-utils libheif-examples clamav python3
 
 .PHONY: programs
-programs: ## install the programs that the samples run, which their tests need
-	@./.ci/deps $(SAMPLE_PROGRAMS)
+programs: ## install the programs that the samples and the README run, which their tests need
+	@./.ci/deps $(SAMPLE_PROGRAMS) curl
 
 .PHONY: run
-run: build ## run a node with the sample functions; it mounts ./mnt, and takes more FLAGS
+run: build ## run a node with the sample functions; it mounts ./mnt, serves S3, and takes more FLAGS
 	@./.ci/deps
-	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples $(FLAGS)
+	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples --s3 $(S3) $(FLAGS)
 
 .PHONY: test
 test: deps programs lint build ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e

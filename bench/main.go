@@ -6,6 +6,7 @@
 //	go run ./bench --quick              # everything small, in under a minute
 //	go run ./bench --only 'sqlite'      # some steps
 //	go run ./bench --beside /mnt/other  # compare with another mount instead
+//	go run ./bench --only s3 --s3-peer http://KEY:SECRET@127.0.0.1:9000/bench
 //
 // A workload is a function of a directory, so it knows nothing of wakefs and its tests need no
 // node. Steps that need a node, such as trigger latency, are methods of bench.
@@ -26,12 +27,13 @@ import (
 
 // config holds the flags.
 type config struct {
-	wakefs string // path of the binary under test
-	dir    string // for data, mount and the local side; temporary if empty
-	beside string // the other side; a directory on the same disk if empty
-	disks  int    // disk folders of the node
-	rounds int    // measurements per workload and side
-	files  int    // number of files in the growth step
+	wakefs string   // path of the binary under test
+	dir    string   // for data, mount and the local side; temporary if empty
+	beside string   // the other side; a directory on the same disk if empty
+	peers  []string // other S3 servers
+	disks  int      // disk folders of the node
+	rounds int      // measurements per workload and side
+	files  int      // number of files in the growth step
 	quick  bool
 	json   bool
 	only   string // regular expression over workload names
@@ -98,6 +100,8 @@ func command() *cobra.Command {
 		"the `DIR` for data, mount and comparison, on the disk to compare with (default a temporary one)")
 	f.StringVar(&c.beside, "beside", "",
 		"compare with this `DIR`, such as another file system's mount, instead of the disk under wakefs")
+	f.StringArrayVar(&c.peers, "s3-peer", nil,
+		"compare the step s3 with the server at this `URL`, http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET; with several, the best counts")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0, "how many small files the steps growth and snapshots make (default a million)")

@@ -83,6 +83,7 @@ var allowed = map[string]string{
 	"mount/internal/kcache":      "fs",
 	"mount/device":               "fs",
 	"mount/s3":                   "fs fs/client mount/s3/...",
+	"mount/s3/s3test":            "mount/s3/internal/sign",
 	"mount/s3/accesskey":         "fs",
 	"mount/s3/internal/fault":    "fs fs/client",
 	"mount/s3/internal/sign":     "./fault",
@@ -110,7 +111,7 @@ var allowed = map[string]string{
 	"cmd/wakefs/internal/cli":        "fs/... mount triggers/... ./mountpoint",
 	"cmd/wakefs/internal/mountpoint": "mount",
 
-	"bench": "fs/... chunks/... mount/device bench/...",
+	"bench": "fs/... chunks/... mount/device mount/s3/s3test bench/...",
 }
 
 // pure packages import nothing that reaches outside the process.

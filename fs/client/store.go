@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -55,7 +56,8 @@ func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &storing{c: c, budget: c.stripes.UploadBudget(), see: see, fail: cancel, slots: make(chan struct{}, storeAhead)}
-	if err := s.readAll(ctx, r, head, size); err != nil {
+	err := s.readAll(ctx, r, head, size)
+	if err != nil {
 		cancel(err)
 	}
 	s.running.Wait()
@@ -67,7 +69,7 @@ func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]
 			out.Stripes, out.Size = append(out.Stripes, *st), out.Size+int64(st.Len)
 		}
 	}
-	if err := context.Cause(ctx); err != nil {
+	if err := cmp.Or(err, context.Cause(ctx)); err != nil { // an error of r may also have ended ctx
 		c.Discard(ctx, &out)
 		return Content{}, err
 	}
@@ -141,7 +143,7 @@ func fillBuffer(r io.Reader, buf []byte, n int, until time.Time) ([]byte, error)
 
 func (s *storing) acquire(ctx context.Context, bytes int64) error {
 	s.slots <- struct{}{}
-	if err := ctx.Err(); err != nil || s.budget.TryAcquire(bytes) {
+	if err := context.Cause(ctx); err != nil || s.budget.TryAcquire(bytes) {
 		return err
 	}
 	wait, cancel := context.WithTimeoutCause(ctx, bufferWait, ErrNoBuffer)

@@ -34,7 +34,7 @@ func readForm(body io.Reader, contentType string) (sign.Form, *multipart.Part, e
 		part, err := parts.NextRawPart()
 		if err == nil && strings.EqualFold(part.FormName(), "file") {
 			head.N = math.MaxInt64
-			form["key"] = strings.ReplaceAll(form["key"], "${filename}", part.FileName())
+			form["key"] = strings.Replace(form["key"], "${filename}", part.FileName(), 1)
 			return form, part, nil
 		}
 		var value []byte

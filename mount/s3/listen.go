@@ -11,8 +11,6 @@ import (
 	"os"
 	"sync"
 	"time"
-
-	"golang.org/x/net/netutil"
 )
 
 // Limits of connections.
@@ -27,7 +25,8 @@ const (
 // Serve serves requests from l, over TLS unless cert is nil, until ctx ends. It closes l, and
 // returns when all requests have ended.
 func (s *Server) Serve(ctx context.Context, l net.Listener, cert *Certificate) error {
-	l = netutil.LimitListener(l, maxConnections)
+	places := make(chan struct{}, maxConnections)
+	l = limitedListener{l, places, ctx.Done()}
 	if cert != nil {
 		l = tls.NewListener(l, &tls.Config{GetCertificate: cert.get, NextProtos: []string{"http/1.1"}})
 	}
@@ -42,25 +41,44 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, cert *Certificate) e
 			if state == http.StateNew {
 				connections.Add(1)
 			} else if state == http.StateClosed {
+				<-places
 				connections.Done()
 			}
 		},
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(l) }()
-	var err error
-	select {
-	case err = <-ended:
-	case <-ctx.Done():
-		drain, cancel := context.WithTimeout(requests, drainTimeout)
-		defer cancel()
-		_ = server.Shutdown(drain) // the requests that remain are cut off next
-		<-ended
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })() // that ends Serve
+	err := server.Serve(l)
+	if ctx.Err() != nil {
+		err = nil
 	}
+	drain, cancel := context.WithTimeout(requests, drainTimeout)
+	defer cancel()
+	_ = server.Shutdown(drain) // the requests that remain are cut off next
 	abandon()
 	err = errors.Join(err, server.Close())
 	connections.Wait()
 	return err
+}
+
+// limitedListener takes a place for each connection. Unlike netutil.LimitListener it does not wrap
+// them, which would keep net/http from closing one gently after an early response.
+type limitedListener struct {
+	net.Listener
+	places  chan struct{}
+	closing <-chan struct{}
+}
+
+func (l limitedListener) Accept() (net.Conn, error) {
+	select {
+	case l.places <- struct{}{}:
+	case <-l.closing:
+		return nil, net.ErrClosed
+	}
+	c, err := l.Listener.Accept()
+	if err != nil {
+		<-l.places
+	}
+	return c, err
 }
 
 // Certificate is a TLS certificate and its key, which are read again when their files change.

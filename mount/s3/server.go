@@ -24,8 +24,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -200,14 +198,12 @@ func (c *call) fail(err error) {
 	c.resetHeaders()
 	x := newDocument("Error", false)
 	x.text("Code", e.Name)
-	x.text("Message", e.Message)
+	x.text("Message", printable(e.Message))
 	for _, d := range e.Details {
-		x.text(d[0], d[1])
+		x.text(d[0], printable(d[1]))
 	}
-	if utf8.ValidString(c.Bucket+c.Key) && !strings.ContainsFunc(c.Bucket+c.Key, unicode.IsControl) { // as XML needs
-		x.optional("BucketName", c.Bucket)
-		x.optional("Key", c.Key)
-	}
+	x.optional("BucketName", printable(c.Bucket))
+	x.optional("Key", printable(c.Key))
 	x.text("RequestId", c.ID)
 	_ = c.sendStatus(e.Status, x) // the client has gone
 }

@@ -119,6 +119,16 @@ func (x *document) escape(text string) {
 	}
 }
 
+// printable replaces the characters that XML cannot have, for text that only people read.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' && r != '\n' || r == 0xfffe || r == 0xffff {
+			return utf8.RuneError
+		}
+		return r
+	}, text)
+}
+
 // optional is text, but leaves an empty element out.
 func (x *document) optional(name, value string) {
 	if value != "" {

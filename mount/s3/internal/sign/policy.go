@@ -63,7 +63,8 @@ func CheckPolicy(f Form, now time.Time) (SizeRange, error) {
 		}
 	}
 	for name := range f {
-		if !covered[name] && !strings.HasPrefix(name, "x-ignore-") {
+		// A checksum can only make the upload fail.
+		if !covered[name] && !strings.HasPrefix(name, "x-ignore-") && !strings.HasPrefix(name, "x-amz-checksum-") {
 			return sizes, fault.AccessDenied.New("the form's policy has no condition for the field %s", name)
 		}
 	}

@@ -296,21 +296,3 @@ func hashOf(text string) string {
 }
 
 func equal(a, b string) bool { return hmac.Equal([]byte(a), []byte(b)) }
-
-// Presign returns a URL that allows one method on a path, from at until life has passed. endpoint
-// has only a scheme and a host.
-func Presign(method string, endpoint *url.URL, path, keyID, secret string, at time.Time, life time.Duration) string {
-	c := &Claim{method: method, time: at.UTC().Format(timeFormat)}
-	c.scope = c.time[:8] + "/us-east-1/s3/aws4_request"
-	query := string(appendQuery(nil, url.Values{
-		"X-Amz-Algorithm": {algorithm}, "X-Amz-Credential": {keyID + "/" + c.scope}, "X-Amz-Date": {c.time},
-		"X-Amz-Expires": {strconv.Itoa(int(life.Seconds()))}, "X-Amz-SignedHeaders": {"host"},
-	}))
-	host := endpoint.Host
-	if port := endpoint.Port(); endpoint.Scheme+port == "http80" || endpoint.Scheme+port == "https443" {
-		host = strings.TrimSuffix(host, ":"+port) // as clients do
-	}
-	c.canonical, path = query+"\nhost:"+host+"\n\nhost\n"+unsigned, Escape(path, true)
-	c.deriveKey(secret)
-	return endpoint.Scheme + "://" + host + path + "?" + query + "&X-Amz-Signature=" + c.sign(c.stringToSign(path))
-}

@@ -1,0 +1,6 @@
+package s3
+
+import "context"
+
+// Sweep does now what Run does every hour.
+func (s *Server) Sweep(ctx context.Context) error { return s.objects.Sweep(ctx) }

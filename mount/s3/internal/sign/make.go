@@ -1,0 +1,56 @@
+package sign
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// region is the one that clients assume.
+const region = "us-east-1"
+
+// Sign adds an Authorization header that covers the host and all x-amz headers. The body is not
+// signed unless the request has its hash in x-amz-content-sha256.
+func Sign(r *http.Request, keyID, secret string, at time.Time) error {
+	c := &Claim{time: at.UTC().Format(timeFormat)}
+	c.scope = c.time[:8] + "/" + region + "/s3/aws4_request"
+	if r.Header.Set("X-Amz-Date", c.time); r.Header.Get(hashHeader) == "" {
+		r.Header.Set(hashHeader, unsigned)
+	}
+	signed := []string{"host"}
+	for name := range r.Header {
+		if strings.HasPrefix(name, "X-Amz-") {
+			signed = append(signed, strings.ToLower(name))
+		}
+	}
+	slices.Sort(signed)
+	names := strings.Join(signed, ";")
+	if err := c.canonicalize(r, r.URL.Query(), names, r.Header.Get(hashHeader)); err != nil {
+		return err
+	}
+	c.deriveKey(secret)
+	r.Header.Set("Authorization", algorithm+" Credential="+keyID+"/"+c.scope+", SignedHeaders="+names+
+		", Signature="+c.sign(c.stringToSign(c.paths[0])))
+	return nil
+}
+
+// Presign returns a URL that allows one method on a path, from at until life has passed. endpoint
+// has only a scheme and a host.
+func Presign(method string, endpoint *url.URL, path, keyID, secret string, at time.Time, life time.Duration) string {
+	c := &Claim{method: method, time: at.UTC().Format(timeFormat)}
+	c.scope = c.time[:8] + "/" + region + "/s3/aws4_request"
+	query := string(appendQuery(nil, url.Values{
+		"X-Amz-Algorithm": {algorithm}, "X-Amz-Credential": {keyID + "/" + c.scope}, "X-Amz-Date": {c.time},
+		"X-Amz-Expires": {strconv.Itoa(int(life.Seconds()))}, "X-Amz-SignedHeaders": {"host"},
+	}))
+	host := endpoint.Host
+	if port := endpoint.Port(); endpoint.Scheme+port == "http80" || endpoint.Scheme+port == "https443" {
+		host = strings.TrimSuffix(host, ":"+port) // as clients do
+	}
+	c.canonical, path = query+"\nhost:"+host+"\n\nhost\n"+unsigned, Escape(path, true)
+	c.deriveKey(secret)
+	return endpoint.Scheme + "://" + host + path + "?" + query + "&X-Amz-Signature=" + c.sign(c.stringToSign(path))
+}
