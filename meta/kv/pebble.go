@@ -41,6 +41,9 @@ type Options struct {
 	// which new keys mostly follow the old ones, so compaction is cheap. A table with mixed
 	// prefixes would overlap all others.
 	Apart []byte
+	// Cold lists the one-byte prefixes whose values are rarely read soon after they are written. They
+	// bypass the cache of values, from which they would evict the others.
+	Cold []byte
 }
 
 // Pebble is an ordered store on disk. Its write-ahead log is disabled, because the raft log makes
@@ -52,6 +55,7 @@ type Pebble struct {
 	db     *pebble.DB
 	log    *logger
 	values *cache // nil if disabled
+	cold   []byte // prefixes that it leaves out
 	marks  map[byte]*highWater
 	seq    seqDetector // for the Rising prefixes
 }
@@ -98,7 +102,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	if err != nil {
 		return nil, ioError("open "+dir, err)
 	}
-	p := &Pebble{db: db, log: log, marks: map[byte]*highWater{}}
+	p := &Pebble{db: db, log: log, cold: bytes.Clone(o.Cold), marks: map[byte]*highWater{}}
 	for _, tag := range o.Rising {
 		if p.marks[tag], err = newHighWater(db, tag); err != nil {
 			return nil, errors.Join(err, db.Close())
@@ -159,13 +163,18 @@ func (p *Pebble) highWater(key []byte) *highWater {
 	return p.marks[key[0]]
 }
 
+// caches reports whether a key's value belongs in the cache.
+func (p *Pebble) caches(key []byte) bool {
+	return p.values != nil && (len(key) == 0 || bytes.IndexByte(p.cold, key[0]) < 0)
+}
+
 // Get implements Reader. The value stays valid indefinitely.
 func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
 	e := p.highWater(key)
 	if e != nil && bytes.Compare(key, *e.key.Load()) > 0 {
 		return nil, false, nil
 	}
-	if p.values == nil {
+	if !p.caches(key) {
 		return get(p.db, key)
 	}
 	shard := p.values.shard(key)
@@ -310,7 +319,9 @@ func (p *Pebble) Commit(b *Batch) error {
 	}
 	if p.values != nil {
 		b.Changes(func(k, v []byte, deleted bool) bool {
-			p.values.shard(k).commit(k, cached{v, !deleted})
+			if p.caches(k) {
+				p.values.shard(k).commit(k, cached{v, !deleted})
+			}
 			return true
 		})
 	}

@@ -48,3 +48,20 @@ func TestReadAheadLosesToCommit(t *testing.T) {
 		t.Errorf("the cache has %q", v.val)
 	}
 }
+
+func TestColdKeysBypassTheCache(t *testing.T) {
+	p := openMem(t, Options{Cold: []byte{'H'}})
+	for _, want := range []string{"old", "new"} {
+		b := p.NewBatch()
+		b.Set([]byte("H1"), []byte(want))
+		if err := p.Commit(b); err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := p.Get([]byte("H1")); string(got) != want || err != nil {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+		if _, known, _ := p.values.shard([]byte("H1")).get([]byte("H1")); known {
+			t.Error("the value is cached")
+		}
+	}
+}

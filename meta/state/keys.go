@@ -72,8 +72,12 @@ func Incidental(key []byte) bool {
 var Rising = []byte{tagInode, tagStripe}
 
 // Apart lists the tags that make up most of the data and get their own tables. Their keys are
-// ordered by inode. See kv.Options.
-var Apart = []byte{tagEntry, tagExtent, tagInode}
+// ordered by inode. Before-images would otherwise share tables with the keys that every Tx writes,
+// and be compacted with each flush. See kv.Options.
+var Apart = []byte{tagEntry, tagExtent, tagInode, tagImage}
+
+// Cold lists the tags of history that are written in bulk and seldom read. See kv.Options.
+var Cold = []byte{tagImage, tagFiled, tagHold}
 
 func key1[T ~uint32 | ~uint64](b []byte, tag byte, n T) []byte {
 	return binary.BigEndian.AppendUint64(append(b, tag), uint64(n))

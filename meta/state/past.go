@@ -155,12 +155,13 @@ func lookupPast(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
 	if len(name) > fs.MaxName {
 		return fs.Attr{}, fs.KindNameTooLong
 	}
-	d, err := findPastDir(r, dir)
-	if err != nil {
-		return fs.Attr{}, err
+	if dir != fs.PastIno && !inTrash(dir) {
+		return lookupSnapshot(r, dir, name)
 	}
-	var p pastInode
+	p, err := findPastDir(r, dir)
 	switch {
+	case err != nil:
+		return fs.Attr{}, err
 	case dir == fs.PastIno && name == fs.TrashName:
 		p, err = findPast(r, fs.TrashIno)
 	case dir == fs.PastIno:
@@ -168,15 +169,29 @@ func lookupPast(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
 		if root, err = snapshotRoot(r, name); err == nil {
 			p, err = findPast(r, root)
 		}
-	case inTrash(dir):
-		p, err = lookupTrash(r, dir, name)
 	default:
-		var e entry
-		if ok, err := load(d.view, keyName(nil, tagEntry, d.n.Ino, name), e.decode); err != nil || !ok {
-			return fs.Attr{}, orElse(err, fs.KindNotFound)
-		}
-		p, err = findInSnapshot(r, d.at, dir&^maxIno|e.Ino)
+		p, err = lookupTrash(r, dir, name)
 	}
+	return p.attr, err
+}
+
+// lookupSnapshot looks a name up in a directory of a snapshot. It reads the directory itself only
+// to explain a miss, because each record that has changed since costs a search.
+func lookupSnapshot(r kv.Reader, dir fs.Ino, name string) (fs.Attr, error) {
+	var s slot
+	var e entry
+	ok, err := load(r, keySlot(dir), s.decode)
+	if ok && err == nil {
+		ok, err = load(view{r, s.at}, keyName(nil, tagEntry, dir&maxIno, name), e.decode)
+	}
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	if !ok {
+		_, err = findPastDir(r, dir)
+		return fs.Attr{}, orElse(err, fs.KindNotFound)
+	}
+	p, err := findInSnapshot(r, s.at, dir&^maxIno|e.Ino)
 	return p.attr, err
 }
 

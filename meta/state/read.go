@@ -209,23 +209,28 @@ func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, 
 		if err != nil {
 			return fs.Attr{}, nil, wrapErr("extents", "", err)
 		}
-		_, list, err := Extents(p.view, p.n.Ino, off, length)
-		return p.attr, list, err
+		list, err := extentsIn(p.view, p.n, off, length)
+		return p.attr, list, wrapErr("extents", "", err)
 	}
 	n, err := getInode(r, ino)
-	if err == nil && (!n.IsRegular() || off < 0 || length < 0) {
-		err = invalid("range of %d bytes at %d of inode %d", length, off, ino)
-	}
 	if err != nil {
 		return fs.Attr{}, nil, wrapErr("extents", "", err)
+	}
+	list, err := extentsIn(r, n, off, length)
+	return n.Attr, list, wrapErr("extents", "", err)
+}
+
+// extentsIn returns copies of the extents that overlap a range of a file.
+func extentsIn(r kv.Reader, n *inode, off, length int64) (list []fs.Extent, err error) {
+	if !n.IsRegular() || off < 0 || length < 0 {
+		return nil, invalid("range of %d bytes at %d of inode %d", length, off, n.Ino)
 	}
 	end := off + length
 	if end < off {
 		end = math.MaxInt64
 	}
-	var list []fs.Extent
 	if n.Extents > 0 && off < n.ExtEnd {
-		err = walkExtents(r, ino, off, min(end, n.ExtEnd), func(e fs.Extent) bool {
+		err = walkExtents(r, n.Ino, off, min(end, n.ExtEnd), func(e fs.Extent) bool {
 			if e.Inline != nil {
 				e.Inline = append([]byte{}, e.Inline...)
 			}
@@ -233,7 +238,7 @@ func Extents(r kv.Reader, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, 
 			return true
 		})
 	}
-	return n.Attr, list, wrapErr("extents", "", err)
+	return list, err
 }
 
 // extentOf returns a decoder for the extent under key k. It rejects an extent that is inconsistent

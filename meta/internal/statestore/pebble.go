@@ -62,6 +62,7 @@ func OpenPebble(dir *datadir.Dir, cfg Config) (*Pebble, error) {
 		BlockCache: cfg.BlockCache,
 		Rising:     state.Rising,
 		Apart:      state.Apart,
+		Cold:       state.Cold,
 		Values:     cfg.Cache,
 		Mend:       func(file string) bool { return repairTable(dir, &cfg, file) },
 		OnError:    backgroundErrorHandler(&cfg),
