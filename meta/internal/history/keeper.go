@@ -44,6 +44,9 @@ const (
 	// One Tx releases or trims up to batchHolds holds, and trims about batchImages before-images.
 	batchHolds  = 64
 	batchImages = 256
+	// pacedImages replaces batchImages in a long trim while space is not short. Programs' Txs wait
+	// while a batch is validated.
+	pacedImages = 64
 	// Unless space is short, a Tx of the Keeper is followed by a pause of this many times its
 	// duration, which leaves the log and the processor to programs.
 	pauseFactor = 3
@@ -171,6 +174,10 @@ func (k *Keeper) release(ctx context.Context, holds []fs.TxNum, paced bool) erro
 
 // trim trims released holds until none is left or the time is up. It makes at least one Tx.
 func (k *Keeper) trim(ctx context.Context, until time.Time, paced bool) error {
+	images := batchImages
+	if paced {
+		images = pacedImages
+	}
 	for {
 		var holds []fs.TxNum
 		err := k.host.Read(func(r kv.Reader) (err error) {
@@ -186,7 +193,7 @@ func (k *Keeper) trim(ctx context.Context, until time.Time, paced bool) error {
 		k.term.trimmed = holds[0] - 1
 		ops := make([]fs.Op, len(holds))
 		for i, h := range holds {
-			ops[i] = &fs.Trim{Hold: h, Max: batchImages / len(holds)}
+			ops[i] = &fs.Trim{Hold: h, Max: max(images/len(holds), 4)}
 		}
 		if _, err := k.commit(ctx, paced, ops...); err != nil {
 			return err
