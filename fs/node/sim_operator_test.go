@@ -130,7 +130,15 @@ func (o operator) drain() {
 func (o operator) remove(q admin.NodeRequest) {
 	o.logf("%s is removed", q.Node)
 	o.until(q.Node+" is removed", func() error {
-		ask[struct{}](o, "node.remove", q)
+		if _, accepted := ask[struct{}](o, "node.remove", q); !accepted {
+			// If only far nodes would be left, the refusal says to do this.
+			list, _ := ask[[]admin.Node](o, "node.list", struct{}{})
+			near := func(n admin.Node) bool { return n.Addr != q.Node && n.Metadata != admin.MetaFar }
+			other := slices.IndexFunc(list, func(n admin.Node) bool { return n.Addr != q.Node })
+			if other >= 0 && !slices.ContainsFunc(list, near) {
+				ask[admin.Node](o, "node.far", admin.NodeRequest{Node: list[other].Addr, Undo: true})
+			}
+		}
 		if row, listed := o.nodeAt(q.Node); listed {
 			return fmt.Errorf("it is still listed: %+v", row)
 		}

@@ -209,6 +209,15 @@ func TestFarNode(t *testing.T) {
 	if _, stderr, code := b.run("node", "far", near); code != exitFailed || !strings.Contains(stderr, "no other node") {
 		t.Errorf("the last one that could have the metadata: exit %d, %s", code, stderr)
 	}
+	testkit.Until(t, "the new leader hears from the far node", func() bool { return b.nodes()[at].State == admin.NodeOK })
+	b.ok("node", "drain", near)
+	b.eventually("the only near node cannot be removed", func() error {
+		if _, stderr, code := b.run("node", "remove", near); code != exitFailed || !strings.Contains(stderr, "far --undo") {
+			return fmt.Errorf("exit %d, %s", code, stderr)
+		}
+		return nil
+	})
+	b.ok("node", "drain", "--undo", near)
 	a.write("f", "x")
 	b.expect("f", "x")
 	a.stop()

@@ -225,6 +225,18 @@ func (h *nodeHandlers) hasOther(ctx context.Context, id string, fit func(admin.N
 	return slices.ContainsFunc(list, func(o admin.Node) bool { return o.ID != id && fit(o) }), err
 }
 
+// hasOtherNear is hasOther for the nodes that may hold the metadata. A far node that has not handed
+// over its vote yet is not among them.
+func (h *nodeHandlers) hasOtherNear(ctx context.Context, id string, fit func(admin.Node) bool) (bool, error) {
+	members, err := h.session.Members(ctx)
+	if err != nil {
+		return false, err
+	}
+	return h.hasOther(ctx, id, func(o admin.Node) bool {
+		return fit(o) && !slices.ContainsFunc(members, func(m fs.Member) bool { return m.ID == o.ID && m.Far })
+	})
+}
+
 // nodeDrain starts or cancels the move of a node's shards to other nodes.
 func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admin.Node, error) {
 	node, err := h.findNode(ctx, q.Node)
@@ -256,8 +268,7 @@ func (h *nodeHandlers) nodeFar(ctx context.Context, q admin.NodeRequest) (admin.
 		return node, err
 	}
 	if !q.Undo {
-		near := func(o admin.Node) bool { return o.Metadata != admin.MetaFar && o.State != admin.NodeAway }
-		if ok, err := h.hasOther(ctx, node.ID, near); err != nil {
+		if ok, err := h.hasOtherNear(ctx, node.ID, func(o admin.Node) bool { return o.State != admin.NodeAway }); err != nil {
 			return node, err
 		} else if !ok {
 			return node, fs.Errorf("node", fs.KindInvalid, q.Node, "no other node can hold the metadata")
@@ -285,6 +296,11 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 			node.ID)
 	case q.Lost && node.State != admin.NodeAway && node.Failed < node.Disks:
 		return refuse("the node is running and healthy, so it is not lost: stop it first, or drain it")
+	}
+	if ok, err := h.hasOtherNear(ctx, node.ID, func(admin.Node) bool { return true }); err != nil {
+		return struct{}{}, err
+	} else if !ok && !q.Lost { // a lost node does not hold the metadata that is being read
+		return refuse("no other node can hold the metadata: add one, or run `wakefs node far --undo` for a far one")
 	}
 	if q.Lost && !q.LoseFiles {
 		if loses, err := disks.LosesFilesWithout(ctx, h.session, h.servers, node.ID); err != nil {
