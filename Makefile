@@ -15,7 +15,8 @@ export CGO_ENABLED = 0
 export GOROOT := $(shell $(GO) env GOROOT)
 # .ci/races suppresses reports that are not our races. Test processes exit without a delay.
 export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/races'
-TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4
+# make lint has run vet, which would otherwise analyze all dependencies again for each kind of build.
+TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
@@ -78,7 +79,9 @@ run: build ## run a node with the sample functions; it mounts ./mnt, and takes m
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples $(FLAGS)
 
 .PHONY: test
-test: deps programs lint build ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
+test: deps ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
+	@$(MAKE) --no-print-directory lint build & compiling=$$!; \
+	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
 	@rm -rf bin/results
 	@$(MAKE) --no-print-directory -k -o deps -o programs -o build test-race test-plain test-sim test-e2e || { \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
@@ -104,7 +107,7 @@ test-sim: ## whole clusters in virtual time, with faults and an operator: 20 see
 .PHONY: test-e2e
 test-e2e: deps programs build ## the end-to-end tests: processes and real mounts
 	CGO_ENABLED=1 $(GO) build -race -o bin/wakefs-race ./cmd/wakefs
-	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(E2E)
+	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
 
 .PHONY: stress
 stress: deps build ## the tests with the build tag stress, one at a time; needs an idle machine
@@ -118,7 +121,7 @@ race: ## all tests with the race detector
 lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
 	$(GO) vet $(ALL_TAGS) ./...
-	$(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
+	GOGC=400 GOMEMLIMIT=2GiB $(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
 	GO=$(GO) ./.ci/apidiff
 
 .PHONY: fuzz

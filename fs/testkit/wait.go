@@ -9,11 +9,16 @@ import (
 // Patience is the timeout for something that must happen, however busy the machine is.
 const Patience = 3 * time.Minute
 
-// Eventually waits until check has no error.
+// maxPause limits the time between two checks.
+const maxPause = 250 * time.Millisecond
+
+// Eventually waits until check has no error. A slow check, such as one that starts a process, is
+// repeated seldom enough to leave the CPU to what it waits for.
 func Eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(Patience)
 	for pause := time.Millisecond; ; pause = min(2*pause, 20*time.Millisecond) {
+		began := time.Now()
 		err := check()
 		if err == nil {
 			return
@@ -21,7 +26,7 @@ func Eventually(t testing.TB, what string, check func() error) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: not within %v: %v", what, Patience, err)
 		}
-		time.Sleep(pause)
+		time.Sleep(min(max(pause, 8*time.Since(began)), maxPause))
 	}
 }
 

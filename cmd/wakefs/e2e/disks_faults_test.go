@@ -16,6 +16,7 @@ import (
 // TestDiskVanishes removes a disk's folder under a running node. Neither reads nor writes may fail,
 // and all stripes must be repaired when it returns.
 func TestDiskVanishes(t *testing.T) {
+	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<19) // 8 MiB: two stripes
@@ -109,6 +110,7 @@ func TestDiskReplaced(t *testing.T) {
 // TestReplaceTooMany gives --replace-disks while two of three disks are not mounted. Their files
 // may be given up only with --wipe for each disk.
 func TestReplaceTooMany(t *testing.T) {
+	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	n.write("f", block("f"))
@@ -174,6 +176,7 @@ func TestReplaceTooMany(t *testing.T) {
 // TestCorruptShards checks that flipped bits on a disk are never returned, are found by fsck, and
 // are repaired.
 func TestCorruptShards(t *testing.T) {
+	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	big := bytes.Repeat([]byte("rot-rot-"), 1<<20)
@@ -309,6 +312,7 @@ func dropCaches(t *testing.T) {
 // TestCorruptIndex checks that a corrupt index on one disk stops nothing and is repaired
 // automatically.
 func TestCorruptIndex(t *testing.T) {
+	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	for i := range 40 {

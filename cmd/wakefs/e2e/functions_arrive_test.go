@@ -34,6 +34,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestArrivals checks that a function gets every file that arrives after its save, once, when the
 // last writer has closed it. A file that is removed before its turn is not a failure.
 func TestArrivals(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	if err := os.Mkdir(n.path("in"), 0o755); err != nil {
 		t.Fatal(err)
@@ -92,6 +93,7 @@ func TestArrivals(t *testing.T) {
 // TestMovedFolder: a folder that is moved in wakes a function for each file in it, once, also if
 // the node dies meanwhile.
 func TestMovedFolder(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	const files = 700 // more than one Unfold handles
 	for i := range files {
@@ -206,6 +208,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestArriveInTemporaryFolder fills a folder under a temporary name, as Unison does. Its files must
 // arrive once, when it gets its real name.
 func TestArriveInTemporaryFolder(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	n.deploy("upper", strings.Replace(upperScript, "*.txt", "*.txt !temporary", 1))
 	n.write("inbox/.unison.sub.9c30.unison.tmp/deep/b.txt", "b")

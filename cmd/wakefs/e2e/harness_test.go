@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -88,6 +89,7 @@ type testNode struct {
 	cmd     *exec.Cmd
 	log     *logBuffer
 	ended   chan error
+	cpu     atomic.Int64 // ns, used by its processes that have ended
 }
 
 // startNode runs `wakefs up` in a fresh directory and waits for "ready".
@@ -123,7 +125,8 @@ func newNode(t *testing.T, flags ...string) *testNode {
 			}
 		}
 		n.kill()
-		_ = unix.Unmount(n.mnt, unix.MNT_DETACH) // if anything is left there
+		t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds()) // to find costly tests
+		_ = unix.Unmount(n.mnt, unix.MNT_DETACH)                                   // if anything is left there
 		unseal(n.mnt)
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
@@ -174,7 +177,13 @@ func (n *testNode) launch() {
 		n.t.Fatal(err)
 	}
 	n.ended = make(chan error, 1)
-	go func(cmd *exec.Cmd, ended chan error) { ended <- cmd.Wait() }(n.cmd, n.ended)
+	go func(cmd *exec.Cmd, ended chan error) {
+		err := cmd.Wait()
+		if state := cmd.ProcessState; state != nil {
+			n.cpu.Add(int64(state.UserTime() + state.SystemTime()))
+		}
+		ended <- err
+	}(n.cmd, n.ended)
 }
 
 func (n *testNode) awaitReady() {
