@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 
 const (
 	s3Name        = "s3"
+	s3MountName   = "s3-mount"
 	s3Connections = 16
 	largeObject   = 64 << 20
 )
@@ -85,6 +87,41 @@ func (b *bench) s3(ctx context.Context) (err error) {
 		}
 	}
 	b.reportBest(servers[0], servers[1:])
+	return nil
+}
+
+// s3Mount compares the mount of a new node that serves S3 with that of one that does not.
+func (b *bench) s3Mount(ctx context.Context) (err error) {
+	var nodes []*node
+	defer func() { err = errors.Join(err, releaseAll(nodes)) }()
+	for i, flags := range [][]string{{"--s3", "127.0.0.1:0"}, nil} {
+		n, err := newNode(b.config, filepath.Join(b.dir, fmt.Sprint(s3MountName, i)))
+		if err != nil {
+			return err
+		}
+		n.more, nodes = flags, append(nodes, n)
+		if _, err := n.start(ctx); err != nil {
+			return err
+		}
+	}
+	for range b.config.rounds {
+		for i, n := range nodes {
+			dir, err := os.MkdirTemp(n.mount, "")
+			if err != nil {
+				return err
+			}
+			samples, err := smallFiles(ctx, dir, b.sizes, 1)
+			if err != nil {
+				return err
+			}
+			for j := range samples {
+				m := &samples[j].metric
+				m.name, m.goal = "with --s3: "+m.name, goal{ratioAtLeast, 0.85}
+			}
+			b.report.add(i == 0, samples)
+		}
+	}
+	b.report.notes = append(b.report.notes, `in the rows "with --s3", the other column is a node without that flag`)
 	return nil
 }
 

@@ -77,7 +77,8 @@ func allNames() []string {
 		names = append(names, w.name)
 	}
 	return append(names, writersName, floorName, copyName, clusterName, remoteName, latencyName, invocationsName,
-		drainName, deployName, programsName, s3Name, workerName, foregroundName, millionName, historyName, snapshotsName, growthName)
+		drainName, deployName, programsName, s3Name, s3MountName,
+		workerName, foregroundName, millionName, historyName, snapshotsName, growthName)
 }
 
 // timed returns how many seconds f took.

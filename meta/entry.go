@@ -48,7 +48,8 @@ type entry struct {
 	data   []byte // in the format entryTxs until it is dispatched
 	size   int    // bytes of the Txs in data
 	txs    []accepted
-	// changesOnly is set if the entry has changes that no Tx expresses, as a repair does.
+	// changesOnly is set if the entry has changes that no Tx expresses, as a repair does, or none
+	// that every reader of the log could execute.
 	changesOnly bool
 
 	// Always guarded by the proposer's lock.

@@ -82,3 +82,23 @@ func FuzzEntry(f *testing.F) {
 		}
 	})
 }
+
+// TestObjectsAreLoggedAsChanges checks that release 10a41b0 could replay the log of a single node.
+func TestObjectsAreLoggedAsChanges(t *testing.T) {
+	n, err := Memory(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	s := openSession(t, n, "a")
+	tx := createTx(t, s, fs.RootIno, "")
+	tx.Ops = append(tx.Ops, &fs.Publish{Ino: tx.Ops[0].(*fs.Create).Ino, Parent: fs.RootIno, Name: "f"})
+	if _, err := s.Propose(t.Context(), tx, fs.Committed); err != nil {
+		t.Fatal(err)
+	}
+	n.proposer.Lock()
+	defer n.proposer.Unlock()
+	if format := s.(*service).session().last.data[0]; format != entryChanges {
+		t.Errorf("the entry has format %d", format)
+	}
+}

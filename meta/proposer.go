@@ -88,6 +88,8 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 	}
 	if p.history = p.history || effects.History; p.history {
 		e.data[0] = entryTxs + entryHistory
+	} else if effects.Objects { // an earlier release may still open the log
+		e.changesOnly = true
 	}
 	p.gen++
 	before := len(e.data)

@@ -25,6 +25,7 @@ type Effects struct {
 	Dead     int         // number of stripes that lost their last reference
 	Missing  int         // number of stripes with newly missing shards
 	History  bool        // the mode of history was set, or a hold was released
+	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 }
 
@@ -285,12 +286,8 @@ func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
 		return t.punch(op, r)
 	case *fs.Clone:
 		return t.clone(op, r)
-	case *fs.Publish:
-		return t.publish(op, r)
-	case *fs.Imply:
-		return t.imply(op)
-	case *fs.Prune:
-		return t.prune(op)
+	case *fs.Publish, *fs.Imply, *fs.Prune:
+		return t.applyToObject(op, r)
 	case *fs.Alloc:
 		return t.alloc(op, r)
 	case *fs.OpenSession:

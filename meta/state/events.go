@@ -168,7 +168,11 @@ func (t *txn) emitFrom(typ fs.EventType, n *inode, before string) error {
 // addEvent records an event unless it is a duplicate. Changes to scripts are deployments and wake
 // no trigger, nor do the parts of uploads.
 func (t *txn) addEvent(e event) error {
-	if strings.HasPrefix(e.path, fs.ScriptDir+"/") || isBelow(e.path, fs.UploadDir) {
+	if strings.HasPrefix(e.path, fs.ScriptDir+"/") {
+		return nil
+	}
+	if isBelow(e.path, fs.UploadDir) {
+		t.eff.Objects = true
 		return nil
 	}
 	for i := len(t.events) - 1; i >= 0 && t.events[i].n == e.n; i-- {

@@ -11,6 +11,19 @@ import (
 
 // This file has the operations and reads of fs/object.go.
 
+func (t *txn) applyToObject(op fs.Op, r *fs.OpResult) error {
+	t.eff.Objects = true
+	switch op := op.(type) {
+	case *fs.Publish:
+		return t.publish(op, r)
+	case *fs.Imply:
+		return t.imply(op)
+	case *fs.Prune:
+		return t.prune(op)
+	}
+	return fs.KindUnsupported
+}
+
 func (t *txn) publish(op *fs.Publish, r *fs.OpResult) error {
 	dir, err := t.dir(op.Parent)
 	if err != nil {
