@@ -125,7 +125,7 @@ func newNode(t *testing.T, flags ...string) *testNode {
 			}
 		}
 		n.kill()
-		t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds()) // to find costly tests
+		t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds())
 		_ = unix.Unmount(n.mnt, unix.MNT_DETACH)                                   // if anything is left there
 		unseal(n.mnt)
 		if err := os.RemoveAll(dir); err != nil {
