@@ -86,6 +86,7 @@ var allowed = map[string]string{
 	"triggers":                  "fs fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",
 	"triggers/internal/sched":   "fs",
+	"triggers/internal/tail":    "",
 	"triggers/internal/egress":  "fs triggers/script triggers/wake",
 	"triggers/internal/command": "triggers/script triggers/wake",
 	"triggers/wake":             "triggers/wake",
