@@ -111,6 +111,11 @@ type Trim struct {
 type Undo struct {
 	Record TxNum
 	Force  bool // also take back the files whose content or attributes have changed since
+	// Leave lists inodes that stay as they are, with their names. The record counts as undone.
+	Leave []Ino
+	// Again takes nothing back. It queues the events of an undone call once more, unless it has done
+	// so before or their files are gone. OpResult.ID is their number.
+	Again bool
 }
 
 // Purge removes a file, which must not be a directory, from all existing snapshots and undo
@@ -176,9 +181,20 @@ func (o *Trim) decode(d *Decoder) { o.Hold, o.Max = TxNum(d.Uint()), int(d.Int()
 // Code implements Op.
 func (o *Undo) Code() OpCode { return opUndo }
 
-func (o *Undo) append(b []byte) []byte { return AppendBool(AppendUint(b, o.Record), o.Force) }
+func (o *Undo) append(b []byte) []byte {
+	b = AppendUint(AppendBool(AppendBool(AppendUint(b, o.Record), o.Force), o.Again), uint(len(o.Leave)))
+	for _, ino := range o.Leave {
+		b = AppendUint(b, ino)
+	}
+	return b
+}
 
-func (o *Undo) decode(d *Decoder) { o.Record, o.Force = TxNum(d.Uint()), d.Bool() }
+func (o *Undo) decode(d *Decoder) {
+	*o = Undo{Record: TxNum(d.Uint()), Force: d.Bool(), Again: d.Bool()}
+	for range d.Count() {
+		o.Leave = append(o.Leave, Ino(d.Uint()))
+	}
+}
 
 // Code implements Op.
 func (o *Purge) Code() OpCode { return opPurge }

@@ -67,6 +67,7 @@ var allowed = map[string]string{
 	"meta/internal/datadir":    "fs fs/disk/...",
 	"meta/internal/raftsnap":   "fs fs/disk",
 	"meta/internal/gc":         "fs meta/kv meta/state",
+	"meta/internal/undo":       "fs meta/kv meta/state",
 	"meta/internal/pending":    "fs meta/kv meta/state",
 	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience",
 	"meta/internal/archive":    "fs fs/disk/... meta/kv meta/state ./datadir ./raftsnap",

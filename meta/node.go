@@ -52,6 +52,8 @@ type Node struct {
 	exporting sync.Mutex
 	// repairing is held by Check.
 	repairing sync.Mutex
+	// counting is held while the usage of a quota is counted.
+	counting sync.Mutex
 
 	// The parts that serve sessions. Each has its own lock.
 	proposer    proposer

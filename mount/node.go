@@ -3,6 +3,7 @@ package mount
 import (
 	"context"
 	"math"
+	"slices"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -280,6 +281,19 @@ func (m *Mount) StatFs(_ <-chan struct{}, h *gofuse.InHeader, out *gofuse.Statfs
 	*out = gofuse.StatfsOut{
 		Blocks: st.Capacity / blockSize, Bfree: st.Free / blockSize, Bavail: st.Free / blockSize,
 		Files: inodes, Ffree: inodes - st.Inodes, Bsize: blockSize, Frsize: blockSize, NameLen: fs.MaxName,
+	}
+	quotas, err := m.c.Quotas(r.ctx, fs.Ino(h.NodeId))
+	if err != nil && fs.KindOf(err) != fs.KindNotFound { // a removed directory has none
+		return m.status("statfs", h.NodeId, err)
+	}
+	for _, q := range slices.Backward(quotas) { // the nearest limit is the size; all of them bound the room
+		if q.MaxBytes > 0 {
+			out.Blocks, out.Bfree = (uint64(q.MaxBytes)+blockSize-1)/blockSize, uint64(q.BytesLeft())/blockSize
+			out.Bavail = min(out.Bavail, out.Bfree)
+		}
+		if q.MaxFiles > 0 {
+			out.Files, out.Ffree = uint64(q.MaxFiles), min(out.Ffree, uint64(q.FilesLeft()))
+		}
 	}
 	return gofuse.OK
 }

@@ -68,7 +68,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	defer h.closeView()
 	tx.Time = r.o.Clock()
 	for i := 0; ack && i < len(call); i++ {
-		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt}
+		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		if i == 0 {
 			op.Report = e.report() // covers the whole call
 		}

@@ -72,6 +72,7 @@ type Client struct {
 	stripes  *stripe.Store
 	uploads  chan struct{} // a semaphore for background uploads
 	listings listings
+	quotas   quotaEstimates
 	budget   *stripe.Budget // limits the write buffers
 	inlined  atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
 
@@ -209,11 +210,16 @@ func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops .
 	if cred != nil {
 		tx.Cred = *cred
 	}
-	return c.meta.Propose(ctx, tx, wait)
+	res, err := c.meta.Propose(ctx, tx, wait)
+	if fs.KindOf(err) == fs.KindQuota {
+		c.quotas.refused()
+	}
+	c.quotas.observe(ops, &res)
+	return res, err
 }
 
 // SyncAll flushes every open file and waits until all changes are durable. It does not repeat
-// the KindNoSpace that a Flush has returned.
+// the KindNoSpace or KindQuota that a Flush has returned.
 func (c *Client) SyncAll(ctx context.Context) error {
 	c.mu.Lock()
 	files := make([]*file, 0, len(c.mu.files))

@@ -33,8 +33,12 @@ type file struct {
 		keepTimes bool  // a utimens came after that write
 
 		writes uint64 // counts the calls of write
-		// the value of writes when a close last reported that full disks, or 0; see full.go
+		// the value of writes when a close last reported full disks or a quota, or 0; see full.go
 		reported uint64
+
+		// its directory, as last seen, and the quotas that limit its bytes; see quota.go
+		dir    fs.Ino
+		quotas []fs.Ino
 
 		undecided bool // a failed commit may still be applied, so its stripes must stay
 

@@ -6,10 +6,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Data that full disks have refused stays buffered while the file has a writer, so that each writer
-// learns of it, and can try again. Once a close has reported the error, it is not repeated to those
-// who cannot have written that data: readers, handles that were opened later, and SyncAll. After
-// any further write, all of them get the error again.
+// Data that full disks or a quota have refused stays buffered while the file has a writer, so that
+// each writer learns of it, and can try again. Once a close has reported the error, it is not
+// repeated to those who cannot have written that data: readers, handles that were opened later, and
+// SyncAll. After any further write, all of them get the error again.
+
+func isFull(err error) bool {
+	kind := fs.KindOf(err)
+	return kind == fs.KindNoSpace || kind == fs.KindQuota
+}
 
 func (f *file) writeCount() uint64 {
 	f.mu.Lock()
@@ -19,7 +24,7 @@ func (f *file) writeCount() uint64 {
 
 // noteReported records the result of a close that began after the given number of writes.
 func (f *file) noteReported(err error, writes uint64) {
-	if fs.KindOf(err) != fs.KindNoSpace {
+	if !isFull(err) {
 		return
 	}
 	f.mu.Lock()
@@ -36,7 +41,7 @@ func (f *file) fullReported(err error) bool {
 }
 
 func (f *file) fullReportedLocked(err error) bool {
-	return fs.KindOf(err) == fs.KindNoSpace && f.mu.reported != 0 && f.mu.reported == f.mu.writes
+	return isFull(err) && f.mu.reported != 0 && f.mu.reported == f.mu.writes
 }
 
 // spared reports whether a commit's error concerns only other handles, and has been reported.

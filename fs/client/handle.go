@@ -35,7 +35,7 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 		return nil, fs.Attr{}, err
 	}
 	f.mu.Lock()
-	f.mu.validated = cmp.Or(f.mu.validated, attr.Version)
+	f.mu.validated, f.mu.dir = cmp.Or(f.mu.validated, attr.Version), attr.Parent
 	f.mu.Unlock()
 	return f.newHandle(flags), attr, nil
 }
@@ -82,6 +82,9 @@ func (c *Client) Create(
 	f := c.get(attr.Ino)
 	f.mu.Lock()
 	f.mu.touched, f.mu.fresh, f.mu.validated = true, flags&Write != 0, attr.Version
+	if name != "" {
+		f.mu.dir = dir
+	}
 	if !f.mu.valid {
 		f.cacheLocked(&attr, 0, fs.MaxSize, nil)
 	}
@@ -102,7 +105,7 @@ func (h *Handle) ReadAt(ctx context.Context, dst []byte, off int64) (int, error)
 
 // WriteAt writes p at off, or at the current end of the file if atEnd is set. It returns once p is
 // buffered and visible to all readers of this client. It returns KindTooBig beyond the maximum file
-// size.
+// size, and KindQuota if it is already known that p exceeds a quota.
 func (h *Handle) WriteAt(ctx context.Context, p []byte, off int64, atEnd bool) error {
 	_, err := h.f.write(ctx, p, off, atEnd)
 	return err
@@ -132,7 +135,7 @@ func (h *Handle) Flush(ctx context.Context) error {
 func (h *Handle) FlushWaits() bool { return h.flags&Write != 0 && !h.f.c.o.Relaxed }
 
 // Fsync makes the file's current state durable, except for other handles' writes whose Flush has
-// already failed with KindNoSpace.
+// already failed with KindNoSpace or KindQuota.
 func (h *Handle) Fsync(ctx context.Context) error {
 	err := h.f.commit(ctx, flushOptions{wait: fs.Committed, sync: true})
 	if h.spared(err) {

@@ -17,7 +17,8 @@ const (
 )
 
 // Allocate implements fallocate(2). It reserves no space: an allocated range reads as zeros. It
-// returns KindNoSpace if the file system has less than length bytes free.
+// returns KindNoSpace if the file system has less than length bytes free, and KindQuota if a
+// quota has.
 func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64) error {
 	f, c := h.f, h.f.c
 	if off < 0 || length <= 0 {
@@ -31,6 +32,9 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 			return err
 		} else if uint64(length) > st.Free {
 			return fs.E("fallocate", fs.KindNoSpace, "", nil)
+		}
+		if err := f.admit(ctx, off, length, false); err != nil {
+			return err
 		}
 	}
 	if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {

@@ -429,6 +429,7 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.chargeQuotas(); err != nil {
 		return err
 	}
+	t.announceQuotas(res)
 	if err := t.keepImages(); err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ type Hold struct {
 	Trigger, Version string  // of a call
 	Calls            []Call  // its invocation, or those of its batch
 	Inputs           []Input // the first maxInputs files whose content it read
+	Requeued         bool    // see fs.Undo.Again
 
 	Undoes fs.TxNum // the record that an undo took back
 
@@ -154,11 +155,15 @@ func (h *Hold) append(b []byte) []byte {
 			b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, s.Kind), s.Ino), s.Type)
 			return fs.AppendUint(fs.AppendUint(fs.AppendBytes(fs.AppendBytes(b, s.Path), s.OldPath), s.dir), s.oldDir)
 		})
-		return appendList(b, h.Files, func(b []byte, f *File) []byte {
+		b = appendList(b, h.Files, func(b []byte, f *File) []byte {
 			b = fs.AppendBytes(fs.AppendUint(fs.AppendUint(b, f.Ino), f.Type), f.Path)
 			b = fs.AppendBool(fs.AppendBool(fs.AppendBool(b, f.Existed), f.Exists), f.Edited)
 			return fs.AppendUint(fs.AppendUint(fs.AppendUint(b, f.Before), f.edited), f.from)
 		})
+		if h.Requeued {
+			b = fs.AppendBool(b, true)
+		}
+		return b
 	})
 }
 
@@ -184,6 +189,7 @@ func (h *Hold) decode(d *fs.Decoder) {
 			fs.Ino(d.Uint()), fs.TxNum(d.Uint()), fs.TxNum(d.Uint()),
 		}
 	})
+	h.Requeued = r.Bool()
 	join(d, &r)
 }
 

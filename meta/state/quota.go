@@ -8,28 +8,11 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// Quota is a directory's limits, and the usage below it. An inode counts once, in its Attr.Parent,
-// with its Attr.Used. Orphans and history do not count.
-type Quota struct {
-	Dir                fs.Ino
-	MaxBytes, MaxFiles int64 // 0: no limit
-	Bytes, Files       int64
-	// Counting is the snapshot whose usage has yet to be added, or 0; see fs.SetQuota.
-	Counting fs.TxNum
-}
+// Quota is the record of a directory with a quota.
+type Quota fs.Quota
 
-func (q *Quota) append(b []byte) []byte {
-	return fs.AppendRecord(b, func(b []byte) []byte {
-		b = fs.AppendInt(fs.AppendInt(fs.AppendUint(b, q.Dir), q.MaxBytes), q.MaxFiles)
-		return fs.AppendUint(fs.AppendInt(fs.AppendInt(b, q.Bytes), q.Files), q.Counting)
-	})
-}
-
-func (q *Quota) decode(d *fs.Decoder) {
-	r := d.Record()
-	*q = Quota{fs.Ino(r.Uint()), r.Int(), r.Int(), r.Int(), r.Int(), fs.TxNum(r.Uint())}
-	join(d, &r)
-}
+func (q *Quota) append(b []byte) []byte { return (*fs.Quota)(q).Append(b) }
+func (q *Quota) decode(d *fs.Decoder)   { (*fs.Quota)(q).Decode(d) }
 
 func getQuota(r kv.Reader, dir fs.Ino) (q Quota, ok bool, err error) {
 	ok, err = load(r, key1(nil, tagQuota, dir), q.decode)
@@ -227,6 +210,33 @@ func (t *txn) chargeQuota(c *charge) error {
 	}
 	path, err := t.path(dir)
 	return orElse(err, fs.Errorf("", fs.KindQuota, path, "the folder is limited to %d %s; delete files in it, or raise its quota", limit, unit))
+}
+
+// announceQuotas tells a writer that there are quotas; see fs.QuotaXattr. A function is not told,
+// since its private view refuses an excess at once.
+func (t *txn) announceQuotas(res *fs.Result) {
+	if t.c.History.Quotas == 0 || t.m.NoEvents {
+		return
+	}
+	for i, op := range t.tx.Ops {
+		switch op.(type) {
+		case *fs.Create, *fs.SetAttr, *fs.Commit:
+			res.Ops[i].ID2 = fs.HasQuotas
+		}
+	}
+}
+
+// quotaXattr returns the value of fs.QuotaXattr.
+func quotaXattr(r kv.Reader, ino fs.Ino) ([]byte, error) {
+	if c, err := GetCounters(r); err != nil || c.History.Quotas == 0 {
+		return nil, orElse(err, fs.E("getxattr", fs.KindNoAttr, fs.QuotaXattr, nil))
+	}
+	list, err := QuotasOf(r, ino)
+	b := []byte{}
+	for i := range list {
+		b = list[i].append(b)
+	}
+	return b, err
 }
 
 // repairQuotas corrects the usage by the differences that Inspect found.

@@ -158,6 +158,9 @@ func Readlink(r kv.Reader, ino fs.Ino) (string, error) {
 
 // GetXattr returns an extended attribute.
 func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
+	if name == fs.QuotaXattr {
+		return quotaXattr(r, ino)
+	}
 	if ino.IsPast() {
 		p, err := findPast(r, ino)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -20,9 +21,10 @@ type journal struct {
 	calls   []Call
 
 	undoes    *Hold
-	stepwise  bool // the undo only restores a part of a file
-	rehearsal bool // the undo runs on a scratch view, to find conflicts, and restores no data
-	repair    bool // the Tx is a repair, and the records that it replaces may be corrupt
+	leave     map[fs.Ino]bool // see fs.Undo.Leave
+	stepwise  bool            // the undo only restores a part of a file
+	rehearsal bool            // the undo runs on a scratch view, to find conflicts, and restores no data
+	repair    bool            // the Tx is a repair, and the records that it replaces may be corrupt
 
 	repointed map[string]bool   // keys of present extents that relocatePast has replaced
 	folders   map[fs.Ino]fs.Ino // directory → its folder in the trash
@@ -256,7 +258,23 @@ const (
 	ConflictRefused                           // a rule forbids it, such as an immutable flag
 )
 
-// Conflict is the cause of an undo's KindConflict; get it with errors.As.
+// Conflicts is the cause of an undo's KindConflict; get it with errors.As. It has the conflicts of
+// all files or, if those have none, of all names.
+type Conflicts []Conflict
+
+func (c Conflicts) Error() string { return c[0].Error() }
+
+// Unwrap returns the first conflict.
+func (c Conflicts) Unwrap() error { return &c[0] }
+
+func (c Conflicts) err() error {
+	if len(c) == 0 {
+		return nil
+	}
+	return fs.E("", fs.KindConflict, c[0].Path, c)
+}
+
+// Conflict is a file or name that an undo cannot take back.
 type Conflict struct {
 	Reason ConflictReason
 	Ino    fs.Ino
@@ -278,9 +296,8 @@ func (c *Conflict) Error() string {
 	return c.Err.Error()
 }
 
-func conflict(reason ConflictReason, ino fs.Ino, path string, cause error) error {
-	return fs.E("", fs.KindConflict, path, &Conflict{reason, ino, path, cause})
-}
+// Dir returns the directory that had the step's Path.
+func (s *Step) Dir() fs.Ino { return s.dir }
 
 // reversal is an inode that an undo gives its former content and attributes.
 type reversal struct {
@@ -298,11 +315,13 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 		return invalid("%d is a snapshot, not an undo record", h.Num)
 	case len(t.tx.Ops) != 1:
 		return invalid("an undo must be alone in its Tx")
+	case op.Again:
+		return t.queueAgain(&h, r)
 	case h.UndoneBy != 0:
 		return nil
 	}
 	j := &t.journal
-	j.undoes = &h
+	j.undoes, j.leave = &h, h.leaving(op.Leave)
 	list, err := t.planUndo(&h, op.Force)
 	if err != nil {
 		return err
@@ -321,6 +340,66 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 	}
 	r.ID, t.c.History.TxNum = uint64(t.num), t.num
 	return t.markUndone(&h)
+}
+
+// leaving returns the inodes as a set, with those that were exchanged with one of them.
+func (h *Hold) leaving(inodes []fs.Ino) map[fs.Ino]bool {
+	if len(inodes) == 0 {
+		return nil
+	}
+	set := make(map[fs.Ino]bool, len(inodes))
+	for _, ino := range inodes {
+		set[ino] = true
+	}
+	for i := 1; i < len(h.Steps); i++ {
+		if a, b := &h.Steps[i-1], &h.Steps[i]; b.Kind == StepSwapped && (set[a.Ino] || set[b.Ino]) {
+			set[a.Ino], set[b.Ino] = true, true
+		}
+	}
+	return set
+}
+
+// queueAgain implements fs.Undo.Again.
+func (t *txn) queueAgain(h *Hold, r *fs.OpResult) error {
+	if h.UndoneBy == 0 || h.Requeued {
+		return nil
+	}
+	for _, c := range h.Calls {
+		e := c.Event
+		if e.Time = t.tx.Time; e.Type != fs.EventEvery && e.Type != fs.EventRemove {
+			a, err := Resolve(t.v, e.Path)
+			if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindNotDir {
+				continue
+			} else if err != nil {
+				return err
+			}
+			e.Ino, e.Mode, e.Version, e.Size, e.UID, e.GID = a.Ino, a.Mode, a.Version, a.Size, a.UID, a.GID
+		}
+		var queued fs.OpResult
+		if err := t.enqueueOp(&fs.Enqueue{Trigger: h.Trigger, Event: e}, &queued); err != nil {
+			return err
+		}
+		r.ID += min(queued.ID, 1)
+	}
+	t.putHold(h, -1)
+	h.Requeued = true
+	t.putHold(h, 1)
+	return nil
+}
+
+// Resolve returns the inode at a clean, absolute path, without following symbolic links. Its errors
+// are those of Lookup.
+func Resolve(r kv.Reader, path string) (fs.Attr, error) { return ResolveFrom(r, fs.RootIno, path) }
+
+// ResolveFrom is like Resolve, but starts at another root, such as a snapshot's.
+func ResolveFrom(r kv.Reader, root fs.Ino, path string) (fs.Attr, error) {
+	a, err := GetAttr(r, root)
+	for name := range strings.SplitSeq(path, "/") {
+		if name != "" && err == nil {
+			a, err = Lookup(r, a.Ino, name)
+		}
+	}
+	return a, err
 }
 
 // markUndone marks a record as undone by this Tx. If that is an undo's, the record that it had
@@ -350,8 +429,12 @@ func (t *txn) markUndone(first *Hold) (err error) {
 
 // planUndo checks that a record's files are as its Tx left them, and returns those to revert.
 func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
+	var conflicts Conflicts
 	for i := range h.Files {
 		f := &h.Files[i]
+		if t.journal.leave[f.Ino] {
+			continue
+		}
 		n, err := t.inode(f.Ino)
 		if err != nil && err != fs.KindNotFound {
 			return nil, err
@@ -359,15 +442,18 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		intact := n != nil && !n.Partial
 		switch {
 		case f.Edited && f.Exists && (n == nil || n.Nlink == 0):
-			return nil, conflict(ConflictGone, f.Ino, f.Path, nil)
+			conflicts = append(conflicts, Conflict{ConflictGone, f.Ino, f.Path, nil})
+			continue
 		case f.Edited && intact && n.Edited != f.edited && (!force || n.protected()):
-			return nil, conflict(ConflictChanged, f.Ino, f.Path, nil)
+			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, nil})
+			continue
 		case !f.Existed:
 			continue
 		}
 		v := reversal{n: n}
 		if v.old, err = t.formerState(h, f); err == fs.KindNotFound {
-			return nil, conflict(ConflictNotKept, f.Ino, f.Path, nil)
+			conflicts = append(conflicts, Conflict{ConflictNotKept, f.Ino, f.Path, nil})
+			continue
 		} else if err != nil {
 			return nil, err
 		}
@@ -379,7 +465,7 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 			list = append(list, v)
 		}
 	}
-	return list, nil
+	return list, conflicts.err()
 }
 
 // formerState returns a file as it was before a record's Tx.
@@ -442,8 +528,12 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 			return err
 		}
 	}
+	var conflicts Conflicts
 	for i := len(h.Steps) - 1; i >= 0; i-- {
 		s := &h.Steps[i]
+		if t.journal.leave[s.Ino] {
+			continue
+		}
 		path := s.Path
 		err := t.stepBack(s)
 		if s.Kind == StepMove && fs.KindOf(err) == fs.KindExists {
@@ -454,12 +544,15 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 		case isDamage(err):
 			return err
 		case fs.KindOf(err) == fs.KindNotFound:
-			return conflict(ConflictGone, s.Ino, path, nil)
+			conflicts = append(conflicts, Conflict{ConflictGone, s.Ino, path, nil})
 		case fs.KindOf(err) == fs.KindExists:
-			return conflict(ConflictTaken, s.Ino, path, nil)
+			conflicts = append(conflicts, Conflict{ConflictTaken, s.Ino, path, nil})
 		default:
-			return conflict(ConflictRefused, s.Ino, path, err)
+			conflicts = append(conflicts, Conflict{ConflictRefused, s.Ino, path, err})
 		}
+	}
+	if len(conflicts) > 0 {
+		return conflicts.err()
 	}
 	for _, n := range t.inodes.list {
 		if n.reverted && n.data {

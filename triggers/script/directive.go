@@ -111,6 +111,12 @@ func (d *directives) directive(pos token.Pos, text string) {
 		} else if d.once(pos, verb) {
 			d.spec.Idle = true
 		}
+	case "history":
+		if len(args) != 1 || args[0].text != "off" {
+			d.errorf(pos, "usage: //wake:history off")
+		} else if d.once(pos, verb) {
+			d.spec.NoHistory = true
+		}
 	case "allow":
 		d.allow(pos, args)
 	case "secret":
@@ -125,7 +131,7 @@ func (d *directives) directive(pos token.Pos, text string) {
 	}
 }
 
-const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret and idle"
+const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, history and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {

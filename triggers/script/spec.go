@@ -33,6 +33,8 @@ type Spec struct {
 	Limits []Limit `json:"limits,omitempty"` // rate limits across all calls
 	// which events are serialized; one of Orders
 	Order string `json:"order"`
+	// its calls make no undo records
+	NoHistory bool `json:"no_history,omitempty"`
 
 	HTTP    []string `json:"http,omitempty"`    // URL prefixes that it may request; see ParsePrefix
 	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read

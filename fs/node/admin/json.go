@@ -154,10 +154,19 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 }
 
 // Entry is an entry of the function log.
-type Entry struct{ triggers.Entry }
+type Entry struct {
+	triggers.Entry
+	// CallChanges has every path that the call changed. Only `trigger show INVOCATION` sets it.
+	CallChanges *CallChanges `json:"-"`
+}
 
 // MarshalJSON implements json.Marshaler.
-func (e Entry) MarshalJSON() ([]byte, error) { return json.Marshal(newEntry(&e.Entry)) }
+func (e Entry) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		entry
+		*CallChanges
+	}{newEntry(&e.Entry), e.CallChanges})
+}
 
 type entry struct {
 	triggers.Entry

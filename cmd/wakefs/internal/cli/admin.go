@@ -7,12 +7,16 @@ import (
 	iofs "io/fs"
 	"net"
 	"os"
+	"path"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/mount"
 )
 
 // dial returns an admin client for the node that owns the data directory. If no node runs there,
@@ -84,3 +88,42 @@ func commandLine(args ...string) string {
 	}
 	return admin.CommandLine(args...)
 }
+
+// A place is a path that the user has given.
+type place struct {
+	path  string // from the root of the file system
+	mount string // the local mount point below which it was given, if any
+}
+
+// locate interprets a host path in a mount, or else a path from the root of the file system. The
+// path need not exist.
+func locate(ctx context.Context, name string) (place, error) {
+	point, below, err := mountpoint.Split(name)
+	switch {
+	case err != nil:
+		return place{}, err
+	case name == "" || point == "" && !path.IsAbs(name):
+		return place{}, usagef("%q is in no mount of wakefs; a path from the root of the file system begins with /", name)
+	case point == "":
+		return place{path: path.Clean(name)}, nil
+	}
+	status, err := call[admin.Status](ctx, "status", nil)
+	if err != nil {
+		return place{}, err
+	}
+	dirs := []string{status.Mount}
+	for _, m := range status.Mounts {
+		_, dir, _ := strings.Cut(m.Name, ":")
+		dirs = append(dirs, dir)
+	}
+	for _, dir := range dirs {
+		if at, _ := mount.At(dir); dir != "" && at == point { // an error: it is on another machine
+			return place{below, point}, nil
+		}
+	}
+	return place{}, fmt.Errorf("the node on %s has no mount at %s: name that mount's node with --data, "+
+		"or give the path from the root of the file system", dataDir, point)
+}
+
+// show returns a path of the file system as the user would give it.
+func (p place) show(name string) string { return readable(path.Join(p.mount, name)) }

@@ -5,16 +5,19 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -145,6 +148,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), newMan())
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newToken(), newNodes(), newExplain(), newFsck(),
+		newLog(), newUndo(), newQuota(),
 		newRestore(), newRecover(), newVersion(),
 	} {
 		cmd.SetOut(printableWriter(root.OutOrStdout))
@@ -192,4 +196,31 @@ func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 		}
 		return nil
 	}
+}
+
+func newVersion() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		Args:  args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if asJSON {
+				return json.NewEncoder(cmd.OutOrStdout()).Encode(build())
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), versionText())
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func build() admin.Build {
+	return admin.Build{Version: node.Version(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+}
+
+func versionText() string {
+	b := build()
+	return fmt.Sprintf("wakefs %s %s %s", b.Version, b.Go, b.Platform)
 }

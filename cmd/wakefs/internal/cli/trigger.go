@@ -29,7 +29,7 @@ it is saved. These commands inspect and control the deployed functions.`,
 	}
 	cmd.AddCommand(newList("trigger.list", "List the functions with their counters", printTriggers), newTriggerShow(),
 		newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(), newTriggerHistory(), newTriggerDiff(),
-		newTriggerRollback(),
+		newTriggerRollback(), newTriggerUndo(),
 		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
 		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
@@ -101,15 +101,7 @@ func newTriggerShow() *cobra.Command {
 		RunE: func(cmd *cobra.Command, a []string) error {
 			out := cmd.OutOrStdout()
 			if id, err := strconv.ParseUint(a[0], 10, 64); err == nil {
-				found := false
-				err := stream(cmd.Context(), "trigger.logs", admin.LogsRequest{Invocation: id}, func(line []byte) error {
-					found = true
-					return printEntry(out, line, asJSON, true)
-				})
-				if err == nil && !found {
-					err = fmt.Errorf("invocation %d is not in the log: it is still queued, too old, or does not exist; see `wakefs trigger logs`", id)
-				}
-				return err
+				return showInvocation(cmd.Context(), out, id, asJSON)
 			}
 			d, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", admin.FunctionRequest{Trigger: a[0]})
 			if err != nil {
@@ -208,7 +200,11 @@ func newTriggerLogs() *cobra.Command {
 				return usagef("--grep: %w", err)
 			}
 			err := stream(cmd.Context(), "trigger.logs", q, func(line []byte) error {
-				return printEntry(cmd.OutOrStdout(), line, asJSON, false)
+				var e admin.Entry
+				if err := json.Unmarshal(line, &e); err != nil {
+					return err
+				}
+				return printEntry(cmd.OutOrStdout(), &e, asJSON, false)
 			})
 			if cmd.Context().Err() != nil {
 				return nil // ^C is the normal way to stop
@@ -225,11 +221,7 @@ func newTriggerLogs() *cobra.Command {
 	return cmd
 }
 
-func printEntry(out io.Writer, line []byte, asJSON, whole bool) error {
-	var e admin.Entry
-	if err := json.Unmarshal(line, &e); err != nil {
-		return err
-	}
+func printEntry(out io.Writer, e *admin.Entry, asJSON, whole bool) error {
 	if asJSON {
 		return json.NewEncoder(out).Encode(e)
 	}
@@ -248,6 +240,9 @@ func printEntry(out io.Writer, line []byte, asJSON, whole bool) error {
 		}
 		for _, s := range e.Effects {
 			fmt.Fprintf(out, "    effect: %s\n", s)
+		}
+		if e.CallChanges != nil {
+			printChanges(out, e.CallChanges)
 		}
 	}
 	return nil

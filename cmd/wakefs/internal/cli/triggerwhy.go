@@ -46,7 +46,10 @@ system, as in a rule, or a path below the node's mount point.`,
 			if len(i.outcomes()) == 0 {
 				fmt.Fprintf(out, "No function has a rule for %s; `wakefs trigger list` shows them.\n", readable(i.path))
 			}
-			return out.Flush()
+			if err := out.Flush(); err != nil {
+				return err
+			}
+			return printMaker(cmd.Context(), cmd.OutOrStdout(), i.path)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

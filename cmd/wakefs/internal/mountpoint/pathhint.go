@@ -3,6 +3,7 @@ package mountpoint
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
@@ -41,4 +42,40 @@ func RuleHint(on []string) string {
 		}
 	}
 	return ""
+}
+
+// Split divides a host path into the local mount point of wakefs that contains it and the path
+// below that, which begins with a slash. Both are empty if it is in no mount. The path need not
+// exist. Symbolic links are followed, except for a last element inside the mount.
+func Split(name string) (mountPoint, below string, err error) {
+	mounts, err := wakefsMounts()
+	if err != nil {
+		return "", "", err
+	}
+	abs, err := filepath.Abs(name)
+	if err != nil {
+		return "", "", err
+	}
+	for _, path := range []string{filepath.Join(resolved(filepath.Dir(abs)), filepath.Base(abs)), resolved(abs)} {
+		for _, m := range mounts {
+			if rest, ok := strings.CutPrefix(path+"/", m.Mountpoint+"/"); ok && len(m.Mountpoint) > len(mountPoint) {
+				mountPoint, below = m.Mountpoint, filepath.Clean("/"+rest)
+			}
+		}
+		if mountPoint != "" {
+			break
+		}
+	}
+	return mountPoint, below, nil
+}
+
+// resolved follows the symbolic links in an absolute path, as far as it exists.
+func resolved(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	if path == "/" {
+		return path
+	}
+	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }

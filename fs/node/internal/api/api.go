@@ -38,12 +38,14 @@ type Server struct {
 	mounts   mountHandlers
 	nodes    nodeHandlers
 	peer     peerHandlers
+	quotas   quotaHandlers
 	removals removals
 	reporter reporter
 	secrets  secretHandlers
 	status   statusHandlers
 	tokens   tokenHandlers
 	triggers triggerHandlers
+	undo     undoHandlers
 	watch    watchHandlers
 }
 
@@ -113,6 +115,9 @@ func (s *Server) calls() map[string]call {
 		"trigger.waiting":  jsonCall(s.triggers.triggerWaiting),
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
 		"trigger.cancel":   jsonCall(s.triggers.triggerCancel),
+		"undo.call":        jsonCall(s.undo.callChanges),
+		"undo.versions":    jsonCall(s.undo.versions),
+		"quota":            jsonCall(s.quotas.quota),
 		"secret.set":       jsonCall(s.secrets.secretSet),
 		"secret.list":      jsonCall(s.secrets.secretList),
 		"secret.remove":    jsonCall(s.secrets.secretRemove),
@@ -129,6 +134,7 @@ func (s *Server) streams() map[string]stream {
 		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
 		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
 		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
+		"undo":         s.forward.streamToLeader("undo", s.undo.undo),
 	}
 }
 

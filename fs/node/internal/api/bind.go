@@ -71,5 +71,7 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 	}
+	s.undo = undoHandlers{meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1)}
+	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
 	s.watch = watchHandlers{watches: p.Functions.Watches, mountPoint: p.MountPoint}
 }

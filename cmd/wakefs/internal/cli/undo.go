@@ -1,0 +1,257 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// undoCommand is what `undo` and `trigger undo` share.
+type undoCommand struct {
+	q      admin.UndoRequest
+	since  string
+	asJSON bool
+	place  place
+}
+
+func (u *undoCommand) addFlags(cmd *cobra.Command, since string) {
+	f := cmd.Flags()
+	f.StringVar(&u.since, "since", "", since+": an age such as 10m, a date or a time (RFC 3339)")
+	f.BoolVar(&u.q.DryRun, "dry-run", false, "print what would be taken back and what would be left, and change nothing")
+	f.BoolVar(&u.q.Partial, "partial", false, "take back the rest of a call even if some of its files have to be left alone")
+	f.BoolVar(&u.q.Redo, "redo", false, "take back an earlier undo of these changes instead")
+	f.BoolVar(&u.asJSON, "json", false, "print JSON")
+}
+
+func newUndo() *cobra.Command {
+	var u undoCommand
+	cmd := &cobra.Command{
+		Use:   "undo PATH --since AGE",
+		Short: "Bring back what was deleted at or below a path",
+		Long: `Bring back the files and folders that were deleted at or below PATH, with their owners,
+attributes and hard links. PATH is a path in a mount, or from the root of the file system.
+
+A name that is in use again is left alone and reported, and the exit code is 1. An interrupted
+run can be repeated.`,
+		Example: "  wakefs undo mnt/projects --since 10m --dry-run\n  wakefs undo mnt/notes.txt --since 1h --overwritten",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			if u.since == "" {
+				return usagef("--since is missing: say how far to go back, as in --since 10m")
+			}
+			if u.place, err = locate(cmd.Context(), a[0]); err != nil {
+				return err
+			}
+			u.q.Path = []byte(u.place.path)
+			return u.run(cmd)
+		},
+	}
+	u.addFlags(cmd, "how far to go back")
+	cmd.Flags().BoolVar(&u.q.Overwritten, "overwritten", false, "also bring back files that programs replaced or rewrote")
+	cmd.Flags().BoolVar(&u.q.Calls, "calls", false, "also take back each call of a function that changed something there")
+	return cmd
+}
+
+func newTriggerUndo() *cobra.Command {
+	var u undoCommand
+	cmd := &cobra.Command{
+		Use:   "undo NAME VERSION",
+		Short: "Take back all that a version of a function did to files",
+		Long: `Take back the calls of one version of a function, the newest first. The function is not woken
+by this; other functions are. HTTP requests cannot be taken back.
+
+If somebody has changed one of a call's files since, the call is left alone and reported, and the
+exit code is 1. An interrupted run can be repeated.`,
+		Example: "  wakefs trigger history tidy\n  wakefs trigger undo tidy 1f0c36d2 --dry-run\n" +
+			"  wakefs trigger undo tidy 1f0c36d2 --again",
+		Args: args(cobra.ExactArgs(2)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			u.q.Trigger, u.q.Version = a[0], a[1]
+			if !isVersion(a[1]) {
+				return usagef("%s is not a version: give at least 4 characters of one from `wakefs trigger history %s`",
+					readable(a[1]), readable(a[0]))
+			}
+			if u.q.Again && u.q.Redo {
+				return usagef("--again and --redo exclude each other")
+			}
+			return u.run(cmd)
+		},
+	}
+	u.addFlags(cmd, "only calls since")
+	cmd.Flags().BoolVar(&u.q.Again, "again", false, "then run the live version on the events of the undone calls")
+	return cmd
+}
+
+func (u *undoCommand) run(cmd *cobra.Command) error {
+	if u.since != "" {
+		var ok bool
+		if u.q.Since, ok = parseSince(u.since, time.Now()); !ok {
+			return usagef("--since %s: give an age (10m), a date (2026-01-31) or a time (2026-01-31T12:00:00Z)", u.since)
+		}
+	}
+	u.q.All = u.q.DryRun || u.asJSON
+	out := cmd.OutOrStdout()
+	r, err := u.follow(cmd.Context(), out)
+	switch {
+	case err != nil && r.Total > 0 && !u.q.DryRun:
+		return fmt.Errorf("%w\nabout %d of %d were taken back; repeat the command to go on", err, r.Undone, r.Total)
+	case err != nil:
+		return err
+	case u.asJSON:
+		err = printJSON(out, r)
+	default:
+		u.printSummary(out, &r)
+	}
+	if err != nil || r.Left+r.Partly == 0 || u.q.DryRun {
+		return err
+	}
+	return errors.New("not everything was taken back")
+}
+
+// follow runs the undo and prints its outcomes and progress. For JSON, it collects the outcomes in
+// the report instead.
+func (u *undoCommand) follow(ctx context.Context, out io.Writer) (last admin.UndoReport, err error) {
+	var bar *progressbar.ProgressBar // failing to draw it does not fail the run
+	err = stream(ctx, "undo", u.q, func(line []byte) error {
+		var r admin.UndoReport
+		if err := json.Unmarshal(line, &r); err != nil {
+			return err
+		}
+		if u.asJSON {
+			r.Outcomes = append(last.Outcomes, r.Outcomes...)
+		} else if len(r.Outcomes) > 0 {
+			if bar != nil {
+				_ = bar.Clear()
+			}
+			for i := range r.Outcomes {
+				u.printOutcome(out, &r.Outcomes[i])
+			}
+		}
+		if last = r; !r.Done && isTerminal(os.Stderr) {
+			if bar == nil {
+				bar = newBar(int64(max(r.Total, 1)), "undo")
+			}
+			_ = bar.Set64(int64(r.Undone + r.Left))
+		}
+		return nil
+	})
+	if bar != nil {
+		_ = bar.Finish()
+	}
+	if err == nil && !last.Done {
+		err = errors.New("the node stopped in the middle of the undo")
+	}
+	return last, err
+}
+
+// opposites names what an undo does about each kind of change.
+var opposites = map[string]string{"created": "remove", "changed": "revert", "removed": "restore", "renamed": "move"}
+
+func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
+	for _, c := range o.Changes {
+		switch {
+		case !u.q.DryRun:
+		case c.From != "":
+			fmt.Fprintf(out, "%-8s%s to %s\n", opposites[c.Kind], u.place.show(c.Path), u.place.show(c.From))
+		default:
+			fmt.Fprintf(out, "%-8s%s\n", opposites[c.Kind], u.place.show(c.Path))
+		}
+	}
+	for _, c := range o.Conflicts {
+		fmt.Fprintf(out, "%-8s%s: %s", "leave", u.place.show(c.Path), readable(c.Detail))
+		if c.By != nil {
+			fmt.Fprintf(out, ", by %s", callText(c.By))
+		}
+		if fmt.Fprintln(out); c.Kept != "" {
+			fmt.Fprintf(out, "%8sits former content is in %s\n", "", u.place.show(c.Kept))
+		}
+	}
+	if !o.Undone && o.Invocation != 0 && !u.q.Partial {
+		fmt.Fprintf(out, "%8sso all of call #%d of %s stays\n", "", o.Invocation, readable(o.Trigger))
+	}
+}
+
+func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
+	count := func(n uint64) string {
+		if u.q.Trigger != "" {
+			return plural(int(n), "call", "calls")
+		}
+		return plural(int(n), "change", "changes")
+	}
+	verb, undone := "", "undone"
+	if u.q.DryRun {
+		verb = "would be "
+	}
+	if u.q.Redo {
+		undone = "redone"
+	}
+	parts := []string{fmt.Sprintf("%s %s%s (%s)", count(r.Undone), verb, undone, plural(int(r.Paths), "path", "paths"))}
+	for _, p := range []struct {
+		n    uint64
+		text string
+	}{
+		{r.Partly, fmt.Sprint(r.Partly, " of them in part")},
+		{r.Left, fmt.Sprintf("%s %sleft alone", count(r.Left), verb)},
+		{r.Already, count(r.Already) + " undone before"},
+		{r.Queued, plural(int(r.Queued), "event", "events") + " " + verb + "queued again"},
+	} {
+		if p.n > 0 {
+			parts = append(parts, p.text)
+		}
+	}
+	if r.Total+r.Already > 0 {
+		fmt.Fprintln(out, strings.Join(parts, ", "))
+	}
+	for _, advice := range slices.DeleteFunc(u.advice(r), func(s string) bool { return s == "" }) {
+		fmt.Fprintln(out, advice)
+	}
+}
+
+// advice returns what the user may want to do next. Some of the lines are empty.
+func (u *undoCommand) advice(r *admin.UndoReport) []string {
+	when := func(ok bool, format string, a ...any) string {
+		if !ok {
+			return ""
+		}
+		return fmt.Sprintf(format, a...)
+	}
+	q, none := &u.q, r.Total+r.Already == 0
+	return []string{
+		when(none && q.Redo, "No undo of these changes is in effect."),
+		when(none && !q.Redo && q.Trigger != "",
+			"History has no call of this version that changed a file; `wakefs history` shows how far back it goes."),
+		when(none && !q.Redo && q.Trigger == "",
+			"History has no deletion at %s in that time; `wakefs history` shows what it keeps.", readable(string(q.Path))),
+		when(r.OtherOverwritten > 0, "Programs also overwrote files there (%s); --overwritten takes that back.",
+			plural(int(r.OtherOverwritten), "time", "times")),
+		when(r.OtherCalls > 0, "Functions also changed files there (%s); --calls takes that back.",
+			plural(int(r.OtherCalls), "call", "calls")),
+		when(r.Left > 0 && !q.Partial && (q.Trigger != "" || q.Calls),
+			"--partial takes back the other changes of the calls that stay."),
+		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs trigger disable %s`.",
+			readable(q.Trigger)),
+	}
+}
+
+func callText(o *admin.Origin) string {
+	return fmt.Sprintf("%s %s, call #%d", readable(o.Trigger), short(o.Version), o.Invocation)
+}
+
+// changeText describes what a call did to a path.
+func changeText(c *admin.PathChange) string {
+	if c.From != "" {
+		return fmt.Sprintf("%s %s to %s", c.Kind, readable(c.From), readable(c.Path))
+	}
+	return c.Kind + " " + readable(c.Path)
+}

@@ -1,0 +1,140 @@
+package admin
+
+import "time"
+
+// The requests and responses of undo, provenance and quotas. Paths in requests are bytes, because a
+// JSON string cannot hold every file name.
+type (
+	// UndoRequest is the request of the stream "undo", which returns one UndoReport per line. The
+	// last has Done set. It names either a function and its version, or a path.
+	UndoRequest struct {
+		Trigger string    `json:"trigger,omitempty"`
+		Version string    `json:"version,omitempty"` // a prefix
+		Path    []byte    `json:"path,omitempty"`
+		Since   time.Time `json:"since,omitzero"`
+		// Below Path, only deletions by programs are taken back, unless these are set.
+		Overwritten bool `json:"overwritten,omitempty"`
+		Calls       bool `json:"calls,omitempty"`
+
+		Redo    bool `json:"redo,omitempty"`    // take back the undos of these changes instead
+		Partial bool `json:"partial,omitempty"` // take back the rest of a call that has conflicts
+		Again   bool `json:"again,omitempty"`   // queue the events of the undone calls
+		DryRun  bool `json:"dry_run,omitempty"`
+		// All asks for the outcome of every change, and not only of those with conflicts.
+		All bool `json:"all,omitempty"`
+	}
+	// UndoReport holds the progress of an undo. It counts calls of functions, and single
+	// operations of programs.
+	UndoReport struct {
+		Version string `json:"version,omitempty"`
+		Live    bool   `json:"live,omitempty"` // that version still runs on new events
+		Total   uint64 `json:"total"`
+		Undone  uint64 `json:"undone"` // including Partly
+		Partly  uint64 `json:"partly_undone"`
+		Left    uint64 `json:"left"`           // left whole, because of conflicts
+		Already uint64 `json:"already_undone"` // by earlier runs
+		Paths   uint64 `json:"paths"`          // paths that were changed back
+		Queued  uint64 `json:"queued"`         // events
+		// What else happened below the path, and would need Overwritten or Calls.
+		OtherOverwritten uint64 `json:"other_overwritten"`
+		OtherCalls       uint64 `json:"other_calls"`
+
+		Outcomes List[UndoOutcome] `json:"outcomes"` // since the last report, newest first
+		DryRun   bool              `json:"dry_run"`
+		Done     bool              `json:"done"`
+	}
+	// UndoOutcome is what became of one call or operation.
+	UndoOutcome struct {
+		Time       time.Time `json:"time"`
+		Trigger    string    `json:"trigger,omitempty"`
+		Invocation uint64    `json:"invocation,omitempty"`
+		Undone     bool      `json:"undone"`
+		// Changes are those that it had made, and that were taken back.
+		Changes   List[PathChange] `json:"changes"`
+		Conflicts List[Conflict]   `json:"conflicts"`
+	}
+	// PathChange is the net effect of a call or operation on one path.
+	PathChange struct {
+		Path string `json:"path"`
+		Kind string `json:"change"`         // created, changed, removed or renamed
+		From string `json:"from,omitempty"` // the path before it was renamed
+		Kept string `json:"kept,omitempty"` // where the former content is
+	}
+	// Conflict is a path that an undo left alone.
+	Conflict struct {
+		Path   string  `json:"path"`
+		Reason string  `json:"reason"` // changed, gone, taken, not_kept or refused
+		Detail string  `json:"detail"`
+		By     *Origin `json:"by,omitempty"`   // the call that has changed it since
+		Kept   string  `json:"kept,omitempty"` // where the content that was to be restored is
+	}
+	// Origin names a call of a function.
+	Origin struct {
+		Trigger    string `json:"trigger"`
+		Version    string `json:"version"` // at least the first 16 characters
+		Invocation uint64 `json:"invocation"`
+		Input      string `json:"input,omitempty"` // the path of its event
+	}
+
+	// CallRequest is the request of "undo.call". The error is KindNotFound if the call has no undo
+	// record.
+	CallRequest struct {
+		Invocation uint64 `json:"invocation"`
+	}
+	// CallChanges is the response to "undo.call".
+	CallChanges struct {
+		Changes List[PathChange] `json:"changes"`
+		Undone  bool             `json:"undone"`
+	}
+
+	// VersionsRequest is the request of "undo.versions", which returns a list of FileVersion, newest
+	// first.
+	VersionsRequest struct {
+		Path  []byte `json:"path"`
+		Limit int    `json:"limit"`
+	}
+	// FileVersion is one state of a file's content and attributes.
+	FileVersion struct {
+		Path     string      `json:"path"` // where it can be read
+		Current  bool        `json:"current"`
+		Modified time.Time   `json:"modified_at"`
+		Size     int64       `json:"size_bytes"`
+		Owner    uint32      `json:"owner"`
+		MadeBy   *Origin     `json:"made_by,omitempty"` // absent if a program made it
+		Read     List[Input] `json:"read"`              // files that the call read
+		End      *VersionEnd `json:"end,omitempty"`     // absent if only a snapshot has it
+	}
+	// Input is a file that a call read.
+	Input struct {
+		Path    string `json:"path"`
+		Changed bool   `json:"changed_since"`
+	}
+	// VersionEnd says how a version of a file ended.
+	VersionEnd struct {
+		Time       time.Time `json:"time"`
+		Removed    bool      `json:"removed"` // and not overwritten
+		Undo       bool      `json:"undo"`
+		User       uint32    `json:"user"`
+		Trigger    string    `json:"trigger,omitempty"`
+		Invocation uint64    `json:"invocation,omitempty"`
+	}
+
+	// QuotaRequest is the request of "quota", which returns the list of quotas that apply at Path
+	// afterwards, the nearest first, or all if Path is empty. A nil limit stays as it is, and 0 is
+	// none.
+	QuotaRequest struct {
+		Path     []byte `json:"path,omitempty"`
+		MaxBytes *int64 `json:"max_bytes,omitempty"`
+		MaxFiles *int64 `json:"max_files,omitempty"`
+		Remove   bool   `json:"remove,omitempty"`
+	}
+	// Quota is a directory's limits and usage.
+	Quota struct {
+		Path     string `json:"path"`
+		Bytes    int64  `json:"used_bytes"`
+		MaxBytes int64  `json:"max_bytes"` // 0 for no limit
+		Files    int64  `json:"files"`
+		MaxFiles int64  `json:"max_files"` // 0 for no limit
+		Counting bool   `json:"counting"`  // the usage lacks what was there before the quota
+	}
+)

@@ -1,0 +1,183 @@
+package meta
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/undo"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// This file has what the leader does with history at an operator's request: undo, provenance and
+// quotas. Besides their own errors, all methods return KindNotLeader and KindUnavailable.
+
+// The types of Undo, FileVersions and CallChanges.
+type (
+	UndoRequest  = undo.Request
+	UndoProgress = undo.Progress
+	UndoOutcome  = undo.Outcome
+	PathChange   = undo.Change
+	FileVersion  = undo.Version
+)
+
+// Undo takes back the records that q selects, newest first, and calls report after each. With
+// dryRun, the outcomes are the same, but nothing changes. The undos are durable once Undo has
+// returned without an error. KindUnsupported if history was never started.
+func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func(UndoProgress, *UndoOutcome) error,
+) (p UndoProgress, err error) {
+	losses := n.Losses()
+	propose := func(op *fs.Undo) (fs.OpResult, error) {
+		if n.Losses() != losses { // older records must not be undone before the lost ones
+			return fs.OpResult{}, raftlog.ErrLeaderChanged
+		}
+		return n.proposeOne(ctx, op, fs.Accepted)
+	}
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		if c, err := state.GetCounters(r); err != nil || c.History.Mode == fs.HistoryNever {
+			return cmp.Or(err, error(errNoHistory))
+		}
+		if dryRun {
+			propose = undo.Rehearsal(r, n.opts.Clock())
+		}
+		p, err = undo.Run(ctx, r, q, propose, report)
+		return err
+	})
+	if err != nil || dryRun {
+		return p, err
+	}
+	if err := n.proposer.drain(ctx); err != nil {
+		return p, err
+	}
+	if n.Losses() != losses {
+		return p, raftlog.ErrLeaderChanged
+	}
+	return p, nil
+}
+
+var errNoHistory = fs.Errorf("undo", fs.KindUnsupported, "",
+	"this file system keeps no history; start it with `wakefs history on`")
+
+// proposeOne proposes an operation as a Tx of the node itself.
+func (n *Node) proposeOne(ctx context.Context, op fs.Op, wait fs.Wait) (fs.OpResult, error) {
+	res, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{op}}, wait)
+	if err != nil {
+		return fs.OpResult{}, err
+	}
+	return res.Ops[0], nil
+}
+
+// FileVersions returns up to limit versions of the files that have or had a path, newest first.
+// KindIsDir.
+func (n *Node) FileVersions(ctx context.Context, path string, limit int) (list []FileVersion, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		list, err = undo.Versions(r, path, limit)
+		return err
+	})
+	return list, err
+}
+
+// CallChanges returns what a call changed, and whether that has been undone. KindNotFound if it has
+// no undo record.
+func (n *Node) CallChanges(ctx context.Context, id fs.InvocationID) (list []PathChange, undone bool, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		h, err := state.RecordOfCall(r, id)
+		if err == nil {
+			undone = h.UndoneBy != 0
+			list, err = undo.Changes(r, &h)
+		}
+		return err
+	})
+	return list, undone, err
+}
+
+// Quota is a quota with the path of its directory.
+type Quota struct {
+	fs.Quota
+	Path string
+}
+
+// Quotas returns all quotas or, if path is not empty, those that apply there, the nearest first.
+func (n *Node) Quotas(ctx context.Context, path string) (list []Quota, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		quotas, err := state.Quotas(r)
+		if path != "" && err == nil {
+			a, missing := state.Resolve(r, path)
+			if missing != nil {
+				return fs.E("quota", fs.KindOf(missing), path, nil)
+			}
+			quotas, err = state.QuotasOf(r, a.Ino)
+		}
+		for i := 0; i < len(quotas) && err == nil; i++ {
+			list = append(list, Quota{Quota: fs.Quota(quotas[i])})
+			list[i].Path, err = state.Path(r, quotas[i].Dir)
+		}
+		return err
+	})
+	return list, err
+}
+
+// SetQuota sets or removes a quota, and returns once its usage is exact. If it is interrupted, the
+// leader finishes the count later. Its errors are those of fs.SetQuota.
+func (n *Node) SetQuota(ctx context.Context, op fs.SetQuota) error {
+	res, err := n.proposeOne(ctx, &op, fs.Committed)
+	if err != nil || res.ID == 0 {
+		return err
+	}
+	n.counting.Lock()
+	defer n.counting.Unlock()
+	return n.countQuota(ctx, op.Dir)
+}
+
+// countQuota completes the usage of a directory's quota, if that is still necessary.
+func (n *Node) countQuota(ctx context.Context, dir fs.Ino) error {
+	for again := true; again; {
+		err := n.scanState(ctx, func(r kv.Reader) error {
+			list, err := state.QuotasOf(r, dir)
+			if again = false; err != nil || len(list) == 0 || list[0].Dir != dir || list[0].Counting == 0 {
+				return err
+			}
+			q := &list[0]
+			if _, err := state.GetHold(r, q.Counting); fs.KindOf(err) == fs.KindNotFound { // start over
+				again = true
+				_, err := n.proposeOne(ctx, &fs.SetQuota{Dir: dir, MaxBytes: q.MaxBytes, MaxFiles: q.MaxFiles}, fs.Committed)
+				return err
+			}
+			bytes, files, err := state.CountUsage(state.At(r, q.Counting), dir)
+			if err != nil {
+				return err
+			}
+			_, err = n.proposeOne(ctx, &fs.AddUsage{Dir: dir, Snapshot: q.Counting, Bytes: bytes, Files: files}, fs.Committed)
+			if again = fs.KindOf(err) == fs.KindConflict; err != nil && !again { // again: it was set anew
+				return err
+			}
+			if _, err := n.proposeOne(ctx, &fs.Release{Hold: q.Counting}, fs.Committed); fs.KindOf(err) != fs.KindNotFound {
+				return err
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resumeQuotas finishes the counts that a crash or an operator has interrupted.
+func (n *Node) resumeQuotas(ctx context.Context) {
+	if !n.Leads() || !n.counting.TryLock() {
+		return
+	}
+	defer n.counting.Unlock()
+	list, err := readApplied(n, state.Quotas)
+	for i := 0; i < len(list) && err == nil; i++ {
+		if list[i].Counting != 0 {
+			err = n.countQuota(ctx, list[i].Dir)
+		}
+	}
+	if err != nil && ctx.Err() == nil && n.Leads() {
+		n.opts.Logger.Warn("cannot count the usage of a quota; trying again in a minute", "err", err)
+	}
+}
