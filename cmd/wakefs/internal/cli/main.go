@@ -149,7 +149,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newToken(), newNodes(), newExplain(), newFsck(),
 		newLog(), newUndo(), newQuota(),
-		newRestore(), newRecover(), newVersion(),
+		newSnapshot(), newHistory(), newRestore(), newRecover(), newVersion(),
 	} {
 		cmd.SetOut(printableWriter(root.OutOrStdout))
 		cmd.SetErr(printableWriter(root.ErrOrStderr))
