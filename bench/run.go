@@ -138,7 +138,7 @@ func (b *bench) steps() []step {
 	all = append(all, step{writersName, b.manyWriters}, step{floorName, b.floor}, step{copyName, b.copyTree},
 		step{clusterName, b.cluster}, step{remoteName, b.remoteMount},
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
-		step{deployName, b.deploys}, step{programsName, b.programs},
+		step{undoName, b.undo}, step{deployName, b.deploys}, step{programsName, b.programs},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
 		step{growthName, b.growth})
 	var chosen []step

@@ -77,7 +77,7 @@ func allNames() []string {
 		names = append(names, w.name)
 	}
 	return append(names, writersName, floorName, copyName, clusterName, remoteName, latencyName, invocationsName,
-		drainName, deployName, workerName, foregroundName, millionName, growthName)
+		drainName, undoName, deployName, workerName, foregroundName, millionName, growthName)
 }
 
 // timed returns how many seconds f took.

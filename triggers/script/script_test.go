@@ -208,6 +208,7 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:on arrive /x\n//wake:batch 100 5s", "s.go:3:1: the script needs a func HandleBatch"},
 		{"//wake:on arrive /x\n//wake:idle often", "s.go:2:13: usage: //wake:idle"},
 		{"//wake:on arrive /x\n//wake:idle\n//wake:idle", "s.go:3:1: idle was already given"},
+		{"//wake:on arrive /x\n//wake:history", "s.go:2:1: usage: //wake:history off"},
 		{"//wake:on arrive /x\n//wake:order", "s.go:2:1: usage: //wake:order file|none|directory|trigger"},
 		{"//wake:on arrive /x\n//wake:order random", "s.go:2:1: usage: //wake:order"},
 		{

@@ -42,7 +42,8 @@ type campaign struct {
 }
 
 // TestCampaign checks that each effect happens once under kills and failures, without lost updates
-// or write skew. It counts independently of the functions' own counters.
+// or write skew. It counts independently of the functions' own counters. An undo of all calls
+// then gives back the files that were dropped.
 func TestCampaign(t *testing.T) {
 	t.Parallel()
 	runCampaign(t, 400)
@@ -81,6 +82,7 @@ func runCampaign(t *testing.T, files int) {
 	c.drain()
 	c.check()
 	c.report()
+	c.undo()
 	if out := c.n.ok("fsck"); !strings.Contains(out, "clean") {
 		t.Errorf("fsck: %s", out)
 	}
@@ -354,6 +356,38 @@ func (c *campaign) check() {
 		}
 		if left := c.names("oncall", name[1:]); len(left) != 1 {
 			t.Errorf("write skew: of shift %s %v are on call", name[1:], left)
+		}
+	}
+}
+
+// undo takes back all calls, and checks that nothing is left but the files as they were dropped.
+func (c *campaign) undo() {
+	t := c.n.t
+	for name := range c.n.triggers() {
+		c.n.ok("trigger", "disable", name)
+	}
+	t.Log(c.n.ok("undo", "/", "--since", "240h", "--calls"))
+	if got := fmt.Sprint(c.names()); got != "[in oncall triggers]" {
+		t.Errorf("after the undo, the root has %s", got)
+	}
+	for _, kind := range c.kinds {
+		back := c.names("in", kind)
+		for name := range c.sure[kind] {
+			_, want, _ := strings.Cut(name, "-")
+			if kind == "oncall" {
+				want = ""
+				if left := c.names("oncall", name[1:]); len(left) != 2 {
+					t.Errorf("after the undo, of shift %s %v are on call", name[1:], left)
+				}
+			}
+			if b, err := os.ReadFile(c.n.path("in", kind, name)); err != nil || string(b) != want {
+				t.Errorf("after the undo, %s of %s has %q: %v", name, kind, b, err)
+			}
+		}
+		for _, name := range back {
+			if !c.sure[kind][name] && !c.doubt[kind][name] {
+				t.Errorf("after the undo, %s has %s, which was never dropped", kind, name)
+			}
 		}
 	}
 }

@@ -238,11 +238,12 @@ func printEntry(out io.Writer, e *admin.Entry, asJSON, whole bool) error {
 		for i := range e.HTTP {
 			fmt.Fprintf(out, "    %s\n", &e.HTTP[i])
 		}
-		for _, s := range e.Effects {
-			fmt.Fprintf(out, "    effect: %s\n", s)
-		}
 		if e.CallChanges != nil {
 			printChanges(out, e.CallChanges)
+			return nil
+		}
+		for _, s := range e.Effects { // the log has only the first few, and without their paths
+			fmt.Fprintf(out, "    effect: %s\n", s)
 		}
 	}
 	return nil

@@ -1,0 +1,350 @@
+package undo
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// world is a file system with history and the function f, whose clock advances a second per Tx.
+type world struct {
+	t   *testing.T
+	v   *kv.Mem
+	m   *state.Machine
+	now int64
+	ino fs.Ino
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, v: kv.NewMem(), m: state.NewMachine(), ino: fs.RootIno}
+	w.must(state.Format(w.v, 1))
+	w.do(&fs.Alloc{Inos: 1000})
+	w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "live"}, Source: []byte("x")})
+	w.do(&fs.SetHistory{Mode: fs.HistoryOn})
+	return w
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) try(ops ...fs.Op) (fs.OpResult, error) {
+	w.now += int64(time.Second)
+	res, _, err := w.m.Apply(w.v, &fs.Tx{Time: w.now, Ops: ops})
+	if err != nil {
+		return fs.OpResult{}, err
+	}
+	return res.Ops[0], nil
+}
+
+func (w *world) do(ops ...fs.Op) fs.OpResult {
+	w.t.Helper()
+	res, err := w.try(ops...)
+	w.must(err)
+	return res
+}
+
+// ops translates one command into operations on the tree in r: "mkdir P", "write P TEXT", "empty P",
+// "rm P", "mv P Q", "swap P Q" or "ln P Q".
+func (w *world) ops(r kv.Reader, command string) []fs.Op {
+	f := strings.Fields(command)
+	at := func(p string) fs.Attr {
+		a, err := state.Resolve(r, p)
+		w.must(unlessMissing(err))
+		return a
+	}
+	file, dir, name := at(f[1]), at(path.Dir(f[1])).Ino, path.Base(f[1])
+	switch f[0] {
+	case "mkdir":
+		w.ino++
+		return []fs.Op{&fs.Create{Parent: dir, Name: name, Ino: w.ino, Mode: fs.ModeDir | 0o755}}
+	case "write":
+		var ops []fs.Op
+		if file.Ino == 0 {
+			w.ino++
+			file.Ino, ops = w.ino, []fs.Op{&fs.Create{Parent: dir, Name: name, Ino: w.ino, Mode: fs.ModeRegular | 0o644}}
+		}
+		return append(ops, &fs.Commit{Ino: file.Ino, Extents: []fs.Extent{{Len: int64(len(f[2])), Inline: []byte(f[2])}}})
+	case "empty":
+		return []fs.Op{&fs.SetAttr{Ino: file.Ino, Set: fs.SetSize}}
+	case "rm":
+		return []fs.Op{&fs.Unlink{Parent: dir, Name: name, Dir: file.IsDir()}}
+	case "ln":
+		return []fs.Op{&fs.Link{Ino: file.Ino, Parent: at(path.Dir(f[2])).Ino, Name: path.Base(f[2])}}
+	}
+	return []fs.Op{&fs.Rename{
+		Parent: dir, Name: name, NewParent: at(path.Dir(f[2])).Ino, NewName: path.Base(f[2]), Exchange: f[0] == "swap",
+	}}
+}
+
+// program runs commands, separated by semicolons, each in its own Tx.
+func (w *world) program(commands string) {
+	w.t.Helper()
+	for c := range strings.SplitSeq(commands, ";") {
+		w.do(w.ops(w.v, c)...)
+	}
+}
+
+// call runs commands as one call of a version of f, for the arrival of a file.
+func (w *world) call(version, input, commands string) fs.InvocationID {
+	w.t.Helper()
+	id := fs.InvocationID(w.do(&fs.Enqueue{Trigger: "f", Event: fs.Event{Type: fs.EventArrive, Path: input}}).ID)
+	private, all := kv.NewOverlay(w.v), []fs.Op(nil)
+	for c := range strings.SplitSeq(commands, ";") {
+		ops := w.ops(private, c)
+		_, _, err := w.m.Apply(private, &fs.Tx{Ops: ops})
+		w.must(err)
+		all = append(all, ops...)
+	}
+	w.do(append(all, &fs.Ack{ID: id, Version: version})...)
+	return id
+}
+
+func (w *world) content(ino fs.Ino) (text string) {
+	_, extents, err := state.Extents(w.v, ino, 0, fs.MaxSize)
+	w.must(err)
+	for _, e := range extents {
+		text += string(e.Inline)
+	}
+	return text
+}
+
+// has checks the whole tree, given as sorted words such as "/dir/" and "/dir/file=text".
+func (w *world) has(want string) {
+	w.t.Helper()
+	var words []string
+	var walk func(dir fs.Ino, at string)
+	walk = func(dir fs.Ino, at string) {
+		list, err := state.ReadDir(w.v, dir, "", 1000)
+		w.must(err)
+		for _, e := range list {
+			if e.Attr.IsDir() {
+				words = append(words, at+e.Name+"/")
+				walk(e.Attr.Ino, at+e.Name+"/")
+			} else {
+				words = append(words, at+e.Name+"="+w.content(e.Attr.Ino))
+			}
+		}
+	}
+	walk(fs.RootIno, "/")
+	if got := strings.Join(words, " "); got != want {
+		w.t.Fatalf("the tree is\n%s\nwant\n%s", got, want)
+	}
+	if problems, err := state.Check(w.v); err != nil || len(problems) > 0 {
+		w.t.Fatal(problems, err)
+	}
+}
+
+func (w *world) frozen() kv.Reader {
+	r := kv.NewMem()
+	w.must(w.v.Scan([]byte{0}, []byte{0xff}, false, func(k, v []byte) bool {
+		r.Set(slices.Clone(k), slices.Clone(v))
+		return true
+	}))
+	return r
+}
+
+func (w *world) propose(op *fs.Undo) (fs.OpResult, error) { return w.try(op) }
+
+// undo runs a request, after checking that a dry run gives the same outcomes.
+func (w *world) undo(q Request) (Progress, []Outcome) {
+	w.t.Helper()
+	run := func(r kv.Reader, propose Proposer) (p Progress, list []Outcome) {
+		p, err := Run(w.t.Context(), r, q, propose, func(_ Progress, o *Outcome) error {
+			if o != nil {
+				list = append(list, *o)
+			}
+			return nil
+		})
+		w.must(err)
+		return p, list
+	}
+	r := w.frozen()
+	foreseen := fmt.Sprint(run(r, Rehearsal(r, w.now)))
+	p, list := run(r, w.propose)
+	if got := fmt.Sprint(p, list); got != foreseen {
+		w.t.Fatalf("the dry run said\n%s\nbut the run\n%s", foreseen, got)
+	}
+	return p, list
+}
+
+func expect[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s:\n got %+v\nwant %+v", what, got, want)
+	}
+}
+
+func TestChanges(t *testing.T) {
+	for commands, want := range map[string]string{
+		"write /n 1; write /a 2; rm /b":   "changed /a, removed /b, created /n",
+		"write /tmp 1; mv /tmp /a":        "changed /a",
+		"write /tmp 1; rm /tmp; mkdir /d": "created /d",
+		"mv /a /x; mv /x /y":              "renamed /a /y",
+		"mv /a /b":                        "removed /a, changed /b",
+		"swap /a /b":                      "changed /a, changed /b",
+		"ln /a /l":                        "created /l",
+		"mv /a /x; mv /x /a; write /b 3":  "changed /b",
+	} {
+		w := newWorld(t)
+		w.program("write /a a; write /b b")
+		h, err := state.RecordOfCall(w.v, w.call("v1", "/a", commands))
+		w.must(err)
+		changes, err := Changes(w.v, &h)
+		w.must(err)
+		var got []string
+		for _, c := range changes {
+			got = append(got, strings.Join(strings.Fields(c.Kind+" "+c.From+" "+c.Path), " "))
+		}
+		expect(t, commands, strings.Join(got, ", "), want)
+		w.undo(Request{Trigger: "f", Version: "v1"})
+		w.has("/a=a /b=b")
+	}
+}
+
+func TestUndoBelowPath(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /a; mkdir /a/b; mkdir /a/e; write /a/b/f 1; write /a/b/g 2; write /a/old 3; write /ab 4; rm /a/old")
+	since := w.now + 1
+	w.program("rm /a/b/f; rm /a/b/g; rm /a/b; rm /a/e; rm /a; rm /ab")
+
+	w.undo(Request{Path: "/a/b/f", Since: since})
+	w.has("/a/ /a/b/ /a/b/f=1") // only the folders on the way
+	p, _ := w.undo(Request{Path: "/a", Since: since})
+	expect(t, "progress", p, Progress{Total: 2, Undone: 2, Already: 3})
+	w.has("/a/ /a/b/ /a/b/f=1 /a/b/g=2 /a/e/")
+
+	w.undo(Request{Path: "/a", Since: since, Redo: true})
+	w.has("")
+	w.undo(Request{Path: "/"})
+	w.has("/a/ /a/b/ /a/b/f=1 /a/b/g=2 /a/e/ /a/old=3 /ab=4")
+}
+
+func TestOverwritesAndCallsAreOptional(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /a 1; write /b 1; write /c 1; write /new 2; empty /a; write /a 2; mv /new /b")
+	w.call("v1", "/a", "rm /c")
+	p, _ := w.undo(Request{Path: "/"})
+	expect(t, "progress", p, Progress{OtherOverwritten: 2, OtherCalls: 1})
+	w.undo(Request{Path: "/", Overwritten: true})
+	w.has("/a=1 /b=1 /new=2")
+	w.undo(Request{Path: "/", Calls: true})
+	w.has("/a=1 /b=1 /c=1 /new=2")
+}
+
+func TestConflicts(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /a 1; write /b 1; write /c 1; write /d 1; write /e 1")
+	w.call("v1", "/a", "write /a 2; write /b 2; rm /c; rm /d; write /e 2; write /made 2")
+	w.program("write /a 3; write /c 3")
+	later := w.call("v2", "/a", "write /e 3; rm /made")
+	conflicts := func(o Outcome) string {
+		by := map[string]string{}
+		for _, c := range o.Conflicts {
+			by[c.Path] = fmt.Sprint(c.Path, " ", c.Reason, " ", c.By.Invocation == later)
+			if c.Kept != "" {
+				a, err := state.ResolveFrom(w.v, fs.PastIno, strings.TrimPrefix(c.Kept, "/"+fs.PastName))
+				w.must(err)
+				by[c.Path] += " kept " + w.content(a.Ino)
+			}
+		}
+		return strings.Join(slices.Sorted(maps.Values(by)), ", ")
+	}
+
+	p, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "progress", p, Progress{Version: "v1", Total: 1, Left: 1})
+	expect(t, "conflicts", conflicts(list[0]), "/a changed false kept 1, /e changed true kept 1, /made gone true")
+	w.has("/a=3 /b=2 /c=3 /e=3")
+
+	p, list = w.undo(Request{Trigger: "f", Version: "v1", Partial: true})
+	expect(t, "progress", p, Progress{Version: "v1", Total: 1, Undone: 1, Partly: 1})
+	expect(t, "conflicts", conflicts(list[0]),
+		"/a changed false kept 1, /c taken false kept 1, /e changed true kept 1, /made gone true")
+	w.has("/a=3 /b=1 /c=3 /d=1 /e=3")
+
+	w.undo(Request{Trigger: "f", Version: "v1", Redo: true})
+	w.has("/a=3 /b=2 /c=3 /e=3")
+
+	_, err := Run(t.Context(), w.v, Request{Trigger: "f", Version: "v"}, nil, nil)
+	expect(t, "an ambiguous prefix", fs.KindOf(err), fs.KindInvalid)
+}
+
+func TestUndoRespectsQuotas(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /q")
+	w.do(&fs.SetQuota{Dir: w.ino, MaxBytes: 3})
+	w.program("write /q/a 12; rm /q/a; write /q/b 34; rm /q/b")
+	p, list := w.undo(Request{Path: "/q"})
+	expect(t, "progress", p, Progress{Total: 2, Undone: 1, Left: 1})
+	expect(t, "the conflict", list[1].Conflicts[0].Path+" "+list[1].Conflicts[0].Reason, "/q/a refused")
+	w.has("/q/ /q/b=34")
+}
+
+// TestInterruptedRun stops a run after each of its Txs in turn, and repeats it.
+func TestInterruptedRun(t *testing.T) {
+	stopped := errors.New("stopped")
+	for txs := range 8 {
+		w := newWorld(t)
+		w.program("write /1 a; write /2 b; write /3 c; write /4 d; write /sum 0")
+		for _, name := range []string{"1", "2", "3"} {
+			w.call("v1", "/"+name, "write /sum "+name+"; rm /"+name)
+		}
+		w.call("v1", "/4", "write /sum 4")
+		w.program("rm /4")
+		q, left := Request{Trigger: "f", Version: "v1", Again: true}, txs
+		_, err := Run(t.Context(), w.frozen(), q, func(op *fs.Undo) (fs.OpResult, error) {
+			if left--; left < 0 {
+				return fs.OpResult{}, stopped
+			}
+			return w.propose(op)
+		}, func(Progress, *Outcome) error { return nil })
+		expect(t, "the interruption", err, stopped)
+		w.undo(q)
+		w.undo(q)
+		w.has("/1=a /2=b /3=c /sum=0")
+		waiting, err := state.Waiting(w.v, "f", 0, 100)
+		w.must(err)
+		var queued string
+		for _, inv := range waiting {
+			queued += inv.Event.Path + "=" + w.content(inv.Event.Ino)
+		}
+		expect(t, "the events", queued, "/1=a/2=b/3=c")
+	}
+}
+
+func TestVersions(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /draft 1")
+	w.do(&fs.Snapshot{Name: "s"})
+	w.program("write /draft 2; mv /draft /f")
+	w.do(&fs.Snapshot{Name: "same"})
+	w.call("v1", "/in", "write /f 3")
+	versions := func(limit int) string {
+		list, err := Versions(w.v, "/f", limit)
+		w.must(err)
+		var words []string
+		for _, v := range list {
+			s := w.content(v.Attr.Ino) + " " + strings.TrimRight(v.Path, "0123456789") + " " + v.Origin.Version + v.Origin.Path
+			if v.End != nil {
+				s += fmt.Sprintf(" until %s removed=%t", v.End.Trigger, v.End.Removed)
+			}
+			words = append(words, strings.Join(strings.Fields(s), " "))
+		}
+		return strings.Join(words, ", ")
+	}
+	expect(t, "versions", versions(9), "3 /f v1/in, 2 /.past/deleted/f~ until f removed=false, 1 /.past/s/draft")
+	w.program("rm /f")
+	expect(t, "of a deleted file", versions(1), "3 /.past/deleted/f~ v1/in until removed=true")
+}
