@@ -88,7 +88,7 @@ func TestNoProcessIsLeft(t *testing.T) {
 		t.Error("a daemon has outlived its program")
 	}
 
-	spec := shell(daemon+"; sleep 1000", mark)
+	spec := shell(daemon+"; sleep 1000; :", mark)
 	p, err := w.launcher.Start(&spec, w.call)
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func TestProcessLimit(t *testing.T) {
 	}
 }
 
-// TestCgroup needs a cgroup v2 that it may divide. `make kernels` provides one with all controllers.
+// TestCgroup needs a cgroup v2 that it may divide. `make kernels` provides one with controllers.
 func TestCgroup(t *testing.T) {
 	own, err := ownCgroup()
 	if err != nil {

@@ -121,6 +121,7 @@ func (s *Server) calls() map[string]call {
 		"trigger.wait":     jsonCall(s.triggers.triggerWait),
 		"trigger.waiting":  jsonCall(s.triggers.triggerWaiting),
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
+		"watch.list":       jsonCall(s.watch.watchList),
 		"trigger.cancel":   jsonCall(s.triggers.triggerCancel),
 		"undo.call":        jsonCall(s.undo.callChanges),
 		"undo.versions":    jsonCall(s.undo.versions),

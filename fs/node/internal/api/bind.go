@@ -74,5 +74,5 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.undo = undoHandlers{meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1)}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
-	s.watch = watchHandlers{watches: p.Functions.Watches, mountPoint: p.MountPoint}
+	s.watch = watchHandlers{session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint}
 }
