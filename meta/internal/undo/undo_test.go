@@ -281,6 +281,23 @@ func TestConflicts(t *testing.T) {
 	expect(t, "an ambiguous prefix", fs.KindOf(err), fs.KindInvalid)
 }
 
+func TestFileOfManyExtents(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /a x; write /b 1")
+	a, err := state.Resolve(w.v, "/a")
+	w.must(err)
+	const extents = 1200
+	for i := range int64(extents) {
+		w.do(&fs.Commit{Ino: a.Ino, Extents: []fs.Extent{{Off: 2 * i, Len: 1, Inline: []byte("x")}}})
+	}
+	w.call("v1", "/a", "empty /a; write /b 2")
+	w.program("write /b 3")
+	w.undo(Request{Trigger: "f", Version: "v1", Partial: true})
+	w.has("/a=" + strings.Repeat("x", extents) + " /b=3")
+	w.undo(Request{Trigger: "f", Version: "v1", Redo: true})
+	w.has("/a= /b=3")
+}
+
 func TestUndoRespectsQuotas(t *testing.T) {
 	w := newWorld(t)
 	w.program("mkdir /q")

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -136,11 +134,11 @@ they are to go too. PATH is a path in the file system, or one below the node's m
 		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			p, err := forgottenPath(cmd.Context(), a[0])
+			at, err := locate(cmd.Context(), a[0])
 			if err != nil {
 				return err
 			}
-			f, err := call[admin.Forgotten](cmd.Context(), "history.forget", admin.ForgetRequest{Path: []byte(p)})
+			f, err := call[admin.Forgotten](cmd.Context(), "history.forget", admin.ForgetRequest{Path: []byte(at.path)})
 			if err != nil {
 				return err
 			}
@@ -152,24 +150,6 @@ they are to go too. PATH is a path in the file system, or one below the node's m
 		},
 	})
 	return cmd
-}
-
-// forgottenPath returns the path in the file system for an argument, which need not exist.
-func forgottenPath(ctx context.Context, name string) (string, error) {
-	st, err := call[admin.Status](ctx, "status", nil)
-	if err != nil {
-		return "", err
-	}
-	if abs, err := filepath.Abs(name); err == nil && st.Mount != "" && name != "" {
-		if below, ok := strings.CutPrefix(abs+"/", st.Mount+"/"); ok {
-			return "/" + below, nil
-		}
-	}
-	if !strings.HasPrefix(name, "/") {
-		return "", usagef("%s is not below the node's mount point; give a path from the root of the file system, such as /a/b",
-			readable(name))
-	}
-	return name, nil
 }
 
 // historyLine describes the state of history in one line, with a warning if space has been short.
