@@ -29,11 +29,11 @@ const moveBody = `	b, err := c.ReadFile(e.Path)
 func (b *bench) undo(ctx context.Context) error {
 	for round := range b.config.rounds {
 		name := fmt.Sprint(undoName, round) // so that a round does not find the records of the last
-		took, err := b.node.undoOnce(ctx, name, b.sizes.drained)
+		took, err := b.node.undoOnce(ctx, name, b.sizes.invocations)
 		if err != nil {
 			return err
 		}
-		b.put(sample{undoRate, rate(b.sizes.drained, took)})
+		b.put(sample{undoRate, rate(b.sizes.invocations, took)})
 	}
 	return nil
 }

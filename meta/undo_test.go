@@ -83,3 +83,35 @@ func TestLeaderFinishesQuotaCount(t *testing.T) {
 		}
 	})
 }
+
+// BenchmarkUndo takes back calls that each wrote 4 KiB and removed their input.
+func BenchmarkUndo(b *testing.B) {
+	n := openTest(b, b.TempDir(), nil)
+	defer n.Close()
+	m := openSession(b, n, "bench")
+	do := func(ops ...fs.Op) uint64 {
+		res, err := m.Propose(b.Context(), &fs.Tx{Ops: ops}, fs.Accepted)
+		if err != nil {
+			b.Fatal(err)
+		}
+		return res.Ops[0].ID
+	}
+	write := func(name string) []fs.Op {
+		create := createTx(b, m, fs.RootIno, name).Ops[0].(*fs.Create)
+		return []fs.Op{create, &fs.Commit{Ino: create.Ino, Extents: []fs.Extent{{Len: 4096, Inline: make([]byte, 4096)}}}}
+	}
+	do(&fs.SetHistory{Mode: fs.HistoryOn})
+	do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "v1"}, Source: []byte("x")})
+	for i := range b.N {
+		in := fmt.Sprint("in", i)
+		do(write(in)...)
+		id := do(&fs.Enqueue{Trigger: "f", Event: fs.Event{Type: fs.EventArrive, Path: "/" + in}})
+		do(append(write(fmt.Sprint("out", i)), &fs.Unlink{Parent: fs.RootIno, Name: in}, &fs.Ack{ID: fs.InvocationID(id)})...)
+	}
+	b.ResetTimer()
+	p, err := n.Undo(b.Context(), UndoRequest{Trigger: "f", Version: "v1"}, false,
+		func(UndoProgress, *UndoOutcome) error { return nil })
+	if b.StopTimer(); err != nil || p.Undone != uint64(b.N) {
+		b.Fatalf("%+v, %v", p, err)
+	}
+}
