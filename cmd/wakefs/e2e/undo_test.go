@@ -33,9 +33,9 @@ func (n *testNode) says(code int, args []string, texts ...string) string {
 	return stdout
 }
 
-// shows waits until a command line in the mount prints want. A sole mount learns of an undo
+// soonPrints waits until a command line in the mount prints want. A sole mount learns of an undo
 // asynchronously, as of a function's changes.
-func (n *testNode) shows(line, want string) {
+func (n *testNode) soonPrints(line, want string) {
 	n.t.Helper()
 	n.eventually(line, func() error {
 		out, err := n.shellAs(uint32(os.Geteuid()), line)
@@ -94,21 +94,21 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 	n.says(exitFailed, append(undo, "--again"), "--again needs another live version")
 	n.expect("t/keep/7", "oops")
 	n.says(exitOK, undo, "1 call undone (2,001 paths)", "still live")
-	n.shows(listing, before)
+	n.soonPrints(listing, before)
 	if queued := n.triggers()["tidy"].Queued; queued != 1 {
 		t.Errorf("the undo has woken the function: %d events", queued)
 	}
 
 	n.says(exitOK, append(undo, "--redo"), "1 call redone")
-	n.shows("cat t/keep/7; ls t", "oopskeep\n")
+	n.soonPrints("cat t/keep/7; ls t", "oopskeep\n")
 	n.write("t/keep/7", "mine")
 	n.says(exitFailed, undo, "leave   /t/keep/7: it has been changed since", "/.past/deleted/t/keep/7~", "--partial")
-	n.shows("cat t/keep/8", "oops")
+	n.soonPrints("cat t/keep/8", "oops")
 	n.deploy("tidy", handler(rules, `b, err := c.ReadFile("`+log[1].Path+`")
 		if err != nil { return err }
 		return c.WriteFile("/fixed", b)`))
 	n.says(exitFailed, append(undo, "--partial", "--again"), "1 of them in part, 1 event queued again")
-	n.shows("cat t/keep/7 t/keep/8 t/old/9", "minereport 8letter 9")
+	n.soonPrints("cat t/keep/7 t/keep/8 t/old/9", "minereport 8letter 9")
 	n.expect("fixed", "report 7")
 	n.says(exitOK, []string{"fsck"}, "clean")
 }
