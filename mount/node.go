@@ -293,7 +293,8 @@ func (m *Mount) StatFs(_ <-chan struct{}, h *gofuse.InHeader, out *gofuse.Statfs
 	if err != nil && fs.KindOf(err) != fs.KindNotFound { // a removed directory has none
 		return m.status("statfs", h.NodeId, err)
 	}
-	for _, q := range slices.Backward(quotas) { // the nearest limit is the size; all of them bound the room
+	// The nearest limit is the size, and all of them bound the room.
+	for _, q := range slices.Backward(quotas) {
 		if q.MaxBytes > 0 {
 			out.Blocks, out.Bfree = (uint64(q.MaxBytes)+blockSize-1)/blockSize, uint64(q.BytesLeft())/blockSize
 			out.Bavail = min(out.Bavail, out.Bfree)

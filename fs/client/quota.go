@@ -78,7 +78,7 @@ func (e *quotaEstimates) take(dir fs.Ino, n, now int64) (quotas []fs.Ino, known,
 // Quotas returns the quotas that limit what is written to a file or created in a directory, the
 // nearest first. Their usage lacks what is still buffered.
 func (c *Client) Quotas(ctx context.Context, ino fs.Ino) (list []fs.Quota, err error) {
-	b, err := c.o.Meta.GetXattr(ctx, ino, fs.QuotaXattr) // past the cache, which knows only stored ones
+	b, err := c.o.Meta.GetXattr(ctx, ino, fs.QuotaXattr) // the cache knows only stored attributes
 	if fs.KindOf(err) == fs.KindNoAttr {
 		c.quotas.exist.Store(false)
 		return nil, nil

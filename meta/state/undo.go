@@ -23,7 +23,7 @@ type journal struct {
 	undoes    *Hold
 	leave     map[fs.Ino]bool // see fs.Undo.Leave
 	stepwise  bool            // the undo only restores a part of a file
-	rehearsal bool            // the undo runs on a scratch view, to find conflicts, and restores no data
+	rehearsal bool            // the undo only looks for conflicts, on a scratch view
 	repair    bool            // the Tx is a repair, and the records that it replaces may be corrupt
 
 	repointed map[string]bool   // keys of present extents that relocatePast has replaced

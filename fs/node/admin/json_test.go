@@ -94,7 +94,7 @@ func outputs() map[string]any {
 		},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
-		"trigger-logs":    Entry{done},
+		"trigger-logs":    Entry{Entry: done},
 		"trigger-run":     RunReport{Scanned: 9, Matched: 4, Queued: 3, Waiting: 1, Last: "/photos/d.jpg", Done: true},
 		"trigger-test": Trial{
 			Entry: done, Files: []TrialFile{{Path: "/photos/thumbs/a.jpg", Size: 512}, {Path: "/photos/old.jpg", Size: -1}},

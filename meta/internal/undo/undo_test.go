@@ -56,8 +56,8 @@ func (w *world) do(ops ...fs.Op) fs.OpResult {
 	return res
 }
 
-// ops translates one command into operations on the tree in r: "mkdir P", "write P TEXT", "empty P",
-// "rm P", "mv P Q", "swap P Q" or "ln P Q".
+// ops translates one command into operations on the tree in r: "mkdir P", "write P TEXT",
+// "empty P", "rm P", "mv P Q", "swap P Q" or "ln P Q".
 func (w *world) ops(r kv.Reader, command string) []fs.Op {
 	f := strings.Fields(command)
 	at := func(p string) fs.Attr {

@@ -79,7 +79,7 @@ func Versions(r kv.Reader, path string, limit int) (list []Version, err error) {
 	return list, nil
 }
 
-// sightings returns the inodes that show a path now, in undo records and in snapshots, newest first.
+// sightings returns the inodes that show a path now, in undo records and snapshots, newest first.
 func sightings(r kv.Reader, path string, limit int) (list []sighting, err error) {
 	now, err := state.Resolve(r, path)
 	if unlessMissing(err) != nil {
@@ -146,7 +146,7 @@ func describe(r kv.Reader, s sighting, p *state.Provenance, path string) (v Vers
 	return v, nil
 }
 
-// inputsOf returns the regular files that a call read, that it did not change, and that still exist.
+// inputsOf returns the regular files that a call read but did not change, if they still exist.
 func inputsOf(r kv.Reader, id fs.InvocationID) (list []Input, err error) {
 	h, err := state.RecordOfCall(r, id)
 	if err != nil {
