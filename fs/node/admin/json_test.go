@@ -90,7 +90,7 @@ func outputs() map[string]any {
 			}},
 			When: List[string]{"order file"}, Next: at.Add(time.Hour),
 			Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
-			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{done}},
+			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
 		},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
