@@ -2,10 +2,8 @@ package meta
 
 import (
 	"context"
-	"errors"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -56,16 +54,12 @@ func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error
 	}
 }
 
-func (n *Node) inspect(ctx context.Context) (*state.Findings, error) {
-	s, err := n.beginScan(ctx)
-	if err != nil {
-		return nil, err
-	}
-	f, err := state.Inspect(s)
-	if interrupted := s.Interrupted(); interrupted != nil {
-		err = interrupted // not a failure of the store
-	}
-	return f, checkStoreError(n, errors.Join(err, s.Close()))
+func (n *Node) inspect(ctx context.Context) (f *state.Findings, err error) {
+	err = n.scanApplied(ctx, func(r kv.Reader) error {
+		f, err = state.Inspect(r)
+		return err
+	})
+	return f, err
 }
 
 // servedTerm returns the term in which the proposer accepts Txs.
@@ -84,7 +78,7 @@ func (p *proposer) servedTerm() (uint64, error) {
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
 	if n.dir != nil {
-		if err := datadir.RaiseFormat(n.dir.FS); err != nil {
+		if err := n.dir.RaiseFormat(); err != nil {
 			return nil, nil, err
 		}
 	}

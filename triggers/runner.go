@@ -69,7 +69,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	defer h.closeView()
 	tx.Time = r.o.Clock()
 	for i := 0; ack && i < len(call); i++ {
-		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt}
+		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		if i == 0 {
 			op.Report = e.report() // covers the whole call
 		}
@@ -256,6 +256,8 @@ func effects(tx *fs.Tx) []string {
 				continue
 			}
 			s = fmt.Sprintf("write %d bytes", n)
+		case *fs.Clone:
+			s = fmt.Sprintf("write %d bytes", o.Len)
 		case *fs.Unlink:
 			s = "remove " + o.Name
 		case *fs.Rename:

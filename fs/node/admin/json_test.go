@@ -90,11 +90,11 @@ func outputs() map[string]any {
 			}},
 			When: List[string]{"order file"}, Next: at.Add(time.Hour),
 			Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
-			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{done}},
+			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
 		},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
-		"trigger-logs":    Entry{done},
+		"trigger-logs":    Entry{Entry: done},
 		"trigger-run":     RunReport{Scanned: 9, Matched: 4, Queued: 3, Waiting: 1, Last: "/photos/d.jpg", Done: true},
 		"trigger-test": Trial{
 			Entry: done, Files: []TrialFile{{Path: "/photos/thumbs/a.jpg", Size: 512}, {Path: "/photos/old.jpg", Size: -1}},

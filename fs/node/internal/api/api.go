@@ -34,16 +34,19 @@ type (
 type Server struct {
 	forward  forwarder
 	fsck     fsckHandlers
+	history  historyHandlers
 	logs     logHandlers
 	mounts   mountHandlers
 	nodes    nodeHandlers
 	peer     peerHandlers
+	quotas   quotaHandlers
 	removals removals
 	reporter reporter
 	secrets  secretHandlers
 	status   statusHandlers
 	tokens   tokenHandlers
 	triggers triggerHandlers
+	undo     undoHandlers
 	watch    watchHandlers
 }
 
@@ -99,6 +102,12 @@ func (s *Server) calls() map[string]call {
 	for name, f := range map[string]call{ // served by the leader
 		mountList:          jsonCall(s.mounts.mounts),
 		"explain":          jsonCall(s.nodes.explain),
+		"history":          jsonCall(s.history.show),
+		"history.set":      jsonCall(s.history.set),
+		"history.forget":   jsonCall(s.history.forget),
+		"snapshot.create":  jsonCall(s.history.snapshotCreate),
+		"snapshot.list":    jsonCall(s.history.snapshotList),
+		"snapshot.delete":  jsonCall(s.history.snapshotDelete),
 		"node.list":        jsonCall(s.nodes.nodeList),
 		"node.drain":       jsonCall(s.nodes.nodeDrain),
 		"node.far":         jsonCall(s.nodes.nodeFar),
@@ -114,6 +123,9 @@ func (s *Server) calls() map[string]call {
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
 		"watch.list":       jsonCall(s.watch.watchList),
 		"trigger.cancel":   jsonCall(s.triggers.triggerCancel),
+		"undo.call":        jsonCall(s.undo.callChanges),
+		"undo.versions":    jsonCall(s.undo.versions),
+		"quota":            jsonCall(s.quotas.quota),
 		"secret.set":       jsonCall(s.secrets.secretSet),
 		"secret.list":      jsonCall(s.secrets.secretList),
 		"secret.remove":    jsonCall(s.secrets.secretRemove),
@@ -130,6 +142,7 @@ func (s *Server) streams() map[string]stream {
 		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
 		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
 		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
+		"undo":         s.forward.streamToLeader("undo", s.undo.undo),
 	}
 }
 
