@@ -25,7 +25,7 @@ PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
 # Packages are tested with the race detector unless they are named here.
 E2E := ./cmd/wakefs/e2e
 # Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
-PLAIN := ./chunks/conscience ./meta/state ./mount/posixtest ./triggers/conformance/random \
+PLAIN := ./chunks/conscience ./meta/internal/undo ./meta/state ./mount/posixtest ./triggers/conformance/random \
   ./triggers/examples/... ./triggers/wake/...
 # With and without: they count allocations or memory, test the sandbox as it is released, or run
 # fewer cases under the detector (see testkit.Race).

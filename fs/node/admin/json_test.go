@@ -114,8 +114,17 @@ func outputs() map[string]any {
 			Terms:    List[Term]{{Term: TermWorks, Help: "replace the disk"}, {Term: TermSilence, Worth: 1}},
 			Capacity: 90000, Free: 80000, CPUIdle: 0.75, Latency: 0.0015, Queue: 0.5, Errors: 0.01, Silent: 1.5,
 		}},
-		"version": Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},
-		"watch":   triggers.EventOf(&waiting.Invocation),
+		"history": History{
+			HistoryState: HistoryState{
+				State: HistoryOn, GaveWay: at, Data: 5000, Reclaimable: 4000, Metadata: 900, UndoRecords: 3,
+			},
+			Every: 900, MinAge: 10, Named: 1, Automatic: 2, OldestSnapshot: at, OldestRecord: at,
+			Largest: List[HistoryFile]{{Path: "/app/db.sqlite", Bytes: 4096}},
+		},
+		"history-forget": Forgotten{Path: "/app/key", Files: 1},
+		"snapshot-list":  List[Snapshot]{{Name: "before", Path: "/.past/before", Taken: at}},
+		"version":        Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},
+		"watch":          triggers.EventOf(&waiting.Invocation),
 	}
 }
 
