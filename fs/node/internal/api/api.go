@@ -39,6 +39,7 @@ type Server struct {
 	mounts   mountHandlers
 	nodes    nodeHandlers
 	peer     peerHandlers
+	quotas   quotaHandlers
 	removals removals
 	reporter reporter
 	s3       s3Handlers
@@ -46,6 +47,7 @@ type Server struct {
 	status   statusHandlers
 	tokens   tokenHandlers
 	triggers triggerHandlers
+	undo     undoHandlers
 	watch    watchHandlers
 }
 
@@ -127,6 +129,9 @@ func (s *Server) calls() map[string]call {
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
 		"watch.list":       jsonCall(s.watch.watchList),
 		"trigger.cancel":   jsonCall(s.triggers.triggerCancel),
+		"undo.call":        jsonCall(s.undo.callChanges),
+		"undo.versions":    jsonCall(s.undo.versions),
+		"quota":            jsonCall(s.quotas.quota),
 		"secret.set":       jsonCall(s.secrets.secretSet),
 		"secret.list":      jsonCall(s.secrets.secretList),
 		"secret.remove":    jsonCall(s.secrets.secretRemove),
@@ -143,6 +148,7 @@ func (s *Server) streams() map[string]stream {
 		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
 		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
 		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
+		"undo":         s.forward.streamToLeader("undo", s.undo.undo),
 	}
 }
 
