@@ -48,7 +48,8 @@ func parsePeer(address string) (*s3Server, error) {
 		return nil, errors.New("--s3-peer: need http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET")
 	}
 	secret, _ := u.User.Password()
-	return &s3Server{Client: s3test.New(u.Scheme+"://"+u.Host, u.User.Username(), secret), name: u.Host, bucket: u.Path[1:]}, nil
+	return &s3Server{Client: s3test.New(u.Scheme+"://"+u.Host, u.User.Username(), secret), name: u.Host,
+		bucket: u.Path[1:]}, nil
 }
 
 // s3 measures a node of its own and the peers in turns, with the same client.
@@ -64,7 +65,8 @@ func (b *bench) s3(ctx context.Context) (err error) {
 	}
 	api := admin.Dial(admin.Socket(n.data))
 	defer api.Close()
-	key, err := admin.Call[admin.NewS3Key](ctx, api, "s3.key.add", admin.S3Key{Name: "bench", GIDs: []uint32{0}, AllBuckets: true})
+	key, err := admin.Call[admin.NewS3Key](ctx, api, "s3.key.add",
+		admin.S3Key{Name: "bench", GIDs: []uint32{0}, AllBuckets: true})
 	if err != nil {
 		return err
 	}
@@ -138,7 +140,8 @@ func (b *bench) reportBest(ours *s3Server, peers []*s3Server) {
 		}
 	}
 	if len(peers) > 0 {
-		b.report.notes = append(b.report.notes, "in the rows about S3, the other column is the best of the servers in --s3-peer")
+		b.report.notes = append(b.report.notes,
+			"in the rows about S3, the other column is the best of the servers in --s3-peer")
 	}
 }
 
@@ -170,7 +173,8 @@ func (s *s3Server) round(ctx context.Context, z *sizes) (samples []sample, err e
 	key := func(folder string, i int) string { return fmt.Sprintf("%s/%s%s/%06d", s.bucket, prefix, folder, i) }
 	put := func(folder string, size int) func(int) error {
 		return func(i int) error {
-			_, err := s.OK(ctx, "PUT", key(folder, i), data[i:][:size]) // each differs, for servers that deduplicate
+			// each differs, for servers that deduplicate
+			_, err := s.OK(ctx, "PUT", key(folder, i), data[i:][:size])
 			return err
 		}
 	}

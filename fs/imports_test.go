@@ -52,7 +52,8 @@ var allowed = map[string]string{
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience meta
-		mount/s3 mount/s3/accesskey triggers triggers/script ./datadir ./diagnosis ./disks ./functions ./health ./metarouter ./peers ./scrub`,
+		mount/s3 mount/s3/accesskey triggers triggers/script ./datadir ./diagnosis ./disks
+		./functions ./health ./metarouter ./peers ./scrub`,
 
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience",
 	"meta/kv":                  "fs fs/disk/...",

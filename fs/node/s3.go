@@ -72,8 +72,10 @@ func (n *Node) listenS3(context.Context) (err error) {
 	if err != nil {
 		return fs.Errorf("s3", fs.KindInvalid, cfg.Listen, "%w; give --s3 an address of this machine with a free port", err)
 	}
-	n.group.OnClose(func(context.Context) error { _ = l.Close(); return nil }) // if it was never served
-	host, port, _ := net.SplitHostPort(l.Addr().String())                      // it is valid
+	// if it was never served
+	n.group.OnClose(func(context.Context) error { _ = l.Close(); return nil })
+
+	host, port, _ := net.SplitHostPort(l.Addr().String()) // it is valid
 	if given, _, _ := net.SplitHostPort(cfg.Listen); cfg.Domain != "" {
 		host = cfg.Domain
 	} else if net.ParseIP(host).IsUnspecified() {

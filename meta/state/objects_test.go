@@ -48,7 +48,8 @@ func (k *keyTree) add(key string) bool {
 		if k.next++; last {
 			k.apply(&fs.Create{Parent: dir, Name: name, Ino: k.next, Mode: fs.ModeRegular})
 		} else {
-			k.apply(&fs.Create{Parent: dir, Name: name, Ino: k.next, Mode: fs.ModeDir}, &fs.Imply{Dir: k.next, Implied: true})
+			k.apply(&fs.Create{Parent: dir, Name: name, Ino: k.next, Mode: fs.ModeDir},
+				&fs.Imply{Dir: k.next, Implied: true})
 		}
 		dir = k.next
 	}

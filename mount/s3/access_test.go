@@ -41,7 +41,8 @@ func TestGrants(t *testing.T) {
 	}
 	reader := w.as(accesskey.Key{AllBuckets: true, ReadOnly: true})
 	reader.has("bkt/f", "x")
-	for _, request := range []string{"PUT bkt/f", "DELETE bkt/f", "POST bkt?delete", "POST bkt/f?uploads", "PUT bkt/f?tagging", "PUT new"} {
+	for _, request := range []string{"PUT bkt/f", "DELETE bkt/f", "POST bkt?delete", "POST bkt/f?uploads",
+		"PUT bkt/f?tagging", "PUT new"} {
 		method, target, _ := strings.Cut(request, " ")
 		reader.want(denied, method, target, "")
 	}
@@ -75,7 +76,8 @@ func TestKeysActUnderPermissions(t *testing.T) {
 	}
 	user.want(denied, "PUT", "bkt/tmp/stolen", "", "X-Amz-Copy-Source", "bkt/open/private")
 	user.want("200", "PUT", "bkt/tmp/a/mine", "x")
-	if dir, file := w.attr("/bkt/tmp/a"), w.attr("/bkt/tmp/a/mine"); dir.UID != 7 || file.UID != 7 || file.Mode&fs.ModePerm != 0o644 {
+	if dir, file := w.attr("/bkt/tmp/a"), w.attr("/bkt/tmp/a/mine"); dir.UID != 7 || file.UID != 7 ||
+		file.Mode&fs.ModePerm != 0o644 {
 		t.Errorf("%+v\n%+v", dir, file)
 	}
 }
@@ -94,7 +96,8 @@ func TestPublicBuckets(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := anybody.want(step.read, "GET", "page.html", "", "Host", "bkt.s3.test:9000").Header
-		if step.read == "200" && (h.Get("Content-Security-Policy") != "sandbox" || h.Get("X-Content-Type-Options") != "nosniff") {
+		if step.read == "200" && (h.Get("Content-Security-Policy") != "sandbox" ||
+			h.Get("X-Content-Type-Options") != "nosniff") {
 			t.Errorf("the page could run: %v", h)
 		}
 		anybody.want(step.list, "GET", "bkt", "")
@@ -123,22 +126,26 @@ func TestLinks(t *testing.T) {
 	send("403 SignatureDoesNotMatch", "DELETE", link)
 	send("403 SignatureDoesNotMatch", "GET", strings.Replace(link, "Expires=3600", "Expires=7200", 1))
 	send("403 SignatureDoesNotMatch", "GET", link+"&response-content-type=text/html")
-	send(denied, "GET", sign.Presign("GET", endpoint, "/bkt/a b+ü", key.ID, key.Secret, time.Now().Add(-2*time.Hour), time.Hour))
+	send(denied, "GET", sign.Presign("GET", endpoint, "/bkt/a b+ü", key.ID, key.Secret, time.Now().Add(-2*time.Hour),
+		time.Hour))
 	put := sign.Presign("PUT", endpoint, "/bkt/new", key.ID, key.Secret, time.Now(), time.Hour)
 	send(denied, "PUT", put, "X-Amz-Copy-Source", "bkt/secret")
 	send("200", "PUT", put)
-	if _, err := s3.Share(t.Context(), w.meta, endpoint, &key, "bkt", "none", time.Hour); fs.KindOf(err) != fs.KindNotFound {
+	if _, err := s3.Share(t.Context(), w.meta, endpoint, &key, "bkt", "none",
+		time.Hour); fs.KindOf(err) != fs.KindNotFound {
 		t.Errorf("sharing a file that does not exist: %v", err)
 	}
 }
 
 // post sends a form with a policy that is signed as by boto3.
 func (w *world) post(conditions, file string, fields ...string) *s3test.Response {
-	policy := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"expiration": %q, "conditions": [{"bucket": "bkt"}, %s]}`,
+	policy := base64.StdEncoding.EncodeToString(fmt.Appendf(nil,
+		`{"expiration": %q, "conditions": [{"bucket": "bkt"}, %s]}`,
 		time.Now().Add(time.Hour).UTC().Format(time.RFC3339), conditions))
 	mac := hmac.New(sha1.New, []byte(w.Secret))
 	mac.Write([]byte(policy))
-	fields = append(fields, "AWSAccessKeyId", w.KeyID, "policy", policy, "signature", base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	fields = append(fields, "AWSAccessKeyId", w.KeyID, "policy", policy, "signature",
+		base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for i := 0; i < len(fields); i += 2 {
@@ -171,7 +178,8 @@ func TestForms(t *testing.T) {
 	if w.lists(); w.shards.Load() != 0 {
 		t.Errorf("%d shards are left", w.shards.Load())
 	}
-	if res := w.post(policy, big, good...); res.Status != 204 || w.has("bkt/in/photo.jpg", big).Header.Get("Content-Type") != "image/jpeg" {
+	if res := w.post(policy, big, good...); res.Status != 204 ||
+		w.has("bkt/in/photo.jpg", big).Header.Get("Content-Type") != "image/jpeg" {
 		t.Errorf("%s: %s", outcome(res), res.Body)
 	}
 }
@@ -194,7 +202,8 @@ func TestCORS(t *testing.T) {
 		w.want("200", "PUT", "bkt/f", "x", "Origin", "https://app.example.com").Header,
 		w.want("400 InvalidArgument", "PUT", "bkt/../f", "x", "Origin", "https://app.example.com").Header,
 	} {
-		if h.Get("Access-Control-Allow-Origin") != "https://app.example.com" || h.Get("Access-Control-Expose-Headers") != "ETag" {
+		if h.Get("Access-Control-Allow-Origin") != "https://app.example.com" ||
+			h.Get("Access-Control-Expose-Headers") != "ETag" {
 			t.Error(h)
 		}
 	}
@@ -203,11 +212,13 @@ func TestCORS(t *testing.T) {
 func TestWhatIsNotOfferedIsRefused(t *testing.T) {
 	w := newWorld(t)
 	w.want("200", "PUT", "bkt/f", "content")
-	for _, name := range []string{"retention", "legal-hold", "restore", "torrent", "renameObject", "future=1", "partNumber=1"} {
+	for _, name := range []string{"retention", "legal-hold", "restore", "torrent", "renameObject", "future=1",
+		"partNumber=1"} {
 		w.want("501 NotImplemented", "PUT", "bkt/f?"+name, "<x/>")
 		w.want("501 NotImplemented", "DELETE", "bkt/f?"+name, "")
 	}
-	for _, name := range []string{"versioning", "lifecycle", "notification", "policy", "object-lock", "encryption", "website", "inventory"} {
+	for _, name := range []string{"versioning", "lifecycle", "notification", "policy", "object-lock", "encryption",
+		"website", "inventory"} {
 		w.want("501 NotImplemented", "PUT", "bkt?"+name, "<x/>")
 		w.want("501 NotImplemented", "DELETE", "bkt?"+name, "")
 	}

@@ -43,10 +43,13 @@ const MaxShare = sign.MaxExpiry
 
 // Share returns a link that lets anybody read an object as the key would. endpoint is the server's
 // scheme and host as the link's users reach it.
-func Share(ctx context.Context, m fs.Meta, endpoint *url.URL, k *accesskey.Key, bucket, key string, life time.Duration) (string, error) {
+func Share(
+	ctx context.Context, m fs.Meta, endpoint *url.URL, k *accesskey.Key, bucket, key string, life time.Duration,
+) (string, error) {
 	path := "/" + bucket + "/" + key
 	if !objects.ValidBucket(bucket) || objects.CheckKey(key) != nil {
-		return "", fs.Errorf("share", fs.KindInvalid, path, "only a file in a bucket can be shared, which is a folder in /; "+objects.BucketRule)
+		return "", fs.Errorf("share", fs.KindInvalid, path,
+			"only a file in a bucket can be shared, which is a folder in /; "+objects.BucketRule)
 	}
 	if !k.Grants(bucket) {
 		return "", fs.Errorf("share", fs.KindAccess, path, "the key %s is not valid for this bucket", k.Name)

@@ -50,10 +50,12 @@ func TestABadUploadLeavesTheOldObject(t *testing.T) {
 			chunk + "1\r\nx\r\n0\r\n\r\n": "400 IncompleteBody",
 			"1\r\nx\r\n0\r\n\r\n":         "400 IncompleteBody",
 		} {
-			w.want(want, "PUT", "bkt/f", body, "X-Amz-Content-Sha256", unsignedChunks, "X-Amz-Trailer", "x-amz-checksum-crc32",
+			w.want(want, "PUT", "bkt/f", body, "X-Amz-Content-Sha256", unsignedChunks, "X-Amz-Trailer",
+				"x-amz-checksum-crc32",
 				"X-Amz-Decoded-Content-Length", size)
 		}
-		w.want("403 SignatureDoesNotMatch", "PUT", "bkt/f", chunk+"0\r\n\r\n", "X-Amz-Content-Sha256", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD")
+		w.want("403 SignatureDoesNotMatch", "PUT", "bkt/f", chunk+"0\r\n\r\n", "X-Amz-Content-Sha256",
+			"STREAMING-AWS4-HMAC-SHA256-PAYLOAD")
 	}
 	c := must(net.Dial("tcp", strings.TrimPrefix(w.Endpoint, "http://"))).(*net.TCPConn)
 	defer c.Close()
@@ -129,7 +131,8 @@ func TestSlowUploads(t *testing.T) {
 			t.Errorf("a slow upload holds %d bytes", client.DefaultBuffers-w.stripes.FreeBuffers())
 		}
 		must(io.WriteString(c, data[4:]))
-		if got := answer(c); got != "200" || string(must(w.files.ReadFile(t.Context(), w.attr("/bkt/slow").Ino, 1<<20))) != data {
+		if got := answer(c); got != "200" || string(must(w.files.ReadFile(t.Context(), w.attr("/bkt/slow").Ino,
+			1<<20))) != data {
 			t.Errorf("the slow upload ended with %s", got)
 		}
 	})

@@ -43,7 +43,8 @@ func parseCORS(b []byte) ([]corsRule, error) {
 		}
 		for _, pattern := range slices.Concat(r.Origins, r.Headers, r.Expose) {
 			if strings.Count(pattern, "*") > 1 || !fitsHeader(pattern) {
-				return nil, fault.InvalidRequest.New("%q in a CORS rule has a control character, or more than one *", pattern)
+				return nil, fault.InvalidRequest.New("%q in a CORS rule has a control character, or more than one *",
+					pattern)
 			}
 		}
 	}

@@ -73,5 +73,6 @@ func (c *call) deleteOne(d *deletion) error {
 	case d.LastModifiedTime+d.Size != "":
 		return fault.NotImplemented.New("the only condition for deleting is an ETag")
 	}
-	return c.objects.Delete(c.ctx, &objects.Ref{Cred: c.cred, Bucket: c.Bucket, Key: d.Key}, objects.Conditions{IfMatch: d.ETag})
+	return c.objects.Delete(c.ctx, &objects.Ref{Cred: c.cred, Bucket: c.Bucket, Key: d.Key},
+		objects.Conditions{IfMatch: d.ETag})
 }

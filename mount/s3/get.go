@@ -134,7 +134,8 @@ func (c *call) selectBytes(o *objects.Object) (span, int, error) {
 		}
 		return c.selectPart(o)
 	}
-	if unless := c.r.Header.Get("If-Range"); unless != "" && unless != o.ETag() && unless != c.link.w.Header().Get("Last-Modified") {
+	if unless := c.r.Header.Get("If-Range"); unless != "" && unless != o.ETag() &&
+		unless != c.link.w.Header().Get("Last-Modified") {
 		return whole, http.StatusOK, nil
 	}
 	part, ok := parseRange(header, o.Size)

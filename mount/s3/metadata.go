@@ -57,7 +57,8 @@ func metadataOf(h http.Header) (objects.Xattrs, error) {
 
 // withoutChunked removes aws-chunked from a Content-Encoding. It describes only the request.
 func withoutChunked(encodings string) string {
-	list := slices.DeleteFunc(strings.Split(encodings, ","), func(e string) bool { return strings.TrimSpace(e) == "aws-chunked" })
+	list := slices.DeleteFunc(strings.Split(encodings, ","),
+		func(e string) bool { return strings.TrimSpace(e) == "aws-chunked" })
 	return strings.TrimSpace(strings.Join(list, ","))
 }
 

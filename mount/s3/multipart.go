@@ -129,8 +129,10 @@ func parseParts(b []byte) (parts []objects.ChosenPart, err error) {
 
 func (c *call) completeUpload() error {
 	h := c.r.Header
-	q := &objects.Completion{Ref: *c.ref(), Conditions: c.conditions(), ID: c.query.Get("uploadId"), Type: h.Get("X-Amz-Checksum-Type")}
-	b, err := c.readBody(maxList, http.Header{"Content-Md5": h["Content-Md5"]}) // the other checksums are the object's
+	q := &objects.Completion{Ref: *c.ref(), Conditions: c.conditions(), ID: c.query.Get("uploadId"),
+		Type: h.Get("X-Amz-Checksum-Type")}
+	// the other checksums are the object's
+	b, err := c.readBody(maxList, http.Header{"Content-Md5": h["Content-Md5"]})
 	if err != nil {
 		return err
 	}
@@ -253,7 +255,8 @@ func (c *call) listUploads() error {
 		return err
 	}
 	prefix, delimiter := c.query.Get("prefix"), c.query.Get("delimiter")
-	key, id := c.query.Get("key-marker"), c.query.Get("upload-id-marker") // of the last that was listed
+	// of the last that was listed
+	key, id := c.query.Get("key-marker"), c.query.Get("upload-id-marker")
 	x := newDocument("ListMultipartUploadsResult", true)
 	x.text("Bucket", c.Bucket)
 	x.text("KeyMarker", encode(key))

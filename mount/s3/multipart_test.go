@@ -34,7 +34,8 @@ func (w *world) complete(want, target string, u *upload, headers ...string) *s3t
 	for i, etag := range u.etags {
 		fmt.Fprintf(&parts, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, etag)
 	}
-	return w.want(want, "POST", target+"?uploadId="+u.id, "<CompleteMultipartUpload>"+parts.String()+"</CompleteMultipartUpload>", headers...)
+	return w.want(want, "POST", target+"?uploadId="+u.id,
+		"<CompleteMultipartUpload>"+parts.String()+"</CompleteMultipartUpload>", headers...)
 }
 
 // leftovers returns the paths below a folder.
@@ -59,7 +60,8 @@ func TestMultipartUpload(t *testing.T) {
 	user.complete("404 NoSuchUpload", "bkt/another", u)
 	user.complete("400 InvalidPart", "bkt/a/f", &upload{u.id, []string{u.etags[1]}})
 	user.complete("404 NoSuchKey", "bkt/a/f", u, "If-Match", "*")
-	if other.want("200", "GET", "bkt?uploads", "").Text("UploadId") != "" || user.want("200", "GET", "bkt?uploads", "").Text("UploadId") != u.id {
+	if other.want("200", "GET", "bkt?uploads", "").Text("UploadId") != "" ||
+		user.want("200", "GET", "bkt?uploads", "").Text("UploadId") != u.id {
 		t.Error("an upload is listed for the wrong user")
 	}
 	shards := w.shards.Load()

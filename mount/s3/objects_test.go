@@ -102,13 +102,15 @@ func TestListingsAgainstASortedList(t *testing.T) {
 				keys = append(keys, key)
 			}
 		}
-		q := url.Values{"prefix": {prefix}, "delimiter": {delimiter}, "start-after": {after}, "max-keys": {word("1379", 1+r.IntN(2))}}
+		q := url.Values{"prefix": {prefix}, "delimiter": {delimiter}, "start-after": {after},
+			"max-keys": {word("1379", 1+r.IntN(2))}}
 		gotKeys, gotPrefixes, err := w.List(t.Context(), "bkt", q)
 		if err != nil || !slices.Equal(gotKeys, keys) || !slices.Equal(gotPrefixes, prefixes) {
 			t.Fatalf("%q: %v\n got %q %q\nwant %q %q", q, err, gotKeys, gotPrefixes, keys, prefixes)
 		}
 	}
-	w.want("200", "POST", "bkt?delete", "<Delete><Object><Key>"+strings.Join(all, "</Key></Object><Object><Key>")+"</Key></Object></Delete>")
+	w.want("200", "POST", "bkt?delete", "<Delete><Object><Key>"+strings.Join(all,
+		"</Key></Object><Object><Key>")+"</Key></Object></Delete>")
 	w.want("204", "DELETE", "bkt", "")
 }
 
@@ -127,7 +129,8 @@ func TestRacingConditionalWrites(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range 32 {
 			wg.Go(func() {
-				switch res := must(nodes[i%3].Do(t.Context(), "PUT", "bkt/a/lock", fmt.Append(nil, round, i), header, value)); res.Status {
+				switch res := must(nodes[i%3].Do(t.Context(), "PUT", "bkt/a/lock", fmt.Append(nil, round, i), header,
+					value)); res.Status {
 				case 200:
 					winners.Add(1)
 				case 412:
@@ -152,7 +155,8 @@ func TestETagsOfFilesThatOthersWrite(t *testing.T) {
 		w.write("/bkt/f", content)
 		w.want("412 PreconditionFailed", "PUT", "bkt/f", "lost", "If-Match", etag)
 		now := w.has("bkt/f", content).Header.Get("ETag")
-		if listed := w.want("200", "GET", "bkt", "").Text("ETag"); now == etag || !strings.HasSuffix(now, `-1"`) || listed != now {
+		if listed := w.want("200", "GET", "bkt", "").Text("ETag"); now == etag || !strings.HasSuffix(now, `-1"`) ||
+			listed != now {
 			t.Fatalf("after %s the ETag is %s, and listed as %s", etag, now, listed)
 		}
 		etag = now
@@ -205,7 +209,8 @@ func TestADownloadIsNeverAMixture(t *testing.T) {
 		m := w.session()
 		return changingMeta{m, must(fs.AsObjectReader(m)), func(int64) { once.Do(func() { fill('b') }) }}
 	})
-	if res := w.has("bkt/f", strings.Repeat("b", 40)); res.Header.Get("ETag") != w.want("200", "HEAD", "bkt/f", "").Header.Get("ETag") {
+	if res := w.has("bkt/f", strings.Repeat("b", 40)); res.Header.Get("ETag") != w.want("200", "HEAD", "bkt/f",
+		"").Header.Get("ETag") {
 		t.Error("the new content came with the old ETag")
 	}
 }
@@ -217,8 +222,10 @@ func TestCopiesMoveNoData(t *testing.T) {
 	w.want("200", "PUT", "bkt/copy", "", "X-Amz-Copy-Source", "bkt/f")
 	w.want("200", "PUT", "bkt/summed", "", "X-Amz-Copy-Source", "/bkt/f", "X-Amz-Checksum-Algorithm", "SHA1")
 	w.want("412 PreconditionFailed", "PUT", "bkt/copy", "", "X-Amz-Copy-Source", "bkt/f", "If-None-Match", "*")
-	w.want("200", "PUT", "bkt/f", "", "X-Amz-Copy-Source", "bkt/f", "X-Amz-Metadata-Directive", "REPLACE", "X-Amz-Meta-B", "2")
-	if h := w.has("bkt/f", data).Header; h.Get("X-Amz-Meta-A") != "" || h.Get("X-Amz-Meta-B") != "2" || h.Get("X-Amz-Tagging-Count") != "1" {
+	w.want("200", "PUT", "bkt/f", "", "X-Amz-Copy-Source", "bkt/f", "X-Amz-Metadata-Directive", "REPLACE",
+		"X-Amz-Meta-B", "2")
+	if h := w.has("bkt/f", data).Header; h.Get("X-Amz-Meta-A") != "" || h.Get("X-Amz-Meta-B") != "2" ||
+		h.Get("X-Amz-Tagging-Count") != "1" {
 		t.Errorf("after a copy onto itself: %v", h)
 	}
 	w.want("204", "DELETE", "bkt/f", "")

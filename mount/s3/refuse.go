@@ -18,17 +18,20 @@ type absentFeature struct {
 }
 
 const (
-	noVersions   = "versioning is not offered; what is overwritten or deleted is kept in the file system's history"
-	noPolicies   = "policies are not offered; use access keys, file permissions and `wakefs s3 public`"
-	noLocks      = "object lock is not offered; use snapshots, or chattr +i"
-	noEncryption = "server-side encryption is not offered; encrypt the disks, or the data in the client"
-	noWebsites   = "websites are not offered; put a web server in front of a public bucket"
+	noVersions      = "versioning is not offered; what is overwritten or deleted is kept in the file system's history"
+	noPolicies      = "policies are not offered; use access keys, file permissions and `wakefs s3 public`"
+	noLocks         = "object lock is not offered; use snapshots, or chattr +i"
+	noEncryption    = "server-side encryption is not offered; encrypt the disks, or the data in the client"
+	noLifecycle     = "lifecycle rules are not offered; use a function such as the example expire"
+	noNotifications = "notifications are not offered; use a function such as the example webhook, or `wakefs watch`"
+	noReplication   = "replication rules are not offered; use a function such as the example mirror"
+	noWebsites      = "websites are not offered; put a web server in front of a public bucket"
 )
 
 var absentFeatures = map[string]absentFeature{
 	"versioning":        {refusal: noVersions, element: "VersioningConfiguration"},
-	"lifecycle":         {refusal: "lifecycle rules are not offered; use a function such as the example expire", code: "NoSuchLifecycleConfiguration"},
-	"notification":      {refusal: "notifications are not offered; use a function such as the example webhook, or `wakefs watch`", element: "NotificationConfiguration"},
+	"lifecycle":         {refusal: noLifecycle, code: "NoSuchLifecycleConfiguration"},
+	"notification":      {refusal: noNotifications, element: "NotificationConfiguration"},
 	"policy":            {refusal: noPolicies, code: "NoSuchBucketPolicy"},
 	"policyStatus":      {refusal: noPolicies, code: "NoSuchBucketPolicy"},
 	"publicAccessBlock": {refusal: noPolicies, code: "NoSuchPublicAccessBlockConfiguration"},
@@ -38,12 +41,13 @@ var absentFeatures = map[string]absentFeature{
 	"legal-hold":        {refusal: noLocks},
 	"encryption":        {refusal: noEncryption, code: "ServerSideEncryptionConfigurationNotFoundError"},
 	"website":           {refusal: noWebsites, code: "NoSuchWebsiteConfiguration"},
-	"replication":       {refusal: "replication rules are not offered; use a function such as the example mirror", code: "ReplicationConfigurationNotFoundError"},
-	"logging":           {refusal: "bucket logging is not offered; use `wakefs up --s3-log`", element: "BucketLoggingStatus"},
-	"accelerate":        {refusal: "transfer acceleration is not offered", element: "AccelerateConfiguration"},
-	"requestPayment":    {refusal: "requester pays is not offered"},
-	"select":            {refusal: "S3 Select is not offered; use a function"},
-	"restore":           {refusal: "there is no archive to restore from; every object can be read at once"},
+	"replication":       {refusal: noReplication, code: "ReplicationConfigurationNotFoundError"},
+	"logging": {refusal: "bucket logging is not offered; use `wakefs up --s3-log`",
+		element: "BucketLoggingStatus"},
+	"accelerate":     {refusal: "transfer acceleration is not offered", element: "AccelerateConfiguration"},
+	"requestPayment": {refusal: "requester pays is not offered"},
+	"select":         {refusal: "S3 Select is not offered; use a function"},
+	"restore":        {refusal: "there is no archive to restore from; every object can be read at once"},
 }
 
 var errNoVersion = fault.NoSuchVersion.New("each object has only the version null; " + noVersions)

@@ -176,7 +176,8 @@ func (c *call) set(name, value string) { c.link.w.Header()[name] = []string{valu
 func (c *call) explain(err error) *fault.Error {
 	e := fault.From(err)
 	if e.Code == fault.InternalError && c.ctx.Err() == nil && !c.link.broken {
-		c.o.Log.Error("an S3 request failed", "id", c.ID, "operation", c.Operation, "bucket", c.Bucket, "key", c.Key, "err", err)
+		c.o.Log.Error("an S3 request failed", "id", c.ID, "operation", c.Operation, "bucket", c.Bucket, "key", c.Key,
+			"err", err)
 	}
 	return e
 }

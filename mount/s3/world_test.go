@@ -202,7 +202,8 @@ func (w *world) chmod(path string, mode uint32) {
 
 func (w *world) write(path, content string) {
 	w.t.Helper()
-	if err := cmp.Or(w.files.WriteFile(w.t.Context(), &fs.Cred{}, path, []byte(content), 0o644), w.files.SyncAll(w.t.Context())); err != nil {
+	if err := cmp.Or(w.files.WriteFile(w.t.Context(), &fs.Cred{}, path, []byte(content), 0o644),
+		w.files.SyncAll(w.t.Context())); err != nil {
 		w.t.Fatal(err)
 	}
 }

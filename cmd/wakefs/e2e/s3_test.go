@@ -25,7 +25,8 @@ import (
 func (n *testNode) s3Client(name string, flags ...string) *s3test.Client {
 	n.t.Helper()
 	var k admin.NewS3Key
-	if err := json.Unmarshal([]byte(n.ok(append([]string{"s3", "key", "add", name, "--json"}, flags...)...)), &k); err != nil {
+	if err := json.Unmarshal([]byte(n.ok(append([]string{"s3", "key", "add", name, "--json"}, flags...)...)),
+		&k); err != nil {
 		n.t.Fatal(err)
 	}
 	return s3test.New(k.Endpoint, k.ID, k.Secret)
@@ -68,7 +69,8 @@ func TestS3Commands(t *testing.T) {
 	log, metrics := filepath.Join(t.TempDir(), "access.jsonl"), testkit.Addr(t)
 	n := startNode(t, "--s3", "127.0.0.1:0", "--s3-log", log, "--metrics", metrics)
 	n.write("photos/a.txt", "from the mount")
-	for _, bad := range [][]string{{"k"}, {"k", "--all-buckets", "--user", "1:x"}, {"k", "--bucket", "Photos"}, {"k k", "--all-buckets"}} {
+	for _, bad := range [][]string{{"k"}, {"k", "--all-buckets", "--user", "1:x"}, {"k", "--bucket", "Photos"},
+		{"k k", "--all-buckets"}} {
 		if _, stderr, code := n.run(append([]string{"s3", "key", "add"}, bad...)...); code == exitOK || stderr == "" {
 			t.Errorf("key add %q: exit %d, %s", bad, code, stderr)
 		}
@@ -101,16 +103,19 @@ func TestS3Commands(t *testing.T) {
 			t.Errorf("after %q the link gets %d, and a request without a key %d", step.command, shared, public)
 		}
 	}
-	if _, text := download(t, "http://"+metrics+"/metrics"); !strings.Contains(text, `wakefs_s3_requests_total{op="PutObject",status="403"} 1`) {
+	if _, text := download(t, "http://"+metrics+"/metrics"); !strings.Contains(text,
+		`wakefs_s3_requests_total{op="PutObject",status="403"} 1`) {
 		t.Errorf("the metrics lack the refused PUT:\n%s", text)
 	}
 	listed := n.ok("s3", "key", "list") + n.ok("s3", "key", "list", "--json")
 	n.stop()
 	lines, err := os.ReadFile(log)
-	if err != nil || !strings.Contains(string(lines), `"access_key":"camera","bucket":"photos","key":"b.txt","status":200`) {
+	if err != nil || !strings.Contains(string(lines),
+		`"access_key":"camera","bucket":"photos","key":"b.txt","status":200`) {
 		t.Errorf("%v; the access log has\n%s", err, lines)
 	}
-	if all := listed + string(lines) + n.log.String(); !strings.Contains(listed, camera.KeyID) || strings.Contains(all, camera.Secret) ||
+	if all := listed + string(lines) + n.log.String(); !strings.Contains(listed, camera.KeyID) ||
+		strings.Contains(all, camera.Secret) ||
 		strings.Contains(all, "Signature") {
 		t.Errorf("the key is missing, or a secret shows:\n%s", all)
 	}
@@ -166,7 +171,8 @@ func TestS3Killed(t *testing.T) {
 						_, err = c.OK(t.Context(), "PUT", target, []byte(content(i)))
 					}
 					if err != nil {
-						if !errors.As(err, new(*url.Error)) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, syscall.ECONNRESET) {
+						if !errors.As(err, new(*url.Error)) && !errors.Is(err, io.ErrUnexpectedEOF) &&
+							!errors.Is(err, syscall.ECONNRESET) {
 							t.Error(err)
 						}
 						return
@@ -217,7 +223,8 @@ func TestS3AndMountAgainstAModel(t *testing.T) {
 			key := func(i int) string { return folders[i%4] + string("ab"[i/4]) + m.suffix }
 			for i, s := range steps {
 				data := randomText(byte(i), []int{0, 50, 20 << 10}[i%3])
-				if err := errors.Join(m.change(s[0], key(s[1]), key(s[2]), data), m.check(key(s[1])), m.check(key(s[2])), m.checkListing()); err != nil {
+				if err := errors.Join(m.change(s[0], key(s[1]), key(s[2]), data), m.check(key(s[1])),
+					m.check(key(s[2])), m.checkListing()); err != nil {
 					t.Errorf("client %d, step %d %v: %v", id, i, s, err)
 					return
 				}
@@ -280,7 +287,8 @@ func (m *s3Model) check(key string) error {
 	}
 	res, err := m.c.Do(m.n.t.Context(), "GET", key, nil)
 	if err == nil && (exists && (res.Status != 200 || string(res.Body) != want) || !exists && res.Status != 404) {
-		err = fmt.Errorf("GET %s: %d with %d bytes, want %d (exists: %v)", key, res.Status, len(res.Body), len(want), exists)
+		err = fmt.Errorf("GET %s: %d with %d bytes, want %d (exists: %v)", key, res.Status, len(res.Body), len(want),
+			exists)
 	}
 	return err
 }
@@ -333,7 +341,8 @@ func TestS3OnThreeNodes(t *testing.T) {
 	wantS3(t, clients[2], 200, "POST", target, "<C><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></C>")
 	for i, n := range nodes {
 		b, err := os.ReadFile(n.path("bucket/parts"))
-		if got := wantS3(t, clients[i], 200, "GET", "bucket/parts", "").Body; err != nil || string(b) != data || string(got) != data {
+		if got := wantS3(t, clients[i], 200, "GET", "bucket/parts", "").Body; err != nil || string(b) != data ||
+			string(got) != data {
 			t.Errorf("node %d has %d bytes on its mount and %d over S3; %v", i, len(b), len(got), err)
 		}
 	}

@@ -91,10 +91,13 @@ func testWalk(e *env) {
 	f := e.file(m, open, "f", "content")
 	e.file(m, closed, "f", "secret")
 	e.propose(m, &fs.SetXattr{Ino: f, Name: "user.a", Value: []byte("1")}, &fs.SetXattr{Ino: f, Name: "trusted.b"})
-	q := fs.WalkRequest{Cred: fs.Cred{UID: 7, GID: 7}, Names: []string{"open", "f"}, Xattrs: []string{"user."}, Extents: true}
+	q := fs.WalkRequest{Cred: fs.Cred{UID: 7, GID: 7}, Names: []string{"open", "f"}, Xattrs: []string{"user."},
+		Extents: true}
 	w := e.walk(m, q)
-	if len(w.Steps) != 3 || w.Steps[2].Attr.Ino != f || !w.Steps[2].MayRead || w.Steps[2].MayWrite || w.Room != fs.MaxSize ||
-		len(w.Xattrs) != 1 || string(w.Xattrs[0].Value) != "1" || !w.AllExtents || string(w.Extents[0].Inline) != "content" {
+	if len(w.Steps) != 3 || w.Steps[2].Attr.Ino != f || !w.Steps[2].MayRead || w.Steps[2].MayWrite ||
+		w.Room != fs.MaxSize ||
+		len(w.Xattrs) != 1 || string(w.Xattrs[0].Value) != "1" || !w.AllExtents ||
+		string(w.Extents[0].Inline) != "content" {
 		e.Errorf("%+v", w)
 	}
 	e.propose(m, &fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o600})

@@ -51,6 +51,7 @@ const (
 	maxKeys = 1000
 	// cacheFor is how long a node may go on accepting a key without looking again.
 	cacheFor = time.Second
+	patience = 30 * time.Second // for the metadata, as during an election
 )
 
 // Ring is the set of keys. It is safe for concurrent use.
@@ -73,6 +74,8 @@ func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{meta: m, sealer: sea
 
 // load reads the note. If it cannot be decrypted, the error is KindCorrupt and there are no keys.
 func (r *Ring) load(ctx context.Context) (*state, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	s := &state{asked: time.Now(), byID: map[string]*Key{}}
 	var err error
 	if s.sealed, err = r.meta.Note(ctx, note); err != nil {
@@ -129,7 +132,8 @@ func (r *Ring) Add(ctx context.Context, k Key) (Key, error) {
 	k.ID, k.Secret = "WK"+rand.Text()[:18], (rand.Text() + strings.ToLower(rand.Text()))[:40]
 	k.Created, k.Buckets = time.Now().UTC().Truncate(time.Second), append([]string{}, k.Buckets...)
 	return k, r.update(ctx, func(keys []Key) ([]Key, error) {
-		i, taken := slices.BinarySearchFunc(keys, k.Name, func(k Key, name string) int { return strings.Compare(k.Name, name) })
+		i, taken := slices.BinarySearchFunc(keys, k.Name,
+			func(k Key, name string) int { return strings.Compare(k.Name, name) })
 		if taken {
 			return nil, fs.Errorf("add key", fs.KindExists, k.Name, "choose another name, or remove that key first")
 		}
@@ -172,7 +176,8 @@ func (r *Ring) update(ctx context.Context, edit func([]Key) ([]Key, error)) erro
 			b, err = r.sealer.Seal(note, b)
 		}
 		if err == nil {
-			_, err = r.meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.PutNote{Name: note, Value: b, Old: s.sealed}}}, fs.Committed)
+			_, err = r.meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.PutNote{Name: note, Value: b, Old: s.sealed}}},
+				fs.Committed)
 		}
 		if fs.KindOf(err) != fs.KindConflict {
 			return err

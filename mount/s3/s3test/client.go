@@ -34,7 +34,9 @@ func New(endpoint, keyID, secret string) *Client {
 
 // Request returns a signed request. target is BUCKET/KEY, not escaped, and perhaps a query after a
 // question mark. headers are names and values in turn.
-func (c *Client) Request(ctx context.Context, method, target string, body []byte, headers ...string) (*http.Request, error) {
+func (c *Client) Request(
+	ctx context.Context, method, target string, body []byte, headers ...string,
+) (*http.Request, error) {
 	path, query, _ := strings.Cut(target, "?")
 	r, err := http.NewRequestWithContext(ctx, method, c.Endpoint+"/"+sign.Escape(path, true), bytes.NewReader(body))
 	if err != nil {

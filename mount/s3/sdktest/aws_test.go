@@ -33,7 +33,8 @@ func (s *server) awsClient() *s3.Client {
 // awsGet checks an object's content, and has the SDK verify its checksum.
 func awsGet(t *testing.T, c *s3.Client, key string, want []byte) *s3.GetObjectOutput {
 	t.Helper()
-	o, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled})
+	o, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: &key,
+		ChecksumMode: types.ChecksumModeEnabled})
 	check(t, err)
 	defer o.Body.Close()
 	got, err := io.ReadAll(o.Body)
@@ -73,7 +74,8 @@ func awsKeys(t *testing.T, c *s3.Client) {
 		})
 		check(t, err)
 		awsGet(t, c, key, []byte(key))
-		if o := awsGet(t, c, "copy", []byte(key)); o.Metadata["note"] != "two  spaces" || *o.ContentEncoding != "gzip" || *o.TagCount != 1 {
+		if o := awsGet(t, c, "copy", []byte(key)); o.Metadata["note"] != "two  spaces" ||
+			*o.ContentEncoding != "gzip" || *o.TagCount != 1 {
 			t.Errorf("%+v", o)
 		}
 		all.Objects = append(all.Objects, types.ObjectIdentifier{Key: &key})
@@ -81,7 +83,8 @@ func awsKeys(t *testing.T, c *s3.Client) {
 	_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: bucket, Key: aws.String("copy")})
 	check(t, err)
 	var listed []string
-	for pages := s3.NewListObjectsV2Paginator(c, &s3.ListObjectsV2Input{Bucket: bucket, MaxKeys: aws.Int32(2)}); pages.HasMorePages(); {
+	for pages := s3.NewListObjectsV2Paginator(c,
+		&s3.ListObjectsV2Input{Bucket: bucket, MaxKeys: aws.Int32(2)}); pages.HasMorePages(); {
 		page, err := pages.NextPage(t.Context())
 		check(t, err)
 		for _, o := range page.Contents {
@@ -92,7 +95,8 @@ func awsKeys(t *testing.T, c *s3.Client) {
 	if check(t, err); !slices.Equal(listed, oddKeys) || len(deleted.Deleted) != len(oddKeys) {
 		t.Errorf("listed %q, deleted %d", listed, len(deleted.Deleted))
 	}
-	if _, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: &oddKeys[0]}); !errors.As(err, new(*types.NoSuchKey)) {
+	if _, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: &oddKeys[0]}); !errors.As(err,
+		new(*types.NoSuchKey)) {
 		t.Errorf("a deleted object: %v", err)
 	}
 }
@@ -114,7 +118,8 @@ func awsChecksums(t *testing.T, c *s3.Client) {
 
 func awsMultipart(t *testing.T, c *s3.Client) {
 	key, data := aws.String("parts"), noise(5<<20+1000)
-	u, err := c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: bucket, Key: key, ChecksumAlgorithm: "CRC64NVME"})
+	u, err := c.CreateMultipartUpload(t.Context(),
+		&s3.CreateMultipartUploadInput{Bucket: bucket, Key: key, ChecksumAlgorithm: "CRC64NVME"})
 	check(t, err)
 	for i, part := range slices.Collect(slices.Chunk(data, 5<<20)) {
 		_, err := c.UploadPart(t.Context(), &s3.UploadPartInput{
@@ -129,13 +134,15 @@ func awsMultipart(t *testing.T, c *s3.Client) {
 		page, err := pages.NextPage(t.Context())
 		check(t, err)
 		p := page.Parts[0]
-		done.Parts = append(done.Parts, types.CompletedPart{PartNumber: p.PartNumber, ETag: p.ETag, ChecksumCRC64NVME: p.ChecksumCRC64NVME})
+		done.Parts = append(done.Parts, types.CompletedPart{PartNumber: p.PartNumber, ETag: p.ETag,
+			ChecksumCRC64NVME: p.ChecksumCRC64NVME})
 	}
 	_, err = c.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
 		Bucket: bucket, Key: key, UploadId: u.UploadId, MultipartUpload: &done, IfNoneMatch: aws.String("*"),
 	})
 	check(t, err)
-	if verified, _ := s3.GetChecksumValidationMetadata(awsGet(t, c, *key, data).ResultMetadata); len(verified.AlgorithmsUsed) != 1 {
+	if verified, _ := s3.GetChecksumValidationMetadata(awsGet(t, c, *key,
+		data).ResultMetadata); len(verified.AlgorithmsUsed) != 1 {
 		t.Error("the SDK has not verified the checksum of the whole object")
 	}
 }

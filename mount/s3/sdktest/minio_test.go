@@ -17,7 +17,8 @@ import (
 func (s *server) minioClient(t *testing.T, trailers bool) *minio.Client {
 	_, host, _ := strings.Cut(s.Endpoint, "://")
 	c, err := minio.New(host, &minio.Options{
-		Creds: credentials.NewStaticV4(s.ID, s.Secret, ""), Secure: s.secure, Transport: s, TrailingHeaders: trailers, MaxRetries: 1,
+		Creds: credentials.NewStaticV4(s.ID, s.Secret,
+			""), Secure: s.secure, Transport: s, TrailingHeaders: trailers, MaxRetries: 1,
 	})
 	check(t, err)
 	return c
@@ -63,7 +64,8 @@ func minioKeys(t *testing.T, c *minio.Client) {
 	}
 	for _, v1 := range []bool{false, true} {
 		var listed []string
-		for o := range c.ListObjects(t.Context(), *bucket, minio.ListObjectsOptions{Recursive: true, MaxKeys: 2, UseV1: v1}) {
+		for o := range c.ListObjects(t.Context(), *bucket,
+			minio.ListObjectsOptions{Recursive: true, MaxKeys: 2, UseV1: v1}) {
 			check(t, o.Err)
 			listed = append(listed, o.Key)
 		}

@@ -88,7 +88,8 @@ func start(t *testing.T, secure bool) *server {
 		cfg.S3.Cert, cfg.S3.CertKey = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 		s.transport.TLSClientConfig = writeCertificate(t, cfg.S3.Cert, cfg.S3.CertKey)
 	}
-	n, err := node.Open(t.Context(), cfg, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})))
+	n, err := node.Open(t.Context(), cfg, slog.New(slog.NewTextHandler(t.Output(),
+		&slog.HandlerOptions{Level: slog.LevelWarn})))
 	check(t, err)
 	t.Cleanup(func() {
 		s.transport.CloseIdleConnections()
@@ -112,7 +113,8 @@ func writeCertificate(t *testing.T, certFile, keyFile string) *tls.Config {
 	defer donor.Close()
 	key, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
 	check(t, err)
-	check(t, os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), 0o600))
+	check(t, os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}),
+		0o600))
 	check(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))
 	roots := x509.NewCertPool()
 	roots.AddCert(donor.Certificate())

@@ -27,14 +27,15 @@ in / as a bucket: s3://photos/2026/a.jpg is /photos/2026/a.jpg.`,
 		Args: subcommand, RunE: help,
 	}
 	key := &cobra.Command{Use: "key", Short: "Manage access keys", Args: subcommand, RunE: help}
-	key.AddCommand(newS3KeyAdd(), newList("s3.key.list", "List the access keys, without their secrets", printS3Keys), &cobra.Command{
-		Use: "remove NAME", Aliases: []string{"rm"}, Short: "Revoke an access key, and all links that it has signed",
-		Args: args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			_, err := call[struct{}](cmd.Context(), "s3.key.remove", admin.S3Key{Name: a[0]})
-			return err
-		},
-	})
+	key.AddCommand(newS3KeyAdd(), newList("s3.key.list", "List the access keys, without their secrets", printS3Keys),
+		&cobra.Command{
+			Use: "remove NAME", Aliases: []string{"rm"}, Short: "Revoke an access key, and all links that it has signed",
+			Args: args(cobra.ExactArgs(1)),
+			RunE: func(cmd *cobra.Command, a []string) error {
+				_, err := call[struct{}](cmd.Context(), "s3.key.remove", admin.S3Key{Name: a[0]})
+				return err
+			},
+		})
 	cmd.AddCommand(key, newS3Share(), newS3Public())
 	return cmd
 }
@@ -132,7 +133,8 @@ func printS3Keys(out io.Writer, list []admin.S3Key) error {
 		if k.AllBuckets {
 			k.Buckets = append([]string{"(all)"}, k.Buckets...)
 		}
-		fmt.Fprintf(w, "%s\t%s\tuid %d\t%s\t%s\t%s\n", k.Name, k.ID, k.UID, may, strings.Join(k.Buckets, ", "), humanize.Time(k.Created))
+		fmt.Fprintf(w, "%s\t%s\tuid %d\t%s\t%s\t%s\n", k.Name, k.ID, k.UID, may, strings.Join(k.Buckets, ", "),
+			humanize.Time(k.Created))
 	}
 	return w.Flush()
 }
@@ -143,19 +145,21 @@ func newS3Share() *cobra.Command {
 		Use:   "share PATH",
 		Short: "Print a link with which anybody can download a file for a while",
 		Long: `Print a link with which anybody can download a file for a while. It serves whatever is at the
-path when it is used. PATH is on the node's mount, from the root of the file system, or
+path when it is used. PATH is on a mount, from the root of the file system, or
 s3://BUCKET/KEY.
 
 Links are signed with the key "share", which is made on first use and reads as root. Removing
 that key revokes them all.`,
 		Example: "  wakefs s3 share mnt/photos/a.jpg --for 24h",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) (err error) {
+		RunE: func(cmd *cobra.Command, a []string) error {
 			var isURL bool
 			if q.Path, isURL = strings.CutPrefix(a[0], "s3://"); !isURL {
-				if q.Path, err = forgottenPath(cmd.Context(), a[0]); err != nil {
+				at, err := locate(cmd.Context(), a[0])
+				if err != nil {
 					return err
 				}
+				q.Path = at.path
 			}
 			link, err := call[string](cmd.Context(), "s3.share", q)
 			if err == nil {

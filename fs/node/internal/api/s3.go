@@ -55,14 +55,18 @@ func (h *s3Handlers) public(ctx context.Context, q admin.S3Public) (struct{}, er
 
 func (h *s3Handlers) share(ctx context.Context, q admin.S3Share) (string, error) {
 	if q.For < time.Second || q.For > s3.MaxShare {
-		return "", fs.Errorf("share", fs.KindInvalid, "", "a link can be valid for one second to seven days, not for %v", q.For)
+		return "", fs.Errorf("share", fs.KindInvalid, "",
+			"a link can be valid for one second to seven days, not for %v", q.For)
 	}
 	if q.Endpoint+h.endpoint == "" {
-		return "", fs.Errorf("share", fs.KindInvalid, "", "this node does not serve S3; start it with --s3, or name another with --endpoint")
+		return "", fs.Errorf("share", fs.KindInvalid, "",
+			"this node does not serve S3; start it with --s3, or name another with --endpoint")
 	}
 	endpoint, err := url.Parse(cmp.Or(q.Endpoint, h.endpoint))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || len(endpoint.Path) > 1 {
-		return "", fs.Errorf("share", fs.KindInvalid, q.Endpoint, "need an endpoint such as https://s3.example.com, without a path")
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" ||
+		len(endpoint.Path) > 1 {
+		return "", fs.Errorf("share", fs.KindInvalid, q.Endpoint,
+			"need an endpoint such as https://s3.example.com, without a path")
 	}
 	k, err := h.signingKey(ctx, cmp.Or(q.Key, admin.S3ShareKey))
 	if err != nil {

@@ -19,7 +19,8 @@ func TestCRCsOfParts(t *testing.T) {
 	const data = "123456789"
 	for a, want := range map[Algorithm]string{CRC32: "cbf43926", CRC32C: "e3069283", CRC64NVME: "ae8b14860a799888"} {
 		for cut := range len(data) + 1 {
-			d := Join([]Part{{digestOf(a, data[:cut]), int64(cut)}, {digestOf(a, data[cut:]), int64(len(data) - cut)}}, a, false)
+			d := Join([]Part{{digestOf(a, data[:cut]), int64(cut)}, {digestOf(a, data[cut:]), int64(len(data) - cut)}},
+				a, false)
 			if got := hex.EncodeToString([]byte(d.Sum)); got != want {
 				t.Errorf("%v, cut at %d: %s, want %s", a, cut, got, want)
 			}

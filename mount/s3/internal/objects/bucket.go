@@ -31,7 +31,9 @@ func (s *Store) Bucket(ctx context.Context, cred fs.Cred, name string) (Bucket, 
 
 // EachBucket calls fn for the buckets with names greater than after that want selects and cred may
 // enter, in order, until it returns false.
-func (s *Store) EachBucket(ctx context.Context, cred fs.Cred, after string, want func(string) bool, fn func(Bucket) bool) error {
+func (s *Store) EachBucket(
+	ctx context.Context, cred fs.Cred, after string, want func(string) bool, fn func(Bucket) bool,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return s.eachEntry(ctx, fs.RootIno, after, func(e *fs.Dirent) (bool, error) {

@@ -115,7 +115,8 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 func (s *Store) joinParts(ctx context.Context, u *Upload, dir fs.Ino, parts []*Part) (fs.Ino, func(), error) {
 	pieces := make([]piece, len(parts))
 	for i, p := range parts {
-		pieces[i] = piece{attr: &p.Attr, len: p.Size, ragged: p.Attr.Digest == "", dir: u.Attr.Ino, name: partName(p.Number)}
+		pieces[i] = piece{attr: &p.Attr, len: p.Size, ragged: p.Attr.Digest == "", dir: u.Attr.Ino,
+			name: partName(p.Number)}
 	}
 	ino, release, err := s.join(ctx, u.ref.Cred, dir, pieces)
 	if err == ErrChanged {
@@ -141,9 +142,11 @@ func (c *Completion) choose(stored []Part) (chosen []*Part, size int64, err erro
 		case p == nil || strings.Trim(want.ETag, `"`) != strings.Trim(p.ETag(), `"`):
 			return nil, 0, fault.InvalidPart.New("there is no part %d with the ETag %s", want.Number, want.ETag)
 		case want.Algorithm != checksum.None && (want.Algorithm != p.Algorithm || want.Checksum != p.Checksum()):
-			return nil, 0, fault.InvalidPart.New("part %d does not have the %v %s", want.Number, want.Algorithm, want.Checksum)
+			return nil, 0, fault.InvalidPart.New("part %d does not have the %v %s", want.Number, want.Algorithm,
+				want.Checksum)
 		case p.Size < minPartSize && i < len(c.Parts)-1:
-			return nil, 0, fault.EntityTooSmall.New("part %d has %d bytes, but all parts except the last need 5 MiB", p.Number, p.Size)
+			return nil, 0, fault.EntityTooSmall.New("part %d has %d bytes, but all parts except the last need 5 MiB",
+				p.Number, p.Size)
 		}
 		chosen, size = append(chosen, p), size+p.Size
 	}

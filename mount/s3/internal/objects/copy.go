@@ -28,7 +28,8 @@ const (
 // join makes an unnamed file in dir from the extents of pieces, without moving data. The file stays
 // until release is called, which the caller must do even after an error. The caller has checked
 // the permissions. ErrChanged means that a piece has changed.
-func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []piece) (ino fs.Ino, release func(), err error) {
+func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []piece) (ino fs.Ino, release func(),
+	err error) {
 	tx := &fs.Tx{Cred: cred}
 	ino, err = s.createFile(ctx, tx, dir, nil)
 	release = s.hold(ino)

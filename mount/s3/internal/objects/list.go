@@ -53,7 +53,8 @@ func (s *Store) List(ctx context.Context, cred fs.Cred, bucket string, q Query) 
 	if base != "" && base == q.Prefix && !inside && p.exists() {
 		l.add(base, &dir.Attr)
 	}
-	req := fs.KeysRequest{Cred: cred, Dir: dir.Attr.Ino, Prefix: q.Prefix[len(base):], After: after, Shallow: q.Delimiter == "/"}
+	req := fs.KeysRequest{Cred: cred, Dir: dir.Attr.Ino, Prefix: q.Prefix[len(base):], After: after,
+		Shallow: q.Delimiter == "/"}
 	for {
 		if req.Limit = q.Max - l.count() + 1; q.Delimiter != "" && !req.Shallow {
 			req.Limit = min(req.Limit, rollUpBatch)

@@ -73,7 +73,9 @@ func (s *Store) PutPart(ctx context.Context, u *Upload, number int, in *Input) (
 	return s.settle(ctx, &content, res, err)
 }
 
-func (s *Store) publishPart(ctx context.Context, tx *fs.Tx, u *Upload, number int, ino fs.Ino, digest string) (fs.Result, error) {
+func (s *Store) publishPart(
+	ctx context.Context, tx *fs.Tx, u *Upload, number int, ino fs.Ino, digest string,
+) (fs.Result, error) {
 	tx.Pre = append(tx.Pre, u.stillOpen())
 	tx.Ops = append(tx.Ops, &fs.Publish{Ino: ino, Parent: u.Attr.Ino, Name: partName(number), Digest: digest})
 	res, err := s.propose(ctx, tx)

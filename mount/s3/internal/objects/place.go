@@ -50,7 +50,8 @@ func CheckKey(key string) error {
 		case name == "." || name == "..":
 			return fault.InvalidArgument.New("a key is a path, so it cannot have . or .. as a name")
 		case len(name) > fs.MaxName:
-			return fault.KeyTooLong.New("a key is a path, so each name between slashes can have at most %d bytes", fs.MaxName)
+			return fault.KeyTooLong.New("a key is a path, so each name between slashes can have at most %d bytes",
+				fs.MaxName)
 		}
 	}
 	return nil

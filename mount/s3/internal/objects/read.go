@@ -146,7 +146,8 @@ func (s *Store) readAt(ctx context.Context, o *Object, p []byte, off int64) (err
 		if off < o.from || off+int64(len(p)) > o.to {
 			a, extents, err := s.o.Reader.Extents(ctx, o.Attr.Ino, off, extentWindow)
 			// an orphan's extents are complete for as long as its Used is
-			if fs.KindOf(err) == fs.KindNotFound || err == nil && (a.DataVersion != o.Attr.DataVersion || a.Used != o.Attr.Used) {
+			if fs.KindOf(err) == fs.KindNotFound || err == nil &&
+				(a.DataVersion != o.Attr.DataVersion || a.Used != o.Attr.Used) {
 				return ErrChanged
 			} else if err != nil {
 				return err
@@ -158,7 +159,8 @@ func (s *Store) readAt(ctx context.Context, o *Object, p []byte, off int64) (err
 		}
 		o.to = 0
 	}
-	return fs.Errorf("read", fs.KindCorrupt, "", "the data of inode %d at offset %d is lost; `wakefs fsck` lists all affected files: %w",
+	return fs.Errorf("read", fs.KindCorrupt, "",
+		"the data of inode %d at offset %d is lost; `wakefs fsck` lists all affected files: %w",
 		o.Attr.Ino, off, err)
 }
 

@@ -84,14 +84,17 @@ func (s *Store) sharedFolder(ctx context.Context, name string) (dir fs.Attr, err
 		}
 		tx, top := &fs.Tx{Cred: fs.Cred{UID: w.Steps[0].Attr.UID, GID: w.Steps[0].Attr.GID}}, dir.Ino
 		if len(w.Steps) == 1 {
-			if top, err = s.create(ctx, tx, fs.Create{Parent: fs.RootIno, Name: uploadRoot, Mode: fs.ModeDir | 0o700}); err != nil {
+			if top, err = s.create(ctx, tx, fs.Create{Parent: fs.RootIno, Name: uploadRoot,
+				Mode: fs.ModeDir | 0o700}); err != nil {
 				return nil, err
 			}
-			tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: top, Set: fs.SetFlags, Flags: fs.NoDump}) // no part goes to the trash
+			// no part goes to the trash
+			tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: top, Set: fs.SetFlags, Flags: fs.NoDump})
 		}
 		const mode = fs.ModeDir | fs.ModeSticky | 0o777
 		ino, err := s.create(ctx, tx, fs.Create{Parent: top, Name: name, Mode: mode})
-		tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: mode}) // whatever ACL it has inherited
+		// whatever ACL it has inherited
+		tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: mode})
 		return tx, err
 	})
 	if len(res.Ops) > 0 {
@@ -187,7 +190,10 @@ func (s *Store) Uploads(ctx context.Context, cred fs.Cred, bucket string) ([]Upl
 		}
 		return unlessGone(err)
 	})
-	slices.SortFunc(list, func(a, b Upload) int { return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(list, func(a, b Upload) int {
+		return cmp.Or(strings.Compare(a.Key, b.Key),
+			strings.Compare(a.ID, b.ID))
+	})
 	return list, err
 }
 

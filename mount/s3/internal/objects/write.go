@@ -76,7 +76,8 @@ func (s *Store) store(ctx context.Context, in *Input, room int64) (client.Conten
 	if in.Size > body.left {
 		return client.Content{}, checksum.Digest{}, body.err
 	}
-	content, err := s.files.Store(ctx, body, in.Size, func(p []byte) { _, _ = in.Verifier.Write(p) }) // it never fails
+	// it never fails
+	content, err := s.files.Store(ctx, body, in.Size, func(p []byte) { _, _ = in.Verifier.Write(p) })
 	if err != nil {
 		return content, checksum.Digest{}, err
 	}

@@ -46,7 +46,8 @@ func NewBody(raw io.Reader, length int64, h http.Header, c *Claim) (*Body, error
 	}
 	decoded := h.Get("X-Amz-Decoded-Content-Length")
 	if b.chunks == nil {
-		if n := strconv.FormatInt(length, 10); decoded != "" && decoded != n { // else the framing would be stored
+		// else the framing would be stored
+		if n := strconv.FormatInt(length, 10); decoded != "" && decoded != n {
 			return nil, fault.InvalidRequest.New("the body seems to have chunks, but x-amz-content-sha256 does not say so")
 		}
 		return b, nil

@@ -71,7 +71,8 @@ func FuzzSignature(f *testing.F) {
 	f.Add(signedRequest(f, now))
 	link := Presign("PUT", &url.URL{Scheme: "http", Host: "host"}, "/bucket/a b", "KEY", "secret", now, time.Hour)
 	f.Add("PUT " + strings.TrimPrefix(link, "http://host") + " HTTP/1.1\r\nHost: host\r\n\r\n")
-	f.Add(fmt.Sprintf("GET /b/k?AWSAccessKeyId=KEY&Signature=x&Expires=%d&x-amz-a=1 HTTP/1.1\r\nHost: host\r\n\r\n", now.Unix()))
+	f.Add(fmt.Sprintf("GET /b/k?AWSAccessKeyId=KEY&Signature=x&Expires=%d&x-amz-a=1 HTTP/1.1\r\nHost: host\r\n\r\n",
+		now.Unix()))
 	f.Fuzz(func(t *testing.T, text string) {
 		r, err := check(text)
 		if err != nil && fault.From(err).Status >= 500 {
@@ -105,7 +106,8 @@ func FuzzChunks(f *testing.F) {
 			t.Fatal(err)
 		}
 		data, err := io.ReadAll(b)
-		if err != nil && (text == body || fault.From(err).Status >= 500) || err == nil && signed && string(data) != "some data" {
+		if err != nil && (text == body || fault.From(err).Status >= 500) || err == nil && signed &&
+			string(data) != "some data" {
 			t.Errorf("%q, %v", data, err)
 		}
 	})
@@ -115,7 +117,8 @@ func FuzzPolicy(f *testing.F) {
 	f.Add(`{"expiration": "2031-01-01T00:00:00Z", "conditions": [{"bucket": "b"}, ["starts-with", "$key", ""], ["content-length-range", 1, 9]]}`)
 	f.Fuzz(func(t *testing.T, policy string) {
 		form := Form{"policy": base64.StdEncoding.EncodeToString([]byte(policy)), "bucket": "b", "key": "k"}
-		if sizes, err := CheckPolicy(form, now); err != nil && fault.From(err).Status >= 500 || sizes.Min < 0 || sizes.Max < 0 {
+		if sizes, err := CheckPolicy(form, now); err != nil && fault.From(err).Status >= 500 || sizes.Min < 0 ||
+			sizes.Max < 0 {
 			t.Error(sizes, err)
 		}
 	})

@@ -68,7 +68,8 @@ func parseHeader(r *http.Request, header string, query url.Values, now time.Time
 	fields, ok := strings.CutPrefix(header, algorithm+" ")
 	if !ok {
 		return nil, fault.InvalidRequest.New(
-			"The authorization mechanism you have provided is not supported. Please use %s.", algorithm) // SDKs match this
+			// SDKs match this
+			"The authorization mechanism you have provided is not supported. Please use %s.", algorithm)
 	}
 	var credential, names, signature string
 	for field := range strings.SplitSeq(fields, ",") {
