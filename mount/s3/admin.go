@@ -47,9 +47,12 @@ func Share(
 	ctx context.Context, m fs.Meta, endpoint *url.URL, k *accesskey.Key, bucket, key string, life time.Duration,
 ) (string, error) {
 	path := "/" + bucket + "/" + key
+	if key == "" {
+		return "", fs.Errorf("share", fs.KindInvalid, "/"+bucket, "only a file below a folder in / can be shared")
+	}
 	if !objects.ValidBucket(bucket) || objects.CheckKey(key) != nil {
 		return "", fs.Errorf("share", fs.KindInvalid, path,
-			"only a file in a bucket can be shared, which is a folder in /; "+objects.BucketRule)
+			"S3 has no name for it; "+objects.BucketRule)
 	}
 	if !k.Grants(bucket) {
 		return "", fs.Errorf("share", fs.KindAccess, path, "the key %s is not valid for this bucket", k.Name)

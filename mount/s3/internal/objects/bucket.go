@@ -143,11 +143,13 @@ func (s *Store) SetBucketXattr(ctx context.Context, cred fs.Cred, bucket, name, 
 // access it removes the attribute, and leaves the mode.
 func SetPublic(ctx context.Context, m fs.Meta, bucket, access string) error {
 	a, err := m.Lookup(ctx, fs.RootIno, bucket)
-	if err != nil {
+	if fs.KindOf(err) == fs.KindNotFound {
+		return fs.Errorf("bucket", fs.KindNotFound, bucket, "give the name of a folder in /")
+	} else if err != nil {
 		return err
 	}
 	if !a.IsDir() || !ValidBucket(bucket) || bucket == strings.TrimPrefix(fs.ScriptDir, "/") {
-		return fs.Errorf("publish", fs.KindInvalid, "/"+bucket, "it is not a bucket that can be public")
+		return fs.Errorf("bucket", fs.KindInvalid, bucket, "only a folder other than triggers can be public, and "+BucketRule)
 	}
 	ops := []fs.Op{&fs.SetXattr{Ino: a.Ino, Name: PublicXattr, Flags: fs.XattrRemove}}
 	if access != "" {
