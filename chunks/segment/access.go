@@ -163,9 +163,7 @@ func (s *Store) deleted(a fs.ShardAddr, e entry) {
 	defer s.mu.Unlock()
 	delete(s.corrupt, a)
 	s.deletedBytes += recordLen(e.length)
-	if recordLen(e.length) >= punchMin {
-		s.punches = append(s.punches, punch{addr: a, e: e})
-	}
+	s.queuePunchLocked(a, e)
 }
 
 // List lists shards in order of address.

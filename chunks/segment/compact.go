@@ -3,16 +3,24 @@ package segment
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// punch is the body of a deleted record, to be freed.
+// punch is the body of a record that was deleted or moved, to be freed.
 type punch struct {
 	addr fs.ShardAddr
 	e    entry
+}
+
+// queuePunchLocked notes that the index no longer refers to a record.
+func (s *Store) queuePunchLocked(addr fs.ShardAddr, e entry) {
+	if recordLen(e.length) >= punchMin {
+		s.punches = append(s.punches, punch{addr: addr, e: e})
+	}
 }
 
 // punchAll punches holes for large deleted records. It runs after a flush, so that a crash cannot
@@ -72,7 +80,14 @@ func (s *Store) compact() error {
 		err := s.compactSegment(id)
 		switch {
 		case errors.Is(err, fs.KindNoSpace):
-			return nil // retry after the next deletion
+			// The records moved so far are on the disk twice, which may be why it is full.
+			if err := s.flush(); err != nil {
+				return err
+			}
+			before := s.counters.punched.Load()
+			if s.punchAll(); s.counters.punched.Load() == before {
+				return nil // retry after the next deletion
+			}
 		case err != nil:
 			return err
 		}
@@ -143,6 +158,9 @@ func (s *Store) compactSegment(id uint32) error {
 	if err := s.fsys.Remove(segmentName(id)); err != nil && !errors.Is(err, fs.KindNotFound) {
 		return err
 	}
+	s.mu.Lock()
+	s.punches = slices.DeleteFunc(s.punches, func(p punch) bool { return p.e.seg == id })
+	s.mu.Unlock()
 	s.handles.drop(id)
 	s.ix.forget(id)
 	s.counters.compacted.Add(size)
@@ -223,8 +241,14 @@ func (s *Store) commitMoves(batch []pendingMove) error {
 	var first error
 	for _, m := range batch {
 		err := s.log.wait(m.t, m.to.off+recordLen(m.to.length))
+		moved := false
 		if err == nil {
-			_, err = s.ix.move(m.addr, m.from, m.to)
+			moved, err = s.ix.move(m.addr, m.from, m.to)
+		}
+		if moved && err == nil {
+			s.mu.Lock()
+			s.queuePunchLocked(m.addr, m.from)
+			s.mu.Unlock()
 		}
 		s.log.indexed(m.t, m.to.off)
 		if err != nil && first == nil {
