@@ -432,11 +432,18 @@ func (svc *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) 
 
 // ClusterMap implements fs.Maintenance.
 func (svc *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	m, err := read(ctx, svc, placement.ReadMap)
+	m, err := read(ctx, svc, func(r kv.Reader) (fs.ClusterMap, error) {
+		c, err := state.GetCounters(r)
+		if err != nil {
+			return fs.ClusterMap{}, err
+		}
+		m, err := placement.ReadMap(r)
+		m.Reclaiming = svc.n.keeper.Reclaiming(&c)
+		return m, err
+	})
 	if err != nil {
 		return fs.ClusterMap{}, err
 	}
-	m.Reclaiming = svc.n.keeper.Reclaiming()
 	m.Scores = make([]float64, len(m.Servers))
 	m.Status = make([]fs.ServerStatus, len(m.Servers))
 	for i := range m.Servers {

@@ -270,6 +270,12 @@ func TestHistoryGivesWay(t *testing.T) {
 			n.write(fmt.Sprint("fill/", round, "-", i), content)
 		}
 		n.prints("rm -r fill", "")
+		n.eventually("the files are freed if history is paused, when writers do not wait", func() error {
+			if st := n.status(); st.History.State == admin.HistoryPaused && st.Orphans+st.Dead > 0 {
+				return fmt.Errorf("%d orphans, %d dead stripes", st.Orphans, st.Dead)
+			}
+			return nil
+		})
 	}
 	if out := n.ok("status"); !strings.Contains(out, "CUT SHORT") && !strings.Contains(out, "PAUSED") {
 		t.Errorf("status does not say that history gave way:\n%s", out)

@@ -73,6 +73,8 @@ type term struct {
 	trimmed   fs.TxNum  // likewise, for the released holds in the current round of trimming
 	expiredAt time.Time // when expired holds were last looked for
 	shortAt   time.Time // since when the data disks have been short of space; zero if they are not
+	stuckAt   time.Time // since when there has also been nothing to reclaim
+	orphans   bool      // some deleted files had not been reaped when the counters were last read
 }
 
 // NewKeeper returns a Keeper. It does nothing until Run is called.
@@ -140,7 +142,7 @@ func (k *Keeper) pass(ctx context.Context) error {
 func (k *Keeper) counters() (h state.History, err error) {
 	err = k.host.Read(func(r kv.Reader) error {
 		c, err := state.GetCounters(r)
-		h = c.History
+		h, k.term.orphans = c.History, c.Orphans > 0
 		return err
 	})
 	if err == nil {

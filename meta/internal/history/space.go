@@ -65,7 +65,12 @@ func (k *Keeper) freedWithin(d time.Duration) bool {
 }
 
 // Reclaiming reports whether full data disks are about to have space again; see fs.ClusterMap.
-func (k *Keeper) Reclaiming() bool { return k.reclaimable.Load() || k.freedWithin(freeingTime) }
+// It needs the present counters, because a fast writer can delete files and fill the disks between
+// two passes. Orphans become reclaimable once they are reaped; if they stay, history is paused.
+func (k *Keeper) Reclaiming(c *state.Counters) bool {
+	return c.History.Reclaimable > 0 || c.History.Mode == fs.HistoryOn && c.Orphans > 0 ||
+		k.reclaimable.Load() || k.freedWithin(freeingTime)
+}
 
 // giveWay releases holds while space is short, and pauses or resumes history.
 func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
@@ -120,6 +125,12 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 		return err
 	}
 	stuck := missing > 0 && h.Reclaimable == 0 && freed() < missing && s.Free+freed() < s.reserve()
+	if !stuck {
+		k.term.stuckAt = time.Time{}
+	} else if k.term.stuckAt.IsZero() {
+		k.term.stuckAt = time.Now()
+	}
+	stuck = stuck && (!k.term.orphans || time.Since(k.term.stuckAt) >= freeingTime)
 	return k.pauseOrResume(ctx, h.Mode, &s, stuck || s.MetadataLow)
 }
 
