@@ -90,11 +90,11 @@ func outputs() map[string]any {
 			}},
 			When: List[string]{"order file"}, Next: at.Add(time.Hour),
 			Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
-			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{done}},
+			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
 		},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
-		"trigger-logs":    Entry{done},
+		"trigger-logs":    Entry{Entry: done},
 		"trigger-run":     RunReport{Scanned: 9, Matched: 4, Queued: 3, Waiting: 1, Last: "/photos/d.jpg", Done: true},
 		"trigger-test": Trial{
 			Entry: done, Files: []TrialFile{{Path: "/photos/thumbs/a.jpg", Size: 512}, {Path: "/photos/old.jpg", Size: -1}},
@@ -114,8 +114,17 @@ func outputs() map[string]any {
 			Terms:    List[Term]{{Term: TermWorks, Help: "replace the disk"}, {Term: TermSilence, Worth: 1}},
 			Capacity: 90000, Free: 80000, CPUIdle: 0.75, Latency: 0.0015, Queue: 0.5, Errors: 0.01, Silent: 1.5,
 		}},
-		"version": Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},
-		"watch":   triggers.EventOf(&waiting.Invocation),
+		"history": History{
+			HistoryState: HistoryState{
+				State: HistoryOn, GaveWay: at, Data: 5000, Reclaimable: 4000, Metadata: 900, UndoRecords: 3,
+			},
+			Every: 900, MinAge: 10, Named: 1, Automatic: 2, OldestSnapshot: at, OldestRecord: at,
+			Largest: List[HistoryFile]{{Path: "/app/db.sqlite", Bytes: 4096}},
+		},
+		"history-forget": Forgotten{Path: "/app/key", Files: 1},
+		"snapshot-list":  List[Snapshot]{{Name: "before", Path: "/.past/before", Taken: at}},
+		"version":        Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},
+		"watch":          triggers.EventOf(&waiting.Invocation),
 	}
 }
 

@@ -39,12 +39,14 @@ type Server struct {
 	mounts   mountHandlers
 	nodes    nodeHandlers
 	peer     peerHandlers
+	quotas   quotaHandlers
 	removals removals
 	reporter reporter
 	secrets  secretHandlers
 	status   statusHandlers
 	tokens   tokenHandlers
 	triggers triggerHandlers
+	undo     undoHandlers
 	watch    watchHandlers
 }
 
@@ -121,6 +123,9 @@ func (s *Server) calls() map[string]call {
 		"trigger.requeue":  jsonCall(s.triggers.triggerRequeue),
 		"watch.list":       jsonCall(s.watch.watchList),
 		"trigger.cancel":   jsonCall(s.triggers.triggerCancel),
+		"undo.call":        jsonCall(s.undo.callChanges),
+		"undo.versions":    jsonCall(s.undo.versions),
+		"quota":            jsonCall(s.quotas.quota),
 		"secret.set":       jsonCall(s.secrets.secretSet),
 		"secret.list":      jsonCall(s.secrets.secretList),
 		"secret.remove":    jsonCall(s.secrets.secretRemove),
@@ -137,6 +142,7 @@ func (s *Server) streams() map[string]stream {
 		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
 		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
 		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
+		"undo":         s.forward.streamToLeader("undo", s.undo.undo),
 	}
 }
 
