@@ -33,8 +33,8 @@ type Imply struct {
 	Implied bool
 }
 
-// Prune removes a directory if it is implied and empty, and then its parent likewise, and so on. It
-// stops without an error at the first one that must stay. Events: remove.
+// Prune removes a directory if it is implied, empty, without a quota, and may be removed. Otherwise
+// it does nothing, and OpResult.Attr is zero. Errors: KindNotFound, KindNotDir. Event: remove.
 type Prune struct{ Dir Ino }
 
 // ObjectReader is an optional interface of a Meta. Its reads are atomic, and check permissions.

@@ -19,7 +19,7 @@ func (t *txn) applyToObject(op fs.Op, r *fs.OpResult) error {
 	case *fs.Imply:
 		return t.imply(op)
 	case *fs.Prune:
-		return t.prune(op)
+		return t.prune(op, r)
 	}
 	return fs.KindUnsupported
 }
@@ -96,14 +96,13 @@ func (t *txn) imply(op *fs.Imply) error {
 	return err
 }
 
-func (t *txn) prune(op *fs.Prune) error {
+func (t *txn) prune(op *fs.Prune, r *fs.OpResult) error {
 	n, err := t.dir(op.Dir)
-	for err == nil && n.Implied && n.Entries == 0 && !n.HasQuota {
-		if err = t.unlink(&fs.Unlink{Parent: n.Parent, Name: n.Name, Dir: true}, &fs.OpResult{}); err == nil {
-			n, err = t.dir(n.Parent)
-		}
+	if err != nil || !n.Implied || n.Entries > 0 || n.HasQuota {
+		return err
 	}
 	// unlink checks before it changes anything
+	err = t.unlink(&fs.Unlink{Parent: n.Parent, Name: n.Name, Dir: true}, r)
 	if kind := fs.KindOf(err); kind == fs.KindAccess || kind == fs.KindPermission {
 		return nil
 	}

@@ -277,3 +277,22 @@ func TestQuotas(t *testing.T) {
 	w.complete("200", "bkt/g", first)
 	w.lists("f", "g")
 }
+
+func TestRacingDeletesLeaveNoFolder(t *testing.T) {
+	w := newWorld(t)
+	nodes := []*s3test.Client{w.Client, w.serve(must(net.Listen("tcp", "127.0.0.1:0")), w.session)}
+	var wg sync.WaitGroup
+	for i := range 16 {
+		wg.Go(func() {
+			for range 10 {
+				for _, method := range []string{"PUT", "DELETE"} {
+					if _, err := nodes[i%2].OK(t.Context(), method, fmt.Sprintf("bkt/a/%d/%d", i%3, i), nil); err != nil {
+						t.Error(err)
+					}
+				}
+			}
+		})
+	}
+	wg.Wait()
+	w.lists()
+}

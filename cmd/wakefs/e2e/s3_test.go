@@ -121,6 +121,38 @@ func TestS3Commands(t *testing.T) {
 	}
 }
 
+// TestS3Undo checks that an object comes back with its ETag and its metadata.
+func TestS3Undo(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "--s3", "127.0.0.1:0")
+	n.ok("history", "on", "--min-age", "0s")
+	c := n.s3Client("test", "--all-buckets")
+	wantS3(t, c, 200, "PUT", "bucket", "")
+	for key, lose := range map[string]func(key string){
+		"bucket/replaced":  func(key string) { wantS3(t, c, 200, "PUT", key, "other") },
+		"bucket/a/deleted": func(key string) { wantS3(t, c, 204, "DELETE", key, "") },
+		"bucket/b/first": func(key string) { // its folder goes with a later key
+			wantS3(t, c, 200, "PUT", "bucket/b/c/last", "")
+			wantS3(t, c, 204, "DELETE", key, "")
+			wantS3(t, c, 204, "DELETE", "bucket/b/c/last", "")
+		},
+		"bucket/rewritten": func(key string) { n.write(key, "other") },
+	} {
+		put, err := c.OK(t.Context(), "PUT", key, []byte("precious"), "X-Amz-Meta-A", "1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		lose(key)
+		n.ok("undo", "/"+key, "--since", "1h", "--overwritten")
+		got := wantS3(t, c, 200, "GET", key, "")
+		h := got.Header
+		if string(got.Body) != "precious" || h.Get("ETag") != put.Header.Get("ETag") || h.Get("X-Amz-Meta-A") != "1" {
+			t.Errorf("%s came back as %q, %v", key, got.Body, h)
+		}
+	}
+	wantS3(t, c, 404, "GET", "bucket/b/c/last", "")
+}
+
 // tallyUploads appends a mark to a file for each arrival.
 const tallyUploads = `//wake:on arrive /bucket/**
 package main

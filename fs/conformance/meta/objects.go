@@ -76,7 +76,7 @@ func testPrune(e *env) {
 		top := e.folder(m, fs.RootIno, name, 0o755, false)
 		a := e.folder(m, top, "a", 0o755, true)
 		b := e.folder(m, a, "b", 0o755, true)
-		e.propose(m, touch(top, a), &fs.Prune{Dir: b})
+		e.propose(m, touch(top, a), &fs.Prune{Dir: b}, &fs.Prune{Dir: a})
 		left, err := m.Names(e.ctx, top, "", 10)
 		e.ok(err)
 		if _, err := m.Lookup(e.ctx, a, "b"); err == nil || (len(left) == 0) != (name == "pruned") {

@@ -99,7 +99,10 @@ func outputs() map[string]any {
 		"trigger-test": Trial{
 			Entry: done, Files: []TrialFile{{Path: "/photos/thumbs/a.jpg", Size: 512}, {Path: "/photos/old.jpg", Size: -1}},
 		},
-		"none":        List[Invocation](nil),
+		"none": List[Invocation](nil),
+		"s3-key-add": NewS3Key{Endpoint: "http://127.0.0.1:9000", S3Key: S3Key{
+			Name: "camera", ID: "WK…", Secret: "…", UID: 1001, GIDs: []uint32{1001}, Buckets: []string{"photos"}, Created: at,
+		}},
 		"secret-list": []triggers.SecretInfo{{Name: "hook-token", Owner: 1000, Set: at}},
 		"token": Token{Text: "wakefs1.…", Member: trust.Member{
 			ID: "358706bc", Role: "mount", Created: at, Expires: at.Add(24 * time.Hour), Name: "laptop", Joined: at,

@@ -227,26 +227,3 @@ func (s *Store) makeFolder(ctx context.Context, w *Write) (Object, error) {
 	})
 	return objectOf(&fs.Attr{Mode: fs.ModeDir, Mtime: s.o.Clock()}), err
 }
-
-// Delete removes an object if it exists, and the folders that were there only for it. A folder that
-// is not empty stays until it is.
-func (s *Store) Delete(ctx context.Context, ref *Ref, cond Conditions) error {
-	_, err := s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
-		p, err := locate(ctx, from, ref, nil, false)
-		if err != nil || !p.exists() {
-			return nil, err
-		}
-		tx, err := p.newTx(cond)
-		if err != nil {
-			return nil, err
-		}
-		tx.Pre = append(tx.Pre, p.entry(len(p.names)))
-		if dir := p.parent().Attr.Ino; p.folder {
-			tx.Ops = []fs.Op{&fs.Imply{Dir: p.last().Attr.Ino, Implied: true}, &fs.Prune{Dir: p.last().Attr.Ino}}
-		} else {
-			tx.Ops = []fs.Op{&fs.Unlink{Parent: dir, Name: p.name()}, &fs.Prune{Dir: dir}}
-		}
-		return tx, nil
-	})
-	return err
-}
