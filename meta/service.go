@@ -290,6 +290,16 @@ func (svc *service) Path(ctx context.Context, ino fs.Ino) (string, error) {
 	return read(ctx, svc, func(r kv.Reader) (string, error) { return state.Path(r, ino) })
 }
 
+// Walk implements fs.ObjectReader.
+func (svc *service) Walk(ctx context.Context, q *fs.WalkRequest) (fs.Walk, error) {
+	return read(ctx, svc, func(r kv.Reader) (fs.Walk, error) { return state.Walk(r, q) })
+}
+
+// Keys implements fs.ObjectReader.
+func (svc *service) Keys(ctx context.Context, q *fs.KeysRequest) (fs.Keys, error) {
+	return read(ctx, svc, func(r kv.Reader) (fs.Keys, error) { return state.Keys(r, q) })
+}
+
 // Triggers implements fs.Invocations.
 func (svc *service) Triggers(ctx context.Context) ([]fs.Trigger, error) {
 	return read(ctx, svc, state.Triggers)
@@ -432,11 +442,18 @@ func (svc *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) 
 
 // ClusterMap implements fs.Maintenance.
 func (svc *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	m, err := read(ctx, svc, placement.ReadMap)
+	m, err := read(ctx, svc, func(r kv.Reader) (fs.ClusterMap, error) {
+		c, err := state.GetCounters(r)
+		if err != nil {
+			return fs.ClusterMap{}, err
+		}
+		m, err := placement.ReadMap(r)
+		m.Reclaiming = svc.n.keeper.Reclaiming(&c)
+		return m, err
+	})
 	if err != nil {
 		return fs.ClusterMap{}, err
 	}
-	m.Reclaiming = svc.n.keeper.Reclaiming()
 	m.Scores = make([]float64, len(m.Servers))
 	m.Status = make([]fs.ServerStatus, len(m.Servers))
 	for i := range m.Servers {

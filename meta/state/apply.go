@@ -25,6 +25,7 @@ type Effects struct {
 	Dead     int         // number of stripes that lost their last reference
 	Missing  int         // number of stripes with newly missing shards
 	History  bool        // the mode of history was set, or a hold was released
+	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 }
 
@@ -285,6 +286,8 @@ func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
 		return t.punch(op, r)
 	case *fs.Clone:
 		return t.clone(op, r)
+	case *fs.Publish, *fs.Imply, *fs.Prune:
+		return t.applyToObject(op, r)
 	case *fs.Alloc:
 		return t.alloc(op, r)
 	case *fs.OpenSession:
@@ -361,13 +364,13 @@ func describe(op fs.Op) string {
 	switch op.(type) {
 	case *fs.Create:
 		return "create"
-	case *fs.Link:
+	case *fs.Link, *fs.Publish:
 		return "link"
-	case *fs.Unlink:
+	case *fs.Unlink, *fs.Prune:
 		return "unlink"
 	case *fs.Rename:
 		return "rename"
-	case *fs.SetAttr:
+	case *fs.SetAttr, *fs.Imply:
 		return "setattr"
 	case *fs.SetXattr:
 		return "setxattr"

@@ -147,7 +147,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	// sanitized.
 	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), newMan())
 	for _, cmd := range []*cobra.Command{
-		newUmount(), newTrigger(), newSecret(), newToken(), newNodes(), newExplain(), newFsck(),
+		newUmount(), newTrigger(), newSecret(), newS3(), newToken(), newNodes(), newExplain(), newFsck(),
 		newLog(), newUndo(), newQuota(),
 		newSnapshot(), newHistory(), newRestore(), newRecover(), newVersion(),
 	} {

@@ -10,6 +10,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
+	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -18,6 +20,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/examples"
 )
 
 func newUp() *cobra.Command {
@@ -104,6 +108,12 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
 	f.StringVar(&cfg.Metrics, "metrics", "",
 		"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
+	f.StringVar(&cfg.S3.Listen, "s3", "",
+		"TCP address that serves the files over S3, such as 127.0.0.1:9000; clients need a key (wakefs s3 key add)")
+	f.StringVar(&cfg.S3.Cert, "s3-cert", "", "a PEM file with the certificate for S3 over TLS; it is read again when it changes")
+	f.StringVar(&cfg.S3.CertKey, "s3-cert-key", "", "a PEM file with that certificate's private key")
+	f.StringVar(&cfg.S3.Domain, "s3-domain", "", "the host name of S3, such as s3.example.com; BUCKET.s3.example.com then works too")
+	f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")
 	f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
 		"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
 	f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
@@ -173,7 +183,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	if err := summary(&st, cfg, n.MetricsAddr(), out); err != nil {
+	if err := summary(&st, cfg, n.MetricsAddr(), n.S3Endpoint(), out); err != nil {
 		return err
 	}
 	if cfg.Samples {
@@ -199,4 +209,78 @@ func abs(path string) string {
 		return a
 	}
 	return path
+}
+
+func summary(st *admin.Status, cfg *node.Config, metrics, s3 string, out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "wakefs %s\n", st.Version)
+	if cfg.Mount != "" {
+		fmt.Fprintf(w, "mount\t%s\n", abs(cfg.Mount))
+	}
+	fmt.Fprintf(w, "data\t%s\n", abs(cfg.Data))
+	var disks, schemes []string
+	for _, d := range st.Disks {
+		disks = append(disks, fmt.Sprintf("%s (%s free)", d.Path, humanize.IBytes(d.Free)))
+	}
+	for _, g := range st.Groups {
+		if g.Writable && (len(schemes) == 0 || schemes[len(schemes)-1] != g.Scheme) {
+			schemes = append(schemes, g.Scheme)
+		}
+	}
+	fmt.Fprintf(w, "disks\t%s\n", strings.Join(disks, ", "))
+	if warning := sameDiskWarning(cfg.Disk); warning != "" {
+		fmt.Fprintf(w, "\t%s\n", warning)
+	}
+	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
+	fmt.Fprintf(w, "files\t%s, %s stored\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used))
+	if s3 != "" {
+		fmt.Fprintf(w, "s3\t%s\n", s3)
+	}
+	if metrics != "" {
+		fmt.Fprintf(w, "metrics\thttp://%s/metrics\n", metrics)
+	}
+	if len(cfg.AllowHTTP) > 0 {
+		fmt.Fprintf(w, "http\t%s\n", strings.Join(cfg.AllowHTTP, ", "))
+	}
+	fmt.Fprintf(w, "sandbox\t%s\n", strings.Join(st.Sandbox, ", "))
+	if len(cfg.AllowRun) > 0 {
+		printPrograms(w, &st.Programs)
+	}
+	return w.Flush()
+}
+
+// printPrograms adds the rows about the programs that functions can run to a table.
+func printPrograms(w io.Writer, p *admin.Programs) {
+	if len(p.Allowed) == 0 {
+		fmt.Fprintln(w, "programs\tnone; wakefs up --allow-run NAME lets functions run one")
+		return
+	}
+	fmt.Fprintf(w, "programs\t%s\n", strings.Join(p.Allowed, ", "))
+	for _, m := range p.Missing {
+		fmt.Fprintf(w, "\t%s cannot run: %s\n", m.Name, m.Reason)
+	}
+	if p.Error != "" {
+		fmt.Fprintf(w, "\tnone can run: %s\n", p.Error)
+		return
+	}
+	fmt.Fprintf(w, "\tsandbox: %s\n", strings.Join(p.Sandbox, ", "))
+	if len(p.Lacks) > 0 {
+		fmt.Fprintf(w, "\twithout: %s\n", strings.Join(p.Lacks, ", "))
+	}
+}
+
+func describeScheme(s []string) string {
+	if len(s) == 0 {
+		return "no group of disks can be written"
+	}
+	return strings.Join(s, ", ")
+}
+
+// printSamples lists the sample functions.
+func printSamples(out io.Writer) {
+	fmt.Fprintln(out, "\nsample functions, in the folder triggers of the mount:")
+	for _, s := range examples.Samples() {
+		fmt.Fprintf(out, "  %-10s  %s\n", s.Name, s.About)
+	}
+	fmt.Fprintln(out)
 }
