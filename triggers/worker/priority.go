@@ -67,39 +67,42 @@ func (c *priority) decide(since, ran time.Duration, starving func() bool) (demot
 
 // apply demotes a worker, or restores its normal priority.
 func (c *priority) apply(p *process, demoted bool) {
-	if p.demoted != demoted {
-		eachThread(p.proc.Pid, c.setter(demoted))
-		p.demoted = demoted
+	if p.demoted == demoted {
+		return
 	}
+	set := &c.cpus.all
+	if demoted && c.spare {
+		set = &c.cpus.demoted
+	}
+	eachThread(p.proc.Pid, func(tid int) {
+		_ = unix.SchedSetaffinity(tid, set)
+		c.setPolicy(tid, demoted)
+	})
+	p.demoted = demoted
 }
 
 // applyToProgram does the same for the program that a worker runs. What that starts later inherits
-// the setting.
+// the setting. It keeps all CPUs: it usually starts just after a request to the mount, and would
+// size its thread pool for good by the CPUs that it has then.
 func (c *priority) applyToProgram(w *watched, demoted bool) {
 	p := w.programs.running()
 	if p == nil || (w.demotedProgram == p) == demoted {
 		return
 	}
-	p.EachThread(c.setter(demoted))
+	p.EachThread(func(tid int) { c.setPolicy(tid, demoted) })
 	if w.demotedProgram = nil; demoted {
 		w.demotedProgram = p
 	}
 }
 
-// setter returns a function that demotes a thread, or restores its normal priority.
-func (c *priority) setter(demoted bool) func(tid int) {
-	set, policy := &c.cpus.all, uint32(unix.SCHED_NORMAL)
-	if demoted {
-		policy = unix.SCHED_IDLE
-		if c.spare {
-			set = &c.cpus.demoted
-		}
-	}
-	return func(tid int) {
-		_ = unix.SchedSetaffinity(tid, set)
-		if c.canRestore {
-			_ = schedule(tid, policy)
-		}
+// setPolicy switches a thread to SCHED_IDLE or back, if both are possible. It may have exited.
+func (c *priority) setPolicy(tid int, demoted bool) {
+	switch {
+	case !c.canRestore:
+	case demoted:
+		_ = schedule(tid, unix.SCHED_IDLE)
+	default:
+		_ = schedule(tid, unix.SCHED_NORMAL)
 	}
 }
 
