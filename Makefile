@@ -28,8 +28,9 @@ PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
 E2E := ./cmd/wakefs/e2e
 # Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
 # sdktest is here because the SDKs take long to compile.
-PLAIN := ./chunks/conscience ./meta/internal/undo ./meta/state ./mount/posixtest ./mount/s3/sdktest \
-  ./triggers/conformance/random ./triggers/examples/... ./triggers/wake/...
+PLAIN := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
+  ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
+  ./triggers/internal/sched ./triggers/wake/...
 # With and without: they count allocations or memory, test the sandbox as it is released, or run
 # fewer cases under the detector (see testkit.Race).
 BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance \
