@@ -405,6 +405,11 @@ func (t *txn) settleEvents() error {
 		e := &t.events[i]
 		carriesOld = carriesOld || !e.n.made && e.typ != fs.EventRemove && e.typ != fs.EventAttrib
 	}
+	// A folder event that stays announces the files below it, which would then arrive twice.
+	if slices.ContainsFunc(t.events, func(e event) bool { return e.typ == fs.EventFolder && (carriesOld || !e.n.made) }) {
+		t.events = slices.DeleteFunc(t.events, func(e event) bool { return e.n.made && e.n.Nlink == 0 })
+		return nil
+	}
 	type key struct {
 		n    *inode
 		typ  fs.EventType
