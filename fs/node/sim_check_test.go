@@ -23,6 +23,7 @@ import (
 func (s *simulation) check() {
 	s.checkRegisters()
 	s.until("the cluster is healthy", s.healthy)
+	s.archivist.finishMishap()
 	for _, p := range s.running() {
 		s.compare(p)
 		s.archivist.check(p)

@@ -146,6 +146,19 @@ func (s *simulation) othersCanLead(x *machine) bool {
 	return others >= 2
 }
 
+// withdrawSpareVoters is called before a node is taken out of the cluster. Those that remain may be
+// too few to take over from a voter whose disk is full now.
+func (s *simulation) withdrawSpareVoters() {
+	nodes := len(s.nodes())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.faultLog {
+		if r.kind == oneVoterFull && r.to.IsZero() && nodes <= 3 {
+			r.kind = diskFull
+		}
+	}
+}
+
 // explains reports whether the faults since from justify an operation's error.
 func (s *simulation) explains(from time.Time, err error) bool {
 	faults, voterFull := 0, false

@@ -17,6 +17,8 @@ import (
 type archivist struct {
 	user
 	snapshots []string // each has contentOf its name in the file; oldest first
+	mishap    mishap   // see sim_undo_test.go
+	restored  []string // the files of earlier mishaps
 }
 
 const archived = "/own/archived"
@@ -49,6 +51,7 @@ func (a *archivist) step() {
 	l := pick(a.rng, running...)
 	a.n, a.begun = a.n+1, time.Now()
 	defer a.s.expect(fmt.Sprintf("the archivist's operation %d on %s returns", a.n, l.addr))()
+	a.advance(l)
 	if len(a.snapshots) > 0 {
 		name := pick(a.rng, a.snapshots...)
 		if b, err := readFile(l.ctx, l.files, "/.past/"+name+archived); a.acked(l, "reading snapshot "+name, err) {
@@ -90,11 +93,12 @@ func (a *archivist) compare(l *process, name string, b []byte) {
 	}
 }
 
-// check reads all snapshots on one node, after the archivist has stopped.
+// check reads all snapshots and restored files on one node, after the archivist has stopped.
 func (a *archivist) check(l *process) {
 	for _, name := range a.snapshots {
 		b, err := readFile(l.ctx, l.files, "/.past/"+name+archived)
 		a.s.must("reading snapshot "+name+" on "+l.addr, err)
 		a.compare(l, name, b)
 	}
+	a.checkRestored(l)
 }

@@ -129,6 +129,7 @@ func (o operator) drain() {
 // remove runs `wakefs node remove` until the node is no longer listed.
 func (o operator) remove(q admin.NodeRequest) {
 	o.logf("%s is removed", q.Node)
+	o.withdrawSpareVoters()
 	o.until(q.Node+" is removed", func() error {
 		if _, accepted := ask[struct{}](o, "node.remove", q); !accepted {
 			// If only far nodes would be left, the refusal says to do this.

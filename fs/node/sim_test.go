@@ -26,9 +26,10 @@ import (
 
 // TestSimulation runs whole clusters in virtual time, on simulated disks and a simulated network.
 // Nodes and mounts start through the same code as `wakefs up` and `wakefs mount`. Users work
-// (sim_users_test.go) and take snapshots (sim_history_test.go) while machines fail
-// (sim_faults_test.go) and an operator does chores (sim_operator_test.go). In the end nothing
-// acknowledged may be lost, and everything must work again (sim_check_test.go).
+// (sim_users_test.go), take snapshots (sim_history_test.go) and undo a function's damage
+// (sim_undo_test.go) while machines fail (sim_faults_test.go) and an operator does chores
+// (sim_operator_test.go). In the end nothing acknowledged may be lost, and everything must work
+// again (sim_check_test.go).
 //
 // A seed fixes the cluster, its faults and its chores, but not the order of goroutines that are
 // ready at the same instant, so a failure replays often but not always. WAKEFS_SEED sets the first

@@ -68,6 +68,9 @@ func (s *simulation) handle(c *wake.Context, e wake.Event) error {
 		s.ticks.Add(1)
 		return nil
 	}
+	if path.Dir(e.Path) == "/spoil" {
+		return spoil(c, e)
+	}
 	// some calls go to other nodes
 	time.Sleep(time.Duration(len(contentOf(e.Path))%20) * time.Millisecond)
 	w, err := c.Append("/seen/" + path.Base(e.Path))
@@ -86,7 +89,7 @@ func (s *simulation) prepareFiles() {
 	write := func(name string, b []byte, mode uint32) {
 		s.must("writing "+name, p.files.WriteFile(p.ctx, &fs.Cred{}, name, b, mode))
 	}
-	for _, dir := range []string{"/in", "/seen", "/logs", "/own", "/tmp"} {
+	for _, dir := range []string{"/in", "/seen", "/logs", "/own", "/tmp", "/kept", "/spoil"} {
 		_, err := p.files.MkdirAll(p.ctx, &fs.Cred{}, dir, 0o777)
 		s.must("creating "+dir, err)
 	}
@@ -99,10 +102,12 @@ func (s *simulation) prepareFiles() {
 	pace := pick(s.rng, "concurrency 8", "settle 2s", "batch 5 2s")
 	s.logf("the function has //wake:%s", pace)
 	write("/triggers/count.go", scriptWith("on arrive /in/*", "attempts 50", pace), 0o666)
+	write("/triggers/spoil.go", scriptWith("on arrive /spoil/*", "attempts 50"), 0o666)
 	write("/triggers/tick.go", scriptWith(`every "@every 20s"`), 0o666)
 	s.until("the functions are live", func() error {
 		list, err := command[[]admin.Function](p, "trigger.list", struct{}{})
-		if err == nil && (len(list) != 2 || list[0].State != admin.StateLive || list[1].State != admin.StateLive) {
+		notLive := func(f admin.Function) bool { return f.State != admin.StateLive }
+		if err == nil && (len(list) != 3 || slices.ContainsFunc(list, notLive)) {
 			err = fmt.Errorf("%+v", list)
 		}
 		return err
