@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -73,11 +74,13 @@ type clusterSoak struct {
 	down    map[int]func()
 	// snapshots counts those that were acknowledged. Each has contentOf its name in one file.
 	snapshots int
+	wrecks    []*wreck // all are undone
+	undos     undoCount
 }
 
 // TestSoakCluster (`make soak-cluster`) keeps killing or freezing up to two of five nodes for
 // WAKEFS_SOAK_CLUSTER, while every running node is written to. Nothing acknowledged may be lost,
-// and every file must be counted once.
+// every file must be counted once, and an undo that a fault interrupts must give its folder back.
 func TestSoakCluster(t *testing.T) {
 	span, err := time.ParseDuration(cmp.Or(os.Getenv("WAKEFS_SOAK_CLUSTER"), "20m"))
 	if err != nil {
@@ -144,6 +147,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		case back != nil:
 			back()
 			delete(s.down, i)
+		case gone < 2 && s.rng.IntN(2) == 0:
+			s.interruptUndo()
 		case gone < 2:
 			s.injectFault(i)
 		}
@@ -163,16 +168,37 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 }
 
-// snapshot rewrites a file on a running node, and takes a snapshot there.
-func (s *clusterSoak) snapshot() {
+// running returns the nodes that are not down, in random order.
+func (s *clusterSoak) running() (list []*testNode) {
 	for _, i := range s.rng.Perm(len(s.nodes)) {
-		if n, name := s.nodes[i], fmt.Sprint("s", s.snapshots); s.down[i] == nil {
-			n.write("archived", string(contentOf(name)))
-			n.prints("mkdir .past/"+name+"; sync .past", "")
-			s.snapshots++
-			return
+		if s.down[i] == nil {
+			list = append(list, s.nodes[i])
 		}
 	}
+	return list
+}
+
+// snapshot rewrites a file on a running node, and takes a snapshot there.
+func (s *clusterSoak) snapshot() {
+	n, name := s.running()[0], fmt.Sprint("s", s.snapshots)
+	n.write("archived", string(contentOf(name)))
+	n.prints("mkdir .past/"+name+"; sync .past", "")
+	s.snapshots++
+}
+
+// interruptUndo damages a folder and begins to undo that. It then kills or freezes the leader, or
+// less often the node that was asked, and has a running node finish the undo.
+func (s *clusterSoak) interruptUndo() {
+	w := newWreck(s.running()[0], s.rng, fmt.Sprint("wreck", len(s.wrecks)))
+	asked := s.running()[0]
+	victim := asked
+	if s.rng.IntN(4) > 0 {
+		victim = asked.leader(s.running()...)
+	}
+	w.begin(asked, s.rng)
+	s.injectFault(slices.Index(s.nodes, victim))
+	w.finish(s.running()[0], &s.undos)
+	s.wrecks = append(s.wrecks, w)
 }
 
 // write starts the writer of a node.
@@ -282,6 +308,10 @@ func (s *clusterSoak) check(injected int) {
 			s.t.Errorf("snapshot %s: %d bytes, %v", name, len(got), err)
 		}
 	}
+	for i, w := range s.wrecks {
+		w.check(s.nodes[i%len(s.nodes)])
+	}
+	s.t.Log(s.undos)
 	extra := 0
 	err := filepath.WalkDir(first.path("seen"), func(_ string, _ iofs.DirEntry, err error) error { extra++; return err })
 	if err != nil {

@@ -26,7 +26,15 @@ type soak struct {
 	mu    sync.Mutex
 	files map[string]*fileState
 
-	snapshots []soakSnapshot // oldest first
+	snapshots  []soakSnapshot // oldest first
+	beforeKill func()         // may be nil
+}
+
+// soakFault is what a round does to the node.
+type soakFault struct {
+	name      string
+	do        func()
+	losesData bool // acknowledged changes need not survive it
 }
 
 // soakSnapshot is a snapshot, and the version that each file has in it.
@@ -54,10 +62,11 @@ const (
 // content.
 func TestSoak(t *testing.T) {
 	t.Parallel()
-	runSoak(t, 8)
+	runSoak(t, 8, func(_ *soak, _ int, fault soakFault) { fault.do() })
 }
 
-func runSoak(t *testing.T, rounds int) {
+// runSoak calls inject with the fault of each round.
+func runSoak(t *testing.T, rounds int, inject func(s *soak, round int, fault soakFault)) {
 	// With hours of dead stripes on the disks, corruption would hardly ever hit live data.
 	n := newNode(t, "--keep-deleted", "2s")
 	s := &soak{testNode: n, rng: testkit.Rand(t), files: map[string]*fileState{}}
@@ -71,14 +80,15 @@ func runSoak(t *testing.T, rounds int) {
 	for i := range soakNames {
 		s.files[fmt.Sprintf("f%02d", i)] = &fileState{possible: map[int]bool{0: true}, all: map[int]bool{0: true}}
 	}
-	faultKinds := []struct {
-		name string
-		do   func()
-	}{
-		{"killed", s.killed}, {"killed again at its start", s.killedTwice}, {"stopped", s.stopped},
-		{"disk away for a while", s.diskAway},
-		{"disk lost and replaced", s.diskLost}, {"corruption on a disk", s.corrupt},
-		{"metadata lost and restored", s.metadataLost}, {"older metadata put back", s.olderMetadata},
+	faultKinds := []soakFault{
+		{name: "killed", do: s.killed},
+		{name: "killed again at its start", do: s.killedTwice},
+		{name: "stopped", do: s.stopped},
+		{name: "disk away for a while", do: s.diskAway},
+		{name: "disk lost and replaced", do: s.diskLost},
+		{name: "corruption on a disk", do: s.corrupt},
+		{name: "metadata lost and restored", do: s.metadataLost},
+		{name: "older metadata put back", do: s.olderMetadata, losesData: true},
 	}
 	n.start()
 	count := map[string]int{}
@@ -87,7 +97,7 @@ func runSoak(t *testing.T, rounds int) {
 		if round >= len(faultKinds) {
 			fault = faultKinds[s.rng.IntN(len(faultKinds))]
 		}
-		fault.do()
+		inject(s, round, fault)
 		s.checkSnapshots(fault.name)
 		count[fault.name]++
 		s.check(fmt.Sprintf("round %d, %s", round, fault.name))
@@ -217,6 +227,13 @@ func (s *soak) busy(f func()) {
 	f()
 	close(done)
 	wg.Wait()
+}
+
+func (s *soak) kill() {
+	if s.beforeKill != nil {
+		s.beforeKill()
+	}
+	s.testNode.kill()
 }
 
 func (s *soak) killed() {
