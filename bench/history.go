@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,22 +46,28 @@ func (b *bench) history(ctx context.Context) (err error) {
 		b.say.say("%s: %s", dir, describe(s))
 		return err
 	}
+	// A node works on in the background after a deletion. So all files are created first, the
+	// snapshot is never deleted, and the nodes take turns at going first.
 	for round := range b.config.rounds {
-		name := fmt.Sprint(round)
+		slices.Reverse(nodes[:])
 		for _, n := range nodes {
-			if err := os.Mkdir(filepath.Join(n.mount, name), 0o755); err != nil {
+			dir := filepath.Join(n.mount, fmt.Sprint(round))
+			if err := os.Mkdir(dir, 0o755); err != nil {
 				return err
 			}
-			err := measure("small files created: with history, without", 0.93, n == with, filepath.Join(n.mount, name),
+			err := measure("small files created: with history, without", 0.93, n == with, dir,
 				func(path string, i int) error { return createSmall(path, i, false) })
 			if err != nil {
 				return err
 			}
 		}
-		past := filepath.Join(with.mount, ".past", name)
-		if err := os.Mkdir(past, 0o755); err != nil {
-			return err
-		}
+	}
+	past := filepath.Join(with.mount, ".past", "all")
+	if err := os.Mkdir(past, 0o755); err != nil {
+		return err
+	}
+	for round := range b.config.rounds {
+		name := fmt.Sprint(round)
 		read := func(root string) error {
 			coldCaches()
 			return measure("small files read: from a snapshot after their deletion, present", 0.5, root == past,
@@ -69,6 +76,7 @@ func (b *bench) history(ctx context.Context) (err error) {
 		if err := read(with.mount); err != nil {
 			return err
 		}
+		slices.Reverse(nodes[:])
 		for _, n := range nodes {
 			coldCaches()
 			err := measure("small files deleted: with history, without", 0.7, n == with, filepath.Join(n.mount, name),
@@ -77,7 +85,7 @@ func (b *bench) history(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		if err := errors.Join(read(past), os.Remove(past)); err != nil {
+		if err := read(past); err != nil {
 			return err
 		}
 	}
