@@ -59,21 +59,30 @@ func TestEventsOfACallDescribeItsOutcome(t *testing.T) {
 // A folder event stands for the files below it, so they must not have their own at that path too.
 func TestNewFileInRenamedFolderArrivesOnce(t *testing.T) {
 	const file, dir, old = 1 << 10, 1<<10 + 1, 1<<10 + 2
-	w := newWorld(t)
-	w.do(&fs.Create{Parent: 1, Name: "old", Ino: old, Mode: fs.ModeRegular | 0o644})
-	w.trigger("t", fs.EventArrive|fs.EventFolder, "/d/**", "/old")
-	tx := w.tx(
-		&fs.Create{Parent: 1, Name: "t", Ino: dir, Mode: fs.ModeDir | 0o755},
-		&fs.Create{Parent: dir, Name: "f", Ino: file, Mode: fs.ModeRegular | 0o644},
-		&fs.Commit{Ino: file, Close: true}, &fs.Commit{Ino: old, Close: true},
-		&fs.Rename{Parent: 1, Name: "t", NewParent: 1, NewName: "d"},
-	)
-	tx.Chain = []string{"writer"}
-	if _, err := w.apply(tx); err != nil {
-		t.Fatal(err)
-	}
-	got := w.queued(new(fs.InvocationID))
-	if slices.Contains(got, "t arrive /d/f") == slices.Contains(got, "t folder /d < /t") {
-		t.Errorf("the file arrives twice or never: %q", got)
+	mkdir := &fs.Create{Parent: 1, Name: "t", Ino: dir, Mode: fs.ModeDir | 0o755}
+	createOld := &fs.Create{Parent: 1, Name: "old", Ino: old, Mode: fs.ModeRegular | 0o644}
+	for name, c := range map[string]struct {
+		before fs.Op
+		call   []fs.Op
+	}{
+		"a new folder":                    {createOld, []fs.Op{mkdir}},
+		"a new folder, and an older file": {createOld, []fs.Op{mkdir, &fs.Commit{Ino: old, Close: true}}},
+		"an older folder":                 {mkdir, nil},
+	} {
+		w := newWorld(t)
+		w.do(c.before)
+		w.trigger("t", fs.EventArrive|fs.EventFolder, "/d/**", "/old")
+		tx := w.tx(append(c.call,
+			&fs.Create{Parent: dir, Name: "f", Ino: file, Mode: fs.ModeRegular | 0o644}, &fs.Commit{Ino: file, Close: true},
+			&fs.Rename{Parent: 1, Name: "t", NewParent: 1, NewName: "d"},
+		)...)
+		tx.Chain = []string{"writer"}
+		if _, err := w.apply(tx); err != nil {
+			t.Fatal(err)
+		}
+		got := w.queued(new(fs.InvocationID))
+		if slices.Contains(got, "t arrive /d/f") == slices.Contains(got, "t folder /d < /t") {
+			t.Errorf("%s: the file arrives twice or never: %q", name, got)
+		}
 	}
 }
