@@ -135,6 +135,25 @@ func TestUndoRecordsExpire(t *testing.T) {
 	})
 }
 
+// TestWrongClockCostsNoHistory deletes a file on a machine whose clock says 1970. Its record must
+// stay, and must not keep a later one from expiring.
+func TestWrongClockCostsNoHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, 1000*time.Hour)
+		h.write("0")
+		h.write("1")
+		for i, at := range []time.Time{time.Unix(1, 0), time.Now().Add(-8 * 24 * time.Hour)} {
+			op := &fs.Unlink{Parent: fs.RootIno, Name: fmt.Sprint(i)}
+			_, err := h.m.Propose(t.Context(), &fs.Tx{Time: at.UnixNano(), Ops: []fs.Op{op}}, fs.Committed)
+			h.must(err)
+		}
+		h.run(3*time.Minute, 0)
+		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != 1 {
+			t.Errorf("%+v; in the trash: %v", h.report(), err)
+		}
+	})
+}
+
 // TestHistoryGivesWay fills the disk. History must lose its oldest part and no more, then pause,
 // and resume when there is space. A named snapshot stays.
 func TestHistoryGivesWay(t *testing.T) {

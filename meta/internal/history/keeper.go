@@ -75,6 +75,7 @@ type term struct {
 	shortAt   time.Time // since when the data disks have been short of space; zero if they are not
 	stuckAt   time.Time // since when there has also been nothing to reclaim
 	orphans   bool      // some deleted files had not been reaped when the counters were last read
+	watch     watch
 }
 
 // NewKeeper returns a Keeper. It does nothing until Run is called.

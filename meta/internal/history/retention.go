@@ -24,6 +24,44 @@ const (
 	expireEvery = time.Minute
 )
 
+// A clock can be wrong by decades, as on a board that has started without one. That must not cost
+// the history: neither all of it on the leader, nor the holds that such a machine dates. So an age
+// outside (-day, maxAge) is not believed, and that hold stays until a leader has had it for
+// keepRecords by its monotonic clock.
+const (
+	maxAge = 365 * day
+	// maxDoubted is how many such undo records are passed over to find those that have expired.
+	maxDoubted = 1000
+)
+
+// ages tells how old holds are.
+type ages struct {
+	now     int64    // ns since the Unix epoch
+	watched fs.TxNum // the holds up to this one are known to be older than keepRecords
+}
+
+// of returns the age of a hold, and whether that is believed.
+func (a ages) of(h *state.Hold) (age time.Duration, believed bool) {
+	if age = time.Duration(a.now - h.Time); age > -day && age < maxAge {
+		return age, true
+	}
+	return maxAge, h.Num <= a.watched
+}
+
+// A watch follows which holds a leader has had for keepRecords or longer.
+type watch struct {
+	since         time.Time
+	watched, next fs.TxNum
+}
+
+// advance returns the newest such hold, given the last number in use.
+func (w *watch) advance(last fs.TxNum) fs.TxNum {
+	if time.Since(w.since) >= keepRecords {
+		*w = watch{time.Now(), w.next, last}
+	}
+	return w.watched
+}
+
 // takeSnapshot takes an automatic snapshot if the interval has passed and anything has changed.
 func (k *Keeper) takeSnapshot(ctx context.Context) error {
 	due := false
@@ -53,13 +91,13 @@ func (k *Keeper) takeSnapshot(ctx context.Context) error {
 // expiredSnapshots returns those of the automatic snapshots, given oldest first, that are no longer
 // to be kept. A snapshot's age counts from the next one, because until then it was the way back
 // from every change. The newest one therefore always stays.
-func expiredSnapshots(list []state.Hold, now int64, every time.Duration) (expired []fs.TxNum) {
+func expiredSnapshots(list []state.Hold, ages ages, every time.Duration) (expired []fs.TxNum) {
 	for i := range max(len(list)-1, 0) {
 		firstOf := func(period time.Duration) bool {
 			return i == 0 || list[i-1].Time/int64(period) != list[i].Time/int64(period)
 		}
-		switch age := time.Duration(now - list[i+1].Time).Abs(); {
-		case age < min(keepAll, keepIntervals*every):
+		switch age, believed := ages.of(&list[i+1]); {
+		case !believed, age < min(keepAll, keepIntervals*every):
 		case age < keepHourly && firstOf(time.Hour):
 		case age < keepDaily && firstOf(day):
 		default:
@@ -76,14 +114,14 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 	if err != nil || off && h.Automatic == 0 && h.Records == 0 || !off && time.Since(k.term.expiredAt) < expireEvery {
 		return err
 	}
-	now := k.cfg.Clock()
+	ages := ages{k.cfg.Clock(), k.term.watch.advance(h.TxNum)}
 	var expired []fs.TxNum
 	err = k.host.Read(func(r kv.Reader) error {
 		list, err := state.AutomaticSnapshots(r)
 		if err != nil {
 			return err
 		}
-		if expired = expiredSnapshots(list, now, k.cfg.Every); off {
+		if expired = expiredSnapshots(list, ages, k.cfg.Every); off {
 			expired = nil
 			for _, s := range list {
 				expired = append(expired, s.Num)
@@ -101,8 +139,14 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 		}
 	}
 	for err == nil {
+		doubted := 0
 		expired, err = k.oldestHolds(batchHolds, func(h *state.Hold) (take, more bool) {
-			old := off || time.Duration(now-h.Time).Abs() >= keepRecords
+			age, believed := ages.of(h)
+			if !believed && !off {
+				doubted++
+				return false, doubted < maxDoubted
+			}
+			old := off || age >= keepRecords
 			return old && !h.IsSnapshot(), old || h.IsSnapshot()
 		})
 		if err != nil || len(expired) == 0 {

@@ -3,6 +3,7 @@ package history
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -15,7 +16,7 @@ func TestRetention(t *testing.T) {
 	var list []state.Hold
 	now := time.Duration(0)
 	expire := func() {
-		expired := expiredSnapshots(list, int64(now), every)
+		expired := expiredSnapshots(list, ages{now: int64(now)}, every)
 		list = slices.DeleteFunc(list, func(h state.Hold) bool { return slices.Contains(expired, h.Num) })
 	}
 	for ; now < 30*day; now += every {
@@ -31,9 +32,31 @@ func TestRetention(t *testing.T) {
 	if oldest := now - time.Duration(list[0].Time); oldest < keepDaily || oldest > keepDaily+day || len(list) > 24+48+14 {
 		t.Errorf("%d snapshots reach back %v", len(list), oldest)
 	}
+	for _, wrong := range []time.Duration{-30 * maxAge, now + 2*maxAge} {
+		if expired := expiredSnapshots(list, ages{now: int64(wrong)}, every); len(expired) > 0 {
+			t.Errorf("with a clock that is off by %v, %d snapshots expire", wrong-now, len(expired))
+		}
+	}
 	newest := list[len(list)-1].Num
 	now += 100 * day
 	if expire(); len(list) != 1 || list[0].Num != newest {
 		t.Errorf("after a long time without changes, %d snapshots are left", len(list))
 	}
+}
+
+// TestWatch checks that a hold with an absurd time is kept for one to two weeks.
+func TestWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w watch
+		for today := range fs.TxNum(30) { // one hold a day
+			a := ages{time.Now().UnixNano(), w.advance(today + 1)}
+			for made := range today + 1 {
+				_, expires := a.of(&state.Hold{Num: made + 1})
+				if days := today - made; expires && days < 7 || !expires && days >= 14 {
+					t.Fatalf("on day %d, the hold of day %d expires: %v", today, made, expires)
+				}
+			}
+			time.Sleep(day)
+		}
+	})
 }

@@ -15,6 +15,9 @@ import (
 // clock, so the times are only roughly in order.
 const clockSlack = int64(time.Hour)
 
+// absurdAge is how far beyond Request.Since a record's time says only that its clock was wrong.
+const absurdAge = int64(365 * 24 * time.Hour)
+
 // selection is the records of a run, newest first.
 type selection struct {
 	Progress
@@ -44,7 +47,7 @@ func choose(r kv.Reader, q *Request) (selection, error) {
 		if !h.IsSnapshot() && h.Time >= q.Since {
 			failed = c.examine(h)
 		}
-		return failed == nil && (q.Since == 0 || h.Time >= q.Since-clockSlack)
+		return failed == nil && (q.Since == 0 || h.Time >= q.Since-clockSlack || h.Time < q.Since-absurdAge)
 	})
 	if err != nil {
 		return selection{}, err
