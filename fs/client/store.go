@@ -55,7 +55,13 @@ func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := &storing{c: c, budget: c.stripes.UploadBudget(), see: see, fail: cancel, slots: make(chan struct{}, storeAhead)}
+	// A write that is cut off may leave shards, so those in flight get time to end, and are deleted.
+	writes, abandon := context.WithCancel(context.WithoutCancel(ctx))
+	defer abandon()
+	defer context.AfterFunc(ctx, func() { _ = fs.Sleep(writes, bufferWait); abandon() })()
+	s := &storing{
+		c: c, writes: writes, budget: c.stripes.UploadBudget(), see: see, fail: cancel, slots: make(chan struct{}, storeAhead),
+	}
 	err := s.readAll(ctx, r, head, size)
 	if err != nil {
 		cancel(err)
@@ -88,6 +94,7 @@ func (c *Client) Discard(ctx context.Context, content *Content) {
 // storing is one call of Store.
 type storing struct {
 	c       *Client
+	writes  context.Context
 	budget  *stripe.Budget
 	see     func([]byte)
 	fail    context.CancelCauseFunc
@@ -118,7 +125,7 @@ func (s *storing) readAll(ctx context.Context, r io.Reader, head []byte, size in
 			limit = fs.MaxStripe
 		}
 		if read += int64(len(buf)); len(buf) > 0 && (err == nil || err == io.EOF) {
-			s.write(ctx, buf)
+			s.write(s.writes, buf)
 		} else {
 			s.release(buf, false)
 		}
