@@ -288,7 +288,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.T
 			return false, false, err
 		}
 		if !same {
-			if refused, err = d.try(ctx, prog); err != nil {
+			if refused, err = d.Check(ctx, prog); err != nil {
 				return false, false, err
 			}
 		} else if refused == nil {
@@ -345,8 +345,9 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.T
 	return true, false, err
 }
 
-// try loads a script in a worker, which then stays warm for the first event.
-func (d *Deployer) try(ctx context.Context, prog *script.Program) (refused, err error) {
+// Check loads a script in a worker, which then stays warm for the first event. refused says why the
+// script cannot go live.
+func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, err error) {
 	out, err := d.pool.Load(ctx, prog)
 	if err != nil {
 		return nil, err

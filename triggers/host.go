@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/fold"
+	"github.com/wakefs/wakefs/triggers/internal/written"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -29,6 +30,7 @@ type host struct {
 	paths resolver
 	// unread is set when the content of a file could not be read.
 	unread bool
+	wrote  written.List
 }
 
 // inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
@@ -192,7 +194,11 @@ func (h *host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.H
 	if err != nil {
 		return nil, wake.Attr{}, toScript(err)
 	}
-	return &hostFile{h, handle, flag}, toAttr(path.Base(name), &a), nil
+	f := &hostFile{h, handle, flag, name}
+	if flag&(wake.OpenCreate|wake.OpenTrunc) != 0 {
+		f.noteWrite()
+	}
+	return f, toAttr(path.Base(name), &a), nil
 }
 
 func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mode uint32) (*client.Handle, fs.Attr, error) {
@@ -256,6 +262,9 @@ func (h *host) Remove(name string) error {
 		if err == nil {
 			_, err = h.c.Unlink(h.ctx, &h.cred, dir, base, a.IsDir())
 		}
+		if err == nil {
+			h.wrote.Remove(name)
+		}
 		return err
 	})
 }
@@ -266,6 +275,9 @@ func (h *host) Rename(oldName, newName string) error {
 		to, newBase, err := h.paths.parent(h.ctx, newName)
 		if err == nil {
 			_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
+		}
+		if err == nil {
+			h.wrote.Rename(oldName, newName)
 		}
 		return err
 	})
@@ -389,6 +401,15 @@ type hostFile struct {
 	f *client.Handle
 	// flag is the mode in which the file was opened.
 	flag wake.OpenFlag
+	// unwritten is the path by which it was opened, until the host has it among the written files.
+	unwritten string
+}
+
+func (f *hostFile) noteWrite() {
+	if f.unwritten != "" {
+		f.h.wrote.Add(f.unwritten)
+		f.unwritten = ""
+	}
 }
 
 // ReadAt implements wake.HostFile.
@@ -421,6 +442,7 @@ func (f *hostFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.f.WriteAt(f.h.ctx, p, off, false); err != nil {
 		return 0, toScript(err)
 	}
+	f.noteWrite()
 	return len(p), nil
 }
 

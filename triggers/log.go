@@ -45,6 +45,10 @@ type Entry struct {
 	HTTP      []HTTPCall `json:"http,omitempty"`
 	Effects   []string   `json:"effects,omitempty"` // descriptions of its changes
 	Conflicts int        `json:"conflicts,omitempty"`
+	// the paths of the first few files that it wrote or moved
+	Wrote []string `json:"wrote,omitempty"`
+	// Owner is the user whose function it was. Release 10a41b0 does not record it.
+	Owner *uint32 `json:"owner,omitempty"`
 
 	// Set only in a cluster:
 	Node   string `json:"node,omitempty"`    // name of the node that ran the call
@@ -73,6 +77,7 @@ type Log struct {
 	names   int           // total number of Paths in ring
 	first   uint64        // number of ring[0]
 	changed chan struct{} // closed and replaced by every Add
+	observe func(*Entry)  // may be nil
 }
 
 // Memory holds keepEntries entries, or fewer if their batches name more than keepNames files.
@@ -112,12 +117,17 @@ func (l *Log) add(e Entry) {
 
 // Add appends an entry. If writing the file fails, the entry is still kept in memory.
 func (l *Log) Add(e Entry) error {
+	if e.owner != nil {
+		e.Owner = &e.owner.UID
+	}
 	l.stats.note(&e)
 	if e.Result == "removed" {
 		l.stats.forget(e.Trigger)
 	}
 	l.mu.Lock()
-	l.add(e)
+	if l.add(e); l.observe != nil {
+		l.observe(&e)
+	}
 	close(l.changed)
 	l.changed = make(chan struct{})
 	l.mu.Unlock()
@@ -129,6 +139,17 @@ func (l *Log) Add(e Entry) error {
 		_, err = l.file.Write(append(line, '\n'))
 	}
 	return err
+}
+
+// Observe calls f for the entries in memory, and then for each that is added. f must neither block
+// nor use the Log. It replaces an earlier observer.
+func (l *Log) Observe(f func(*Entry)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.observe = f
+	for i := range l.ring {
+		f(&l.ring[i])
+	}
 }
 
 // addOrWarn is Add for callers that go on if the file cannot be written.
@@ -168,6 +189,19 @@ func (l *Log) Since(at uint64, match func(*Entry) bool) ([]Entry, uint64) {
 		out = append(l.fromFiles(want, inMemory, match), out...)
 	}
 	return out, next
+}
+
+// Newest returns up to n matching entries from memory, newest first.
+func (l *Log) Newest(n int, match func(*Entry) bool) (out []Entry) {
+	l.mu.Lock()
+	ring := l.ring // entries are immutable
+	l.mu.Unlock()
+	for i := len(ring) - 1; i >= 0 && len(out) < n; i-- {
+		if match(&ring[i]) {
+			out = append(out, ring[i])
+		}
+	}
+	return out
 }
 
 // inMemory is like Since, but searches only memory. It also returns all entries in memory.

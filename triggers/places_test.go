@@ -340,6 +340,15 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		if e, err := preview(); err != nil || e.Result != "done" || e.Node != "b" || !slices.Contains(e.Effects, "create made") {
 			t.Errorf("%+v, %v", e, err)
 		}
+		src, err := s.meta.TriggerSource(t.Context(), "video", list[0].Version)
+		must(t, err)
+		files := map[string]string{"draft.go": string(src) + "// not saved\n"}
+		prog, err := script.Compile("draft", files)
+		must(t, err)
+		e, err := s.d.PreviewDraft(t.Context(), "draft", files, prog, fs.Cred{}, fs.Event{Type: fs.EventArrive})
+		if err != nil || e.Result != "done" || e.Node != "b" || !slices.Contains(e.Effects, "create made") {
+			t.Errorf("a draft: %+v, %v", e, err)
+		}
 		if _, err := s.meta.Lookup(t.Context(), fs.RootIno, "made"); fs.KindOf(err) != fs.KindNotFound {
 			t.Errorf("the preview has had an effect: %v", err)
 		}

@@ -325,7 +325,7 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 // previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
-	ctx context.Context, t *fs.Trigger, n *needs, here []string, call []fs.Invocation, e *Entry,
+	ctx context.Context, t *fs.Trigger, n *needs, here []string, call []fs.Invocation, draft []byte, e *Entry,
 ) error {
 	d.mu.Lock()
 	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })
@@ -336,7 +336,9 @@ func (d *Dispatcher) previewElsewhere(
 	node := d.peers.list[i].Peer
 	d.mu.Unlock()
 	e.Node, e.NodeID = node.Name, node.ID
-	q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, preview: true}
+	q := task{
+		trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, preview: true, draft: draft,
+	}
 	_, err := node.send(ctx, &q, e)
 	return err
 }
@@ -360,7 +362,7 @@ func (p *Peer) attempt(
 // send sends a task to the node, and records its results in e.
 func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
 	e.note(&worker.Outcome{}) // clear the previous attempt
-	e.Effects = nil
+	e.Effects, e.Wrote = nil, nil
 	b, err := p.Ask(ctx, q.append(nil))
 	a := new(response)
 	if err == nil {

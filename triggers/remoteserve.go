@@ -28,6 +28,7 @@ type task struct {
 	call    []fs.Invocation
 	// preview discards the changes. Only nodes that offer programs know it, and only they get it.
 	preview bool
+	draft   []byte // of a preview: the packed source, unless it is the live version
 }
 
 func (q *task) append(b []byte) []byte {
@@ -39,7 +40,7 @@ func (q *task) append(b []byte) []byte {
 		b = q.call[i].Append(b)
 	}
 	if q.preview {
-		b = fs.AppendUint(b, uint(1))
+		b = fs.AppendBytes(fs.AppendUint(b, uint(1)), q.draft)
 	}
 	return b
 }
@@ -53,7 +54,9 @@ func (q *task) decode(b []byte) error {
 		inv.Decode(&d)
 		q.call = append(q.call, inv)
 	}
-	q.preview = len(d.B) > 0 && d.Uint() == 1
+	if q.preview = len(d.B) > 0 && d.Uint() == 1; q.preview && len(d.B) > 0 {
+		q.draft = []byte(d.String())
+	}
 	if d.Err == nil && len(q.call) == 0 {
 		return errors.New("a call without events")
 	}
@@ -152,7 +155,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	t := &q.trigger
 	a.Result = wasFailover
-	prog, err := r.program(ctx, t)
+	prog, err := r.programOf(ctx, q)
 	if err != nil {
 		if errs := (script.Errors)(nil); errors.As(err, &errs) { // this node runs another release
 			a.Result = wasUnfit
@@ -199,10 +202,19 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	return err
 }
 
+// programOf returns the compiled script of a task.
+func (r *Runner) programOf(ctx context.Context, q *task) (*script.Program, error) {
+	if len(q.draft) > 0 {
+		return script.Load(q.trigger.Name, q.draft)
+	}
+	return r.program(ctx, &q.trigger)
+}
+
 // merge adds the results of an attempt on another node.
 func (e *Entry) merge(x *Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
-	e.Effects, e.ReadNear, e.ReadFar = x.Effects, e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
+	e.Effects, e.Wrote = x.Effects, x.Wrote
+	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
 	e.HTTP = append(e.HTTP, x.HTTP[:min(len(x.HTTP), maxCalls-len(e.HTTP))]...)
 }
 

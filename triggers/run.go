@@ -258,29 +258,6 @@ func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Inv
 	return left
 }
 
-// Preview calls a function for an event, discards its changes, and describes them in the entry. It
-// uses another node if this one lacks the function's programs. It returns an error only if the
-// function could not be called. A failure of the function is in the entry.
-func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (Entry, error) {
-	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
-	e := entryOf(call, t, d.o.Clock())
-	e.Result, e.Latency = "done", 0
-	prog, err := d.local.program(ctx, t)
-	if err != nil {
-		return e, err
-	}
-	if n, here := needsOfSpec(t.Version, prog.Spec), d.o.Runnable(); n.metBy(here) {
-		err = d.local.preview(ctx, t, prog, call, &e)
-	} else {
-		err = d.previewElsewhere(ctx, t, &n, here, call, &e)
-	}
-	if failed, ok := err.(*functionError); ok {
-		e.Result, e.Error = "failed", failed.Error()
-		return e, nil
-	}
-	return e, err
-}
-
 // maxBatchError bounds the error stored with each event of a batch, in bytes.
 const maxBatchError = 1 << 10
 

@@ -104,7 +104,7 @@ func (r *Runner) preview(ctx context.Context, t *fs.Trigger, prog *script.Progra
 func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
 	dryRun bool,
 ) (*host, *fs.Tx, error) {
-	e.Effects = nil // clear the previous run
+	e.Effects, e.Wrote = nil, nil // clear the previous run
 	meta := r.o.Meta
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
@@ -147,7 +147,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		h.closeView() // the sweep finds its shards
 		return nil, nil, tooLarge(prog.Spec, view.txErr())
 	}
-	e.Effects = effects(tx)
+	e.Effects, e.Wrote = effects(tx), h.wrote.Paths(v.Redact)
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])
 	}

@@ -6,6 +6,7 @@ package examples
 import (
 	"embed"
 	"path"
+	"strings"
 )
 
 //go:embed thumbnail/thumbnail.go csv2json/csv2json.go checksum/checksum.go chargeback/chargeback.go wordindex/wordindex.go
@@ -21,6 +22,18 @@ type Sample struct {
 	About  string // one-line description
 	Source []byte
 	Python []byte // if not nil, a script that the trigger runs, to be written to /triggers/NAME.py
+	// Folders are the folders in / that the script names.
+	Folders []string
+}
+
+// folders has the Folders of each sample, the watched one first.
+var folders = map[string]string{
+	"thumbnail": "/photos", "csv2json": "/inbox /outbox", "checksum": "/data", "chargeback": "/chargeback",
+	"wordindex": "/docs /index", "quarantine": "/quarantine", "logrollup": "/logs /rollup",
+	"textract": "/documents /text", "photosort": "/camera /albums", "dedup": "/archive", "partition": "/events /tables",
+	"quota": "/home /quota", "webhook": "/notify", "mirror": "/mirror", "transcode": "/videos /web",
+	"ocr": "/scans /text", "preview": "/office /previews", "heic2jpeg": "/photos",
+	"virusscan": "/uploads /infected /signatures", "pystats": "/measurements /statistics",
 }
 
 // library lists all examples in display order.
@@ -65,7 +78,7 @@ func Library() []Sample {
 		if err != nil {
 			panic(err) // cannot happen: the file is embedded
 		}
-		list[i].Source = source
+		list[i].Source, list[i].Folders = source, strings.Fields(folders[list[i].Name])
 		list[i].Python, _ = sources.ReadFile(path.Join(list[i].Name, list[i].Name+".py")) // if any
 	}
 	return list

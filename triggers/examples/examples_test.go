@@ -204,3 +204,32 @@ func TestLibraryRuns(t *testing.T) {
 		})
 	}
 }
+
+// TestAdapt gives each sample other folders. It must parse, and name none of the old ones.
+func TestAdapt(t *testing.T) {
+	for _, s := range Library() {
+		folders := map[string]string{}
+		for i, f := range s.Folders {
+			if folders[f] = fmt.Sprint("/Jan/2006-", i); !bytes.Contains(s.Source, []byte(f)) {
+				t.Errorf("%s does not name %s", s.Name, f)
+			}
+		}
+		src := s.Adapt("mine", folders)
+		spec, err := script.Parse("mine", map[string]string{"mine.go": src})
+		if err != nil || !strings.Contains(src, "\npackage mine\n") {
+			t.Fatalf("%s: %v\n%s", s.Name, err, src)
+		}
+		for _, rule := range spec.Rules {
+			for _, glob := range rule.Globs {
+				if !strings.HasPrefix(glob, "/Jan/") && !strings.HasPrefix(glob, "/**") {
+					t.Errorf("%s still watches %s", s.Name, glob)
+				}
+			}
+		}
+		for _, f := range s.Folders {
+			if strings.Contains(src, `"`+f) || strings.Contains(src, `Format("/Jan`) {
+				t.Errorf("%s still names %s, or takes a folder for the layout of a time", s.Name, f)
+			}
+		}
+	}
+}

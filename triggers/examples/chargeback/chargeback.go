@@ -107,7 +107,7 @@ func topFolder(p string) string {
 // advance returns the hour that contains at. If that is not h, it saves h and loads what was
 // already billed in the new hour.
 func (h *hour) advance(c *wake.Context, at time.Time) (*hour, error) {
-	report, name := at.Format("/chargeback/2006-01-02.csv"), at.Format("15")
+	report, name := "/chargeback/"+at.Format("2006-01-02.csv"), at.Format("15")
 	if h != nil {
 		if h.report == report && h.name == name {
 			return h, nil

@@ -37,7 +37,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	album := "/albums/undated"
 	if taken, ok := taken(head); ok {
-		album = taken.Format("/albums/2006/01")
+		album = "/albums/" + taken.Format("2006/01")
 	}
 	ext := path.Ext(e.Name)
 	to := path.Join(album, e.Name)

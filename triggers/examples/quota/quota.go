@@ -49,7 +49,8 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	todo := map[string]bool{}
 	for _, e := range events {
 		if e.Path != limits {
-			todo["/home/"+strings.Split(e.Path, "/")[2]] = true
+			name, _, _ := strings.Cut(strings.TrimPrefix(e.Path, "/home/"), "/")
+			todo["/home/"+name] = true
 			continue
 		}
 		folders, err := c.Glob("/home/*")

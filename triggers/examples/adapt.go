@@ -1,0 +1,51 @@
+package examples
+
+import (
+	"regexp"
+	"strings"
+)
+
+var (
+	packageClause = regexp.MustCompile(`(?m)^package \w+$`)
+	// a folder in /, at the start of a path in a directive, a comment or a string
+	topFolder = regexp.MustCompile(`[\s"!]/[a-z]+\b`)
+)
+
+// Adapt returns the sample's source for a function of another name, with other folders in place of
+// some of its Folders. The caller must check that the name is an identifier, and that the folders
+// have no characters with a meaning in Go strings or in globs.
+func (s *Sample) Adapt(name string, folders map[string]string) string {
+	src := packageClause.ReplaceAllString(string(s.Source), "package "+name)
+	return topFolder.ReplaceAllStringFunc(src, func(match string) string {
+		if folder, ok := folders[match[1:]]; ok {
+			return match[:1] + folder
+		}
+		return match
+	})
+}
+
+// Starter returns a short script to begin a function with. The name must be an identifier.
+func Starter(name string) string { return strings.ReplaceAll(starter, "NAME", name) }
+
+const starter = `// NAME writes the length of each file that arrives in /inbox beside it.
+//
+//wake:on arrive /inbox/** !/inbox/**/*.length !temporary
+//wake:budget cpu=2s wall=10s memory=64MiB
+package NAME
+
+import (
+	"fmt"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Handle is called for each file, once it is complete.
+func Handle(c *wake.Context, e wake.Event) error {
+	data, err := c.ReadFile(e.Path)
+	if err != nil {
+		return err
+	}
+	c.Log("got", e.Name)
+	return c.WriteFile(e.Path+".length", []byte(fmt.Sprintln(len(data))))
+}
+`

@@ -1,0 +1,48 @@
+// Package written follows which files a call writes, for its log entry.
+package written
+
+import (
+	"slices"
+	"strings"
+)
+
+// A call's list follows up to maxFollowed files, of which some may be temporary, and reports up to
+// maxReported.
+const maxFollowed, maxReported = 64, 8
+
+// A List has the paths of the first files that a call has written, under their last names. The zero
+// value is empty.
+type List struct{ paths []string }
+
+// Add records that a file was created or written.
+func (l *List) Add(path string) {
+	if len(l.paths) < maxFollowed && !slices.Contains(l.paths, path) {
+		l.paths = append(l.paths, path)
+	}
+}
+
+// Remove records that a name was removed.
+func (l *List) Remove(path string) {
+	l.paths = slices.DeleteFunc(l.paths, func(p string) bool { return p == path })
+}
+
+// Rename records that a file or folder was moved. A file that is moved counts as written.
+func (l *List) Rename(from, to string) {
+	carried := false
+	for i, p := range l.paths {
+		if rest, below := strings.CutPrefix(p, from+"/"); below {
+			l.paths[i], carried = to+"/"+rest, true
+		}
+	}
+	if l.Remove(from); !carried {
+		l.Add(to)
+	}
+}
+
+// Paths returns the first few paths, each passed through redact.
+func (l *List) Paths(redact func(string) string) (paths []string) {
+	for _, p := range l.paths[:min(len(l.paths), maxReported)] {
+		paths = append(paths, redact(p))
+	}
+	return paths
+}
