@@ -37,7 +37,8 @@ var allowed = map[string]string{
 	"fs/client/internal/janitor":     "fs chunks/ec ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 
-	"fs/node":                     "fs/... meta chunks/... mount mount/s3/... triggers/...",
+	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web triggers/...",
+	"fs/node/internal/activity":   "fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
 	"fs/node/internal/diagnosis":  "fs/node/admin",
 	"fs/node/internal/health":     "fs fs/node/admin",
@@ -52,7 +53,7 @@ var allowed = map[string]string{
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience meta
-		mount/s3 mount/s3/accesskey triggers triggers/script ./datadir ./diagnosis ./disks
+		mount/s3 mount/s3/accesskey triggers triggers/script triggers/wake ./activity ./datadir ./diagnosis ./disks
 		./functions ./health ./metarouter ./peers ./scrub`,
 
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience",
@@ -91,11 +92,19 @@ var allowed = map[string]string{
 	"mount/s3/internal/sign":     "./fault",
 	"mount/s3/internal/checksum": "fs ./fault",
 	"mount/s3/internal/objects":  "fs fs/client ./checksum ./fault",
-	"mount/posixtest":            "",
+	"mount/httpd":                "",
+	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/s3 mount/s3/accesskey
+		mount/web/internal/... triggers triggers/examples triggers/script`,
+	"mount/web/internal/listing":  "",
+	"mount/web/internal/picture":  "",
+	"mount/web/internal/sessions": "fs fs/disk",
+	"mount/web/internal/userfs":   "fs fs/client",
+	"mount/posixtest":             "",
 
 	"triggers":                  "fs fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",
 	"triggers/internal/sched":   "fs",
+	"triggers/internal/written": "",
 	"triggers/internal/tail":    "",
 	"triggers/internal/egress":  "fs triggers/script triggers/wake",
 	"triggers/internal/command": "triggers/script triggers/wake",
@@ -110,7 +119,8 @@ var allowed = map[string]string{
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
 
 	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
-	"cmd/wakefs/internal/cli":        "fs/... mount triggers/... ./mountpoint",
+	"cmd/wakefs/internal/cli":        "fs/... mount mount/s3/accesskey triggers/... ./manpage ./mountpoint",
+	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",
 
 	"bench": "fs/... chunks/... mount/device mount/s3/s3test bench/...",

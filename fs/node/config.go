@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -58,7 +59,8 @@ type Config struct {
 	// reachable. By default their data is stored on that node, and copied when another returns.
 	WaitForNodes bool
 
-	S3 S3Config
+	S3  S3Config
+	Web WebConfig
 }
 
 // Validate checks the settings without looking at the data directory.
@@ -78,7 +80,7 @@ func (c *Config) Validate() error {
 	if _, err := c.ownerLimits(); err != nil {
 		return err
 	}
-	if err := c.S3.validate(); err != nil {
+	if err := cmp.Or(c.S3.validate(), c.Web.validate()); err != nil {
 		return err
 	}
 	if _, err := triggers.NewOutbound(c.AllowHTTP); err != nil {

@@ -40,7 +40,10 @@ func (c *Config) Check() error {
 	if st, err := os.Stat(c.Triggers); c.Triggers != "" && (err != nil || !st.IsDir()) {
 		return badConfig("--triggers %s: no such folder", c.Triggers)
 	}
-	if _, err := c.S3.certificate(nil); err != nil && !errors.Is(err, iofs.ErrPermission) {
+	if _, err := loadCertificate("s3", c.S3.Cert, c.S3.CertKey, nil); err != nil && !errors.Is(err, iofs.ErrPermission) {
+		return err
+	}
+	if _, err := loadCertificate("web", c.Web.Cert, c.Web.CertKey, nil); err != nil && !errors.Is(err, iofs.ErrPermission) {
 		return err
 	}
 	n := &Node{cfg: *c}

@@ -5,6 +5,7 @@
 //
 // The mechanisms are in the packages below internal, none of which refers back to Node:
 //
+//	activity    the calls of the last hour, and the folders that functions write
 //	api         handlers of the admin API (package admin has the types and a client)
 //	backup      copies of the metadata on the data disks; restore and recover
 //	datadir     node.json, the identity of disks, the lock of the data directory
@@ -102,6 +103,7 @@ type Node struct {
 	// The servers.
 	wire        *wire.Server
 	s3          objectServer
+	web         console
 	api         api.Server
 	health      *health.Checker
 	metrics     *metrics.Collector
@@ -146,6 +148,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.checkMountPoint,
 		n.openMetrics,
 		n.listenS3,
+		n.listenWeb,
 		n.openIdentity,
 		n.openMeta,
 		n.openWire,
@@ -159,6 +162,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openMount,
 		n.makeFolders,
 		n.openS3,
+		n.openWeb,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(exportPast(err), n.Close(context.WithoutCancel(ctx)))

@@ -3,16 +3,12 @@ package node
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"gopkg.in/natefinch/lumberjack.v2"
 
-	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
-	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
@@ -37,58 +33,20 @@ func (c *S3Config) validate() error {
 	return checkAddress("s3", c.Listen, "an address of this machine and a port, such as 127.0.0.1:9000")
 }
 
-// certificate returns nil for plain HTTP.
-func (c *S3Config) certificate(log *slog.Logger) (*s3.Certificate, error) {
-	if c.Cert == "" {
-		return nil, nil
-	}
-	cert, err := s3.LoadCertificate(c.Cert, c.CertKey, log)
-	if err != nil {
-		return nil, badConfig("--s3-cert: %w", err)
-	}
-	return cert, nil
-}
-
 // objectServer is a node's S3 server. All but keys is zero if the node has none.
 type objectServer struct {
-	keys     *accesskey.Ring
-	listener net.Listener
-	cert     *s3.Certificate
-	url      string
-	requests *lifecycle.Group // the server itself, which Close stops first
+	httpServer
+	keys *accesskey.Ring
 }
 
-// listenS3 takes the address and reads the certificate. It runs early, so that a mistake in either
-// stops the start before anything is mounted.
-func (n *Node) listenS3(context.Context) (err error) {
+func (n *Node) listenS3(context.Context) error {
 	cfg := &n.cfg.S3
 	if cfg.Listen == "" {
 		return nil
 	}
-	if n.s3.cert, err = cfg.certificate(n.log.With("part", "s3")); err != nil {
-		return err
-	}
-	l, err := net.Listen("tcp", cfg.Listen)
-	if err != nil {
-		return fs.Errorf("s3", fs.KindInvalid, cfg.Listen, "%w; give --s3 an address of this machine with a free port", err)
-	}
-	// if it was never served
-	n.group.OnClose(func(context.Context) error { _ = l.Close(); return nil })
-
-	host, port, _ := net.SplitHostPort(l.Addr().String()) // it is valid
-	if given, _, _ := net.SplitHostPort(cfg.Listen); cfg.Domain != "" {
-		host = cfg.Domain
-	} else if net.ParseIP(host).IsUnspecified() {
-		host = peers.HostName()
-	} else {
-		host = given
-	}
-	if n.s3.listener, n.s3.url = l, "http://"+net.JoinHostPort(host, port); n.s3.cert != nil {
-		n.s3.url = "https://" + net.JoinHostPort(host, port)
-	}
 	// A lone mount learns of others' changes some milliseconds late, and would deny a new upload.
 	n.shared.Store(true)
-	return nil
+	return n.listenHTTP(&n.s3.httpServer, "s3", cfg.Listen, cfg.Domain, cfg.Cert, cfg.CertKey)
 }
 
 // openS3 starts serving S3, if an address is configured.
@@ -121,8 +79,7 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 		return err
 	}
 	n.group.Go(server.Run)
-	n.s3.requests = lifecycle.New(n.group.Context(), n.log)
-	n.s3.requests.GoLogged("s3", func(ctx context.Context) error { return server.Serve(ctx, n.s3.listener, n.s3.cert) })
+	n.serveHTTP(&n.s3.httpServer, server)
 	return nil
 }
 
@@ -150,14 +107,6 @@ func (n *Node) openAccessLog() (*slog.Logger, error) {
 		}
 		return a
 	}})), nil
-}
-
-// closeS3 lets the running requests end, for a few seconds, and stops the server.
-func (n *Node) closeS3(ctx context.Context) error {
-	if n.s3.requests == nil {
-		return nil
-	}
-	return n.s3.requests.Close(ctx)
 }
 
 // S3Endpoint returns the URL at which the node serves S3, or "" if it does not.

@@ -52,7 +52,7 @@ func (n *Node) markStarted() {
 		Meta: n.meta, Session: n.session, Router: n.router, Peers: n.peers, Trust: n.trust,
 		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
 		Functions: &n.functions, Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
-		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Clock: n.clock, Log: n.log,
+		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 	})
 	n.health.MarkStarted()
 }

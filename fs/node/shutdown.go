@@ -25,7 +25,7 @@ func (n *Node) Close(ctx context.Context) error {
 		flushCtx, cancel = context.WithTimeout(ctx, flushWait)
 		defer cancel()
 	}
-	stopped := n.closeS3(ctx)
+	stopped := errors.Join(n.web.close(ctx), n.s3.close(ctx))
 	err := n.frontend.close(flushCtx)
 	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("the other nodes are unreachable, so the last writes that were not synced are lost: %w", err)

@@ -21,6 +21,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/mount/httpd"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
@@ -124,7 +125,7 @@ func (w *world) serve(l net.Listener, session func() fs.Meta) *s3test.Client {
 	server := w.server
 	running.Go(func() { server.Run(ctx) })
 	running.Go(func() {
-		if err := server.Serve(ctx, l, nil); err != nil {
+		if err := httpd.Serve(ctx, l, nil, server, slog.New(slog.DiscardHandler)); err != nil {
 			w.t.Error(err)
 		}
 	})

@@ -135,6 +135,8 @@ type (
 		Drop    bool   `json:"drop,omitempty"`
 		// LastLive makes a rollback without a Version skip the versions that were rolled back.
 		LastLive bool `json:"last_live,omitempty"`
+		// Brief makes "trigger.show" leave out Recent, for which it may have to read the whole log.
+		Brief bool `json:"brief,omitempty"`
 	}
 	// RequeueRequest requeues dead letters or, with Drop, discards dead letters or waiting events.
 	RequeueRequest struct {
@@ -171,6 +173,7 @@ type (
 		Run      []string      `json:"run,omitempty"` // names of the programs it may run
 		Next     time.Time     `json:"next,omitzero"` // next scheduled run
 		Versions List[Version] `json:"versions"`
+		Script   string        `json:"script,omitempty"` // the path of the file that has its directives
 		// source by file name, of the requested version or else the live one
 		Files  map[string]string `json:"files"`
 		Recent List[Entry]       `json:"recent"`
@@ -213,6 +216,11 @@ type Build struct {
 	Version  string `json:"version"`
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
+}
+
+// WebRequest is the request of "web". The response is a link to the console.
+type WebRequest struct {
+	LogOut bool `json:"log_out,omitempty"` // end all sessions instead
 }
 
 // SecretRequest sets or removes a secret.

@@ -1,5 +1,12 @@
 package admin
 
+import (
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
 // The states of a disk. They decide whether it receives new data.
 const (
 	DiskOK       = "ok"       // receives data in proportion to its score
@@ -51,3 +58,40 @@ type (
 		What string `json:"what"` // a disk's number, or the name or ID of a node
 	}
 )
+
+// Measured returns the measurement behind a term of the score, with its unit.
+func (d *Explained) Measured(term string) string {
+	switch term {
+	case TermWorks:
+		if d.State == DiskFailed {
+			return "no: " + d.Failed
+		}
+		if d.State == DiskAway {
+			return "not known"
+		}
+		return "yes"
+	case TermSpace:
+		return fmt.Sprintf("%s of %s free", humanize.IBytes(d.Free), humanize.IBytes(d.Capacity))
+	case TermIdle:
+		return fmt.Sprintf("%.0f %% of the processors", 100*d.CPUIdle)
+	case TermLatency:
+		return fmt.Sprintf("%.1f ms for a write", 1e3*d.Latency)
+	case TermQueue:
+		return fmt.Sprintf("%.1f requests queued", d.Queue)
+	case TermErrors:
+		return fmt.Sprintf("%.2g %% of requests", 100*d.Errors)
+	case TermSilence:
+		if d.Silent == 0 && d.State == DiskAway {
+			return "no heartbeat since the leader changed"
+		}
+		return fmt.Sprintf("last heartbeat %v ago", time.Duration(d.Silent*float64(time.Second)).Round(100*time.Millisecond))
+	case TermRecovery:
+		for _, t := range d.Terms {
+			if t.Term == term && t.Worth < 0.995 {
+				return "recovering from recent faults"
+			}
+		}
+		return "no recent faults"
+	}
+	return "-"
+}

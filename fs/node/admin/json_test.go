@@ -58,7 +58,8 @@ func outputs() map[string]any {
 			Took: 90 * time.Millisecond,
 		}},
 		Effects: []string{"create a.jpg", "write 512 bytes"},
-		Node:    "box1", NodeID: "0c4a11d2", TakenOver: 1, ReadNear: 1024, ReadFar: 1024,
+		Wrote:   []string{"/photos/thumbs/a.jpg"}, Owner: new(uint32(1000)),
+		Node: "box1", NodeID: "0c4a11d2", TakenOver: 1, ReadNear: 1024, ReadFar: 1024,
 	}
 	return map[string]any{
 		"status": Status{
@@ -88,7 +89,7 @@ func outputs() map[string]any {
 				CPU: int64(10 * time.Second), Wall: int64(time.Minute), Memory: 128 << 20, Read: 1 << 30,
 				Write: 1 << 30, Ops: 100_000,
 			}},
-			When: List[string]{"order file"}, Next: at.Add(time.Hour),
+			When: List[string]{"order file"}, Next: at.Add(time.Hour), Script: "/triggers/thumbnail.go",
 			Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
 			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
 		},

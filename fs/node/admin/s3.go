@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
@@ -14,6 +15,15 @@ type S3Key = accesskey.Key
 type NewS3Key struct {
 	S3Key
 	Endpoint string `json:"endpoint,omitempty"` // of the node that was asked, if it serves S3
+}
+
+// Exports returns the commands that give a shell's S3 clients the key.
+func (k *NewS3Key) Exports() string {
+	text := "export AWS_ACCESS_KEY_ID=" + k.ID + "\nexport AWS_SECRET_ACCESS_KEY=" + k.Secret + "\n"
+	if k.Endpoint != "" {
+		text += "export AWS_ENDPOINT_URL='" + strings.ReplaceAll(k.Endpoint, "'", "") + "'\n"
+	}
+	return text
 }
 
 // S3Share is the request of "s3.share". The response is the link.

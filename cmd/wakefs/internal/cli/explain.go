@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"text/tabwriter"
-	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -69,48 +67,11 @@ func printExplained(out io.Writer, list []admin.Explained) error {
 			if help == "" {
 				help = "-"
 			}
-			fmt.Fprintf(w, "%s\t%s\t%.0f %%\t%s\n", t.Term, measured(d, t.Term), 100*t.Worth, help)
+			fmt.Fprintf(w, "%s\t%s\t%.0f %%\t%s\n", t.Term, d.Measured(t.Term), 100*t.Worth, help)
 		}
 		if err := w.Flush(); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// measured returns the measurement behind a term of the score, with its unit.
-func measured(d *admin.Explained, term string) string {
-	switch term {
-	case admin.TermWorks:
-		if d.State == admin.DiskFailed {
-			return "no: " + d.Failed
-		}
-		if d.State == admin.DiskAway {
-			return "not known"
-		}
-		return "yes"
-	case admin.TermSpace:
-		return fmt.Sprintf("%s of %s free", humanize.IBytes(d.Free), humanize.IBytes(d.Capacity))
-	case admin.TermIdle:
-		return fmt.Sprintf("%.0f %% of the processors", 100*d.CPUIdle)
-	case admin.TermLatency:
-		return fmt.Sprintf("%.1f ms for a write", 1e3*d.Latency)
-	case admin.TermQueue:
-		return fmt.Sprintf("%.1f requests queued", d.Queue)
-	case admin.TermErrors:
-		return fmt.Sprintf("%.2g %% of requests", 100*d.Errors)
-	case admin.TermSilence:
-		if d.Silent == 0 && d.State == admin.DiskAway {
-			return "no heartbeat since the leader changed"
-		}
-		return fmt.Sprintf("last heartbeat %v ago", time.Duration(d.Silent*float64(time.Second)).Round(100*time.Millisecond))
-	case admin.TermRecovery:
-		for _, t := range d.Terms {
-			if t.Term == term && t.Worth < 0.995 {
-				return "recovering from recent faults"
-			}
-		}
-		return "no recent faults"
-	}
-	return "-"
 }

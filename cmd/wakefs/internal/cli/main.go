@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/manpage"
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -145,10 +146,10 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	dataFlag = root.PersistentFlags().Lookup("data")
 	// These commands write binary data or control the terminal. The output of all others is
 	// sanitized.
-	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), newMan())
+	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), manpage.Command(serviceFile))
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newS3(), newToken(), newNodes(), newExplain(), newFsck(),
-		newLog(), newUndo(), newQuota(),
+		newLog(), newUndo(), newQuota(), newWeb(),
 		newSnapshot(), newHistory(), newRestore(), newRecover(), newVersion(),
 	} {
 		cmd.SetOut(printableWriter(root.OutOrStdout))

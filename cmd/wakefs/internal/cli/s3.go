@@ -1,11 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
-	"os/user"
-	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 func newS3() *cobra.Command {
@@ -58,7 +58,7 @@ every node. It acts as a user, so file permissions and quotas apply as on a moun
 			if !k.AllBuckets && len(k.Buckets) == 0 {
 				return usagef("say what the key is for: --bucket NAME, or --all-buckets")
 			}
-			if k.UID, k.GIDs, err = parseIdentity(who); err != nil {
+			if k.UID, k.GIDs, err = accesskey.ParseIdentity(cmp.Or(who, strconv.Itoa(os.Getuid()))); err != nil {
 				return usagef("--user %s: %w; need USER or UID[:GID[:GID…]]", who, err)
 			}
 			k.Name = a[0]
@@ -69,11 +69,7 @@ every node. It acts as a user, so file permissions and quotas apply as on a moun
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), added)
 			}
-			text := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", added.ID, added.Secret)
-			if added.Endpoint != "" {
-				text += "export AWS_ENDPOINT_URL='" + strings.ReplaceAll(added.Endpoint, "'", "") + "'\n"
-			}
-			_, err = io.WriteString(cmd.OutOrStdout(), text)
+			_, err = io.WriteString(cmd.OutOrStdout(), added.Exports())
 			return err
 		},
 	}
@@ -84,38 +80,6 @@ every node. It acts as a user, so file permissions and quotas apply as on a moun
 	f.BoolVar(&k.ReadOnly, "read-only", false, "let it change nothing")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
-}
-
-// parseIdentity parses --user. Without groups, a user gets those that this machine knows for it, or
-// else the group with its own number.
-func parseIdentity(s string) (uid uint32, gids []uint32, err error) {
-	if s == "" {
-		s = strconv.Itoa(os.Getuid())
-	}
-	ids := strings.Split(s, ":")
-	if len(ids) == 1 {
-		u, err := user.LookupId(s)
-		if _, notNumber := strconv.Atoi(s); notNumber != nil {
-			if u, err = user.Lookup(s); err != nil {
-				return 0, nil, err
-			}
-		}
-		if ids = []string{s, s}; err == nil {
-			more, err := u.GroupIds()
-			if err != nil {
-				return 0, nil, err
-			}
-			ids = append([]string{u.Uid, u.Gid}, slices.DeleteFunc(more, func(g string) bool { return g == u.Gid })...)
-		}
-	}
-	for _, id := range ids {
-		n, err := strconv.ParseUint(id, 10, 32)
-		if err != nil {
-			return 0, nil, fmt.Errorf("%q is not a number", id)
-		}
-		gids = append(gids, uint32(n))
-	}
-	return gids[0], gids[1:], nil
 }
 
 func printS3Keys(out io.Writer, list []admin.S3Key) error {

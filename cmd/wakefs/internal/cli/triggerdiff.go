@@ -2,12 +2,8 @@ package cli
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
-	"github.com/aymanbagabas/go-udiff"
-	"github.com/aymanbagabas/go-udiff/lcs"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -46,48 +42,9 @@ func newTriggerDiff() *cobra.Command {
 					version = v.Version
 				}
 			}
-			all := maps.Clone(live.Files)
-			maps.Copy(all, other.Files)
-			for _, file := range slices.Sorted(maps.Keys(all)) {
-				text, err := diffLines(file+"@"+short(version), file+"@"+short(live.Version), other.Files[file],
-					live.Files[file])
-				if err != nil {
-					return err
-				}
-				fmt.Fprint(cmd.OutOrStdout(), text)
-			}
-			return nil
+			text, err := admin.Diff(short(version), short(live.Version), other.Files, live.Files)
+			fmt.Fprint(cmd.OutOrStdout(), text)
+			return err
 		},
 	}
-}
-
-// diffLines returns a unified diff computed over whole lines. A diff over characters can show a
-// line as both removed and added when an insertion starts at the end of the line above.
-func diffLines(oldName, newName, old, new string) (string, error) {
-	numbers := map[string]rune{}
-	number := func(text string) (lines []string, runes []rune) {
-		for line := range strings.Lines(text) {
-			if _, ok := numbers[line]; !ok {
-				numbers[line] = rune(len(numbers))
-			}
-			lines, runes = append(lines, line), append(runes, numbers[line])
-		}
-		return lines, runes
-	}
-	before, a := number(old)
-	after, b := number(new)
-	length := func(lines []string) (n int) {
-		for _, line := range lines {
-			n += len(line)
-		}
-		return n
-	}
-	var edits []udiff.Edit
-	for _, d := range lcs.DiffRunes(a, b) {
-		edits = append(edits, udiff.Edit{
-			Start: length(before[:d.Start]), End: length(before[:d.End]),
-			New: strings.Join(after[d.ReplStart:d.ReplEnd], ""),
-		})
-	}
-	return udiff.ToUnified(oldName, newName, old, edits, udiff.DefaultContextLines)
 }

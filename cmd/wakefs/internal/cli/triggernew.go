@@ -7,7 +7,6 @@ import (
 	iofs "io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -120,16 +119,14 @@ func create(name, content string) error {
 	return errors.Join(err, f.Close())
 }
 
-var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
-
 // scaffold returns the source of a new script, and that of the Python script that it runs, if any.
 func scaffold(name, like string) (src, python string, err error) {
 	if like == "" {
-		return strings.ReplaceAll(newScript, "NAME", name), "", nil
+		return examples.Starter(name), "", nil
 	}
 	for _, s := range examples.Library() {
 		if s.Name == like {
-			return packageClause.ReplaceAllString(string(s.Source), "package "+name), string(s.Python), nil
+			return s.Adapt(name, nil), string(s.Python), nil
 		}
 	}
 	return "", "", usagef("--like %s: there is no such sample%s; there are %s",
@@ -166,29 +163,6 @@ func scaffoldTest(name, src string) (string, error) {
 	}
 	return strings.NewReplacer("FILE", file, "NAME", name).Replace(text), nil
 }
-
-const newScript = `// NAME writes the length of each file that arrives in /inbox beside it.
-//
-//wake:on arrive /inbox/** !/inbox/**/*.length !temporary
-//wake:budget cpu=2s wall=10s memory=64MiB
-package NAME
-
-import (
-	"fmt"
-
-	"github.com/wakefs/wakefs/triggers/wake"
-)
-
-// Handle is called for each file, once it is complete.
-func Handle(c *wake.Context, e wake.Event) error {
-	data, err := c.ReadFile(e.Path)
-	if err != nil {
-		return err
-	}
-	c.Log("got", e.Name)
-	return c.WriteFile(e.Path+".length", []byte(fmt.Sprintln(len(data))))
-}
-`
 
 const newTestPrograms = `
 	w.Host.Run = func(cmd *wake.Cmd) int {

@@ -108,6 +108,10 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
 	f.StringVar(&cfg.Metrics, "metrics", "",
 		"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
+	f.StringVar(&cfg.Web.Listen, "web", "",
+		"TCP address that serves the console, such as 127.0.0.1:7480; wakefs web prints a link that logs in")
+	f.StringVar(&cfg.Web.Cert, "web-cert", "", "a PEM file with the certificate for the console over TLS; it is read again when it changes")
+	f.StringVar(&cfg.Web.CertKey, "web-cert-key", "", "a PEM file with that certificate's private key")
 	f.StringVar(&cfg.S3.Listen, "s3", "",
 		"TCP address that serves the files over S3, such as 127.0.0.1:9000; clients need a key (wakefs s3 key add)")
 	f.StringVar(&cfg.S3.Cert, "s3-cert", "", "a PEM file with the certificate for S3 over TLS; it is read again when it changes")
@@ -183,7 +187,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	if err := summary(&st, cfg, n.MetricsAddr(), n.S3Endpoint(), out); err != nil {
+	if err := summary(&st, cfg, n, out); err != nil {
 		return err
 	}
 	if cfg.Samples {
@@ -211,7 +215,7 @@ func abs(path string) string {
 	return path
 }
 
-func summary(st *admin.Status, cfg *node.Config, metrics, s3 string, out io.Writer) error {
+func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "wakefs %s\n", st.Version)
 	if cfg.Mount != "" {
@@ -233,10 +237,13 @@ func summary(st *admin.Status, cfg *node.Config, metrics, s3 string, out io.Writ
 	}
 	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
 	fmt.Fprintf(w, "files\t%s, %s stored\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used))
-	if s3 != "" {
+	if n.ConsoleURL() != "" {
+		fmt.Fprintf(w, "console\t%s\n", consoleGreeting(n))
+	}
+	if s3 := n.S3Endpoint(); s3 != "" {
 		fmt.Fprintf(w, "s3\t%s\n", s3)
 	}
-	if metrics != "" {
+	if metrics := n.MetricsAddr(); metrics != "" {
 		fmt.Fprintf(w, "metrics\thttp://%s/metrics\n", metrics)
 	}
 	if len(cfg.AllowHTTP) > 0 {

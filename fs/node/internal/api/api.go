@@ -49,6 +49,7 @@ type Server struct {
 	triggers triggerHandlers
 	undo     undoHandlers
 	watch    watchHandlers
+	web      webHandlers
 }
 
 var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is starting; try again")
@@ -99,6 +100,7 @@ func (s *Server) calls() map[string]call {
 		"token.new":       jsonCall(s.tokens.tokenNew),
 		"token.list":      jsonCall(s.tokens.tokenList),
 		"token.revoke":    jsonCall(s.tokens.tokenRevoke),
+		"web":             jsonCall(s.web.web),
 		"watch":           s.watch.withMountPoint(s.forward.toLeader("watch", jsonCall(s.watch.watch))),
 		scrub.VerifyCall:  jsonCall(s.peer.verify),
 		scrub.DigestCall:  jsonCall(s.peer.digest),
@@ -118,6 +120,9 @@ func (s *Server) calls() map[string]call {
 		"node.drain":       jsonCall(s.nodes.nodeDrain),
 		"node.far":         jsonCall(s.nodes.nodeFar),
 		"node.remove":      jsonCall(s.nodes.nodeRemove),
+		"trigger.activity": jsonCall(s.triggers.triggerActivity),
+		"trigger.recent":   jsonCall(s.triggers.triggerRecent),
+		"trigger.try":      jsonCall(s.triggers.triggerTry),
 		"trigger.list":     jsonCall(s.triggers.triggerList),
 		"trigger.show":     jsonCall(s.triggers.triggerShow),
 		"trigger.set":      jsonCall(s.triggers.triggerSet),

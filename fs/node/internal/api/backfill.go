@@ -217,12 +217,17 @@ func (b *backfill) visit(ctx context.Context, p string, a *fs.Attr) error {
 	b.at = p
 	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) &&
 		(p == b.q.Over || !excluded(b.t, p)) {
-		return b.handle(ctx, fs.Event{
-			Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID,
-			GID: a.GID, Time: b.h.clock(),
-		})
+		return b.handle(ctx, arrivalOf(p, a, b.h.clock()))
 	}
 	return b.flushIfFull(ctx)
+}
+
+// arrivalOf returns the event of a file that arrives now.
+func arrivalOf(p string, a *fs.Attr, now int64) fs.Event {
+	return fs.Event{
+		Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID,
+		GID: a.GID, Time: now,
+	}
 }
 
 // handle previews, lists or queues an event, as requested.

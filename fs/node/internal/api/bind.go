@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/activity"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
@@ -45,7 +46,8 @@ type Parts struct {
 	Programs  func() admin.Programs
 
 	S3Keys     *accesskey.Ring
-	S3Endpoint string // empty if the node does not serve S3
+	S3Endpoint string  // empty if the node does not serve S3
+	Console    Console // nil if it serves none
 
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
@@ -76,7 +78,10 @@ func (s *Server) Bind(p Parts) {
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
+		activity: new(activity.Record),
 	}
+	p.Output.Observe(s.triggers.activity.Add)
+	s.web = webHandlers{console: p.Console}
 	s.undo = undoHandlers{meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1)}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
 	s.watch = watchHandlers{session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint}

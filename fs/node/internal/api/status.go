@@ -107,7 +107,7 @@ func (h *statusHandlers) examine(
 			cluster.Status[i].Failed = d.Failed
 		}
 	}
-	stripes, err := h.addCluster(ctx, st, m, &cluster)
+	stripes, err := h.addCluster(ctx, st, m, withoutSilent(cluster, reports))
 	if err != nil {
 		return diagnosis.Facts{}, err
 	}
@@ -134,6 +134,18 @@ func (h *statusHandlers) examine(
 		}
 	}
 	return diagnosis.Facts{Nodes: nodes, Exposed: stripes.exposed, SingleCopy: stripes.singleCopy}, nil
+}
+
+// withoutSilent returns a map in which the disks of nodes that have not reported count as failed.
+// The leader takes ten seconds to say so, during which their files would seem readable.
+func withoutSilent(cluster fs.ClusterMap, reports map[string]*report) *fs.ClusterMap {
+	cluster.Status = slices.Clone(cluster.Status)
+	for i, s := range cluster.Servers {
+		if r, asked := reports[s.Node()]; asked && r == nil {
+			cluster.Status[i].Failed = meta.Unheard
+		}
+	}
+	return &cluster
 }
 
 // firstHeartbeatWait is how long it may take until a new leader has heard from a running node.

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/activity"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -22,15 +23,25 @@ type triggerHandlers struct {
 	files      *client.Client
 	output     *triggers.Log
 	logs       *logHandlers
+	activity   *activity.Record
 	dispatcher func() *triggers.Dispatcher
 	deployer   func() *triggers.Deployer
 	clock      func() int64
 }
 
-// functions returns all registrations except watches.
+// functions returns all registrations except watches. One that has never been live gets the owner
+// of its script.
 func (h *triggerHandlers) functions(ctx context.Context) ([]fs.Trigger, error) {
 	list, err := h.session.Triggers(ctx)
-	return slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) && t.Source == 0 }), err
+	list = slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) && t.Source == 0 })
+	for i := range list {
+		if t := &list[i]; t.Version == "" && t.Source != 0 {
+			if a, err := h.session.GetAttr(ctx, t.Source); err == nil { // else it has just been removed
+				t.Owner = fs.Cred{UID: a.UID, GID: a.GID}
+			}
+		}
+	}
+	return list, err
 }
 
 // deployWait is how long a listing waits for recently saved scripts to be deployed.
@@ -58,15 +69,9 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 
 func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	r := admin.Function{
-		Name: t.Name, Version: t.Version, State: admin.StateLive, Refused: t.Refused, Owner: t.Owner.UID,
+		Name: t.Name, Version: t.Version, State: functionState(t), Refused: t.Refused, Owner: t.Owner.UID,
 		Deployed: time.Unix(0, t.Deployed),
 		Queued:   t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
-	}
-	switch {
-	case t.Disabled:
-		r.State = admin.StateDisabled
-	case t.Version == "":
-		r.State = admin.StateRefused
 	}
 	if t.Deployed != 0 {
 		r.DeployedAt = r.Deployed
@@ -77,6 +82,16 @@ func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 		r.Pace = &admin.Pace{Pace: p}
 	}
 	return r
+}
+
+func functionState(t *fs.Trigger) string {
+	switch {
+	case t.Disabled:
+		return admin.StateDisabled
+	case t.Version == "":
+		return admin.StateRefused
+	}
+	return admin.StateLive
 }
 
 // rulesOf formats what wakes a trigger, in the syntax of the directives.
@@ -200,6 +215,14 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		if spec, err := script.Parse(t.Name, d.Files); err == nil {
 			d.HTTP, d.Secrets, d.Run = spec.HTTP, spec.Secrets, spec.Run
 		}
+	}
+	if t.Source != 0 {
+		if d.Script, err = h.session.Path(ctx, t.Source); err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return d, err
+		}
+	}
+	if q.Brief {
+		return d, nil
 	}
 	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10},
 		func(e *triggers.Entry) bool { return e.Trigger == t.Name })

@@ -1,4 +1,5 @@
-package cli
+// Package manpage makes the manual page for packages from the help texts of the commands.
+package manpage
 
 import (
 	"fmt"
@@ -10,11 +11,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// newMan prints the manual page for packages: all commands on one page, built from their help
-// texts.
-func newMan() *cobra.Command {
+// Command returns the hidden command that prints the page. serviceFile is the path of the service's
+// settings.
+func Command(serviceFile string) *cobra.Command {
 	return &cobra.Command{
-		Use: "man", Short: "Print the manual page", Hidden: true, Args: args(cobra.NoArgs),
+		Use: "man", Short: "Print the manual page", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			m := manual{cmd.OutOrStdout()}
 			root := cmd.Root()

@@ -1,4 +1,4 @@
-package s3
+package httpd
 
 import (
 	"crypto/ed25519"

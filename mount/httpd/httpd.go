@@ -1,14 +1,14 @@
-package s3
+// Package httpd runs the HTTP servers of a node, S3 and the console, with limits on their
+// connections and a certificate that can be renewed.
+package httpd
 
 import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"time"
 )
@@ -24,7 +24,7 @@ const (
 
 // Serve serves requests from l, over TLS unless cert is nil, until ctx ends. It closes l, and
 // returns when all requests have ended.
-func (s *Server) Serve(ctx context.Context, l net.Listener, cert *Certificate) error {
+func Serve(ctx context.Context, l net.Listener, cert *Certificate, h http.Handler, log *slog.Logger) error {
 	places := make(chan struct{}, maxConnections)
 	l = limitedListener{l, places, ctx.Done()}
 	if cert != nil {
@@ -34,8 +34,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, cert *Certificate) e
 	defer abandon()
 	var connections sync.WaitGroup
 	server := &http.Server{
-		Handler: s, MaxHeaderBytes: maxHeaders, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		ErrorLog:    slog.NewLogLogger(s.o.Log.Handler(), slog.LevelDebug), // mostly failed handshakes
+		Handler: h, MaxHeaderBytes: maxHeaders, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug), // mostly failed handshakes
 		BaseContext: func(net.Listener) context.Context { return requests },
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			if state == http.StateNew {
@@ -79,48 +79,4 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		<-l.places
 	}
 	return c, err
-}
-
-// Certificate is a TLS certificate and its key, which are read again when their files change.
-type Certificate struct {
-	files [2]string
-	log   *slog.Logger
-
-	mu       sync.Mutex
-	current  *tls.Certificate
-	modified [2]time.Time
-}
-
-// LoadCertificate reads a certificate chain and its key from PEM files.
-func LoadCertificate(certFile, keyFile string, log *slog.Logger) (*Certificate, error) {
-	c := &Certificate{files: [2]string{certFile, keyFile}, log: log}
-	return c, c.refreshLocked()
-}
-
-func (c *Certificate) refreshLocked() error {
-	var modified [2]time.Time
-	for i, name := range c.files {
-		if info, err := os.Stat(name); err == nil { // else loading says why
-			modified[i] = info.ModTime()
-		}
-	}
-	if c.current != nil && modified == c.modified {
-		return nil
-	}
-	c.modified = modified
-	cert, err := tls.LoadX509KeyPair(c.files[0], c.files[1])
-	if err != nil {
-		return fmt.Errorf("certificate %s with key %s: %w", c.files[0], c.files[1], err)
-	}
-	c.current = &cert
-	return nil
-}
-
-func (c *Certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.refreshLocked(); err != nil {
-		c.log.Warn("the S3 certificate has changed but cannot be loaded; the old one stays in use", "err", err)
-	}
-	return c.current, nil
 }

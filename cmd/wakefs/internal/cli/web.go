@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newWeb() *cobra.Command {
+	var q admin.WebRequest
+	cmd := &cobra.Command{
+		Use:   "web",
+		Short: "Print a link that logs in to the console",
+		Long: `Print a link that logs in to this node's console, as an administrator. It works once, within
+ten minutes. The node must run with --web. Other users log in with an access key.`,
+		Example: "  xdg-open \"$(wakefs web)\"",
+		Args:    args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			link, err := call[string](cmd.Context(), "web", q)
+			if err == nil && !q.LogOut {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), link)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&q.LogOut, "log-out", false, "end all logins to this node's console instead")
+	return cmd
+}
+
+// consoleGreeting returns what `up` says about its console. Only a terminal gets a link that logs
+// in, because others may read a log.
+func consoleGreeting(n *node.Node) string {
+	if _, err := unix.IoctlGetTermios(int(os.Stdout.Fd()), unix.TCGETS); err == nil {
+		return n.ConsoleLink()
+	}
+	return n.ConsoleURL() + " (`" + commandLine("web") + "` prints a link that logs in)"
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// This file has the calls about functions that only the console makes.
+
+func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]admin.Activity, error) {
+	list, err := h.functions(ctx)
+	rows, now := make([]admin.Activity, len(list)), time.Unix(0, h.clock())
+	for i := range list {
+		t := &list[i]
+		rows[i] = admin.Activity{
+			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: rulesOf(t), Backlog: t.Stats.Backlog,
+			Dead: t.Stats.Dead, Refused: t.Refused != "", Unrunnable: h.dispatcher().Unrunnable(t.Name),
+		}
+		h.activity.Fill(&rows[i], now)
+	}
+	return rows, err
+}
+
+// maxRecent bounds the entries in one response.
+const maxRecent = 200
+
+func (h *triggerHandlers) triggerRecent(_ context.Context, q admin.RecentRequest) (r admin.Recent, _ error) {
+	path := strings.ToValidUTF8(string(q.Path), "\uFFFD") // as in an entry that was read from the file
+	isPath := func(p string) bool { return p == string(q.Path) || p == path }
+	for _, e := range h.output.Newest(min(q.Last, maxRecent), func(e *triggers.Entry) bool {
+		return (q.Trigger == "" || e.Trigger == q.Trigger) && (q.Owner == nil || e.Owner != nil && *e.Owner == *q.Owner) &&
+			(q.Invocation == 0 || e.Invocation == q.Invocation || slices.Contains(e.Batch, q.Invocation)) &&
+			(path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath))
+	}) {
+		r.Entries = append(r.Entries, admin.Entry{Entry: e})
+	}
+	r.Calls, r.Failed = h.activity.Hour(&q, time.Unix(0, h.clock()))
+	return r, nil
+}
+
+func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r admin.Tried, err error) {
+	prog, refused := script.Compile(q.Trigger, q.Files)
+	if refused == nil {
+		if refused, err = h.deployer().Check(ctx, prog); err != nil {
+			return r, err
+		}
+	}
+	if refused != nil && !errors.As(refused, &r.Errors) {
+		r.Errors = script.Errors{{Msg: refused.Error()}}
+	}
+	if refused != nil || !q.Call {
+		return r, nil
+	}
+	ev := fs.Event{Type: fs.EventEvery, Time: h.clock()}
+	if path := string(q.Path); path != "" {
+		a, err := h.files.Resolve(ctx, path, false)
+		if err != nil {
+			return r, err
+		}
+		ev, r.Asleep = arrivalOf(path, &a, h.clock()), !prog.Spec.Wakes(wake.Arrive, path, "")
+	} else if prog.Spec.Every == "" {
+		return r, fs.Errorf("try", fs.KindInvalid, q.Trigger, "the function has no schedule: name a file to try it on")
+	}
+	e, err := h.dispatcher().PreviewDraft(ctx, q.Trigger, q.Files, prog, q.Owner, ev)
+	r.Call = &admin.Entry{Entry: e}
+	return r, err
+}

@@ -1,0 +1,143 @@
+package web
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+const accessPage = 25 // rows of each table
+
+func access(r *request) (reply, error) {
+	keys, err := call[[]admin.S3Key](r, "s3.key.list", nil)
+	if err != nil {
+		return nil, err
+	}
+	tokens, err := call[[]trust.Member](r, "token.list", nil)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := call[[]triggers.SecretInfo](r, "secret.list", nil)
+	return &page{template: "access", Title: "Access", Section: "access", Data: struct {
+		Keys    part[admin.S3Key]
+		Tokens  part[trust.Member]
+		Secrets part[triggers.SecretInfo]
+		UID     uint32
+	}{
+		paginate(r, "keys", keys, accessPage), paginate(r, "tokens", tokens, accessPage),
+		paginate(r, "secrets", secrets, accessPage), r.s.o.Owner.UID,
+	}}, err
+}
+
+func addKey(r *request) (reply, error) {
+	k := admin.S3Key{
+		Name: r.field("name"), AllBuckets: r.field("all") != "", ReadOnly: r.field("readonly") != "",
+		Buckets: strings.Fields(strings.NewReplacer(",", " ", "/", " ").Replace(r.field("buckets"))),
+	}
+	who := strings.TrimSpace(r.field("user"))
+	var err error
+	if k.UID, k.GIDs, err = accesskey.ParseIdentity(who); err != nil {
+		return nil, invalid("the user %q: %v; give a name, or UID[:GID[:GID…]]", who, err)
+	}
+	if !k.AllBuckets && len(k.Buckets) == 0 {
+		return nil, invalid("say what the key is for: some folders, or all")
+	}
+	args := []string{"s3", "key", "add", k.Name, "--user", who}
+	for _, b := range k.Buckets {
+		args = append(args, "--bucket", b)
+	}
+	if k.AllBuckets {
+		args = append(args, "--all-buckets")
+	}
+	if k.ReadOnly {
+		args = append(args, "--read-only")
+	}
+	added, err := call[admin.NewS3Key](r, "s3.key.add", k)
+	return report("The key "+k.Name, outcome{
+		Text: []string{"It logs in here, and to S3. Its secret is not shown again."},
+		Copy: added.Exports(), Command: admin.CommandLine(args...), Back: "/access",
+	}), err
+}
+
+func revokeKey(r *request) (reply, error) {
+	name := r.field("name")
+	command := admin.CommandLine("s3", "key", "remove", name)
+	if !r.confirmed() {
+		return r.ask("Revoke the key "+name+"?", question{
+			Text:    []string{"Its logins end within a second, and so do its access to S3 and all links that it has signed."},
+			Command: command, Button: "Revoke", Danger: true, Back: "/access",
+		}), nil
+	}
+	_, err := call[struct{}](r, "s3.key.remove", admin.S3Key{Name: name})
+	return done("/access", "Revoked the key "+name+".", command), err
+}
+
+func revokeToken(r *request) (reply, error) {
+	list, err := call[[]trust.Member](r, "token.list", nil)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(list, func(m trust.Member) bool { return m.ID == r.field("id") })
+	if i < 0 {
+		return nil, missing("there is no such token")
+	}
+	m := list[i]
+	if m.Role == "node" && m.Addr != "" {
+		return nil, invalid("this is the node %s: drain and remove it on the page of the cluster", m.Name)
+	}
+	text, command := "It has not been used, and then cannot be.", admin.CommandLine("token", "revoke", m.ID)
+	if m.Name != "" {
+		text = "The machine " + m.Name + " loses its access, and programs on its mounts get errors."
+	}
+	if !r.confirmed() {
+		return r.ask("Revoke the token "+m.ID+"?",
+			question{Text: []string{text}, Command: command, Button: "Revoke", Danger: true, Back: "/access"}), nil
+	}
+	_, err = call[struct{}](r, "token.revoke", admin.TokenRequest{ID: m.ID})
+	return done("/access", "Revoked the token "+m.ID+".", command), err
+}
+
+func setSecret(r *request) (reply, error) {
+	q := admin.SecretRequest{Name: r.field("name"), Value: r.PostForm.Get("value")}
+	owner, err := strconv.ParseUint(r.field("owner"), 10, 32)
+	if q.Owner = uint32(owner); err != nil {
+		return nil, invalid("give the owner as a UID")
+	}
+	if err := script.CheckSecretName(q.Name); err != nil {
+		return nil, invalid("%v", err)
+	}
+	// A question would have to send the value back to the browser.
+	list, err := call[[]triggers.SecretInfo](r, "secret.list", nil)
+	if err != nil {
+		return nil, err
+	}
+	if r.field("replace") == "" && slices.ContainsFunc(list, func(s triggers.SecretInfo) bool { return s.Name == q.Name }) {
+		return nil, invalid("the secret %s has a value; go back and choose to replace it, which loses that value", q.Name)
+	}
+	if _, err = call[struct{}](r, "secret.set", q); fs.KindOf(err) == fs.KindOther {
+		err = invalid("%v", err) // the value is unfit
+	}
+	return done("/access", "The secret "+q.Name+" is set.",
+		admin.CommandLine("secret", "set", q.Name, "--owner", fmt.Sprint(owner))), err
+}
+
+func deleteSecret(r *request) (reply, error) {
+	name := r.field("name")
+	command := admin.CommandLine("secret", "rm", name)
+	if !r.confirmed() {
+		return r.ask("Delete the secret "+name+"?", question{
+			Text:    []string{"Its value is gone for good, and the functions that read it fail."},
+			Command: command, Button: "Delete", Danger: true, Back: "/access",
+		}), nil
+	}
+	_, err := call[struct{}](r, "secret.remove", admin.SecretRequest{Name: name})
+	return done("/access", "Deleted the secret "+name+".", command), err
+}

@@ -1,0 +1,278 @@
+package web_test
+
+import (
+	"bytes"
+	"fmt"
+	"html"
+	"io"
+	"math/rand/v2"
+	"mime/multipart"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// TestActions is what a browser without JavaScript can do. The parts share a node.
+func TestActions(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, part := range []func(*world){transfers, brokenUploads, pages, saving, queues, settings, logins} {
+		part(w)
+	}
+}
+
+func form(files ...string) (body *bytes.Buffer, contentType string) {
+	body = new(bytes.Buffer)
+	m := multipart.NewWriter(body)
+	for i := 0; i < len(files); i += 2 {
+		part, _ := m.CreateFormFile("file", files[i]) // a buffer cannot fail
+		_, _ = io.WriteString(part, files[i+1])
+	}
+	_ = m.Close()
+	return body, m.FormDataContentType()
+}
+
+func noise(size int) string {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return string(b)
+}
+
+func transfers(w *world) {
+	t, v, large := w.t, w.admin, noise(5<<20)
+	const page = `<html><script>alert(1)</script>`
+	body, kind := form("large", large, "empty", "", `a "b".html`, page)
+	v.send("POST", "/upload/new/folder", body, "Content-Type", kind).want(t, 303, "")
+	v.get("/files/new/folder").want(t, 200, "3 files uploaded")
+	if r := v.get("/download/new/folder/large"); r.text != large {
+		t.Errorf("the download has %d bytes, or other ones", len(r.text))
+	}
+	v.send("GET", "/download/new/folder/large", nil, "Range", "bytes=4194300-4194310").want(t, 206, large[4194300:4194311])
+	h := v.get("/download/new/folder/a%20%22b%22.html").want(t, 200, page).Header
+	if h.Get("Content-Type") != "application/octet-stream" || h.Get("X-Content-Type-Options") != "nosniff" ||
+		!strings.HasPrefix(h.Get("Content-Security-Policy"), "sandbox;") || h.Get("Content-Disposition") != `attachment; filename="a \"b\".html"` {
+		t.Errorf("a page is served with %q", h)
+	}
+	body, kind = form("large", "other")
+	v.send("POST", "/upload/new/folder", body, "Content-Type", kind).want(t, 409, "already exists")
+	v.post("/put/new/folder/large?check=5", "").want(t, 200, `"exists":"5.0`)
+	v.post("/put/new/folder/large/x?check=5", "").want(t, 200, "not a directory")
+	v.post("/put/new/huge?check=99000000000", "").want(t, 200, "up to 16 GiB")
+
+	v.post("/put/new/folder/large?replace=yes", "small").want(t, 204, "")
+	v.post("/restore/.past/deleted/new/folder/large?to=/new/folder/large", "").want(t, 200, "Replace /new/folder/large?")
+	v.post("/restore/.past/deleted/new/folder/large?to=/new/folder/large", "confirmed=yes").want(t, 303, "")
+	shared := regexp.MustCompile(`id="copy"[^>]*>([^<]*)`).FindStringSubmatch(v.post("/share/new/folder/large", "for=1h").text)
+	resp, err := http.Get(html.UnescapeString(shared[1]))
+	check(t, err)
+	defer resp.Body.Close()
+	if b, err := io.ReadAll(resp.Body); err != nil || string(b) != large {
+		t.Errorf("the link to the restored file gives %d bytes, %v", len(b), err)
+	}
+	v.post("/history/quota", "folder=/new&size=6MiB").want(t, 303, "")
+	v.post("/put/new/more", large).want(t, 507, "quota exceeded")
+	v.post("/delete/new", "confirmed=yes").want(t, 303, "")
+	v.get("/files/new/folder/large").want(t, 200, "This file has been deleted")
+}
+
+// brokenUploads cuts connections in the middle of a file, which must leave neither a name nor data.
+func brokenUploads(w *world) {
+	t := w.t
+	w.write(0, "/old", "old", 0o644)
+	shards := func() uint64 { return ask[admin.Status](w, "status", nil).Disks[0].Shards }
+	body, kind := form("new", noise(10<<20))
+	for target, kind := range map[string]string{"/put/a/b/new": "", "/put/old?replace=yes": "", "/upload/a": kind} {
+		before := shards()
+		c, err := net.Dial("tcp", strings.TrimPrefix(w.node.ConsoleURL(), "http://"))
+		check(t, err)
+		_, err = fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: %s\r\nCookie: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
+			target, c.RemoteAddr(), w.admin.cookie, kind, body.Len(), body.Bytes()[:9<<20])
+		check(t, err)
+		check(t, c.(*net.TCPConn).CloseWrite())
+		answer, err := io.ReadAll(c)
+		if check(t, c.Close()); err != nil || bytes.HasPrefix(answer, []byte("HTTP/1.1 20")) || bytes.HasPrefix(answer, []byte("HTTP/1.1 30")) {
+			t.Errorf("%s is answered with %.40q, %v", target, answer, err)
+		}
+		testkit.Until(t, "the shards of "+target+" are deleted", func() bool { return shards() <= before })
+	}
+	w.admin.get("/files/a").want(t, 404, "")
+	w.admin.get("/download/old").want(t, 200, "old")
+}
+
+// pages goes through a folder, which must show each name once, on light pages.
+func pages(w *world) {
+	dir, err := w.files.MkdirAll(w.t.Context(), cred(0), "/many", 0o755)
+	check(w.t, err)
+	const names = 250
+	for i := range names {
+		name := fmt.Sprintf("n%03d%s", i, strings.Repeat("\xff<", i/2))
+		_, err := w.files.Make(w.t.Context(), cred(0), &fs.Create{Parent: dir.Ino, Name: name, Mode: fs.ModeRegular | 0o644})
+		check(w.t, err)
+	}
+	check(w.t, w.files.Meta().Sync(w.t.Context()))
+	seen := 0
+	for next := []string{"", ""}; next != nil; {
+		r := w.admin.get("/files/many"+html.UnescapeString(next[1])).want(w.t, 200, fmt.Sprintf("<bdi>n%03d", seen))
+		seen += strings.Count(r.text, "<tr><td>")
+		if next = regexp.MustCompile(`href="([^"]*)" rel="next"`).FindStringSubmatch(r.text); len(r.text) > 110_000 {
+			w.t.Errorf("a page has %d bytes", len(r.text))
+		}
+	}
+	if r := w.admin.get("/files/many?from=n001").want(w.t, 200, "<bdi>n001<"); seen != names || strings.Contains(r.text, "<bdi>n000") {
+		w.t.Errorf("the pages have %d names of %d, or a jump begins too early", seen, names)
+	}
+}
+
+// saving edits a user's function of two files as an administrator.
+func saving(w *world) {
+	t, v := w.t, w.admin
+	w.write(ada, "/triggers/lab/lab.go", copier("/lab/*", "/out", "first"), 0o644)
+	w.write(ada, "/triggers/lab/more.go", "package main\n", 0o644)
+	w.settle()
+	open := func(target string) url.Values {
+		base := regexp.MustCompile(`name="base" value="(\d+)"`).FindStringSubmatch(v.get(target).want(t, 200, "more.go").text)
+		return url.Values{"do": {"save"}, "base": {base[1]}}
+	}
+	const more = "/functions/lab/edit?file=more.go"
+	mine, theirs := open(more), open(more)
+	mine.Set("text", "package main\r\n\r\nvar x int = \"\"\r\n")
+	v.post(more, mine.Encode()).want(t, 200, `data-line="3"`)
+	theirs.Set("text", "package main\r\n\r\nconst theirs = 1\r\n")
+	v.post(more, theirs.Encode()).want(t, 303, "")
+	mine.Set("text", "package main\n\nconst mine = 1\n")
+	v.post(more, mine.Encode()).want(t, 200, "somebody else has saved").want(t, 200, "const mine = 1")
+
+	main := open("/functions/lab/edit")
+	main.Set("text", copier("/lab/*", "/out", "second"))
+	v.post("/functions/lab/edit", main.Encode()).want(t, 303, "")
+	f := ask[admin.FunctionDetail](w, "trigger.show", admin.FunctionRequest{Trigger: "lab"})
+	if f.Owner != ada || f.Files["more.go"] != "package main\n\nconst theirs = 1\n" || !strings.Contains(f.Files["lab.go"], "second") {
+		t.Errorf("the function belongs to %d, and has %q", f.Owner, f.Files)
+	}
+
+	w.write(ada, "/triggers/never.go", "not Go", 0o644)
+	w.settle()
+	w.logIn(w.addKey(admin.S3Key{Name: "own", Buckets: []string{"lab"}})).get("/functions/never").want(t, 200, "was refused")
+}
+
+// queues takes a function's events through each state, and acts on them.
+func queues(w *world) {
+	t, v := w.t, w.admin
+	shows := func(texts ...string) {
+		t.Helper()
+		testkit.Eventually(t, "the page shows it", func() error {
+			r := v.get("/functions/slow")
+			if slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(r.text, s) }) {
+				return fmt.Errorf("not all of %q in\n%s", texts, r.text)
+			}
+			return nil
+		})
+	}
+	w.write(0, "/q/old", "", 0o644)
+	w.write(0, "/triggers/slow.go", `package main
+
+import (
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+//wake:on arrive /q/*
+//wake:every @yearly
+//wake:budget wall=1h
+//wake:attempts 20
+func Handle(c *wake.Context, e wake.Event) error {
+	switch e.Name {
+	case "runs":
+		time.Sleep(time.Hour)
+	case "later":
+		return wake.RetryAfter(time.Hour, errors.New("it is closed"))
+	case "fails":
+		return errors.New("it is broken")
+	}
+	return nil
+}
+`, 0o644)
+	w.settle()
+	v.post("/functions/slow/run", "over=/q/*").want(t, 200, "/q/* matches 1 file")
+	v.post("/functions/slow/run", "over=/q/*&confirmed=yes").want(t, 303, "")
+	shows("1 done in all", "Next run")
+	for _, name := range []string{"runs", "later", "fails"} {
+		w.write(0, "/q/"+name, "", 0o644)
+	}
+	shows(">running<", "postponed until", "it is closed", ", next at")
+	stop := regexp.MustCompile(`(?s)/q/runs</a><td><span class="state ok">running.*?action="([^"]*/cancel[^"]*)"`)
+	v.post(stop.FindStringSubmatch(v.get("/functions/slow").text)[1], "").want(t, 303, "")
+	shows("1 dead letter")
+	v.post("/functions/slow/disable", "").want(t, 303, "")
+	v.post("/functions/slow/retry", "").want(t, 303, "")
+	v.post("/functions/slow/drop?waiting=yes", "").want(t, 200, "Discard 3 waiting events?")
+	v.get("/flow").want(t, 200, "disabled · 3 waiting").want(t, 200, "a schedule")
+	v.post("/functions/slow/drop?waiting=yes", "confirmed=yes").want(t, 303, "")
+	v.post("/functions/slow/remove", "").want(t, 200, "1 version and 0 waiting events")
+	v.post("/functions/slow/remove", "confirmed=yes").want(t, 303, "")
+	v.get("/functions/slow").want(t, 404, "")
+
+	v.post("/library/pystats", "name=stats&/measurements=/lab/in&/statistics=/lab/out").want(t, 303, "")
+	v.get("/functions/stats").want(t, 200, "wakefs up --allow-run python3").want(t, 200, "/lab/in/**/*.csv")
+	v.get("/files/triggers/stats.py").want(t, 200, "import")
+}
+
+func settings(w *world) {
+	t, v := w.t, w.admin
+	v.post("/access/secret", "name=hook&value=first+value&owner=0").want(t, 303, "")
+	v.post("/access/secret", "name=hook&value=second+value&owner=0").want(t, 400, "choose to replace it")
+	v.post("/access/key", "name=cam&user=7&all=on").want(t, 200, "AWS_SECRET_ACCESS_KEY=")
+	v.post("/access/key/revoke?name=cam", "confirmed=yes").want(t, 303, "")
+	if r := v.get("/access").want(t, 200, "<strong>hook<"); strings.Contains(r.text, "first value") || strings.Contains(r.text, "<strong>cam<") {
+		t.Error("the page has a secret's value, or a key that is revoked")
+	}
+	v.post("/history/quota", "folder=/lab&files=100").want(t, 303, "")
+	v.get("/history").want(t, 200, "of 100<")
+	v.post("/history/quota?remove=yes&folder=/lab", "").want(t, 303, "")
+	ask[admin.History](w, "history.set", admin.HistoryRequest{})
+	v.get("/history").want(t, 200, "Deleted files are not kept").want(t, 200, "No folder has one")
+	w.refresh()
+	v.post("/delete/lab", "").want(t, 200, "History is not on")
+}
+
+func logins(w *world) {
+	t, v := w.t, &visitor{w: w}
+	link := strings.TrimPrefix(w.node.ConsoleLink(), w.node.ConsoleURL())
+	v.send("HEAD", link, nil).want(t, 403, "")
+	cookie := v.get(link).want(t, 200, "").Cookies()[0]
+	if !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode {
+		t.Errorf("the cookie is %v", cookie)
+	}
+	(&visitor{w: w}).get(link).want(t, 403, "This link has been used")
+
+	k := w.addKey(admin.S3Key{Name: "guessed", AllBuckets: true})
+	for next, want := range map[string]string{
+		"/files/a%20b?from=c": "/files/a%20b?from=c", "//example.com/": "/", `/\example.com`: "/%5Cexample.com", "javascript:x": "/",
+		"/%2fexample.com": "/",
+	} {
+		r := v.post("/login", url.Values{"key": {k.ID}, "secret": {k.Secret}, "next": {next}}.Encode())
+		if got := r.Header.Get("Location"); got != want {
+			t.Errorf("a login for %s leads to %s, want %s", next, got, want)
+		}
+	}
+	guesser := &visitor{w: w}
+	guesser.post("/login", "secret=&key="+k.ID).want(t, 403, "is wrong")
+	testkit.Until(t, "guesses are slowed down", func() bool { return guesser.post("/login", "secret=x&key="+k.ID).StatusCode == 429 })
+	guesser.post("/login", "secret=&key=").want(t, 403, "is wrong")
+	guesser.get("/").want(t, 303, "")
+
+	v.get("/").want(t, 200, "guessed")
+	ask[string](w, "web", admin.WebRequest{LogOut: true})
+	v.get("/").want(t, 303, "")
+	w.admin.get("/").want(t, 303, "")
+}

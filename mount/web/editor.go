@@ -1,0 +1,247 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/token"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// Trials are outside the functions' rate limits, so few run at once, and none for long.
+const maxTrials, maxTrialTime = 2, 2 * time.Minute
+
+// A draft is one file of a function in the editor.
+type draft struct {
+	Name  string
+	Path  string
+	Text  string
+	Base  fs.Version // of the file's content when the editor was opened; 0 for a new function
+	Files []string   // the names of the function's files, if it has several
+	Stale bool       // the live version is not what the files have
+
+	Unsaved  bool   // the text has come from the browser
+	Try      string // the path to try it on
+	Checked  bool
+	Errors   []draftError
+	Tried    admin.Tried
+	Problem  error
+	Conflict bool // somebody else has saved the file
+
+	key   string            // of Path in files
+	files map[string]string // as the deployer names them
+	owner fs.Cred
+}
+
+// A draftError is a reason why a script would be refused.
+type draftError struct {
+	script.Error
+	Here bool // it is at a line of the file in the editor
+}
+
+func checkFunctionName(name string) error {
+	if !token.IsIdentifier(name) || name == "_" || !triggers.IsScript(name+".go") {
+		return invalid("%q cannot be the name of a function: use letters, digits and _, such as resize_photos", clip(60, name))
+	}
+	return nil
+}
+
+func newFunction(r *request) (reply, error) {
+	return redirect{to: functionURL(r.field("name")) + "/edit"}, checkFunctionName(r.field("name"))
+}
+
+// openDraft reads the files of the URL's function, or begins a new one.
+func (r *request) openDraft() (*draft, error) {
+	d := &draft{Name: r.PathValue("name"), files: map[string]string{}}
+	d.key = d.Name + ".go"
+	f, err := r.function("")
+	if errors.Is(err, errNoFunction) && checkFunctionName(d.Name) == nil {
+		d.Path, d.Text, d.owner = path.Join(triggers.Dir, d.key), examples.Starter(d.Name), r.user.files.Cred
+		if d.owner.Groups = nil; r.user.Admin() {
+			d.owner = r.s.o.Owner
+		}
+		if err = r.user.files.CheckPut(r.Context(), d.Path, false); fs.KindOf(err) == fs.KindExists {
+			err = forbidden(d.Path + " exists, and is not a function of yours; choose another name")
+		}
+		return d, err
+	} else if err != nil {
+		return nil, err
+	}
+	if f.Script == "" {
+		return nil, missing("the function's script has been removed")
+	}
+	if from, err := r.user.files.Xattr(r.Context(), f.Script, triggers.PublishedAttr); err == nil {
+		return nil, invalid("the script is published from %s: edit it there", from)
+	}
+	if err := d.read(r, f.Script); err != nil {
+		return nil, err
+	}
+	d.Stale = f.Version != "" && !maps.Equal(d.files, f.Files)
+	if recent, err := r.recent(admin.RecentRequest{Trigger: d.Name, Last: callsShown}); err == nil {
+		if i := slices.IndexFunc(recent.Entries, func(e admin.Entry) bool { return e.Event == "arrive" }); i >= 0 {
+			d.Try = recent.Entries[i].Path
+		}
+	}
+	return d, nil
+}
+
+// read reads the files of the function whose directives are in main, and selects the one that the
+// request names.
+func (d *draft) read(r *request, main string) error {
+	paths := []string{main}
+	if triggers.IsMain(main) {
+		list, _, err := r.user.files.List(r.Context(), path.Dir(main), "", 1000)
+		if err != nil {
+			return err
+		}
+		for _, e := range list {
+			if e.Attr.IsRegular() && triggers.IsScript(e.Name) && e.Name != path.Base(main) {
+				paths = append(paths, path.Join(path.Dir(main), e.Name))
+			}
+		}
+	}
+	left := int64(script.MaxSource)
+	for i, p := range paths {
+		a, b, err := r.user.files.Head(r.Context(), p, left)
+		if left -= a.Size; err != nil {
+			return err
+		} else if left < 0 {
+			return invalid("the source is larger than %s; shorten it on a mount", size(script.MaxSource))
+		}
+		key := path.Base(p)
+		if i == 0 {
+			key, d.owner = d.key, fs.Cred{UID: a.UID, GID: a.GID}
+		}
+		if d.files[key] = string(b); len(paths) > 1 {
+			d.Files = append(d.Files, path.Base(p))
+		}
+		if i == 0 || path.Base(p) == r.field("file") {
+			d.Path, d.Text, d.Base, d.key = p, string(b), a.DataVersion, key
+		}
+	}
+	if !r.user.owns(d.owner.UID) { // a trial runs as the owner
+		return forbidden("the script belongs to another user now")
+	}
+	if string(triggers.AppendPrintable(nil, []byte(d.Text))) != d.Text {
+		return invalid("%s has control characters, which the editor would change; edit it on a mount", d.Path)
+	}
+	return nil
+}
+
+func (d *draft) page() reply {
+	return &page{template: "editor", Title: "Edit " + d.Name, Section: "functions", Data: d}
+}
+
+func editor(r *request) (reply, error) {
+	d, err := r.openDraft()
+	if err != nil {
+		return nil, err
+	}
+	return d.page(), nil
+}
+
+// submitDraft checks the text in the editor and, as the field "do" says, tries or saves it.
+// Whatever goes wrong, the text stays in the editor.
+func submitDraft(r *request) (reply, error) {
+	text := strings.ReplaceAll(r.field("text"), "\r\n", "\n") // browsers send CRLF
+	base, _ := strconv.ParseUint(r.field("base"), 10, 64)     // else it conflicts
+	d, err := r.openDraft()
+	if err != nil {
+		if code := statusOf(err); code < 500 || text == "" {
+			return nil, err
+		}
+		d = &draft{Name: r.PathValue("name"), Base: fs.Version(base), Text: text, Unsaved: true, Problem: err}
+		return d.page(), nil
+	}
+	now := d.Base
+	d.Unsaved = text != d.Text
+	d.Text, d.Base, d.Try, r.asked = text, fs.Version(base), r.field("try"), r.field("do") == "check"
+	if d.Problem = d.check(r, r.field("do") == "try"); d.Problem != nil || len(d.Errors) > 0 || r.field("do") != "save" {
+		return d.page(), nil
+	}
+	if d.Problem = d.save(r); errors.Is(d.Problem, userfs.ErrChanged) || fs.KindOf(d.Problem) == fs.KindExists {
+		d.Problem, d.Conflict, d.Base = nil, true, now
+	}
+	if d.Problem != nil || d.Conflict {
+		return d.page(), nil
+	}
+	return r.deployed(d.Name, d.files, "Saved", r.shell("cp FILE", d.Path))
+}
+
+// check compiles the draft and, with call, tries it.
+func (d *draft) check(r *request, call bool) (err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), maxTrialTime)
+	defer cancel()
+	if call && d.Try != "" {
+		d.Try = path.Clean("/" + d.Try)
+		if _, err := r.user.files.Stat(ctx, d.Try); err != nil {
+			return err
+		}
+	}
+	select {
+	case r.s.trials <- struct{}{}:
+		defer func() { <-r.s.trials }()
+		d.files[d.key] = d.Text
+		q := admin.TryRequest{Trigger: d.Name, Files: d.files, Owner: d.owner, Call: call, Path: []byte(d.Try)}
+		d.Tried, err = admin.Call[admin.Tried](ctx, r.s.o.Node, "trigger.try", q)
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("the trial has not ended within %s; try a smaller file", duration(maxTrialTime))
+	}
+	for _, e := range d.Tried.Errors {
+		d.Errors = append(d.Errors, draftError{e, e.Line > 0 && e.File == d.key})
+	}
+	d.Checked = err == nil
+	return err
+}
+
+func (d *draft) save(r *request) error {
+	text := strings.NewReader(d.Text)
+	if d.Base == 0 {
+		return r.user.files.Put(r.Context(), d.Path, text, text.Size(), false)
+	}
+	return r.user.files.Rewrite(r.Context(), d.Path, d.Base, text, text.Size())
+}
+
+// deployed waits until a function's saved files are live or refused, and leads to the function.
+func (r *request) deployed(name string, files map[string]string, verb, command string) (reply, error) {
+	ctx, cancel := r.s.patient(r.Context())
+	defer cancel()
+	spec, err := script.Parse(name, files)
+	for q := (admin.FunctionRequest{Trigger: name, Brief: true}); err == nil; err = fs.Sleep(ctx, deployPoll) {
+		switch f, err := admin.Call[admin.FunctionDetail](ctx, r.s.o.Node, "trigger.show", q); {
+		case err != nil || !r.user.owns(f.Owner):
+		case f.Version == spec.Version:
+			return done(functionURL(name), verb+" as version "+short(f.Version)+".", command), nil
+		case f.Refused != "":
+			return done(functionURL(name), verb+", but it is not live.", command), nil
+		}
+	}
+	return done("/functions", verb+", but the function is not live yet.", command), nil
+}
+
+const deployPoll = 100 * time.Millisecond
+
+// Lines returns, for each line of the text, whether it has an error.
+func (d *draft) Lines() []bool {
+	lines := make([]bool, strings.Count(d.Text, "\n")+1)
+	for _, e := range d.Errors {
+		if e.Here {
+			lines[min(e.Line, len(lines))-1] = true
+		}
+	}
+	return lines
+}

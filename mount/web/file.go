@@ -1,0 +1,170 @@
+package web
+
+import (
+	"bytes"
+	"fmt"
+	iofs "io/fs"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+const (
+	previewText   = 12 << 10 // bytes that are shown
+	previewImage  = 32 << 20 // bytes of the largest image that is shown
+	storyVersions = 12
+	storyInputs   = 5 // files that are named of those that a call read
+)
+
+type fileData struct {
+	place
+	Gone   bool // only its story is left
+	Mode   string
+	Target string // of a symbolic link
+
+	Image      bool
+	Text       string
+	Cut        bool
+	Unreadable error
+
+	Story   []episode // newest first
+	NoStory error
+}
+
+// An episode is either a version of a file, or a call that it woke.
+type episode struct {
+	at      time.Time
+	Version *fileVersion
+	Call    *admin.Entry
+}
+
+type fileVersion struct {
+	admin.FileVersion
+	Own bool // the user may see the call that made it
+}
+
+// trashSuffix is what the trash adds to the names of earlier files.
+var trashSuffix = regexp.MustCompile(`~\d+(/|$)`)
+
+func (r *request) file(at place) (reply, error) {
+	d := &fileData{place: at, Mode: iofs.FileMode(at.Attr.Mode & fs.ModePerm).String()[1:]}
+	if at.Trash {
+		d.Present = trashSuffix.ReplaceAllString(d.Present, "$1")
+	}
+	switch {
+	case at.Attr.IsRegular():
+		d.Unreadable = d.addPreview(r)
+	case at.Attr.Mode&fs.ModeType == fs.ModeSymlink:
+		d.Target, d.Unreadable = r.user.files.Readlink(r.Context(), at.Path)
+	}
+	if !at.Past && at.Attr.IsRegular() {
+		d.NoStory = d.addStory(r)
+	}
+	return &page{template: "file", Title: path.Base(at.Path), Section: "files", Live: !at.Past, Data: d}, nil
+}
+
+// missingFile shows the story of a deleted file, or a folder that functions wait for. Otherwise it
+// returns notFound.
+func (r *request) missingFile(p string, notFound error) (reply, error) {
+	d := &fileData{place: placeOf(p, fs.Attr{}), Gone: true}
+	if d.addStory(r) == nil && slices.ContainsFunc(d.Story, func(e episode) bool { return e.Version != nil }) {
+		return &page{template: "file", Title: path.Base(p), Section: "files", Live: true, Data: d}, nil
+	}
+	list, err := r.functions()
+	if err != nil || !slices.ContainsFunc(list, func(a admin.Activity) bool { return slices.Contains(inputsOf(a.On), p) }) {
+		return nil, notFound
+	}
+	folder := &folderData{place: d.place, Base: escapePath(p) + "/", Missing: true, Watchers: r.watchers(p)}
+	return &page{template: "folder", Title: path.Base(p), Section: "files", Live: true, Data: folder}, nil
+}
+
+func (d *fileData) addPreview(r *request) error {
+	a, head, err := r.user.files.Head(r.Context(), d.Path, previewText)
+	if err != nil {
+		return err
+	}
+	if d.Image = rasterType(head) != "" && a.Size <= previewImage; d.Image || !isText(head) {
+		return nil
+	}
+	d.Cut = int64(len(head)) < a.Size
+	if end := bytes.LastIndexByte(head, '\n'); d.Cut && end > 0 {
+		head = head[:end]
+	}
+	d.Text = string(head)
+	return nil
+}
+
+// isText reports whether the start of a file is worth showing as text.
+func isText(head []byte) bool {
+	odd := len(head) - len(bytes.ToValidUTF8(head, nil))
+	return bytes.IndexByte(head, 0) < 0 && odd <= 8+len(head)/8
+}
+
+// rasterType returns the media type of an image that can hold no script, or "".
+func rasterType(head []byte) string {
+	switch kind := http.DetectContentType(head); kind {
+	case "image/jpeg", "image/png", "image/gif", "image/webp":
+		return kind
+	case "image/bmp": // also a text that begins with BM
+		if !isText(head) {
+			return kind
+		}
+	}
+	return ""
+}
+
+// addStory adds the versions of a file and the calls that it woke, as far as the user may see them.
+func (d *fileData) addStory(r *request) error {
+	recent, err := r.recent(admin.RecentRequest{Path: []byte(d.Path), Last: storyVersions})
+	if err != nil {
+		return err
+	}
+	for i := range recent.Entries {
+		if e := &recent.Entries[i]; e.Invocation != 0 {
+			d.Story = append(d.Story, episode{at: e.Time, Call: e})
+		}
+	}
+	list, err := call[[]admin.FileVersion](r, "undo.versions", admin.VersionsRequest{Path: []byte(d.Path), Limit: storyVersions})
+	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return err
+	}
+	own, err := r.functions()
+	for _, v := range list {
+		if v.Current {
+			v.Path = d.Path // JSON keeps only UTF-8
+		}
+		if !r.user.Admin() && r.user.files.CheckRead(r.Context(), v.Path) != nil {
+			continue
+		}
+		x := fileVersion{FileVersion: v}
+		x.Read = slices.DeleteFunc(v.Read[:min(len(v.Read), storyInputs)], func(in admin.Input) bool {
+			return !r.finds(in.Path) || v.MadeBy != nil && in.Path == v.MadeBy.Input
+		})
+		if by := v.MadeBy; by != nil {
+			x.Own = slices.ContainsFunc(own, func(a admin.Activity) bool { return a.Name == by.Trigger })
+			if !r.finds(by.Input) {
+				by.Input = ""
+			}
+		}
+		d.Story = append(d.Story, episode{at: v.Modified, Version: &x})
+	}
+	slices.SortStableFunc(d.Story, func(a, b episode) int { return b.at.Compare(a.at) })
+	return err
+}
+
+// finds reports whether the user could learn of a path by browsing.
+func (r *request) finds(p string) bool {
+	if r.user.Admin() || p == "" {
+		return true
+	}
+	_, err := r.user.files.Stat(r.Context(), p)
+	return err == nil
+}
+
+// Owner returns the user and group of the file.
+func (d *fileData) Owner() string { return fmt.Sprintf("%d:%d", d.Attr.UID, d.Attr.GID) }

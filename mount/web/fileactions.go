@@ -1,0 +1,110 @@
+package web
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+)
+
+func mkdir(r *request) (reply, error) {
+	if err := checkName(r.field("name")); err != nil {
+		return nil, err
+	}
+	p := path.Join(r.filePath(), r.field("name"))
+	return done(fileURL(p), "The folder is ready.", r.shell("mkdir -p", p)), r.user.files.MkdirAll(r.Context(), p)
+}
+
+// destination returns the path in the field "to", which may be relative to a folder.
+func (r *request) destination(dir string) (string, error) {
+	to := r.field("to")
+	if to == "" {
+		return "", invalid("give a name, or a path that begins with /")
+	}
+	if strings.HasPrefix(to, "/") {
+		dir = "/"
+	}
+	return path.Join(dir, to), nil
+}
+
+func rename(r *request) (reply, error) {
+	from := r.filePath()
+	to, err := r.destination(path.Dir(from))
+	if err == nil && to != from {
+		err = r.user.files.Rename(r.Context(), from, to)
+	}
+	return done(fileURL(to), "Renamed from "+from+".", r.shell("mv -nT", from, to)), err
+}
+
+func remove(r *request) (reply, error) {
+	p := r.filePath()
+	command := r.shell("rm -r", p)
+	t, err := r.user.files.Measure(r.Context(), p)
+	if err != nil {
+		return nil, err
+	}
+	what := fmt.Sprintf("%s with %s", count(t.Files, "file"), size(t.Bytes))
+	if t.Folders > 0 {
+		what += ", and " + count(t.Folders, "folder")
+	}
+	if r.confirmed() {
+		return done(fileURL(path.Dir(p)), "Deleted "+what+".", command), r.user.files.RemoveAll(r.Context(), p)
+	}
+	return r.ask("Delete "+p+"?", question{
+		Text: []string{"This deletes " + what + ".", r.trashAdvice()}, Command: command, Button: "Delete", Danger: true,
+		Back: fileURL(p),
+	}), nil
+}
+
+// trashAdvice says whether a file that is deleted or replaced now can be brought back.
+func (r *request) trashAdvice() string {
+	if st, err := r.status(); err != nil || st.History == nil || st.History.State != admin.HistoryOn {
+		return "History is not on, so only a snapshot could bring that back."
+	}
+	return "The trash keeps deleted files for seven days, unless they are only seconds old or space is short."
+}
+
+func restore(r *request) (reply, error) {
+	from := r.filePath()
+	to, err := r.destination("/")
+	if err != nil {
+		return nil, err
+	}
+	if !userfs.InPast(from) {
+		return nil, missing("only a file in a snapshot or in the trash can be restored")
+	}
+	command := r.shell("cp -a", from, to)
+	err = r.user.files.Restore(r.Context(), from, to, r.confirmed())
+	if fs.KindOf(err) != fs.KindExists || r.confirmed() {
+		return done(fileURL(to), "Restored.", command), err
+	}
+	a, err := r.user.files.Stat(r.Context(), to)
+	return r.ask("Replace "+to+"?", question{
+		Text:    []string{"The present file has " + size(a.Size) + ". The earlier version takes its place.", r.trashAdvice()},
+		Command: command, Button: "Replace", Danger: true, Back: fileURL(to),
+	}), err
+}
+
+func share(r *request) (reply, error) {
+	q := admin.S3Share{Path: r.filePath()}
+	var err error
+	if q.For, err = time.ParseDuration(r.field("for")); err != nil {
+		return nil, invalid("say for how long the link is to work, such as 24h")
+	}
+	if err := r.user.files.CheckRead(r.Context(), q.Path); err != nil {
+		return nil, err
+	}
+	args := []string{"s3", "share", q.Path, "--for", r.field("for")}
+	if key := r.user.key; key != nil {
+		q.Key, args = key.Name, append(args, "--key", key.Name)
+	}
+	link, err := call[string](r, "s3.share", q)
+	return report("A link to "+path.Base(q.Path), outcome{
+		Text: []string{"Anybody who has this link can download whatever is at " + q.Path + " for " + duration(q.For) + "."},
+		Copy: link, Command: admin.CommandLine(args...), Back: fileURL(q.Path),
+	}), err
+}

@@ -1,0 +1,193 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// Rows of the tables of functions, calls and events.
+const functionsPage, callsShown, eventsShown = 50, 20, 10
+
+func functions(r *request) (reply, error) {
+	list, err := r.functions()
+	filter := r.field("q")
+	list = slices.DeleteFunc(list, func(a admin.Activity) bool { return !matches(&a, filter) })
+	return &page{template: "functions", Title: "Functions", Section: "functions", Live: true, Data: struct {
+		Filter string
+		List   part[admin.Activity]
+	}{filter, paginate(r, "page", list, functionsPage)}}, err
+}
+
+// function returns the function that the URL names, if it is the user's, with the files of a
+// version or else of the live one.
+func (r *request) function(version string) (admin.FunctionDetail, error) {
+	q := admin.FunctionRequest{Trigger: r.PathValue("name"), Brief: true}
+	f, err := call[admin.FunctionDetail](r, "trigger.show", q)
+	// The node's error would suggest the names of other users' functions.
+	if fs.KindOf(err) == fs.KindNotFound || err == nil && !r.user.owns(f.Owner) {
+		return admin.FunctionDetail{}, errNoFunction
+	}
+	if q.Version = version; err == nil && version != "" {
+		f, err = call[admin.FunctionDetail](r, "trigger.show", q)
+	}
+	f.Unrunnable = r.user.unrunnable(f.Unrunnable)
+	return f, err
+}
+
+var errNoFunction = missing("you have no function of this name")
+
+type functionData struct {
+	admin.FunctionDetail
+	Charts  []chart
+	Calls   []callRow
+	Letters []admin.Invocation
+	Waiting []admin.Invocation
+	Over    string // a glob for running it over old files
+}
+
+// A callRow is a log entry with the share of its budget that it used most of.
+type callRow struct {
+	admin.Entry
+	Most usage
+}
+
+// A usage is one dimension of a budget.
+type usage struct {
+	Name, Used, Limit string
+	Share             float64
+}
+
+func usages(e *admin.Entry, b *admin.Budget) (list []usage) {
+	for _, u := range []struct {
+		name        string
+		used, limit int64
+		format      func(any) string
+	}{
+		{"time", int64(e.Wall), b.Wall, duration}, {"CPU", int64(e.CPU), b.CPU, duration}, {"memory", e.Memory, b.Memory, size},
+		{"reads", e.Read, b.Read, size}, {"writes", e.Written, b.Write, size}, {"operations", e.Ops, b.Ops, number},
+	} {
+		list = append(list, usage{u.name, u.format(u.used), u.format(u.limit), min(float64(u.used)/float64(max(u.limit, 1)), 1)})
+	}
+	return list
+}
+
+func callRows(list []admin.Entry, b *admin.Budget) (rows []callRow) {
+	for _, e := range list {
+		rows = append(rows, callRow{e, slices.MaxFunc(usages(&e, b), func(a, b usage) int { return cmp.Compare(a.Share, b.Share) })})
+	}
+	return rows
+}
+
+func function(r *request) (reply, error) {
+	f, err := r.function("")
+	if err != nil {
+		return nil, err
+	}
+	d := &functionData{FunctionDetail: f}
+	for _, rule := range f.On {
+		if globs := globsOf(rule); d.Over == "" && len(globs) > 0 && !strings.HasPrefix(rule, "every ") {
+			d.Over = globs[0]
+		}
+	}
+	recent, err := r.recent(admin.RecentRequest{Trigger: f.Name, Last: callsShown})
+	d.Charts, d.Calls = callCharts(&recent), callRows(recent.Entries, &f.Budget)
+	if err == nil && f.Dead > 0 {
+		d.Letters, err = r.deadLetters(f.Name)
+		d.Letters = d.Letters[:min(len(d.Letters), eventsShown)]
+	}
+	if err == nil && f.Backlog > 0 {
+		d.Waiting, err = r.waiting(f.Name, eventsShown)
+	}
+	return &page{template: "function", Title: f.Name, Section: "functions", Live: true, Data: d}, err
+}
+
+// deadLetters returns those that the user may see, among the oldest thousand.
+func (r *request) deadLetters(name string) ([]admin.Invocation, error) {
+	list, err := call[[]admin.Invocation](r, "trigger.dead", admin.FunctionRequest{Trigger: name})
+	return r.user.events(list), err
+}
+
+// waiting returns the events that the user may see, among the oldest n.
+func (r *request) waiting(name string, n int) ([]admin.Invocation, error) {
+	w, err := call[admin.Waiting](r, "trigger.waiting", admin.WaitingRequest{Trigger: name, Limit: n})
+	return r.user.events(w.Invocations), err
+}
+
+// search returns the matching entries in the logs of all nodes, newest first.
+func (r *request) search(q admin.LogsRequest) (list []admin.Entry, err error) {
+	err = lines(r, "trigger.logs", q, func(e *admin.Entry) { list = append(list, *e) })
+	slices.Reverse(list)
+	return r.user.entries(list), err
+}
+
+func functionLog(r *request) (reply, error) {
+	f, err := r.function("")
+	if err != nil {
+		return nil, err
+	}
+	q := admin.LogsRequest{Trigger: f.Name, Grep: r.field("grep"), Failed: r.field("failed") != "", Last: 1000}
+	list, err := r.search(q)
+	return &page{template: "log", Title: "Log of " + f.Name, Section: "functions", Data: struct {
+		admin.LogsRequest
+		Name  string
+		Calls part[callRow]
+	}{q, f.Name, paginate(r, "page", callRows(list, &f.Budget), 40)}}, err
+}
+
+// maxChanges is how many of a call's changes its page lists.
+const maxChanges = 100
+
+type attempt struct {
+	admin.Entry
+	Usages []usage
+}
+
+type callData struct {
+	Name     string
+	ID       uint64
+	Attempts []attempt // newest first
+	Changes  part[admin.PathChange]
+	Undone   bool
+}
+
+func callPage(r *request) (reply, error) {
+	f, err := r.function("")
+	if err != nil {
+		return nil, err
+	}
+	d := &callData{Name: f.Name}
+	if d.ID, err = strconv.ParseUint(r.PathValue("id"), 10, 64); err != nil || d.ID == 0 {
+		return notFound(r)
+	}
+	recent, err := r.recent(admin.RecentRequest{Trigger: f.Name, Invocation: d.ID, Last: 5})
+	if err == nil && len(recent.Entries) == 0 {
+		recent.Entries, err = r.search(admin.LogsRequest{Trigger: f.Name, Invocation: d.ID, Last: 5})
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(recent.Entries) == 0 {
+		return nil, missing("the log has no attempt of this call: it has not run yet, or too long ago")
+	}
+	for _, e := range recent.Entries {
+		d.Attempts = append(d.Attempts, attempt{e, usages(&e, &f.Budget)})
+	}
+	c, err := call[admin.CallChanges](r, "undo.call", admin.CallRequest{Invocation: d.ID})
+	if fs.KindOf(err) == fs.KindNotFound { // history does not have it
+		err = nil
+	}
+	c.Changes = slices.DeleteFunc(c.Changes, func(c admin.PathChange) bool {
+		return r.user.hides(c.Path) || c.From != "" && r.user.hides(c.From)
+	})
+	d.Changes, d.Undone = paginate(r, "page", c.Changes, maxChanges), c.Undone
+	return &page{template: "call", Title: "Call " + strconv.FormatUint(d.ID, 10), Section: "functions", Data: d}, err
+}
+
+// Limited reports whether a rate limit holds the function back.
+func (d *functionData) Limited() bool { return time.Now().Before(d.LimitedUntil) }

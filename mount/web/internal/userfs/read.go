@@ -1,0 +1,123 @@
+package userfs
+
+import (
+	"context"
+	"io"
+	"path"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// Stat returns the attributes of a path.
+func (u *FS) Stat(ctx context.Context, p string) (a fs.Attr, err error) {
+	err = u.view(ctx, func(o *op) (err error) { a, err = o.resolve(p); return err })
+	return a, err
+}
+
+// CheckRead returns an error unless p is a regular file that the user may read.
+func (u *FS) CheckRead(ctx context.Context, p string) error {
+	return u.view(ctx, func(o *op) error { _, err := o.readable(p); return err })
+}
+
+// Readlink returns the target of a symbolic link.
+func (u *FS) Readlink(ctx context.Context, p string) (target string, err error) {
+	err = u.view(ctx, func(o *op) error {
+		a, err := o.resolve(p)
+		if err == nil {
+			target, err = o.spec.Readlink(o.ctx, a.Ino)
+		}
+		return err
+	})
+	return target, at(p, err)
+}
+
+// Xattr returns an extended attribute.
+func (u *FS) Xattr(ctx context.Context, p, name string) (value []byte, err error) {
+	err = u.view(ctx, func(o *op) error {
+		a, err := o.resolve(p)
+		if err == nil {
+			value, err = o.spec.GetXattr(o.ctx, a.Ino, name)
+		}
+		return err
+	})
+	return value, at(p, err)
+}
+
+// List returns up to limit entries of a folder with names greater than after, and whether more
+// follow.
+func (u *FS) List(ctx context.Context, p, after string, limit int) (list []fs.Dirent, more bool, err error) {
+	err = u.view(ctx, func(o *op) error {
+		dir, err := o.resolve(p)
+		for full := true; err == nil && full && len(list) <= limit; {
+			var page []fs.Dirent
+			page, err = o.spec.ReadDir(o.ctx, dir.Ino, after, limit+1)
+			for i := range page {
+				if after = page[i].Name; o.covers(path.Join(p, after), page[i].Attr.IsDir()) {
+					list = append(list, page[i])
+				}
+			}
+			full = len(page) > limit
+		}
+		return err
+	})
+	return list[:min(len(list), limit)], len(list) > limit, at(p, err)
+}
+
+// A File is open for reading. It stays readable if it is deleted.
+type File struct {
+	*io.SectionReader
+	Attr   fs.Attr
+	reader reader
+}
+
+type reader struct {
+	ctx context.Context
+	h   *client.Handle
+}
+
+func (r reader) ReadAt(p []byte, off int64) (int, error) {
+	n, err := r.h.ReadAt(r.ctx, p, off)
+	if err == nil && n < len(p) {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Open opens a regular file. Reads end with ctx.
+func (u *FS) Open(ctx context.Context, p string) (f *File, err error) {
+	err = u.view(ctx, func(o *op) error {
+		a, err := o.readable(p)
+		if err != nil {
+			return err
+		}
+		// The client follows no change feed, and another request may have the file open.
+		u.Files.Changed(fs.Change{Ino: a.Ino, Data: true})
+		h, a, err := u.Files.Open(o.ctx, nil, a.Ino, client.Read)
+		if err == nil {
+			f = &File{io.NewSectionReader(reader{ctx, h}, 0, a.Size), a, reader{ctx, h}}
+		}
+		return err
+	})
+	return f, at(p, err)
+}
+
+// Close closes the file.
+func (f *File) Close() { _ = f.reader.h.Release(f.reader.ctx) } // it cannot fail for a reader
+
+// Head returns a file's attributes and up to limit of its first bytes.
+func (u *FS) Head(ctx context.Context, p string, limit int64) (fs.Attr, []byte, error) {
+	ctx, cancel := u.Patient(ctx)
+	defer cancel()
+	f, err := u.Open(ctx, p)
+	if err != nil {
+		return fs.Attr{}, nil, err
+	}
+	defer f.Close()
+	b := make([]byte, min(limit, f.Size()))
+	n, err := f.ReadAt(b, 0)
+	if err == io.EOF {
+		err = nil
+	}
+	return f.Attr, b[:n], err
+}

@@ -1,0 +1,168 @@
+// Package userfs is the file system as one user of the console may see and change it.
+//
+// Each operation runs in a speculation with the user's identity, so the metadata service checks
+// permissions as it does for a function, also in the past. A change is one Tx, and starts over if
+// what it has read has changed. On top of that, an access key's grant limits the folders in /.
+// Symbolic links are never followed, because one could lead out of the grant.
+//
+// Paths must be absolute and clean.
+package userfs
+
+import (
+	"context"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// Past and Trash are the folders of the snapshots and of the deleted files.
+const (
+	Past  = "/" + fs.PastName
+	Trash = Past + "/" + fs.TrashName
+)
+
+const (
+	maxTries = 16
+	umask    = 0o022
+)
+
+// FS is one user's view. It is safe for concurrent use.
+type FS struct {
+	Files   *client.Client // has a session of the console's own
+	Clock   func() int64   // ns since the Unix epoch
+	Inlined func(fs.Ino)   // see client.Options
+	// Patient limits how long an operation waits for the metadata.
+	Patient func(context.Context) (context.Context, context.CancelFunc)
+
+	Cred fs.Cred
+	// Owner gets what Cred creates, if that is root.
+	Owner fs.Cred
+	// Grants reports whether the user may enter a folder in /. If it is nil, there is no limit.
+	Grants func(name string) bool
+}
+
+// InPast reports whether a path is that of a snapshot or the trash, or below one.
+func InPast(p string) bool { return p == Past || strings.HasPrefix(p, Past+"/") }
+
+// Present returns the path that a path in the past stands for.
+func Present(p string) string {
+	if !InPast(p) {
+		return p
+	}
+	_, rest, _ := strings.Cut(strings.TrimPrefix(p[len(Past):], "/"), "/")
+	return "/" + rest
+}
+
+// Granted reports whether the grant covers a path. It says nothing about permissions.
+func (u *FS) Granted(p string) bool {
+	top, _, _ := strings.Cut(strings.TrimPrefix(Present(p), "/"), "/")
+	return u.Grants == nil || top == "" || u.Grants(top)
+}
+
+// covers is like Granted for something that exists or is about to. A grant names only folders.
+func (u *FS) covers(p string, isDir bool) bool {
+	return u.Granted(p) && (u.Grants == nil || isDir || path.Dir(Present(p)) != "/")
+}
+
+func notGranted(p string) error {
+	return fs.Errorf("", fs.KindAccess, p, "your key is not valid for this folder; ask an administrator for another")
+}
+
+// An op is one attempt of an operation.
+type op struct {
+	*FS
+	ctx  context.Context
+	spec fs.Speculation
+	c    *client.Client // of spec
+}
+
+// view calls f with a new speculation.
+func (u *FS) view(ctx context.Context, f func(*op) error) error {
+	ctx, cancel := u.Patient(ctx)
+	defer cancel()
+	spec := u.Files.Meta().Speculate(fs.SpeculateOptions{Cred: u.Cred, Time: u.Clock()})
+	defer spec.Close(ctx) // if this fails, the leader evicts it eventually
+	c := client.New(client.Options{Meta: spec, Stripes: u.Files.Stripes(), Clock: u.Clock})
+	return f(&op{u, ctx, spec, c})
+}
+
+// undecided is the error of a Tx that may still be applied.
+type undecided struct{ error }
+
+func (e undecided) Unwrap() error { return e.error }
+
+// change calls f with a new speculation, and commits that.
+func (u *FS) change(ctx context.Context, f func(*op) error) (err error) {
+	for range maxTries {
+		conflict := false
+		err = u.view(ctx, func(o *op) error {
+			if err := f(o); err != nil {
+				return err
+			}
+			_, err := u.Files.Meta().Propose(o.ctx, o.spec.Tx(), fs.Committed)
+			if conflict = fs.KindOf(err) == fs.KindConflict; fs.Undecided(err) {
+				return undecided{err}
+			}
+			return err
+		})
+		if !conflict {
+			break
+		}
+	}
+	return err
+}
+
+// at adds a path to an error of the metadata service.
+func at(p string, err error) error {
+	if kind := fs.KindOf(err); err != nil && kind != fs.KindOther && !errors.As(err, new(undecided)) {
+		var e *fs.Error
+		if !errors.As(err, &e) || !strings.HasPrefix(e.Path, "/") {
+			return fs.E("", kind, p, nil)
+		}
+	}
+	return err
+}
+
+// resolve returns the attributes of a path.
+func (o *op) resolve(p string) (fs.Attr, error) {
+	if !o.Granted(p) {
+		return fs.Attr{}, notGranted(p)
+	}
+	a, err := o.spec.GetAttr(o.ctx, fs.RootIno)
+	for name := range strings.SplitSeq(p, "/") {
+		switch {
+		case err != nil || name == "":
+		case !a.IsDir():
+			err = fs.KindNotDir
+		default:
+			a, err = o.c.Lookup(o.ctx, a.Ino, name)
+		}
+	}
+	if err == nil && !o.covers(p, a.IsDir()) {
+		return fs.Attr{}, notGranted(p)
+	}
+	return a, at(p, err)
+}
+
+// readable resolves a regular file that the user may read.
+func (o *op) readable(p string) (fs.Attr, error) {
+	a, err := o.resolve(p)
+	switch {
+	case err != nil:
+	case a.IsDir():
+		err = fs.KindIsDir
+	case !a.IsRegular():
+		err = fs.Errorf("open", fs.KindInvalid, p, "it is not a regular file")
+	default:
+		_, _, err = o.spec.Extents(o.ctx, a.Ino, 0, 1)
+	}
+	return a, at(p, err)
+}
+
+// propose applies operations to the speculation.
+func (o *op) propose(ops ...fs.Op) (fs.Result, error) {
+	return o.spec.Propose(o.ctx, &fs.Tx{Ops: ops}, fs.Accepted)
+}

@@ -1,0 +1,247 @@
+package userfs
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// writable returns an error unless the grant lets the user change a name.
+func (u *FS) writable(p string, isDir bool) error {
+	switch {
+	case InPast(p):
+		return fs.Errorf("change", fs.KindReadOnly, p, "the past cannot be changed")
+	case p == "/":
+		return fs.Errorf("change", fs.KindInvalid, p, "name a file or folder")
+	case !u.covers(p, isDir):
+		return notGranted(p)
+	}
+	return nil
+}
+
+// create creates an inode, without a name if that is empty.
+func (o *op) create(dir fs.Ino, name string, mode uint32) (fs.Attr, error) {
+	a, err := o.c.Make(o.ctx, &o.Cred, &fs.Create{Parent: dir, Name: name, Mode: mode, Umask: umask})
+	if err != nil || o.Cred.UID != 0 || o.Owner.UID == 0 {
+		return a, err
+	}
+	set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID, UID: o.Owner.UID, GID: o.Owner.GID}
+	if a.GID == 0 { // else it is that of a setgid folder
+		set.Set |= fs.SetGID
+	}
+	_, err = o.propose(set)
+	return a, err
+}
+
+// mkdirAll resolves a folder, and creates it and its parents if they are missing.
+func (o *op) mkdirAll(p string) (fs.Attr, error) {
+	a, err := o.resolve(p)
+	if fs.KindOf(err) == fs.KindNotFound {
+		if a, err = o.mkdirAll(path.Dir(p)); err == nil {
+			a, err = o.create(a.Ino, path.Base(p), fs.ModeDir|0o777)
+		}
+	} else if err == nil && !a.IsDir() {
+		err = fs.KindNotDir
+	}
+	return a, at(p, err)
+}
+
+// MkdirAll creates a folder and its missing parents, unless it exists.
+func (u *FS) MkdirAll(ctx context.Context, p string) error {
+	if a, err := u.Stat(ctx, p); err == nil && a.IsDir() {
+		return nil
+	}
+	if err := u.writable(p, true); err != nil {
+		return err
+	}
+	return u.change(ctx, func(o *op) error { _, err := o.mkdirAll(p); return err })
+}
+
+// put creates a file and its folders. fill gives it its content while it has no name yet.
+func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
+	if err := o.writable(p, false); err != nil {
+		return err
+	}
+	dir, err := o.mkdirAll(path.Dir(p))
+	if err != nil {
+		return err
+	}
+	if _, err := o.c.Lookup(o.ctx, dir.Ino, path.Base(p)); err == nil && !replace {
+		return fs.Errorf("create", fs.KindExists, p, "choose another name, or replace it")
+	} else if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return at(p, err)
+	}
+	a, err := o.create(dir.Ino, "", fs.ModeRegular|0o666)
+	if err == nil {
+		err = fill(a.Ino)
+	}
+	if err == nil {
+		_, err = o.propose(&fs.Publish{Ino: a.Ino, Parent: dir.Ino, Name: path.Base(p)})
+		if fs.KindOf(err) == fs.KindInvalid {
+			return fs.Errorf("create", fs.KindInvalid, p, "if the leader runs release 10a41b0, upgrade it first")
+		}
+	}
+	return at(p, err)
+}
+
+// CheckPut returns the error that Put would return now for an empty file.
+func (u *FS) CheckPut(ctx context.Context, p string, replace bool) error {
+	return u.view(ctx, func(o *op) error { return o.put(p, replace, func(fs.Ino) error { return nil }) })
+}
+
+// Put creates a file with all that r yields, and the folders above it. size is the expected length,
+// or -1. Nothing of it is visible before r has ended, and nothing stays after an error of r.
+func (u *FS) Put(ctx context.Context, p string, r io.Reader, size int64, replace bool) error {
+	if err := u.CheckPut(ctx, p, replace); err != nil {
+		return err
+	}
+	var ino fs.Ino
+	return u.store(ctx, r, size, &ino, func(o *op, commit *fs.Commit) error {
+		return o.put(p, replace, func(created fs.Ino) error {
+			ino, commit.Ino = created, created
+			_, err := o.propose(commit)
+			return err
+		})
+	})
+}
+
+// store stores data, and then makes the change that gives it to a file, which must set ino.
+func (u *FS) store(ctx context.Context, r io.Reader, size int64, ino *fs.Ino, use func(*op, *fs.Commit) error) error {
+	content, err := u.Files.Store(ctx, r, size, func([]byte) {})
+	if err != nil {
+		return err
+	}
+	// It goes on if the browser leaves, so that the outcome is known.
+	err = u.change(context.WithoutCancel(ctx), func(o *op) error {
+		return use(o, &fs.Commit{Extents: content.Extents, Stripes: content.Stripes})
+	})
+	if err != nil && !errors.As(err, new(undecided)) {
+		u.Files.Discard(ctx, &content)
+	} else if err == nil && len(content.Extents) > len(content.Stripes) {
+		u.Inlined(*ino)
+	}
+	return err
+}
+
+// ErrChanged is the error of rewriting a file that somebody else has written.
+var ErrChanged = errors.New("the file has changed since it was read")
+
+// truncate empties a file whose content is still that of version.
+func (o *op) truncate(p string, version fs.Version) (fs.Ino, error) {
+	if err := o.writable(p, false); err != nil {
+		return 0, err
+	}
+	a, err := o.readable(p)
+	if err == nil && a.DataVersion != version {
+		return 0, ErrChanged
+	}
+	if err == nil {
+		_, err = o.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetSize})
+	}
+	return a.Ino, at(p, err)
+}
+
+// CheckRewrite returns the error that Rewrite would return now.
+func (u *FS) CheckRewrite(ctx context.Context, p string, version fs.Version) error {
+	return u.view(ctx, func(o *op) error { _, err := o.truncate(p, version); return err })
+}
+
+// Rewrite replaces the content of a file at once, if it still has a data version. Unlike Put it
+// keeps the file's owner, who is the user that a script runs as.
+func (u *FS) Rewrite(ctx context.Context, p string, version fs.Version, r io.Reader, size int64) error {
+	var ino fs.Ino
+	return u.store(ctx, r, size, &ino, func(o *op, commit *fs.Commit) (err error) {
+		if ino, err = o.truncate(p, version); err == nil {
+			commit.Ino, commit.Close, commit.KillPriv = ino, true, true
+			_, err = o.propose(commit)
+		}
+		return err
+	})
+}
+
+// Restore makes to a copy of a file in the past. The copy shares its data, has its permissions and,
+// if root makes it, its owner.
+func (u *FS) Restore(ctx context.Context, from, to string, replace bool) error {
+	return u.change(ctx, func(o *op) error {
+		old, err := o.readable(from)
+		if err != nil {
+			return err
+		}
+		return o.put(to, replace, func(ino fs.Ino) error {
+			if err := o.clone(old.Ino, ino, old.Size); err != nil {
+				return err
+			}
+			set := &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: old.Mode & fs.ModePerm, UID: old.UID, GID: old.GID}
+			if o.Cred.UID == 0 {
+				set.Set |= fs.SetUID | fs.SetGID
+			} else if o.Cred.Member(old.GID) {
+				set.Set |= fs.SetGID
+			}
+			if _, err := o.propose(set); err != nil {
+				return err
+			}
+			return o.copyXattrs(&old, ino)
+		})
+	})
+}
+
+// clone makes the empty file dst share the data of src.
+func (o *op) clone(src, dst fs.Ino, size int64) error {
+	from, _, err := o.c.Open(o.ctx, nil, src, client.Read)
+	if err != nil {
+		return err
+	}
+	defer from.Release(o.ctx) // it cannot fail for a reader
+	to, _, err := o.c.Open(o.ctx, &o.Cred, dst, client.Write)
+	if err != nil {
+		return err
+	}
+	for off, n := int64(0), int64(0); off < size && err == nil; off += n {
+		if n, err = client.CopyRange(o.ctx, from, off, to, off, size-off); n == 0 && err == nil {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	return errors.Join(err, to.Release(o.ctx))
+}
+
+// copyXattrs copies the extended attributes and ACLs that the user may set.
+func (o *op) copyXattrs(from *fs.Attr, to fs.Ino) error {
+	names, err := o.spec.ListXattr(o.ctx, from.Ino)
+	for _, name := range names {
+		value, err := o.spec.GetXattr(o.ctx, from.Ino, name)
+		if err == nil && name != "security.capability" {
+			_, err = o.propose(&fs.SetXattr{Ino: to, Name: name, Value: value})
+		}
+		if kind := fs.KindOf(err); err != nil && kind != fs.KindPermission && kind != fs.KindAccess {
+			return err
+		}
+	}
+	return err
+}
+
+// Rename moves a file or folder to a path that is free.
+func (u *FS) Rename(ctx context.Context, from, to string) error {
+	return u.change(ctx, func(o *op) error {
+		a, err := o.resolve(from)
+		if err != nil {
+			return err
+		}
+		var dirs [2]fs.Attr
+		for i, p := range []string{from, to} {
+			if err = o.writable(p, a.IsDir()); err == nil {
+				dirs[i], err = o.resolve(path.Dir(p))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		_, err = o.propose(&fs.Rename{
+			Parent: dirs[0].Ino, Name: path.Base(from), NewParent: dirs[1].Ino, NewName: path.Base(to), NoReplace: true,
+		})
+		return at(to, err)
+	})
+}

@@ -1,0 +1,252 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"path"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// A request is what a handler gets.
+type request struct {
+	*http.Request
+	s    *Server
+	w    http.ResponseWriter
+	user *user // nil on a route for anybody
+	// asked is set if an action has only asked for confirmation, or only checked something.
+	asked bool
+}
+
+// A reply is a *page or a redirect. It is nil if the handler has written the response.
+type reply interface{ send(*request) }
+
+// A redirect leads to a page, which shows the notice if that has a text.
+type redirect struct {
+	to string
+	notice
+}
+
+// A notice says what an action has done, and which command does the same.
+type notice struct {
+	Text, Command string
+	at            time.Time
+}
+
+func done(to, text, command string) reply { return redirect{to, notice{text, command, time.Now()}} }
+
+// noticeLife is how long a notice waits for the browser to follow its redirect.
+const noticeLife = time.Minute
+
+func (d redirect) send(r *request) {
+	if s := r.s; d.Text != "" {
+		s.mu.Lock()
+		for hash, n := range s.notices {
+			if time.Since(n.at) > noticeLife {
+				delete(s.notices, hash)
+			}
+		}
+		s.notices[r.user.session.Hash] = d.notice
+		s.mu.Unlock()
+	}
+	r.w.Header().Set("Location", d.to)
+	r.w.WriteHeader(http.StatusSeeOther)
+}
+
+func (r *request) takeNotice() notice {
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	n := r.s.notices[r.user.session.Hash]
+	delete(r.s.notices, r.user.session.Hash)
+	return n
+}
+
+// maxForm bounds a form, which may have a script with each byte escaped.
+const maxForm = 3*script.MaxSource + 64<<10
+
+// handler returns the http.Handler of a route.
+func (s *Server) handler(rt route) http.HandlerFunc {
+	return func(w http.ResponseWriter, hr *http.Request) {
+		r := &request{Request: hr, s: s, w: w}
+		defer r.survive()
+		var answer reply
+		err := r.admit(rt.role)
+		if err == nil {
+			err = r.parseForm(rt.role)
+		}
+		if err == nil && r.Method == http.MethodGet && r.Header.Get("Accept") == eventStream && rt.role != anybody {
+			err = r.stream(rt)
+		} else if err == nil {
+			answer, err = rt.handle(r)
+		}
+		if r.Method == http.MethodPost && r.user != nil && (!r.asked || err != nil) {
+			r.record(err)
+		}
+		if err != nil {
+			answer = r.failure(err)
+		}
+		if answer != nil {
+			answer.send(r)
+		}
+	}
+}
+
+// survive logs a panic. net/http would hide it, and in a stream's goroutine it would end the node.
+func (r *request) survive() {
+	if p := recover(); p != nil {
+		r.s.o.Log.Error("a page of the console panicked; please report this", "route", r.Pattern, "panic", p,
+			"stack", string(debug.Stack()))
+		http.Error(r.w, "The page has failed; see the node's log.", http.StatusInternalServerError)
+	}
+}
+
+// parseForm reads the query and, unless the body is an upload, the form.
+func (r *request) parseForm(role role) error {
+	isForm := strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
+	if isForm && !strings.HasPrefix(r.Pattern, "POST /put/") {
+		limit := int64(maxForm)
+		if role == anybody {
+			limit = 4 << 10
+		}
+		r.Body = http.MaxBytesReader(r.w, r.Body, limit)
+		if err := r.ParseForm(); err != nil {
+			return invalid("the form cannot be read: %v", err)
+		}
+		return nil
+	}
+	r.Form, r.PostForm = r.URL.Query(), url.Values{}
+	return nil
+}
+
+// record logs an action. Forms are left out, because they may have secrets.
+func (r *request) record(err error) {
+	r.s.acted.Store(new(time.Now()))
+	args := []any{"who", r.user.Name(), "login", r.user.session.Name(), "from", r.RemoteAddr, "action", r.URL.RequestURI()}
+	for _, field := range []string{"name", "to", "over", "since", "folder", "role"} {
+		if value := r.PostForm.Get(field); value != "" {
+			args = append(args, field, clip(200, value))
+		}
+	}
+	if err != nil {
+		args = append(args, "err", err)
+	}
+	r.s.audit("action in the console", args...)
+}
+
+// field returns a value of the form or the query.
+func (r *request) field(name string) string { return r.Form.Get(name) }
+
+// filePath returns the path in the file system that the URL names.
+func (r *request) filePath() string { return path.Clean("/" + r.PathValue("path")) }
+
+// A refusal is an error of the console itself, with a text for the page.
+type refusal struct {
+	status int
+	error
+}
+
+func invalid(format string, args ...any) error {
+	return refusal{http.StatusBadRequest, fs.Errorf("", fs.KindOther, "", format, args...)}
+}
+
+func forbidden(text string) error { return refusal{http.StatusForbidden, errors.New(text)} }
+
+func missing(text string) error { return refusal{http.StatusNotFound, errors.New(text)} }
+
+func notFound(*request) (reply, error) { return nil, missing("the console has no such page") }
+
+// statusOf returns the HTTP status of an error.
+func statusOf(err error) int {
+	if r := (refusal{}); errors.As(err, &r) {
+		return r.status
+	}
+	switch fs.KindOf(err) {
+	case fs.KindNotFound, fs.KindNotDir:
+		return http.StatusNotFound
+	case fs.KindAccess, fs.KindPermission, fs.KindReadOnly:
+		return http.StatusForbidden
+	case fs.KindExists, fs.KindConflict, fs.KindNotEmpty, fs.KindIsDir:
+		return http.StatusConflict
+	case fs.KindInvalid, fs.KindNameTooLong, fs.KindCrossDevice:
+		return http.StatusBadRequest
+	case fs.KindTooBig:
+		return http.StatusRequestEntityTooLarge
+	case fs.KindNoSpace, fs.KindQuota:
+		return http.StatusInsufficientStorage
+	case fs.KindUnavailable, fs.KindTimeout, fs.KindNotLeader, fs.KindStale, fs.KindCanceled:
+		return http.StatusServiceUnavailable
+	case fs.KindUnsupported:
+		return http.StatusNotImplemented
+	}
+	return http.StatusInternalServerError
+}
+
+// failure returns the reply for an error.
+func (r *request) failure(err error) reply {
+	status, isGet := statusOf(err), r.Method != http.MethodPost
+	if status == http.StatusUnauthorized && isGet && r.Header.Get("Accept") != eventStream {
+		return redirect{to: "/login?next=" + url.QueryEscape(r.URL.RequestURI())}
+	}
+	data := struct{ Text, Advice string }{Text: err.Error()}
+	p := &page{template: "failure", Title: "That did not work", status: status, Data: &data}
+	switch status {
+	case http.StatusNotFound:
+		p.Title = "Not found"
+	case http.StatusForbidden, http.StatusUnauthorized:
+		p.Title = "Not allowed"
+	case http.StatusServiceUnavailable:
+		p.Title, p.Live = "The cluster does not answer", isGet
+		if kind := fs.KindOf(err); kind == fs.KindCanceled || kind == fs.KindTimeout {
+			data.Text = "no leader has responded"
+		}
+		data.Advice = "This node may have lost its quorum, or the nodes are electing a leader. " +
+			"The page comes back by itself."
+		if !isGet {
+			data.Advice = "The action may or may not have taken effect. Check that when the cluster is back."
+		}
+	}
+	return p
+}
+
+// call makes an admin call. An action waits for as long as the browser does.
+func call[A any](r *request, name string, q any) (A, error) {
+	ctx := r.Context()
+	if r.Method != http.MethodPost {
+		var cancel context.CancelFunc
+		ctx, cancel = r.s.patient(ctx)
+		defer cancel()
+	}
+	return admin.Call[A](ctx, r.s.o.Node, name, q)
+}
+
+// lines makes an admin call that returns a stream, and calls each with its values.
+func lines[A any](r *request, name string, q any, each func(*A)) error {
+	return admin.Lines(r.Context(), r.s.o.Node, name, q, func(line []byte) error {
+		var a A
+		err := json.Unmarshal(line, &a)
+		if err == nil {
+			each(&a)
+		}
+		return err
+	})
+}
+
+// shell returns a command of the system for paths in the file system.
+func (r *request) shell(command string, paths ...string) string {
+	mount := r.s.o.Mount
+	if mount == "" || !r.user.Admin() {
+		mount = "MOUNT"
+	}
+	for _, p := range paths {
+		command += strings.TrimPrefix(admin.CommandLine(path.Join(mount, p)), "wakefs")
+	}
+	return command
+}

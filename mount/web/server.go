@@ -1,0 +1,123 @@
+// Package web serves the console: pages that show a file system, its functions and its cluster.
+//
+// The console has no logic of its own. It makes the admin calls that the commands make, and reaches
+// files through internal/userfs. Because the admin API trusts its caller with everything, this
+// package decides who may do what: routes.go gives each route the role that it needs, and user.go
+// says what a user with an access key may see of a function.
+//
+// A handler returns a reply: a page, which is a template and its data, or a redirect with a notice.
+// A browser that asks for a page as an event stream gets it again whenever it changes (live.go).
+// All pages work without JavaScript, but then do not follow changes.
+package web
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/internal/sessions"
+)
+
+// Options configure a Server. All are required, unless they say otherwise.
+type Options struct {
+	URL     string      // scheme, host and port at which browsers reach it
+	Node    *wire.Admin // the node's admin API
+	Meta    fs.Meta     // a session of its own
+	Stripes *client.Stripes
+	Inlined func(fs.Ino) // see client.Options
+	Keys    *accesskey.Ring
+	Dir     disk.FS // the data directory, for the sessions
+	// Owner is the node's user, who owns what administrators create.
+	Owner fs.Cred
+	Mount string       // the node's mount point, for the commands that pages show; may be empty
+	Clock func() int64 // ns since the Unix epoch
+	Log   *slog.Logger
+}
+
+// A Server is the console of one node. It is an http.Handler, and safe for concurrent use.
+type Server struct {
+	o        Options
+	mux      *http.ServeMux
+	files    *client.Client
+	sessions *sessions.Store
+	throttle sessions.Throttle
+	stopping chan struct{} // closed when Run ends
+
+	status   shared[admin.Status]
+	activity shared[[]admin.Activity]
+	acted    atomic.Pointer[time.Time] // the end of the last action, which later pages must show
+	samples  samples
+	repairs  repairs
+	trials   chan struct{} // a semaphore
+
+	mu      sync.Mutex
+	notices map[string]notice // for the next page of each session, by its hash
+	streams map[string]int    // open event streams, by key
+}
+
+// New returns a Server. The caller must call Run.
+func New(o Options) *Server {
+	s := &Server{
+		o: o, mux: http.NewServeMux(), stopping: make(chan struct{}), trials: make(chan struct{}, maxTrials),
+		files:   client.New(client.Options{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log}),
+		notices: map[string]notice{}, streams: map[string]int{},
+	}
+	var err error
+	if s.sessions, err = sessions.Open(o.Dir); err != nil {
+		o.Log.Warn("cannot read the console's sessions; everybody has to log in again", "err", err)
+	}
+	s.status.fetch = func(ctx context.Context) (admin.Status, error) {
+		st, err := admin.Call[admin.Status](ctx, o.Node, "status", nil)
+		s.repairs.observe(&st)
+		return st, err
+	}
+	s.activity.fetch = func(ctx context.Context) ([]admin.Activity, error) {
+		return admin.Call[[]admin.Activity](ctx, o.Node, "trigger.activity", nil)
+	}
+	s.acted.Store(new(time.Time))
+	for _, r := range routes {
+		s.mux.Handle(r.pattern, s.handler(r))
+	}
+	return s
+}
+
+const keepAliveEvery = 2 * time.Second
+
+// Run keeps the metadata session alive and samples the figures of the overview, until ctx ends.
+// Then it ends the event streams.
+func (s *Server) Run(ctx context.Context) {
+	defer close(s.stopping)
+	var sampler sync.WaitGroup
+	defer sampler.Wait()
+	sampler.Go(func() { s.samples.run(ctx, s.o.Meta) })
+	for fs.Sleep(ctx, keepAliveEvery) == nil {
+		if err := s.files.KeepAlive(ctx); err != nil && ctx.Err() == nil {
+			s.o.Log.Warn("session keep-alive failed", "err", err)
+		}
+	}
+}
+
+// Link returns a URL that logs in once, as an administrator.
+func (s *Server) Link() string { return s.o.URL + "/login/link?token=" + s.sessions.NewLink() }
+
+// LogOutAll ends all sessions, and makes all links invalid.
+func (s *Server) LogOutAll() error {
+	s.audit("all sessions of the console have been ended")
+	return s.sessions.EndAll()
+}
+
+// audit logs who did what, whatever the level of the log.
+func (s *Server) audit(message string, args ...any) {
+	record := slog.NewRecord(time.Now(), slog.LevelInfo, message, 0)
+	record.Add(args...)
+	_ = s.o.Log.Handler().Handle(context.Background(), record) // as a Logger does
+}

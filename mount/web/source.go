@@ -1,0 +1,83 @@
+package web
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/internal/listing"
+)
+
+// maxColored is the size up to which a source is shown in color, which makes it three times as
+// heavy.
+const maxColored = 24 << 10
+
+// A sourceFile is a script as a page shows it.
+type sourceFile struct {
+	Name  string
+	Lines []listing.Line
+	Plain string // instead of Lines
+}
+
+func sourceFileOf(name, text string) sourceFile {
+	if len(text) > maxColored {
+		return sourceFile{Name: name, Plain: text}
+	}
+	return sourceFile{Name: name, Lines: listing.Go(text)}
+}
+
+// version returns the URL's function with the files of a version, or of the live one, and that
+// version in full. A function may have had other owners, whose scripts stay theirs.
+func (r *request) version(prefix string) (f admin.FunctionDetail, version string, err error) {
+	if f, err = r.function(prefix); err != nil {
+		return f, "", err
+	}
+	if !r.user.Scripts() {
+		return f, "", forbidden("the source needs a key for the bucket triggers; ask an administrator for one")
+	}
+	i := slices.IndexFunc(f.Versions, func(v admin.Version) bool { return strings.HasPrefix(v.Version, cmp.Or(prefix, f.Version)) })
+	if i < 0 {
+		return f, "", missing("the function has no version yet, because its script was refused")
+	}
+	if version = f.Versions[i].Version; r.user.Admin() || version == f.Version {
+		return f, version, nil
+	}
+	// Deployments have the path of the script.
+	list, err := r.search(admin.LogsRequest{Trigger: f.Name, Grep: `^/triggers/.*\.go$`})
+	if err == nil && !slices.ContainsFunc(list, func(e admin.Entry) bool { return e.Version == version }) {
+		err = forbidden("the log does not show that this version was yours; an administrator can see it")
+	}
+	return f, version, err
+}
+
+type sourceData struct {
+	admin.FunctionDetail
+	Shown, Before string
+	Sources       []sourceFile
+	Diff          []listing.Span
+}
+
+func source(r *request) (reply, error) {
+	f, version, err := r.version(r.field("version"))
+	if err != nil {
+		return nil, err
+	}
+	d := &sourceData{FunctionDetail: f, Shown: version}
+	for _, name := range slices.Sorted(maps.Keys(f.Files)) {
+		d.Sources = append(d.Sources, sourceFileOf(name, f.Files[name]))
+	}
+	slices.SortStableFunc(d.Versions, func(a, b admin.Version) int { return b.Saved.Compare(a.Saved) })
+	if i := slices.IndexFunc(d.Versions, func(v admin.Version) bool { return v.Version == version }); i+1 < len(d.Versions) {
+		// it may be another owner's
+		if old, before, err := r.version(d.Versions[i+1].Version); err == nil {
+			text, err := admin.Diff(short(before), short(version), old.Files, f.Files)
+			if err != nil {
+				return nil, err
+			}
+			d.Before, d.Diff = before, listing.Diff(text)
+		}
+	}
+	return &page{template: "source", Title: "Source of " + f.Name, Section: "functions", Data: d}, nil
+}

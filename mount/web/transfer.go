@@ -1,0 +1,173 @@
+package web
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+)
+
+// Limits of one file's upload. The sweep deletes uncommitted shards after a day.
+const (
+	maxUpload     = 16 << 30
+	maxUploadTime = 12 * time.Hour
+)
+
+var errTooLarge = refusal{
+	http.StatusRequestEntityTooLarge, errors.New("the console takes files of up to 16 GiB; use a mount or S3 for this one"),
+}
+
+func download(r *request) (reply, error) {
+	f, err := r.user.files.Open(r.Context(), r.filePath())
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	name := strings.ToValidUTF8(path.Base(r.filePath()), "_")
+	r.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	r.serveFile(f, "application/octet-stream")
+	return nil, nil
+}
+
+// image serves a raster image. For anything else, or what the user cannot read, it serves an icon.
+func image(r *request) (reply, error) {
+	f, err := r.user.files.Open(r.Context(), r.filePath())
+	if err != nil && !r.embedsImage() {
+		return nil, err
+	}
+	if err == nil {
+		defer f.Close()
+		head := make([]byte, 512)
+		n, _ := f.ReadAt(head, 0) // what cannot be read is no image
+		if kind := rasterType(head[:n]); kind != "" {
+			r.serveFile(f, kind)
+			return nil, nil
+		}
+	}
+	return redirect{to: "/static/file.svg"}, nil
+}
+
+func (r *request) embedsImage() bool { return strings.HasPrefix(r.Header.Get("Accept"), "image/") }
+
+// serveFile sends a user's file, which a browser must never run as a page of the console's origin.
+func (r *request) serveFile(f *userfs.File, kind string) {
+	h := r.w.Header()
+	h.Set("Content-Type", kind)
+	h.Set("Content-Security-Policy", "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
+	h.Set("Cache-Control", "private, no-cache")
+	h.Set("ETag", fmt.Sprintf(`"%x-%x"`, uint64(f.Attr.Ino), uint64(f.Attr.DataVersion)))
+	http.ServeContent(r.w, r.Request, "", time.Time{}, f)
+}
+
+// upload is a file's content as it arrives.
+type upload struct {
+	r     io.Reader
+	read  int64
+	until time.Time
+}
+
+func (u *upload) Read(p []byte) (int, error) {
+	n, err := u.r.Read(p)
+	switch u.read += int64(n); {
+	case u.read > maxUpload:
+		return n, errTooLarge
+	case time.Now().After(u.until):
+		return n, invalid("the upload has taken more than twelve hours; use a mount or S3 for this file")
+	case err != nil && err != io.EOF:
+		return n, invalid("the upload broke off after %s, and nothing of it was kept: %v", size(u.read), err)
+	}
+	return n, err
+}
+
+func (r *request) receive(p string, body io.Reader, length int64, replace bool) error {
+	if length > maxUpload {
+		return errTooLarge
+	}
+	return r.user.files.Put(r.Context(), p, &upload{r: body, until: time.Now().Add(maxUploadTime)}, length, replace)
+}
+
+// put takes one file as the body, from the script. With the parameter check, which has the file's
+// size, it says only whether it would: a browser may not show the answer to a body that is refused.
+func put(r *request) (reply, error) {
+	p, replace := r.filePath(), r.field("replace") != ""
+	if !r.Form.Has("check") {
+		err := r.receive(p, r.Body, r.ContentLength, replace)
+		if err == nil {
+			r.w.WriteHeader(http.StatusNoContent)
+		}
+		return nil, err
+	}
+	var answer struct {
+		Exists string `json:"exists,omitempty"` // the size of the file that it would replace
+		Error  string `json:"error,omitempty"`
+	}
+	r.asked = true
+	var length int64
+	if _, err := fmt.Sscan(r.field("check"), &length); err != nil || length > maxUpload {
+		answer.Error = errTooLarge.Error()
+	} else if err := r.user.files.CheckPut(r.Context(), p, true); err != nil {
+		answer.Error = err.Error()
+	} else if a, err := r.user.files.Stat(r.Context(), p); err == nil {
+		answer.Exists = size(a.Size)
+	}
+	r.w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(r.w).Encode(&answer) // the browser may have left
+	return nil, nil
+}
+
+// uploadForm takes the files of a form, from a browser without JavaScript. It replaces none.
+func uploadForm(r *request) (reply, error) {
+	form, err := r.MultipartReader()
+	if err != nil {
+		return nil, invalid("the form cannot be read: %v", err)
+	}
+	for dir, files := r.filePath(), 0; ; {
+		field, err := form.NextPart()
+		switch {
+		case err == io.EOF && files == 0:
+			return nil, invalid("choose one or more files first")
+		case err == io.EOF:
+			return done(fileURL(dir), count(files, "file")+" uploaded.", r.shell("cp FILE", dir)), nil
+		case err != nil:
+			return nil, invalid("the upload broke off after %s: %v", count(files, "whole file"), err)
+		case field.FormName() == "folder":
+			dir, err = readPath(field)
+		case field.FileName() != "":
+			if err = checkName(field.FileName()); err == nil {
+				err = r.receive(path.Join(dir, field.FileName()), field, -1, false)
+			}
+			if err == nil {
+				files++
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("after %s: %w", count(files, "uploaded file"), err)
+		}
+	}
+}
+
+// readPath reads a path that is escaped as in a URL.
+func readPath(field io.Reader) (string, error) {
+	b, err := io.ReadAll(io.LimitReader(field, 16<<10))
+	if err != nil {
+		return "", err
+	}
+	p, err := url.PathUnescape(string(b))
+	return path.Clean("/" + p), err
+}
+
+func checkName(name string) error {
+	if name == "" || name == "." || name == ".." || len(name) > fs.MaxName || strings.ContainsAny(name, "/\x00") {
+		return invalid("%q cannot be a name: it needs 1 to %d bytes, and no slash", clip(60, name), fs.MaxName)
+	}
+	return nil
+}
