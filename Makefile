@@ -6,8 +6,10 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
 RUN_DIR ?= .wakefs
 MNT ?= mnt
-# S3 is served on port 9000 (2328 in hex), or on any free one if something listens there.
-S3 ?= 127.0.0.1:$(if $(shell grep -s ':2328 0*:0000 0A' /proc/net/tcp /proc/net/tcp6),0,9000)
+# $(call loopback,PORT): that port on loopback, or any free one if something listens there.
+loopback = 127.0.0.1:$(if $(shell grep -s ":$$(printf %04X $(1)) 0*:0000 0A" /proc/net/tcp /proc/net/tcp6),0,$(1))
+S3 ?= $(call loopback,9000)
+WEB ?= $(call loopback,7480)
 ARCHS ?= amd64 arm64
 # pebblegozstd selects Pebble's compression in Go: the one in C takes minutes to compile in race
 # builds, and the format is the same. With the same flags everywhere the code is compiled only twice:
@@ -29,6 +31,7 @@ E2E := ./cmd/wakefs/e2e
 # Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
 # sdktest is here because the SDKs take long to compile.
 PLAIN := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
+  ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
   ./triggers/internal/sched ./triggers/wake/...
 # With and without: they count allocations or memory, test the sandbox as it is released, or run
@@ -37,7 +40,7 @@ BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance 
   ./triggers/worker
 # Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,screenshots
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -74,13 +77,13 @@ SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nog
   poppler-utils libheif-examples clamav python3
 
 .PHONY: programs
-programs: ## install the programs that the samples and the README run, which their tests need
-	@./.ci/deps $(SAMPLE_PROGRAMS) curl
+programs: ## install the programs that the tests of the samples, the README and the console run
+	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium
 
 .PHONY: run
-run: build ## run a node with the sample functions; it mounts ./mnt, serves S3, and takes more FLAGS
+run: build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
 	@./.ci/deps
-	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples --s3 $(S3) $(FLAGS)
+	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples --web $(WEB) --s3 $(S3) $(FLAGS)
 
 .PHONY: test
 test: deps ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
@@ -167,9 +170,14 @@ soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost o
 	$(PLAIN_NODES) $(GO) test -v -timeout 5h $(call tagged,soak)
 
 .PHONY: bench
-bench: deps build ## compare a node with the local disk (15 minutes; BENCH_FLAGS=--quick takes one)
+bench: deps build ## compare a node with the local disk (45 minutes; BENCH_FLAGS=--quick takes one)
 	$(GO) build -o bin/wakefs-bench ./bench
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
+
+.PHONY: screenshots
+screenshots: deps build ## save each page of the console in bin/screenshots, and the README's picture
+	@./.ci/deps chromium fonts-dejavu-core
+	$(PLAIN_NODES) $(GO) test -timeout 20m $(call tagged,screenshots)
 
 .PHONY: cover
 cover: ## test coverage by package

@@ -1,0 +1,154 @@
+//go:build screenshots
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/examples"
+)
+
+const screenshots = "../../../bin/screenshots"
+
+func (b *browser) look(scheme string, width int64, scale float64) {
+	b.t.Helper()
+	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+	}); err != nil {
+		b.t.Fatal(err)
+	}
+	if err := chromedp.Do(b.ctx, chromedp.EmulateViewport(width, 700, chromedp.EmulateScale(scale))); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *browser) save(file string, picture chromedp.Action[[]byte]) {
+	b.t.Helper()
+	png, err := chromedp.Run(b.ctx, picture)
+	if err == nil {
+		err = os.WriteFile(file, png, 0o644)
+	}
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// shoot saves the open page in light and dark, wide and narrow. No page may scroll sideways.
+func (b *browser) shoot(name string) {
+	b.t.Helper()
+	for _, scheme := range []string{"light", "dark"} {
+		for _, width := range []int64{390, 1600} {
+			b.look(scheme, width, 1)
+			if over, err := eval[int](b, `document.documentElement.scrollWidth - innerWidth`); err != nil || over > 0 {
+				b.t.Errorf("%s is %d pixels wider than %d: %v", name, over, width, err)
+			}
+			b.save(filepath.Join(screenshots, fmt.Sprintf("%s-%s-%d.png", name, scheme, width)), chromedp.FullScreenshot(100))
+		}
+	}
+}
+
+// shootAll takes pairs of a name and a path.
+func (b *browser) shootAll(scene string, pages ...string) {
+	b.t.Helper()
+	for i := 0; i < len(pages); i += 2 {
+		b.open(pages[i+1])
+		b.shoot(scene + "-" + pages[i])
+	}
+}
+
+// TestScreenshots saves each page of a console that is empty, busy and broken, and the README's
+// picture of the flow.
+func TestScreenshots(t *testing.T) {
+	if err := os.MkdirAll(screenshots, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	at := testkit.Addr(t)
+	n := startNode(t, "--disks", "1", "--listen", at, "--web", testkit.Addr(t))
+	b := newBrowser(t)
+	b.logIn(n)
+	b.shootAll("empty", "overview", "/", "flow", "/flow", "files", "/files/triggers", "functions", "/functions",
+		"cluster", "/cluster", "history", "/history", "access", "/access", "login", "/login")
+
+	second, third := n.join(at), n.join(at)
+	n.spread(3)
+	n.eventually("the cluster is healthy", func() error {
+		if st := n.status(); !st.Healthy {
+			return fmt.Errorf("%q", st.Problems)
+		}
+		return nil
+	})
+	n.ok("history", "on", "--min-age", "0s")
+	for _, s := range examples.Library() {
+		if strings.Contains("thumbnail csv2json checksum logrollup textract", s.Name) {
+			n.deploy(s.Name, s.Adapt(s.Name, map[string]string{"/documents": "/inbox", "/logs": "/data"}))
+		}
+	}
+	work := func(from, to int) {
+		for i := from; i < to; i++ {
+			n.write(fmt.Sprintf("photos/IMG_%d.jpg", 2040+i), landscape(t, i, 900))
+			n.write(fmt.Sprintf("inbox/orders-%d.csv", i), "item,count\nbolt,12\nnut,30\n")
+			n.write(fmt.Sprintf("data/run-%d.log", i), strings.Repeat("2026-01-02T10:00:00Z WARN the sensor is warm\n", 2000))
+		}
+	}
+	work(0, 12)
+	n.ok("snapshot", "create", "before-the-import")
+	letter, err := os.ReadFile("../../../triggers/examples/textract/testdata/letter.pdf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.write("inbox/letter.pdf", string(letter))
+	n.write("photos/IMG_2041.jpg", landscape(t, 30, 900))
+	n.ok("quota", "/photos", "10MiB")
+	giveFunction(n, os.Getuid(), "--bucket", "home", "--bucket", "photos")
+	n.ok("trigger", "disable", "checked")
+	b.shootAll("busy", "overview", "/", "flow", "/flow", "files", "/files/photos", "file", "/files/photos/IMG_2041.jpg",
+		"result", "/files/outbox/orders-1.json", "functions", "/functions", "function", "/functions/thumbnail",
+		"source", "/functions/thumbnail/source", "library", "/library", "sample", "/library/transcode",
+		"history", "/history", "access", "/access", "cluster", "/cluster")
+	b.click("#nodes a", "")
+	b.shoot("busy-node")
+
+	n.ok("trigger", "rm", "checked")
+	b.look("light", 1200, 1.5)
+	b.open("/flow")
+	work(12, 13)
+	b.await(`document.querySelector("#travelers").children.length >= 2 &&
+		(document.getAnimations().forEach(a => { a.pause(); a.currentTime = 550 }), true)`)
+	b.save("../../../docs/flow.png", chromedp.Screenshot(chromedp.CSS("#picture > svg")))
+
+	n.deploy("checked", checked)
+	n.write("home/in/report.pdf", "")
+	n.write("triggers/csv2json.go", "package csv2json\n\nfunc Handle(\n")
+	n.ok("trigger", "wait")
+	b.open("/functions/checked/edit")
+	b.fill("#text", strings.Replace(checked, "e.Name", "e.Nome", 1))
+	b.click("#save", "")
+	b.shoot("broken-editor")
+	b.fill("#text", strings.Replace(checked, "/home/ready", "/home", 1))
+	b.click("#try", "")
+	b.shoot("busy-editor")
+	b.click("#save", "")
+	b.click("a", "Source")
+	b.shoot("busy-diff")
+	third.kill()
+	n.write("data/during.dat", strings.Repeat("x", 1<<20))
+	b.shootAll("broken", "overview", "/", "flow", "/flow", "cluster", "/cluster", "function", "/functions/checked")
+	b.click("#dead a.error", "")
+	b.shoot("broken-call")
+	b.open("/files/photos")
+	b.click("#delete", "")
+	b.shoot("broken-question")
+	second.kill()
+	b.tolerate("503 .Service Unavailable.")
+	b.open("/")
+	b.see("#verdict", "no quorum")
+	b.shootAll("down", "overview", "/", "files", "/files/photos")
+}
