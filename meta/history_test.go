@@ -135,20 +135,26 @@ func TestUndoRecordsExpire(t *testing.T) {
 	})
 }
 
-// TestWrongClockCostsNoHistory deletes a file on a machine whose clock says 1970. Its record must
+// TestWrongClockCostsNoHistory deletes files on a machine whose clock says 1970. Their records must
 // stay, and must not keep a later one from expiring.
 func TestWrongClockCostsNoHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const wrong = 1100 // more than one search passes over
 		h := newHistoryNode(t, 1000*time.Hour)
-		h.write("0")
-		h.write("1")
-		for i, at := range []time.Time{time.Unix(1, 0), time.Now().Add(-8 * 24 * time.Hour)} {
-			op := &fs.Unlink{Parent: fs.RootIno, Name: fmt.Sprint(i)}
-			_, err := h.m.Propose(t.Context(), &fs.Tx{Time: at.UnixNano(), Ops: []fs.Op{op}}, fs.Committed)
+		for i := range wrong + 1 {
+			ino, _, err := h.m.Alloc(t.Context())
+			h.must(err)
+			name, at := fmt.Sprint(i), time.Unix(1, 0)
+			if i == wrong {
+				at = time.Now().Add(-8 * 24 * time.Hour)
+			}
+			h.propose(&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeRegular | 0o644})
+			_, err = h.m.Propose(t.Context(),
+				&fs.Tx{Time: at.UnixNano(), Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: name}}}, fs.Committed)
 			h.must(err)
 		}
-		h.run(3*time.Minute, 0)
-		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != 1 {
+		h.run(4*time.Minute, 0)
+		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != wrong {
 			t.Errorf("%+v; in the trash: %v", h.report(), err)
 		}
 	})

@@ -76,6 +76,7 @@ type term struct {
 	stuckAt   time.Time // since when there has also been nothing to reclaim
 	orphans   bool      // some deleted files had not been reaped when the counters were last read
 	watch     watch
+	resume    fs.TxNum // where the next search for expired records begins
 }
 
 // NewKeeper returns a Keeper. It does nothing until Run is called.

@@ -30,7 +30,7 @@ const (
 // keepRecords by its monotonic clock.
 const (
 	maxAge = 365 * day
-	// maxDoubted is how many such undo records are passed over to find those that have expired.
+	// maxDoubted is how many such undo records one search passes over. The next goes on from there.
 	maxDoubted = 1000
 )
 
@@ -139,17 +139,23 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 		}
 	}
 	for err == nil {
-		doubted := 0
-		expired, err = k.oldestHolds(batchHolds, func(h *state.Hold) (take, more bool) {
+		doubted, from := 0, k.term.resume
+		resume := fs.TxNum(0)
+		expired, err = k.oldestHolds(from, batchHolds, func(h *state.Hold) (take, more bool) {
 			age, believed := ages.of(h)
-			if !believed && !off {
-				doubted++
-				return false, doubted < maxDoubted
+			if h.IsSnapshot() {
+				return false, true
 			}
-			old := off || age >= keepRecords
-			return old && !h.IsSnapshot(), old || h.IsSnapshot()
+			if !believed && !off {
+				if doubted++; doubted == maxDoubted {
+					resume = h.Num
+				}
+				return false, resume == 0
+			}
+			return off || age >= keepRecords, off || age >= keepRecords
 		})
 		if err != nil || len(expired) == 0 {
+			k.term.resume = resume
 			break
 		}
 		if err = k.release(ctx, expired, true); err == nil && !time.Now().Before(until) {
@@ -164,8 +170,9 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 }
 
 // oldestHolds returns up to limit holds that pick takes, few enough for one Tx. It offers every
-// automatic snapshot and undo record, oldest first, for as long as pick wants more.
-func (k *Keeper) oldestHolds(limit int, pick func(*state.Hold) (take, more bool)) (list []fs.TxNum, err error) {
+// automatic snapshot and undo record, oldest first, for as long as pick wants more. It may skip
+// those before from.
+func (k *Keeper) oldestHolds(from fs.TxNum, limit int, pick func(*state.Hold) (take, more bool)) (list []fs.TxNum, err error) {
 	files, done := 0, false
 	offer := func(h *state.Hold) bool {
 		take, more := pick(h)
@@ -183,8 +190,8 @@ func (k *Keeper) oldestHolds(limit int, pick func(*state.Hold) (take, more bool)
 		if err != nil || done {
 			return err
 		}
-		first := true
-		return state.EachHold(r, k.term.oldest, math.MaxUint64, false, func(h *state.Hold) bool {
+		first := from <= k.term.oldest
+		return state.EachHold(r, max(from, k.term.oldest), math.MaxUint64, false, func(h *state.Hold) bool {
 			if first {
 				k.term.oldest, first = h.Num, h.IsSnapshot()
 			}

@@ -148,7 +148,7 @@ func (k *Keeper) releaseOldest(ctx context.Context, limit int, until time.Time) 
 	if len(holds) > 0 {
 		return 0, k.trim(ctx, until, false)
 	}
-	holds, err = k.oldestHolds(limit, func(h *state.Hold) (take, more bool) { return true, !h.IsSnapshot() })
+	holds, err = k.oldestHolds(0, limit, func(h *state.Hold) (take, more bool) { return true, !h.IsSnapshot() })
 	if err != nil || len(holds) == 0 {
 		return 0, err
 	}
