@@ -24,14 +24,18 @@ import (
 func TestActions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	for _, part := range []func(*world){transfers, brokenUploads, pages, saving, queues, settings, logins} {
+	for _, part := range []func(*world){transfers, brokenUploads, rights, pages, saving, changingOwners, queues, settings, logins} {
 		part(w)
 	}
 }
 
-func form(files ...string) (body *bytes.Buffer, contentType string) {
+// form returns that of an upload, with pairs of a name and content.
+func form(folder string, files ...string) (body *bytes.Buffer, contentType string) {
 	body = new(bytes.Buffer)
 	m := multipart.NewWriter(body)
+	if folder != "" {
+		_ = m.WriteField("folder", folder)
+	}
 	for i := 0; i < len(files); i += 2 {
 		part, _ := m.CreateFormFile("file", files[i]) // a buffer cannot fail
 		_, _ = io.WriteString(part, files[i+1])
@@ -49,7 +53,7 @@ func noise(size int) string {
 func transfers(w *world) {
 	t, v, large := w.t, w.admin, noise(5<<20)
 	const page = `<html><script>alert(1)</script>`
-	body, kind := form("large", large, "empty", "", `a "b".html`, page)
+	body, kind := form("", "large", large, "empty", "", `a "b".html`, page)
 	v.send("POST", "/upload/new/folder", body, "Content-Type", kind).want(t, 303, "")
 	v.get("/files/new/folder").want(t, 200, "3 files uploaded")
 	if r := v.get("/download/new/folder/large"); r.text != large {
@@ -61,7 +65,7 @@ func transfers(w *world) {
 		!strings.HasPrefix(h.Get("Content-Security-Policy"), "sandbox;") || h.Get("Content-Disposition") != `attachment; filename="a \"b\".html"` {
 		t.Errorf("a page is served with %q", h)
 	}
-	body, kind = form("large", "other")
+	body, kind = form("", "large", "other")
 	v.send("POST", "/upload/new/folder", body, "Content-Type", kind).want(t, 409, "already exists")
 	v.post("/put/new/folder/large?check=5", "").want(t, 200, `"exists":"5.0`)
 	v.post("/put/new/folder/large/x?check=5", "").want(t, 200, "not a directory")
@@ -69,7 +73,7 @@ func transfers(w *world) {
 
 	v.post("/put/new/folder/large?replace=yes", "small").want(t, 204, "")
 	v.post("/restore/.past/deleted/new/folder/large?to=/new/folder/large", "").want(t, 200, "Replace /new/folder/large?")
-	v.post("/restore/.past/deleted/new/folder/large?to=/new/folder/large", "confirmed=yes").want(t, 303, "")
+	v.post("/restore/.past/deleted/new/folder/large?to=/new/folder/large", "confirmed=yes&replace=yes").want(t, 303, "")
 	shared := regexp.MustCompile(`id="copy"[^>]*>([^<]*)`).FindStringSubmatch(v.post("/share/new/folder/large", "for=1h").text)
 	resp, err := http.Get(html.UnescapeString(shared[1]))
 	check(t, err)
@@ -88,7 +92,7 @@ func brokenUploads(w *world) {
 	t := w.t
 	w.write(0, "/old", "old", 0o644)
 	shards := func() uint64 { return ask[admin.Status](w, "status", nil).Disks[0].Shards }
-	body, kind := form("new", noise(10<<20))
+	body, kind := form("", "new", noise(10<<20))
 	for target, kind := range map[string]string{"/put/a/b/new": "", "/put/old?replace=yes": "", "/upload/a": kind} {
 		before := shards()
 		c, err := net.Dial("tcp", strings.TrimPrefix(w.node.ConsoleURL(), "http://"))
@@ -137,12 +141,8 @@ func saving(w *world) {
 	w.write(ada, "/triggers/lab/lab.go", copier("/lab/*", "/out", "first"), 0o644)
 	w.write(ada, "/triggers/lab/more.go", "package main\n", 0o644)
 	w.settle()
-	open := func(target string) url.Values {
-		base := regexp.MustCompile(`name="base" value="(\d+)"`).FindStringSubmatch(v.get(target).want(t, 200, "more.go").text)
-		return url.Values{"do": {"save"}, "base": {base[1]}}
-	}
 	const more = "/functions/lab/edit?file=more.go"
-	mine, theirs := open(more), open(more)
+	mine, theirs := v.edit(more, "save", ""), v.edit(more, "save", "")
 	mine.Set("text", "package main\r\n\r\nvar x int = \"\"\r\n")
 	v.post(more, mine.Encode()).want(t, 200, `data-line="3"`)
 	theirs.Set("text", "package main\r\n\r\nconst theirs = 1\r\n")
@@ -150,8 +150,7 @@ func saving(w *world) {
 	mine.Set("text", "package main\n\nconst mine = 1\n")
 	v.post(more, mine.Encode()).want(t, 200, "somebody else has saved").want(t, 200, "const mine = 1")
 
-	main := open("/functions/lab/edit")
-	main.Set("text", copier("/lab/*", "/out", "second"))
+	main := v.edit("/functions/lab/edit", "save", copier("/lab/*", "/out", "second"))
 	v.post("/functions/lab/edit", main.Encode()).want(t, 303, "")
 	f := ask[admin.FunctionDetail](w, "trigger.show", admin.FunctionRequest{Trigger: "lab"})
 	if f.Owner != ada || f.Files["more.go"] != "package main\n\nconst theirs = 1\n" || !strings.Contains(f.Files["lab.go"], "second") {
@@ -161,6 +160,65 @@ func saving(w *world) {
 	w.write(ada, "/triggers/never.go", "not Go", 0o644)
 	w.settle()
 	w.logIn(w.addKey(admin.S3Key{Name: "own", Buckets: []string{"lab"}})).get("/functions/never").want(t, 200, "was refused")
+}
+
+// changingOwners replaces scripts while an administrator has them in the editor.
+func changingOwners(w *world) {
+	t, v, text := w.t, w.admin, copier("/none/*", "/out", "hers")
+	const editor = "/functions/hers/edit"
+	w.write(ada, "/triggers/hers.go", text, 0o644)
+	w.settle()
+	v.post("/put/triggers/hers.go?replace=yes", text+"// one\n").want(t, 204, "")
+	save, try := v.edit(editor, "save", text), v.edit(editor, "try", text)
+	v.post("/put/triggers/hers.go?replace=yes", text+"// two\n").want(t, 204, "")
+	v.post(editor, save.Encode()).want(t, 200, "somebody else has saved")
+	v.post("/delete/triggers/hers.go", "confirmed=yes").want(t, 303, "")
+	for range 2 { // without the script, and with one of root
+		w.settle()
+		v.post(editor, try.Encode()).want(t, 409, "// hers")
+		v.post(editor, save.Encode()).want(t, 409, "// hers")
+		w.write(0, "/triggers/hers.go", text, 0o644)
+	}
+	(&visitor{w: w}).post(editor, save.Encode()).want(t, 401, "// hers")
+
+	w.write(0, "/triggers/shared/shared.go", text, 0o644)
+	w.settle()
+	w.write(ada, "/triggers/shared/z.go", "package main\n", 0o644)
+	v.get("/functions/shared/edit").want(t, 400, "must have the same owner")
+}
+
+// rights checks that what is replaced or restored stays as private as it was.
+func rights(w *world) {
+	t, v := w.t, w.admin
+	has := func(name string, mode uint32) {
+		t.Helper()
+		testkit.Eventually(t, name, func() error {
+			a, err := w.stat(name)
+			if err == nil && (a.UID != ada || a.Mode&fs.ModePerm != mode) {
+				err = fmt.Errorf("it belongs to %d, with mode %o", a.UID, a.Mode)
+			}
+			return err
+		})
+	}
+	w.write(ada, "/eve/PROGRA~1/diary", "first", 0o640)
+	w.chmod("/eve", 0o700)
+	v.post("/put/eve/PROGRA~1/diary?replace=yes", "second").want(t, 204, "")
+	has("/eve/PROGRA~1/diary", 0o640)
+	v.post("/delete/eve", "confirmed=yes").want(t, 303, "")
+	versions := regexp.MustCompile(`href="(/files/.past/[^"]*)">Open`).FindAllStringSubmatch(v.get("/files/eve/PROGRA~1/diary").text, -1)
+	action := regexp.MustCompile(`action="(/restore[^"]*)"`).FindStringSubmatch(v.get(versions[1][1]).text)[1]
+	v.post(action, "").want(t, 200, "Restore as /eve/PROGRA~1/diary?")
+	v.post(action, "confirmed=yes").want(t, 303, "")
+	has("/eve", 0o700)
+	has("/eve/PROGRA~1/diary", 0o640)
+	v.get("/download/eve/PROGRA~1/diary").want(t, 200, "first")
+
+	deep := strings.Repeat("/d", 2000)
+	v.post("/mkdir"+deep, "name=d").want(t, 303, "")
+	if r := v.get("/files"+deep).want(t, 200, ""); len(r.text) > 110_000 {
+		t.Errorf("the page of a deep folder has %d bytes", len(r.text))
+	}
+	v.post("/mkdir"+deep+deep, "name=d").want(t, 400, "at most 4096 bytes")
 }
 
 // queues takes a function's events through each state, and acts on them.

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"go/token"
 	"maps"
+	"math"
+	"net/http"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,17 +21,36 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Trials are outside the functions' rate limits, so few run at once, and none for long.
-const maxTrials, maxTrialTime = 2, 2 * time.Minute
+// Trials are outside the functions' rate limits, so a key has one at a time, and none for long.
+const maxTrialTime = 2 * time.Minute
+
+// A base is what a draft was made from. The form has it, because the script may be replaced while
+// the editor is open, and one user's text must never run as another.
+type base struct {
+	Ino     fs.Ino // 0 for a new function
+	Version fs.Version
+	Owner   uint32 // of the function
+}
+
+func (b base) String() string {
+	return fmt.Sprintf("%d-%d-%d", uint64(b.Ino), uint64(b.Version), b.Owner)
+}
+
+func parseBase(s string) (b base) {
+	if _, err := fmt.Sscanf(s, "%d-%d-%d", &b.Ino, &b.Version, &b.Owner); err != nil {
+		return base{Ino: fs.RootIno, Owner: math.MaxUint32} // it matches no script
+	}
+	return b
+}
 
 // A draft is one file of a function in the editor.
 type draft struct {
 	Name  string
 	Path  string
 	Text  string
-	Base  fs.Version // of the file's content when the editor was opened; 0 for a new function
-	Files []string   // the names of the function's files, if it has several
-	Stale bool       // the live version is not what the files have
+	Base  base
+	Files []string // the names of the function's files, if it has several
+	Stale bool     // the live version is not what the files have
 
 	Unsaved  bool   // the text has come from the browser
 	Try      string // the path to try it on
@@ -72,6 +92,7 @@ func (r *request) openDraft() (*draft, error) {
 		if d.owner.Groups = nil; r.user.Admin() {
 			d.owner = r.s.o.Owner
 		}
+		d.Base.Owner = d.owner.UID
 		if err = r.user.files.CheckPut(r.Context(), d.Path, false); fs.KindOf(err) == fs.KindExists {
 			err = forbidden(d.Path + " exists, and is not a function of yours; choose another name")
 		}
@@ -124,12 +145,19 @@ func (d *draft) read(r *request, main string) error {
 		if i == 0 {
 			key, d.owner = d.key, fs.Cred{UID: a.UID, GID: a.GID}
 		}
+		if a.UID != d.owner.UID && a.UID != 0 { // the deployer refuses that too
+			return invalid("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
+				p, a.UID, main, d.owner.UID)
+		}
 		if d.files[key] = string(b); len(paths) > 1 {
 			d.Files = append(d.Files, path.Base(p))
 		}
 		if i == 0 || path.Base(p) == r.field("file") {
-			d.Path, d.Text, d.Base, d.key = p, string(b), a.DataVersion, key
+			d.Path, d.Text, d.Base, d.key = p, string(b), base{a.Ino, a.DataVersion, d.owner.UID}, key
 		}
+	}
+	if file := r.field("file"); file != "" && file != path.Base(d.Path) {
+		return missing("the function has no such file")
 	}
 	if !r.user.owns(d.owner.UID) { // a trial runs as the owner
 		return forbidden("the script belongs to another user now")
@@ -140,7 +168,7 @@ func (d *draft) read(r *request, main string) error {
 	return nil
 }
 
-func (d *draft) page() reply {
+func (d *draft) page() *page {
 	return &page{template: "editor", Title: "Edit " + d.Name, Section: "functions", Data: d}
 }
 
@@ -156,22 +184,25 @@ func editor(r *request) (reply, error) {
 // Whatever goes wrong, the text stays in the editor.
 func submitDraft(r *request) (reply, error) {
 	text := strings.ReplaceAll(r.field("text"), "\r\n", "\n") // browsers send CRLF
-	base, _ := strconv.ParseUint(r.field("base"), 10, 64)     // else it conflicts
+	opened := parseBase(r.field("base"))
 	d, err := r.openDraft()
+	if err == nil && (d.Base.Owner != opened.Owner || (d.Base.Ino == 0) != (opened.Ino == 0)) {
+		err = refusal{http.StatusConflict, errors.New("since you opened the editor, the script has been created, removed " +
+			"or given to another user; copy your text, and open the function again")}
+	}
 	if err != nil {
-		if code := statusOf(err); code < 500 || text == "" {
-			return nil, err
-		}
-		d = &draft{Name: r.PathValue("name"), Base: fs.Version(base), Text: text, Unsaved: true, Problem: err}
-		return d.page(), nil
+		d = &draft{Name: r.PathValue("name"), Base: opened, Text: text, Unsaved: true, Problem: err}
+		p := d.page()
+		p.status = statusOf(err)
+		return p, nil
 	}
 	now := d.Base
 	d.Unsaved = text != d.Text
-	d.Text, d.Base, d.Try, r.asked = text, fs.Version(base), r.field("try"), r.field("do") == "check"
+	d.Text, d.Base, d.Try, r.asked = text, opened, r.field("try"), r.field("do") == "check"
 	if d.Problem = d.check(r, r.field("do") == "try"); d.Problem != nil || len(d.Errors) > 0 || r.field("do") != "save" {
 		return d.page(), nil
 	}
-	if d.Problem = d.save(r); errors.Is(d.Problem, userfs.ErrChanged) || fs.KindOf(d.Problem) == fs.KindExists {
+	if d.Problem = d.save(r); errors.Is(d.Problem, userfs.ErrChanged) {
 		d.Problem, d.Conflict, d.Base = nil, true, now
 	}
 	if d.Problem != nil || d.Conflict {
@@ -190,9 +221,10 @@ func (d *draft) check(r *request, call bool) (err error) {
 			return err
 		}
 	}
+	turn := r.s.turn(r.user.session.Key, call)
 	select {
-	case r.s.trials <- struct{}{}:
-		defer func() { <-r.s.trials }()
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
 		d.files[d.key] = d.Text
 		q := admin.TryRequest{Trigger: d.Name, Files: d.files, Owner: d.owner, Call: call, Path: []byte(d.Try)}
 		d.Tried, err = admin.Call[admin.Tried](ctx, r.s.o.Node, "trigger.try", q)
@@ -208,12 +240,18 @@ func (d *draft) check(r *request, call bool) (err error) {
 	return err
 }
 
+// turn returns the semaphore of a key's trials, or of its checks.
+func (s *Server) turn(key string, trials bool) chan struct{} {
+	turn, _ := s.turns.LoadOrStore(fmt.Sprint(key, trials), make(chan struct{}, 1))
+	return turn.(chan struct{})
+}
+
 func (d *draft) save(r *request) error {
 	text := strings.NewReader(d.Text)
-	if d.Base == 0 {
+	if d.Base.Ino == 0 {
 		return r.user.files.Put(r.Context(), d.Path, text, text.Size(), false)
 	}
-	return r.user.files.Rewrite(r.Context(), d.Path, d.Base, text, text.Size())
+	return r.user.files.Rewrite(r.Context(), d.Path, d.Base.Ino, d.Base.Version, text, text.Size())
 }
 
 // deployed waits until a function's saved files are live or refused, and leads to the function.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
 
 const (
@@ -48,13 +49,31 @@ type fileVersion struct {
 	Own bool // the user may see the call that made it
 }
 
-// trashSuffix is what the trash adds to the names of earlier files.
-var trashSuffix = regexp.MustCompile(`~\d+(/|$)`)
+// trashSuffix is what the trash adds to a name that it has more than once.
+var trashSuffix = regexp.MustCompile(`~\d+$`)
+
+// formerPath returns the path that a file in the trash has probably had. A name may also have ended
+// like that by itself, so restoring asks first.
+func (r *request) formerPath(p string) string {
+	if path.Dir(p) == userfs.Past {
+		return "/"
+	}
+	dir, name := r.formerPath(path.Dir(p)), path.Base(p)
+	plain := trashSuffix.ReplaceAllString(name, "")
+	exists := func(dir string) bool {
+		_, err := r.user.files.Stat(r.Context(), path.Join(dir, plain))
+		return err == nil
+	}
+	if plain != name && plain != "" && (exists(path.Dir(p)) || exists(dir)) {
+		name = plain
+	}
+	return path.Join(dir, name)
+}
 
 func (r *request) file(at place) (reply, error) {
 	d := &fileData{place: at, Mode: iofs.FileMode(at.Attr.Mode & fs.ModePerm).String()[1:]}
 	if at.Trash {
-		d.Present = trashSuffix.ReplaceAllString(d.Present, "$1")
+		d.Present = r.formerPath(at.Path)
 	}
 	switch {
 	case at.Attr.IsRegular():

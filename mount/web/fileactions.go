@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
@@ -78,15 +77,24 @@ func restore(r *request) (reply, error) {
 		return nil, missing("only a file in a snapshot or in the trash can be restored")
 	}
 	command := r.shell("cp -a", from, to)
-	err = r.user.files.Restore(r.Context(), from, to, r.confirmed())
-	if fs.KindOf(err) != fs.KindExists || r.confirmed() {
+	if !r.user.files.Granted(to) {
+		return nil, forbidden("your key is not valid for the folder of " + to)
+	}
+	present, err := r.user.files.Stat(r.Context(), to)
+	exists := err == nil
+	if r.confirmed() || !exists && to == userfs.Present(from) {
+		err = r.user.files.Restore(r.Context(), from, to, r.PostForm.Has("replace"))
 		return done(fileURL(to), "Restored.", command), err
 	}
-	a, err := r.user.files.Stat(r.Context(), to)
-	return r.ask("Replace "+to+"?", question{
-		Text:    []string{"The present file has " + size(a.Size) + ". The earlier version takes its place.", r.trashAdvice()},
-		Command: command, Button: "Replace", Danger: true, Back: fileURL(to),
-	}), err
+	old, _, err := r.user.files.Head(r.Context(), from, 0)
+	title, q := "Restore as "+to+"?", question{Command: command, Button: "Restore", Back: fileURL(from)}
+	q.Text = []string{fmt.Sprintf("This copies %s, which has %s and belongs to user %d.", from, size(old.Size), old.UID)}
+	if exists {
+		title, q.Button, q.Danger, q.Back = "Replace "+to+"?", "Replace", true, fileURL(to)
+		q.Text = append(q.Text, "It takes the place of the present file, which has "+size(present.Size)+".", r.trashAdvice())
+		r.PostForm.Set("replace", "yes")
+	}
+	return r.ask(title, q), err
 }
 
 func share(r *request) (reply, error) {

@@ -12,6 +12,7 @@ import (
 
 const (
 	folderPage = 100 // entries
+	maxCrumbs  = 6
 	// folderWeight bounds the names on a page, in bytes, which are there several times and escaped.
 	folderWeight = 6 << 10
 	// maxSmallImage is the size up to which an image stands for its own thumbnail.
@@ -21,7 +22,8 @@ const (
 // A place is what the pages of files and folders have in common.
 type place struct {
 	Path    string
-	Crumbs  []string // the paths of the folders above it, without the root
+	Crumbs  []string // the paths of the nearest folders above it, without the root
+	Deep    bool     // there are more
 	Past    bool
 	Trash   bool
 	Present string // the path that it stands for
@@ -32,6 +34,9 @@ func placeOf(p string, a fs.Attr) place {
 	x := place{Path: p, Past: userfs.InPast(p), Present: userfs.Present(p), Attr: a}
 	x.Trash = p == userfs.Trash || strings.HasPrefix(p, userfs.Trash+"/")
 	for dir := path.Dir(p); dir != "/"; dir = path.Dir(dir) {
+		if x.Deep = len(x.Crumbs) == maxCrumbs; x.Deep {
+			break
+		}
 		x.Crumbs = slices.Insert(x.Crumbs, 0, dir)
 	}
 	return x

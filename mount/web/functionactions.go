@@ -113,11 +113,22 @@ func setDisabled(disabled bool) func(*request) (reply, error) {
 
 func rollback(r *request) (reply, error) {
 	f, version, err := r.version(r.field("version"))
+	own := true
+	if err == nil && r.user.Admin() && !r.confirmed() { // for others, version has checked it
+		own, err = r.deployedByOwner(&f, version)
+	}
+	command := admin.CommandLine("trigger", "rollback", f.Name, short(version))
+	if err == nil && !own {
+		return r.ask(fmt.Sprintf("Run version %s as user %d?", short(version), f.Owner), question{
+			Text: []string{"The log does not show that this version was that user's. Another may have written it, " +
+				"and it would now run with that user's permissions and secrets. Read its source first."},
+			Command: command, Button: "Make live", Danger: true, Back: functionURL(f.Name) + "/source?version=" + short(version),
+		}), nil
+	}
 	if err == nil {
 		_, err = call[string](r, "trigger.rollback", admin.FunctionRequest{Trigger: f.Name, Version: version})
 	}
-	return done(functionURL(f.Name), "Version "+short(version)+" is live.",
-		admin.CommandLine("trigger", "rollback", f.Name, short(version))), err
+	return done(functionURL(f.Name), "Version "+short(version)+" is live.", command), err
 }
 
 func runOver(r *request) (reply, error) {

@@ -195,7 +195,14 @@ func (r *request) failure(err error) reply {
 	if status == http.StatusUnauthorized && isGet && r.Header.Get("Accept") != eventStream {
 		return redirect{to: "/login?next=" + url.QueryEscape(r.URL.RequestURI())}
 	}
-	data := struct{ Text, Advice string }{Text: err.Error()}
+	data := struct {
+		Text, Advice string
+		Unsaved      string // the text of the editor
+		Waiting      bool   // for the cluster
+	}{Text: err.Error()}
+	if !isGet && r.Form == nil && strings.HasSuffix(r.Pattern, "/edit") && r.parseForm(author) == nil {
+		data.Unsaved = r.field("text")
+	}
 	p := &page{template: "failure", Title: "That did not work", status: status, Data: &data}
 	switch status {
 	case http.StatusNotFound:
@@ -203,7 +210,7 @@ func (r *request) failure(err error) reply {
 	case http.StatusForbidden, http.StatusUnauthorized:
 		p.Title = "Not allowed"
 	case http.StatusServiceUnavailable:
-		p.Title, p.Live = "The cluster does not answer", isGet
+		p.Title, p.Live, data.Waiting = "The cluster does not answer", isGet, isGet
 		if kind := fs.KindOf(err); kind == fs.KindCanceled || kind == fs.KindTimeout {
 			data.Text = "no leader has responded"
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"html"
 	"maps"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,7 +66,7 @@ var uses = map[string]use{
 	"POST /functions/{name}/cancel":    {narrowKey, "/functions/mine/cancel?id=x", "", 400},
 	"GET /new-function":                {scriptKey, "/new-function?name=fresh", "", 303},
 	"GET /functions/{name}/edit":       {scriptKey, "/functions/mine/edit", "", 200},
-	"POST /functions/{name}/edit":      {scriptKey, "/functions/mine/edit", "do=save&text=broken", 200},
+	"POST /functions/{name}/edit":      {scriptKey, "/functions/mine/edit", "do=save&text=broken", 409},
 	"POST /functions/{name}/rollback":  {scriptKey, "/functions/mine/rollback?version=VERSION", "", 303},
 	"POST /functions/{name}/disable":   {scriptKey, "/functions/mine/disable", "", 303},
 	"POST /functions/{name}/enable":    {scriptKey, "/functions/mine/enable", "", 303},
@@ -198,7 +197,7 @@ func (w *furnished) checkRoles() {
 		for _, pattern := range inOrder() {
 			u, isGet := uses[pattern], strings.HasPrefix(pattern, "GET")
 			if u.status == 0 {
-				continue // TestLogin has it
+				continue // logins in actions_test.go has it
 			}
 			status := u.status
 			if caller == nobody && u.least > nobody {
@@ -280,9 +279,21 @@ func (w *furnished) checkGrants() {
 	} {
 		refused(v, "POST", use{target: target, form: form})
 	}
-	v.post("/functions/mine/edit", "do=try&try=/other/file&text=x").want(w.t, 200, "your key is not valid for this folder")
-	trial := url.Values{"do": {"try"}, "try": {"/home/private"}, "text": {copier("/home/*", "/home/out", "")}}
-	v.post("/functions/mine/edit", trial.Encode()).want(w.t, 200, "permission denied")
+	for file, refusal := range map[string]string{"/other/file": "your key is not valid", "/home/private": "permission denied"} {
+		trial := v.edit("/functions/mine/edit", "try", copier("/home/*", "/home/out", ""))
+		trial.Set("try", file)
+		v.post("/functions/mine/edit", trial.Encode()).want(w.t, 200, refusal)
+	}
+	for target, folder := range map[string]string{"/upload/other": "", "/upload/home/vault": "", "/upload/home": "/home/../other"} {
+		body, kind := form(folder, "new", "text")
+		v.send("POST", target, body, "Content-Type", kind).want(w.t, 403, "")
+	}
+	// These would run as root.
+	w.write(0, "/home/roots/x.go", copier("/home/*", "/home/out", ""), 0o644)
+	w.chmod("/home/roots", 0o777)
+	refused(v, "POST", use{target: "/rename/home/roots/x.go", form: "to=/triggers/x.go"})
+	refused(v, "POST", use{target: "/rename/home/roots", form: "to=/triggers/roots"})
+	w.admin.post(w.filler.Replace("/functions/mine/rollback?version=FORMER"), "").want(w.t, 200, "as user 1001?")
 	narrow := w.visitor(narrowKey)
 	refused(narrow, "GET", use{target: "/download/triggers.txt"})
 	refused(narrow, "POST", use{target: "/put/triggers/x.go"})

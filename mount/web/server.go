@@ -57,7 +57,7 @@ type Server struct {
 	acted    atomic.Pointer[time.Time] // the end of the last action, which later pages must show
 	samples  samples
 	repairs  repairs
-	trials   chan struct{} // a semaphore
+	turns    sync.Map // see turn
 
 	mu      sync.Mutex
 	notices map[string]notice // for the next page of each session, by its hash
@@ -67,7 +67,7 @@ type Server struct {
 // New returns a Server. The caller must call Run.
 func New(o Options) *Server {
 	s := &Server{
-		o: o, mux: http.NewServeMux(), stopping: make(chan struct{}), trials: make(chan struct{}, maxTrials),
+		o: o, mux: http.NewServeMux(), stopping: make(chan struct{}),
 		files:   client.New(client.Options{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log}),
 		notices: map[string]notice{}, streams: map[string]int{},
 	}

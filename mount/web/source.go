@@ -44,12 +44,20 @@ func (r *request) version(prefix string) (f admin.FunctionDetail, version string
 	if version = f.Versions[i].Version; r.user.Admin() || version == f.Version {
 		return f, version, nil
 	}
-	// Deployments have the path of the script.
-	list, err := r.search(admin.LogsRequest{Trigger: f.Name, Grep: `^/triggers/.*\.go$`})
-	if err == nil && !slices.ContainsFunc(list, func(e admin.Entry) bool { return e.Version == version }) {
+	own, err := r.deployedByOwner(&f, version)
+	if err == nil && !own {
 		err = forbidden("the log does not show that this version was yours; an administrator can see it")
 	}
 	return f, version, err
+}
+
+// deployedByOwner reports whether the log shows that a version has been live for the function's
+// present owner. The metadata does not record that.
+func (r *request) deployedByOwner(f *admin.FunctionDetail, version string) (bool, error) {
+	list, err := r.search(admin.LogsRequest{Trigger: f.Name, Grep: `^/triggers/.*\.go$`}) // the path of a deployment
+	return slices.ContainsFunc(list, func(e admin.Entry) bool {
+		return e.Result == "deployed" && e.Version == version && e.Owner != nil && *e.Owner == f.Owner
+	}), err
 }
 
 type sourceData struct {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -176,6 +177,13 @@ func (v *visitor) get(target string) response {
 func (v *visitor) post(target, form string, headers ...string) response {
 	v.w.t.Helper()
 	return v.send("POST", target, strings.NewReader(form), append(headers, "Content-Type", "application/x-www-form-urlencoded")...)
+}
+
+// edit opens the editor, and returns its form with a button and a text.
+func (v *visitor) edit(target, button, text string) url.Values {
+	v.w.t.Helper()
+	base := regexp.MustCompile(`name="base" value="([^"]*)"`).FindStringSubmatch(v.get(target).want(v.w.t, 200, "").text)
+	return url.Values{"do": {button}, "base": {base[1]}, "text": {text}}
 }
 
 // want fails unless the response has a status and a text.

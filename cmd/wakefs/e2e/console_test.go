@@ -66,9 +66,15 @@ func TestConsole(t *testing.T) {
 	n.ok("trigger", "wait")
 	b := newBrowser(t)
 	b.logIn(n)
-	for _, part := range []func(*testNode, *browser){firstMinute, editAndUndo, manageFiles, hostileText, ordinaryUser} {
+	for _, part := range []func(*testNode, *browser){firstMinute, editAndUndo, manageFiles, hostileText} {
 		part(n, b)
 	}
+	t.Run("as an ordinary user", func(part *testing.T) {
+		needRoot(part) // to give a function to another user
+		n.t, b.t = part, part
+		defer func() { n.t, b.t = t, t }()
+		ordinaryUser(n, b)
+	})
 	if log := n.log.String(); !regexp.MustCompile(`who=administrator .*action=/delete/docs/trip`).MatchString(log) {
 		t.Errorf("the log does not say who did what:\n%s", log)
 	}
@@ -254,10 +260,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 
 func ordinaryUser(n *testNode, b *browser) {
-	if os.Getuid() != 0 {
-		n.t.Log("only root can give a function to another user")
-		return
-	}
 	key := giveFunction(n, 1001, "--bucket", "home")
 	n.write("home/in/report", "")
 	b.tolerate("401 .Unauthorized.") // an open page learns that way that its login has ended
@@ -296,17 +298,23 @@ func TestConsoleDuringOutage(t *testing.T) {
 	b.see("#verdict", "All files can be read, but some would not survive")
 	b.see("#verdict", "Start it or repair its network")
 	b.see("#repair", "")
-	second.kill()
-	b.see("#verdict h1", "There is no quorum")
 
 	b.tolerate("net::ERR_|503 .Service Unavailable.")
-	b.await(`fetch("/files/before").then(r => r.text()).then(text => window.answer = text), true`)
-	b.await(`window.answer?.includes("The cluster does not answer")`)
 	first.kill()
 	b.see("#away", "This node does not answer")
-	startAll(first, second, third)
+	startAll(first, second)
+	b.await(`window.sameDocument && document.querySelector("#away").hidden`)
+	b.see("#verdict h1", addr+") is unreachable")
+
+	second.kill()
+	b.see("#verdict h1", "There is no quorum")
+	b.open("/access")
+	b.see("h1", "The cluster does not answer")
+	startAll(second, third)
+	b.see("#keys", "Add a key")
+	b.open("/")
 	b.see("#verdict", "All is well")
-	b.await(`window.sameDocument && document.querySelector("#away").hidden && !document.querySelector("#repair progress")`)
+	b.await(`!document.querySelector("#repair progress")`)
 
 	b.click("nav a", "Cluster")
 	b.click(fmt.Sprintf(`#nodes a[href$=%q]`, first.nodes()[addr].ID), "")

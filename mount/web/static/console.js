@@ -61,8 +61,14 @@ function removeAndAdvance(node) {
   return next;
 }
 
+const beganWaiting = !!$("[data-waiting]");
+
 function update(html) {
   const fresh = new DOMParser().parseFromString(html, "text/html");
+  if (beganWaiting) { // it may lack the frame, and the page that it stands for may not be live
+    if (!$("[data-waiting]", fresh)) location.reload();
+    return;
+  }
   const called = new Map($$("[data-called]").map((box) => [box.dataset.name, box.dataset.called]));
   showLocalTimes(fresh);
   for (const part of [...fresh.body.children]) patch(document.getElementById(part.id), part);

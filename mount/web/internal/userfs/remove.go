@@ -34,6 +34,9 @@ func (u *FS) walk(ctx context.Context, p string, visit func(p string, parent fs.
 	}
 	var descend func(p string, parent fs.Ino, a *fs.Attr) error
 	descend = func(p string, parent fs.Ino, a *fs.Attr) error {
+		if len(p) > MaxPath {
+			return tooLong(p)
+		}
 		for after, more := "", a.IsDir(); more; {
 			var page []fs.Dirent
 			if err := u.view(ctx, func(o *op) (err error) {

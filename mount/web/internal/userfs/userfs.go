@@ -24,6 +24,9 @@ const (
 	Trash = Past + "/" + fs.TrashName
 )
 
+// MaxPath is the length of the longest path, in bytes, as for a program on a mount.
+const MaxPath = 4096
+
 const (
 	maxTries = 16
 	umask    = 0o022
@@ -69,6 +72,10 @@ func (u *FS) covers(p string, isDir bool) bool {
 
 func notGranted(p string) error {
 	return fs.Errorf("", fs.KindAccess, p, "your key is not valid for this folder; ask an administrator for another")
+}
+
+func tooLong(p string) error {
+	return fs.Errorf("", fs.KindNameTooLong, p[:60]+"…", "a path can have at most %d bytes", MaxPath)
 }
 
 // An op is one attempt of an operation.
@@ -130,6 +137,9 @@ func at(p string, err error) error {
 func (o *op) resolve(p string) (fs.Attr, error) {
 	if !o.Granted(p) {
 		return fs.Attr{}, notGranted(p)
+	}
+	if len(p) > MaxPath {
+		return fs.Attr{}, tooLong(p)
 	}
 	a, err := o.spec.GetAttr(o.ctx, fs.RootIno)
 	for name := range strings.SplitSeq(p, "/") {

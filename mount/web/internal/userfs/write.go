@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io"
 	"path"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client"
 )
 
 // writable returns an error unless the grant lets the user change a name.
@@ -15,6 +15,8 @@ func (u *FS) writable(p string, isDir bool) error {
 	switch {
 	case InPast(p):
 		return fs.Errorf("change", fs.KindReadOnly, p, "the past cannot be changed")
+	case len(p) > MaxPath:
+		return tooLong(p)
 	case p == "/":
 		return fs.Errorf("change", fs.KindInvalid, p, "name a file or folder")
 	case !u.covers(p, isDir):
@@ -61,7 +63,8 @@ func (u *FS) MkdirAll(ctx context.Context, p string) error {
 	return u.change(ctx, func(o *op) error { _, err := o.mkdirAll(p); return err })
 }
 
-// put creates a file and its folders. fill gives it its content while it has no name yet.
+// put creates a file and its folders. fill gives it its content while it has no name yet. A file
+// that replaces another gets its permissions, as if that had been overwritten.
 func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 	if err := o.writable(p, false); err != nil {
 		return err
@@ -70,12 +73,17 @@ func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 	if err != nil {
 		return err
 	}
-	if _, err := o.c.Lookup(o.ctx, dir.Ino, path.Base(p)); err == nil && !replace {
+	old, err := o.c.Lookup(o.ctx, dir.Ino, path.Base(p))
+	if err == nil && !replace {
 		return fs.Errorf("create", fs.KindExists, p, "choose another name, or replace it")
 	} else if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return at(p, err)
 	}
+	inherits := err == nil && old.IsRegular()
 	a, err := o.create(dir.Ino, "", fs.ModeRegular|0o666)
+	if err == nil && inherits {
+		err = o.copyRights(&old, a.Ino, false)
+	}
 	if err == nil {
 		err = fill(a.Ino)
 	}
@@ -130,97 +138,23 @@ func (u *FS) store(ctx context.Context, r io.Reader, size int64, ino *fs.Ino, us
 // ErrChanged is the error of rewriting a file that somebody else has written.
 var ErrChanged = errors.New("the file has changed since it was read")
 
-// truncate empties a file whose content is still that of version.
-func (o *op) truncate(p string, version fs.Version) (fs.Ino, error) {
-	if err := o.writable(p, false); err != nil {
-		return 0, err
-	}
-	a, err := o.readable(p)
-	if err == nil && a.DataVersion != version {
-		return 0, ErrChanged
-	}
-	if err == nil {
-		_, err = o.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetSize})
-	}
-	return a.Ino, at(p, err)
-}
-
-// CheckRewrite returns the error that Rewrite would return now.
-func (u *FS) CheckRewrite(ctx context.Context, p string, version fs.Version) error {
-	return u.view(ctx, func(o *op) error { _, err := o.truncate(p, version); return err })
-}
-
-// Rewrite replaces the content of a file at once, if it still has a data version. Unlike Put it
-// keeps the file's owner, who is the user that a script runs as.
-func (u *FS) Rewrite(ctx context.Context, p string, version fs.Version, r io.Reader, size int64) error {
-	var ino fs.Ino
-	return u.store(ctx, r, size, &ino, func(o *op, commit *fs.Commit) (err error) {
-		if ino, err = o.truncate(p, version); err == nil {
+// Rewrite replaces the content of a file at once, if the path still has that file with that version
+// of its data. The file stays the same, and so does its owner, whom a script runs as.
+func (u *FS) Rewrite(ctx context.Context, p string, ino fs.Ino, version fs.Version, r io.Reader, size int64) error {
+	return u.store(ctx, r, size, &ino, func(o *op, commit *fs.Commit) error {
+		if err := o.writable(p, false); err != nil {
+			return err
+		}
+		a, err := o.readable(p)
+		if err == nil && (a.Ino != ino || a.DataVersion != version) {
+			return ErrChanged
+		}
+		if err == nil {
 			commit.Ino, commit.Close, commit.KillPriv = ino, true, true
-			_, err = o.propose(commit)
+			_, err = o.propose(&fs.SetAttr{Ino: ino, Set: fs.SetSize}, commit)
 		}
-		return err
+		return at(p, err)
 	})
-}
-
-// Restore makes to a copy of a file in the past. The copy shares its data, has its permissions and,
-// if root makes it, its owner.
-func (u *FS) Restore(ctx context.Context, from, to string, replace bool) error {
-	return u.change(ctx, func(o *op) error {
-		old, err := o.readable(from)
-		if err != nil {
-			return err
-		}
-		return o.put(to, replace, func(ino fs.Ino) error {
-			if err := o.clone(old.Ino, ino, old.Size); err != nil {
-				return err
-			}
-			set := &fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: old.Mode & fs.ModePerm, UID: old.UID, GID: old.GID}
-			if o.Cred.UID == 0 {
-				set.Set |= fs.SetUID | fs.SetGID
-			} else if o.Cred.Member(old.GID) {
-				set.Set |= fs.SetGID
-			}
-			if _, err := o.propose(set); err != nil {
-				return err
-			}
-			return o.copyXattrs(&old, ino)
-		})
-	})
-}
-
-// clone makes the empty file dst share the data of src.
-func (o *op) clone(src, dst fs.Ino, size int64) error {
-	from, _, err := o.c.Open(o.ctx, nil, src, client.Read)
-	if err != nil {
-		return err
-	}
-	defer from.Release(o.ctx) // it cannot fail for a reader
-	to, _, err := o.c.Open(o.ctx, &o.Cred, dst, client.Write)
-	if err != nil {
-		return err
-	}
-	for off, n := int64(0), int64(0); off < size && err == nil; off += n {
-		if n, err = client.CopyRange(o.ctx, from, off, to, off, size-off); n == 0 && err == nil {
-			err = io.ErrUnexpectedEOF
-		}
-	}
-	return errors.Join(err, to.Release(o.ctx))
-}
-
-// copyXattrs copies the extended attributes and ACLs that the user may set.
-func (o *op) copyXattrs(from *fs.Attr, to fs.Ino) error {
-	names, err := o.spec.ListXattr(o.ctx, from.Ino)
-	for _, name := range names {
-		value, err := o.spec.GetXattr(o.ctx, from.Ino, name)
-		if err == nil && name != "security.capability" {
-			_, err = o.propose(&fs.SetXattr{Ino: to, Name: name, Value: value})
-		}
-		if kind := fs.KindOf(err); err != nil && kind != fs.KindPermission && kind != fs.KindAccess {
-			return err
-		}
-	}
-	return err
 }
 
 // Rename moves a file or folder to a path that is free.
@@ -229,6 +163,11 @@ func (u *FS) Rename(ctx context.Context, from, to string) error {
 		a, err := o.resolve(from)
 		if err != nil {
 			return err
+		}
+		// A script runs as its owner, so that would deploy code as another user.
+		deploys := to == fs.ScriptDir || strings.HasPrefix(to, fs.ScriptDir+"/")
+		if deploys && o.Cred.UID != 0 && (a.IsDir() || a.UID != o.Cred.UID) {
+			return fs.Errorf("move", fs.KindAccess, from, "only your own files can be moved into %s, and no folders", fs.ScriptDir)
 		}
 		var dirs [2]fs.Attr
 		for i, p := range []string{from, to} {

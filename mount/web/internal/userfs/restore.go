@@ -1,0 +1,113 @@
+package userfs
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// Restore makes to a copy of a file in the past. The copy shares its data, and has its permissions
+// and, if root makes it, its owner. So have the folders that are missing above it.
+func (u *FS) Restore(ctx context.Context, from, to string, replace bool) error {
+	return u.change(ctx, func(o *op) error {
+		old, err := o.readable(from)
+		if err == nil {
+			err = o.writable(to, false)
+		}
+		if err == nil {
+			_, err = o.restoreFolder(path.Dir(from), path.Dir(to))
+		}
+		if err != nil {
+			return err
+		}
+		return o.put(to, replace, func(ino fs.Ino) error {
+			if err := o.clone(old.Ino, ino, old.Size); err != nil {
+				return err
+			}
+			return o.copyRights(&old, ino, true)
+		})
+	})
+}
+
+// restoreFolder resolves a folder, and creates it like one in the past if it is missing. A file may
+// have been private only because its folder was.
+func (o *op) restoreFolder(from, to string) (fs.Attr, error) {
+	a, err := o.resolve(to)
+	if fs.KindOf(err) != fs.KindNotFound || Present(from) == "/" {
+		return a, err
+	}
+	old, err := o.resolve(from)
+	if err == nil {
+		a, err = o.restoreFolder(path.Dir(from), path.Dir(to))
+	}
+	if err == nil {
+		a, err = o.create(a.Ino, path.Base(to), fs.ModeDir|0o700)
+	}
+	if err == nil {
+		err = o.copyRights(&old, a.Ino, true)
+	}
+	return a, at(to, err)
+}
+
+// clone makes the empty file dst share the data of src.
+func (o *op) clone(src, dst fs.Ino, size int64) error {
+	from, _, err := o.c.Open(o.ctx, nil, src, client.Read)
+	if err != nil {
+		return err
+	}
+	defer from.Release(o.ctx) // it cannot fail for a reader
+	to, _, err := o.c.Open(o.ctx, &o.Cred, dst, client.Write)
+	if err != nil {
+		return err
+	}
+	for off, n := int64(0), int64(0); off < size && err == nil; off += n {
+		if n, err = client.CopyRange(o.ctx, from, off, to, off, size-off); n == 0 && err == nil {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	return errors.Join(err, to.Release(o.ctx))
+}
+
+const accessACL = "system.posix_acl_access"
+
+// copyRights gives a new inode the owner, the mode and the ACLs of another, as far as the user may.
+// With all, it also copies the other extended attributes.
+func (o *op) copyRights(from *fs.Attr, to fs.Ino, all bool) error {
+	// It may have inherited one from its folder.
+	_, err := o.propose(&fs.SetXattr{Ino: to, Name: accessACL, Flags: fs.XattrRemove})
+	if err != nil && fs.KindOf(err) != fs.KindNoAttr {
+		return err
+	}
+	names, err := o.spec.ListXattr(o.ctx, from.Ino)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if name == "security.capability" || !all && !strings.HasPrefix(name, "system.") {
+			continue
+		}
+		value, err := o.spec.GetXattr(o.ctx, from.Ino, name)
+		if err == nil {
+			_, err = o.propose(&fs.SetXattr{Ino: to, Name: name, Value: value})
+		}
+		if kind := fs.KindOf(err); err != nil && kind != fs.KindPermission && kind != fs.KindAccess {
+			return err
+		}
+	}
+	set := &fs.SetAttr{Ino: to, Set: fs.SetMode, Mode: from.Mode & fs.ModePerm, UID: from.UID, GID: from.GID}
+	if from.IsDir() {
+		set.Mode |= from.Mode & (fs.ModeSticky | fs.ModeSetGID)
+	}
+	if o.Cred.UID == 0 {
+		set.Set |= fs.SetUID | fs.SetGID
+	} else if o.Cred.Member(from.GID) {
+		set.Set |= fs.SetGID
+	}
+	_, err = o.propose(set)
+	return err
+}
