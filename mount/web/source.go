@@ -54,7 +54,8 @@ func (r *request) version(prefix string) (f admin.FunctionDetail, version string
 // deployedByOwner reports whether the log shows that a version has been live for the function's
 // present owner. The metadata does not record that.
 func (r *request) deployedByOwner(f *admin.FunctionDetail, version string) (bool, error) {
-	list, err := r.search(admin.LogsRequest{Trigger: f.Name, Grep: `^/triggers/.*\.go$`}) // the path of a deployment
+	// A deployment has the path of the script.
+	list, err := r.search(admin.LogsRequest{Trigger: f.Name, Grep: `^/triggers/.*\.go$`})
 	return slices.ContainsFunc(list, func(e admin.Entry) bool {
 		return e.Result == "deployed" && e.Version == version && e.Owner != nil && *e.Owner == f.Owner
 	}), err

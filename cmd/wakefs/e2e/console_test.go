@@ -78,6 +78,7 @@ func TestConsole(t *testing.T) {
 	if log := n.log.String(); !regexp.MustCompile(`who=administrator .*action=/delete/docs/trip`).MatchString(log) {
 		t.Errorf("the log does not say who did what:\n%s", log)
 	}
+	b.open("/login") // any other page would report that the node is gone
 	n.stop()
 }
 
@@ -302,7 +303,7 @@ func TestConsoleDuringOutage(t *testing.T) {
 	b.tolerate("net::ERR_|503 .Service Unavailable.")
 	first.kill()
 	b.see("#away", "This node does not answer")
-	startAll(first, second)
+	first.start()
 	b.await(`window.sameDocument && document.querySelector("#away").hidden`)
 	b.see("#verdict h1", addr+") is unreachable")
 
