@@ -40,11 +40,17 @@ func (e *leaderClient) init(c *MetaClient, o ClientOptions, addrs []string) {
 	e.find = e.search
 }
 
-// setAddrs replaces the known addresses.
+// setAddrs replaces the known addresses. It drops repetitions: a search goes on behind the address
+// that it has abandoned, and would come to that again before it has tried all others.
 func (e *leaderClient) setAddrs(addrs []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.addrs = slices.Clone(addrs)
+	e.addrs = nil
+	for _, addr := range addrs {
+		if !slices.Contains(e.addrs, addr) {
+			e.addrs = append(e.addrs, addr)
+		}
+	}
 	if e.first == "" {
 		e.first = addrs[0]
 	}

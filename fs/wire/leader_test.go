@@ -110,3 +110,25 @@ func simulateFrozenLeader(t *testing.T) {
 		t.Errorf("the client is at %s", at)
 	}
 }
+
+// TestSearchTriesEveryAddress has a follower that knows no leader, whose address is given twice,
+// with that of a removed node in between. A node's list is like that after it has joined by that
+// node.
+func TestSearchTriesEveryAddress(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		m, _, follower := twoNodes(t)
+		follower.mu.Lock()
+		follower.down = fs.E("metadata", fs.KindUnavailable, "", nil)
+		follower.mu.Unlock()
+		c := NewMetaClient(ClientOptions{Dial: m.DialFrom("client")}, "b", "gone", "b", "a")
+		defer c.Close()
+		var err error
+		for range 10 {
+			if _, err = c.OpenSession(testContext(t), ""); err == nil {
+				return
+			}
+		}
+		t.Errorf("the leader is never found: %v", err)
+	})
+}

@@ -42,7 +42,7 @@ func New(here *meta.Node, set *peers.Set, key []byte, nodes []fs.Member, seeds [
 		addrs = append(addrs, set.Addr()) // its own replica may know a leader at a new address
 	}
 	r := &Router{
-		local: here, remote: wire.NewMetaClient(set.Options(), slices.Compact(addrs)...), key: key, self: set.Self(),
+		local: here, remote: wire.NewMetaClient(set.Options(), addrs...), key: key, self: set.Self(),
 		addr: set.Addr(),
 	}
 	r.nodes.Store(&nodes)
