@@ -146,7 +146,8 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 	dataFlag = root.PersistentFlags().Lookup("data")
 	// These commands write binary data or control the terminal. The output of all others is
 	// sanitized.
-	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(), manpage.Command(serviceFile))
+	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(),
+		manpage.Command(serviceFile, args(cobra.NoArgs)))
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newS3(), newToken(), newNodes(), newExplain(), newFsck(),
 		newLog(), newUndo(), newQuota(), newWeb(),

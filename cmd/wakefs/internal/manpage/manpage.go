@@ -12,10 +12,10 @@ import (
 )
 
 // Command returns the hidden command that prints the page. serviceFile is the path of the service's
-// settings.
-func Command(serviceFile string) *cobra.Command {
+// settings, and noArgs refuses arguments as the other commands do.
+func Command(serviceFile string, noArgs cobra.PositionalArgs) *cobra.Command {
 	return &cobra.Command{
-		Use: "man", Short: "Print the manual page", Hidden: true, Args: cobra.NoArgs,
+		Use: "man", Short: "Print the manual page", Hidden: true, Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			m := manual{cmd.OutOrStdout()}
 			root := cmd.Root()
