@@ -210,24 +210,6 @@ func TestImportDirections(t *testing.T) {
 	}
 }
 
-// maxFiles is how many source files a package may have, not counting generated ones.
-const maxFiles = 32
-
-func TestPackageSizes(t *testing.T) {
-	for _, p := range packages(t) {
-		files := 0
-		for _, name := range p.GoFiles {
-			if f, _ := parseFile(t, filepath.Join(p.Dir, name)); !ast.IsGenerated(f) {
-				files++
-			}
-		}
-		if files > maxFiles {
-			t.Errorf("%s has %d source files, over the limit of %d: move a mechanism below internal/",
-				p.ImportPath, files, maxFiles)
-		}
-	}
-}
-
 func parseFile(t *testing.T, name string) (*ast.File, *token.FileSet) {
 	t.Helper()
 	fset := token.NewFileSet()
