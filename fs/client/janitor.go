@@ -17,6 +17,9 @@ type Janitor struct {
 	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
 	// before use.
 	Busy func() bool
+	// Stranded returns the groups whose data should be rewritten into other groups now. Set it
+	// before use.
+	Stranded func(context.Context) ([]fs.PGID, error)
 
 	tasks *janitor.Janitor
 }
@@ -34,10 +37,12 @@ type Counts struct {
 // nothing else. servers returns this node's chunk servers.
 func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janitor {
 	j := &Janitor{Busy: func() bool { return false }}
+	j.Stranded = func(context.Context) ([]fs.PGID, error) { return nil, nil }
 	j.tasks = janitor.New(janitor.Config{
 		Meta: c.meta, Stripes: c.stripes, Servers: servers, Clock: c.o.Clock, Log: c.o.Log,
 		Busy:       func() bool { return j.Busy() },
 		SweepAfter: func() time.Time { return j.SweepAfter },
+		Stranded:   func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
 	})
 	return j
 }

@@ -18,8 +18,9 @@ type Janitor struct {
 	log     *slog.Logger
 	servers func() map[fs.ServerID]fs.ShardStore // this node's chunk servers
 
-	busy       func() bool
-	sweepAfter func() time.Time
+	busy        func() bool
+	sweepAfter  func() time.Time
+	unprotected func(context.Context) ([]fs.PGID, error)
 
 	degraded chan fs.StripeID
 
@@ -80,20 +81,23 @@ type Config struct {
 	Busy func() bool
 	// SweepAfter returns the earliest time at which Sweep deletes anything.
 	SweepAfter func() time.Time
+	// Stranded returns the groups whose data should be rewritten into other groups now.
+	Stranded func(context.Context) ([]fs.PGID, error)
 }
 
 // New returns a Janitor. It does no background work until Run is called.
 func New(cfg Config) *Janitor {
 	return &Janitor{
 		meta: cfg.Meta, stripes: cfg.Stripes, servers: cfg.Servers, clock: cfg.Clock, log: cfg.Log,
-		degraded:   make(chan fs.StripeID, 1024),
-		busy:       cfg.Busy,
-		sweepAfter: cfg.SweepAfter,
-		recent:     make(map[fs.StripeID]bool),
-		fragmented: make(map[fs.Ino]time.Time),
-		inlined:    make(map[fs.Ino]time.Time),
-		passed:     make(map[slot]bool),
-		failing:    make(map[string]time.Time),
+		degraded:    make(chan fs.StripeID, 1024),
+		busy:        cfg.Busy,
+		sweepAfter:  cfg.SweepAfter,
+		unprotected: cfg.Stranded,
+		recent:      make(map[fs.StripeID]bool),
+		fragmented:  make(map[fs.Ino]time.Time),
+		inlined:     make(map[fs.Ino]time.Time),
+		passed:      make(map[slot]bool),
+		failing:     make(map[string]time.Time),
 	}
 }
 

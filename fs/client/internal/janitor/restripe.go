@@ -22,6 +22,16 @@ const (
 // has shards. New stripes use a scheme that fits the remaining disks. Small files share them.
 func (j *Janitor) restripe(ctx context.Context) error {
 	stranded := j.stranded()
+	groups, err := j.unprotected(ctx)
+	if err != nil {
+		return err
+	}
+	if len(groups) > 0 {
+		stranded = map[fs.PGID]bool{}
+	}
+	for _, id := range groups {
+		stranded[id] = true
+	}
 	if len(stranded) == 0 {
 		return nil
 	}
@@ -36,7 +46,7 @@ func (j *Janitor) restripe(ctx context.Context) error {
 		failed = cmp.Or(failed, err)
 	}
 	belongs := func(_ context.Context, e *fs.Extent) bool { return e.Inline == nil && stranded[e.PG] }
-	err := j.eachMisplaced(ctx, fs.Misplacement{Groups: slices.Collect(maps.Keys(stranded))}, func(ino fs.Ino) error {
+	err = j.eachMisplaced(ctx, fs.Misplacement{Groups: slices.Collect(maps.Keys(stranded))}, func(ino fs.Ino) error {
 		return j.eachRun(ctx, ino, belongs, func(r *relocation) error {
 			switch {
 			case r.size() >= minPack:

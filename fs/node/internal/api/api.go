@@ -13,6 +13,7 @@ package api
 import (
 	"context"
 	"io"
+	"maps"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -33,6 +34,7 @@ type (
 // A Server is the admin API of one node. The zero value is ready for Register.
 type Server struct {
 	forward  forwarder
+	disks    diskHandlers
 	fsck     fsckHandlers
 	history  historyHandlers
 	logs     logHandlers
@@ -143,6 +145,7 @@ func (s *Server) calls() map[string]call {
 	} {
 		routes[name] = s.forward.toLeader(name, f)
 	}
+	maps.Copy(routes, s.disks.calls(&s.forward))
 	return routes
 }
 

@@ -39,6 +39,7 @@ type Parts struct {
 	Janitor  *client.Janitor
 	Scrubber *scrub.Scrubber
 	Repair   *RepairETA
+	Disks    DiskParts
 
 	Functions *functions.Service
 	Output    *triggers.Log
@@ -56,6 +57,7 @@ type Parts struct {
 // Bind gives each group of handlers its parts. It must return before the node is marked as started.
 func (s *Server) Bind(p Parts) {
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
+	s.disks.bind(s, p)
 	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}

@@ -126,15 +126,7 @@ func (d *diagnosis) checkNode(n *Node) {
 			"run", "fsck", "--repair")
 	}
 	d.checkReplica(n)
-	for _, disk := range n.BadDisks {
-		name := fmt.Sprintf("disk %d of %s", disk.ID, n.label())
-		if disk.Failed != "" {
-			d.add(admin.ProblemDiskFailed, n.ID, name+" cannot be used: "+disk.Failed,
-				"bring it back or replace it; for details run", "explain", fmt.Sprint(disk.ID))
-		} else {
-			d.add(admin.ProblemDiskFull, n.ID, name+" is full", "delete files, or add a disk or a node")
-		}
-	}
+	d.checkDisks(n)
 }
 
 func (d *diagnosis) explainUnreachable(n *Node) {

@@ -1,0 +1,20 @@
+package diagnosis
+
+import (
+	"fmt"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// checkDisks reports a node's failed and full disks.
+func (d *diagnosis) checkDisks(n *Node) {
+	for _, disk := range n.BadDisks {
+		name := fmt.Sprintf("disk %d of %s", disk.ID, n.label())
+		if disk.Failed != "" {
+			d.add(admin.ProblemDiskFailed, n.ID, name+" cannot be used: "+disk.Failed,
+				"bring it back or replace it; for details run", "explain", fmt.Sprint(disk.ID))
+		} else {
+			d.add(admin.ProblemDiskFull, n.ID, name+" is full", d.fullAdvice())
+		}
+	}
+}
