@@ -121,11 +121,13 @@ type Info struct {
 	Dir      bool
 	Links    uint64 // number of hard links
 	Modified time.Time
+	// Allocated is the space that a file takes, in bytes. Holes take none.
+	Allocated int64
 }
 
 // Space is a disk's capacity and free space.
 type Space struct {
-	Total uint64 // bytes
+	Total uint64 // bytes, without those that the file system reserves for root
 	Free  uint64 // bytes that this process may still write
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	iofs "io/fs"
-	"maps"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -15,9 +14,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 )
-
-// sector is the unit in which unsynced data survives a crash or is lost, in bytes.
-const sector = 512
 
 // Mem is an in-memory disk that can simulate a crash. It is stricter than any real file system:
 // only synced data is sure to survive Crash.
@@ -49,11 +45,9 @@ type memNode struct {
 	// A directory's entries, now and as of its last sync.
 	names, durable map[string]*memNode
 
-	// A file's data, now and as of its last sync. dirty holds the sectors that differ.
-	data, synced []byte
-	dirty        map[int64]struct{}
-	links        int
-	open         int
+	data  memData
+	links int
+	open  int
 }
 
 func newMemDir() *memNode {
@@ -88,8 +82,8 @@ func (m *Mem) SetForeign(bytes int64) {
 	m.used, m.foreign = m.used-m.foreign+bytes, bytes
 }
 
-// SetCapacity limits the total size of all files. Holes count as data until punched at the end of a
-// file; directory entries take no space.
+// SetCapacity limits the total size of all files. Punching a hole frees the pages of 4 KiB that lie
+// within it; directory entries take no space.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -153,10 +147,7 @@ func (n *memNode) copy(copies map[*memNode]*memNode) *memNode {
 	if n == nil || copies[n] != nil {
 		return copies[n]
 	}
-	c := &memNode{
-		dir: n.dir, modified: n.modified, data: slices.Clone(n.data), synced: slices.Clone(n.synced),
-		dirty: maps.Clone(n.dirty),
-	}
+	c := &memNode{dir: n.dir, modified: n.modified, data: n.data.clone()}
 	copies[n] = c
 	if n.dir {
 		c.names, c.durable = make(map[string]*memNode, len(n.names)), make(map[string]*memNode, len(n.durable))
@@ -180,8 +171,8 @@ func (m *Mem) crashLocked(n *memNode, rng *rand.Rand, seen map[*memNode]bool) {
 	seen[n] = true
 	if !n.dir {
 		n.links, n.open = 1, 0
-		n.crashData(rng)
-		m.used += int64(len(n.data))
+		n.data.crash(rng)
+		m.used += n.data.allocated()
 		return
 	}
 	n.names = make(map[string]*memNode, len(n.durable))
@@ -189,49 +180,6 @@ func (m *Mem) crashLocked(n *memNode, rng *rand.Rand, seen map[*memNode]bool) {
 		n.names[name] = n.durable[name]
 		m.crashLocked(n.durable[name], rng, seen)
 	}
-}
-
-func (n *memNode) crashData(rng *rand.Rand) {
-	lost := slices.Clone(n.synced)
-	if rng != nil {
-		if len(n.data) != len(lost) && rng.IntN(2) == 0 {
-			lost = resize(lost, len(n.data))
-		}
-		dirty := make([]int64, 0, len(n.dirty))
-		for s := range n.dirty {
-			dirty = append(dirty, s)
-		}
-		slices.Sort(dirty)
-		for _, s := range dirty {
-			if rng.IntN(2) == 0 {
-				copySector(lost, n.data, s)
-			}
-		}
-	}
-	n.data, n.synced = lost, slices.Clone(lost)
-	n.dirty = nil
-}
-
-func copySector(dst, src []byte, s int64) {
-	from := s * sector
-	if from < int64(len(dst)) && from < int64(len(src)) {
-		copy(dst[from:min(from+sector, int64(len(dst)))], src[from:min(from+sector, int64(len(src)))])
-	}
-}
-
-func resize(b []byte, n int) []byte {
-	if n <= len(b) {
-		return b[:n]
-	}
-	if n <= cap(b) {
-		old := len(b)
-		b = b[:n]
-		clear(b[old:])
-		return b
-	}
-	grown := make([]byte, n, max(n, 2*len(b)))
-	copy(grown, b)
-	return grown
 }
 
 func sortedNames(m map[string]*memNode) []string {
@@ -306,7 +254,7 @@ func (m *Mem) setLocked(dir *memNode, base string, n *memNode) nameOp {
 // forgetLocked frees a file's space once it has neither links nor open handles.
 func (m *Mem) forgetLocked(n *memNode) {
 	if n.links == 0 && n.open == 0 && !n.dir {
-		m.used -= int64(len(n.data))
+		m.used -= n.data.allocated()
 	}
 }
 
@@ -331,7 +279,7 @@ func (m *Mem) OpenFile(name string, flag Flag) (File, error) {
 		return nil, wrap("open", name, syscall.EISDIR)
 	}
 	if flag&Truncate != 0 {
-		m.resizeLocked(n, 0)
+		m.changeLocked(n, func() { n.data.resize(0) })
 	}
 	n.open++
 	return &memFile{m: m, n: n, name: name, epoch: m.epoch, write: flag&ReadWrite != 0}, nil
@@ -468,7 +416,10 @@ func (m *Mem) Stat(name string) (Info, error) {
 }
 
 func (n *memNode) info(base string) Info {
-	return Info{Name: base, Size: int64(len(n.data)), Dir: n.dir, Links: uint64(n.links), Modified: n.modified}
+	return Info{
+		Name: base, Size: n.data.now.size, Allocated: n.data.allocated(), Dir: n.dir, Links: uint64(n.links),
+		Modified: n.modified,
+	}
 }
 
 // SyncDir implements FS.
@@ -547,23 +498,27 @@ func (m *Mem) Check() error {
 	return nil
 }
 
-// resizeLocked sets a file's size; KindNoSpace if it would exceed the capacity.
-func (m *Mem) resizeLocked(n *memNode, size int64) error {
-	grow := size - int64(len(n.data))
-	if grow > 0 && m.capacity > 0 && m.used+grow > m.capacity {
+// allocateLocked gives a file the space for [from, to), and extends it if it is shorter. It returns
+// KindNoSpace if that would exceed the capacity.
+func (m *Mem) allocateLocked(n *memNode, from, to int64) error {
+	size := max(to, n.data.now.size)
+	grow := size - n.data.now.size + n.data.holesIn(from, to)
+	if grow == 0 {
+		return nil
+	}
+	if m.capacity > 0 && m.used+grow > m.capacity {
 		return wrap("write", "", fmt.Errorf("memory disk of %d bytes: %w", m.capacity, syscall.ENOSPC))
 	}
-	for s := min(size, int64(len(n.data))) / sector; s*sector < max(size, int64(len(n.data))); s++ {
-		n.markDirty(s)
-	}
-	n.data = resize(n.data, int(size))
-	m.used += grow
+	m.changeLocked(n, func() {
+		n.data.resize(size)
+		n.data.allocate(from, to)
+	})
 	return nil
 }
 
-func (n *memNode) markDirty(s int64) {
-	if n.dirty == nil {
-		n.dirty = make(map[int64]struct{})
-	}
-	n.dirty[s] = struct{}{}
+// changeLocked accounts for the space that change takes or frees in a file.
+func (m *Mem) changeLocked(n *memNode, change func()) {
+	m.used -= n.data.allocated()
+	change()
+	m.used += n.data.allocated()
 }

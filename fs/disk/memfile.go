@@ -41,10 +41,10 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.aliveLocked("read"); err != nil {
 		return 0, err
 	}
-	if off >= int64(len(f.n.data)) {
+	if off >= f.n.data.now.size {
 		return 0, io.EOF
 	}
-	n := copy(p, f.n.data[off:])
+	n := f.n.data.read(p, off)
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -84,16 +84,10 @@ func (f *memFile) writeLocked(p []byte, off int64) error {
 	if len(p) == 0 {
 		return nil
 	}
-	end := off + int64(len(p))
-	if end > int64(len(f.n.data)) {
-		if err := f.m.resizeLocked(f.n, end); err != nil {
-			return err
-		}
+	if err := f.m.allocateLocked(f.n, off, off+int64(len(p))); err != nil {
+		return err
 	}
-	copy(f.n.data[off:], p)
-	for s := off / sector; s*sector < end; s++ {
-		f.n.markDirty(s)
-	}
+	f.n.data.write(p, off)
 	f.n.modified = time.Now()
 	return nil
 }
@@ -120,12 +114,7 @@ func (f *memFile) Sync() error {
 		return err
 	}
 	f.m.syncs++
-	n := f.n
-	n.synced = resize(n.synced, len(n.data))
-	for s := range n.dirty {
-		copySector(n.synced, n.data, s)
-	}
-	n.dirty = nil
+	f.n.data.sync()
 	return nil
 }
 
@@ -135,7 +124,11 @@ func (f *memFile) Truncate(size int64) error {
 	if err := f.writableLocked("truncate"); err != nil {
 		return err
 	}
-	return f.m.resizeLocked(f.n, size)
+	if size > f.n.data.now.size {
+		return f.m.allocateLocked(f.n, f.n.data.now.size, size)
+	}
+	f.m.changeLocked(f.n, func() { f.n.data.resize(size) })
+	return nil
 }
 
 func (f *memFile) Preallocate(off, n int64) error {
@@ -144,10 +137,7 @@ func (f *memFile) Preallocate(off, n int64) error {
 	if err := f.writableLocked("preallocate"); err != nil {
 		return err
 	}
-	if off+n <= int64(len(f.n.data)) {
-		return nil
-	}
-	return f.m.resizeLocked(f.n, off+n)
+	return f.m.allocateLocked(f.n, off, off+n)
 }
 
 func (f *memFile) PunchHole(off, n int64) error {
@@ -156,14 +146,7 @@ func (f *memFile) PunchHole(off, n int64) error {
 	if err := f.writableLocked("punch hole"); err != nil {
 		return err
 	}
-	end := min(off+n, int64(len(f.n.data)))
-	if off >= end {
-		return nil
-	}
-	clear(f.n.data[off:end])
-	for s := off / sector; s*sector < end; s++ {
-		f.n.markDirty(s)
-	}
+	f.m.changeLocked(f.n, func() { f.n.data.punch(off, min(off+n, f.n.data.now.size)) })
 	return nil
 }
 

@@ -181,10 +181,13 @@ func (r *Real) Stat(name string) (Info, error) {
 	return info(st), nil
 }
 
+// statBlock is the unit of st_blocks, in bytes.
+const statBlock = 512
+
 func info(st os.FileInfo) Info {
 	i := Info{Name: st.Name(), Size: st.Size(), Dir: st.IsDir(), Modified: st.ModTime()}
 	if s, ok := st.Sys().(*syscall.Stat_t); ok {
-		i.Links = uint64(s.Nlink)
+		i.Links, i.Allocated = uint64(s.Nlink), s.Blocks*statBlock
 	}
 	return i
 }
@@ -276,7 +279,8 @@ func (r *Real) Space() (Space, error) {
 		return Space{}, wrap("statfs", r.dir, err)
 	}
 	unit := uint64(st.Frsize)
-	return Space{Total: st.Blocks * unit, Free: st.Bavail * unit}, nil
+	used := st.Blocks - min(st.Bfree, st.Blocks)
+	return Space{Total: (used + st.Bavail) * unit, Free: st.Bavail * unit}, nil
 }
 
 // Check implements FS.
@@ -350,7 +354,7 @@ func (f *realFile) Stat() (Info, error) {
 	}
 	return Info{
 		Name: filepath.Base(f.name), Size: st.Size, Dir: st.Mode&unix.S_IFMT == unix.S_IFDIR,
-		Links: uint64(st.Nlink), Modified: modified(&st),
+		Links: uint64(st.Nlink), Modified: modified(&st), Allocated: st.Blocks * statBlock,
 	}, nil
 }
 
