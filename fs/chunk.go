@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	"path"
+	"strings"
 )
 
 // MaxStripe is the most data one stripe holds, in bytes.
@@ -33,7 +34,7 @@ type PG struct {
 	// have one extra member, which adds a parity shard.
 	Next []ServerID
 	// Past lists the previous server at each position, or 0. A stripe that was committed late may
-	// still have its shard there.
+	// still have its shard there, and so may a lost disk that returns.
 	Past []ServerID
 	// Absent has bit i set if the group is writable although member i is unreachable. Writers skip
 	// that shard and record it as missing, so it is rebuilt when the member returns.
@@ -54,6 +55,16 @@ type ServerInfo struct {
 func (s *ServerInfo) Node() string {
 	host, _ := path.Split(s.Domain)
 	return path.Base(host)
+}
+
+// Zone returns the server's largest failure domain above its node, or "" if there is none. Nodes
+// without a zone count as one zone.
+func (s *ServerInfo) Zone() string {
+	zone, rest, _ := strings.Cut(strings.Trim(s.Domain, "/"), "/")
+	if !strings.Contains(rest, "/") {
+		return ""
+	}
+	return zone
 }
 
 // ServerStatus is the current health of a chunk server, and the input of the conscience.

@@ -34,7 +34,7 @@ var allowed = map[string]string{
 	"fs/client/internal/session":     "fs fs/internal/replay",
 	"fs/client/internal/metacache":   "fs ./session",
 	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience",
-	"fs/client/internal/janitor":     "fs chunks/ec ./stripe",
+	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 
 	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web triggers/...",
@@ -52,11 +52,11 @@ var allowed = map[string]string{
 	"fs/node/internal/backup":     "fs fs/disk fs/trust chunks/segment meta ./datadir ./disks ./fencing",
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
-	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience meta
+	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/script triggers/wake ./activity ./datadir ./diagnosis ./disks
 		./functions ./health ./metarouter ./peers ./scrub`,
 
-	"meta":                     "fs fs/disk/... meta/... chunks/conscience",
+	"meta":                     "fs fs/disk/... meta/... chunks/conscience chunks/protection",
 	"meta/kv":                  "fs fs/disk/...",
 	"meta/wal":                 "fs fs/disk",
 	"meta/state":               "fs meta/kv",
@@ -72,7 +72,7 @@ var allowed = map[string]string{
 	"meta/internal/undo":       "fs meta/kv meta/state",
 	"meta/internal/history":    "fs meta/kv meta/state",
 	"meta/internal/pending":    "fs meta/kv meta/state",
-	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience",
+	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience chunks/protection",
 	"meta/internal/archive":    "fs fs/disk/... meta/kv meta/state ./datadir ./raftsnap",
 	"meta/internal/statestore": "fs fs/disk meta/kv meta/state ./archive ./datadir",
 	"meta/internal/raftlog":    "fs fs/disk meta/wal ./datadir ./membership ./raftgate ./raftsnap",
@@ -80,6 +80,7 @@ var allowed = map[string]string{
 	"chunks":            "fs fs/disk/... chunks/...",
 	"chunks/ec":         "fs",
 	"chunks/conscience": "fs",
+	"chunks/protection": "fs chunks/conscience",
 	"chunks/segment":    "fs fs/disk/...",
 
 	"mount":                      "fs fs/client mount/device mount/internal/kcache",
@@ -129,7 +130,7 @@ var allowed = map[string]string{
 // pure packages import nothing that reaches outside the process.
 var pure = map[string]bool{
 	"fs": true, "fs/internal/replay": true, "meta/state": true, "meta/internal/membership": true,
-	"chunks/ec": true, "chunks/conscience": true, "triggers/internal/sched": true,
+	"chunks/ec": true, "chunks/conscience": true, "chunks/protection": true, "triggers/internal/sched": true,
 }
 
 // impure is what a pure package may not import.

@@ -212,6 +212,8 @@ type ClusterMap struct {
 	// Reclaiming says that history has space to give up, or has just done so. A writer that finds the
 	// disks full should wait.
 	Reclaiming bool
+	// Protection is the operator's setting. A change of it does not raise Index.
+	Protection Protection
 }
 
 // MetaStatus is the state of the metadata service.

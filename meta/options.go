@@ -66,6 +66,8 @@ type Options struct {
 	KeepDead time.Duration
 	// History starts history in a new file system. Earlier releases cannot serve or join it then.
 	History bool
+	// OldFormat creates a new file system without format 5, as earlier releases did.
+	OldFormat bool
 	// SnapshotEvery is the interval between automatic snapshots. The default is 15 min.
 	SnapshotEvery time.Duration
 	// FixedPlacement turns off the management of placement groups, so that the caller can propose

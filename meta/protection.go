@@ -3,8 +3,40 @@ package meta
 import (
 	"context"
 
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/placement"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
 )
+
+// Assess reports what the data survives if the disks in without are taken away. It is meant for
+// decisions that cannot be undone, and so reads every stripe instead of a cached census. Errors:
+// KindNotLeader and KindUnavailable, after which the answer is unknown.
+func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.Report, error) {
+	m, err := n.mapWithStatus()
+	if err != nil {
+		return protection.Report{}, err
+	}
+	var census []fs.CensusRow
+	err = n.scanState(ctx, func(r kv.Reader) (err error) {
+		census, err = state.CountStripes(r)
+		return err
+	})
+	if err != nil {
+		return protection.Report{}, err
+	}
+	return protection.Assess(&m, census, without...), nil
+}
+
+// mapWithStatus returns the applied cluster map, without scores. It fails unless this node leads.
+func (n *Node) mapWithStatus() (fs.ClusterMap, error) {
+	m, err := readApplied(n, placement.ReadMap)
+	for _, s := range m.Servers {
+		m.Status = append(m.Status, n.collector.CountAsFree(n.placer.Status(s.ID)))
+	}
+	return m, checkStoreError(n, err)
+}
 
 // Stranded returns the groups whose data should be rewritten into other groups now, the least
 // protected first. It returns none unless this node leads.

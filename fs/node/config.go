@@ -32,6 +32,7 @@ type Config struct {
 	// address at which other machines reach the node; empty: derived from Listen
 	Advertise string
 	Join      string // address of a node to join; empty: none, or the one joined before
+	Zone      string // the failure domain that the node shares with others; empty: none
 	Token     string // admits a new node
 	Metrics   string // TCP address that serves /metrics; empty: none
 	Samples   bool   // install the sample functions
@@ -63,6 +64,12 @@ type Config struct {
 	Web WebConfig
 }
 
+// validZone reports whether a zone's name can be an element of fs.ServerInfo.Domain.
+func validZone(name string) bool {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	return len(name) <= 63 && strings.Trim(name, allowed) == ""
+}
+
 // Validate checks the settings without looking at the data directory.
 func (c *Config) Validate() error {
 	switch {
@@ -74,6 +81,8 @@ func (c *Config) Validate() error {
 		return badConfig("--snapshot-every %v: need 1s or more", c.SnapshotEvery)
 	case c.KeepDeleted < 0:
 		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
+	case !validZone(c.Zone):
+		return badConfig("--zone %q: need up to 63 letters, digits, dots, dashes or underscores", c.Zone)
 	case c.Workers < 0:
 		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}

@@ -139,7 +139,11 @@ func appendClusterMap(b []byte, m *fs.ClusterMap) []byte {
 		b = appendList(b, m.Servers, func(b []byte, s *fs.ServerInfo) []byte { return s.Append(b) })
 		b = appendList(b, m.Scores, func(b []byte, f *float64) []byte { return appendFloat(b, *f) })
 		b = appendList(b, m.PGs, func(b []byte, p *fs.PG) []byte { return p.Append(b) })
-		if b = appendList(b, m.Status, appendServerStatus); m.Reclaiming {
+		b = appendList(b, m.Status, appendServerStatus)
+		switch { // zero fields at the end are omitted
+		case m.Protection != fs.Protection{}:
+			b = m.Protection.Append(fs.AppendBool(b, m.Reclaiming))
+		case m.Reclaiming:
 			b = fs.AppendBool(b, true)
 		}
 		return b
@@ -154,6 +158,9 @@ func decodeClusterMap(d *fs.Decoder) (m fs.ClusterMap) {
 		m.PGs = decodeList(r, func(d *fs.Decoder, p *fs.PG) { p.Decode(d) })
 		m.Status = decodeList(r, decodeServerStatus)
 		m.Reclaiming = r.Bool()
+		if len(r.B) > 0 {
+			m.Protection.Decode(r)
+		}
 	})
 	return m
 }

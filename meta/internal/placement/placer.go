@@ -231,6 +231,14 @@ func ReadMap(r kv.Reader) (m fs.ClusterMap, err error) {
 	if m.Servers, err = state.Servers(r); err != nil {
 		return m, err
 	}
-	m.PGs, err = state.PGs(r)
-	return m, err
+	if m.PGs, err = state.PGs(r); err != nil {
+		return m, err
+	}
+	note, err := state.Note(r, fs.ProtectionNote)
+	if err != nil || len(note) == 0 {
+		return m, err
+	}
+	d := fs.Decoder{B: note}
+	m.Protection.Decode(&d)
+	return m, d.Err
 }

@@ -104,6 +104,8 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	f.StringVar(&cfg.Join, "join", "", "join the cluster of the node at this HOST:PORT; needed only the first time")
 	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token --role node\", which admits this node")
 	f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
+	f.StringVar(&cfg.Zone, "zone", "",
+		"the rack, room or site that this node shares with others, for \"wakefs protect --against zone\" (default: none)")
 	f.BoolVar(&cfg.WaitForNodes, "wait-for-second-copy", false,
 		"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
 	f.StringVar(&cfg.Metrics, "metrics", "",
