@@ -65,6 +65,9 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 	id := n.trust.Identity()
 	n.connect(addr, id, wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: remotePing, MaxBackoff: peers.RedialBackoff})
 	n.group.Go(n.fence.WatchGeneration)
+	if n.listener != nil {
+		n.group.Go(func(ctx context.Context) { n.peers.LogMistaken(ctx, n.log) })
+	}
 	return n.fence.CheckClone(ctx)
 }
 

@@ -41,7 +41,13 @@ func (n *Node) findDisks() (err error) {
 	if err := datadir.CheckFolders(&n.layout, n.slots); err != nil {
 		return err
 	}
-	if meta.Exists(datadir.MetaDir(n.cfg.Data)) || n.layout.Joined() || n.cfg.Join != "" {
+	if meta.Exists(datadir.MetaDir(n.cfg.Data)) || n.layout.Joined() {
+		return nil
+	}
+	if err := datadir.CheckMounted(append([]string{n.cfg.Data}, n.cfg.Disk...)...); err != nil {
+		return err
+	}
+	if n.cfg.Join != "" {
 		return nil
 	}
 	err = datadir.CheckUnused(n.cfg.Data, &n.layout, n.slots)

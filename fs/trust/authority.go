@@ -70,6 +70,9 @@ type Authority struct {
 	key ed25519.PrivateKey
 	own atomic.Pointer[tls.Certificate] // this node's certificate, as both client and server
 
+	system   atomic.Pointer[fs.SystemID] // in that certificate
+	expected atomic.Pointer[Expectation]
+
 	list memberCache
 
 	save  sync.Mutex // held while the file is written; guards Known and wiped
@@ -172,6 +175,7 @@ func (a *Authority) IssueCertificate(system fs.SystemID) error {
 		name.OrganizationalUnit = []string{string(a.Era)}
 	}
 	cert, err := a.sign(name, public, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+	a.system.Store(&system)
 	a.own.Store(&tls.Certificate{Certificate: [][]byte{cert, a.Cert}, PrivateKey: key})
 	return err
 }

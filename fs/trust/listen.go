@@ -15,9 +15,12 @@ func (a *Authority) config() *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.ca)
 	return &tls.Config{
-		MinVersion:     tls.VersionTLS13,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return a.own.Load(), nil },
-		ClientAuth:     tls.VerifyClientCertIfGiven, ClientCAs: pool,
+		MinVersion: tls.VersionTLS13,
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			a.noteExpectation(hello)
+			return a.own.Load(), nil
+		},
+		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: pool,
 		SessionTicketsDisabled: true,
 	}
 }

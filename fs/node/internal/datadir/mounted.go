@@ -1,0 +1,65 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+)
+
+// CheckMounted refuses paths on a volume that /etc/fstab lists and that is not mounted. Such a path
+// looks empty, but the volume may hold a file system, and would hide what is stored there now.
+func CheckMounted(paths ...string) error {
+	table, err := os.ReadFile("/etc/fstab")
+	if err != nil {
+		return nil // many containers have none
+	}
+	return checkMounted(string(table), paths)
+}
+
+func checkMounted(fstab string, paths []string) error {
+	for line := range strings.Lines(fstab) {
+		field := strings.Fields(line)
+		if len(field) < 3 || strings.HasPrefix(field[0], "#") || !filepath.IsAbs(field[1]) {
+			continue
+		}
+		// Not resolved: that would touch every volume, and one on the network may hang.
+		volume := filepath.Clean(unescapeFstab.Replace(field[1]))
+		for _, path := range paths {
+			isOn := Within(Abs(path), volume) || Within(Resolve(path), volume)
+			if volume == "/" || !isOn {
+				continue
+			}
+			mounted, err := mountinfo.Mounted(volume)
+			if !mounted && (err == nil || errors.Is(err, iofs.ErrNotExist)) {
+				return fmt.Errorf("%s is on %s, which /etc/fstab lists but which is not mounted; nothing was changed: "+
+					"mount it, or remove its line if it is no longer used", path, volume)
+			}
+		}
+	}
+	return nil
+}
+
+var unescapeFstab = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// Resolve returns the absolute form of path without symbolic links, as far as it exists.
+func Resolve(path string) string {
+	path = Abs(path)
+	resolved, err := filepath.EvalSymlinks(path)
+	if err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(Resolve(parent), filepath.Base(path))
+	}
+	return path
+}
+
+// Within reports whether path is dir or lies below it. Both must be absolute and clean.
+func Within(path, dir string) bool {
+	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
+}
