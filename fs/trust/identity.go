@@ -163,13 +163,19 @@ func Rejoin(ctx context.Context, dir, addr, token, name string) (*Identity, erro
 }
 
 // redeem sends the token to the node at addr.
-func (t *parsedToken) redeem(ctx context.Context, addr string, q Request) (resp Answer, err error) {
+func (t *parsedToken) redeem(ctx context.Context, addr string, q Request) (Answer, error) {
 	q.Member, q.Secret = t.member, t.secret
+	return requestAdmission(ctx, t.authority, addr, q)
+}
+
+// requestAdmission sends q to the node at addr, which must belong to the authority with the given
+// fingerprint.
+func requestAdmission(ctx context.Context, authority [sha256.Size]byte, addr string, q Request) (resp Answer, err error) {
 	b, err := json.Marshal(q)
 	if err != nil {
 		return resp, err
 	}
-	anonymous := &Identity{authority: t.authority}
+	anonymous := &Identity{authority: authority}
 	node := wire.NewAdmin(wire.ClientOptions{Dial: anonymous.Dial}, addr)
 	defer node.Close()
 	if b, err = node.Call(ctx, wire.Admission, b); errors.Is(err, errWrongAuthority) {
@@ -317,6 +323,9 @@ func (id *Identity) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	if id.cert.PrivateKey != nil {
 		conf.Certificates = []tls.Certificate{id.cert}
+	}
+	if id.node != nil {
+		conf.NextProtos = id.node.expects()
 	}
 	nc, err := wire.NetDialer(conf)(ctx, addr)
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {

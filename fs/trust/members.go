@@ -347,19 +347,6 @@ func (a *Authority) List(ctx context.Context) ([]Member, error) {
 	return out, err
 }
 
-// Revoke invalidates a token, and revokes the access of the machine that used it. It returns
-// KindNotFound for an unknown ID.
-func (a *Authority) Revoke(ctx context.Context, id string) error {
-	_, err := a.registry().Propose(ctx, &fs.Tx{Time: a.now().UnixNano(), Ops: []fs.Op{&fs.DropMember{ID: id}}}, fs.Committed)
-	if fs.KindOf(err) == fs.KindNotFound {
-		return fs.Errorf("revoke", fs.KindNotFound, id, "no such token; see `wakefs token list`")
-	}
-	if err != nil {
-		return err
-	}
-	return a.Refresh(ctx)
-}
-
 // Request is a request for admission.
 type Request struct {
 	Member string `json:"member"` // the ID in the token
@@ -368,17 +355,23 @@ type Request struct {
 	Name   string `json:"name"`          // the machine's display name
 	// History says that a joining node can serve a file system that keeps history.
 	History bool `json:"history,omitempty"`
+	// AskRemoved only asks whether the node Member was removed. It needs no secret.
+	AskRemoved bool `json:"ask_removed,omitempty"`
 }
 
 // Answer is the response to a Request.
 type Answer struct {
 	Cert      []byte `json:"cert,omitempty"`      // for a mount: the certificate for its key
 	Authority []byte `json:"authority,omitempty"` // for a node: its trust.json
+	Removed   bool   `json:"removed,omitempty"`   // for Request.AskRemoved
 }
 
 // Admit handles a request for admission. It returns KindPermission if the token is wrong, used,
 // revoked or expired.
 func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
+	if q.AskRemoved {
+		return a.answerRemoval(ctx, q.Member)
+	}
 	refuse := func(format string, args ...any) (Answer, error) {
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
 			format+"; run `wakefs token` on the node to get a new one", args...)

@@ -108,29 +108,34 @@ func TestRolledBackVoterIsRefused(t *testing.T) {
 	}
 }
 
-// TestOneRefusalDeletesNoKeys restores a machine to before the others joined, so that it refuses
-// them.
-func TestOneRefusalDeletesNoKeys(t *testing.T) {
+// TestRefusalDeletesNoKeys restores the first of two machines to before the second joined, so that
+// it refuses the only node that has the newer files. The test follows the advice, and gets them.
+func TestRefusalDeletesNoKeys(t *testing.T) {
 	t.Parallel()
-	first, image, at := newNode(t), newNode(t), testkit.Addr(t)
+	first, second, image, at := newNode(t), newNode(t), newNode(t), testkit.Addr(t)
 	first.flags = append(first.ownDisk(), "--listen", at)
 	first.start()
 	first.ok("token") // which stores the keys
 	first.stop()
 	first.imageTo(image)
 	first.start()
-	second, third := newNode(t), newNode(t)
 	second.rejoin(first, at)
-	third.rejoin(first, at)
-	first.waitForReplicas(3)
+	first.spread(2)
 	second.write("later", block("later"))
-	for _, n := range []*testNode{first, second, third} {
-		n.kill()
-	}
+	first.waitForReplicas(2)
+	first.kill()
+	second.kill()
 	image.imageTo(first)
 	first.start()
-	third.refusedToStart("a majority of the other nodes does not confirm")
-	if keys, err := os.ReadFile(third.data + "/trust.json"); err != nil || strings.Contains(string(keys), `"removed"`) {
-		t.Errorf("the keys were deleted (%v)", err)
+	second.refusedToStart("they may have the only copy")
+	keys, err := os.ReadFile(second.data + "/trust.json")
+	if err != nil || strings.Contains(string(keys), `"removed"`) {
+		t.Fatalf("the keys were deleted (%v)", err)
 	}
+
+	first.stop()
+	second.ok("recover", "--yes")
+	second.flags = second.flags[:4] // without --join
+	second.start()
+	second.expect("later", block("later"))
 }

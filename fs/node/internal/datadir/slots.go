@@ -89,8 +89,8 @@ func CheckUnused(data string, l *Layout, slots []Slot) error {
 	}
 	if len(used) == 0 {
 		return fmt.Errorf("the metadata in %s and the disks %s are missing: "+
-			"mount them, or, to start a new file system, remove %s",
-			data, Paths(slots), filepath.Join(data, LayoutFile))
+			"mount them; for a new file system, give another --data",
+			data, Paths(slots))
 	}
 	what := "a file system of an earlier release (without an ID)"
 	if system != "" {
@@ -100,7 +100,7 @@ func CheckUnused(data string, l *Layout, slots []Slot) error {
 		"  if --data is the wrong directory or its disk is not mounted, correct that\n"+
 		"  if other nodes have the files, join them with these disks: add --join HOST:PORT --token TOKEN\n"+
 		"  if the metadata is lost, restore its newest copy from the disks: wakefs restore --data %[1]s%[4]s\n"+
-		"  to erase these disks, add %[5]s", data, Paths(used), what, DiskFlags(slots), WipeFlags(used))
+		"  only if no file of that file system is needed any more, erase these disks: add %[5]s", data, Paths(used), what, DiskFlags(slots), WipeFlags(used))
 }
 
 // DiskFlags returns the --disk flags for the slots outside the data directory.
@@ -141,7 +141,7 @@ func Assign(system fs.SystemID, known func(uuid string) bool, l *Layout, slots [
 		}
 		if other, twice := at[s.ID.UUID]; twice {
 			return fmt.Errorf("the disks %s and %s are copies of one another (both are disk %s): "+
-				"leave one out, or add --wipe to erase it", other, s.Path, s.ID.UUID)
+				"leave out the one that was used less recently", other, s.Path, s.ID.UUID)
 		}
 		s.Wipe = false // never wipe our own disk: the flag meant what was there before
 		at[s.ID.UUID] = s.Path
@@ -155,14 +155,19 @@ func (s *Slot) CheckSystem(system fs.SystemID, known func(uuid string) bool) err
 	case s.ID.System == system:
 		return nil
 	case s.ID.System != "":
-		return fmt.Errorf("the disk %s belongs to file system %s, but this node to %s: nothing was changed; "+
-			"give the disk that was here before, or erase this one with --wipe %s", s.Path, s.ID.System, system, s.Path)
+		return fmt.Errorf("the disk %s belongs to file system %s, but this node to %s: nothing was changed; %s",
+			s.Path, s.ID.System, system, s.foreignAdvice())
 	case known(s.ID.UUID) || !s.ID.Segments:
 		return nil
 	}
 	return fmt.Errorf("the disk %s has data of another file system (created by a release without IDs; "+
-		"disk %q is unknown here), but this node belongs to %s: nothing was changed; "+
-		"give the disk that was here before, or erase this one with --wipe %s", s.Path, s.ID.UUID, system, s.Path)
+		"disk %q is unknown here), but this node belongs to %s: nothing was changed; %s",
+		s.Path, s.ID.UUID, system, s.foreignAdvice())
+}
+
+func (s *Slot) foreignAdvice() string {
+	return "give the disk that was here before. This one may have the only copy of the other file system's files: " +
+		"only if those are no longer needed, erase it with --wipe " + s.Path
 }
 
 // findLost assigns each missing disk to its former slot or, if disks were swapped, to a free one.

@@ -44,5 +44,5 @@ func (f *Fence) CheckDisplaced() {
 func cloneError(id, how, addr string) error {
 	return conflictError{fmt.Errorf("node %s %s %s: one of the two machines is a clone of the other\n"+
 		"  to run the node here, stop it there first\n"+
-		"  to add a node, start it with an empty data directory, empty disks and --join", id, how, addr)}
+		"  to add a node, start it with --join, and with another data directory and other disks that are empty", id, how, addr)}
 }

@@ -6,8 +6,9 @@ import (
 )
 
 // ErrRemoved reports that the node was removed from its cluster.
-var ErrRemoved = errors.New("this node was removed from the cluster (wakefs node remove): " +
-	"its data directory and disks may be deleted")
+var ErrRemoved = errors.New("this node was removed from the cluster (wakefs node remove)\n" +
+	"  keep its data directory and disks until `wakefs fsck` on a remaining node finds no file damaged\n" +
+	"  to bring its disks back, start it once with --join HOST:PORT --token TOKEN")
 
 // SupersededError reports that the cluster has moved on to a later generation of the metadata.
 type SupersededError struct {

@@ -4,7 +4,8 @@
 //   - Another node has started a new generation of the metadata, with `wakefs restore` or `wakefs
 //     recover` (generation.go). The old metadata must neither be served nor form a second cluster.
 //     The node's disks still hold shards that files need, so it can rejoin with a token.
-//   - It was removed with `wakefs node remove` (removed.go). It then deletes its keys.
+//   - It was removed with `wakefs node remove` (removed.go). It deletes its keys once a peer
+//     confirms that.
 //   - Its machine, or the leader's, was rolled back to an older image (rollback.go).
 //   - A clone of it runs at another address (clone.go).
 //

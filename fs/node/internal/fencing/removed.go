@@ -14,47 +14,54 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// removalWait is how long the other nodes may take to learn of a removal. They poll once a second.
+// removalWait is how long the other nodes may take to confirm a removal. They need a leader.
 const removalWait = 10 * time.Second
 
 // removalPoll is how often they are asked during that time.
 const removalPoll = 250 * time.Millisecond
 
-// ConfirmRemoval is called when a peer rejects this node, and returns the error to exit with. It
-// deletes the keys only if a majority of the other nodes reject it, because a machine restored from
-// an image older than this node's admission rejects it too.
+// ConfirmRemoval is called when a peer rejects this node, and returns the error to exit with. A
+// rejection proves nothing, because a machine that was restored from an image older than this
+// node's admission rejects it too, and this node may then have the only copy of the newer files. So
+// the keys are deleted only if a peer has a record of the removal.
 func (f *Fence) ConfirmRemoval(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, removalWait)
-	defer cancel()
-	for !f.rejectedByMajority(ctx) {
-		if fs.Sleep(ctx, removalPoll) != nil {
-			return conflictError{errors.New("a node rejects this one, but a majority of the other nodes does not " +
-				"confirm that\n" +
-				"  if this node was removed from the cluster (wakefs node remove), delete " + f.data +
-				": it still holds the keys\n" +
-				"  if another machine was restored from an older image, stop that one and start this one again")}
-		}
+	if f.removalOnRecord(ctx) {
+		return f.wipeKeys()
 	}
-	return f.wipeKeys()
+	return conflictError{fmt.Errorf("a node rejects this one, but none confirms that it was removed; nothing was changed\n"+
+		"  keep %s and the disks: they may have the only copy of some files\n"+
+		"  if another machine was restored from an older image, stop that one and start this one again;\n"+
+		"  if it then waits for a quorum, run `wakefs recover` here\n"+
+		"  if this node was removed (wakefs node remove), delete trust.json there, which still holds the keys",
+		f.data)}
 }
 
-func (f *Fence) rejectedByMajority(ctx context.Context) bool {
+// removalOnRecord asks all other nodes, until one confirms the removal or removalWait is over.
+func (f *Fence) removalOnRecord(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, removalWait)
+	defer cancel()
 	var calls sync.WaitGroup
-	var others int
-	var refusals atomic.Int32
+	var confirmed atomic.Bool
 	for _, o := range f.trust.Nodes() {
 		if o.ID == f.peers.Self() || o.Addr == "" {
 			continue
 		}
-		others++
 		calls.Go(func() {
-			if _, err := f.peers.PositionAt(ctx, o.Addr); fs.KindOf(err) == fs.KindPermission {
-				refusals.Add(1)
+			for {
+				removed, err := f.trust.RemovedAt(ctx, o.Addr)
+				if removed {
+					confirmed.Store(true)
+					cancel()
+				}
+				answered := err == nil || fs.KindOf(err) == fs.KindPermission
+				if answered || fs.Sleep(ctx, removalPoll) != nil {
+					return
+				}
 			}
 		})
 	}
 	calls.Wait()
-	return 2*int(refusals.Load()) > others
+	return confirmed.Load()
 }
 
 // wipeKeys deletes the keys of a removed node, including those that SetAside kept. It returns
@@ -78,7 +85,7 @@ func (f *Fence) wipeKeys() error {
 		}
 	}
 	if err = errors.Join(err, lerr); err != nil {
-		return fmt.Errorf("%w\n  the keys of the file system could not be deleted, so delete %s now: %w",
+		return fmt.Errorf("%w\n  the keys of the file system could not be deleted, so delete trust.json in %s now: %w",
 			ErrRemoved, f.data, err)
 	}
 	return ErrRemoved
