@@ -77,7 +77,7 @@ func (l *RaftLayer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		_ = nc.Close() // err is the more useful error
 		return nil, err
 	}
-	return &raftConn{Conn: nc, dialed: true}, nil
+	return &raftConn{Conn: nc, dialed: true, timeout: raftTimeout}, nil
 }
 
 // ServeRaft passes incoming raft connections to l. Only peers with the role Owner may open them.
@@ -88,7 +88,7 @@ func (s *Server) ServeRaft(l *RaftLayer) {
 
 // serveRaft passes the connection to the RaftLayer and waits until it is closed.
 func (c *serverConn) serveRaft() {
-	rc := &raftConn{Conn: c.nc, role: c.role, ended: make(chan struct{})}
+	rc := &raftConn{Conn: c.nc, timeout: raftTimeout, role: c.role, ended: make(chan struct{})}
 	c.mu.Lock()
 	c.raft = rc
 	over := c.draining || c.err != nil
@@ -112,6 +112,8 @@ type raftConn struct {
 	dialed bool         // this side sends the requests, so every read awaits a response
 	sent   atomic.Int64 // bytes written since the last read
 
+	timeout time.Duration // see SetTimeout
+
 	role  func() Role // the peer's role; nil on the dialing side
 	once  sync.Once
 	ended chan struct{} // closed by Close; nil on the dialing side
@@ -119,10 +121,14 @@ type raftConn struct {
 
 var errNoMember = errors.New("the peer is no longer a member of the metadata service")
 
+// SetTimeout sets how long the peer may delay a response or stop reading, in place of raftTimeout.
+// It must not be called during a Read or Write.
+func (c *raftConn) SetTimeout(d time.Duration) { c.timeout = d }
+
 // Read implements net.Conn.
 func (c *raftConn) Read(p []byte) (int, error) {
 	if c.dialed {
-		due := raftTimeout * time.Duration(1+c.sent.Load()/raftChunk)
+		due := c.timeout + raftTimeout*time.Duration(c.sent.Load()/raftChunk)
 		if err := c.Conn.SetReadDeadline(time.Now().Add(due)); err != nil {
 			return 0, err
 		}
@@ -141,7 +147,7 @@ func (c *raftConn) Read(p []byte) (int, error) {
 func (c *raftConn) Write(p []byte) (int, error) {
 	done := 0
 	for done < len(p) {
-		if err := c.Conn.SetWriteDeadline(time.Now().Add(raftTimeout)); err != nil {
+		if err := c.Conn.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 			return done, err
 		}
 		n, err := c.Conn.Write(p[done:min(done+raftChunk, len(p))])

@@ -144,7 +144,7 @@ func (r *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) 
 		useful = f.lastWritable
 	}
 	m.Up = now.Sub(useful) <= cfg.Election
-	m.Ready = m.Up && now.Sub(f.responsiveSince) >= cfg.Stable && f.lastIndex >= r.mark
+	m.Ready = m.Up && r.mayVote(&f, now)
 	m.Lost = now.Sub(latest(useful, latest(began, r.invited[m.Name]))) >= cfg.Away
 	if m.Leaving {
 		m.Lost, m.Ready = true, false
@@ -163,6 +163,21 @@ func (r *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) 
 	} else {
 		m.Lost, m.Ready = true, false
 	}
+}
+
+// lateVote is how many times Config.Stable a slow or busy member waits for its vote.
+const lateVote = 6
+
+// mayVote reports whether a member has been responsive for long enough, and has caught up. A member
+// that keeps pausing, or stays a request behind, gets its vote later: with it the cluster survives
+// a failure, and without it perhaps none.
+func (r *reconfigurer) mayVote(f *follower, now time.Time) bool {
+	stable := r.l.cfg.Stable
+	if now.Sub(f.responsiveSince) >= stable && f.lastIndex >= r.mark {
+		return true
+	}
+	hasState := f.lastIndex > 0 && f.sendingSnapshot == 0
+	return now.Sub(f.presentSince) >= lateVote*stable && hasState && f.lastIndex+maxAppend >= r.mark
 }
 
 func latest(a, b time.Time) time.Time {

@@ -18,7 +18,7 @@ import (
 type Streams interface {
 	net.Listener
 	// Dial must return when ctx ends. The connection must time out if the peer stops reading or
-	// responding.
+	// responding. If it has a method SetTimeout(time.Duration), that must change the timeout.
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
@@ -34,10 +34,16 @@ type streamLayer struct {
 	mu       sync.Mutex
 	conns    map[*memberConn]struct{} // the open connections
 	isolated bool                     // new connections are refused
+
+	dedicated map[raft.ServerAddress]func(net.Conn) // see dedicate
+	serial    int                                   // of the last dedicated address
 }
 
 func newStreamLayer(s Streams, name string) *streamLayer {
-	return &streamLayer{Listener: s, streams: s, name: name, conns: map[*memberConn]struct{}{}}
+	return &streamLayer{
+		Listener: s, streams: s, name: name, conns: map[*memberConn]struct{}{},
+		dedicated: map[raft.ServerAddress]func(net.Conn){},
+	}
 }
 
 // namedAddress combines a member's name and address for streamLayer.Dial. Names contain no "|".
@@ -45,17 +51,39 @@ func namedAddress(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress 
 	return raft.ServerAddress(id) + "|" + addr
 }
 
-// Dial implements raft.StreamLayer. It takes a namedAddress.
+// dedicate returns an alias of a namedAddress for which raft has no pooled connection. Until forget
+// is called, Dial passes the connections to that alias to prepare.
+func (l *streamLayer) dedicate(addr raft.ServerAddress, prepare func(net.Conn)) (alias raft.ServerAddress, forget func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.serial++
+	alias = raft.ServerAddress(fmt.Sprintf("%s|%d", addr, l.serial))
+	l.dedicated[alias] = prepare
+	return alias, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.dedicated, alias)
+	}
+}
+
+// Dial implements raft.StreamLayer. It takes a namedAddress or an alias of one.
 func (l *streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	name, to, _ := strings.Cut(string(addr), "|")
+	to, _, _ = strings.Cut(to, "|")
 	nc, err := l.streams.Dial(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := nc.Write(append([]byte{byte(len(name))}, name...)); err != nil {
 		return nil, errors.Join(err, nc.Close())
+	}
+	l.mu.Lock()
+	prepare := l.dedicated[addr]
+	l.mu.Unlock()
+	if prepare != nil {
+		prepare(nc)
 	}
 	return l.add(&memberConn{Conn: nc, layer: l, verified: true})
 }

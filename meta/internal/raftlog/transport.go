@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"errors"
-	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,6 +29,7 @@ type transport struct {
 	durable    func() uint64 // returns the last index that is synced here
 	soleVoter  func() bool   // reports whether this node is the only voter
 	maxSilence time.Duration // a longer silence resets follower.responsiveSince
+	maxAbsence time.Duration // a longer silence resets follower.presentSince
 
 	// onEmptyMember is called before raft learns that a member has no log and sends it a snapshot.
 	onEmptyMember func() error
@@ -52,9 +52,11 @@ type transport struct {
 // follower is what the leader knows of another member.
 type follower struct {
 	responsiveSince time.Time // it has responded without a gap since then; zero if never
+	presentSince    time.Time // the same, but short gaps are allowed
 	lastResponse    time.Time
 	lastIndex       uint64 // its last log index, as of lastResponse
 	sendingSnapshot uint64 // the index of the snapshot being sent to it, or 0
+	slowInstalls    int    // raft snapshots in a row that it was too slow for; see installTimeout
 
 	// As of its last response to a heartbeat.
 	condition    Condition // empty before the first
@@ -67,6 +69,7 @@ func newTransport(cfg *Config, members *configTracker, durable func() uint64, lo
 	t := &transport{
 		Transport: cfg.Transport, durable: durable, soleVoter: members.soleVoter.Load, lease: &members.lease,
 		maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now(),
+		maxAbsence: cfg.Stable,
 	}
 	t.preVotes, t.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
 	t.onLaterTerm, t.condition = func(uint64) {}, func() (Condition, error) { return Fit, nil }
@@ -172,6 +175,9 @@ func (t *transport) AppendEntries(
 			if f.responsiveSince.IsZero() || now.Sub(f.lastResponse) > t.maxSilence {
 				f.responsiveSince = now
 			}
+			if f.presentSince.IsZero() || now.Sub(f.lastResponse) > max(t.maxSilence, t.maxAbsence) {
+				f.presentSince = now
+			}
 			f.lastResponse, f.lastIndex = now, resp.LastLog
 			if isHeartbeat(req) {
 				f.noteHeartbeat(resp, commit, now)
@@ -262,23 +268,6 @@ func (t *transport) TimeoutNow(
 ) error {
 	t.lease.waive()
 	return retryStaleConns(func() error { return t.Transport.TimeoutNow(id, t.address(id, to), req, resp) })
-}
-
-// InstallSnapshot implements raft.Transport. The log after the snapshot is retained until the
-// member has the snapshot.
-func (t *transport) InstallSnapshot(
-	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
-	data io.Reader,
-) error {
-	t.updateFollower(id, func(f *follower) { f.sendingSnapshot = req.LastLogIndex })
-	err := t.Transport.InstallSnapshot(id, t.address(id, to), req, resp, data)
-	t.updateFollower(id, func(f *follower) {
-		f.sendingSnapshot = 0
-		if err == nil && resp.Success {
-			f.lastIndex = max(f.lastIndex, req.LastLogIndex)
-		}
-	})
-	return err
 }
 
 // disconnect closes all connections, which aborts the transfers in progress.
