@@ -15,21 +15,18 @@ const (
 	sessionCloseWait = 5 * time.Second  // to close the mount's session, while any peer is reachable
 )
 
+// How long a stopping node waits for itself.
+const (
+	loneFlushWait = time.Minute     // to flush its buffers, if it has no peers
+	callWait      = 2 * time.Second // for the calls that it serves, some of which wait for a leader
+)
+
 // Close stops the node: first the sources of work, then the background goroutines, then the parts
 // they use, in reverse order of opening. It returns all errors.
 func (n *Node) Close(ctx context.Context) error {
 	n.health.MarkStopping()
-	flushCtx := ctx
-	if n.router != nil && n.router.Others() {
-		var cancel context.CancelFunc
-		flushCtx, cancel = context.WithTimeout(ctx, flushWait)
-		defer cancel()
-	}
 	stopped := errors.Join(n.web.close(ctx), n.s3.close(ctx))
-	err := n.frontend.close(flushCtx)
-	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the other nodes are unreachable, so the last writes that were not synced are lost: %w", err)
-	}
+	err := n.flush(ctx)
 	err = errors.Join(stopped, err, n.closeMountSession(ctx))
 	if n.meta != nil {
 		n.meta.HandOver()
@@ -42,9 +39,26 @@ func (n *Node) Close(ctx context.Context) error {
 		err = errors.Join(err, n.stopMetrics())
 	}
 	if n.wire != nil {
-		err = errors.Join(err, n.wire.Close(ctx))
+		callCtx, cancel := context.WithTimeout(ctx, callWait)
+		defer cancel()
+		_ = n.wire.Close(callCtx) // only says that calls were canceled, of which their callers are told
 	}
 	return errors.Join(err, n.group.Close(ctx))
+}
+
+// flush unmounts and makes the buffered writes durable, as far as that is possible in time.
+func (n *Node) flush(ctx context.Context) error {
+	wait, cause := loneFlushWait, "the disks take no data"
+	if n.router != nil && n.router.Others() {
+		wait, cause = flushWait, "the other nodes are unreachable"
+	}
+	flushCtx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	err := n.frontend.close(flushCtx)
+	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
+		return fmt.Errorf("%s, so the last writes that were not synced are lost: %w", cause, err)
+	}
+	return err
 }
 
 // closeMountSession closes the mount's session, whose locks and leases block other mounts. It runs

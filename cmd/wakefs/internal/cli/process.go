@@ -11,7 +11,9 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/pprof"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -52,6 +54,31 @@ func stop(ctx context.Context, out io.Writer, end func(context.Context) error) e
 		os.Exit(exitFailed)
 	}()
 	return end(context.WithoutCancel(ctx))
+}
+
+// stopLimit is how long a node may take to stop. Each step has a shorter timeout, but a disk that
+// hangs, or a bug, ignores those.
+const stopLimit = 2 * time.Minute
+
+// limitStop ends the process stopLimit after ctx has ended, whether the node is starting or
+// stopping by then. That loses no more than a kill does.
+func limitStop(ctx context.Context, log *slog.Logger) {
+	go func() {
+		awaitStopLimit(ctx, log, os.Stderr)
+		os.Exit(exitFailed)
+	}()
+}
+
+// awaitStopLimit returns stopLimit after ctx has ended, and reports what the process is doing.
+func awaitStopLimit(ctx context.Context, log *slog.Logger, stacks io.Writer) {
+	<-ctx.Done()
+	time.Sleep(stopLimit)
+	go func() { // the log may be on the disk that hangs
+		log.Error("the node has not stopped in time, and exits now; nothing acknowledged is lost. "+
+			"Check its disks; if they respond, report the stacks that follow as a bug", "waited", stopLimit)
+		_ = pprof.Lookup("goroutine").WriteTo(stacks, 1) // there is nowhere else to report an error
+	}()
+	time.Sleep(time.Second)
 }
 
 // bestEffortWriter ignores write errors, since the reader may have exited.

@@ -1,12 +1,16 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -44,4 +48,20 @@ func TestSeverity(t *testing.T) {
 	if want := "<3> <4> <6> tim tim tim "; got != want {
 		t.Errorf("lines begin with %q, want %q:\n%s", got, want, b)
 	}
+}
+
+// TestStopLimit checks that the limit counts from the signal, and that a log that hangs does not
+// delay the exit.
+func TestStopLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		r, hangs := io.Pipe()
+		defer r.Close()
+		began := time.Now()
+		awaitStopLimit(ctx, slog.New(slog.NewTextHandler(hangs, nil)), hangs)
+		if took := time.Since(began) - time.Hour; took < stopLimit || took > stopLimit+5*time.Second {
+			t.Errorf("the process exits %v after the signal", took)
+		}
+	})
 }
