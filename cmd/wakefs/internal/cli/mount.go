@@ -121,12 +121,14 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	if err != nil {
 		return err
 	}
-	mountpoint.Announce(cfg.Dir)
+	unmounted := mountpoint.Announce(cfg.Dir)
 	fmt.Fprintln(out, "ready")
 	notify("READY=1")
 	select {
 	case <-ctx.Done():
 	case <-a.Unmounted():
+		fmt.Fprintln(out, cfg.Dir, "was unmounted")
+	case <-unmounted:
 		fmt.Fprintln(out, cfg.Dir, "was unmounted")
 	}
 	return stop(ctx, out, a.Close)
@@ -138,7 +140,8 @@ func newUmount() *cobra.Command {
 		Use:   "umount DIR",
 		Short: "Unmount DIR and stop the node or mount that serves it",
 		Long: `Unmount DIR. The process that serves it (wakefs up or wakefs mount) flushes its writes and
-exits, as on ^C; without --lazy the command waits for that. It also clears the stale mount of a
+exits, as on ^C; without --lazy the command waits for that. Copies of the mount in other mount
+namespaces, such as those of containers, then stop working. It also clears the stale mount of a
 killed process.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -150,7 +153,12 @@ killed process.`,
 			if err := umount(a[0], lazy); err != nil || lazy {
 				return err
 			}
-			return ended.Wait(cmd.Context())
+			err = ended.Wait(cmd.Context())
+			if errors.Is(err, mountpoint.ErrStillMounted) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s is unmounted, but %v\n", a[0], err)
+				return nil
+			}
+			return err
 		},
 	}
 	cmd.Flags().BoolVarP(&lazy, "lazy", "l", false,

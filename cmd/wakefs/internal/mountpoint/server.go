@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,38 +14,85 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// A process that serves a mount listens on an abstract socket named after the mount's device. No
-// data is sent on it: a connection closes when the process exits.
-
-// Announce creates that socket. It uses a raw descriptor that stays open until the process exits,
-// since an unreferenced net.Listener would be closed. On failure, `wakefs umount` merely cannot
-// wait for this process.
+// A process that serves a mount listens on an abstract socket named after the mount's device, and
+// a connection closes when the process exits.
 //
-// The kernel reuses a device number at once, while the previous mount's process may still be
-// exiting. Announce then binds the name as soon as that process releases it.
-func Announce(dir string) {
+// The kernel ends a mount only with its last copy, and each mount namespace that was created since
+// may have one, as a container's does. So `wakefs umount` also reports the unmount on the socket.
+const (
+	msgUnmounted    = 'u' // to the server
+	msgStillMounted = 'm' // its response if only a copy or a bind mount was unmounted
+)
+
+// Announce creates that socket, and returns a channel that is closed when `wakefs umount` has
+// unmounted dir. On failure, that command merely cannot reach this process.
+func Announce(dir string) <-chan struct{} {
+	unmounted := make(chan struct{})
 	name, err := serverSocket(dir)
 	if name == "" || err != nil {
-		return
+		return unmounted
 	}
-	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return
-	}
-	taken := func() bool {
-		err := unix.Bind(fd, &unix.SockaddrUnix{Name: name})
-		if err == nil {
-			_ = unix.Listen(fd, 16)
-		}
-		return errors.Is(err, unix.EADDRINUSE)
-	}
-	if taken() {
-		go func() {
-			for taken() {
-				time.Sleep(50 * time.Millisecond)
+	report := sync.OnceFunc(func() { close(unmounted) })
+	serve := func(l *net.UnixListener) {
+		for {
+			c, err := l.AcceptUnix()
+			if err != nil {
+				time.Sleep(bindRetry) // out of descriptors
+				continue
 			}
-		}()
+			go serveUnmount(c, dir, name, report)
+		}
 	}
+	addr := &net.UnixAddr{Net: "unix", Name: name}
+	l, err := net.ListenUnix("unix", addr)
+	go func() {
+		// The kernel reuses a device number at once, while the previous mount's process may still
+		// be exiting.
+		for errors.Is(err, unix.EADDRINUSE) {
+			time.Sleep(bindRetry)
+			l, err = net.ListenUnix("unix", addr)
+		}
+		if err == nil {
+			serve(l)
+		}
+	}()
+	return unmounted
+}
+
+const bindRetry = 50 * time.Millisecond
+
+// serveUnmount keeps c open until the peer closes it, and calls report if the peer says that dir
+// is unmounted and that is true. name is the socket of the mount.
+func serveUnmount(c *net.UnixConn, dir, name string, report func()) {
+	defer c.Close()
+	if !mayUnmount(c) {
+		return
+	}
+	msg := make([]byte, 1)
+	for {
+		if _, err := c.Read(msg); err != nil || msg[0] != msgUnmounted {
+			return
+		}
+		now, err := serverSocket(dir)
+		if err == nil && now == name {
+			_, _ = c.Write([]byte{msgStillMounted}) // the peer may have gone
+			return
+		}
+		report()
+	}
+}
+
+// mayUnmount reports whether the peer is root or the user of this process.
+func mayUnmount(c *net.UnixConn) (may bool) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return false
+	}
+	err = raw.Control(func(fd uintptr) {
+		peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+		may = err == nil && (peer.Uid == 0 || int(peer.Uid) == os.Geteuid())
+	})
+	return may && err == nil
 }
 
 // serverSocket returns the socket name for the mount at dir, or "" if wakefs is not mounted there.
@@ -67,6 +115,7 @@ func serverSocket(dir string) (string, error) {
 // wait for.
 type Server struct{ net.Conn }
 
+// ServerOf connects to the process that serves the mount at dir.
 func ServerOf(dir string) (Server, error) {
 	name, err := serverSocket(dir)
 	if name == "" || err != nil {
@@ -79,7 +128,7 @@ func ServerOf(dir string) (Server, error) {
 // Close ends the connection.
 func (s Server) Close() {
 	if s.Conn != nil {
-		_ = s.Conn.Close() // nothing was written
+		_ = s.Conn.Close() // there is nothing to flush
 	}
 }
 
@@ -87,16 +136,25 @@ func (s Server) Close() {
 // keeps trying to flush for a while.
 const exitTimeout = time.Minute
 
-// Wait returns when the process has exited.
+// ErrStillMounted is what Wait returns if the process goes on, because it still has its own mount.
+var ErrStillMounted = errors.New("that was a bind mount, or a copy in another mount namespace; " +
+	"the process that serves it goes on until its own mount point is unmounted")
+
+// Wait tells the process that its mount was unmounted, and returns when the process has exited.
 func (s Server) Wait(ctx context.Context) error {
 	if s.Conn == nil {
 		return nil
 	}
 	defer context.AfterFunc(ctx, s.Close)()
-	_ = s.SetReadDeadline(time.Now().Add(exitTimeout)) // sockets support deadlines
-	_, err := s.Read(make([]byte, 1))
+	_ = s.SetDeadline(time.Now().Add(exitTimeout)) // sockets support deadlines
+	_, _ = s.Write([]byte{msgUnmounted})           // the process may have exited already
+	n, err := s.Read(make([]byte, 1))
+	if n > 0 {
+		return ErrStillMounted
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log",
+		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log. "+
+			"An earlier release waits for the copies of the mount in other mount namespaces; stop it with SIGTERM",
 			exitTimeout)
 	}
 	return ctx.Err()
