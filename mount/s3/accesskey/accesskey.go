@@ -72,7 +72,8 @@ type state struct {
 // NewRing returns the keys of the file system that m belongs to.
 func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{meta: m, sealer: sealer} }
 
-// load reads the note. If it cannot be decrypted, the error is KindCorrupt and there are no keys.
+// load reads the note. After a restore without the certificate authority it cannot be decrypted.
+// Its keys are of no use then, so there are none, and the next update replaces the note.
 func (r *Ring) load(ctx context.Context) (*state, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -84,12 +85,8 @@ func (r *Ring) load(ctx context.Context) (*state, error) {
 	if old := r.cache.Load(); old != nil && bytes.Equal(old.sealed, s.sealed) {
 		s.keys, s.byID = old.keys, old.byID
 	} else if len(s.sealed) > 0 {
-		b, err := r.sealer.Unseal(note, s.sealed)
-		if err == nil {
-			err = json.Unmarshal(b, &s.keys)
-		}
-		if err != nil {
-			return s, err
+		if s.keys, err = r.decode(s.sealed); err != nil {
+			return nil, err
 		}
 		for i := range s.keys {
 			s.byID[s.keys[i].ID] = &s.keys[i]
@@ -97,6 +94,17 @@ func (r *Ring) load(ctx context.Context) (*state, error) {
 	}
 	r.cache.Store(s)
 	return s, nil
+}
+
+func (r *Ring) decode(sealed []byte) (keys []Key, err error) {
+	b, err := r.sealer.Unseal(note, sealed)
+	if fs.KindOf(err) == fs.KindCorrupt {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &keys)
+	}
+	return keys, err
 }
 
 // Lookup returns the key with an ID, or nil. The caller must not modify it.
@@ -159,12 +167,11 @@ func (r *Ring) Remove(ctx context.Context, name string) error {
 	return fs.Sleep(ctx, cacheFor)
 }
 
-// update replaces the keys with what edit makes of a copy. Keys that cannot be decrypted, as after
-// a restore without the certificate authority, are of no use and are dropped.
+// update replaces the keys with what edit makes of a copy.
 func (r *Ring) update(ctx context.Context, edit func([]Key) ([]Key, error)) error {
 	for {
 		s, err := r.load(ctx)
-		if err != nil && (s == nil || fs.KindOf(err) != fs.KindCorrupt) {
+		if err != nil {
 			return err
 		}
 		keys, err := edit(slices.Clone(s.keys))

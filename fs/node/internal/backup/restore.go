@@ -277,6 +277,8 @@ func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, g
 	}
 	if _, err := os.Stat(filepath.Join(data, "trust.json")); errors.Is(err, iofs.ErrNotExist) {
 		fmt.Fprintln(out, "copies do not contain the secrets of functions: set them again with `wakefs secret set`")
+		fmt.Fprintln(out, "the keys for S3, and the links that they signed, are void: make new ones with `wakefs s3 key add`")
+		fmt.Fprintln(out, "machines that mount the files need new tokens, from `wakefs token`")
 	}
 	if listen != "" {
 		listen = " --listen " + listen
