@@ -122,6 +122,9 @@ func (p *Pool) Close() error {
 	}
 	p.starts.Wait()
 	close(p.spawner.stop)
+	if g := p.launcher.Cgroup; g != "" {
+		return g.Release()
+	}
 	return nil
 }
 

@@ -27,6 +27,9 @@ const (
 	sandboxCgroups = "program-*"
 )
 
+// sandboxControllers are the controllers that the node passes on, if it has them.
+var sandboxControllers = []string{"memory", "pids"}
+
 // AdoptCgroup returns the cgroup of this process if it is marked as delegated, as systemd does for
 // a unit with Delegate=yes. It moves the process into a child cgroup, because only a cgroup without
 // processes can pass controllers on. It must be called before the process starts others.
@@ -77,7 +80,7 @@ func (g Cgroup) adopt() error {
 	if err := leaf.set("cgroup.procs", os.Getpid()); err != nil {
 		return err
 	}
-	for _, controller := range []string{"memory", "pids"} {
+	for _, controller := range sandboxControllers {
 		_ = g.set("cgroup.subtree_control", "+"+controller) // controllers tells which there are
 	}
 	left, _ := filepath.Glob(filepath.Join(string(g), sandboxCgroups)) // by a node that was killed
@@ -87,11 +90,25 @@ func (g Cgroup) adopt() error {
 	return nil
 }
 
+// Release undoes AdoptCgroup, when all sandboxes have ended. While a cgroup passes controllers on,
+// no process can enter it, so the next start would fail unless the cgroup is made anew.
+func (g Cgroup) Release() error {
+	for _, controller := range sandboxControllers {
+		_ = g.set("cgroup.subtree_control", "-"+controller) // fails if there is no such controller
+	}
+	leaf := Cgroup(filepath.Join(string(g), nodeCgroup))
+	if err := g.set("cgroup.procs", os.Getpid()); err != nil {
+		return fmt.Errorf("returning to the cgroup %s: %w", g, err)
+	}
+	_ = os.Remove(string(leaf)) // a helper that has not exited yet keeps it, which does no harm
+	return nil
+}
+
 // controllers lists what the cgroups below g account for or limit.
 func (g Cgroup) controllers() []string {
 	list := []string{"cpu"} // cpu.stat needs no controller
 	enabled := strings.Fields(string(g.get("cgroup.subtree_control")))
-	for _, name := range []string{"memory", "pids"} {
+	for _, name := range sandboxControllers {
 		if slices.Contains(enabled, name) {
 			list = append(list, name)
 		}

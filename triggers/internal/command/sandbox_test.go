@@ -153,8 +153,14 @@ func TestCgroup(t *testing.T) {
 		t.Skip("cannot enter a cgroup: ", errors.Join(err, os.Remove(dir+"/"+nodeCgroup), os.Remove(dir)))
 	}
 	defer func() {
-		// This fails if a sandbox's cgroup is left.
-		err := errors.Join(own.set("cgroup.procs", os.Getpid()), os.Remove(dir+"/"+nodeCgroup), os.Remove(dir))
+		if err := g.Release(); err != nil {
+			t.Error(err)
+		}
+		if enabled := strings.Fields(string(g.get("cgroup.subtree_control"))); len(enabled) > 0 {
+			t.Errorf("the controllers %q are left enabled, so no process can enter the cgroup", enabled)
+		}
+		// This fails if the node's cgroup or a sandbox's is left.
+		err := errors.Join(own.set("cgroup.procs", os.Getpid()), os.Remove(dir))
 		if err != nil {
 			t.Error(err)
 		}
