@@ -7,9 +7,13 @@ type CensusRow struct {
 	Missing uint32 // as in Stripe
 	Stripes uint64
 	Bytes   uint64 // of data, without parity
-	Garbage uint64 // the part of Bytes that nothing refers to; see Stripe.Garbage
-}
 
-// Garbage returns how many bytes of a stripe nothing refers to. That is a lower bound, because Live
-// counts shared bytes once for each reference.
-func (s *Stripe) Garbage() int64 { return max(int64(s.Len)-s.Live, 0) }
+	// Garbage, History and Snapshots are the parts of Bytes that no file refers to. They are lower
+	// bounds, because Stripe.Live counts shared bytes once for each reference.
+	Garbage   uint64 // nothing refers to it
+	History   uint64 // it becomes garbage without automatic history
+	Snapshots uint64 // it becomes garbage without the named snapshots too
+
+	Sparse uint64 // the part of Garbage that is in mostly dead stripes
+	Shared uint64 // stripes that may have more garbage than is counted; see Stripe.MayOverlap
+}

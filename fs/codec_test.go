@@ -112,6 +112,9 @@ func TestRecordsGrow(t *testing.T) {
 		if a, ok := rec.(*Attr); ok {
 			a.Now |= 1
 		}
+		if s, ok := rec.(*Stripe); ok {
+			s.Cloned = true
+		}
 		b := rec.Append(nil)
 		d := Decoder{B: b}
 		body := d.Record()

@@ -71,7 +71,13 @@ type Stripe struct {
 	// Past is the part of Live that before-images refer to. Reclaimable is the part of Past that no
 	// named snapshot needs.
 	Past, Reclaimable int64
+	// Cloned says that some of its data has been cloned. It is never set before format 5.
+	Cloned bool
 }
+
+// MayOverlap reports whether several references may share bytes, so that Live exceeds the data in
+// use.
+func (s *Stripe) MayOverlap() bool { return s.Cloned || s.Past > 0 }
 
 // MostlyDead reports whether more than half of the stripe is unreferenced, which makes it worth
 // compacting.
@@ -84,11 +90,16 @@ func (s *Stripe) Append(b []byte) []byte {
 		b = AppendUint(b, s.PG)
 		b = AppendUint(b, s.Len)
 		b = AppendInt(b, s.Live)
-		if b = AppendUint(b, s.Missing); s.WrittenTo != 0 || s.Past|s.Reclaimable != 0 {
+		b = AppendUint(b, s.Missing)
+		hasCounts := s.Past|s.Reclaimable != 0 || s.Cloned
+		if s.WrittenTo != 0 || hasCounts {
 			b = AppendUint(b, s.WrittenTo)
 		}
-		if s.Past|s.Reclaimable != 0 {
+		if hasCounts {
 			b = AppendInt(AppendInt(b, s.Past), s.Reclaimable)
+		}
+		if s.Cloned {
+			b = AppendBool(b, true)
 		}
 		return b
 	})
@@ -99,7 +110,7 @@ func (s *Stripe) Decode(d *Decoder) {
 	r := d.Record()
 	*s = Stripe{
 		ID: StripeID(r.Uint()), PG: PGID(r.Uint32()), Len: r.Uint32(), Live: r.Int(), Missing: r.Uint32(),
-		WrittenTo: r.Uint32(), Past: r.Int(), Reclaimable: r.Int(),
+		WrittenTo: r.Uint32(), Past: r.Int(), Reclaimable: r.Int(), Cloned: r.Bool(),
 	}
 	d.join(&r)
 }

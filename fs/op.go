@@ -53,6 +53,8 @@ const (
 	opPublish
 	opImply
 	opPrune
+	opUpgrade
+	opMove
 )
 
 func newOp(c OpCode) Op {
@@ -139,6 +141,10 @@ func newOp(c OpCode) Op {
 		return new(Imply)
 	case opPrune:
 		return new(Prune)
+	case opUpgrade:
+		return new(Upgrade)
+	case opMove:
+		return new(Move)
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ type Effects struct {
 	Dead     int         // number of stripes that lost their last reference
 	Missing  int         // number of stripes with newly missing shards
 	History  bool        // the mode of history was set, or a hold was released
+	Upgraded bool        // it began the upgrade to format 5
 	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 }
@@ -307,6 +308,10 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 	switch op := op.(type) {
 	case *fs.Relocate:
 		return t.relocate(op, r)
+	case *fs.Move:
+		return t.move(op, r)
+	case *fs.Upgrade:
+		return t.upgrade(r)
 	case *fs.Reap:
 		return t.reap(op, r)
 	case *fs.Forget:
@@ -382,6 +387,10 @@ func describe(op fs.Op) string {
 		return "clone"
 	case *fs.Relocate:
 		return "relocate"
+	case *fs.Move:
+		return "move"
+	case *fs.Upgrade:
+		return "upgrade"
 	case *fs.Reap:
 		return "reap"
 	case *fs.Alloc:
@@ -438,6 +447,9 @@ func (t *txn) finish(res *fs.Result) error {
 		return err
 	}
 	t.flushStripes()
+	if err := t.indexStripes(); err != nil {
+		return err
+	}
 	for _, s := range t.stats.list {
 		if s.gone {
 			t.remove(keyString(t.key[:0], tagStats, s.name))

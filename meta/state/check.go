@@ -19,7 +19,9 @@ type Findings struct {
 	inodes  []fs.Ino
 	strays  [][]byte // keys of records whose inode or stripe does not exist
 	stripes []liveError
-	quotas  []Quota // with the amounts by which the usage is too low
+	indexed [][]byte // keys that the uses or the fill index lack, or should not have
+	census  census   // with the amounts by which the rows are too low
+	quotas  []Quota  // with the amounts by which the usage is too low
 
 	counted, found Counters // the stored and the actual counts; other fields are unused
 }
@@ -62,7 +64,8 @@ func inspect(r kv.Reader, inodeWindow, stripeWindow int) (*Findings, error) {
 		c.reportf("the counters are missing or corrupt")
 		return &c.Findings, nil
 	}
-	for _, step := range []func() error{c.checkSystem, c.checkTree, c.checkHistory, c.checkStripes, c.checkQueue} {
+	steps := []func() error{c.checkSystem, c.checkTree, c.checkHistory, c.checkStripes, c.checkIndexes, c.checkQueue}
+	for _, step := range steps {
 		if err := errors.Join(step(), c.failed); err != nil {
 			return &c.Findings, wrapErr("check", "", err)
 		}

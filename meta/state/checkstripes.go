@@ -123,20 +123,14 @@ func (c *checker) findLiveErrors() error {
 
 // eachReference calls fn for every readable extent and before-image that refers to a stripe.
 func eachReference(r kv.Reader, fn func(fs.StripeID, references)) error {
-	var e fs.Extent
-	err := scan(r, []byte{tagExtent}, tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
-		if parse(k, v, e.Decode) == nil && e.Inline == nil {
+	return eachExtentRecord(r, nil, func(_ []byte, m *image, e *fs.Extent) bool {
+		switch {
+		case e.Inline != nil:
+		case m.died == 0:
 			fn(e.Stripe, references{live: e.Len})
+		default:
+			fn(e.Stripe, m.references(e))
 		}
-		return true, nil
-	})
-	if err != nil {
-		return err
-	}
-	return scan(r, []byte{tagImage, tagExtent}, []byte{tagImage, tagExtent + 1}, false, func(k, v []byte) (bool, error) {
-		if m, err := parseImage(k, v); err == nil && parse(k, m.val, e.Decode) == nil && e.Inline == nil {
-			fn(e.Stripe, m.references(&e))
-		}
-		return true, nil
+		return true
 	})
 }

@@ -11,6 +11,8 @@
 //   - apply.go: Machine, which applies a Tx atomically and exactly once
 //   - namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
 //   - extents.go, stripes.go: operations on file data, and the life cycle of stripes
+//   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
+//   - upgrade.go: building those indexes
 //   - access.go: permissions and ACLs
 //   - events.go, queue.go: events, triggers and their invocations
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
@@ -31,5 +33,7 @@
 //     before-images. A stripe with Live 0 is in the dead index; any other with missing shards is in
 //     the missing index.
 //   - Every before-image is filed under one hold, which sees it or has been released.
+//   - In format 5, there is one use for each extent and before-image in a stripe, and the fill
+//     index and the census match the stripes.
 //   - The counters equal the actual counts.
 package state

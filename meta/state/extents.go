@@ -172,6 +172,7 @@ func (t *txn) add(n *inode, e *fs.Extent) error {
 		return err
 	}
 	t.set(keyExtent(t.key[:0], n.Ino, e.Off), e.Append(t.buf[:0]))
+	t.addUse(n.Ino, e, 0)
 	n.Extents++
 	n.ExtEnd = max(n.ExtEnd, e.End())
 	n.Used += e.Len
@@ -219,11 +220,13 @@ func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 			t.set(keyExtent(t.key[:0], n.Ino, left.Off), left.Append(t.buf[:0]))
 		} else {
 			t.remove(keyExtent(t.key[:0], n.Ino, e.Off))
+			t.removeUse(n.Ino, e, 0)
 			n.Extents--
 		}
 		if e.End() > hi {
 			right := e.Slice(hi, e.End())
 			t.set(keyExtent(t.key[:0], n.Ino, right.Off), right.Append(t.buf[:0]))
+			t.addUse(n.Ino, &right, 0)
 			n.Extents++
 		}
 	}
@@ -442,8 +445,12 @@ func (t *txn) share(op *fs.Clone, from kv.Reader, src, dst *inode) error {
 		return err
 	}
 	for i := range list {
-		if err := t.add(dst, &list[i]); err != nil {
+		e := &list[i]
+		if err := t.add(dst, e); err != nil {
 			return err
+		}
+		if e.Inline == nil && t.keepsIndexes() {
+			t.stripes.get(e.Stripe).Cloned = true
 		}
 	}
 	return nil

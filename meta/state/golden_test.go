@@ -98,6 +98,7 @@ func withHistory() []*fs.Tx {
 func TestGolden(t *testing.T) {
 	compareGolden(t, golden, history(), "cidbxesDMoSwvgturRqQzfmn")
 	compareGolden(t, "testdata/history.golden", withHistory(), "XHKPpTNVIkYU")
+	compareGolden(t, "testdata/indexes.golden", withIndexes(), "WFC")
 }
 
 func compareGolden(t *testing.T, golden string, txs []*fs.Tx, wantTags string) {

@@ -32,7 +32,8 @@ type randomFS struct {
 	purged map[fs.Ino]fs.TxNum
 	tally  map[string]int
 
-	evacuations int // passes of the current evacuation that left something behind
+	upgrades    bool // its upkeep includes the upgrade to format 5, and then Move
+	evacuations int  // passes of the current evacuation that left something behind
 }
 
 // tree describes each inode that can be reached from the root.
@@ -63,6 +64,7 @@ func eachRandomFS(t *testing.T, f func(s *randomFS)) {
 				s.program()
 			}
 			s.do(&fs.SetHistory{Mode: fs.HistoryOn, MinAge: minAge})
+			s.upgrades = seed%3 != 0
 			s.snapshot()
 			f(s)
 		})
@@ -347,6 +349,9 @@ func (s *randomFS) release(h fs.TxNum) {
 
 // upkeep is what the node does in the background.
 func (s *randomFS) upkeep() {
+	if s.upgrades && s.rnd.IntN(2) == 0 {
+		s.upgradeOrMove(false)
+	}
 	switch s.rnd.IntN(6) {
 	case 0, 1:
 		orphans, err := Orphans(s.v, 0, 100)

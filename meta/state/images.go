@@ -247,6 +247,11 @@ func (t *txn) countImage(m *image, sign int64) error {
 			s.Past += sign * refs.past
 			s.Reclaimable += sign * refs.reclaimable
 		}
+		if sign > 0 {
+			t.addUse(fs.Ino(number(m.key)), &e, m.died)
+		} else {
+			t.removeUse(fs.Ino(number(m.key)), &e, m.died)
+		}
 	}
 	t.c.History.Images += uint64(sign)
 	t.c.History.ImageBytes += uint64(sign * int64(m.size()))
@@ -393,47 +398,17 @@ func (t *txn) relocatePast(op *fs.Relocate) error {
 			return true
 		})
 		for j := 0; j < len(list) && err == nil; j++ {
-			err = t.repoint(p.n.Ino, p.at, &list[j])
+			var m image
+			m, _, err = view{t.v, p.at}.find(keyExtent(nil, p.n.Ino, list[j].Off))
+			if err == nil {
+				err = t.repoint(&m, &list[j])
+			}
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// repoint replaces the extent that a hold sees at e's offset with e.
-func (t *txn) repoint(ino fs.Ino, at fs.TxNum, e *fs.Extent) error {
-	key := keyExtent(nil, ino, e.Off)
-	m, _, err := view{t.v, at}.find(key)
-	if err != nil {
-		return err
-	}
-	val := fs.AppendUint(e.Append(nil), m.born)
-	if m.died != 0 {
-		if err := t.countImage(&m, -1); err != nil {
-			return err
-		}
-		m.val = val
-		return t.putImage(&m)
-	}
-	if t.v.Changed(key) && !t.journal.repointed[string(key)] {
-		return invalid("the extent of inode %d at %d is moved twice", ino, e.Off)
-	}
-	n, err := t.inode(ino)
-	if err != nil {
-		return err
-	}
-	var old fs.Extent
-	if err := parse(key, m.val, old.Decode); err != nil {
-		return err
-	}
-	if t.journal.repointed == nil {
-		t.journal.repointed = map[string]bool{}
-	}
-	n.changed, t.journal.repointed[string(key)] = true, true
-	t.v.Set(key, val)
-	return orElse(t.refer(&old, -old.Len), t.refer(e, e.Len))
 }
 
 // At returns the state just before the Tx with a number. All reads of this package work on it. It

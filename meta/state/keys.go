@@ -50,6 +50,12 @@ const (
 	tagItem     = 'k' // ID → file or folder in the trash
 	tagTrash    = 'Y' // folder's ID, list, name, 0, inverted TxNum → ID
 	tagQuota    = 'U' // directory → quota
+
+	// These exist only from format 5 on.
+	tagUse     = 'W' // stripe, ino, offset, and for a before-image its death → nothing
+	tagFill    = 'F' // pg, live share, stripe → nothing; only for stripes with garbage
+	tagCensus  = 'C' // pg, missing shards → census row
+	tagUpgrade = 'G' // → the next extent or before-image that Upgrade indexes
 )
 
 // AppliedKey is reserved for the node, which stores the raft index of the last applied entry there.
@@ -65,19 +71,22 @@ func NoteKey(name string) []byte { return keyString(nil, tagNote, name) }
 // Incidental reports whether key holds counters, which nearly every Tx updates as a side effect. No
 // reader depends on them, so reads need not wait for pending writes to them.
 func Incidental(key []byte) bool {
-	return len(key) > 0 && (key[0] == tagCounters || key[0] == tagStats || key[0] == tagQuota)
+	if len(key) == 0 {
+		return false
+	}
+	return key[0] == tagCounters || key[0] == tagStats || key[0] == tagQuota || key[0] == tagCensus
 }
 
 // Rising lists the tags whose keys are allocated in ascending order. See kv.Options.
 var Rising = []byte{tagInode, tagStripe}
 
 // Apart lists the tags that make up most of the data and get their own tables. Their keys are
-// ordered by inode. Before-images would otherwise share tables with the keys that every Tx writes,
-// and be compacted with each flush. See kv.Options.
-var Apart = []byte{tagEntry, tagExtent, tagInode, tagImage}
+// ordered by inode or stripe. Before-images would otherwise share tables with the keys that every
+// Tx writes, and be compacted with each flush. See kv.Options.
+var Apart = []byte{tagEntry, tagExtent, tagInode, tagImage, tagUse}
 
-// Cold lists the tags of history that are written in bulk and seldom read. See kv.Options.
-var Cold = []byte{tagImage, tagFiled, tagHold}
+// Cold lists the tags that are written in bulk and seldom read. See kv.Options.
+var Cold = []byte{tagImage, tagFiled, tagHold, tagUse, tagFill}
 
 func key1[T ~uint32 | ~uint64](b []byte, tag byte, n T) []byte {
 	return binary.BigEndian.AppendUint64(append(b, tag), uint64(n))

@@ -148,6 +148,11 @@ type Counters struct {
 	Epoch uint64
 
 	History History
+
+	// Format is FormatIndexed once an Upgrade has begun, and 0 for all earlier formats.
+	Format uint64
+	// Unindexed is the first stripe that an unfinished Upgrade has not reached, or 0.
+	Unindexed fs.StripeID
 }
 
 // History holds the settings and totals of history. It is zero until history is started.
@@ -179,10 +184,11 @@ func (h *History) numbers() [13]*uint64 {
 }
 
 func (h *History) append(b []byte) []byte {
+	b = fs.AppendUint(b, h.Mode)
 	if h.Mode == fs.HistoryNever {
 		return b
 	}
-	b = fs.AppendInt(fs.AppendUint(b, h.Mode), h.MinAge)
+	b = fs.AppendInt(b, h.MinAge)
 	for _, n := range h.numbers() {
 		b = fs.AppendUint(b, *n)
 	}
@@ -207,7 +213,14 @@ func (c *Counters) append(b []byte) []byte {
 		} {
 			b = fs.AppendUint(b, v)
 		}
-		return c.History.append(b)
+		if c.Format == 0 && c.History.Mode == fs.HistoryNever {
+			return b
+		}
+		b = c.History.append(b)
+		if c.Format == 0 {
+			return b
+		}
+		return fs.AppendUint(fs.AppendUint(b, c.Format), c.Unindexed)
 	})
 }
 
@@ -220,6 +233,7 @@ func (c *Counters) decode(d *fs.Decoder) {
 		MapIndex: r.Uint(), Epoch: r.Uint(),
 	}
 	c.History.decode(&r)
+	c.Format, c.Unindexed = r.Uint(), fs.StripeID(r.Uint())
 	join(d, &r)
 }
 

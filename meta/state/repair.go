@@ -11,7 +11,7 @@ import (
 
 // Repair makes one pass of repairs, and changes nothing if it can repair none of the findings. Txs
 // may have been applied since Inspect, but no other repair. Call Inspect again after each pass:
-// names and inodes are repaired first, then stripes, then counters, each from fresh counts.
+// names and inodes are repaired first, then stripes, indexes and counters, each from fresh counts.
 //
 // An inode that is in use but has no directory entry gets one in /lost+found. Repair emits no
 // events. After an error, the overlay must be discarded.
@@ -24,7 +24,7 @@ func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error)
 	}
 	t.begin()
 	t.journal.repair = true
-	for _, step := range []func(*Findings) error{t.repairTree, t.repairStripes, t.repairCounters} {
+	for _, step := range []func(*Findings) error{t.repairTree, t.repairStripes, t.repairIndexes, t.repairCounters} {
 		if err := step(f); err != nil {
 			return Effects{}, wrapErr("repair", "", err)
 		}

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
 )
@@ -14,10 +12,8 @@ type stripe struct {
 	made, dirty, gone bool
 	// at the start of the Tx; its shards may be gone, so it must get no new references
 	wasDead    bool
-	wasMissing bool // it was in the missing index
-	was        uint32
-	// the stripe's share of History.Retained and History.Reclaimable
-	wasRetained, wasReclaimable uint64
+	wasMissing bool      // it was in the missing index
+	was        fs.Stripe // the record at the start of the Tx; zero for a new stripe
 }
 
 func (t *txn) stripe(id fs.StripeID) (*stripe, error) {
@@ -36,8 +32,7 @@ func (t *txn) stripe(id fs.StripeID) (*stripe, error) {
 	if !ok {
 		return nil, fs.KindNotFound
 	}
-	s.wasDead, s.wasMissing, s.was = s.Live == 0, s.degraded(), s.Stripe.Missing
-	s.wasRetained, s.wasReclaimable = retained(&s.Stripe)
+	s.wasDead, s.wasMissing, s.was = s.Live == 0, s.degraded(), s.Stripe
 	t.stripes.add(id, s)
 	return s, nil
 }
@@ -71,7 +66,7 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 			return err
 		}
 		s := &stripe{Stripe: *n, made: true, dirty: true}
-		s.Live, s.WrittenTo, s.Past, s.Reclaimable = 0, 0, 0, 0
+		s.Live, s.WrittenTo, s.Past, s.Reclaimable, s.Cloned = 0, 0, 0, 0, false
 		if err := t.markIfMoved(&s.Stripe, n.WrittenTo); err != nil {
 			return err
 		}
@@ -80,19 +75,26 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 	return nil
 }
 
-// markIfMoved marks a new stripe for repair if its group has changed members since it was written,
-// as during a long outage of the writer. The move did not know of the stripe. One bit is enough,
-// because a repair examines all shards.
+// markIfMoved marks a new stripe's shards as missing if its group has changed members since it was
+// written, as during a long outage of the writer. The move did not know of the stripe. Which
+// members changed is not recorded, so every shard that has ever moved is marked.
 func (t *txn) markIfMoved(s *fs.Stripe, writtenTo uint32) error {
-	if writtenTo == 0 || s.Missing != 0 {
+	if writtenTo == 0 {
 		return nil
 	}
 	var pg fs.PG
 	ok, err := load(t.v, key1(nil, tagPG, s.PG), pg.Decode)
-	if err == nil && ok && pg.Fingerprint() != writtenTo {
-		s.Missing = 1 << max(slices.IndexFunc(pg.Past, func(id fs.ServerID) bool { return id != 0 }), 0)
+	if err != nil || !ok || pg.Fingerprint() == writtenTo {
+		return err
 	}
-	return err
+	moved := uint32(0)
+	for i, id := range pg.Past {
+		if id != 0 {
+			moved |= 1 << i
+		}
+	}
+	s.Missing |= max(moved, 1) // a repair examines all shards, so it finds an added one
+	return nil
 }
 
 // flushStripes writes the changed stripes and updates their indexes and counters.
@@ -112,14 +114,15 @@ func (t *txn) flushStripes() {
 			t.c.Stripes++
 		}
 		bytes, reclaimable := retained(&s.Stripe)
-		t.c.History.Retained += bytes - s.wasRetained
-		t.c.History.Reclaimable += reclaimable - s.wasReclaimable
+		wasBytes, wasReclaimable := retained(&s.was)
+		t.c.History.Retained += bytes - wasBytes
+		t.c.History.Reclaimable += reclaimable - wasReclaimable
 		t.index(tagDead, s.ID, s.wasDead, dead, &t.c.Dead, &t.eff.Dead)
 		if dead && !s.wasDead {
 			t.set(key1(t.key[:0], tagDead, s.ID), fs.AppendInt(t.buf[:0], t.tx.Time))
 		}
 		t.index(tagMissing, s.ID, s.wasMissing, missing, &t.c.Degraded, nil)
-		if missing && s.Missing&^s.was != 0 {
+		if missing && s.Missing&^s.was.Missing != 0 {
 			t.eff.Missing++
 		}
 	}

@@ -1,0 +1,103 @@
+package fs
+
+import "context"
+
+// Move points the extents and before-images that lie in Ranges to their copies in the stripe To. It
+// changes no content, version, time or sharing. Stripes are immutable, so it has no precondition,
+// and writers never make it fail. It needs the indexes of format 5.
+//
+// One Move changes a bounded number of references. If some remain, OpResult.ID is 1, and the caller
+// repeats it without Stripes.
+//
+// Errors: KindConflict (To has lost its last reference since the previous step), KindInvalid,
+// KindUnsupported (an earlier format).
+type Move struct {
+	To      StripeID
+	Ranges  []MovedRange // sorted by From and Off, without overlaps
+	Stripes []Stripe     // the record of To, in the first step
+}
+
+// MovedRange is a range of a stripe that has been copied.
+type MovedRange struct {
+	From StripeID
+	StripeRange
+	ToOff uint32 // where the copy begins in Move.To
+}
+
+// StripeRange is a range of a stripe's data, in bytes.
+type StripeRange struct{ Off, Len uint32 }
+
+// End returns the offset just past the range.
+func (r StripeRange) End() int64 { return int64(r.Off) + int64(r.Len) }
+
+// Code implements Op.
+func (o *Move) Code() OpCode { return opMove }
+
+func (o *Move) append(b []byte) []byte {
+	b = AppendUint(b, o.To)
+	b = AppendUint(b, uint(len(o.Ranges)))
+	for _, r := range o.Ranges {
+		b = AppendUint(b, r.From)
+		b = AppendUint(b, r.Off)
+		b = AppendUint(b, r.Len)
+		b = AppendUint(b, r.ToOff)
+	}
+	b = AppendUint(b, uint(len(o.Stripes)))
+	for i := range o.Stripes {
+		b = o.Stripes[i].Append(b)
+	}
+	return b
+}
+
+func (o *Move) decode(d *Decoder) {
+	o.To = StripeID(d.Uint())
+	if n := d.Count(); n > 0 {
+		o.Ranges = make([]MovedRange, n)
+		for i := range o.Ranges {
+			o.Ranges[i] = MovedRange{StripeID(d.Uint()), StripeRange{d.Uint32(), d.Uint32()}, d.Uint32()}
+		}
+	}
+	if n := d.Count(); n > 0 {
+		o.Stripes = make([]Stripe, n)
+		for i := range o.Stripes {
+			o.Stripes[i].Decode(d)
+		}
+	}
+}
+
+// Victim is a stripe that is to be emptied, by copying the data that is still in use.
+type Victim struct {
+	Stripe
+	Used []StripeRange // the union of all references, sorted
+	// Files is set only before format 5, when there is no Move. It lists every reference.
+	Files []FileExtents
+}
+
+// UsedBytes returns the total length of Used.
+func (v *Victim) UsedBytes() (n int64) {
+	for _, r := range v.Used {
+		n += int64(r.Len)
+	}
+	return n
+}
+
+// FileExtents are some of the extents that a file had at one version, sorted by offset.
+type FileExtents struct {
+	Ino         Ino
+	DataVersion Version
+	Extents     []Extent
+}
+
+// VictimSource chooses the stripes that a janitor empties. The metadata node in the janitor's
+// process implements it, and has victims only while it leads.
+type VictimSource interface {
+	// Both methods may return victims together with the error about another stripe.
+
+	// Victims waits until disks are short of space and some stripes have garbage, and returns the
+	// emptiest. Only one goroutine may call it, once it has finished with the previous victims.
+	Victims(ctx context.Context) ([]Victim, error)
+	// VictimsIn examines a bounded number of stripes with IDs greater than after, and returns the
+	// live ones in the groups. next is where to continue, or 0 at the end. KindUnsupported before
+	// format 5.
+	VictimsIn(ctx context.Context, groups []PGID, after StripeID) (victims []Victim, next StripeID, err error)
+}
