@@ -56,10 +56,8 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 				"index", l.Index, "term", d.term, "number", d.number)
 			continue
 		}
-		if d.history {
-			if err := n.fenceOldReleases(); err != nil {
-				return nil, fmt.Errorf("%w: raising the format of the metadata: %w", kv.ErrIO, err)
-			}
+		if err := n.fenceBefore(d.era); err != nil {
+			return nil, fmt.Errorf("%w: raising the format of the metadata: %w", kv.ErrIO, err)
 		}
 		id = next
 		n.stats.applied.Add(1)
@@ -194,8 +192,10 @@ func (n *Node) notifyApplied(txs []accepted) {
 	}
 	if len(sum.Orphans) > 0 {
 		n.reaper.Add(sum.Orphans, n.sessions.ids())
+		n.collector.Expect()
 	}
 	if sum.Dead > 0 {
+		n.collector.Expect()
 		n.collector.Kick()
 	}
 	if sum.History {

@@ -298,8 +298,8 @@ func TestBackup(t *testing.T) {
 				t.Errorf("backup %d, %d of %d bytes: %v", i, len(damaged), len(backup), err)
 			}
 		}
-		if _, err := RestoreBackup(to, bytes.NewReader(bytes.Replace(backup, []byte(`"version":1`),
-			[]byte(`"version":9`), 1))); fs.KindOf(err) != fs.KindUnsupported {
+		newer := bytes.Replace(backup, []byte(`"version":`), []byte(`"version":9`), 1)
+		if _, err := RestoreBackup(to, bytes.NewReader(newer)); fs.KindOf(err) != fs.KindUnsupported {
 			t.Errorf("a newer backup: %v", err)
 		}
 		c, err := RestoreBackup(to, bytes.NewReader(backup))

@@ -32,12 +32,13 @@ import (
 // diverge silently, and an older one could not execute a new operation at all. A single member
 // writes Txs, which are a quarter of the size.
 //
-// From the entry that starts history on, entryHistory is added to the format. A member of an
-// earlier release stalls at such an entry, and so never leads over records that it would damage.
+// Each era adds entryKinds to the format, from the entry that begins it on. A member of an earlier
+// release stalls at such an entry, and so never leads over records that it would damage.
 const (
 	entryTxs     = 1
 	entryChanges = 2
-	entryHistory = 2
+	entryKinds   = 2
+	newestEntry  = entryChanges + entryKinds*byte(indexedEra)
 )
 
 // entry is a batch of accepted Txs on its way into the log. The proposer's lock guards the first
@@ -171,8 +172,8 @@ func (e *entry) resolveDurable(err error) {
 // decodedEntry is an entry whose header has been decoded.
 type decodedEntry struct {
 	term, number uint64
-	changes      bool       // rest holds changes, not Txs
-	history      bool       // history has been started
+	changes      bool // rest holds changes, not Txs
+	era          era
 	rest         fs.Decoder // not decoded yet
 }
 
@@ -180,12 +181,12 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 	if len(b) == 0 {
 		return decodedEntry{}, errors.New("log entry is empty")
 	}
-	if b[0] < entryTxs || b[0] > entryChanges+entryHistory {
+	if b[0] < entryTxs || b[0] > newestEntry {
 		return decodedEntry{}, fmt.Errorf("log entry has format %d, from a newer release; this one reads up to %d",
-			b[0], entryChanges+entryHistory)
+			b[0], newestEntry)
 	}
 	d := fs.Decoder{B: b[1:]}
-	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: !holdsTxs(b), history: b[0] > entryChanges}
+	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: !holdsTxs(b), era: era((b[0] - entryTxs) / entryKinds)}
 	e.rest = d
 	return e, d.Err
 }
@@ -193,7 +194,7 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 // holdsTxs reports whether an encoded entry holds Txs. What a Tx does depends on the release that
 // executes it, so such an entry should not be sent to another member.
 func holdsTxs(data []byte) bool {
-	return len(data) > 0 && (data[0] == entryTxs || data[0] == entryTxs+entryHistory)
+	return len(data) > 0 && data[0] <= newestEntry && data[0]%entryKinds == entryTxs
 }
 
 // wait waits until the entry is applied, or returns the error with which it was lost.

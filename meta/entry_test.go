@@ -85,7 +85,7 @@ func FuzzEntry(f *testing.F) {
 
 // TestObjectsAreLoggedAsChanges checks that release 10a41b0 could replay the log of a single node.
 func TestObjectsAreLoggedAsChanges(t *testing.T) {
-	n, err := Memory(Options{})
+	n, err := Memory(Options{OldFormat: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -80,8 +80,9 @@ func TestDeadStripesAreRetained(t *testing.T) {
 				if want := c.free + files*stored; shown.Free != want || shown.LiveBytes != 0 {
 					t.Errorf("the disk shows %d bytes free and %d stored, want %d and 0", shown.Free, shown.LiveBytes, want)
 				}
-				if df, err := m.StatFS(t.Context()); err != nil || df.Free != shown.Free {
-					t.Errorf("df shows %d bytes free (%v), want %d", df.Free, err, shown.Free)
+				want := shown.Free - min(shown.Free, shown.Capacity/20) // 5 % is withheld
+				if df, err := m.StatFS(t.Context()); err != nil || df.Free != want {
+					t.Errorf("df shows %d bytes free (%v), want %d", df.Free, err, want)
 				}
 			})
 		})

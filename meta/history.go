@@ -7,9 +7,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/history"
-	"github.com/wakefs/wakefs/meta/internal/placement"
-	"github.com/wakefs/wakefs/meta/internal/raftlog"
-	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -146,29 +143,10 @@ func (n *Node) Forget(ctx context.Context, path string) (files int, err error) {
 	return files, err
 }
 
-// Space implements history.Host.
-func (h backgroundHost) Space() (s history.Space, err error) {
-	n := h.n
-	m, err := readApplied(n, placement.ReadMap)
-	if err != nil {
-		return s, checkStoreError(n, err)
-	}
-	s.Capacity, s.Free = n.placer.Space(&m, n.collector.CountAsFree)
-	for _, server := range m.Servers {
-		s.Partial = s.Partial || !server.Lost && n.placer.Status(server.ID).Failed != ""
-	}
-	if n.dir == nil {
-		return s, nil
-	}
-	disk, err := n.dir.FS.Space()
-	s.MetadataCapacity, s.MetadataLow = disk.Total, raftlog.Low(n.opts.Reserve, disk)
-	return s, err
-}
-
 // admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.
 func (n *Node) admitHistory(s *session, effects *state.Effects) error {
-	if effects.History {
-		return n.fenceOldReleases()
+	if needs := eraOfEffects(effects); needs != plainEra {
+		return n.fenceBefore(needs)
 	}
 	if effects.KeptFor == 0 || s == nil || !n.log.DiskFull() {
 		return nil
@@ -181,39 +159,6 @@ func (n *Node) admitHistory(s *session, effects *state.Effects) error {
 	}
 	return fs.Errorf("propose", fs.KindNoSpace, n.opts.Name,
 		"the metadata disk is full, and snapshot %q would keep what this changes; delete that snapshot first", h.Name)
-}
-
-// fenceOldReleases makes releases that do not know history refuse this node's directory, and the
-// raft snapshots, copies and backups that it makes from now on.
-func (n *Node) fenceOldReleases() error {
-	if n.dir == nil || n.fenced.Load() {
-		return nil
-	}
-	if err := n.dir.RaiseToHistory(); err != nil {
-		return err
-	}
-	n.fenced.Store(true)
-	return nil
-}
-
-// fenceIfHistory calls fenceOldReleases if the store has history.
-func (n *Node) fenceIfHistory() error {
-	c, err := state.GetCounters(n.store)
-	if fs.KindOf(err) == fs.KindNotFound || fs.KindOf(err) == fs.KindCorrupt && !errors.Is(err, kv.ErrIO) {
-		return nil // a new store, or one that fsck will report
-	}
-	if err != nil || c.History.Mode == fs.HistoryNever {
-		return err
-	}
-	return n.fenceOldReleases()
-}
-
-// streamVersion returns the version for a checkpoint that has already been taken.
-func (n *Node) streamVersion() raftsnap.Version {
-	if n.fenced.Load() {
-		return raftsnap.History
-	}
-	return raftsnap.Plain
 }
 
 // readRange is like read, for a listing or the extents of an inode. In the past, these step over

@@ -221,10 +221,10 @@ func TestFullMetadataDiskNamesTheSnapshot(t *testing.T) {
 	})
 }
 
-// TestHistoryFencesOldReleases checks that starting history marks every member's directory, log
-// entries and backups, and that nothing is marked before.
+// TestHistoryFencesOldReleases checks that starting history, and then the upgrade, mark every
+// member's directory, log entries and backups, and that nothing is marked before.
 func TestHistoryFencesOldReleases(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, func(o *Options) { o.OldFormat = true })
 	format := func(dir string) string {
 		b, err := os.ReadFile(filepath.Join(dir, "FORMAT"))
 		if err != nil {
@@ -268,6 +268,10 @@ func TestHistoryFencesOldReleases(t *testing.T) {
 	}
 	c.start(0)
 	check("4", raftsnap.History, "4")
+	if _, err := k.propose(t.Context(), &fs.Upgrade{}); err != nil {
+		t.Fatal(err)
+	}
+	check("5", raftsnap.Indexed, "5")
 }
 
 // TestSpeculationLeavesThePast checks that a function's own changes do not show in a snapshot.

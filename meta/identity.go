@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// openingTx returns the first Tx of a term. It also gives a new file system its ID, and starts its
-// history.
+// openingTx returns the first Tx of a term. It also gives a new file system its ID and the newest
+// format, and starts its history.
 func (n *Node) openingTx(c *state.Counters) (*fs.Tx, error) {
 	n.firstStripe.Store(uint64(c.NextStripe))
 	var b [24]byte
@@ -23,7 +23,11 @@ func (n *Node) openingTx(c *state.Counters) (*fs.Tx, error) {
 		System: fs.SystemID(hex.EncodeToString(b[:16])),
 		Stripe: idalloc.FirstStripe(n.opts.Clock(), binary.BigEndian.Uint64(b[16:])),
 	}}}
-	if n.opts.History && c.NextSession == 1 && c.History.Mode == fs.HistoryNever {
+	isNew := c.NextSession == 1
+	if isNew && !n.opts.OldFormat {
+		tx.Ops = append(tx.Ops, &fs.Upgrade{})
+	}
+	if isNew && n.opts.History && c.History.Mode == fs.HistoryNever {
 		tx.Ops = append(tx.Ops, &fs.SetHistory{Mode: fs.HistoryOn, MinAge: int64(DefaultMinAge)})
 	}
 	return tx, nil

@@ -26,7 +26,7 @@ func (n *Node) lead(term uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := n.proposer.begin(term, c.History.Mode != fs.HistoryNever, opening); err != nil {
+	if err := n.proposer.begin(term, eraOf(&c), opening); err != nil {
 		return err
 	}
 	n.invocations.wake()

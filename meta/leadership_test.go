@@ -169,7 +169,7 @@ func TestNewMemberStartsFromSnapshot(t *testing.T) {
 		if err := errors.Join(leader.WAL.GetLog(snapshot, &last), leader.WAL.GetLog(snapshot+1, &next)); err != nil {
 			t.Fatal(err)
 		}
-		if next.Data[0] != entryChanges {
+		if next.Data[0] != newestEntry {
 			t.Error("the new member is sent Txs to execute")
 		}
 		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {

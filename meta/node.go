@@ -68,15 +68,17 @@ type Node struct {
 	// The parts that work in the background.
 	reaper    *gc.Reaper
 	collector *gc.Collector
+	victims   *gc.VictimFinder
 	placer    *placement.Placer
 	keeper    *history.Keeper
 	scans     statestore.Scans
 	digests   digests
+	counted   countedStripes
 
 	// machine executes the entries that this node did not validate. The applying goroutine owns it.
 	machine *state.Machine
-	// fenced is set once the directory's format keeps releases without history out.
-	fenced atomic.Bool
+	// fenced is the era before which the directory's format keeps releases out.
+	fenced atomic.Uint32
 	// losses counts the terms that ended with accepted Txs that were not applied.
 	losses atomic.Uint64
 	// applied is the raft index of the last entry in the store. The applying goroutine writes it.
@@ -149,6 +151,7 @@ func newNode(o Options, s statestore.Store) *Node {
 	}
 	n.reaper = gc.NewReaper(backgroundHost{n}, garbage)
 	n.collector = gc.NewCollector(backgroundHost{n}, garbage)
+	n.victims = gc.NewVictimFinder(backgroundHost{n})
 	n.keeper = history.NewKeeper(backgroundHost{n}, history.Config{Every: o.SnapshotEvery, Clock: o.Clock, Logger: o.Logger})
 	return n
 }

@@ -55,7 +55,7 @@ func (n *Node) loadPosition() error {
 	if d.Err != nil || at != index {
 		id = entryID{}
 	}
-	if err := n.fenceIfHistory(); err != nil {
+	if err := n.fenceForStore(); err != nil {
 		return err
 	}
 	n.applied.Store(index)

@@ -26,7 +26,7 @@ type proposer struct {
 	term    uint64
 	gen     pending.Gen // the last accepted Tx
 	number  uint64      // the last entry's number in this term
-	history bool        // history has been started, perhaps by a Tx that is only accepted
+	era     era         // perhaps begun by a Tx that is only accepted
 
 	queue    []*entry // not dispatched yet; the last one is open for more Txs
 	inFlight []*entry // dispatched but not applied, oldest first
@@ -86,9 +86,9 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 		e.data = slices.Grow(e.data, p.lastSize)
 		p.queue = append(p.queue, e)
 	}
-	if p.history = p.history || effects.History; p.history {
-		e.data[0] = entryTxs + entryHistory
-	} else if effects.Objects { // an earlier release may still open the log
+	p.era = max(p.era, eraOfEffects(&effects))
+	e.data[0] = entryTxs + entryKinds*byte(p.era)
+	if p.era == plainEra && effects.Objects { // an earlier release may still open the log
 		e.changesOnly = true
 	}
 	p.gen++
@@ -173,11 +173,11 @@ func (p *proposer) drain(ctx context.Context) error {
 }
 
 // begin starts accepting Txs for a term, with opening as the first.
-func (p *proposer) begin(term uint64, history bool, opening *fs.Tx) error {
+func (p *proposer) begin(term uint64, era era, opening *fs.Tx) error {
 	p.Lock()
 	defer p.Unlock()
 	p.leading = true
-	p.term, p.gen, p.number, p.history = term, 0, 0, history
+	p.term, p.gen, p.number, p.era = term, 0, 0, era
 	p.n.mu.Lock()
 	p.n.mu.pending.Reset()
 	p.n.mu.serving = true

@@ -60,10 +60,8 @@ func (n *Node) restore(r io.Reader) error {
 	n.restoring.Lock()
 	defer n.restoring.Unlock()
 	stream := bufio.NewReader(r)
-	if raftsnap.VersionOf(stream) == raftsnap.History {
-		if err := n.fenceOldReleases(); err != nil {
-			return err
-		}
+	if err := n.fenceBefore(eraOfStream(raftsnap.VersionOf(stream))); err != nil {
+		return err
 	}
 	if _, err := raftsnap.ReadStream(stream, n.dir.FS, "state.new"); err != nil {
 		return errors.Join(err, disk.RemoveAll(n.dir.FS, "state.new"))

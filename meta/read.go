@@ -70,6 +70,17 @@ func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 	return f(n.store)
 }
 
+// readStore runs f on the store, whether or not the node leads. f must be brief.
+func readStore[T any](n *Node, f func(r kv.Reader) (T, error)) (out T, err error) {
+	n.storeMu.RLock()
+	defer n.storeMu.RUnlock()
+	if err := n.Stopped(); err != nil { // the store may be closed
+		return out, err
+	}
+	out, err = f(n.store)
+	return out, checkStoreError(n, err)
+}
+
 // readOwn runs f on the store and the session's own pending writes. It ignores the uncommitted Txs
 // of other sessions instead of waiting for them, which suits queues, whose readers are woken after
 // each commit.

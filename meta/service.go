@@ -437,19 +437,19 @@ func (svc *service) ReportStatus(ctx context.Context, status []fs.ServerStatus) 
 		return fs.ClusterMap{}, err
 	}
 	svc.n.placer.Report(status)
+	svc.n.victims.Kick()
 	return svc.ClusterMap(ctx)
 }
 
 // ClusterMap implements fs.Maintenance.
 func (svc *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
-	m, err := read(ctx, svc, func(r kv.Reader) (fs.ClusterMap, error) {
-		c, err := state.GetCounters(r)
+	var c state.Counters
+	m, err := read(ctx, svc, func(r kv.Reader) (_ fs.ClusterMap, err error) {
+		c, err = state.GetCounters(r)
 		if err != nil {
 			return fs.ClusterMap{}, err
 		}
-		m, err := placement.ReadMap(r)
-		m.Reclaiming = svc.n.keeper.Reclaiming(&c)
-		return m, err
+		return placement.ReadMap(r)
 	})
 	if err != nil {
 		return fs.ClusterMap{}, err
@@ -460,7 +460,8 @@ func (svc *service) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 		m.Scores[i] = svc.n.placer.Score(m.Servers[i].ID)
 		m.Status[i] = svc.n.collector.CountAsFree(svc.n.placer.Status(m.Servers[i].ID))
 	}
-	return m, nil
+	m.Reclaiming, err = svc.n.reclaiming(&m, &c)
+	return m, err
 }
 
 // StatFS implements fs.Namespace. It does not wait for the uncommitted Txs of other sessions, since
@@ -479,8 +480,11 @@ func (svc *service) StatFS(ctx context.Context) (fs.StatFS, error) {
 	if err != nil {
 		return fs.StatFS{}, err
 	}
-	capacity, free := svc.n.placer.Space(&s.m, svc.n.collector.CountAsFree)
-	free = min(free+s.c.History.Reclaimable, max(capacity, free))
+	disks, err := svc.n.diskSpace(&s.m)
+	if err != nil {
+		return fs.StatFS{}, err
+	}
+	capacity, free := disks.available()
 	return fs.StatFS{Capacity: capacity, Free: free, Inodes: s.c.Inodes}, nil
 }
 

@@ -334,7 +334,9 @@ func testPlacement(e *env) {
 	wait("and return", fs.Scheme{K: 2, M: 1}, ids...)
 	st, err := m.StatFS(e.ctx)
 	e.ok(err)
-	if st.Capacity>>20 != 4<<20*2/3 || st.Free>>20 != 4<<19*2/3 {
+	const capacity = 4 << 40 * 2 / 3
+	const withheld = capacity / 20
+	if st.Capacity>>20 != (capacity-withheld)>>20 || st.Free>>20 != (capacity/2-withheld)>>20 {
 		e.Errorf("four disks of 1 TiB at 2+1 are %d bytes, %d free", st.Capacity, st.Free)
 	}
 	e.propose(m, &fs.PutServer{Info: fs.ServerInfo{ID: ids[0], UUID: "disk0", Domain: "host/0", Lost: true}})

@@ -55,9 +55,9 @@ func (r *copyRecord) check() error {
 	if r.Format != copyFormat {
 		return errors.New("not a copy of wakefs metadata")
 	}
-	if r.Version > raftsnap.History {
+	if r.Version > raftsnap.Newest {
 		return fs.Errorf("read copy", fs.KindUnsupported, "",
-			"the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, raftsnap.History)
+			"the copy has format %d, this version reads up to %d: use a newer wakefs", r.Version, raftsnap.Newest)
 	}
 	return nil
 }

@@ -132,8 +132,11 @@ func installIn(parent disk.FS, tmp string, c *copyRecord, stream func(io.Writer)
 		return err
 	}
 	format := datadir.SingleNodeFormat
-	if c.Version == raftsnap.History {
+	switch c.Version {
+	case raftsnap.History:
 		format = datadir.HistoryFormat
+	case raftsnap.Indexed:
+		format = datadir.IndexedFormat
 	}
 	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, format))
 }

@@ -38,13 +38,16 @@ import (
 const (
 	// SingleNodeFormat is the format of a new directory.
 	SingleNodeFormat = 2
-	// ChangesFormat allows log entries that hold changes instead of Txs. A directory is raised to it
-	// when the node gets other members, or when its state is repaired.
+	// ChangesFormat allows log entries that hold changes instead of Txs. A directory is raised to
+	// it when the node gets other members, or when its state is repaired.
 	ChangesFormat = 3
-	// HistoryFormat is that of a file system whose history has been started. A release that does not
-	// know it would drop the records' transaction numbers, and keep no before-images.
+	// HistoryFormat is that of a file system whose history has been started. A release that does
+	// not know it would drop the records' transaction numbers, and keep no before-images.
 	HistoryFormat = 4
-	NewestFormat  = HistoryFormat
+	// IndexedFormat is that of a file system with indexes of its stripes. A release that does not
+	// know them would leave them stale.
+	IndexedFormat = 5
+	NewestFormat  = IndexedFormat
 )
 
 // Names of the marker files. Only their presence matters.
@@ -174,18 +177,18 @@ func (d *Dir) RaiseFormat() error {
 	return writeFormat(d.FS, ChangesFormat)
 }
 
-// HasHistory reports whether a directory has HistoryFormat.
+// HasHistory reports whether a directory has HistoryFormat or a later one.
 func HasHistory(d disk.FS) (bool, error) {
 	v, err := readFormat(d)
 	return v >= HistoryFormat, err
 }
 
-// RaiseToHistory raises a directory's format to HistoryFormat.
-func (d *Dir) RaiseToHistory() error {
+// RaiseTo raises a directory's format to HistoryFormat or a later one.
+func (d *Dir) RaiseTo(format int) error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
 	v, err := readFormat(d.FS)
-	if err != nil || v >= HistoryFormat {
+	if err != nil || v >= format {
 		return err
 	}
 	if v == ChangesFormat {
@@ -193,7 +196,7 @@ func (d *Dir) RaiseToHistory() error {
 			return err
 		}
 	}
-	return writeFormat(d.FS, HistoryFormat)
+	return writeFormat(d.FS, format)
 }
 
 // NodeName returns the node's name. A new directory is given the name wanted.

@@ -33,14 +33,24 @@ type Collector struct {
 	work chan struct{} // signalled by Kick
 	// retained holds the bytes of dead shards on each server, as of the last pass.
 	retained atomic.Pointer[map[fs.ServerID]int64]
+	// expectedAt is when Expect was last called, or shards were deleted.
+	expectedAt atomic.Pointer[time.Time]
 }
 
 // NewCollector returns a Collector. It deletes nothing until Run is called.
 func NewCollector(host Host, cfg Config) *Collector {
 	c := &Collector{host: host, cfg: cfg, work: make(chan struct{}, 1)}
 	c.retained.Store(&map[fs.ServerID]int64{})
+	c.expectedAt.Store(new(time.Time))
 	return c
 }
+
+// Expect notes that space is about to be freed, because files were deleted or stripes have died.
+func (c *Collector) Expect() { c.expectedAt.Store(new(time.Now())) }
+
+// Expects reports whether space is about to be freed, or was so recently that writers may not see
+// it yet.
+func (c *Collector) Expects() bool { return time.Since(*c.expectedAt.Load()) < busyFor }
 
 // Kick notifies Run that stripes have died.
 func (c *Collector) Kick() {
@@ -196,6 +206,7 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 			}
 		}
 		if gone := p.deleteShards(ctx, picked, pgs); len(gone) > 0 {
+			p.c.Expect()
 			forget := &fs.Tx{Ops: []fs.Op{&fs.Forget{Stripes: gone}}}
 			if _, err := host.Commit(ctx, forget); err != nil {
 				return err

@@ -8,6 +8,9 @@
 // Orphans and dead stripes are indexed in the replicated state by the Txs that create them. Neither
 // stage scans the file system, and a new leader continues where the previous one stopped.
 //
+// A stripe of which only a part is overwritten stays alive. When disks run short of space, the
+// VictimFinder chooses such stripes for the janitor to empty.
+//
 // The only mutex is that of the Reaper's orphan table. It is never held while the Host is called.
 package gc
 

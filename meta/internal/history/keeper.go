@@ -30,6 +30,8 @@ type Host interface {
 	Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error)
 	// Space returns the current space on the disks.
 	Space() (Space, error)
+	// Pinned returns how many bytes of stripes would be garbage without automatic history.
+	Pinned() (uint64, error)
 }
 
 // Config configures a Keeper. All fields are required.

@@ -18,10 +18,12 @@ import (
 
 // Space is the space on the disks.
 type Space struct {
-	// Capacity and Free are those of the data disks, in bytes of user data. Dead stripes count as
-	// free.
+	// Capacity and Free are those of the data disks, in bytes of user data. Dead stripes and
+	// garbage count as free.
 	Capacity, Free uint64
-	Partial        bool // some disks are missing from these figures
+	// Cheap is Free without the garbage in stripes that are at least half live.
+	Cheap   uint64
+	Partial bool // some disks are missing from these figures
 
 	MetadataCapacity uint64 // bytes of the leader's metadata disk; 0 if it has none
 	MetadataLow      bool   // it is full, or soon will be
@@ -39,12 +41,24 @@ const (
 	settleTime = 3 * time.Second
 	// freeingTime is how long that may take on busy disks.
 	freeingTime = 12 * time.Second
-	// partialWait is how long a shortage must last if disks are missing from the figures, which after
-	// an election or a restart is a matter of seconds.
+	// partialWait is how long a shortage must last if disks are missing from the figures, which
+	// after an election or a restart is a matter of seconds.
 	partialWait = 20 * time.Second
 )
 
 func (s *Space) reserve() uint64 { return min(s.Capacity/100*reservePercent, maxReserve) }
+
+// shortfall returns how many bytes history should give up. It leaves its reserve free. It also
+// gives way when writers outrun the cleaner, which would otherwise copy it again and again.
+func (s *Space) shortfall() uint64 {
+	switch reserve := s.reserve(); {
+	case s.Free < reserve:
+		return reserve + reserve/4 - s.Free
+	case s.Cheap < reserve/4:
+		return reserve/2 - s.Cheap
+	}
+	return 0
+}
 
 // metadataLimit returns how many bytes of metadata history may take.
 func (s *Space) metadataLimit() uint64 {
@@ -82,23 +96,27 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	if err != nil {
 		return err
 	}
+	pinned, err := k.host.Pinned()
+	if err != nil {
+		return err
+	}
 	missing := uint64(0) // bytes on the data disks
 	switch {
-	case s.Free >= s.reserve():
+	case s.shortfall() == 0:
 		k.term.shortAt = time.Time{}
 	case k.term.shortAt.IsZero() && s.Partial:
 		k.term.shortAt = time.Now()
 	case s.Partial && time.Since(k.term.shortAt) < partialWait, k.freedWithin(settleTime):
 	default:
-		missing = s.reserve() + s.reserve()/4 - s.Free
+		missing = s.shortfall()
 	}
-	// History that has no stripe to itself stays, unless the disks are all but full. Its extents may
-	// then keep stripes from being compacted.
-	desperate, before := missing > 0 && s.Free < s.reserve()/16, h
-	freed := func() uint64 { return before.Reclaimable - min(h.Reclaimable, before.Reclaimable) }
+	// History that is not known to pin any bytes stays, unless the disks are all but full. It may
+	// pin some in stripes that clones share.
+	desperate, before := missing > 0 && s.Free < s.reserve()/16, pinned
+	freed := func() uint64 { return before - min(pinned, before) }
 	short := func() bool {
-		return freed() < missing && (h.Reclaimable > 0 || desperate && h.ImageBytes > trifle) ||
-			h.ImageBytes+h.RecordBytes > s.metadataLimit()
+		mayFree := pinned > 0 || desperate && h.ImageBytes > trifle
+		return freed() < missing && mayFree || h.ImageBytes+h.RecordBytes > s.metadataLimit()
 	}
 	released := 0
 	for batch := 1; short() && err == nil; batch = min(2*batch, batchHolds) {
@@ -107,7 +125,11 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 			break
 		}
 		last := h
-		if h, err = k.counters(); n == 0 && h.Images == last.Images {
+		h, err = k.counters()
+		if err == nil {
+			pinned, err = k.host.Pinned()
+		}
+		if n == 0 && h.Images == last.Images {
 			break // named snapshots hold the rest
 		}
 		if released += n; !time.Now().Before(until) {
@@ -124,7 +146,7 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	if err != nil {
 		return err
 	}
-	stuck := missing > 0 && h.Reclaimable == 0 && freed() < missing && s.Free+freed() < s.reserve()
+	stuck := missing > 0 && pinned == 0 && freed() < missing && s.Free+freed() < s.reserve()
 	if !stuck {
 		k.term.stuckAt = time.Time{}
 	} else if k.term.stuckAt.IsZero() {

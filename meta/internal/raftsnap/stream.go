@@ -35,6 +35,8 @@ type Version uint32
 const (
 	Plain   Version = 1
 	History Version = 2 // the store may have history, so earlier releases must refuse it
+	Indexed Version = 3 // likewise, for the indexes of metadata format 5
+	Newest          = Indexed
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -113,8 +115,8 @@ func streamApplied(r io.Reader) (uint64, error) {
 	if string(head[:4]) != streamMagic {
 		return 0, errors.New("snapshot stream: bad magic number")
 	}
-	if v := binary.BigEndian.Uint32(head[4:]); Version(v) != Plain && Version(v) != History {
-		return 0, fmt.Errorf("snapshot stream: format %d, this version reads up to %d", v, History)
+	if v := binary.BigEndian.Uint32(head[4:]); Version(v) < Plain || Version(v) > Newest {
+		return 0, fmt.Errorf("snapshot stream: format %d, this version reads up to %d", v, Newest)
 	}
 	return binary.BigEndian.Uint64(head[8:]), nil
 }
