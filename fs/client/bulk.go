@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"sync"
 
@@ -171,7 +172,11 @@ func (b *Bulk) make(x *batch) error {
 	used := false
 	for i := range x.files {
 		first := len(x.files[i].Data) > 0 && !used
-		switch err := b.tx(x, []int{i}, first); {
+		err := b.tx(x, []int{i}, first)
+		if fs.KindOf(err) == fs.KindInvalid && used && len(x.files[i].Data) > 0 {
+			err = b.makeAlone(x, i) // the stripe seemed to be mostly garbage, and has been moved
+		}
+		switch {
 		case fs.Undecided(err):
 			return err
 		case err != nil:
@@ -184,6 +189,24 @@ func (b *Bulk) make(x *batch) error {
 		_ = b.c.stripes.Delete(b.ctx, x.stripe) // the janitor sweeps any shards that remain
 	}
 	return nil
+}
+
+// makeAlone creates a file of a batch with a stripe of its own.
+func (b *Bulk) makeAlone(x *batch, i int) error {
+	_, id, err := b.c.meta.Alloc(b.ctx)
+	if err != nil {
+		return err
+	}
+	alone := &batch{files: x.files[i : i+1], inos: x.inos[i : i+1], at: []uint32{0}}
+	alone.stripe, _, err = b.c.stripes.Write(b.ctx, id, fs.Owner{Ino: x.inos[i]}, bytes.Clone(x.files[i].Data))
+	if err != nil {
+		return err
+	}
+	err = b.tx(alone, []int{0}, true)
+	if err != nil && !fs.Undecided(err) {
+		_ = b.c.stripes.Delete(b.ctx, alone.stripe) // the janitor sweeps any shards that remain
+	}
+	return err
 }
 
 // tx creates some files of a batch in one Tx. If bring is set, the first file with data registers

@@ -17,6 +17,9 @@ type Janitor struct {
 	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
 	// before use.
 	Busy func() bool
+	// Victims chooses the stripes to empty when disks fill up. If it is nil, none are. Set it
+	// before use.
+	Victims fs.VictimSource
 	// Stranded returns the groups whose data should be rewritten into other groups now. Set it
 	// before use.
 	Stranded func(context.Context) ([]fs.PGID, error)
@@ -42,6 +45,7 @@ func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janito
 		Meta: c.meta, Stripes: c.stripes, Servers: servers, Clock: c.o.Clock, Log: c.o.Log,
 		Busy:       func() bool { return j.Busy() },
 		SweepAfter: func() time.Time { return j.SweepAfter },
+		Victims:    func() fs.VictimSource { return j.Victims },
 		Stranded:   func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
 	})
 	return j

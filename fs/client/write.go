@@ -35,6 +35,9 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 	f.mu.mtime, f.mu.keepTimes, f.mu.wrote = now, false, true
 	f.mu.writes++
 	manySpans, manyBuffers := len(f.mu.spans) > maxSpans, len(f.mu.bufs) > maxBuffers
+	if len(sealed) > 0 {
+		manyBuffers = len(f.mu.bufs) > f.c.stripes.Unflushed(maxBuffers)
+	}
 	f.mu.Unlock()
 	for _, b := range sealed {
 		f.startUpload(ctx, b)

@@ -136,7 +136,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	})
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
-	janitor.Stranded = n.meta.Stranded
+	janitor.Victims, janitor.Stranded = n.meta, n.meta.Stranded
 	n.janitor.Store(janitor)
 	n.stripes.Degraded = janitor.QueueRepair
 	n.mountGroup.Go(n.files.Run)

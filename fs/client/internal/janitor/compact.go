@@ -2,6 +2,7 @@ package janitor
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -12,6 +13,10 @@ import (
 const (
 	FragmentSize = 256 << 10 // bytes; a shorter extent is a fragment
 	minRun       = 16        // the shortest run of fragments that is worth rewriting
+	// compactRoom is the free space, in bytes, from which a disk is never too full for compaction.
+	compactRoom = 128 << 30
+	// knownStripes is how many stripes' records are cached while a file is compacted.
+	knownStripes = 4096
 )
 
 // compactIdle compacts the files reported to QueueCompaction that have been idle for compactAfter.
@@ -36,11 +41,11 @@ func (j *Janitor) compactIdle(ctx context.Context) error {
 
 // Compact rewrites a file's fragments. It skips a file that changes in the meantime.
 func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error {
-	return j.eachRun(ctx, ino, j.isFragment, func(r *relocation) error {
+	return j.eachRun(ctx, ino, j.fragmentTest(), func(r *relocation) error {
 		if len(r.from) < minRun && !j.anyDead(ctx, r.from) {
 			return nil
 		}
-		moved, err := j.rewrite(ctx, []*relocation{r}, 0)
+		moved, err := j.rewrite(ctx, []*relocation{r}, 0, j.stripes.TryWrite)
 		j.count(func(c *Counts) { c.Compacted += uint64(moved) })
 		return err
 	})
@@ -101,9 +106,36 @@ func (j *Janitor) anyDead(ctx context.Context, run []fs.Extent) bool {
 	return false
 }
 
-func (j *Janitor) isFragment(ctx context.Context, e *fs.Extent) bool {
-	return e.Len < FragmentSize || j.mostlyDead(ctx, e.Stripe)
+// fragmentTest returns a function that reports whether an extent is a fragment that should be
+// rewritten. While disks are short of space, only inline data is: the cleaner needs the rest of it.
+func (j *Janitor) fragmentTest() func(context.Context, *fs.Extent) bool {
+	short := slices.ContainsFunc(j.stripes.Map().Status, func(s fs.ServerStatus) bool {
+		return s.Failed == "" && s.Free < min(s.Capacity/8, compactRoom)
+	})
+	known := map[fs.StripeID]fs.Stripe{}
+	return func(ctx context.Context, e *fs.Extent) bool {
+		if e.Inline != nil || short {
+			return e.Inline != nil && e.Len < FragmentSize
+		}
+		st, ok := known[e.Stripe]
+		if !ok {
+			var err error
+			st, err = j.meta.Stripe(ctx, e.Stripe)
+			if err != nil {
+				return false
+			}
+			if len(known) == knownStripes {
+				clear(known)
+			}
+			known[e.Stripe] = st
+		}
+		return !isShared(&st) && (e.Len < FragmentSize || st.MostlyDead())
+	}
 }
+
+// isShared reports whether a clone or a named snapshot may need a stripe. Rewriting a file's part
+// of it would store that twice.
+func isShared(st *fs.Stripe) bool { return st.Cloned || st.Past > st.Reclaimable }
 
 // QueueCompaction queues a fragmented file for compaction. It never blocks.
 func (j *Janitor) QueueCompaction(ino fs.Ino) {

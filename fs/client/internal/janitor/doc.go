@@ -2,6 +2,7 @@
 // which has these tasks:
 //
 //   - repair: rebuild missing and corrupt shards from parity (repair.go)
+//   - cleaning: empty partly overwritten stripes when disks fill up (clean.go)
 //   - compaction: rewrite fragmented files into full stripes (compact.go)
 //   - packing: move the inline data of small files into shared stripes (pack.go)
 //   - reclaim: find the files that compaction and packing have missed (reclaim.go)
@@ -9,16 +10,17 @@
 //   - restriping: rewrite the data of groups that have too few disks left (restripe.go)
 //   - sweep: delete shards that the metadata does not refer to (sweep.go)
 //
-// Compaction, packing and restriping all move data with rewrite.go.
+// Compaction and packing rewrite a file's extents (rewrite.go). Cleaning and restriping move all
+// references to a stripe, which keeps it shared. Before format 5, they too go file by file.
 //
 // Invariants:
 //
-//   - The janitor never changes a file's content or attributes. It relocates data with a Tx that is
-//     conditional on the file's DataVersion, so a concurrent writer always wins.
+//   - The janitor never changes a file's content or attributes. It rewrites a file with a Tx that
+//     is conditional on the file's DataVersion, so a concurrent writer always wins.
 //   - It deletes a new stripe only if the Tx that refers to it has definitely failed.
 //   - No task waits for an unreachable node. It fails, and is repeated later.
-//   - The tasks need no coordination between nodes. Each node derives its share of the work from
-//     the cluster map, and duplicate work is harmless.
+//   - The tasks need no coordination between nodes. The leader's janitor cleans and restripes. For
+//     the rest, each node derives its share from the cluster map. Duplicate work is harmless.
 //
 // Janitor.mu and migration.mu are leaf locks, and neither is held during I/O.
 package janitor

@@ -20,6 +20,7 @@ type Janitor struct {
 
 	busy        func() bool
 	sweepAfter  func() time.Time
+	victims     func() fs.VictimSource
 	unprotected func(context.Context) ([]fs.PGID, error)
 
 	degraded chan fs.StripeID
@@ -81,6 +82,8 @@ type Config struct {
 	Busy func() bool
 	// SweepAfter returns the earliest time at which Sweep deletes anything.
 	SweepAfter func() time.Time
+	// Victims returns the source of the stripes to empty, or nil.
+	Victims func() fs.VictimSource
 	// Stranded returns the groups whose data should be rewritten into other groups now.
 	Stranded func(context.Context) ([]fs.PGID, error)
 }
@@ -92,6 +95,7 @@ func New(cfg Config) *Janitor {
 		degraded:    make(chan fs.StripeID, 1024),
 		busy:        cfg.Busy,
 		sweepAfter:  cfg.SweepAfter,
+		victims:     cfg.Victims,
 		unprotected: cfg.Stranded,
 		recent:      make(map[fs.StripeID]bool),
 		fragmented:  make(map[fs.Ino]time.Time),
@@ -129,6 +133,9 @@ func (j *Janitor) Run(ctx context.Context) {
 	watch := newClockWatch(j.clock)
 	var moves sync.WaitGroup
 	moves.Go(func() { j.runRebalance(ctx) })
+	if source := j.victims(); source != nil {
+		moves.Go(func() { j.runCleaner(ctx, source) })
+	}
 	defer moves.Wait()
 	for {
 		select {

@@ -52,7 +52,7 @@ func (j *Janitor) packIdle(ctx context.Context) error {
 func (j *Janitor) Pack(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
 	var p pack
 	write := func() error {
-		moved, err := j.rewrite(ctx, p.take(), 0)
+		moved, err := j.rewrite(ctx, p.take(), 0, j.stripes.TryWrite)
 		j.count(func(c *Counts) { c.Packed += uint64(moved) })
 		return err
 	}
@@ -119,5 +119,5 @@ func (j *Janitor) unpacked(ctx context.Context, ino fs.Ino) (*relocation, error)
 
 func (j *Janitor) mostlyDead(ctx context.Context, id fs.StripeID) bool {
 	st, err := j.meta.Stripe(ctx, id)
-	return err == nil && st.MostlyDead()
+	return err == nil && st.MostlyDead() && !isShared(&st)
 }

@@ -10,28 +10,59 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-const (
-	// restripeEvery is the interval between checks for stranded groups.
-	restripeEvery = 10 * time.Second
-	// restripeRetries is how often the move of a file that keeps changing is retried in one pass.
-	restripeRetries = 16
-)
+// restripeEvery is the interval between checks for stranded groups.
+const restripeEvery = 10 * time.Second
 
-// restripe rewrites the data of stranded groups into new stripes. A group is stranded if it has a
-// member on a lost or draining disk and cannot be rebalanced, because fewer disks remain than it
-// has shards. New stripes use a scheme that fits the remaining disks. Small files share them.
+// restripe rewrites the data of stranded groups into new stripes, which use a scheme that fits the
+// present disks. The leader says which groups those are, and for how long.
 func (j *Janitor) restripe(ctx context.Context) error {
-	stranded := j.stranded()
 	groups, err := j.unprotected(ctx)
 	if err != nil {
 		return err
 	}
-	if len(groups) > 0 {
-		stranded = map[fs.PGID]bool{}
+	if len(groups) == 0 {
+		return j.restripeFiles(ctx, j.stranded())
 	}
+	var failed error // one unreadable stripe does not stop the pass
+	for after := fs.StripeID(0); len(groups) > 0; {
+		victims, next, err := j.victims().VictimsIn(ctx, groups, after)
+		if fs.KindOf(err) == fs.KindUnsupported {
+			return j.restripeFiles(ctx, setOf(groups))
+		}
+		failed = cmp.Or(failed, err)
+		for _, batch := range batches(victims) {
+			err := j.move(ctx, batch, j.stripes.TryWrite)
+			if fs.KindOf(err) == fs.KindNoSpace {
+				return err
+			}
+			if err == nil {
+				j.count(func(c *Counts) { c.Compacted++ })
+			}
+			failed = cmp.Or(failed, err)
+			groups, err = j.unprotected(ctx)
+			if err != nil || len(groups) == 0 {
+				return cmp.Or(failed, err)
+			}
+		}
+		if next == 0 {
+			break
+		}
+		after = next
+	}
+	return failed
+}
+
+func setOf(groups []fs.PGID) map[fs.PGID]bool {
+	set := make(map[fs.PGID]bool, len(groups))
 	for _, id := range groups {
-		stranded[id] = true
+		set[id] = true
 	}
+	return set
+}
+
+// restripeFiles is restripe before format 5. It goes file by file, so clones stop sharing their
+// data. Small files share the new stripes.
+func (j *Janitor) restripeFiles(ctx context.Context, stranded map[fs.PGID]bool) error {
 	if len(stranded) == 0 {
 		return nil
 	}
@@ -41,12 +72,12 @@ func (j *Janitor) restripe(ctx context.Context) error {
 	var small pack
 	var failed error // one unreadable range does not stop the pass
 	write := func(files ...*relocation) {
-		moved, err := j.rewrite(ctx, files, restripeRetries)
+		moved, err := j.rewrite(ctx, files, changeRetries, j.stripes.TryWrite)
 		j.count(func(c *Counts) { c.Compacted += uint64(min(moved, 1)) })
 		failed = cmp.Or(failed, err)
 	}
 	belongs := func(_ context.Context, e *fs.Extent) bool { return e.Inline == nil && stranded[e.PG] }
-	err = j.eachMisplaced(ctx, fs.Misplacement{Groups: slices.Collect(maps.Keys(stranded))}, func(ino fs.Ino) error {
+	err := j.eachMisplaced(ctx, fs.Misplacement{Groups: slices.Collect(maps.Keys(stranded))}, func(ino fs.Ino) error {
 		return j.eachRun(ctx, ino, belongs, func(r *relocation) error {
 			switch {
 			case r.size() >= minPack:

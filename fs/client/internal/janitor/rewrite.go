@@ -64,7 +64,7 @@ func (r *relocation) narrow(version fs.Version, now []fs.Extent) {
 // extents to it. It returns how many files were moved. One that is unreadable stays where it is,
 // and its error is returned after the others have moved. One that changes in the meantime gets
 // retries further attempts, for the ranges that were not overwritten.
-func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int) (moved int, err error) {
+func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int, write writer) (moved int, err error) {
 	size := int64(0)
 	for _, r := range files {
 		size += r.size()
@@ -93,7 +93,7 @@ func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int)
 		return 0, err
 	}
 	var st fs.Stripe
-	st, busy, err = j.stripes.TryWrite(ctx, id, fs.Owner{Ino: files[0].ino, Off: files[0].from[0].Off}, data)
+	st, busy, err = write(ctx, id, fs.Owner{Ino: files[0].ino, Off: files[0].from[0].Off}, data)
 	if err != nil {
 		return 0, err
 	}
@@ -121,6 +121,9 @@ func (j *Janitor) appendData(ctx context.Context, data []byte, r *relocation) ([
 	}
 	return data[:end], nil
 }
+
+// changeRetries is how often the move of a file that keeps changing is retried, if it must move.
+const changeRetries = 16
 
 // batchTries is how often a Tx for several files is proposed, each time without those that have
 // changed.

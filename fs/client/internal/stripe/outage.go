@@ -116,6 +116,7 @@ type shortageError struct {
 	// awaited lists the unavailable servers that could make the read succeed. If it is empty, the
 	// shards are gone.
 	awaited []fs.ServerID
+	unknown int // shards that their servers do not have
 }
 
 func (e *shortageError) Unwrap() error { return e.error }
@@ -133,6 +134,8 @@ func (s *Store) readPatiently(ctx context.Context, e *fs.Extent, skip int, dst [
 		case !errors.As(err, &short):
 		case len(short.awaited) == 0 && retried: // perhaps restriped while the read waited
 			err = fs.E("read stripe", fs.KindNotFound, "", err)
+		case short.unknown > 0 && s.isDead(ctx, e.Stripe):
+			err = fs.E("read stripe", fs.KindNotFound, "", err)
 		case s.takeCensus(ctx, short.awaited).unreachable > 0:
 			err = outageError{err}
 		}
@@ -141,11 +144,20 @@ func (s *Store) readPatiently(ctx context.Context, e *fs.Extent, skip int, dst [
 	})
 }
 
+// isDead reports whether the leader says that nothing refers to a stripe any more.
+func (s *Store) isDead(ctx context.Context, id fs.StripeID) bool {
+	st, err := s.cfg.Maintenance.Stripe(ctx, id)
+	return fs.KindOf(err) == fs.KindNotFound || err == nil && st.Live == 0
+}
+
 // explainWrite returns the error of a write that found no group that works. last is the error of
 // its last attempt, or nil if no group was writable.
 func (s *Store) explainWrite(ctx context.Context, last error) error {
 	if fs.KindOf(last) == fs.KindNoSpace {
 		return last
+	}
+	if last == nil && s.noteFullInMap() { // the disks themselves may already have room again
+		return errFull()
 	}
 	var staying []fs.ServerID
 	for _, x := range s.Map().Servers {
@@ -159,8 +171,9 @@ func (s *Store) explainWrite(ctx context.Context, last error) error {
 	}
 	c := s.takeCensus(ctx, staying)
 	usable := c.healthy + c.unreachable
-	if last == nil && usable < need && usable+c.full >= need {
-		return fs.Errorf("store stripe", fs.KindNoSpace, "", "the disks are full; see `wakefs status`")
+	fullDisksClosedAll := c.full > 0 && c.unreachable == 0
+	if last == nil && (fullDisksClosedAll || usable < need) && usable+c.full >= need {
+		return errFull()
 	}
 	// a disk's error is reported as temporary: other disks may recover soon
 	err := fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: %w",

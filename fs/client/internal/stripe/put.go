@@ -14,13 +14,18 @@ import (
 type putResult struct {
 	missing uint32            // bit mask of the shards that were not stored
 	failed  []fs.ServerStatus // reports about their servers, for the leader
+	full    []fs.ServerID     // servers that had no room; they are not in failed
 	busy    bool              // a straggler may still read the data
 }
 
-// put stores the shards of one stripe on one group, in parallel. It gives up on stragglers, but not
-// before minTimeout.
+type putOptions struct {
+	timeout time.Duration // stragglers are not given up on before this
+	all     bool          // no shard may be missing
+}
+
+// put stores the shards of one stripe on one group, in parallel.
 func (s *Store) put(
-	ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, minTimeout time.Duration,
+	ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte, o putOptions,
 ) (w putResult, err error) {
 	if err := s.awaitCleanup(ctx, fs.ShardAddr{PG: pg.ID, Stripe: id}); err != nil {
 		return w, err
@@ -35,7 +40,10 @@ func (s *Store) put(
 	}
 	results := make(chan shardResult, len(pg.Members))
 	remote := make([]*transfer, len(pg.Members)) // nil for a local disk
-	skipped := s.skipped(&pg)
+	skipped := uint32(0)
+	if !o.all {
+		skipped = s.skipped(&pg)
+	}
 	w.missing = skipped
 	for i, member := range pg.Members {
 		if skipped&(1<<i) != 0 {
@@ -57,8 +65,10 @@ func (s *Store) put(
 			results <- shardResult{i, err}
 		}()
 	}
-	ok, waiting, err := w.await(&pg, results, remote, minTimeout)
-	good := w.missing == skipped || ok >= int(pg.Scheme.K)+1
+	ok, waiting, err := w.await(&pg, results, remote, o.timeout)
+	// A shard that found no room could not be repaired either, so the stripe would stay degraded.
+	enough := ok >= int(pg.Scheme.K)+1 && len(w.full) == 0 && !o.all
+	good := w.missing == skipped || enough
 	// the ID belongs to another stripe, whose shards must not be deleted
 	foreign := fs.KindOf(err) == fs.KindExists
 	finish := func() {
@@ -150,6 +160,10 @@ func (w *putResult) await(
 
 func (w *putResult) markFailed(pg *fs.PG, shard int, why error) {
 	w.missing |= 1 << shard
+	if fs.KindOf(why) == fs.KindNoSpace {
+		w.full = append(w.full, pg.Members[shard])
+		return
+	}
 	w.failed = append(w.failed, fs.ServerStatus{ID: pg.Members[shard], Failed: why.Error()})
 }
 

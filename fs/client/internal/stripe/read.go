@@ -14,13 +14,18 @@ import (
 // hold those bytes. If a shard fails, it reconstructs the range from the other shards (a degraded
 // read).
 //
-// Read returns KindUnavailable if too few shards are readable. It returns KindNotFound if no shard
-// exists, which means that the extent is stale and must be looked up again.
+// Read returns KindUnavailable if too few shards are readable. It returns KindNotFound if the
+// stripe has been deleted, which means that the extent is stale and must be looked up again.
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	if s.cfg.Remote() {
 		return s.readPatiently(ctx, e, skip, dst)
 	}
-	return s.read(ctx, e, skip, dst)
+	err := s.read(ctx, e, skip, dst)
+	var short *shortageError
+	if errors.As(err, &short) && short.unknown > 0 && s.isDead(ctx, e.Stripe) { // it is being deleted
+		return fs.E("read stripe", fs.KindNotFound, "", err)
+	}
+	return err
 }
 
 // TryRead is like Read, but does not wait out an outage. It is for background work.
@@ -139,7 +144,7 @@ func (s *Store) RebuildShard(ctx context.Context, pg fs.PG, id fs.StripeID, p ec
 			awaited = nil
 		}
 		return &shortageError{fs.Errorf("read stripe", fs.KindUnavailable, "",
-			"stripe %x has only %d of the %d shards needed: %w", uint64(id), got, pg.Scheme.K, cause), awaited}
+			"stripe %x has only %d of the %d shards needed: %w", uint64(id), got, pg.Scheme.K, cause), awaited, unknown}
 	}
 	shards[p.Shard] = dst[:0]
 	return code.Reconstruct(shards, p.Shard)

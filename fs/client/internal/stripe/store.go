@@ -3,6 +3,7 @@ package stripe
 import (
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -32,6 +33,8 @@ type Store struct {
 	uploads     Budget // see UploadBudget
 	perFunction int64  // the share of one function run, in bytes
 
+	capacity atomic.Uint64 // of all disks in the cluster map, in bytes
+
 	mu struct {
 		sync.Mutex
 		m       fs.ClusterMap
@@ -41,8 +44,10 @@ type Store struct {
 		absent  bool              // some group of m has absent members
 
 		rng          *rand.Rand
-		load         map[fs.PGID]int64        // bytes in flight
-		writeBackoff map[fs.ServerID]*backoff // servers that failed their last write
+		load         map[fs.PGID]int64         // bytes in flight
+		writeBackoff map[fs.ServerID]*backoff  // servers that failed their last write
+		full         map[fs.ServerID]time.Time // when a server last had no room for a shard
+		gaveUp       time.Time                 // when a write last stopped waiting for space
 		// abandoned holds the failed writes (with Index 0) whose shards are being deleted.
 		abandoned map[fs.ShardAddr]chan struct{}
 	}
@@ -55,6 +60,7 @@ func New(cfg Config) *Store {
 	s.mu.rng = rand.New(rand.NewPCG(cfg.Seed, 0))
 	s.mu.load = make(map[fs.PGID]int64)
 	s.mu.writeBackoff = make(map[fs.ServerID]*backoff)
+	s.mu.full = make(map[fs.ServerID]time.Time)
 	s.mu.abandoned = make(map[fs.ShardAddr]chan struct{})
 	return s
 }

@@ -2,6 +2,7 @@ package stripe
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,8 +16,6 @@ const (
 	// writeWait is the pause when no group is writable. It gives the leader time to form groups
 	// from the remaining servers.
 	writeWait = 50 * time.Millisecond
-	// reclaimWait is how long a write waits at most for history to give way on full disks.
-	reclaimWait = time.Minute
 )
 
 // Write stores data, which is 1 to fs.MaxStripe bytes long, as stripe id, and returns the stripe's
@@ -27,32 +26,26 @@ const (
 // Write may overwrite the spare capacity of data. The caller must not change data during the call,
 // nor afterwards if busy is true: a straggler may still be reading it.
 //
-// Write returns KindUnavailable if no group is writable, KindNoSpace if the disks are full, and
-// KindOther if the ID is already in use.
+// Write returns KindUnavailable if no group is writable, KindNoSpace if the disks are full and no
+// space is being freed, and KindOther if the ID is already in use.
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
-	for deadline := time.Now().Add(reclaimWait); ; {
+	var wait spaceWait
+	for {
 		err = s.retryDuringOutage(ctx, func(outage bool) error {
 			var b bool
 			st, b, err = s.write(ctx, id, owner, data, writeOptions{skipAbsent: true, outage: outage})
 			busy = busy || b
 			return err
 		})
-		if fs.KindOf(err) != fs.KindNoSpace || time.Now().After(deadline) || !s.awaitReclaim(ctx) {
+		if wait.begun() && errors.Is(err, errTooFewDisks) { // the full disks are taken for failed
+			err = errFull()
+		}
+		if fs.KindOf(err) != fs.KindNoSpace || !s.awaitSpace(ctx, &wait) {
 			return st, busy, err
 		}
 	}
-}
-
-// awaitReclaim pauses if the leader is freeing the space of history, and reports whether it did.
-func (s *Store) awaitReclaim(ctx context.Context) bool {
-	m, err := s.cfg.Maintenance.ClusterMap(ctx)
-	if err != nil || !m.Reclaiming {
-		return false // the caller reports that the disks are full
-	}
-	s.SetMap(m)
-	return fs.Sleep(ctx, 4*writeWait) == nil
 }
 
 // TryWrite is like Write, but for data that is already stored elsewhere: it does not wait out an
@@ -61,6 +54,15 @@ func (s *Store) TryWrite(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
 	return s.write(ctx, id, owner, data, writeOptions{})
+}
+
+// TryWriteTo is like TryWrite, but uses the given group, even if the leader has closed it because
+// its disks are full. It stores all shards or none.
+func (s *Store) TryWriteTo(
+	ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte,
+) (st fs.Stripe, busy bool, err error) {
+	w, err := s.put(ctx, pg, id, owner, data, putOptions{timeout: maxWriteTimeout, all: true})
+	return fs.Stripe{ID: id, PG: pg.ID, Len: uint32(len(data)), WrittenTo: pg.Fingerprint()}, w.busy, err
 }
 
 type writeOptions struct {
@@ -79,7 +81,11 @@ func (s *Store) write(
 				return fs.Stripe{}, busy, err
 			}
 		}
-		pg, done, ok := s.pick(len(data), ignoreBackoff, o.skipAbsent)
+		room := s.askForRoom(ctx)
+		pg, done, ok := s.pick(len(data), ignoreBackoff, o.skipAbsent, room)
+		if !ok && s.lacksOnlyRoom(len(data), room) {
+			return fs.Stripe{}, busy, errFull()
+		}
 		if !ok && o.outage && ignoreBackoff {
 			break
 		}
@@ -93,7 +99,7 @@ func (s *Store) write(
 			}
 			continue
 		}
-		w, err := s.put(ctx, pg, id, owner, data, timeout)
+		w, err := s.put(ctx, pg, id, owner, data, putOptions{timeout: timeout})
 		done()
 		busy = busy || w.busy
 		if err == nil {
@@ -115,10 +121,11 @@ func (s *Store) write(
 					"the metadata may be older than the disks: %w", uint64(id), err)
 		}
 		s.recordWrite(pg.Members, w.failed)
+		s.noteFull(w.full)
 		last, timeout, ignoreBackoff = err, nextWriteTimeout(timeout), false
 		// Report the failures now instead of waiting for the servers' next heartbeat. The leader
 		// probes the servers itself before it closes their groups.
-		if m, err := s.cfg.Maintenance.ReportStatus(ctx, w.failed); err == nil {
+		if m, err := s.cfg.Maintenance.ReportStatus(ctx, append(w.failed, complaints(w.full)...)); err == nil {
 			s.SetMap(m)
 		}
 	}
@@ -126,9 +133,9 @@ func (s *Store) write(
 }
 
 // pick chooses a writable group for n bytes, and counts them as in flight until done is called. It
-// avoids servers in write backoff unless ignoreBackoff is set, and groups with absent members
-// unless skipAbsent is set.
-func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool) (pg fs.PG, done func(), ok bool) {
+// avoids servers in write backoff unless ignoreBackoff is set, groups with absent members unless
+// skipAbsent is set, and servers that are known to lack the room.
+func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool, room room) (pg fs.PG, done func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pgs := s.mu.m.PGs
@@ -137,6 +144,9 @@ func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool) (pg fs.PG, done func
 	}
 	if !ignoreBackoff && len(s.mu.writeBackoff) > 0 {
 		pgs = s.avoidBackedOffLocked(pgs, time.Now())
+	}
+	if len(room) > 0 {
+		pgs = s.withRoomLocked(pgs, n, room)
 	}
 	i := conscience.PickPG(pgs, func(id fs.PGID) int64 { return s.mu.load[id] }, s.mu.rng)
 	if i < 0 {

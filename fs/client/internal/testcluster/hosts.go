@@ -97,6 +97,9 @@ func (w *Hosts) JoinWith(disks int, wrap func(fs.Meta) fs.Meta) *Host {
 		}
 		return own
 	})
+	if w.hosts == 1 { // it stands for the leader
+		j.Victims, j.Stranded = w.node, w.node.Stranded
+	}
 	w.running.Go(func() { j.Run(ctx) })
 	w.running.Go(func() {
 		for next := time.Duration(0); fs.Sleep(ctx, next) == nil; next = time.Second {
