@@ -15,3 +15,14 @@ type Space struct {
 	// once, so backups of the metadata go stale early.
 	Short bool `json:"short"`
 }
+
+// Reclaiming reports whether full disks are only waiting to be cleaned. It may be called on nil.
+func (s *Space) Reclaiming() bool {
+	return s != nil && !s.Full && s.Garbage+s.History > (s.Files+s.Snapshots)/32
+}
+
+// Kinds of remark.
+const (
+	RemarkShortOfSpace = "short-of-space"
+	RemarkOldFormat    = "old-format"
+)

@@ -1,0 +1,38 @@
+package api
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// maxSnapshotNames is how many named snapshots a report on space lists.
+const maxSnapshotNames = 3
+
+// spaceOf returns what takes the space, or nil if the replica does not lead.
+func spaceOf(replica *meta.Node) *admin.Space {
+	r, err := replica.SpaceReport()
+	if err != nil {
+		return nil
+	}
+	s := &admin.Space{
+		Files: r.Files, Snapshots: r.Snapshots, History: r.History, Garbage: r.Garbage,
+		Full: r.Capacity > 0 && r.Free == 0, Short: r.Short,
+	}
+	if r.Snapshots == 0 {
+		return s
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout/2)
+	defer cancel()
+	snapshots, err := replica.Snapshots(ctx)
+	if err != nil {
+		return s // the sizes are right without the names
+	}
+	for _, snapshot := range snapshots {
+		if !snapshot.Automatic && len(s.SnapshotNames) < maxSnapshotNames {
+			s.SnapshotNames = append(s.SnapshotNames, snapshot.Name)
+		}
+	}
+	return s
+}
