@@ -1,6 +1,7 @@
 package chunks_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -54,5 +55,33 @@ func TestAbsent(t *testing.T) {
 	st, err := s.Status(t.Context())
 	if err != nil || st.ID != 3 || st.Failed == "" {
 		t.Fatalf("%+v %v", st, err)
+	}
+}
+
+// TestReserve checks that Mem and a real server report and reserve space alike.
+func TestReserve(t *testing.T) {
+	mem, small := chunks.NewMem(7), disk.NewMem()
+	mem.SetCapacity(30 << 20)
+	small.SetCapacity(30 << 20)
+	for name, s := range map[string]fs.ShardStore{"Mem": mem, "Disk": open(t, small, segment.Options{})} {
+		put := func(ctx context.Context, i uint64) error {
+			return s.Put(ctx, fs.ShardAddr{Stripe: fs.StripeID(i + 1)}, fs.Owner{}, make([]byte, 2<<20))
+		}
+		st, err := s.Status(t.Context())
+		if err != nil || st.Free != st.Capacity {
+			t.Fatalf("%s is empty, and has %+v, %v", name, st, err)
+		}
+		fit := st.Free / (2 << 20)
+		for i := range fit {
+			if err := put(t.Context(), i); err != nil {
+				t.Fatalf("%s refuses shard %d of the %d that fit: %v", name, i, fit, err)
+			}
+		}
+		if err := put(t.Context(), fit); !errors.Is(err, fs.KindNoSpace) {
+			t.Errorf("%s is full, and an ordinary Put gets %v", name, err)
+		}
+		if err := put(fs.WithReserve(t.Context()), fit); err != nil {
+			t.Errorf("%s does not give up its reserve: %v", name, err)
+		}
 	}
 }

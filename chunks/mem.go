@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks/segment"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -75,7 +76,8 @@ func (m *Mem) SetDelay(d time.Duration) {
 	m.delay = d
 }
 
-// SetCapacity sets the capacity in bytes. Puts beyond it fail with KindNoSpace.
+// SetCapacity sets the capacity in bytes. Puts beyond it fail with KindNoSpace, except that those
+// under fs.WithReserve may use segment.MaintenanceReserve(n) more.
 func (m *Mem) SetCapacity(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -175,7 +177,11 @@ func (m *Mem) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data [
 		}
 		m.dropLocked(addr)
 	}
-	if m.used+int64(len(data)) > m.capacity {
+	limit := m.capacity
+	if fs.MayUseReserve(ctx) {
+		limit += segment.MaintenanceReserve(m.capacity)
+	}
+	if m.used+int64(len(data)) > limit {
 		return fs.E("put shard", fs.KindNoSpace, addr.String(), nil)
 	}
 	m.used += int64(len(data))

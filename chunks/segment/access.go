@@ -132,9 +132,6 @@ func (s *Store) Corrupt() []fs.ShardAddr {
 	return out
 }
 
-// punchMin is the smallest deleted record for which a hole is punched, in bytes.
-const punchMin = 1 << 20
-
 // Delete removes shards from the index. Their space is reclaimed later.
 func (s *Store) Delete(ctx context.Context, addrs []fs.ShardAddr) error {
 	if err := s.enter(ctx); err != nil {
@@ -163,6 +160,7 @@ func (s *Store) deleted(a fs.ShardAddr, e entry) {
 	defer s.mu.Unlock()
 	delete(s.corrupt, a)
 	s.deletedBytes += recordLen(e.length)
+	s.stalled.Store(false)
 	s.queuePunchLocked(a, e)
 }
 
@@ -192,9 +190,8 @@ func (s *Store) Stats() Stats {
 	}}
 	st.Shards, st.LiveBytes = s.ix.totals()
 	st.Segments = s.ix.segments()
-	if sp := s.space.Load(); sp != nil {
-		st.Space = *sp
-	}
+	extra := s.reclaimable() + s.log.spare.Load()
+	st.Space = s.space.Load().usable(extra)
 	s.mu.Lock()
 	st.Corrupt = len(s.corrupt)
 	s.mu.Unlock()
@@ -214,6 +211,9 @@ func (s *Store) Probe(ctx context.Context) error {
 	}
 	if _, err := s.refreshSpace(); err != nil {
 		return s.diskError(err)
+	}
+	if s.stalled.Load() { // another program may have freed space
+		s.wake()
 	}
 	return nil
 }

@@ -2,12 +2,9 @@ package segment
 
 import (
 	"errors"
-	"io"
-	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 )
 
 // closeWait is how long Close waits for the index database on a failed disk.
@@ -71,23 +68,3 @@ func (s *Store) closeIndex() error {
 		return nil
 	}
 }
-
-// indexDisk is the disk as the index sees it. It keeps the index's lock in Store.unlockIndex.
-type indexDisk struct {
-	disk.FS
-	s *Store
-}
-
-// Lock implements disk.FS.
-func (d indexDisk) Lock(name string) (io.Closer, error) {
-	lock, err := d.FS.Lock(name)
-	if err != nil {
-		return nil, err
-	}
-	d.s.unlockIndex = sync.OnceValue(lock.Close)
-	return closerFunc(d.s.unlockIndex), nil
-}
-
-type closerFunc func() error
-
-func (f closerFunc) Close() error { return f() }

@@ -1,170 +1,98 @@
 package segment
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// punch is the body of a record that was deleted or moved, to be freed.
-type punch struct {
-	addr fs.ShardAddr
-	e    entry
-}
-
-// queuePunchLocked notes that the index no longer refers to a record.
-func (s *Store) queuePunchLocked(addr fs.ShardAddr, e entry) {
-	if recordLen(e.length) >= punchMin {
-		s.punches = append(s.punches, punch{addr: addr, e: e})
-	}
-}
-
-// punchAll punches holes for large deleted records. It runs after a flush, so that a crash cannot
-// restore the index entry of a freed record. Each header is rewritten first, to distinguish a freed
-// record from a corrupt one.
-func (s *Store) punchAll() {
-	s.mu.Lock()
-	list := s.punches
-	s.punches = nil
-	s.mu.Unlock()
-	for _, p := range list {
-		if err := s.punch(p); err != nil {
-			// Compaction reclaims the space later.
-			s.opts.Logger.Debug("cannot punch a hole for a deleted shard", "shard", p.addr.String(), "err", err)
-		}
-	}
-}
-
-func (s *Store) punch(p punch) error {
-	h, err := s.handles.acquire(p.e.seg)
+// survey calls visit for each record of a sealed segment. It reports whether it found them all.
+func (s *Store) survey(h *handle, st segStat, p *pacer, visit func(off int64, hd header, live bool)) (bool, error) {
+	info, err := h.f.Stat()
 	if err != nil {
-		return err
+		return false, err
 	}
-	defer s.handles.release(h)
-	var b [headerLen]byte
-	if _, err := h.f.ReadAt(b[:], p.e.off); err != nil {
-		return err
-	}
-	head, ok := decodeHeader(b[:])
-	if !ok || head.addr != p.addr {
-		return errChecksum
-	}
-	head.kind = recordDead
-	head.encode(b[:])
-	if _, err := h.f.WriteAt(b[:], p.e.off); err != nil {
-		return err
-	}
-	n := recordLen(p.e.length) - headerLen
-	if err := h.f.PunchHole(p.e.off+headerLen, n); err != nil {
-		return err
-	}
-	s.counters.punched.Add(n)
-	return nil
-}
-
-// compact moves the live shards out of mostly dead segments, emptiest first, and removes those
-// segments.
-func (s *Store) compact() error {
-	for {
-		if s.stopped() {
-			return errStopped
-		}
-		id, ok := s.victim()
-		if !ok {
-			return nil
-		}
-		err := s.compactSegment(id)
-		switch {
-		case errors.Is(err, fs.KindNoSpace):
-			// The records moved so far are on the disk twice, which may be why it is full.
-			if err := s.flush(); err != nil {
-				return err
-			}
-			before := s.counters.punched.Load()
-			if s.punchAll(); s.counters.punched.Load() == before {
-				return nil // retry after the next deletion
-			}
-		case err != nil:
-			return err
-		}
-	}
-}
-
-func (s *Store) stopped() bool {
-	select {
-	case <-s.closing:
-		return true
-	case <-s.broken:
-		return true
-	default:
-		return false
-	}
-}
-
-// victim returns the sealed segment with the lowest live fraction, if that is below CompactBelow.
-func (s *Store) victim() (id uint32, ok bool) {
-	best := s.opts.CompactBelow
-	for _, c := range s.ix.usage() {
-		if c.share >= best || s.log.writing(c.id) {
-			continue
-		}
-		s.mu.Lock()
-		_, stuck := s.stuck[c.id]
-		s.mu.Unlock()
-		if !stuck {
-			id, ok, best = c.id, true, c.share
-		}
-	}
-	return id, ok
-}
-
-// compactSegment moves a segment's live records, flushes the index, and only then removes the file.
-func (s *Store) compactSegment(id uint32) error {
-	st, ok := s.ix.stat(id)
-	if !ok {
-		return nil
-	}
-	size := int64(0)
-	h, err := s.handles.acquire(id)
-	switch {
-	case errors.Is(err, fs.KindNotFound):
-		if gone := s.fsys.Check(); gone != nil {
-			return gone
-		}
-	case err != nil:
-		return err
-	default:
-		size, err = s.evacuate(h, st)
-		s.handles.release(h)
+	sc := scanner{f: h.f, size: info.Size, gen: st.gen}
+	end, gaps, err := sc.scan(headerLen, func(off int64, hd header) error {
+		e, ok, err := s.ix.get(hd.addr)
 		if err != nil {
 			return err
 		}
+		visit(off, hd, ok && e.seg == h.id && e.off == off)
+		return p.pace(min(recordLen(hd.length), scanWindow))
+	})
+	return gaps == 0 && end == headerLen+st.used, err
+}
+
+// compactionRoom returns how many bytes of records compaction can copy now.
+func (s *Store) compactionRoom() int64 {
+	b := s.space.Load()
+	return int64(b.payload(b.room(compaction) + s.log.spare.Load()))
+}
+
+var errCramped = fs.Errorf("compact segment", fs.KindNoSpace, "", "no space to copy its records")
+
+// span is the place of a record in its segment.
+type span struct{ off, len int64 }
+
+// compact copies a sealed segment's live records to the end of the log. If there is no room for
+// all, it copies the last ones and truncates the segment, which makes room for more.
+func (s *Store) compact(h *handle, st segStat, p *pacer) error {
+	var live []span
+	complete, err := s.survey(h, st, p, func(off int64, hd header, isLive bool) {
+		if isLive {
+			live = append(live, span{off, recordLen(hd.length)})
+		}
+	})
+	if err != nil {
+		return err
 	}
-	if st, _ = s.ix.stat(id); st.live > 0 {
-		// The scan missed a record whose header is corrupt. Keep the segment, so that it stays
-		// readable.
-		s.mu.Lock()
-		s.stuck[id] = struct{}{}
-		s.mu.Unlock()
-		return nil
+	s.noteSpace()
+	kept := len(live)
+	for room := s.compactionRoom(); kept > 0 && live[kept-1].len <= room; kept-- {
+		room -= live[kept-1].len
 	}
+	if kept == 0 {
+		err := s.evacuate(h, live, p)
+		if err == nil {
+			// If the scan missed a record whose header is corrupt, the segment must stay.
+			s.ix.setStat(h.id, func(st *segStat) { st.stuck = st.shards > 0 })
+		}
+		return err
+	}
+	end := live[kept-1].off + live[kept-1].len
+	if !complete || end == headerLen+st.used {
+		return errCramped
+	}
+	if err := s.evacuate(h, live[kept:], p); err != nil {
+		return err
+	}
+	return s.cut(h, st, end)
+}
+
+// cut truncates a sealed segment that has no live records from end on.
+func (s *Store) cut(h *handle, st segStat, end int64) error {
 	if err := s.flush(); err != nil {
 		return err
 	}
-	if err := s.fsys.Remove(segmentName(id)); err != nil && !errors.Is(err, fs.KindNotFound) {
+	if err := trim(h.f, end); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	s.punches = slices.DeleteFunc(s.punches, func(p punch) bool { return p.e.seg == id })
-	s.mu.Unlock()
-	s.handles.drop(id)
-	s.ix.forget(id)
-	s.counters.compacted.Add(size)
-	return s.fsys.SyncDir(".")
+	info, err := h.f.Stat()
+	if err != nil {
+		return err
+	}
+	s.counters.compacted.Add(headerLen + st.used - end)
+	s.noteSpace()
+	s.ix.setStat(h.id, func(st *segStat) {
+		st.pos, st.used = end, end-headerLen
+		st.measure(info)
+	})
+	return nil
 }
 
 // batchBytes is how much compaction writes between two syncs.
@@ -177,57 +105,54 @@ type pendingMove struct {
 	t        *tail
 }
 
-// evacuate copies a segment's live records to the end of the log, and returns the segment's size.
-func (s *Store) evacuate(h *handle, st segStat) (int64, error) {
-	info, err := h.f.Stat()
-	if err != nil || st.live == 0 {
-		return info.Size, err
-	}
+// evacuate copies records to the end of the log, unless they have been deleted by now.
+func (s *Store) evacuate(h *handle, records []span, p *pacer) (err error) {
 	var batch []pendingMove
+	defer func() { err = cmp.Or(err, s.commitMoves(batch)) }()
+	var buf []byte
 	bytes := int64(0)
-	buf := make([]byte, 0, 1<<20)
-	sc := scanner{f: h.f, size: info.Size, gen: st.gen}
-	_, _, err = sc.scan(headerLen, func(off int64, hd header) error {
+	for _, r := range records {
+		buf = slices.Grow(buf[:0], int(r.len))[:r.len]
+		if _, err := h.f.ReadAt(buf, r.off); err != nil {
+			return err
+		}
+		hd, ok := decodeHeader(buf)
+		if !ok {
+			s.ix.setStat(h.id, func(st *segStat) { st.stuck = true })
+			return errInterrupted
+		}
 		e, ok, err := s.ix.get(hd.addr)
 		if err != nil {
 			return err
 		}
-		if !ok || e.seg != h.id || e.off != off {
-			return s.pace(headerLen)
+		if !ok || e.seg != h.id || e.off != r.off {
+			continue
 		}
-		m, err := s.copyRecord(h.f, hd, e, &buf)
+		m, err := s.copyRecord(hd, e, buf[headerLen:])
 		if err != nil {
 			return err
 		}
-		batch = append(batch, m)
-		if bytes += recordLen(hd.length); bytes >= batchBytes {
-			if err := s.commitMoves(batch); err != nil {
-				return err
-			}
+		batch, bytes = append(batch, m), bytes+r.len
+		if bytes >= batchBytes {
+			err = s.commitMoves(batch)
 			batch, bytes = batch[:0], 0
 		}
-		return s.pace(recordLen(hd.length))
-	})
-	if serr := s.commitMoves(batch); err == nil {
-		err = serr
+		if err == nil {
+			err = p.pace(r.len)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return info.Size, err
+	return nil
 }
 
 // copyRecord appends a verbatim copy of a record, including corrupt blocks, under a new header.
-func (s *Store) copyRecord(f disk.File, hd header, e entry, buf *[]byte) (pendingMove, error) {
-	n := recordLen(hd.length)
-	if int64(cap(*buf)) < n {
-		*buf = make([]byte, n)
-	}
-	b := (*buf)[:n]
-	if _, err := f.ReadAt(b, e.off); err != nil {
-		return pendingMove{}, err
-	}
+func (s *Store) copyRecord(hd header, e entry, body []byte) (pendingMove, error) {
 	w := writers.Get()
 	defer w.release()
-	w.bufs = append(w.bufs[:0], w.head[:], b[headerLen:])
-	t, off, err := s.log.write(context.Background(), w, &hd, halfReserve)
+	w.bufs = append(w.bufs[:0], w.head[:], body)
+	t, off, err := s.log.write(context.Background(), w, &hd, compaction)
 	if err != nil {
 		return pendingMove{}, err
 	}
@@ -258,20 +183,35 @@ func (s *Store) commitMoves(batch []pendingMove) error {
 	return first
 }
 
-// pace sleeps as needed to limit compaction to CompactRate.
-func (s *Store) pace(n int64) error {
-	pause := time.Duration(float64(n) / float64(s.opts.CompactRate) * float64(time.Second))
-	s.debt += pause
-	if s.debt < 10*time.Millisecond {
-		return nil
+// errInterrupted is an internal signal that the work on a segment has stopped, and another may be a
+// better choice now.
+var errInterrupted = errors.New("interrupted")
+
+// pacer limits the reads from one segment to CompactRate.
+type pacer struct {
+	s       *Store
+	limited bool
+	debt    time.Duration // sleep that has accrued
+}
+
+// paceStep is the length of one sleep, and so the longest delay of urgent work.
+const paceStep = 10 * time.Millisecond
+
+// pace accounts for n bytes that were read.
+func (p *pacer) pace(n int64) error {
+	if p.limited {
+		p.debt += time.Duration(float64(n) / float64(p.s.opts.CompactRate) * float64(time.Second))
 	}
-	pause, s.debt = s.debt, 0
-	select {
-	case <-s.closing:
-		return errStopped
-	case <-s.broken:
-		return errStopped
-	case <-time.After(pause):
-		return nil
+	for {
+		switch {
+		case p.s.stopped():
+			return errStopped
+		case p.limited && p.s.urgent():
+			return errInterrupted
+		case p.debt < paceStep:
+			return nil
+		}
+		time.Sleep(paceStep)
+		p.debt -= paceStep
 	}
 }

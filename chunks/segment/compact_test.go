@@ -270,22 +270,23 @@ func TestCompactionOnAFullDisk(t *testing.T) {
 	check(t, s.Close())
 }
 
-// TestCompactionWithoutRoomForTheSegment has less free space than the segment has live records. The
-// originals of those that were copied must be freed, and the copies must survive a crash and a
-// rebuild of the index.
+// TestCompactionWithoutRoomForTheSegment has less free space than the segment has live records. It
+// must be freed all the same, and the copies must survive a crash and a rebuild of the index.
 func TestCompactionWithoutRoomForTheSegment(t *testing.T) {
 	const size = 1 << 20
 	d := disk.NewMem()
 	o := Options{SegmentSize: 12 << 20, Preallocate: 64 << 10, Reserve: 1 << 20, FlushInterval: time.Hour, CompactBelow: 0.9}
-	s := openStore(t, d, o)
+	noHoles := disk.NewFaulty(d)
+	noHoles.Add(disk.Fault{Op: disk.OpPunch, Err: syscall.EOPNOTSUPP})
+	s := openStore(t, noHoles, o)
 	for i := range 13 {
 		put(t, s, i, size)
 	}
-	d.SetCapacity(15 << 20)
+	d.SetCapacity(19 << 20) // the ballast takes 4 MiB
 	check(t, s.Delete(ctx, []fs.ShardAddr{at(0), at(1), at(2)}))
 	check(t, s.Reclaim())
-	if got := s.Stats().Punched; got < 4*size { // on this disk, holes free no space
-		t.Errorf("%d bytes were punched, which is only what was deleted", got)
+	if _, err := d.Stat(segmentName(1)); !errors.Is(err, fs.KindNotFound) {
+		t.Errorf("segment 1 was not removed: %v", err)
 	}
 	abandon(s)
 	d.Crash(nil)

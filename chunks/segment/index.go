@@ -37,6 +37,13 @@ type segStat struct {
 	used   int64 // bytes of all records, dead and live, without the file header
 	live   int64 // bytes of live records
 	shards int64 // live records
+
+	// Not stored:
+	open    bool  // records may be appended
+	pending int64 // bytes of records that are not indexed yet
+	holes   int64 // bytes of dead records that take no space
+	unswept bool  // it may have large dead records that are neither punched nor queued
+	stuck   bool  // it has live records that compaction cannot find
 }
 
 // index maps shard addresses to records. Changes are buffered in memory and written to Pebble in
@@ -444,10 +451,10 @@ func (ix *index) stat(id uint32) (segStat, bool) {
 	return segStat{}, false
 }
 
-// usage is how much of a segment is live.
+// usage is a copy of a segment's stat.
 type usage struct {
-	id    uint32
-	share float64 // live fraction of its bytes, 0 to 1
+	id uint32
+	segStat
 }
 
 func (ix *index) usage() []usage {
@@ -455,11 +462,19 @@ func (ix *index) usage() []usage {
 	defer ix.mu.RUnlock()
 	out := make([]usage, 0, len(ix.stats))
 	for id, s := range ix.stats {
-		u := usage{id: id}
-		if s.used > 0 {
-			u.share = float64(s.live) / float64(s.used)
-		}
-		out = append(out, u)
+		out = append(out, usage{id, *s})
 	}
 	return out
+}
+
+// garbage returns the bytes of dead records in the segments that are worth reclaiming.
+func (ix *index) garbage() (bytes int64) {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	for _, s := range ix.stats {
+		if s.worthReclaiming() {
+			bytes += s.garbage()
+		}
+	}
+	return bytes
 }

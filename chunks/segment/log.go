@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -13,13 +15,16 @@ import (
 // appendLog appends records to the newest segment. Writes are serialized, so records reach the file
 // in offset order. Syncs use group commit.
 type appendLog struct {
-	s *Store // immutable
+	s     *Store       // immutable
+	spare atomic.Int64 // bytes that are preallocated in cur
 
 	mu     sync.Mutex
 	cur    *tail   // nil until the first append
 	active []*tail // cur, and sealed segments with records that are not indexed yet
 	nextID uint32
 	closed bool
+
+	indexedOne sync.Cond // on mu; signals that a record is no longer pending
 }
 
 // tail is a segment being written.
@@ -29,10 +34,10 @@ type tail struct {
 	gen uint64  // immutable
 
 	// Guarded by appendLog.mu.
-	off      int64              // where the next record goes
-	alloc    int64              // end of the preallocated space
-	pending  map[int64]struct{} // records that are not indexed yet
-	poisoned bool               // a write or sync failed, so nothing more may be appended
+	off      int64           // where the next record goes
+	alloc    int64           // end of the preallocated space
+	pending  map[int64]int64 // the lengths of the records that are not indexed yet, by offset
+	poisoned bool            // a write or sync failed, so nothing more may be appended
 	sealed   bool
 	prezero  prezeroer
 
@@ -50,7 +55,7 @@ type tail struct {
 // append writes a prepared record and waits until it is durable. The caller must add it to the
 // index and then call indexed.
 func (l *appendLog) append(ctx context.Context, w *writer, h *header) (*tail, int64, error) {
-	t, off, err := l.write(ctx, w, h, fullReserve)
+	t, off, err := l.write(ctx, w, h, claimOf(ctx))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -61,22 +66,15 @@ func (l *appendLog) append(ctx context.Context, w *writer, h *header) (*tail, in
 	return t, off, nil
 }
 
-// Divisors for the part of the reserve that must stay free. Compaction may use half of the reserve,
-// since it frees more than it writes.
-const (
-	fullReserve = 1
-	halfReserve = 2
-)
-
 // write writes a record without syncing it.
-func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uint64) (*tail, int64, error) {
+func (l *appendLog) write(ctx context.Context, w *writer, h *header, c claim) (*tail, int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := ctx.Err(); err != nil {
 		return nil, 0, contextError(err)
 	}
 	need := recordLen(h.length)
-	t, err := l.roomLocked(need, reserve)
+	t, err := l.roomLocked(need, c)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -96,8 +94,9 @@ func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uin
 	}
 	t.off += need
 	t.written.Store(t.off)
-	t.pending[off] = struct{}{}
-	l.s.ix.setStat(t.id, func(st *segStat) { st.used += need })
+	t.pending[off] = need
+	l.spare.Store(t.alloc - t.off)
+	l.s.ix.setStat(t.id, func(st *segStat) { st.used, st.pending = st.used+need, st.pending+need })
 	return t, off, nil
 }
 
@@ -105,7 +104,9 @@ func (l *appendLog) write(ctx context.Context, w *writer, h *header, reserve uin
 func (l *appendLog) indexed(t *tail, off int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.s.ix.setStat(t.id, func(st *segStat) { st.pending -= t.pending[off] })
 	delete(t.pending, off)
+	l.indexedOne.Broadcast()
 }
 
 // wait blocks until everything before end is durable. It implements group commit without a
@@ -164,37 +165,35 @@ func (l *appendLog) syncTail(t *tail) error {
 }
 
 // roomLocked returns a segment that has room for n more bytes.
-func (l *appendLog) roomLocked(n int64, reserve uint64) (*tail, error) {
+func (l *appendLog) roomLocked(n int64, c claim) (*tail, error) {
 	if l.closed {
 		return nil, errClosed
 	}
-	if t := l.cur; t != nil && (t.poisoned || (t.off+n > l.s.opts.SegmentSize && t.off > headerLen)) {
+	if t := l.cur; t != nil && (t.poisoned || (t.off+n > l.s.space.Load().segment && t.off > headerLen)) {
 		l.sealLocked(t)
 	}
 	if l.cur == nil {
-		if err := l.openLocked(n, reserve); err != nil {
+		if err := l.openLocked(n, c); err != nil {
 			return nil, l.s.diskError(err)
 		}
 	}
-	if err := l.allocLocked(l.cur, n, reserve); err != nil {
+	if err := l.allocLocked(l.cur, n, c); err != nil {
 		return nil, l.s.diskError(err)
 	}
 	return l.cur, nil
 }
 
 // allocLocked preallocates space for n more bytes. This is where a full disk is detected.
-func (l *appendLog) allocLocked(t *tail, n int64, reserve uint64) error {
+func (l *appendLog) allocLocked(t *tail, n int64, c claim) error {
 	need := t.off + n
 	if need <= t.alloc {
 		return nil
 	}
-	step := l.s.opts.Preallocate
-	if sp := l.s.space.Load(); sp != nil {
-		step = min(step, int64(sp.Free/64))
-	}
-	want := min(max(need, t.alloc+step), max(need, l.s.opts.SegmentSize))
+	b := l.s.space.Load()
+	step := min(cmp.Or(l.s.opts.Preallocate, b.segment/4), b.room(ordinary)/64)
+	want := min(max(need, t.alloc+step), max(need, b.segment))
 	for _, to := range []int64{want, need} {
-		if err := l.s.spaceFor(to-t.alloc, reserve); err != nil {
+		if err := l.s.spaceFor(to-t.alloc, c); err != nil {
 			if to == need {
 				return err
 			}
@@ -203,6 +202,7 @@ func (l *appendLog) allocLocked(t *tail, n int64, reserve uint64) error {
 		err := t.h.f.Preallocate(t.alloc, to-t.alloc)
 		if err == nil {
 			t.alloc = to
+			l.s.noteSpace()
 			return nil
 		}
 		if !errors.Is(err, fs.KindNoSpace) || to == need {
@@ -217,19 +217,22 @@ func (l *appendLog) allocLocked(t *tail, n int64, reserve uint64) error {
 func (l *appendLog) sealLocked(t *tail) {
 	t.sealed = true
 	l.cur = nil
+	l.spare.Store(0)
+	l.s.ix.setStat(t.id, func(st *segStat) { st.open = false })
 	if !t.poisoned && t.alloc > t.off {
 		// This only frees preallocated space. If it fails, compaction reclaims it.
 		if err := t.h.f.Truncate(t.off); err != nil {
 			l.s.opts.Logger.Warn("cannot trim segment", "segment", segmentName(t.id), "err", err)
 		}
+		l.s.noteSpace()
 	}
 	l.s.wake()
 }
 
 // openLocked creates a new segment, and makes its directory entry durable before any record is
 // written.
-func (l *appendLog) openLocked(n int64, reserve uint64) error {
-	if err := l.s.spaceFor(headerLen+n, reserve); err != nil {
+func (l *appendLog) openLocked(n int64, c claim) error {
+	if err := l.s.spaceFor(pageLen+n, c); err != nil {
 		return err
 	}
 	id := l.nextID
@@ -255,14 +258,14 @@ func (l *appendLog) openLocked(n int64, reserve uint64) error {
 		}
 		return err
 	}
+	l.s.ix.setStat(id, func(st *segStat) { *st = segStat{gen: gen, pos: headerLen, open: true} })
 	l.adoptLocked(l.s.handles.add(id, f), gen, headerLen)
-	l.s.ix.setStat(id, func(st *segStat) { *st = segStat{gen: gen, pos: headerLen} })
 	return nil
 }
 
 // adoptLocked makes a segment the current one, appending at off.
 func (l *appendLog) adoptLocked(h *handle, gen uint64, off int64) {
-	t := &tail{h: h, id: h.id, gen: gen, off: off, alloc: off, pending: make(map[int64]struct{})}
+	t := &tail{h: h, id: h.id, gen: gen, off: off, alloc: off, pending: make(map[int64]int64)}
 	t.sync.cond = sync.NewCond(&t.sync)
 	t.sync.done = off
 	t.written.Store(off)
@@ -294,16 +297,21 @@ func (l *appendLog) positions() positions {
 	return p
 }
 
-// writing reports whether a segment may still be appended to, or has records that are not indexed.
-func (l *appendLog) writing(id uint32) bool {
+// seal seals a segment if it is the current one, and waits until all its records are indexed.
+func (l *appendLog) seal(id uint32) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, t := range l.active {
-		if t.id == id {
-			return true
-		}
+	if l.cur != nil && l.cur.id == id {
+		l.sealLocked(l.cur)
 	}
-	return false
+	var t *tail
+	if i := slices.IndexFunc(l.active, func(t *tail) bool { return t.id == id }); i >= 0 {
+		t = l.active[i]
+	}
+	for t != nil && len(t.pending) > 0 {
+		l.indexedOne.Wait()
+	}
+	l.mu.Unlock()
+	return l.s.failed()
 }
 
 // close seals the current segment. No append may be in flight.

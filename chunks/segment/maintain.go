@@ -55,7 +55,7 @@ func (s *Store) maintain() {
 	timer := time.NewTimer(0)
 	timer.Stop()
 	armed := false
-	due := false
+	due := s.ix.garbage() > 0 // left by the last run
 	for {
 		select {
 		case <-s.closing:
@@ -81,35 +81,38 @@ func (s *Store) maintain() {
 func (s *Store) unflushed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.unsaved > 0 || len(s.punches) > 0 || s.ix.pending() > 0
+	return s.unsaved > 0 || len(s.punches) > 0 || s.deletedBytes > 0 || s.ix.pending() > 0
 }
 
 // maintainOnce does the work that is due. It returns false if the store has failed.
 func (s *Store) maintainOnce(due bool) bool {
 	s.maintMu.Lock()
 	defer s.maintMu.Unlock()
-	s.mu.Lock()
-	due = due || s.unsaved >= s.opts.FlushBytes
-	if space := s.space.Load(); space != nil { // a nearly full disk needs deleted shards' space now
-		due = due || s.deletedBytes > int64(space.Free/4)
-	}
-	s.mu.Unlock()
 	var err error
 	switch {
-	case due:
-		err = s.flush()
+	case due || s.reclaimDue():
+		err = s.reclaim()
 	case s.ix.pending() >= applyAt:
 		err = s.ix.apply()
 	}
-	if err == nil && due {
-		s.punchAll()
-		err = s.compact()
-	}
+	s.wakeWriters()
 	if err != nil && !errors.Is(err, errStopped) && !errors.Is(err, fs.KindNoSpace) {
 		s.indexError(s.diskError(err))
 		return false
 	}
 	return s.failed() == nil
+}
+
+// reclaimDue reports whether the index must be flushed and space reclaimed before FlushInterval.
+func (s *Store) reclaimDue() bool {
+	s.mu.Lock()
+	unsaved, deleted := s.unsaved, s.deletedBytes
+	s.mu.Unlock()
+	if deleted > 0 {
+		s.noteSpace() // another store on the same file system may need the space
+	}
+	nearlyFull := deleted > max(0, s.space.Load().room(ordinary)/4)
+	return unsaved >= s.opts.FlushBytes || nearlyFull || s.stalled.Load() || s.urgent() && s.mayFree()
 }
 
 // errStopped is an internal signal that the store is closing or has failed.
@@ -119,7 +122,14 @@ var errStopped = errors.New("stopped")
 func (s *Store) flush() error {
 	s.mu.Lock()
 	s.unsaved, s.deletedBytes = 0, 0
+	earlier := s.flushed
 	s.mu.Unlock()
+	// Flushes that queue up on a full disk would block all writes to the index.
+	if earlier != nil {
+		if err := s.awaitFlush(earlier); err != nil {
+			return err
+		}
+	}
 	if err := s.ix.apply(); err != nil {
 		return err
 	}
@@ -127,12 +137,20 @@ func (s *Store) flush() error {
 	if err != nil {
 		return err
 	}
+	s.mu.Lock()
+	s.flushed = done
+	s.mu.Unlock()
+	return s.awaitFlush(done)
+}
+
+func (s *Store) awaitFlush(done <-chan struct{}) error {
 	tick := time.NewTicker(fullPoll)
 	defer tick.Stop()
 	s.indexFull.Store(false)
 	for {
 		select {
 		case <-done:
+			s.indexFull.Store(false)
 			return nil
 		case <-s.broken:
 			return s.failed()
@@ -182,14 +200,26 @@ func (s *Store) backgroundError(err error) {
 	if s.failed() != nil {
 		s.abandonIndex()
 	}
-	if !errors.Is(err, fs.KindNoSpace) {
+	if errors.Is(err, fs.KindNoSpace) {
+		s.noteIndexFull(err)
+	} else {
 		s.opts.Logger.Warn("index flush or compaction failed, and will be retried", "err", err)
-	} else if !s.indexFull.Swap(true) {
-		s.opts.Logger.Error("no space for the index; free some disk space", "err", err)
+	}
+	if s.paused.Swap(false) { // better there than here, where Pebble holds its lock
+		return
 	}
 	select {
 	case <-s.broken:
-	case <-time.After(200 * time.Millisecond):
+	case <-time.After(indexRetry):
+	}
+}
+
+// indexRetry is the pause after a failed write of the index.
+const indexRetry = 200 * time.Millisecond
+
+func (s *Store) noteIndexFull(err error) {
+	if !s.indexFull.Swap(true) {
+		s.opts.Logger.Error("no space for the index; free some disk space", "err", err)
 	}
 }
 
@@ -202,11 +232,7 @@ func (s *Store) Reclaim() error {
 	defer s.leave()
 	s.maintMu.Lock()
 	defer s.maintMu.Unlock()
-	if err := s.flush(); err != nil {
-		return err
-	}
-	s.punchAll()
-	return s.compact()
+	return s.reclaim()
 }
 
 // abandonIndex terminates the calling Pebble goroutine in the middle of its work. The database

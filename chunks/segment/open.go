@@ -36,9 +36,9 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		closing: make(chan struct{}), broken: make(chan struct{}), abandoned: make(chan struct{}),
 		wakeup:   make(chan struct{}, 1),
 		inflight: make(map[fs.ShardAddr]chan struct{}), corrupt: make(map[fs.ShardAddr]struct{}),
-		stuck: make(map[uint32]struct{}),
 	}
 	s.log = &appendLog{s: s, nextID: 1}
+	s.log.indexedOne.L = &s.log.mu
 	if err := s.open(); err != nil {
 		if s.ix != nil && s.failed() == nil {
 			err = errors.Join(err, s.ix.db.Close())
@@ -67,15 +67,17 @@ func (s *Store) open() error {
 	if s.uuid, err = ensureFormat(s.fsys, &s.opts); err != nil {
 		return err
 	}
-	if err := s.openIndex(); err != nil {
+	if _, err := s.refreshSpace(); err != nil {
 		return err
 	}
-	if _, err := s.refreshSpace(); err != nil {
+	if err := s.openIndex(); err != nil {
 		return err
 	}
 	if err := s.recover(); err != nil {
 		return err
 	}
+	s.restoreBallast()
+	s.noteSpace()
 	return s.failed()
 }
 
@@ -135,6 +137,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 		MemTableSize:                1 << 20,
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       4,
+		MaxManifestFileSize:         64 << 10, // the default could fill a small disk
 		MaxOpenFiles:                64,
 		FormatMajorVersion:          pebble.FormatNewest,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 },
@@ -145,7 +148,24 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
-	return pebble.Open(indexDir, o)
+	// In its own goroutine, which a fatal error ends; see pebbleLogger.
+	var db *pebble.DB
+	opened := make(chan error, 1)
+	go func() {
+		var err error
+		db, err = pebble.Open(indexDir, o)
+		opened <- err
+	}()
+	select {
+	case err := <-opened:
+		return db, err
+	case <-s.abandoned:
+	}
+	err := s.failed()
+	if s.indexFull.Load() {
+		err = errIndexFull
+	}
+	return nil, errors.Join(err, s.unlockIndex())
 }
 
 // recover indexes the records that the index does not cover yet.
@@ -173,7 +193,26 @@ func (s *Store) recover() error {
 			return err
 		}
 	}
+	if err := s.measureSegments(); err != nil {
+		return err
+	}
 	return s.reportFound()
+}
+
+// measureSegments finds out how much of each segment's dead records is still allocated.
+func (s *Store) measureSegments() error {
+	list, err := s.fsys.ReadDir(".")
+	for _, info := range list {
+		id, ok := parseSegmentName(info.Name)
+		if !ok {
+			continue
+		}
+		s.ix.setStat(id, func(st *segStat) {
+			st.measure(info)
+			st.unswept = st.garbage() > 0
+		})
+	}
+	return err
 }
 
 // reportFound reports the corrupt shards that no later record has replaced.
@@ -266,7 +305,8 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 			return s.diskError(err)
 		}
 	}
-	if last && whole && gaps == 0 && r.corrupt == 0 && end >= st.pos && end < s.opts.SegmentSize {
+	if last && whole && gaps == 0 && r.corrupt == 0 && end >= st.pos && end < s.space.Load().segment {
+		s.ix.setStat(id, func(x *segStat) { x.open = true })
 		s.log.adoptLocked(h, sc.gen, end)
 		keep = true
 	}

@@ -20,13 +20,15 @@ type Options struct {
 
 	NewIndex bool // discard the index and rebuild it from the segments
 
-	SegmentSize int64 // size of a segment file in bytes; default 256 MiB, at least 4 KiB
+	// size of a segment file in bytes, at least 4 KiB; default 1/128 of the disk, at most 256 MiB
+	SegmentSize int64
 	// bytes to preallocate at a time; default SegmentSize/4, less on a nearly full disk
 	Preallocate int64
 
-	// Reserve is how many bytes of the disk are kept free, so that the index and compaction can
-	// still work. Writes that would use them fail with KindNoSpace. The default is 128 MiB or 2 %
-	// of the disk, whichever is less. A negative value means no reserve.
+	// Reserve is how many bytes of the disk are kept free. Writes that would use them fail with
+	// KindNoSpace, except that those under fs.WithReserve may use half. By default the store keeps
+	// what the index and compaction need, plus MaintenanceReserve for those writes. A negative
+	// value means no reserve.
 	Reserve int64
 
 	// block cache for the index, shareable among stores; default a private one of 4 MiB
@@ -35,7 +37,8 @@ type Options struct {
 	FlushBytes    int64         // flush the index after this many bytes are written; default 64 MiB
 	FlushInterval time.Duration // flush the index at most this long after a change; default 10 s
 
-	CompactBelow float64 // compact sealed segments with a lower live fraction; default 0.5
+	// Neither limit applies while the disk is nearly full.
+	CompactBelow float64 // compact segments if less of their allocated space is live; default 0.5
 	CompactRate  int64   // bytes per second read by compaction; default 32 MiB
 
 	OpenFiles int // segment files kept open; default 256
@@ -49,14 +52,8 @@ type Options struct {
 }
 
 func (o Options) withDefaults() (Options, error) {
-	if o.SegmentSize == 0 {
-		o.SegmentSize = 256 << 20
-	}
-	if o.SegmentSize < 4<<10 || o.SegmentSize > 1<<32 {
+	if o.SegmentSize != 0 && (o.SegmentSize < 4<<10 || o.SegmentSize > 1<<32) {
 		return o, fmt.Errorf("segment size of %d bytes: need 4 KiB to 4 GiB", o.SegmentSize)
-	}
-	if o.Preallocate == 0 {
-		o.Preallocate = o.SegmentSize / 4
 	}
 	if o.FlushBytes == 0 {
 		o.FlushBytes = 64 << 20

@@ -7,17 +7,18 @@
 //
 // The index is a Pebble database without a WAL. After a crash, unflushed entries are recovered from
 // the tails of the segments. A deleted shard leaves the index immediately, and its space is
-// reclaimed by compaction or by punching a hole.
+// reclaimed by punching a hole or by compaction (reclaim.go). Until then that space counts as free,
+// and a Put that needs it waits (space.go).
 //
 // Invariants:
 //   - A record is indexed only once it is durable.
 //   - The index records how far it covers each segment, in the same batch as the entries.
-//   - A segment is removed only once the index that no longer refers to it is durable.
+//   - A record is freed only once the index that no longer refers to it is durable.
 //   - After a failed sync, nothing more is appended to that segment.
 //   - Once the disk is found missing, every call returns KindUnavailable.
 //
-// Lock order: Store.life, Store.maintMu, appendLog.mu, index.applyMu, index.mu. The locks of
-// handles and cache slots, and Store.mu, are leaves.
+// Lock order: Store.life, Store.maintMu, index.applyMu, appendLog.mu, index.mu, Store.ballastMu.
+// The locks of handles and cache slots, Store.spaceMu and Store.mu are leaves.
 package segment
 
 import (
@@ -54,6 +55,7 @@ type Store struct {
 	broken  chan struct{} // closed at the first failure
 
 	found     []suspect   // corrupt records found by Open
+	paused    atomic.Bool // a failed write of the index has already waited for indexRetry
 	indexFull atomic.Bool // the latest index flush ran out of space
 
 	damaged  atomic.Bool // the index is corrupt, and must be rebuilt by reopening the store
@@ -66,21 +68,28 @@ type Store struct {
 	wakeup      chan struct{}
 	done        sync.WaitGroup // the maintenance goroutine
 	checked     atomic.Int64   // when the disk's presence was last checked, in Unix ns
-	space       atomic.Pointer[disk.Space]
 	counters    counters
 
+	spaceMu sync.Mutex             // held while the disk is measured
+	space   atomic.Pointer[budget] // the latest measurement
+	waiters atomic.Int64           // Puts that wait for space
+	stalled atomic.Bool            // reclaiming needs more space than there is
+	noHoles atomic.Bool            // the file system cannot punch holes
+
+	ballastMu  sync.Mutex
+	hasBallast bool
+
 	maintMu sync.Mutex // held while space is reclaimed
-	// sleep that compaction has accrued under its rate limit; guarded by maintMu
-	debt time.Duration
 
 	mu sync.Mutex
 	// Puts in flight; the channel is created by the first waiter and closed at the end
 	inflight     map[fs.ShardAddr]chan struct{}
 	corrupt      map[fs.ShardAddr]struct{}
-	punches      []punch // bodies of deleted records, to be punched after the next flush
-	stuck        map[uint32]struct{}
-	unsaved      int64 // bytes written since the last flush
-	deletedBytes int64 // of the records deleted since the last flush
+	punches      []punch         // bodies of deleted records, to be punched after the next flush
+	progress     chan struct{}   // see nextProgress
+	flushed      <-chan struct{} // closed when the latest flush has ended
+	unsaved      int64           // bytes written since the last flush
+	deletedBytes int64           // of the records deleted since the last flush
 }
 
 type failure struct{ err error }
@@ -104,11 +113,13 @@ type Counters struct {
 // Stats describe a store.
 type Stats struct {
 	Counters
-	Shards    int64      // live shards
-	LiveBytes int64      // bytes of their records
-	Segments  int        // segment files
-	Space     disk.Space // as of the last check; Free excludes the reserve
-	Corrupt   int        // shards known to be corrupt
+	Shards    int64 // live shards
+	LiveBytes int64 // bytes of their records
+	Segments  int   // segment files
+	Corrupt   int   // shards known to be corrupt
+	// Space is what ordinary Puts can write on the empty disk, and now. It excludes the reserves,
+	// and Free includes the dead records that a Put would wait for.
+	Space disk.Space
 }
 
 // UUID returns the server's UUID, which was generated when the disk was formatted.
@@ -204,42 +215,6 @@ func (s *Store) indexError(err error) error {
 	return s.failed()
 }
 
-// spaceFor returns KindNoSpace if writing n more bytes would leave less than 1/part of the reserve
-// free.
-func (s *Store) spaceFor(n int64, part uint64) error {
-	sp, err := s.refreshSpace()
-	if err != nil {
-		return err
-	}
-	reserve := s.reserve(sp.Total) / part
-	if int64(sp.Free) < n+int64(reserve) {
-		return fs.Errorf("shard store", fs.KindNoSpace, "", "%d bytes free, of which %d are the reserve", sp.Free, reserve)
-	}
-	return nil
-}
-
-// refreshSpace returns the disk's space, and caches it for Stats with the reserve subtracted.
-func (s *Store) refreshSpace() (disk.Space, error) {
-	sp, err := s.fsys.Space()
-	if err != nil {
-		return sp, err
-	}
-	usable := sp
-	usable.Free -= min(sp.Free, s.reserve(sp.Total))
-	s.space.Store(&usable)
-	return sp, nil
-}
-
-func (s *Store) reserve(total uint64) uint64 {
-	switch r := s.opts.Reserve; {
-	case r > 0:
-		return uint64(r)
-	case r < 0:
-		return 0
-	}
-	return min(128<<20, total/50)
-}
-
 func (s *Store) random64() (uint64, error) {
 	var b [8]byte
 	if _, err := io.ReadFull(s.opts.Random, b[:]); err != nil {
@@ -253,7 +228,7 @@ func contextError(err error) error { return fs.E("shard store", fs.KindOf(err), 
 
 func notFound(op string, a fs.ShardAddr) error { return fs.E(op, fs.KindNotFound, a.String(), nil) }
 
-// Put stores a shard durably.
+// Put stores a shard durably. On a full disk it waits while deleted shards have space to reclaim.
 func (s *Store) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	if len(data) > fs.MaxStripe {
 		return fs.Errorf("put shard", fs.KindInvalid, addr.String(), "%d bytes, at most %d", len(data), fs.MaxStripe)
@@ -304,7 +279,7 @@ func (s *Store) put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data
 	defer w.release()
 	w.prepare(addr, data)
 	h := header{kind: recordShard, addr: addr, length: uint32(len(data)), owner: owner, written: s.opts.Now()}
-	t, off, err := s.log.append(ctx, w, &h)
+	t, off, err := s.appendWhenRoom(ctx, w, &h)
 	if err != nil {
 		return err
 	}

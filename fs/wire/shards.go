@@ -121,6 +121,10 @@ func (s *shardStore) Carried() (machine string, bytes uint64) {
 	return s.addr, bytes
 }
 
+// putReserve is a flag of a Put request: the caller's context is from fs.WithReserve. The flags
+// follow the owner, and are left out if none is set. Releases up to c5384dd ignore them.
+const putReserve uint64 = 1
+
 // Put implements fs.ShardStore.
 func (s *shardStore) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	if len(data) > maxMessage {
@@ -130,6 +134,9 @@ func (s *shardStore) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner,
 	cl := s.call("shard put", mShardPut)
 	defer cl.free()
 	cl.req = appendOwner(appendShardAddr(cl.req, addr), owner)
+	if fs.MayUseReserve(ctx) {
+		cl.req = fs.AppendUint(cl.req, putReserve)
+	}
 	cl.bulk = data
 	return s.client.do(ctx, cl, true)
 }

@@ -54,8 +54,15 @@ func (r *request) malformed() error {
 
 func servePut(ctx context.Context, store fs.ShardStore, r *request) error {
 	addr, owner := decodeShardAddr(&r.d), decodeOwner(&r.d)
+	var flags uint64
+	if len(r.d.B) > 0 {
+		flags = r.d.Uint()
+	}
 	if err := r.malformed(); err != nil {
 		return err
+	}
+	if flags&putReserve != 0 && r.conn.role() == Owner {
+		ctx = fs.WithReserve(ctx)
 	}
 	return store.Put(ctx, addr, owner, r.bulk())
 }
