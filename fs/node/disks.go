@@ -2,6 +2,9 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"path/filepath"
+	"sync"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
@@ -35,7 +38,8 @@ func (n *Node) openData(context.Context) error {
 // findDisks inspects the disks. If there is no metadata, it checks that a new file system may be
 // created on them.
 func (n *Node) findDisks() (err error) {
-	if n.layout, n.slots, err = n.cfg.inspect(); err != nil {
+	n.layout, n.slots, n.removed, err = n.cfg.findSlots()
+	if err != nil {
 		return err
 	}
 	if err := datadir.CheckFolders(&n.layout, n.slots); err != nil {
@@ -55,10 +59,51 @@ func (n *Node) findDisks() (err error) {
 	return err
 }
 
+// findSlots is like inspect, but follows the changes that `wakefs disk` has made. It also returns
+// the slots that the settings name although they were removed.
+func (c *Config) findSlots() (l datadir.Layout, use, removed []datadir.Slot, err error) {
+	l, err = datadir.Load(c.Data)
+	if err != nil {
+		return l, nil, nil, err
+	}
+	all := *c
+	if len(c.Disk) > 0 { // otherwise the layout supplies the folders anyway
+		all.Disk = l.WithAdded(c.Disk)
+	}
+	l, slots, err := all.inspect()
+	use, removed = l.Select(slots)
+	return l, use, removed, err
+}
+
+// openCopyDirs opens the disks from whose copies of the metadata a corrupt table can be repaired.
+func (n *Node) openCopyDirs() (copies []disk.FS) {
+	n.copyDirs = make(map[string]func() error)
+	for i := range n.slots {
+		if n.slots[i].ID.Blank() {
+			continue
+		}
+		d, err := disk.OpenDir(n.slots[i].Path)
+		if err != nil {
+			continue // it has disappeared; openDisks reports that
+		}
+		closeDir := sync.OnceValue(d.Close)
+		n.group.OnClose(func(context.Context) error { return closeDir() })
+		n.copyDirs[n.slots[i].Path] = closeDir
+		copies = append(copies, d)
+	}
+	return copies
+}
+
 // openDisks opens and registers a chunk server on each disk, and saves the resulting layout.
 func (n *Node) openDisks(ctx context.Context) error {
-	layout, before, err := disks.Open(ctx, disks.Options{
-		Slots: n.slots, Layout: &n.layout, Replace: n.cfg.Replace, Meta: n.session, Servers: n.servers,
+	for _, s := range n.removed {
+		if filepath.IsAbs(s.Folder) {
+			n.log.Warn("ignoring a --disk that was removed with `wakefs disk`: take it out of the settings, "+
+				"or use it again with `wakefs disk add`", "disk", s.Path)
+		}
+	}
+	manager, layout, before, err := disks.Open(ctx, disks.Options{
+		Slots: n.slots, Layout: &n.layout, Replace: n.cfg.Replace, Zone: n.cfg.Zone, Meta: n.session, Servers: n.servers,
 		Group: n.group, OnCorrupt: n.onCorrupt, Tune: n.tuneChunks, Clock: n.clock, Log: n.log,
 	})
 	if err != nil {
@@ -72,8 +117,33 @@ func (n *Node) openDisks(ctx context.Context) error {
 	if err := layout.Save(n.dir); err != nil {
 		return err
 	}
-	n.layout = layout
+	n.layout, n.diskManager = layout, manager
 	return nil
+}
+
+// startDiskManager allows changes of the disks. The admin API must have its parts.
+func (n *Node) startDiskManager() {
+	n.diskManager.Start(disks.Host{
+		Data: n.cfg.Data, Dir: n.dir, CheckPath: n.cfg.checkNewDisk, Need: n.api.DiskNeed, Changed: n.copier.CopySoon,
+		Released: func(path string) {
+			if closeDir := n.copyDirs[path]; closeDir != nil {
+				_ = closeDir() // Close reports the error
+			}
+		},
+	})
+}
+
+// checkNewDisk refuses a disk that the node would reach through its own mount, or that programs
+// could read.
+func (c *Config) checkNewDisk(path string) error {
+	if c.Mount != "" {
+		below := datadir.Within(path, c.Mount) || datadir.Within(datadir.Resolve(path), datadir.Resolve(c.Mount))
+		if below {
+			return fmt.Errorf("%s is below the mount point %s; give a folder on a disk of this machine", path, c.Mount)
+		}
+	}
+	_, err := c.programs([]string{path})
+	return err
 }
 
 // onCorrupt queues the repair of a corrupt shard, once the janitor exists.

@@ -10,7 +10,7 @@
 //	backup      copies of the metadata on the data disks; restore and recover
 //	datadir     node.json, the identity of disks, the lock of the data directory
 //	diagnosis   whether the cluster is healthy, and what to do if not
-//	disks       chunk servers; missing and replaced disks
+//	disks       chunk servers; missing, added and removed disks
 //	fencing     exclusion of stale, removed and cloned nodes
 //	functions   the dispatcher on the leader; calls on other nodes
 //	health      readiness and liveness probes
@@ -74,6 +74,11 @@ type Node struct {
 	janitor  atomic.Pointer[client.Janitor]
 	scrubber *scrub.Scrubber
 	repair   api.RepairETA
+
+	// Changes of the disks.
+	diskManager *disks.Manager
+	removed     []datadir.Slot          // named by the settings, but removed earlier
+	copyDirs    map[string]func() error // closes what openCopyDirs has opened at a path
 
 	// The other nodes.
 	trust    *trust.Authority

@@ -20,7 +20,7 @@ const DefaultKeepDeleted = 3 * backup.CopyInterval
 // in file ("-" for in), or the newest copy on the disks if file is empty. lost is the number of
 // the node's disks that are gone for good.
 func Restore(cfg *Config, lost int, file string, in io.Reader, out io.Writer) error {
-	l, slots, err := cfg.inspect()
+	l, slots, _, err := cfg.findSlots()
 	if err != nil {
 		return err
 	}

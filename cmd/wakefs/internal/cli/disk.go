@@ -1,7 +1,272 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
 
 func newDisk() *cobra.Command {
-	return &cobra.Command{Use: "disk", Short: "List, add, remove and replace disks", Args: subcommand}
+	cmd := &cobra.Command{
+		Use:   "disk",
+		Short: "List, add, remove and replace disks",
+		Long: `List, add, remove and replace disks, while their node runs. The node remembers each change, also
+if it is started again with its former --disk flags: it uses a disk that was added, and ignores
+one that was removed. No command erases a disk.`,
+		Args: subcommand,
+	}
+	cmd.AddCommand(newList("disk.list", "List the disks of all nodes, with their space and state", printClusterDisks),
+		newDiskAdd(), newDiskRemove(), newDiskReplace())
+	return cmd
+}
+
+func printClusterDisks(out io.Writer, list []admin.ClusterDisk) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "DISK\tNODE\tPATH\tSIZE\tFREE\tDATA\tSTATE")
+	for _, d := range list {
+		node := d.Node
+		if slices.ContainsFunc(list, func(o admin.ClusterDisk) bool { return o.Node == d.Node && o.NodeID != d.NodeID }) {
+			node += " (" + d.NodeID + ")"
+		}
+		figures := "-\t-\t-"
+		if d.Capacity > 0 && d.Failed == "" {
+			figures = humanize.IBytes(d.Capacity) + "\t" + humanize.IBytes(d.Free) + "\t" + humanize.IBytes(d.Stored)
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", d.ID, node, readable(cmp.Or(d.Path, "-")), figures, clusterDiskState(&d))
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	for _, d := range list {
+		if d.Failed != "" && d.Path != "" {
+			fmt.Fprintf(out, "\nDisk %d cannot be used: %s\nBring it back, or put an empty disk in its place and run `%s`.\n",
+				d.ID, d.Failed, commandLine("disk", "replace", diskID(&d)))
+		}
+	}
+	return nil
+}
+
+func diskID(d *admin.ClusterDisk) string { return strconv.Itoa(int(d.ID)) }
+
+// clusterDiskState describes a disk's state, with the progress of its removal.
+func clusterDiskState(d *admin.ClusterDisk) string {
+	state := d.State
+	if d.LeftStripes > 0 {
+		state += fmt.Sprintf(": %s left in %s", humanize.IBytes(d.LeftBytes), plural(int(d.LeftStripes), "stripe", "stripes"))
+	}
+	if d.Failed != "" && d.State != admin.DiskFailed {
+		state += "; " + admin.DiskFailed
+	}
+	return state
+}
+
+// diskName returns a disk as the node wants it: its ID, or an absolute path.
+func diskName(arg string) string {
+	if _, err := strconv.ParseUint(arg, 10, 32); err == nil || arg == "" {
+		return arg
+	}
+	return abs(arg)
+}
+
+func newDiskAdd() *cobra.Command {
+	var q admin.DiskRequest
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "add FOLDER",
+		Short: "Add a disk to a running node",
+		Long: `Add a disk to a running node. FOLDER is an empty folder on the new disk, and is created if it is
+missing. A disk that was removed from this file system is taken back with its data.`,
+		Example: "  wakefs disk add /disk4\n  wakefs disk add /disk2 --node box3",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if a[0] == "" {
+				return usagef("FOLDER is empty: give the folder of the new disk")
+			}
+			q.Path = abs(a[0])
+			d, err := call[admin.ClusterDisk](cmd.Context(), "disk.add", q)
+			if err != nil {
+				return err
+			}
+			warnOfSharedDisk(cmd, &d)
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), d)
+			}
+			printAdded(cmd.OutOrStdout(), &d)
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&q.Node, "node", "", "the name, ID or address of the node that has the disk (default: this one)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func printAdded(out io.Writer, d *admin.ClusterDisk) {
+	fmt.Fprintf(out, "%s on %s is now disk %d, with %s free; the node keeps it, also without a --disk for it\n",
+		readable(d.Path), d.Node, d.ID, humanize.IBytes(d.Free))
+}
+
+// warnOfSharedDisk warns if a new disk of this node looks like a mount point with nothing on it.
+func warnOfSharedDisk(cmd *cobra.Command, d *admin.ClusterDisk) {
+	st, err := call[admin.Status](cmd.Context(), "status", nil)
+	if err != nil {
+		return // the change has succeeded
+	}
+	var paths []string
+	here := false
+	for _, own := range st.Disks {
+		here = here || uint32(own.ID) == d.ID
+		paths = append(paths, own.Path)
+	}
+	if warning := sameDiskWarning(paths); here && warning != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), warning)
+	}
+}
+
+// removalFlags are the flags that `disk remove` and `disk replace` share.
+type removalFlags struct {
+	request      admin.DiskRequest
+	wait, asJSON bool
+}
+
+func (f *removalFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.request.LoseFiles, "lose-files", false, "give up a failed disk even if files are lost")
+	cmd.Flags().BoolVar(&f.wait, "wait", true, "wait until no data needs the old disk")
+	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print JSON at the end, and the progress on standard error")
+}
+
+// text returns where the messages for people go.
+func (f *removalFlags) text(cmd *cobra.Command) io.Writer {
+	if f.asJSON {
+		return cmd.ErrOrStderr()
+	}
+	return cmd.OutOrStdout()
+}
+
+// follow reports on the removal of d, and keeps d up to date. It prints result if JSON is wanted.
+func (f *removalFlags) follow(cmd *cobra.Command, d *admin.ClusterDisk, result any) error {
+	out := f.text(cmd)
+	if f.wait && !f.request.Undo {
+		if err := awaitRemoved(cmd.Context(), d, out); err != nil {
+			return err
+		}
+	}
+	switch {
+	case f.request.Undo:
+		fmt.Fprintf(out, "disk %d stays, and gets new data again\n", d.ID)
+	case d.State != admin.DiskRemoved:
+		fmt.Fprintf(out, "disk %d is %s; `%s` shows the progress\n", d.ID, d.State, commandLine("disk", "list"))
+	case f.request.LoseFiles:
+		fmt.Fprintf(out, "disk %d is removed; keep it if it may work again. `%s` lists the files that are lost\n",
+			d.ID, commandLine("fsck"))
+	default:
+		fmt.Fprintf(out, "disk %d is removed: its data is on the other disks, and it can be taken out\n", d.ID)
+	}
+	if f.asJSON {
+		return printJSON(cmd.OutOrStdout(), result)
+	}
+	return nil
+}
+
+// removalStall is how long a removal may make no progress before the command points that out.
+const removalStall = time.Minute
+
+// awaitRemoved prints the progress of a removal until it is complete, and keeps d up to date.
+func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, out io.Writer) error {
+	last, changed := "", time.Now()
+	for d.State != admin.DiskRemoved {
+		if d.State != admin.DiskDraining && d.State != admin.DiskRebuilding {
+			return fmt.Errorf("the removal of disk %d was canceled; the disk is %s", d.ID, d.State)
+		}
+		if state := clusterDiskState(d); state != last {
+			fmt.Fprintln(out, state)
+			last, changed = state, time.Now()
+		} else if time.Since(changed) > removalStall {
+			fmt.Fprintf(out, "%s; no progress for %v, and `%s` shows if something is missing\n",
+				state, removalStall, commandLine("status"))
+			changed = time.Now()
+		}
+		_ = fs.Sleep(ctx, drainEvery) // the call fails too
+		now, err := call[admin.ClusterDisk](ctx, "disk.show", admin.DiskRequest{Disk: diskID(d)})
+		if ctx.Err() != nil {
+			return fmt.Errorf("the node goes on removing disk %d; `%s` shows the progress", d.ID, commandLine("disk", "list"))
+		}
+		if err != nil {
+			return fmt.Errorf("disk %d is still being removed, but: %w", d.ID, err)
+		}
+		now.Path = d.Path
+		*d = now
+	}
+	return nil
+}
+
+func newDiskRemove() *cobra.Command {
+	var f removalFlags
+	cmd := &cobra.Command{
+		Use:   "remove DISK",
+		Short: "Move a disk's data to the other disks, and stop using it",
+		Long: `Move a disk's data to the other disks, and stop using it. DISK is its ID in "wakefs disk list",
+or its folder on this node. The data of a failed disk is rebuilt from the others.
+
+The command changes nothing if files would be lost, if the other disks are too small, or if they
+are too few for the present protection. It returns when the disk can be taken out. ^C stops
+waiting, but not the removal, which also goes on after a restart of the node.`,
+		Example: "  wakefs disk remove /disk2\n  wakefs disk remove 7 --undo",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			f.request.Disk = diskName(a[0])
+			d, err := call[admin.ClusterDisk](cmd.Context(), "disk.remove", f.request)
+			if err != nil {
+				return err
+			}
+			return f.follow(cmd, &d, &d)
+		},
+	}
+	f.add(cmd)
+	cmd.Flags().BoolVar(&f.request.Undo, "undo", false, "cancel a removal that has not ended; what has moved stays")
+	cmd.Flags().BoolVar(&f.request.LessProtection, "less-protection", false,
+		"remove it even if the data then survives fewer failures")
+	return cmd
+}
+
+func newDiskReplace() *cobra.Command {
+	var f removalFlags
+	cmd := &cobra.Command{
+		Use:   "replace DISK [FOLDER]",
+		Short: "Add a disk in place of another, which may have failed",
+		Long: `Add the disk in FOLDER to the node of DISK, and remove DISK as "wakefs disk remove" does. DISK is
+its ID in "wakefs disk list", or its folder on this node. Without FOLDER, the new disk must be
+mounted where the old one was, and the data is rebuilt from the other disks.`,
+		Example: "  wakefs disk replace 2             # disk 2 has failed, and an empty one is in its place\n" +
+			"  wakefs disk replace /disk2 /disk5",
+		Args: args(cobra.RangeArgs(1, 2)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			f.request.Disk = diskName(a[0])
+			if len(a) > 1 && a[1] == "" {
+				return usagef("FOLDER is empty: give the folder of the new disk, or leave it out")
+			}
+			if len(a) > 1 {
+				f.request.Path = abs(a[1])
+			}
+			r, err := call[admin.DiskReplacement](cmd.Context(), "disk.replace", f.request)
+			if err != nil {
+				return err
+			}
+			warnOfSharedDisk(cmd, &r.New)
+			printAdded(f.text(cmd), &r.New)
+			return f.follow(cmd, &r.Old, &r)
+		},
+	}
+	f.add(cmd)
+	return cmd
 }

@@ -39,6 +39,7 @@ type Copier struct {
 	disks   func() []disks.Disk
 	clock   func() int64
 	log     *slog.Logger
+	soon    chan struct{} // see CopySoon; capacity 1
 
 	// when a disk last held the current metadata, ns; at first, the node's start
 	copied atomic.Int64
@@ -50,13 +51,22 @@ type Copier struct {
 func NewCopier(m *meta.Node, session fs.Meta, open func() []disks.Disk, started time.Time,
 	clock func() int64, log *slog.Logger,
 ) *Copier {
-	c := &Copier{meta: m, session: session, disks: open, clock: clock, log: log}
+	c := &Copier{meta: m, session: session, disks: open, clock: clock, log: log, soon: make(chan struct{}, 1)}
 	c.copied.Store(started.UnixNano())
 	return c
 }
 
 // Age returns the time since a disk last held the current metadata, or since the node started.
 func (c *Copier) Age() time.Duration { return time.Since(time.Unix(0, c.copied.Load())) }
+
+// CopySoon asks for a copy now, because the node's disks have changed. The older copies need the
+// former disks, and may have left with them.
+func (c *Copier) CopySoon() {
+	select {
+	case c.soon <- struct{}{}:
+	default:
+	}
+}
 
 // Run copies the metadata every hour and records its position every minute, until ctx is
 // canceled.
@@ -67,6 +77,8 @@ func (c *Copier) Run(ctx context.Context) {
 	for {
 		select {
 		case <-copies.C:
+			c.saveCopies(ctx, copyRate)
+		case <-c.soon:
 			c.saveCopies(ctx, copyRate)
 		case <-position.C:
 			c.NotePosition()

@@ -78,6 +78,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	}
 	l = datadir.Layout{
 		Version: datadir.Version, System: c.System, SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others,
+		Added: l.Added, Removed: l.Removed,
 	}
 	for i := range slots {
 		l.Disks, l.UUIDs = append(l.Disks, slots[i].Folder), append(l.UUIDs, slots[i].ID.UUID)

@@ -5,7 +5,8 @@
 // Assign compare the slots with the layout and write nothing, so a node that refuses to start has
 // changed nothing. Lock and ReleaseStaleLock give one process exclusive use of the directory.
 //
-// Nothing here is safe for concurrent use; a node calls it while it starts.
+// Nothing here is safe for concurrent use; a node calls it while it starts, and when
+// `wakefs disk` changes the layout.
 package datadir
 
 import (
@@ -40,6 +41,11 @@ type Layout struct {
 	Home   []string `json:"home,omitempty"`
 	Fresh  bool     `json:"fresh,omitempty"`  // admitted, but has not completed a start since
 	Listen string   `json:"listen,omitempty"` // the last listen address
+
+	// What `wakefs disk` has changed, which overrides the --disk flags; see changes.go.
+	Added   []string `json:"added,omitempty"`   // folders among Disks that need no flag
+	Removed []string `json:"removed,omitempty"` // folders that are not used despite a flag
+	Leaving []string `json:"leaving,omitempty"` // UUIDs of the disks that are being removed
 
 	GivenUp []string `json:"given_up,omitempty"` // UUIDs of disks to declare lost at the next start
 

@@ -11,8 +11,10 @@ func (d *diagnosis) checkDisks(n *Node) {
 	for _, disk := range n.BadDisks {
 		name := fmt.Sprintf("disk %d of %s", disk.ID, n.label())
 		if disk.Failed != "" {
+			replace := admin.CommandLine("disk", "replace", fmt.Sprint(disk.ID), "--data", d.Status.Data.Path)
 			d.add(admin.ProblemDiskFailed, n.ID, name+" cannot be used: "+disk.Failed,
-				"bring it back or replace it; for details run", "explain", fmt.Sprint(disk.ID))
+				"bring it back, or put an empty disk in its place and run `"+replace+"`; for details run",
+				"explain", fmt.Sprint(disk.ID))
 		} else {
 			d.add(admin.ProblemDiskFull, n.ID, name+" is full", d.fullAdvice())
 		}

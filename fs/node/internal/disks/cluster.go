@@ -4,11 +4,12 @@
 // addressed in the same way wherever it is. Open starts a server in each slot (see package
 // datadir) and registers it in the metadata. A disk that is missing or broken is left out, and is
 // reopened when it returns. ReturnMisplaced moves shards to where restored metadata expects them.
+// Manager adds, removes and replaces disks while the node runs.
 //
 // Invariant: a missing disk is never replaced if files would be lost by that, unless the operator
 // has given up that very disk (missingdisks.go).
 //
-// Local and Cluster are safe for concurrent use. Their mutexes are leaves.
+// Local, Cluster and Manager are safe for concurrent use. The mutexes of the first two are leaves.
 package disks
 
 import (

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/triggers"
 )
 
@@ -39,6 +40,16 @@ func (l *Local) Add(id fs.ServerID, path string, s fs.ShardStore) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.m[id], l.paths[id] = localDisk{s, id, l}, path
+}
+
+// remove forgets a chunk server.
+func (l *Local) remove(id fs.ServerID, uuid string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.m, id)
+	delete(l.paths, id)
+	delete(l.hostFS, id)
+	l.opened = slices.DeleteFunc(slices.Clone(l.opened), func(o Disk) bool { return o.Server.UUID() == uuid })
 }
 
 // setHostFS records which host file system a disk is on.
@@ -126,6 +137,17 @@ func (l *Local) Path(id fs.ServerID) string {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.paths[id]
+}
+
+// Paths returns the absolute paths of the node's disks.
+func (l *Local) Paths() map[fs.ServerID]string {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	paths := make(map[fs.ServerID]string, len(l.paths))
+	for id, path := range l.paths {
+		paths[id] = datadir.Abs(path)
+	}
+	return paths
 }
 
 // Status returns the status of every server, sorted by ID.

@@ -38,40 +38,62 @@ func (c *Cluster) ReturnMisplaced(ctx context.Context, session fs.Meta, until ti
 
 // returnOnce scans the node's disks once and returns the number of shards copied.
 func (c *Cluster) returnOnce(ctx context.Context, session fs.Meta) (found int, err error) {
+	for id, store := range c.All() {
+		n, err := c.returnFrom(ctx, session, id, store)
+		found += n
+		if err != nil {
+			return found, err
+		}
+	}
+	return found, nil
+}
+
+// returnFrom is returnOnce for one disk.
+func (c *Cluster) returnFrom(ctx context.Context, session fs.Meta, id fs.ServerID, store fs.ShardStore) (found int, err error) {
+	var failed error
+	err = eachShard(ctx, session, store, func(pg *fs.PG, s *fs.ShardInfo) error {
+		if pg.Members[s.Addr.Index] == id {
+			return nil
+		}
+		var returned bool
+		returned, failed = c.returnShard(ctx, session, store, pg, s)
+		if returned {
+			found++
+		}
+		return failed
+	})
+	if failed == nil && fs.KindOf(err) == fs.KindUnavailable {
+		return found, nil // the disk is missing: try on the next pass
+	}
+	return found, err
+}
+
+// eachShard calls visit for the shards of a disk that have a place in a group, until it fails.
+func eachShard(ctx context.Context, session fs.Meta, store fs.ShardStore, visit func(*fs.PG, *fs.ShardInfo) error) error {
 	m, err := session.ClusterMap(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	groups := make(map[fs.PGID]*fs.PG, len(m.PGs))
 	for i := range m.PGs {
 		groups[m.PGs[i].ID] = &m.PGs[i]
 	}
-	for id, store := range c.All() {
-		for after := (fs.ShardAddr{}); ; {
-			page, err := store.List(ctx, after, 1024)
-			if err != nil && fs.KindOf(err) != fs.KindUnavailable {
-				return found, err
+	for after := (fs.ShardAddr{}); ; {
+		page, err := store.List(ctx, after, 1024)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		after = page[len(page)-1].Addr
+		for i := range page {
+			pg := groups[page[i].Addr.PG]
+			if pg == nil || int(page[i].Addr.Index) >= len(pg.Members) {
+				continue
 			}
-			if len(page) == 0 {
-				break
-			}
-			after = page[len(page)-1].Addr
-			for i := range page {
-				pg := groups[page[i].Addr.PG]
-				if pg == nil || int(page[i].Addr.Index) >= len(pg.Members) || pg.Members[page[i].Addr.Index] == id {
-					continue
-				}
-				returned, err := c.returnShard(ctx, session, store, pg, &page[i])
-				if err != nil {
-					return found, err
-				}
-				if returned {
-					found++
-				}
+			if err := visit(pg, &page[i]); err != nil {
+				return err
 			}
 		}
 	}
-	return found, nil
 }
 
 // returnShard copies a shard to the right disk if it is live and absent there.

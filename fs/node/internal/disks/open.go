@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -23,6 +25,7 @@ type Options struct {
 	Slots   []datadir.Slot
 	Layout  *datadir.Layout // as of the last run; Open may postpone its SweepAfter
 	Replace bool            // an empty folder replaces the disk that was there
+	Zone    string          // of this node; may be empty
 
 	Meta      fs.Meta
 	Servers   *Cluster              // receives the servers
@@ -33,13 +36,41 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-type opener struct{ Options }
+// An opener opens and closes the disks of a node. It is not safe for concurrent use.
+type opener struct {
+	Options
+	node   string // as in Layout, which the node goes on changing
+	system fs.SystemID
+	cache  *pebble.Cache // shared by the indexes of all disks
+	served map[fs.ServerID]*chunks.Disk
+}
 
 // Open opens and registers a chunk server on each disk. A missing disk is left out, and reads
-// reconstruct its shards. It returns the new layout, which the caller must save, and the cluster
-// map from before the registration.
-func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterMap, err error) {
-	p := &opener{o}
+// reconstruct its shards. It returns the Manager of the disks, the new layout, which the caller
+// must save, and the cluster map from before the registration.
+func Open(ctx context.Context, o Options) (*Manager, datadir.Layout, fs.ClusterMap, error) {
+	p := &opener{
+		Options: o, node: o.Layout.Node, system: o.Layout.System, cache: pebble.NewCache(8 << 20),
+		served: make(map[fs.ServerID]*chunks.Disk),
+	}
+	m := &Manager{opener: p, turn: make(chan struct{}, 1)}
+	o.Group.OnClose(p.close)
+	l, cluster, err := p.openAll(ctx)
+	return m, l, cluster, err
+}
+
+func (p *opener) close(context.Context) (err error) {
+	for _, d := range p.served {
+		err = errors.Join(err, d.Close())
+	}
+	p.cache.Unref()
+	return err
+}
+
+// domain returns the failure domain of the node's disk with the given number.
+func (p *opener) domain(number int) string { return path.Join(p.Zone, p.node, strconv.Itoa(number)) }
+
+func (p *opener) openAll(ctx context.Context) (l datadir.Layout, cluster fs.ClusterMap, err error) {
 	cluster, err = p.Meta.ClusterMap(ctx)
 	if err != nil {
 		return l, cluster, err
@@ -59,8 +90,6 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 			p.Log.Warn("a disk was declared lost by the restore; its shards are being rebuilt", "lost", s.ID)
 		}
 	}
-	cache := pebble.NewCache(8 << 20)
-	defer cache.Unref()
 	l = *p.Layout
 	l.GivenUp, l.Fresh = nil, false
 	l.Disks, l.UUIDs = make([]string, len(p.Slots)), make([]string, len(p.Slots))
@@ -70,7 +99,7 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 			if s.ID.Blank() == there {
 				continue
 			}
-			uuid, err := p.openDisk(ctx, s, fmt.Sprintf("%s/%d", p.Layout.Node, i), cache)
+			uuid, err := p.openDisk(ctx, s, p.domain(i))
 			if err != nil {
 				return err
 			}
@@ -94,20 +123,20 @@ func Open(ctx context.Context, o Options) (l datadir.Layout, cluster fs.ClusterM
 	if err := open(false); err != nil {
 		return l, cluster, err
 	}
+	l.PruneChanges()
 	return l, cluster, nil
 }
 
 // openDisk opens the chunk server of a slot and returns its UUID.
-func (p *opener) openDisk(
-	ctx context.Context, s *datadir.Slot, domain string, cache *pebble.Cache,
-) (uuid string, err error) {
+func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string) (uuid string, err error) {
 	if s.Lost != "" && !s.Wipe && !p.Replace {
-		return s.Lost, p.registerAbsent(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path), cache)
+		return s.Lost, p.registerAbsent(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path))
 	}
-	server, err := p.openServer(s, cache)
+	server, err := p.openServer(s)
 	if err != nil && s.ID.UUID != "" && broken(err) {
-		p.Log.Error("a disk is unusable: reads reconstruct its shards from the other disks", "disk", s.Path, "err", err)
-		return s.ID.UUID, p.registerAbsent(ctx, s, s.ID.UUID, domain, err, cache)
+		p.Log.Error("a disk is unusable: reads reconstruct its shards from the other disks; "+replaceAdvice(s.Path),
+			"disk", s.Path, "err", err)
+		return s.ID.UUID, p.registerAbsent(ctx, s, s.ID.UUID, domain, err)
 	}
 	if err != nil {
 		return "", fmt.Errorf("disk %s: %w", s.Path, err)
@@ -116,7 +145,7 @@ func (p *opener) openDisk(
 	if err != nil {
 		return "", err
 	}
-	p.serveDisk(id, s, server.UUID(), server, nil, cache)
+	p.serveDisk(id, s, server.UUID(), server, nil)
 	if s.Lost != "" {
 		lost, err := p.register(ctx, fs.ServerInfo{UUID: s.Lost, Domain: domain})
 		if err != nil {
@@ -141,12 +170,10 @@ func broken(err error) bool {
 }
 
 // registerAbsent registers a disk that is unusable at present.
-func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, domain string, why error,
-	cache *pebble.Cache,
-) error {
+func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, domain string, why error) error {
 	id, err := p.register(ctx, fs.ServerInfo{UUID: uuid, Domain: domain})
 	if err == nil {
-		p.serveDisk(id, s, uuid, nil, why, cache)
+		p.serveDisk(id, s, uuid, nil, why)
 	}
 	return err
 }
@@ -155,30 +182,36 @@ func (p *opener) registerAbsent(ctx context.Context, s *datadir.Slot, uuid, doma
 const reopenInterval = 2 * time.Second
 
 // serveDisk serves the disk of a slot until the node stops, and reopens it whenever it returns.
-func (p *opener) serveDisk(
-	id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error, cache *pebble.Cache,
-) {
-	cache.Ref()
-	back := datadir.Slot{Path: s.Path, ID: segment.Identity{UUID: uuid, System: p.Layout.System}}
-	d := chunks.NewDisk(id, here, why, func() (chunks.Opened, error) {
+func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here chunks.Opened, why error) {
+	back := datadir.Slot{Path: s.Path, ID: segment.Identity{UUID: uuid, System: p.system}}
+	log := p.Log.With("part", "chunks", "disk", s.Path)
+	reopen := func() (chunks.Opened, error) {
 		if err := back.CheckPresent(uuid); err != nil {
 			return nil, err
 		}
-		o, err := p.openServer(&back, cache)
-		if err != nil {
-			return nil, err
+		return p.openServer(&back)
+	}
+	logged := here == nil // the start has reported it
+	d := chunks.NewDisk(id, here, why, func() (chunks.Opened, error) {
+		o, err := reopen()
+		if err == nil {
+			p.Servers.setHostFS(id, fileSystemOf(back.Path))
+		} else if !logged {
+			log.Error("a disk has failed: "+replaceAdvice(id), "err", err)
 		}
-		p.Servers.setHostFS(id, fileSystemOf(s.Path))
-		return o, nil
-	}, reopenInterval, p.Log.With("part", "chunks", "disk", s.Path))
-	p.Group.OnClose(func(context.Context) error {
-		defer cache.Unref()
-		return d.Close()
-	})
+		logged = err != nil
+		return o, err
+	}, reopenInterval, log)
+	p.served[id] = d
 	p.Servers.Add(id, s.Path, d)
 	if here != nil {
 		p.Servers.setHostFS(id, fileSystemOf(s.Path))
 	}
+}
+
+// replaceAdvice says what to do about a disk that cannot be used.
+func replaceAdvice(disk any) string {
+	return fmt.Sprintf("bring it back, or put an empty disk in its place and run `wakefs disk replace %v`", disk)
 }
 
 // openedDisk is a chunk server that owns its folder.
@@ -190,7 +223,7 @@ type openedDisk struct {
 func (o openedDisk) Close() error { return errors.Join(o.Server.Close(), o.dir.Close()) }
 
 // openServer opens the chunk server in a slot, creating the folder if necessary.
-func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk, err error) {
+func (p *opener) openServer(s *datadir.Slot) (o openedDisk, err error) {
 	dir, err := disk.MakeDir(s.Path)
 	if err != nil {
 		return o, err
@@ -207,7 +240,7 @@ func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk,
 		p.Log.Warn("erased the disk, as requested by --wipe", "disk", s.Path)
 	}
 	options := chunks.Options{
-		ID: 1, Disk: dir, Segment: segment.Options{Cache: cache, System: p.Layout.System, UUID: s.ID.UUID},
+		ID: 1, Disk: dir, Segment: segment.Options{Cache: p.cache, System: p.system, UUID: s.ID.UUID},
 		Logger: p.Log.With("part", "chunks", "disk", s.Path), CPUIdle: p.Servers.CPUIdle,
 		OnCorrupt: p.OnCorrupt,
 	}
@@ -224,7 +257,7 @@ func (p *opener) openServer(s *datadir.Slot, cache *pebble.Cache) (o openedDisk,
 func (p *opener) readmit(ctx context.Context, cluster *fs.ClusterMap) error {
 	for _, s := range cluster.Servers {
 		i := slices.IndexFunc(p.Slots, func(o datadir.Slot) bool { return o.ID.UUID == s.UUID })
-		if !s.Lost || i < 0 {
+		if !s.Lost || i < 0 || slices.Contains(p.Layout.Leaving, s.UUID) {
 			continue
 		}
 		disk, err := p.Servers.Server(s.ID)
@@ -235,7 +268,7 @@ func (p *opener) readmit(ctx context.Context, cluster *fs.ClusterMap) error {
 			continue
 		}
 		if _, err := p.register(ctx,
-			fs.ServerInfo{ID: s.ID, UUID: s.UUID, Domain: fmt.Sprintf("%s/%d", p.Layout.Node, i)}); err != nil {
+			fs.ServerInfo{ID: s.ID, UUID: s.UUID, Domain: p.domain(i)}); err != nil {
 			return err
 		}
 		p.Layout.SweepAfter = datadir.SweepDeadline(p.Clock())

@@ -41,7 +41,11 @@ const heartbeatGrace = 5 * time.Second
 func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.Time) {
 	leading := !leaderSince.IsZero()
 	alive, heard := map[string]bool{}, true // heard: every disk has reported to this leader
+	zones := map[string]string{}            // by node ID; empty unless zones are what may fail
 	for i := range m.Servers {
+		if s := &m.Servers[i]; !s.Lost && m.Protection.Against == fs.ZoneDomain {
+			zones[s.Node()] = s.Zone()
+		}
 		if i < len(m.Status) && !m.Servers[i].Lost {
 			alive[m.Servers[i].Node()] = alive[m.Servers[i].Node()] || m.Status[i].Failed == ""
 			heard = heard && m.Status[i].Failed != meta.Unheard
@@ -61,8 +65,10 @@ func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.T
 			}
 		}
 		if o.Meta != "" {
-			list = append(list, meta.Candidate{Name: o.Meta, Addr: t.addressOf(&o), Host: o.ID, Alive: alive[o.ID] ||
-				o.ID == t.set.self, Leaving: o.Leaving || o.Far})
+			list = append(list, meta.Candidate{
+				Name: o.Meta, Addr: t.addressOf(&o), Host: o.ID, Zone: zones[o.ID],
+				Alive: alive[o.ID] || o.ID == t.set.self, Leaving: o.Leaving || o.Far,
+			})
 		}
 	}
 	if heard {
