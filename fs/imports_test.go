@@ -33,7 +33,7 @@ var allowed = map[string]string{
 	"fs/client":                      "fs fs/client/internal/...",
 	"fs/client/internal/session":     "fs fs/internal/replay",
 	"fs/client/internal/metacache":   "fs ./session",
-	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience",
+	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience chunks/protection",
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 

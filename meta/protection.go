@@ -5,7 +5,6 @@ import (
 
 	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -14,7 +13,7 @@ import (
 // decisions that cannot be undone, and so reads every stripe instead of a cached census. Errors:
 // KindNotLeader and KindUnavailable, after which the answer is unknown.
 func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.Report, error) {
-	m, err := n.mapWithStatus()
+	m, err := n.placer.Map()
 	if err != nil {
 		return protection.Report{}, err
 	}
@@ -29,15 +28,19 @@ func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.R
 	return protection.Assess(&m, census, without...), nil
 }
 
-// mapWithStatus returns the applied cluster map, without scores. It fails unless this node leads.
-func (n *Node) mapWithStatus() (fs.ClusterMap, error) {
-	m, err := readApplied(n, placement.ReadMap)
-	for _, s := range m.Servers {
-		m.Status = append(m.Status, n.collector.CountAsFree(n.placer.Status(s.ID)))
-	}
-	return m, checkStoreError(n, err)
-}
-
 // Stranded returns the groups whose data should be rewritten into other groups now, the least
 // protected first. It returns none unless this node leads.
-func (n *Node) Stranded(ctx context.Context) ([]fs.PGID, error) { return nil, nil }
+func (n *Node) Stranded(context.Context) ([]fs.PGID, error) {
+	if !n.Leads() {
+		return nil, nil
+	}
+	return n.placer.Stranded()
+}
+
+// Census implements placement.Host.
+func (h backgroundHost) Census() ([]fs.CensusRow, error) { return h.n.Census() }
+
+// CountAsFree implements placement.Host.
+func (h backgroundHost) CountAsFree(s fs.ServerStatus) fs.ServerStatus {
+	return h.n.collector.CountAsFree(s)
+}

@@ -19,6 +19,7 @@ type Groups struct {
 	has     []float64 // slots that each server has
 	made    float64
 	index   map[fs.ServerID]int // index into servers
+	first   map[int]bool        // the indexes of the servers in bottlenecks
 }
 
 const (
@@ -37,6 +38,20 @@ func NewGroups(servers []Candidate, scheme fs.Scheme, groups []fs.PG) *Groups {
 	}
 	for i := range groups {
 		g.Add(groups[i].Members)
+	}
+	return g
+}
+
+// NewGroupsFor is like NewGroups, but its groups survive t, as with PlaceFor, and fill the
+// Bottlenecks of the usable servers.
+func NewGroupsFor(servers []Candidate, scheme fs.Scheme, t fs.Tolerance, groups []fs.PG) *Groups {
+	g := NewGroups(servers, scheme, groups)
+	g.tree, g.first = domainsFor(g.servers, t), map[int]bool{}
+	for _, b := range Bottlenecks(g.servers, scheme, t) {
+		g.tree.loose = true
+		for _, id := range b.Servers {
+			g.first[g.index[id]] = true
+		}
 	}
 	return g
 }
@@ -65,7 +80,7 @@ func (g *Groups) Draw(rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error
 		deficit := share*(g.made+1) - g.has[i]
 		weights[i] = max(deficit, minWeightFraction*share) * math.Exp(deficitBoost*min(deficit, 1))
 	}
-	return place(g.servers, g.tree, weights, g.scheme, rng, keep)
+	return place(g.servers, g.tree, sampleOrder(weights, g.first, rng), g.scheme, keep)
 }
 
 // shares divides slots among the servers in proportion to their weight, capped at one per server.

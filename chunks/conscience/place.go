@@ -16,6 +16,7 @@ type Candidate struct {
 	Score float64 // 0 to 100; a server with 0 is never chosen
 	// capacity in bytes; the weight is Score times Size, or Score alone if all sizes are 0
 	Size uint64
+	Free uint64 // bytes; used by Capacity, Bottlenecks and NewGroupsFor
 }
 
 func (c *Candidate) weight() float64 { return c.Score * float64(max(c.Size, 1)) }
@@ -32,26 +33,30 @@ func (c *Candidate) weight() float64 { return c.Score * float64(max(c.Size, 1)) 
 // KindUnavailable if too few servers remain.
 func Place(servers []Candidate, scheme fs.Scheme, rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error) {
 	usable := usable(servers, keep)
-	weights := make([]float64, len(usable))
-	for i := range usable {
-		weights[i] = usable[i].weight()
-	}
-	return place(usable, newDomains(usable), weights, scheme, rng, keep)
+	return place(usable, newDomains(usable), sampleOrder(weightsOf(usable), nil, rng), scheme, keep)
 }
 
-// place implements Place, given the usable servers, their failure domains and their weights.
+func weightsOf(servers []Candidate) []float64 {
+	weights := make([]float64, len(servers))
+	for i := range servers {
+		weights[i] = servers[i].weight()
+	}
+	return weights
+}
+
+// place implements Place, given the usable servers, their failure domains and the order in which to
+// try them.
 func place(
-	usable []Candidate, tree *domains, weights []float64, scheme fs.Scheme, rng *rand.Rand, keep []fs.ServerID,
+	usable []Candidate, tree *domains, order sampleHeap, scheme fs.Scheme, keep []fs.ServerID,
 ) ([]fs.ServerID, error) {
 	want := scheme.Shards()
 	if len(usable) < want || len(keep) > want {
 		return nil, fs.Errorf("place", fs.KindUnavailable, "", "%d usable chunk servers, scheme %d+%d needs %d",
 			len(usable), scheme.K, scheme.M, want)
 	}
-	caps := tree.caps(usable, want, max(1, int(scheme.M)), keep)
+	caps := tree.caps(usable, scheme, keep)
 
 	members := append(make([]fs.ServerID, 0, want), keep...)
-	order := sampleOrder(weights, rng)
 	used := make([]int, len(tree.size))
 	for _, id := range keep {
 		for i := range usable {
@@ -92,11 +97,15 @@ func usable(servers []Candidate, keep []fs.ServerID) []Candidate {
 
 // sampleOrder returns a weighted random permutation. Efraimidis and Spirakis ("Weighted random
 // sampling with a reservoir", 2006) sort by u^(1/w), descending; this uses the equivalent −ln(u)/w,
-// ascending. The result is a heap, because only a few of many elements are taken.
-func sampleOrder(weights []float64, rng *rand.Rand) sampleHeap {
+// ascending. The result is a heap, because only a few of many elements are taken. The servers in
+// first, by index, precede all others.
+func sampleOrder(weights []float64, first map[int]bool, rng *rand.Rand) sampleHeap {
 	l := make(sampleHeap, len(weights))
 	for i, w := range weights {
 		l[i] = sample{rng.ExpFloat64() / max(w, math.SmallestNonzeroFloat64), i}
+		if first[i] {
+			l[i].key = -1 / l[i].key
+		}
 	}
 	heap.Init(&l)
 	return l
@@ -129,6 +138,10 @@ type domains struct {
 	parent []int   // of each domain
 	of     [][]int // each server's domains from the largest down, without the root
 	levels int
+	// failures says how many domains of each level may fail, from level 1 on. The default is one.
+	failures []int
+	// loose keeps caps from going below what those failures need.
+	loose bool
 }
 
 // newDomains builds the tree from the servers' domain paths. The last element of a path is the
@@ -164,14 +177,20 @@ func newDomains(servers []Candidate) *domains {
 	return d
 }
 
-// caps returns the maximum number of members per domain at each level: limit if there are enough
-// domains, and otherwise the smallest number that leaves room for want members.
-func (d *domains) caps(servers []Candidate, want, limit int, keep []fs.ServerID) []int {
-	caps := make([]int, d.levels+1)
-	caps[0] = want
+// caps returns the maximum number of members per domain at each level: its Limit if there are enough
+// domains, and otherwise the smallest number that leaves room for all members.
+func (d *domains) caps(servers []Candidate, scheme fs.Scheme, keep []fs.ServerID) []int {
+	want := scheme.Shards()
+	limits := make([]int, d.levels+1)
+	limits[0] = want
 	for l := 1; l <= d.levels; l++ {
-		caps[l] = limit
+		failures := 1
+		if l <= len(d.failures) {
+			failures = d.failures[l-1]
+		}
+		limits[l] = max(1, Limit(scheme, failures))
 	}
+	caps := slices.Clone(limits)
 	// Kept members may already exceed the limit. It then applies only to new members.
 	fixed := make([]int, len(d.size))
 	for i, c := range servers {
@@ -183,11 +202,14 @@ func (d *domains) caps(servers []Candidate, want, limit int, keep []fs.ServerID)
 		caps[l] = want
 	}
 	for l := 1; l <= d.levels; l++ {
-		if caps[l] == limit {
+		if caps[l] == limits[l] {
 			continue
 		}
-		for caps[l] = limit; d.room(fixed, caps) < want; caps[l]++ {
+		for caps[l] = limits[l]; d.room(fixed, caps) < want; caps[l]++ {
 		}
+	}
+	if d.loose {
+		return caps
 	}
 	// A group with several members on one host is lost if that host and only a few more disks fail.
 	// With plenty of hosts, avoiding that costs nothing. With few, the larger hosts should take

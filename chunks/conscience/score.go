@@ -3,9 +3,9 @@
 //
 // Score maps one fs.ServerStatus to a number from 0 (send it no data) to 100 (healthy and idle). A
 // Tracker smooths each server's score over time: it rises slowly, drops immediately, and decays
-// while the server sends no status. Place chooses the members of a placement group by weighted
-// sampling under failure-domain constraints. PolicyFor chooses the erasure coding scheme for a
-// number of servers, and PickPG the group for a new stripe.
+// while the server sends no status. SchemesFor lists the erasure coding schemes for a tolerance.
+// PlaceFor chooses the members of a placement group by weighted sampling under failure-domain
+// constraints, and PickPG the group for a new stripe. Capacity says how much data then fits.
 //
 // Scores are advisory and need no consensus: each leader keeps its own Tracker.
 package conscience

@@ -7,7 +7,7 @@ import (
 )
 
 // Usable returns how many bytes of data fit on servers with the given free bytes, spread over the
-// given number of hosts.
+// given number of hosts. It assumes that the hosts are alike; Capacity does not.
 //
 // Servers differ in size. While all have room, stripes use the scheme for that many servers. When
 // the smallest are full, they use the scheme for those that remain, as long as it has redundancy. A

@@ -2,8 +2,9 @@
 //
 // A Placer collects the status reports of chunk servers (health.go). When a server's health
 // changes, and once a second, it computes which groups to create, close, repair or move, and
-// commits the changes (placer.go). The computation is the pure function plan (plan.go,
-// rebalance.go, spare.go, outage.go).
+// commits the changes (placer.go). The computation is the pure function plan, over a survey of the
+// servers (plan.go, scheme.go, rebalance.go, spare.go, outage.go). Data that no change of its group
+// can protect is left to the janitor, which rewrites it (stranded.go).
 //
 // Invariants:
 //
@@ -12,6 +13,8 @@
 //  2. A lost member's shards are marked missing before another server takes its place.
 //  3. A new leader changes nothing until every server has reported, or Config.ReportTTL has passed.
 //  4. All waits are measured on the monotonic clock.
+//  5. A group that meets the target (package protection) and has no lost or draining member never
+//     moves, and full disks never lower the tolerance of new data.
 //
 // A Placer has one mutex. It is never held while the Host is called.
 package placement

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,89 +12,112 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// fill simulates clients and a leader that write to servers of the given sizes, one per host, until
-// writes keep failing. It returns the number of user bytes written.
-func fill(t *testing.T, room []uint64) (data uint64) {
+// sizeUnit is the unit of the disks' sizes in these tests.
+const sizeUnit = 1 << 30
+
+// fill simulates clients and a leader that write to empty disks of the given sizes, by node, until
+// writes keep failing. It returns the bytes that were promised at first, and those written. The
+// nodes' CPUs are unequally busy, so their scores differ.
+func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised, written uint64) {
 	t.Helper()
-	rng := testkit.Rand(t)
-	p := New(t.Context(), nil, Config{ReportTTL: 10 * time.Second})
-	m := fs.ClusterMap{}
-	free := make([]uint64, len(room))
-	for i := range room {
-		m.Servers = append(m.Servers, fs.ServerInfo{ID: fs.ServerID(i + 1), Domain: fmt.Sprintf("box%d/0", i)})
-		free[i] = room[i]
-	}
-	replan := func() {
-		for _, pg := range plan(p.survey(&m), m.PGs, rng) {
-			if pg.ID == 0 {
-				pg.ID = fs.PGID(len(m.PGs) + 1)
-				m.PGs = append(m.PGs, pg)
-			} else {
-				m.PGs[pg.ID-1] = pg
-			}
+	w := newModel(t, rng, false)
+	w.m.Protection, w.zones = setting, 3
+	var disks []fs.ServerStatus
+	for _, node := range sizes {
+		w.join(len(node))
+		idle := rng.Float64()
+		for _, size := range node {
+			id := fs.ServerID(len(disks) + 1)
+			disks = append(disks, fs.ServerStatus{ID: id, Capacity: size * sizeUnit, Free: size * sizeUnit, CPUIdle: idle})
 		}
 	}
-	refused := 0
-	for second := 0; refused < 20; second++ {
+	w.placer.observe(disks, false)
+	_, promised = w.placer.Space(&w.m, unadjusted)
+	for refused := 0; refused < 3; refused++ {
 		time.Sleep(time.Second)
-		if second%2 == 0 {
-			for i := range room {
-				p.observe([]fs.ServerStatus{{ID: fs.ServerID(i + 1), Capacity: room[i], Free: free[i], CPUIdle: 1}}, false)
-			}
-		}
-		replan()
-		wrote := false
+		w.placer.observe(disks, false)
+		w.replan()
 	writes:
-		for range 32 {
-			g := conscience.PickPG(m.PGs, func(fs.PGID) int64 { return 0 }, rng)
+		for range max(promised/fs.MaxStripe/100, 4) {
+			g := conscience.PickPG(w.m.PGs, func(fs.PGID) int64 { return 0 }, rng)
 			if g < 0 {
 				break
 			}
-			pg := &m.PGs[g]
+			pg := &w.m.PGs[g]
 			shard := uint64(pg.Scheme.ShardLen(fs.MaxStripe))
 			for _, id := range pg.Members {
-				if free[id-1] < shard {
-					p.observe([]fs.ServerStatus{{ID: id, Failed: "no space"}}, false)
-					replan()
+				if disks[id-1].Free < shard {
 					continue writes
 				}
 			}
 			for _, id := range pg.Members {
-				free[id-1] -= shard
+				disks[id-1].Free -= shard
 			}
-			data += fs.MaxStripe
-			wrote = true
-		}
-		if refused++; wrote {
+			written += fs.MaxStripe
 			refused = 0
 		}
+		w.checkProtected()
 	}
-	return data
+	return promised, written
 }
 
-// TestUnequalDisks checks that servers of different sizes are filled to nearly the theoretical
-// limit.
+// checkPromise checks that the free space is what can be written, but for the last stripes.
+func checkPromise(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised uint64) {
+	t.Helper()
+	promised, written := fill(t, rng, setting, sizes)
+	if share := float64(written) / float64(promised); share < 0.98 || share > 1.15 {
+		t.Errorf("%v on disks of %v: %.2f were called free, and %.2f written",
+			setting, sizes, float64(promised)/sizeUnit, float64(written)/sizeUnit)
+	}
+	return promised
+}
+
+// TestUnequalDisks has layouts whose capacity is worked out by hand.
 func TestUnequalDisks(t *testing.T) { synctest.Test(t, unequalDisks) }
 
 func unequalDisks(t *testing.T) {
+	rng := testkit.Rand(t)
+	disks, twoNodes := fs.Protection{Against: fs.DiskDomain}, fs.Protection{Failures: 2}
 	for _, c := range []struct {
-		sizes []uint64
-		least float64 // fraction of the theoretical limit
+		setting fs.Protection
+		sizes   [][]uint64
+		want    string
 	}{
-		{[]uint64{1, 2, 4}, 0.99}, // 2+1 over all, then 1+1
-		{[]uint64{1, 1, 2, 4}, 0.99},
-		{[]uint64{4, 4, 4, 4}, 0.99},
-		{[]uint64{1, 2, 3, 4, 5}, 0.99},
-		{[]uint64{1, 2, 3, 4, 5, 6}, 0.94}, // 4+2 over all: few groups that wide leave out a server
-		{[]uint64{1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 4}, 0.99},
+		{sizes: [][]uint64{{2}}, want: "2.00"},
+		{sizes: [][]uint64{{1, 1, 1}}, want: "2.00"},
+		{sizes: [][]uint64{{1}, {2}, {4}}, want: "3.00"}, // 2+1 over all, then 1+1
+		{sizes: [][]uint64{{1}, {1}, {2}, {4}}, want: "4.00"},
+		{sizes: [][]uint64{{1}, {1}, {1}, {3}}, want: "3.00"},
+		{sizes: [][]uint64{{4}, {4}, {4}, {4}}, want: "10.67"},
+		{sizes: [][]uint64{{1}, {2}, {3}, {4}, {5}}, want: "10.00"},
+		{sizes: [][]uint64{{1}, {2}, {3}, {4}, {5}, {6}}, want: "14.00"},
+		{sizes: [][]uint64{{1, 1, 1}, {1}}, want: "1.00"},
+		{sizes: [][]uint64{{1, 1, 1, 1, 1, 1}, {1}, {1}}, want: "2.00"},
+		{sizes: [][]uint64{{1, 1, 1}, {1, 1, 1}, {1, 1, 1}}, want: "6.00"},
+		{disks, [][]uint64{{1, 1, 1, 1, 1, 1}, {1}, {1}}, "5.33"},
+		{twoNodes, [][]uint64{{1}, {1}, {1}, {1}, {1}, {1}}, "4.00"},
+		{twoNodes, [][]uint64{{1, 1}, {1, 1}, {1, 1}}, "2.00"},
 	} {
-		room := make([]uint64, len(c.sizes))
-		for i, s := range c.sizes {
-			room[i] = s << 31
-		}
-		want, got := conscience.Usable(room, len(room)), fill(t, room)
-		if share := float64(got) / float64(want); share < c.least {
-			t.Errorf("disks of %v take %.2f, and could take %.2f", c.sizes, float64(got)/(1<<31), float64(want)/(1<<31))
+		promised := checkPromise(t, rng, c.setting, c.sizes)
+		if got := fmt.Sprintf("%.2f", float64(promised)/sizeUnit); got != c.want {
+			t.Errorf("%v on disks of %v: %s are called free, want %s", c.setting, c.sizes, got, c.want)
 		}
 	}
+}
+
+// TestFreeSpaceCanBeWritten fills random layouts.
+func TestFreeSpaceCanBeWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rng := testkit.Rand(t)
+		for range 40 {
+			sizes := make([][]uint64, 1+rng.IntN(6))
+			for node := range sizes {
+				for range 1 + rng.IntN(6) {
+					sizes[node] = append(sizes[node], 1+rng.Uint64N(8))
+				}
+			}
+			against := []fs.FailureDomain{fs.DiskDomain, fs.NodeDomain, fs.NodeDomain, fs.ZoneDomain}[rng.IntN(4)]
+			checkPromise(t, rng, fs.Protection{Against: against, Failures: 1 + rng.IntN(2)}, sizes)
+		}
+	})
 }

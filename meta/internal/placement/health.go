@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -110,6 +111,8 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 		p.reports[s.ID] = r
 		p.tracker.Observe(now, s)
 		changed = changed || !known || old.unreachable != unreachable || was != p.healthyLocked(s.ID, now)
+		// Whether it has room for a shard may have changed.
+		changed = changed || old.Free != s.Free && min(old.Free, s.Free) < fs.MaxStripe+shardSlack
 	}
 	changed = changed || !maps.Equal(slow, p.slowLocked(now))
 	p.mu.Unlock()
@@ -132,7 +135,7 @@ const (
 )
 
 // slowLocked returns the servers that are healthy but slow. Every stripe would wait for such a
-// straggler, so it gets no new data as long as two other servers remain.
+// straggler, so it gets no new data as long as two other servers remain, and protect it as well.
 func (p *Placer) slowLocked(now time.Time) map[fs.ServerID]bool {
 	var all []float64
 	for id, r := range p.reports {
@@ -177,23 +180,21 @@ func (p *Placer) Score(id fs.ServerID) float64 {
 	return p.tracker.Score(time.Now(), id)
 }
 
-// Space returns the total and the free capacity of the healthy servers, in bytes of user data. Each
+// Space returns the total and the free capacity of the working servers, in bytes of user data. Each
 // report passes through adjust before its free space is counted.
 func (p *Placer) Space(m *fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerStatus) (capacity, free uint64) {
-	now := time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	hosts := map[string]bool{}
-	var size, room []uint64
-	for _, s := range m.Servers {
-		r, ok := p.reports[s.ID]
-		if !ok || s.Lost || r.Failed != "" || !p.fresh(&r, now) {
-			continue
-		}
-		hosts[hostOf(s.Domain)] = true
-		size, room = append(size, r.Capacity), append(room, adjust(r.ServerStatus).Free)
+	current := p.withStatus(*m, adjust)
+	space := protection.Measure(&current)
+	return space.Capacity, space.Free
+}
+
+// withStatus returns m with the adjusted status of each server.
+func (p *Placer) withStatus(m fs.ClusterMap, adjust func(fs.ServerStatus) fs.ServerStatus) fs.ClusterMap {
+	m.Status = make([]fs.ServerStatus, len(m.Servers))
+	for i := range m.Servers {
+		m.Status[i] = adjust(p.Status(m.Servers[i].ID))
 	}
-	return conscience.Usable(size, len(hosts)), conscience.Usable(room, len(hosts))
+	return m
 }
 
 // Explain returns the reason for a server's score, and whether it gets no new data because it is

@@ -9,24 +9,34 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// model is a cluster in which the nodes report to a Placer and carry out its moves.
+// model is a cluster in which the nodes report to a Placer, carry out its moves, and rewrite what
+// is stranded.
 type model struct {
 	t       *testing.T
 	rng     *rand.Rand
 	placer  *Placer
 	m       fs.ClusterMap
 	hosts   int
+	zones   int             // hosts are spread over that many; 0: they have none
 	down    map[string]bool // by host
-	full    map[fs.ServerID]bool
+	used    map[fs.ServerID]uint64
+	slow    fs.ServerID
+	data    map[fs.PGID]uint64 // bytes
 	history []string
+
+	onTakeOver func(before, after *fs.PG)
 }
 
+const diskSize = 1 << 40
+
 func newModel(t *testing.T, rng *rand.Rand, wait bool, disks ...int) *model {
-	w := &model{t: t, rng: rng, down: map[string]bool{}, full: map[fs.ServerID]bool{}}
+	w := &model{t: t, rng: rng, down: map[string]bool{}, used: map[fs.ServerID]uint64{}, data: map[fs.PGID]uint64{}}
+	w.onTakeOver = func(_, _ *fs.PG) {}
 	w.placer = New(t.Context(), nil, Config{ReportTTL: 10 * time.Second, DrainAfter: 10 * time.Minute, WaitForHosts: wait})
 	w.placer.Lead()
 	for _, n := range disks {
@@ -42,18 +52,77 @@ func (w *model) fatalf(format string, args ...any) {
 
 func (w *model) join(disks int) {
 	w.history = append(w.history, fmt.Sprintf("box%d joins with %d disks", w.hosts, disks))
-	for i := range disks {
-		w.m.Servers = append(w.m.Servers,
-			fs.ServerInfo{ID: fs.ServerID(len(w.m.Servers) + 1), Domain: fmt.Sprintf("box%d/%d", w.hosts, i)})
+	host := fmt.Sprint("box", w.hosts)
+	if w.zones > 0 {
+		host = fmt.Sprintf("zone%d/%s", w.hosts%w.zones, host)
+	}
+	for range disks {
+		w.addDisk(host)
 	}
 	w.hosts++
+}
+
+func (w *model) addDisk(host string) {
+	id := fs.ServerID(len(w.m.Servers) + 1)
+	w.m.Servers = append(w.m.Servers, fs.ServerInfo{ID: id, Domain: fmt.Sprintf("%s/%d", host, id)})
+}
+
+func (w *model) protect(p fs.Protection) {
+	w.history = append(w.history, fmt.Sprint("the setting becomes ", p))
+	w.m.Protection = p
+}
+
+// write adds bytes to each writable group.
+func (w *model) write(bytes uint64) {
+	for _, pg := range writable(w.m.PGs) {
+		w.data[pg.ID] += bytes
+	}
+}
+
+// readable reports whether a group has enough members that are not lost.
+func (w *model) readable(pg *fs.PG) bool {
+	left := slices.DeleteFunc(slices.Clone(pg.Members), func(id fs.ServerID) bool { return w.server(id).Lost })
+	return len(left) >= int(pg.Scheme.K)
+}
+
+func (w *model) census() (rows []fs.CensusRow) {
+	for id, bytes := range w.data {
+		rows = append(rows, fs.CensusRow{PG: id, Stripes: 1, Bytes: bytes})
+	}
+	return rows
+}
+
+func unadjusted(s fs.ServerStatus) fs.ServerStatus { return s }
+
+func (w *model) survey() cluster {
+	w.m = w.placer.withStatus(w.m, unadjusted)
+	return w.placer.survey(&w.m, func() map[fs.PGID]uint64 { return w.data })
+}
+
+// replan applies a plan, and reports whether it had any changes.
+func (w *model) replan() bool {
+	changes := plan(w.survey(), w.m.PGs, w.rng)
+	w.m.PGs = apply(w.t, w.m.PGs, changes)
+	return len(changes) > 0
+}
+
+// rewrite does what the leader's janitor does, and reports whether any data has moved.
+func (w *model) rewrite() bool {
+	groups := stranded(w.survey(), &w.m, w.census)
+	for _, id := range groups {
+		to := conscience.PickPG(w.m.PGs, func(fs.PGID) int64 { return 0 }, w.rng)
+		bytes := w.data[id]
+		delete(w.data, id)
+		w.data[w.m.PGs[to].ID] += bytes
+	}
+	return len(groups) > 0
 }
 
 // change applies f to the disks of a host that are not lost.
 func (w *model) change(host, what string, f func(*fs.ServerInfo)) {
 	w.history = append(w.history, host+" "+what)
 	for i := range w.m.Servers {
-		if s := &w.m.Servers[i]; hostOf(s.Domain) == host && !s.Lost {
+		if s := &w.m.Servers[i]; s.Node() == host && !s.Lost {
 			f(s)
 		}
 	}
@@ -62,24 +131,27 @@ func (w *model) change(host, what string, f func(*fs.ServerInfo)) {
 func (w *model) server(id fs.ServerID) *fs.ServerInfo { return &w.m.Servers[id-1] }
 
 func (w *model) running(id fs.ServerID) bool {
-	return !w.server(id).Lost && !w.down[hostOf(w.server(id).Domain)]
+	return !w.server(id).Lost && !w.down[w.server(id).Node()]
 }
 
 // step lets time pass, makes a plan, and lets one slot of each moving group be taken over. It
 // reports whether anything changed.
 func (w *model) step(pass time.Duration) (changed bool) {
 	time.Sleep(pass)
+	var reports []fs.ServerStatus
 	for _, s := range w.m.Servers {
-		if st := (fs.ServerStatus{ID: s.ID, Capacity: 1 << 40, Free: 1 << 39, CPUIdle: 1}); w.running(s.ID) {
-			if w.full[s.ID] {
-				st.Free = 1 << 10
-			}
-			w.placer.observe([]fs.ServerStatus{st}, false)
+		st := fs.ServerStatus{ID: s.ID, Capacity: diskSize, Free: diskSize - w.used[s.ID], LiveBytes: w.used[s.ID]}
+		if s.ID == w.slow {
+			st.Latency = 2
+		}
+		if w.running(s.ID) {
+			reports = append(reports, st)
 		}
 	}
+	w.placer.observe(reports, false)
 	if !w.placer.awaitsFirstReports(&w.m, w.placer.snapshotReports()) {
-		changes := plan(w.placer.survey(&w.m), w.m.PGs, w.rng)
-		w.m.PGs, changed = apply(w.t, w.m.PGs, changes), len(changes) > 0
+		changed = w.replan()
+		changed = w.rewrite() || changed
 	}
 	for i := range w.m.PGs {
 		changed = w.takeOver(&w.m.PGs[i]) || changed
@@ -91,7 +163,7 @@ func (w *model) step(pass time.Duration) (changed bool) {
 func (w *model) takeOver(pg *fs.PG) bool {
 	for _, i := range w.rng.Perm(len(pg.Next)) {
 		id, next := pg.Next[i], *pg
-		if i < len(pg.Members) && pg.Members[i] == id || !w.running(id) || w.full[id] {
+		if i < len(pg.Members) && pg.Members[i] == id || !w.running(id) || w.used[id] > diskSize-fs.MaxStripe {
 			continue
 		}
 		if next.Members = slices.Clone(pg.Members); i < len(pg.Members) {
@@ -104,6 +176,7 @@ func (w *model) takeOver(pg *fs.PG) bool {
 			next.Next = nil
 		}
 		next.Epoch++
+		w.onTakeOver(pg, &next)
 		*pg = apply(w.t, w.m.PGs, []fs.PG{next})[pg.ID-1]
 		return true
 	}
@@ -130,7 +203,7 @@ func (w *model) converge() {
 
 func (w *model) randomEvent() {
 	host := fmt.Sprint("box", w.rng.IntN(w.hosts))
-	switch w.rng.IntN(9) {
+	switch w.rng.IntN(10) {
 	case 0, 1:
 		w.join(1 + w.rng.IntN(3)*w.rng.IntN(2))
 	case 2, 3:
@@ -143,16 +216,17 @@ func (w *model) randomEvent() {
 		down := !w.down[host]
 		w.change(host, fmt.Sprint("is down: ", down), func(*fs.ServerInfo) { w.down[host] = down })
 	case 7:
-		w.change(host, "is full", func(s *fs.ServerInfo) { w.full[s.ID] = true })
+		w.change(host, "is full", func(s *fs.ServerInfo) { w.used[s.ID] = diskSize - 1<<10 })
 	case 8:
 		w.history = append(w.history, "a new leader takes over")
 		w.placer.Lead()
+	case 9:
+		w.protect(fs.Protection{Against: []fs.FailureDomain{fs.DiskDomain, fs.NodeDomain}[w.rng.IntN(2)], Failures: 1 + w.rng.IntN(2)})
 	}
 }
 
 // TestPlansConverge interrupts drains and moves at random. They must end even if hosts stay down or
-// full. Once all are well, a group needs a drained or lost disk only if it is too wide for the
-// others, which is when the janitor restripes it.
+// full. Once all are healthy, all data is protected.
 func TestPlansConverge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := testkit.Rand(t)
@@ -162,11 +236,12 @@ func TestPlansConverge(t *testing.T) {
 				for range rng.IntN(4) {
 					w.step([]time.Duration{time.Second, time.Minute, time.Hour}[rng.IntN(3)])
 				}
+				w.write(1 << 20)
 				w.randomEvent()
 			}
 			w.converge()
 			clear(w.down)
-			clear(w.full)
+			clear(w.used)
 			w.converge()
 			w.checkSettled()
 		}
@@ -175,28 +250,18 @@ func TestPlansConverge(t *testing.T) {
 
 func (w *model) checkSettled() {
 	w.t.Helper()
-	gone := func(id fs.ServerID) bool { return w.server(id).Lost || w.server(id).Draining }
-	staying, hosts := 0, map[string]bool{}
-	for _, s := range w.m.Servers {
-		if !gone(s.ID) {
-			staying++
-			hosts[hostOf(s.Domain)] = true
-		}
+	if !slices.ContainsFunc(w.m.Servers, func(s fs.ServerInfo) bool { return !s.Lost && !s.Draining }) {
+		return // there is nowhere to go
 	}
-	if staying > 0 && len(writable(w.m.PGs)) == 0 {
+	if len(writable(w.m.PGs)) == 0 {
 		w.fatalf("no group is writable")
 	}
 	for _, pg := range w.m.PGs {
-		hasData := slices.ContainsFunc(pg.Members, func(id fs.ServerID) bool { return !w.server(id).Lost })
-		switch {
-		case pg.Absent != 0:
+		if pg.Absent != 0 {
 			w.fatalf("all hosts are up, and a group has absent members: %+v", pg)
-		case hasData && slices.ContainsFunc(pg.Members, gone) && (pg.Writable || len(hosts) >= len(pg.Members)):
-			w.fatalf("a group needs a disk that is gone: %+v", pg)
-		case hasData && pg.Scheme.M == 0 && len(hosts) > 1:
-			w.fatalf("a group has no redundancy: %+v", pg)
 		}
 	}
+	w.checkProtected()
 }
 
 // TestMoveThatIsAlreadyDone checks that a move ends whose Next equals Members, as earlier releases
@@ -263,7 +328,7 @@ func TestFailedDiskIsNoOutage(t *testing.T) {
 		w := newModel(t, testkit.Rand(t), false, 1, 1)
 		w.step(time.Second)
 		w.placer.observe([]fs.ServerStatus{{ID: 2, Failed: "input/output error"}}, false)
-		if open := writable(apply(t, w.m.PGs, plan(w.placer.survey(&w.m), w.m.PGs, w.rng))); len(open) > 0 {
+		if open := writable(apply(t, w.m.PGs, plan(w.survey(), w.m.PGs, w.rng))); len(open) > 0 {
 			t.Errorf("writable: %+v", open)
 		}
 	})

@@ -10,12 +10,12 @@ import (
 // mirror is the scheme of a cluster with two hosts, however many disks they have.
 var mirror = fs.Scheme{K: 1, M: 1}
 
-// planOutage chooses the scheme for the time in which only one of several hosts has healthy
+// planOutage chooses the scheme for the time in which only one of several hosts has working
 // servers, and others are unreachable. No stripe that is written then survives the loss of that
 // host. If that is accepted, a cluster of two hosts goes on with mirrors, which the other host
 // completes when it returns:
 //
-//   - With two or more healthy disks, both copies are stored, and one moves later.
+//   - With two or more working disks, all copies are stored, and one moves later.
 //   - With a single disk, the regular groups stay writable, and the second copy is missing.
 func (p *planner) planOutage() {
 	if p.waitForHosts {
@@ -25,19 +25,24 @@ func (p *planner) planOutage() {
 	hosts := map[string]bool{}
 	for _, c := range p.servers {
 		if p.away[c.Info.ID] || !c.Info.Lost && !c.Info.Draining {
-			hosts[hostOf(c.Info.Domain)] = true
+			hosts[c.Info.Node()] = true
 		}
 	}
 	if len(hosts) != 2 {
 		return
 	}
-	p.scheme = mirror
-	if len(p.healthy) > 1 {
+	if p.writeTarget.Disks > 0 {
+		p.scheme, p.healthy = p.firstSupported([]fs.Scheme{{K: 1, M: uint8(p.writeTarget.Disks)}})
 		return
 	}
+	if len(p.healthy) == 0 {
+		return // the disk is full
+	}
+	p.scheme, p.writeTarget = mirror, fs.Tolerance{Disks: 1, Nodes: 1}
 	for _, c := range p.servers {
 		if p.away[c.Info.ID] {
-			c.Score, c.Size, c.Info.Draining = 1, p.healthy[0].Size, false
+			c.Score, c.Info.Draining = 1, false
+			c.Size, c.Free = p.healthy[0].Size, p.healthy[0].Free
 			p.absent = append(p.absent, c)
 		}
 	}

@@ -28,6 +28,10 @@ type Host interface {
 	Read(f func(kv.Reader) error) error
 	// Commit proposes a Tx and waits until it is applied.
 	Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error)
+	// Census counts the live stripes.
+	Census() ([]fs.CensusRow, error)
+	// CountAsFree returns a status in which the space of deleted data is free.
+	CountAsFree(fs.ServerStatus) fs.ServerStatus
 }
 
 // Config configures a Placer. Servers and WaitForHosts are optional.
@@ -110,19 +114,15 @@ func (p *Placer) Run() {
 
 // place computes a plan and commits it.
 func (p *Placer) place(ctx context.Context) error {
-	heard := p.snapshotReports()
-	var m fs.ClusterMap
-	err := p.host.Read(func(r kv.Reader) (err error) {
-		m, err = ReadMap(r)
-		return err
-	})
-	if err != nil {
+	m, ready, err := p.readMap()
+	if err != nil || !ready {
 		return err
 	}
-	if len(m.Servers) == 0 || p.awaitsFirstReports(&m, heard) {
-		return nil
+	census := lazyCensus{take: p.host.Census}
+	changes := plan(p.survey(&m, census.stored), m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
+	if census.err != nil {
+		return census.err
 	}
-	changes := plan(p.survey(&m), m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
 	for _, pg := range changes {
 		if err := p.put(ctx, pg, m.PGs); err != nil {
 			return err
@@ -131,39 +131,21 @@ func (p *Placer) place(ctx context.Context) error {
 	return nil
 }
 
-// minMoveRoom is the free space below which a server is no destination for moves, in bytes. Its
-// disk refuses a shard before it reports no free space at all.
-const minMoveRoom = 2 * fs.MaxStripe
+// readMap is like Map, and also reports whether enough is known to plan.
+func (p *Placer) readMap() (m fs.ClusterMap, ready bool, err error) {
+	heard := p.snapshotReports()
+	m, err = p.Map()
+	return m, len(m.Servers) > 0 && !p.awaitsFirstReports(&m, heard), err
+}
 
-// survey returns the present state of all servers in the map.
-func (p *Placer) survey(m *fs.ClusterMap) cluster {
-	now := time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	out := cluster{away: map[fs.ServerID]bool{}, full: map[fs.ServerID]bool{}, waitForHosts: p.cfg.WaitForHosts}
-	slow, reachable := p.slowLocked(now), map[string]bool{}
-	for _, s := range m.Servers {
-		if r, ok := p.reports[s.ID]; ok && !r.unreachable && p.fresh(&r, now) {
-			reachable[hostOf(s.Domain)] = true
-			out.full[s.ID] = r.Failed == "" && r.Free < minMoveRoom
-		}
-	}
-	for _, s := range m.Servers {
-		r := p.reports[s.ID]
-		c := conscience.Candidate{Info: s, Size: r.Capacity}
-		if p.healthyLocked(s.ID, now) && !slow[s.ID] && !s.Lost && !s.Draining {
-			// A server that has just recovered has a low score for a while, but is writable.
-			c.Score = max(p.tracker.Score(now, s.ID), 1)
-		}
-		if !s.Lost && !s.Draining && !reachable[hostOf(s.Domain)] {
-			out.away[s.ID] = true
-		}
-		if limit := p.cfg.DrainAfter; limit > 0 && !s.Lost && min(now.Sub(r.healthyAt), now.Sub(p.since)) >= limit {
-			c.Info.Draining = true // its shards are rebuilt elsewhere, from the other members
-		}
-		out.servers = append(out.servers, c)
-	}
-	return out
+// Map returns the applied cluster map, with the status but not the scores of the servers. It fails
+// unless the host leads.
+func (p *Placer) Map() (m fs.ClusterMap, err error) {
+	err = p.host.Read(func(r kv.Reader) (err error) {
+		m, err = ReadMap(r)
+		return err
+	})
+	return p.withStatus(m, p.host.CountAsFree), err
 }
 
 // put commits a group. If a member is replaced, its shards are marked missing first, so that an

@@ -1,74 +1,37 @@
 package placement
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
+	"sync"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 )
 
-// cluster is the state of the servers that a plan is made for.
-type cluster struct {
-	servers []conscience.Candidate // one that must get no new data has the score 0
-	// away holds the servers of unreachable hosts, unless an operator has drained or removed them.
-	away         map[fs.ServerID]bool
-	full         map[fs.ServerID]bool // servers without room for the shards of a move
-	waitForHosts bool                 // see Config.WaitForHosts
-}
-
-// plan returns the placement groups to change or create, so that new stripes go to healthy servers
-// with the redundancy that their number allows:
+// plan returns the placement groups to change or create, so that new stripes go to healthy servers,
+// and all data approaches the protection that was asked for:
 //
-//   - A group is writable if all its members are healthy and its scheme suits the number of healthy
-//     servers. While a server is unhealthy, groups with a smaller scheme over the others take over.
+//   - A group is writable if all its members are healthy, it has the scheme and the tolerance that
+//     the working servers allow (see chooseScheme), and it wastes no space. While a server is
+//     unhealthy, groups with a smaller scheme over the others take over.
 //   - There are about as many writable groups as servers, with data and parity in different orders,
 //     plus spare groups (see addSpares).
 //   - A lost member is replaced by a healthy server outside the group, if there is one.
-//   - No host has more members of a group than parity covers, and a draining disk has none. Such
-//     members move to healthy servers. A group that has too little parity for that gets more.
+//   - Members move off draining disks, and out of domains that hold too many. A group that has too
+//     little parity for that gets more (see rebalance).
 //   - While only one of several hosts is reachable, see planOutage.
 //
 // Apart from rng, plan is pure.
 func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
-	p := planner{cluster: state, rng: rng, byID: map[fs.ServerID]*conscience.Candidate{}, possible: map[fs.Scheme]bool{}}
-	hosts, registered := map[string]int{}, 0
-	for i := range p.servers {
-		c := &p.servers[i]
-		p.byID[c.Info.ID] = c
-		// If all others are draining, the last one stays writable.
-		if !c.Info.Lost && !c.Info.Draining || p.away[c.Info.ID] {
-			registered++
+	p := newPlanner(state, pgs, rng)
+	all := slices.Clone(pgs)
+	for _, i := range p.leastProtectedFirst() {
+		all[i] = p.revise(pgs[i])
+		if all[i].Writable {
+			p.writable = append(p.writable, all[i])
 		}
-		if p.targets = append(p.targets, *c); p.full[c.Info.ID] {
-			p.targets[i].Score = 0
-		}
-		if c.Score > 0 {
-			p.healthy = append(p.healthy, *c)
-			hosts[hostOf(c.Info.Domain)]++
-		}
-	}
-	p.hosts = slices.Collect(maps.Values(hosts))
-	for i := range pgs {
-		if len(pgs[i].Next) > 0 {
-			p.moving++
-		}
-	}
-	p.scheme = conscience.PolicyOn(p.hosts)
-	if len(p.healthy) == 0 || p.scheme.M == 0 && registered > 1 {
-		p.scheme = fs.Scheme{} // refuse writes rather than store them without redundancy
-	}
-	if len(p.hosts) == 1 && len(p.away) > 0 {
-		p.planOutage()
-	}
-	var all []fs.PG
-	for _, pg := range pgs {
-		if pg = p.revise(pg); pg.Writable {
-			p.writable = append(p.writable, pg)
-		}
-		all = append(all, pg)
 	}
 	all = p.addSpares(append(all, p.create()...))
 	var out []fs.PG
@@ -85,48 +48,77 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 
 type planner struct {
 	cluster
-	byID     map[fs.ServerID]*conscience.Candidate
-	healthy  []conscience.Candidate
-	targets  []conscience.Candidate // servers, with the score 0 for the full ones
-	absent   []conscience.Candidate // unreachable servers that writable groups may include
-	scheme   fs.Scheme              // for new stripes; zero if nothing is writable
-	writable []fs.PG
-	rng      *rand.Rand
-	hosts    []int              // the number of healthy servers on each host that has any
-	moving   int                // the number of groups being moved
-	possible map[fs.Scheme]bool // cache of hostTolerantScheme
+	pgs    []fs.PG // before the plan
+	byID   map[fs.ServerID]*conscience.Candidate
+	layout protection.Layout
+	rng    *rand.Rand
+
+	// target is what stored data should survive. It is lower than protection.Target only while
+	// servers are overdue, so that their shards are rebuilt as well as the others allow.
+	target fs.Tolerance
+	moves  []fs.PG // the groups being moved
+
+	// For new stripes; see chooseScheme.
+	writeTarget fs.Tolerance
+	scheme      fs.Scheme              // zero if nothing is writable
+	healthy     []conscience.Candidate // the servers that get them
+	absent      []conscience.Candidate // unreachable servers that writable groups may include
+	bottlenecks []conscience.Bottleneck
+	scores      map[fs.ServerID]float64 // of healthy
+	hosts       int                     // that have servers in healthy
+	writable    []fs.PG
 }
 
-// hostOf returns a failure domain's path without its last element, the disk.
-func hostOf(domain string) string {
-	d := strings.Trim(domain, "/")
-	if i := strings.LastIndexByte(d, '/'); i >= 0 {
-		return d[:i]
+func newPlanner(state cluster, pgs []fs.PG, rng *rand.Rand) *planner {
+	p := &planner{
+		cluster: state, pgs: pgs, rng: rng,
+		byID: map[fs.ServerID]*conscience.Candidate{}, scores: map[fs.ServerID]float64{},
 	}
-	return ""
+	p.headroom = sync.OnceValue(state.headroom)
+	var m fs.ClusterMap
+	for i := range p.servers {
+		p.byID[p.servers[i].Info.ID] = &p.servers[i]
+		m.Servers = append(m.Servers, p.servers[i].Info)
+	}
+	p.layout, p.target = protection.NewLayout(&m), protection.Target(p.protection, m.Servers)
+	p.moves = slices.DeleteFunc(slices.Clone(pgs), func(pg fs.PG) bool { return len(pg.Next) == 0 })
+	p.chooseScheme()
+	hosts := map[string]bool{}
+	for _, c := range p.healthy {
+		p.scores[c.Info.ID], hosts[c.Info.Node()] = c.Score, true
+	}
+	p.hosts = len(hosts)
+	return p
+}
+
+// leastProtectedFirst returns the indexes of the groups in the order in which they get to move.
+func (p *planner) leastProtectedFirst() []int {
+	order, margin := make([]int, len(p.pgs)), make([]int, len(p.pgs))
+	for i := range p.pgs {
+		t, _ := p.layout.Survives(&p.pgs[i], 0)
+		order[i], margin[i] = i, t.Disks+t.Nodes+t.Zones
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return margin[a] - margin[b] })
+	return order
 }
 
 // revise returns what an existing group should become.
 func (p *planner) revise(pg fs.PG) fs.PG {
 	if members := p.replaceLost(pg); !slices.Equal(members, pg.Members) {
-		pg.Members = members
+		pg.Past, pg.Members = pastAfter(&pg, members), members
 		p.cancelMove(&pg) // it was planned for other members
 	}
-	settled := p.rebalance(&pg)
+	settled := p.rebalance(&pg) != moving
 	var scores []float64
 	absent := p.absentMembers(&pg)
 	for i, m := range pg.Members {
-		if absent&(1<<i) != 0 {
-			continue
+		if absent&(1<<i) == 0 {
+			scores = append(scores, p.scores[m])
 		}
-		score := 0.0
-		if c := p.byID[m]; c != nil {
-			score = c.Score
-		}
-		scores = append(scores, score)
 	}
 	w := conscience.Weight(scores)
-	pg.Writable = pg.Scheme == p.scheme && w > 0 && settled && !isSpare(&pg)
+	suits := pg.Scheme == p.scheme && p.layout.Meets(&pg, p.writeTarget) && p.fillsBottlenecks(&pg)
+	pg.Writable = suits && w > 0 && settled && !isSpare(&pg)
 	pg.Absent = 0
 	if pg.Writable {
 		pg.Absent = absent
@@ -135,6 +127,19 @@ func (p *planner) revise(pg fs.PG) fs.PG {
 		}
 	}
 	return pg
+}
+
+// pastAfter returns the Past of a group that gets the given members. Readers then find the shards of
+// a lost disk that returns before they are rebuilt.
+func pastAfter(pg *fs.PG, members []fs.ServerID) []fs.ServerID {
+	past := make([]fs.ServerID, len(members))
+	copy(past, pg.Past)
+	for i, old := range pg.Members {
+		if old != members[i] {
+			past[i] = old
+		}
+	}
+	return past
 }
 
 // replaceLost returns a group's members, with healthy servers in place of the lost ones if there
@@ -151,7 +156,7 @@ func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 		}
 	}
 	// Unhealthy members that are not lost stay, so all servers are candidates.
-	placed, err := conscience.Place(p.servers, pg.Scheme, p.rng, keep...)
+	placed, err := conscience.PlaceFor(p.servers, pg.Scheme, p.target, p.rng, keep...)
 	if err != nil {
 		return pg.Members // no server can replace it yet
 	}
@@ -181,7 +186,7 @@ func (p *planner) create() []fs.PG {
 		return nil
 	}
 	servers := slices.Concat(p.healthy, p.absent)
-	groups := conscience.NewGroups(servers, p.scheme, p.writable)
+	groups := conscience.NewGroupsFor(servers, p.scheme, p.writeTarget, p.writable)
 	add := func(members []fs.ServerID) {
 		groups.Add(members)
 		pg := fs.PG{Epoch: 1, Scheme: p.scheme, Members: members, Weight: 1}
@@ -201,14 +206,20 @@ func (p *planner) create() []fs.PG {
 		if groups.Has(c.Info.ID) {
 			continue
 		}
-		members, err := groups.Draw(p.rng, c.Info.ID)
+		members, err := p.draw(groups, c.Info.ID)
 		if err != nil {
 			break
 		}
-		p.rng.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		add(members)
 	}
 	return out
+}
+
+// draw returns the members for a new group, in random order.
+func (p *planner) draw(groups *conscience.Groups, keep ...fs.ServerID) ([]fs.ServerID, error) {
+	members, err := groups.Draw(p.rng, keep...)
+	p.rng.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	return members, err
 }
 
 // newMembers returns a member list that no writable group has. If every server is in every group,
@@ -229,7 +240,7 @@ func (p *planner) newMembers(servers []conscience.Candidate, groups *conscience.
 		return nil, false
 	}
 	for range 8 { // a random list is unlikely to exist already
-		ids, err := groups.Draw(p.rng)
+		ids, err := p.draw(groups)
 		if err != nil {
 			return nil, false
 		}

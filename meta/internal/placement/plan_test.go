@@ -25,11 +25,24 @@ func scores(list ...float64) []conscience.Candidate {
 	return out
 }
 
+// clusterOf returns a cluster without data, in which the servers with a score are nearly empty.
+func clusterOf(servers []conscience.Candidate) cluster {
+	c := cluster{servers: slices.Clone(servers), free: map[fs.ServerID]uint64{}}
+	c.stored = func() map[fs.PGID]uint64 { return nil }
+	for i := range c.servers {
+		if s := &c.servers[i]; s.Score > 0 {
+			s.Free = s.Size << 40
+			c.free[s.Info.ID] = s.Free
+		}
+	}
+	return c
+}
+
 // evolve applies one plan, and checks that a second plan is empty.
 func evolve(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {
 	t.Helper()
 	out := planned(t, pgs, servers, rng)
-	if again := plan(cluster{servers: servers}, out, rng); len(again) != 0 {
+	if again := plan(clusterOf(servers), out, rng); len(again) != 0 {
 		t.Errorf("the plan does not settle: %+v", again)
 	}
 	return out
@@ -38,7 +51,7 @@ func evolve(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand
 // planned applies a plan to the groups, as the state machine would.
 func planned(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {
 	t.Helper()
-	return apply(t, pgs, plan(cluster{servers: servers}, pgs, rng))
+	return apply(t, pgs, plan(clusterOf(servers), pgs, rng))
 }
 
 func apply(t *testing.T, pgs, changes []fs.PG) []fs.PG {
@@ -148,6 +161,9 @@ func TestPlanReplacesLost(t *testing.T) {
 			want := m
 			if m == 2 {
 				want = 4
+			}
+			if m == 2 && after[i].Past[k] != 2 {
+				t.Errorf("group %v does not remember its lost member: %v", p.Members, after[i].Past)
 			}
 			if after[i].Members[k] != want {
 				t.Errorf("group %v became %v", p.Members, after[i].Members)

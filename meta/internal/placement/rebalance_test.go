@@ -60,7 +60,7 @@ func endangered(pgs []fs.PG, servers []conscience.Candidate) (n int) {
 	for _, pg := range pgs {
 		on := map[string]int{}
 		for _, m := range pg.Members {
-			host := hostOf(servers[m-1].Info.Domain)
+			host := servers[m-1].Info.Node()
 			if on[host]++; on[host] > int(pg.Scheme.M) {
 				n++
 				break
@@ -106,9 +106,9 @@ func TestDrain(t *testing.T) {
 	for _, disks := range [][]int{{1, 1, 1, 1}, {3, 3, 3}, {4}} {
 		servers := hostsWithDisks(disks...)
 		pgs := settle(t, nil, servers, rng)
-		gone := servers[0].Info.Domain
+		gone := servers[0].Info.Node()
 		for i := range servers {
-			if hostOf(servers[i].Info.Domain) == hostOf(gone) && (len(disks) > 1 || i == 0) {
+			if servers[i].Info.Node() == gone && (len(disks) > 1 || i == 0) {
 				servers[i].Info.Draining, servers[i].Score = true, 0
 			}
 		}

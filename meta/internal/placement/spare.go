@@ -54,8 +54,8 @@ func isSpare(pg *fs.PG) bool { return pg.Weight == 0 }
 // faultDomain returns the unit that fails together with a server: its host, or its disk if there is
 // only one host.
 func (p *planner) faultDomain(id fs.ServerID) string {
-	if c := p.byID[id]; c != nil && len(p.hosts) > 1 {
-		return hostOf(c.Info.Domain)
+	if c := p.byID[id]; c != nil && p.hosts > 1 {
+		return c.Info.Node()
 	}
 	return strconv.FormatUint(uint64(id), 10)
 }
@@ -66,28 +66,20 @@ func (p *planner) usable(id fs.ServerID) bool {
 }
 
 // spareWithout returns a spare group that excludes a fault domain, and its index in groups. The
-// index is len(groups) for a new group. The group is not writable if the remaining servers could
-// not tolerate another failure.
+// index is len(groups) for a new group. The group is not writable if the remaining servers cannot
+// protect new data as well as the regular groups do.
 func (p *planner) spareWithout(out string, groups []fs.PG) (int, fs.PG) {
-	var left []conscience.Candidate
-	on := map[string]int{}
-	for _, c := range p.healthy {
-		if p.faultDomain(c.Info.ID) != out {
-			left = append(left, c)
-			on[hostOf(c.Info.Domain)]++
-		}
-	}
-	var hosts []int
-	for _, n := range on {
-		hosts = append(hosts, n)
-	}
-	scheme := conscience.PolicyOn(hosts)
-	fit := func(pg *fs.PG) bool {
-		return pg.Scheme == scheme && len(pg.Next) == 0 && (len(p.hosts) < 2 || p.spreadOverHosts(pg.Members, scheme)) &&
-			!slices.ContainsFunc(pg.Members, func(id fs.ServerID) bool { return p.faultDomain(id) == out || !p.usable(id) })
-	}
-	if scheme.M == 0 {
+	excluded := func(id fs.ServerID) bool { return p.faultDomain(id) == out || p.scores[id] == 0 }
+	left := slices.DeleteFunc(slices.Clone(p.healthy), func(c conscience.Candidate) bool { return excluded(c.Info.ID) })
+	schemes := conscience.SchemesFor(p.writeTarget)
+	best := slices.IndexFunc(schemes, func(s fs.Scheme) bool { return conscience.Supports(left, s, p.writeTarget) })
+	if best < 0 {
 		return len(groups), fs.PG{}
+	}
+	scheme := schemes[best]
+	fit := func(pg *fs.PG) bool {
+		placed := p.layout.Meets(pg, p.writeTarget) && !slices.ContainsFunc(pg.Members, excluded)
+		return pg.Scheme == scheme && len(pg.Next) == 0 && placed
 	}
 	for i := range groups {
 		if !groups[i].Writable && isSpare(&groups[i]) && fit(&groups[i]) {
@@ -96,7 +88,7 @@ func (p *planner) spareWithout(out string, groups []fs.PG) (int, fs.PG) {
 			return i, pg
 		}
 	}
-	members, err := conscience.Place(left, scheme, p.rng)
+	members, err := conscience.PlaceFor(left, scheme, p.writeTarget, p.rng)
 	if err != nil {
 		return len(groups), fs.PG{}
 	}

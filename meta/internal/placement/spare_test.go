@@ -33,7 +33,7 @@ func TestPlanSpares(t *testing.T) {
 		}
 		part := func(i int) string {
 			if hosts > 1 {
-				return hostOf(servers[i].Info.Domain)
+				return servers[i].Info.Node()
 			}
 			return servers[i].Info.Domain
 		}
@@ -43,7 +43,7 @@ func TestPlanSpares(t *testing.T) {
 			for k := range servers {
 				if part(k) != part(i) {
 					left = append(left, servers[k])
-					perHost[hostOf(servers[k].Info.Domain)]++
+					perHost[servers[k].Info.Node()]++
 				}
 			}
 			if len(left) < 2 || hosts > 1 && len(perHost) < 2 {

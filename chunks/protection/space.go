@@ -1,0 +1,112 @@
+package protection
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Space describes the disks that work and stay.
+type Space struct {
+	// Capacity and Free are in bytes of data, with as much of the protection as these disks allow.
+	Capacity, Free uint64
+	// Raw is the size of the disks, in bytes.
+	Raw uint64
+	// Unusable holds, by node, the bytes of its disks that stay empty when the others are full.
+	Unusable map[string]uint64
+}
+
+// working returns the disks that work and stay, with the result of bytes as their free space.
+func working(m *fs.ClusterMap, bytes func(*fs.ServerStatus) uint64) (disks []conscience.Candidate) {
+	for i, s := range m.Servers {
+		if i < len(m.Status) && m.Status[i].Failed == "" && !s.Lost && !s.Draining {
+			disks = append(disks, conscience.Candidate{Info: s, Free: bytes(&m.Status[i])})
+		}
+	}
+	return disks
+}
+
+func freeBytes(s *fs.ServerStatus) uint64 { return s.Free }
+
+// ownBytes is the size of a disk without what other programs keep on its file system.
+func ownBytes(s *fs.ServerStatus) uint64 { return s.Free + s.LiveBytes }
+
+// Measure returns the space of a cluster, from the reports in m.Status. Full disks do not lower the
+// protection that it assumes, and failed ones do, just as for new data.
+func Measure(m *fs.ClusterMap) Space {
+	disks := working(m, func(s *fs.ServerStatus) uint64 { return s.Capacity })
+	var servers []fs.ServerInfo
+	for i := range disks {
+		servers = append(servers, disks[i].Info)
+	}
+	target := Target(m.Protection, servers)
+	space := Space{Unusable: map[string]uint64{}}
+	var left []uint64
+	space.Capacity, left = conscience.Capacity(disks, target)
+	space.Free, _ = conscience.Capacity(working(m, freeBytes), target)
+	for i := range disks {
+		space.Raw += disks[i].Free
+		space.Unusable[disks[i].Info.Node()] += left[i]
+	}
+	return space
+}
+
+// writersShare is the divisor for the part of the space that rewriting leaves to writers.
+const writersShare = 5
+
+// Headroom returns how many bytes of data can be rewritten at the target before the space for such
+// data is 80 % full.
+func Headroom(m *fs.ClusterMap) uint64 { return headroom(m, nil) }
+
+func headroom(m *fs.ClusterMap, added []conscience.Candidate) uint64 {
+	target := Target(m.Protection, m.Servers)
+	size, _ := conscience.Capacity(append(working(m, ownBytes), added...), target)
+	free, _ := conscience.Capacity(append(working(m, freeBytes), added...), target)
+	return free - min(free, size/writersShare)
+}
+
+// Shortage returns the disks to add so that Headroom reaches bytes: one of the given size for each
+// entry of nodes. It returns no nodes if none is needed, or if some must return first.
+func Shortage(m *fs.ClusterMap, bytes uint64) (size uint64, nodes []string) {
+	const huge = 1 << 54 // more than any shortage; a hundred times as much still fits in 64 bits
+	var added []conscience.Candidate
+	enough := func(size int) bool {
+		for i := range added {
+			added[i].Free = uint64(size)
+		}
+		return headroom(m, added) >= bytes
+	}
+	disks := working(m, freeBytes)
+	copies := Target(m.Protection, m.Servers).Disks + 1 // that many new disks can hold all the data
+	for !enough(huge) {
+		if len(added) == copies || len(disks) == 0 {
+			return 0, nil
+		}
+		added = append(added, conscience.Candidate{Info: fullest(slices.Concat(disks, added), m.Protection)})
+	}
+	for i := range added {
+		nodes = append(nodes, added[i].Info.Node())
+	}
+	return uint64(sort.Search(huge, enough)), nodes
+}
+
+// fullest returns a disk of the node with the least free space. If zones matter, it is in the zone
+// with the least.
+func fullest(disks []conscience.Candidate, p fs.Protection) fs.ServerInfo {
+	inZone, onNode := map[string]uint64{}, map[string]uint64{}
+	for i := range disks {
+		onNode[disks[i].Info.Node()] += disks[i].Free
+		if p.Against == fs.ZoneDomain {
+			inZone[disks[i].Info.Zone()] += disks[i].Free
+		}
+	}
+	return slices.MinFunc(disks, func(a, b conscience.Candidate) int {
+		return cmp.Or(
+			cmp.Compare(inZone[a.Info.Zone()], inZone[b.Info.Zone()]),
+			cmp.Compare(onNode[a.Info.Node()], onNode[b.Info.Node()]),
+		)
+	}).Info
+}

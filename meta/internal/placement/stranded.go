@@ -1,0 +1,69 @@
+package placement
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/wakefs/wakefs/chunks/protection"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Stranded returns the groups whose data should be rewritten into other groups now, the least
+// protected first. It fails unless the host leads.
+func (p *Placer) Stranded() ([]fs.PGID, error) {
+	m, ready, err := p.readMap()
+	if err != nil || !ready {
+		return nil, err
+	}
+	census := lazyCensus{take: p.host.Census}
+	groups := stranded(p.survey(&m, census.stored), &m, census.rows)
+	if census.err != nil {
+		return nil, census.err
+	}
+	return groups, nil
+}
+
+// stranded returns the groups with readable data that no move can bring to the target, or off the
+// disks that were given up. It returns none unless new data meets the target. Once the space for such
+// data is 80 % full, it returns only those on such disks.
+func stranded(state cluster, m *fs.ClusterMap, census func() []fs.CensusRow) []fs.PGID {
+	target := protection.Target(m.Protection, m.Servers)
+	p := newPlanner(state, m.PGs, rand.New(rand.NewPCG(m.Index, 0)))
+	writable := false
+	for i := range m.PGs {
+		pg := &m.PGs[i]
+		if !pg.Writable {
+			continue
+		}
+		if pg.Absent != 0 || !p.layout.Meets(pg, target) {
+			return nil
+		}
+		writable = true
+	}
+	if !writable {
+		return nil
+	}
+	// A move that lacks room may find it once the others have ended.
+	othersMove := len(p.moves) > 0
+	rewrite := map[fs.PGID]bool{}
+	for _, pg := range m.PGs {
+		if len(pg.Next) > 0 {
+			continue
+		}
+		pg.Members = p.replaceLost(pg)
+		switch {
+		case p.rebalance(&pg) != stuck:
+		case slices.ContainsFunc(pg.Members, p.lost):
+			rewrite[pg.ID] = true
+		case othersMove:
+		case slices.ContainsFunc(pg.Members, p.givenUp):
+			rewrite[pg.ID] = true
+		case !p.layout.Meets(&pg, target) && p.headroom() > 0:
+			rewrite[pg.ID] = true
+		}
+	}
+	if len(rewrite) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(protection.Assess(m, census()).Groups, func(id fs.PGID) bool { return !rewrite[id] })
+}

@@ -1,0 +1,73 @@
+package placement
+
+import (
+	"time"
+
+	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/chunks/protection"
+	"github.com/wakefs/wakefs/fs"
+)
+
+// cluster is the state that a plan is made for.
+type cluster struct {
+	// servers have the score 0 if they cannot take new data. One that has been unhealthy for
+	// Config.DrainAfter counts as draining. Their free space includes what deleted data takes up.
+	servers []conscience.Candidate
+	// free holds the bytes that can be written now, for the servers that work, even if they are full.
+	free map[fs.ServerID]uint64
+	// away holds the servers of unreachable hosts, unless an operator has drained or removed them.
+	away map[fs.ServerID]bool
+	slow map[fs.ServerID]bool
+	// overdue holds the servers that count as draining although no operator has said so.
+	overdue map[fs.ServerID]bool
+
+	protection   fs.Protection
+	waitForHosts bool // see Config.WaitForHosts
+
+	// stored returns the bytes of data in each group, and headroom is protection.Headroom. They may
+	// be slow, and are called only if a group must change.
+	stored   func() map[fs.PGID]uint64
+	headroom func() uint64
+}
+
+// survey returns the present state of all servers in the map, which has their status.
+func (p *Placer) survey(m *fs.ClusterMap, stored func() map[fs.PGID]uint64) cluster {
+	now := time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := cluster{
+		free: map[fs.ServerID]uint64{}, away: map[fs.ServerID]bool{}, overdue: map[fs.ServerID]bool{},
+		slow: p.slowLocked(now), protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
+		stored: stored, headroom: func() uint64 { return protection.Headroom(m) },
+	}
+	reachable := map[string]bool{}
+	for _, s := range m.Servers {
+		r, ok := p.reports[s.ID]
+		if !ok || r.unreachable || !p.fresh(&r, now) {
+			continue
+		}
+		reachable[s.Node()] = true
+		if r.Failed == "" {
+			out.free[s.ID] = r.Free
+		}
+	}
+	for i, s := range m.Servers {
+		r := p.reports[s.ID]
+		c := conscience.Candidate{Info: s, Size: r.Capacity, Free: m.Status[i].Free}
+		staying := !s.Lost && !s.Draining
+		if staying && p.healthyLocked(s.ID, now) {
+			// A server that has just recovered has a low score for a while, but is writable.
+			c.Score = max(p.tracker.Score(now, s.ID), 1)
+		}
+		if staying && !reachable[s.Node()] {
+			out.away[s.ID] = true
+		}
+		unhealthyFor := min(now.Sub(r.healthyAt), now.Sub(p.since))
+		if staying && p.cfg.DrainAfter > 0 && unhealthyFor >= p.cfg.DrainAfter {
+			// Its shards are rebuilt elsewhere, from the other members.
+			c.Info.Draining, out.overdue[s.ID] = true, true
+		}
+		out.servers = append(out.servers, c)
+	}
+	return out
+}
