@@ -40,7 +40,7 @@ var allowed = map[string]string{
 	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web triggers/...",
 	"fs/node/internal/activity":   "fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
-	"fs/node/internal/diagnosis":  "fs/node/admin",
+	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin",
 	"fs/node/internal/health":     "fs fs/node/admin",
 	"fs/node/internal/metrics":    "fs/node/admin ./health",
 	"fs/node/internal/datadir":    "fs fs/disk chunks/segment mount",

@@ -24,8 +24,8 @@ func Capacity(servers []Candidate, t fs.Tolerance) (data uint64, left []uint64) 
 	return data, f.free
 }
 
-// A Bottleneck is a disk, node or zone with more free space than it can use, because the others fill
-// up first. Each stripe that gives it fewer shards than it may hold wastes the others' space.
+// A Bottleneck is a disk, node or zone with more free space than it can use, because the others
+// fill up first. Each stripe that gives it fewer shards than it may hold wastes the others' space.
 type Bottleneck struct {
 	Servers []fs.ServerID
 	Shards  int // how many shards of a stripe it may hold
@@ -133,8 +133,8 @@ func (f *filling) fits(shard uint64) bool {
 	return f.supply(f.root, shard) == shard*uint64(f.scheme.Shards())
 }
 
-// longestShard returns the greatest length of a shard that fits. The supply is concave in it, so all
-// shorter ones fit too.
+// longestShard returns the greatest length of a shard that fits. The supply is concave in it, so
+// all shorter ones fit too.
 func (f *filling) longestShard() uint64 {
 	total := uint64(0)
 	for _, bytes := range f.free {
@@ -144,6 +144,14 @@ func (f *filling) longestShard() uint64 {
 	return uint64(sort.Search(int(bound), func(n int) bool { return !f.fits(uint64(n) + 1) }))
 }
 
+// room returns the free bytes of a zone, a node or a disk.
+func (f *filling) room(p *part) (bytes uint64) {
+	for _, i := range p.servers {
+		bytes += f.free[i]
+	}
+	return bytes
+}
+
 // take uses up bytes of a part. Where there is a choice, it empties the smallest inner parts first,
 // which leaves the least for narrower schemes.
 func (f *filling) take(p *part, shard, bytes uint64) {
@@ -151,7 +159,7 @@ func (f *filling) take(p *part, shard, bytes uint64) {
 		f.free[p.servers[0]] -= bytes
 		return
 	}
-	smaller := func(a, b *part) int { return cmp.Compare(f.supply(a, shard), f.supply(b, shard)) }
+	smaller := func(a, b *part) int { return cmp.Compare(f.room(a), f.room(b)) }
 	for _, inner := range slices.SortedStableFunc(slices.Values(p.inner), smaller) {
 		taken := min(bytes, f.supply(inner, shard))
 		f.take(inner, shard, taken)

@@ -177,8 +177,8 @@ func newDomains(servers []Candidate) *domains {
 	return d
 }
 
-// caps returns the maximum number of members per domain at each level: its Limit if there are enough
-// domains, and otherwise the smallest number that leaves room for all members.
+// caps returns the maximum number of members per domain at each level: its Limit if there are
+// enough domains, and otherwise the smallest number that leaves room for all members.
 func (d *domains) caps(servers []Candidate, scheme fs.Scheme, keep []fs.ServerID) []int {
 	want := scheme.Shards()
 	limits := make([]int, d.levels+1)

@@ -17,8 +17,8 @@ func SchemesFor(t fs.Tolerance) []fs.Scheme {
 	return []fs.Scheme{{K: 8, M: max(m, 3)}, {K: 4, M: max(m, 2)}, {K: 2, M: m}, {K: 1, M: m}}
 }
 
-// Limit returns how many members of a group one domain may hold, if the group must survive the given
-// number of failures of such domains.
+// Limit returns how many members of a group one domain may hold, if the group must survive the
+// given number of failures of such domains.
 func Limit(s fs.Scheme, failures int) int {
 	if failures == 0 {
 		return s.Shards()

@@ -108,7 +108,9 @@ func (a *assessment) takenAway(pg *fs.PG) uint32 {
 
 // addWrites accounts for the stripes that a group is about to get.
 func (a *assessment) addWrites(pg *fs.PG) {
-	if !pg.Writable || pg.Weight == 0 {
+	// A writer with an old map may still use a group that has been closed to get its first parity.
+	inUse := pg.Writable && pg.Weight > 0 || pg.Scheme.M == 0 && len(pg.Next) > 0
+	if !inUse {
 		return
 	}
 	gone := a.layout.Unavailable(pg) | a.takenAway(pg) | pg.Absent

@@ -24,7 +24,9 @@ func meaningOf(st *admin.Status) string {
 	case !st.Writable():
 		return "All files can be read, but no new data can be stored."
 	case has(admin.ProblemNoRedundancy):
-		return "All files can be read, but some would not survive the loss of another disk."
+		return "All files can be read, but some would not survive the loss of another disk, node or zone."
+	case has(admin.ProblemBelowTarget):
+		return "All files can be read, but some have less protection than was asked for."
 	}
 	return "All files can be read."
 }
@@ -52,7 +54,7 @@ func (r *repairs) observe(st *admin.Status) {
 	if st.Leader == "" {
 		return
 	}
-	wanted := st.Degraded > 0 || movingGroups(st) > 0
+	wanted := st.Degraded > 0 || movingGroups(st) > 0 || toMove(st) > 0
 	if r.wanted && !wanted {
 		r.ended = time.Now()
 	}
@@ -66,6 +68,26 @@ func movingGroups(st *admin.Status) (n int) {
 	return n
 }
 
+// toMove returns the bytes that must be moved to reach the protection's target.
+func toMove(st *admin.Status) uint64 {
+	if st.Protection == nil {
+		return 0
+	}
+	return st.Protection.ToMove
+}
+
+// describeMove describes the data that is on its way to the protection's target.
+func describeMove(p *admin.Protection) repair {
+	text := "Data is moving to other disks: " + size(p.ToMove) + " left"
+	switch {
+	case p.Stalled:
+		return repair{Text: "Protecting " + size(p.ToMove) + " waits for space."}
+	case p.Left > 0:
+		text += ", about " + seconds(p.Left) + " to go"
+	}
+	return repair{Text: text + ".", Running: true}
+}
+
 func (r *repairs) describe(st *admin.Status) repair {
 	left := fmt.Sprintf("Repair: %s of %s left", count(st.Degraded, "stripe"), number(st.Stripes))
 	away := slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Unresponsive && n.State != admin.NodeDrained })
@@ -74,6 +96,8 @@ func (r *repairs) describe(st *admin.Status) repair {
 		return repair{}
 	case st.Degraded > 0 && st.RepairLeft > 0:
 		return repair{Text: left + ", about " + seconds(st.RepairLeft) + " to go.", Running: true}
+	case toMove(st) > 0 && !away:
+		return describeMove(st.Protection)
 	case moving > 0:
 		return repair{Text: fmt.Sprintf("Data is moving to other disks: %s of %d left.",
 			count(moving, "placement group"), len(st.Groups)), Running: true}

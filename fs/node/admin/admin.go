@@ -20,6 +20,10 @@ type (
 		// Healthy says that there are no Problems. A node of release 10a41b0 reports neither.
 		Healthy  bool          `json:"healthy"`
 		Problems List[Problem] `json:"problems"` // worst first
+		// Remarks are about the hardware, and do not keep a cluster from being healthy.
+		Remarks List[Problem] `json:"remarks"`
+		// Protection is nil without a leader, when it is unknown, and from older nodes.
+		Protection *Protection `json:"protection,omitempty"`
 		// Nodes is like the response to "node.list", but Left covers only the first few thousand
 		// stripes.
 		Nodes List[Node] `json:"nodes"`
@@ -37,9 +41,9 @@ type (
 		Free     uint64        `json:"free"`     // bytes of user data
 		Stripes  uint64        `json:"stripes"`
 		Degraded uint64        `json:"degraded"` // stripes with missing shards
-		// degraded stripes known to be lost; only the first few thousand are examined
+		// stripes known to be lost
 		Lost uint64 `json:"lost"`
-		// stripes with too few reachable disks; only the first few thousand are examined
+		// stripes with too few reachable disks
 		Unreadable uint64 `json:"unreadable"`
 		Dead       uint64 `json:"dead"` // stripes awaiting deletion
 		// estimated time until no stripe is degraded; 0 if none is, or if unknown

@@ -61,8 +61,16 @@ func outputs() map[string]any {
 		Wrote:   []string{"/photos/thumbs/a.jpg"}, Owner: new(uint32(1000)),
 		Node: "box1", NodeID: "0c4a11d2", TakenOver: 1, ReadNear: 1024, ReadFar: 1024,
 	}
+	protection := Protection{
+		Against: "node", Failures: 1, Target: Tolerance{Disks: 1, Nodes: 1}, Survives: Tolerance{Disks: 1},
+		Critical: List[string]{"0c4a11d2"}, Below: 4000, ToMove: 4000, Stalled: true,
+		Add: List[NewDisk]{{NodeID: "7be2f0a1", Node: "box2", Size: 5000}}, Capacity: 90000, Free: 8000,
+	}
 	return map[string]any{
+		"protect": ProtectAnswer{Protection: protection, DryRun: true},
 		"status": Status{
+			Protection: &protection,
+			Remarks:    List[Problem]{{Kind: RemarkNoZone, Node: "7be2f0a1", What: "node box2 has no zone", Advice: "start it with --zone"}},
 			Problems: List[Problem]{{
 				Kind: ProblemUnreachable, Node: "7be2f0a1", What: "node box2 (10.0.0.2:7400) is unreachable",
 				Advice: "it is drained, so run `wakefs node remove 7be2f0a1`", Command: "wakefs node remove 7be2f0a1",
@@ -136,9 +144,13 @@ func outputs() map[string]any {
 // must stay readable for other releases and for case-insensitive decoders.
 func TestJSON(t *testing.T) {
 	time.Local = time.UTC
-	doc, err := os.ReadFile("../../../docs/COMPATIBILITY.md")
-	if err != nil {
-		t.Fatal(err)
+	var doc []byte
+	for _, page := range []string{"COMPATIBILITY.md", "PROTECTION.md"} {
+		text, err := os.ReadFile("../../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		doc = append(doc, text...)
 	}
 	for name, v := range outputs() {
 		t.Run(name, func(t *testing.T) {

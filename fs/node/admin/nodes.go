@@ -49,7 +49,8 @@ type (
 		Metadata string  `json:"metadata"`     // raft role: leads, votes, copy, none or far
 		Running  int     `json:"running"`      // function calls
 
-		Full int `json:"full_disks"`
+		Full int    `json:"full_disks"`
+		Zone string `json:"zone,omitempty"`
 		// Replica is one of the Replica constants, or empty if the node has not said.
 		Replica string `json:"replica,omitempty"`
 		// Unresponsive says that the node did not respond when it was asked just now. State follows

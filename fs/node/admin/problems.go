@@ -4,27 +4,37 @@ import "strings"
 
 // The kinds of problem, from the worst to the mildest. Later releases may add kinds.
 const (
-	ProblemNoLeader       = "no-leader"        // no quorum, or this node is partitioned from it
-	ProblemDataDeleted    = "data-deleted"     // a running node's data directory is gone
-	ProblemLost           = "lost"             // stripes cannot be rebuilt
-	ProblemUnreadable     = "unreadable"       // stripes have too few reachable disks
-	ProblemMetadataDamage = "metadata-damaged" // a check has found violations
-	ProblemNotWritable    = "not-writable"     // no placement group takes new data
-	ProblemUnreachable    = "node-unreachable" // a node does not respond, or is still starting
-	ProblemReplica        = "replica-failed"   // a node does not follow the raft log
-	ProblemDiskFailed     = "disk-failed"
-	ProblemMetadataFull   = "metadata-full" // the disk of a data directory is full, or nearly so
-	ProblemDiskFull       = "disk-full"
-	ProblemNoRedundancy   = "no-redundancy"  // data would not survive the loss of one more disk
-	ProblemNoSpareVoter   = "no-spare-voter" // the quorum would not survive the loss of a voter
-	ProblemDegraded       = "degraded"       // stripes are missing shards
-	ProblemNoSandbox      = "no-sandbox"     // functions cannot run on this node
-	ProblemNoProgram      = "no-program"     // a program that is allowed cannot run on this node
+	ProblemWrongFileSystem = "wrong-file-system" // another file system's node belongs here
+	ProblemNoLeader        = "no-leader"         // no quorum, or this node is partitioned from it
+	ProblemDataDeleted     = "data-deleted"      // a running node's data directory is gone
+	ProblemLost            = "lost"              // stripes cannot be rebuilt
+	ProblemUnreadable      = "unreadable"        // stripes have too few reachable disks
+	ProblemMetadataDamage  = "metadata-damaged"  // a check has found violations
+	ProblemNotWritable     = "not-writable"      // no placement group takes new data
+	ProblemUnreachable     = "node-unreachable"  // a node does not respond, or is still starting
+	ProblemReplica         = "replica-failed"    // a node does not follow the raft log
+	ProblemDiskFailed      = "disk-failed"
+	ProblemMetadataFull    = "metadata-full" // the disk of a data directory is full, or nearly so
+	ProblemDiskFull        = "disk-full"
+	ProblemNoRedundancy    = "no-redundancy"  // data would not survive one more failure
+	ProblemNoSpareVoter    = "no-spare-voter" // the quorum would not survive the loss of a voter
+	ProblemBelowTarget     = "below-target"   // data has redundancy, but less than was asked for
+	ProblemDegraded        = "degraded"       // stripes are missing shards
+	ProblemNoSandbox       = "no-sandbox"     // functions cannot run on this node
+	ProblemNoProgram       = "no-program"     // a program that is allowed cannot run on this node
 )
 
-// Problem is something that keeps a cluster from being healthy.
+// The kinds of remark. Later releases may add kinds.
+const (
+	RemarkCapped        = "capped"         // the hardware cannot provide the protection that was set
+	RemarkNoZone        = "no-zone"        // zones matter, and a node has none
+	RemarkUnusableSpace = "unusable-space" // much space cannot hold protected data
+	RemarkSharedDevice  = "shared-device"  // several disks of this node are on one device
+)
+
+// Problem is something that keeps a cluster from being healthy, or else a remark.
 type Problem struct {
-	Kind   string `json:"kind"`              // one of the Problem constants
+	Kind   string `json:"kind"`              // one of the Problem or Remark constants
 	Node   string `json:"node_id,omitempty"` // the node that has it, if it is one node's
 	What   string `json:"what"`
 	Advice string `json:"advice"`

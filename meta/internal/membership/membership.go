@@ -148,8 +148,8 @@ func evict(all []*Node, m *Node) []Step {
 // chooseVoters returns the nodes that should vote: the leader, and others on separate hosts, spread
 // over zones. It prefers current voters.
 func chooseVoters(all, current []*Node) []*Node {
-	hosts, zones := map[string]bool{}, map[string]int{}
-	var fit, out []*Node
+	hosts := map[string]bool{}
+	var fit []*Node
 	for _, m := range all {
 		if !m.Leaving && (m.Self || m.Voter && !m.Lost || m.InConfig && m.Ready) {
 			fit = append(fit, m)
@@ -159,8 +159,33 @@ func chooseVoters(all, current []*Node) []*Node {
 	if len(fit) == 0 { // the leader is leaving, and no node can take over yet
 		return current
 	}
-	want := votersFor(len(hosts))
-	clear(hosts)
+	out := pickVoters(fit, votersFor(len(hosts)))
+	if len(out) == maxVoters {
+		if three := pickVoters(fit, 3); survivesZone(three) && !survivesZone(out) {
+			return three
+		}
+	}
+	noGain := faultTolerance(out) <= faultTolerance(current) && (survivesZone(current) || !survivesZone(out))
+	if len(out) < len(current) && len(current)%2 == 1 && noGain && allExpectedBack(current) {
+		return current // the missing voters will return, and fewer would tolerate no more failures
+	}
+	return out
+}
+
+// survivesZone reports whether the voters keep a quorum without those of any one zone.
+func survivesZone(voters []*Node) bool {
+	zones, largest := map[string]int{}, 0
+	for _, m := range voters {
+		zones[m.Zone]++
+		largest = max(largest, zones[m.Zone])
+	}
+	return len(voters)-largest >= Quorum(len(voters))
+}
+
+// pickVoters returns want of the nodes in fit.
+func pickVoters(fit []*Node, want int) (out []*Node) {
+	fit = slices.Clone(fit)
+	hosts, zones := map[string]bool{}, map[string]int{}
 	for len(out) < want {
 		next := slices.MinFunc(fit, func(a, b *Node) int {
 			return cmp.Or(
@@ -175,10 +200,6 @@ func chooseVoters(all, current []*Node) []*Node {
 		out = append(out, next)
 		hosts[next.Host] = true
 		zones[next.Zone]++
-	}
-	if len(out) < len(current) && len(current)%2 == 1 && faultTolerance(out) <= faultTolerance(current) &&
-		allExpectedBack(current) {
-		return current // the missing voters will return, and fewer would tolerate no more failures
 	}
 	return out
 }
@@ -226,24 +247,36 @@ func changeVoters(current, target []*Node) []Step {
 	return slices.Concat(lost, promote, demote)
 }
 
-// changeNonVoters removes lost non-voters, and adds new ones on hosts that have no member.
+// changeNonVoters removes lost non-voters, and adds new ones on hosts that have no member. A zone
+// without a member gets one even if there are enough, and a non-voter of another zone then leaves.
 func changeNonVoters(all []*Node) []Step {
-	hosts, n := map[string]bool{}, 0
+	hosts, zones, n := map[string]bool{}, map[string]int{}, 0
 	var out []Step
 	for _, m := range all {
 		if m.InConfig && !m.Voter && m.Lost {
 			out = append(out, Step{Remove, m.Name, ""})
 		} else if m.InConfig && !m.Lost {
 			hosts[m.Host] = true
+			zones[m.Zone]++
 			n++
 		}
 	}
 	for _, m := range all {
-		if m.InConfig || !m.Up || m.Addr == "" || hosts[m.Host] || n >= maxMembers {
+		spare := m.InConfig && !m.Voter && !m.Lost && !m.Self
+		if spare && n > maxMembers && len(zones) > 1 && zones[m.Zone] > 1 {
+			out = append(out, Step{Remove, m.Name, ""})
+			zones[m.Zone]--
+			n--
+		}
+	}
+	for _, m := range all {
+		wanted := n < maxMembers || zones[m.Zone] == 0 && len(zones) < maxVoters
+		if m.InConfig || !m.Up || m.Addr == "" || hosts[m.Host] || !wanted {
 			continue
 		}
 		out = append(append(out, evict(all, m)...), Step{AddNonVoter, m.Name, m.Addr})
 		hosts[m.Host] = true
+		zones[m.Zone]++
 		n++
 	}
 	return out

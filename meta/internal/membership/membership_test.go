@@ -160,6 +160,29 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+// TestQuorumSurvivesAZone lets nodes join zone by zone, so that the first zone fills the
+// configuration.
+func TestQuorumSurvivesAZone(t *testing.T) {
+	for zones, voters := range map[string]int{"abc": 3, "aaabc": 3, "aabbc": 5, "aaaaaaabc": 3, "aaabbbc": 5, "aaabbbcde": 5} {
+		w := &world{}
+		for i, zone := range zones {
+			name := fmt.Sprint("n", i)
+			m := &Node{Name: name, Addr: name, Host: name, Zone: string(zone), Listed: true, Up: true}
+			if i == 0 {
+				m.Self, m.InConfig, m.Voter, m.Ready, m.ConfigAddr = true, true, true, true, name
+			}
+			w.all = append(w.all, m)
+			w.converge(t)
+		}
+		for _, zone := range zones {
+			left := slices.DeleteFunc(w.voters(), func(m *Node) bool { return m.Zone == string(zone) })
+			if len(w.voters()) != voters || len(left) < Quorum(voters) {
+				t.Fatalf("%s: %d of %d voters are outside zone %c:%s", zones, len(left), len(w.voters()), zone, w)
+			}
+		}
+	}
+}
+
 // TestPlanUnderRandomChurn has nodes join, fail and change addresses, and checks that fault
 // tolerance always returns to its maximum.
 func TestPlanUnderRandomChurn(t *testing.T) {
@@ -177,12 +200,34 @@ func TestPlanUnderRandomChurn(t *testing.T) {
 				}
 			}
 			best := votersFor(len(hosts))
+			if w.onlyThreeSurviveAZone() {
+				best = min(best, 3)
+			}
 			if len(voters)%2 == 0 || faultTolerance(voters) < best-Quorum(best) {
 				t.Fatalf("%d voters of which %d may fail, on %d hosts that are up; after %v%s", len(voters),
 					faultTolerance(voters), len(hosts), steps, w)
 			}
 		}
 	}
+}
+
+// onlyThreeSurviveAZone reports whether the voters are in three zones, and the reachable members
+// cannot provide five with at most two in a zone.
+func (w *world) onlyThreeSurviveAZone() bool {
+	members, voting := map[string]int{}, map[string]bool{}
+	for _, m := range w.all {
+		if m.InConfig && m.Up {
+			members[m.Zone]++
+		}
+		if m.Voter {
+			voting[m.Zone] = true
+		}
+	}
+	spread := 0
+	for _, n := range members {
+		spread += min(n, 2)
+	}
+	return len(voting) == 3 && spread < 5
 }
 
 func randomWorld(rng *rand.Rand) *world {

@@ -129,8 +129,8 @@ func (p *planner) revise(pg fs.PG) fs.PG {
 	return pg
 }
 
-// pastAfter returns the Past of a group that gets the given members. Readers then find the shards of
-// a lost disk that returns before they are rebuilt.
+// pastAfter returns the Past of a group that gets the given members. Readers then find the shards
+// of a lost disk that returns before they are rebuilt.
 func pastAfter(pg *fs.PG, members []fs.ServerID) []fs.ServerID {
 	past := make([]fs.ServerID, len(members))
 	copy(past, pg.Past)

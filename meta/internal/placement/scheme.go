@@ -43,8 +43,9 @@ func (p *planner) chooseScheme() {
 const shardSlack = 64 << 10
 
 // firstSupported returns the first of the schemes that the healthy servers support, and the servers
-// to use for it. As long as it can, it does without slow servers, and without those that would refuse
-// the shard of a full stripe. If no scheme is supported, it returns zero and all healthy servers.
+// to use for it. As long as it can, it does without slow servers, and without those that would
+// refuse the shard of a full stripe. If no scheme is supported, it returns zero and all healthy
+// servers.
 func (p *planner) firstSupported(schemes []fs.Scheme) (fs.Scheme, []conscience.Candidate) {
 	healthy := slices.DeleteFunc(slices.Clone(p.servers), func(c conscience.Candidate) bool { return c.Score == 0 })
 	for _, allow := range []struct{ slow, nearlyFull bool }{{false, false}, {true, false}, {true, true}} {

@@ -24,8 +24,8 @@ func (p *Placer) Stranded() ([]fs.PGID, error) {
 }
 
 // stranded returns the groups with readable data that no move can bring to the target, or off the
-// disks that were given up. It returns none unless new data meets the target. Once the space for such
-// data is 80 % full, it returns only those on such disks.
+// disks that were given up. It returns none unless new data meets the target. Once the space for
+// such data is 80 % full, it returns only those on such disks.
 func stranded(state cluster, m *fs.ClusterMap, census func() []fs.CensusRow) []fs.PGID {
 	target := protection.Target(m.Protection, m.Servers)
 	p := newPlanner(state, m.PGs, rand.New(rand.NewPCG(m.Index, 0)))

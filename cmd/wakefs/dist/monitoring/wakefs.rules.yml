@@ -128,6 +128,22 @@ groups:
           summary: Stripes have been degraded for six hours
           description: There are too few disks to rebuild it on, or rebuilding does not keep up. `wakefs status` estimates the remaining time.
           runbook: docs/OPERATING.md#what-fails
+      - alert: WakefsUnderprotected
+        expr: max(wakefs_below_target_bytes) > 0
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B have had less protection than was asked for, for six hours"
+          description: A disk or a node is missing, or moving the data does not keep up. `wakefs protect` shows what the data survives, and what is left to move.
+          runbook: docs/PROTECTION.md#reaching-the-target
+      - alert: WakefsProtectionStalled
+        expr: max(wakefs_protection_stalled) == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: There is too little space to protect the data
+          description: Some data stays below the target until there is more. `wakefs status` says which disks to add, and where.
+          runbook: docs/PROTECTION.md#reaching-the-target
       - alert: WakefsFullInAWeek
         # A two-day window and one day of history keep an initial import from looking like a trend.
         expr: min(predict_linear(wakefs_free_bytes[2d], 7 * 86400)) < 0 and count(wakefs_free_bytes offset 1d)

@@ -145,7 +145,7 @@ func showStatus(out io.Writer, st *admin.Status, asJSON, again bool) error {
 
 // noLeader reports whether a status lacks the figures of the cluster.
 func noLeader(st *admin.Status) bool {
-	return len(st.Problems) > 0 && st.Problems[0].Kind == admin.ProblemNoLeader
+	return slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind == admin.ProblemNoLeader })
 }
 
 const notHealthy = "NOT HEALTHY: "
@@ -222,8 +222,14 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	if !noLeader(st) {
 		printFiles(w, st)
 	}
+	if st.Protection != nil {
+		fmt.Fprintf(w, "protection\t%s\n", protectionLine(st))
+	} else if noLeader(st) {
+		fmt.Fprintln(w, "protection\tunknown without a leader")
+	}
 	fmt.Fprintf(w, "functions\t%d running; sandbox: %s\n", st.Running, strings.Join(st.Sandbox, ", "))
 	printPrograms(w, &st.Programs)
+	printRemarks(w, st.Remarks)
 	if err := w.Flush(); err != nil {
 		return err
 	}

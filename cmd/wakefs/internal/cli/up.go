@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -161,6 +162,7 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 	if err := cmp.Or(cfg.Validate(), checkData(cfg.Data)); err != nil {
 		return err
 	}
+	limitStop(ctx, log)
 	undo, err := mountpoint.Prepare(cfg.Mount)
 	if err != nil {
 		return err
@@ -195,14 +197,17 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if cfg.Samples {
 		printSamples(out)
 	}
+	var unmounted <-chan struct{}
 	if cfg.Mount != "" {
-		mountpoint.Announce(cfg.Mount)
+		unmounted = mountpoint.Announce(cfg.Mount)
 	}
 	fmt.Fprintln(out, "ready")
 	notify("READY=1")
 	select {
 	case <-ctx.Done():
 	case <-n.Unmounted():
+		fmt.Fprintln(out, cfg.Mount, "was unmounted")
+	case <-unmounted:
 		fmt.Fprintln(out, cfg.Mount, "was unmounted")
 	case <-n.Fenced():
 		return &exitError{exitRemoved, n.FencingReason()}
@@ -238,6 +243,8 @@ func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) er
 		fmt.Fprintf(w, "\t%s\n", warning)
 	}
 	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
+	// sameDiskWarning covers shared devices
+	printRemarks(w, slices.DeleteFunc(st.Remarks, func(r admin.Problem) bool { return r.Kind == admin.RemarkSharedDevice }))
 	fmt.Fprintf(w, "files\t%s, %s stored\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used))
 	if n.ConsoleURL() != "" {
 		fmt.Fprintf(w, "console\t%s\n", consoleGreeting(n))

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -81,6 +82,8 @@ func (j *Janitor) repairMissing(ctx context.Context) error {
 // repairWithMargin repairs the stripes that can survive exactly margin further losses, and reports
 // whether any stripe has a larger margin.
 func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, err error) {
+	m := j.stripes.Map()
+	layout := protection.NewLayout(&m)
 	w := newWorkers(ctx, j.busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
 	for after := fs.StripeID(0); ; {
@@ -94,7 +97,8 @@ func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, 
 			if err != nil {
 				return more, err
 			}
-			left := max(int(pg.Scheme.M)-bits.OnesCount32(st.Missing), 0)
+			survives, _ := layout.Survives(&pg, st.Missing|layout.Unavailable(&pg))
+			left := survives.Disks
 			more = more || left > margin
 			if bits.OnesCount32(st.Missing) > int(pg.Scheme.M) && !j.retryLost {
 				continue

@@ -34,6 +34,7 @@ type (
 // A Server is the admin API of one node. The zero value is ready for Register.
 type Server struct {
 	forward  forwarder
+	assessor assessor
 	disks    diskHandlers
 	fsck     fsckHandlers
 	history  historyHandlers
@@ -41,6 +42,7 @@ type Server struct {
 	mounts   mountHandlers
 	nodes    nodeHandlers
 	peer     peerHandlers
+	protect  protectHandlers
 	quotas   quotaHandlers
 	removals removals
 	reporter reporter
@@ -94,6 +96,7 @@ func (s *Server) calls() map[string]call {
 	routes := map[string]call{
 		wire.Admission:    jsonCall(s.tokens.admit),
 		"status":          jsonCall(s.status.status),
+		censusCall:        jsonCall(s.assessor.ownCensus),
 		"s3.key.add":      jsonCall(s.s3.keyAdd),
 		"s3.key.list":     jsonCall(s.s3.keyList),
 		"s3.key.remove":   jsonCall(s.s3.keyRemove),
@@ -122,6 +125,7 @@ func (s *Server) calls() map[string]call {
 		"node.drain":       jsonCall(s.nodes.nodeDrain),
 		"node.far":         jsonCall(s.nodes.nodeFar),
 		"node.remove":      jsonCall(s.nodes.nodeRemove),
+		"protect":          jsonCall(s.protect.protect),
 		"trigger.activity": jsonCall(s.triggers.triggerActivity),
 		"trigger.recent":   jsonCall(s.triggers.triggerRecent),
 		"trigger.try":      jsonCall(s.triggers.triggerTry),

@@ -58,6 +58,7 @@ type Parts struct {
 func (s *Server) Bind(p Parts) {
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.disks.bind(s, p)
+	s.assessor = assessor{session: p.Session, meta: p.Meta, peers: p.Peers, leader: p.Router.Leader, moving: new(RepairETA)}
 	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
@@ -68,12 +69,13 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.reporter = reporter{data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
+	s.protect = protectHandlers{session: p.Session, upgraded: func() bool { return false }, status: &s.status, clock: p.Clock}
 	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, endpoint: p.S3Endpoint}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,
 		session: p.Session, flushTime: p.Meta.FlushTime, disks: p.Servers.Local, janitor: p.Janitor,
-		repair: p.Repair, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
+		repair: p.Repair, assessor: &s.assessor, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
 		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
 	}
 	s.tokens = tokenHandlers{trust: p.Trust, session: p.Session}

@@ -69,6 +69,9 @@ func sortNodes(list []admin.Node) {
 	slices.SortFunc(list, func(a, b admin.Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
 }
 
+// stripeSample is how many stripes a status examines to follow drains.
+const stripeSample = 4096
+
 // rows returns all nodes, sorted by name. To follow drains, it examines up to limit stripes. It may
 // run on any node.
 func (h *nodeHandlers) rows(
@@ -96,6 +99,7 @@ func (h *nodeHandlers) rows(
 			row.Name, row.Metadata = peers.HostName(), admin.MetaLeads
 		}
 		row.Disks++
+		row.Zone = s.Zone()
 		if i < len(m.Scores) {
 			row.Score = min(row.Score, m.Scores[i])
 		}

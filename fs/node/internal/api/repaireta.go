@@ -6,7 +6,8 @@ import (
 )
 
 // RepairETA estimates the remaining repair time from the progress since the number of degraded
-// stripes last rose. It is safe for concurrent use.
+// stripes last rose. It serves as well for the bytes that are left to move. It is safe for
+// concurrent use.
 type RepairETA struct {
 	mu      sync.Mutex
 	peak    uint64 // stripes with missing shards

@@ -28,6 +28,8 @@ type report struct {
 	ReplicaErr  string         `json:"replica_error,omitempty"`
 	Violations  uint64         `json:"violations,omitempty"`
 	Running     int            `json:"running,omitempty"`
+	// Mistaken says that nodes of another file system take this one for theirs.
+	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
 	KnowsHistory bool `json:"knows_history,omitempty"`
 	// History is sent only by the leader.
@@ -48,6 +50,7 @@ type reporter struct {
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
+	r.Mistaken = h.peers.Mistaken()
 	var err error
 	if r.Replica, err = h.meta.Condition(); err != nil {
 		r.ReplicaErr = err.Error()
@@ -134,7 +137,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		}
 		nodes[i] = diagnosis.Node{
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
-			Violations: r.Violations,
+			Violations: r.Violations, Mistaken: r.Mistaken,
 		}
 	}
 	return nodes

@@ -34,6 +34,7 @@ type statusHandlers struct {
 	disks     *disks.Local
 	janitor   *client.Janitor
 	repair    *RepairETA
+	assessor  *assessor
 	mounts    *mountHandlers
 	nodes     *nodeHandlers
 	reporter  *reporter
@@ -79,6 +80,8 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	}
 	_, facts.Sandbox = h.sandbox()
 	facts.Status = &st
+	facts.SharedDevices = h.disks.SharedDevices()
+	st.Remarks = diagnosis.Remarks(facts)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
 	return st, nil
@@ -107,7 +110,7 @@ func (h *statusHandlers) examine(
 			cluster.Status[i].Failed = d.Failed
 		}
 	}
-	stripes, err := h.addCluster(ctx, st, m, withoutSilent(cluster, reports))
+	data, err := h.addCluster(ctx, st, m, withoutSilent(cluster, reports))
 	if err != nil {
 		return diagnosis.Facts{}, err
 	}
@@ -133,7 +136,8 @@ func (h *statusHandlers) examine(
 			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
 		}
 	}
-	return diagnosis.Facts{Nodes: nodes, Exposed: stripes.exposed, SingleCopy: stripes.singleCopy}, nil
+	h.assessor.addNodes(st.Protection, nodes)
+	return diagnosis.Facts{Nodes: nodes, Data: data}, nil
 }
 
 // withoutSilent returns a map in which the disks of nodes that have not reported count as failed.
@@ -216,19 +220,19 @@ func (h *statusHandlers) figures(ctx context.Context) (admin.Status, error) {
 // addCluster adds the figures that come from the leader to st.
 func (h *statusHandlers) addCluster(
 	ctx context.Context, st *admin.Status, m *fs.MetaStatus, cluster *fs.ClusterMap,
-) (stripeHealth, error) {
+) (diagnosis.Data, error) {
 	size, err := h.session.StatFS(ctx)
 	if err != nil {
-		return stripeHealth{}, err
+		return diagnosis.Data{}, err
 	}
-	stripes, err := examineStripes(ctx, h.session, cluster, m.Degraded)
+	report, data, err := h.assessor.assess(ctx, cluster, true)
 	if err != nil {
-		return stripeHealth{}, err
+		return diagnosis.Data{}, err
 	}
 	st.Leader, st.Term, st.Applied, st.Inodes, st.Orphans = m.Leader, m.Term, m.Applied, m.Inodes, m.Orphans
 	st.Capacity, st.Free = size.Capacity, size.Free
 	st.Stripes, st.Degraded, st.Dead = m.Stripes, m.Degraded, m.Dead
-	st.Lost, st.Unreadable = stripes.lost, stripes.unreadable
+	st.Protection, st.Lost, st.Unreadable = report, data.Lost.Stripes, data.Unreadable.Stripes
 	st.RepairLeft = h.repair.left(m.Degraded).Seconds()
 	for _, s := range m.Sessions {
 		st.Sessions = append(st.Sessions, s.Name)
@@ -252,7 +256,7 @@ func (h *statusHandlers) addCluster(
 			st.Disks[at].Score = cluster.Scores[i]
 		}
 	}
-	return stripes, nil
+	return data, nil
 }
 
 // own returns a status with the figures of this process and its disks.

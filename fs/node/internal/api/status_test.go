@@ -49,34 +49,6 @@ func mapOf(scheme fs.Scheme, disks string) (m fs.ClusterMap) {
 	return m
 }
 
-func TestExamineStripes(t *testing.T) {
-	plain, mirror, parity := fs.Scheme{K: 1}, fs.Scheme{K: 1, M: 1}, fs.Scheme{K: 2, M: 1}
-	for _, c := range []struct {
-		scheme  fs.Scheme
-		disks   string
-		missing uint32
-		want    stripeHealth
-	}{
-		{plain, "o", 0, stripeHealth{}},
-		{plain, "a", 0, stripeHealth{unreadable: 1}},
-		{plain, "oo", 0, stripeHealth{exposed: 1, singleCopy: true}},
-		{mirror, "oo", 0, stripeHealth{}},
-		{mirror, "oa", 0b10, stripeHealth{exposed: 1, singleCopy: true}},
-		{parity, "ooo", 0, stripeHealth{}},
-		{parity, "ooa", 0, stripeHealth{exposed: 1}},
-		{parity, "ooo", 0b001, stripeHealth{exposed: 1}},
-		{parity, "ooa", 0b001, stripeHealth{unreadable: 1}},
-		{parity, "ooo", 0b011, stripeHealth{lost: 1, unreadable: 1}},
-		{parity, "oll", 0, stripeHealth{lost: 1, unreadable: 1}},
-	} {
-		m := mapOf(c.scheme, c.disks)
-		s := fixedState{stripes: []fs.Stripe{{ID: 1, PG: 1, Live: 1, Missing: c.missing}, {ID: 2, PG: 1}}}
-		if got, err := examineStripes(t.Context(), s, &m, uint64(min(c.missing, 1))); got != c.want || err != nil {
-			t.Errorf("%v on %s, missing %b: got %+v, %v; want %+v", c.scheme, c.disks, c.missing, got, err, c.want)
-		}
-	}
-}
-
 func TestNodeStates(t *testing.T) {
 	fine := &report{Replica: meta.Fit}
 	for _, c := range []struct {
@@ -142,16 +114,5 @@ func TestRemovedNodesLeaveTheMounts(t *testing.T) {
 		if got := r.explains(&meta.Mount{Name: c.name, Heard: removed.Add(c.heard)}, removed.Add(c.now)); got != c.hidden {
 			t.Errorf("%+v: hidden is %v", c, got)
 		}
-	}
-}
-
-// TestCopiesOnOneNodeAreExposed covers data that a node has mirrored on its own disks, until a copy
-// has moved to the other node.
-func TestCopiesOnOneNodeAreExposed(t *testing.T) {
-	m := mapOf(fs.Scheme{K: 1, M: 1}, "ooo")
-	m.Servers[1].Domain, m.PGs[0].Next = "a/disk2", []fs.ServerID{1, 3}
-	s := fixedState{stripes: []fs.Stripe{{ID: 1, PG: 1, Live: 1}}}
-	if got, err := examineStripes(t.Context(), s, &m, 0); got != (stripeHealth{exposed: 1}) || err != nil {
-		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -1,8 +1,8 @@
 // Package diagnosis decides whether a cluster is healthy, and if not, what an operator should do.
 //
 // Problems is a pure function of the Facts that a node has gathered. A cluster is healthy if it has
-// all the redundancy that its size allows. So a single disk without parity is healthy, as are two
-// nodes of which only one votes.
+// the protection that was asked for, as far as its size allows. So a single disk without parity is
+// healthy, as are two nodes of which only one votes. Remarks point out such limits.
 package diagnosis
 
 import (
@@ -21,11 +21,9 @@ type Facts struct {
 	NoLeader bool
 	Nodes    []Node
 
-	// Exposed counts the stripes that the loss of one more disk or node would make unreadable.
-	// SingleCopy says that a group in use keeps only one copy. Both are zero with only one disk.
-	Exposed    uint64
-	SingleCopy bool
-	Sandbox    error // why functions cannot run on this node
+	Data          Data       // zero if NoLeader is set
+	SharedDevices [][]string // the paths of this node's disks that share a device
+	Sandbox       error      // why functions cannot run on this node
 }
 
 // Node is a node with what it has said about itself.
@@ -36,6 +34,7 @@ type Node struct {
 	DataDeleted bool
 	ReplicaErr  string // why it does not follow the raft log
 	Violations  uint64 // found in the metadata by its last check
+	Mistaken    string // that nodes of another file system take it for one of theirs
 	BadDisks    []Disk
 }
 
@@ -47,10 +46,10 @@ type Disk struct {
 
 // order lists the kinds of problem, worst first. A cause precedes its milder consequences.
 var order = []string{
-	admin.ProblemNoLeader, admin.ProblemDataDeleted, admin.ProblemLost, admin.ProblemUnreadable,
+	admin.ProblemWrongFileSystem, admin.ProblemNoLeader, admin.ProblemDataDeleted, admin.ProblemLost, admin.ProblemUnreadable,
 	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
 	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemNoRedundancy,
-	admin.ProblemNoSpareVoter, admin.ProblemDegraded, admin.ProblemNoSandbox, admin.ProblemNoProgram,
+	admin.ProblemNoSpareVoter, admin.ProblemBelowTarget, admin.ProblemDegraded, admin.ProblemNoSandbox, admin.ProblemNoProgram,
 }
 
 // Problems returns all that is wrong, worst first.
@@ -64,6 +63,7 @@ func Problems(f Facts) []admin.Problem {
 	} else {
 		d.checkVoters()
 		d.checkStripes()
+		d.checkProtection()
 		d.checkWritable()
 	}
 	if f.Sandbox != nil {
@@ -117,6 +117,11 @@ func (d *diagnosis) checkNode(n *Node) {
 		d.add(admin.ProblemUnreachable, n.ID, n.label()+" is starting", "if that lasts, see its log")
 		return
 	}
+	if n.Mistaken != "" {
+		d.add(admin.ProblemWrongFileSystem, n.ID, n.Mistaken,
+			"if this node belongs to that file system, its data directory is wrong or not mounted: stop it, save any "+
+				"files that were written here, and start it with the right one; otherwise stop the other node")
+	}
 	if n.DataDeleted {
 		d.add(admin.ProblemDataDeleted, n.ID, fmt.Sprintf("the data directory %s of %s was deleted", n.Data, n.label()),
 			"its metadata is lost when it exits: on a single node, copy the files out of the mount first")
@@ -167,20 +172,6 @@ func (d *diagnosis) checkReplica(n *Node) {
 	}
 }
 
-// voters returns the number of voters, and the labels of those that cannot take part in a commit.
-func (d *diagnosis) voters() (all int, missing []string) {
-	for i := range d.Nodes {
-		if n := &d.Nodes[i]; n.votes() {
-			if all++; !n.acknowledges() {
-				missing = append(missing, n.label())
-			}
-		}
-	}
-	return all, missing
-}
-
-func quorum(voters int) int { return voters/2 + 1 }
-
 func (d *diagnosis) explainNoLeader() {
 	all, missing := d.voters()
 	unreachable := slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.votes() && n.Unresponsive })
@@ -201,50 +192,17 @@ func (d *diagnosis) explainNoLeader() {
 	}
 }
 
-// minVoters is the smallest number of voters that keeps a quorum when one fails.
-const minVoters = 3
-
-func (d *diagnosis) checkVoters() {
-	all, missing := d.voters()
-	eligible := 0
-	for i := range d.Nodes {
-		if n := &d.Nodes[i]; n.Metadata != admin.MetaFar && n.Addr != "" {
-			eligible++
-		}
-	}
-	switch {
-	case all > 1 && len(missing) > 0 && all-len(missing) <= quorum(all):
-		d.add(admin.ProblemNoSpareVoter, "",
-			fmt.Sprintf("only %d of %d voters work, so the loss of another stops the cluster", all-len(missing), all),
-			"stop no other node until all work again")
-	case all > 0 && all < minVoters && eligible >= minVoters:
-		d.add(admin.ProblemNoSpareVoter, "",
-			fmt.Sprintf("only %d of %d nodes vote so far, so the loss of a voter stops the cluster", all, eligible),
-			"a node votes once it has been reachable for ten seconds; follow that with", "node", "list")
-	}
-}
-
 func (d *diagnosis) checkStripes() {
 	st := d.Status
 	if st.Lost > 0 {
 		d.add(admin.ProblemLost, "", count(st.Lost, "stripe is", "stripes are")+" lost",
-			"restore the files from a backup or delete them; to list them, run", "fsck")
+			"if a disk that was given up still exists, `wakefs disk add` brings it back; "+
+				"otherwise restore the files from a backup or delete them; to list them, run", "fsck")
 	}
 	if st.Unreadable > st.Lost {
 		d.add(admin.ProblemUnreadable, "",
 			count(st.Unreadable-st.Lost, "stripe", "stripes")+" cannot be read, because too few disks are available",
 			"bring the missing nodes and disks back before you replace any")
-	}
-	var exposed []string
-	if d.SingleCopy {
-		exposed = append(exposed, "data is stored with only one copy")
-	}
-	if d.Exposed > 0 {
-		exposed = append(exposed, count(d.Exposed, "stripe has", "stripes have")+" no redundancy")
-	}
-	if len(exposed) > 0 {
-		d.add(admin.ProblemNoRedundancy, "", strings.Join(exposed, " and ")+" for now",
-			"stop no other node until the missing disks are back or the data is rebuilt")
 	}
 	if st.Degraded > st.Lost {
 		d.add(admin.ProblemDegraded, "", count(st.Degraded-st.Lost, "stripe is", "stripes are")+" missing shards",

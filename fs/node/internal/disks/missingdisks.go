@@ -6,83 +6,115 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 )
 
-// An outage is a set of unavailable disks. Its effect on files must be known before a disk is
-// declared lost, because no one looks for its shards afterwards.
+// An outage is a cluster with disks that may be given up. Its effect on files must be known before
+// a disk is declared lost, because its shards are then no longer awaited.
 type outage struct {
-	lost   map[fs.ServerID]bool // lost according to the metadata or to --wipe
-	absent map[fs.ServerID]bool // unusable at present
+	cluster fs.ClusterMap // its Status says which other disks are unusable at present
+	without []fs.ServerID
 }
 
 // givenUp reports whether the operator has declared a missing disk lost. --wipe alone does not mean
 // that, because disks get swapped.
 func (p *opener) givenUp(s *datadir.Slot) bool { return p.Replace && (s.Gone || s.Wipe) }
 
-// outage returns the disks that are missing, or are open but have failed.
+// outage returns this node's disks that are missing, or are open but have failed. It assumes that
+// all other disks work.
 func (p *opener) outage(ctx context.Context, cluster *fs.ClusterMap) outage {
-	a := outage{make(map[fs.ServerID]bool), make(map[fs.ServerID]bool)}
-	for _, s := range cluster.Servers {
-		i := slices.IndexFunc(p.Slots, func(o datadir.Slot) bool { return o.Lost == s.UUID })
-		switch {
-		case s.Lost || i >= 0 && p.givenUp(&p.Slots[i]):
-			a.lost[s.ID] = true
-		case i >= 0:
-			a.absent[s.ID] = true
-		}
-	}
-	for _, d := range p.Servers.Status(ctx) {
-		if d.Failed != "" && !a.lost[d.ID] {
-			a.absent[d.ID] = true
+	a := outage{cluster: *cluster}
+	a.cluster.Servers, a.cluster.Status = slices.Clone(cluster.Servers), make([]fs.ServerStatus, len(cluster.Servers))
+	open := p.Servers.Status(ctx)
+	for i := range a.cluster.Servers {
+		s := &a.cluster.Servers[i]
+		slot := slices.IndexFunc(p.Slots, func(o datadir.Slot) bool { return o.Lost == s.UUID })
+		failed := slices.ContainsFunc(open, func(d fs.ServerStatus) bool { return d.ID == s.ID && d.Failed != "" })
+		s.Lost = s.Lost || slot >= 0 && p.givenUp(&p.Slots[slot])
+		if !s.Lost && (slot >= 0 || failed) {
+			a.without = append(a.without, s.ID)
 		}
 	}
 	return a
 }
 
-// losesData reports whether some stripe would be lost with the absent disks that is not lost
-// already.
-func (a *outage) losesData(ctx context.Context, m fs.Maintenance, servers fs.Servers, cluster *fs.ClusterMap) (bool, error) {
-	type group struct {
-		fs.PG
-		lost, absent uint32 // bit masks of members
-		parity       int
+// probeTimeout is how long a disk may take to return its status.
+const probeTimeout = 2 * time.Second
+
+// probeOthers asks the remaining disks whether they work, and returns the number of those that do
+// not. The leader's view lags behind by seconds, and knows nothing just after an election.
+func (a *outage) probeOthers(ctx context.Context, servers fs.Servers) (unusable int) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	status := make([]fs.ServerStatus, len(a.cluster.Servers))
+	var probes sync.WaitGroup
+	for i, s := range a.cluster.Servers {
+		if s.Lost || slices.Contains(a.without, s.ID) {
+			continue
+		}
+		probes.Go(func() {
+			store, err := servers.Server(s.ID)
+			if err == nil {
+				status[i], err = store.Status(ctx)
+			}
+			if err != nil {
+				status[i].Failed = err.Error()
+			}
+		})
 	}
-	groups := make(map[fs.PGID]group, len(cluster.PGs))
+	probes.Wait()
+	a.cluster.Status = status
+	for i := range status {
+		if status[i].Failed != "" {
+			unusable++
+		}
+	}
+	return unusable
+}
+
+// stripePage is how many stripes are read at a time.
+const stripePage = 1024
+
+// losesData reports whether some stripe that is not lost already needs the disks in without. It
+// takes its own census, because a shard that is recorded as missing may be there after all.
+func (a *outage) losesData(ctx context.Context, m fs.Maintenance, servers fs.Servers) (bool, error) {
+	type group struct {
+		*fs.PG
+		gone, taken uint32 // bit masks of members; gone includes taken
+	}
+	layout := protection.NewLayout(&a.cluster)
+	groups := make(map[fs.PGID]group, len(a.cluster.PGs))
 	filter := fs.MissingStripes // only degraded stripes can be worse off than their group
-	for _, pg := range cluster.PGs {
-		g := group{PG: pg, parity: int(pg.Scheme.M)}
-		for i, id := range pg.Members {
-			if a.lost[id] {
-				g.lost |= 1 << i
-			} else if a.absent[id] {
-				g.absent |= 1 << i
+	for i := range a.cluster.PGs {
+		g := group{PG: &a.cluster.PGs[i]}
+		for member, id := range g.Members {
+			if slices.Contains(a.without, id) {
+				g.taken |= 1 << member
 			}
 		}
-		if g.absent != 0 && bits.OnesCount32(g.lost|g.absent) > g.parity {
+		g.gone = g.taken | layout.Unavailable(g.PG)
+		if g.taken != 0 && bits.OnesCount32(g.gone) > int(g.Scheme.M) {
 			filter = fs.AllStripes
 		}
-		groups[pg.ID] = g
+		groups[g.ID] = g
 	}
-	for after := fs.StripeID(0); ; {
-		list, err := m.Stripes(ctx, filter, after, 1024)
-		if err != nil || len(list) == 0 {
-			return false, err
-		}
-		for _, s := range list {
-			after = s.ID
-			g := groups[s.PG]
-			if s.Live == 0 || bits.OnesCount32(s.Missing|g.lost|g.absent) <= g.parity {
-				continue
-			}
-			without := g.lost | missing(ctx, servers, &g.PG, &s)&^g.absent
-			if bits.OnesCount32(without) <= g.parity && bits.OnesCount32(without|g.absent) > g.parity {
-				return true, nil
+	census, err := protection.Count(func(after fs.StripeID) ([]fs.Stripe, error) {
+		list, err := m.Stripes(ctx, filter, after, stripePage)
+		for i := range list {
+			s, g := &list[i], groups[list[i].PG]
+			if s.Live > 0 && g.taken != 0 && bits.OnesCount32(s.Missing|g.gone) > int(g.Scheme.M) {
+				s.Missing &^= g.gone // those cannot be asked
+				s.Missing = missing(ctx, servers, g.PG, s)
 			}
 		}
-	}
+		return list, err
+	})
+	return protection.Assess(&a.cluster, census, a.without...).Needed.Stripes > 0, err
 }
 
 // missing returns the shards that a stripe is recorded to miss and that are really absent. A shard
@@ -116,15 +148,37 @@ func (p *opener) checkReplace(ctx context.Context, cluster *fs.ClusterMap) error
 		return nil
 	}
 	a := p.outage(ctx, cluster)
-	loses, err := a.losesData(ctx, p.Meta, p.Servers, cluster)
-	if err != nil || !loses {
-		return err
+	p.Servers.SetServers(cluster)
+	for deadline := time.Now().Add(startingNodesWait); ; {
+		others := a.probeOthers(ctx, p.Servers)
+		loses, err := a.losesData(ctx, p.Meta, p.Servers)
+		if err != nil || !loses {
+			return err
+		}
+		if others == 0 || time.Now().After(deadline) {
+			return refuseReplace(len(a.without), len(p.Slots), others, missing)
+		}
+		if err := fs.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
 	}
-	return fmt.Errorf("%d of this node's %d disks are missing or unusable, which is more than parity covers for some files: "+
+}
+
+// startingNodesWait is how long checkReplace waits for the disks of other nodes, which may be
+// starting at the same time.
+const startingNodesWait = 10 * time.Second
+
+func refuseReplace(unusable, all, others int, missing []datadir.Slot) error {
+	also, start := "", ""
+	if others > 0 {
+		also = fmt.Sprintf(", as are %d of other nodes", others)
+		start = "  or bring the other nodes and their disks back first; `wakefs status` on a running node names them\n"
+	}
+	return fmt.Errorf("%d of this node's %d disks are missing or unusable%s, which is more than parity covers for some files: "+
 		"replacing disks now would lose those files, so nothing was replaced\n"+
-		"  reattach the disks (%s), and start without --replace-disks and --wipe\n"+
+		"  reattach the disks (%s), and start without --replace-disks and --wipe\n%s"+
 		"  if they are gone for good and you accept the loss of those files, start with --replace-disks %s",
-		len(a.absent), len(p.Slots), datadir.Paths(missing), datadir.WipeFlags(missing))
+		unusable, all, also, datadir.Paths(missing), start, datadir.WipeFlags(missing))
 }
 
 // logMissing logs what the operator should do about missing disks.
@@ -139,7 +193,7 @@ func (p *opener) logMissing(ctx context.Context, cluster *fs.ClusterMap) error {
 		return nil
 	}
 	a := p.outage(ctx, cluster)
-	loses, err := a.losesData(ctx, p.Meta, p.Servers, cluster)
+	loses, err := a.losesData(ctx, p.Meta, p.Servers)
 	if err != nil {
 		return err
 	}
@@ -151,7 +205,8 @@ func (p *opener) logMissing(ctx context.Context, cluster *fs.ClusterMap) error {
 	}
 	for _, path := range missing {
 		p.Log.Error("a disk is missing: reads reconstruct its shards from the other disks. "+
-			"Reattach it, or start with --replace-disks to rebuild it in the empty folder", "disk", path)
+			"Reattach it, or put an empty disk there and run `wakefs disk replace "+path+"`, "+
+			"or start with --replace-disks", "disk", path)
 	}
 	return nil
 }
@@ -163,13 +218,12 @@ func LosesFilesWithout(ctx context.Context, session fs.Maintenance, servers fs.S
 	if err != nil {
 		return false, err
 	}
-	a := outage{make(map[fs.ServerID]bool), make(map[fs.ServerID]bool)}
-	for i, s := range m.Servers {
-		if s.Lost {
-			a.lost[s.ID] = true
-		} else if s.Node() == id || i < len(m.Status) && m.Status[i].Failed != "" {
-			a.absent[s.ID] = true
+	a := outage{cluster: m}
+	for _, s := range m.Servers {
+		if s.Node() == id && !s.Lost {
+			a.without = append(a.without, s.ID)
 		}
 	}
-	return a.losesData(ctx, session, servers, &m)
+	a.probeOthers(ctx, servers)
+	return a.losesData(ctx, session, servers)
 }

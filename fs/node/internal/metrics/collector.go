@@ -158,6 +158,9 @@ func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
 	out.gauge(nodeLost, float64(st.Lost))
 	out.gauge(nodeDegraded, float64(st.Degraded))
 	out.counter(nodeRepaired, float64(st.Repaired))
+	if st.Protection != nil {
+		collectProtection(st.Protection, out)
+	}
 	for _, o := range st.Mounts {
 		if m.src.Leading() { // only the leader reports mounts
 			out.gauge(mountSilent, o.Silent, o.Name)
@@ -174,6 +177,19 @@ func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
 		}
 	}
 	return nil
+}
+
+func collectProtection(p *admin.Protection, out *scrape) {
+	tolerance := func(metric *prometheus.Desc, t admin.Tolerance) {
+		out.gauge(metric, float64(t.Disks), "disk")
+		out.gauge(metric, float64(t.Nodes), "node")
+		out.gauge(metric, float64(t.Zones), "zone")
+	}
+	tolerance(nodeSurvives, p.Survives)
+	tolerance(nodeTarget, p.Target)
+	out.gauge(nodeBelow, float64(p.Below))
+	out.gauge(nodeToMove, float64(p.ToMove))
+	out.gauge(nodeStalled, oneIf(p.Stalled))
 }
 
 func oneIf(is bool) float64 {

@@ -51,9 +51,16 @@ var (
 		"Fsync latency of the disk of the data directory. Every close waits for one fsync.")
 	nodeWritable   = desc("writable", "1 if new data can be stored: enough disks are available and have free space.")
 	nodeUnreadable = desc("unreadable_stripes",
-		"Stripes that are unreadable because too few disks are reachable. Only the first few thousand are examined.")
-	nodeLost     = desc("lost_stripes", "Stripes that are permanently lost. Only the first few thousand are examined.")
+		"Stripes that are unreadable because too few disks are reachable.")
+	nodeLost     = desc("lost_stripes", "Stripes that are permanently lost.")
 	nodeDegraded = desc("degraded_stripes", "Stripes with missing shards.")
+	nodeSurvives = desc("survivable_failures",
+		"How many disks, nodes or zones may fail at once without making more data unreadable.", "domain")
+	nodeTarget = desc("target_failures",
+		"How many disks, nodes or zones should be able to fail: the setting, as far as the hardware allows.", "domain")
+	nodeBelow    = desc("below_target_bytes", "Readable data that survives fewer failures than the target.")
+	nodeToMove   = desc("to_move_bytes", "Data that must be moved or rewritten to reach the target.")
+	nodeStalled  = desc("protection_stalled", "1 if data cannot be brought to the target for lack of space.")
 	nodeRepaired = desc("repaired_stripes_total", "Stripes repaired by this node.")
 	mountSilent  = desc("mount_silent_seconds", "Time since a mount's last heartbeat. Reported by the leader.", "mount")
 	mountWaited  = desc("mount_waited_seconds_total",

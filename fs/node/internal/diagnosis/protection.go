@@ -1,0 +1,102 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/chunks/protection"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// Data is what package protection says about a cluster.
+type Data struct {
+	protection.Report
+	protection.Space
+	Setting fs.Protection
+}
+
+// checkProtection reports readable data, and new data, that survives less than the target.
+func (d *diagnosis) checkProtection() {
+	data := &d.Data
+	var what []string
+	switch {
+	case data.SingleCopy:
+		what = append(what, "data is stored with only one copy")
+	case data.WritesBelow:
+		what = append(what, "new data would not survive "+admin.Tolerance(data.Target).String())
+	}
+	switch {
+	case data.Exposed.Stripes > 0 && data.Survives.Disks == 0:
+		what = append(what, count(data.Exposed.Stripes, "stripe has", "stripes have")+" no redundancy")
+	case data.Below.Stripes > 0:
+		what = append(what, humanize.IBytes(data.Below.Bytes)+" would not survive "+d.fatalLoss())
+	}
+	if len(what) == 0 {
+		return
+	}
+	kind := admin.ProblemBelowTarget
+	if data.SingleCopy || data.Exposed.Stripes > 0 {
+		kind = admin.ProblemNoRedundancy
+	}
+	text, p := strings.Join(what, " and "), d.Status.Protection
+	switch {
+	case p != nil && p.Stalled:
+		d.add(kind, "", text+", and there is too little space to protect "+humanize.IBytes(p.ToMove),
+			disksToAdd(p.Add)+", or delete files; for details run", "protect")
+	case p != nil && p.ToMove > 0 && p.ToMove >= p.Below && !d.disksMissing():
+		d.add(kind, "", text+" for now", progress(p)+"; stop no node meanwhile, and follow that with", "status", "--watch")
+	default:
+		d.add(kind, "", text+" for now", "stop no other node until the missing disks are back or the data is rebuilt")
+	}
+}
+
+func (d *diagnosis) disksMissing() bool {
+	return slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Failed > 0 || n.Unresponsive && n.Disks > 0 })
+}
+
+// maxNamed is how many nodes a message names at most.
+const maxNamed = 3
+
+// fatalLoss describes a failure that the target covers, and that some data would not survive.
+func (d *diagnosis) fatalLoss() string {
+	target, survives := d.Data.Target, d.Data.Survives
+	var critical []string
+	for i := range d.Nodes {
+		if slices.Contains(d.Data.Critical, d.Nodes[i].ID) {
+			critical = append(critical, d.Nodes[i].label())
+		}
+	}
+	switch {
+	case target.Nodes > 0 && len(critical) > 0 && len(critical) <= maxNamed:
+		return "the loss of " + strings.Join(critical, " or ")
+	case survives.Disks < target.Disks:
+		return admin.Tolerance{Disks: survives.Disks + 1}.String()
+	case survives.Nodes < target.Nodes:
+		return admin.Tolerance{Nodes: survives.Nodes + 1}.String()
+	}
+	return admin.Tolerance{Zones: survives.Zones + 1}.String()
+}
+
+func progress(p *admin.Protection) string {
+	text := "data is being moved, " + humanize.IBytes(p.ToMove) + " left"
+	if p.Left > 0 {
+		text += fmt.Sprint(", about ", time.Duration(p.Left*float64(time.Second)))
+	}
+	return text
+}
+
+func disksToAdd(disks []admin.NewDisk) string {
+	if len(disks) == 0 {
+		return "add a disk or a node"
+	}
+	var parts []string
+	for _, disk := range disks {
+		parts = append(parts, fmt.Sprintf("a disk of %s to node %s", humanize.IBytes(disk.Size), disk.Node))
+	}
+	return "add " + strings.Join(parts, " and ")
+}
