@@ -13,7 +13,7 @@ import (
 // decisions that cannot be undone, and so reads every stripe instead of a cached census. Errors:
 // KindNotLeader and KindUnavailable, after which the answer is unknown.
 func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.Report, error) {
-	m, err := n.placer.Map()
+	m, err := n.mapWithStatus()
 	if err != nil {
 		return protection.Report{}, err
 	}
@@ -27,6 +27,9 @@ func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.R
 	}
 	return protection.Assess(&m, census, without...), nil
 }
+
+// mapWithStatus returns the applied cluster map, without scores. It fails unless this node leads.
+func (n *Node) mapWithStatus() (fs.ClusterMap, error) { return n.placer.Map() }
 
 // Stranded returns the groups whose data should be rewritten into other groups now, the least
 // protected first. It returns none unless this node leads.

@@ -3,7 +3,8 @@ package protection
 import "github.com/wakefs/wakefs/fs"
 
 // Count takes a census from a list of stripes, for callers that cannot get the leader's. It calls
-// page for the stripes after an ID, in order, until there are none.
+// page for the stripes after an ID, in order, until there are none. It counts only Stripes and
+// Bytes.
 func Count(page func(after fs.StripeID) ([]fs.Stripe, error)) ([]fs.CensusRow, error) {
 	var rows []fs.CensusRow
 	index := map[fs.CensusRow]int{} // by a row without its counts
@@ -24,7 +25,6 @@ func Count(page func(after fs.StripeID) ([]fs.Stripe, error)) ([]fs.CensusRow, e
 			row := &rows[index[key]]
 			row.Stripes++
 			row.Bytes += uint64(s.Len)
-			row.Garbage += uint64(s.Garbage())
 		}
 	}
 }

@@ -65,6 +65,9 @@ type (
 		Goroutines int          `json:"goroutines"`
 		// History is nil without a leader, or if that runs release 10a41b0.
 		History *HistoryState `json:"history,omitempty"`
+		// Space and Format are nil without a leader, or if that runs a release without format 5.
+		Space  *Space  `json:"space,omitempty"`
+		Format *Format `json:"format,omitempty"`
 	}
 	// DataDir describes the disk of the data directory, which holds the metadata.
 	DataDir struct {

@@ -150,7 +150,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 		manpage.Command(serviceFile, args(cobra.NoArgs)))
 	for _, cmd := range []*cobra.Command{
 		newUmount(), newTrigger(), newSecret(), newS3(), newToken(), newNodes(), newExplain(), newFsck(),
-		newLog(), newUndo(), newQuota(), newWeb(), newProtect(), newDisk(),
+		newLog(), newUndo(), newQuota(), newWeb(), newProtect(), newUpgrade(), newDisk(),
 		newSnapshot(), newHistory(), newRestore(), newRecover(), newVersion(),
 	} {
 		cmd.SetOut(printableWriter(root.OutOrStdout))

@@ -285,6 +285,9 @@ func printFiles(w io.Writer, st *admin.Status) {
 	}
 	fmt.Fprintf(w, "files\t%s; %s stored on disks, %s free%s\n",
 		humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used), humanize.IBytes(st.Free), writable)
+	if st.Space != nil {
+		fmt.Fprintf(w, "taken\t%s\n", spaceLine(st.Space))
+	}
 	health := "all healthy"
 	if slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind == admin.ProblemNoRedundancy }) {
 		health = "some without redundancy"

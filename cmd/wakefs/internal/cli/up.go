@@ -244,7 +244,8 @@ func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) er
 	}
 	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
 	// sameDiskWarning covers shared devices
-	printRemarks(w, slices.DeleteFunc(st.Remarks, func(r admin.Problem) bool { return r.Kind == admin.RemarkSharedDevice }))
+	remarks := slices.DeleteFunc(st.Remarks, func(r admin.Problem) bool { return r.Kind == admin.RemarkSharedDevice })
+	printRemarks(w, remarks)
 	fmt.Fprintf(w, "files\t%s, %s stored\n", humanize.Comma(int64(st.Inodes)), humanize.IBytes(st.Used))
 	if n.ConsoleURL() != "" {
 		fmt.Fprintf(w, "console\t%s\n", consoleGreeting(n))

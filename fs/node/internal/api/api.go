@@ -52,6 +52,7 @@ type Server struct {
 	tokens   tokenHandlers
 	triggers triggerHandlers
 	undo     undoHandlers
+	upgrade  upgradeHandlers
 	watch    watchHandlers
 	web      webHandlers
 }
@@ -126,6 +127,7 @@ func (s *Server) calls() map[string]call {
 		"node.far":         jsonCall(s.nodes.nodeFar),
 		"node.remove":      jsonCall(s.nodes.nodeRemove),
 		"protect":          jsonCall(s.protect.protect),
+		"upgrade":          jsonCall(s.upgrade.upgrade),
 		"trigger.activity": jsonCall(s.triggers.triggerActivity),
 		"trigger.recent":   jsonCall(s.triggers.triggerRecent),
 		"trigger.try":      jsonCall(s.triggers.triggerTry),

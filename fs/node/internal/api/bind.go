@@ -69,7 +69,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.reporter = reporter{data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
-	s.protect = protectHandlers{session: p.Session, upgraded: func() bool { return false }, status: &s.status, clock: p.Clock}
+	s.protect = protectHandlers{session: p.Session, upgraded: p.Meta.Upgraded, status: &s.status, clock: p.Clock}
 	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, endpoint: p.S3Endpoint}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
@@ -87,6 +87,7 @@ func (s *Server) Bind(p Parts) {
 	p.Output.Observe(s.triggers.activity.Add)
 	s.web = webHandlers{console: p.Console}
 	s.undo = undoHandlers{meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1)}
+	s.upgrade = upgradeHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
 	s.watch = watchHandlers{session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint}
 }

@@ -84,27 +84,10 @@ func (h *historyHandlers) set(ctx context.Context, q admin.HistoryRequest) (admi
 	return h.describe(ctx, 0)
 }
 
-// checkNodes returns an error unless every node says that it knows history. One that does not would
-// stop serving, and could cost the cluster its last possible leader.
+// checkNodes returns an error unless every node says that it knows history.
 func (h *historyHandlers) checkNodes(ctx context.Context) error {
-	members, err := h.session.Members(ctx)
-	if err != nil {
-		return err
-	}
-	reports := h.reporter.collect(ctx)
-	for _, m := range members {
-		const op = "start history"
-		switch r := reports[m.ID]; {
-		case m.Role != fs.NodeMember || m.Addr == "": // it has never run as a member
-		case r == nil || r.Starting:
-			return fs.Errorf(op, fs.KindConflict, "", "node %s (%s) does not respond, so its release is unknown; "+
-				"bring it back, or remove it with `wakefs node remove`", m.Name, m.Addr)
-		case !r.KnowsHistory:
-			return fs.Errorf(op, fs.KindUnsupported, "", "node %s (%s) runs a release without history; upgrade it first",
-				m.Name, m.Addr)
-		}
-	}
-	return nil
+	return h.reporter.checkReleases(ctx, h.session, "start history", "runs a release without history; upgrade it first",
+		func(r *report) bool { return r.KnowsHistory })
 }
 
 func (h *historyHandlers) commit(ctx context.Context, op fs.Op) error {

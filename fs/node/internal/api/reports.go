@@ -32,7 +32,10 @@ type report struct {
 	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
 	KnowsHistory bool `json:"knows_history,omitempty"`
-	// History is sent only by the leader.
+	// Format is nil if its replica has stopped, or its release has no format 5.
+	Format *admin.Format `json:"format,omitempty"`
+	// Space and History are sent only by the leader.
+	Space   *admin.Space        `json:"space,omitempty"`
 	History *admin.HistoryState `json:"history,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
 	Roles map[string]string `json:"roles,omitempty"`
@@ -50,6 +53,7 @@ type reporter struct {
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
+	r.Format = formatOf(h.meta)
 	r.Mistaken = h.peers.Mistaken()
 	var err error
 	if r.Replica, err = h.meta.Condition(); err != nil {
@@ -57,6 +61,7 @@ func (h *reporter) own() report {
 	}
 	if h.meta.Leads() {
 		r.Roles = rolesOf(h.meta)
+		r.Space = spaceOf(h.meta)
 		r.Violations, _ = h.scrubber.Findings()
 		if st, err := h.meta.HistoryState(); err == nil { // it may have just stopped leading
 			r.History = historyState(&st)

@@ -81,7 +81,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	_, facts.Sandbox = h.sandbox()
 	facts.Status = &st
 	facts.SharedDevices = h.disks.SharedDevices()
-	st.Remarks = diagnosis.Remarks(facts)
+	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(&st)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
 	return st, nil
@@ -117,7 +117,7 @@ func (h *statusHandlers) examine(
 	roles := rolesOf(h.reporter.meta)
 	for _, r := range reports {
 		if r != nil && r.Roles[m.Leader] == admin.MetaLeads {
-			st.History = r.History
+			st.History, st.Space, st.Format = r.History, r.Space, r.Format
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
 	}
@@ -130,14 +130,17 @@ func (h *statusHandlers) examine(
 		}
 	}
 	nodes := addReports(st.Nodes, reports)
+	cleaning := st.Space.Reclaiming() && !awaitsDisks(&cluster) // writers only wait then
 	for i, s := range cluster.Servers {
 		at := slices.IndexFunc(nodes, func(n diagnosis.Node) bool { return n.ID == s.Node() })
-		if is := &cluster.Status[i]; at >= 0 && !s.Lost && (is.Failed != "" || is.Free < admin.FullBelow && !s.Draining) {
+		is := &cluster.Status[i]
+		full := is.Free < admin.FullBelow && !s.Draining && !cleaning
+		if at >= 0 && !s.Lost && (is.Failed != "" || full) {
 			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
 		}
 	}
 	h.assessor.addNodes(st.Protection, nodes)
-	return diagnosis.Facts{Nodes: nodes, Data: data}, nil
+	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: cleaning}, nil
 }
 
 // withoutSilent returns a map in which the disks of nodes that have not reported count as failed.
@@ -212,6 +215,9 @@ func (h *statusHandlers) figures(ctx context.Context) (admin.Status, error) {
 	cluster, err := h.session.ClusterMap(ctx)
 	if err != nil {
 		return st, err
+	}
+	if h.reporter.meta.Leads() {
+		st.Space = spaceOf(h.reporter.meta)
 	}
 	_, err = h.addCluster(ctx, &st, &m, &cluster)
 	return st, err

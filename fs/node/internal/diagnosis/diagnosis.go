@@ -22,6 +22,7 @@ type Facts struct {
 	Nodes    []Node
 
 	Data          Data       // zero if NoLeader is set
+	Cleaning      bool       // full disks are being cleaned, and all disks work
 	SharedDevices [][]string // the paths of this node's disks that share a device
 	Sandbox       error      // why functions cannot run on this node
 }
@@ -211,12 +212,12 @@ func (d *diagnosis) checkStripes() {
 }
 
 func (d *diagnosis) checkWritable() {
-	if d.Status.Writable() {
+	if d.Status.Writable() || d.Cleaning {
 		return
 	}
 	if slices.ContainsFunc(d.found, func(p admin.Problem) bool { return p.Kind == admin.ProblemDiskFull }) {
 		d.add(admin.ProblemNotWritable, "", "no new data can be stored, because too few disks have free space",
-			"delete files, or add a disk or a node")
+			d.fullAdvice())
 		return
 	}
 	d.add(admin.ProblemNotWritable, "", "no new data can be stored, because too few disks are available",

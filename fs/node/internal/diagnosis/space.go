@@ -1,4 +1,48 @@
 package diagnosis
 
-// fullAdvice says what to do about full disks.
-func (d *diagnosis) fullAdvice() string { return "delete files, or add a disk or a node" }
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// fullAdvice says what takes the space on full disks, and what to do about it.
+func (d *diagnosis) fullAdvice() string {
+	const advice = "delete files, or add a disk or a node"
+	s := d.Status.Space
+	if s == nil {
+		return advice
+	}
+	files := "files take " + humanize.IBytes(s.Files)
+	if s.Snapshots == 0 {
+		return files + "; " + advice
+	}
+	return fmt.Sprintf("%s, and named snapshots (%s) hold %s more; delete a snapshot with `wakefs snapshot delete`, %s",
+		files, strings.Join(s.SnapshotNames, ", "), humanize.IBytes(s.Snapshots), advice)
+}
+
+// SpaceRemarks returns what an operator should know about space and the format, although it is no
+// fault.
+func SpaceRemarks(st *admin.Status) []admin.Problem {
+	d := diagnosis{Facts: Facts{Status: st}}
+	if st.Space != nil && st.Space.Short {
+		d.add(admin.RemarkShortOfSpace, "",
+			"a disk is nearly full, so overwritten and moved data is deleted at once, and backups of the metadata go stale early",
+			"back up the metadata more often, or add a disk")
+	}
+	if st.Format == nil {
+		return d.found
+	}
+	switch st.Format.State {
+	case admin.FormatOld:
+		d.add(admin.RemarkOldFormat, "",
+			"the metadata has an earlier format, in which overwritten data that clones or snapshots share is not freed",
+			"once you will not go back to an earlier release, run", "upgrade")
+	case admin.FormatUpgrading:
+		d.add(admin.RemarkOldFormat, "", "the metadata is being upgraded", "to wait for that, run", "upgrade")
+	}
+	return d.found
+}

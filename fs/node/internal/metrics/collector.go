@@ -158,6 +158,12 @@ func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
 	out.gauge(nodeLost, float64(st.Lost))
 	out.gauge(nodeDegraded, float64(st.Degraded))
 	out.counter(nodeRepaired, float64(st.Repaired))
+	if st.Space != nil {
+		out.gauge(nodeSpace, float64(st.Space.Files), "files")
+		out.gauge(nodeSpace, float64(st.Space.Snapshots), "snapshots")
+		out.gauge(nodeSpace, float64(st.Space.History), "history")
+		out.gauge(nodeSpace, float64(st.Space.Garbage), "garbage")
+	}
 	if st.Protection != nil {
 		collectProtection(st.Protection, out)
 	}
