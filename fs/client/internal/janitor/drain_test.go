@@ -219,13 +219,10 @@ func (m writingMeta) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 func TestRestripeMovesBusyFile(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
-		s := newSite(t, 3)
-		name, writes := s.put(200<<10), 0
-		want := bytes.Clone(s.files[name])
-		delete(s.files, name)
-		changed := make(chan []byte, 1)
-		changed <- want
-		s.JoinWith(1, func(m fs.Meta) fs.Meta {
+		s := &site{Hosts: testcluster.NewHosts(t, meta.Options{}), files: map[string][]byte{}}
+		var name string
+		writes, changed := 0, make(chan []byte, 1)
+		leader := s.JoinWith(3, func(m fs.Meta) fs.Meta { // its janitor rewrites stranded data
 			return writingMeta{m, func() {
 				ctx, want := t.Context(), <-changed
 				defer func() { changed <- want }()
@@ -245,9 +242,15 @@ func TestRestripeMovesBusyFile(t *testing.T) {
 				}
 			}}
 		})
-		s.drain(s.hosts[0], true)
+		time.Sleep(2 * time.Second)
+		name = s.put(200 << 10)
+		want := bytes.Clone(s.files[name])
+		delete(s.files, name)
+		changed <- want
+		s.Join(1)
+		s.drain(leader, true)
 		s.rest()
-		s.remove(s.hosts[0])
+		s.remove(leader)
 		s.files[name] = <-changed
 		changed <- want
 		if s.rest(); writes == 0 {
