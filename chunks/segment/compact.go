@@ -31,7 +31,21 @@ func (s *Store) survey(h *handle, st segStat, p *pacer, visit func(off int64, hd
 // compactionRoom returns how many bytes of records compaction can copy now.
 func (s *Store) compactionRoom() int64 {
 	b := s.space.Load()
-	return int64(b.payload(b.room(compaction) + s.log.spare.Load()))
+	return int64(b.payload(b.room(compaction)))
+}
+
+// setAside keeps other writers from the space for as many of the records as fit, the last ones
+// first. It returns how many do not fit.
+func (s *Store) setAside(records []span) (kept int) {
+	s.log.mu.Lock() // no writer is between its check and its allocation
+	defer s.log.mu.Unlock()
+	s.noteSpace()
+	room, bytes := s.compactionRoom(), int64(0)
+	for kept = len(records); kept > 0 && bytes+records[kept-1].len <= room; kept-- {
+		bytes += records[kept-1].len
+	}
+	s.toCopy.Store(bytes)
+	return kept
 }
 
 var errCramped = fs.Errorf("compact segment", fs.KindNoSpace, "", "no space to copy its records")
@@ -51,11 +65,8 @@ func (s *Store) compact(h *handle, st segStat, p *pacer) error {
 	if err != nil {
 		return err
 	}
-	s.noteSpace()
-	kept := len(live)
-	for room := s.compactionRoom(); kept > 0 && live[kept-1].len <= room; kept-- {
-		room -= live[kept-1].len
-	}
+	kept := s.setAside(live)
+	defer s.toCopy.Store(0)
 	if kept == 0 {
 		err := s.evacuate(h, live, p)
 		if err == nil {
@@ -132,6 +143,7 @@ func (s *Store) evacuate(h *handle, records []span, p *pacer) (err error) {
 		if err != nil {
 			return err
 		}
+		s.toCopy.Add(-r.len)
 		batch, bytes = append(batch, m), bytes+r.len
 		if bytes >= batchBytes {
 			err = s.commitMoves(batch)

@@ -210,6 +210,7 @@ func TestDeleteDuringCompaction(t *testing.T) {
 	mem := disk.NewMem()
 	f := disk.NewFaulty(mem)
 	s := openStore(t, f, small)
+	s.noHoles.Store(true)
 	for i := range 10 {
 		put(t, s, i, 40_000)
 	}

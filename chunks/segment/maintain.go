@@ -49,13 +49,12 @@ func (s *Store) throttle(ctx context.Context) error {
 }
 
 // maintain is the maintenance goroutine. It writes the index, flushes it periodically, and reclaims
-// the space of deleted shards. It sleeps while nothing changes.
-func (s *Store) maintain() {
+// the space of deleted shards. It sleeps while nothing changes. due makes it begin by reclaiming.
+func (s *Store) maintain(due bool) {
 	defer s.done.Done()
 	timer := time.NewTimer(0)
 	timer.Stop()
 	armed := false
-	due := s.ix.garbage() > 0 // left by the last run
 	for {
 		select {
 		case <-s.closing:

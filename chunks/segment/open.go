@@ -57,7 +57,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		s.fail(errIndexCorrupt)
 	}
 	s.done.Add(1)
-	go s.maintain()
+	go s.maintain(s.ix.garbage() > 0)
 	s.wake()
 	return s, nil
 }

@@ -119,7 +119,8 @@ func (s *Store) spaceFor(n int64, c claim) error {
 	if err != nil {
 		return err
 	}
-	if b.room(c) < n {
+	promised := c != compaction && int64(b.payload(b.room(compaction)-n)) < s.toCopy.Load()
+	if b.room(c) < n || promised {
 		return fs.Errorf("shard store", fs.KindNoSpace, "", "%d bytes free, of which %d are the reserve", b.free, b.floor[c])
 	}
 	return nil

@@ -73,6 +73,7 @@ type Store struct {
 	spaceMu sync.Mutex             // held while the disk is measured
 	space   atomic.Pointer[budget] // the latest measurement
 	waiters atomic.Int64           // Puts that wait for space
+	toCopy  atomic.Int64           // bytes that compaction is about to write
 	stalled atomic.Bool            // reclaiming needs more space than there is
 	noHoles atomic.Bool            // the file system cannot punch holes
 
