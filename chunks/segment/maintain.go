@@ -150,6 +150,7 @@ func (s *Store) awaitFlush(done <-chan struct{}) error {
 		select {
 		case <-done:
 			s.indexFull.Store(false)
+			s.loggedFull.Store(false)
 			return nil
 		case <-s.broken:
 			return s.failed()
@@ -217,7 +218,8 @@ func (s *Store) backgroundError(err error) {
 const indexRetry = 200 * time.Millisecond
 
 func (s *Store) noteIndexFull(err error) {
-	if !s.indexFull.Swap(true) {
+	s.indexFull.Store(true)
+	if !s.loggedFull.Swap(true) {
 		s.opts.Logger.Error("no space for the index; free some disk space", "err", err)
 	}
 }

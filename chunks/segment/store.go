@@ -54,9 +54,10 @@ type Store struct {
 	failure atomic.Pointer[failure]
 	broken  chan struct{} // closed at the first failure
 
-	found     []suspect   // corrupt records found by Open
-	paused    atomic.Bool // a failed write of the index has already waited for indexRetry
-	indexFull atomic.Bool // the latest index flush ran out of space
+	found      []suspect   // corrupt records found by Open
+	paused     atomic.Bool // a failed write of the index has already waited for indexRetry
+	indexFull  atomic.Bool // the latest index flush ran out of space
+	loggedFull atomic.Bool // that was logged, and no flush has succeeded since
 
 	damaged  atomic.Bool // the index is corrupt, and must be rebuilt by reopening the store
 	serving  atomic.Bool // Open has finished
