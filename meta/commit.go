@@ -85,7 +85,7 @@ func (n *Node) propose(ctx context.Context, svc *service, tx *fs.Tx, wait fs.Wai
 	if svc != nil && svc.session().caching.Load() {
 		n.leases.TrackTx(svc.session().id, tx)
 	}
-	rc, err := n.proposer.submit(svc, tx, wait == fs.Committed)
+	rc, err := n.submit(ctx, svc, tx, wait == fs.Committed)
 	invalidations := n.leases.Invalidate(tx.Session, rc.changes)
 	if rc.replayed {
 		n.leases.IncludeOldLeases(&invalidations)

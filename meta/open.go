@@ -109,7 +109,7 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	ballast := datadir.OpenBallast(dir.FS)
 	storeConfig := statestore.Config{
 		BlockCache: o.BlockCache, Cache: o.Cache, Copies: o.Copies, Logger: o.Logger,
-		OnNoSpace: func() { ballast.Release() },
+		OnNoSpace: ballast.Release,
 	}
 	store, err := statestore.Open(dir, storeConfig)
 	if err != nil {

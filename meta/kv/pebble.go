@@ -3,7 +3,6 @@ package kv
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -333,18 +332,6 @@ func (p *Pebble) Commit(b *Batch) error {
 func (p *Pebble) Flush() error {
 	if err := p.db.Flush(); err != nil {
 		return ioError("flush", err)
-	}
-	return nil
-}
-
-// Compact rewrites all tables to reclaim the space of deleted keys. It needs free space for the
-// live data.
-func (p *Pebble) Compact(ctx context.Context) error {
-	if err := p.Flush(); err != nil {
-		return err
-	}
-	if err := p.db.Compact(ctx, []byte{0}, []byte{0xff}, false); err != nil {
-		return ioError("compact", err)
 	}
 	return nil
 }

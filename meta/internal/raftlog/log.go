@@ -48,8 +48,8 @@ type StateMachine interface {
 	Checkpoint(dir string) (applied uint64, err error)
 	// Restore replaces the store with the contents of a raftsnap stream.
 	Restore(r io.Reader) error
-	// Compact reclaims the disk space of deleted records.
-	Compact(ctx context.Context) error
+	// CompactStep reclaims the disk space of some deleted records, as kv.Pebble.CompactStep does.
+	CompactStep(ctx context.Context, from []byte, limit uint64) (next []byte, err error)
 }
 
 // Proposer is the part of a Host that produces entries while this node is the leader.
@@ -105,18 +105,19 @@ var (
 // Log is one member's replicated log. After Start, its methods may be called concurrently.
 type Log struct {
 	// Immutable after Start.
-	cfg       Config
-	host      Host
-	dir       *datadir.Dir
-	raft      *raft.Raft
-	stable    stableStore // term and vote
-	walDir    disk.FS
-	wal       *wal.Log
-	snaps     *raftsnap.Store
-	transport *transport
-	gate      *raftgate.Gate
-	members   *configTracker
-	opened    time.Time // no earlier process on this directory has served since then
+	cfg        Config
+	host       Host
+	dir        *datadir.Dir
+	raft       *raft.Raft
+	stable     stableStore // term and vote
+	walDir     disk.FS
+	wal        *wal.Log
+	walOptions wal.Options
+	snaps      *raftsnap.Store
+	transport  *transport
+	gate       *raftgate.Gate
+	members    *configTracker
+	opened     time.Time // no earlier process on this directory has served since then
 
 	direct        directWrites
 	reconfiguring sync.Mutex // held by reconfigure
@@ -132,9 +133,9 @@ type Log struct {
 	stalled  atomic.Pointer[error] // why nothing is applied any more; see applyFailed
 
 	// Disk space; see space.go.
-	ballast        *datadir.Ballast
-	reclaimedIndex uint64    // the applied index at the last reclaimSpace; owned by its goroutine
-	reclaimedAt    time.Time // likewise
+	ballast   *datadir.Ballast
+	reclaimer reclaimer
+	spaceStep int64 // bytes of log between two checks
 
 	lowSpace, nearlyFull, full atomic.Bool // the levels of shortage, from the mildest
 
@@ -164,7 +165,11 @@ func New(cfg Config, host Host, dir *datadir.Dir, snaps *raftsnap.Store, ballast
 		snapshotCh: make(chan struct{}, 1),
 		halted:     make(chan struct{}),
 	}
-	l.tail.grain = max(cfg.RetainBytes/tailMarks, 1)
+	l.spaceStep, l.reclaimer.wanted = maxSpaceStep, make(chan struct{}, 1)
+	if space, err := dir.FS.Space(); err == nil { // otherwise checkSpace reports it
+		l.scaleTo(space)
+	}
+	l.tail.grain = max(l.cfg.RetainBytes/tailMarks, 1)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }
@@ -181,7 +186,7 @@ func (l *Log) Run(ctx context.Context) {
 		})
 	}
 	every(spaceInterval, l.watchSpace)
-	every(reclaimWhenFull, func() { l.reclaimSpace(ctx) })
+	running.Go(func() { l.keepReclaiming(ctx) })
 	every(l.cfg.DiskTimeout/5, l.watchDisk)
 	if l.cfg.Peers != nil {
 		every(l.cfg.reconfigureInterval(), (&reconfigurer{l: l}).reconcile)

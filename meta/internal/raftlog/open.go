@@ -43,7 +43,7 @@ func (l *Log) openWAL() (err error) {
 	if l.walDir, err = l.dir.OpenSub("wal"); err != nil {
 		return err
 	}
-	if l.wal, err = wal.Open(l.walDir, wal.Options{}); fs.KindOf(err) == fs.KindCorrupt && soleVoter {
+	if l.wal, err = wal.Open(l.walDir, l.walOptions); fs.KindOf(err) == fs.KindCorrupt && soleVoter {
 		err = l.repairWAL(err)
 	}
 	if err == nil && soleVoter {

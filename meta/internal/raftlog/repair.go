@@ -62,7 +62,7 @@ func (l *Log) repairWAL(corruption error) error {
 		return err
 	}
 	l.cfg.Logger.Warn("repaired the corrupt metadata log; no change was lost", "damage", corruption, "kept", len(entries))
-	l.wal, err = wal.Open(l.walDir, wal.Options{})
+	l.wal, err = wal.Open(l.walDir, l.walOptions)
 	return err
 }
 
@@ -72,7 +72,7 @@ func (l *Log) writeLog(name string, entries []*raft.Log) error {
 	if err != nil {
 		return err
 	}
-	w, err := wal.Open(d, wal.Options{})
+	w, err := wal.Open(d, l.walOptions)
 	if err != nil {
 		return errors.Join(err, datadir.CloseSub(d))
 	}

@@ -20,7 +20,11 @@ func (l *Log) takeSnapshots() {
 	for {
 		select {
 		case <-l.snapshotCh:
-			if err := l.snapshot(); err != nil && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			take := l.snapshot
+			if l.lowSpace.Load() {
+				take = l.snapshotAndPrune
+			}
+			if err := take(); err != nil && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 				l.cfg.Logger.Warn("taking a raft snapshot failed", "err", err)
 			}
 		case <-l.ctx.Done():
@@ -32,7 +36,7 @@ func (l *Log) takeSnapshots() {
 // countApplied counts the bytes that a restart would have to replay, and triggers raft snapshots
 // and checks of the free space.
 func (l *Log) countApplied(bytes int) {
-	if before := l.appliedBytes; before/spaceStep != (before+int64(bytes))/spaceStep {
+	if before := l.appliedBytes; before/l.spaceStep != (before+int64(bytes))/l.spaceStep {
 		l.checkSpace()
 	}
 	l.appliedBytes += int64(bytes)

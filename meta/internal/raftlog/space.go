@@ -1,13 +1,13 @@
 package raftlog
 
 import (
-	"context"
 	"errors"
 	"syscall"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/wal"
 )
 
 // When the disk is nearly full, Txs that need space are refused before anything is written. Reads
@@ -18,7 +18,7 @@ import (
 // up once there is space.
 const (
 	spaceInterval = time.Second
-	spaceStep     = 4 << 20 // bytes of log between two checks
+	maxSpaceStep  = 4 << 20 // bytes of log between two checks
 )
 
 // watchSpace checks the free space, and relieves a full leader. It is called periodically.
@@ -111,6 +111,9 @@ func (l *Log) checkSpace() {
 		}
 		l.cfg.Logger.Warn(what, "full", full, "free", s.Free)
 	}
+	if !full {
+		l.reclaimer.releaseWriters(false)
+	}
 }
 
 // reserve returns the space to keep free, which is less on a small disk.
@@ -123,36 +126,14 @@ func Low(want int64, s disk.Space) bool { return s.Free < 2*reserve(want, s) }
 // is about to hand over takes them from its reserve, so that programs notice nothing.
 func (l *Log) DiskFull() bool { return l.full.Load() && !l.canBeRelieved() }
 
-// The intervals between two attempts to reclaim space, on a full disk and on a nearly full one.
-const (
-	reclaimWhenFull = 5 * time.Second
-	reclaimWhenLow  = time.Minute
-)
+// LowOnSpace reports whether the disk has less than four times the reserve free.
+func (l *Log) LowOnSpace() bool { return l.lowSpace.Load() }
 
-// reclaimSpace frees what a nearly full disk can do without: log that a snapshot covers, older
-// snapshots, and deleted records that are still in the store's tables.
-func (l *Log) reclaimSpace(ctx context.Context) {
-	applied := l.host.Applied()
-	if !l.lowSpace.Load() || applied == l.reclaimedIndex || !l.full.Load() && time.Since(l.reclaimedAt) < reclaimWhenLow {
-		return
-	}
-	l.reclaimedIndex, l.reclaimedAt = applied, time.Now()
-	steps := []func() error{
-		l.snapshotAndPrune, l.wal.DropSpares, func() error { return l.host.Compact(ctx) }, l.snapshotAndPrune,
-	}
-	for _, step := range steps {
-		// checkSpace reports a full disk.
-		if err := l.withBallast(step); err != nil && ctx.Err() == nil && !isNoSpace(err) {
-			l.cfg.Logger.Warn("reclaiming space on the metadata disk failed", "err", err)
-		}
-	}
-	l.checkSpace()
-}
-
-// snapshotAndPrune takes a snapshot and removes the others, whose hard links pin old tables.
-func (l *Log) snapshotAndPrune() error {
-	if err := l.snapshot(); err != nil {
-		return err
-	}
-	return l.snaps.Prune(1)
+// scaleTo shrinks the limits of the log on a small disk. The log then takes about a sixth of it.
+func (l *Log) scaleTo(s disk.Space) {
+	share := func(part uint64) int64 { return int64(max(s.Total/part, 64<<10)) }
+	l.cfg.SnapshotBytes = min(l.cfg.SnapshotBytes, share(16))
+	l.cfg.RetainBytes = min(l.cfg.RetainBytes, share(16))
+	l.walOptions = wal.Options{Segment: min(16<<20, share(64)), Prepare: min(1<<20, share(256))}
+	l.spaceStep = min(l.spaceStep, share(128))
 }

@@ -28,8 +28,10 @@ type Config struct {
 	BlockCache int64     // memory for blocks, in bytes
 	Cache      int64     // memory for hot records, in bytes
 	Copies     []disk.FS // data disks with copies from which a corrupt table can be repaired
-	OnNoSpace  func()    // called each time a background write finds the disk full
 	Logger     *slog.Logger
+	// OnNoSpace is called each time a background write finds the disk full. It reports whether it
+	// has freed some space.
+	OnNoSpace func() bool
 }
 
 // Open opens or creates the store in a data directory. If the store is corrupt beyond repair, Open
@@ -87,15 +89,25 @@ func repairTable(dir *datadir.Dir, cfg *Config, file string) bool {
 func backgroundErrorHandler(cfg *Config) func(error) {
 	var lastLogged atomic.Int64 // ns
 	return func(err error) {
-		if errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) ||
-			strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
-			cfg.OnNoSpace() // the node logs a full disk itself
-		} else if now, last := time.Now().UnixNano(), lastLogged.Load(); now-last > int64(time.Minute) &&
-			lastLogged.CompareAndSwap(last, now) {
-			cfg.Logger.Error("the metadata store cannot write, and will retry", "err", err)
+		what := "the metadata store cannot write, and will retry"
+		if isNoSpace(err) {
+			if cfg.OnNoSpace() {
+				return
+			}
+			what = "the disk of the data directory is full, and the metadata store waits; free some space on it"
+		}
+		now, last := time.Now().UnixNano(), lastLogged.Load()
+		if now-last > int64(time.Minute) && lastLogged.CompareAndSwap(last, now) {
+			cfg.Logger.Error(what, "err", err)
 		}
 		time.Sleep(retryPause)
 	}
+}
+
+// isNoSpace also looks at the text, which is all that Pebble's logger passes on.
+func isNoSpace(err error) bool {
+	return errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) ||
+		strings.Contains(err.Error(), syscall.ENOSPC.Error())
 }
 
 // retryPause is the backoff after a background error.

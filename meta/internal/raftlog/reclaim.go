@@ -1,0 +1,133 @@
+package raftlog
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// The intervals between two attempts to reclaim space, on a full disk and on a nearly full one.
+const (
+	reclaimWhenFull = 5 * time.Second
+	reclaimWhenLow  = time.Minute
+)
+
+// maxReclaimWait limits how long writers wait for one attempt, which hangs if the disk has no room
+// even for a flush.
+const maxReclaimWait = 10 * time.Second
+
+// reclaimer schedules the attempts to reclaim space.
+type reclaimer struct {
+	wanted chan struct{} // has a value if a writer has asked for an attempt
+
+	// Owned by the goroutine of reclaimSpace.
+	index uint64    // the applied index at the last attempt
+	at    time.Time // when that began
+
+	mu       sync.Mutex
+	relief   chan struct{} // closed when the waiting writers may go on; nil if none has asked
+	askedAt  time.Time     // when relief was made
+	failedAt time.Time     // when an attempt that writers waited for last left the disk full
+}
+
+// AwaitReclaim waits until the disk is no longer full, or one attempt to reclaim space has ended.
+// It returns at once if such an attempt has just failed.
+func (l *Log) AwaitReclaim(ctx context.Context) {
+	r := &l.reclaimer
+	r.mu.Lock()
+	if !l.full.Load() || time.Since(r.failedAt) < reclaimWhenFull {
+		r.mu.Unlock()
+		return
+	}
+	if r.relief == nil {
+		r.relief, r.askedAt = make(chan struct{}), time.Now()
+		select {
+		case r.wanted <- struct{}{}:
+		default:
+		}
+	}
+	relief, timeout := r.relief, time.NewTimer(maxReclaimWait-time.Since(r.askedAt))
+	r.mu.Unlock()
+	defer timeout.Stop()
+	select {
+	case <-relief:
+	case <-timeout.C:
+	case <-ctx.Done():
+	case <-l.halted:
+	}
+}
+
+// releaseWriters ends the waits in AwaitReclaim.
+func (r *reclaimer) releaseWriters(stillFull bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.relief == nil {
+		return
+	}
+	close(r.relief)
+	r.relief = nil
+	if stillFull {
+		r.failedAt = time.Now()
+	}
+}
+
+// keepReclaiming reclaims space periodically and when a writer asks, until ctx ends.
+func (l *Log) keepReclaiming(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(reclaimWhenFull):
+			l.reclaimSpace(ctx)
+		case <-l.reclaimer.wanted:
+			l.reclaimSpace(ctx)
+			l.checkSpace()
+			l.reclaimer.releaseWriters(l.full.Load())
+		}
+	}
+}
+
+// reclaimSpace frees what a nearly full disk can do without: log that a snapshot covers, older
+// snapshots, and deleted records that are still in the store's tables. The store is compacted in
+// steps, because a snapshot pins the old tables until the next one replaces it.
+func (l *Log) reclaimSpace(ctx context.Context) {
+	r, applied := &l.reclaimer, l.host.Applied()
+	due := l.full.Load() || l.lowSpace.Load() && time.Since(r.at) >= reclaimWhenLow
+	if !due || applied == r.index {
+		return
+	}
+	r.index, r.at = applied, time.Now()
+	try := func(step func() error) {
+		// checkSpace reports a full disk.
+		if err := l.withBallast(step); err != nil && ctx.Err() == nil && !isNoSpace(err) {
+			l.cfg.Logger.Warn("reclaiming space on the metadata disk failed", "err", err)
+		}
+		l.checkSpace()
+	}
+	var from []byte
+	compact := func() error {
+		space, err := l.walDir.Space()
+		if err != nil {
+			from = nil
+			return err
+		}
+		from, err = l.host.CompactStep(ctx, from, space.Free/2)
+		return err
+	}
+	for ctx.Err() == nil {
+		try(l.snapshotAndPrune)
+		try(l.wal.DropSpares)
+		try(compact)
+		if from == nil {
+			return
+		}
+	}
+}
+
+// snapshotAndPrune takes a snapshot and removes the others, whose hard links pin old tables.
+func (l *Log) snapshotAndPrune() error {
+	if err := l.snapshot(); err != nil {
+		return err
+	}
+	return l.snaps.Prune(1)
+}
