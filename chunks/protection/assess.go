@@ -150,9 +150,9 @@ func (a *assessment) addRow(pg *fs.PG, row *fs.CensusRow) {
 	if !now.Covers(least(a.Target, fs.Tolerance{Disks: 1, Nodes: 1, Zones: 1})) {
 		a.Exposed.add(row)
 	}
-	for node, shards := range a.layout.count(pg, gone, (*fs.ServerInfo).Node) {
-		if shards > now.Disks {
-			a.critical[node] = true
+	for _, node := range a.layout.count(pg, gone, (*fs.ServerInfo).Node) {
+		if node.shards > now.Disks {
+			a.critical[node.domain] = true
 		}
 	}
 	if before, seen := a.worst[pg.ID]; seen {

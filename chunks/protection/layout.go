@@ -1,7 +1,6 @@
 package protection
 
 import (
-	"maps"
 	"math/bits"
 	"slices"
 
@@ -68,21 +67,35 @@ func (l Layout) Meets(pg *fs.PG, target fs.Tolerance) bool {
 	return readable && t.Covers(target)
 }
 
-// count returns the number of members in each domain. gone must include the lost members.
-func (l Layout) count(pg *fs.PG, gone uint32, domain func(*fs.ServerInfo) string) map[string]int {
-	shards := map[string]int{}
-	for i, id := range pg.Members {
-		if gone&(1<<i) == 0 {
-			shards[domain(l.servers[id])]++
-		}
-	}
-	return shards
+// A share is the number of a stripe's shards in one domain.
+type share struct {
+	domain string
+	shards int
 }
 
-// mayFail returns how many domains, the largest first, hold no more than spare shards together.
-func mayFail(shards map[string]int, spare int) (domains int) {
-	for _, n := range slices.Backward(slices.Sorted(maps.Values(shards))) {
-		spare -= n
+// count returns the shares of a group's members, the largest first. gone must include the lost
+// members.
+func (l Layout) count(pg *fs.PG, gone uint32, domain func(*fs.ServerInfo) string) []share {
+	shares := make([]share, 0, len(pg.Members))
+	for i, id := range pg.Members {
+		if gone&(1<<i) != 0 {
+			continue
+		}
+		name := domain(l.servers[id])
+		at := slices.IndexFunc(shares, func(s share) bool { return s.domain == name })
+		if at < 0 {
+			at, shares = len(shares), append(shares, share{domain: name})
+		}
+		shares[at].shards++
+	}
+	slices.SortFunc(shares, func(a, b share) int { return b.shards - a.shards })
+	return shares
+}
+
+// mayFail returns how many of the first domains hold no more than spare shards together.
+func mayFail(shares []share, spare int) (domains int) {
+	for _, s := range shares {
+		spare -= s.shards
 		if spare < 0 {
 			break
 		}

@@ -51,8 +51,18 @@ func Measure(m *fs.ClusterMap) Space {
 		space.Raw += disks[i].Free
 		space.Unusable[disks[i].Info.Node()] += left[i]
 	}
+	if len(space.Unusable) == 1 && spansNodes(m.Servers) { // the only node that works stores plain copies
+		free := uint64(0)
+		for _, disk := range working(m, freeBytes) {
+			free += disk.Free
+		}
+		space.Free = min(space.Free, free/uint64(target.Disks+1))
+	}
 	return space
 }
+
+// spansNodes reports whether the disks that stay are on several nodes.
+func spansNodes(servers []fs.ServerInfo) bool { return Target(fs.Protection{}, servers).Nodes > 0 }
 
 // writersShare is the divisor for the part of the space that rewriting leaves to writers.
 const writersShare = 5
