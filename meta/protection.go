@@ -31,12 +31,34 @@ func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.R
 // mapWithStatus returns the applied cluster map, without scores. It fails unless this node leads.
 func (n *Node) mapWithStatus() (fs.ClusterMap, error) { return n.placer.Map() }
 
+// heartbeatBytes is more than a janitor rewrites between two heartbeats.
+const heartbeatBytes = 1 << 30
+
 // Stranded returns the groups whose data should be rewritten into other groups now, the least
 // protected first. It returns none unless this node leads.
-func (n *Node) Stranded(context.Context) ([]fs.PGID, error) {
+func (n *Node) Stranded(ctx context.Context) ([]fs.PGID, error) {
 	if !n.Leads() {
 		return nil, nil
 	}
+	groups, err := n.placer.Stranded()
+	if len(groups) == 0 {
+		return nil, err
+	}
+	m, err := n.mapWithStatus()
+	if err != nil {
+		return nil, err
+	}
+	if protection.Headroom(&m) > heartbeatBytes {
+		return groups, nil
+	}
+	// The last reports may be too old to stop in time.
+	var working []fs.ServerID
+	for i, s := range m.Servers {
+		if !s.Lost && m.Status[i].Failed == "" {
+			working = append(working, s.ID)
+		}
+	}
+	backgroundHost{n}.Refresh(ctx, working)
 	return n.placer.Stranded()
 }
 

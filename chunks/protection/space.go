@@ -51,7 +51,8 @@ func Measure(m *fs.ClusterMap) Space {
 		space.Raw += disks[i].Free
 		space.Unusable[disks[i].Info.Node()] += left[i]
 	}
-	if len(space.Unusable) == 1 && spansNodes(m.Servers) { // the only node that works stores plain copies
+	// If only one of several nodes works, it stores plain copies.
+	if len(space.Unusable) == 1 && spansNodes(m.Servers) {
 		free := uint64(0)
 		for _, disk := range working(m, freeBytes) {
 			free += disk.Free

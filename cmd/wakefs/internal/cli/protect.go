@@ -108,7 +108,7 @@ func protectionLine(st *admin.Status) string {
 	if st.Unreadable > 0 {
 		data = "readable data"
 	}
-	line := fmt.Sprintf("%s survives %v, metadata %v", data, p.Survives, withoutDisks(p.Metadata))
+	line := fmt.Sprintf("%s survives %v; metadata survives %v", data, p.Survives, withoutDisks(p.Metadata))
 	if p.ToMove > 0 {
 		line += "; to move: " + toMove(p)
 	}

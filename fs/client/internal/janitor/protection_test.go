@@ -122,6 +122,28 @@ func TestOlderDataSurvivesTwoHosts(t *testing.T) {
 	})
 }
 
+// TestRewritingStopsAtFourFifths has more data than the second host can take. No time passes while
+// it is rewritten, so the heartbeats cannot stop that.
+func TestRewritingStopsAtFourFifths(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		const capacity = 40 << 20
+		s := newSite(t, 3)
+		for range 12 {
+			s.put(fs.MaxStripe)
+		}
+		s.join(1)
+		disk := s.hosts[1].Disks[0]
+		disk.SetCapacity(capacity)
+		time.Sleep(settleTime)
+		st, err := disk.Status(t.Context())
+		s.Must(err)
+		if st.LiveBytes < capacity/5*4 || st.LiveBytes > capacity/5*4+fs.MaxStripe {
+			t.Errorf("%d of %d bytes are taken", st.LiveBytes, capacity)
+		}
+	})
+}
+
 // TestFreeSpaceIsWritable fills unequal hosts, whose largest must never keep data to itself.
 func TestFreeSpaceIsWritable(t *testing.T) {
 	t.Parallel()

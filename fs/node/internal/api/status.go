@@ -114,10 +114,11 @@ func (h *statusHandlers) examine(
 	if err != nil {
 		return diagnosis.Facts{}, err
 	}
-	roles := rolesOf(h.reporter.meta)
+	roles, oldLeader := rolesOf(h.reporter.meta), false
 	for _, r := range reports {
 		if r != nil && r.Roles[m.Leader] == admin.MetaLeads {
 			st.History, st.Space, st.Format = r.History, r.Space, r.Format
+			oldLeader = r.Format == nil
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
 	}
@@ -140,7 +141,7 @@ func (h *statusHandlers) examine(
 		}
 	}
 	h.assessor.addNodes(st.Protection, nodes)
-	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: cleaning}, nil
+	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: cleaning, OldLeader: oldLeader}, nil
 }
 
 // withoutSilent returns a map in which the disks of nodes that have not reported count as failed.

@@ -23,6 +23,7 @@ type Facts struct {
 
 	Data          Data       // zero if NoLeader is set
 	Cleaning      bool       // full disks are being cleaned, and all disks work
+	OldLeader     bool       // its release knows no target
 	SharedDevices [][]string // the paths of this node's disks that share a device
 	Sandbox       error      // why functions cannot run on this node
 }

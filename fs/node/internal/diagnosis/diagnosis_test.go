@@ -88,6 +88,10 @@ func TestProblems(t *testing.T) {
 			misplace(f)
 			f.Status.Protection.Stalled, f.Status.Protection.Add = true, []admin.NewDisk{{Node: "box2", Size: 1 << 30}}
 		}, "no-redundancy", "add a disk of 1.0 GiB to node box2"},
+		{"an older leader", "leads copy", func(f *Facts) {
+			misplace(f)
+			f.OldLeader = true
+		}, "no-redundancy", "upgrade the leader"},
 		{"one failure of two", five, func(f *Facts) {
 			misplace(f)
 			f.Data.Exposed, f.Data.Critical = protection.Amount{}, nil

@@ -45,6 +45,8 @@ func (d *diagnosis) checkProtection() {
 	}
 	text, p := strings.Join(what, " and "), d.Status.Protection
 	switch {
+	case p != nil && p.ToMove > 0 && d.OldLeader:
+		d.add(kind, "", text+" for now", "if that lasts, upgrade the leader, whose release does not move all such data")
 	case p != nil && p.Stalled:
 		d.add(kind, "", text+", and there is too little space to protect "+humanize.IBytes(p.ToMove),
 			disksToAdd(p.Add)+", or delete files; for details run", "protect")
