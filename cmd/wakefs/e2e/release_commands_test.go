@@ -83,15 +83,18 @@ func TestReleasedCommands(t *testing.T) {
 
 // printed are the commands whose JSON is compared. NAME is a function.
 var printed = []string{
-	"fsck", "node list", "secret list", "status", "status --ready", "token list", "trigger dead",
-	"trigger history NAME", "trigger list", "trigger logs", "trigger show NAME",
-	"trigger waiting NAME", "trigger why /in/x", "version",
+	"explain 1", "fsck", "history", "node list", "quota", "s3 key list", "secret list", "snapshot list", "status",
+	"status --ready", "token list", "trigger dead", "trigger history NAME", "trigger list", "trigger logs",
+	"trigger show NAME", "trigger waiting NAME", "trigger why /in/x", "version",
 }
 
 // compareKeys checks that every command's JSON still has the keys of each release. It needs a
 // function that has printed something, has a dead letter for /in/x, and has a waiting event.
 func (n *testNode) compareKeys(function string) {
 	n.t.Helper()
+	n.ok("quota", "/in", "1GiB", "--files", "1000")
+	n.ok("s3", "key", "add", "listed", "--all-buckets")
+	n.ok("snapshot", "create", "listed")
 	var now []string
 	for _, output := range printed {
 		out := n.ok(append(strings.Fields(strings.Replace(output, "NAME", function, 1)), "--json")...)

@@ -3,12 +3,16 @@ package e2e
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -18,6 +22,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
 // released is what a data directory of a release held when it was saved. Names are escaped as in
@@ -34,10 +41,20 @@ type released struct {
 		List, Dead, Secrets []map[string]any
 		Waiting, History    map[string][]map[string]any
 	}
+
+	// Since release c5384dd.
+	Past   map[string]map[string]any // files in snapshots
+	Quotas []map[string]any
+	S3     *struct {
+		ID     string            `json:"access_key"`
+		Secret string            `json:"secret_key"`
+		ETags  map[string]string // by bucket and key
+	}
 }
 
 // TestReleased opens the data directories that each release stored, with all that is in them: a
-// node that was stopped, one that was killed, and three nodes that were killed at once.
+// node that was stopped, one that was killed, and three nodes that were killed at once. All of it must
+// still be there after a restart, and after `wakefs upgrade`.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -54,21 +71,50 @@ func TestReleased(t *testing.T) {
 			nodes := releasedNodes(t, archive)
 			var want released
 			exact(t, unzstd(t, name+".json.zst"), &want)
-			for range 2 { // as it was, and as this version left it
-				startAll(nodes...)
-				for _, n := range nodes {
+			if want.S3 != nil {
+				nodes[0].flags = append(nodes[0].flags, "--s3", testkit.Addr(t))
+			}
+			check := func(on ...*testNode) {
+				for _, n := range on {
 					want.compareFiles(t, n)
 					want.compareTriggers(t, n)
 				}
+				want.compareQuotas(t, nodes[0])
+				want.compareObjects(t, nodes[0])
 				if out, stderr, code := nodes[0].run("fsck"); code != 0 {
 					t.Errorf("fsck: exit %d\n%s%s", code, out, stderr)
 				}
-				for _, n := range nodes {
-					n.stop()
-				}
 			}
+			restart := func() {
+				stopAll(nodes...)
+				startAll(nodes...)
+			}
+			startAll(nodes...)
+			check(nodes...)
+			restart()
+			check(nodes[0])
+			nodes[0].upgradeFormat()
+			restart()
+			check(nodes...)
+			stopAll(nodes...)
 		})
 	}
+}
+
+func stopAll(nodes ...*testNode) {
+	nodes[0].t.Helper()
+	for _, n := range nodes {
+		n.stop()
+	}
+}
+
+// upgradeFormat runs `wakefs upgrade` on a file system that has an old format.
+func (n *testNode) upgradeFormat() {
+	n.t.Helper()
+	n.awaitHealthy()
+	n.says(exitUsage, []string{"upgrade"}, "no way back")
+	n.ok("upgrade", "--yes")
+	n.says(exitOK, []string{"upgrade"}, "the newest")
 }
 
 // releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster's addresses
@@ -143,6 +189,8 @@ func unpack(t *testing.T, archive, dir string) {
 				_, err = io.Copy(f, r)
 				err = errors.Join(err, f.Close())
 			}
+		case h.Typeflag == tar.TypeLink:
+			err = os.Link(filepath.Join(dir, h.Linkname), path)
 		default:
 			err = fmt.Errorf("%s has type %c", h.Name, h.Typeflag)
 		}
@@ -168,7 +216,9 @@ func (r *released) compareFiles(t *testing.T, n *testNode) {
 	for _, name := range r.Later {
 		known[unescape(t, name)] = true
 	}
-	for name, want := range r.Files {
+	files := maps.Clone(r.Files)
+	maps.Copy(files, r.Past)
+	for name, want := range files {
 		rel := unescape(t, name)
 		known[rel] = true
 		got, err := look(n.path(rel))
@@ -206,6 +256,41 @@ func (r *released) compareFiles(t *testing.T, n *testNode) {
 		}
 		if len(inos) != 1 {
 			t.Errorf("%q are not one file any more", names)
+		}
+	}
+}
+
+// compareQuotas compares the limits of the folders, and what they use.
+func (r *released) compareQuotas(t *testing.T, n *testNode) {
+	t.Helper()
+	var got []map[string]any
+	exact(t, []byte(n.ok("quota", "--json")), &got)
+	keys := []string{"path", "max_bytes", "max_files", "used_bytes", "files"}
+	if a, b := only(r.Quotas, keys), only(got, keys); !slices.Equal(a, b) {
+		t.Errorf("the quotas were %s, are %s", a, b)
+	}
+}
+
+// compareObjects asks for the ETags of the objects, with the key of that time.
+func (r *released) compareObjects(t *testing.T, n *testNode) {
+	t.Helper()
+	if r.S3 == nil {
+		return
+	}
+	c := s3test.New("http://"+n.flags[slices.Index(n.flags, "--s3")+1], r.S3.ID, r.S3.Secret)
+	c.HTTP = &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+			err = n.net.do(func() (err error) {
+				conn, err = new(net.Dialer).DialContext(ctx, network, addr)
+				return err
+			})
+			return conn, err
+		},
+	}}
+	for target, want := range r.S3.ETags {
+		if got := wantS3(t, c, 200, "GET", target, "").Header.Get("ETag"); got != `"`+want+`"` {
+			t.Errorf("the ETag of %s was %s, is %s", target, want, got)
 		}
 	}
 }

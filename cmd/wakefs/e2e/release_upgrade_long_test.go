@@ -3,22 +3,99 @@
 package e2e
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestRollingUpgrade builds release 10a41b0 from the git history, runs three nodes and a mount with
+// TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
 // it, and upgrades the nodes under load.
-func TestRollingUpgrade(t *testing.T) { upgradeUnderLoad(t, buildRelease(t)) }
+func TestRollingUpgrade(t *testing.T) {
+	for _, release := range []string{beforeHistory, beforeFormat5} {
+		t.Run(release, func(t *testing.T) { upgradeUnderLoad(t, release, buildRelease(t, release)) })
+	}
+}
 
-// buildRelease returns the program of release 10a41b0: that in WAKEFS_RELEASE_BIN, or a new build.
-func buildRelease(t *testing.T) string {
-	if bin := os.Getenv("WAKEFS_RELEASE_BIN"); bin != "" {
+// TestGoingBack lets release c5384dd take its data back from this version, which has written files
+// and changed the disks. After `wakefs upgrade` that release must refuse, and change nothing.
+func TestGoingBack(t *testing.T) {
+	old := buildRelease(t, beforeFormat5)
+	n, disks := diskNode(t)
+	current := n.bin
+	n.bin = old
+	n.start()
+	files := n.writeBlocks("old")
+	n.ok("snapshot", "create", "before")
+	for _, end := range []func(){n.stop, n.kill} {
+		end()
+		n.bin = current
+		n.start()
+		files = append(files, n.writeBlocks(fmt.Sprint("new", len(files), "-"))...)
+		if len(n.flags) == 2*len(disks) {
+			n.ok("disk", "add", n.dir+"/added")
+			n.flags = append(n.flags, "--disk", n.dir+"/added")
+		}
+		end()
+		n.bin = old
+		n.start()
+		n.readBlocks(files)
+		n.ok("fsck")
+	}
+
+	n.stop()
+	n.bin = current
+	n.start()
+	n.upgradeFormat()
+	for _, end := range []func(){n.kill, n.stop} {
+		end()
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		refusal := exec.CommandContext(ctx, old, append([]string{"up", "--data", n.data}, n.flags...)...)
+		out, _ := refusal.CombinedOutput()
+		if refusal.ProcessState.ExitCode() != exitFailed || !strings.Contains(string(out), "format 5") {
+			t.Fatalf("the release on the upgraded data: %v\n%s", refusal.ProcessState, out)
+		}
+		n.start()
+		n.readBlocks(files)
+		n.expect(".past/before/old0", block("old0"))
+		n.ok("fsck")
+	}
+}
+
+// TestReleasedNodeCannotJoinNewFormat also checks that the attempt leaves the token usable.
+func TestReleasedNodeCannotJoinNewFormat(t *testing.T) {
+	old, at := buildRelease(t, beforeFormat5), testkit.Addr(t)
+	first, second := startNode(t, "--disks", "1", "--listen", at), newNode(t)
+	token := strings.TrimSpace(first.ok("token", "--role", "node"))
+	second.flags = []string{"--disks", "1", "--listen", testkit.Addr(t), "--join", at, "--token", token}
+	current := second.bin
+	second.bin = old
+	second.launch()
+	select {
+	case err := <-second.ended:
+		second.cmd = nil
+		if err == nil || !strings.Contains(second.log.String(), "upgrade") {
+			t.Fatalf("the released node ends with %v", err)
+		}
+	case <-time.After(timeout):
+		t.Fatal("the released node has joined")
+	}
+	second.bin = current
+	second.start()
+}
+
+// buildRelease returns the program of a release: that in WAKEFS_RELEASE_BIN_COMMIT, or a new build.
+func buildRelease(t *testing.T, release string) string {
+	if bin := os.Getenv("WAKEFS_RELEASE_BIN_" + release); bin != "" {
 		return bin
 	}
-	const release = "10a41b0"
 	if out, err := exec.Command("git", "cat-file", "-e", release+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("needs the git history with release %s: %v: %s", release, err, out)
 	}

@@ -12,20 +12,26 @@ import (
 	"time"
 )
 
-const releasedCluster = "testdata/released/10a41b0/cluster"
+// The releases that can run beside this version.
+const (
+	beforeHistory = "10a41b0"
+	beforeFormat5 = "c5384dd"
+)
 
 // TestUpgradeFromReleasedData starts three nodes on the data of release 10a41b0, and restarts them
 // one by one under load.
 func TestUpgradeFromReleasedData(t *testing.T) {
 	t.Parallel()
-	upgradeUnderLoad(t, "")
+	upgradeUnderLoad(t, beforeHistory, "")
 }
 
-// upgradeUnderLoad starts the released cluster and a mount that stores nothing with the program
-// old, or with this version if that is empty. It then replaces the nodes one by one, while programs
-// write on all other mounts, and starts history. No write may fail, and each file must have its
-// function's effect once.
-func upgradeUnderLoad(t *testing.T, old string) {
+// upgradeUnderLoad starts the cluster of a release, and a mount that stores nothing, with the
+// program old, or with this version if that is empty. It then replaces the nodes one by one, while
+// programs write on all other mounts, starts history, and upgrades the format. No write may fail,
+// and each file must have its function's effect once.
+func upgradeUnderLoad(t *testing.T, release, old string) {
+	releasedCluster := "testdata/released/" + release + "/cluster"
+	lacksHistory := old != "" && release == beforeHistory
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: the released files belong to several users")
 	}
@@ -49,7 +55,7 @@ func upgradeUnderLoad(t *testing.T, old string) {
 	client.at, client.net = nodes[0].listen(), nodes[0].net
 	start(client)
 	client.awaitReady()
-	if line := firstLine(nodes[0].printedStatus()); old != "" && !strings.HasPrefix(line, "health unknown") {
+	if line := firstLine(nodes[0].printedStatus()); lacksHistory && !strings.HasPrefix(line, "health unknown") {
 		t.Errorf("the status of a released node begins with %q", line)
 	}
 
@@ -79,6 +85,11 @@ func upgradeUnderLoad(t *testing.T, old string) {
 		n.awaitHealthy() // as an operator would, before the next node
 		awaitWrites(-1)
 		if old != "" && i < len(nodes)-1 {
+			if _, stderr, code := n.run("upgrade", "--yes"); code != exitFailed {
+				t.Fatalf("upgrade beside a released node: exit %d, %s", code, stderr)
+			}
+		}
+		if lacksHistory && i < len(nodes)-1 {
 			if _, stderr, code := n.run("history", "on"); code != exitFailed {
 				t.Errorf("history on beside a released node: exit %d, %s", code, stderr)
 			}
@@ -87,9 +98,11 @@ func upgradeUnderLoad(t *testing.T, old string) {
 	nodes[0].ok("history", "on")
 	nodes[1].ok("snapshot", "create", "upgraded")
 	awaitWrites(-1)
-	if _, err := os.Stat(client.path(".past/upgraded")); (err == nil) != (old == "") {
-		t.Errorf("only a current mount may show the past: %v", err)
+	if _, err := os.Stat(client.path(".past/upgraded")); (err != nil) != lacksHistory {
+		t.Errorf("only a mount that knows history may show the past: %v", err)
 	}
+	nodes[2].upgradeFormat()
+	awaitWrites(-1)
 
 	var written []string
 	for _, w := range writers {
