@@ -5,8 +5,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 )
@@ -50,4 +54,34 @@ func TestUmountWaits(t *testing.T) {
 	}
 	n.start()
 	n.stop()
+}
+
+// TestUmountWithCopyInNamespace unmounts a node of whose mount a container has a copy. A bind mount
+// comes first, whose end must not stop the node.
+func TestUmountWithCopyInNamespace(t *testing.T) {
+	// Not parallel: the namespace would also keep the mounts of other tests.
+	if os.Geteuid() != 0 {
+		t.Skip("a mount namespace needs root")
+	}
+	n := startNode(t, "--disks", "1")
+	n.write("f", "content")
+	bound := t.TempDir()
+	if err := unix.Mount(n.mnt, bound, "", unix.MS_BIND, ""); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Unmount(bound, unix.MNT_DETACH)
+	n.ok("umount", bound)
+	n.expect("f", "content")
+
+	container := exec.CommandContext(t.Context(), "sleep", "infinity")
+	container.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if err := container.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = container.Wait() }) // it is killed by then
+	n.ok("umount", n.mnt)
+	if err := <-n.ended; err != nil {
+		t.Errorf("unmounted, the node ends with %v", err)
+	}
+	n.cmd = nil
 }
