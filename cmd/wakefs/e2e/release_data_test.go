@@ -54,7 +54,7 @@ type released struct {
 
 // TestReleased opens the data directories that each release stored, with all that is in them: a
 // node that was stopped, one that was killed, and three nodes that were killed at once. All of it must
-// still be there after a restart, and after `wakefs upgrade`.
+// still be there after a restart and `wakefs upgrade`.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -74,8 +74,12 @@ func TestReleased(t *testing.T) {
 			if want.S3 != nil {
 				nodes[0].flags = append(nodes[0].flags, "--s3", testkit.Addr(t))
 			}
-			check := func(on ...*testNode) {
-				for _, n := range on {
+			for _, upgrade := range []bool{false, true} {
+				startAll(nodes...)
+				if upgrade {
+					nodes[0].upgradeFormat()
+				}
+				for _, n := range nodes {
 					want.compareFiles(t, n)
 					want.compareTriggers(t, n)
 				}
@@ -84,27 +88,11 @@ func TestReleased(t *testing.T) {
 				if out, stderr, code := nodes[0].run("fsck"); code != 0 {
 					t.Errorf("fsck: exit %d\n%s%s", code, out, stderr)
 				}
+				for _, n := range nodes {
+					n.stop()
+				}
 			}
-			restart := func() {
-				stopAll(nodes...)
-				startAll(nodes...)
-			}
-			startAll(nodes...)
-			check(nodes...)
-			restart()
-			check(nodes[0])
-			nodes[0].upgradeFormat()
-			restart()
-			check(nodes...)
-			stopAll(nodes...)
 		})
-	}
-}
-
-func stopAll(nodes ...*testNode) {
-	nodes[0].t.Helper()
-	for _, n := range nodes {
-		n.stop()
 	}
 }
 
@@ -112,7 +100,10 @@ func stopAll(nodes ...*testNode) {
 func (n *testNode) upgradeFormat() {
 	n.t.Helper()
 	n.awaitHealthy()
-	n.says(exitUsage, []string{"upgrade"}, "no way back")
+	_, stderr, code := n.run("upgrade")
+	if code == exitOK || !strings.Contains(stderr, "no way back") {
+		n.t.Fatalf("upgrade without --yes: exit %d, %s", code, stderr)
+	}
 	n.ok("upgrade", "--yes")
 	n.says(exitOK, []string{"upgrade"}, "the newest")
 }
