@@ -21,7 +21,7 @@ type Janitor struct {
 	// before use.
 	Victims fs.VictimSource
 	// Stranded returns the groups whose data should be rewritten into other groups now. Set it
-	// before use.
+	// before use, together with Victims.
 	Stranded func(context.Context) ([]fs.PGID, error)
 
 	tasks *janitor.Janitor

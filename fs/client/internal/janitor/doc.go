@@ -7,7 +7,7 @@
 //   - packing: move the inline data of small files into shared stripes (pack.go)
 //   - reclaim: find the files that compaction and packing have missed (reclaim.go)
 //   - rebalancing: copy shards to the new members of placement groups (rebalance.go)
-//   - restriping: rewrite the data of groups that have too few disks left (restripe.go)
+//   - restriping: rewrite the data of groups that cannot protect it (restripe.go)
 //   - sweep: delete shards that the metadata does not refer to (sweep.go)
 //
 // Compaction and packing rewrite a file's extents (rewrite.go). Cleaning and restriping move all

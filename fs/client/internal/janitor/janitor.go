@@ -18,10 +18,10 @@ type Janitor struct {
 	log     *slog.Logger
 	servers func() map[fs.ServerID]fs.ShardStore // this node's chunk servers
 
-	busy        func() bool
-	sweepAfter  func() time.Time
-	victims     func() fs.VictimSource
-	unprotected func(context.Context) ([]fs.PGID, error)
+	busy       func() bool
+	sweepAfter func() time.Time
+	victims    func() fs.VictimSource
+	stranded   func(context.Context) ([]fs.PGID, error)
 
 	degraded chan fs.StripeID
 
@@ -92,16 +92,16 @@ type Config struct {
 func New(cfg Config) *Janitor {
 	return &Janitor{
 		meta: cfg.Meta, stripes: cfg.Stripes, servers: cfg.Servers, clock: cfg.Clock, log: cfg.Log,
-		degraded:    make(chan fs.StripeID, 1024),
-		busy:        cfg.Busy,
-		sweepAfter:  cfg.SweepAfter,
-		victims:     cfg.Victims,
-		unprotected: cfg.Stranded,
-		recent:      make(map[fs.StripeID]bool),
-		fragmented:  make(map[fs.Ino]time.Time),
-		inlined:     make(map[fs.Ino]time.Time),
-		passed:      make(map[slot]bool),
-		failing:     make(map[string]time.Time),
+		degraded:   make(chan fs.StripeID, 1024),
+		busy:       cfg.Busy,
+		sweepAfter: cfg.SweepAfter,
+		victims:    cfg.Victims,
+		stranded:   cfg.Stranded,
+		recent:     make(map[fs.StripeID]bool),
+		fragmented: make(map[fs.Ino]time.Time),
+		inlined:    make(map[fs.Ino]time.Time),
+		passed:     make(map[slot]bool),
+		failing:    make(map[string]time.Time),
 	}
 }
 
