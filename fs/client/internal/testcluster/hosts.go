@@ -22,7 +22,10 @@ type Hosts struct {
 	Meta   fs.Meta // the session of Client
 	Client *client.Client
 
-	node    *meta.Node
+	Node *meta.Node
+	// Stored counts the bytes of all shards that the disks have taken.
+	Stored atomic.Int64
+
 	disks   sync.Map // fs.ServerID → hostedDisk
 	hosts   int
 	running sync.WaitGroup
@@ -41,11 +44,11 @@ func NewHosts(t *testing.T, o meta.Options) *Hosts {
 	w := &Hosts{T: t}
 	o.Servers, o.SessionTTL = w, 100*time.Hour
 	var err error
-	w.node, err = meta.Memory(o)
+	w.Node, err = meta.Memory(o)
 	w.Must(err)
 	t.Cleanup(func() {
 		w.running.Wait()
-		_ = w.node.Close() // nothing is kept
+		_ = w.Node.Close() // nothing is kept
 	})
 	w.Client = w.NewClient(func(m fs.Meta) fs.Meta { return m })
 	w.Meta = w.Client.Meta()
@@ -62,7 +65,7 @@ func (w *Hosts) Must(err error) {
 
 // NewClient returns a client with a new session, which it uses through wrap.
 func (w *Hosts) NewClient(wrap func(fs.Meta) fs.Meta) *client.Client {
-	session, err := w.node.OpenSession(w.T.Context(), "test")
+	session, err := w.Node.OpenSession(w.T.Context(), "test")
 	w.Must(err)
 	stripes := client.NewStripes(session, client.WithTimeouts(w), 1)
 	stripes.Patient.Store(true)
@@ -88,7 +91,7 @@ func (w *Hosts) JoinWith(disks int, wrap func(fs.Meta) fs.Meta) *Host {
 		id := fs.ServerID(res.Ops[0].ID)
 		h.Disks = append(h.Disks, chunks.NewMem(id))
 		own[id] = h.Disks[i]
-		w.disks.Store(id, hostedDisk{h.Disks[i], h})
+		w.disks.Store(id, hostedDisk{h.Disks[i], h, w})
 	}
 	c := w.NewClient(wrap)
 	j := client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore {
@@ -98,7 +101,7 @@ func (w *Hosts) JoinWith(disks int, wrap func(fs.Meta) fs.Meta) *Host {
 		return own
 	})
 	if w.hosts == 1 { // it stands for the leader
-		j.Victims, j.Stranded = w.node, w.node.Stranded
+		j.Victims, j.Stranded = w.Node, w.Node.Stranded
 	}
 	w.running.Go(func() { j.Run(ctx) })
 	w.running.Go(func() {
@@ -146,14 +149,24 @@ func (w *Hosts) Server(id fs.ServerID) (fs.ShardStore, error) {
 		return nil, fs.E("chunk server", fs.KindUnavailable, "", nil)
 	}
 	if d := v.(hostedDisk); !d.host.Down.Load() {
-		return d.Mem, nil
+		return d, nil
 	}
 	return unreachable{chunks.Absent{ID: id}}, nil
 }
 
 type hostedDisk struct {
 	*chunks.Mem
-	host *Host
+	host    *Host
+	cluster *Hosts
+}
+
+// Put implements fs.ShardStore.
+func (d hostedDisk) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+	err := d.Mem.Put(ctx, addr, owner, data)
+	if err == nil {
+		d.cluster.Stored.Add(int64(len(data)))
+	}
+	return err
 }
 
 // unreachable is a disk whose host does not respond. Unlike a failed disk, it has no status.
