@@ -54,7 +54,10 @@ func (n *node) start(ctx context.Context) (float64, error) {
 		return 0, err
 	}
 	defer logFile.Close() // the process has its own copy
-	cmd := exec.Command(n.binary, "up", "--data", n.data, "--mount", n.mount, "--disks", strconv.Itoa(n.disks))
+	cmd := exec.Command(n.binary, "up", "--data", n.data, "--mount", n.mount)
+	if n.disks > 0 { // otherwise the flags name them
+		cmd.Args = append(cmd.Args, "--disks", strconv.Itoa(n.disks))
+	}
 	if n.server != "" {
 		cmd = exec.Command(n.binary, "mount", n.server, n.mount, "--state", n.data)
 	}

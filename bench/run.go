@@ -141,7 +141,8 @@ func (b *bench) steps() []step {
 		step{undoName, b.undo}, step{deployName, b.deploys}, step{programsName, b.programs},
 		step{s3Name, b.s3}, step{s3MountName, b.s3Mount},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
-		step{consoleName, b.console}, step{historyName, b.history}, step{snapshotsName, b.snapshots}, step{growthName, b.growth})
+		step{consoleName, b.console}, step{historyName, b.history}, step{snapshotsName, b.snapshots},
+		step{spaceName, b.space}, step{growthName, b.growth})
 	var chosen []step
 	for _, s := range all {
 		if b.config.match.MatchString(s.name) {

@@ -32,6 +32,8 @@ type sizes struct {
 	million       int           // events that wait
 	many          int           // number of files in the growth step
 	looks         int           // of them that are accessed
+	smallDisk     int64         // bytes of each disk of the step space
+	capacities    int           // how many times that step overwrites them
 	video         time.Duration // length of the one that is transcoded
 	settle        time.Duration // pause before memory is measured
 }
@@ -40,11 +42,11 @@ var (
 	fullSizes = sizes{stream: 1 << 30, randomFile: 256 << 20, randomOps: 5000, smallFiles: 4000, syncedFiles: 1000,
 		walInserts: 3000, deleteInserts: 500, latencyEvents: 300, invocations: 5000, drained: 20000, deploys: 20,
 		backlog: 100_000, hostile: 300, foreground: 10 * time.Second, million: 1_000_000, many: 1_000_000, looks: 5000,
-		video: 30 * time.Second, settle: 3 * time.Second}
+		smallDisk: 512 << 20, capacities: 10, video: 30 * time.Second, settle: 3 * time.Second}
 	quickSizes = sizes{stream: 64 << 20, randomFile: 16 << 20, randomOps: 500, smallFiles: 400, syncedFiles: 100,
 		treeEntries: 800, walInserts: 200, deleteInserts: 50, latencyEvents: 30, invocations: 300, drained: 1000, deploys: 5,
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500,
-		video: time.Second, settle: 300 * time.Millisecond}
+		smallDisk: 96 << 20, capacities: 1, video: time.Second, settle: 300 * time.Millisecond}
 )
 
 // work measures something in an empty directory, whatever filesystem that is on. It may leave what
@@ -78,7 +80,7 @@ func allNames() []string {
 	}
 	return append(names, writersName, floorName, copyName, clusterName, remoteName, latencyName, invocationsName,
 		drainName, undoName, deployName, programsName, s3Name, s3MountName,
-		workerName, foregroundName, millionName, historyName, snapshotsName, growthName)
+		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName, growthName)
 }
 
 // timed returns how many seconds f took.
