@@ -33,15 +33,6 @@ func (h raftHost) Checkpoint(dir string) (uint64, error) {
 	return h.n.checkpoint(dir)
 }
 
-func (h raftHost) Compact(ctx context.Context) error {
-	h.n.restoring.Lock()
-	defer h.n.restoring.Unlock()
-	if s, ok := h.n.store.(*statestore.Pebble); ok {
-		return s.Compact(ctx)
-	}
-	return nil
-}
-
 // checkpoint hard-links the store's files into a directory. They hold at least the entries up to
 // the returned index.
 func (n *Node) checkpoint(dir string) (index uint64, err error) {

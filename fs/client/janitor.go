@@ -17,6 +17,9 @@ type Janitor struct {
 	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
 	// before use.
 	Busy func() bool
+	// MetadataShort reports whether the disk of this node's metadata is short of space, so that
+	// small files should leave it soon. Set it before use.
+	MetadataShort func() bool
 	// Victims chooses the stripes to empty when disks fill up. If it is nil, none are. Set it
 	// before use.
 	Victims fs.VictimSource
@@ -39,14 +42,15 @@ type Counts struct {
 // NewJanitor returns a Janitor that uses the session and the stripes of c, which should serve
 // nothing else. servers returns this node's chunk servers.
 func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janitor {
-	j := &Janitor{Busy: func() bool { return false }}
+	j := &Janitor{Busy: func() bool { return false }, MetadataShort: func() bool { return false }}
 	j.Stranded = func(context.Context) ([]fs.PGID, error) { return nil, nil }
 	j.tasks = janitor.New(janitor.Config{
 		Meta: c.meta, Stripes: c.stripes, Servers: servers, Clock: c.o.Clock, Log: c.o.Log,
-		Busy:       func() bool { return j.Busy() },
-		SweepAfter: func() time.Time { return j.SweepAfter },
-		Victims:    func() fs.VictimSource { return j.Victims },
-		Stranded:   func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
+		Busy:          func() bool { return j.Busy() },
+		MetadataShort: func() bool { return j.MetadataShort() },
+		SweepAfter:    func() time.Time { return j.SweepAfter },
+		Victims:       func() fs.VictimSource { return j.Victims },
+		Stranded:      func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
 	})
 	return j
 }

@@ -136,6 +136,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	})
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
+	janitor.MetadataShort = n.meta.ShortOfSpace
 	janitor.Victims, janitor.Stranded = n.meta, n.meta.Stranded
 	n.janitor.Store(janitor)
 	n.stripes.Degraded = janitor.QueueRepair

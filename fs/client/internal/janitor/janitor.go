@@ -18,10 +18,11 @@ type Janitor struct {
 	log     *slog.Logger
 	servers func() map[fs.ServerID]fs.ShardStore // this node's chunk servers
 
-	busy       func() bool
-	sweepAfter func() time.Time
-	victims    func() fs.VictimSource
-	stranded   func(context.Context) ([]fs.PGID, error)
+	busy          func() bool
+	metadataShort func() bool
+	sweepAfter    func() time.Time
+	victims       func() fs.VictimSource
+	stranded      func(context.Context) ([]fs.PGID, error)
 
 	degraded chan fs.StripeID
 
@@ -80,6 +81,8 @@ type Config struct {
 
 	// Busy reports whether this node serves foreground I/O that the janitor should yield to.
 	Busy func() bool
+	// MetadataShort reports whether the disk of this node's metadata is short of space.
+	MetadataShort func() bool
 	// SweepAfter returns the earliest time at which Sweep deletes anything.
 	SweepAfter func() time.Time
 	// Victims returns the source of the stripes to empty, or nil.
@@ -92,16 +95,17 @@ type Config struct {
 func New(cfg Config) *Janitor {
 	return &Janitor{
 		meta: cfg.Meta, stripes: cfg.Stripes, servers: cfg.Servers, clock: cfg.Clock, log: cfg.Log,
-		degraded:   make(chan fs.StripeID, 1024),
-		busy:       cfg.Busy,
-		sweepAfter: cfg.SweepAfter,
-		victims:    cfg.Victims,
-		stranded:   cfg.Stranded,
-		recent:     make(map[fs.StripeID]bool),
-		fragmented: make(map[fs.Ino]time.Time),
-		inlined:    make(map[fs.Ino]time.Time),
-		passed:     make(map[slot]bool),
-		failing:    make(map[string]time.Time),
+		degraded:      make(chan fs.StripeID, 1024),
+		busy:          cfg.Busy,
+		metadataShort: cfg.MetadataShort,
+		sweepAfter:    cfg.SweepAfter,
+		victims:       cfg.Victims,
+		stranded:      cfg.Stranded,
+		recent:        make(map[fs.StripeID]bool),
+		fragmented:    make(map[fs.Ino]time.Time),
+		inlined:       make(map[fs.Ino]time.Time),
+		passed:        make(map[slot]bool),
+		failing:       make(map[string]time.Time),
 	}
 }
 

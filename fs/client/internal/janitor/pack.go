@@ -13,6 +13,7 @@ import (
 const (
 	smallFile  = 64 << 10         // bytes; files up to this size are packed
 	packAfter  = 10 * time.Minute // idle time before a file is packed
+	packSoon   = 5 * time.Second  // the same, if inline data fills the metadata's disk
 	packFiles  = 256              // maximum files per stripe and per Tx
 	minPack    = 1 << 20          // bytes; a smaller pack waits for more files
 	maxInlined = 1 << 17          // maximum queued files; Reclaim finds the rest
@@ -27,9 +28,13 @@ func (j *Janitor) QueuePacking(ino fs.Ino) {
 	}
 }
 
-// packIdle packs the files reported to QueuePacking that have been idle for packAfter.
+// packIdle packs the files reported to QueuePacking that have been idle for packAfter, or for
+// packSoon while the metadata's disk is short of space.
 func (j *Janitor) packIdle(ctx context.Context) error {
 	old := time.Now().Add(-packAfter)
+	if j.metadataShort() {
+		old = time.Now().Add(-packSoon)
+	}
 	var ready []fs.Ino
 	j.mu.Lock()
 	for ino, at := range j.inlined {

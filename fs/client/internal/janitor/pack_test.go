@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -210,4 +213,31 @@ func TestPackUndecided(t *testing.T) {
 	for i, ino := range inos {
 		checkSmall(w, i, ino, small(i))
 	}
+}
+
+// TestPackEarly checks that inline data leaves a metadata disk soon only if that is short of space.
+func TestPackEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := testcluster.New(t)
+		j := client.NewJanitor(w.NewClient(), func() map[fs.ServerID]fs.ShardStore { return w.Servers })
+		var short atomic.Bool
+		j.MetadataShort = short.Load
+		var inos []fs.Ino
+		for i := range 100 {
+			h := w.Create(fmt.Sprint(i))
+			if err := errors.Join(h.WriteAt(t.Context(), make([]byte, 12_000), 0, false), h.Release(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			j.QueuePacking(h.Ino())
+			inos = append(inos, h.Ino())
+		}
+		go j.Run(t.Context())
+		for _, want := range []bool{true, false} {
+			time.Sleep(15 * time.Second)
+			if got := inline(w, inos[0]); got != want {
+				t.Errorf("short of space: %v; the data is inline: %v", short.Load(), got)
+			}
+			short.Store(true)
+		}
+	})
 }
