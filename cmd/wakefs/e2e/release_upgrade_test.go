@@ -113,6 +113,7 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	want.Effects.Lines = append(want.Effects.Lines, written...)
 	want.Later = append(want.Later, "in/tally")
 	delete(want.Files, "in/tally") // its time has changed
+	delete(want.Files, want.Effects.File)
 	for _, name := range written {
 		want.Later = append(want.Later, "in/tally/"+name)
 	}

@@ -136,6 +136,7 @@ func (m *Manager) Replace(ctx context.Context, old fs.ServerID, path string, acc
 		if err != nil {
 			return 0, err
 		}
+		accept.LessProtection = true // than with both disks, but as much as before
 	}
 	if err := m.remove(ctx, old, accept); err != nil {
 		return id, fmt.Errorf("%s is now disk %d, but: %w", path, id, err)
