@@ -17,6 +17,7 @@ import (
 func (n *Node) newServer() *wire.Server {
 	n.wire = wire.NewServer(wire.ServerOptions{Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey()})
 	n.served.Node = n.meta
+	n.trust.RequireFormat(n.neededFormat)
 	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node

@@ -73,7 +73,8 @@ type Authority struct {
 	system   atomic.Pointer[fs.SystemID] // in that certificate
 	expected atomic.Pointer[Expectation]
 
-	list memberCache
+	list         memberCache
+	neededFormat atomic.Pointer[func() (int, error)] // see RequireFormat
 
 	save  sync.Mutex // held while the file is written; guards Known and wiped
 	wiped bool

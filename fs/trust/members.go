@@ -355,6 +355,8 @@ type Request struct {
 	Name   string `json:"name"`          // the machine's display name
 	// History says that a joining node can serve a file system that keeps history.
 	History bool `json:"history,omitempty"`
+	// Format is the newest metadata format that a joining node knows, or 0 if that is 4 or less.
+	Format int `json:"format,omitempty"`
 	// AskRemoved only asks whether the node Member was removed. It needs no secret.
 	AskRemoved bool `json:"ask_removed,omitempty"`
 }
@@ -395,6 +397,11 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:
 		return refuse("this token is for a node, not for a mount")
+	}
+	if m.Role == fs.NodeMember {
+		if err := a.checkFormat(&q); err != nil {
+			return Answer{}, err
+		}
 	}
 	resp, err := a.issueCredentials(&m, q.Key)
 	if err != nil {
