@@ -53,8 +53,8 @@ type released struct {
 }
 
 // TestReleased opens the data directories that each release stored, with all that is in them: a
-// node that was stopped, one that was killed, and three nodes that were killed at once. All of it must
-// still be there after a restart and `wakefs upgrade`.
+// node that was stopped, one that was killed, and three nodes that were killed at once. All of it
+// must still be there after a restart and `wakefs upgrade`.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
