@@ -208,13 +208,16 @@ func CheckFolders(l *Layout, slots []Slot) error {
 }
 
 // CheckPresent returns an error unless the folder holds the disk with the UUID. An unmounted disk
-// leaves an empty folder.
+// leaves a folder that is empty, or has a segment that was created just as the disk went away.
 func (s *Slot) CheckPresent(uuid string) error {
 	dir, err := disk.OpenDir(s.Path)
 	if err != nil {
 		return err
 	}
 	id, err := segment.Inspect(dir)
+	if err == nil && errors.Is(id.Damaged, fs.KindNotFound) {
+		err = fmt.Errorf("%s has only stray files of a disk; is the disk mounted? %w", s.Path, id.Damaged)
+	}
 	if err == nil && id.UUID != uuid {
 		err = fmt.Errorf("%s holds disk %q, not %s", s.Path, id.UUID, uuid)
 	}
