@@ -86,10 +86,10 @@ type Options struct {
 	Retention uint64
 	// RetainBytes is how much log is kept for unreachable members, in bytes. The default is 64 MiB.
 	// For a member that is reachable or is receiving a raft snapshot, up to 16 times as much is
-	// kept.
+	// kept. It is capped at 1/16 of the disk.
 	RetainBytes int64
 	// SnapshotBytes is how much log is written between two raft snapshots, in bytes, and so limits
-	// what is replayed after a crash. The default is 64 MiB.
+	// what is replayed after a crash. The default is 64 MiB. It is capped at 1/16 of the disk.
 	SnapshotBytes int64
 	// Reserve is the free space on Dir's disk below which the state may not grow, in bytes. The
 	// default is 64 MiB. At most 1/16 of the disk is reserved.

@@ -61,11 +61,13 @@ func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64)
 	return promised, written
 }
 
-// checkPromise checks that the free space is what can be written, but for the last stripes.
+// checkPromise checks that the free space can be written. Writers take a hundredth of it between
+// two plans, and a few such steps may be wasted, which StatFS withholds. The estimate may be low
+// where it assumes the worst about what a wider scheme leaves over.
 func checkPromise(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised uint64) {
 	t.Helper()
 	promised, written := fill(t, rng, setting, sizes)
-	if share := float64(written) / float64(promised); share < 0.98 || share > 1.15 {
+	if share := float64(written) / float64(promised); share < 0.97 || share > 1.25 {
 		t.Errorf("%v on disks of %v: %.2f were called free, and %.2f written",
 			setting, sizes, float64(promised)/sizeUnit, float64(written)/sizeUnit)
 	}

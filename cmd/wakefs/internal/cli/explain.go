@@ -43,7 +43,7 @@ the product of its terms. Give a node's name or ID for all of its disks, or a di
 
 // states explains the disk states that a score does not show.
 var states = map[string]string{
-	admin.DiskSlow:     "; it gets no new data because the others are much faster",
+	admin.DiskSlow:     "; it gets no new data because the others are much faster, unless the protection needs it",
 	admin.DiskFull:     "; it gets no new data because it is full",
 	admin.DiskDraining: "; it gets no new data because it is being drained",
 	admin.DiskFailed:   "; it gets no new data because it has failed",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -119,6 +120,39 @@ func TestOlderDataSurvivesTwoHosts(t *testing.T) {
 				s.checkShardsOutside(a, b)
 			}
 		}
+	})
+}
+
+// lateMeta calls before when its janitor is about to change a group.
+type lateMeta struct {
+	fs.Meta
+	before func()
+}
+
+func (m lateMeta) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if _, ok := tx.Ops[0].(*fs.PutPG); ok {
+		m.before()
+	}
+	return m.Meta.Propose(ctx, tx, wait)
+}
+
+// TestStripeCommittedBeforeTakeOver has a writer with an old map commit a stripe between the last
+// pass of a move and its end.
+func TestStripeCommittedBeforeTakeOver(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		s := newSite(t, 1)
+		old, err := s.Meta.ClusterMap(t.Context())
+		s.Must(err)
+		written := make(chan error, 1)
+		write := sync.OnceFunc(func() {
+			c := s.NewClient(func(m fs.Meta) fs.Meta { return m })
+			c.Stripes().SetMap(old)
+			written <- c.WriteFile(t.Context(), testcluster.Root, "/late", make([]byte, 100<<10), 0o644)
+		})
+		s.hosts = append(s.hosts, s.JoinWith(1, func(m fs.Meta) fs.Meta { return lateMeta{m, write} }))
+		s.Must(<-written)
+		s.checkAnyHostMayFail()
 	})
 }
 

@@ -18,7 +18,8 @@ import (
 //
 // A group is closed to writes while it moves. But a writer may have a stale cluster map, and a
 // long-running function commits late, so readers also look for a shard on the previous member
-// (PG.Past).
+// (PG.Past). Such a stripe is marked for repair: by its commit if that follows the takeover, and
+// otherwise by markLate.
 
 // slot is the position of one member in a placement group.
 type slot struct {
@@ -31,7 +32,7 @@ type migration struct {
 	slot
 	pg      fs.PG // as of the start of the pass, with one more parity shard if the slot is new
 	store   fs.ShardStore
-	stripes []fs.StripeID // stripes that have a shard in the slot
+	stripes []fs.StripeID // stripes that have a shard in the slot, in order
 
 	mu     sync.Mutex
 	copied int
@@ -98,6 +99,7 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 		return err
 	}
 	var failed error
+	taken := map[fs.PGID]*migration{}
 	before := j.passed
 	j.passed = make(map[slot]bool)
 	for _, migrations := range list {
@@ -110,12 +112,43 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 			if m.copied > 0 || !before[m.slot] {
 				continue
 			}
-			if err := j.takeOver(ctx, m); err != nil {
-				return err
+			done, err := j.takeOver(ctx, m)
+			failed = cmp.Or(err, failed)
+			if done {
+				taken[m.pg.ID] = m
 			}
 		}
 	}
-	return failed
+	return cmp.Or(j.markLate(ctx, taken), failed)
+}
+
+// markLate marks the shards of slots that were just taken over as missing, in the stripes that were
+// committed after the last pass had looked.
+func (j *Janitor) markLate(ctx context.Context, taken map[fs.PGID]*migration) error {
+	for after := fs.StripeID(0); len(taken) > 0; {
+		stripes, err := j.meta.Stripes(ctx, fs.AllStripes, after, stripeBatch)
+		if err != nil || len(stripes) == 0 {
+			return err
+		}
+		for _, st := range stripes {
+			after = st.ID
+			m := taken[st.PG]
+			if m == nil || st.Live == 0 {
+				continue
+			}
+			_, seen := slices.BinarySearch(m.stripes, st.ID)
+			addr := fs.ShardAddr{PG: st.PG, Stripe: st.ID, Index: uint8(m.index)}
+			if seen || m.store.Get(ctx, addr, 0, nil) == nil {
+				continue
+			}
+			err := j.commit(ctx, &fs.Missing{Stripe: st.ID, From: st.Missing, Set: st.Missing | 1<<m.index})
+			if kind := fs.KindOf(err); err != nil && kind != fs.KindConflict && kind != fs.KindNotFound {
+				return err
+			}
+			j.QueueRepair(st.ID) // which examines all shards, even if the record has changed meanwhile
+		}
+	}
+	return nil
 }
 
 // copyAll copies every shard that the incoming slots still lack.
@@ -199,8 +232,8 @@ func (m *migration) fail(err error, ofServer bool) {
 
 // takeOver makes the new server the slot's member and deletes the shards from the old one. The
 // caller has completed one pass that began after writers knew the group was closed, and a further
-// pass that found nothing to copy.
-func (j *Janitor) takeOver(ctx context.Context, m *migration) error {
+// pass that found nothing to copy. done says that the group has changed.
+func (j *Janitor) takeOver(ctx context.Context, m *migration) (done bool, err error) {
 	pg, old := m.pg, fs.ServerID(0)
 	pg.Epoch++
 	pg.Past = append(slices.Clone(pg.Past), make([]fs.ServerID, len(pg.Next)-len(pg.Past))...)
@@ -213,25 +246,26 @@ func (j *Janitor) takeOver(ctx context.Context, m *migration) error {
 	if slices.Equal(pg.Members, pg.Next) {
 		pg.Next = nil
 	}
-	err := j.commit(ctx, &fs.PutPG{PG: pg})
+	err = j.commit(ctx, &fs.PutPG{PG: pg})
 	// another slot was taken over first, or the plan has changed
 	if fs.KindOf(err) == fs.KindConflict {
-		return nil
+		return false, nil
 	}
-	if err == nil {
-		err = j.stripes.Refresh(ctx)
+	if err != nil {
+		return false, err
 	}
+	err = j.stripes.Refresh(ctx)
 	if err != nil || old == 0 {
-		return err
+		return true, err
 	}
-	for len(m.stripes) > 0 && err == nil {
-		part := m.stripes[:min(len(m.stripes), stripeBatch)]
-		m.stripes = m.stripes[len(part):]
+	for part := range slices.Chunk(m.stripes, stripeBatch) {
 		addrs := make([]fs.ShardAddr, len(part))
 		for i, id := range part {
 			addrs[i] = fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(m.index)}
 		}
-		err = j.stripes.DeleteShards(ctx, old, addrs)
+		if j.stripes.DeleteShards(ctx, old, addrs) != nil {
+			break // Sweep removes the shards that remain
+		}
 	}
-	return nil // Sweep removes any shards that remain
+	return true, nil
 }
