@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
@@ -43,7 +44,7 @@ func (s *site) checkShardsOutside(dead ...*testcluster.Host) {
 			}
 		}
 		if st.Live > 0 && left < int(pg.Scheme.K) {
-			s.T.Fatalf("stripe %x has %d shards outside %s; its group is %+v", st.ID, left, dead[0].Name, pg)
+			s.T.Fatalf("stripe %+v has %d shards outside %s; its group is %+v", st, left, dead[0].Name, pg)
 		}
 	}
 }
@@ -152,6 +153,26 @@ func TestStripeCommittedBeforeTakeOver(t *testing.T) {
 		})
 		s.hosts = append(s.hosts, s.JoinWith(1, func(m fs.Meta) fs.Meta { return lateMeta{m, write} }))
 		s.Must(<-written)
+		s.checkAnyHostMayFail()
+	})
+}
+
+// TestRepairWithAnOldMap has a janitor repair a stripe that lacks a parity shard which its own map
+// does not know yet.
+func TestRepairWithAnOldMap(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		ctx, s := t.Context(), newSite(t, 1)
+		c := s.NewClient(func(m fs.Meta) fs.Meta { return m })
+		s.Must(c.Stripes().Refresh(ctx))
+		s.join(1)
+		s.rest()
+		s.Must(c.WriteFile(ctx, testcluster.Root, "/late", make([]byte, 100<<10), 0o644))
+		degraded, err := s.Meta.Stripes(ctx, fs.MissingStripes, 0, 1)
+		s.Must(err)
+		for _, st := range degraded { // unless another janitor was quicker
+			s.Must(client.NewJanitor(c, func() map[fs.ServerID]fs.ShardStore { return nil }).Repair(ctx, st))
+		}
 		s.checkAnyHostMayFail()
 	})
 }

@@ -42,6 +42,18 @@ func (j *Janitor) repairID(ctx context.Context, id fs.StripeID) error {
 // Repair rebuilds a stripe's shards on the servers that are writable, and records which shards are
 // still missing. For a lost stripe, it can only do the latter.
 func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error {
+	if st.Missing != 0 {
+		if err := j.stripes.Refresh(ctx); err != nil {
+			return err
+		}
+	}
+	return j.repair(ctx, st)
+}
+
+// repair is Repair with a cluster map that is no older than st.Missing. With an older one, it could
+// find the shards on their previous servers, or not know of a new one, and call the stripe
+// complete.
+func (j *Janitor) repair(ctx context.Context, st fs.Stripe) error {
 	missing, err := j.stripes.Repair(ctx, st, fs.Owner{})
 	if fs.KindOf(err) == fs.KindCorrupt && missing != 0 {
 		if now, gone := j.meta.Stripe(ctx, st.ID); gone != nil || now.Live == 0 {
@@ -82,15 +94,18 @@ func (j *Janitor) repairMissing(ctx context.Context) error {
 // repairWithMargin repairs the stripes that can survive exactly margin further losses, and reports
 // whether any stripe has a larger margin.
 func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, err error) {
-	m := j.stripes.Map()
-	layout := protection.NewLayout(&m)
 	w := newWorkers(ctx, j.busy)
 	defer func() { err = cmp.Or(w.wait(), err) }()
 	for after := fs.StripeID(0); ; {
 		list, err := j.meta.Stripes(ctx, fs.MissingStripes, after, repairBatch)
-		if err != nil {
+		if err != nil || len(list) == 0 {
 			return more, err
 		}
+		if err := j.stripes.Refresh(ctx); err != nil {
+			return more, err
+		}
+		m := j.stripes.Map()
+		layout := protection.NewLayout(&m)
 		for _, st := range list {
 			after = st.ID
 			pg, err := j.stripes.Group(ctx, st.PG)
@@ -106,7 +121,7 @@ func (j *Janitor) repairWithMargin(ctx context.Context, margin int) (more bool, 
 			if left != margin || !j.responsibleFor(ctx, &pg, st.Missing) {
 				continue
 			}
-			if err := w.start(st.Len, func() error { return j.Repair(ctx, st) }); err != nil {
+			if err := w.start(st.Len, func() error { return j.repair(ctx, st) }); err != nil {
 				return more, err
 			}
 		}
