@@ -29,8 +29,8 @@ type Options struct {
 	// InlineMax is the most dirty bytes that a flush stores inline in the Tx instead of in a
 	// stripe. The default is 16 KiB.
 	InlineMax int
-	// InlineTotal, if not 0, limits the bytes that the Client ever stores inline. It keeps the single
-	// Tx of a speculation small enough to be sent.
+	// InlineTotal, if not 0, limits the bytes that the Client ever stores inline. It keeps the
+	// single Tx of a speculation small enough to be sent.
 	InlineTotal int64
 	// Postpones defers attribute changes on a new file until its data is committed; see
 	// Client.DeferSetAttr.
@@ -40,6 +40,9 @@ type Options struct {
 	// Inlined, if set, is called for each file that is committed with inline data. It must not
 	// block.
 	Inlined func(fs.Ino)
+	// Storing, if set, is called before a stripe of an open file or of a Janitor is stored, with
+	// the session that is to commit it. See Janitor.DeleteUncommitted.
+	Storing func(fs.SessionID, fs.StripeID)
 	// Holds, if set, reports whether something other than a Handle, such as a mount's kernel, still
 	// references an inode that may be unlinked. That holder calls Client.Forget when its reference
 	// ends. Holds must not block.

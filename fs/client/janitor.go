@@ -45,7 +45,8 @@ func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janito
 	j := &Janitor{Busy: func() bool { return false }, MetadataShort: func() bool { return false }}
 	j.Stranded = func(context.Context) ([]fs.PGID, error) { return nil, nil }
 	j.tasks = janitor.New(janitor.Config{
-		Meta: c.meta, Stripes: c.stripes, Servers: servers, Clock: c.o.Clock, Log: c.o.Log,
+		Meta: stripeAllocator{c.meta, c.o.Storing}, Stripes: c.stripes, Servers: servers,
+		Clock: c.o.Clock, Log: c.o.Log,
 		Busy:          func() bool { return j.Busy() },
 		MetadataShort: func() bool { return j.MetadataShort() },
 		SweepAfter:    func() time.Time { return j.SweepAfter },
@@ -87,3 +88,9 @@ func (j *Janitor) Reclaim(ctx context.Context) error { return j.tasks.Reclaim(ct
 
 // Sweep deletes this node's unreferenced shards that are older than age.
 func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error { return j.tasks.Sweep(ctx, age) }
+
+// DeleteUncommitted closes the sessions of a process that has died, and deletes those of its
+// stripes that it has not committed. Sweep would wait a day, in case the process is still running.
+func (j *Janitor) DeleteUncommitted(ctx context.Context, sessions []fs.SessionID, stripes []fs.StripeID) error {
+	return j.tasks.DeleteUncommitted(ctx, sessions, stripes)
+}

@@ -173,7 +173,7 @@ func (f *file) inPlaceLocked(n int, off int64) *span {
 // upload stores a sealed buffer as a stripe and closes b.done, which the caller has created.
 func (f *file) upload(ctx context.Context, b *buffer) {
 	defer close(b.done)
-	_, id, err := f.c.meta.Alloc(ctx)
+	_, id, err := stripeAllocator{f.c.meta, f.c.o.Storing}.Alloc(ctx)
 	if err != nil {
 		b.err = err
 		return
@@ -181,6 +181,21 @@ func (f *file) upload(ctx context.Context, b *buffer) {
 	var busy bool
 	b.stripe, busy, b.err = f.c.stripes.Write(ctx, id, fs.Owner{Ino: f.ino, Off: f.firstOff(b)}, b.data)
 	b.busy = b.busy || busy
+}
+
+// stripeAllocator is a session whose Alloc is called only for stripes, and reports them.
+type stripeAllocator struct {
+	fs.Meta
+	storing func(fs.SessionID, fs.StripeID) // may be nil
+}
+
+// Alloc implements fs.Meta.
+func (a stripeAllocator) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
+	ino, id, err := a.Meta.Alloc(ctx)
+	if err == nil && a.storing != nil {
+		a.storing(a.Session(), id)
+	}
+	return ino, id, err
 }
 
 // firstOff returns the file offset of the buffer's first span. It is stored with the shards as a

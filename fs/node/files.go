@@ -119,9 +119,10 @@ func (n *Node) openClient(ctx context.Context) error {
 	}
 	n.mountGroup = lifecycle.New(n.group.Context(), n.log)
 	n.mountGroup.OnClose(func(ctx context.Context) error { return n.sessions.Close(ctx, s) })
+	storing, abandoned := n.openStoring()
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
-		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load,
+		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load, Storing: storing,
 		Ragged:   func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
 		Inlined:  func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
 		Released: n.functions.Released,
@@ -132,7 +133,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		return err
 	}
 	janitorFiles := client.New(client.Options{
-		Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor"),
+		Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor"), Storing: storing,
 	})
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
 	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
@@ -143,6 +144,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	n.mountGroup.Go(n.files.Run)
 	n.group.Go(janitorFiles.Run)
 	n.group.Go(janitor.Run)
+	n.group.Go(func(ctx context.Context) { n.deleteUncommitted(ctx, abandoned) })
 	return nil
 }
 

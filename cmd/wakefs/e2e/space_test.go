@@ -118,7 +118,7 @@ func overwriteForEver(n *testNode, restart func(round int)) {
 	m.twins["clone"] = bytes.Clone(m.twins["image1"])
 	for round := range envInt(n.t, "WAKEFS_OVERWRITES", 2) {
 		m.overwrite(size, []string{".past/kept/image0", "clone"}[round%2])
-		restart(round)
+		m.interrupt(func() { restart(round) })
 	}
 	for name, want := range m.twins {
 		if got, err := os.ReadFile(n.path(name)); err != nil || !bytes.Equal(got, want) {
@@ -126,6 +126,28 @@ func overwriteForEver(n *testNode, restart func(round int)) {
 		}
 	}
 	n.ok("fsck")
+}
+
+// interrupt calls restart in the middle of a write, and then repeats that write.
+func (m *images) interrupt(restart func()) {
+	name, data := m.busy[0], m.random(6<<20)
+	copy(m.twins[name], data)
+	write := func() *os.File {
+		f, err := os.OpenFile(m.path(name), os.O_WRONLY, 0)
+		if err == nil {
+			_, err = f.Write(data)
+		}
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		return f
+	}
+	interrupted := write()
+	restart()
+	_ = interrupted.Close() // its mount may be gone
+	if err := write().Close(); err != nil {
+		m.t.Fatal(err)
+	}
 }
 
 // snapshotAfter takes a snapshot once a file has garbage in its stripes, and returns the file's
@@ -216,4 +238,44 @@ func TestFullDisksNameTheSnapshot(t *testing.T) {
 	})
 	n.ok("snapshot", "delete", "forgotten")
 	n.write("next", string(content))
+}
+
+// TestKilledWriterTakesNoSpace kills a node that has stored data of an open file, but not committed
+// it. All of that space must be writable again.
+func TestKilledWriterTakesNoSpace(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	n := newNode(t)
+	n.giveSmallDisks(3, 64)
+	n.start()
+	_, before := n.df()
+	kept := randomText(6, 5<<20)
+	n.write("kept", kept)
+	for i := range 8 {
+		f, err := os.Create(n.path(fmt.Sprint("open", i)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close() // which fails, since its mount is gone
+		if _, err := f.Write(make([]byte, 4<<20)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.eventually("the stripes are stored", func() error {
+		if _, free := n.df(); free > before-32<<20 {
+			return fmt.Errorf("%d MiB are free", free>>20)
+		}
+		return nil
+	})
+	n.kill()
+	n.start()
+	n.prints("rm -f open*", "")
+	n.eventually("their space is free", func() error {
+		if _, free := n.df(); free < before-len(kept)-1<<20 {
+			return fmt.Errorf("%d of %d MiB are free", free>>20, before>>20)
+		}
+		return nil
+	})
+	n.write("next", string(make([]byte, before-len(kept)-1<<20)))
+	n.expect("kept", kept)
 }

@@ -1,6 +1,7 @@
 package janitor
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -90,4 +91,44 @@ func (j *Janitor) isStaleCopy(ctx context.Context, on fs.ServerID, addr fs.Shard
 		return false
 	}
 	return j.stripes.InPlace(ctx, pg, addr)
+}
+
+// DeleteUncommitted closes the sessions of a process that has died, and deletes those of its
+// stripes that the metadata does not know. It leaves the shards on unreachable servers to Sweep.
+func (j *Janitor) DeleteUncommitted(ctx context.Context, sessions []fs.SessionID, stripes []fs.StripeID) error {
+	if time.Unix(0, j.clock()).Before(j.sweepAfter()) {
+		return nil
+	}
+	for _, id := range sessions { // a Tx that is still on its way must fail
+		if err := j.commit(ctx, &fs.CloseSession{ID: id}); err != nil {
+			return err
+		}
+	}
+	var unknown []fs.StripeID
+	for _, id := range stripes {
+		_, err := j.meta.Stripe(ctx, id)
+		if fs.KindOf(err) == fs.KindNotFound {
+			unknown = append(unknown, id)
+		} else if err != nil {
+			return err
+		}
+	}
+	if err := j.stripes.Refresh(ctx); err != nil {
+		return err
+	}
+	byServer := map[fs.ServerID][]fs.ShardAddr{}
+	for _, pg := range j.stripes.Map().PGs { // any of them may have been tried
+		for i, server := range pg.Members {
+			for _, id := range unknown {
+				byServer[server] = append(byServer[server], fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(i)})
+			}
+		}
+	}
+	var failed error
+	for server, addrs := range byServer {
+		if err := j.stripes.DeleteShards(ctx, server, addrs); fs.KindOf(err) != fs.KindUnavailable {
+			failed = cmp.Or(failed, err)
+		}
+	}
+	return failed
 }
