@@ -53,7 +53,8 @@ func TestPostgres(t *testing.T) {
 		n.dir, n.path("pg"), found[0])
 	n.script("%sinitdb --data-checksums", as)
 	n.script(`%spg_ctl start -w -t 600 -l socket/log -o "-h '' -k $PWD/socket -c max_wal_size=160MB -c shared_buffers=32MB"`, as)
-	t.Cleanup(func() { _ = exec.Command("bash", "-c", as+"pg_ctl stop -m immediate").Run() }) // if it still runs
+	abort := exec.Command("bash", "-c", as+"pg_ctl stop -m immediate")
+	t.Cleanup(func() { _ = abort.Run() }) // if it still runs
 	n.script("%spgbench -q -i -s 20 postgres", as)
 	t.Log(n.script("%spgbench -c 4 -T %.0f postgres", as, length.Seconds()))
 	t.Log(n.script("du -sh mnt/pg; df -h mnt"))

@@ -3,10 +3,10 @@ package admin
 // Space says what takes the space on the data disks, in bytes of data before parity. Only a leader
 // of this release or a later one reports it.
 type Space struct {
-	Files     uint64 `json:"files"`
-	Snapshots uint64 `json:"snapshots"` // only named snapshots need it
-	History   uint64 `json:"history"`   // only automatic history needs it; it counts as free
-	Garbage   uint64 `json:"garbage"`   // overwritten data that is not cleaned yet; it counts as free
+	Files     uint64 `json:"files_bytes"`
+	Snapshots uint64 `json:"snapshots_bytes"` // only named snapshots need it
+	History   uint64 `json:"history_bytes"`   // only automatic history does; it counts as free
+	Garbage   uint64 `json:"garbage_bytes"`   // overwritten data; it counts as free
 	// SnapshotNames has the oldest few of the named snapshots, if those take space.
 	SnapshotNames []string `json:"snapshot_names,omitempty"`
 	// Full says that df has no space left.
