@@ -31,16 +31,17 @@ E2E := ./cmd/wakefs/e2e
 # Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
 # sdktest is here because the SDKs take long to compile.
 PLAIN := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
+  ./chunks/protection ./meta/internal/placement \
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
   ./triggers/internal/sched ./triggers/wake/...
 # With and without: they count allocations or memory, test the sandbox as it is released, or run
 # fewer cases under the detector (see testkit.Race).
 BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance \
-  ./triggers/worker
+  ./triggers/worker ./fs/client/internal/janitor
 # Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,screenshots
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -162,8 +163,13 @@ schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), fr
 	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-2000} $(GO) test -timeout 12h $(SIM)
 
 .PHONY: upgrade
-upgrade: deps build ## upgrade three nodes under load from release 10a41b0, built from the git history
+upgrade: deps build ## upgrade three nodes under load from releases 10a41b0 and c5384dd, built from the git history
 	$(PLAIN_NODES) $(GO) test -v -timeout 30m $(call tagged,upgrade)
+
+.PHONY: databases
+databases: deps build ## PostgreSQL and a file system image overwrite small disks for 20 minutes
+	@./.ci/deps postgresql fio e2fsprogs
+	$(PLAIN_NODES) $(GO) test -v -timeout 90m $(call tagged,databases)
 
 .PHONY: soak
 soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata
