@@ -277,6 +277,25 @@ func TestRealNoticesVanishing(t *testing.T) {
 	wantKind(t, err, fs.KindNotFound)
 }
 
+// TestRealCreatesNothingInItsSuccessor replaces the directory, as unmounting a disk does.
+func TestRealCreatesNothingInItsSuccessor(t *testing.T) {
+	dir := t.TempDir() + "/disk"
+	d, err := disk.MakeReal(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	if err := errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if err := disk.WriteFile(d, "new", nil); err == nil {
+		t.Error("a file was written although the directory is gone")
+	}
+	if list, err := os.ReadDir(dir); err != nil || len(list) > 0 {
+		t.Errorf("the new directory has %v, %v", list, err)
+	}
+}
+
 func TestMemCrash(t *testing.T) {
 	m := disk.NewMem()
 	f := must(disk.NewFile(m, "kept"))(t)

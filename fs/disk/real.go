@@ -89,11 +89,31 @@ func (r *Real) OpenFile(name string, flag Flag) (File, error) {
 	if flag&Truncate != 0 {
 		how |= os.O_TRUNC
 	}
-	f, err := os.OpenFile(p, how, 0o600)
+	var f *os.File
+	if flag&Create != 0 {
+		f, err = r.create(name, how)
+	} else {
+		f, err = os.OpenFile(p, how, 0o600)
+	}
 	if err != nil {
 		return nil, wrap("open", name, err)
 	}
 	return &realFile{f: f, fd: int(f.Fd()), name: name}, nil
+}
+
+// create opens a file relative to the open root. Once a disk is unmounted, its path leads to the
+// empty mount point, which must not get files that make it look like that disk.
+func (r *Real) create(name string, how int) (*os.File, error) {
+	var fd int
+	err := retry(func() (err error) {
+		fd, err = unix.Openat(int(r.root.Fd()), filepath.Clean(name), how|unix.O_CLOEXEC, 0o600)
+		return err
+	})
+	p := filepath.Join(r.dir, name)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: p, Err: err}
+	}
+	return os.NewFile(uintptr(fd), p), nil
 }
 
 // Rename implements FS.
