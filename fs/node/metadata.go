@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/internal/backup"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
@@ -18,21 +17,9 @@ import (
 
 // openMeta opens this node's replica of the metadata.
 func (n *Node) openMeta(ctx context.Context) error {
-	var copies []disk.FS
-	for i := range n.slots {
-		if n.slots[i].ID.Blank() {
-			continue
-		}
-		d, err := disk.OpenDir(n.slots[i].Path)
-		if err != nil {
-			continue // it has disappeared; openDisks reports that
-		}
-		n.group.OnClose(func(context.Context) error { return d.Close() })
-		copies = append(copies, d)
-	}
 	o := meta.Options{
 		Dir: datadir.MetaDir(n.cfg.Data), Logger: n.log.With("part", "meta"), Servers: n.servers, Clock: n.clock,
-		Copies:  copies,
+		Copies:  n.openCopyDirs(),
 		Streams: n.raft, Peers: n.tracker.Candidates, Join: n.layout.Joined(), KeepDead: n.cfg.KeepDeleted,
 		Furthest: func() (uint64, string) { return n.peers.Furthest(ctx, n.log) },
 	}
