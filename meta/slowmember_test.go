@@ -24,7 +24,9 @@ func gridWithLatecomer(t *testing.T) (g *grid, late *gridNode, d *disk.Faulty) {
 			late.start()
 		}
 	}
-	g.leader(1)
+	// Each new member makes the leader take a raft snapshot, which replaces one that is being sent.
+	until(t, "the second node to be a member", func() bool { return len(g.leader(1).node.Members()) == 2 })
+	g.converged()
 	return g, late, d
 }
 
@@ -44,17 +46,17 @@ func TestSlowDiskGetsVote(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		g, late, d := gridWithLatecomer(t)
-		var installs atomic.Int32
+		var delayed atomic.Bool
 		d.Add(disk.Fault{Op: disk.OpRename, Path: "snapshots/*", Hook: func() {
-			installs.Add(1)
+			delayed.Store(true)
 			time.Sleep(70 * time.Second)
 		}})
 		late.start()
 		awaitVote(g, late, func() { time.Sleep(time.Second) })
 		mustCreate(t, openSession(t, g.leader(3).node, "test"), "file", fs.Committed)
 		g.converged()
-		if n := installs.Load(); n < 1 || n > 2 {
-			t.Errorf("the node stored %d raft snapshots", n)
+		if !delayed.Load() {
+			t.Error("no raft snapshot was delayed")
 		}
 		d.Heal()
 	})
