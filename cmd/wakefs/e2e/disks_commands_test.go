@@ -86,6 +86,7 @@ func TestDiskJourney(t *testing.T) {
 
 	n.says(exitOK, []string{"disk", "add", added}, "is now disk 4")
 	n.says(exitOK, []string{"disk", "remove", old[0]}, "can be taken out")
+	n.checkReleased(old[0])
 	destroy(t, old[0])
 	files = append(files, n.writeBlocks("second")...)
 
