@@ -22,11 +22,12 @@ import (
 // check verifies the cluster after all faults, chores and operations have ended.
 func (s *simulation) check() {
 	s.checkRegisters()
-	s.until("the cluster is healthy", s.healthy)
+	operator{s, s.rng}.awaitHealth()
 	s.archivist.finishMishap()
 	for _, p := range s.running() {
 		s.compare(p)
 		s.archivist.check(p)
+		s.overwriter.check(p)
 		s.must("writing on "+p.addr, p.files.WriteFile(p.ctx, &fs.Cred{}, "/tmp/last", make([]byte, 200<<10), 0o666))
 	}
 	s.checkFunctions()
@@ -50,7 +51,7 @@ func (s *simulation) healthy() error {
 	nodes := s.nodes()
 	for _, x := range nodes {
 		p := x.proc.Load()
-		st, err := command[admin.Status](p, "status", struct{}{})
+		st, err := s.judgedStatus(p)
 		if err != nil {
 			return fmt.Errorf("status on %s: %w", p.addr, err)
 		}
@@ -144,7 +145,7 @@ func (s *simulation) watchStatus(seed uint64) func(done <-chan struct{}) {
 			if p == nil {
 				continue
 			}
-			st, err := command[admin.Status](p, "status", struct{}{})
+			st, err := s.judgedStatus(p)
 			if err != nil {
 				continue // an error claims nothing
 			}

@@ -109,21 +109,24 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		return fault{fmt.Sprint("has a clock that is off by ", step), slowdown, func() { x.skew.Store(0) }, false}
 	case 5, 6:
 		thaw := make(chan struct{})
-		p.data.Add(disk.Fault{Hook: func() { <-thaw }})
-		p.disk.Add(disk.Fault{Hook: func() { <-thaw }})
+		for _, d := range p.allDisks() {
+			d.Add(disk.Fault{Hook: func() { <-thaw }})
+		}
 		reconnect := s.net.partition(x.addr, everybody()...)
 		return fault{"freezes", unreachable, func() { heal(); close(thaw); reconnect() }, false}
 	case 7:
-		d, name := pickDisk(rng, p.data, p.disk)
+		d, name := pickDisk(rng, p.data, present(p.disks))
 		each := upTo(rng, 200*time.Millisecond)
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		return fault{fmt.Sprintf("takes %v to sync its %s", each, name), slowdown, heal, false}
 	case 8:
 		op := pick(rng, disk.OpSync, disk.OpWrite, disk.OpRead)
-		p.disk.Add(disk.Fault{Op: op, Err: syscall.EIO})
-		return fault{fmt.Sprintf("fails every %s on its data disk", op), diskError, heal, false}
+		disks := present(p.disks)
+		i := rng.IntN(len(disks))
+		disks[i].Add(disk.Fault{Op: op, Err: syscall.EIO})
+		return fault{fmt.Sprintf("fails every %s on its data disk %d", op, i), diskError, heal, false}
 	default:
-		d, name := pickDisk(rng, x.data, x.disk)
+		d, name := pickDisk(rng, x.data, x.disks())
 		space, err := d.Space()
 		s.must("measuring a disk", err)
 		d.SetForeign(int64(space.Free))
@@ -168,11 +171,15 @@ func (s *simulation) explains(from time.Time, err error) bool {
 	})
 }
 
-func pickDisk[D any](rng *rand.Rand, data, shards D) (D, string) {
+// hadBadDisk reports whether any disk has ever failed or been full.
+func (s *simulation) hadBadDisk() bool { return s.brokeDisk || s.explains(s.begun, fs.KindNoSpace) }
+
+func pickDisk[D any](rng *rand.Rand, data D, disks []D) (D, string) {
 	if rng.IntN(2) == 0 {
 		return data, "metadata disk"
 	}
-	return shards, "data disk"
+	i := rng.IntN(len(disks))
+	return disks[i], fmt.Sprint("data disk ", i)
 }
 
 // A faultRecord is a fault that has begun.

@@ -62,12 +62,18 @@ func (a *archivist) step() {
 		name := a.snapshots[1] // the first stays through everything
 		a.snapshots = append(a.snapshots[:1], a.snapshots[2:]...)
 		_, err := l.files.Unlink(l.ctx, &fs.Cred{}, fs.PastIno, name, true)
-		a.acked(l, "deleting snapshot "+name, err)
+		if err == nil {
+			err = syncAll(l.ctx, l.files)
+		}
+		if a.acked(l, "deleting snapshot "+name, err) {
+			a.s.named.Add(-1)
+		}
 	}
 	name := fmt.Sprint("s", a.n)
-	if !a.acked(l, "writing "+archived, l.files.WriteFile(l.ctx, &fs.Cred{}, archived, contentOf(name), 0o666)) {
+	if !a.s.affords(name) || !a.acked(l, "writing "+archived, l.files.WriteFile(l.ctx, &fs.Cred{}, archived, contentOf(name), 0o666)) {
 		return
 	}
+	a.s.named.Add(1)
 	_, err := l.files.Make(l.ctx, &fs.Cred{}, &fs.Create{Parent: fs.PastIno, Name: name, Mode: fs.ModeDir})
 	if err == nil {
 		err = syncAll(l.ctx, l.files)

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"regexp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -24,21 +27,24 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// diskCapacity is the size of every simulated disk.
-const diskCapacity = 1 << 30
+// dataCapacity is the size of the disk of every data directory.
+const dataCapacity = 1 << 30
 
 // A machine is a node or a client-only mount, with the state that outlives its processes.
 type machine struct {
 	s    *simulation
 	skew atomic.Int64 // clock offset, ns
 	proc atomic.Pointer[process]
+	zone string
+	// layout is what bays returns. Only the holder of busy replaces it.
+	layout atomic.Pointer[[]*disk.Mem]
 
 	// busy is held by the fault or the chore that works on the machine, and guards what follows.
-	busy       sync.Mutex
-	addr       string
-	data, disk *disk.Mem // the data directory and the one data disk; nil for a mount
-	state      string    // a mount's directory for credentials
-	attachTo   string    // the address in a mount's command
+	busy     sync.Mutex
+	addr     string
+	data     *disk.Mem // the data directory; nil for a mount
+	state    string    // a mount's directory for credentials
+	attachTo string    // the address in a mount's command
 }
 
 // A process is one run of `wakefs up` or `wakefs mount`, without the kernel's part.
@@ -50,8 +56,10 @@ type process struct {
 	ended atomic.Bool // killed or stopping: its operations have no defined outcome
 	dead  atomic.Bool // cut off from the network for good
 
-	data, disk *disk.Faulty
-	unmount    []func()
+	data    *disk.Faulty
+	disks   []*disk.Faulty // by bay; nil for an empty one
+	zone    string
+	unmount []func()
 
 	node  *Node // nil for a mount
 	files *client.Client
@@ -59,30 +67,77 @@ type process struct {
 }
 
 // newNodeMachine returns a machine with empty disks and an unused address.
-func (s *simulation) newNodeMachine() *machine {
-	x := &machine{s: s, addr: s.net.newAddress(), data: disk.NewMem(), disk: disk.NewMem()}
-	x.data.SetCapacity(diskCapacity)
-	x.disk.SetCapacity(diskCapacity)
+func (s *simulation) newNodeMachine(rng *rand.Rand) *machine {
+	x := &machine{s: s, addr: s.net.newAddress(), data: disk.NewMem()}
+	x.data.SetCapacity(dataCapacity)
+	rng = split(rng)
+	x.setBays(newDisks(rng))
+	x.zone = pick(rng, "a", "b", "c")
 	return x
+}
+
+// bays returns the data disks by the number of their folder, with nil where one was taken out.
+func (x *machine) bays() []*disk.Mem { return *x.layout.Load() }
+
+func (x *machine) setBays(bays []*disk.Mem) { x.layout.Store(&bays) }
+
+func (x *machine) disks() []*disk.Mem { return present(x.bays()) }
+
+func present[D any](bays []*D) []*D {
+	return slices.DeleteFunc(slices.Clone(bays), func(d *D) bool { return d == nil })
 }
 
 func (x *machine) isNode() bool { return x.data != nil }
 
 // newProcess mounts the machine's disks for a new process.
 func (x *machine) newProcess() *process {
-	p := &process{addr: x.addr, dir: fmt.Sprint("/sim/", x.s.processes.Add(1))}
+	p := &process{addr: x.addr, zone: x.zone, dir: fmt.Sprint("/sim/", x.s.processes.Add(1))}
 	p.ctx, p.end = context.WithCancel(context.WithValue(context.Background(), processKey{}, p))
 	if x.isNode() {
-		p.data, p.disk = disk.NewFaulty(x.data), disk.NewFaulty(x.disk)
+		x.relocate(p.dir)
+		p.data = disk.NewFaulty(x.data)
+		p.unmount = []func(){disk.Simulate(p.dir, p.data)}
+		for i, d := range x.bays() {
+			p.mount(i, d)
+		}
 		p.healDisks(x.s.syncTime)
-		p.unmount = []func(){disk.Simulate(p.dir, p.data), disk.Simulate(p.dir+"/disks/0", p.disk)}
 	}
 	return p
 }
 
-// healDisks removes the faults of both disks. A healthy disk still takes time to sync.
+var processDir = regexp.MustCompile(`/sim/\d+`)
+
+// relocate changes the paths in node.json to those of a new process. Real processes would all see
+// the same paths, but here a killed one or a clone must not reach the disks of another.
+func (x *machine) relocate(dir string) {
+	b, err := disk.ReadFile(x.data, datadir.LayoutFile, 1<<20)
+	if err == nil {
+		err = disk.WriteFile(x.data, datadir.LayoutFile, processDir.ReplaceAll(b, []byte(dir)))
+	}
+	if fs.KindOf(err) != fs.KindNotFound {
+		x.s.must("changing the paths of "+x.addr, err)
+	}
+}
+
+func (p *process) bayPath(i int) string { return fmt.Sprint(p.dir, "-disk", i) }
+
+// mount puts a disk, or nil, into a bay or behind the last one.
+func (p *process) mount(i int, d *disk.Mem) {
+	if i == len(p.disks) {
+		p.disks = append(p.disks, nil)
+	}
+	p.disks[i] = nil
+	if d != nil {
+		p.disks[i] = disk.NewFaulty(d)
+		p.unmount = append(p.unmount, disk.Simulate(p.bayPath(i), p.disks[i]))
+	}
+}
+
+func (p *process) allDisks() []*disk.Faulty { return append(present(p.disks), p.data) }
+
+// healDisks removes the faults of all disks. A healthy disk still takes time to sync.
 func (p *process) healDisks(syncTime time.Duration) {
-	for _, d := range []*disk.Faulty{p.data, p.disk} {
+	for _, d := range p.allDisks() {
 		d.Heal()
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(syncTime) }})
 	}
@@ -100,16 +155,20 @@ func (x *machine) environment(p *process) environment {
 		openLog:            func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
 		cachesWithoutMount: true,
 		tuneMeta:           x.s.tuneMeta,
-		tuneChunks: func(o *chunks.Options) {
-			o.Segment.SegmentSize, o.Segment.Preallocate = 4<<20, 256<<10
-		},
+		tuneChunks:         func(*chunks.Options) {},
 	}
 }
 
 func (p *process) config() Config {
+	var paths []string
+	for i, d := range p.disks {
+		if d != nil {
+			paths = append(paths, p.bayPath(i))
+		}
+	}
 	return Config{
-		Data: p.dir, Disks: 1, Listen: p.addr, Workers: 4, Buffers: 64 << 20, KeepDeleted: time.Minute,
-		SnapshotEvery: 20 * time.Second,
+		Data: p.dir, Disks: 1, Disk: paths, Listen: p.addr, Workers: 4, Buffers: 64 << 20, KeepDeleted: time.Minute,
+		SnapshotEvery: 20 * time.Second, Zone: p.zone,
 	}
 }
 
@@ -179,7 +238,7 @@ func (x *machine) kill(rng *rand.Rand) {
 		p.node.group.Cancel()
 		p.node.router.Close()       // ends the commits that outlive their callers
 		_ = p.node.listener.Close() // frees the address
-		x.data, x.disk = x.image(rng)
+		x.install(x.image(rng))
 	}
 	x.s.background.Go(func() {
 		if p.node != nil {
@@ -190,11 +249,28 @@ func (x *machine) kill(rng *rand.Rand) {
 	})
 }
 
+// An image is the content of a node's disks.
+type image struct {
+	data *disk.Mem
+	bays []*disk.Mem
+}
+
 // image returns the disks as a power loss would leave them now.
-func (x *machine) image(rng *rand.Rand) (data, shards *disk.Mem) {
+func (x *machine) image(rng *rand.Rand) image {
 	rng = split(rng)
-	data = x.data.Crashed(rng) // first, so that the metadata refers to no later shards
-	return data, x.disk.Crashed(rng)
+	im := image{data: x.data.Crashed(rng)} // first, so that the metadata refers to no later shards
+	for _, d := range x.bays() {
+		if d != nil {
+			d = d.Crashed(rng)
+		}
+		im.bays = append(im.bays, d)
+	}
+	return im
+}
+
+func (x *machine) install(im image) {
+	x.data = im.data
+	x.setBays(im.bays)
 }
 
 func (p *process) release() {

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -29,12 +28,16 @@ type operator struct {
 const maxNodes = 5
 
 func (s *simulation) operate(rng *rand.Rand) {
-	for range 2 + rng.IntN(4) {
+	if s.oldFormat {
+		operator{s, split(rng)}.upgradeFormat()
+	}
+	for range 3 + rng.IntN(4) {
 		o := operator{s, split(rng)}
 		time.Sleep(upTo(o.rng, 15*time.Second))
 		s.stir(o.rng)
 		pick(o.rng, o.join, o.join, o.drain, o.drain, o.far, o.restart, o.upgrade, o.moveAddress,
-			o.loseNode, o.rollBack, o.clone, o.recover, o.restore)()
+			o.loseNode, o.rollBack, o.clone, o.recover, o.restore, o.addDisks, o.plugDisk, o.removeDisk,
+			o.replaceDisk, o.breakDisk, o.swapDisks, o.moveDisks, o.protect, o.protect, o.fill)()
 	}
 }
 
@@ -90,8 +93,9 @@ func (o operator) join() {
 	if len(o.nodes()) >= maxNodes {
 		return
 	}
-	x := o.newNodeMachine()
-	o.logf("%s joins", x.addr)
+	defer o.changeHardware()()
+	x := o.newNodeMachine(o.rng)
+	o.logf("%s joins in zone %s with %s", x.addr, x.zone, describe(x.disks()))
 	o.admit(x)
 	o.add(x)
 }
@@ -105,6 +109,8 @@ func (o operator) drain() {
 	}
 	q := admin.NodeRequest{Node: x.addr}
 	x.busy.Unlock()
+	defer o.changeHardware()()
+	defer o.vacate(x, wholeNode)()
 	o.logf("%s is drained", q.Node)
 	if _, ok := ask[admin.Node](o, "node.drain", q); !ok || o.rng.IntN(4) == 0 {
 		time.Sleep(upTo(o.rng, 5*time.Second))
@@ -112,7 +118,7 @@ func (o operator) drain() {
 		ask[admin.Node](o, "node.drain", admin.NodeRequest{Node: q.Node, Undo: true})
 		return
 	}
-	o.until(q.Node+" is drained", func() error {
+	o.untilWithRoom(q.Node+" is drained", func() error {
 		if row, _ := o.nodeAt(q.Node); row.State != admin.NodeDrained {
 			return fmt.Errorf("it is %s with %d stripes left", row.State, row.Left)
 		}
@@ -145,6 +151,16 @@ func (o operator) remove(q admin.NodeRequest) {
 		}
 		return nil
 	})
+}
+
+// protect changes what the data must survive.
+func (o operator) protect() {
+	q := admin.ProtectRequest{Against: pick(o.rng, "disk", "node", "node", "zone"), Failures: 1 + o.rng.IntN(2)}
+	defer o.changeHardware()()
+	o.logf("the data is protected against %d of %s", q.Failures, q.Against)
+	if _, accepted := ask[admin.ProtectAnswer](o, "protect", q); accepted {
+		o.setPolicy(q)
+	}
 }
 
 // far takes a node's replica away for a while.
@@ -186,6 +202,19 @@ func (o operator) upgrade() {
 	}
 }
 
+// upgradeFormat runs `wakefs upgrade` until it has finished.
+func (o operator) upgradeFormat() {
+	time.Sleep(upTo(o.rng, 30*time.Second))
+	o.stir(o.rng)
+	o.logf("the metadata is upgraded")
+	o.until("the upgrade has finished", func() error {
+		if format, _ := ask[admin.Format](o, "upgrade", admin.UpgradeRequest{}); format.State != admin.FormatNewest {
+			return fmt.Errorf("the format is %+v", format)
+		}
+		return nil
+	})
+}
+
 // moveAddress restarts a node at a new address.
 func (o operator) moveAddress() {
 	// The others ask a replica of the metadata for the new address. If they know none that stays,
@@ -210,16 +239,12 @@ func (o operator) whenHealthy(f func()) {
 	o.idle.Lock()
 	defer o.idle.Unlock()
 	time.Sleep(3 * time.Second) // until all replicas have applied the last operation
-	o.until("the cluster is healthy", o.healthy)
+	o.awaitHealth()
 	f()
 }
 
-// toleratesLoss reports whether the cluster survives the loss of any one node.
-func (o operator) toleratesLoss() bool {
-	st, _ := ask[admin.Status](o, "status", struct{}{})
-	unprotected := func(g admin.Group) bool { return strings.HasSuffix(g.Scheme, "+0") }
-	return o.voters() >= 3 && !slices.ContainsFunc(st.Groups, unprotected)
-}
+// toleratesLoss reports whether a healthy cluster survives the loss of any one node.
+func (o operator) toleratesLoss() bool { return o.voters() >= 3 && o.policy().Against != "disk" }
 
 func (o operator) voters() (voters int) {
 	list, _ := ask[[]admin.Node](o, "node.list", struct{}{})
@@ -234,12 +259,14 @@ func (o operator) voters() (voters int) {
 // loseNode destroys a machine, perhaps in the middle of its drain, and removes it as lost.
 func (o operator) loseNode() {
 	var x *machine
+	var changed func()
 	o.whenHealthy(func() {
 		if !o.toleratesLoss() {
 			return
 		}
 		x = o.pickNode()
 		defer x.busy.Unlock()
+		changed = o.changeHardware()
 		o.logf("%s is lost for good", x.addr)
 		x.kill(o.rng)
 		o.retire(x)
@@ -247,13 +274,16 @@ func (o operator) loseNode() {
 	if x == nil {
 		return
 	}
+	defer changed()
 	if o.rng.IntN(2) == 0 {
 		o.logf("%s is drained although it is gone", x.addr)
 		ask[admin.Node](o, "node.drain", admin.NodeRequest{Node: x.addr})
 	}
 	time.Sleep(upTo(o.rng, 30*time.Second))
-	o.remove(admin.NodeRequest{Node: x.addr, Lost: true})
+	o.removeLost(x.addr)
 }
+
+func (o operator) removeLost(addr string) { o.remove(admin.NodeRequest{Node: addr, Lost: true}) }
 
 // rollBack restores a node from an image that was taken a while ago.
 func (o operator) rollBack() {
@@ -261,18 +291,19 @@ func (o operator) rollBack() {
 	if x == nil {
 		return
 	}
-	data, shards := x.image(o.rng)
+	old := x.image(o.rng)
 	x.busy.Unlock()
 	time.Sleep(upTo(o.rng, 20*time.Second))
 	o.whenHealthy(func() {
 		if !o.toleratesLoss() {
 			return
 		}
+		defer o.changeHardware()()
 		o.logf("%s is rolled back", x.addr)
 		x.kill(o.rng)
 		// the others elect a leader, so its forgotten votes do not count
 		time.Sleep(10 * time.Second)
-		x.data, x.disk = data, shards
+		x.install(old)
 		if err := x.start("", ""); FencingReason(err) != nil { // it was the only voter at that time
 			o.logf("%s is refused, and rejoins without its metadata", x.addr)
 			o.must("deleting the metadata", disk.RemoveAll(x.data, "meta"))
@@ -292,8 +323,8 @@ func (o operator) clone() {
 	o.whenHealthy(func() {
 		x := o.pickNode()
 		defer x.busy.Unlock()
-		twin := o.newNodeMachine()
-		twin.data, twin.disk = x.image(o.rng)
+		twin := o.newNodeMachine(o.rng)
+		twin.install(x.image(o.rng))
 		o.logf("%s is cloned to %s", x.addr, twin.addr)
 		if err := twin.start("", ""); FencingReason(err) == nil {
 			o.fatalf("the clone was not fenced: %v", err)

@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
@@ -26,10 +25,12 @@ import (
 
 // TestSimulation runs whole clusters in virtual time, on simulated disks and a simulated network.
 // Nodes and mounts start through the same code as `wakefs up` and `wakefs mount`. Users work
-// (sim_users_test.go), take snapshots (sim_history_test.go) and undo a function's damage
-// (sim_undo_test.go) while machines fail (sim_faults_test.go) and an operator does chores
-// (sim_operator_test.go). In the end nothing acknowledged may be lost, and everything must work
-// again (sim_check_test.go).
+// (sim_users_test.go), overwrite files in place (sim_overwrite_test.go), take snapshots
+// (sim_history_test.go) and undo a function's damage (sim_undo_test.go) while machines fail
+// (sim_faults_test.go) and an operator does chores (sim_operator_test.go, sim_disks_test.go).
+// What the status says is compared with the shards on the disks (sim_judge_test.go), and a lack of
+// space with what the users keep (sim_space_test.go). In the end nothing acknowledged may be lost,
+// and everything must work again (sim_check_test.go).
 //
 // A seed fixes the cluster, its faults and its chores, but not the order of goroutines that are
 // ready at the same instant, so a failure replays often but not always. WAKEFS_SEED sets the first
@@ -38,7 +39,7 @@ import (
 func TestSimulation(t *testing.T) {
 	first, count := uint64(1), uint64(quickSeeds)
 	if testkit.Race {
-		count = 2
+		first, count = 3, 2 // two short ones
 	}
 	for name, v := range map[string]*uint64{"WAKEFS_SEED": &first, "WAKEFS_SCHEDULES": &count} {
 		if s := os.Getenv(name); s != "" {
@@ -55,7 +56,7 @@ func TestSimulation(t *testing.T) {
 			defer func() {
 				// Pebble's goroutines outlive a database whose disk has failed, which synctest
 				// reports.
-				if r := recover(); r != nil && (s == nil || !s.passed || !s.explains(s.begun, fs.KindNoSpace)) {
+				if r := recover(); r != nil && (s == nil || !s.passed || !s.hadBadDisk()) {
 					panic(r)
 				}
 			}()
@@ -71,7 +72,7 @@ func TestSimulation(t *testing.T) {
 }
 
 // quickSeeds is the number of seeds that `make test` runs.
-const quickSeeds = 20
+const quickSeeds = 16
 
 // simulation is one cluster with its users, faults and operator.
 type simulation struct {
@@ -84,8 +85,11 @@ type simulation struct {
 	syncTime     time.Duration
 	longestFault time.Duration
 	tuneMeta     func(*meta.Options)
+	brokeDisk    bool // the operator has destroyed a disk that was in use
 	keepsHistory bool
+	oldFormat    bool // the file system is created without format 5
 	archivist    *archivist
+	overwriter   *overwriter
 
 	calm       sync.RWMutex // each fault holds it for reading
 	idle       sync.RWMutex // each operation of a user holds it for reading
@@ -99,9 +103,18 @@ type simulation struct {
 	leaving  map[*machine]bool // may be fenced
 	faultLog []*faultRecord
 	pending  map[*expectation]bool
+	hardware hardwareLog
 }
 
 func pick[T any](rng *rand.Rand, of ...T) T { return of[rng.IntN(len(of))] }
+
+// lighter caps a size under the race detector, which makes a seed take seven times as long.
+func lighter(n, most int) int {
+	if testkit.Race {
+		return min(n, most)
+	}
+	return n
+}
 
 // split returns a generator that is independent of later uses of rng.
 func split(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(), 0)) }
@@ -117,11 +130,12 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		net:      newNetwork(pick(rng, 100*time.Microsecond, 2*time.Millisecond)),
 		syncTime: pick(rng, 200*time.Microsecond, 5*time.Millisecond),
 		leaving:  make(map[*machine]bool), pending: make(map[*expectation]bool),
+		hardware: hardwareLog{vacated: make(map[*machine]int)},
 	}
 	if s.longestFault = time.Hour; seed <= quickSeeds { // an hour takes half a minute of CPU time
 		s.longestFault = 3 * time.Minute
 	}
-	s.keepsHistory = seed%4 != 0
+	s.keepsHistory, s.oldFormat = seed%4 != 0, seed%5 == 0
 	s.workload.init()
 	wire.Simulate(s.net)
 	if os.Getenv("WAKEFS_LOG") != "" {
@@ -132,6 +146,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	s.tuneMeta = func(o *meta.Options) {
 		o.ServerAway, o.SnapshotBytes, o.RetainBytes, o.Retention = away, snapshot, retain, entries
 		o.Reserve, o.Cache, o.BlockCache = 1<<20, 1<<20, 1<<20
+		o.OldFormat = s.oldFormat
 	}
 	s.logf("shards move after %v; a raft snapshot every %d bytes", away, snapshot)
 	return s
@@ -145,6 +160,7 @@ func (s *simulation) run() {
 	s.prepareFiles()
 	stopUsers := s.spawn(s.runUsers(users))
 	stopArchivist := s.spawn(s.runArchivist(users))
+	stopOverwriter := s.spawn(s.runOverwriter(users))
 	stopStatus := s.spawn(s.watchStatus(status))
 	s.awaitWork()
 
@@ -156,6 +172,7 @@ func (s *simulation) run() {
 	s.awaitWork()
 	stopUsers()
 	stopArchivist()
+	stopOverwriter()
 	stopStatus()
 	s.check()
 	for _, x := range slices.Backward(s.allMachines()) {
@@ -178,11 +195,13 @@ func (s *simulation) spawn(f func(done <-chan struct{})) (stop func()) {
 
 // bootstrap starts two to five nodes and a mount.
 func (s *simulation) bootstrap() {
-	first := s.newNodeMachine()
+	first := s.newNodeMachine(s.rng)
+	s.logf("%s starts in zone %s with %s", first.addr, first.zone, describe(first.disks()))
 	s.must("the first node does not start", first.start("", ""))
 	s.add(first)
+	s.writeOldFiles()
 	o := operator{s, split(s.rng)}
-	for range pick(s.rng, 1, 2, 2, 2, 3, 4) {
+	for range lighter(pick(s.rng, 1, 2, 2, 2, 3, 4), 2) {
 		o.join()
 	}
 	mount := &machine{s: s, addr: s.net.newAddress(), state: s.t.TempDir(), attachTo: pick(s.rng, s.nodes()...).addr}

@@ -42,6 +42,9 @@ func (a *archivist) advance(l *process) {
 	switch {
 	case m.name == "":
 		name := fmt.Sprint("k", a.n)
+		if !a.s.affords(name) {
+			return
+		}
 		if a.acked(l, "writing "+name, l.files.WriteFile(l.ctx, &fs.Cred{}, "/kept/"+name, contentOf(name), 0o666)) {
 			*m = mishap{name: name}
 		}

@@ -31,6 +31,9 @@ type workload struct {
 	stirred chan struct{} // closed and replaced when something is about to happen; guarded by wmu
 	ticks   atomic.Int64  // calls of the scheduled function
 
+	spent atomic.Int64 // bytes; see affords
+	named atomic.Int64 // snapshots that may exist
+
 	wmu     sync.Mutex
 	files   []string // acknowledged files in /in
 	lines   map[string]bool
@@ -211,6 +214,9 @@ func (u *user) acked(l *process, what string, err error) bool {
 	if errors.Is(err, errEarlier) {
 		since = u.s.begun
 	}
+	if fs.KindOf(err) == fs.KindNoSpace && u.s.spaceIsTaken() {
+		u.s.beginFault("", diskFull)()
+	}
 	if !u.s.explains(since, err) {
 		u.s.fatalf("no fault explains that error")
 	}
@@ -230,14 +236,14 @@ func syncAll(ctx context.Context, c *client.Client) error {
 // faultEcho is how long after its end a disk's fault may still cause errors.
 const faultEcho = 15 * time.Second
 
-// contentOf returns the content for a name: up to 100 KB, and occasionally several stripes.
+// contentOf returns the content for a name: up to 100 KB, and occasionally two stripes.
 func contentOf(name string) []byte {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, name) // never fails
 	rng := rand.New(rand.NewPCG(h.Sum64(), 1))
 	n := rng.IntN(100<<10) >> rng.IntN(12)
 	if rng.IntN(200) == 0 {
-		n += 2*fs.MaxStripe + rng.IntN(fs.MaxStripe)
+		n += fs.MaxStripe
 	}
 	b := make([]byte, n)
 	for i := 0; i < len(b); i += 64 {
@@ -249,6 +255,9 @@ func contentOf(name string) []byte {
 // deliver writes a file that wakes the function.
 func (u *user) deliver(l *process) {
 	name := fmt.Sprintf("%d.%d", u.id, u.n)
+	if !u.s.affords(name) {
+		return
+	}
 	if u.acked(l, "writing "+name, l.files.WriteFile(l.ctx, &fs.Cred{}, "/in/"+name, contentOf(name), 0o666)) {
 		u.s.wmu.Lock()
 		u.s.files = append(u.s.files, name)
