@@ -91,7 +91,8 @@ func (n *Node) reclaiming(m *fs.ClusterMap, c *state.Counters) (bool, error) {
 	// With this much garbage, some stripe is within state.MaxFill.
 	worthCleaning := sum.Garbage > sum.Bytes/64
 	mayHide := c.Indexed() && sum.Shared > 0 && n.victims.MayFindMore()
-	return worthCleaning || sum.History > 0 || mayHide || n.victims.Busy(), nil
+	pending := n.victims.Busy() || n.reaper.AwaitsSessions()
+	return worthCleaning || sum.History > 0 || mayHide || pending, nil
 }
 
 // SpaceReport says what takes the space on the data disks, in bytes of user data.

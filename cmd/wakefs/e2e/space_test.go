@@ -278,4 +278,9 @@ func TestKilledWriterTakesNoSpace(t *testing.T) {
 	})
 	n.write("next", string(make([]byte, before-len(kept)-1<<20)))
 	n.expect("kept", kept)
+
+	// The killed process may have any file open, as far as the leader knows, until its sessions
+	// expire. A writer must wait for that.
+	n.prints("rm next", "")
+	n.write("last", string(make([]byte, before/2)))
 }

@@ -61,7 +61,8 @@ func (o *orphanTable) add(inos []fs.Ino, sessions []fs.SessionID) (ready bool) {
 			if len(sessions) == 0 {
 				continue
 			}
-			// It had a name again, as after an undo, so those who had released it may have opened it.
+			// It had a name again, as after an undo, so those who had released it may have opened
+			// it.
 			o.ready = slices.DeleteFunc(o.ready, func(i fs.Ino) bool { return i == ino })
 		}
 		o.mark++
@@ -98,6 +99,18 @@ func (o *orphanTable) release(session fs.SessionID, released []fs.Orphan) (next 
 	}
 	o.cursors[session] = at
 	return next, len(o.ready) > 0
+}
+
+// awaitsSessions reports whether some session has not been offered the newest orphan yet.
+func (o *orphanTable) awaitsSessions() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for at, a := range slices.Backward(o.order) {
+		if o.liveLocked(a) {
+			return slices.ContainsFunc(o.orphans[a.Ino].holders, func(s fs.SessionID) bool { return o.cursors[s] <= at })
+		}
+	}
+	return false
 }
 
 // sessionEnded releases all orphans on behalf of a session.

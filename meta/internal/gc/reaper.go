@@ -62,6 +62,10 @@ func (r *Reaper) Release(id fs.SessionID, released []fs.Orphan) []fs.Orphan {
 	return next
 }
 
+// AwaitsSessions reports whether deleted files are kept only until some session says whether it has
+// them open. The session of a killed process never does, and holds them until it expires.
+func (r *Reaper) AwaitsSessions() bool { return r.orphans.awaitsSessions() }
+
 func (r *Reaper) kickIf(ready bool) {
 	if ready {
 		r.Kick()
