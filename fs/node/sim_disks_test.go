@@ -212,7 +212,8 @@ func (o operator) replaceDisk() {
 	defer o.vacate(x, bay)()
 	x.swap(to, newDisk(o.rng, 60, 90))
 	o.changeDisk(x, to, "", "disk.replace", q)
-	ask[any](o, "disk.remove", admin.DiskRequest{Disk: q.Disk}) // in case only the first half has worked
+	// in case only the first half has worked
+	ask[any](o, "disk.remove", admin.DiskRequest{Disk: q.Disk})
 	o.takeOut(x, bay, q.Disk)
 }
 

@@ -48,8 +48,8 @@ func (s *simulation) isVacated(x *machine, bay int) bool {
 }
 
 // spaceIsTaken reports whether what the users keep may explain a lack of space. Each named snapshot
-// may keep a whole volume. Reserves take up to 30 % of a small disk, and data is moved only into the
-// first 80 % of the rest.
+// may keep a whole volume. Reserves take up to 30 % of a small disk, and data is moved only into
+// the first 80 % of the rest.
 func (s *simulation) spaceIsTaken() bool {
 	kept := s.spent.Load() + (1+s.named.Load())*volumeSize
 	return kept > s.mirroredCapacity()*70/100*80/100
