@@ -61,8 +61,12 @@ func (s *Store) accessAt(addr fs.ShardAddr, e *entry, req request) error {
 	return r.read(h.f, e.off, addr, e.length, req.off, req.dst)
 }
 
-// verifyRecord checks a record's header against the index, and all its blocks.
+// verifyRecord checks that a record's file still has a name, its header against the index, and all
+// its blocks.
 func verifyRecord(f disk.File, addr fs.ShardAddr, e *entry) error {
+	if info, err := f.Stat(); err == nil && info.Links == 0 {
+		return errMissing
+	}
 	var b [headerLen]byte
 	if _, err := f.ReadAt(b[:], e.off); err == io.EOF {
 		return errShort

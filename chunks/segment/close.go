@@ -38,7 +38,7 @@ func (s *Store) Close() error {
 	if errors.Is(err, fs.KindNoSpace) {
 		err = nil // only the index is affected, and the segments have all the data
 	}
-	err = errors.Join(err, s.handles.closeAll(), s.lock.Close())
+	err = errors.Join(err, s.handles.closeAll(), s.fsys.close(), s.lock.Close())
 	if s.failed() != nil {
 		return nil
 	}

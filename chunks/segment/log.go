@@ -235,6 +235,9 @@ func (l *appendLog) openLocked(n int64, c claim) error {
 	if err := l.s.spaceFor(pageLen+n, c); err != nil {
 		return err
 	}
+	if err := l.s.fsys.Check(); err != nil { // leave no segment in a directory that was emptied
+		return err
+	}
 	id := l.nextID
 	gen, err := l.s.random64()
 	if err != nil {

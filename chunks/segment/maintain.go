@@ -193,7 +193,7 @@ func (s *Store) backgroundError(err error) {
 	if s.failed() == nil {
 		if gone := s.fsys.Check(); gone != nil {
 			s.fail(gone)
-		} else if errors.Is(err, fs.KindReadOnly) {
+		} else if s.hopeless(err) {
 			s.fail(err)
 		}
 	}
@@ -212,6 +212,13 @@ func (s *Store) backgroundError(err error) {
 	case <-s.broken:
 	case <-time.After(indexRetry):
 	}
+}
+
+// hopeless reports whether to stop retrying after a background error: the disk is read-only, the
+// index's files are gone, or Close is waiting. A lack of space does not hold up Close.
+func (s *Store) hopeless(err error) bool {
+	permanent := errors.Is(err, fs.KindReadOnly) || errors.Is(err, fs.KindNotFound)
+	return permanent || s.stopped() && !errors.Is(err, fs.KindNoSpace)
 }
 
 // indexRetry is the pause after a failed write of the index.

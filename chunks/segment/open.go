@@ -32,7 +32,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{
-		fsys: fsys, opts: o, lock: lock, handles: newHandles(fsys, o.OpenFiles),
+		fsys: &formattedDisk{FS: fsys}, opts: o, lock: lock, handles: newHandles(fsys, o.OpenFiles),
 		closing: make(chan struct{}), broken: make(chan struct{}), abandoned: make(chan struct{}),
 		wakeup:   make(chan struct{}, 1),
 		inflight: make(map[fs.ShardAddr]chan struct{}), corrupt: make(map[fs.ShardAddr]struct{}),
@@ -45,7 +45,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		} else if s.ix != nil {
 			_ = s.closeIndex() // err says why the store has failed
 		}
-		err = errors.Join(err, s.handles.closeAll(), lock.Close())
+		err = errors.Join(err, s.handles.closeAll(), s.fsys.close(), lock.Close())
 		if s.damaged.Load() && !o.NewIndex {
 			o.NewIndex = true
 			return Open(fsys, o)
@@ -65,6 +65,9 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 func (s *Store) open() error {
 	var err error
 	if s.uuid, err = ensureFormat(s.fsys, &s.opts); err != nil {
+		return err
+	}
+	if err := s.fsys.watch(); err != nil {
 		return err
 	}
 	if _, err := s.refreshSpace(); err != nil {

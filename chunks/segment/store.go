@@ -40,8 +40,8 @@ var errClosed = fs.Errorf("shard store", fs.KindUnavailable, "", "the store is c
 // Store keeps shards in segments on one disk. All methods may be called concurrently. Those that
 // fs.ShardStore also has follow its contract.
 type Store struct {
-	fsys disk.FS // immutable
-	opts Options // immutable
+	fsys *formattedDisk // immutable
+	opts Options        // immutable
 	uuid [16]byte
 	lock io.Closer
 
