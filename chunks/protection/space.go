@@ -62,6 +62,35 @@ func Measure(m *fs.ClusterMap) Space {
 	return space
 }
 
+// CapacityWithout returns how many bytes of data fit at the target with a disk, and once it has
+// been removed. A disk that has failed counts as being as large as the largest.
+func CapacityWithout(m *fs.ClusterMap, id fs.ServerID) (with, without uint64) {
+	largest := uint64(0)
+	for i := range m.Status {
+		largest = max(largest, ownBytes(&m.Status[i]))
+	}
+	var disks []conscience.Candidate
+	for i, s := range m.Servers {
+		size := largest
+		if i < len(m.Status) && m.Status[i].Failed == "" {
+			size = ownBytes(&m.Status[i])
+		}
+		if !s.Lost && !s.Draining {
+			disks = append(disks, conscience.Candidate{Info: s, Free: size})
+		}
+	}
+	capacity := func(disks []conscience.Candidate) uint64 {
+		var servers []fs.ServerInfo
+		for i := range disks {
+			servers = append(servers, disks[i].Info)
+		}
+		data, _ := conscience.Capacity(disks, Target(m.Protection, servers))
+		return data
+	}
+	with = capacity(disks)
+	return with, capacity(slices.DeleteFunc(disks, func(c conscience.Candidate) bool { return c.Info.ID == id }))
+}
+
 // spansNodes reports whether the disks that stay are on several nodes.
 func spansNodes(servers []fs.ServerInfo) bool { return Target(fs.Protection{}, servers).Nodes > 0 }
 

@@ -284,3 +284,35 @@ func TestKilledWriterTakesNoSpace(t *testing.T) {
 	n.prints("rm next", "")
 	n.write("last", string(make([]byte, before/2)))
 }
+
+// TestRemovalThatCannotFit asks for disk changes that would stall on a full file system, and fill
+// it for good.
+func TestRemovalThatCannotFit(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	n := newNode(t)
+	n.giveSmallDisks(3, 64)
+	small := n.dir + "/smaller"
+	if err := errors.Join(os.Mkdir(small, 0o755), unix.Mount("tmpfs", small, "tmpfs", 0, "size=40m")); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(small, unix.MNT_DETACH) })
+	n.start()
+	_, free := n.df()
+	content := randomText(7, free)
+	n.write("f", content)
+	n.says(exitFailed, []string{"disk", "remove", "2"}, "there is room for only")
+	n.says(exitFailed, []string{"disk", "remove", "2", "--undo"}, "not being removed")
+
+	n.stop()
+	n.prints("mkdir ../away; mv ../small0/* ../away", "")
+	n.start()
+	n.says(exitFailed, []string{"disk", "remove", "1"}, "wakefs disk replace")
+	n.stop()
+	n.prints("rm -rf ../small0/*; mv ../away/* ../small0", "")
+	n.start()
+
+	n.says(exitFailed, []string{"disk", "replace", "2", small}, "it stays")
+	n.prints("dd if=/dev/zero of=f bs=1M count=20 conv=notrunc status=none", "")
+	n.expect("f", string(make([]byte, 20<<20))+content[20<<20:])
+}

@@ -7,7 +7,7 @@ type Space struct {
 	Snapshots uint64 `json:"snapshots_bytes"` // only named snapshots need it
 	History   uint64 `json:"history_bytes"`   // only automatic history does; it counts as free
 	Garbage   uint64 `json:"garbage_bytes"`   // overwritten data; it counts as free
-	// SnapshotNames has the oldest few of the named snapshots, if those take space.
+	// SnapshotNames has the oldest few of the named snapshots, if a disk is nearly full.
 	SnapshotNames []string `json:"snapshot_names,omitempty"`
 	// Full says that df has no space left.
 	Full bool `json:"full"`

@@ -63,7 +63,7 @@ func diskID(d *admin.ClusterDisk) string { return strconv.Itoa(int(d.ID)) }
 func clusterDiskState(d *admin.ClusterDisk) string {
 	state := d.State
 	if d.LeftStripes > 0 {
-		state += fmt.Sprintf(": %s left in %s", humanize.IBytes(d.LeftBytes), plural(int(d.LeftStripes), "stripe", "stripes"))
+		state += fmt.Sprintf(": %s of files left in %s", humanize.IBytes(d.LeftBytes), plural(int(d.LeftStripes), "stripe", "stripes"))
 	}
 	if d.Failed != "" && d.State != admin.DiskFailed {
 		state += "; " + admin.DiskFailed
@@ -210,6 +210,12 @@ func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, out io.Writer) erro
 	return nil
 }
 
+// fileSystemSize returns the size that df shows, or 0 if the node does not say.
+func fileSystemSize(ctx context.Context) uint64 {
+	st, _ := call[admin.Status](ctx, "status", nil) // the command's own call reports the error
+	return st.Capacity
+}
+
 func newDiskRemove() *cobra.Command {
 	var f removalFlags
 	cmd := &cobra.Command{
@@ -225,9 +231,13 @@ waiting, but not the removal, which also goes on after a restart of the node.`,
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			f.request.Disk = diskName(a[0])
+			before := fileSystemSize(cmd.Context())
 			d, err := call[admin.ClusterDisk](cmd.Context(), "disk.remove", f.request)
 			if err != nil {
 				return err
+			}
+			if after := fileSystemSize(cmd.Context()); after > 0 && after < before {
+				fmt.Fprintf(f.text(cmd), "the file system shrinks from %s to %s\n", humanize.IBytes(before), humanize.IBytes(after))
 			}
 			return f.follow(cmd, &d, &d)
 		},

@@ -72,7 +72,7 @@ func printProtection(out io.Writer, a *admin.ProtectAnswer) error {
 	fmt.Fprintf(w, "space\t%s for data, %s free\n", humanize.IBytes(a.Capacity), humanize.IBytes(a.Free))
 	fmt.Fprintf(w, "to move\t%s\n", toMove(&a.Protection))
 	for _, disk := range a.Add {
-		fmt.Fprintf(w, "to add\ta disk of up to %s on node %s\n", humanize.IBytes(disk.Size), disk.Node)
+		fmt.Fprintf(w, "to add\ta disk on node %s; %s is sure to suffice\n", disk.Node, humanize.IBytes(disk.Size))
 	}
 	printRemarks(w, a.Remarks)
 	if err := w.Flush(); err != nil || !a.DryRun {

@@ -239,7 +239,7 @@ func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) er
 		}
 	}
 	fmt.Fprintf(w, "disks\t%s\n", strings.Join(disks, ", "))
-	if warning := sameDiskWarning(cfg.Disk); warning != "" {
+	if warning := sameDiskWarning(givenDisks(cfg.Disk, st)); warning != "" {
 		fmt.Fprintf(w, "\t%s\n", warning)
 	}
 	fmt.Fprintf(w, "coding\t%s\n", describeScheme(schemes))
@@ -300,4 +300,11 @@ func printSamples(out io.Writer) {
 		fmt.Fprintf(out, "  %-10s  %s\n", s.Name, s.About)
 	}
 	fmt.Fprintln(out)
+}
+
+// givenDisks returns the folders of --disk that the node uses. It ignores those that were removed.
+func givenDisks(flags []string, st *admin.Status) []string {
+	return slices.DeleteFunc(slices.Clone(flags), func(folder string) bool {
+		return !slices.ContainsFunc(st.Disks, func(d admin.Disk) bool { return abs(d.Path) == abs(folder) })
+	})
 }

@@ -57,6 +57,11 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 		return disks.Need{}, err
 	}
 	need := needOf(&m, census, q.ID, true)
+	space, err := h.meta.SpaceReport()
+	if err != nil {
+		return disks.Need{}, err
+	}
+	need.Total = space.Files + space.Snapshots
 	if !q.Assess {
 		return need, nil
 	}

@@ -20,7 +20,7 @@ func spaceOf(replica *meta.Node) *admin.Space {
 		Files: r.Files, Snapshots: r.Snapshots, History: r.History, Garbage: r.Garbage,
 		Full: r.Capacity > 0 && r.Free == 0, Short: r.Short,
 	}
-	if r.Snapshots == 0 {
+	if !r.Short {
 		return s
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout/2)

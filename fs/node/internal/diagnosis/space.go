@@ -17,8 +17,12 @@ func (d *diagnosis) fullAdvice() string {
 		return advice
 	}
 	files := "files take " + humanize.IBytes(s.Files)
-	if s.Snapshots == 0 {
+	switch {
+	case len(s.SnapshotNames) == 0:
 		return files + "; " + advice
+	case s.Snapshots == 0:
+		return fmt.Sprintf("%s; %s; a file that a named snapshot (%s) has frees nothing until that is deleted too",
+			files, advice, strings.Join(s.SnapshotNames, ", "))
 	}
 	return fmt.Sprintf("%s, and named snapshots (%s) hold %s more; delete a snapshot with `wakefs snapshot delete`, %s",
 		files, strings.Join(s.SnapshotNames, ", "), humanize.IBytes(s.Snapshots), advice)

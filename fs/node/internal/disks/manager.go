@@ -39,6 +39,7 @@ type Need struct {
 	Stripes uint64 `json:"stripes"` // that have yet to be moved or rebuilt elsewhere
 	Bytes   uint64 `json:"bytes"`   // of their data
 	Lost    uint64 `json:"lost"`    // bytes that would be lost if the disk were given up now
+	Total   uint64 `json:"total"`   // bytes that files and named snapshots take on all disks
 }
 
 // Start must be called before any other method, and once the node has saved its layout for the

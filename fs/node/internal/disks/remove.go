@@ -29,10 +29,11 @@ func (m *Manager) Remove(ctx context.Context, id fs.ServerID, accept Accept) err
 		return err
 	}
 	defer m.end()
-	return m.remove(ctx, id, accept)
+	return m.remove(ctx, id, accept, false)
 }
 
-func (m *Manager) remove(ctx context.Context, id fs.ServerID, accept Accept) error {
+// remove is Remove. replaced says that a new disk has been added in the disk's stead.
+func (m *Manager) remove(ctx context.Context, id fs.ServerID, accept Accept, replaced bool) error {
 	cluster, err := m.currentMap(ctx)
 	if err != nil {
 		return err
@@ -51,13 +52,18 @@ func (m *Manager) remove(ctx context.Context, id fs.ServerID, accept Accept) err
 		if err := m.checkLoss(ctx, &s, accept); err != nil {
 			return err
 		}
+		// A failed disk does not come back for a refusal, so any replacement is better than none.
+		if !s.Lost && !replaced && !accept.LostFiles {
+			if err := m.checkSpace(ctx, &cluster, &s); err != nil {
+				return err
+			}
+		}
 		return m.giveUp(ctx, s)
 	}
-	if _, err := m.host.Need(ctx, id, false); err != nil { // the drain could not end either
-		return err
-	}
-	if err := checkSpace(&cluster, &s); err != nil && !s.Draining {
-		return err
+	if !s.Draining {
+		if err := m.checkSpace(ctx, &cluster, &s); err != nil {
+			return err
+		}
 	}
 	if err := m.markLeaving(s.UUID, true); err != nil {
 		return err
@@ -83,6 +89,9 @@ func (m *Manager) Keep(ctx context.Context, id fs.ServerID) error {
 	}
 	if s.Lost {
 		return refusal(id, "it has been removed already; `wakefs disk add` with its folder brings it back")
+	}
+	if !s.Draining {
+		return refusal(id, "it is not being removed; nothing was changed")
 	}
 	s.Draining = false
 	if _, err := m.register(ctx, s); err != nil {
@@ -138,7 +147,7 @@ func (m *Manager) Replace(ctx context.Context, old fs.ServerID, path string, acc
 		}
 		accept.LessProtection = true // than with both disks, but as much as before
 	}
-	if err := m.remove(ctx, old, accept); err != nil {
+	if err := m.remove(ctx, old, accept, true); err != nil {
 		return id, fmt.Errorf("%s is now disk %d, but: %w", path, id, err)
 	}
 	return id, nil
@@ -199,8 +208,20 @@ func countDisks(n int) string {
 	return fmt.Sprint(n, " disks")
 }
 
-// checkSpace refuses to drain a disk whose shards cannot fit on the others.
-func checkSpace(cluster *fs.ClusterMap, s *fs.ServerInfo) error {
+// checkSpace refuses to remove a disk without which the data does not fit. The removal would stall,
+// and fill the other disks. It also fails if the leader could not tell when a drain has ended.
+func (m *Manager) checkSpace(ctx context.Context, cluster *fs.ClusterMap, s *fs.ServerInfo) error {
+	need, err := m.host.Need(ctx, s.ID, false)
+	if err != nil {
+		return err
+	}
+	with, without := protection.CapacityWithout(cluster, s.ID)
+	if need.Total > without && need.Total <= with {
+		return refusal(s.ID, "the files take %s, and without it there is room for only %s with their protection; it stays. "+
+			"Add a disk first, or use `wakefs disk replace` with a disk that is large enough",
+			humanize.IBytes(need.Total), humanize.IBytes(without))
+	}
+	// Data that is below its protection for lack of space needs room for its shards as they are.
 	var stored, free uint64
 	for i, st := range cluster.Status {
 		switch o := &cluster.Servers[i]; {
@@ -210,8 +231,8 @@ func checkSpace(cluster *fs.ClusterMap, s *fs.ServerInfo) error {
 			free += st.Free
 		}
 	}
-	if stored > free {
-		return refusal(s.ID, "it holds %s, and the other disks have only %s free; nothing was changed. "+
+	if need.Total > with && stored > free {
+		return refusal(s.ID, "it holds %s, and the other disks have only %s free; it stays. "+
 			"Add a disk first, or use `wakefs disk replace`", humanize.IBytes(stored), humanize.IBytes(free))
 	}
 	return nil
