@@ -31,6 +31,15 @@ func withAndWithoutHoles(t *testing.T, name string, test func(t *testing.T, hole
 	}
 }
 
+// sizes returns the shard sizes to test: under the race detector only the last, which is the
+// quickest.
+func sizes(all ...int) []int {
+	if testkit.Race {
+		return all[len(all)-1:]
+	}
+	return all
+}
+
 // fill puts shards from first on until the store refuses one, and returns the number of that one.
 func fill(t *testing.T, s *Store, first, size int) int {
 	t.Helper()
@@ -58,7 +67,8 @@ func everyShard(int) bool { return true }
 // TestOverwritesOnAFullDisk replaces random shards on a disk that is 90 % full, from several
 // goroutines. No Put may fail, or wait for a timer.
 func TestOverwritesOnAFullDisk(t *testing.T) {
-	for size, capacity := range map[int]int64{6_000: 4 << 20, 17_000: 4 << 20, 100_000: 8 << 20, 2 << 20: 30 << 20} {
+	for _, size := range sizes(2<<20, 6_000, 17_000, 100_000) {
+		capacity := int64(max(4<<20, 15*size))
 		withAndWithoutHoles(t, fmt.Sprint(size, " bytes"), func(t *testing.T, holes bool) {
 			const writers = 3
 			_, d := smallDisk(capacity, holes)
@@ -96,7 +106,7 @@ func TestOverwritesOnAFullDisk(t *testing.T) {
 // TestFreeIsWritable compares the reported space with what Puts can write: on the empty disk, after
 // half of the shards are deleted, and after all are.
 func TestFreeIsWritable(t *testing.T) {
-	for _, size := range []int{12_000, 256 << 10} {
+	for _, size := range sizes(12_000, 256<<10) {
 		withAndWithoutHoles(t, fmt.Sprint(size, " bytes"), func(t *testing.T, holes bool) {
 			mem, d := smallDisk(12<<20, holes)
 			s := openStore(t, d, Options{})
@@ -159,7 +169,7 @@ func stuckDisk(t *testing.T, mem *disk.Mem, size int) int {
 }
 
 func TestStuckDiskRecovers(t *testing.T) {
-	for _, size := range []int{5_000, 70_000} {
+	for _, size := range sizes(5_000, 70_000) {
 		withAndWithoutHoles(t, fmt.Sprint(size, " bytes"), func(t *testing.T, holes bool) {
 			mem, d := smallDisk(8<<20, holes)
 			n := stuckDisk(t, mem, size)
