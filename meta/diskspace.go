@@ -11,15 +11,20 @@ import (
 // quarter of a small disk, or 256 MiB. Inline data should then move to the data disks.
 func (n *Node) ShortOfSpace() bool { return n.raft != nil && n.raft.LowOnSpace() }
 
-// submit is proposer.submit, except that a Tx that finds the disk full waits for one attempt to
+// maxSpaceWaits limits how often one Tx waits for space. The compaction that frees some also takes
+// some, so the disk may be full again before the Tx's next turn.
+const maxSpaceWaits = 8
+
+// submit is proposer.submit, except that a Tx that finds the disk full waits for an attempt to
 // reclaim space.
 func (n *Node) submit(ctx context.Context, svc *service, tx *fs.Tx, urgent bool) (receipt, error) {
-	rc, err := n.proposer.submit(svc, tx, urgent)
-	if fs.KindOf(err) != fs.KindNoSpace || n.raft == nil || rc.write != nil {
-		return rc, err
+	for waits := 0; ; waits++ {
+		rc, err := n.proposer.submit(svc, tx, urgent)
+		full := fs.KindOf(err) == fs.KindNoSpace && n.raft != nil && rc.write == nil
+		if !full || waits == maxSpaceWaits || !n.raft.AwaitReclaim(ctx) {
+			return rc, err
+		}
 	}
-	n.raft.AwaitReclaim(ctx)
-	return n.proposer.submit(svc, tx, urgent)
 }
 
 func (h raftHost) CompactStep(ctx context.Context, from []byte, limit uint64) ([]byte, error) {

@@ -10,16 +10,18 @@ import (
 
 // Pebble retries a flush that finds the disk full, but a failed write of its manifest is fatal.
 // manifestFS therefore retries that write, after Options.OnError has had the chance to free some
-// space.
+// space. It does not retry the manifest of a checkpoint: that may fail, and Pebble deletes no
+// obsolete table until it has ended.
 type manifestFS struct {
 	vfs.FS
 	log *logger
+	dir string // of the database
 }
 
 // Create implements vfs.FS.
 func (m manifestFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := m.FS.Create(name, category)
-	if err != nil || !strings.HasPrefix(m.PathBase(name), "MANIFEST-") {
+	if err != nil || !strings.HasPrefix(name, m.PathJoin(m.dir, "MANIFEST-")) {
 		return f, err
 	}
 	return manifestFile{f, m}, nil

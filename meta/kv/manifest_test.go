@@ -29,3 +29,18 @@ func TestFullDiskAtManifest(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestFullDiskAtCheckpoint checks that a checkpoint fails instead of waiting for space, of which it
+// prevents the release.
+func TestFullDiskAtCheckpoint(t *testing.T) {
+	d := disk.NewFaulty(disk.NewMem())
+	p, err := OpenPebble("db", Options{FS: pebblefs.New(d), OnError: func(error) { d.Heal() }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	d.Add(disk.Fault{Op: disk.OpWrite, Path: "copy/MANIFEST-*", Err: syscall.ENOSPC})
+	if err := p.Checkpoint("copy"); err == nil {
+		t.Error("the checkpoint has waited for space")
+	}
+}

@@ -43,6 +43,9 @@ type Options struct {
 	// Cold lists the one-byte prefixes whose values are rarely read soon after they are written. They
 	// bypass the cache of values, from which they would evict the others.
 	Cold []byte
+	// Eager compacts after every flush. That writes more, but old values take less space, which
+	// would otherwise be up to twice that of the live ones.
+	Eager bool
 }
 
 // Pebble is an ordered store on disk. Its write-ahead log is disabled, because the raft log makes
@@ -66,7 +69,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	defer cache.Unref()
 	log := &logger{onError: o.OnError}
 	if o.OnError != nil {
-		o.FS = manifestFS{cmp.Or(o.FS, vfs.Default), log}
+		o.FS = manifestFS{cmp.Or(o.FS, vfs.Default), log, dir}
 	}
 	po := &pebble.Options{
 		FS:                          o.FS,
@@ -89,6 +92,9 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 				o.OnError(ioError("read "+info.Path, info.Details))
 			}
 		}},
+	}
+	if o.Eager {
+		po.L0CompactionThreshold = 1
 	}
 	po.Experimental.SpanPolicyFunc = func(start []byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{}, o.splitKey(start), nil

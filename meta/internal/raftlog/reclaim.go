@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // The intervals between two attempts to reclaim space, on a full disk and on a nearly full one.
@@ -20,7 +22,7 @@ const maxReclaimWait = 10 * time.Second
 type reclaimer struct {
 	wanted chan struct{} // has a value if a writer has asked for an attempt
 
-	// Owned by the goroutine of reclaimSpace.
+	// Owned by the goroutine of keepReclaiming.
 	index uint64    // the applied index at the last attempt
 	at    time.Time // when that began
 
@@ -31,13 +33,13 @@ type reclaimer struct {
 }
 
 // AwaitReclaim waits until the disk is no longer full, or one attempt to reclaim space has ended.
-// It returns at once if such an attempt has just failed.
-func (l *Log) AwaitReclaim(ctx context.Context) {
+// It returns at once if such an attempt has just failed. It reports whether to try again.
+func (l *Log) AwaitReclaim(ctx context.Context) bool {
 	r := &l.reclaimer
 	r.mu.Lock()
 	if !l.full.Load() || time.Since(r.failedAt) < reclaimWhenFull {
 		r.mu.Unlock()
-		return
+		return !l.full.Load()
 	}
 	if r.relief == nil {
 		r.relief, r.askedAt = make(chan struct{}), time.Now()
@@ -51,10 +53,12 @@ func (l *Log) AwaitReclaim(ctx context.Context) {
 	defer timeout.Stop()
 	select {
 	case <-relief:
+		return true // if the attempt has failed, the next call says so
 	case <-timeout.C:
 	case <-ctx.Done():
 	case <-l.halted:
 	}
+	return false
 }
 
 // releaseWriters ends the waits in AwaitReclaim.
@@ -80,23 +84,45 @@ func (l *Log) keepReclaiming(ctx context.Context) {
 		case <-time.After(reclaimWhenFull):
 			l.reclaimSpace(ctx)
 		case <-l.reclaimer.wanted:
-			l.reclaimSpace(ctx)
-			l.checkSpace()
-			l.reclaimer.releaseWriters(l.full.Load())
+			l.reclaimForWriters(ctx)
 		}
 	}
 }
 
-// reclaimSpace frees what a nearly full disk can do without: log that a snapshot covers, older
+// An attempt for waiting writers has several passes. Pebble's own compactions may hold much space
+// during one, and it deletes obsolete tables in the background.
+const (
+	reclaimPasses = 3
+	passPause     = 200 * time.Millisecond
+)
+
+func (l *Log) reclaimForWriters(ctx context.Context) {
+	defer func() { l.reclaimer.releaseWriters(l.full.Load()) }()
+	for range reclaimPasses {
+		if !l.full.Load() {
+			return
+		}
+		l.reclaimPass(ctx)
+		if !l.full.Load() || fs.Sleep(ctx, passPause) != nil {
+			return
+		}
+		l.checkSpace()
+	}
+}
+
+// reclaimSpace makes a pass if space is short, and the state has changed since the last one.
+func (l *Log) reclaimSpace(ctx context.Context) {
+	due := l.full.Load() || l.lowSpace.Load() && time.Since(l.reclaimer.at) >= reclaimWhenLow
+	if due && l.host.Applied() != l.reclaimer.index {
+		l.reclaimPass(ctx)
+	}
+}
+
+// reclaimPass frees what a nearly full disk can do without: log that a snapshot covers, older
 // snapshots, and deleted records that are still in the store's tables. The store is compacted in
 // steps, because a snapshot pins the old tables until the next one replaces it.
-func (l *Log) reclaimSpace(ctx context.Context) {
-	r, applied := &l.reclaimer, l.host.Applied()
-	due := l.full.Load() || l.lowSpace.Load() && time.Since(r.at) >= reclaimWhenLow
-	if !due || applied == r.index {
-		return
-	}
-	r.index, r.at = applied, time.Now()
+func (l *Log) reclaimPass(ctx context.Context) {
+	l.reclaimer.index, l.reclaimer.at = l.host.Applied(), time.Now()
 	try := func(step func() error) {
 		// checkSpace reports a full disk.
 		if err := l.withBallast(step); err != nil && ctx.Err() == nil && !isNoSpace(err) {
@@ -126,6 +152,9 @@ func (l *Log) reclaimSpace(ctx context.Context) {
 
 // snapshotAndPrune takes a snapshot and removes the others, whose hard links pin old tables.
 func (l *Log) snapshotAndPrune() error {
+	if err := l.snaps.Prune(1); err != nil { // the new one may need their space
+		return err
+	}
 	if err := l.snapshot(); err != nil {
 		return err
 	}

@@ -56,15 +56,21 @@ func Open(dir *datadir.Dir, cfg Config) (*Pebble, error) {
 	return OpenPebble(dir, cfg)
 }
 
+// smallDisk is the size in bytes below which space matters more than the work of compactions.
+const smallDisk = 1 << 30
+
 // OpenPebble opens or creates the store in a data directory. Unlike Open, it fails if the store is
 // corrupt.
 func OpenPebble(dir *datadir.Dir, cfg Config) (*Pebble, error) {
+	space, err := dir.FS.Space()
+	small := err == nil && space.Total < smallDisk
 	p, err := kv.OpenPebble(dir.Path("state"), kv.Options{
 		FS:         dir.VFS(),
 		BlockCache: cfg.BlockCache,
 		Rising:     state.Rising,
 		Apart:      state.Apart,
 		Cold:       state.Cold,
+		Eager:      small,
 		Values:     cfg.Cache,
 		Mend:       func(file string) bool { return repairTable(dir, &cfg, file) },
 		OnError:    backgroundErrorHandler(&cfg),
