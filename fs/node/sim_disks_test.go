@@ -192,11 +192,7 @@ func (o operator) removeDisk() {
 	q := admin.DiskRequest{Disk: o.diskAt(x, bay), LessProtection: true}
 	o.logf("disk %d of %s is removed", bay, x.addr)
 	defer o.vacate(x, bay)()
-	if _, accepted := ask[any](o, "disk.remove", q); !accepted && o.diskAt(x, bay) != "" {
-		x.busy.Unlock()
-		return
-	}
-	o.takeOut(x, bay, q.Disk)
+	o.takeOut(x, bay, q)
 }
 
 // replaceDisk moves the shards of a working disk to a new one, and takes the old one out.
@@ -212,15 +208,19 @@ func (o operator) replaceDisk() {
 	defer o.vacate(x, bay)()
 	x.swap(to, newDisk(o.rng, 60, 90))
 	o.changeDisk(x, to, "", "disk.replace", q)
-	// in case only the first half has worked
-	ask[any](o, "disk.remove", admin.DiskRequest{Disk: q.Disk})
-	o.takeOut(x, bay, q.Disk)
+	o.takeOut(x, bay, admin.DiskRequest{Disk: q.Disk}) // perhaps only the first half has worked
 }
 
-// takeOut waits until a disk is reported as removed, and destroys it. It releases the node's busy
-// lock first, so that the node may have faults meanwhile.
-func (o operator) takeOut(x *machine, bay int, id string) {
+// takeOut runs `wakefs disk remove` and, unless that is refused, destroys the disk once it is
+// reported as removed. It releases the node's busy lock, so the node may have faults meanwhile.
+func (o operator) takeOut(x *machine, bay int, q admin.DiskRequest) {
+	id := q.Disk
+	_, accepted := ask[any](o, "disk.remove", q)
+	row, _ := ask[admin.ClusterDisk](o, "disk.show", admin.DiskRequest{Disk: id})
 	x.busy.Unlock()
+	if !accepted && row.State != admin.DiskDraining && row.State != admin.DiskRemoved {
+		return
+	}
 	o.untilWithRoom("disk "+id+" is removed", func() error {
 		row, _ := ask[admin.ClusterDisk](o, "disk.show", admin.DiskRequest{Disk: id})
 		if row.State != admin.DiskRemoved {
