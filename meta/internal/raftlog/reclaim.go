@@ -140,6 +140,7 @@ func (l *Log) reclaimPass(ctx context.Context) {
 		from, err = l.host.CompactStep(ctx, from, space.Free/2)
 		return err
 	}
+	try(l.wal.DropSpares) // the snapshot may need their space
 	for ctx.Err() == nil {
 		try(l.snapshotAndPrune)
 		try(l.wal.DropSpares)

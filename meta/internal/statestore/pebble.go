@@ -64,12 +64,17 @@ const smallDisk = 1 << 30
 func OpenPebble(dir *datadir.Dir, cfg Config) (*Pebble, error) {
 	space, err := dir.FS.Space()
 	small := err == nil && space.Total < smallDisk
+	var memTable int64
+	if small { // the three that may be waiting must fit into the ballast, which is 1/16
+		memTable = min(max(int64(space.Total/64), 256<<10), 8<<20)
+	}
 	p, err := kv.OpenPebble(dir.Path("state"), kv.Options{
 		FS:         dir.VFS(),
 		BlockCache: cfg.BlockCache,
 		Rising:     state.Rising,
 		Apart:      state.Apart,
 		Cold:       state.Cold,
+		MemTable:   memTable,
 		Eager:      small,
 		Values:     cfg.Cache,
 		Mend:       func(file string) bool { return repairTable(dir, &cfg, file) },
