@@ -107,7 +107,7 @@ test-plain: deps build ## the packages that need a run without the race detector
 	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(BOTH) $(PLAIN)
 
 .PHONY: test-sim
-test-sim: ## whole clusters in virtual time, with faults and an operator: 16 seeds, and 2 with -race
+test-sim: ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
 	  env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) $(SIM)

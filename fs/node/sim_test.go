@@ -72,7 +72,7 @@ func TestSimulation(t *testing.T) {
 }
 
 // quickSeeds is the number of seeds that `make test` runs.
-const quickSeeds = 16
+const quickSeeds = 20
 
 // simulation is one cluster with its users, faults and operator.
 type simulation struct {
