@@ -15,7 +15,10 @@ const restripeEvery = 10 * time.Second
 // present disks. The leader says which groups those are, and for how long.
 func (j *Janitor) restripe(ctx context.Context) error {
 	groups, err := j.stranded(ctx)
-	if err != nil {
+	if err != nil || len(groups) == 0 {
+		return err
+	}
+	if err := j.stripes.Refresh(ctx); err != nil { // in an older map, those groups may be writable
 		return err
 	}
 	var failed error // one unreadable stripe does not stop the pass
