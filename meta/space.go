@@ -2,6 +2,7 @@ package meta
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -48,19 +49,26 @@ func sparseGarbage(r *fs.CensusRow) uint64     { return r.Sparse }
 func allGarbage(r *fs.CensusRow) uint64        { return r.Garbage }
 func garbageAndHistory(r *fs.CensusRow) uint64 { return r.Garbage + r.History }
 
+// byServer returns how many bytes of each server's shards are in the part of each row that part
+// returns.
+func (s diskSpace) byServer(part func(*fs.CensusRow) uint64) map[fs.ServerID]uint64 {
+	byGroup := map[fs.PGID]uint64{}
+	for i := range s.rows {
+		byGroup[s.rows[i].PG] += part(&s.rows[i])
+	}
+	bytes := map[fs.ServerID]uint64{}
+	for _, pg := range s.m.PGs {
+		for _, id := range pg.Members {
+			bytes[id] += byGroup[pg.ID] / uint64(max(pg.Scheme.K, 1))
+		}
+	}
+	return bytes
+}
+
 // with returns the capacity and the free space in bytes of user data, if the dead stripes and the
 // part of each row that gain returns are freed.
 func (s diskSpace) with(gain func(*fs.CensusRow) uint64) (capacity, free uint64) {
-	byGroup := map[fs.PGID]uint64{}
-	for i := range s.rows {
-		byGroup[s.rows[i].PG] += gain(&s.rows[i])
-	}
-	byServer := map[fs.ServerID]uint64{}
-	for _, pg := range s.m.PGs {
-		for _, id := range pg.Members {
-			byServer[id] += byGroup[pg.ID] / uint64(max(pg.Scheme.K, 1))
-		}
-	}
+	byServer := s.byServer(gain)
 	return s.n.placer.Space(s.m, func(st fs.ServerStatus) fs.ServerStatus {
 		st = s.n.collector.CountAsFree(st)
 		st.Free = min(st.Free+byServer[st.ID], max(st.Capacity, st.Free))
@@ -88,8 +96,7 @@ func (n *Node) reclaiming(m *fs.ClusterMap, c *state.Counters) (bool, error) {
 		return false, err
 	}
 	sum := state.SumCensus(s.rows)
-	// With this much garbage, some stripe is within state.MaxFill.
-	worthCleaning := sum.Garbage > sum.Bytes/64
+	worthCleaning := gc.WorthCleaning(sum.Garbage, sum.Bytes, true)
 	mayHide := c.Indexed() && sum.Shared > 0 && n.victims.MayFindMore()
 	pending := n.victims.Busy() || n.reaper.AwaitsSessions()
 	return worthCleaning || sum.History > 0 || mayHide || pending, nil
@@ -171,6 +178,24 @@ func (h backgroundHost) Map() (fs.ClusterMap, error) { return h.n.mapWithStatus(
 func (h backgroundHost) NearlyFull(m *fs.ClusterMap) bool {
 	capacity, free := diskSpace{n: h.n, m: m}.with(noGarbage)
 	return free < capacity/4
+}
+
+// Cleanable implements placement.Host. It counts a server's garbage only if some stripe on it must
+// be empty enough for the cleaner.
+func (h backgroundHost) Cleanable(m *fs.ClusterMap) (map[fs.ServerID]uint64, error) {
+	if !slices.ContainsFunc(m.Status, gc.IsShort) {
+		return nil, nil
+	}
+	s, err := h.n.diskSpace(m)
+	if err != nil {
+		return nil, err
+	}
+	garbage, stored := s.byServer(garbageAndHistory), s.byServer(func(r *fs.CensusRow) uint64 { return r.Bytes })
+	nearlyFull := h.NearlyFull(m)
+	maps.DeleteFunc(garbage, func(id fs.ServerID, bytes uint64) bool {
+		return !gc.WorthCleaning(bytes, stored[id], nearlyFull)
+	})
+	return garbage, nil
 }
 
 // Scan implements gc.VictimHost.

@@ -22,6 +22,16 @@ func lowMark(capacity uint64) uint64 {
 // IsShort reports whether a working disk is below its low mark.
 func IsShort(s fs.ServerStatus) bool { return s.Failed == "" && s.Free < lowMark(s.Capacity) }
 
+// WorthCleaning reports whether stripes with so much garbage must include one that is emptied for a
+// full disk. nearlyFull says that the other disks have little space either.
+func WorthCleaning(garbage, stored uint64, nearlyFull bool) bool {
+	limit := costlyFill
+	if nearlyFull {
+		limit = state.MaxFill
+	}
+	return garbage > stored/64*uint64(63-limit)
+}
+
 // pressure holds the disks that are short of space, and counts what the chosen victims will free.
 type pressure struct {
 	disks  map[fs.ServerID]*fs.ServerStatus

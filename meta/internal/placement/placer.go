@@ -32,6 +32,8 @@ type Host interface {
 	Census() ([]fs.CensusRow, error)
 	// CountAsFree returns a status in which the space of deleted data is free.
 	CountAsFree(fs.ServerStatus) fs.ServerStatus
+	// Cleanable returns the bytes that the cleaner will free on each server that fills up.
+	Cleanable(*fs.ClusterMap) (map[fs.ServerID]uint64, error)
 }
 
 // Config configures a Placer. Servers and WaitForHosts are optional.
@@ -119,7 +121,13 @@ func (p *Placer) place(ctx context.Context) error {
 		return err
 	}
 	census := lazyCensus{take: p.host.Census}
-	changes := plan(p.survey(&m, census.stored), m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
+	cleanable, err := p.host.Cleanable(&m)
+	if err != nil {
+		return err
+	}
+	state := p.survey(&m, census.stored)
+	state.countAsFree(cleanable)
+	changes := plan(state, m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
 	if census.err != nil {
 		return census.err
 	}

@@ -13,7 +13,8 @@ type cluster struct {
 	// servers have the score 0 if they cannot take new data. One that has been unhealthy for
 	// Config.DrainAfter counts as draining. Their free space includes what deleted data takes up.
 	servers []conscience.Candidate
-	// free holds the bytes that can be written now, for the servers that work, even if they are full.
+	// free holds the bytes that can be written now, for the servers that work, even if they are
+	// full.
 	free map[fs.ServerID]uint64
 	// away holds the servers of unreachable hosts, unless an operator has drained or removed them.
 	away map[fs.ServerID]bool
@@ -70,4 +71,21 @@ func (p *Placer) survey(m *fs.ClusterMap, stored func() map[fs.PGID]uint64) clus
 		out.servers = append(out.servers, c)
 	}
 	return out
+}
+
+// countAsFree adds space that is about to be freed to the servers that work. Writers wait for it.
+// Taking such a server for full would send new data to a narrower scheme, which needs more space
+// than df has promised.
+func (c *cluster) countAsFree(bytes map[fs.ServerID]uint64) {
+	for i := range c.servers {
+		s := &c.servers[i]
+		gain := bytes[s.Info.ID]
+		_, works := c.free[s.Info.ID]
+		if !works || gain == 0 || s.Info.Lost || s.Info.Draining {
+			continue
+		}
+		c.free[s.Info.ID] += gain
+		s.Free += gain
+		s.Score = max(s.Score, 1)
+	}
 }
