@@ -299,17 +299,8 @@ func TestHistoryOnReleasedData(t *testing.T) {
 			nodes := releasedNodes(t, archive)
 			startAll(nodes...)
 			n := nodes[len(nodes)-1]
-			n.refuses(0, "ls .past", "No such file")
-			if _, stderr, code := n.run("snapshot", "create", "s"); code != exitFailed || !strings.Contains(stderr, "history on") {
-				t.Errorf("a snapshot without history: exit %d, %s", code, stderr)
-			}
-			if len(nodes) > 1 {
-				nodes[0].stop()
-				n.status()
-				if _, stderr, code := n.run("history", "on"); code != exitFailed || !strings.Contains(stderr, "does not respond") {
-					t.Errorf("history on while a node is down: exit %d, %s", code, stderr)
-				}
-				nodes[0].start()
+			if !strings.Contains(archive, "c5384dd") { // that release began with history
+				checkWithoutHistory(t, nodes)
 			}
 			n.ok("history", "on")
 			n.ok("snapshot", "create", "s")
@@ -332,5 +323,23 @@ func TestHistoryOnReleasedData(t *testing.T) {
 			nodes[0].prints(list, want)
 			n.ok("fsck")
 		})
+	}
+}
+
+// checkWithoutHistory checks that a file system has no history, and gets none while a node is down.
+func checkWithoutHistory(t *testing.T, nodes []*testNode) {
+	t.Helper()
+	n := nodes[len(nodes)-1]
+	n.refuses(0, "ls .past", "No such file")
+	if _, stderr, code := n.run("snapshot", "create", "s"); code != exitFailed || !strings.Contains(stderr, "history on") {
+		t.Errorf("a snapshot without history: exit %d, %s", code, stderr)
+	}
+	if len(nodes) > 1 {
+		nodes[0].stop()
+		n.status()
+		if _, stderr, code := n.run("history", "on"); code != exitFailed || !strings.Contains(stderr, "does not respond") {
+			t.Errorf("history on while a node is down: exit %d, %s", code, stderr)
+		}
+		nodes[0].start()
 	}
 }
