@@ -79,10 +79,14 @@ func TestMetadataDiskFull(t *testing.T) {
 	}
 	n.eventually("there is room again", func() error { return os.WriteFile(n.path("again"), []byte(content), 0o644) })
 
-	// Now the metadata fills the rest.
+	// Now the metadata fills the rest. Inline data would be packed, but attributes stay in it.
 	made, err := 0, error(nil)
 	for ; made < 30_000 && err == nil; made++ {
-		err = os.WriteFile(n.path(fmt.Sprint("g", made)), []byte(content), 0o644)
+		name := n.path(fmt.Sprint("g", made))
+		err = os.WriteFile(name, nil, 0o644)
+		if err == nil {
+			err = unix.Setxattr(name, "user.content", random, 0)
+		}
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("after %d files: %v", made, err)
