@@ -37,6 +37,10 @@ func SpaceRemarks(st *admin.Status) []admin.Problem {
 			"a disk is nearly full, so overwritten and moved data is deleted at once, and backups of the metadata go stale early",
 			"back up the metadata more often, or add a disk")
 	}
+	// A refused write leaves the disks with room for a few shards, so that none counts as full.
+	if st.Space != nil && st.Space.Short && (st.Space.Full || st.Space.Snapshots > 0) {
+		d.add(admin.RemarkShortOfSpace, "", "little space is left", d.fullAdvice())
+	}
 	if st.Format == nil {
 		return d.found
 	}
