@@ -164,7 +164,7 @@ schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), fr
 
 .PHONY: upgrade
 upgrade: deps build ## upgrade three nodes under load from releases 10a41b0 and c5384dd, built from the git history
-	$(PLAIN_NODES) $(GO) test -v -timeout 30m $(call tagged,upgrade)
+	$(PLAIN_NODES) $(GO) test -v -timeout 30m -parallel 1 $(call tagged,upgrade)
 
 .PHONY: databases
 databases: deps build ## PostgreSQL and a file system image overwrite small disks for 20 minutes

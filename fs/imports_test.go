@@ -123,6 +123,7 @@ var allowed = map[string]string{
 	"cmd/wakefs/internal/cli":        "fs/... mount mount/s3/accesskey triggers/... ./manpage ./mountpoint",
 	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",
+	"cmd/wakefs/e2e/internal":        "",
 
 	"bench": "fs/... chunks/... mount/device mount/s3/s3test bench/...",
 }

@@ -15,7 +15,9 @@
 // become one.
 //
 // The process that runs the suite must not be the one that serves the filesystem under test: page
-// faults and execve inside the Go runtime would wait for a server that they have stopped.
+// faults and execve inside the Go runtime would wait for a server that they have stopped. Nor may
+// its other tests start programs meanwhile: until its exec a child has copies of the suite's
+// descriptors, which keep a lock held and a program busy after their close.
 //
 // What is left out: reads updating atime (our mounts are noatime, and say so), and limits that
 // differ between filesystems for good reasons.

@@ -69,7 +69,6 @@ func (n *testNode) spread(nodes int) {
 // All nodes must show the same files.
 func TestNodesJoin(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	data := make([]byte, 9<<20)
@@ -153,7 +152,6 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 
 // TestNewMachine moves a file system to a new machine, and removes the old one.
 func TestNewMachine(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	old := startNode(t, "--disks", "1", "--listen", at)
 	photo := strings.Repeat("photo", 100_000)
@@ -179,7 +177,6 @@ func TestNewMachine(t *testing.T) {
 // TestFarNode checks that a far node leaves the metadata service, unless no other node could hold
 // it.
 func TestFarNode(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	b := a.join(at)
@@ -238,7 +235,6 @@ func TestFarNode(t *testing.T) {
 // and the old leader must catch up.
 func TestLeaderLost(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	nodes := threeNodes(t, testkit.Addr(t))
 	a := nodes[0].leader(nodes[:]...)
 	others := without(nodes[:], a)

@@ -77,7 +77,6 @@ func checkIntact(t *testing.T, nodes []*testNode, files []string) {
 // TestClusterRestored loses the metadata of a cluster. One node restores it, and the others rejoin
 // with their disks, with and without their old data directories. Old metadata must be fenced.
 func TestClusterRestored(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
@@ -129,7 +128,6 @@ func TestClusterRestored(t *testing.T) {
 // TestRestoredFromBefore restores a backup from before other nodes joined. The shards that have
 // moved to them since must return to where the backup expects them.
 func TestRestoredFromBefore(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a, disks := diskNode(t)
 	alone := append([]string(nil), a.flags...)
@@ -179,7 +177,6 @@ func TestRestoredFromBefore(t *testing.T) {
 // TestMetadataLostOfOne checks that a node that lost its metadata does not vote under its old name,
 // and can rejoin with its disk.
 func TestMetadataLostOfOne(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	nodes, files := threeNodesWithFiles(t, at)
 	a, b := nodes[0], nodes[1]
@@ -202,7 +199,6 @@ func TestMetadataLostOfOne(t *testing.T) {
 // TestRecoveredAlone recovers the last of three voters. When the other two return, they are fenced
 // although they form a quorum, and can rejoin with their disks.
 func TestRecoveredAlone(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]

@@ -158,7 +158,6 @@ func bridgedBoxes(t *testing.T, machines int) (boxes []*box, link func(format st
 // TestThreeMachines runs the commands for three machines in docs/OPERATING.md, then unplugs the
 // first machine.
 func TestThreeMachines(t *testing.T) {
-	t.Parallel()
 	b, err := os.ReadFile("../../../docs/OPERATING.md")
 	if err != nil {
 		t.Fatal(err)

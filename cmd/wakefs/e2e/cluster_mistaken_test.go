@@ -11,7 +11,6 @@ import (
 
 // TestFirstNodeWithoutItsVolume starts the first of two nodes on an empty data directory.
 func TestFirstNodeWithoutItsVolume(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	first := startNode(t, "--disks", "1", "--listen", at)
 	first.write("file", block("file"))

@@ -7,7 +7,6 @@ import (
 
 // TestMTUBlackHole checks that a path which silently drops large packets is used with small ones.
 func TestMTUBlackHole(t *testing.T) {
-	t.Parallel()
 	boxes, link := bridgedBoxes(t, 2)
 	for i, b := range boxes {
 		// without this, the bridge would pass merged segments

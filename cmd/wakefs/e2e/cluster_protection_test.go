@@ -22,7 +22,6 @@ func (n *testNode) protect(flags ...string) (a admin.ProtectAnswer) {
 // TestTwoNodesOfSixDie writes a file on one node, asks for two failures, and adds five nodes. Once
 // the status is healthy, it kills the first node and another voter.
 func TestTwoNodesOfSixDie(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	nodes := []*testNode{startNode(t, "--disks", "3", "--listen", at)}
 	first := nodes[0]
@@ -63,7 +62,6 @@ func TestTwoNodesOfSixDie(t *testing.T) {
 // TestZoneDies has three zones, of which one has three of the five nodes. Both the data and the
 // quorum must survive its loss.
 func TestZoneDies(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	first := startNode(t, "--disks", "1", "--listen", at, "--zone", "a")
 	large := []*testNode{first, first.join(at, "--zone", "a"), first.join(at, "--zone", "a")}
@@ -80,7 +78,6 @@ func TestZoneDies(t *testing.T) {
 
 // TestReplaceDisksAsksOtherNodes starts a node with an empty disk while another node is dead.
 func TestReplaceDisksAsksOtherNodes(t *testing.T) {
-	t.Parallel()
 	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[2].kill()
 	n := nodes[1]

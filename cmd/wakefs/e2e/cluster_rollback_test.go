@@ -33,7 +33,6 @@ func (n *testNode) refusedToStart(want string) {
 
 // TestCloneIsRefused: whichever of two copies of a node starts second is refused.
 func TestCloneIsRefused(t *testing.T) {
-	t.Parallel()
 	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[0].waitForReplicas(3)
 	original, clone := nodes[2], newNode(t)
@@ -51,7 +50,6 @@ func TestCloneIsRefused(t *testing.T) {
 
 // TestRolledBackNodeRebuildsShards checks that the repair needs neither a read nor fsck --repair.
 func TestRolledBackNodeRebuildsShards(t *testing.T) {
-	t.Parallel()
 	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[0].waitForReplicas(3)
 	n, image := nodes[2], newNode(t)
@@ -79,7 +77,6 @@ func TestRolledBackNodeRebuildsShards(t *testing.T) {
 
 // TestRolledBackVoterIsRefused follows the advice of the refusal, and gets all files back.
 func TestRolledBackVoterIsRefused(t *testing.T) {
-	t.Parallel()
 	voter, other, image := newNode(t), newNode(t), newNode(t)
 	at := testkit.Addr(t)
 	voter.flags = append(voter.ownDisk(), "--listen", at)
@@ -111,7 +108,6 @@ func TestRolledBackVoterIsRefused(t *testing.T) {
 // TestRefusalDeletesNoKeys restores the first of two machines to before the second joined, so that
 // it refuses the only node that has the newer files. The test follows the advice, and gets them.
 func TestRefusalDeletesNoKeys(t *testing.T) {
-	t.Parallel()
 	first, second, image, at := newNode(t), newNode(t), newNode(t), testkit.Addr(t)
 	first.flags = append(first.ownDisk(), "--listen", at)
 	first.start()

@@ -14,11 +14,9 @@ import (
 // TestOneOfTwoIsStopped stops the node that may fail, as for an upgrade. Writes go on with one
 // copy, or wait if the operator prefers that. Either way, both nodes have the data on its return.
 func TestOneOfTwoIsStopped(t *testing.T) {
-	t.Parallel()
 	content := strings.Repeat("0123456789", 10_000)
 	for _, wait := range []bool{false, true} {
 		t.Run(fmt.Sprint("wait=", wait), func(t *testing.T) {
-			t.Parallel()
 			at := testkit.Addr(t)
 			a := startNode(t, "--disks", "1", "--listen", at, fmt.Sprint("--wait-for-second-copy=", wait))
 			b := a.join(at)
@@ -59,7 +57,6 @@ func TestOneOfTwoIsStopped(t *testing.T) {
 
 // TestDrainToFewerDisks moves the files from a node with three disks to one with a single disk.
 func TestDrainToFewerDisks(t *testing.T) {
-	t.Parallel()
 	at, content := testkit.Addr(t), strings.Repeat("0123456789", 10_000)
 	a := startNode(t, "--disks", "3", "--listen", at)
 	a.write("file", content)

@@ -56,7 +56,6 @@ func giveFunction(n *testNode, uid int, flags ...string) (key admin.NewS3Key) {
 // TestConsole is what people do in the console of one node. The parts share a browser, which takes
 // seconds to start.
 func TestConsole(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n := startNode(t, "--samples", "--web", testkit.Addr(t))
 	if log := n.log.String(); strings.Contains(log, "token=") || !strings.Contains(log, "prints a link") {
@@ -282,7 +281,6 @@ func ordinaryUser(n *testNode, b *browser) {
 
 // TestConsoleDuringOutage watches one page while nodes die and return.
 func TestConsoleDuringOutage(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	first := startNode(t, "--disks", "1", "--listen", at, "--web", testkit.Addr(t))
 	second, third := first.join(at), first.join(at)

@@ -82,7 +82,6 @@ func TestCopyAttributes(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root sets all attributes")
 	}
-	t.Parallel()
 	n := startNode(t)
 	src := n.path("../src")
 	capable := binary.LittleEndian.AppendUint32(nil, 0x02000001) // cap_net_bind_service=ep
@@ -150,7 +149,6 @@ func TestCopyAttributes(t *testing.T) {
 // TestCopyHardLinks checks that hard links are preserved, even if an earlier copy stopped after the
 // first name or created separate files.
 func TestCopyHardLinks(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	src := n.path("../src")
 	for name, size := range map[string]int{"small": 10, "large": 1 << 20} {
@@ -204,7 +202,6 @@ func TestCopyChangedAttributes(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root changes owners")
 	}
-	t.Parallel()
 	n := startNode(t)
 	src, out := n.path("../src"), n.path("../out")
 	at := func(name string) string { return filepath.Join(src, name) }
@@ -255,7 +252,6 @@ func TestCopyIntoSetGID(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root keeps owners")
 	}
-	t.Parallel()
 	n := startNode(t)
 	src := n.path("../src")
 	if err := errors.Join(os.MkdirAll(filepath.Join(src, "dir/in it"), 0o755), os.Mkdir(filepath.Join(src, "team"), 0o755),
@@ -291,7 +287,6 @@ func TestCopyAttributesOfUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can be another user")
 	}
-	t.Parallel()
 	const user, team = 20001, 20077
 	at := testkit.Addr(t)
 	n := startNode(t, "--listen", at)

@@ -20,7 +20,6 @@ import (
 // TestCopyTree copies a varied tree in and out unchanged. Each file must wake functions once, and a
 // second copy must do nothing.
 func TestCopyTree(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--mount", "mnt") // relative to the node's directory, not the command's
 	src := n.path("../my photos")
 	rng := rand.NewChaCha8([32]byte{})
@@ -129,7 +128,6 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 // TestCopyRepeated runs each example of the help twice. The second run must not nest a copy in the
 // first.
 func TestCopyRepeated(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	dir := n.path("../here")
 	for _, p := range []string{"photos/a/1.jpg", "photos/2.jpg", "logs/b/1.log", "logs/2.log"} {
@@ -188,7 +186,6 @@ func TestCopyRepeated(t *testing.T) {
 // TestCopyRefused checks that a destination with a trailing slash must be a directory, and is
 // otherwise neither created nor overwritten.
 func TestCopyRefused(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("dir/file", "kept")
 	f, out := n.path("../f"), n.path("../out")
@@ -221,7 +218,6 @@ func TestCopyRefused(t *testing.T) {
 // TestCopyInterrupted checks that an interrupted copy prints one line, and that following its
 // advice resumes it.
 func TestCopyInterrupted(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	src := n.path("../src")
 	if err := os.Mkdir(src, 0o755); err != nil {
@@ -258,7 +254,6 @@ func TestCopyInterrupted(t *testing.T) {
 // TestCopyToFullDisk checks that a file that does not fit is reported once, however many stripes it
 // has.
 func TestCopyToFullDisk(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a small disk")
 	}

@@ -75,7 +75,6 @@ func (n *testNode) checkReleased(disk string) {
 // TestDiskJourney changes all disks of a node that always starts with its first flags. In the end
 // the files must be there without any of the first disks, and without one of the new ones.
 func TestDiskJourney(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n, old := diskNode(t)
 	added, other := n.dir+"/added", n.dir+"/other"
@@ -132,7 +131,6 @@ func TestDiskJourney(t *testing.T) {
 
 // TestDiskRefusals tries what would lose files or protection, and folders that are no disks.
 func TestDiskRefusals(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	files := n.writeBlocks("f")
@@ -168,7 +166,6 @@ func TestDiskRefusals(t *testing.T) {
 // TestOnlyDiskOfAnotherNode replaces a disk through a node that does not have it. The files must
 // then be on the new disk, which is all that remains.
 func TestOnlyDiskOfAnotherNode(t *testing.T) {
-	t.Parallel()
 	first, second, at := newNode(t), newNode(t), testkit.Addr(t)
 	first.flags = append(first.ownDisk(), "--listen", at)
 	first.start()

@@ -21,7 +21,6 @@ func block(name string) string { return strings.Repeat(name+"\n", 30_000/len(nam
 // TestOlderMetadata puts back an older data directory. New writes must read back correctly, nothing
 // may be deleted from the disks for a week, and the newer directory must still be usable.
 func TestOlderMetadata(t *testing.T) {
-	t.Parallel()
 	n, _ := diskNode(t)
 	n.start()
 	for i := range 10 {
@@ -80,7 +79,6 @@ func TestOlderMetadata(t *testing.T) {
 // TestLostMetadata loses the data directory. The copies on the data disks must restore everything,
 // and a backup what existed when it was made.
 func TestLostMetadata(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	at := testkit.Addr(t)
 	n.flags = append(n.flags, "--listen", at)
@@ -145,7 +143,6 @@ func TestLostMetadata(t *testing.T) {
 // TestRestoreWithoutDisks checks that restore accepts an incomplete list of disks only with --lost,
 // and then rebuilds what parity covers.
 func TestRestoreWithoutDisks(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	n.write("f", block("f"))
@@ -202,7 +199,6 @@ func TestRestoreWithoutDisks(t *testing.T) {
 // must give a logged I/O error, fsck and status must report it, and other stripes must still be
 // repaired.
 func TestLostFiles(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	n.flags = append(n.flags, "--keep-deleted", "0")
 	n.start()

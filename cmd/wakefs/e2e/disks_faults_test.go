@@ -16,7 +16,6 @@ import (
 // TestDiskVanishes removes a disk's folder under a running node. Neither reads nor writes may fail,
 // and all stripes must be repaired when it returns.
 func TestDiskVanishes(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<19) // 8 MiB: two stripes
@@ -72,7 +71,6 @@ func TestDiskVanishes(t *testing.T) {
 
 // TestDiskReplaced replaces a lost disk with an empty folder.
 func TestDiskReplaced(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	big := bytes.Repeat([]byte("wakefs!!"), 1<<20)
 	if err := os.WriteFile(n.path("f"), big, 0o644); err != nil {
@@ -110,7 +108,6 @@ func TestDiskReplaced(t *testing.T) {
 // TestReplaceTooMany gives --replace-disks while two of three disks are not mounted. Their files
 // may be given up only with --wipe for each disk.
 func TestReplaceTooMany(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	n.write("f", block("f"))
@@ -176,7 +173,6 @@ func TestReplaceTooMany(t *testing.T) {
 // TestCorruptShards checks that flipped bits on a disk are never returned, are found by fsck, and
 // are repaired.
 func TestCorruptShards(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	big := bytes.Repeat([]byte("rot-rot-"), 1<<20)
@@ -241,7 +237,6 @@ func flip(t *testing.T, path string, pattern []byte) int {
 // TestDiskFull checks that a full disk gives ENOSPC no later than the close, that reads still work,
 // and that freed space can be written again.
 func TestDiskFull(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a small disk")
 	}
@@ -312,7 +307,6 @@ func dropCaches(t *testing.T) {
 // TestCorruptIndex checks that a corrupt index on one disk stops nothing and is repaired
 // automatically.
 func TestCorruptIndex(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	for i := range 40 {

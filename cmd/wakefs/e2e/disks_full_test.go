@@ -16,7 +16,6 @@ import (
 // TestMetadataDiskFull fills the data directory's disk, with other files and with metadata. Reads
 // and deletes must work, and deletes must free space.
 func TestMetadataDiskFull(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a small disk")
 	}

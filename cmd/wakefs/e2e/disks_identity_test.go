@@ -66,7 +66,6 @@ func (n *testNode) system() string { return string(n.layout().System) }
 // TestWrongDataDirectory: a mistyped --data, or one whose disk is not mounted, changes nothing on
 // the disks.
 func TestWrongDataDirectory(t *testing.T) {
-	t.Parallel()
 	n, disks := diskNode(t)
 	n.start()
 	n.write("f", strings.Repeat("precious", 10_000))
@@ -111,7 +110,6 @@ func TestWrongDataDirectory(t *testing.T) {
 
 // TestForeignDisk: disks of two nodes are mixed up.
 func TestForeignDisk(t *testing.T) {
-	t.Parallel()
 	a, disksA := diskNode(t)
 	b, disksB := diskNode(t)
 	for _, n := range []*testNode{a, b} {
@@ -155,7 +153,6 @@ func TestForeignDisk(t *testing.T) {
 }
 
 func TestUpWarnsOfDisksOnOneFileSystem(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, "--disk", filepath.Join(dir, "x"), "--disk", filepath.Join(dir, "y"))
 	if !strings.Contains(n.log.String(), "lost together") {

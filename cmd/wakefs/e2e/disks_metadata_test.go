@@ -64,7 +64,6 @@ func (n *testNode) loseName(name string) {
 }
 
 func TestFsckRepairsMetadata(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("dir/file", "promised")
 	n.stop()
@@ -97,7 +96,6 @@ func TestFsckRepairsMetadata(t *testing.T) {
 
 // TestFsckReplacesDivergedMetadata works whichever node leads: the other two outvote it.
 func TestFsckReplacesDivergedMetadata(t *testing.T) {
-	t.Parallel()
 	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
 	nodes[0].waitForReplicas(3)
 	bad := nodes[2]
@@ -124,7 +122,6 @@ func TestFsckReplacesDivergedMetadata(t *testing.T) {
 
 // TestRestoreNamesFilesWithoutData puts back metadata that is newer than the disks.
 func TestRestoreNamesFilesWithoutData(t *testing.T) {
-	t.Parallel()
 	n, image := newNode(t), newNode(t)
 	n.flags = n.ownDisk()
 	n.start()
@@ -149,7 +146,6 @@ func TestRestoreNamesFilesWithoutData(t *testing.T) {
 // TestBackupOutlivesStripes: the stripes that a backup refers to stay after they have died, and
 // count as free.
 func TestBackupOutlivesStripes(t *testing.T) {
-	t.Parallel()
 	n := newNode(t)
 	n.flags = n.ownDisk()
 	n.start()

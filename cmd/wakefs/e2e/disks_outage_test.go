@@ -16,7 +16,6 @@ import (
 // TestDisksComeBack briefly removes two of three disks, more than parity covers. Everything must
 // work again when they return, without a restart.
 func TestDisksComeBack(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
 	if err := os.WriteFile(n.path("f"), big, 0o644); err != nil {
@@ -73,7 +72,6 @@ func TestDisksComeBack(t *testing.T) {
 // its terminal closes. It must also find a killed node's stale mount behind a symlink with a space
 // in it.
 func TestClosedOutputAndTerminal(t *testing.T) {
-	t.Parallel()
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // under nohup the node would ignore it, as it should
 	defer signal.Stop(hangups)
@@ -115,7 +113,6 @@ func TestClosedOutputAndTerminal(t *testing.T) {
 // TestDataDeleted checks that a node whose data directory is deleted logs a warning and keeps
 // serving its files.
 func TestDataDeleted(t *testing.T) {
-	t.Parallel()
 	n := newNode(t)
 	n.flags = []string{"--disk", filepath.Join(n.dir, "disk")}
 	n.start()

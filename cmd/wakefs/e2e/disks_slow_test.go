@@ -86,7 +86,6 @@ func slowDiskNode(t *testing.T) (*testNode, *atomic.Int64) {
 // TestSlowDisk checks that files are still written when one of three disks stops completing its
 // syncs. TestSlowDiskLatency measures how long they take.
 func TestSlowDisk(t *testing.T) {
-	t.Parallel()
 	n, delay := slowDiskNode(t)
 	content := make([]byte, 200_000) // too large to be inline
 	n.write("before", string(content))

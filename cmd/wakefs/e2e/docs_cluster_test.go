@@ -18,7 +18,6 @@ import (
 // TestClusterTutorial pastes the commands of docs/CLUSTER.md into one shell. They use fixed ports,
 // so the shell runs in a network namespace.
 func TestClusterTutorial(t *testing.T) {
-	t.Parallel()
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		t.Skip("needs /dev/fuse")
 	}

@@ -155,7 +155,6 @@ func TestFunctionsDocLists(t *testing.T) {
 // TestFunctionsDocConsole runs the documents' commands against a node and compares the output,
 // except for times, sizes and the like.
 func TestFunctionsDocConsole(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	for file, src := range docFiles(t) {
 		if err := os.WriteFile(filepath.Join(n.dir, file), []byte(src), 0o644); err != nil {

@@ -77,7 +77,6 @@ func TestReadme(t *testing.T) {
 }
 
 func TestReadmeFFmpeg(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, allowRun(t, "ffmpeg")...)
 	makeVideo(t, filepath.Join(n.dir, "holiday.mov"))
 	n.pasteReadme("ffmpeg, exactly once")

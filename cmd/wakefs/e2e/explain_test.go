@@ -11,7 +11,6 @@ import (
 // TestExplain checks that disks and nodes are found by name, and that the terms multiply to the
 // score.
 func TestExplain(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--disks", "2")
 	explain := func(what string) (list []admin.Explained) {
 		t.Helper()

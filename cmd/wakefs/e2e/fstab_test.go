@@ -86,7 +86,6 @@ func TestMountHelper(t *testing.T) {
 
 // TestMountWaits checks that a mount with --wait retries until its node is up.
 func TestMountWaits(t *testing.T) {
-	t.Parallel()
 	at, m := testkit.Addr(t), newNode(t)
 	if _, stderr, code := runWakefs(t, "mount", at, m.mnt); code != exitNoNode {
 		t.Fatalf("no node is there: exit %d, %s", code, stderr)

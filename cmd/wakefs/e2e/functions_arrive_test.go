@@ -34,7 +34,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestArrivals checks that a function gets every file that arrives after its save, once, when the
 // last writer has closed it. A file that is removed before its turn is not a failure.
 func TestArrivals(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	if err := os.Mkdir(n.path("in"), 0o755); err != nil {
 		t.Fatal(err)
@@ -93,7 +92,6 @@ func TestArrivals(t *testing.T) {
 // TestMovedFolder: a folder that is moved in wakes a function for each file in it, once, also if
 // the node dies meanwhile.
 func TestMovedFolder(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	const files = 700 // more than one Unfold handles
 	for i := range files {
@@ -132,7 +130,6 @@ func TestMovedFolder(t *testing.T) {
 
 // TestArrivalOfLinks: what is written to a file arrives under each of its names.
 func TestArrivalOfLinks(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	for name, settle := range map[string]string{"copy": "", "calm": "\n//wake:settle 50ms"} {
 		n.deploy(name, `//wake:on arrive /in/*`+settle+`
@@ -168,7 +165,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestFilesComeAndGo: a function that looks at a folder where files come and go does not fail over
 // those that are gone when it opens them.
 func TestFilesComeAndGo(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("busy/stays", "x")
 	n.deploy("sum", `//wake:on arrive /in/*
@@ -208,7 +204,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestArriveInTemporaryFolder fills a folder under a temporary name, as Unison does. Its files must
 // arrive once, when it gets its real name.
 func TestArriveInTemporaryFolder(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("upper", strings.Replace(upperScript, "*.txt", "*.txt !temporary", 1))
 	n.write("inbox/.unison.sub.9c30.unison.tmp/deep/b.txt", "b")

@@ -11,7 +11,6 @@ import (
 // TestIndexOfBusyFolder checks that a function which lists a folder and reads a log completes while
 // both keep changing and another function keeps reading its result.
 func TestIndexOfBusyFolder(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("run.log", "")
 	files := 1000

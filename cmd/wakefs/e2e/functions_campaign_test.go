@@ -45,7 +45,6 @@ type campaign struct {
 // or write skew. It counts independently of the functions' own counters. An undo of all calls
 // then gives back the files that were dropped.
 func TestCampaign(t *testing.T) {
-	t.Parallel()
 	runCampaign(t, 400)
 }
 

@@ -18,7 +18,6 @@ import (
 
 // TestTriggerTest runs a script with no node at all.
 func TestTriggerTest(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	script, sample := filepath.Join(dir, "upper.go"), filepath.Join(dir, "x.txt")
 	if err := errors.Join(os.WriteFile(script, []byte(upperScript), 0o644),
@@ -50,7 +49,6 @@ func TestTriggerTest(t *testing.T) {
 // TestLogsFollow checks -f and the filters of `trigger logs`, and two other commands on the same
 // node.
 func TestLogsFollow(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	n.deploy("upper", upperScript)
@@ -134,7 +132,6 @@ func watchStatus(t *testing.T, n *testNode) {
 
 // TestRunOver backfills a function over existing files.
 func TestRunOver(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	const folders, files = 6, 50
@@ -226,7 +223,6 @@ func TestRunOver(t *testing.T) {
 
 // TestHostPathHint checks the hint for a glob that starts with the mount point.
 func TestHostPathHint(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("old/a.txt", "x")
 	n.write("triggers/upper.go", strings.Replace(upperScript, "/inbox/**", n.path("old"), 1))
@@ -265,7 +261,6 @@ func TestHostPathHint(t *testing.T) {
 
 // TestTriggerDiff: what a deployment changed.
 func TestTriggerDiff(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("upper", upperScript)
 	first := n.triggers()["upper"].Version
@@ -300,7 +295,6 @@ func TestTriggerDiff(t *testing.T) {
 
 // TestTriggerRemove checks that a removed function takes its script and waiting events along.
 func TestTriggerRemove(t *testing.T) {
-	t.Parallel()
 	n := newNode(t)
 	n.start()
 	n.deploy("upper", upperScript)
@@ -427,7 +421,6 @@ func TestTriggerNew(t *testing.T) {
 
 // TestTriggerTestEvery: a script of a schedule is tried without a sample.
 func TestTriggerTestEvery(t *testing.T) {
-	t.Parallel()
 	file := filepath.Join(t.TempDir(), "daily.go")
 	src := scriptOf("//wake:every @daily", one, "	return c.WriteFile(\"/report\", []byte(string(e.Type)))")
 	if err := os.WriteFile(file, []byte(src), 0o644); err != nil {
@@ -442,7 +435,6 @@ func TestTriggerTestEvery(t *testing.T) {
 // TestRollback checks that each rollback without a version goes back one more save, and with
 // --previous-save whatever was live in between.
 func TestRollback(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	var saved []string
 	for _, to := range []string{"ToUpper", "ToLower", "ToTitle"} {
@@ -487,7 +479,6 @@ func TestRollback(t *testing.T) {
 // TestRunSinceVersion checks that --since VERSION finds all that the version may have handled:
 // events that waited for it, backfills, and files that arrived whenever it was live.
 func TestRunSinceVersion(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("inbox/before.txt", "x")
 	n.write("inbox/old.txt", "x")
@@ -535,7 +526,6 @@ func TestRunSinceVersion(t *testing.T) {
 // TestRunSkipsExcludedFiles checks that a backfill skips the results that the function's rules
 // exclude.
 func TestRunSkipsExcludedFiles(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("photos/a.txt", "x")
 	n.write("photos/thumbs/a.txt", "x")
@@ -552,7 +542,6 @@ func TestRunSkipsExcludedFiles(t *testing.T) {
 
 // TestWhy checks that `trigger why` explains each reason for a missing result.
 func TestWhy(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("inbox/old.txt", "x")
 	n.deploy("upper", strings.Replace(upperScript, "*.txt", "*.txt !temporary !/inbox/b?.txt", 1))

@@ -43,7 +43,6 @@ const (
 // TestSettleJourney: a file that is written again and again wakes its function when it has been
 // quiet.
 func TestSettleJourney(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("calm", scriptOf("//wake:on arrive /in/*\n//wake:settle 1s", one, `
 	b, err := c.ReadFile(e.Path)
@@ -71,7 +70,6 @@ func TestSettleJourney(t *testing.T) {
 // TestEveryJourney checks that a schedule wakes a function, continues after a restart, and pauses
 // while the function is disabled.
 func TestEveryJourney(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("tick", scriptOf("//wake:every @every 1s", one, `
 	if e.Type != wake.Every || e.Path != "" || e.Name != "" {
@@ -159,7 +157,6 @@ func byHand(t *testing.T, n *testNode) {
 // TestBatchJourney checks that many events make one call, and that a failing event does not block
 // the others.
 func TestBatchJourney(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("bulk", scriptOf("//wake:on arrive /in/*\n//wake:batch 5 1h\n//wake:retry 2", many, `
 	var names []string
@@ -214,7 +211,6 @@ func TestBatchJourney(t *testing.T) {
 // are handled exactly once.
 func TestDirectivesSurviveKill(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("calm", scriptOf("//wake:on arrive /in/*\n//wake:settle 3s", one, `
 	return c.WriteFile("/calm/"+e.Name, []byte(fmt.Sprint(e.Size)))`))
@@ -270,7 +266,6 @@ func TestDirectivesSurviveKill(t *testing.T) {
 // TestOrderJourney: with order trigger a function that appends to one file never conflicts with
 // itself.
 func TestOrderJourney(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("append", scriptOf("//wake:on arrive /in/*\n//wake:order trigger", one, `
 	old := ""
@@ -307,7 +302,6 @@ func TestOrderJourney(t *testing.T) {
 
 // TestRefusedDirectives checks that invalid directives are refused visibly, with their position.
 func TestRefusedDirectives(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	for name, tt := range map[string]struct{ directives, want string }{
 		"a": {
@@ -346,7 +340,6 @@ func TestRefusedDirectives(t *testing.T) {
 // TestNamespaces checks that scripts in subfolders are deployed and removed like others, from the
 // mount and from a host folder.
 func TestNamespaces(t *testing.T) {
-	t.Parallel()
 	host := t.TempDir()
 	n := startNode(t, "--triggers", host)
 	save := func(name, src string) {
@@ -400,7 +393,6 @@ func TestNamespaces(t *testing.T) {
 // TestLimitJourney checks that calls wait for their function's and their owner's rate limit, and
 // that other functions do not.
 func TestLimitJourney(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--owner-limit", "calls=3/1h")
 	n.deploy("few", strings.ReplaceAll(strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1),
 		"/outbox/", "/few/"))

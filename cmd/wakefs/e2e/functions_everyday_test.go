@@ -19,7 +19,6 @@ func oneRule(rule, body string) string {
 // TestRollbackSkipsRejected saves a bad version twice, and rolls each back. No command waits for a
 // save first.
 func TestRollbackSkipsRejected(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	save := func(text string) { n.write("triggers/f.go", oneRule("arrive /in/*", "return nil // "+text)) }
 	live := func(want string) {
@@ -48,7 +47,6 @@ func TestRollbackSkipsRejected(t *testing.T) {
 
 // TestLongPipeline passes a file through more functions than a cycle may have.
 func TestLongPipeline(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	const steps = 10
 	var names []string
@@ -67,7 +65,6 @@ func TestLongPipeline(t *testing.T) {
 // TestNamedWatchIsListed leaves events to a watch without a program, among them one for a name that
 // is not UTF-8.
 func TestNamedWatchIsListed(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	watch := []string{"watch", "/in/*", "--on", "arrive", "--name", "backup", "--once"}
 	n.ok(watch...)
@@ -99,7 +96,6 @@ func TestNamedWatchIsListed(t *testing.T) {
 
 // TestWorkbookToYAML converts a workbook of LibreOffice, and gives up on a file that is none.
 func TestWorkbookToYAML(t *testing.T) {
-	t.Parallel()
 	book, err := os.ReadFile("../../../triggers/wake/testdata/workbooks/libreoffice.xlsx")
 	if err != nil {
 		t.Fatal(err)

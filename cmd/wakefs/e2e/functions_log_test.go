@@ -30,7 +30,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestLogFolder checks a function's log file: its owner can read it, it wakes nothing, it follows
 // no planted link, and it rotates.
 func TestLogFolder(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("watcher", strings.Replace(chattyScript, "/inbox/**", "/**", 1))
 	n.deploy("chatty", chattyScript)

@@ -167,7 +167,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // runs, and a function with an order sees each writer's files in that order. This holds across
 // elections; TestCallLogOnAllNodes checks what holds only under one leader.
 func TestFunctionsOnAllNodes(t *testing.T) {
-	t.Parallel()
 	nodes, _ := callOnAllNodes(t)
 	line, err := os.ReadFile(nodes[1].path("line"))
 	if err != nil {
@@ -203,7 +202,6 @@ func (n *testNode) listen() string { return n.flags[slices.Index(n.flags, "--lis
 // TestRunningNodeLost freezes one node and kills another while they run functions. Other nodes must
 // take the calls over, and each must take effect once.
 func TestRunningNodeLost(t *testing.T) {
-	t.Parallel()
 	nodes := threeNodes(t, testkit.Addr(t), "--workers", "2")
 	a := nodes[0]
 	for _, dir := range []string{"in", "out"} {

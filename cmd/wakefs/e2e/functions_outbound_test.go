@@ -18,7 +18,6 @@ import (
 // TestOutboundJourney posts arriving files, signed with a secret that must stay hidden. Requests
 // that the script or the node does not allow must be refused.
 func TestOutboundJourney(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	const value = "s3cret-of-the-hook"
 	var mu sync.Mutex // guards the two
@@ -178,7 +177,6 @@ func TestOutboundJourney(t *testing.T) {
 // TestOutboundIsOff checks that a node sends nothing without --allow-http, and `trigger test` never
 // does.
 func TestOutboundIsOff(t *testing.T) {
-	t.Parallel()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("%s %s arrived", r.Method, r.URL)
 	}))

@@ -102,7 +102,6 @@ func (n *testNode) arrivals() []string {
 // The samples run with Debian's programs on the one node of three that has them, while that node
 // and the leader are killed.
 func TestSamplesRunPrograms(t *testing.T) {
-	t.Parallel()
 	flags := allowRun(t, "ffmpeg", "tesseract", "soffice", "pdftoppm", "pdftotext", "heif-convert", "clamscan", "python3")
 	const sentence, virus = "Seven herons waited", "this stands for a virus\n"
 	local := t.TempDir()
@@ -197,7 +196,6 @@ func TestSamplesRunPrograms(t *testing.T) {
 // A program that is killed halfway, alone or with its node or the leader, leaves no file and no
 // process.
 func TestProgramIsKilledHalfway(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	nodes := threeNodes(t, testkit.Addr(t), allowRun(t, "sh")...)
 	a := nodes[0]
@@ -265,7 +263,6 @@ func parentOf(pid int) (parent int) {
 
 // Small files that together exceed a message can be committed from another node than the leader.
 func TestManySmallResultsFromAnotherNode(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	a.join(at, allowRun(t, "split")...)
@@ -291,7 +288,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 
 func TestProgramsAreKeptFromTheNodesData(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	_, stderr, code := runWakefs(t, "up", "--data", dir+"/data", "--allow-run", "sh", "--run-path", dir)
 	if code != exitUsage || !strings.Contains(stderr, "narrower --run-path") {

@@ -9,7 +9,6 @@ import (
 
 // TestRunningIsListed checks that running events are listed with their start time.
 func TestRunningIsListed(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("slow", `//wake:on arrive /in/*
 //wake:budget wall=5m

@@ -10,7 +10,6 @@ import (
 // TestSaveIsTried: a save that compiles but cannot be loaded is refused, with the line, and the
 // version before it stays live.
 func TestSaveIsTried(t *testing.T) {
-	t.Parallel()
 	const script = "//wake:on arrive /inbox/*\npackage main\n\nimport \"github.com/wakefs/wakefs/triggers/wake\"\n\n" +
 		"var table = load(%s)\n\nfunc load(m map[string]int) int {\n\tm[\"a\"] = 1\n\treturn len(m)\n}\n\n" +
 		"func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile(\"/outbox/\"+e.Name, []byte{byte('0' + table)}) }\n"
@@ -38,7 +37,6 @@ func TestSaveIsTried(t *testing.T) {
 // TestRenamedScript checks that a renamed function stays disabled, keeps its waiting events, and
 // does not repeat handled ones.
 func TestRenamedScript(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	rename := func(from, to string) {
 		t.Helper()

@@ -37,7 +37,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestSeveralFiles: a folder with a file of its own name is one function, which is copied there,
 // refused, rolled back and removed as one.
 func TestSeveralFiles(t *testing.T) {
-	t.Parallel()
 	host, local := t.TempDir(), filepath.Join(t.TempDir(), "stamp")
 	for name, src := range stampFiles {
 		p := filepath.Join(local, name)

@@ -35,7 +35,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // TestJourney is what the README promises: a file is dropped and its result appears.
 func TestJourney(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	n := startNode(t)
 	n.deploy("upper", upperScript)
@@ -105,7 +104,6 @@ func TestJourney(t *testing.T) {
 
 // TestFailingFunction: retries, then a dead letter that can be run once more.
 func TestFailingFunction(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("picky", `//wake:on arrive /in/*
 //wake:retry 2
@@ -179,7 +177,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // TestCycle: a function that wakes itself is stopped, and the cycle is named.
 func TestCycle(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("ouro", `//wake:on arrive /loop/**
 package main
@@ -205,7 +202,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // TestPublish: scripts saved in a folder of the host are live in the cluster.
 func TestPublish(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	host := t.TempDir()
 	if err := os.WriteFile(filepath.Join(host, "upper.go"), []byte(upperScript), 0o644); err != nil {
@@ -260,7 +256,6 @@ func TestPublish(t *testing.T) {
 
 // TestSamples drops a file for each sample function.
 func TestSamples(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--samples")
 	n.eventually("the samples are live", func() error {
 		rows := n.triggers()

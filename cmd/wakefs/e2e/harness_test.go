@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/e2e/internal/isolate"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -38,7 +39,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(beWakefs) == "1" {
 		cli.Main()
 	}
-	os.Exit(m.Run())
+	os.Exit(isolate.Run(m, runAlone...))
+}
+
+// runAlone names the tests beside which no other may run.
+var runAlone = []string{
+	"TestUmountWithCopyInNamespace", // its namespace would also keep the mounts of other tests
 }
 
 // The documented exit codes of wakefs and of its helper for mount(8).

@@ -69,7 +69,6 @@ func needRoot(t *testing.T) {
 // TestSnapshots takes a snapshot, destroys the tree, and brings it back, on two mounts and across a
 // restart and a restore of the metadata.
 func TestSnapshots(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	n := startNode(t)
 	n.write("p/big", randomText(1, 5<<20))
@@ -140,7 +139,6 @@ func hasXattr(path, name string, value []byte) bool {
 
 // TestPastPermissions checks that an ordinary user needs the permissions of then and of now.
 func TestPastPermissions(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	const user, denied = 4321, "Permission denied"
 	n := startNode(t, "--suid")
@@ -166,7 +164,6 @@ func TestPastPermissions(t *testing.T) {
 // TestTrash deletes and overwrites files, finds them in the trash and in automatic snapshots, and
 // makes history forget one.
 func TestTrash(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--snapshot-every", "1s")
 	n.ok("history", "on", "--min-age", "0s")
 	n.prints(`mkdir -p home/ada/empty cache; echo one > home/ada/a; echo secret > home/ada/key; echo junk > cache/c`, "")
@@ -212,7 +209,6 @@ func setFlags(t *testing.T, path string, flags int) {
 // TestFunctionCopiesFromThePast has a function change a file, and then copy its former content from
 // a snapshot, which must store nothing.
 func TestFunctionCopiesFromThePast(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	old := randomText(2, 3<<20)
 	n.write("data", old)
@@ -247,7 +243,6 @@ func Handle(ctx *wake.Context, ev wake.Event) error {
 // TestHistoryGivesWay writes and deletes far more than small disks hold, at full speed. No write
 // may fail, a named snapshot must stay, and status must say that history was cut short.
 func TestHistoryGivesWay(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	n := newNode(t)
 	for i := range 3 {
@@ -287,7 +282,6 @@ func TestHistoryGivesWay(t *testing.T) {
 // TestHistoryOnReleasedData starts history in the data of each release. A snapshot of it must stay
 // as it was when everything is deleted.
 func TestHistoryOnReleasedData(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	saved, err := filepath.Glob("testdata/released/*/*.tar.zst")
 	if err != nil {
@@ -295,7 +289,6 @@ func TestHistoryOnReleasedData(t *testing.T) {
 	}
 	for _, archive := range slices.DeleteFunc(saved, func(a string) bool { return strings.Contains(a, "killed") }) {
 		t.Run(strings.TrimPrefix(archive, "testdata/released/"), func(t *testing.T) {
-			t.Parallel()
 			nodes := releasedNodes(t, archive)
 			startAll(nodes...)
 			n := nodes[len(nodes)-1]

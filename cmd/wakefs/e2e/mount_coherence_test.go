@@ -34,7 +34,6 @@ import (
 // WAKEFS_MODEL_TURNS is the number of turns of each program. The seed fixes what each program does,
 // not how they interleave.
 func TestMountsCoherent(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("acts as several users, which takes root")
 	}

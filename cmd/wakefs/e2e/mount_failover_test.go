@@ -12,7 +12,6 @@ import (
 // TestNamedNodeIsDown checks that a machine that has met a cluster can mount, copy and watch while
 // the node in its command is down.
 func TestNamedNodeIsDown(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	nodes := threeNodes(t, at)
 	mounter, watcher := t.TempDir(), t.TempDir()

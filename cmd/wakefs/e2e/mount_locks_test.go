@@ -46,7 +46,6 @@ func countUp(f *os.File, off int64) (uint64, error) {
 // miss the other's writes.
 func TestMountsShareOpenFiles(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	const rounds = 50
@@ -113,8 +112,6 @@ func TestMountsShareOpenFiles(t *testing.T) {
 // TestLockHolderEndsInOutage checks that releasing locks at close does not block a program that is
 // killed or times out during an outage. The lock must be free when the node returns.
 func TestLockHolderEndsInOutage(t *testing.T) {
-	// Not parallel: each process that another test starts would close these files, and wait for the
-	// node.
 	n := startNode(t)
 	m := n.mount("--patience", "1s")
 	files := openOnBoth(t, "locked", 8, n, m)
@@ -141,7 +138,6 @@ func TestLockHolderEndsInOutage(t *testing.T) {
 // TestLockRenewsMapping checks that a lock refreshes a mapping after a change of leader, although
 // the new leader does not know what the mount has cached.
 func TestLockRenewsMapping(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	n.write("mapped", "old")

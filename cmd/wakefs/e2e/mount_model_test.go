@@ -22,7 +22,6 @@ import (
 // TestMountsLikeADisk runs random operations on alternating mounts and on a local disk. Each must
 // have the same result, and every mount must show the same files.
 func TestMountsLikeADisk(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("changes owners, which takes root")
 	}
@@ -65,7 +64,6 @@ func TestMountsLikeADisk(t *testing.T) {
 // TestMountsPassFoldersOn hands jobs between mounts by renaming folders that all have cached under
 // earlier names.
 func TestMountsPassFoldersOn(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	mounts := []*testNode{n, n.mount()}
 	stages := []string{"in", "doing", "done", "in"}

@@ -10,7 +10,6 @@ import (
 
 // TestPosix runs the conformance suite on a real mount.
 func TestPosix(t *testing.T) {
-	t.Parallel()
 	n := newNode(t, "--suid")
 	n.start()
 	testPosix(t, n, n, posixtest.Options{})
@@ -20,7 +19,6 @@ func TestPosix(t *testing.T) {
 // TestPosixOnRemoteMount runs the suite on a mount in another process. It skips the cases with
 // thousands of files unless WAKEFS_BIG is 1.
 func TestPosixOnRemoteMount(t *testing.T) {
-	t.Parallel()
 	n := newNode(t)
 	n.start()
 	m := newNode(t, "--suid")

@@ -28,7 +28,6 @@ func holdPath(t *testing.T, path string) *os.File {
 // TestSecondMountDetachesNothing checks that programs keep the paths of their directories and open
 // files, and the mounts below the first mount, when a second one appears.
 func TestSecondMountDetachesNothing(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a tmpfs")
 	}
@@ -66,7 +65,6 @@ func TestSecondMountDetachesNothing(t *testing.T) {
 // TestDeletedFilesFreeTheirSpace deletes files that another mount has looked at. Only the one that
 // is open there may keep its space, until it is closed.
 func TestDeletedFilesFreeTheirSpace(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	const size = 1 << 20
@@ -113,7 +111,6 @@ func TestDeletedFilesFreeTheirSpace(t *testing.T) {
 // TestLockEndsWithClose has two mounts take turns with a lock that only close releases. The next
 // attempt, which does not block, must find it free.
 func TestLockEndsWithClose(t *testing.T) {
-	// Not parallel: a process that another test starts would hold the descriptor until its exec.
 	n := startNode(t)
 	mounts := []*testNode{n, n.mount()}
 	for name, lock := range map[string]func(*os.File) error{
@@ -137,7 +134,6 @@ func TestLockEndsWithClose(t *testing.T) {
 // TestFullDiskErrorIsNotRepeated checks that neither a later fsync nor the node's stop repeats the
 // error of a close, although a reader keeps the file open.
 func TestFullDiskErrorIsNotRepeated(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a small disk")
 	}

@@ -17,7 +17,6 @@ import (
 // TestMountsSeeEachChangeAtOnce: right after a change on one mount, the other's kernel uses the new
 // size, mode and content, although a third program keeps invalidations in flight.
 func TestMountsSeeEachChangeAtOnce(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("acts as another user, which takes root")
 	}
@@ -88,7 +87,6 @@ func TestMountsSeeEachChangeAtOnce(t *testing.T) {
 // TestCreateThatLosesRace: an open(O_CREAT) gets no file that the user may not open, and never
 // ENOENT, while another mount creates and removes that name.
 func TestCreateThatLosesRace(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("acts as another user, which takes root")
 	}
@@ -147,7 +145,6 @@ func TestCreateThatLosesRace(t *testing.T) {
 
 // TestFormerOwnerCannotChmod: a chown on one mount ends the former owner's rights on the others.
 func TestFormerOwnerCannotChmod(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("acts as another user, which takes root")
 	}
@@ -180,7 +177,6 @@ func TestFormerOwnerCannotChmod(t *testing.T) {
 // TestWALOnOneMountAtATime: the lock by which SQLite attaches to a WAL database is shared on one
 // mount, and refused on others until the last holder has closed the file.
 func TestWALOnOneMountAtATime(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	attach := func(path string, want error) *os.File {
@@ -219,7 +215,6 @@ func TestWALOnOneMountAtATime(t *testing.T) {
 
 // TestCopyOfLargestFile: wakefs cp skips holes of any size, in both directions.
 func TestCopyOfLargestFile(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	const data = "island"
 	islands := []int64{0, 1 << 50, math.MaxInt64 - int64(len(data))}

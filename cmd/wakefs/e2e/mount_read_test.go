@@ -17,7 +17,6 @@ import (
 // TestSmallFilesAreFresh covers small files, which are pushed to the kernel on open. A reader on
 // any mount must get a whole version, no older than the last acknowledged one.
 func TestSmallFilesAreFresh(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	mounts := []*testNode{n, n.mount()}
 	rounds := 300
@@ -81,7 +80,6 @@ func overwrite(path string, content []byte) (err error) {
 // TestReadersLocksEnd checks that a reader's close releases its lock, even if a child process still
 // has the descriptor.
 func TestReadersLocksEnd(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	n.write("f", "x")

@@ -24,7 +24,6 @@ import (
 // both directions.
 func TestMountsAgree(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	rounds := 100
@@ -97,7 +96,6 @@ func TestMountsAgree(t *testing.T) {
 // TestMountsInvalidateNames checks that a kernel's cached name is invalidated when another mount
 // changes it, even if both change one directory at once.
 func TestMountsInvalidateNames(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	mounts := []*testNode{n, n.mount()}
 	rounds := 10
@@ -157,7 +155,6 @@ func TestMountsInvalidateNames(t *testing.T) {
 // TestFilesArriveFromMounts: a file written on a mount of another process wakes functions when its
 // last writer has closed it.
 func TestFilesArriveFromMounts(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	n.deploy("copy", `//wake:on arrive /in/*
@@ -198,7 +195,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 // frozen, and can be killed meanwhile.
 func TestMountOutlastsNode(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	// Writers run in their own processes. A process with written files open cannot start others
@@ -293,7 +289,6 @@ func TestMountOutlastsNode(t *testing.T) {
 
 // TestMountTimeout checks that with --patience a program gets an error during a longer outage.
 func TestMountTimeout(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount("--patience", "300ms")
 	n.kill()
@@ -317,7 +312,6 @@ func TestMountTimeout(t *testing.T) {
 // some keeping it open. Each record is there once and whole.
 func TestMountsAppend(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	n := startNode(t)
 	m := n.mount()
 	const writers, records = 8, 100
@@ -390,7 +384,6 @@ func TestMountsAppend(t *testing.T) {
 // revoked. Then a new token admits it again.
 func TestMountWithToken(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	addr := testkit.Addr(t)
 	n := startNode(t, "--listen", addr)
 	if out := n.ok("token", "list"); !strings.Contains(out, "No tokens") {

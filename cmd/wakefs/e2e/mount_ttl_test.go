@@ -13,7 +13,6 @@ import (
 // mount's kernel caches for long are invalidated when a second mount appears or a function changes
 // them.
 func TestLongTTLsAreInvalidated(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	const files = 300
 	look := func(want func(i int) (name string, size int64)) {

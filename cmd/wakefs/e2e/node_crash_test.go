@@ -32,7 +32,6 @@ func content(i int) []byte {
 // rest of the tree is consistent.
 func TestKillWhileWriting(t *testing.T) {
 	detectRaces(t)
-	t.Parallel()
 	rng := testkit.Rand(t)
 	n := startNode(t)
 	closed := make(map[string]int)
@@ -127,7 +126,6 @@ func TestSyncedWrites(t *testing.T) {
 // TestSQLite: eight processes insert into one database while the node is killed; every
 // acknowledged row is there.
 func TestSQLite(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	db, acks := n.path("test.db"), filepath.Join(n.dir, "acks")
 	if err := os.Mkdir(acks, 0o755); err != nil {

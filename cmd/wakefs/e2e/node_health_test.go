@@ -41,7 +41,6 @@ func (n *testNode) get(path string) (code int, body string) {
 // its mount hangs, and is ready again when the leader returns. It also checks the notifications to
 // systemd.
 func TestHealth(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	b := a.join(at, "--metrics", "127.0.0.1:0")

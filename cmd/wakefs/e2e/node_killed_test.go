@@ -39,7 +39,6 @@ func init() { // on the main thread
 // TestStartWaitsForLockOfKilledNode checks that a node starts although its killed predecessor still
 // holds the data directory for a while.
 func TestStartWaitsForLockOfKilledNode(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("a", "kept")
 	n.stop()

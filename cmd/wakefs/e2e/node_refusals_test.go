@@ -13,7 +13,6 @@ import (
 // TestRefusals checks that bad input is refused with a clear message and the documented exit code,
 // and that nothing is lost.
 func TestRefusals(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.write("keep", "kept")
 	other := t.TempDir()

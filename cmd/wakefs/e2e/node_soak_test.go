@@ -61,7 +61,6 @@ const (
 // must survive, as must the snapshots between the rounds, and no file may ever have another's
 // content.
 func TestSoak(t *testing.T) {
-	t.Parallel()
 	runSoak(t, 8, func(_ *soak, _ int, fault soakFault) { fault.do() })
 }
 

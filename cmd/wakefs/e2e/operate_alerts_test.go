@@ -65,7 +65,6 @@ var faults = map[string][2]string{
 
 // TestAlerts checks that no alert fires for a healthy node, and that each fault fires only its own.
 func TestAlerts(t *testing.T) {
-	t.Parallel()
 	rules, err := filepath.Abs("../dist/monitoring/wakefs.rules.yml")
 	if err != nil {
 		t.Fatal(err)

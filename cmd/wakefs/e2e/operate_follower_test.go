@@ -9,7 +9,6 @@ import (
 // TestCommandsOnFollower checks that commands which access files through the data directory also
 // work on a node that does not lead.
 func TestCommandsOnFollower(t *testing.T) {
-	t.Parallel()
 	boxes, _ := bridgedBoxes(t, 2)
 	boxes[0].up("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --listen 10.0.0.1:7400")
 	token := strings.TrimSpace(boxes[0].ok("wakefs token --role node --data /srv/wakefs"))

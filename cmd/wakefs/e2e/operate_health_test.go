@@ -14,7 +14,6 @@ import (
 // TestMetadataDiskDies checks that a node whose data directory's disk has failed asks for a
 // restart, and stops on a signal.
 func TestMetadataDiskDies(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root for a disk that fails")
 	}

@@ -10,7 +10,6 @@ import (
 // TestMountPointFirst checks that a bad mount point is reported before a node creates a file system
 // or waits for other nodes.
 func TestMountPointFirst(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--disks", "1")
 	full := t.TempDir()
 	if err := os.WriteFile(filepath.Join(full, "x"), nil, 0o644); err != nil {

@@ -35,7 +35,6 @@ func (n *testNode) mountOf(other *testNode) *admin.Mount {
 
 // TestMountsAreSeen checks that every node reports an unresponsive mount, in JSON and in text.
 func TestMountsAreSeen(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	b := a.join(at)
@@ -74,7 +73,6 @@ func TestMountsAreSeen(t *testing.T) {
 // TestLeaderStops checks that a stopping leader transfers leadership and closes its mount's
 // session, so that no change waits for it.
 func TestLeaderStops(t *testing.T) {
-	t.Parallel()
 	nodes := threeNodes(t, testkit.Addr(t))
 	leader := nodes[0].leader(nodes[:]...)
 	others := without(nodes[:], leader)

@@ -11,7 +11,6 @@ import (
 // TestAllMoved changes the addresses of all nodes at once. Each but one is then given that one's
 // address, once.
 func TestAllMoved(t *testing.T) {
-	t.Parallel()
 	nodes := threeNodes(t, testkit.Addr(t))
 	nodes[0].write("f", "x")
 	for _, n := range nodes {

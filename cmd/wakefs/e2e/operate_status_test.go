@@ -67,7 +67,6 @@ func paste(t *testing.T, line string) error {
 // TestStatusOnABadDay fills the leader's metadata disk and then loses a node. The cluster must go
 // on, and the status must say what is wrong, with advice that works.
 func TestStatusOnABadDay(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount small disks")
 	}

@@ -10,7 +10,6 @@ import (
 // TestWatchOnOtherMachines checks that a command run by watch gets the file's local path, on a
 // follower and on a machine without a node.
 func TestWatchOnOtherMachines(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	b := a.join(at)

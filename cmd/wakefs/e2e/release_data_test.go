@@ -56,7 +56,6 @@ type released struct {
 // node that was stopped, one that was killed, and three nodes that were killed at once. All of it
 // must still be there after a restart and `wakefs upgrade`.
 func TestReleased(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: the files in them belong to several users")
 	}
@@ -67,7 +66,6 @@ func TestReleased(t *testing.T) {
 	for _, archive := range saved {
 		name := strings.TrimSuffix(archive, ".tar.zst")
 		t.Run(strings.TrimPrefix(name, "testdata/released/"), func(t *testing.T) {
-			t.Parallel()
 			nodes := releasedNodes(t, archive)
 			var want released
 			exact(t, unzstd(t, name+".json.zst"), &want)

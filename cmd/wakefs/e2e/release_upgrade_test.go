@@ -21,7 +21,6 @@ const (
 // TestUpgradeFromReleasedData starts three nodes on the data of release 10a41b0, and restarts them
 // one by one under load.
 func TestUpgradeFromReleasedData(t *testing.T) {
-	t.Parallel()
 	upgradeUnderLoad(t, beforeHistory, "")
 }
 

@@ -35,7 +35,6 @@ func TestRightsAsOnLocalDisk(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can act as other users")
 	}
-	t.Parallel()
 	m := &rightsModel{t: t, rng: testkit.Rand(t), n: startNode(t), succeeded: map[string]int{}}
 	m.local = filepath.Join(m.n.dir, "local")
 	m.must(errors.Join(os.Chmod(m.n.dir, 0o755), os.Mkdir(m.n.path("replies"), 0o755)))

@@ -40,7 +40,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 func TestNamesDoNotControlTheTerminal(t *testing.T) {
-	t.Parallel()
 	const odd = "\x1b[2J\u009b2J\a"
 	n := startNode(t)
 	name, good, bad := "f"+odd, "/in/good"+odd, "/in/bad"+odd
@@ -102,7 +101,6 @@ func filesWithKey(t *testing.T, n *testNode, key []byte) (found []string) {
 }
 
 func TestRemovedNodeWipesItsKeys(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	a.write("file", "content")
@@ -130,7 +128,6 @@ func TestRemovedNodeWipesItsKeys(t *testing.T) {
 }
 
 func TestNodeRemovedWhileStoppedWipesItsKeys(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	b := a.join(at)
@@ -170,7 +167,6 @@ func claimant(t *testing.T, system fs.SystemID) (addr string) {
 }
 
 func TestUnverifiedClaimKeepsNoNodeOut(t *testing.T) {
-	t.Parallel()
 	at := testkit.Addr(t)
 	a := startNode(t, "--disks", "1", "--listen", at)
 	a.write("file", "content")

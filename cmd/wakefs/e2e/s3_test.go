@@ -56,7 +56,6 @@ func download(t *testing.T, link string) (int, string) {
 }
 
 func TestReadmeS3(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--samples", "--s3", "127.0.0.1:0")
 	if out := n.pasteReadme("The same files over S3"); !strings.Contains(string(out), `{"name": "Grace", "age": "85"}`) {
 		t.Errorf("the function's result is not in the output:\n%s", out)
@@ -64,7 +63,6 @@ func TestReadmeS3(t *testing.T) {
 }
 
 func TestS3Commands(t *testing.T) {
-	t.Parallel()
 	detectRaces(t)
 	log, metrics := filepath.Join(t.TempDir(), "access.jsonl"), testkit.Addr(t)
 	n := startNode(t, "--s3", "127.0.0.1:0", "--s3-log", log, "--metrics", metrics)
@@ -123,7 +121,6 @@ func TestS3Commands(t *testing.T) {
 
 // TestS3Undo checks that an object comes back with its ETag and its metadata.
 func TestS3Undo(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--s3", "127.0.0.1:0")
 	n.ok("history", "on", "--min-age", "0s")
 	c := n.s3Client("test", "--all-buckets")
@@ -182,7 +179,6 @@ func putInOnePart(t *testing.T, c *s3test.Client, target string, body []byte) er
 // TestS3Killed kills a node during uploads. Those that were acknowledged must be there, all that
 // are there must be whole, and each must have woken its function once.
 func TestS3Killed(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--s3", testkit.Addr(t))
 	c := n.s3Client("test", "--all-buckets")
 	wantS3(t, c, 200, "PUT", "bucket", "")
@@ -236,7 +232,6 @@ func TestS3Killed(t *testing.T) {
 // TestS3AndMountAgainstAModel has several clients change their own keys in common folders, each
 // time through S3 or the mount, and look at once through both.
 func TestS3AndMountAgainstAModel(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--s3", "127.0.0.1:0")
 	c := n.s3Client("test", "--all-buckets")
 	folders := []string{"bucket/", "bucket/a/", "bucket/a-b/", "bucket/a/b/"}
@@ -340,7 +335,6 @@ func (m *s3Model) checkListing() error {
 
 // TestS3OnThreeNodes uses one key on all nodes, which must act as one.
 func TestS3OnThreeNodes(t *testing.T) {
-	t.Parallel()
 	listen, addrs := testkit.Addr(t), []string{testkit.Addr(t), testkit.Addr(t), testkit.Addr(t)}
 	a := startNode(t, "--disks", "1", "--listen", listen, "--s3", addrs[0])
 	nodes := []*testNode{a, a.join(listen, "--s3", addrs[1]), a.join(listen, "--s3", addrs[2])}

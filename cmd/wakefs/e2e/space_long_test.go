@@ -39,7 +39,6 @@ func (n *testNode) script(format string, args ...any) string {
 }
 
 func TestPostgres(t *testing.T) {
-	t.Parallel()
 	n, length := startTightNode(t)
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if err != nil || len(found) == 0 {
@@ -73,7 +72,6 @@ func TestPostgres(t *testing.T) {
 }
 
 func TestFileSystemImage(t *testing.T) {
-	t.Parallel()
 	n, length := startTightNode(t)
 	n.script("truncate -s 512M mnt/image; mkfs.ext4 -q mnt/image; mkdir inner; mount -o loop mnt/image inner")
 	t.Cleanup(func() { _ = exec.Command("umount", n.dir+"/inner").Run() }) // if it is still mounted

@@ -169,7 +169,6 @@ func (m *images) snapshotAfter(name string) string {
 
 // TestOverwritingOneNode overwrites files on three small disks, and kills the node.
 func TestOverwritingOneNode(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	n := newNode(t, "--snapshot-every", "2s")
 	n.giveSmallDisks(3, 128)
@@ -182,7 +181,6 @@ func TestOverwritingOneNode(t *testing.T) {
 
 // TestOverwritingThreeNodes does the same on three nodes, and kills each in turn.
 func TestOverwritingThreeNodes(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	first := testkit.Addr(t)
 	var nodes []*testNode
@@ -217,7 +215,6 @@ func TestOverwritingThreeNodes(t *testing.T) {
 // TestFullDisksNameTheSnapshot fills disks with what only a snapshot keeps. status must say so, and
 // deleting the snapshot must let the next write through.
 func TestFullDisksNameTheSnapshot(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 64)
@@ -243,7 +240,6 @@ func TestFullDisksNameTheSnapshot(t *testing.T) {
 // TestKilledWriterTakesNoSpace kills a node that has stored data of an open file, but not committed
 // it. All of that space must be writable again.
 func TestKilledWriterTakesNoSpace(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 64)
@@ -288,7 +284,6 @@ func TestKilledWriterTakesNoSpace(t *testing.T) {
 // TestRemovalThatCannotFit asks for disk changes that would stall on a full file system, and fill
 // it for good.
 func TestRemovalThatCannotFit(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 64)

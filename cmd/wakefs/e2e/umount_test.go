@@ -18,7 +18,6 @@ import (
 // TestUmountWaits checks that `wakefs umount` returns only after the serving process has exited, so
 // that it can be restarted at once.
 func TestUmountWaits(t *testing.T) {
-	t.Parallel()
 	var names []net.Listener // held for all devices, as by exiting processes
 	for device := range 500 {
 		if l, err := net.Listen("unix", fmt.Sprintf("@wakefs-mount-0:%d", device)); err == nil {
@@ -59,7 +58,6 @@ func TestUmountWaits(t *testing.T) {
 // TestUmountWithCopyInNamespace unmounts a node of whose mount a container has a copy. A bind mount
 // comes first, whose end must not stop the node.
 func TestUmountWithCopyInNamespace(t *testing.T) {
-	// Not parallel: the namespace would also keep the mounts of other tests.
 	if os.Geteuid() != 0 {
 		t.Skip("a mount namespace needs root")
 	}

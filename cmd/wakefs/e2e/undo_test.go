@@ -53,7 +53,6 @@ func handler(directives, body string) string {
 
 // TestUndoOfFaultyFunction has one call overwrite 1,000 files and remove 1,000, and takes it back.
 func TestUndoOfFaultyFunction(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, "--durability", "fsync")
 	for i := range 1000 {
 		n.write(fmt.Sprint("t/keep/", i), fmt.Sprint("report ", i))
@@ -114,7 +113,6 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 }
 
 func TestFunctionDeclinesHistory(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	n.deploy("cache", handler("//wake:on arrive /in/*\n//wake:history off", `return c.WriteFile("/out", []byte("x"))`))
 	n.write("in/go", "x")
@@ -131,7 +129,6 @@ func TestFunctionDeclinesHistory(t *testing.T) {
 
 // TestUndoAndQuotaOnFollower gives all commands to a follower, about the files of an ordinary user.
 func TestUndoAndQuotaOnFollower(t *testing.T) {
-	t.Parallel()
 	needRoot(t)
 	nodes := threeNodes(t, testkit.Addr(t))
 	leader := nodes[0].leader(nodes[:]...)

@@ -77,7 +77,6 @@ func TestWatch(t *testing.T) {
 // TestWatchCommands checks that a completed command does not run again if the watch is killed
 // during the next, and that a file which always fails does not block others.
 func TestWatchCommands(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	watch := func(flags ...string) []string {
 		return append([]string{"watch", "--name", "w", "--once", "--on", "arrive", "/in/*"}, flags...)
@@ -105,7 +104,6 @@ func TestWatchCommands(t *testing.T) {
 
 // TestWatchOutlastsNode checks that a named watch survives an outage of its node.
 func TestWatchOutlastsNode(t *testing.T) {
-	t.Parallel()
 	n := startNode(t)
 	cmd := wakefsCommand(t.Context(), "watch", "--data", n.data, "--name", "w", "--on", "arrive", "/*.txt")
 	output := &logBuffer{}
