@@ -245,6 +245,33 @@ func testLock(t *testing.T, d disk.FS) {
 	check(t, must(d.Lock("LOCK"))(t).Close())
 }
 
+// TestLockEndsDespiteCopy checks that Close releases a lock while a copy of its descriptor exists,
+// as in a child process between its fork and its exec.
+func TestLockEndsDespiteCopy(t *testing.T) {
+	dir := must(filepath.EvalSymlinks(t.TempDir()))(t)
+	d := must(disk.OpenReal(dir))(t)
+	defer d.Close()
+	lock := must(d.Lock("LOCK"))(t)
+	copied := must(syscall.Dup(descriptorOf(t, filepath.Join(dir, "LOCK"))))(t)
+	defer syscall.Close(copied)
+
+	check(t, lock.Close())
+	check(t, must(d.Lock("LOCK"))(t).Close())
+}
+
+// descriptorOf returns the descriptor with which this process has a file open.
+func descriptorOf(t *testing.T, path string) int {
+	t.Helper()
+	for _, entry := range must(os.ReadDir("/proc/self/fd"))(t) {
+		target, err := os.Readlink(filepath.Join("/proc/self/fd", entry.Name()))
+		if err == nil && target == path {
+			return must(strconv.Atoi(entry.Name()))(t)
+		}
+	}
+	t.Fatalf("%s is not open", path)
+	return 0
+}
+
 func testWriteFile(t *testing.T, d disk.FS) {
 	for _, s := range []string{"one", "two, longer", "3"} {
 		check(t, disk.WriteFile(d, "f", []byte(s)))

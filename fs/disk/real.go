@@ -273,16 +273,27 @@ func (r *Real) Lock(name string) (io.Closer, error) {
 		}
 		return nil, wrap("lock", name, err)
 	}
+	lock := fileLock{f}
 	err = f.Truncate(0)
 	if err == nil {
 		_, err = f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	}
 	// The process ID only serves error messages, so a full disk is no reason to fail.
 	if err != nil && kindOf(err) != fs.KindNoSpace {
-		f.Close()
+		lock.Close()
 		return nil, wrap("lock", name, err)
 	}
-	return f, nil
+	return lock, nil
+}
+
+// fileLock is an open file that holds a lock.
+type fileLock struct{ file *os.File }
+
+// Close releases the lock. Closing the file alone would not do so while a child process, between
+// its fork and its exec, has a copy of the descriptor.
+func (l fileLock) Close() error {
+	err := unix.Flock(int(l.file.Fd()), unix.LOCK_UN)
+	return errors.Join(wrap("unlock", l.file.Name(), err), l.file.Close())
 }
 
 func lockedBy(name, pid string) error {
