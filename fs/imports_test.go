@@ -22,15 +22,16 @@ const module = "github.com/wakefs/wakefs"
 // nearest directory above it. docs/DESIGN.md gives the reasons.
 var allowed = map[string]string{
 	"fs":                 "",
+	"fs/acl":             "fs",
 	"fs/internal/replay": "fs",
 	"fs/disk":            "fs fs/disk/...",
 	"fs/wire":            "fs fs/internal/replay",
 	"fs/trust":           "fs fs/disk fs/wire",
-	"fs/transfer":        "fs fs/client",
+	"fs/transfer":        "fs fs/acl fs/client",
 	"fs/conformance":     "fs fs/disk fs/testkit",
 	"fs/testkit":         "",
 
-	"fs/client":                      "fs fs/client/internal/...",
+	"fs/client":                      "fs fs/acl fs/client/internal/...",
 	"fs/client/internal/session":     "fs fs/internal/replay",
 	"fs/client/internal/metacache":   "fs ./session",
 	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience chunks/protection",
@@ -59,7 +60,7 @@ var allowed = map[string]string{
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience chunks/protection",
 	"meta/kv":                  "fs fs/disk/...",
 	"meta/wal":                 "fs fs/disk",
-	"meta/state":               "fs meta/kv",
+	"meta/state":               "fs fs/acl meta/kv",
 	"meta/internal/membership": "",
 	"meta/internal/raftgate":   "",
 	"meta/internal/feed":       "fs",
@@ -83,7 +84,7 @@ var allowed = map[string]string{
 	"chunks/protection": "fs chunks/conscience",
 	"chunks/segment":    "fs fs/disk/...",
 
-	"mount":                      "fs fs/client mount/device mount/internal/kcache",
+	"mount":                      "fs fs/acl fs/client mount/device mount/internal/kcache",
 	"mount/internal/kcache":      "fs",
 	"mount/device":               "fs",
 	"mount/s3":                   "fs fs/client mount/s3/...",
@@ -92,17 +93,17 @@ var allowed = map[string]string{
 	"mount/s3/internal/fault":    "fs fs/client",
 	"mount/s3/internal/sign":     "./fault",
 	"mount/s3/internal/checksum": "fs ./fault",
-	"mount/s3/internal/objects":  "fs fs/client ./checksum ./fault",
+	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
 	"mount/httpd":                "",
 	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/s3 mount/s3/accesskey
 		mount/web/internal/... triggers triggers/examples triggers/script`,
 	"mount/web/internal/listing":  "",
 	"mount/web/internal/picture":  "",
 	"mount/web/internal/sessions": "fs fs/disk",
-	"mount/web/internal/userfs":   "fs fs/client",
+	"mount/web/internal/userfs":   "fs fs/acl fs/client",
 	"mount/posixtest":             "",
 
-	"triggers":                  "fs fs/client fs/disk triggers/...",
+	"triggers":                  "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",
 	"triggers/internal/sched":   "fs",
 	"triggers/internal/written": "",
@@ -130,7 +131,7 @@ var allowed = map[string]string{
 
 // pure packages import nothing that reaches outside the process.
 var pure = map[string]bool{
-	"fs": true, "fs/internal/replay": true, "meta/state": true, "meta/internal/membership": true,
+	"fs": true, "fs/acl": true, "fs/internal/replay": true, "meta/state": true, "meta/internal/membership": true,
 	"chunks/ec": true, "chunks/conscience": true, "chunks/protection": true, "triggers/internal/sched": true,
 }
 

@@ -2,14 +2,13 @@ package mount
 
 import (
 	"context"
-	"encoding/binary"
-	"slices"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
@@ -103,16 +102,19 @@ func (m *Mount) mayNow(ctx context.Context, h *gofuse.InHeader, want uint32) err
 		return err
 	}
 	now, err := m.c.GetAttr(ctx, a.Now)
-	var acl []byte
-	if err == nil && now.HasXattr {
-		acl, err = m.c.Meta().GetXattr(ctx, now.Ino, "system.posix_acl_access")
+	var list acl.List
+	if err == nil {
+		list, err = acl.Read(ctx, m.c.Meta(), &now, acl.Access)
 	}
-	switch k := fs.KindOf(err); {
-	case k == fs.KindNotFound: // it has just been deleted
+	if fs.KindOf(err) == fs.KindNotFound { // it has just been deleted
 		return nil
-	case err != nil && k != fs.KindNoAttr:
+	}
+	if err != nil {
 		return err
-	case !callerOf(h).permitted(&now, acl, want):
+	}
+	// Capabilities do not count, because any user has them all in a user namespace.
+	who := fs.Cred{UID: h.Uid, GID: h.Gid, Groups: callerOf(h).groups}
+	if !list.Permits(&now, &who, want) {
 		return fs.KindAccess
 	}
 	return nil
@@ -120,41 +122,3 @@ func (m *Mount) mayNow(ctx context.Context, h *gofuse.InHeader, want uint32) err
 
 // opLookup is FUSE_LOOKUP.
 const opLookup = 1
-
-// The tags of the entries of an ACL, in the order in which they come.
-const (
-	aclUser     = 0x02
-	aclOwnGroup = 0x04
-	aclGroup    = 0x08
-)
-
-// permitted applies an inode's mode and its ACL, which may be nil, to a request to read, search or
-// execute. The mode's group bits are the ACL's mask. Capabilities do not count, because any user
-// has them all in a user namespace.
-func (c caller) permitted(a *fs.Attr, acl []byte, want uint32) bool {
-	grants := func(bits uint32) bool { return want&^bits == 0 }
-	mask := a.Mode >> 3 & 7
-	switch {
-	case c.uid == a.UID:
-		return grants(a.Mode >> 6)
-	case len(acl) < 4 || mask == 0:
-		if slices.Contains(c.groups, a.GID) {
-			return grants(mask)
-		}
-		return grants(a.Mode)
-	}
-	inGroup := false
-	for e := range slices.Chunk(acl[4:len(acl)-(len(acl)-4)%8], 8) {
-		tag, id := binary.LittleEndian.Uint16(e), binary.LittleEndian.Uint32(e[4:])
-		bits := uint32(binary.LittleEndian.Uint16(e[2:])) & mask
-		switch {
-		case tag == aclUser && id == c.uid:
-			return grants(bits)
-		case tag == aclOwnGroup && slices.Contains(c.groups, a.GID), tag == aclGroup && slices.Contains(c.groups, id):
-			if inGroup = true; grants(bits) {
-				return true
-			}
-		}
-	}
-	return !inGroup && grants(a.Mode)
-}

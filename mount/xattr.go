@@ -2,13 +2,13 @@ package mount
 
 import (
 	"context"
-	"encoding/binary"
 	"strings"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 // capability is the extended attribute that holds a program's file capabilities.
@@ -92,27 +92,22 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 // mayChangeXattr calls stillOwner for ACLs. For other attributes, the kernel refreshes the inode
 // before its check.
 func (m *Mount) mayChangeXattr(ctx context.Context, h *gofuse.InHeader, name string) error {
-	if !strings.HasPrefix(name, "system.posix_acl_") {
+	if !acl.IsName(name) {
 		return nil
 	}
 	return m.stillOwner(ctx, h)
 }
 
 // plainACL returns the permission bits of an ACL that has only the owner, group and other entries.
-// The format is Linux's: a version, then a tag, permissions and an unused ID for each entry.
 func plainACL(name string, v []byte) (mode uint32, ok bool) {
-	if name != "system.posix_acl_access" || len(v) != 4+3*8 || binary.LittleEndian.Uint32(v) != 2 {
+	if name != acl.Access {
 		return 0, false
 	}
-	for i, tag := range []uint16{0x01, 0x04, 0x20} {
-		e := v[4+8*i:]
-		rights := binary.LittleEndian.Uint16(e[2:])
-		if binary.LittleEndian.Uint16(e) != tag || rights > 7 {
-			return 0, false
-		}
-		mode = mode<<3 | uint32(rights)
+	list, err := acl.Parse(v)
+	if err != nil || !list.Minimal() {
+		return 0, false
 	}
-	return mode, true
+	return list.Mode(), true
 }
 
 // RemoveXAttr implements gofuse.RawFileSystem.

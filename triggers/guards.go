@@ -1,11 +1,11 @@
 package triggers
 
 import (
-	"encoding/binary"
 	iofs "io/fs"
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -37,52 +37,20 @@ func (h *host) Guards(source, result string) ([]wake.Attr, error) {
 		if err != nil {
 			return nil, toScript(err)
 		}
-		if guard.Mode &^= denied; i == 0 || guard.Mode&0o011 != 0o011 {
+		guard.Mode &^= denied
+		if i == 0 || guard.Mode&0o011 != 0o011 {
 			guards = append(guards, guard)
 		}
 	}
 	return guards, nil
 }
 
-// An access ACL as Linux stores it: a version of 4 bytes, then entries of a tag (2 bytes),
-// permissions (2) and an ID (4), little-endian.
-const (
-	aclXattr     = "system.posix_acl_access"
-	aclHeader    = 4
-	aclEntrySize = 8
-
-	aclNamedUser   = 0x02
-	aclOwningGroup = 0x04
-	aclNamedGroup  = 0x08
-)
-
 // deniedByACL returns the group and other bits that an inode's ACL denies to some user of that
 // class. With an ACL the group bits of a mode are its mask, not what the group may do.
 func (h *host) deniedByACL(a *fs.Attr) (iofs.FileMode, error) {
-	if !a.HasXattr {
-		return 0, nil
-	}
-	acl, err := h.spec.GetXattr(h.ctx, a.Ino, aclXattr)
-	switch {
-	case fs.KindOf(err) == fs.KindNoAttr:
-		return 0, nil
-	case fs.KindOf(err) == fs.KindAccess: // it may deny anything
+	list, err := acl.Read(h.ctx, h.spec, a, acl.Access)
+	if fs.KindOf(err) == fs.KindAccess { // it may deny anything
 		return 0o077, nil
-	case err != nil:
-		return 0, err
 	}
-	var denied iofs.FileMode
-	mask := iofs.FileMode(a.Mode >> 3 & 7)
-	for at := aclHeader; at+aclEntrySize <= len(acl); at += aclEntrySize {
-		lacks := 7 &^ (iofs.FileMode(binary.LittleEndian.Uint16(acl[at+2:])) & mask)
-		switch binary.LittleEndian.Uint16(acl[at:]) {
-		case aclNamedUser:
-			denied |= lacks<<3 | lacks
-		case aclOwningGroup:
-			denied |= lacks << 3
-		case aclNamedGroup:
-			denied |= lacks
-		}
-	}
-	return denied, nil
+	return iofs.FileMode(list.Denied()), err
 }

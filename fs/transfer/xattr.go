@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"slices"
@@ -10,23 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
-// The extended attributes that grant permissions. The first two are POSIX ACLs in Linux's format: a
-// version, then a tag, permission bits and an ID for each entry.
-const (
-	aclAccess  = "system.posix_acl_access"
-	aclDefault = "system.posix_acl_default"
-	capability = "security.capability"
-)
-
-// The sizes of an ACL's header and of one entry, in bytes.
-const aclHeader, aclEntry = 4, 8
+// capability is the extended attribute that holds a program's file capabilities.
+const capability = "security.capability"
 
 // preserves reports whether an extended attribute is copied. Attributes that users set and those
 // that grant permissions are. The rest of security.* holds labels that are local to a machine.
 func (c *Copy) preserves(name string) bool {
-	if name == aclAccess || name == aclDefault || strings.HasPrefix(name, "user.") {
+	if acl.IsName(name) || strings.HasPrefix(name, "user.") {
 		return true
 	}
 	return c.asRoot() && (name == capability || strings.HasPrefix(name, "trusted."))
@@ -35,30 +27,25 @@ func (c *Copy) preserves(name string) bool {
 // grantsRights reports whether an attribute is an ACL or a capability. A copy never has one that
 // its source lacks.
 func grantsRights(name string) bool {
-	return name == aclAccess || name == aclDefault || name == capability
-}
-
-// plainACL returns the minimal ACL that is equivalent to the permission bits. Setting it removes
-// any other ACL.
-func plainACL(mode uint32) []byte {
-	b := binary.LittleEndian.AppendUint32(nil, 2)
-	for i, tag := range []uint16{0x01, 0x04, 0x20} {
-		b = binary.LittleEndian.AppendUint16(b, tag)
-		b = binary.LittleEndian.AppendUint16(b, uint16(mode>>(6-3*i)&7))
-		b = binary.LittleEndian.AppendUint32(b, ^uint32(0))
-	}
-	return b
+	return acl.IsName(name) || name == capability
 }
 
 // noACL reports whether x is a minimal or empty ACL, which is the same as none.
 func noACL(x *fs.SetXattr) bool {
-	return x.Name == aclDefault && len(x.Value) == aclHeader || x.Name == aclAccess && len(x.Value) == aclHeader+3*aclEntry
+	if !acl.IsName(x.Name) {
+		return false
+	}
+	list, err := acl.Parse(x.Value)
+	if err != nil {
+		return false
+	}
+	return list == nil || x.Name == acl.Access && list.Minimal()
 }
 
 // hasDefault reports whether the attributes include a default ACL.
 func hasDefault(list []fs.SetXattr) bool {
 	for i := range list {
-		if list[i].Name == aclDefault && !noACL(&list[i]) {
+		if list[i].Name == acl.Default && !noACL(&list[i]) {
 			return true
 		}
 	}
@@ -76,25 +63,13 @@ func withACLs(list []fs.SetXattr, mode uint32) []fs.SetXattr {
 		}
 		return false
 	}
-	if !has(aclAccess) {
-		list = append(list, fs.SetXattr{Name: aclAccess, Value: plainACL(mode)})
+	if !has(acl.Access) {
+		list = append(list, fs.SetXattr{Name: acl.Access, Value: acl.FromMode(mode).Bytes()})
 	}
-	if mode&fs.ModeType == fs.ModeDir && !has(aclDefault) {
-		list = append(list, fs.SetXattr{Name: aclDefault, Value: plainACL(0)[:aclHeader]})
+	if mode&fs.ModeType == fs.ModeDir && !has(acl.Default) {
+		list = append(list, fs.SetXattr{Name: acl.Default, Value: acl.List(nil).Bytes()})
 	}
 	return list
-}
-
-// groupRights returns the permissions that an ACL gives the owning group, as mode bits.
-func groupRights(acl []byte) uint32 {
-	rights := uint32(7)
-	for b := acl[min(len(acl), aclHeader):]; len(b) >= aclEntry; b = b[aclEntry:] {
-		// ACL_GROUP_OBJ and ACL_MASK
-		if tag := binary.LittleEndian.Uint16(b); tag == 0x04 || tag == 0x10 {
-			rights &= uint32(binary.LittleEndian.Uint16(b[2:]))
-		}
-	}
-	return rights << 3
 }
 
 // localNames lists the preserved extended attributes of a local file. It needs only one system call
@@ -169,8 +144,7 @@ func (g *get) stored(a *fs.Attr) (list []fs.SetXattr, err error) {
 }
 
 // xattrs gives a local file the extended attributes of its source, and returns the mode to set. If
-// the ACL cannot be set, the group bits are reduced, because the ACL's mask would otherwise become
-// the group's permissions.
+// the ACL cannot be set, the mode is reduced so that no user gains a permission.
 func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 	mode = a.Mode & 0o7777
 	list, err := g.stored(a)
@@ -205,8 +179,12 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 			g.warnOnce.Do(func() {
 				g.Warn(dst + ": the destination does not support some ACLs or extended attributes; skipping them")
 			})
-			if x.Name == aclAccess {
-				mode &= ^uint32(0o070) | groupRights(x.Value)
+			if x.Name == acl.Access {
+				list, err := acl.Parse(x.Value)
+				if err != nil {
+					return mode, err
+				}
+				mode &^= list.Denied()
 			}
 		case err != nil:
 			return mode, &os.PathError{Op: "setxattr " + x.Name, Path: dst, Err: err}

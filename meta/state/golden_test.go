@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -258,14 +259,14 @@ func FuzzRecords(f *testing.F) {
 				t.Fatalf("%T: %x becomes %x, then %x: %v", x, b, once, y.append(nil), err)
 			}
 		}
-		if list, err := parseACL(b); err == nil && list != nil {
-			if _, err := parseACL(list.bytes()); err != nil {
+		if list, err := acl.Parse(b); err == nil && list != nil {
+			if _, err := acl.Parse(list.Bytes()); err != nil {
 				t.Fatalf("an ACL does not read back: %v", err)
 			}
-			list.chmod(0o640)
-			list.mode()
-			list.inherit(0o640)
-			list.permits(&fs.Attr{}, &fs.Cred{UID: 3}, 6)
+			list.Chmod(0o640)
+			list.Mode()
+			list.Inherit(0o640)
+			list.Permits(&fs.Attr{}, &fs.Cred{UID: 3}, 6)
 		}
 		damagedView(t, b)
 	})

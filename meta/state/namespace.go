@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
@@ -113,10 +114,10 @@ func (t *txn) inheritMode(dir, n *inode, umask uint32) error {
 	if n.Mode&fs.ModeType == fs.ModeSymlink {
 		return nil
 	}
-	var def acl
+	var def acl.List
 	if dir.HasXattr {
 		var err error
-		if def, err = loadACL(t.v, dir.Ino, aclDefault); err != nil {
+		if def, err = loadACL(t.v, dir.Ino, acl.Default); err != nil {
 			return err
 		}
 	}
@@ -125,11 +126,11 @@ func (t *txn) inheritMode(dir, n *inode, umask uint32) error {
 		return nil
 	}
 	if n.IsDir() {
-		t.storeXattr(n, aclDefault, def.bytes(), false)
+		t.storeXattr(n, acl.Default, def.Bytes(), false)
 	}
-	n.Mode = def.inherit(n.Mode)
-	if _, all := def.mode(); !all {
-		t.storeXattr(n, aclAccess, def.bytes(), false)
+	n.Mode = def.Inherit(n.Mode)
+	if !def.Minimal() {
+		t.storeXattr(n, acl.Access, def.Bytes(), false)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -117,7 +118,7 @@ func rawACL(r kv.Reader, n *inode) ([]byte, error) {
 	if !n.HasXattr {
 		return nil, nil
 	}
-	v, _, err := r.Get(keyName(nil, tagXattr, n.Ino, aclAccess))
+	v, _, err := r.Get(keyName(nil, tagXattr, n.Ino, acl.Access))
 	if err != nil {
 		return nil, storage(err)
 	}

@@ -7,6 +7,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
+// The names and tags of ACLs, from Linux's headers.
+const (
+	aclAccess  = "system.posix_acl_access"
+	aclDefault = "system.posix_acl_default"
+
+	aclUserObj  = 0x01
+	aclUser     = 0x02
+	aclGroupObj = 0x04
+	aclGroup    = 0x08
+	aclMask     = 0x10
+	aclOther    = 0x20
+)
+
 // aclBytes encodes an ACL as Linux does: the tag, permissions and ID of each entry.
 func aclBytes(entries ...[3]uint32) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)

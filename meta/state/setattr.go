@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 // attribEvents lists the changes that cause an attrib event. A size change counts as a write and
@@ -190,12 +191,12 @@ func (t *txn) chmod(n *inode, mode uint32) error {
 	if n.Xattrs == 0 {
 		return nil
 	}
-	list, err := loadACL(t.v, n.Ino, aclAccess)
+	list, err := loadACL(t.v, n.Ino, acl.Access)
 	if err != nil || list == nil {
 		return err
 	}
-	list.chmod(n.Mode)
-	t.storeXattr(n, aclAccess, list.bytes(), true)
+	list.Chmod(n.Mode)
+	t.storeXattr(n, acl.Access, list.Bytes(), true)
 	return nil
 }
 

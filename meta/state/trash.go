@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -210,11 +211,11 @@ func (t *txn) trashFolder(dir fs.Ino) (fs.Ino, error) {
 
 // subfolder finds or creates the folder for the directory n in parent.
 func (t *txn) subfolder(parent fs.Ino, n *inode) (fs.Ino, error) {
-	acl, err := rawACL(t.v.Base(), n)
+	list, err := rawACL(t.v.Base(), n)
 	if err != nil {
 		return 0, err
 	}
-	want := item{parent: parent, name: n.Name, record: folderRecord, ino: n.Ino, mode: n.Mode, uid: n.UID, gid: n.GID, acl: acl}
+	want := item{parent: parent, name: n.Name, record: folderRecord, ino: n.Ino, mode: n.Mode, uid: n.UID, gid: n.GID, acl: list}
 	id, err := getTrashEntry(t.v, want.entryKey(0))
 	for first := true; err == nil && id != 0; first = false {
 		var it item
@@ -222,7 +223,7 @@ func (t *txn) subfolder(parent fs.Ino, n *inode) (fs.Ino, error) {
 			return 0, dangling(err, id)
 		}
 		if first && !it.superseded && it.ino == n.Ino && it.mode == n.Mode && it.uid == n.UID && it.gid == n.GID &&
-			bytes.Equal(it.acl, acl) {
+			bytes.Equal(it.acl, list) {
 			return id, nil
 		}
 		// The new name may be that of a real directory's folder, which then moves aside in turn.
@@ -290,7 +291,7 @@ func (it *item) folder(id fs.Ino) pastInode {
 	v := kv.NewMem()
 	if it.acl != nil {
 		n.Xattrs, n.HasXattr = 1, true
-		v.Set(keyName(nil, tagXattr, n.Ino, aclAccess), it.acl)
+		v.Set(keyName(nil, tagXattr, n.Ino, acl.Access), it.acl)
 	}
 	v.Set(key1(nil, tagInode, n.Ino), n.append(nil))
 	p := pastInode{attr: n.Attr, view: v, n: n}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 // maxXattrs limits an inode's extended attributes, and so the work of deleting it.
@@ -44,7 +45,7 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 	switch {
 	case op.Flags&fs.XattrRemove != 0:
 		t.dropXattr(n, op.Name)
-	case op.Name == aclAccess || op.Name == aclDefault:
+	case acl.IsName(op.Name):
 		if err := t.setACL(n, op.Name, op.Value, exists); err != nil {
 			return err
 		}
@@ -72,11 +73,11 @@ func (t *txn) maySetXattr(n *inode, op *fs.SetXattr) error {
 	if strings.ContainsRune(name, 0) {
 		return invalid("attribute name contains NUL")
 	}
-	if name == aclAccess || name == aclDefault {
+	if acl.IsName(name) {
 		if n.Mode&fs.ModeType == fs.ModeSymlink {
 			return fs.KindUnsupported
 		}
-		if name == aclDefault && !n.IsDir() && len(op.Value) > aclHeader {
+		if name == acl.Default && !n.IsDir() && len(op.Value) > acl.HeaderSize {
 			return fs.KindAccess
 		}
 		return t.mayOwn(n)
@@ -108,23 +109,22 @@ func (t *txn) maySetXattr(n *inode, op *fs.SetXattr) error {
 // setACL stores an ACL and updates the mode to match. An access ACL that the mode bits represent
 // fully is not stored, and an ACL without entries is removed.
 func (t *txn) setACL(n *inode, name string, value []byte, exists bool) error {
-	list, err := parseACL(value)
+	list, err := acl.Parse(value)
 	if err != nil {
 		return err
 	}
-	if list != nil && name == aclAccess {
-		mode, all := list.mode()
-		n.Mode = n.Mode&^fs.ModePerm | mode
+	if list != nil && name == acl.Access {
+		n.Mode = n.Mode&^fs.ModePerm | list.Mode()
 		if !t.keepsSetGID(n.GID) {
 			n.Mode &^= fs.ModeSetGID
 		}
-		if all {
+		if list.Minimal() {
 			list = nil
 		}
 	}
 	switch {
 	case list != nil:
-		t.storeXattr(n, name, list.bytes(), exists)
+		t.storeXattr(n, name, list.Bytes(), exists)
 	case exists:
 		t.dropXattr(n, name)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
 )
 
@@ -73,13 +74,11 @@ func (o *op) clone(src, dst fs.Ino, size int64) error {
 	return errors.Join(err, to.Release(o.ctx))
 }
 
-const accessACL = "system.posix_acl_access"
-
 // copyRights gives a new inode the owner, the mode and the ACLs of another, as far as the user may.
 // With all, it also copies the other extended attributes.
 func (o *op) copyRights(from *fs.Attr, to fs.Ino, all bool) error {
 	// It may have inherited one from its folder.
-	_, err := o.propose(&fs.SetXattr{Ino: to, Name: accessACL, Flags: fs.XattrRemove})
+	_, err := o.propose(&fs.SetXattr{Ino: to, Name: acl.Access, Flags: fs.XattrRemove})
 	if err != nil && fs.KindOf(err) != fs.KindNoAttr {
 		return err
 	}
