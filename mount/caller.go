@@ -9,6 +9,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // caller is the process behind a request.
@@ -81,4 +83,14 @@ func killed(thread uint32) bool {
 // The others are read from /proc, which is safe because the process is waiting for the reply.
 func member(h *gofuse.InHeader, gid uint32) bool {
 	return h.Gid == gid || slices.Contains(callerOf(h).groups, gid)
+}
+
+// withGroups gives a file a new name. If that is refused at the entrance of fs.ScriptDir, it tries
+// again with the caller's supplementary groups, which are too slow to read for every request.
+func withGroups(h *gofuse.InHeader, name func(*fs.Cred) (fs.Attr, error)) (fs.Attr, error) {
+	a, err := name(cred(h))
+	if fs.KindOf(err) != fs.KindCrossDevice {
+		return a, err
+	}
+	return name(&fs.Cred{UID: h.Uid, GID: h.Gid, Groups: callerOf(h).groups})
 }

@@ -219,7 +219,9 @@ func (m *Mount) Readlink(_ <-chan struct{}, h *gofuse.InHeader) ([]byte, gofuse.
 func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
 	r := m.begin("link", &in.InHeader)
 	defer r.end()
-	a, err := m.c.Link(r.ctx, cred(&in.InHeader), fs.Ino(in.Oldnodeid), fs.Ino(in.NodeId), name)
+	a, err := withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
+		return m.c.Link(r.ctx, caller, fs.Ino(in.Oldnodeid), fs.Ino(in.NodeId), name)
+	})
 	if err != nil {
 		return m.status("link", in.Oldnodeid, err)
 	}
@@ -265,7 +267,9 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	}
 	from, to := kcache.Dentry{Dir: op.Parent, Name: op.Name}, kcache.Dentry{Dir: op.NewParent, Name: op.NewName}
 	m.cache.Renaming(from, to)
-	replaced, err := m.c.Rename(r.ctx, cred(&in.InHeader), op)
+	replaced, err := withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
+		return m.c.Rename(r.ctx, caller, op)
+	})
 	if err == nil {
 		m.cache.Renamed(from, to, op.Exchange)
 		m.cache.Unlinked(&replaced)

@@ -76,6 +76,7 @@ var kindErrors = map[fs.Kind]error{
 	fs.KindExists:      iofs.ErrExist,
 	fs.KindPermission:  iofs.ErrPermission,
 	fs.KindAccess:      iofs.ErrPermission,
+	fs.KindCrossDevice: iofs.ErrPermission,
 	fs.KindInvalid:     iofs.ErrInvalid,
 	fs.KindNotEmpty:    wake.ErrNotEmpty,
 	fs.KindIsDir:       wake.ErrIsDir,

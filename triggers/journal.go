@@ -163,7 +163,7 @@ func (j *Journal) rotate(ctx context.Context, dir fs.Ino) error {
 		if i > 1 {
 			from = fmt.Sprintf("%d.log", i-1)
 		}
-		_, err := j.c.Rename(ctx, &j.self,
+		_, err := j.c.Rename(ctx, &fs.Cred{}, // as root, because the logs belong to many users
 			&fs.Rename{Parent: dir, Name: from, NewParent: dir, NewName: fmt.Sprintf("%d.log", i)})
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return err

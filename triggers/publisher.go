@@ -175,10 +175,11 @@ func (p *Publisher) followRename(ctx context.Context, name string) error {
 			Parent: from.Ino, Name: path.Base(was), NewParent: to.Ino, NewName: path.Base(name), NoReplace: true,
 		}
 		_, err = p.c.Rename(ctx, &p.owner, op)
-		if kind := fs.KindOf(err); err != nil && kind != fs.KindNotFound && kind != fs.KindExists {
-			return err
+		switch fs.KindOf(err) {
+		case fs.KindNotFound, fs.KindExists, fs.KindCrossDevice:
+			return nil // publish it as a new script
 		}
-		return nil
+		return err
 	}
 	return nil
 }

@@ -209,7 +209,12 @@ func (c *Client) put(f *file) bool {
 
 // propose proposes ops as one Tx on behalf of cred, which may be nil.
 func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops ...fs.Op) (fs.Result, error) {
-	tx := &fs.Tx{Time: c.o.Clock(), Ops: ops}
+	return c.proposeIf(ctx, cred, nil, wait, ops...)
+}
+
+// proposeIf is like propose, with preconditions.
+func (c *Client) proposeIf(ctx context.Context, cred *fs.Cred, pre []fs.Pre, wait fs.Wait, ops ...fs.Op) (fs.Result, error) {
+	tx := &fs.Tx{Time: c.o.Clock(), Pre: pre, Ops: ops}
 	if cred != nil {
 		tx.Cred = *cred
 	}

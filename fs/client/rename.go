@@ -12,9 +12,19 @@ import (
 // the operation. A leader of an earlier release accepts that Tx too, but announces the file both
 // times.
 
-// Link creates a hard link. Its errors are those of fs.Link.
+// dentry is a name in a directory.
+type dentry struct {
+	dir  fs.Ino
+	name string
+}
+
+// Link creates a hard link. Its errors are those of fs.Link, and KindCrossDevice for another's file
+// that would get a name in fs.ScriptDir.
 func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name string) (fs.Attr, error) {
-	attr, err := c.proposeNaming(ctx, cred, &fs.Link{Ino: ino, Parent: dir, Name: name}, ino)
+	if err := c.admitLink(ctx, cred, ino, dentry{dir, name}); err != nil {
+		return fs.Attr{}, err
+	}
+	attr, err := c.proposeNaming(ctx, cred, nil, &fs.Link{Ino: ino, Parent: dir, Name: name}, ino)
 	if err == nil {
 		c.invalidate(ino)
 		err = c.Overlay(ctx, &attr)
@@ -23,13 +33,21 @@ func (c *Client) Link(ctx context.Context, cred *fs.Cred, ino, dir fs.Ino, name 
 }
 
 // Rename moves a name. If it replaces an inode, it returns that inode's attributes after the
-// removal; otherwise their Ino is 0. Its errors are those of fs.Rename.
+// removal; otherwise their Ino is 0. Its errors are those of fs.Rename, and KindCrossDevice as for
+// Link.
 func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.Attr, error) {
+	pre, err := c.admitRename(ctx, cred, op)
+	if err != nil {
+		return fs.Attr{}, err
+	}
 	moved, err := c.movedBy(ctx, op)
 	if err != nil {
 		return fs.Attr{}, err
 	}
-	attr, err := c.proposeNaming(ctx, cred, op, moved...)
+	attr, err := c.proposeNaming(ctx, cred, pre, op, moved...)
+	if pre != nil && fs.KindOf(err) == fs.KindConflict { // another file has taken the name
+		return attr, errEntrance(dentry{op.NewParent, op.NewName})
+	}
 	if err == nil {
 		c.invalidate(attr.Ino)
 	}
@@ -41,10 +59,6 @@ func (c *Client) Rename(ctx context.Context, cred *fs.Cred, op *fs.Rename) (fs.A
 func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err error) {
 	if c.openWriters.Load() == 0 {
 		return nil, nil
-	}
-	type dentry struct {
-		dir  fs.Ino
-		name string
 	}
 	names := []dentry{{op.Parent, op.Name}}
 	if op.Exchange {
@@ -65,7 +79,9 @@ func (c *Client) movedBy(ctx context.Context, op *fs.Rename) (list []fs.Ino, err
 // proposeNaming proposes an operation that gives new names to inodes, which are in ascending order.
 // It commits their buffered writes first, so that the new name never shows less than the program
 // has written.
-func (c *Client) proposeNaming(ctx context.Context, cred *fs.Cred, op fs.Op, inodes ...fs.Ino) (fs.Attr, error) {
+func (c *Client) proposeNaming(
+	ctx context.Context, cred *fs.Cred, pre []fs.Pre, op fs.Op, inodes ...fs.Ino,
+) (fs.Attr, error) {
 	var held []*file
 	var ops []fs.Op
 	for _, ino := range inodes {
@@ -82,7 +98,7 @@ func (c *Client) proposeNaming(ctx context.Context, cred *fs.Cred, op fs.Op, ino
 			held, ops = append(held, f), append(ops, &fs.Commit{Ino: ino, KeepTimes: true, Held: true})
 		}
 	}
-	res, err := c.propose(ctx, cred, fs.Accepted, append(ops, op)...)
+	res, err := c.proposeIf(ctx, cred, pre, fs.Accepted, append(ops, op)...)
 	if err == nil || fs.Undecided(err) {
 		for _, f := range held {
 			f.mu.Lock()
