@@ -1,7 +1,6 @@
 package triggers
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	iofs "io/fs"
@@ -9,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -251,12 +251,10 @@ func TestResultOfClosedFolder(t *testing.T) {
 
 // aclOf encodes an ACL with one named user.
 func aclOf(named, group, mask, other uint16) []byte {
-	b := binary.LittleEndian.AppendUint32(nil, 2)
-	for _, e := range [][2]uint16{{0x01, 7}, {aclNamedUser, named}, {aclOwningGroup, group}, {0x10, mask}, {0x20, other}} {
-		b = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(b, e[0]), e[1])
-		b = binary.LittleEndian.AppendUint32(b, bob)
-	}
-	return b
+	return acl.List{
+		{Tag: acl.Owner, Perm: 7}, {Tag: acl.NamedUser, Perm: named, ID: bob}, {Tag: acl.OwningGroup, Perm: group},
+		{Tag: acl.Mask, Perm: mask}, {Tag: acl.Other, Perm: other},
+	}.Bytes()
 }
 
 func TestResultOfFileWithACL(t *testing.T) {
@@ -274,7 +272,7 @@ func TestResultOfFileWithACL(t *testing.T) {
 		w, _ := newCluster(t).worldOf(fs.Cred{})
 		w.folder("/in", ada, ada, 0o755)
 		w.file("/in/f", ada, ada, 0o644)
-		must(t, w.SetXattr(tt.on, aclXattr, tt.acl))
+		must(t, w.SetXattr(tt.on, acl.Access, tt.acl))
 		must(t, w.WriteFileFrom("/result", nil, "/in/f"))
 		if got := w.describe("/result"); got != "1001:1001 "+tt.want+" " {
 			t.Errorf("with the ACL %x on %s the result is %s, want mode %s", tt.acl, tt.on, got, tt.want)
