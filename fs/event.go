@@ -194,6 +194,10 @@ type TriggerVersion struct {
 	// event. Files last changed before then were not handled by it. 0 means that any file may have
 	// been.
 	Since int64 `json:"-"`
+	// Owner is the user whose function it was when it was last saved. HasOwner is false for a version
+	// that was saved before metadata format 5.
+	Owner    uint32 `json:"-"`
+	HasOwner bool   `json:"-"`
 }
 
 // Report is the stored outcome of an attempt.

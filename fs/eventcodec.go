@@ -248,6 +248,9 @@ func (t *TriggerVersion) Append(b []byte) []byte {
 		b = AppendInt(b, t.Deployed)
 		b = AppendInt(b, t.Saved)
 		b = AppendInt(b, t.Since)
+		if t.HasOwner {
+			b = AppendUint(b, t.Owner)
+		}
 		return b
 	})
 }
@@ -263,6 +266,9 @@ func (t *TriggerVersion) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		t.Saved = r.Int()
 		t.Since = r.Int()
+	}
+	if len(r.B) > 0 {
+		t.Owner, t.HasOwner = r.Uint32(), true
 	}
 	d.join(&r)
 }

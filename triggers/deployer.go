@@ -27,6 +27,7 @@ type Deployer struct {
 
 	listing *listing          // as of the last scan; like seen, owned by Run
 	seen    map[string]string // fingerprints of the processed scripts, by trigger name
+	judged  atomic.Pointer[judgement]
 
 	since uint64        // position in the change feed before the last complete scan
 	idle  atomic.Uint64 // position up to which all changes are processed; 0 while busy
@@ -37,10 +38,12 @@ type Deployer struct {
 func NewDeployer(
 	c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
-	return &Deployer{
+	d := &Deployer{
 		c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log, listing: &listing{},
 		seen: make(map[string]string),
 	}
+	d.judged.Store(&judgement{})
+	return d
 }
 
 // Run deploys saved scripts until ctx is canceled. A single file that compiles goes live at once.
@@ -154,8 +157,17 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	}
 	done = quiet
 	changed := false
+	rights := make(map[string]Rights, len(d.listing.scripts))
 	for name, f := range d.listing.scripts {
-		now := f.fingerprint()
+		r, err := d.rightsOf(ctx, f)
+		if fs.KindOf(err) == fs.KindNotFound { // removed concurrently; another scan follows
+			continue
+		}
+		if err != nil {
+			return false, err
+		}
+		rights[name] = r
+		now := f.fingerprint() + r.fingerprint()
 		if d.seen[name] == now {
 			continue
 		}
@@ -170,7 +182,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		if was == nil {
 			was = d.renamed(registered, f)
 		}
-		did, later, err := d.deploy(ctx, name, f, was, quiet)
+		did, later, err := d.deploy(ctx, name, f, &r, was, quiet)
 		if err != nil {
 			return false, err
 		}
@@ -201,9 +213,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		}
 	}
 	if changed {
-		return done, d.dispatcher.Refresh(ctx)
+		registered, err = d.c.Meta().Triggers(ctx)
+		err = errors.Join(err, d.dispatcher.Refresh(ctx))
 	}
-	return done, nil
+	d.judged.Store(newJudgement(rights, registered))
+	return done, err
 }
 
 // renamed returns the registration that the script has under a former name, or nil. That name may
@@ -244,11 +258,15 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
 // deploy makes a script live or records why it is refused, and reports whether a registration
 // changed. Unless quiet is set, it defers a refusal and sets later. old is the script's
 // registration, if any, which has another name after a rename.
-func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.Trigger,
+func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights, old *fs.Trigger,
 	quiet bool,
 ) (changed, later bool, err error) {
 	if len(f) == 1 && f[0].attr.Size == 0 {
 		return false, false, nil // an editor has truncated it; the content follows
+	}
+	kept, err := d.keepsRights(ctx, name, f, old, r)
+	if kept || err != nil {
+		return false, false, err
 	}
 	disabled := old != nil && old.Disabled
 	var from *fs.Trigger // the former name, whose events the script inherits
@@ -265,14 +283,16 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.T
 		return false, true, nil // wait for the other files
 	}
 	var prog *script.Program
-	main := &f[0].attr
-	owner := fs.Cred{UID: main.UID, GID: main.GID}
+	main, owner := &f[0].attr, r.Cred()
 	files, refused, err := d.read(ctx, name, f)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
 			return false, true, nil // removed concurrently; another scan follows
 		}
 		return false, false, err
+	}
+	if r.Refused != "" {
+		refused = errors.New(r.Refused)
 	}
 	if refused == nil {
 		prog, refused = script.Compile(name, files)
@@ -284,7 +304,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, old *fs.T
 		t.Disabled = disabled
 		restrict(&t)
 		var same bool
-		if same, refused, err = d.isLive(ctx, old, &t, f.mtime()); err != nil {
+		if same, refused, err = d.isLive(ctx, old, &t, f); err != nil {
 			return false, false, err
 		}
 		if !same {
@@ -369,12 +389,6 @@ func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[
 	}
 	for i := range f {
 		a, base := &f[i].attr, path.Base(f[i].path)
-		// its author would run code as the function's owner
-		if main := &f[0].attr; a.UID != main.UID && a.UID != 0 {
-			return nil,
-				fmt.Errorf("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
-					f[i].path, a.UID, f[0].path, main.UID), nil
-		}
 		d.c.Changed(fs.Change{Ino: a.Ino, Data: true})
 		src, err := d.c.ReadFile(ctx, a.Ino, script.MaxSource)
 		if err != nil {
@@ -444,10 +458,7 @@ func (d *Deployer) record(e Entry) {
 func triggerOf(s *script.Spec) fs.Trigger {
 	t := fs.Trigger{
 		Name: s.Name, Version: s.Version, Concurrency: uint32(s.Concurrency), MaxAttempts: uint32(s.Attempts),
-		Budget: fs.Budget{
-			CPU: int64(s.Budget.CPU), Wall: int64(s.Budget.Wall), Memory: s.Budget.Memory,
-			Read: s.Budget.Read, Write: s.Budget.Write, Ops: s.Budget.Ops,
-		},
+		Budget: BudgetOf(s.Budget),
 		Settle: int64(s.Settle), Every: s.Every, Batch: uint32(s.Batch), BatchWait: int64(s.BatchWait), Idle: s.Idle,
 		Order: fs.Order(max(0, slices.Index(fs.OrderNames[:], s.Order))),
 	}

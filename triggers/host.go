@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/fold"
@@ -23,6 +24,7 @@ import (
 type host struct {
 	egress.Scope
 	ctx  context.Context
+	meta fs.Meta // the session, outside the transaction
 	spec fs.Speculation
 	c    *client.Client
 	cred fs.Cred
@@ -43,7 +45,7 @@ func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock f
 ) *host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
 	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock, InlineTotal: inlineTotal})
-	return &host{ctx: ctx, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
+	return &host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
 }
 
 // fold returns tx without the files that the call has created and removed again, and deletes their
@@ -210,6 +212,9 @@ func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	case err == nil && a.IsDir():
 		return nil, a, fs.E("open", fs.KindIsDir, name, nil)
 	case err == nil:
+		if err := h.mayOpen(&a, flag); err != nil {
+			return nil, a, err
+		}
 		return h.c.Open(h.ctx, &h.cred, a.Ino, flags)
 	case fs.KindOf(err) != fs.KindNotFound || flag&wake.OpenCreate == 0:
 		return nil, a, err
@@ -229,6 +234,30 @@ func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 		}
 	}
 	return handle, a, err
+}
+
+// mayOpen checks the permissions that reads and writes will need, so that the caller learns of them
+// when it opens the file, as from open(2).
+func (h *host) mayOpen(a *fs.Attr, flag wake.OpenFlag) error {
+	if h.cred.UID == 0 || a.Ino.IsPast() {
+		return nil
+	}
+	var want uint32
+	if flag&wake.OpenRead != 0 {
+		want |= 4
+	}
+	if flag&wake.OpenWrite != 0 {
+		want |= 2
+	}
+	// The transaction shows an ACL only to readers of the file, and the session only committed ones.
+	list, err := acl.Read(h.ctx, h.spec, a, acl.Access)
+	if fs.KindOf(err) == fs.KindAccess {
+		list, err = acl.Read(h.ctx, h.meta, a, acl.Access)
+	}
+	if err == nil && !list.Permits(a, &h.cred, want) {
+		err = fs.KindAccess
+	}
+	return err
 }
 
 // atNew is like at, for a name that is to be created.

@@ -127,7 +127,11 @@ func (j *Journal) append(ctx context.Context, name string, text []byte, owner *f
 	case err == nil:
 		h, a, err = j.c.Open(ctx, owner, a.Ino, client.Write)
 	case fs.KindOf(err) == fs.KindNotFound:
-		h, a, err = j.c.Create(ctx, owner, dir.Ino, LogFile, fs.ModeRegular|0o640, 0, client.Write)
+		mode := uint32(0o640)
+		if owner.GID == noGroup { // which the functions of other users may have too
+			mode = 0o600
+		}
+		h, a, err = j.c.Create(ctx, owner, dir.Ino, LogFile, fs.ModeRegular|mode, 0, client.Write)
 	}
 	if err != nil {
 		return err

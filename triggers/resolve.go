@@ -21,6 +21,8 @@ type resolver struct {
 	uid uint32
 	// refused explains the last link that was not followed; nil if all were.
 	refused error
+	// onLink, if set, replaces the rule: it is told of every link, and all are followed.
+	onLink func(name string, link *fs.Attr)
 }
 
 // A trail is the inodes from the root to a file, without symbolic links.
@@ -111,6 +113,10 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 		return err
 	}
 	foreign := link.UID != 0 && link.UID != w.uid
+	if w.onLink != nil {
+		w.onLink(name, link)
+		foreign = false
+	}
 	if foreign && backtracks(target) {
 		return w.refuse(name, link, `its target has ".." after a name`)
 	}

@@ -54,6 +54,8 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 	if err != nil {
 		return d.awaitScript(ctx, call, &t, err), used
 	}
+	budget, capped := d.Budget(&t)
+	t.Budget = budget
 	d.executed.Add(1)
 	e := entryOf(call, &t, d.o.Clock())
 	e.resumed = c.resumed
@@ -90,6 +92,7 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		err = nil
 		_ = fs.Sleep(ctx, time.Duration(rand.Int64N(int64(min(e.Conflicts, 20))*int64(time.Millisecond))))
 	}
+	blameCap(err, capped)
 	return d.conclude(ctx, call, &t, err, &e), used
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -31,10 +32,11 @@ func IsMain(p string) bool {
 	return path.Dir(p) != Dir && path.Base(p) == path.Base(path.Dir(p))+".go"
 }
 
-// A file is one source file of a function.
+// A file is one source file of a function, or a folder above it.
 type file struct {
 	path string
 	attr fs.Attr
+	way  []file // of a source file: the folders that lead to it, outermost first
 }
 
 // sources are the files of a function, beginning with the one that has the directives.
@@ -59,12 +61,21 @@ func (f sources) mtime() int64 {
 	return last
 }
 
+// ctime is like mtime, for any change of the files.
+func (f sources) ctime() int64 {
+	last := f[0].attr.Ctime
+	for i := range f {
+		last = max(last, f[i].attr.Ctime)
+	}
+	return last
+}
+
 // listing is the content of Dir.
 type listing struct {
 	scripts    map[string]sources // by trigger name
 	duplicates map[string]sources // scripts whose name is already taken in scripts
 	dirs       map[fs.Ino]bool    // Dir and the folders in it
-	files      map[fs.Ino]bool    // the source files
+	files      map[fs.Ino]bool    // the source files, and the folders on the way to Dir
 }
 
 // list lists Dir recursively.
@@ -73,18 +84,35 @@ func (d *Deployer) list(ctx context.Context) (*listing, error) {
 		scripts: make(map[string]sources), duplicates: make(map[string]sources), dirs: make(map[fs.Ino]bool),
 		files: make(map[fs.Ino]bool),
 	}
-	dir, err := d.c.Resolve(ctx, Dir, true)
+	way, err := d.wayToDir(ctx)
 	if err != nil {
-		if fs.KindOf(err) == fs.KindNotFound {
-			return l, nil
-		}
-		return nil, err
+		return l, ignoreGone(err)
 	}
-	return l, d.listFolder(ctx, l, dir.Ino, Dir, "")
+	for i := range way {
+		l.files[way[i].attr.Ino] = true
+	}
+	return l, d.listFolder(ctx, l, way, "")
 }
 
-// listFolder adds the scripts of a folder, whose functions' names begin with prefix.
-func (d *Deployer) listFolder(ctx context.Context, l *listing, dir fs.Ino, at, prefix string) error {
+// wayToDir returns what decides which folder Dir is, ending with that folder. If Dir is a symbolic
+// link, that includes the links and folders on the way to its target.
+func (d *Deployer) wayToDir(ctx context.Context) (way []file, err error) {
+	paths := resolver{c: d.c, onLink: func(name string, link *fs.Attr) {
+		way = append(way, file{path: "the link " + name, attr: *link})
+	}}
+	folders, err := paths.trail(ctx, Dir, true)
+	if err != nil {
+		return nil, err
+	}
+	for i := 1; i < len(folders)-1; i++ {
+		way = append(way, file{path: "a folder above the target of " + Dir, attr: folders[i]})
+	}
+	return append(way, file{path: Dir, attr: folders.end()}), nil
+}
+
+// listFolder adds the scripts of the last folder of way. Their functions' names begin with prefix.
+func (d *Deployer) listFolder(ctx context.Context, l *listing, way []file, prefix string) error {
+	dir, at := way[len(way)-1].attr.Ino, way[len(way)-1].path
 	l.dirs[dir] = true
 	var scripts, folders []file
 	for after := ""; ; {
@@ -95,7 +123,7 @@ func (d *Deployer) listFolder(ctx context.Context, l *listing, dir fs.Ino, at, p
 		for i := range page {
 			e := &page[i]
 			after = e.Name
-			switch f := (file{at + "/" + e.Name, e.Attr}); {
+			switch f := (file{at + "/" + e.Name, e.Attr, way}); {
 			case e.Attr.IsDir() && isNamespace(e.Name) && strings.Count(at, "/") <= maxDepth:
 				folders = append(folders, f)
 			case e.Attr.IsRegular() && IsScript(e.Name):
@@ -122,7 +150,7 @@ func (d *Deployer) listFolder(ctx context.Context, l *listing, dir fs.Ino, at, p
 		}
 	}
 	for _, f := range folders {
-		err := d.listFolder(ctx, l, f.attr.Ino, f.path, prefix+path.Base(f.path)+".")
+		err := d.listFolder(ctx, l, append(slices.Clip(way), f), prefix+path.Base(f.path)+".")
 		if err != nil && fs.KindOf(err) != fs.KindNotFound { // a folder may be removed concurrently
 			return err
 		}

@@ -54,6 +54,9 @@ func (d *Dispatcher) PreviewDraft(
 }
 
 func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event) (Entry, error) {
+	budget, capped := d.Budget(t)
+	t = new(*t)
+	t.Budget = budget
 	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
 	e := entryOf(call, t, d.o.Clock())
 	e.Result, e.Latency = "done", 0
@@ -63,6 +66,7 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
 	}
+	blameCap(err, capped)
 	if failed, ok := err.(*functionError); ok {
 		e.Result, e.Error = "failed", failed.Error()
 		return e, nil

@@ -9,6 +9,7 @@ import (
 )
 
 // Rollback returns the registration of t with an older version, whose source is src, made live.
+// The caller must have asked MayRollBack.
 func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger, error) {
 	prog, err := script.Load(t.Name, src)
 	if err != nil {
@@ -21,10 +22,22 @@ func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger,
 	return next, nil
 }
 
+// MayRollBack returns KindPermission if a version of t would run with rights that the user who
+// saved it does not have. It accepts a version whose owner is unknown.
+func MayRollBack(t *fs.Trigger, v *fs.TriggerVersion) error {
+	if !v.HasOwner || v.Owner == 0 || v.Owner == t.Owner.UID {
+		return nil
+	}
+	return fs.Errorf("rollback", fs.KindPermission, t.Name,
+		"version %.10s was saved by user %d, and would now run as user %d; "+
+			"read it with `wakefs trigger diff %s %.10s`, and save it as the script if you trust it",
+		v.Version, v.Owner, t.Owner.UID, t.Name, v.Version)
+}
+
 // isLive reports whether t, built from the script's files, needs no deployment. That includes a
 // script that was rolled back, which a restart must not deploy again. refused is set if the version
 // it was rolled back to no longer compiles.
-func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) (same bool, refused, err error) {
+func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, f sources) (same bool, refused, err error) {
 	if old == nil || old.Refused != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID ||
 		old.Owner.GID != t.Owner.GID {
 		return false, nil, nil
@@ -32,7 +45,7 @@ func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) 
 	if old.Version == t.Version {
 		return true, nil, nil
 	}
-	if mtime > old.Deployed {
+	if f.mtime() > old.Deployed {
 		return false, nil, nil
 	}
 	kept, err := d.c.Meta().TriggerVersions(ctx, old.Name)
@@ -40,10 +53,13 @@ func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, mtime int64) 
 		return false, nil, err
 	}
 	saved := make(map[string]int64, len(kept))
+	last := int64(0)
 	for _, v := range kept {
-		saved[v.Version] = v.Saved
+		saved[v.Version], last = v.Saved, max(last, v.Saved)
 	}
-	if saved[t.Version] == 0 {
+	// An earlier version that is restored from a copy has an old mtime too.
+	restored := saved[t.Version] < last && f.ctime() > old.Deployed
+	if saved[t.Version] == 0 || restored {
 		return false, nil, nil
 	}
 	src, err := d.c.Meta().TriggerSource(ctx, old.Name, old.Version)

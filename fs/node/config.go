@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -49,6 +50,8 @@ type Config struct {
 	AllowRun  []string // programs that functions may run, each NAME or NAME=FILE; empty: none
 	RunPath   []string // paths of the machine that those programs can read, besides the system's
 
+	// OwnerBudget caps each call of every owner except root; each element is as in //wake:budget.
+	OwnerBudget []string
 	// KeepDeleted is how long unreferenced data stays on the disks while this node leads, space
 	// permitting. A backup of the metadata remains usable for that long.
 	KeepDeleted time.Duration
@@ -87,6 +90,9 @@ func (c *Config) Validate() error {
 		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}
 	if _, err := c.ownerLimits(); err != nil {
+		return err
+	}
+	if _, err := c.ownerBudget(); err != nil {
 		return err
 	}
 	if err := cmp.Or(c.S3.validate(), c.Web.validate()); err != nil {
@@ -155,6 +161,22 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 		list = append(list, triggers.LimitOf(l))
 	}
 	return list, nil
+}
+
+// ownerBudget parses c.OwnerBudget.
+func (c *Config) ownerBudget() (fs.Budget, error) {
+	var all wake.Budget
+	for _, s := range c.OwnerBudget {
+		var one wake.Budget
+		if _, err := script.SetBudget(&one, s); err != nil {
+			return fs.Budget{}, badConfig("--owner-budget: %v", err)
+		}
+		if one == (wake.Budget{}) {
+			return fs.Budget{}, badConfig("--owner-budget %s: give more than 0, or leave it out to cap nothing", s)
+		}
+		_, _ = script.SetBudget(&all, s) // it is valid
+	}
+	return triggers.BudgetOf(all), nil
 }
 
 // folders returns the node's disk folders: the configured ones, or else those in the layout, or,

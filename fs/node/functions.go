@@ -73,6 +73,10 @@ func (n *Node) openFunctionService() error {
 	if err != nil {
 		return err
 	}
+	budget, err := n.cfg.ownerBudget()
+	if err != nil {
+		return err
+	}
 	outbound, err := triggers.NewOutbound(n.cfg.AllowHTTP)
 	if err != nil {
 		return err
@@ -82,7 +86,8 @@ func (n *Node) openFunctionService() error {
 		Meta: n.session, IsLeader: n.meta.Leads, Router: n.router, Sessions: n.sessions, Peers: n.peers,
 		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.files.Writing, User: n.user(),
 		Pool: n.pool, Runnable: n.pool.Runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,
-		OwnerLimits: limits, CPUIdle: n.servers.CPUIdle, Trust: n.trust, Dir: n.dir, Clock: n.clock, Log: n.log,
+		OwnerLimits: limits, OwnerBudget: budget, CPUIdle: n.servers.CPUIdle,
+		Trust: n.trust, Dir: n.dir, Clock: n.clock, Log: n.log,
 	})
 	return nil
 }

@@ -96,6 +96,9 @@ func (t *txn) putTrigger(op *fs.PutTrigger) error {
 	}
 	if len(op.Source) > 0 {
 		ver.Size, ver.Saved = int64(len(op.Source)), t.tx.Time
+		if t.c.Format >= FormatIndexed { // earlier releases apply the same log, and store no owner
+			ver.Owner, ver.HasOwner = tr.Owner.UID, true
+		}
 		t.v.Set(keyVersion(nil, tagSource, tr.Name, tr.Version), op.Source)
 	} else if !kept {
 		return fs.E("", fs.KindNotFound, "trigger "+tr.Name+" version "+tr.Version, nil)

@@ -250,42 +250,50 @@ func (d *directives) budget(pos token.Pos, args []word) {
 	if len(args) == 0 {
 		d.errorf(pos, "usage: //wake:budget cpu=2s wall=10s memory=64MiB read=1GiB write=1GiB ops=10000")
 	}
-	b := &d.spec.Budget
 	for _, a := range args {
-		key, value, ok := strings.Cut(a.text, "=")
-		if !ok {
-			d.errorf(a.pos, "%q is not of the form key=value", a.text)
-			continue
-		}
-		var err error
-		switch key {
-		case "cpu":
-			b.CPU, err = parseDuration(value)
-		case "wall":
-			b.Wall, err = parseDuration(value)
-		case "memory":
-			b.Memory, err = parseSize(value)
-			if err == nil && (b.Memory < 1<<20 || b.Memory > 1<<40) {
-				err = fmt.Errorf("%q is not between 1MiB and 1TiB", value)
-			}
-		case "read":
-			b.Read, err = parseSize(value)
-		case "write":
-			b.Write, err = parseSize(value)
-		case "ops":
-			b.Ops, err = strconv.ParseInt(value, 10, 64)
-			if err != nil || b.Ops < 0 {
-				err = fmt.Errorf("%q is not a number of operations", value)
-			}
-		default:
-			d.errorf(a.pos, "unknown budget %q; valid budgets are cpu, wall, memory, read, write and ops", key)
-			continue
-		}
+		key, err := SetBudget(&d.spec.Budget, a.text)
 		if err != nil {
-			d.errorf(a.pos, "%s: %v", key, err)
+			d.errorf(a.pos, "%v", err)
 		}
-		d.once(a.pos, "budget "+key)
+		if key != "" {
+			d.once(a.pos, "budget "+key)
+		}
 	}
+}
+
+// SetBudget sets one part of a budget from a word such as memory=64MiB. It returns the name of the
+// part, which is empty if the word has no valid one.
+func SetBudget(b *wake.Budget, word string) (key string, err error) {
+	key, value, ok := strings.Cut(word, "=")
+	if !ok {
+		return "", fmt.Errorf("%q is not of the form key=value", word)
+	}
+	switch key {
+	case "cpu":
+		b.CPU, err = parseDuration(value)
+	case "wall":
+		b.Wall, err = parseDuration(value)
+	case "memory":
+		b.Memory, err = parseSize(value)
+		if err == nil && (b.Memory < 1<<20 || b.Memory > 1<<40) {
+			err = fmt.Errorf("%q is not between 1MiB and 1TiB", value)
+		}
+	case "read":
+		b.Read, err = parseSize(value)
+	case "write":
+		b.Write, err = parseSize(value)
+	case "ops":
+		b.Ops, err = strconv.ParseInt(value, 10, 64)
+		if err != nil || b.Ops < 0 {
+			err = fmt.Errorf("%q is not a number of operations", value)
+		}
+	default:
+		return "", fmt.Errorf("unknown budget %q; valid budgets are cpu, wall, memory, read, write and ops", key)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", key, err)
+	}
+	return key, err
 }
 
 func (d *directives) number(pos token.Pos, what string, args []word, to *int, limit int) {

@@ -184,6 +184,14 @@ type (
 		// source by file name, of the requested version or else the live one
 		Files  map[string]string `json:"files"`
 		Recent List[Entry]       `json:"recent"`
+
+		Group uint32 `json:"group,omitempty"` // that it runs with
+		// OwnerReason says why it does not run as the user and group of its script.
+		OwnerReason string `json:"owner_reason,omitempty"`
+		// Writers are the groups and users who may write its script, and so act as its owner.
+		Writers []string `json:"writers,omitempty"`
+		// Asked is the budget of its script, if --owner-budget makes Budget smaller.
+		Asked *Budget `json:"asked_budget,omitempty"`
 	}
 )
 

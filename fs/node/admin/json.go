@@ -105,6 +105,8 @@ func (b Budget) MarshalJSON() ([]byte, error) {
 type Version struct {
 	fs.TriggerVersion
 	Saved time.Time `json:"saved_at"` // when the script was saved
+	// SavedBy is the user whose function it was then, if that is known.
+	SavedBy *uint32 `json:"saved_by,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -114,8 +116,9 @@ func (v Version) MarshalJSON() ([]byte, error) {
 		Size     int64     `json:"size_bytes"`
 		Deployed time.Time `json:"deployed_at"`
 		Saved    time.Time `json:"saved_at"`
+		SavedBy  *uint32   `json:"saved_by,omitempty"`
 		fs.TriggerVersion
-	}{v.Version, v.Size, time.Unix(0, v.Deployed), v.Saved, v.TriggerVersion})
+	}{v.Version, v.Size, time.Unix(0, v.Deployed), v.Saved, v.SavedBy, v.TriggerVersion})
 }
 
 // Invocation is a queued event or a dead letter.

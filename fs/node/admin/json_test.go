@@ -98,7 +98,9 @@ func outputs() map[string]any {
 				Write: 1 << 30, Ops: 100_000,
 			}},
 			When: List[string]{"order file"}, Next: at.Add(time.Hour), Script: "/triggers/thumbnail.go",
-			Versions: List[Version]{{fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, at}},
+			Versions: List[Version]{{
+				TriggerVersion: fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, Saved: at,
+			}},
 			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
 		},
 		"trigger-dead":    List[Invocation]{letter},

@@ -30,6 +30,7 @@ const (
 	RemarkNoZone        = "no-zone"        // zones matter, and a node has none
 	RemarkUnusableSpace = "unusable-space" // much space cannot hold protected data
 	RemarkSharedDevice  = "shared-device"  // several disks of this node are on one device
+	RemarkRightsChange  = "rights-change"  // the next save of a function will give it other rights
 )
 
 // Problem is something that keeps a cluster from being healthy, or else a remark.

@@ -149,10 +149,16 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	}
 	fmt.Fprintf(w, "version\t%s, %s\n", short(d.Version), ago(d.Deployed))
 	fmt.Fprintf(w, "owner\tuid %d\n", d.Owner)
-	b := &d.Budget
-	fmt.Fprintf(w, "budget\tcpu %s, wall %s, memory %s, read %s, write %s, %s operations\n",
-		time.Duration(b.CPU), time.Duration(b.Wall), humanize.IBytes(uint64(b.Memory)), humanize.IBytes(uint64(b.Read)),
-		humanize.IBytes(uint64(b.Write)), humanize.Comma(b.Ops))
+	if d.OwnerReason != "" {
+		fmt.Fprintf(w, "\twith group %d, because %s\n", d.Group, readable(d.OwnerReason))
+	}
+	if len(d.Writers) > 0 {
+		fmt.Fprintf(w, "writers\t%s may change the script, and so act as its owner\n", strings.Join(d.Writers, ", "))
+	}
+	fmt.Fprintf(w, "budget\t%s\n", budgetText(&d.Budget))
+	if d.Asked != nil {
+		fmt.Fprintf(w, "\tcapped by --owner-budget; the script asks for %s\n", budgetText(d.Asked))
+	}
 	fmt.Fprintf(w, "invocations\t%d done, %d failed attempts, %d waiting, %d dead\n", d.Done, d.Failed, d.Backlog, d.Dead)
 	if p := d.Pace; p != nil {
 		fmt.Fprintf(w, "pace\t%.3g calls/s in the last minute; the last %d: p50 %s, p99 %s, woke after p50 %s, p99 %s\n",
@@ -180,6 +186,12 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 		}
 	}
 	return nil
+}
+
+func budgetText(b *admin.Budget) string {
+	return fmt.Sprintf("cpu %s, wall %s, memory %s, read %s, write %s, %s operations",
+		time.Duration(b.CPU), time.Duration(b.Wall), humanize.IBytes(uint64(b.Memory)), humanize.IBytes(uint64(b.Read)),
+		humanize.IBytes(uint64(b.Write)), humanize.Comma(b.Ops))
 }
 
 func ago(t time.Time) string {
@@ -295,7 +307,7 @@ func newTriggerRollback() *cobra.Command {
 		Use: "rollback NAME [VERSION]", Short: "Make the previous version, or a named one, live again",
 		Long: `Make a version live again: the named one, or else the older version that was live most recently.
 That skips versions that you rolled back before. Repeated rollbacks step further back, down to the
-oldest version.`,
+oldest version. A version that a user other than root or the present owner has saved is refused.`,
 		Example: "  wakefs trigger history thumbnail\n  wakefs trigger rollback thumbnail\n  wakefs trigger rollback thumbnail 1f0c36d2",
 		Args:    args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -309,12 +321,24 @@ oldest version.`,
 			v, err := call[string](cmd.Context(), "trigger.rollback", q)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: version %s is live\n", a[0], short(v))
+				warnOfUnknownAuthor(cmd, a[0], v)
 			}
 			return err
 		},
 	}
 	cmd.Flags().BoolVar(&bySave, "previous-save", false, "go back exactly one save, even to a version that was rolled back")
 	return cmd
+}
+
+// warnOfUnknownAuthor warns if nothing shows who has saved a version that is now live.
+func warnOfUnknownAuthor(cmd *cobra.Command, name, version string) {
+	q := admin.FunctionRequest{Trigger: name, Version: version, Brief: true}
+	d, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", q)
+	known := func(v admin.Version) bool { return v.Version == version && v.SavedBy != nil }
+	if err != nil || !slices.ContainsFunc(d.Versions, known) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: nothing shows who saved this version, and it runs as the present owner; "+
+			"read it with `%s`\n", admin.CommandLine("trigger", "show", name, "--json"))
+	}
 }
 
 func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {

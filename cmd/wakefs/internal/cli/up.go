@@ -123,6 +123,8 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")
 	f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
 		"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
+	f.StringArrayVar(&cfg.OwnerBudget, "owner-budget", nil,
+		"the most that one call of any user except root may use, such as memory=2GiB or wall=1h; repeat it")
 	f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
 	f.StringArrayVar(&cfg.AllowHTTP, "allow-http", nil,
 		"let functions request URLs with this prefix, such as https://hooks.example.com/, or \"public\" for all hosts with a public address; repeat it (default: none)")

@@ -70,6 +70,14 @@ func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r
 	} else if prog.Spec.Every == "" {
 		return r, fs.Errorf("try", fs.KindInvalid, q.Trigger, "the function has no schedule: name a file to try it on")
 	}
+	// The text may be that of the saved script, which can have fewer rights than its file's owner.
+	saved, ok := h.deployer().Rights(q.Trigger)
+	if ok && saved.Refused != "" {
+		return r, fs.Errorf("try", fs.KindPermission, q.Trigger, "%s", saved.Refused)
+	}
+	if ok && (q.Owner.UID == 0 || q.Owner.UID == saved.UID) {
+		q.Owner = saved.Cred()
+	}
 	e, err := h.dispatcher().PreviewDraft(ctx, q.Trigger, q.Files, prog, q.Owner, ev)
 	r.Call = &admin.Entry{Entry: e}
 	return r, err

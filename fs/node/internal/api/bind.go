@@ -67,7 +67,10 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, meta: p.Meta, servers: p.Servers, trust: p.Trust, peers: p.Peers, reporter: &s.reporter,
 		dispatcher: p.Functions.Dispatcher, clock: p.Clock,
 	}
-	s.reporter = reporter{data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running}
+	s.reporter = reporter{
+		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
+		rights: p.Functions.RightsChanges,
+	}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
 	s.protect = protectHandlers{session: p.Session, upgraded: p.Meta.Upgraded, status: &s.status, clock: p.Clock}
 	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, endpoint: p.S3Endpoint}

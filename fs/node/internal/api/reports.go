@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // reportCall is the call that returns a report. A node serves it while it starts, and without a
@@ -37,6 +38,8 @@ type report struct {
 	// Space and History are sent only by the leader.
 	Space   *admin.Space        `json:"space,omitempty"`
 	History *admin.HistoryState `json:"history,omitempty"`
+	// Rights lists the functions whose next save would have other rights. Only the leader sends it.
+	Rights []triggers.RightsChange `json:"rights,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
 	Roles map[string]string `json:"roles,omitempty"`
 }
@@ -48,6 +51,7 @@ type reporter struct {
 	peers    *peers.Set
 	scrubber *scrub.Scrubber
 	running  func() int
+	rights   func() []triggers.RightsChange
 }
 
 func (h *reporter) own() report {
@@ -62,6 +66,7 @@ func (h *reporter) own() report {
 	if h.meta.Leads() {
 		r.Roles = rolesOf(h.meta)
 		r.Space = spaceOf(h.meta)
+		r.Rights = h.rights()
 		r.Violations, _ = h.scrubber.Findings()
 		if st, err := h.meta.HistoryState(); err == nil { // it may have just stopped leading
 			r.History = historyState(&st)

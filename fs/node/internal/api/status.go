@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -19,6 +20,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // statusHandlers serve `wakefs status`.
@@ -82,9 +84,28 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	facts.Status = &st
 	facts.SharedDevices = h.disks.SharedDevices()
 	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(&st)...)
+	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
 	return st, nil
+}
+
+// rightsRemarks names the functions whose next save would have other rights.
+func rightsRemarks(reports map[string]*report) (list []admin.Problem) {
+	for _, r := range reports {
+		if r == nil {
+			continue
+		}
+		for _, c := range r.Rights {
+			list = append(list, admin.Problem{Kind: admin.RemarkRightsChange, What: printable(c.What), Advice: printable(c.Why)})
+		}
+	}
+	return list
+}
+
+// printable escapes the control characters in a text that has the names of users' files.
+func printable(text string) string {
+	return strings.ReplaceAll(string(triggers.AppendPrintable(nil, []byte(text))), "\n", `\n`)
 }
 
 // leaderless reports whether an error means that no leader has responded.

@@ -186,22 +186,34 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	if err != nil {
 		return admin.FunctionDetail{}, err
 	}
+	budget, capped := h.dispatcher().Budget(&t)
 	d := admin.FunctionDetail{
-		Function: h.rowOf(&t), Budget: admin.Budget{Budget: t.Budget}, When: whenOf(&t), Next: h.nextOf(&t),
-		Files: map[string]string{},
+		Function: h.rowOf(&t), Budget: admin.Budget{Budget: budget}, When: whenOf(&t), Next: h.nextOf(&t),
+		Files: map[string]string{}, Group: t.Owner.GID,
+	}
+	if len(capped) > 0 {
+		d.Asked = &admin.Budget{Budget: t.Budget}
+	}
+	if r, ok := h.deployer().Rights(t.Name); ok && r.UID == t.Owner.UID && r.GID == t.Owner.GID {
+		d.OwnerReason, d.Writers = r.Reason, r.Writers
 	}
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return d, err
-	}
-	for _, v := range versions {
-		d.Versions = append(d.Versions, admin.Version{TriggerVersion: v, Saved: time.Unix(0, v.Saved)})
 	}
 	version := t.Version
 	if q.Version != "" {
 		if version, err = pickVersion(&t, versions, q.Version); err != nil {
 			return d, err
 		}
+		h.withOwner(ctx, t.Name, versions, version)
+	}
+	for _, v := range versions {
+		row := admin.Version{TriggerVersion: v, Saved: time.Unix(0, v.Saved)}
+		if v.HasOwner {
+			row.SavedBy = &v.Owner
+		}
+		d.Versions = append(d.Versions, row)
 	}
 	if version != "" {
 		src, err := h.session.TriggerSource(ctx, t.Name, version)

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -30,6 +31,9 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	if err != nil {
 		return "", err
 	}
+	if err := triggers.MayRollBack(&t, h.withOwner(ctx, t.Name, versions, want)); err != nil {
+		return "", err
+	}
 	src, err := h.session.TriggerSource(ctx, t.Name, want)
 	if err != nil {
 		return "", err
@@ -40,6 +44,28 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	}
 	_, err = h.propose(ctx, &fs.PutTrigger{Trigger: next})
 	return want, err
+}
+
+// withOwner returns the element of versions that want names. If the metadata has no owner for it,
+// it fills that in from the last deployment in the log, if there is one.
+func (h *triggerHandlers) withOwner(
+	ctx context.Context, name string, versions []fs.TriggerVersion, want string,
+) *fs.TriggerVersion {
+	v := &versions[slices.IndexFunc(versions, func(v fs.TriggerVersion) bool { return v.Version == want })]
+	if v.HasOwner {
+		return v
+	}
+	deployed := func(e *triggers.Entry) bool {
+		return e.Trigger == name && e.Result == "deployed" && e.Version == want && e.Owner != nil
+	}
+	// Other nodes filter by the request alone. A deployment has the path of its script.
+	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: name, Grep: "^" + triggers.Dir + "/"}, deployed)
+	for i := range entries {
+		if deployed(&entries[i]) {
+			v.Owner, v.HasOwner = *entries[i].Owner, true
+		}
+	}
+	return v
 }
 
 // versionBefore returns one of the versions that were saved before the live one: the last to be

@@ -47,6 +47,7 @@ type Options struct {
 	Runnable    func() []string // the programs that functions can run on this node
 	Workers     int
 	OwnerLimits []fs.Limit
+	OwnerBudget fs.Budget
 	CPUIdle     func() float64
 
 	// Secrets.
@@ -109,6 +110,14 @@ func (sv *Service) Dispatcher() *triggers.Dispatcher { return sv.leader.Load().d
 
 // Deployer returns the deployer of the current or last leadership.
 func (sv *Service) Deployer() *triggers.Deployer { return sv.leader.Load().deployer }
+
+// RightsChanges lists the functions whose next save would have other rights, if this node leads.
+func (sv *Service) RightsChanges() []triggers.RightsChange {
+	if !sv.Leading() {
+		return nil
+	}
+	return sv.Deployer().RightsChanges()
+}
 
 // Secrets returns the secrets as of the current or last leadership.
 func (sv *Service) Secrets() *triggers.Secrets { return sv.leader.Load().secrets }

@@ -1,0 +1,44 @@
+package triggers
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// BudgetOf converts a script's budget into the form that the metadata stores.
+func BudgetOf(b wake.Budget) fs.Budget {
+	return fs.Budget{CPU: int64(b.CPU), Wall: int64(b.Wall), Memory: b.Memory, Read: b.Read, Write: b.Write, Ops: b.Ops}
+}
+
+// Budget returns what one attempt of a function may use: its own budget, within
+// Options.OwnerBudget. capped names the parts that are smaller than the script asks for.
+func (d *Dispatcher) Budget(t *fs.Trigger) (b fs.Budget, capped []string) {
+	b = t.Budget
+	limit := func(name string, own *int64, most int64) {
+		if t.Owner.UID != 0 && most > 0 && *own > most {
+			*own, capped = most, append(capped, name)
+		}
+	}
+	most := &d.o.OwnerBudget
+	limit("cpu", &b.CPU, most.CPU)
+	limit("wall", &b.Wall, most.Wall)
+	limit("memory", &b.Memory, most.Memory)
+	limit("read", &b.Read, most.Read)
+	limit("write", &b.Write, most.Write)
+	limit("ops", &b.Ops, most.Ops)
+	return b, capped
+}
+
+// blameCap tells a function that has exceeded a capped budget that its script cannot raise it. It
+// goes by the worker's text, which is all that a node of any release reports.
+func blameCap(err error, capped []string) {
+	failure, ok := errors.AsType[*functionError](err)
+	for _, name := range capped {
+		if ok && strings.HasPrefix(failure.msg, name+" budget of ") {
+			failure.msg += "\nthat is the most for any user but root; an operator can raise it with --owner-budget"
+		}
+	}
+}
